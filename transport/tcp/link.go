@@ -178,6 +178,7 @@ func (e *Endpoint) writeLoop(p *peer, l *link) error {
 			if err := e.writeSlices(p, l, batch); err != nil {
 				return err
 			}
+			quiet.Reset(e.cfg.PingInterval)
 			continue
 		}
 		select {
