@@ -158,4 +158,5 @@ func (c *Core) votePrepare() {
 	c.mine.prepare = m
 	c.stats.Prepares++
 	c.early(m)
+	c.out.SyncAhead = c.timing.distant
 }

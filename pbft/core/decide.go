@@ -51,6 +51,7 @@ func (c *Core) voteCommit() {
 	c.broadcast(m)
 	c.mine.commit = m
 	c.stats.Commits++
+	c.timing.onPrepared(c.now, c.acceptedAt(p.Seq))
 }
 
 // committable returns the point of the highest certificate of the entered view that is held, if there is one.

@@ -15,6 +15,8 @@ type Output struct {
 	Early []Outgoing
 	// Barrier says that Persist holds a new epoch or view.
 	Barrier bool
+	// SyncAhead says that Early holds a PREPARE, and that there is time for a sync before its COMMIT (spec N7).
+	SyncAhead bool
 	// Persist is for the log, after that of every earlier output.
 	Persist []Record
 	Send    []Outgoing

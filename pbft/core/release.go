@@ -36,6 +36,7 @@ type Release struct {
 
 	binding bool // the log has records that are not durable, others than certificates of decisions
 	proving bool // and such certificates
+	backlog int  // bytes of payload in the log that are not durable
 
 	commit *message.Commit     // the newest own one that is durable
 	cert   *message.CommitCert // the newest that was taken
@@ -106,9 +107,13 @@ func (r *Release) covered(o *Output) []Decided {
 // Len returns how many outputs wait to be written.
 func (r *Release) Len() int { return len(r.queue) }
 
+// backlogMax is how much payload is worth a sync of its own: a disk takes about as long to write that as to sync.
+const backlogMax = 128 << 10
+
 // Write returns all outputs whose Persist is to be written next, and whether the log has to be synced after that,
 // before Written is told. One sync serves all that wait (group commit), and what nothing waits for is durable with a
-// later one.
+// later one. Between distant members blocks do not pile up for that, or the COMMIT for the first block of a burst would
+// wait until all of the burst is on the disk (ADR 030).
 func (r *Release) Write() (batch []Output, sync bool) {
 	r.writing, r.queue = r.queue, nil
 	r.logged, r.sync = r.cert, false
@@ -118,10 +123,14 @@ func (r *Release) Write() (batch []Output, sync bool) {
 			if m, ok := o.Persist[k].Message.(*message.CheckpointCert); ok {
 				r.stableLogged = max(r.stableLogged, m.Seq)
 			}
+			if b := o.Persist[k].Block; b != nil {
+				r.backlog += int(b.Header.PayloadSize)
+			}
 			certificate := o.Persist[k].Kind == RecordCommit
 			r.binding, r.proving = r.binding || !certificate, r.proving || certificate
 		}
-		r.sync = r.sync || r.binding && o.Rests() || (r.binding || r.proving) && len(o.Execute) > 0
+		waits := r.binding && o.Rests() || (r.binding || r.proving) && len(o.Execute) > 0
+		r.sync = r.sync || waits || o.SyncAhead && r.backlog >= backlogMax
 	}
 	return r.writing, r.sync
 }
@@ -134,7 +143,7 @@ func (r *Release) Written(synced bool) []Output {
 	free := r.writing
 	r.writing, r.sync = nil, false
 	if synced {
-		r.binding, r.proving = false, false
+		r.binding, r.proving, r.backlog = false, false, 0
 	}
 	if !r.binding {
 		r.shown, r.stable = r.logged, r.stableLogged

@@ -97,6 +97,26 @@ func TestReleaseSyncsForWhoWaits(t *testing.T) {
 	}
 }
 
+// "Blocks are synced ahead ... once 128 KB of them are not durable" (spec N7).
+func TestReleaseSyncsAhead(t *testing.T) {
+	r := started(false)
+	syncs := func(o core.Output) bool {
+		r.Take(o)
+		_, sync := write(r)
+		return sync
+	}
+	block := func(kb uint32, ahead bool) core.Output {
+		b := &message.Block{Header: message.Header{PayloadSize: kb << 10}}
+		return core.Output{Persist: []core.Record{{Kind: core.RecordBlock, Block: b}}, SyncAhead: ahead}
+	}
+	require.False(t, syncs(block(127, true)))
+	require.True(t, syncs(block(1, true)), "blocks add up")
+	require.False(t, syncs(block(127, true)))
+	require.True(t, syncs(committed(0, 1)))
+	require.False(t, syncs(block(127, true)), "the sync for the COMMIT took the blocks along")
+	require.False(t, syncs(block(1024, false)), "the COMMIT is about to follow")
+}
+
 // "Decided blocks are executed ... once an own COMMIT that covers them is durable, of the view that decided them, or
 // the certificate is" (spec N6).
 func TestReleaseBlocksByTheOwnCommit(t *testing.T) {

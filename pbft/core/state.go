@@ -182,7 +182,7 @@ func (c *Core) appendTime(e *encoder) {
 	e.num(uint64(t.k), uint64(t.kept), uint64(t.keptIn), uint64(t.decidedIn), t.nonce, uint64(t.putOff), uint64(t.lag), uint64(t.fullTo), uint64(t.length), uint64(t.cost), uint64(t.push))
 	e.num(uint64(t.oldest.block), uint64(t.calm.blocks), uint64(t.calm.slow))
 	e.key(t.oldest.request)
-	e.flag(t.suspected)
+	e.flag(t.suspected, t.distant)
 	e.instant(t.since, t.fullAt, t.progress, t.newView, t.repeatAt, t.statusAt, t.forwardAt, t.suspectedAt, t.entered, t.armed, t.calm.from)
 	e.instant(t.pinged[:]...)
 	r := &t.turnaround

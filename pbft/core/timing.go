@@ -63,6 +63,7 @@ type timing struct {
 	quorumRTT   clock.Duration           // Q of T2 as of the last ping, 0 while unknown
 	cost        clock.Duration           // p99 of own verify and sync, as the shell measured
 	push        clock.Duration           // time to push one full window
+	distant     bool                     // the last PREPAREs took long enough for a sync (spec N7)
 
 	calm       calmness
 	turnaround turnaround
@@ -93,6 +94,17 @@ func (t *timing) unit() clock.Duration { return min(max(t.measured(), t.floor), 
 
 // measured is the unit before it is clamped.
 func (t *timing) measured() clock.Duration { return 4*t.quorumRTT + 2*t.cost + t.push }
+
+// slowSync is what a slow disk takes to sync a few bytes.
+const slowSync = 10 * clock.Millisecond
+
+// onPrepared notes whether a sync would have fitted between accepting a block and its COMMIT (spec N7). Round trips
+// cannot tell that, since pings wait for the disks themselves. A block that was pulled or inherited has no such time.
+func (t *timing) onPrepared(now, accepted clock.Instant) {
+	if !accepted.IsZero() {
+		t.distant = now.Sub(accepted) > slowSync
+	}
+}
 
 // timeout is the length of T1's and V6's timers (spec T3).
 func (t *timing) timeout() clock.Duration {

@@ -94,3 +94,14 @@ func TestTurnaroundBoundBacksOff(t *testing.T) {
 	x.turnaround.k = 4
 	require.Zero(t, x.turnaroundBound(), "it reaches the timeout")
 }
+
+// "If the last own COMMIT came more than 10 ms after its block was accepted" (spec N7).
+func TestDistanceFollowsPrepares(t *testing.T) {
+	var tm timing
+	tm.onPrepared(second(1).Add(11*clock.Millisecond), second(1))
+	require.True(t, tm.distant)
+	tm.onPrepared(second(2).Add(10*clock.Millisecond), second(2))
+	require.False(t, tm.distant)
+	tm.onPrepared(second(3), clock.Instant{})
+	require.False(t, tm.distant, "a block that was not accepted here says nothing")
+}

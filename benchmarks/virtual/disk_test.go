@@ -1,0 +1,32 @@
+package virtual_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/benchmarks/regions"
+	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
+)
+
+// Clients that begin together send 2 MB at once, which a disk of 125 MB/s takes 17 ms to write. It does that while
+// PREPAREs travel, so that no operation waits for it (spec N7).
+func TestBurstIsSyncedWhileVotesTravel(t *testing.T) {
+	p99 := func(perMB time.Duration) time.Duration {
+		cfg := virtual.Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, SyncMB: perMB}
+		load := benchmarks.Load{Clients: 64, Outstanding: 128, Payload: 256, Warm: 2 * time.Second, For: 2 * time.Second}
+		return play(t, cfg, load).Latency.P99
+	}
+	slow, fast := p99(8*time.Millisecond), p99(time.Nanosecond)
+	t.Logf("p99 %v, and %v if bytes cost the disk nothing", slow, fast)
+	require.Less(t, slow, fast+2*time.Millisecond)
+}
+
+// Where PREPAREs are back before a sync would be over, a COMMIT would wait for that one and then for its own (spec N7).
+func TestNearMembersSyncOnce(t *testing.T) {
+	cfg := virtual.Config{Sync: 10 * time.Millisecond}
+	r := play(t, cfg, benchmarks.Load{Clients: 1, Outstanding: 3, Payload: 64 << 10, Warm: 2 * time.Second, For: time.Second})
+	require.Less(t, r.Latency.P50, 2*cfg.Sync)
+}
