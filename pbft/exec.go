@@ -437,9 +437,10 @@ func (x *executor) notify() {
 }
 
 // conclude sends a client the outcome of its request. During the start there are no links to clients, so blocks that
-// are executed again cause no replies.
+// are executed again cause no replies. Nor does a block that ends after the replica has stopped: its results may come
+// too late for the log (spec X9).
 func (x *executor) conclude(seq message.Seq, r *message.Request, o *session.Outcome) {
-	if x.connected() {
+	if x.connected() && x.Err() == nil {
 		x.replies.add(r, o.Conclude(seq, r))
 	}
 }

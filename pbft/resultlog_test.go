@@ -82,6 +82,55 @@ func TestToldResultsStay(t *testing.T) {
 	}
 }
 
+// failingShop is the first version of the shop, which is slow to refuse and panics at "break".
+type failingShop struct {
+	shop
+	goOn chan struct{}
+}
+
+func (s *failingShop) Execute(b *pbft.Block) [][]byte {
+	for _, op := range b.Ops {
+		switch string(op.Data) {
+		case "raise":
+			<-s.goOn
+		case "break":
+			panic("broken")
+		}
+	}
+	return s.shop.Execute(b)
+}
+
+// Results go to the log with the records that follow them. Those that no record follows, because the replica stops, are
+// there too: a stop is the very time at which another program is started (spec X9).
+func TestLastResultsBeforeAStopStay(t *testing.T) {
+	app := &failingShop{shop: shop{version: "1"}}
+	tune := func(cfg *pbft.Config) {
+		if sell("1111")(cfg); cfg.Self == 1 {
+			cfg.Application = app
+		}
+	}
+	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
+		app.goOn = make(chan struct{})
+		c.startAll()
+		told := make(chan []byte, 1)
+		go func() {
+			result, _ := c.reps[1].Submit(t.Context(), []byte("raise"))
+			told <- result
+		}()
+		c.rest()
+		c.submit(0, "break")
+		c.rest()
+		close(app.goOn)
+		require.Equal(t, "refused", string(<-told))
+		<-c.reps[1].Done()
+		require.ErrorIs(t, c.reps[1].Err(), pbft.ErrApplication)
+
+		c.tune = sell("2222")
+		_, err := pbft.Start(c.config(1, false))
+		require.ErrorContains(t, err, `("raise"): clients were told "refused", this program says "price 1"`)
+	})
+}
+
 // Who executes the log with the program that wrote it is told nothing, whatever it comes to: memory may have been wrong
 // the first time (spec X9). So it is with a log that has no results, as older releases wrote it.
 func TestOnlyAnotherProgramIsCompared(t *testing.T) {

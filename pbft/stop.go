@@ -121,7 +121,7 @@ func (r *Replica) cleanUp() {
 	limit, cancel := context.WithTimeout(context.Background(), callMax)
 	defer cancel()
 	r.exec.snapshots.wait(limit)
-	logErr := r.cfg.Log.Close()
+	logErr := errors.Join(r.syncer.finish(), r.cfg.Log.Close())
 	for _, err := range []error{netErr, logErr} {
 		if err != nil {
 			r.log.Warn("closing", "err", err)

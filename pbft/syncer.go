@@ -164,6 +164,16 @@ func (s *syncer) run() error {
 	}
 }
 
+// finish makes the results durable that no record has followed. It is called once the syncer's goroutine has ended, and
+// no client is told anything any more (spec X9). A log that has failed is left alone (spec R3).
+func (s *syncer) finish() error {
+	recs := s.results.take()
+	if len(recs) == 0 || errors.Is(s.r.Err(), ErrDurability) {
+		return nil
+	}
+	return claim(s.r.cfg.Log, recs...)
+}
+
 // flushMax bounds how long a faulty replica waits for its links.
 const flushMax = time.Second
 
