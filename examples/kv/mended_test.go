@@ -78,6 +78,7 @@ func TestMendedEverywhere(t *testing.T) {
 				t.Cleanup(func() { _ = r.Close() })
 				list = append(list, r)
 			}
+			synctest.Wait() // all have met
 			return list
 		}
 		visit := func(r *pbft.Replica, times int) ([]byte, error) {
@@ -89,6 +90,7 @@ func TestMendedEverywhere(t *testing.T) {
 			}
 			ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
 			defer stop()
+			defer synctest.Wait() // three replicas would go on without the fourth, which then has told nobody anything
 			return r.Submit(ctx, op)
 		}
 
@@ -113,10 +115,11 @@ func TestMendedEverywhere(t *testing.T) {
 			_, err := visit(replicas[1], 1)
 			require.NoError(t, err)
 		}
-		synctest.Wait()
 		for i, r := range replicas {
+			// One that stopped at the others' checkpoints, before it had their block, pulls that an interval later
+			// (spec N9).
+			require.Eventually(t, func() bool { return r.Status().Stable.Seq >= 16 }, time.Second, 10*time.Millisecond)
 			require.NoError(t, r.Err())
-			require.GreaterOrEqual(t, r.Status().Stable.Seq, message.Seq(16))
 			require.Regexp(t, `(?m)^block \d, operation 1 \(incr visits; .*\): clients were told [\d; ]+, this program says (\d+; ){8}\d+$`, lists[i].String())
 		}
 		t.Logf("replica 0 says:\n%s", strings.TrimSpace(lists[0].String()))
