@@ -82,9 +82,10 @@
 //
 // A request goes to one replica first, at best the primary, and to all if no result comes in time (Castro and Liskov,
 // section 4.1). Which one comes first is decided by how long weak power took to answer what was sent to it alone, not
-// by anything that a replica says; others are tried now and then. A replica that drops or delays requests loses its
-// place, and the more often it does the more rarely it is tried. [Client.Status] shows for each replica what was
-// measured, and how many of its replies contradicted the accepted ones.
+// by anything that a replica says; others are tried now and then, and up to eight times more rarely while none turns
+// out faster. A replica that drops or delays requests loses its place, and the more often it does the more rarely it is
+// tried. [Client.Status] shows for each replica what was measured, and how many of its replies contradicted the
+// accepted ones.
 //
 // Where a cluster does not authenticate clients (spec X6) replicas do not take a client's requests from each other, so
 // only requests sent to the primary or to all are executed. The client finds the primary by the views that replies

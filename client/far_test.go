@@ -110,6 +110,33 @@ func TestFarReplicas(t *testing.T) {
 	}
 }
 
+// A client that signs tries other members now and then. From beside the primary such a probe goes there and back first,
+// which is no reason to send it again; and once nobody has been faster, too few are made to show in the p99.
+func TestProbesOfFarMembers(t *testing.T) {
+	for _, oneWay := range []time.Duration{5 * ms, 50 * ms, 100 * ms, 200 * ms} {
+		synctest.Test(t, func(t *testing.T) {
+			c := far(t, 4*oneWay, false)
+			c.do(func() { c.hop = 2 * oneWay })
+			cl := c.client(t)
+			probes := func(operations int) (slower int) {
+				for range operations {
+					if elapsed(func() { do(t, cl, "op") }) > 4*oneWay {
+						slower++
+					}
+				}
+				return slower
+			}
+			probes(10)
+			before := cl.Status().Stats.Retransmitted
+			require.GreaterOrEqual(t, probes(300), 3, "%v one way: each member is tried", oneWay)
+			require.Equal(t, before, cl.Status().Stats.Retransmitted, "%v one way", oneWay)
+			probes(300)
+			require.Less(t, probes(1000), 10, "%v one way", oneWay)
+			require.Equal(t, c.nodes[0].id, cl.Status().Target)
+		})
+	}
+}
+
 // A primary that was a little late once is not left for it.
 func TestLittleLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -152,7 +152,11 @@ func (c *Caller) launch(x *Call, digest message.Digest, err error, now clock.Ins
 	c.launches++
 	x.order = c.launches
 	c.under.pushBack(x)
-	c.wait(x, c.cfg.Jitter(c.firstPatience(now)))
+	patience := c.firstPatience(now)
+	if x.probe {
+		patience += c.flow.usual // its way to the primary may lead to the farthest member and back
+	}
+	c.wait(x, c.cfg.Jitter(patience))
 	return true
 }
 

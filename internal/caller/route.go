@@ -14,6 +14,7 @@ const (
 	probeWaited   = 10 * clock.Second
 	probeEvery    = clock.Second
 	probeDoubling = 6 // a member that fails is tried 2^6 times more rarely at most
+	calmDoubling  = 3 // and all are tried 2^3 times more rarely at most while none turns out faster
 )
 
 // linkTime is how long the first link to a member may take to come up.
@@ -32,14 +33,16 @@ const forgiveAfter = 10 * clock.Second
 // suspect the primary of leaving that out (spec T1). So all go to the primary there, of which replies tell, and no miss
 // says that it is another: requests that it does not meet in time go to all.
 type route struct {
-	members []routeMember
-	relays  bool // backups pass on what they are given
-	best    int
-	probed  int // the last member tried beside the best
-	count   int // requests since
-	probeAt clock.Instant
-	blamed  int           // for the last miss, -1 if it was taken back
-	doubted clock.Instant // when the best one was last doubted; zero if it has answered since
+	members  []routeMember
+	relays   bool // backups pass on what they are given
+	best     int
+	probed   int // the last member tried beside the best
+	count    int // requests since
+	probeAt  clock.Instant
+	calm     int            // probes since the best one became that, or became slower
+	compared clock.Duration // how long the best one took at the last probe
+	blamed   int            // for the last miss, -1 if it was taken back
+	doubted  clock.Instant  // when the best one was last doubted; zero if it has answered since
 }
 
 type routeMember struct {
@@ -59,18 +62,27 @@ func newRoute(n int, relays bool) route {
 // executed, so one that has said nothing since the last probe is not tried.
 func (r *route) pick(now clock.Instant) (target int, probe bool) {
 	r.count++
-	waited := clock.Duration(r.count) * r.members[r.best].usual
-	if !r.relays || r.count < probeRequests && waited < probeWaited || now.Before(r.probeAt) {
+	if !r.relays || !r.probeDue() || now.Before(r.probeAt) {
 		return r.best, false
 	}
 	for i := range len(r.members) - 1 {
 		j := (r.probed + 1 + i) % len(r.members)
 		if m := &r.members[j]; j != r.best && !now.Before(m.after) && !m.said.IsZero() && !m.said.Add(probeEvery).Before(r.probeAt) {
 			r.probed, r.count, r.probeAt = j, 0, now.Add(probeEvery)
+			r.calm, r.compared = r.calm+1, r.members[r.best].usual
 			return j, true
 		}
 	}
 	return r.best, false
+}
+
+// probeDue reports whether enough requests have gone to the best member for another to be tried. Between distant
+// members a probe takes half as long again as other requests, which would be the client's p99. So after each round of
+// probes that found nobody faster there are half as many.
+func (r *route) probeDue() bool {
+	rounds := r.calm / max(len(r.members)-1, 1)
+	count := r.count >> min(rounds, calmDoubling)
+	return count >= probeRequests || clock.Duration(count)*r.members[r.best].usual >= probeWaited
 }
 
 // hit notes that a request sent to member i alone was answered after d. Where only the primary will do, a former one
@@ -88,6 +100,9 @@ func (r *route) hit(i int, d clock.Duration, now clock.Instant) {
 	}
 	if i == r.best {
 		r.doubted = clock.Instant{}
+		if m.usual > r.compared+r.compared/8 { // the view has changed, or it has begun to sit on requests
+			r.calm = 0
+		}
 		if m.fails > 0 && now.Sub(m.since) >= forgiveAfter {
 			m.fails--
 			m.since = now
@@ -100,7 +115,7 @@ func (r *route) hit(i int, d clock.Duration, now clock.Instant) {
 }
 
 func (r *route) choose(i int, now clock.Instant) {
-	r.best, r.doubted = i, clock.Instant{}
+	r.best, r.doubted, r.calm = i, clock.Instant{}, 0
 	r.members[i].since = now
 }
 

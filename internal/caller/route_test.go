@@ -8,26 +8,27 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 )
 
-// routed plays requests, 1 ms apart, against members that answer after the given time; one above the retry pause is a
-// miss. It returns how often each was the first.
+// routed plays requests, by default 1 ms apart, against members that answer after the given time; one above the retry
+// pause is a miss. It returns how often each was the first.
 type routed struct {
 	route
 	now   clock.Instant
 	delay []clock.Duration
 
 	silent map[int]bool
+	pause  clock.Duration // between requests
 }
 
 const retry = 250 * clock.Millisecond
 
 func newRouted(delay ...clock.Duration) *routed {
-	return &routed{route: newRoute(len(delay), true), now: clock.At(1), delay: delay}
+	return &routed{route: newRoute(len(delay), true), now: clock.At(1), delay: delay, pause: clock.Millisecond}
 }
 
 func (r *routed) play(requests int) (first []int) {
 	first = make([]int, len(r.delay))
 	for range requests {
-		r.now = r.now.Add(clock.Millisecond)
+		r.now = r.now.Add(r.pause)
 		for i := range r.members {
 			if !r.silent[i] {
 				r.members[i].said = r.now
@@ -78,6 +79,25 @@ func TestRouteLeavesTheSlow(t *testing.T) {
 	require.Less(t, r.play(1_100)[0], 1_100)
 	require.NotEqual(t, 0, r.best)
 	require.Less(t, r.play(10_000)[0], 10)
+}
+
+// Probes that find nobody faster become rare, but no member gains by that: once the first one is slower, the next probe
+// comes as soon as ever.
+func TestRouteProbesRarelyWhileNothingChanges(t *testing.T) {
+	r := newRouted(200*clock.Millisecond, 240*clock.Millisecond, 240*clock.Millisecond, 240*clock.Millisecond)
+	r.pause = 200 * clock.Millisecond
+	r.play(5_000)
+	others := 4_000 - r.play(4_000)[0]
+	require.Equal(t, 10, others, "one after each 80 s of waiting, in place of 10 s")
+
+	r = newRouted(direct, forwarded, forwarded, forwarded)
+	r.pause = 200 * clock.Millisecond
+	r.play(5_000)
+	for r.play(1)[0] == 1 { // up to a probe
+	}
+	r.delay[0] = 2 * forwarded
+	r.play(probeRequests)
+	require.NotEqual(t, 0, r.best)
 }
 
 // A liar that is fast whenever it is only tried, and slow when it is relied on, gets no more than turns.
