@@ -33,6 +33,7 @@ type Result struct {
 	Failed       uint64 `json:"failed"` // returned an error; the remaining operations did not return
 	FirstError   string `json:"first_error,omitempty"`
 	Ordered      uint64 `json:"ordered"` // operations checked for linearizability; 0 if the system does not return positions
+	Views        uint64 `json:"views"`   // changes of the primary; 0 if the system is not Faulty
 
 	Fault       *FaultFigures `json:"fault,omitempty"`
 	Intervals   []Interval    `json:"intervals"` // of the measurement
@@ -79,7 +80,7 @@ func (r *run) result(ctx context.Context) *Result {
 			System: r.after.system.Minus(r.before.system),
 		},
 		Submitted: r.rec.submitted.Load(), Acknowledged: r.rec.acknowledged.Load(), Failed: r.rec.failed.Load(),
-		Interrupted: ctx.Err() != nil, Memory: r.memory, Stored: r.stored, Batch: 1,
+		Interrupted: ctx.Err() != nil, Memory: r.memory, Stored: r.stored, Batch: 1, Views: viewOf(r.system) - r.view,
 	}
 	for _, i := range r.window {
 		res.Done += i.Done

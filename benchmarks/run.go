@@ -19,7 +19,7 @@ func Run(ctx context.Context, s System, load Load) (*Result, error) {
 	if err := load.Validate(); err != nil {
 		return nil, err
 	}
-	r := &run{load: &load, system: s, rec: newRecorder(&load)}
+	r := &run{load: &load, system: s, rec: newRecorder(&load), view: viewOf(s)}
 	if load.Fault != "" {
 		var err error
 		if r.inject, err = newInjector(load.Fault, s); err != nil {
@@ -55,12 +55,21 @@ type run struct {
 	gen    *generator
 	inject *injector // nil without faults
 
+	view          uint64 // of the system before the run
 	started       time.Time
 	window        []Interval // intervals since the end of the warm-up
 	before, after sample
 	gap           time.Duration
 	memory        []Memory
 	stored        []Stored
+}
+
+// viewOf returns the view of a system, or 0 if it does not tell.
+func viewOf(s System) uint64 {
+	if f, ok := s.(Faulty); ok {
+		return f.View()
+	}
+	return 0
 }
 
 // drive sends operations, injects faults and takes samples until the time is over and all operations have returned.

@@ -96,12 +96,12 @@ type Forgetting interface {
 
 // Counted is a System that counts its use of resources.
 type Counted interface {
-	// Counters returns the sums over all replicas since the start.
+	// Counters returns the sums over all replicas and clients since the start.
 	Counters() Counters
 }
 
-// Counters are sums over a system's replicas. Unsupported ones are 0. The difference of two Counters is the cost of the
-// time between them.
+// Counters are sums over a system's replicas or clients. Unsupported ones are 0. The difference of two Counters is the
+// cost of the time between them.
 type Counters struct {
 	CPU         time.Duration `json:"cpu_ns"`       // user and system time of the replicas' processes; 0 if they share the generator's
 	WireBytes   uint64        `json:"wire_bytes"`   // between replicas, each byte counted once, before encryption
@@ -113,6 +113,8 @@ type Counters struct {
 	Blocks      uint64        `json:"blocks"`       // executed blocks or batches, summed over all replicas
 	Executed    uint64        `json:"executed"`     // executed operations, summed over all replicas
 	Mallocs     uint64        `json:"mallocs"`      // objects allocated in the replicas' processes
+	Sent        uint64        `json:"sent"`         // requests that clients sent, each with one operation or several
+	Repeated    uint64        `json:"repeated"`     // times that clients sent one of those again
 }
 
 // Plus returns the sum of each counter.
@@ -121,7 +123,7 @@ func (c Counters) Plus(b Counters) Counters {
 		CPU: c.CPU + b.CPU, WireBytes: c.WireBytes + b.WireBytes, ClientBytes: c.ClientBytes + b.ClientBytes,
 		Signed: c.Signed + b.Signed, Verified: c.Verified + b.Verified,
 		Syncs: c.Syncs + b.Syncs, LogBytes: c.LogBytes + b.LogBytes, Blocks: c.Blocks + b.Blocks, Executed: c.Executed + b.Executed,
-		Mallocs: c.Mallocs + b.Mallocs,
+		Mallocs: c.Mallocs + b.Mallocs, Sent: c.Sent + b.Sent, Repeated: c.Repeated + b.Repeated,
 	}
 }
 
@@ -131,6 +133,6 @@ func (c Counters) Minus(b Counters) Counters {
 		CPU: c.CPU - b.CPU, WireBytes: c.WireBytes - b.WireBytes, ClientBytes: c.ClientBytes - b.ClientBytes,
 		Signed: c.Signed - b.Signed, Verified: c.Verified - b.Verified,
 		Syncs: c.Syncs - b.Syncs, LogBytes: c.LogBytes - b.LogBytes, Blocks: c.Blocks - b.Blocks, Executed: c.Executed - b.Executed,
-		Mallocs: c.Mallocs - b.Mallocs,
+		Mallocs: c.Mallocs - b.Mallocs, Sent: c.Sent - b.Sent, Repeated: c.Repeated - b.Repeated,
 	}
 }

@@ -15,7 +15,7 @@ func NewTape(s System, load Load) (*Tape, error) {
 	if err := load.Validate(); err != nil {
 		return nil, err
 	}
-	t := &Tape{run{load: &load, system: s, rec: newRecorder(&load), started: time.Now()}}
+	t := &Tape{run{load: &load, system: s, rec: newRecorder(&load), view: viewOf(s), started: time.Now()}}
 	t.gen = &generator{load: &load, rec: t.rec, order: newOrder(), late: newHistogram(windowDigits)}
 	if load.Fault == "" {
 		return t, nil

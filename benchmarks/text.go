@@ -34,6 +34,12 @@ func (r *Result) Text(w io.Writer) {
 		fmt.Fprintf(w, "  sent late by p50 %v  p99 %v  max %v (part of the latency)\n", short(r.Late.P50), short(r.Late.P99), short(r.Late.Max))
 	}
 	fmt.Fprintf(w, "  longest gap  %v\n", short(r.Gap))
+	if s := &r.Cost.System; s.Sent > 0 {
+		fmt.Fprintf(w, "  sent again   %s (%d for %d requests or bundles)\n", percent(r.repeated()), s.Repeated, s.Sent)
+	}
+	if r.Views > 0 {
+		fmt.Fprintf(w, "  view changes %d, whole run\n", r.Views)
+	}
 	r.costText(w)
 	r.faultText(w)
 	if r.Interrupted {
@@ -109,6 +115,11 @@ func (r *Result) faultText(w io.Writer) {
 		}
 		fmt.Fprintln(w)
 	}
+}
+
+// repeated returns how often clients sent a request again, on average.
+func (r *Result) repeated() float64 {
+	return float64(r.Cost.System.Repeated) / float64(max(r.Cost.System.Sent, 1))
 }
 
 // each divides x by the number of completed operations.

@@ -36,9 +36,10 @@ type Cluster struct {
 	places  *regions.Places // nil if all are in one
 	relay   *regions.Relay  // nil unless TCP is to be late
 
-	mu     sync.Mutex
-	slots  []slot
-	closed bool
+	mu      sync.Mutex
+	slots   []slot
+	clients []*client.Client // all that were dialled, for their counters
+	closed  bool
 }
 
 // slot is the place of one replica.
@@ -251,6 +252,9 @@ func (c *Cluster) Dial(_ context.Context, i int) (benchmarks.Caller, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.clients = append(c.clients, k)
 	return caller{k}, nil
 }
 
@@ -280,6 +284,10 @@ func (c *Cluster) Counters() (sum benchmarks.Counters) {
 	defer c.mu.Unlock()
 	for i := range c.slots {
 		sum = sum.Plus(c.slots[i].past).Plus(c.slots[i].last.Counters)
+	}
+	for _, k := range c.clients {
+		s := k.Status().Stats
+		sum = sum.Plus(benchmarks.Counters{Sent: s.Sent, Repeated: s.Retransmitted})
 	}
 	return sum
 }

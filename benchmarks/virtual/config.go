@@ -71,10 +71,7 @@ func (c Config) withDefaults() (Config, error) {
 	defaulted(&c.Cores, 2)
 	defaulted(&c.Delay, 100*time.Microsecond)
 	defaulted(&c.Near, 100*time.Microsecond)
-	if c.Link == "memory" {
-		defaulted(&c.Bandwidth, min(100_000_000_000, math.MaxInt))
-	}
-	defaulted(&c.Bandwidth, 1_250_000_000)
+	defaulted(&c.Bandwidth, c.bandwidthDefault())
 	defaulted(&c.Sync, 210*time.Microsecond)
 	defaulted(&c.SyncMB, 900*time.Microsecond)
 	if c.Costs == nil {
@@ -100,6 +97,16 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
+func (c *Config) bandwidthDefault() int {
+	if c.Link == "memory" {
+		return min(100_000_000_000, math.MaxInt)
+	}
+	return 1_250_000_000
+}
+
+// megabits returns the bandwidth in Mbit/s.
+func (c *Config) megabits() float64 { return float64(c.Bandwidth) * 8 / 1e6 }
+
 // name is a part of a benchmark's name.
 func (c *Config) name() string {
 	signed := "off"
@@ -112,6 +119,9 @@ func (c *Config) name() string {
 	}
 	if c.Block != blockDefault {
 		name += fmt.Sprintf("/block=%d", c.Block)
+	}
+	if c.Bandwidth != c.bandwidthDefault() {
+		name += fmt.Sprintf("/bandwidth=%g", c.megabits())
 	}
 	if c.Slow != 0 {
 		name += fmt.Sprintf("/slow=%d", c.Slow)
@@ -134,8 +144,8 @@ func (c *Config) about() []string {
 	}
 	about := []string{
 		fmt.Sprintf("virtual time, a model: %d machines of %d cores, each step of work at a cost measured with probes on an AMD EPYC at 2.6 GHz", c.Replicas, c.Cores),
-		fmt.Sprintf("links: %v one way between replicas, %v to clients%s, up to a tenth more at random; %.1f Gbit/s out of each machine; the CPU costs of %s",
-			c.Delay, c.Near, within, float64(c.Bandwidth)*8/1e9, c.Link),
+		fmt.Sprintf("links: %v one way between replicas, %v to clients%s, up to a tenth more at random; %g Mbit/s out of each machine to the others; the CPU costs of %s",
+			c.Delay, c.Near, within, c.megabits(), c.Link),
 		log, signed,
 		fmt.Sprintf("an operation counts when f+1 replicas have sent the same result; a checkpoint every %d blocks", c.Interval),
 	}

@@ -206,6 +206,10 @@ func (s system) Counters() (sum benchmarks.Counters) {
 		r.spent.CPU = r.cpu.spent
 		sum = sum.Plus(r.spent)
 	}
+	for _, c := range s.w.clients {
+		s := c.own.Status().Stats
+		sum = sum.Plus(benchmarks.Counters{Sent: s.Sent, Repeated: s.Retransmitted})
+	}
 	return sum
 }
 

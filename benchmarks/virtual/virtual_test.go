@@ -98,6 +98,9 @@ func TestPrimaryFails(t *testing.T) {
 		r := play(t, virtual.Config{}, load)
 		require.Equal(t, r.Submitted, r.Acknowledged)
 		require.Equal(t, uint64(1), r.Fault.Views)
+		require.Equal(t, uint64(1), r.Views)
+		require.Positive(t, r.Cost.System.Repeated, "what the primary had been given")
+		require.Less(t, r.Cost.System.Repeated, r.Cost.System.Sent)
 		require.Greater(t, r.Fault.Gap, 750*time.Millisecond)
 		require.Less(t, r.Fault.Gap, 1500*time.Millisecond)
 	}

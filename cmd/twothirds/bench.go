@@ -21,13 +21,14 @@ import (
 
 // bench is one measurement with its output options.
 type bench struct {
-	load    benchmarks.Load
-	cluster cluster.Config
-	slow    int // replicas of class C
-	asJSON  bool
-	asBench bool
-	asLine  bool // one line instead of the full text, because there are several measurements
-	outDir  string
+	load     benchmarks.Load
+	cluster  cluster.Config
+	slow     int // replicas of class C
+	megabits int // per second, out of each machine of class C
+	asJSON   bool
+	asBench  bool
+	asLine   bool // one line instead of the full text, because there are several measurements
+	outDir   string
 }
 
 const regionsHelp = `--regions puts replicas and clients apart: 50ms is a region for each replica, 50 ms from all others one way, and
@@ -80,6 +81,7 @@ Exit status: 0 measured, 1 the check failed or the cluster did not start, 2 wron
   twothirds bench --rate 2000 --clients 64 --class A
   twothirds bench --replicas 4,7 --outstanding 1,8,64,256 --out results
   twothirds bench --regions world --clients-at virginia,sydney --clients 1 --outstanding 1 --signed
+  twothirds bench --class C --regions 50ms --bandwidth 100 --clients 64 --outstanding 128
   twothirds bench --class A --quota 0.25 --fault killed-primary --for 30s --out results
   twothirds bench --class C --clients 64 --rate 5000 --fault stopped-primary --for 9s --seed 1..20`,
 		Args: cobra.NoArgs,
@@ -112,6 +114,7 @@ func (b *bench) flags(cmd *cobra.Command) {
 	f.TextVar((*files.Size)(&c.State), "state", files.Size(0), "`size` of the application's state, such as 1GiB; operations write all over it (default none)")
 	number(cmd, &c.Quota, "quota", 0, 0, math.MaxFloat64, "cores that each process of class A may use (Linux, needs the right to make a control group)")
 	number(cmd, &b.slow, "slow", 0, 0, virtual.ReplicasMax, "replicas of class C that need 20 times as long for all they do and are 100 ms away from the others")
+	number(cmd, &b.megabits, "bandwidth", 0, 0, 10_000, "`Mbit/s` that each replica of class C can send to the others together (default 10000)")
 	number(cmd, &c.Procs, "procs", 0, 0, math.MaxInt, "GOMAXPROCS of each process of class A")
 	f.BoolVar(&b.asJSON, "json", false, "print the result as JSON")
 	f.BoolVar(&b.asBench, "bench", false, "print the result as a Go benchmark, for benchstat")
@@ -150,6 +153,9 @@ func (b *bench) measure(ctx context.Context) (*benchmarks.Result, error) {
 	}
 	if b.slow != 0 {
 		return nil, fmt.Errorf("%w: replicas are slow in class C alone", virtual.ErrConfig)
+	}
+	if b.megabits != 0 {
+		return nil, fmt.Errorf("%w: bandwidth is limited in class C alone", virtual.ErrConfig)
 	}
 	c, err := cluster.Start(ctx, b.cluster)
 	if err != nil {

@@ -28,6 +28,14 @@ func TestBenchInVirtualTime(t *testing.T) {
 	require.Equal(t, exitUsage, code)
 	require.Contains(t, stderr, "class C alone")
 
+	stdout, stderr, code = program(t, append(args, "--bandwidth", "20")...)
+	require.Zero(t, code, stderr)
+	require.Contains(t, stdout, "/bandwidth=20,")
+	require.Contains(t, stdout, "20 Mbit/s out of each machine")
+	_, stderr, code = program(t, "bench", "--bandwidth", "20")
+	require.Equal(t, exitUsage, code)
+	require.Contains(t, stderr, "class C alone")
+
 	_, stderr, code = program(t, append(args, "--procs", "2")...)
 	require.Equal(t, exitUsage, code)
 	require.Contains(t, stderr, "class C has no")
