@@ -241,5 +241,6 @@ func (cfg *Config) core(members *message.Members, root message.Point) core.Confi
 		Self: cfg.Self, Members: members, Root: root, Interval: cfg.Genesis.Interval, Window: message.Seq(cfg.Window),
 		BlockBytes: cfg.Genesis.Limits().PayloadBytes, BlockRequests: cfg.BlockRequests, PoolBytes: cfg.PoolBytes,
 		TimeoutFloor: lowest, TimeoutCap: highest, Sessions: cfg.Sessions, Recall: true, Again: cfg.Again,
+		Unsigned: cfg.Genesis.Unsigned,
 	}
 }

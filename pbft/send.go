@@ -81,6 +81,16 @@ func frameOf(k message.Kind, data []byte) transport.Frame {
 	return f
 }
 
+// frameOfCopy is frameOf for a message that may be a copy, which goes behind blocks and requests that are sent for the
+// first time (spec D2).
+func frameOfCopy(k message.Kind, kind core.Copy, data []byte) transport.Frame {
+	f := frameOf(k, data)
+	if kind != 0 {
+		f.Yields, f.Slot = true, uint64(kind)
+	}
+	return f
+}
+
 // send encodes each message once and queues it for its receivers. It never blocks; what a full queue drops is repeated
 // by S3 or pulled. A replica that has stopped sends nothing, not even proposals that need no sync (spec R3). Answers to
 // pulls are left to the server.
@@ -91,7 +101,7 @@ func (r *Replica) send(list []core.Outgoing) {
 	for i := range list {
 		o := &list[i]
 		if m, ok := o.Msg.(*message.Blocks); ok {
-			r.server.pass(o.To, m)
+			r.server.pass(o.To, m, o.Copy)
 			continue
 		}
 		frame, err := wire.Append(nil, o.Msg)
@@ -110,7 +120,7 @@ func (r *Replica) send(list []core.Outgoing) {
 // queue hands the frame of a message to the links of its receivers.
 func (r *Replica) queue(o *core.Outgoing, frame []byte) {
 	kind := o.Msg.Kind()
-	f := frameOf(kind, frame)
+	f := frameOfCopy(kind, o.Copy, frame)
 	if !o.All {
 		r.net.Send(r.keyOf(o.To), f)
 		return

@@ -35,8 +35,11 @@ type server struct {
 // reading causes few useless answers. A correct member that is slow asks again later than that (spec N9).
 const fullWait = 10 * clock.Millisecond
 
-// answer returns the answer to a pull.
-type answer func() (*message.Blocks, error)
+// answer is the answer to a pull, which may still have to be read from the log.
+type answer struct {
+	blocks func() (*message.Blocks, error)
+	copy   core.Copy
+}
 
 func newServer(r *Replica) *server {
 	s := &server{
@@ -51,13 +54,13 @@ func newServer(r *Replica) *server {
 // read answers pulls from the log.
 func (s *server) read(list []core.Serve) {
 	for _, q := range list {
-		s.put(q.To, func() (*message.Blocks, error) { return s.history.serve(q, answerBytes) })
+		s.put(q.To, answer{blocks: func() (*message.Blocks, error) { return s.history.serve(q, answerBytes) }})
 	}
 }
 
 // pass queues a complete answer.
-func (s *server) pass(to message.ReplicaID, m *message.Blocks) {
-	s.put(to, func() (*message.Blocks, error) { return m, nil })
+func (s *server) pass(to message.ReplicaID, m *message.Blocks, kind core.Copy) {
+	s.put(to, answer{func() (*message.Blocks, error) { return m, nil }, kind})
 }
 
 func (s *server) put(to message.ReplicaID, a answer) {
@@ -88,7 +91,7 @@ func (s *server) next() (to message.ReplicaID, a answer, ok bool) {
 		s.cond.Wait()
 	}
 	if s.Err() != nil {
-		return to, nil, false
+		return to, a, false
 	}
 	to = s.turns[0]
 	s.turns = slices.Delete(s.turns, 0, 1)
@@ -109,7 +112,7 @@ func (s *server) loop() error {
 			return nil
 		}
 		var frame []byte
-		m, err := a()
+		m, err := a.blocks()
 		if err == nil {
 			frame, err = wire.Append(nil, m)
 		}
@@ -120,7 +123,7 @@ func (s *server) loop() error {
 			s.log.Warn("cannot answer a pull", "of", to, "err", err)
 			continue
 		}
-		if !s.send(to, frameOf(message.KindBlocks, frame)) {
+		if !s.send(to, frameOfCopy(message.KindBlocks, a.copy, frame)) {
 			s.refused(to)
 		}
 	}

@@ -19,6 +19,7 @@ type replica struct {
 	signer crypto.Signer
 	cpu    processor
 	line   line
+	copies []waitingCopy      // for the line, the oldest first
 	away   time.Duration      // by which the others are further from it than from each other
 	heard  [][2]clock.Instant // from each other replica, by class: when the newest frame arrives
 
@@ -48,7 +49,7 @@ const turnMax = 512
 func (r *replica) config() core.Config {
 	return core.Config{
 		Self: r.id, Members: r.w.door.Members(), Root: r.w.root, Interval: message.Seq(r.w.cfg.Interval), BlockBytes: r.w.door.Limits().PayloadBytes,
-		Sessions: r.w.sessions(),
+		Sessions: r.w.sessions(), Unsigned: r.w.genesis.Unsigned,
 	}
 }
 
@@ -73,7 +74,7 @@ func (r *replica) boot(first bool) error {
 // die forgets all that a process has in memory. What no sync had covered is lost.
 func (r *replica) die() {
 	r.core = nil
-	r.inbox, r.executed, r.execQueue, r.answers = nil, nil, nil, nil
+	r.inbox, r.executed, r.execQueue, r.answers, r.copies = nil, nil, nil, nil, nil
 	r.turning, r.executing, r.tickAt, r.alarm = false, false, clock.Instant{}, clock.Instant{}
 	r.filter = verify.Filter{}
 	r.disk.die()

@@ -1,6 +1,7 @@
 package virtual
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
@@ -72,27 +73,62 @@ func (r *replica) sending(list []core.Outgoing) (cost time.Duration) {
 	return cost + time.Duration(written)*c.Wake
 }
 
-// send puts messages on the line. Those to one replica arrive in their order within their class.
+// send puts messages on the line. Those to one replica arrive in their order within their class, but for copies.
 func (r *replica) send(list []core.Outgoing) {
 	for i := range list {
-		m := list[i].Msg
-		p := &packet{from: r, msg: m, bytes: r.w.measure(m)}
-		behind := m.Kind().Bulk()
-		class := 0
-		if behind {
-			class = 1
-		}
-		r.receivers(&list[i], func(to *replica) {
-			if r.loses() {
-				return
+		o := &list[i]
+		p := &packet{from: r, msg: o.Msg, bytes: r.w.measure(o.Msg)}
+		r.receivers(o, func(to *replica) {
+			switch {
+			case r.loses():
+			case o.Copy != 0:
+				r.queueCopy(waitingCopy{to, o.Copy, p})
+			default:
+				r.transmit(to, p)
 			}
-			r.spent.WireBytes += uint64(p.bytes)
-			r.frames++
-			at := r.line.depart(r.w.now, p.bytes, r.w.cfg.Bandwidth, behind).Add(r.w.between(r, to, p.bytes))
-			last := &to.heard[r.at][class]
-			*last = latest(*last, at)
-			r.w.later(*last, func() { to.hear(p) })
 		})
+	}
+}
+
+// transmit has a packet leave once the line has sent what it has of its class.
+func (r *replica) transmit(to *replica, p *packet) {
+	behind, class := p.msg.Kind().Bulk(), 0
+	if behind {
+		class = 1
+	}
+	r.spent.WireBytes += uint64(p.bytes)
+	r.frames++
+	at := r.line.depart(r.w.now, p.bytes, r.w.cfg.Bandwidth, behind).Add(r.w.between(r, to, p.bytes))
+	last := &to.heard[r.at][class]
+	*last = latest(*last, at)
+	r.w.later(*last, func() { to.hear(p) })
+}
+
+// waitingCopy is a packet that leaves when the line has nothing else to send (see core.Copy).
+type waitingCopy struct {
+	to     *replica
+	kind   core.Copy
+	packet *packet
+}
+
+func (r *replica) queueCopy(c waitingCopy) {
+	if i := slices.IndexFunc(r.copies, func(old waitingCopy) bool { return old.to == c.to && old.kind == c.kind }); i >= 0 {
+		r.copies[i] = c
+		return
+	}
+	if r.copies = append(r.copies, c); len(r.copies) == 1 {
+		r.sendCopies()
+	}
+}
+
+// sendCopies sends the copies that wait, each when the line is free.
+func (r *replica) sendCopies() {
+	for ; len(r.copies) > 0; r.copies = r.copies[1:] {
+		if r.line.bulk.After(r.w.now) {
+			r.w.later(r.line.bulk, r.sendCopies)
+			return
+		}
+		r.transmit(r.copies[0].to, r.copies[0].packet)
 	}
 }
 

@@ -33,6 +33,8 @@ type Config struct {
 
 	Sessions session.Config // of the replicated table; Replies is ignored
 
+	Unsigned bool // clients do not sign their requests, so only they themselves can send them (spec X6)
+
 	Again uint64 // how often the application was mended on all members (spec C6)
 
 	// Recall has this replica stop for good when others show a vote of its own that it has forgotten (spec R6). Twins

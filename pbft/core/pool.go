@@ -160,7 +160,7 @@ func (c *Core) addIfRoom(r *message.Request, direct, privileged bool) *pending {
 		c.drop(DropPoolFull)
 		return nil
 	}
-	if direct {
+	if direct && p.forwardable(r) {
 		p.fresh = append(p.fresh, *r)
 	}
 	return p.add(r, direct, c.now)
@@ -330,57 +330,8 @@ func (p *pool) proposeAgain(x *pending) {
 			p.enqueue(p.clients[x.req.Client], x)
 		}
 	}
-	if (x.direct || len(p.fresh) == 0) && len(p.fresh) < requestsMax {
+	if (x.direct || len(p.fresh) == 0) && len(p.fresh) < requestsMax && p.forwardable(&x.req) {
 		p.fresh = append(p.fresh, x.req)
-	}
-}
-
-// requestsMax and requestsBytes bound what one REQUESTS message passes on, so that it fits into a frame.
-const (
-	requestsMax   = 1024
-	requestsBytes = 1 << 20
-)
-
-// portion returns how many requests at the front of a list fit into one message; one always does.
-func portion(list []message.Request) int {
-	n, size := 0, 0
-	for n < min(len(list), requestsMax) {
-		if size += list[n].Size() + 4; size > requestsBytes && n > 0 {
-			break
-		}
-		n++
-	}
-	return n
-}
-
-// flushRequests passes what came since the last turn on to the primary (spec T1).
-func (c *Core) flushRequests() {
-	p := &c.pool
-	to := c.primary(max(c.view, c.target))
-	for len(p.fresh) > 0 && to != c.self {
-		n := portion(p.fresh)
-		c.send(to, &message.Requests{List: p.fresh[:n:n]})
-		p.fresh = p.fresh[n:]
-	}
-	p.fresh = nil
-}
-
-// forwardOldest sends the oldest pending requests of the own clients, and the oldest of all, to everyone once half of
-// the timeout is gone, so that others suspect the primary too (spec T1). The oldest of all is among them because the
-// replica that forwarded it may have died since, and the primary may have had no room for it.
-func (c *Core) forwardOldest() {
-	p := &c.pool
-	var list []message.Request
-	if x := p.oldest(); x != nil {
-		c.noteOverdue(c.self, &x.req)
-	}
-	for e := p.byAge.Front(); e != nil && len(list) < requestsMax; e = e.Next() {
-		if x := e.Value.(*pending); x.direct || len(list) == 0 {
-			list = append(list, x.req)
-		}
-	}
-	if len(list) > 0 {
-		c.broadcast(&message.Requests{List: list[:portion(list)], Overdue: true})
 	}
 }
 

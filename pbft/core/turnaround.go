@@ -1,9 +1,6 @@
 package core
 
-import (
-	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/pbft/message"
-)
+import "github.com/twothirds-bft/twothirds/clock"
 
 // turnaround holds the primary to proposing soon what waits here while it has room for it (spec T4). Requests that wait
 // are forwarded to it once more after half of the bound; only those make it late.
@@ -169,37 +166,4 @@ func (c *Core) oldestWaiting() *pending {
 		}
 	}
 	return nil
-}
-
-// forwardedToAll is how many of the own clients' requests forwardWaiting sends to all members, so that those know of
-// them; the primary gets as many as fit into a message.
-const forwardedToAll = 64
-
-// forwardWaiting sends the requests that are in no block once more: some of the own clients' to all, so that others
-// know of them too, the rest to the primary alone.
-func (c *Core) forwardWaiting() {
-	var all, rest []message.Request
-	size := 0
-	for e := c.pool.byAge.Front(); e != nil && len(all)+len(rest) < requestsMax; e = e.Next() {
-		x := e.Value.(*pending)
-		if x.flight != 0 {
-			continue
-		}
-		if size += x.req.Size() + 4; size > requestsBytes && len(all)+len(rest) > 0 {
-			break
-		}
-		x.forwarded = c.now
-		if x.direct && len(all) < forwardedToAll {
-			all = append(all, x.req)
-		} else {
-			rest = append(rest, x.req)
-		}
-	}
-	c.timing.turnaround.forwarded = c.now
-	if len(all) > 0 {
-		c.broadcast(&message.Requests{List: all})
-	}
-	if len(rest) > 0 {
-		c.send(c.primary(c.view), &message.Requests{List: rest})
-	}
 }

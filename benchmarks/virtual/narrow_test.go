@@ -1,0 +1,30 @@
+package virtual_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/benchmarks/regions"
+	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
+)
+
+// Clients hand in 2 MB at once, which the primary takes longer than a timeout to send to three others. Meanwhile those
+// pull the blocks that they have heard of, and requests are forwarded. All that waits behind the blocks, so the line
+// carries little else, and the primary keeps its view (spec D2, T1).
+func TestNarrowLinesCarryBlocks(t *testing.T) {
+	for _, c := range []struct {
+		megabits int
+		signed   bool
+	}{{50, false}, {100, false}, {100, true}} {
+		t.Run(fmt.Sprintf("%d Mbit, signed %v", c.megabits, c.signed), func(t *testing.T) {
+			cfg := virtual.Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: c.megabits * 1e6 / 8, Signed: c.signed}
+			r := play(t, cfg, benchmarks.Load{Clients: 64, Outstanding: 128, Payload: 256, For: 8 * time.Second})
+			require.Zero(t, r.Views)
+			require.Greater(t, r.PerSec*3*256, 0.85*float64(cfg.Bandwidth), "operations a second: %.0f", r.PerSec)
+		})
+	}
+}

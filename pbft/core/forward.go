@@ -1,0 +1,122 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// requestsMax and requestsBytes bound what one REQUESTS message passes on, so that it fits into a frame.
+const (
+	requestsMax   = 1024
+	requestsBytes = 1 << 20
+)
+
+// portion returns how many requests at the front of a list fit into one message; one always does.
+func portion(list []message.Request) int {
+	n, size := 0, 0
+	for n < min(len(list), requestsMax) {
+		if size += list[n].Size() + 4; size > requestsBytes && n > 0 {
+			break
+		}
+		n++
+	}
+	return n
+}
+
+// flushRequests passes what came since the last turn on to the primary (spec T1).
+func (c *Core) flushRequests() {
+	p := &c.pool
+	to := c.primary(max(c.view, c.target))
+	for len(p.fresh) > 0 && to != c.self {
+		n := portion(p.fresh)
+		c.send(to, &message.Requests{List: p.fresh[:n:n]})
+		p.fresh = p.fresh[n:]
+	}
+	p.fresh = nil
+}
+
+// forwardable reports whether other members take a request from this one. Where clients do not sign they take only its
+// own, and refuse a message that has any other (spec X6).
+func (p *pool) forwardable(r *message.Request) bool {
+	return !p.cfg.Unsigned || r.Client == p.cfg.Members.At(p.cfg.Members.Index(p.cfg.Self)).Key
+}
+
+// forwardOldest forwards the oldest pending requests of the own clients, and the oldest of all, once half of the
+// timeout is gone, so that others suspect the primary too (spec T1). The oldest of all is among them because the
+// replica that forwarded it may have died since, and the primary may have had no room for it.
+func (c *Core) forwardOldest() {
+	p := &c.pool
+	if x := p.oldest(); x != nil {
+		c.noteOverdue(c.self, &x.req)
+	}
+	var f forwarding
+	for e := p.byAge.Front(); e != nil; e = e.Next() {
+		if x := e.Value.(*pending); (x.direct || len(f.all) == 0) && !f.add(x, true) {
+			break
+		}
+	}
+	c.forwardAgain(&f, true)
+}
+
+// forwardedToAll is how many of the own clients' requests forwardWaiting sends to all members.
+const forwardedToAll = 64
+
+// forwardWaiting sends the requests that are in no block once more: some of the own clients' to all, so that others
+// know of them too, the rest to the primary alone (spec T4).
+func (c *Core) forwardWaiting() {
+	var f forwarding
+	for e := c.pool.byAge.Front(); e != nil; e = e.Next() {
+		x := e.Value.(*pending)
+		if x.flight != 0 {
+			continue
+		}
+		if !f.add(x, x.direct && len(f.all) < forwardedToAll) {
+			break
+		}
+		x.forwarded = c.now
+	}
+	c.timing.turnaround.forwarded = c.now
+	c.forwardAgain(&f, false)
+}
+
+// forwarding collects requests that are forwarded once more, as many as fit into one message.
+type forwarding struct {
+	all, rest []message.Request // for all members, and for the primary alone
+	bytes     int               // of both
+}
+
+// toAllBytes bounds the requests that go to all members. A few are enough for them to suspect a primary that leaves
+// requests out. If they wait because links are full, more would take the place of blocks there (ADR 031).
+const toAllBytes = 64 << 10
+
+// add reports whether there was room for a request. The first one always fits. One that does not go to all is left out
+// if a block holds it, for then the primary has it.
+func (f *forwarding) add(x *pending, toAll bool) bool {
+	n, bytes := len(f.all)+len(f.rest), f.bytes+x.req.Size()+4
+	switch {
+	case n > 0 && (n == requestsMax || bytes > requestsBytes):
+		return false
+	case toAll && (len(f.all) == 0 || bytes <= toAllBytes):
+		f.all, f.bytes = append(f.all, x.req), bytes
+	case x.flight == 0:
+		f.rest, f.bytes = append(f.rest, x.req), bytes
+	}
+	return true
+}
+
+// forwardAgain sends what was collected. What is overdue is not marked as a copy: it has to arrive however full a link
+// is, or a suspicion might stay a lone one (spec Lemma 10).
+func (c *Core) forwardAgain(f *forwarding, overdue bool) {
+	refused := func(r message.Request) bool { return !c.pool.forwardable(&r) }
+	switch all := slices.DeleteFunc(f.all, refused); {
+	case len(all) == 0:
+	case overdue:
+		c.broadcast(&message.Requests{List: all, Overdue: true})
+	default:
+		c.out.Send = append(c.out.Send, Outgoing{All: true, Msg: &message.Requests{List: all}, Copy: CopyWaiting})
+	}
+	if rest := slices.DeleteFunc(f.rest, refused); len(rest) > 0 {
+		c.sendCopy(c.primary(max(c.view, c.target)), &message.Requests{List: rest}, CopyRequests)
+	}
+}

@@ -1,0 +1,50 @@
+package core_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// copies returns the first message of each kind of copy that a replica has let go.
+func (h *host) copies() map[core.Copy]core.Outgoing {
+	first := map[core.Copy]core.Outgoing{}
+	for _, o := range h.sent {
+		if _, ok := first[o.Copy]; !ok && o.Copy != 0 {
+			first[o.Copy] = o
+		}
+	}
+	return first
+}
+
+// "up to 64 KB of them to all, the others to the primary" (spec T1, T4): who waits because links are full does not fill
+// them further, and a primary that lost what it was given gets all of it again.
+func TestFewRequestsAreForwardedToAll(t *testing.T) {
+	s := play(t, "new n=4 interval=16", "submit 0 a", "run in=1s", "mute *->* REQUESTS")
+	h, list := s.hosts[1], make([]message.Request, 10)
+	for i := range list {
+		list[i] = s.operation("a", message.SessionID{Seq: 1}, uint64(i+1))
+		list[i].Op = make([]byte, 20<<10)
+		require.NoError(t, s.door.SignRequest(s.names.signers[list[i].Client], &list[i]))
+	}
+	v, err := s.door.VerifyClient(list[0].Client, &message.Requests{List: list})
+	require.NoError(t, err)
+	h.core.Step(h.now, v)
+	h.turn()
+	require.Empty(t, h.copies(), "the first sending is no copy")
+
+	s.play(t, "run in=300ms")
+	copies := h.copies()
+	require.Contains(t, h.sent, core.Outgoing{All: true, Msg: &message.Requests{List: list[:3], Overdue: true}})
+	require.Equal(t, core.Outgoing{All: true, Msg: &message.Requests{List: list[:3]}, Copy: core.CopyWaiting}, copies[core.CopyWaiting])
+	require.Equal(t, core.Outgoing{To: 0, Msg: &message.Requests{List: list[3:]}, Copy: core.CopyRequests}, copies[core.CopyRequests])
+}
+
+// A body that is pulled may only be late, so the answer is a copy (spec N9, D2).
+func TestAnswersForUndecidedBlocksAreCopies(t *testing.T) {
+	s := play(t, "new n=4 interval=16", "run in=1s", "mute 0->* BODY", "submit 0 a", "run in=200ms", "expect all decided=1")
+	require.IsType(t, &message.Blocks{}, s.hosts[0].copies()[core.CopyBlocks].Msg)
+}

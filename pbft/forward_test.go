@@ -1,0 +1,60 @@
+package pbft_test
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/wire"
+	"github.com/twothirds-bft/twothirds/transport"
+)
+
+// Where clients do not sign, members take only a replica's own requests from it (spec X6). So it does not forward those
+// of its clients, which would be refused together with its own in the same message.
+func TestUnsignedRequestsAreNotForwarded(t *testing.T) {
+	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
+		c.startAll()
+		r := newRemote(t, c)
+		session := r.open(0)
+		c.submit(2, "opens its session")
+		c.cut(0)
+		r.send(2, message.Request{Session: session, Number: 1, Op: []byte("of a client")})
+		synctest.Wait()
+		c.submit(2, "own") // the others hear of it, and the view changes
+		for i, replica := range c.reps {
+			require.Zero(t, replica.Status().Frames.Refused, "replica %d", i)
+		}
+	})
+}
+
+// Blocks that are pulled and requests that are forwarded again wait behind first sendings, and only the newest of them
+// (spec D2).
+func TestCopiesYield(t *testing.T) {
+	var mu sync.Mutex
+	slots := map[message.Kind]uint64{}
+	tune := slow(func(_ message.ReplicaID, _ transport.Peer, f transport.Frame) time.Duration {
+		m, err := wire.Decode(f.Data)
+		if err != nil || f.Class != transport.Bulk {
+			return 0
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if f.Yields {
+			slots[m.Kind()] = f.Slot
+		}
+		return 400 * time.Millisecond
+	})
+	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
+		c.startAll()
+		c.rest() // T4 says nothing until round trips are known
+		c.submit(1, "one")
+		c.rest()
+		require.Len(t, slots, 2)
+		require.NotZero(t, slots[message.KindBlocks])
+		require.NotZero(t, slots[message.KindRequests])
+	})
+}
