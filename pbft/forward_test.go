@@ -1,6 +1,7 @@
 package pbft_test
 
 import (
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -50,8 +51,11 @@ func TestCopiesYield(t *testing.T) {
 	})
 	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
 		c.startAll()
-		c.rest() // T4 says nothing until round trips are known
-		c.submit(1, "one")
+		var wg sync.WaitGroup
+		for range 3 { // more than goes to all
+			wg.Go(func() { c.submit(1, strings.Repeat("a", 40<<10)) })
+		}
+		wg.Wait()
 		c.rest()
 		require.Len(t, slots, 2)
 		require.NotZero(t, slots[message.KindBlocks])

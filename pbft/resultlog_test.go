@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -128,6 +129,51 @@ func TestLastResultsBeforeAStopStay(t *testing.T) {
 		c.tune = sell("2222")
 		_, err := pbft.Start(c.config(1, false))
 		require.ErrorContains(t, err, `("raise"): clients were told "refused", this program says "price 1"`)
+	})
+}
+
+// panickingLog calls a function at each write once it has one, and panics.
+type panickingLog struct {
+	storage.Log
+	before atomic.Pointer[func()]
+}
+
+func (l *panickingLog) Write(recs []storage.Record) error {
+	if f := l.before.Load(); f != nil {
+		(*f)()
+		panic("broken")
+	}
+	return l.Log.Write(recs)
+}
+
+// A log that has failed is not given the last results, however it failed (spec R3, X9).
+func TestNoLastResultsForAFailedLog(t *testing.T) {
+	app, log := &failingShop{shop: shop{version: "1"}}, &panickingLog{}
+	tune := func(cfg *pbft.Config) {
+		if sell("1111")(cfg); cfg.Self == 1 {
+			log.Log, cfg.Log, cfg.Application = cfg.Log, log, app
+		}
+	}
+	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
+		app.goOn = make(chan struct{})
+		c.startAll()
+		told := make(chan struct{})
+		go func() {
+			defer close(told)
+			_, _ = c.reps[1].Submit(t.Context(), []byte("raise"))
+		}()
+		c.rest()
+		writes := 0
+		log.before.Store(new(func() {
+			if writes++; writes == 1 {
+				close(app.goOn)
+				<-told
+			}
+		}))
+		c.submit(0, "read")
+		<-c.reps[1].Done()
+		require.ErrorContains(t, c.reps[1].Err(), "broken")
+		require.Equal(t, 1, writes)
 	})
 }
 

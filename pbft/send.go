@@ -67,7 +67,7 @@ func (r *Replica) keyOf(id message.ReplicaID) transport.Peer {
 }
 
 // frameOf chooses the queue and the slot of a frame. Votes give way to newer ones of their kind; bodies, answers and
-// requests go behind them, and parts of snapshots behind all else (spec D1, D2).
+// requests go behind them, and parts of snapshots behind those (spec D1, D2).
 func frameOf(k message.Kind, data []byte) transport.Frame {
 	f := transport.Frame{Data: data}
 	switch k {
@@ -81,13 +81,9 @@ func frameOf(k message.Kind, data []byte) transport.Frame {
 	return f
 }
 
-// frameOfCopy is frameOf for a message that may be a copy, which goes behind blocks and requests that are sent for the
-// first time (spec D2).
-func frameOfCopy(k message.Kind, kind core.Copy, data []byte) transport.Frame {
-	f := frameOf(k, data)
-	if kind != 0 {
-		f.Yields, f.Slot = true, uint64(kind)
-	}
+// asCopy has a frame wait behind first sendings, and give way to a newer copy of its kind (spec D2).
+func asCopy(k message.Kind, f transport.Frame) transport.Frame {
+	f.Yields, f.Slot = true, uint64(k)
 	return f
 }
 
@@ -120,7 +116,10 @@ func (r *Replica) send(list []core.Outgoing) {
 // queue hands the frame of a message to the links of its receivers.
 func (r *Replica) queue(o *core.Outgoing, frame []byte) {
 	kind := o.Msg.Kind()
-	f := frameOfCopy(kind, o.Copy, frame)
+	f := frameOf(kind, frame)
+	if o.Copy {
+		f = asCopy(kind, f)
+	}
 	if !o.All {
 		r.net.Send(r.keyOf(o.To), f)
 		return

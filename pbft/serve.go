@@ -28,17 +28,24 @@ type server struct {
 	cond    *sync.Cond
 	waiting map[message.ReplicaID][]answer
 	turns   []message.ReplicaID                 // members with waiting pulls, the next one first
-	full    map[message.ReplicaID]clock.Instant // members that get no answer until then, see fullWait
+	full    map[message.ReplicaID]clock.Instant // members that get no answer until then, see fullWait and copyRate
 }
 
 // fullWait is how long a member gets no answer after its queue refused one. So a member that sends pulls without
 // reading causes few useless answers. A correct member that is slow asks again later than that (spec N9).
 const fullWait = 10 * clock.Millisecond
 
+// Copies replace each other, so they never fill the queue of a member that does not read. What it can have this replica
+// encode in vain is bounded by their rate: bytes a second, after as many at once as that allows in copyBurst.
+const (
+	copyRate  = 64 << 20
+	copyBurst = 250 * clock.Millisecond
+)
+
 // answer is the answer to a pull, which may still have to be read from the log.
 type answer struct {
 	blocks func() (*message.Blocks, error)
-	copy   core.Copy
+	copy   bool // see core.Outgoing
 }
 
 func newServer(r *Replica) *server {
@@ -59,8 +66,8 @@ func (s *server) read(list []core.Serve) {
 }
 
 // pass queues a complete answer.
-func (s *server) pass(to message.ReplicaID, m *message.Blocks, kind core.Copy) {
-	s.put(to, answer{func() (*message.Blocks, error) { return m, nil }, kind})
+func (s *server) pass(to message.ReplicaID, m *message.Blocks, isCopy bool) {
+	s.put(to, answer{func() (*message.Blocks, error) { return m, nil }, isCopy})
 }
 
 func (s *server) put(to message.ReplicaID, a answer) {
@@ -123,7 +130,12 @@ func (s *server) loop() error {
 			s.log.Warn("cannot answer a pull", "of", to, "err", err)
 			continue
 		}
-		if !s.send(to, frameOfCopy(message.KindBlocks, a.copy, frame)) {
+		f := frameOf(message.KindBlocks, frame)
+		if a.copy {
+			f = asCopy(message.KindBlocks, f)
+			s.charge(to, len(frame))
+		}
+		if !s.send(to, f) {
 			s.refused(to)
 		}
 	}
@@ -133,6 +145,17 @@ func (s *server) refused(to message.ReplicaID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.full[to] = s.clock.Now().Add(fullWait)
+}
+
+// charge counts a copy against the rate at which a member gets them.
+func (s *server) charge(to message.ReplicaID, bytes int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	from := s.clock.Now().Add(-copyBurst)
+	if s.full[to].After(from) {
+		from = s.full[to]
+	}
+	s.full[to] = from.Add(clock.Duration(bytes) * clock.Second / copyRate)
 }
 
 // answerBytes bounds the payload in one answer to a pull.

@@ -2,6 +2,7 @@ package pbft_test
 
 import (
 	"io"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -132,6 +133,38 @@ func TestNoAnswersForFullLinks(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		require.Equal(t, 3, made)
+	})
+}
+
+// Copies replace each other in the queue of a member that does not read, and never fill it. Few are made for nothing
+// all the same (spec D2).
+func TestCopiesHaveARate(t *testing.T) {
+	recorder, made := newRecorder(), 0
+	recorder.hear = func(l sentMessage) bool {
+		if _, ok := l.msg.(*message.Blocks); ok {
+			made++
+		}
+		return true
+	}
+	inBubble(t, 4, recorder.on(0), func(t *testing.T, c *cluster) {
+		for i := range 3 {
+			c.start(i, true)
+		}
+		for range 8 {
+			c.submit(0, strings.Repeat("a", 63<<10))
+		}
+		a := c.asker()
+		id, _, err := c.genesis.Cluster()
+		require.NoError(t, err)
+		for range 2 {
+			c.rest()
+			made = 0
+			for range 100 {
+				a.ask(&message.Fetch{From: message.Root(id), Want: c.reps[0].Status().Decided, Bodies: true})
+				synctest.Wait()
+			}
+			require.InDelta(t, 32, made, 1, "16 MiB at once")
+		}
 	})
 }
 

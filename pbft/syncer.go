@@ -39,6 +39,7 @@ type syncer struct {
 	times   syncTimes
 	busy    *replies // to requests that there is no room for
 	cutting logCut
+	sound   bool // it has ended, and not because the log failed or panicked
 }
 
 // queueMax bounds the outputs that wait for the disk; then the loop waits, and with it the inbox.
@@ -147,6 +148,7 @@ func (s *syncer) run() error {
 		s.cond.Broadcast()
 		s.mu.Unlock()
 		if len(batch) == 0 {
+			s.sound = true
 			return nil
 		}
 		sync = sync || len(tables) > 0
@@ -158,6 +160,7 @@ func (s *syncer) run() error {
 			s.written(sync)
 		}
 		if fault := batch[len(batch)-1].Fault; fault != nil {
+			s.sound = true
 			s.flush()
 			return fault
 		}
@@ -168,7 +171,7 @@ func (s *syncer) run() error {
 // no client is told anything any more (spec X9). A log that has failed is left alone (spec R3).
 func (s *syncer) finish() error {
 	recs := s.results.take()
-	if len(recs) == 0 || errors.Is(s.r.Err(), ErrDurability) {
+	if len(recs) == 0 || !s.sound {
 		return nil
 	}
 	return claim(s.r.cfg.Log, recs...)

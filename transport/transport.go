@@ -34,7 +34,8 @@ type Frame struct {
 	Slot uint64
 
 	// Yields puts a Bulk frame behind all that do not yield, also later ones, until its first slice has left. It is for
-	// what nobody waits for, or may have by then. An endpoint may ignore it.
+	// what is not urgent, and for what the peer has probably been sent already. Frames that yield have slots of their
+	// own. An endpoint may ignore it.
 	Yields bool
 
 	// Data is the message, 1 to Limits.FrameBytesMax bytes. It belongs to the endpoint after Send, which never modifies

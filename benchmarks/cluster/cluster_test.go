@@ -59,6 +59,7 @@ func TestKinds(t *testing.T) {
 			c := start(t, cfg)
 			r := run(t, c, benchmarks.Load{Clients: 3, Outstanding: 4, Payload: 100, For: 300 * time.Millisecond})
 			s, n := c.Counters(), uint64(c.Replicas())
+			require.Positive(t, s.Sent)
 			require.Positive(t, s.Signed)
 			require.Positive(t, s.Blocks)
 			require.GreaterOrEqual(t, s.Executed, r.Acknowledged, "by one replica at least, and as a rule by all")

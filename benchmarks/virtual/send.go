@@ -81,8 +81,8 @@ func (r *replica) send(list []core.Outgoing) {
 		r.receivers(o, func(to *replica) {
 			switch {
 			case r.loses():
-			case o.Copy != 0:
-				r.queueCopy(waitingCopy{to, o.Copy, p})
+			case o.Copy:
+				r.queueCopy(waitingCopy{to, p})
 			default:
 				r.transmit(to, p)
 			}
@@ -104,15 +104,15 @@ func (r *replica) transmit(to *replica, p *packet) {
 	r.w.later(*last, func() { to.hear(p) })
 }
 
-// waitingCopy is a packet that leaves when the line has nothing else to send (see core.Copy).
+// waitingCopy is a packet that leaves when the line has nothing else to send (see core.Outgoing).
 type waitingCopy struct {
 	to     *replica
-	kind   core.Copy
 	packet *packet
 }
 
 func (r *replica) queueCopy(c waitingCopy) {
-	if i := slices.IndexFunc(r.copies, func(old waitingCopy) bool { return old.to == c.to && old.kind == c.kind }); i >= 0 {
+	older := func(old waitingCopy) bool { return old.to == c.to && old.packet.msg.Kind() == c.packet.msg.Kind() }
+	if i := slices.IndexFunc(r.copies, older); i >= 0 {
 		r.copies[i] = c
 		return
 	}

@@ -31,8 +31,8 @@ type need struct {
 }
 
 // pulls is what this replica asks its peers for (spec N9): off the critical path, each time another peer. Each kind of
-// need has its own clock: what cannot be met, or was made up by a liar, holds up nothing else. A pull has one answer,
-// however late it comes (spec D1).
+// need has its own clock: what cannot be met, or was made up by a liar, holds up nothing else. A pull has one answer at
+// most, however late it comes (spec D1).
 type pulls struct {
 	kinds [needKinds]pulling
 	asks  []ask // by member

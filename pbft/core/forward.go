@@ -1,10 +1,6 @@
 package core
 
-import (
-	"slices"
-
-	"github.com/twothirds-bft/twothirds/pbft/message"
-)
+import "github.com/twothirds-bft/twothirds/pbft/message"
 
 // requestsMax and requestsBytes bound what one REQUESTS message passes on, so that it fits into a frame.
 const (
@@ -45,6 +41,9 @@ func (p *pool) forwardable(r *message.Request) bool {
 // forwardOldest forwards the oldest pending requests of the own clients, and the oldest of all, once half of the
 // timeout is gone, so that others suspect the primary too (spec T1). The oldest of all is among them because the
 // replica that forwarded it may have died since, and the primary may have had no room for it.
+//
+// The overdue message is not marked as a copy: however full a link is, it has to arrive, or a suspicion might stay a
+// lone one (proof.md, Lemma 10).
 func (c *Core) forwardOldest() {
 	p := &c.pool
 	if x := p.oldest(); x != nil {
@@ -52,18 +51,25 @@ func (c *Core) forwardOldest() {
 	}
 	var f forwarding
 	for e := p.byAge.Front(); e != nil; e = e.Next() {
-		if x := e.Value.(*pending); (x.direct || len(f.all) == 0) && !f.add(x, true) {
+		x := e.Value.(*pending)
+		if (x.direct || len(f.all) == 0) && p.forwardable(&x.req) && !f.add(x, true) {
 			break
 		}
 	}
-	c.forwardAgain(&f, true)
+	if len(f.all) > 0 {
+		c.broadcast(&message.Requests{List: f.all, Overdue: true})
+	}
+	if len(f.rest) > 0 {
+		c.sendCopy(c.primary(max(c.view, c.target)), &message.Requests{List: f.rest})
+	}
 }
 
 // forwardedToAll is how many of the own clients' requests forwardWaiting sends to all members.
 const forwardedToAll = 64
 
 // forwardWaiting sends the requests that are in no block once more: some of the own clients' to all, so that others
-// know of them too, the rest to the primary alone (spec T4).
+// know of them too, the rest to the primary alone (spec T4). They are not marked as copies, which may wait for long or
+// be replaced: the primary is judged by how soon it proposes them.
 func (c *Core) forwardWaiting() {
 	var f forwarding
 	for e := c.pool.byAge.Front(); e != nil; e = e.Next() {
@@ -71,19 +77,24 @@ func (c *Core) forwardWaiting() {
 		if x.flight != 0 {
 			continue
 		}
-		if !f.add(x, x.direct && len(f.all) < forwardedToAll) {
+		if c.pool.forwardable(&x.req) && !f.add(x, x.direct && len(f.all) < forwardedToAll) {
 			break
 		}
 		x.forwarded = c.now
 	}
 	c.timing.turnaround.forwarded = c.now
-	c.forwardAgain(&f, false)
+	if len(f.all) > 0 {
+		c.broadcast(&message.Requests{List: f.all})
+	}
+	if len(f.rest) > 0 {
+		c.send(c.primary(c.view), &message.Requests{List: f.rest})
+	}
 }
 
 // forwarding collects requests that are forwarded once more, as many as fit into one message.
 type forwarding struct {
-	all, rest []message.Request // for all members, and for the primary alone
-	bytes     int               // of both
+	all, rest           []message.Request // for all members, and for the primary alone
+	allBytes, restBytes int
 }
 
 // toAllBytes bounds the requests that go to all members. A few are enough for them to suspect a primary that leaves
@@ -93,30 +104,14 @@ const toAllBytes = 64 << 10
 // add reports whether there was room for a request. The first one always fits. One that does not go to all is left out
 // if a block holds it, for then the primary has it.
 func (f *forwarding) add(x *pending, toAll bool) bool {
-	n, bytes := len(f.all)+len(f.rest), f.bytes+x.req.Size()+4
+	n, size := len(f.all)+len(f.rest), x.req.Size()+4
 	switch {
-	case n > 0 && (n == requestsMax || bytes > requestsBytes):
+	case n > 0 && (n == requestsMax || f.allBytes+f.restBytes+size > requestsBytes):
 		return false
-	case toAll && (len(f.all) == 0 || bytes <= toAllBytes):
-		f.all, f.bytes = append(f.all, x.req), bytes
+	case toAll && (len(f.all) == 0 || f.allBytes+size <= toAllBytes):
+		f.all, f.allBytes = append(f.all, x.req), f.allBytes+size
 	case x.flight == 0:
-		f.rest, f.bytes = append(f.rest, x.req), bytes
+		f.rest, f.restBytes = append(f.rest, x.req), f.restBytes+size
 	}
 	return true
-}
-
-// forwardAgain sends what was collected. What is overdue is not marked as a copy: it has to arrive however full a link
-// is, or a suspicion might stay a lone one (spec Lemma 10).
-func (c *Core) forwardAgain(f *forwarding, overdue bool) {
-	refused := func(r message.Request) bool { return !c.pool.forwardable(&r) }
-	switch all := slices.DeleteFunc(f.all, refused); {
-	case len(all) == 0:
-	case overdue:
-		c.broadcast(&message.Requests{List: all, Overdue: true})
-	default:
-		c.out.Send = append(c.out.Send, Outgoing{All: true, Msg: &message.Requests{List: all}, Copy: CopyWaiting})
-	}
-	if rest := slices.DeleteFunc(f.rest, refused); len(rest) > 0 {
-		c.sendCopy(c.primary(max(c.view, c.target)), &message.Requests{List: rest}, CopyRequests)
-	}
 }

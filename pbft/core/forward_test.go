@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,15 +10,9 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// copies returns the first message of each kind of copy that a replica has let go.
-func (h *host) copies() map[core.Copy]core.Outgoing {
-	first := map[core.Copy]core.Outgoing{}
-	for _, o := range h.sent {
-		if _, ok := first[o.Copy]; !ok && o.Copy != 0 {
-			first[o.Copy] = o
-		}
-	}
-	return first
+// copies returns the copies that a replica has let go.
+func (h *host) copies() []core.Outgoing {
+	return slices.DeleteFunc(slices.Clone(h.sent), func(o core.Outgoing) bool { return !o.Copy })
 }
 
 // "up to 64 KB of them to all, the others to the primary" (spec T1, T4): who waits because links are full does not fill
@@ -37,14 +32,15 @@ func TestFewRequestsAreForwardedToAll(t *testing.T) {
 	require.Empty(t, h.copies(), "the first sending is no copy")
 
 	s.play(t, "run in=300ms")
-	copies := h.copies()
 	require.Contains(t, h.sent, core.Outgoing{All: true, Msg: &message.Requests{List: list[:3], Overdue: true}})
-	require.Equal(t, core.Outgoing{All: true, Msg: &message.Requests{List: list[:3]}, Copy: core.CopyWaiting}, copies[core.CopyWaiting])
-	require.Equal(t, core.Outgoing{To: 0, Msg: &message.Requests{List: list[3:]}, Copy: core.CopyRequests}, copies[core.CopyRequests])
+	require.Equal(t, []core.Outgoing{{To: 0, Msg: &message.Requests{List: list[3:]}, Copy: true}}, h.copies())
+	require.Contains(t, h.sent, core.Outgoing{All: true, Msg: &message.Requests{List: list[:3]}}, "handed over (spec T4)")
+	require.Contains(t, h.sent, core.Outgoing{To: 0, Msg: &message.Requests{List: list[3:]}}, "handed over (spec T4)")
 }
 
 // A body that is pulled may only be late, so the answer is a copy (spec N9, D2).
 func TestAnswersForUndecidedBlocksAreCopies(t *testing.T) {
 	s := play(t, "new n=4 interval=16", "run in=1s", "mute 0->* BODY", "submit 0 a", "run in=200ms", "expect all decided=1")
-	require.IsType(t, &message.Blocks{}, s.hosts[0].copies()[core.CopyBlocks].Msg)
+	require.NotEmpty(t, s.hosts[0].copies())
+	require.Len(t, s.hosts[0].copies(), len(s.hosts[0].sentKind(message.KindBlocks)))
 }

@@ -49,23 +49,14 @@ func (o *Output) Rests() bool {
 
 // Outgoing is a message to one replica, or to all others if All is set.
 type Outgoing struct {
-	All  bool
-	To   message.ReplicaID
-	Msg  message.Message
-	Copy Copy // 0 for most messages
+	All bool
+	To  message.ReplicaID
+	Msg message.Message
+	// Copy marks blocks or requests that the receiver was sent before, by this replica or another. The first sending
+	// may be lost, or still wait for a link that is full. So a copy waits behind the bulk on its link, and takes the
+	// place of an older copy of its kind of message that waits there (spec D2).
+	Copy bool
 }
-
-// Copy marks a message with blocks or requests that its receiver was sent before, by this replica or another. The first
-// sending may be lost, or still wait for a link that is full. So a copy waits behind all other bulk on its link, and
-// takes the place of an older one of its kind that waits there (spec D2).
-type Copy uint8
-
-// The kinds of copies.
-const (
-	CopyBlocks   Copy = 1 + iota // an answer to a pull for a chain that is in memory (spec N9)
-	CopyWaiting                  // requests that are in no block, to all (spec T4)
-	CopyRequests                 // further requests, to the primary (spec T1, T4)
-)
 
 // Decided is a block to execute.
 type Decided struct {
@@ -176,11 +167,15 @@ type Executed struct {
 	Clients message.Digest
 }
 
-func (c *Core) send(to int, m message.Message) { c.sendCopy(to, m, 0) }
-
-func (c *Core) sendCopy(to int, m message.Message, kind Copy) {
+func (c *Core) send(to int, m message.Message) {
 	if to != c.self {
-		c.out.Send = append(c.out.Send, Outgoing{To: c.members.At(to).ID, Msg: m, Copy: kind})
+		c.out.Send = append(c.out.Send, Outgoing{To: c.members.At(to).ID, Msg: m})
+	}
+}
+
+func (c *Core) sendCopy(to int, m message.Message) {
+	if to != c.self {
+		c.out.Send = append(c.out.Send, Outgoing{To: c.members.At(to).ID, Msg: m, Copy: true})
 	}
 }
 

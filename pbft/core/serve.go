@@ -64,7 +64,7 @@ func (c *Core) serveChain(i int, m *message.Fetch) {
 	if v := &c.prepares.ballots[c.primary(c.view)].on; !v.none() {
 		a.Prepare = c.voteMessage(&c.prepares, c.members.Primary(c.view), *v).(*message.Prepare)
 	}
-	c.sendCopy(i, a, CopyBlocks)
+	c.sendCopy(i, a)
 }
 
 // pack puts blocks into an answer while their payloads fit, at least one.
