@@ -3,6 +3,7 @@ package pbft_test
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,18 +16,31 @@ import (
 )
 
 // A replica that was away is back within seconds although the others, 50 ms from it and from each other, go on deciding
-// nearly as fast as one pull at a time brings (spec N9).
-func TestAwayUnderLoad(t *testing.T) { away(t, func(message.ReplicaID) bool { return false }) }
+// nearly as fast as one pull at a time brings (spec N9). The primary, whose links carry all proposals, sends few of the
+// blocks.
+func TestAwayUnderLoad(t *testing.T) {
+	answers := away(t, func(message.ReplicaID) bool { return false })
+	require.Less(t, 4*answers[0].Load(), answers[1].Load()+answers[2].Load())
+}
+
+// The primary sends them all if no backup does.
+func TestAwayUnderLoadWithThePrimaryAlone(t *testing.T) {
+	away(t, func(id message.ReplicaID) bool { return id != 0 })
+}
 
 // One that answers no pulls does not keep it out: alone it would take every third pull.
 func TestAwayUnderLoadBesideSilence(t *testing.T) {
 	away(t, func(id message.ReplicaID) bool { return id == 1 })
 }
 
-func away(t *testing.T, withholds func(message.ReplicaID) bool) {
+// away returns how many answers to pulls each replica has sent.
+func away(t *testing.T, withholds func(message.ReplicaID) bool) *[4]atomic.Int64 {
+	answers := new([4]atomic.Int64)
 	far := slow(func(from message.ReplicaID, _ transport.Peer, f transport.Frame) time.Duration {
-		if withholds(from) && isBlocks(f) {
-			return time.Hour
+		if isBlocks(f) {
+			if answers[from].Add(1); withholds(from) {
+				return time.Hour
+			}
 		}
 		return 50 * time.Millisecond
 	})
@@ -56,6 +70,7 @@ func away(t *testing.T, withholds func(message.ReplicaID) bool) {
 		t.Log(time.Since(start))
 		require.Less(t, time.Since(start), 6*time.Second)
 	})
+	return answers
 }
 
 // Clients have the results of old blocks from others: who comes back does not send them once more, before its pulls,

@@ -9,7 +9,7 @@ import (
 )
 
 // ahead is what a replica that is far behind asks for beyond its next pull (spec N9). One member answers with one
-// interval at a time, and a busy cluster decides more than that in a round trip: so all members are asked at one time,
+// interval at a time, and a busy cluster decides more than that in a round trip: so all backups are asked at one time,
 // each for other blocks. A certificate proves all blocks that are held, so no liar can have false ones held. A member
 // that does not answer is asked less and less.
 type ahead struct {
@@ -39,7 +39,7 @@ type segment struct {
 // Limits on pulls of decided blocks.
 const (
 	PullsMost      = 8        // at a time from one member, which answers them also if they come in one turn
-	aheadIntervals = 12       // beyond the one in which the decided chain ends
+	aheadIntervals = 8        // beyond the one in which the decided chain ends; more is faster, and others feel it
 	aheadBytes     = 64 << 20 // of payload that is held
 	lateMost       = 6        // a silent member is asked again after 64 timeouts at most
 )
@@ -121,11 +121,14 @@ func (a *ahead) nextMember(has func(i int) bool, now clock.Instant) int {
 // free reports whether the member may be asked that got these questions. One that is late gets one at a time.
 func (a *ahead) free(list []question, now clock.Instant) bool {
 	n := open(list)
-	if n > 0 && !now.Before(list[0].due) {
+	if late(list, now) {
 		return !now.Before(list[n-1].free)
 	}
 	return n < len(list)
 }
+
+// late reports whether the answer to the oldest of the questions is overdue.
+func late(list []question, now clock.Instant) bool { return list[0].open && !now.Before(list[0].due) }
 
 // open returns how many of the questions are not answered. They come first.
 func open(list []question) int {
@@ -138,15 +141,15 @@ func open(list []question) int {
 // asked notes a question. An answer is waited for until the timeout is over.
 func (a *ahead) asked(i int, from, to message.Seq, now clock.Instant, timeout clock.Duration) {
 	a.next = i + 1
-	list, late := a.of(i), 0
+	list, times := a.of(i), 0
 	n := open(list)
-	if n > 0 && !now.Before(list[0].due) {
-		late = min(list[n-1].late+1, lateMost)
+	if late(list, now) {
+		times = min(list[n-1].late+1, lateMost)
 	}
 	if n == len(list) {
 		n = copy(list, list[1:])
 	}
-	list[n] = question{open: true, from: from, to: to, due: now.Add(timeout), free: now.Add(timeout << late), late: late}
+	list[n] = question{open: true, from: from, to: to, due: now.Add(timeout), free: now.Add(timeout << times), late: times}
 }
 
 // answered notes that member i sent what it was asked for, however late, and reports whether it owed anything. It
@@ -263,10 +266,7 @@ func (c *Core) catchUp() {
 		if from == to {
 			return
 		}
-		i := a.nextMember(func(i int) bool {
-			owes := &c.pulls.asks[i]
-			return i != c.self && c.peers[i].status.Decided > from && !(owes.open && owes.kind != needAhead && c.now.Before(owes.due))
-		}, c.now)
+		i := c.source(from)
 		if i < 0 {
 			return
 		}
@@ -274,4 +274,19 @@ func (c *Core) catchUp() {
 		c.send(i, &message.Fetch{From: message.Point{Seq: from}, Want: message.Point{Seq: to}, Bodies: true})
 		c.stats.Fetches++
 	}
+}
+
+// source returns the member to ask next for the decided blocks above a seq, or -1. The primary is spared while a backup
+// has them and answers in time: its links carry all proposals, so every client would wait behind the answers.
+func (c *Core) source(from message.Seq) int {
+	a, primary := &c.ahead, c.primary(c.view)
+	has := func(i int) bool { return i != c.self && c.peers[i].status.Decided > from }
+	spared := false
+	for i := range c.n {
+		spared = spared || i != primary && has(i) && !late(a.of(i), c.now)
+	}
+	return a.nextMember(func(i int) bool {
+		owes := &c.pulls.asks[i]
+		return has(i) && !(spared && i == primary) && !(owes.open && owes.kind != needAhead && c.now.Before(owes.due))
+	}, c.now)
 }

@@ -25,13 +25,8 @@ func (s *script) pulled(i int) map[message.ReplicaID][]message.Seq {
 func TestAwayAsksAllAtOneTime(t *testing.T) {
 	s := play(t, "new n=4 interval=2", "cut 0,1,2|3", "load 0 every=10ms in=300ms", "expect 0,1,2 decided=30", "heal", "mute *->3 BLOCKS",
 		"run in=1s who=3 fetches=6")
-	var first, further []message.Seq
-	for _, list := range s.pulled(3) {
-		require.Greater(t, len(list), 1)
-		first, further = append(first, list[0]), append(further, list[1])
-	}
-	require.ElementsMatch(t, []message.Seq{0, 2, 4}, first)
-	require.Subset(t, further, []message.Seq{6, 8}, "and further ones while those are awaited")
+	require.Equal(t, map[message.ReplicaID][]message.Seq{0: {0}, 1: {2, 6, 10, 14}, 2: {4, 8, 12, 16}}, s.pulled(3),
+		"further ones while those are awaited, and none of these from the primary")
 	s.play(t, "unmute", "run in=2s who=3 executed=30")
 }
 
@@ -55,7 +50,7 @@ func TestAwayAmongSilence(t *testing.T) {
 
 // However many members are silent, others are asked for as much as before.
 func TestSilenceTakesNoRoom(t *testing.T) {
-	require.Equal(t, slices.Repeat([]int{13}, 20), core.AskedInVain(25, 20))
+	require.Equal(t, slices.Repeat([]int{9}, 20), core.AskedInVain(25, 20))
 }
 
 // Of long blocks an answer holds a few. All members are asked for the next ones even so, and not for the beginnings of
@@ -94,7 +89,7 @@ func TestBlocksAheadAreProved(t *testing.T) {
 		"one of other blocks": func(m *message.Blocks) { m.Stable.Chain[0]++ },
 		"a body is missing":   func(m *message.Blocks) { m.Blocks[0].Payload = nil },
 		"no blocks":           func(m *message.Blocks) { m.Blocks = nil },
-		"out of reach":        func(m *message.Blocks) { *m = *answer(13*core.HeldInterval, 5) },
+		"out of reach":        func(m *message.Blocks) { *m = *answer(9*core.HeldInterval, 5) },
 	} {
 		m := answer(3, 5)
 		spoil(m)
