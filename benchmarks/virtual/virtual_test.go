@@ -154,3 +154,12 @@ func TestErrors(t *testing.T) {
 	_, err = virtual.Run(t.Context(), virtual.Config{}, load)
 	require.ErrorIs(t, err, benchmarks.ErrLoad, "n=4 tolerates one")
 }
+
+// A request is pending for the three message delays of its decision. However many that makes between far members, a
+// primary that keeps up turns none of them away once it knows the rate (spec T1).
+func TestFarPrimaryHasRoom(t *testing.T) {
+	cfg := virtual.Config{Regions: regions.Config{Map: "200ms", Clients: "0"}}
+	r := play(t, cfg, benchmarks.Load{Clients: 16, Outstanding: 200, Payload: 256, Rate: 2000, Warm: 8 * time.Second, For: 4 * time.Second})
+	require.Zero(t, r.Cost.System.Repeated)
+	require.Less(t, r.Latency.P99, 900*time.Millisecond)
+}
