@@ -53,6 +53,18 @@
 // records that were never synced, and are cut off. Close writes a final record (a mark) whose only content is the field
 // synced, and Open begins a new segment, so this concerns only the last sync before a crash.
 //
+// # Skipping damage
+//
+// By default Open refuses all damage. With [Options.SkipDamaged] it refuses only damage that may have touched the newest
+// value of a state. The newest segment has every state, so any damage to an older one costs only entries. In the newest
+// segment the same holds for a damaged record whose intact header says that it is an entry. Open continues with the
+// next whole record, and [Log.Damage] lists what it skipped. It repairs and deletes nothing, so each Open reports the
+// damage again until Truncate has removed the segment.
+//
+// The id of the log comes from the newest segment, unless that is the only one with its id and several others agree on
+// another: then the newest file is foreign, and Open refuses. If the successor of an older segment is lost, its end is
+// unknown, and it is read as far as a newest segment would be.
+//
 // # Failed syncs
 //
 // After a failed sync the page cache may hold data that the disk does not have, and no later sync reports that. So a

@@ -1,8 +1,10 @@
 package wal
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"sync"
 
@@ -23,6 +25,8 @@ type Log struct {
 	opts Options
 	id   uint64 // random, from Create
 	lock io.Closer
+
+	skipped []error // damage that Open skipped
 
 	// Used by the writer only.
 	file     File  // the active segment
@@ -240,7 +244,7 @@ func (l *Log) roll() error {
 }
 
 // Truncate implements storage.Log. It deletes the oldest segments in which all entries are below before. It syncs the
-// folder after each, so that a crash leaves no gap.
+// folder after each, so that a crash leaves no gap. A segment whose file is already gone counts as deleted.
 func (l *Log) Truncate(before uint64) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -252,7 +256,7 @@ func (l *Log) Truncate(before uint64) error {
 		l.mu.Lock()
 		l.segments = slices.Delete(l.segments, 0, 1)
 		l.mu.Unlock()
-		if err := l.opts.FS.Remove(fileName(l.dir, oldest.number, suffix)); err != nil {
+		if err := l.opts.FS.Remove(fileName(l.dir, oldest.number, suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return l.fail(err)
 		}
 		if err := syncDir(l.opts.FS, l.dir); err != nil {

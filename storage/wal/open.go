@@ -30,7 +30,8 @@ func Create(dir string, opts Options) (*Log, error) {
 
 // Open opens the log in a folder after a crash or Close. It removes a torn tail, and all records that it keeps are
 // durable when it returns. It reads the whole log. Errors: storage.ErrNotExist if there is no log, storage.ErrLocked, a
-// *storage.CorruptError if a durable record is damaged (then nothing is changed), or the file system's.
+// *storage.CorruptError if a durable record is damaged and [Options.SkipDamaged] does not cover it (then nothing is
+// changed), or the file system's.
 func Open(dir string, opts Options) (*Log, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err

@@ -55,7 +55,7 @@ func (l *Log) readEntries(first, last uint64, c selection, emit func(index uint6
 		for n < len(places) && places[n].segment == places[0].segment {
 			n++
 		}
-		err = l.mapMissing(first, l.readSegment(places[:n], c, emit))
+		err = l.explain(&places[0], l.readSegment(places[:n], c, emit))
 		places = places[n:]
 	}
 	return err
@@ -143,12 +143,21 @@ func (p *location) readHead(f File, n int) ([]byte, error) {
 	return b[recordBytes:][:n], nil
 }
 
-// mapMissing returns ErrTruncated if a file is missing because Truncate removed it during the read.
-func (l *Log) mapMissing(index uint64, err error) error {
-	if errors.Is(err, fs.ErrNotExist) && index < l.First() {
+// explain turns an error of the file system that occurred while entries from p on were read into ErrTruncated if
+// Truncate removed the segment during the read, and into a CorruptError if the file is lost or damaged.
+func (l *Log) explain(p *location, err error) error {
+	if l.isDamage(err) {
+		return &storage.CorruptError{Segment: p.number, Offset: int64(p.off), Reason: reasonUnreadable(err)}
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if !slices.Contains(l.segments, p.segment) {
 		return storage.ErrTruncated
 	}
-	return err
+	return &storage.CorruptError{Segment: p.number, Reason: reasonMissing}
 }
 
 // State implements storage.Log.

@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"iter"
-	"math"
 
 	"github.com/twothirds-bft/twothirds/storage"
 )
@@ -42,6 +41,10 @@ type Found struct {
 	Segment uint64 // number of the file
 	Offset  int64  // where the record begins in it, in bytes
 	Head    bool   // a copy of a state, with which each segment begins
+
+	// Skipped accompanies a *storage.CorruptError. It says that Open, with the options of the reader, tolerates this
+	// damage. It is never set without [Options.SkipDamaged].
+	Skipped bool
 }
 
 // NewReader returns a reader of the log in a folder. It fails with storage.ErrNotExist if there is none.
@@ -66,115 +69,74 @@ func (r *Reader) Extent() Extent { return r.found }
 // it. Range over it once.
 func (r *Reader) All() iter.Seq2[Found, error] {
 	return func(yield func(Found, error) bool) {
-		for _, p := range r.pieces() {
-			if p.fault == nil {
-				if !r.read(p, yield) {
-					return
-				}
-			} else if !yield(Found{}, p.fault) || !errors.Is(p.fault, storage.ErrCorrupt) {
+		pieces, err := r.log.layout(r.numbers, true)
+		if err != nil {
+			yield(Found{}, err)
+			return
+		}
+		for _, p := range pieces {
+			if d := p.damage(); d != nil && !r.report(d, yield) {
+				return
+			}
+			if !p.absent && !r.read(p, yield) {
 				return
 			}
 		}
 	}
 }
 
-// piece is a segment to be read, or why there is none.
-type piece struct {
-	header
-	end   int64 // of its records; math.MaxInt64 if no next segment says it
-	fault error
-}
-
-// pieces reads the headers of all segments.
-func (r *Reader) pieces() (list []piece) {
-	for i, number := range r.numbers {
-		if i > 0 && number != r.numbers[i-1]+1 {
-			list = append(list, piece{fault: missing(r.numbers[i-1] + 1)})
-		}
-		h, err := r.log.ownHeader(number)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // Truncate has removed it since
-		}
-		if n := len(list); err == nil && n > 0 && list[n-1].fault == nil {
-			list[n-1].end = h.previous
-		}
-		list = append(list, piece{h, math.MaxInt64, err})
-	}
-	return list
+func (r *Reader) report(d *damage, yield func(Found, error) bool) bool {
+	return yield(Found{Skipped: r.log.skips(d)}, &d.CorruptError)
 }
 
 // read yields the records of a segment. It returns false if they are to be the last.
 func (r *Reader) read(p piece, yield func(Found, error) bool) bool {
-	f, size, err := r.log.openSegment(p.number)
+	w, err := r.log.newWalk(p, true)
 	if errors.Is(err, fs.ErrNotExist) {
-		return true
+		return true // Truncate has removed it since
+	}
+	if d := r.log.unopened(p, err); d != nil {
+		return r.report(d, yield)
 	}
 	if err != nil {
 		yield(Found{}, err)
 		return false
 	}
-	defer f.Close()
+	defer w.file.Close()
 	r.found.Segments++
-	r.found.Bytes += size
+	r.found.Bytes += w.size
 	r.found.Closed, r.found.Torn = true, 0
-	s := newScanner(f, size, newKey(r.log.id, p.number))
-	for s.off < p.end {
-		at := Found{Segment: p.number, Offset: s.off, Head: s.off < p.head}
-		rec, ok, err := s.next()
-		if ok {
-			r.found.Closed = rec.kind == kindMark || at.Head
-			at.Record = storage.Record{Slot: rec.slot, Index: rec.index, Data: s.data[:rec.size]}
-			if rec.kind == kindRecord && !yield(at, nil) {
-				return false
-			}
-			continue
-		}
-		next := size
-		if err == nil {
-			next, err = r.skip(f, size, s, p)
-		}
-		if errors.Is(err, io.ErrUnexpectedEOF) {
-			break // the log was opened since, which cut off what was behind the last record
-		}
-		if err != nil && (!yield(Found{}, err) || !errors.Is(err, storage.ErrCorrupt)) {
+	st, err := w.next()
+	for ; err == nil; st, err = w.next() {
+		if !r.emit(p.number, &st, yield) {
 			return false
 		}
-		if next >= min(size, p.end) {
-			break
-		}
-		s = scanFrom(f, next, size, s.key)
 	}
-	r.found.Written += s.off
-	if p.end != math.MaxInt64 && s.off > p.end {
-		return yield(Found{}, &storage.CorruptError{Segment: p.number, Offset: s.off, Reason: beyond(p.end)})
+	r.found.Written += w.s.off
+	if errors.Is(err, io.EOF) && w.torn && p.newest {
+		r.found.Torn, err = remains(w.src, w.size, w.s.off)
+	}
+	// The file gets shorter if the log is opened meanwhile, which cuts off what is behind the last record.
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		yield(Found{}, err)
+		return false
 	}
 	return true
 }
 
-// skip is called at a bad record, and returns where the next whole one begins. The error says that the bad one had been
-// durable. Else it is the end of the log, which the file's size stands for, or was being written when it was read.
-func (r *Reader) skip(f File, size int64, s *scanner, p piece) (next int64, err error) {
-	damaged := p.end != math.MaxInt64 || s.off < p.head
-	if !damaged {
-		if damaged, err = provenDurable(f, size, s.key, s.off); err != nil {
-			return size, err
-		}
-		if !damaged {
-			r.found.Torn, err = remains(f, size, s.off)
-			return size, err
-		}
-		if _, ok, err := scanFrom(f, s.off, size, s.key).next(); ok || err != nil {
-			return s.off, err
-		}
+// emit yields a step, unless it is a mark. It returns false if the caller wants no more.
+func (r *Reader) emit(segment uint64, st *step, yield func(Found, error) bool) bool {
+	if st.damage != nil {
+		return r.report(st.damage, yield)
 	}
-	if next, err = findRecord(f, min(size, p.end), s.key, s.off, 0); err == nil {
-		err = &storage.CorruptError{Segment: p.number, Offset: s.off, Reason: s.reason}
-	}
-	return next, err
+	head := st.synced == 0 // all other records are written after the head is durable
+	r.found.Closed = st.kind == kindMark || head
+	rec := storage.Record{Slot: st.slot, Index: st.index, Data: st.data}
+	return st.kind == kindMark || yield(Found{Record: rec, Segment: segment, Offset: st.off, Head: head}, nil)
 }
 
 // remains returns how far the bytes after off reach that are not zero.
-func remains(f File, size, off int64) (n int64, err error) {
+func remains(f io.ReaderAt, size, off int64) (n int64, err error) {
 	window := make([]byte, min(windowBytes, max(size-off, 0)))
 	for at := off; at < size; at += int64(len(window)) {
 		window = window[:min(int64(len(window)), size-at)]

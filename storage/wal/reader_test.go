@@ -137,7 +137,7 @@ func TestReaderDamage(t *testing.T) {
 			overwrite(t, name(dir, 2), 1000, "x")
 			overwrite(t, name(dir, 3), 1000, "x")
 		}, 2, []string{"segment 2,", "segment 3,"}},
-		"segment's header": {func(dir string) { overwrite(t, name(dir, 2), 20, "x") }, 14, []string{"segment 2, offset 0: the segment's header does not match"}},
+		"segment's header": {func(dir string) { overwrite(t, name(dir, 2), 20, "x") }, 0, []string{"segment 2, offset 0: the segment's header does not match"}},
 		"missing":          {func(dir string) { require.NoError(t, os.Remove(name(dir, 2))) }, 14, []string{"segment 2, offset 0: the segment is missing"}},
 		"short":            {func(dir string) { require.NoError(t, os.Truncate(name(dir, 2), 1000)) }, 11, []string{"the file ends before the record does"}},
 	} {

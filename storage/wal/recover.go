@@ -1,174 +1,94 @@
 package wal
 
 import (
+	"errors"
 	"fmt"
-	"math"
+	"io"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/storage"
 )
+
+const damageMax = 100 // Open skips further damage without listing it
+
+// Damage returns the damage that Open skipped because of [Options.SkipDamaged], or nil if there was none. Each error is
+// a *storage.CorruptError, and there are at most 100. The list does not say which entries are lost, because a damaged
+// record may not show its index: the caller must look for the entries that it needs. The list does not change while
+// the log is open, and Damage is safe for concurrent use.
+func (l *Log) Damage() []error { return slices.Clone(l.skipped) }
 
 // recover reads an existing log (spec R2). The package documentation gives the reasons for each step.
 func (l *Log) recover(numbers []uint64) error {
 	if len(numbers) == 0 {
 		return fmt.Errorf("%w in %s", storage.ErrNotExist, l.dir)
 	}
-	headers, err := l.readHeaders(numbers)
+	pieces, err := l.layout(numbers, false)
 	if err != nil {
 		return err
 	}
-	sealed, last := headers[:len(headers)-1], headers[len(headers)-1]
-	for i, h := range sealed {
-		if err := l.replaySealed(h, headers[i+1].previous); err != nil {
+	for _, p := range pieces {
+		if err := l.skip(p.damage()); err != nil {
 			return err
 		}
 	}
-	end, durable, err := l.replayLast(last)
-	if err != nil {
-		return err
-	}
-	return l.resume(last, end, durable)
-}
-
-// readHeaders checks that the segments belong to one log and that none is missing.
-func (l *Log) readHeaders(numbers []uint64) ([]header, error) {
-	headers := make([]header, 0, len(numbers))
-	for i, number := range numbers {
-		if want := numbers[0] + uint64(i); number != want {
-			return nil, missing(want)
+	var w *walk
+	for _, p := range pieces {
+		if p.absent {
+			continue
 		}
-		h, err := l.ownHeader(number)
-		if err != nil {
-			return nil, err
+		if w, err = l.replay(p); err != nil {
+			return err
 		}
-		headers = append(headers, h)
 	}
-	return headers, nil
+	return l.resume(w.header, w.s.off, w.durable)
 }
 
-func missing(number uint64) error {
-	return &storage.CorruptError{Segment: number, Reason: "the segment is missing"}
-}
-
-// ownHeader reads the header of a segment and checks that it belongs to this log, whose id it takes from the first.
-func (l *Log) ownHeader(number uint64) (header, error) {
-	h, reason, err := l.readHeader(number)
+// skip records damage that the log can be opened with, and returns any other damage as an error. d may be nil.
+func (l *Log) skip(d *damage) error {
 	switch {
-	case err != nil:
-		return h, err
-	case reason != "":
-	case h.number != number:
-		reason = fmt.Sprintf("the file holds segment %d", h.number)
-	case l.id != 0 && h.log != l.id:
-		reason = "the segment belongs to another log"
+	case d == nil:
+	case !l.skips(d):
+		return &d.CorruptError
+	case len(l.skipped) < damageMax:
+		l.skipped = append(l.skipped, &d.CorruptError)
 	}
-	if reason != "" {
-		return h, &storage.CorruptError{Segment: number, Reason: reason}
-	}
-	l.id = h.log
-	return h, nil
-}
-
-func (l *Log) readHeader(number uint64) (h header, reason string, err error) {
-	f, size, err := l.openSegment(number)
-	if err != nil {
-		return h, "", err
-	}
-	defer f.Close()
-	b := make([]byte, min(size, headerBytes))
-	if n, err := f.ReadAt(b, 0); n < len(b) {
-		return h, "", err
-	}
-	h, reason = parseHeader(b)
-	return h, reason, nil
-}
-
-func (l *Log) openSegment(number uint64) (File, int64, error) {
-	f, err := l.opts.FS.Open(fileName(l.dir, number, suffix))
-	if err != nil {
-		return nil, 0, err
-	}
-	size, err := f.Size()
-	if err != nil {
-		_ = f.Close()
-		return nil, 0, err
-	}
-	return f, size, nil
-}
-
-// replaySealed reads a segment that has a successor. The successor's header names its end, up to which it was durable,
-// so any fault before that is damage. Bytes after it were cut off by an earlier recovery.
-func (l *Log) replaySealed(h header, end int64) error {
-	f, size, err := l.openSegment(h.number)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	s := newScanner(f, size, newKey(l.id, h.number))
-	if _, err := l.replay(s, h, end); err != nil {
-		return err
-	}
-	if s.off > end {
-		s.reason = beyond(end)
-	}
-	if s.off != end {
-		return &storage.CorruptError{Segment: h.number, Offset: s.off, Reason: s.reason}
-	}
-	l.active().length = end
 	return nil
 }
 
-func beyond(end int64) string {
-	return fmt.Sprintf("records reach beyond %d, the end of the segment", end)
-}
-
-// replayLast reads the last segment and tells a torn tail from damage. It returns where the good records end, and how
-// far they are proven durable.
-func (l *Log) replayLast(h header) (end, durable int64, err error) {
-	f, size, err := l.openSegment(h.number)
-	if err != nil {
-		return 0, 0, err
-	}
-	defer f.Close()
-	s := newScanner(f, size, newKey(l.id, h.number))
-	durable, err = l.replay(s, h, math.MaxInt64)
-	if err != nil {
-		return 0, 0, err
-	}
-	damaged := s.off < h.head
-	if !damaged {
-		damaged, err = provenDurable(f, size, s.key, s.off)
-	}
-	if damaged {
-		err = &storage.CorruptError{Segment: h.number, Offset: s.off, Reason: s.reason}
-	}
-	return s.off, durable, err
-}
-
-// replay reads records until end or the first bad one. It returns how far they prove the segment durable.
-func (l *Log) replay(s *scanner, h header, end int64) (durable int64, err error) {
-	seg := &segment{number: h.number, key: s.key}
+// replay adds a segment to the log, and returns the finished walk, which is nil if an older file cannot be opened. Only
+// the states of the newest segment count, since its head has them all.
+func (l *Log) replay(p piece) (*walk, error) {
+	seg := &segment{number: p.number, key: newKey(l.id, p.number)}
 	l.segments = append(l.segments, seg)
-	durable = h.head
-	for s.off < end {
-		off := s.off
-		rec, ok, err := s.next()
-		if err != nil {
-			return 0, err
-		}
-		if !ok {
-			break
+	w, err := l.newWalk(p, false)
+	if d := l.unopened(p, err); d != nil {
+		return nil, l.skip(d)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer w.file.Close()
+	if seg.length = min(w.size, p.end); p.reason != "" {
+		seg.length = w.size
+	}
+	for {
+		st, err := w.next()
+		if err == nil {
+			err = l.skip(st.damage)
 		}
 		switch {
-		case rec.kind == kindMark:
-		case rec.slot == 0:
-			seg.entries = append(seg.entries, entry{rec.index, uint32(off), uint32(rec.size)})
-		default:
-			l.setState(rec.slot, s.data[:rec.size])
+		case errors.Is(err, io.EOF):
+			seg.sort()
+			return w, nil
+		case err != nil:
+			return nil, err
+		case st.kind != kindRecord:
+		case st.slot == 0:
+			seg.entries = append(seg.entries, entry{st.index, uint32(st.off), uint32(st.size)})
+		case p.newest:
+			l.setState(st.slot, st.data)
 		}
-		durable = max(durable, rec.synced)
 	}
-	seg.sort()
-	return durable, nil
 }
 
 // resume begins a new segment, which records the end of the last one. Before that, it writes records again that may

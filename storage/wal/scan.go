@@ -28,11 +28,12 @@ func scanFrom(f io.ReaderAt, off, size int64, k key) *scanner {
 	return &scanner{src: bufio.NewReaderSize(src, int(min(size, windowBytes))), size: size, key: k, off: off}
 }
 
-// next returns the record at off and advances. If that record is bad, it returns false and does not advance; an error
-// is the file system's. It allocates memory for data only after the header was verified and the file is long enough.
+// next returns the record at off and advances. If that record is bad, next returns false, with the record's header if
+// that is intact, and does not advance. An error is the file system's. It allocates memory for data only after the
+// header was verified and the file is long enough.
 func (s *scanner) next() (record, bool, error) {
 	if s.off+recordBytes > s.size {
-		return s.badRecord("the file ends before the record's header does")
+		return s.badRecord(record{}, "the file ends before the record's header does")
 	}
 	if _, err := io.ReadFull(s.src, s.head[:]); err != nil {
 		return s.readError(err)
@@ -40,9 +41,9 @@ func (s *scanner) next() (record, bool, error) {
 	rec, ok := s.key.parse(s.head[:], s.off)
 	switch {
 	case !ok:
-		return s.badRecord("the record's header does not match its checksum")
+		return s.badRecord(record{}, "the record's header does not match its checksum")
 	case s.off+extent(rec.size) > min(s.size, math.MaxUint32):
-		return s.badRecord("the file ends before the record does")
+		return s.badRecord(rec, "the file ends before the record does")
 	}
 	n := int(extent(rec.size) - recordBytes)
 	if cap(s.data) < n {
@@ -53,15 +54,15 @@ func (s *scanner) next() (record, bool, error) {
 		return s.readError(err)
 	}
 	if !rec.checksumMatches(s.data) {
-		return s.badRecord("the record's data does not match its checksum")
+		return s.badRecord(rec, "the record's data does not match its checksum")
 	}
 	s.off += extent(rec.size)
 	return rec, true, nil
 }
 
-func (s *scanner) badRecord(reason string) (record, bool, error) {
+func (s *scanner) badRecord(rec record, reason string) (record, bool, error) {
 	s.reason = reason
-	return record{}, false, nil
+	return rec, false, nil
 }
 
 // readError returns a read error, which says nothing about the record. If the file became shorter since its size was

@@ -89,7 +89,7 @@ func (l *Log) begin(number uint64, previous int64) error {
 	l.file, l.synced, l.zeroed = f, int64(len(head)), int64(len(head))
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.segments) > 0 {
+	if len(l.segments) > 0 && l.active().number+1 == number {
 		l.active().length = previous
 	}
 	l.segments = append(l.segments, seg)
