@@ -32,17 +32,18 @@ func (r *Request) Count() int {
 	return 0
 }
 
-// Ops yields the operations of a valid request that has any. They alias Op.
+// Ops yields the operations of a valid request: none if it opens a session. They alias Op.
 func (r *Request) Ops() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		if r.Type == RequestOperation {
+		switch r.Type {
+		case RequestOperation:
 			yield(r.Op)
-			return
-		}
-		for b := r.Op[4:]; len(b) > 0; {
-			var op []byte
-			if op, b, _ = cut(b); !yield(op) {
-				return
+		case RequestBundle:
+			for b := r.Op[4:]; len(b) > 0; {
+				var op []byte
+				if op, b, _ = cut(b); !yield(op) {
+					return
+				}
 			}
 		}
 	}

@@ -120,3 +120,15 @@ func TestMalformedPart(t *testing.T) {
 	_, _, err := ParsePart(good, 2)
 	require.ErrorIs(t, err, ErrPart)
 }
+
+// Blocks contain session openings too, so a loop over the operations of all requests must work for every type.
+func TestOpsOfEveryRequestType(t *testing.T) {
+	for want, r := range []Request{
+		{Type: RequestOpen},
+		{Type: RequestOperation},
+		{Type: RequestBundle, Op: AppendBundle(nil, [][]byte{nil, {1}})},
+	} {
+		require.Len(t, slices.Collect(r.Ops()), want)
+		require.Equal(t, want, r.Count())
+	}
+}
