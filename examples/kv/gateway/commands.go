@@ -67,7 +67,39 @@ func (c *conn) add(b *batch, name string, args [][]byte) error {
 	case len(args) < a.wordsMin || len(args) > a.wordsMax:
 		return wrongArgs(name)
 	}
+	if err := checkSubcommand(name, args); err != nil {
+		return err
+	}
 	b.answer(a.answer(c, args))
+	return nil
+}
+
+// subcommands lists, for the commands that have any, the supported ones with their least number of arguments, and the
+// error for all others.
+var subcommands = map[string]struct {
+	wordsMin map[string]int
+	others   string
+}{
+	"config": {map[string]int{"get": 1}, "only CONFIG GET is supported"},
+	"client": {map[string]int{"setinfo": 2, "setname": 1, "id": 0}, "of CLIENT there are only SETINFO, SETNAME and ID"},
+	"command": {
+		map[string]int{"count": 0, "docs": 0, "getkeys": 1, "getkeysandflags": 1, "help": 0, "info": 0, "list": 0},
+		"unknown subcommand of COMMAND",
+	},
+}
+
+// checkSubcommand returns an error if a command names a subcommand that is not supported or lacks arguments.
+func checkSubcommand(name string, args [][]byte) error {
+	s, ok := subcommands[name]
+	if !ok || len(args) == 0 {
+		return nil
+	}
+	switch least, known := s.wordsMin[lower(args[0])]; {
+	case !known:
+		return errors.New(s.others)
+	case len(args)-1 < least:
+		return wrongArgs(name + "|" + lower(args[0]))
+	}
 	return nil
 }
 
@@ -97,9 +129,6 @@ func commands(*conn, [][]byte) []byte { return redcon.AppendArray(nil, 0) }
 // config returns the few parameters that have a meaning here. redis-benchmark asks for save and appendonly, the two
 // forms of persistence in Redis. Both are off, since the replicas' logs make each write durable before it is answered.
 func config(c *conn, words [][]byte) []byte {
-	if lower(words[0]) != "get" || len(words) < 2 {
-		return redcon.AppendError(nil, "ERR only CONFIG GET is supported")
-	}
 	known := map[string]string{
 		"save": "", "appendonly": "no", "databases": "1", "maxclients": strconv.Itoa(c.gw.cfg.ConnsMax),
 	}

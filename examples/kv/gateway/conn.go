@@ -26,6 +26,7 @@ type conn struct {
 	received   time.Time // when the oldest command in the buffer arrived, or earlier
 	batch      batch
 	tx         *transaction                // nil outside of MULTI
+	watching   bool                        // a WATCH was refused, and the transaction that relies on it has not begun
 	unresolved *client.UnknownOutcomeError // an earlier operation that may still be executed, or nil
 	out        []byte
 	done       []kv.Result
@@ -88,7 +89,7 @@ func (c *conn) handle(words [][]byte) {
 		err = c.add(&c.batch, name, args)
 	}
 	if err != nil {
-		c.batch.answer(appendError(err))
+		c.batch.answer(c.refuse(name, err))
 	}
 }
 

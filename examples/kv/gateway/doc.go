@@ -15,7 +15,11 @@
 //
 // MULTI, EXEC and DISCARD work as in Redis: either all commands of a transaction are executed, with no others between
 // them, or none. A transaction is one operation of at most 1023 commands and 64 KiB. A longer one is refused; without
-// MULTI, a pipeline may have any length. There is no WATCH.
+// MULTI, a pipeline may have any length. If a command between MULTI and EXEC is unknown or has the wrong number of
+// arguments, EXEC fails with EXECABORT and executes nothing.
+//
+// WATCH is not supported and returns an error. The next transaction on that connection then fails with EXECABORT,
+// unless UNWATCH comes first, so that it never runs without the condition that the client asked for.
 //
 // Replies have version 2 of the protocol, or version 3 after HELLO 3. Commands may be arrays of bulk strings or lines
 // of text.

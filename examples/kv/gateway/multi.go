@@ -12,7 +12,7 @@ import (
 // transaction holds the commands since MULTI. They become one operation that begins with kv.Multi.
 type transaction struct {
 	batch
-	refused bool // one of its commands was invalid, so EXEC fails
+	abort string // why EXEC fails, or "" if it does not
 }
 
 func multi(c *conn, _ [][]byte) []byte {
@@ -23,6 +23,9 @@ func multi(c *conn, _ [][]byte) []byte {
 	if err := c.tx.add(kv.Multi, nil); err != nil {
 		c.tx = nil
 		return appendError(err)
+	}
+	if c.watching {
+		c.tx.abort, c.watching = "it follows a WATCH, which is not supported", false
 	}
 	return redcon.AppendOK(nil)
 }
@@ -37,11 +40,26 @@ func (c *conn) queue(name string, args [][]byte) []byte {
 		err = fmt.Errorf("transaction too long: the limit is %d commands and %d bytes; a pipeline without MULTI has none", kv.CommandsMax-1, c.tx.bytesMax)
 	}
 	if err != nil {
-		c.tx.refused = true
-		return appendError(err)
+		return c.refuse(name, err)
 	}
 	return redcon.AppendString(nil, "QUEUED")
 }
+
+// refuse returns the reply to an invalid command. As in Redis, such a command makes the open transaction fail, and an
+// invalid EXEC also ends it.
+func (c *conn) refuse(name string, err error) []byte {
+	switch {
+	case name == "exec":
+		c.tx, c.watching = nil, false
+		return redcon.AppendError(nil, execAbort+"of: "+err.Error())
+	case c.tx != nil:
+		c.tx.abort = "of previous errors"
+	}
+	return appendError(err)
+}
+
+// execAbort begins the reply to an EXEC that executes nothing.
+const execAbort = "EXECABORT Transaction discarded because "
 
 func discard(c *conn, _ [][]byte) []byte {
 	if c.tx == nil {
@@ -58,8 +76,8 @@ func exec(c *conn, _ [][]byte) []byte {
 	switch {
 	case tx == nil:
 		return appendError(errors.New("EXEC without MULTI"))
-	case tx.refused:
-		return redcon.AppendError(nil, "EXECABORT Transaction discarded because of previous errors.")
+	case tx.abort != "":
+		return redcon.AppendError(nil, execAbort+tx.abort+".")
 	case !c.flushPending():
 		return appendError(errors.New("not executed: the connection ends"))
 	}
@@ -82,10 +100,16 @@ func exec(c *conn, _ [][]byte) []byte {
 	return tx.render(redcon.AppendArray(nil, len(tx.lengths)-1), results)
 }
 
-// watch returns an error, since the store does not record when a key was written.
-func watch(*conn, [][]byte) []byte {
+// watch returns an error, since the store does not record when a key was written. A client may have sent its
+// transaction without waiting for this reply, so the next one fails instead of running without its condition. Within a
+// transaction WATCH has no effect, as in Redis.
+func watch(c *conn, _ [][]byte) []byte {
+	c.watching = c.tx == nil
 	return appendError(errors.New("WATCH is not supported: a transaction here has no conditions"))
 }
 
-// unwatch succeeds, since clients send it even after a WATCH that failed.
-func unwatch(*conn, [][]byte) []byte { return redcon.AppendOK(nil) }
+// unwatch withdraws a refused WATCH, so that the next transaction is executed.
+func unwatch(c *conn, _ [][]byte) []byte {
+	c.watching = false
+	return redcon.AppendOK(nil)
+}

@@ -44,7 +44,10 @@ func TestTransactionRefused(t *testing.T) {
 	_, addr := serve(t, gateway.Config{Doer: a})
 	u := dial(t, addr)
 	const aborted = "-EXECABORT Transaction discarded because of previous errors."
-	for _, wrong := range []string{"NOSUCH", "SET n", "GET " + strings.Repeat("k", kv.KeyBytesMax+1)} {
+	for _, wrong := range []string{
+		"NOSUCH", "SET n", "GET " + strings.Repeat("k", kv.KeyBytesMax+1),
+		"DISCARD x", "MULTI x", "WATCH", "AUTH", "CONFIG GET", "CONFIG SET save x", "CLIENT NOSUCH", "CLIENT SETNAME", "COMMAND NOSUCH",
+	} {
 		got := u.ask("MULTI", "INCR n", wrong, "INCR n", "EXEC")
 		require.Contains(t, got[2], "-ERR ")
 		require.Equal(t, aborted, got[4], wrong)
@@ -62,6 +65,38 @@ func TestTransactionRefused(t *testing.T) {
 	got := u.ask(slices.Concat([]string{"MULTI", "INCR n"}, slices.Repeat([]string{"GET big"}, 9), []string{"EXEC"})...)
 	require.Equal(t, "-ERR the results are too long for one transaction", got[len(got)-1])
 	require.Equal(t, []string{":1"}, u.ask("INCR n"))
+}
+
+// An invalid EXEC ends the transaction without executing it, as in Redis.
+func TestInvalidExec(t *testing.T) {
+	a := newAlone(t)
+	_, addr := serve(t, gateway.Config{Doer: a})
+	require.Equal(t, []string{
+		"+OK", "+QUEUED", "-EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command", "-ERR EXEC without MULTI",
+	}, dial(t, addr).ask("MULTI", "INCR n", "EXEC x", "EXEC"))
+	require.Zero(t, a.operations())
+}
+
+// A transaction that follows a WATCH is not executed without its condition. The WATCH ends where it does in Redis.
+func TestTransactionAfterWatch(t *testing.T) {
+	const aborted = "-EXECABORT Transaction discarded because it follows a WATCH, which is not supported."
+	for _, c := range []struct {
+		commands []string // between WATCH and the last EXEC
+		want     string
+	}{
+		{[]string{"MULTI", "INCR n"}, aborted},
+		{[]string{"GET n", "EXEC", "DISCARD", "MULTI", "INCR n"}, aborted},
+		{[]string{"MULTI", "UNWATCH", "INCR n"}, aborted},
+		{[]string{"UNWATCH", "MULTI", "INCR n"}, "[:1]"},
+		{[]string{"MULTI", "DISCARD", "MULTI", "INCR n"}, "[:1]"},
+		{[]string{"MULTI", "INCR n", "EXEC", "MULTI", "INCR n"}, "[:1]"},
+	} {
+		_, addr := serve(t, gateway.Config{Doer: newAlone(t)})
+		u := dial(t, addr)
+		got := u.ask(slices.Concat([]string{"WATCH n"}, c.commands, []string{"EXEC"})...)
+		require.Equal(t, c.want, got[len(got)-1], c.commands)
+		require.Equal(t, c.want == aborted, u.ask("GET n")[0] == "nil", c.commands)
+	}
 }
 
 func TestVersions(t *testing.T) {

@@ -54,13 +54,10 @@ func auth(*conn, [][]byte) []byte {
 
 // clients accepts the names and versions that client libraries send when they connect.
 func clients(c *conn, words [][]byte) []byte {
-	switch lower(words[0]) {
-	case "setinfo", "setname":
-		return redcon.AppendOK(nil)
-	case "id":
+	if lower(words[0]) == "id" {
 		return redcon.AppendInt(nil, c.id)
 	}
-	return appendError(errors.New("of CLIENT there are only SETINFO, SETNAME and ID"))
+	return redcon.AppendOK(nil)
 }
 
 func quit(c *conn, _ [][]byte) []byte {
