@@ -64,7 +64,7 @@ func ReadFile(path string, rules files.Rules, into any) (*files.TOML, error) {
 // Read reads a genesis.toml, and returns also where the members listen, by their keys. Who runs a replica or a client
 // of the cluster has further rules for what concerns those alone, and a check that notes what is wrong; both may be
 // nil.
-func Read(path string, more files.Rules, check func(message.Genesis, *files.TOML)) (message.Genesis, map[crypto.PublicKey]string, error) {
+func Read(path string, more files.Rules, check func(message.Genesis, []Member, *files.TOML)) (message.Genesis, map[crypto.PublicKey]string, error) {
 	all := maps.Clone(rules)
 	maps.Copy(all, more)
 	var f File
@@ -77,7 +77,7 @@ func Read(path string, more files.Rules, check func(message.Genesis, *files.TOML
 		Sessions: f.Sessions, SessionWindow: f.SessionWindow, ReplyBytes: f.ReplyBytes,
 	}
 	if check != nil {
-		check(g, about)
+		check(g, f.Members, about)
 	}
 	addresses := make(map[crypto.PublicKey]string)
 	ids := make(map[uint32]bool)

@@ -26,9 +26,10 @@ func Read(path string, rules files.Rules, into any) (*files.TOML, error) {
 
 // ReadGenesis reads a genesis.toml, and returns also where the members listen.
 func ReadGenesis(path string) (message.Genesis, map[transport.Peer]string, error) {
-	return genesis.Read(path, genesisRules, func(g message.Genesis, about *files.TOML) {
+	return genesis.Read(path, genesisRules, func(g message.Genesis, members []genesis.Member, about *files.TOML) {
 		if _, err := (session.Config{}).Agreed(&g); err != nil {
 			about.Wrong("session_window", "session_window = %d: want a power of two", g.SessionWindow)
 		}
+		genesis.CheckAddresses(members, about)
 	})
 }

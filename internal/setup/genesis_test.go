@@ -44,6 +44,43 @@ func TestGenesisTakesKeysAsPeopleHaveThem(t *testing.T) {
 	}
 }
 
+// Two members cannot have one address, however it is spelled.
+func TestGenesisWithSharedAddress(t *testing.T) {
+	path := filepath.Join(written(t), "genesis.toml")
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	for _, c := range []struct {
+		one, other string
+		same       bool
+	}{
+		{"10.0.0.1:7000", "10.0.0.1:7000", true},
+		{"10.0.0.1:7000", " 10.0.0.1:07000", true},
+		{"10.0.0.1:7000", "[::ffff:10.0.0.1]:7000", true},
+		{"[2001:db8::a]:7000", "[2001:DB8:0:0:0:0:0:A]:7000", true},
+		{"a.example:7000", "A.Example.:7000", true},
+		{"a.example:443", "a.example:https", true},
+		{"127.0.0.1:7000", "LocalHost:7000", true},
+		{"localhost:7000", "[::1]:7000", true},
+		{"0.0.0.0:7000", "127.0.0.1:7000", true},
+		{"10.0.0.1:7000", "10.0.0.1:7001", false},
+		{"127.0.0.1:7000", "127.0.0.2:7000", false},
+		{"127.0.0.1:7000", "[::1]:7000", false},
+		{"[fe80::1%eth0]:7000", "[fe80::1%eth1]:7000", false},
+		{"127.0.0.1:0", "127.0.0.1:0", false},
+	} {
+		changed := strings.NewReplacer("[::1]:7601", c.one, "[::1]:7603", c.other).Replace(string(text))
+		require.NoError(t, os.WriteFile(path, []byte(changed), 0o600))
+		_, _, err := ReadGenesis(path)
+		if c.same {
+			require.ErrorContains(t, err, "is the same as the address of member 1", c)
+		} else {
+			require.NoError(t, err, c)
+		}
+		_, _, err = genesis.Read(path, nil, nil)
+		require.NoError(t, err, "checking proofs needs no addresses")
+	}
+}
+
 // Configurations say the same however they are typed and saved, and slips are refused.
 func TestFilesWrittenAgain(t *testing.T) {
 	dir := written(t)
