@@ -1,9 +1,15 @@
 package setup_test
 
 import (
+	"bufio"
+	"io"
 	"log/slog"
+	"net"
+	"net/http"
+	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,6 +23,16 @@ import (
 // Whoever has closed a replica may start it again at once, as a node does that has fetched a state: its addresses are
 // free, that of the status page too.
 func TestStartAgainAtOnce(t *testing.T) {
+	n := nodeWithPage(t)
+	for range 30 {
+		r, err := n.Start(pbft.Config{Application: says(""), Logger: slog.New(slog.DiscardHandler)}, setup.Fields)
+		require.NoError(t, err)
+		require.NoError(t, r.Close())
+	}
+}
+
+// nodeWithPage returns a member of a new cluster that has a status page.
+func nodeWithPage(t *testing.T) *setup.Node {
 	dir := filepath.Join(t.TempDir(), "net")
 	require.NoError(t, setuptest.Write(dir, 4))
 	n, err := setup.ReadNode(filepath.Join(dir, "replica1", "node.toml"))
@@ -25,9 +41,44 @@ func TestStartAgainAtOnce(t *testing.T) {
 	require.NoError(t, err)
 	n.Says.Admin = files.Address(ports[0].Addr().String())
 	ports.Close()
-	for range 30 {
-		r, err := n.Start(pbft.Config{Application: says(""), Logger: slog.New(slog.DiscardHandler)}, setup.Fields)
+	return n
+}
+
+// Connections that monitors leave open are closed to make room for new ones, at whatever point they have stalled. A
+// monitor that keeps using its connection keeps it.
+func TestAbandonedPageConnections(t *testing.T) {
+	const request = "GET /status HTTP/1.1\r\nHost: replica\r\n\r\n"
+	n := nodeWithPage(t)
+	r, err := n.Start(pbft.Config{Application: says(""), Logger: slog.New(slog.DiscardHandler)}, setup.Fields)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, r.Close()) }()
+	dial := func() net.Conn {
+		c, err := new(net.Dialer).DialContext(t.Context(), "tcp", string(n.Says.Admin))
 		require.NoError(t, err)
-		require.NoError(t, r.Close())
+		t.Cleanup(func() { _ = c.Close() })
+		require.NoError(t, c.SetDeadline(time.Now().Add(time.Minute)))
+		return c
+	}
+	ask := func(c net.Conn) {
+		_, err := io.WriteString(c, request)
+		require.NoError(t, err)
+		response, err := http.ReadResponse(bufio.NewReader(c), nil)
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
+		require.Equal(t, http.StatusOK, response.StatusCode)
+	}
+	steady := dial()
+	var abandoned []net.Conn
+	for range 100 {
+		idle, silent, partial := dial(), dial(), dial()
+		ask(idle)
+		_, err := io.WriteString(partial, request[:10])
+		require.NoError(t, err)
+		abandoned = append(abandoned, idle, silent, partial)
+		ask(steady)
+	}
+	for i, c := range abandoned[:200] {
+		_, err := io.ReadAll(c)
+		require.NotErrorIs(t, err, os.ErrDeadlineExceeded, "connection %d is still open", i)
 	}
 }

@@ -143,7 +143,10 @@ func serve(l net.Listener, r *pbft.Replica) {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(makeReport(req.Context(), r))
 	})
-	srv := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
+	srv := &http.Server{
+		Handler: mux, ConnState: new(pageConns).track,
+		ReadTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 5 * time.Minute,
+	}
 	go func() {
 		<-r.Done()
 		_ = srv.Close()
