@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
@@ -16,11 +17,13 @@ const (
 	opBytesMost  = 256 << 10
 )
 
-// Bounds for values that need none otherwise, far above what a world can reach in its five million events.
+// blocksMost bounds the blocks that a run must decide. No run reaches it in its five million events.
+const blocksMost = 1_000_000
+
+// Bounds of times. Scenarios use very large values to mean "never", so these only keep sums of times from overflowing.
 const (
-	countMost  = 1_000_000
-	worldMost  = 24 * time.Hour
-	momentMost = time.Minute
+	worldMost  = 10 * 365 * 24 * time.Hour
+	momentMost = 24 * time.Hour
 )
 
 // aheadMost leaves room for late replies in the window of a session.
@@ -31,7 +34,7 @@ const aheadMost = session.DefaultWindow / 2
 const rateMost = 500_000
 
 var (
-	count   = files.Bounds(0, countMost)
+	count   = files.Bounds[int64](0, math.MaxInt64) // a threshold, which a run need not reach
 	instant = files.Bounds(0, worldMost)
 	moment  = files.Bounds(0, momentMost)
 	percent = files.Bounds(0, 100)
@@ -42,10 +45,10 @@ var (
 // bounds has the permitted values of each key of a scenario. They hold for files, for a Scenario in code, and in the
 // published schema.
 var bounds = files.Rules{
-	"replicas": files.Bounds(0, 100), "decisions": count, "until": count, "interval": files.Bounds(0, message.IntervalMax),
+	"replicas": files.Bounds(0, 100), "decisions": files.Bounds(0, blocksMost), "until": count, "interval": files.Bounds(0, message.IntervalMax),
 	"window": files.Bounds(0, message.IntervalMax), "clients": files.Bounds(0, 1000), "ahead": files.Bounds(0, aheadMost), "ops_block": count,
 	"sessions": files.Bounds(0, session.SessionsMax), "reopen": count, "bundle": files.Bounds(0, message.BundleMax),
-	"op_bytes": files.Bounds(0, opBytesMost), "answer": files.Bounds(0, 1<<30), "keep": count,
+	"op_bytes": files.Bounds(0, opBytesMost), "answer": count, "keep": files.Bounds(0, blocksMost),
 	"heal": instant, "turn_max": moment, "beat": files.Bounds(0, floor/4), "sync_max": moment, "exec_max": moment,
 	"load": instant, "limit": instant, "cap": instant,
 
@@ -59,8 +62,8 @@ var bounds = files.Rules{
 	"pauses.replica": files.Need, "pauses.from": instant, "pauses.to": instant,
 	"disks.replica": files.Need, "disks.fault": files.Need, "disks.from": instant, "disks.to": instant, "disks.by": moment,
 	"flips.replica": files.Need, "flips.at": instant,
-	"mistakes.replicas": files.Need, "mistakes.block": files.Bounds(1, countMost).And(files.Need),
+	"mistakes.replicas": files.Need, "mistakes.block": files.Bounds(1, blocksMost).And(files.Need),
 	"clocks.replica": files.Need, "clocks.skew": files.Bounds(-rateMost, rateMost), "clocks.drift": files.Bounds(0, rateMost),
-	"clocks.period": files.Bounds(0, momentMost), "clocks.grain": tick, "clocks.late": tick,
+	"clocks.period": files.Bounds(0, time.Minute), "clocks.grain": tick, "clocks.late": tick,
 	"clocks.wall.at": instant, "clocks.wall.over": instant,
 }
