@@ -5,4 +5,6 @@ package clock
 import "time"
 
 // kernelError knows nothing of the wall clock's error on this system.
-func kernelError() (bound time.Duration, synchronized bool) { return 0, false }
+func kernelError() (time.Duration, error) {
+	return 0, unknownTime("only Linux reports whether the wall clock is synchronized: make sure that it is, and set clock.SystemWall.Vouched")
+}

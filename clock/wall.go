@@ -35,8 +35,18 @@ type SystemWall struct {
 	Vouched bool
 }
 
-// ErrUnsynchronized says that nothing vouches for a wall clock, so that the time is unknown.
-var ErrUnsynchronized = errors.New("clock: the time is unknown, for nothing is known to keep this machine's wall clock right: run chrony or another NTP service, or set clock.SystemWall.Vouched where the host does")
+// ErrUnsynchronized says that nothing vouches for a wall clock, so that the time is unknown. Test for it with
+// errors.Is: where the cause is known, SystemWall returns an error that wraps it and names the cause.
+var ErrUnsynchronized = errors.New("clock: the time is unknown, for nothing is known to keep this machine's wall clock right: run chrony (with rtcsync) or another NTP service, or set clock.SystemWall.Vouched where the host does")
+
+// unknownTime is an ErrUnsynchronized with its own cause and advice.
+type unknownTime string
+
+// Error implements error.
+func (e unknownTime) Error() string { return "clock: the time is unknown, because " + string(e) }
+
+// Unwrap returns ErrUnsynchronized.
+func (unknownTime) Unwrap() error { return ErrUnsynchronized }
 
 // Now implements Wall.
 func (w SystemWall) Now() (Interval, error) {
@@ -48,19 +58,19 @@ func (w SystemWall) Now() (Interval, error) {
 	return Interval{now.Add(-bound), now.Add(bound)}, nil
 }
 
-// bound returns the error to assume, if the kernel admits one or says that nothing keeps the clock right.
-func (w SystemWall) bound(admitted time.Duration, synchronized bool) (time.Duration, error) {
+// bound returns the error to assume, given the result of kernelError.
+func (w SystemWall) bound(admitted time.Duration, err error) (time.Duration, error) {
 	least := w.Bound
 	if least <= 0 {
 		least = Second
 	}
 	switch {
-	case synchronized:
+	case err == nil:
 		return max(least, admitted), nil
 	case w.Vouched:
 		return least, nil
 	}
-	return 0, ErrUnsynchronized
+	return 0, err
 }
 
 // CommitWait returns once t has passed by every correct clock. Who stamps a write with the Latest of an Interval and

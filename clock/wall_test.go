@@ -52,7 +52,11 @@ func TestSystemWallBound(t *testing.T) {
 		{SystemWall{Vouched: true}, 0, false, Second},
 		{SystemWall{Bound: Millisecond}, 0, false, 0},
 	} {
-		got, err := c.wall.bound(c.admitted, c.synchronized)
+		var kernel error
+		if !c.synchronized {
+			kernel = ErrUnsynchronized
+		}
+		got, err := c.wall.bound(c.admitted, kernel)
 		require.Equal(t, c.want, got, "%+v", c)
 		if c.want == 0 {
 			require.ErrorIs(t, err, ErrUnsynchronized)
