@@ -49,11 +49,15 @@ type Config struct {
 	// digest of the executable.
 	Program string
 
-	// Again counts how often a wrong application was mended on all members. Raise it by one on each of them, in any
-	// order, when the error that stopped them says so: they execute their logs with the mended one, which may come to
-	// other results than clients were told, and agree on the new state (spec C6). It never falls. A Durable
-	// application's state has to be discarded before.
+	// Again is the recovery generation. Increase it by one on every replica, in any order, when you deploy a fix that
+	// changes past results and an error tells you to. The replicas then execute their logs again and agree on the new
+	// state (spec C6). It never decreases. Discard the state of a Durable application first.
 	Again uint64
+	// AcceptSnapshot names the block of the snapshot with which the generation Again begins, whatever state that
+	// snapshot restores to. Set it to the same block on every replica, and increase Again, when a RestoreError tells you
+	// to. Whatever Snapshot and Restore lose of the state is then lost permanently. The setting has no effect once the
+	// replica has a snapshot of the new generation.
+	AcceptSnapshot message.Seq
 	// Corrections takes a line for each operation of which clients were told another result then. The Logger has them
 	// too.
 	Corrections io.Writer
@@ -90,6 +94,12 @@ type Config struct {
 	// (Snapshotter). 0 leaves that to KeepBytes, without which none are made. They are in files beside the log if that
 	// is a storage.Files, and else in the log, where their size times their number must fit the disk.
 	SnapshotEvery int
+	// Scratch returns a new, empty instance of the application that shares no memory, file or database with
+	// Application. The replica restores each snapshot into such an instance in the background, and compares the digests
+	// before it gives up any log for that snapshot (spec C3). It then closes the instance if that is an io.Closer.
+	// Meanwhile the state is held twice. If Scratch is nil, a fault in Snapshot, Restore or Digest is found only at the
+	// next start, when the log may be gone.
+	Scratch func() (Application, error)
 	// TimeoutMin and TimeoutMax bound the view timeout; defaults 500 ms and 30 s. A view change with the transfer of a
 	// full window must fit into TimeoutMax (spec M3).
 	TimeoutMin, TimeoutMax time.Duration

@@ -37,6 +37,39 @@ var (
 	ErrSessionExpired = errors.New("pbft: session expired, the operation was not executed")
 )
 
+// Errors of a start that say what to do next.
+var (
+	// ErrStartAgain says that the application did not restore a snapshot faithfully, and that the replica has another
+	// way to its state. Start it again with a new Application and the log opened again, as twothirds.Run does.
+	ErrStartAgain = errors.New("pbft: the snapshot was set aside: start again with a new application")
+	// ErrDiscardState says that the state of a Durable application cannot be used. The replica rebuilds it once Applied
+	// returns 0.
+	ErrDiscardState = errors.New("discard that state, so that Applied returns 0, and keep the log")
+	// ErrUnconfirmedSnapshot accompanies a *core.DivergedError if the replica started from a snapshot whose state no
+	// quorum has confirmed.
+	ErrUnconfirmedSnapshot = errors.New("this replica started from a snapshot that no quorum has confirmed; if it runs the same " +
+		"program as the others and they are running, move its snapshot files away, and it will download their state")
+)
+
+// RestoreError says that the replica cannot start because the application does not restore a snapshot to the state of
+// which it was taken, and the log that led to that state is gone. It matches ErrApplication.
+type RestoreError struct {
+	Seq   message.Seq // the snapshot holds the state after this block
+	Again uint64      // the value for Config.Again if the snapshot is accepted
+	Cause error       // what happened when it was restored
+}
+
+// Error implements error.
+func (e *RestoreError) Error() string {
+	return fmt.Sprintf("%v. The log up to block %d is gone, so this replica cannot start without that snapshot. "+
+		"Start a program whose Restore and Digest reproduce the state. Or, if the other replicas are running, move this replica's snapshot files away, "+
+		"and it will download their state. If no replica starts, you can give up what the snapshot does not restore: set accept_snapshot = %d and again = %d "+
+		"on every replica (AcceptSnapshot and Again in a program); if the replicas name different blocks, take the lowest", e.Cause, e.Seq, e.Seq, e.Again)
+}
+
+// Unwrap returns the cause.
+func (e *RestoreError) Unwrap() error { return e.Cause }
+
 // ErrTooLarge says that an operation is larger than Genesis.OpBytes allows.
 var ErrTooLarge = errors.New("pbft: operation too large")
 

@@ -47,7 +47,15 @@ var edges = []edge{
 	{"transport", "golang.org/x/sys", "socket options that the standard library lacks"},
 	{"storage", "golang.org/x/sys", "preallocation and fdatasync"},
 
+	{"internal/recovery", "pbft/message", "block numbers and certificates"},
+	{"internal/recovery", "pbft/snapshot", "the snapshot files that it describes"},
+	{"internal/recovery", "pbft/wire", "the encoding of their certificates"},
+	{"internal/recovery", "storage", "the files beside the log"},
+
 	// The public faces.
+	{"pbft", "internal/recovery", "a replica starts as the recovery plan says"},
+	{"adversary", "internal/recovery", "a simulated replica follows the same recovery plan"},
+	{"cmd/twothirds", "internal/recovery", "log verify prints the recovery plan"},
 	{"pbft", "pbft/core", "the shell around it"},
 	{"pbft", "pbft/message", "shell"},
 	{"pbft", "pbft/session", "the executor's half of the table"},

@@ -34,6 +34,10 @@ type Manifest struct {
 	Clients message.Digest // of the session table
 	Size    uint64         // bytes of all chunks together
 	Chunks  []message.Digest
+
+	// Again is the recovery generation in which the snapshot was made (spec C6). It is encoded after the chunks, and
+	// only if it is not 0, so that other snapshots have the roots that earlier releases compute.
+	Again uint64
 }
 
 // headBytes is the length of an encoded manifest without chunks.
@@ -53,6 +57,9 @@ func (m *Manifest) Append(b []byte) []byte {
 	for i := range m.Chunks {
 		b = append(b, m.Chunks[i][:]...)
 	}
+	if m.Again != 0 {
+		b = binary.BigEndian.AppendUint64(b, m.Again)
+	}
 	return b
 }
 
@@ -69,6 +76,9 @@ func ParseManifest(b []byte) (*Manifest, error) {
 	copy(m.State[:], b[44:])
 	copy(m.Clients[:], b[76:])
 	b = b[headBytes:]
+	if end := len(b) - 8; len(b)%sha256.Size == 8 && binary.BigEndian.Uint64(b[end:]) != 0 {
+		b, m.Again = b[:end], binary.BigEndian.Uint64(b[end:])
+	}
 	if m.Size > ChunksMax*ChunkBytes || uint64(len(b)) != sha256.Size*((m.Size+ChunkBytes-1)/ChunkBytes) {
 		return nil, fmt.Errorf("%w: a manifest with %d bytes of digests for a state of %d", ErrDamaged, len(b), m.Size)
 	}

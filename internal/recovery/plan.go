@@ -1,0 +1,222 @@
+package recovery
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Plan says how a replica starts. If Refusal is set, only Snapshot may have a value besides.
+type Plan struct {
+	Refusal Refusal
+
+	// Source says where the application's first state comes from, and Base is the last block in that state.
+	Source Source
+	Base   message.Seq
+	// Snapshot is the one to restore, or the one that a Refusal is about.
+	Snapshot Snapshot
+	// Accept says that the restored state counts even if its digest is not the snapshot's.
+	Accept bool
+	// Table is the block after which the session table is loaded. For a durable application that resumes it may lie
+	// below Base, and the stored results carry it forward.
+	Table message.Seq
+
+	// Low is the block at which the protocol's window begins. The replica executes the log from Base up to Low, if Low
+	// is higher. Low is the stable checkpoint unless the log does not lead there or the state lies beyond the log.
+	Low message.Seq
+	// Missing has the first blocks above Low that the log lacks below its stable checkpoint. The replica fetches them
+	// from its peers, or downloads a snapshot if the peers have compacted them.
+	Missing Range
+
+	// Keep has the snapshots that the replica may vouch for, offer and rely on, and Remove those that are useless. All
+	// others are set aside: they stay on the disk, unused, until a newer snapshot is certified.
+	Keep, Remove []Snapshot
+}
+
+// Source says where the state comes from with which a replica starts.
+type Source uint8
+
+// The sources.
+const (
+	Genesis Source = iota // the empty state
+	Restore               // a snapshot
+	Resume                // the state that a durable application has kept
+)
+
+// Refusal is a reason not to start.
+type Refusal uint8
+
+// The reasons not to start.
+const (
+	// Ahead means that a durable application holds blocks that the log does not show as decided (spec X7).
+	Ahead Refusal = iota + 1
+	// Outdated means that a durable application holds a state of an earlier generation, which has to be discarded.
+	Outdated
+	// Unresumable means that the session table of a durable application's state cannot be rebuilt and that no snapshot
+	// can replace the state, which therefore has to be discarded.
+	Unresumable
+	// Unrestorable means that the replica needs Plan.Snapshot, which the application does not restore faithfully.
+	Unrestorable
+	// NotHere means that the snapshot that the operator has accepted is not on this disk.
+	NotHere
+)
+
+// Decide returns the plan for a disk (spec R7).
+func Decide(d Disk) Plan {
+	switch {
+	case d.ahead():
+		return Plan{Refusal: Ahead}
+	case d.App.Applied > 0 && d.Again > d.LoggedAgain:
+		return Plan{Refusal: Outdated}
+	}
+	p := d.choose()
+	if p.Refusal == 0 {
+		d.placeWindow(&p)
+		d.sortSnapshots(&p)
+	}
+	return p
+}
+
+// ahead reports whether a durable application's state comes neither from this log nor from a downloaded snapshot.
+func (d *Disk) ahead() bool {
+	at := d.App.Applied
+	return at > d.Decided && !slices.Contains(d.App.Tables, at) && !slices.ContainsFunc(d.Snapshots, func(s Snapshot) bool { return s.Seq == at })
+}
+
+// choose returns the best state to start from.
+func (d *Disk) choose() Plan {
+	options := d.options()
+	if d.Accept != 0 && d.Again > 0 && !slices.ContainsFunc(options, d.current) {
+		return d.accepted()
+	}
+	var blocked []Plan
+	options = slices.DeleteFunc(options, func(p Plan) bool {
+		if p.Snapshot.Condition == Unfaithful {
+			blocked = append(blocked, p)
+		}
+		return p.Snapshot.Condition == Unfaithful
+	})
+	slices.SortStableFunc(options, d.compare)
+	slices.SortStableFunc(blocked, d.compare)
+	// Peers have the same bytes, so a download cannot make up for a snapshot that does not restore.
+	if len(blocked) > 0 && (len(options) == 0 || d.progress(blocked[0]) > d.progress(options[0])) {
+		return Plan{Refusal: Unrestorable, Snapshot: blocked[0].Snapshot}
+	}
+	if len(options) == 0 {
+		return Plan{Refusal: Unresumable}
+	}
+	return options[0]
+}
+
+// options returns every state that is on the disk.
+func (d *Disk) options() (list []Plan) {
+	applied := d.App.Applied
+	if applied == 0 {
+		list = append(list, Plan{Source: Genesis})
+	}
+	for _, table := range d.App.Tables {
+		if applied > 0 && table <= applied && d.reach(table) >= applied {
+			list = append(list, Plan{Source: Resume, Base: applied, Table: table})
+		}
+	}
+	for _, s := range d.Snapshots {
+		if d.App.Restores && (s.Condition == Whole || s.Condition == Unfaithful) && !(s.InLog && d.outdated(&s)) {
+			list = append(list, Plan{Source: Restore, Base: s.Seq, Table: s.Seq, Snapshot: s})
+		}
+	}
+	return list
+}
+
+// current reports whether a state was computed in the current generation.
+func (d *Disk) current(p Plan) bool {
+	return p.Source == Resume || p.Source == Restore && !d.outdated(&p.Snapshot)
+}
+
+// accepted returns the start from the snapshot that the operator has chosen. All replicas must begin the generation
+// with that very snapshot, because any other one, or the log, may lead to another state.
+func (d *Disk) accepted() Plan {
+	for _, p := range d.options() {
+		if p.Source == Restore && p.Base == d.Accept {
+			p.Accept = true
+			return p
+		}
+	}
+	return Plan{Refusal: NotHere, Snapshot: Snapshot{Seq: d.Accept}}
+}
+
+// downloaded reports whether a state is a certified snapshot above the stable checkpoint. A replica downloads one
+// because its log cannot move its window any further.
+func (d *Disk) downloaded(p Plan) bool {
+	return p.Source == Restore && p.Base > d.Stable && p.Snapshot.Certified && d.current(p)
+}
+
+// progress returns how far a state brings the replica. Blocks above the stable checkpoint do not count, because the
+// protocol executes or fetches them anyway.
+func (d *Disk) progress(p Plan) message.Seq {
+	if d.downloaded(p) {
+		return p.Base
+	}
+	return min(d.reach(p.Base), d.Stable)
+}
+
+// The ranks of states that bring a replica equally far, the best first.
+const (
+	rankResumed     = iota // nothing has to be restored
+	rankTrusted            // other members vouch for it, or it is empty
+	rankUnconfirmed        // it is as good as the memory of the process that saved it
+	rankOutdated           // it keeps whatever the old application did wrong up to its block
+)
+
+func (d *Disk) rank(p Plan) int {
+	switch {
+	case p.Source == Resume:
+		return rankResumed
+	case p.Source == Restore && d.outdated(&p.Snapshot):
+		return rankOutdated
+	case p.Source == Restore && !p.Snapshot.trusted():
+		return rankUnconfirmed
+	}
+	return rankTrusted
+}
+
+// compare orders states, the best first. Of outdated snapshots the oldest is best, because the fixed application then
+// executes the most blocks.
+func (d *Disk) compare(a, b Plan) int {
+	age := cmp.Compare(b.Table, a.Table)
+	if d.rank(a) == rankOutdated {
+		age = -age
+	}
+	return cmp.Or(cmp.Compare(d.progress(b), d.progress(a)), cmp.Compare(d.rank(a), d.rank(b)), age)
+}
+
+// placeWindow sets Low and Missing.
+func (d *Disk) placeWindow(p *Plan) {
+	switch end := d.reach(p.Base); {
+	case end < d.Stable:
+		p.Low, p.Missing = end, d.gapAfter(p.Base)
+	case p.Base <= d.Stable:
+		p.Low = d.Stable
+	case d.downloaded(*p) || d.reach(d.Stable) < p.Base || p.Base > d.Stable+2*d.Interval:
+		p.Low = max(p.Table, d.Stable)
+	default:
+		p.Low = d.Stable // the window stays, so that the replica can still give its blocks to others
+	}
+}
+
+// sortSnapshots sets Keep and Remove. An unconfirmed snapshot is kept only if the replica starts with it: the process
+// that saved it ended before a checkpoint could show whether its state was right (spec C6).
+func (d *Disk) sortSnapshots(p *Plan) {
+	for _, s := range d.Snapshots {
+		used := p.Source == Restore && s == p.Snapshot
+		switch {
+		case s.Condition == Damaged || s.Condition == Wrong || s.InLog && d.outdated(&s):
+			p.Remove = append(p.Remove, s)
+		case s.Condition == Unfaithful || s.Again < d.Again:
+		case s.trusted() || used:
+			p.Keep = append(p.Keep, s)
+		case p.Missing == Range{}:
+			p.Remove = append(p.Remove, s)
+		}
+	}
+}
