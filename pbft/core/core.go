@@ -226,6 +226,7 @@ func (c *Core) Output() Output {
 		c.catchUp()
 	}
 	if c.halted == nil && !c.newcomer {
+		c.signChange()
 		c.propose()
 		c.vote()
 		c.sealCommitCert()

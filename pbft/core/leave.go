@@ -143,17 +143,27 @@ func (c *Core) leave(w message.View, why *message.Leave) {
 	c.sealPrepareCert()
 	c.target = w
 	c.restartTimers()
-	vc := &message.ViewChange{Epoch: c.epoch, View: w, Rank: message.Rank{Epoch: c.epoch}, Chain: c.cfg.Root.Chain, Signer: c.cfg.Self}
-	vc.Rank.Seq = c.cfg.Root.Seq
-	if c.pc != nil {
-		vc.Rank, vc.Chain = c.pc.Rank(), c.pc.Chain
-	}
-	c.sign(vc)
 	c.mine.note(why)
 	if why != nil {
 		c.persist(Record{Kind: RecordLeave, Message: c.mine.reason()}) // first: a crash may come between
 		c.broadcast(why)
 	}
+	c.signChange()
+}
+
+// signChange signs the VIEW-CHANGE for the target view, unless that is done or has to wait for lost blocks (spec V2,
+// R2).
+func (c *Core) signChange() {
+	if !c.owesChange() || c.lacksCertified() {
+		return
+	}
+	c.logCertified()
+	vc := &message.ViewChange{Epoch: c.epoch, View: c.target, Rank: message.Rank{Epoch: c.epoch}, Chain: c.cfg.Root.Chain, Signer: c.cfg.Self}
+	vc.Rank.Seq = c.cfg.Root.Seq
+	if c.pc != nil {
+		vc.Rank, vc.Chain = c.pc.Rank(), c.pc.Chain
+	}
+	c.sign(vc)
 	c.persist(Record{Kind: RecordChange, Message: vc})
 	c.mine.change = vc
 	c.broadcast(vc)

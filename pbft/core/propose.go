@@ -27,6 +27,20 @@ func (c *Core) propose() {
 	}
 }
 
+// Fill has a primary with nothing pending propose blocks that consist of the request filler, up to block through or as
+// far as the window allows (spec C8). It does nothing on other replicas. Call it before each Output for as long as the
+// blocks are wanted.
+func (c *Core) Fill(through message.Seq, filler *message.Request) {
+	if c.halted != nil || c.newcomer || !c.leads() || c.over || c.gap {
+		return
+	}
+	for c.top < through && c.pool.turns.Len() == 0 && c.roomToPropose() {
+		p, err := message.ParseBatch(message.AppendBatch(nil, []message.Request{*filler}))
+		c.assert(err == nil, "filler does not parse")
+		c.proposeBlock(p)
+	}
+}
+
 // roomToPropose holds B4's limits, that in bytes apart. An inherited suffix longer than the window is certified first.
 func (c *Core) roomToPropose() bool {
 	next := c.top + 1

@@ -186,7 +186,8 @@ func (c *Core) resume(r Restored) {
 		c.sendCert()
 	case c.primary(c.view) == c.self && !r.Bootstrap && c.n > 1:
 		c.leave(c.view+1, nil)
-	case c.commit.Seq != 0 && c.pc != nil && c.pc.View == c.view && c.pc.Seq >= c.commit.Seq: // else it is where low lifted it
+	case c.commit.Seq != 0 && c.pc != nil && c.pc.View == c.view && c.pc.Seq >= c.commit.Seq && c.hasBodies(c.commit):
+		// The last COMMIT is repeated, unless low has lifted it or blocks below it are lost.
 		m := &message.Commit{Epoch: c.epoch, View: c.view, Seq: c.commit.Seq, Chain: c.commit.Chain, Signer: c.cfg.Self}
 		c.sign(m)
 		c.broadcast(m)

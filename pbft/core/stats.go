@@ -101,6 +101,8 @@ func (c *Core) waiting() string {
 	switch {
 	case c.halted != nil:
 		return "stopped: " + c.halted.Error()
+	case c.owesChange():
+		return fmt.Sprintf("lost blocks above %d, without which it cannot ask for view %d", c.held, c.target)
 	case c.target > c.view:
 		return fmt.Sprintf("NEW-VIEW %d from replica %d; VIEW-CHANGEs of power %d of %d held", c.target, p, c.changePower(), c.sys.Quorum())
 	case c.wantCC != nil || c.gap || c.held < c.top:

@@ -154,11 +154,14 @@ func (c *Core) repeatTo(i int, s *message.Status) {
 			c.send(i, cp)
 		}
 	}
-	if c.target > c.view && o.change != nil && s.Entered < c.target {
+	if c.target > c.view && s.Entered < c.target {
 		for _, l := range o.leaves {
 			if s.Target < l.View {
 				c.send(i, l)
 			}
+		}
+		if c.owesChange() {
+			return
 		}
 		c.send(i, o.change)
 		if c.pc != nil && i == c.primary(c.target) {

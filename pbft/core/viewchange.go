@@ -109,7 +109,7 @@ func (c *Core) chooseNewView(own *message.ViewChange) ([]message.ViewChange, *me
 // report at least as much of its view, so that a correct one holds them. Others whose votes are in it may have lost
 // them with their power.
 func (c *Core) backed(pc *message.PrepareCert) bool {
-	if pc == c.pc || c.hasBodies(pc.Point()) {
+	if c.hasBodies(pc.Point()) {
 		return true
 	}
 	power := uint64(0)

@@ -38,6 +38,8 @@ type FetcherConfig struct {
 	Members *message.Members
 	// Oldest and Newest are the versions of the application's rules that this program plays.
 	Oldest, Newest uint32
+	// Again is the recovery generation. Snapshots of an earlier one are not fetched (spec C6).
+	Again uint64
 }
 
 // State is a certified state, and its manifest once that has arrived.
@@ -72,6 +74,8 @@ type FetcherOutput struct {
 	Done *State
 	// Other is a state of a version that this program does not support. If there is an older state, that is fetched.
 	Other *State
+	// Outdated is a state of an earlier recovery generation, which is not fetched.
+	Outdated *State
 	// Liars are members that have sent a wrong part of a state. They are not asked again.
 	Liars []message.ReplicaID
 
@@ -97,9 +101,9 @@ type Fetcher struct {
 
 // failedState is a state that could not be fetched.
 type failedState struct {
-	root         message.Digest
-	otherVersion bool // this program does not support its version
-	tries        int
+	root     message.Digest
+	unusable bool // it has a version that this program does not support, or is of an earlier generation
+	tries    int
 }
 
 // NewFetcher returns a Fetcher without links.
@@ -234,7 +238,7 @@ func (f *Fetcher) Output(now clock.Instant) (out FetcherOutput) {
 
 // choose picks the state to fetch. It stays with it while a correct member has it for certain: until two newer ones are
 // certified, and then as long as members of weak power say that they have it. It leaves it if no part has come for some
-// time.
+// time, or if all have withdrawn it.
 func (f *Fetcher) choose(now clock.Instant) {
 	t := f.target
 	switch {
@@ -242,12 +246,20 @@ func (f *Fetcher) choose(now clock.Instant) {
 	case now.Sub(t.lastArrival) >= stallTime:
 		f.noteFailure(&t.Cert, false)
 		t.lastArrival = now
+	case f.withdrawn(&t.Cert):
 	case t.Cert.Seq >= f.newestCertified[1] || f.offered(&t.Cert):
 		return
 	}
 	if best := f.best(); best != nil && (t == nil || best.Root != t.Cert.Root) {
 		f.target = newTarget(*best, now)
 	}
+}
+
+// withdrawn reports whether no member offers a state any more, although members of weak power have said what they
+// have.
+func (f *Fetcher) withdrawn(c *message.SnapshotCert) bool {
+	has := func(s source) bool { return !s.liar && s.has(c.Root) }
+	return !slices.ContainsFunc(f.sources, has) && f.weak(func(s *source) bool { return s.holds != nil })
 }
 
 // offered reports whether members of weak power say that they have a state.
@@ -264,7 +276,7 @@ func (f *Fetcher) best() (best *message.SnapshotCert) {
 		}
 		for j := range s.holds.Snapshots {
 			c := &s.holds.Snapshots[j]
-			if a := f.failuresOf(c); c.Seq >= f.next && !a.otherVersion && (best == nil || f.compare(c, best) < 0) {
+			if a := f.failuresOf(c); c.Seq >= f.next && !a.unusable && (best == nil || f.compare(c, best) < 0) {
 				best = c
 			}
 		}
@@ -297,14 +309,14 @@ func (f *Fetcher) failuresOf(c *message.SnapshotCert) failedState {
 	return failedState{}
 }
 
-// noteFailure notes that a state could not be fetched, or has a version that this program does not support.
-func (f *Fetcher) noteFailure(c *message.SnapshotCert, other bool) {
+// noteFailure notes that a state could not be fetched, or cannot be used.
+func (f *Fetcher) noteFailure(c *message.SnapshotCert, unusable bool) {
 	for i := range f.failed {
 		if a := &f.failed[i]; a.root == c.Root {
-			a.tries, a.otherVersion = a.tries+1, a.otherVersion || other
+			a.tries, a.unusable = a.tries+1, a.unusable || unusable
 			return
 		}
 	}
-	f.failed = append(f.failed, failedState{root: c.Root, otherVersion: other, tries: 1})
+	f.failed = append(f.failed, failedState{root: c.Root, unusable: unusable, tries: 1})
 	f.failed = f.failed[max(0, len(f.failed)-failedMost):]
 }

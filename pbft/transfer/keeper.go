@@ -46,7 +46,7 @@ type ownSnapshot struct {
 	Own
 
 	complete bool               // written and read back
-	signed   bool               // this replica's vote was handed to the caller
+	signed   bool               // this replica's vote was handed to the caller, or none is due: only checkpoints get votes
 	votes    []message.Snapshot // the first of each member
 }
 
@@ -95,6 +95,7 @@ func NewKeeper(cfg KeeperConfig, here []Own, log []Mark) *Keeper {
 	k := &Keeper{cfg: cfg}
 	for _, m := range log {
 		k.noteLog(m)
+		k.log = m.Bytes
 		if len(here) > 0 && m.Seq <= here[len(here)-1].Seq {
 			k.lengthAtBegin = m.Bytes
 		}
@@ -103,7 +104,7 @@ func NewKeeper(cfg KeeperConfig, here []Own, log []Mark) *Keeper {
 		}
 	}
 	for i, s := range here {
-		k.list = append(k.list, &ownSnapshot{Own: s, complete: true, signed: s.Cert != nil})
+		k.list = append(k.list, &ownSnapshot{Own: s, complete: true, signed: s.Cert != nil || s.Seq%cfg.Interval != 0})
 		k.size, k.next = s.Size, s.Seq+cfg.Every
 		if level := k.divisible(s.Seq); i == 0 || level < k.level {
 			k.level = level // as those were made
@@ -126,8 +127,8 @@ func (k *Keeper) Checkpoint(at Mark) (begin bool) {
 	need := max(k.size, k.cfg.Least)
 	last := k.newest()
 	certified := last == nil || last.Cert != nil
-	// The log becomes so long between two such checkpoints only where load has grown many times over.
-	for certified && k.level > 0 && at.Bytes-k.lengthAt[k.level] >= max(16*need, 8*k.certifiedAfter) {
+	// The level rises during a quiet period. When load returns, the log must not grow until the next multiple comes.
+	for certified && k.level > 0 && at.Bytes-k.lengthAt[k.level] >= max(2*need, 8*k.certifiedAfter) {
 		k.level--
 	}
 	divisible := k.divisible(at.Seq)
@@ -138,18 +139,25 @@ func (k *Keeper) Checkpoint(at Mark) (begin bool) {
 		return false
 	}
 	since := at.Bytes - k.lengthAtBegin
-	begin = (last == nil || last.complete && last.Seq < at.Seq) && since >= need && at.Seq >= k.next
+	begin = since >= need && at.Seq >= k.next && k.begin(at.Seq)
 	switch {
 	case !begin || !certified:
 		k.level = min(k.level+1, k.levelMost())
 	case since >= 2*need && k.level > 0:
 		k.level--
 	}
-	if begin {
-		k.lengthAtBegin, k.next = at.Bytes, at.Seq+k.cfg.Every
-		k.list = append(k.list, &ownSnapshot{Own: Own{Seq: at.Seq}})
-	}
 	return begin
+}
+
+// begin notes that a snapshot of the state after a block is being written. It reports false if another one is, or if
+// there is one as new already.
+func (k *Keeper) begin(seq message.Seq) bool {
+	if last := k.newest(); last != nil && (!last.complete || last.Seq >= seq) {
+		return false
+	}
+	k.lengthAtBegin, k.next = k.log, seq+k.cfg.Every
+	k.list = append(k.list, &ownSnapshot{Own: Own{Seq: seq}, signed: seq%k.cfg.Interval != 0})
+	return true
 }
 
 // levelMost is the highest level. Where the log is never cut snapshots only make restarts shorter, and are made as
@@ -184,6 +192,8 @@ func (k *Keeper) Written(seq message.Seq, root message.Digest, size uint64) {
 // Failed says that the snapshot of the state after a block could not be made, or not be read.
 func (k *Keeper) Failed(seq message.Seq) {
 	k.list = slices.DeleteFunc(k.list, func(s *ownSnapshot) bool { return s.Seq == seq })
+	k.out.Sign = slices.DeleteFunc(k.out.Sign, func(v message.Snapshot) bool { return v.Seq == seq })
+	k.out.Store = slices.DeleteFunc(k.out.Store, func(c *message.SnapshotCert) bool { return c.Seq == seq })
 }
 
 // removeObsolete removes snapshots. It keeps the newest two certified ones, since others may be fetching the older one.

@@ -19,6 +19,8 @@ type Config struct {
 
 	// Oldest and Newest are the versions of the application's rules that this program plays.
 	Oldest, Newest uint32
+	// Again is the recovery generation. Snapshots of an earlier one are not fetched (spec C6).
+	Again uint64
 	// Rate limits the bytes of snapshots that are sent in a second; 0 means TransferRate.
 	Rate uint64
 }
@@ -32,6 +34,11 @@ type Machine struct {
 	peers   []peer         // by index of the member
 	first   message.Seq    // first block in the log
 	holds   *message.Holds // this replica's HOLDS, nil if it has changed
+
+	withdrawn   bool           // a snapshot that was offered is gone, so even an empty HOLDS is news
+	executed    message.Seq    // the last block that was executed
+	repair      repair         // see Lost
+	requestRoot message.Digest // of requests for a new snapshot
 }
 
 // peer is what is known of a member, and when it is sent something again.
@@ -41,6 +48,10 @@ type peer struct {
 
 	nextVotes clock.Instant // when this replica's votes are sent again
 	nextHolds clock.Instant // when this replica's HOLDS is sent again; zero: at once
+	told      bool          // it has this replica's request for a new snapshot
+
+	requested   message.Seq   // the checkpoint of which it wants a snapshot, or 0
+	nextRequest clock.Instant // its requests are ignored until then
 }
 
 // Outgoing is a message to a member.
@@ -59,6 +70,8 @@ type Output struct {
 	// Answer is a request that the caller has to answer now with a STATE, whose length it then passes to Sent. nil:
 	// none.
 	Answer *Ask
+	// Fill is the block up to which this replica should propose filler blocks while it is the primary, or 0.
+	Fill message.Seq
 	// Next is when to call Output again if nothing happens until then; zero: never.
 	Next clock.Instant
 }
@@ -66,11 +79,15 @@ type Output struct {
 // NewMachine returns the Machine of a replica that starts without links. here and log are as for NewKeeper, and first
 // is the first block in the log. Stable must be called before any other method.
 func NewMachine(cfg Config, here []Own, log []Mark, first message.Seq) *Machine {
-	return &Machine{
+	m := &Machine{
 		cfg: cfg, keeper: NewKeeper(cfg.KeeperConfig, here, log), server: NewServer(cfg.Members, cfg.Rate),
-		fetcher: NewFetcher(FetcherConfig{Members: cfg.Members, Oldest: cfg.Oldest, Newest: cfg.Newest}),
-		peers:   make([]peer, cfg.Members.Len()), first: max(first, 1),
+		fetcher: NewFetcher(FetcherConfig{Members: cfg.Members, Oldest: cfg.Oldest, Newest: cfg.Newest, Again: cfg.Again}),
+		peers:   make([]peer, cfg.Members.Len()), first: max(first, 1), requestRoot: requestRoot(cfg.Again),
 	}
+	if len(log) > 0 {
+		m.executed = log[len(log)-1].Seq
+	}
+	return m
 }
 
 // peer returns what is known of a member, or nil for this replica and for those that are no members.
@@ -85,7 +102,7 @@ func (m *Machine) peer(id message.ReplicaID) *peer {
 func (m *Machine) Linked(id message.ReplicaID) {
 	if p := m.peer(id); p != nil {
 		m.Unlinked(id)
-		*p = peer{linked: true}
+		*p = peer{linked: true, requested: p.requested, nextRequest: p.nextRequest}
 		m.fetcher.Linked(id)
 	}
 }
@@ -118,7 +135,11 @@ func (m *Machine) Take(id message.ReplicaID, msg message.Message, now clock.Inst
 			m.keeper.Certificate(&msg.Snapshots[i])
 		}
 	case *message.FetchState:
-		m.server.Asked(id, msg)
+		if msg.Root == m.requestRoot {
+			m.onRequest(p, msg.Seq, now)
+		} else {
+			m.server.Asked(id, msg)
+		}
 	case *message.State:
 		m.fetcher.Take(id, msg, now)
 	}
@@ -136,17 +157,27 @@ func (m *Machine) Signed(v *message.Snapshot) {
 // caller must begin a snapshot of the state. Written or Failed says how that ends.
 func (m *Machine) Executed(at Mark) (begin bool) {
 	m.fetcher.Executed()
-	makes := m.cfg.KeepBytes > 0 || m.cfg.Every > 0
-	return makes && at.Seq%m.cfg.Interval == 0 && m.keeper.Checkpoint(at)
+	if m.executed = at.Seq; at.Seq%m.cfg.Interval != 0 {
+		return false
+	}
+	return m.makes() && m.keeper.Checkpoint(at) || m.requested(at.Seq) && m.keeper.begin(at.Seq)
 }
+
+// makes reports whether this replica is configured to make snapshots.
+func (m *Machine) makes() bool { return m.cfg.KeepBytes > 0 || m.cfg.Every > 0 }
 
 // Written says that a snapshot is durable and was read back.
 func (m *Machine) Written(seq message.Seq, root message.Digest, size uint64) {
 	m.keeper.Written(seq, root, size)
 }
 
-// Failed says that a snapshot could not be made, or not be read.
-func (m *Machine) Failed(seq message.Seq) { m.keeper.Failed(seq) }
+// Failed says that a snapshot could not be made, or must not be used.
+func (m *Machine) Failed(seq message.Seq) {
+	if s := m.keeper.find(seq); s != nil && s.Cert != nil {
+		m.holds, m.withdrawn = nil, true
+	}
+	m.keeper.Failed(seq)
+}
 
 // Stable says that a checkpoint is stable at this replica. The replica needs all blocks above it, also those that it
 // has executed: once its window is full, only a member that has all of them and a later stable checkpoint can help it.
@@ -172,6 +203,9 @@ func (m *Machine) Cut(first message.Seq) {
 		m.first, m.holds = first, nil
 	}
 }
+
+// Refetched says that lost blocks were fetched again, so that the log now begins at block first.
+func (m *Machine) Refetched(first message.Seq) { m.first, m.holds = first, nil }
 
 // Begin follows Output.Open, see Fetcher.Begin.
 func (m *Machine) Begin(s *State, here func(message.Digest) bool, now clock.Instant) {
@@ -200,6 +234,11 @@ func (m *Machine) Output(now clock.Instant) Output {
 	if changed {
 		m.holds = m.keeper.Holds(m.first)
 	}
+	if len(out.Store) > 0 {
+		m.repair.lost = false
+	}
+	m.request(now, &out)
+	out.Fill = m.fill()
 	for i := range m.peers {
 		m.tell(i, changed, now, &out)
 	}
@@ -225,7 +264,7 @@ func (m *Machine) tell(i int, changed bool, now clock.Instant, out *Output) {
 	if !p.linked {
 		return
 	}
-	if h := m.holds; h.First > 1 || len(h.Snapshots) > 0 {
+	if h := m.holds; h.First > 1 || len(h.Snapshots) > 0 || m.withdrawn {
 		if changed || !now.Before(p.nextHolds) {
 			p.nextHolds = now.Add(repeatHolds)
 			out.Send = append(out.Send, Outgoing{to, h})

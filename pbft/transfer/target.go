@@ -130,13 +130,19 @@ func (t *target) check(m *message.State) (*snapshot.Manifest, bool) {
 	return manifest, err == nil && manifest.Root() == t.Cert.Root
 }
 
-// open has the caller open the state of a manifest, if this program supports its version.
+// open has the caller open the state of a manifest, if this program supports its version and it is not of an
+// earlier generation.
 func (f *Fetcher) open(m *snapshot.Manifest) {
 	t := f.target
 	t.Manifest = m
 	if m.Version < f.cfg.Oldest || m.Version > f.cfg.Newest {
 		f.noteFailure(&t.Cert, true)
 		f.out.Other, f.target = &t.State, nil
+		return
+	}
+	if m.Again < f.cfg.Again {
+		f.noteFailure(&t.Cert, true)
+		f.out.Outdated, f.target = &t.State, nil
 		return
 	}
 	f.out.Open = &t.State
@@ -146,7 +152,7 @@ func (f *Fetcher) open(m *snapshot.Manifest) {
 // not request chunks that are here, whether they came with this state or belong to another snapshot. They must stay
 // until the state is done or another one is opened.
 func (f *Fetcher) Begin(s *State, here func(message.Digest) bool, now clock.Instant) {
-	if f.target == nil && s.Cert.Seq >= f.next {
+	if f.target == nil && s.Cert.Seq >= f.next && s.Manifest.Again >= f.cfg.Again {
 		f.noteCertified(s.Cert.Seq)
 		f.target = newTarget(s.Cert, now)
 	}

@@ -1,0 +1,154 @@
+package transfer
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"math"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// A replica that has lost a snapshot gets a replacement certified (spec C8). That takes equal snapshots from f+1
+// members and a stable checkpoint two intervals later. So the replica asks all members for a snapshot of a coming
+// checkpoint, and an idle primary proposes filler blocks up to that stable checkpoint.
+
+const (
+	// requestRest is the least time between two requests of one member that are honoured. It grows by a second for each
+	// restBytes of the last snapshot, so that a faulty member cannot keep the others busy writing snapshots.
+	requestRest = 5 * clock.Second
+	restBytes   = 4 << 20
+	// backoffMost bounds how often the pause after a request that brought no certificate doubles.
+	backoffMost = 6
+	// leadMost bounds the intervals by which a request names a checkpoint in advance.
+	leadMost = 16
+)
+
+// repair is this replica's own attempt to get a snapshot certified.
+type repair struct {
+	lost  bool          // a snapshot was lost, and none has been certified since
+	seq   message.Seq   // the checkpoint that it has asked for, or 0
+	tries int           // requests that brought no certificate
+	next  clock.Instant // when it asks again
+}
+
+// Filler returns the request of which a filler block consists, to be signed by the primary. No opening can create its
+// session, so every release executes it as "session expired" and it never reaches the application.
+func Filler(primary message.PublicKey) message.Request {
+	return message.Request{Client: primary, Session: message.SessionID{Seq: 1, Pos: math.MaxUint32}, Number: 1}
+}
+
+// requestRoot returns the root by which a FETCH-STATE asks for a new snapshot. No manifest has that digest, so earlier
+// releases answer that they do not have it. It depends on the recovery generation: a member that still runs the wrong
+// application must not be made to compact the blocks that its fixed application will need (spec C6).
+func requestRoot(again uint64) message.Digest {
+	return sha256.Sum256(binary.BigEndian.AppendUint64([]byte("twothirds snapshot request\n"), again))
+}
+
+// Lost says that a snapshot is missing or damaged. It is no longer offered, and a replacement is requested.
+func (m *Machine) Lost(seq message.Seq) {
+	m.Failed(seq)
+	m.repair.lost = true
+}
+
+// Unsaved reports whether a restart could not come back to the executed state, because the log has been compacted and
+// no snapshot leads to its first block.
+func (m *Machine) Unsaved() bool {
+	last := m.keeper.newest()
+	return m.compacted() && (last == nil || last.Seq+1 < m.first)
+}
+
+// BeginLocal reports whether the caller must begin a snapshot of the state after the last executed block, for its own
+// restart. Written or Failed says how that ends.
+func (m *Machine) BeginLocal() bool { return m.Unsaved() && m.keeper.begin(m.executed) }
+
+// Snapshots returns the snapshots that this replica relies on, oldest first.
+func (m *Machine) Snapshots() (list []Own) {
+	for _, s := range m.keeper.list {
+		if s.complete {
+			list = append(list, s.Own)
+		}
+	}
+	return list
+}
+
+// compacted reports whether the log lacks blocks that this replica has executed.
+func (m *Machine) compacted() bool { return m.first > 1 && m.executed+1 >= m.first }
+
+// needsSnapshot reports whether this replica should ask for a new snapshot.
+func (m *Machine) needsSnapshot() bool {
+	offered := m.holds.Snapshots
+	return m.repair.lost || m.compacted() && (len(offered) == 0 || offered[0].Seq+1 < m.first)
+}
+
+func (m *Machine) rest() clock.Duration {
+	return requestRest + clock.Duration(m.keeper.size/restBytes)*clock.Second
+}
+
+// onRequest takes a member's request for a snapshot of a checkpoint.
+func (m *Machine) onRequest(p *peer, seq message.Seq, now clock.Instant) {
+	k := m.cfg.Interval
+	if seq%k != 0 || seq+2*k <= m.keeper.stable || seq > m.executed+(leadMost+2)*k || seq == p.requested || now.Before(p.nextRequest) {
+		return
+	}
+	p.requested, p.nextRequest = seq, now.Add(m.rest())
+}
+
+// requested reports whether a member, or this replica itself, has asked for a snapshot of a checkpoint.
+func (m *Machine) requested(seq message.Seq) bool {
+	for i := range m.peers {
+		if m.peers[i].requested == seq && m.makes() {
+			return true
+		}
+	}
+	return m.repair.seq == seq
+}
+
+// request asks all members for a snapshot if this replica needs one, and repeats that until one is certified.
+func (m *Machine) request(now clock.Instant, out *Output) {
+	r, k := &m.repair, m.cfg.Interval
+	if !m.needsSnapshot() {
+		*r = repair{}
+		return
+	}
+	if last := m.keeper.newest(); last != nil && !last.complete || m.Unsaved() && r.next.IsZero() {
+		// A snapshot that is being written, or is about to be, would keep this replica from making the requested one.
+		if r.next.IsZero() {
+			r.next = now.Add(tick)
+		}
+		out.wakeAt(now.Add(tick))
+		return
+	}
+	if !now.Before(r.next) {
+		if r.seq != 0 && r.seq+2*k <= m.keeper.stable {
+			r.seq, r.tries = 0, r.tries+1
+		}
+		if r.seq == 0 { // under load the others may have passed the next checkpoint before the request arrives
+			lead := min(message.Seq(1)<<min(2*r.tries, 8), leadMost) * k
+			r.seq = m.executed/k*k + lead
+		}
+		r.next = now.Add(2 * m.rest() << min(r.tries, backoffMost))
+		for i := range m.peers {
+			m.peers[i].told = false
+		}
+	}
+	for i := range m.peers {
+		if p := &m.peers[i]; p.linked && !p.told && r.seq != 0 {
+			p.told = true
+			out.Send = append(out.Send, Outgoing{m.cfg.Members.At(i).ID, &message.FetchState{Seq: r.seq, Root: m.requestRoot}})
+		}
+	}
+	out.wakeAt(r.next)
+}
+
+// fill returns the checkpoint that must become stable for the requested snapshots to be certified, or 0.
+func (m *Machine) fill() message.Seq {
+	last := m.repair.seq
+	for i := range m.peers {
+		last = max(last, m.peers[i].requested)
+	}
+	if end := last + 2*m.cfg.Interval; last != 0 && end > m.keeper.stable {
+		return end
+	}
+	return 0
+}
