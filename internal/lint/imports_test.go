@@ -148,6 +148,7 @@ var testEdges = []edge{
 	{".", module, "its tests are importers"},
 	{"clock", "github.com/BurntSushi/toml", "an Instant must not be marshalled, by any encoder"},
 	{"adversary", "examples", "an application to show with"},
+	{"internal/replicasim", "adversary", "faulty disks and Byzantine replicas"},
 	{"fence", "examples", "locks to guard by"},
 	{"examples", "adversary", "an application of ours is attacked as a user's would be"},
 }
@@ -164,6 +165,7 @@ var engineRooms = []string{
 
 var otherRooms = []string{
 	".", "adversary", "cmd/twothirds", "examples", "benchmarks", "benchmarks/report", "internal/bug", "internal/files", "internal/genesis", "internal/loopback", "internal/setup", "internal/lint",
+	"internal/replicasim",
 }
 
 // roomOf returns the room that a folder of ours belongs to, the longest that fits.

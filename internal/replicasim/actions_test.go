@@ -1,0 +1,232 @@
+package replicasim
+
+import (
+	"slices"
+	"syscall"
+	"time"
+)
+
+// kind is an entry in the table of actions.
+type kind struct {
+	name string
+	// do performs the action. It returns false if the action had no effect.
+	do func(*cluster, action) bool
+
+	// The other fields tell the generator how to use the action.
+	weight  int
+	always  bool                   // every schedule may use it
+	needs   func(*config) bool     // nil if it fits every configuration
+	on      func(*generator) []int // draws action.On
+	n, ms   int                    // upper bounds of action.N and action.Ms
+	sequels []string               // sequences of actions that often follow, with spaces between their names
+}
+
+// kinds is the table of actions. The comment on each function explains its parameters.
+var kinds = []kind{
+	{name: "load", do: load, weight: 10, always: true, n: 20},
+	{name: "traffic", do: traffic, weight: 4, n: 20},
+	{name: "tricky", do: submit(opTricky), weight: 5, always: true, needs: hasWrongProgram, sequels: afterTricky},
+	{name: "binary", do: submit(opBinary), weight: 5, always: true, needs: isLossy, sequels: afterBinary},
+	{name: "text", do: submit(opText), weight: 1, needs: isLossy},
+	{name: "wait", do: wait, weight: 4, always: true, ms: 12_000},
+	{name: "await-scrub", do: awaitScrub, weight: 1, needs: hasSnapshots},
+	{name: "settle", do: settle, weight: 2},
+
+	{name: "stop", do: each(stop), weight: 5, on: few, sequels: whileOffline},
+	{name: "start", do: start, weight: 2, always: true},
+	{name: "restart", do: restart, weight: 4, always: true, on: some},
+	{name: "kill", do: kill, weight: 4, on: some, n: 60, ms: 4000, sequels: underLoad},
+	{name: "power-failure", do: powerFailure, weight: 6, on: some, n: 60, ms: 4000, sequels: underLoad},
+	{name: "partition", do: partition, weight: 4, on: few, sequels: whileCutOff},
+	{name: "heal", do: heal, weight: 3},
+
+	{name: "fill-disk", do: each(fillDisk), weight: 2, on: some, n: 12_000, sequels: underLoad},
+	{name: "fail-sync", do: each(failSync), weight: 2, on: few, sequels: underLoad},
+	{name: "delete-snapshots", do: each(damageSnapshots(remove)), weight: 3, needs: hasSnapshots, on: some, n: 9999, sequels: afterDamage},
+	{name: "corrupt-snapshots", do: each(damageSnapshots(corrupt)), weight: 3, needs: hasSnapshots, on: some, n: 9999, sequels: afterDamage},
+	{name: "delete-segment", do: each(damageSegment(remove)), weight: 2, on: few, n: 9999, sequels: afterDamage},
+	{name: "corrupt-segment", do: each(damageSegment(corrupt)), weight: 4, on: few, n: 9999, sequels: afterDamage},
+	{name: "delete-newest-segment", do: each(damageNewestSegment(remove)), weight: 1, on: one},
+	{name: "corrupt-newest-segment", do: each(damageNewestSegment(corrupt)), weight: 1, on: one, n: 9999},
+	{name: "back-up", do: backUp, weight: 4, sequels: afterBackup},
+	{name: "stale-snapshots", do: each(staleSnapshots), weight: 1, needs: hasSnapshots, on: some},
+	{name: "stale-segment", do: each(staleSegment), weight: 1, on: few, n: 9999},
+	{name: "roll-back", do: each(rollBack), weight: 1, on: one, n: 1},
+	{name: "wipe", do: each(wipe), weight: 1, on: one},
+	{name: "discard-database", do: each(discardDatabase), weight: 2, needs: isDurable, on: few},
+
+	{name: "upgrade", do: each(upgrade), weight: 3, on: some, sequels: afterUpgrade},
+	{name: "downgrade", do: each(downgrade), weight: 2, on: some},
+	{name: "fix", do: each(fix), weight: 3, needs: hasWrongProgram, on: some},
+}
+
+// The sequels make combinations frequent that independent choices would rarely produce.
+var (
+	whileOffline = []string{"load start", "load load start", "load load load start wait"}
+	whileCutOff  = []string{"load heal", "load load load heal wait", "load wait load heal"}
+	underLoad    = []string{"load", "load wait", "restart"}
+	afterDamage  = []string{"restart", "restart", "restart load", "load restart", "load kill load", "await-scrub power-failure load"}
+	afterBackup  = []string{"load stale-segment restart", "load load stale-snapshots", "load roll-back"}
+	afterUpgrade = []string{"load", "downgrade", "load downgrade"}
+	afterTricky  = []string{"load fix", "load load fix"}
+	afterBinary  = []string{"load load restart", "load text load"}
+)
+
+func hasWrongProgram(c *config) bool { return len(c.Wrong) > 0 }
+func hasSnapshots(c *config) bool    { return c.App.snapshots() }
+func isLossy(c *config) bool         { return c.Lossy }
+func isDurable(c *config) bool       { return c.App.durable() }
+
+func kindOf(name string) *kind {
+	if i := slices.IndexFunc(kinds, func(k kind) bool { return k.name == name }); i >= 0 {
+		return &kinds[i]
+	}
+	return nil
+}
+
+// each performs an action on each replica that it names.
+func each(do func(*node, action) bool) func(*cluster, action) bool {
+	return func(c *cluster, a action) (done bool) {
+		for _, n := range c.on(a) {
+			done = do(n, a) || done
+		}
+		return done
+	}
+}
+
+// wait lets Ms pass.
+func wait(c *cluster, a action) bool {
+	c.pass(a.duration())
+	return true
+}
+
+// awaitScrub waits until the running replicas must have replaced their damaged snapshots.
+func awaitScrub(c *cluster, _ action) bool {
+	if c.count((*node).atRisk) == 0 {
+		return false
+	}
+	c.pass(scrubTime)
+	return true
+}
+
+// stop stops a replica gracefully and keeps it down until the next start action.
+func stop(n *node, _ action) bool {
+	n.held = true
+	n.stop()
+	return true
+}
+
+// start starts all replicas that stop has kept down.
+func start(c *cluster, _ action) bool {
+	held := c.count(func(n *node) bool { return n.held })
+	for _, n := range c.nodes {
+		n.held = false
+	}
+	c.tend()
+	return held > 0
+}
+
+// restart stops the replicas gracefully, and starts them when all have stopped.
+func restart(c *cluster, a action) bool {
+	for _, n := range c.on(a) {
+		n.stop()
+	}
+	c.tend()
+	return true
+}
+
+// kill kills the replicas at the same moment, just before the Nth write that they make from now on, or at once if N is
+// 0. The count includes the writes of later processes, so a crash can strike a start. They stay down for Ms.
+func kill(c *cluster, a action) bool { return c.arm(&crash{}, a) }
+
+// powerFailure is like kill, but also tears all writes that were not synced.
+func powerFailure(c *cluster, a action) bool { return c.arm(&crash{power: true}, a) }
+
+func (c *cluster) arm(cr *crash, a action) bool {
+	for _, n := range c.on(a) {
+		if n.afford((*node).mayCrash) {
+			cr.victims = append(cr.victims, n)
+		}
+	}
+	cr.downtime = a.duration()
+	cr.writes.Store(int64(a.N))
+	for _, n := range cr.victims {
+		n.crash.Store(cr)
+	}
+	if a.N == 0 {
+		cr.strike()
+	}
+	return len(cr.victims) > 0
+}
+
+// partition cuts the links between the named replicas and the others. Clients still reach all replicas.
+func partition(c *cluster, a action) bool {
+	for _, n := range c.on(a) {
+		for _, other := range c.nodes {
+			if !slices.Contains(a.On, other.id) {
+				c.network.Cut(n.key.Public(), other.key.Public())
+			}
+		}
+	}
+	return true
+}
+
+// heal ends all partitions.
+func heal(c *cluster, _ action) bool {
+	for i, n := range c.nodes {
+		for _, other := range c.nodes[:i] {
+			c.network.Heal(n.key.Public(), other.key.Public())
+		}
+	}
+	return true
+}
+
+func (n *node) limitDisk() {
+	n.limited = true
+	n.mayCrash()
+}
+
+// fillDisk leaves N bytes free, until the replica stops for lack of space.
+func fillDisk(n *node, a action) bool {
+	if !n.afford((*node).limitDisk) {
+		return false
+	}
+	n.disk.LeaveFree(int64(a.N))
+	return true
+}
+
+// failSync makes the next sync of any file fail.
+func failSync(n *node, _ action) bool {
+	if !n.afford((*node).limitDisk) {
+		return false
+	}
+	n.disk.FailSync(syscall.EIO)
+	return true
+}
+
+// upgrade restarts a replica with a program that supports one more version.
+func upgrade(n *node, _ action) bool {
+	n.deployVersion(n.program.version + 1)
+	n.cluster.tend()
+	return true
+}
+
+// downgrade restarts a replica with a program that supports one version less.
+func downgrade(n *node, _ action) bool {
+	if n.program.version == 0 {
+		return false
+	}
+	n.deployVersion(n.program.version - 1)
+	n.cluster.tend()
+	return true
+}
+
+// fix restarts a replica with the fixed program, and gives it a second to catch up.
+func fix(n *node, _ action) bool {
+	if !n.needsFix() {
+		return false
+	}
+	n.deployFix()
+	n.cluster.pass(time.Second)
+	return true
+}

@@ -1,0 +1,278 @@
+package replicasim
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// appKind says which optional interfaces the application implements.
+type appKind string
+
+const (
+	appVolatile           appKind = "volatile"
+	appSnapshotter        appKind = "snapshotter"
+	appFreezer            appKind = "freezer"
+	appDurable            appKind = "durable"
+	appDurableSnapshotter appKind = "durable-snapshotter"
+)
+
+func (k appKind) durable() bool   { return k == appDurable || k == appDurableSnapshotter }
+func (k appKind) snapshots() bool { return k != appVolatile && k != appDurable }
+
+// An operation consists of an id of four bytes, one of these types, and padding.
+const (
+	opPlain  = 'p'
+	opTricky = 't' // a wrong program records it as markWrong
+	opText   = 'x' // sets the note to textNote
+	opBinary = 'b' // sets the note to binaryNote, which a lossy snapshot turns into mangledNote
+
+	markWrong = 'w'
+
+	textNote, binaryNote, mangledNote = 'n', 0xff, '?'
+)
+
+// entry records one executed operation. It is also the operation's result. Its fields are exported for encoding/binary.
+type entry struct {
+	Position uint32
+	ID       uint32 // 0 for an operation of a Byzantine replica
+	Block    message.Seq
+	Version  uint32
+	Mark     byte // the type of the operation, or markWrong
+}
+
+func (e entry) bytes() []byte {
+	b := binary.BigEndian.AppendUint32(nil, e.Position)
+	b = binary.BigEndian.AppendUint32(b, e.ID)
+	b = binary.BigEndian.AppendUint64(b, uint64(e.Block))
+	return append(binary.BigEndian.AppendUint32(b, e.Version), e.Mark)
+}
+
+// state is the replicated state: the whole history, so that the checks can see every loss or repetition, and one
+// register. A copy is not affected by later changes, because entries are only appended.
+type state struct {
+	seq     message.Seq
+	note    byte
+	entries []entry
+	chain   pbft.Digest // of the entries
+}
+
+func (s *state) add(e entry) {
+	s.entries, s.chain = append(s.entries, e), sha256.Sum256(append(s.chain[:], e.bytes()...))
+}
+
+func (s *state) digest() pbft.Digest { return sha256.Sum256(append(s.chain[:], s.note)) }
+
+func (s *state) write(w io.Writer, lossy bool) error {
+	b := append(binary.BigEndian.AppendUint64(nil, uint64(s.seq)), s.note)
+	if lossy && s.note == binaryNote {
+		b[8] = mangledNote
+	}
+	for _, e := range s.entries {
+		b = append(b, e.bytes()...)
+	}
+	_, err := w.Write(b)
+	return err
+}
+
+func readState(r io.Reader) (state, error) {
+	b, err := io.ReadAll(r)
+	if err != nil {
+		return state{}, err
+	}
+	if len(b) < 9 {
+		return state{}, io.ErrUnexpectedEOF
+	}
+	s := state{seq: message.Seq(binary.BigEndian.Uint64(b)), note: b[8]}
+	for rest := bytes.NewReader(b[9:]); rest.Len() > 0; {
+		var e entry
+		if err := binary.Read(rest, binary.BigEndian, &e); err != nil {
+			return state{}, err
+		}
+		s.add(e)
+	}
+	return s, nil
+}
+
+// program is the build of the application that a replica runs.
+type program struct {
+	wrong   bool
+	version uint32 // the newest that it supports
+}
+
+// database is the storage of a durable application. A flush is atomic and survives power failures.
+type database struct {
+	state state
+	metas map[message.Seq][]byte
+}
+
+func (d *database) clone() *database {
+	out := &database{state: d.state, metas: map[message.Seq][]byte{}}
+	out.state.entries = slices.Clip(out.state.entries)
+	maps.Copy(out.metas, d.metas)
+	return out
+}
+
+// app is one instance of the application. It implements pbft.Application and pbft.Versioned, and the types below add
+// the other interfaces.
+type app struct {
+	cluster *cluster
+	program program
+	process *process // nil for a scratch instance
+
+	mu       sync.Mutex
+	live     *database
+	stored   *database
+	restored message.Seq // block of the snapshot that Restore was given
+}
+
+// newApp returns an instance that starts from stored, and its form for the replica.
+func newApp(c *cluster, prog program, p *process, stored *database) (*app, pbft.Application) {
+	a := &app{cluster: c, program: prog, process: p, live: stored.clone(), stored: stored}
+	return a, map[appKind]pbft.Application{
+		appVolatile: a, appSnapshotter: snapshotter{a}, appFreezer: freezer{snapshotter{a}},
+		appDurable: durable{a}, appDurableSnapshotter: durableSnapshotter{durable{a}},
+	}[c.config.App]
+}
+
+func (a *app) state() state {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.live.state
+}
+
+func (a *app) Versions() (oldest, newest uint32) { return 0, a.program.version }
+
+func (a *app) Digest() pbft.Digest {
+	s := a.state()
+	return s.digest()
+}
+
+func (a *app) Execute(b *pbft.Block) [][]byte {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s := &a.live.state
+	if b.Seq != s.seq+1 {
+		a.cluster.fail("execution order", "the application got block %d after block %d", b.Seq, s.seq)
+	}
+	if b.Version > a.program.version {
+		a.cluster.fail("execution order", "the application got block %d of the unsupported version %d", b.Seq, b.Version)
+	}
+	s.seq = b.Seq
+	results := make([][]byte, len(b.Ops))
+	for i, op := range b.Ops {
+		e := entry{Position: uint32(len(s.entries)), Block: b.Seq, Version: b.Version, Mark: opPlain}
+		if a.cluster.clientKeys[op.Client] {
+			e.ID, e.Mark = binary.BigEndian.Uint32(op.Data), op.Data[4]
+		}
+		switch {
+		case e.Mark == opTricky && a.program.wrong:
+			e.Mark = markWrong
+			a.cluster.miscomputed.Store(true)
+		case e.Mark == opText:
+			s.note = textNote
+		case e.Mark == opBinary:
+			s.note = binaryNote
+		}
+		s.add(e)
+		results[i] = e.bytes()
+	}
+	return results
+}
+
+type snapshotter struct{ *app }
+
+func (a snapshotter) Snapshot(w io.Writer) error {
+	s := a.state()
+	return s.write(w, a.cluster.config.Lossy)
+}
+
+func (a snapshotter) Restore(r io.Reader) error {
+	s, err := readState(r)
+	if err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.live, a.restored = (&database{state: s}).clone(), s.seq
+	return nil
+}
+
+type freezer struct{ snapshotter }
+
+// Freeze returns a function that takes a few blocks' time, so that faults strike while a snapshot is being written.
+func (a freezer) Freeze() (func(io.Writer) error, error) {
+	s := a.state()
+	return func(w io.Writer) error {
+		pause(int(s.seq % 5))
+		return s.write(w, a.cluster.config.Lossy)
+	}, nil
+}
+
+type durable struct{ *app }
+
+func (a durable) Execute(b *pbft.Block) [][]byte {
+	results := a.app.Execute(b)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.live.metas[b.Seq] = b.Meta(results); int(b.Seq)%a.cluster.config.Flush == a.cluster.config.Phase {
+		a.flush()
+	}
+	return results
+}
+
+// flush stores the live state, unless the process dies first. a.mu is held.
+func (a durable) flush() {
+	if a.mayWrite() {
+		*a.stored = *a.live.clone()
+	}
+}
+
+func (a durable) mayWrite() bool { return a.process == nil || a.process.write() == nil }
+
+func (a durable) Applied() (message.Seq, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.stored.state.seq, nil
+}
+
+func (a durable) Meta(seq message.Seq) ([]byte, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if m, ok := a.stored.metas[seq]; ok {
+		return m, nil
+	}
+	return nil, fmt.Errorf("the meta of block %d is not stored", seq)
+}
+
+func (a durable) Forget(through message.Seq) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	old := func(seq message.Seq, _ []byte) bool { return seq <= through }
+	if maps.DeleteFunc(a.live.metas, old); a.mayWrite() {
+		maps.DeleteFunc(a.stored.metas, old)
+	}
+	return nil
+}
+
+type durableSnapshotter struct{ durable }
+
+func (a durableSnapshotter) Snapshot(w io.Writer) error { return snapshotter{a.app}.Snapshot(w) }
+
+func (a durableSnapshotter) Restore(r io.Reader) error {
+	if err := (snapshotter{a.app}).Restore(r); err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.flush()
+	return nil
+}

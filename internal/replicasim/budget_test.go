@@ -1,0 +1,84 @@
+package replicasim
+
+import (
+	"time"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// scrubTime is how long a replica may need to notice and replace a lost snapshot.
+const scrubTime = 15 * time.Minute
+
+// injuries records the faults that were injected into one replica. The fault budget is computed from them, and they
+// decide which errors of the replica are justified.
+type injuries struct {
+	byzantine bool
+	amnesic   bool // its disk was wiped or rolled back, so it counts against f permanently (spec R4)
+	limited   bool // its disk may be full, or a sync may fail
+
+	// These are cleared when the cluster has settled.
+	logDamaged       bool // in an older segment
+	snapshotsDamaged bool
+	damagedUpTo      message.Seq // the newest snapshot that may be damaged
+	dependent        bool        // it may be unable to rebuild its state without the others
+
+	// exposed is the time of damage to the snapshots of the running process, which may now hold the only copy of the
+	// replica's state. It is zero if there was none.
+	exposed time.Time
+}
+
+// faulty reports whether a replica counts against f.
+func (n *node) faulty() bool {
+	wrongAlone := len(n.cluster.config.Wrong) < len(n.cluster.nodes) && n.program.wrong
+	return n.byzantine || n.amnesic || wrongAlone
+}
+
+func (n *node) atRisk() bool { return !n.exposed.IsZero() && time.Since(n.exposed) < scrubTime }
+
+// noteStop records that the process has ended. A graceful stop saves the state.
+func (n *node) noteStop(graceful bool) {
+	n.dependent = n.dependent || n.atRisk() && !graceful
+	n.exposed = time.Time{}
+}
+
+// mayCrash records that the process may end at any time without saving its state.
+func (n *node) mayCrash() { n.dependent = n.dependent || n.atRisk() }
+
+// loseSnapshots records damage to snapshots. The replica can replace them by itself only if it keeps running, and if a
+// new snapshot is as good as the old ones, which is not so for a lossy or wrong application.
+func (n *node) loseSnapshots() {
+	cfg := &n.cluster.config
+	n.snapshotsDamaged, n.exposed = true, time.Now()
+	for _, seq := range n.snapshots() {
+		n.damagedUpTo = max(n.damagedUpTo, seq)
+	}
+	if n.running() == nil || n.crash.Load() != nil || n.limited || cfg.Lossy || len(cfg.Wrong) > 0 {
+		n.dependent = true
+	}
+}
+
+func (n *node) loseBlocks() { n.logDamaged, n.dependent = true, true }
+
+func (n *node) loseVotes() { n.amnesic = true }
+
+// recoverable reports whether the cluster can recover from all injuries in principle. Either f+1 correct replicas have
+// all their files, so that the others can fetch what they lack, or a quorum has its state and can certify new
+// snapshots.
+func (c *cluster) recoverable() bool {
+	f := c.config.f()
+	impaired := c.count(func(n *node) bool { return n.faulty() || n.dependent })
+	intact := c.count(func(n *node) bool { return !n.faulty() && !n.dependent && !n.snapshotsDamaged })
+	faultyOK := c.count((*node).faulty) <= f || c.count(func(n *node) bool { return n.byzantine || n.amnesic }) == 0
+	return faultyOK && (intact > f || impaired <= f)
+}
+
+// afford records an injury if the fault budget allows it, and reports whether it does.
+func (n *node) afford(injure func(*node)) bool {
+	before := n.injuries
+	injure(n)
+	if !n.cluster.recoverable() {
+		n.injuries = before
+		return false
+	}
+	return true
+}

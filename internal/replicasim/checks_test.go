@@ -1,0 +1,242 @@
+package replicasim
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Milestones that the default range of seeds must reach, in addition to every action.
+const (
+	reachCompaction    = "(compaction)"
+	reachStateTransfer = "(state transfer)"
+	reachFallback      = "(fallback from the newest snapshot)"
+	reachCrashInStart  = "(crash during a start)"
+	reachFullDisk      = "(stop on a full disk)"
+	reachByzantine     = "(Byzantine replica)"
+	reachLearner       = "(learner)"
+	reachViewChange    = "(view change)"
+	reachNewVersion    = "(new version)"
+	reachAgain         = "(Again raised)"
+	reachDiscard       = "(durable state discarded)"
+	reachAccept        = "(snapshot accepted)"
+)
+
+var milestones = []string{
+	reachCompaction, reachStateTransfer, reachFallback, reachCrashInStart, reachFullDisk, reachByzantine, reachLearner,
+	reachViewChange, reachNewVersion, reachAgain, reachDiscard, reachAccept,
+}
+
+// settleTime is how long the cluster may take for each step of its recovery.
+const settleTime = scrubTime + 5*time.Minute
+
+// checkStart checks a replica that has just started. offered lists the snapshots that it had.
+func (c *cluster) checkStart(p *process, offered []message.Seq) {
+	n, status := p.node, p.replica.Status()
+	c.logf("%v has started at block %d with snapshots %v, and its log begins at %d", n, status.Executed, offered, status.Room.First)
+	if len(offered) > 0 && !c.config.App.durable() && p.app.restored < slices.Max(offered) && n.snapshotsDamaged {
+		c.reach(reachFallback)
+	}
+	if status.Learner != "" {
+		c.reach(reachLearner)
+		if !n.amnesic {
+			c.fail("learner", "%v is a learner although it has lost no vote", n)
+		}
+	}
+	if !n.byzantine {
+		c.checkBlocks(p, status.Room.First)
+	}
+}
+
+// checkBlocks checks that a replica has the blocks that it claims to have, up to those that it has executed.
+func (c *cluster) checkBlocks(p *process, first message.Seq) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel() // Blocks yields what it has read, and then does not wait
+	for next, before := first, message.Seq(0); next > before; {
+		before = next
+		for b, err := range p.replica.Blocks(ctx, next-1) {
+			switch {
+			case err == nil:
+				next = b.Block.Header.Seq + 1
+			case errors.Is(err, context.Canceled), p.dead.Load(), p.replica.Err() != nil:
+			case p.replica.Status().Room.First == first:
+				c.fail("claimed blocks", "%v claims all blocks from %d on, but reading block %d fails: %v", p.node, first, next, err)
+			}
+		}
+	}
+}
+
+// firstBlock returns Status.Room.First of the running or the last process.
+func (n *node) firstBlock() message.Seq {
+	if p := n.running(); p != nil {
+		return p.replica.Status().Room.First
+	}
+	return n.first
+}
+
+// settle ends all faults except for the Byzantine replica, completes all deployments, and checks that the cluster
+// recovers. Every schedule ends with it.
+func settle(c *cluster, _ action) bool {
+	c.endFaults()
+	c.work(opPlain, 1)
+	if !c.await(settleTime, c.served) {
+		c.fail("liveness", "operations are not answered:\n%s", c.describe())
+	} else if !c.await(settleTime, c.converged) {
+		c.fail("convergence", "the replicas do not reach the same state:\n%s", c.describe())
+	} else if !c.await(settleTime, func() bool { return c.converged() && c.snapshotsReplaced() }) {
+		c.fail("snapshot repair", "a replica with a compacted log has no whole snapshot:\n%s", c.describe())
+	}
+	if c.failed() {
+		return true
+	}
+	for _, n := range c.nodes {
+		if !n.byzantine {
+			c.checkState(n, n.running().app.state())
+			c.noteHealthy(n)
+		}
+	}
+	return true
+}
+
+func (c *cluster) endFaults() {
+	heal(c, action{})
+	for _, n := range c.nodes {
+		n.crash.Store(nil)
+		n.disk.LeaveFree(-1)
+		n.disk.FailSync(nil)
+		n.held, n.limited = false, false
+	}
+	c.tend()
+	c.deployAgain(0)
+	for _, n := range c.nodes {
+		// Only a start reads the whole log, so damage to it could otherwise outlast the recovery unnoticed.
+		if n.program.version < c.version || n.logDamaged {
+			n.deployVersion(c.version)
+		}
+	}
+}
+
+func (c *cluster) served() bool { return c.clients.active.Load() == 0 }
+
+// converged reports whether all replicas but the Byzantine one run and have the same state.
+func (c *cluster) converged() bool {
+	var states []state
+	for _, n := range c.nodes {
+		if n.byzantine {
+			continue
+		}
+		p := n.running()
+		if p == nil {
+			return false
+		}
+		states = append(states, p.app.state())
+	}
+	return !slices.ContainsFunc(states, func(s state) bool { return s.digest() != states[0].digest() })
+}
+
+func (c *cluster) snapshotsReplaced() bool {
+	return c.count(func(n *node) bool {
+		if n.byzantine || c.config.Lossy && n.running().app.state().note == binaryNote { // no snapshot of it would restore
+			return false
+		}
+		first := n.firstBlock()
+		return c.config.App.snapshots() && first > 1 && len(n.wholeSnapshots(first)) == 0
+	}) == 0
+}
+
+// noteHealthy returns the fault budget that a recovered replica has used, and counts milestones.
+func (c *cluster) noteHealthy(n *node) {
+	status := n.running().replica.Status()
+	if left := n.snapshots(); len(left) > 1 && left[0] > n.damagedUpTo && status.Room.First > n.damagedUpTo {
+		n.snapshotsDamaged = false
+	}
+	if status.Room.First <= 1 || !n.snapshotsDamaged {
+		n.logDamaged, n.dependent = false, false
+	}
+	n.stops = 0
+	for what, reached := range map[string]bool{
+		reachCompaction: status.Room.First > 1 && c.config.Keep > 0, reachViewChange: status.View > 0, reachNewVersion: status.Versions.Played > 0,
+	} {
+		if reached {
+			c.reach(what)
+		}
+	}
+}
+
+// checkState compares the state of a recovered replica with what the clients were told.
+func (c *cluster) checkState(n *node, s state) {
+	calls := c.clients.history()
+	executed := map[uint32]entry{}
+	note, noteBlock, newest := byte(0), message.Seq(0), 0
+	for _, e := range s.entries {
+		if e.ID == 0 {
+			continue
+		}
+		if earlier, ok := executed[e.ID]; ok {
+			c.fail("executed twice", "%v has executed an operation as %+v and as %+v", n, earlier, e)
+		}
+		executed[e.ID] = e
+		call := calls[e.ID-1]
+		if newest = max(newest, call.after); call.err == nil && call.order <= newest {
+			c.fail("real-time order", "%v has executed %+v after an operation that was submitted after its result", n, e)
+		}
+		switch {
+		case e.Mark == markWrong && e.Block > c.unfixable:
+			c.fail("wrong state", "%v keeps the wrong entry %+v, although the fix can undo all after block %d", n, e, c.unfixable)
+		case e.Mark == opText:
+			note, noteBlock = textNote, e.Block
+		case e.Mark == opBinary:
+			note, noteBlock = binaryNote, e.Block
+		}
+	}
+	if accepted := note == binaryNote && s.note == mangledNote && noteBlock <= c.accepted; s.note != note && !accepted {
+		c.fail("lost write", "%v has the note %q, but block %d has set it to %q", n, s.note, noteBlock, note)
+	}
+	for _, call := range calls {
+		e, ok := executed[call.id]
+		c.checkCall(n, call, e, ok)
+	}
+}
+
+// checkCall compares the outcome of one operation with its entry, if it has one (spec X5).
+func (c *cluster) checkCall(n *node, call call, e entry, executed bool) {
+	wrong := e
+	wrong.Mark = markWrong
+	right := e
+	right.Mark = call.op
+	switch {
+	case is[*client.UnknownOutcomeError](call.err):
+		if len(c.config.Byzantine) == 0 {
+			c.fail("outcome", "operation %d has failed: %v", call.id, call.err)
+		}
+	case call.err != nil && !errors.Is(call.err, client.ErrForgotten):
+		c.fail("outcome", "operation %d has failed: %v", call.id, call.err)
+	case !executed:
+		c.fail("lost write", "operation %d was acknowledged, but %v has not executed it", call.id, n)
+	case call.err != nil, bytes.Equal(call.result, right.bytes()):
+	case call.op != opTricky || len(c.config.Wrong) <= c.config.f() || !bytes.Equal(call.result, wrong.bytes()):
+		c.fail("result", "operation %d has returned %x, but %v has executed it as %+v", call.id, call.result, n, e)
+	}
+}
+
+// describe returns a line about each replica, for the report of a failure.
+func (c *cluster) describe() string {
+	var lines []string
+	for _, n := range c.nodes {
+		line := fmt.Sprintf("%v: down after %v", n, n.lastError)
+		if p := n.running(); p != nil {
+			s := p.replica.Status()
+			line = fmt.Sprintf("%v: view %d (target %d), executed %d, decided %d, stable %d, log from %d, state %v, learner %v, waits for %s",
+				n, s.View, s.Target, s.Executed, s.Decided.Seq, s.Stable.Seq, s.Room.First, p.app.Digest(), s.Learner != "", s.Waiting)
+		}
+		lines = append(lines, fmt.Sprintf("%s; snapshots %v, of which %v are whole", line, n.snapshots(), n.wholeSnapshots(0)))
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,129 @@
+package replicasim
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/transport"
+)
+
+const (
+	clientCount    = 2
+	firstClientKey = 1000
+
+	// patience is how long a load action waits for its operations.
+	patience = 3 * time.Second
+)
+
+// call is one operation as its client sees it.
+type call struct {
+	id     uint32
+	op     byte
+	after  int // so many calls had returned when it was submitted
+	order  int // it was the order-th call to return; 0 while it is outstanding
+	result []byte
+	err    error
+}
+
+// clients submits operations and records their outcomes. A client never gives an operation up.
+type clients struct {
+	list    []*client.Client
+	workers sync.WaitGroup
+	active  atomic.Int32 // workers that have not finished
+
+	mu       sync.Mutex
+	calls    []call // by id, from 1
+	returned int
+}
+
+func (c *cluster) connectClients() {
+	for i := range clientCount {
+		key := c.key(firstClientKey + i)
+		cl, err := client.New(client.Config{
+			Genesis: c.genesis, Key: key, Logger: c.logger(),
+			Connect: func(h transport.Handler, up func(transport.Peer)) (client.Endpoint, error) {
+				return c.network.JoinClient(key.Public(), transport.Config{Members: c.members, Handler: h, OnUp: up})
+			},
+		})
+		if err != nil {
+			panic(err)
+		}
+		c.clients.list = append(c.clients.list, cl)
+	}
+}
+
+func (cs *clients) close() {
+	for _, cl := range cs.list {
+		_ = cl.Close() // the run is over
+	}
+	cs.workers.Wait()
+}
+
+func (cs *clients) history() []call {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return slices.Clone(cs.calls)
+}
+
+// do submits one operation and waits for its outcome.
+func (cs *clients) do(op byte, padding int) error {
+	cs.mu.Lock()
+	id := uint32(len(cs.calls) + 1)
+	cs.calls = append(cs.calls, call{id: id, op: op, after: cs.returned})
+	cs.mu.Unlock()
+
+	data := append(append(binary.BigEndian.AppendUint32(nil, id), op), make([]byte, padding)...)
+	result, err := cs.list[id%clientCount].Do(context.Background(), data)
+
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.returned++
+	call := &cs.calls[id-1]
+	call.order, call.result, call.err = cs.returned, result, err
+	return err
+}
+
+// work submits operations one after the other in the background. It submits no more once its patience has ended.
+func (c *cluster) work(op byte, count int) (finished func() bool) {
+	var done atomic.Bool
+	cs, began := &c.clients, time.Now()
+	cs.active.Add(1)
+	cs.workers.Go(func() {
+		for i := 0; i < count && time.Since(began) < patience; i++ {
+			if errors.Is(cs.do(op, c.config.Padding), client.ErrClosed) {
+				break
+			}
+			pause(1)
+		}
+		done.Store(true)
+		cs.active.Add(-1)
+		c.signal()
+	})
+	return done.Load
+}
+
+// load submits N operations and waits for them.
+func load(c *cluster, a action) bool {
+	c.await(patience, c.work(opPlain, a.N))
+	return true
+}
+
+// traffic submits N operations while the next actions are performed.
+func traffic(c *cluster, a action) bool {
+	c.work(opPlain, a.N)
+	return true
+}
+
+// submit submits one operation of a special type and waits for it.
+func submit(op byte) func(*cluster, action) bool {
+	return func(c *cluster, _ action) bool {
+		c.await(patience, c.work(op, 1))
+		return true
+	}
+}

@@ -1,0 +1,228 @@
+package replicasim
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/transport"
+	"github.com/twothirds-bft/twothirds/transport/memory"
+)
+
+// cluster is one run of a schedule. One goroutine performs the actions and plays the operator. Other goroutines use
+// only the fields that never change, the atomic ones, and the report.
+type cluster struct {
+	*report
+
+	config     config
+	genesis    message.Genesis
+	members    map[transport.Peer]string
+	clientKeys map[message.PublicKey]bool
+	network    *memory.Network
+	nodes      []*node
+	clients    clients
+	wake       chan struct{} // tells the operator that something has happened
+
+	again       uint64      // the highest pbft.Config.Again that was deployed
+	version     uint32      // the highest version that was deployed
+	miscomputed atomic.Bool // a wrong program has executed opTricky
+	unfixable   message.Seq // a fix cannot undo wrong results up to this block (spec C6)
+	accepted    message.Seq // the highest snapshot that the operator has accepted
+}
+
+// report is the outcome of a run. Its methods are safe for concurrent use.
+type report struct {
+	began time.Time
+
+	mu      sync.Mutex
+	check   string // the first check that failed, or ""
+	detail  string
+	trace   bytes.Buffer
+	reached map[string]int
+}
+
+// Write adds to the trace.
+func (r *report) Write(b []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.trace.Write(b)
+}
+
+func (r *report) logf(format string, args ...any) {
+	_, _ = fmt.Fprintf(r, "%9.3f %s\n", time.Since(r.began).Seconds(), fmt.Sprintf(format, args...))
+}
+
+// fail records a failure. Shrinking keeps a candidate only if it fails the same check.
+func (r *report) fail(check, format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.check == "" {
+		r.check, r.detail = check, fmt.Sprintf(format, args...)
+	}
+}
+
+func (r *report) failed() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.check != ""
+}
+
+// reach counts an action that was performed, or one of the milestones.
+func (r *report) reach(what string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reached[what]++
+}
+
+// runLimit bounds the real time of one run. Virtual time does not advance while goroutines are busy, so nothing inside
+// the bubble can notice a livelock.
+const runLimit = 5 * time.Minute
+
+// run runs a schedule once. It reports a failure in the result, and not to t.
+func run(t *testing.T, s schedule) (r *report) {
+	t.Helper()
+	r = &report{reached: map[string]int{}}
+	watchdog := time.AfterFunc(runLimit, func() { panic(fmt.Sprintf("this schedule does not end:\n%v", s)) })
+	defer watchdog.Stop()
+	defer func() {
+		if p := recover(); p != nil { // synctest panics if goroutines outlive the bubble
+			r.fail("goroutines", "%v", p)
+		}
+	}()
+	synctest.Test(t, func(*testing.T) {
+		r.began = time.Now()
+		c := newCluster(s.config, r)
+		defer c.close()
+		c.tend()
+		c.connectClients()
+		for _, a := range s.actions {
+			c.perform(a)
+		}
+		c.perform(action{Do: "settle"})
+	})
+	return r
+}
+
+func newCluster(cfg config, r *report) *cluster {
+	c := &cluster{
+		report: r, config: cfg, network: memory.NewNetwork(), wake: make(chan struct{}, 1),
+		members: map[transport.Peer]string{}, clientKeys: map[message.PublicKey]bool{},
+		// Without signatures a Byzantine primary could forge the operations of clients (spec X6).
+		genesis: message.Genesis{Name: "simulation", Interval: message.Seq(cfg.Interval), Unsigned: len(cfg.Byzantine) == 0},
+	}
+	for i := range cfg.Replicas {
+		n := newNode(c, i)
+		c.nodes, c.members[n.key.Public()] = append(c.nodes, n), ""
+		c.genesis.Members = append(c.genesis.Members, message.Member{ID: message.ReplicaID(i), Key: n.key.Public(), Power: 1})
+	}
+	for i := range clientCount {
+		c.clientKeys[c.key(firstClientKey+i).Public()] = true
+	}
+	return c
+}
+
+func (c *cluster) key(i int) *crypto.PrivateKey {
+	var seed [32]byte
+	binary.BigEndian.PutUint64(seed[:], c.config.Seed)
+	binary.BigEndian.PutUint64(seed[8:], uint64(i))
+	key, err := crypto.Generate(rand.NewChaCha8(seed))
+	if err != nil {
+		panic(err)
+	}
+	return key
+}
+
+func (c *cluster) logger() *slog.Logger {
+	if !*logsFlag {
+		return slog.New(slog.DiscardHandler)
+	}
+	return slog.New(slog.NewTextHandler(c.report, &slog.HandlerOptions{Level: slog.LevelDebug}))
+}
+
+func (c *cluster) perform(a action) {
+	if c.failed() {
+		return
+	}
+	c.logf("%v", a)
+	if kindOf(a.Do).do(c, a) {
+		c.reach(a.Do)
+	} else {
+		c.logf("the action does not apply, or would exceed the fault budget")
+	}
+	synctest.Wait()
+}
+
+// on returns the replicas that an action names.
+func (c *cluster) on(a action) []*node {
+	var list []*node
+	for _, i := range a.On {
+		list = append(list, c.nodes[i])
+	}
+	return list
+}
+
+func (c *cluster) count(match func(*node) bool) (count int) {
+	for _, n := range c.nodes {
+		if match(n) {
+			count++
+		}
+	}
+	return count
+}
+
+func (c *cluster) signal() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// pace is the time between two operations of a client.
+const pace = 5 * time.Millisecond
+
+// pause sleeps for the time of so many operations.
+func pause(operations int) { time.Sleep(time.Duration(operations) * pace) }
+
+// await lets virtual time pass, with the operator at work, until done returns true. It returns false if the limit is
+// reached first or the run has failed. All other goroutines are blocked when done is called.
+func (c *cluster) await(limit time.Duration, done func() bool) bool {
+	began := time.Now()
+	for {
+		c.tend()
+		synctest.Wait()
+		waited := time.Since(began)
+		switch {
+		case c.failed():
+			return false
+		case done():
+			return true
+		case waited >= limit:
+			return false
+		}
+		select {
+		case <-c.wake:
+		case <-time.After(min(max(waited/4, 4*pace), 5*time.Second, limit-waited)):
+		}
+	}
+}
+
+func (c *cluster) pass(d time.Duration) { c.await(d, func() bool { return false }) }
+
+func (c *cluster) close() {
+	c.clients.close()
+	for _, n := range c.nodes {
+		if p := n.running(); p != nil {
+			p.kill()
+			<-p.ended
+		}
+	}
+}

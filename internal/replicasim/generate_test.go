@@ -1,0 +1,137 @@
+package replicasim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/adversary/liar"
+)
+
+// generator draws the parts of one schedule.
+type generator struct {
+	*rand.Rand
+	config config
+}
+
+// generate returns the schedule of a seed. Each schedule uses only a random part of the actions (swarm testing), so
+// that rare combinations are not drowned by the rest.
+func generate(seed uint64) schedule {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
+	g.drawCluster(seed)
+	g.drawApplication()
+	g.drawFaultyMembers()
+
+	var pool []*kind
+	for i := range kinds {
+		if k := &kinds[i]; (k.needs == nil || k.needs(&g.config)) && (k.always || g.percent(45)) {
+			pool = append(pool, slices.Repeat([]*kind{k}, k.weight)...)
+		}
+	}
+	s := schedule{config: g.config}
+	if g.percent(80) { // most faults are interesting only once the log has been compacted
+		s.actions = append(s.actions, action{Do: "load", N: g.config.Interval*4 + 4 + g.IntN(16)})
+	}
+	for range 3 + g.IntN(12) {
+		s.actions = append(s.actions, g.episode(pick(g, pool...))...)
+	}
+	return s
+}
+
+// episode returns an action and, most of the time, one of its sequels, which strikes the same replicas.
+func (g *generator) episode(k *kind) []action {
+	list := []action{g.action(k)}
+	if len(k.sequels) == 0 || g.percent(35) {
+		return list
+	}
+	for name := range strings.FieldsSeq(pick(g, k.sequels...)) {
+		a := g.action(kindOf(name))
+		if a.On != nil && list[0].On != nil {
+			a.On = list[0].On
+		}
+		list = append(list, a)
+	}
+	return list
+}
+
+func pick[T any](g *generator, list ...T) T { return list[g.IntN(len(list))] }
+
+func (g *generator) percent(p int) bool { return g.IntN(100) < p }
+
+func (g *generator) action(k *kind) action {
+	a := action{Do: k.name}
+	if k.on != nil {
+		a.On = k.on(g)
+	}
+	if k.n > 0 {
+		a.N = g.IntN(k.n + 1)
+	}
+	if k.ms > 0 {
+		a.Ms = g.IntN(k.ms+1) >> g.IntN(6)
+	}
+	return a
+}
+
+// subset returns a sorted choice of so many replicas.
+func (g *generator) subset(size int) []int {
+	return slices.Sorted(slices.Values(g.Perm(g.config.Replicas)[:size]))
+}
+
+func one(g *generator) []int { return g.subset(1) }
+
+// some returns one replica, all of them, or any number.
+func some(g *generator) []int {
+	n := g.config.Replicas
+	return g.subset(pick(g, 1, 1, n, n, 1+g.IntN(n)))
+}
+
+// few returns at most half of the replicas.
+func few(g *generator) []int { return g.subset(pick(g, 1, 1+g.IntN(g.config.Replicas/2))) }
+
+func (g *generator) drawCluster(seed uint64) {
+	g.config = config{
+		Seed: seed, Replicas: 4, Interval: pick(g, 2, 2, 3, 4, 4, 8),
+		Segment: pick[int64](g, 4<<10, 4<<10, 8<<10, 16<<10), Padding: pick(g, 0, 300, 1000),
+	}
+	if g.percent(4) {
+		g.config.Replicas = 7
+	}
+}
+
+func (g *generator) drawApplication() {
+	c := &g.config
+	c.App = pick(g, appVolatile, appSnapshotter, appSnapshotter, appSnapshotter, appFreezer, appFreezer,
+		appDurable, appDurableSnapshotter, appDurableSnapshotter, appDurableSnapshotter)
+	if c.App.durable() {
+		c.Flush = pick(g, 1, 1, 3, 7, 25, 60, 1000)
+		c.Phase = g.IntN(min(c.Flush, pick(g, c.Interval, 60)))
+	}
+	if !c.App.snapshots() {
+		return
+	}
+	if c.Keep = pick[int64](g, 1<<10, 1<<10, 4<<10, 16<<10); g.percent(10) {
+		c.Keep, c.Every = 0, 2*c.Interval
+	}
+	c.Lossy, c.Scratch = g.percent(20), g.percent(70)
+}
+
+// behaviours lists the Byzantine behaviours that are used beside liar.Sources. Floods are left to adversary/sim,
+// because they cost much time and do not concern recovery.
+var behaviours = []string{
+	"silent", "delay", "vote-twice", "withhold", "equivocate", "partial", "fake-body", "low-report", "resign",
+	"stale-answers", "old-proof", "false-proof", "made-up", "drip", "mirage", "status-liar", "height-lie",
+	"false-checkpoint", "two-checkpoints", "early-checkpoint", "false-replies", "repeats", "replay-requests", "mutate",
+}
+
+func (g *generator) drawFaultyMembers() {
+	c := &g.config
+	if g.percent(25) {
+		c.Wrong = g.subset(pick(g, 1, c.Replicas/2, c.Replicas, c.Replicas, c.Replicas))
+	}
+	if g.percent(20) && (c.Wrong == nil || len(c.Wrong) == c.Replicas) {
+		c.Byzantine, c.Behaviour = one(g), pick(g, behaviours...)
+		if c.Keep > 0 && g.percent(40) {
+			c.Behaviour = pick(g, liar.Sources...).Name
+		}
+	}
+}

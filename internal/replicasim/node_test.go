@@ -1,0 +1,189 @@
+package replicasim
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/adversary/disk"
+	"github.com/twothirds-bft/twothirds/adversary/host"
+	"github.com/twothirds-bft/twothirds/adversary/liar"
+	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/storage"
+	"github.com/twothirds-bft/twothirds/storage/wal"
+	"github.com/twothirds-bft/twothirds/transport"
+)
+
+// node is the machine of one member, and what the operator knows about it.
+type node struct {
+	injuries
+
+	cluster  *cluster
+	id       int
+	key      *crypto.PrivateKey
+	disk     *disk.FS
+	database *database
+	backup   *backup
+
+	process atomic.Pointer[process] // nil while the replica is down
+	crash   atomic.Pointer[crash]   // the one that is counting down
+	struck  atomic.Pointer[crash]   // one that has struck, until the operator has noticed it
+
+	// The configuration of the next start.
+	program   program
+	bootstrap bool
+	learn     bool
+	again     uint64
+	accept    message.Seq
+
+	held      bool          // the schedule keeps the replica down
+	notBefore time.Time     // of the next start
+	stops     int           // since the last action that settled the cluster
+	lastError error         // why it last stopped or refused to start
+	refusal   *restoreError // it waits for the operator's decision about snapshots that do not restore
+	emptied   bool          // its snapshots were removed after such a refusal
+	first     message.Seq   // Status.Room.First when it last ran
+}
+
+func newNode(c *cluster, id int) *node {
+	n := &node{cluster: c, id: id, key: c.key(id), bootstrap: true}
+	n.program.wrong = slices.Contains(c.config.Wrong, id)
+	n.byzantine = slices.Contains(c.config.Byzantine, id)
+	n.replaceDisk()
+	return n
+}
+
+func (n *node) String() string { return fmt.Sprintf("replica %d", n.id) }
+
+// replaceDisk gives a replica that is down an empty disk.
+func (n *node) replaceDisk() {
+	rng := rand.New(rand.NewPCG(n.cluster.config.Seed, uint64(n.id)+1))
+	n.disk = disk.New(func(_ string, bound uint64) uint64 { return rng.Uint64N(bound) })
+	n.database = &database{}
+}
+
+// running returns the process, or nil while the replica is down.
+func (n *node) running() *process { return n.process.Load() }
+
+// start starts a process. If that fails, it returns the error, and the caller must call n.bury.
+func (n *node) start() (*process, error) {
+	c := n.cluster
+	p := &process{node: n, again: n.again, faults: len(n.disk.Faults()), killed: make(chan struct{}), ended: make(chan struct{})}
+	n.process.Store(p)
+	prog := n.program
+	cfg := pbft.Config{
+		Genesis: c.genesis, Self: message.ReplicaID(n.id), Key: n.key, Connect: p.connect, Logger: c.logger(), Workers: 1,
+		Program: fmt.Sprintf("%+v", prog), Bootstrap: n.bootstrap, Learn: n.learn, Again: n.again,
+		KeepBytes: c.config.Keep, SnapshotEvery: c.config.Every,
+	}
+	p.app, cfg.Application = newApp(c, prog, p, n.database)
+	var scratch func() (pbft.Application, error)
+	if c.config.Scratch {
+		scratch = func() (pbft.Application, error) {
+			_, a := newApp(c, prog, nil, &database{})
+			return a, nil
+		}
+	}
+	opts := wal.Options{SegmentBytes: c.config.Segment, FS: processFS{n.disk, p}}
+	configureRecovery(&cfg, &opts, scratch, n.accept)
+
+	log, err := wal.Open(logDir, opts)
+	if errors.Is(err, storage.ErrNotExist) && (n.bootstrap || n.learn) {
+		log, err = wal.Create(logDir, opts)
+	}
+	if err != nil {
+		return p, err
+	}
+	cfg.Log = log
+	if p.replica, err = pbft.Start(cfg); err != nil {
+		return p, err
+	}
+	go p.watch()
+	return p, nil
+}
+
+// watch closes the replica when the process is killed, and tells the operator when the replica has stopped.
+func (p *process) watch() {
+	select {
+	case <-p.killed:
+		_ = p.replica.Close() // the errors of a dead process mean nothing
+	case <-p.replica.Done():
+	}
+	close(p.ended)
+	p.node.cluster.signal()
+}
+
+func (p *process) connect(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
+	n, c := p.node, p.node.cluster
+	wrap := func(e transport.Endpoint) transport.Endpoint { return e }
+	if n.byzantine {
+		l, err := n.corrupt()
+		if err != nil {
+			return nil, err
+		}
+		h, wrap = l.Handler(h), l.Wrap
+	}
+	e, err := c.network.Join(n.key.Public(), transport.Config{Members: c.members, Handler: h, OnUp: up})
+	if err != nil {
+		return nil, err
+	}
+	return wrap(processEndpoint{e, p}), nil
+}
+
+func (n *node) corrupt() (*host.Liar, error) {
+	c := n.cluster
+	behaviour, err := liar.Parse(c.config.Behaviour)
+	if err != nil {
+		return nil, err
+	}
+	id, members, err := c.genesis.Cluster()
+	if err != nil {
+		return nil, err
+	}
+	door := message.NewDoor(id, members, crypto.Ed25519{}, !c.genesis.Unsigned, c.genesis.Limits())
+	c.reach(reachByzantine)
+	return host.New(behaviour, door, n.key, message.ReplicaID(n.id), c.config.Seed), nil
+}
+
+// stop stops the replica gracefully, if it runs. The operator starts it again unless it is held.
+func (n *node) stop() {
+	if p := n.running(); p != nil {
+		err := p.replica.Close()
+		<-p.ended
+		n.bury(p, err)
+	}
+}
+
+// bury cleans up after a process that has ended, and has the operator deal with its error.
+func (n *node) bury(p *process, err error) {
+	crashed := p.dead.Load()
+	p.kill()
+	n.process.Store(nil)
+	n.disk.Kill()
+	if p.replica != nil {
+		n.first = p.replica.Status().Room.First
+	}
+	n.noteStop(!crashed && err == nil)
+	switch {
+	case crashed && p.replica == nil:
+		n.cluster.reach(reachCrashInStart)
+	case !crashed && err != nil:
+		n.cluster.advise(p, err)
+	}
+	n.noticeCrash()
+}
+
+// noticeCrash applies a crash that has struck to the disk of a replica that is down.
+func (n *node) noticeCrash() {
+	if c := n.struck.Swap(nil); c != nil {
+		n.cluster.logf("%v has crashed (power failure: %v)", n, c.power)
+		if n.notBefore = time.Now().Add(c.downtime); c.power {
+			n.disk.Crash()
+		}
+	}
+}

@@ -1,0 +1,286 @@
+package replicasim
+
+import (
+	"errors"
+	"slices"
+	"syscall"
+	"testing/synctest"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/adversary/disk"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/storage"
+)
+
+// stopsMax bounds how often one replica may stop with an error before the cluster settles.
+const stopsMax = 60
+
+// tend does the operator's work: it deals with replicas that have stopped, and starts those that should run.
+func (c *cluster) tend() {
+	for busy := true; busy && !c.failed(); {
+		synctest.Wait()
+		busy = false
+		for _, n := range c.nodes {
+			busy = n.tend() || busy
+		}
+		busy = busy || c.resolveRefusals()
+	}
+}
+
+// tend reports whether there was something to do.
+func (n *node) tend() bool {
+	if p := n.running(); p != nil {
+		select {
+		case <-p.ended:
+			n.bury(p, p.replica.Err())
+			return true
+		default:
+			return false
+		}
+	}
+	if n.noticeCrash(); n.held || n.refusal != nil || time.Now().Before(n.notBefore) {
+		return false
+	}
+	offered := n.snapshots()
+	p, err := n.start()
+	if err != nil {
+		n.bury(p, err)
+		return true
+	}
+	n.bootstrap, n.learn = false, false
+	n.cluster.checkStart(p, offered)
+	return true
+}
+
+// advise follows the advice of the error with which a replica has stopped or refused to start. The run fails if the
+// injected faults do not justify the error.
+func (c *cluster) advise(p *process, err error) {
+	n := p.node
+	c.logf("%v: %v", n, err)
+	n.lastError = err
+	n.stops++
+	justified := n.adviseOnDisk(p, err) || n.adviseOnLostVotes(err) || n.adviseOnApplication(p, err)
+	switch {
+	case justified && n.stops <= stopsMax:
+	case n.byzantine: // its behaviour may have confused its own engine
+		n.held = true
+	case justified:
+		c.fail("restart loop", "%v has stopped %d times, the last time with: %v", n, n.stops, err)
+	case p.replica == nil:
+		c.fail("unjustified refusal", "%v does not start: %v", n, err)
+	default:
+		c.fail("unjustified stop", "%v has stopped: %v", n, err)
+	}
+}
+
+// adviseOnDisk deals with errors that concern the files. Like the functions below, it reports whether it knows the
+// error and the error is justified.
+func (n *node) adviseOnDisk(p *process, err error) bool {
+	happened := func(k disk.Kind) bool {
+		return slices.ContainsFunc(n.disk.Faults()[p.faults:], func(f disk.Fault) bool { return f.Kind == k })
+	}
+	switch {
+	case errors.Is(err, pbft.ErrStateFetched):
+		n.cluster.reach(reachStateTransfer)
+		return true
+	case isStartAgain(err):
+		n.cluster.reach(reachFallback)
+		return true
+	case errors.Is(err, syscall.ENOSPC):
+		n.cluster.reach(reachFullDisk)
+		n.disk.LeaveFree(-1)
+		return happened(disk.Full)
+	case errors.Is(err, syscall.EIO):
+		return happened(disk.SyncError)
+	}
+	return false
+}
+
+// adviseOnLostVotes deals with errors that only a replica whose disk was wiped or rolled back may report (spec R4).
+func (n *node) adviseOnLostVotes(err error) bool {
+	switch {
+	case !n.amnesic:
+		return false
+	case errors.Is(err, storage.ErrCorrupt), errors.Is(err, storage.ErrNotExist), errors.Is(err, pbft.ErrNotBootstrapped):
+		n.replaceDisk()
+		n.learn = true
+	case is[*core.ForgottenError](err):
+		n.learn, n.database = true, &database{}
+	case errors.Is(err, pbft.ErrHasVotes):
+		n.learn = false
+	case errors.Is(err, pbft.ErrApplicationAhead):
+		n.database = &database{}
+	default:
+		return false
+	}
+	return true
+}
+
+func is[E error](err error) bool {
+	var target E
+	return errors.As(err, &target)
+}
+
+// adviseOnApplication deals with errors that concern the program or the application's state.
+func (n *node) adviseOnApplication(p *process, err error) bool {
+	c := n.cluster
+	var (
+		version   *pbft.VersionError
+		rewritten *pbft.RewrittenError
+	)
+	switch {
+	case errors.As(err, &version):
+		justified := version.Version > n.program.version && version.Version <= c.version
+		n.deployVersion(version.Version)
+		return justified
+	case isDiscardState(err):
+		c.reach(reachDiscard)
+		stored := n.database.state.seq > 0
+		n.database = &database{}
+		return stored && (n.again > 0 || n.logDamaged || n.amnesic || c.mayMangle())
+	case errors.As(err, &n.refusal):
+		return c.mayMangle()
+	case errors.As(err, &rewritten):
+		c.deployAgain(rewritten.Again)
+		return c.miscomputed.Load() || c.accepted > 0
+	case is[*core.DivergedError](err), is[*core.NondeterministicError](err):
+		return n.resolveDisagreement(p, err)
+	}
+	return false
+}
+
+// mayMangle reports whether a replica may have relied on a snapshot that does not restore faithfully.
+func (c *cluster) mayMangle() bool {
+	return c.config.Lossy && !c.config.Scratch &&
+		slices.ContainsFunc(c.clients.history(), func(call call) bool { return call.op == opBinary })
+}
+
+func (n *node) deployVersion(version uint32) {
+	n.program.version, n.cluster.version = version, max(n.cluster.version, version)
+	n.stop()
+}
+
+// fixAgain returns the least Config.Again with which the fix is deployed. Up to f wrong replicas can be fixed alone.
+func (c *cluster) fixAgain() uint64 {
+	if len(c.config.Wrong) > c.config.f() {
+		return max(c.again, 1)
+	}
+	return c.again
+}
+
+func (n *node) needsFix() bool { return n.program.wrong || n.again < n.cluster.fixAgain() }
+
+// deployFix stops a replica and configures it with the fixed program (spec C6).
+func (n *node) deployFix() {
+	c := n.cluster
+	c.again = c.fixAgain()
+	raised, wasWrong := n.again < c.again, n.program.wrong
+	n.program.wrong, n.again = false, c.again
+	n.stop()
+	if raised {
+		c.reach(reachAgain)
+		c.unfixable = max(c.unfixable, n.oldestState())
+	} else if wasWrong {
+		n.database = &database{} // without a higher Again the replica cannot know that its state is void
+	}
+}
+
+// deployAgain stops all replicas and configures them with the fixed program and at least this Config.Again.
+func (c *cluster) deployAgain(again uint64) {
+	c.again = max(c.again, again)
+	for _, n := range c.nodes {
+		if n.needsFix() {
+			n.deployFix()
+		}
+	}
+}
+
+// oldestState returns the oldest block from which a replica that is down can execute its log.
+func (n *node) oldestState() message.Seq {
+	whole := n.wholeSnapshots(n.first)
+	switch {
+	case len(whole) == 0 || n.first <= 1 && !n.logDamaged:
+		return 0
+	case n.logDamaged || n.snapshotsDamaged || n.amnesic:
+		return whole[len(whole)-1]
+	}
+	return whole[0]
+}
+
+// resolveDisagreement deals with a replica whose state differs from that of others (spec C2).
+func (n *node) resolveDisagreement(p *process, err error) bool {
+	c, alone := n.cluster, is[*core.DivergedError](err)
+	switch {
+	case !c.miscomputed.Load() && c.accepted == 0:
+		return false
+	case p.again < n.again || p.app.program.wrong && !n.program.wrong: // its configuration was changed meanwhile
+	case n.needsFix() && (alone || n.again < c.again):
+		n.deployFix()
+	case c.count((*node).needsFix) > 0:
+		c.deployAgain(1)
+	case isUnconfirmedSnapshot(err):
+		n.loseSnapshots()
+		n.removeSnapshots()
+		n.database = &database{}
+	case alone && n.amnesic: // the backup may be from before the fix
+		n.replaceDisk()
+		n.learn = true
+	case c.unfixable > c.accepted: // the replicas have started from different snapshots of the wrong program
+		c.acceptSnapshot(c.unfixable, c.again+1)
+	default:
+		return false
+	}
+	return true
+}
+
+func (n *node) removeSnapshots() {
+	n.cluster.logf("the operator removes the snapshots of %v", n)
+	for _, path := range n.paths(filesDir) {
+		n.disk.Delete(path)
+	}
+}
+
+// resolveRefusals follows the advice of a RestoreError, and reports whether there was one. If a quorum runs with a
+// later state, the replica first tries their snapshots. Otherwise all replicas are restarted to learn which snapshots
+// they name, and the lowest one is accepted.
+func (c *cluster) resolveRefusals() bool {
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.refusal != nil })
+	if i < 0 {
+		return false
+	}
+	n := c.nodes[i]
+	ahead := c.count(func(other *node) bool {
+		p := other.running()
+		return p != nil && p.app.state().seq >= n.refusal.Seq
+	})
+	if ahead >= len(c.nodes)-c.config.f() && !n.emptied && n.afford((*node).loseSnapshots) {
+		n.removeSnapshots()
+		n.refusal, n.emptied = nil, true
+		return true
+	}
+	seq, again := n.refusal.Seq, n.refusal.Again
+	for _, other := range c.nodes {
+		other.stop()
+	}
+	for _, other := range c.nodes {
+		other.held, other.notBefore = false, time.Time{}
+		if other.tend(); other.refusal != nil {
+			seq, again = min(seq, other.refusal.Seq), max(again, other.refusal.Again)
+		}
+	}
+	c.acceptSnapshot(seq, again)
+	return true
+}
+
+func (c *cluster) acceptSnapshot(seq message.Seq, again uint64) {
+	c.logf("the operator accepts snapshot %d with again = %d", seq, again)
+	c.reach(reachAccept)
+	c.accepted, c.unfixable = max(c.accepted, seq), max(c.unfixable, seq)
+	c.deployAgain(again)
+	for _, n := range c.nodes {
+		n.stop()
+		n.accept, n.refusal, n.emptied = seq, nil, false
+	}
+}

@@ -1,0 +1,141 @@
+package replicasim
+
+import (
+	"errors"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/storage/wal"
+	"github.com/twothirds-bft/twothirds/transport"
+)
+
+// process is one run of a replica, from a start to the next stop. A goroutine cannot be killed, so a dead process goes
+// on until it is closed, but it can neither write nor send.
+type process struct {
+	node    *node
+	app     *app
+	replica *pbft.Replica // nil until Start has returned
+	again   uint64        // its Config.Again
+	faults  int           // number of disk faults before the start
+	dead    atomic.Bool
+	killed  chan struct{} // closed when dead is set
+	ended   chan struct{} // closed when the replica has stopped
+}
+
+var errDead = errors.New("the process is dead")
+
+func (p *process) kill() {
+	if !p.dead.Swap(true) {
+		close(p.killed)
+	}
+}
+
+// write must be called before each change to the disk. It returns an error if the process is dead or dies now.
+func (p *process) write() error {
+	if c := p.node.crash.Load(); c != nil && !p.dead.Load() && c.writes.Add(-1) == 0 {
+		c.strike()
+	}
+	if p.dead.Load() {
+		return errDead
+	}
+	return nil
+}
+
+// crash is a failure that strikes several replicas at the same moment.
+type crash struct {
+	victims  []*node
+	power    bool          // unsynced writes are torn
+	downtime time.Duration // until the operator restarts a victim
+	writes   atomic.Int64  // countdown over the writes of all victims
+}
+
+func (c *crash) strike() {
+	for _, n := range c.victims {
+		n.crash.CompareAndSwap(c, nil)
+		n.struck.Store(c)
+		if p := n.process.Load(); p != nil {
+			p.kill()
+		}
+	}
+}
+
+// processFS is the file system as one process sees it.
+type processFS struct {
+	wal.FS
+	p *process
+}
+
+func (p *process) do(change func() error) error {
+	if err := p.write(); err != nil {
+		return err
+	}
+	return change()
+}
+
+func (fs processFS) file(f wal.File, err error) (wal.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return processFile{f, fs.p}, nil
+}
+
+func (fs processFS) Create(name string) (wal.File, error) {
+	if err := fs.p.write(); err != nil {
+		return nil, err
+	}
+	return fs.file(fs.FS.Create(name))
+}
+
+func (fs processFS) Open(name string) (wal.File, error)    { return fs.file(fs.FS.Open(name)) }
+func (fs processFS) OpenDir(name string) (wal.File, error) { return fs.file(fs.FS.OpenDir(name)) }
+
+func (fs processFS) OpenReadWrite(name string) (wal.File, error) {
+	return fs.file(fs.FS.OpenReadWrite(name))
+}
+
+func (fs processFS) Remove(name string) error {
+	return fs.p.do(func() error { return fs.FS.Remove(name) })
+}
+
+func (fs processFS) Rename(from, to string) error {
+	return fs.p.do(func() error { return fs.FS.Rename(from, to) })
+}
+
+func (fs processFS) MkdirAll(dir string, perm os.FileMode) error {
+	return fs.p.do(func() error { return fs.FS.MkdirAll(dir, perm) })
+}
+
+type processFile struct {
+	wal.File
+	p *process
+}
+
+func (f processFile) WriteAt(b []byte, off int64) (int, error) {
+	if err := f.p.write(); err != nil {
+		return 0, err
+	}
+	return f.File.WriteAt(b, off)
+}
+
+func (f processFile) Preallocate(off, length int64) error {
+	return f.p.do(func() error { return f.File.Preallocate(off, length) })
+}
+
+func (f processFile) Truncate(size int64) error {
+	return f.p.do(func() error { return f.File.Truncate(size) })
+}
+
+func (f processFile) Sync() error     { return f.p.do(f.File.Sync) }
+func (f processFile) SyncData() error { return f.p.do(f.File.SyncData) }
+
+// processEndpoint is the network as one process sees it.
+type processEndpoint struct {
+	transport.Endpoint
+	p *process
+}
+
+func (e processEndpoint) Send(to transport.Peer, f transport.Frame) bool {
+	return !e.p.dead.Load() && e.Endpoint.Send(to, f)
+}

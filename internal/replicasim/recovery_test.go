@@ -1,0 +1,23 @@
+package replicasim
+
+import (
+	"errors"
+
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/storage/wal"
+)
+
+// This file holds every use of the API that release 3d79491 lacks. To run the simulation against that release, replace
+// this file.
+
+type restoreError = pbft.RestoreError
+
+func isStartAgain(err error) bool   { return errors.Is(err, pbft.ErrStartAgain) }
+func isDiscardState(err error) bool { return errors.Is(err, pbft.ErrDiscardState) }
+
+func isUnconfirmedSnapshot(err error) bool { return errors.Is(err, pbft.ErrUnconfirmedSnapshot) }
+
+func configureRecovery(cfg *pbft.Config, opts *wal.Options, scratch func() (pbft.Application, error), accept message.Seq) {
+	cfg.Scratch, cfg.AcceptSnapshot, opts.SkipDamaged = scratch, accept, true
+}

@@ -1,0 +1,89 @@
+package replicasim
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+)
+
+// schedule is everything that determines a run, except for the order of goroutines.
+type schedule struct {
+	config  config
+	actions []action
+}
+
+// config describes the cluster.
+type config struct {
+	Seed     uint64 `json:"seed"` // for the keys and for the choices of the disks and of the Byzantine replica
+	Replicas int    `json:"replicas"`
+	Interval int    `json:"interval"`
+	Keep     int64  `json:"keep,omitempty"`  // pbft.Config.KeepBytes
+	Every    int    `json:"every,omitempty"` // pbft.Config.SnapshotEvery
+	Segment  int64  `json:"segment"`         // wal.Options.SegmentBytes
+	Padding  int    `json:"padding"`         // bytes added to each operation
+
+	App     appKind `json:"app"`
+	Flush   int     `json:"flush,omitempty"`   // a durable application flushes after every this many blocks
+	Phase   int     `json:"phase,omitempty"`   // the remainder of the blocks after which it flushes
+	Lossy   bool    `json:"lossy,omitempty"`   // snapshots replace bytes that are not UTF-8
+	Scratch bool    `json:"scratch,omitempty"` // pbft.Config.Scratch is set
+	Wrong   []int   `json:"wrong,omitempty"`   // replicas whose program executes opTricky wrongly until it is fixed
+
+	Byzantine []int  `json:"byzantine,omitempty"`
+	Behaviour string `json:"behaviour,omitempty"` // of the Byzantine replicas, as liar.Parse reads it
+}
+
+func (c *config) f() int { return (c.Replicas - 1) / 3 }
+
+// action is one step of a schedule. The table of actions says what the parameters mean for each kind.
+type action struct {
+	Do string `json:"do"`
+	On []int  `json:"on,omitempty"` // replicas
+	N  int    `json:"n,omitempty"`
+	Ms int    `json:"ms,omitempty"`
+}
+
+func (a action) duration() time.Duration { return time.Duration(a.Ms) * time.Millisecond }
+
+func (a action) String() string { return jsonLine(a) }
+
+// String returns the text that parseSchedule reads: one line of JSON for the configuration and one for each action.
+func (s schedule) String() string {
+	lines := []string{jsonLine(s.config)}
+	for _, a := range s.actions {
+		lines = append(lines, a.String())
+	}
+	return strings.Join(lines, "\n")
+}
+
+func jsonLine(v any) string {
+	b, err := json.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return string(b)
+}
+
+func parseSchedule(text string) (schedule, error) {
+	var s schedule
+	dec := json.NewDecoder(strings.NewReader(text))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(&s.config); err != nil {
+		return s, fmt.Errorf("configuration: %w", err)
+	}
+	for {
+		var a action
+		switch err := dec.Decode(&a); {
+		case errors.Is(err, io.EOF):
+			return s, nil
+		case err != nil:
+			return s, fmt.Errorf("action %d: %w", len(s.actions)+1, err)
+		case kindOf(a.Do) == nil:
+			return s, fmt.Errorf("action %d: unknown kind %q", len(s.actions)+1, a.Do)
+		}
+		s.actions = append(s.actions, a)
+	}
+}

@@ -1,0 +1,152 @@
+package replicasim
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	firstFlag     = flag.Uint64("first", 1, "the first seed")
+	seedsFlag     = flag.Uint64("seeds", 0, "the number of seeds; 0 runs the default range")
+	shrinkFlag    = flag.Int("shrink", 200, "the number of runs that shrinking one failure may take")
+	logsFlag      = flag.Bool("logs", false, "add the replicas' logs to the trace, and print the trace of every run")
+	schedulesFlag = flag.String("schedules", "testdata/*.jsonl", "the files that TestSchedules runs")
+)
+
+const (
+	defaultSeeds = 400
+	shortSeeds   = 8
+
+	// repeats is how often a schedule must pass before shrinking or a regression case regards it as passing.
+	repeats = 3
+	// shrinksMax bounds the failures that are shrunk, so that a fault that breaks most seeds is reported quickly.
+	shrinksMax = 3
+)
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(800) // the live heap is small, and each snapshot allocates a whole chunk
+	os.Exit(m.Run())
+}
+
+// TestSeeds runs generated schedules.
+func TestSeeds(t *testing.T) {
+	count := *seedsFlag
+	if count == 0 {
+		if count = defaultSeeds; testing.Short() {
+			count = shortSeeds
+		}
+	}
+	var totals totals
+	t.Cleanup(func() { totals.check(t) })
+	for seed := *firstFlag; seed < *firstFlag+count; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			s := generate(seed)
+			r := run(t, s)
+			failures := totals.add(r)
+			if !passed(t, s, r) && *shrinkFlag > 0 && failures <= shrinksMax {
+				small := shrink(s, repeats, *shrinkFlag, func(s schedule) bool {
+					again := run(t, s)
+					if again.check != r.check {
+						return false
+					}
+					r = again
+					return true
+				})
+				t.Logf("after shrinking: %s: %s\nschedule:\n%v\ntrace:\n%s", r.check, r.detail, small, &r.trace)
+			}
+		})
+	}
+}
+
+// TestSchedules runs schedules that were written down, most of them because they once failed.
+func TestSchedules(t *testing.T) {
+	paths, err := filepath.Glob(*schedulesFlag)
+	require.NoError(t, err)
+	require.NotEmpty(t, paths)
+	for _, path := range paths {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			t.Parallel()
+			text, err := os.ReadFile(path)
+			require.NoError(t, err)
+			s, err := parseSchedule(string(text))
+			require.NoError(t, err)
+			for range repeats {
+				if !passed(t, s, run(t, s)) || testing.Short() {
+					break
+				}
+			}
+		})
+	}
+}
+
+func TestScheduleText(t *testing.T) {
+	for seed := range uint64(100) {
+		parsed, err := parseSchedule(generate(seed).String())
+		require.NoError(t, err)
+		require.Equal(t, generate(seed), parsed)
+	}
+	_, err := parseSchedule(`{"seed":1} {"do":"laod"}`)
+	require.ErrorContains(t, err, `unknown kind "laod"`)
+}
+
+// passed fails the test if a run has failed.
+func passed(t *testing.T, s schedule, r *report) bool {
+	t.Helper()
+	if r.failed() {
+		t.Errorf("%s: %s\nschedule:\n%v\ntrace:\n%s", r.check, r.detail, s, &r.trace)
+	} else if *logsFlag {
+		t.Logf("schedule:\n%v\ntrace:\n%s", s, &r.trace)
+	}
+	return !r.failed()
+}
+
+// totals counts what the runs have reached.
+type totals struct {
+	mu       sync.Mutex
+	runs     int
+	failures int
+	reached  map[string]int // number of runs
+}
+
+// add counts a run, and returns the number of failures so far.
+func (s *totals) add(r *report) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.runs++; s.reached == nil {
+		s.reached = map[string]int{}
+	}
+	for what := range r.reached {
+		s.reached[what]++
+	}
+	if r.failed() {
+		s.failures++
+	}
+	return s.failures
+}
+
+// check fails the test if a range of at least the default size has missed an action or a milestone.
+func (s *totals) check(t *testing.T) {
+	t.Helper()
+	all := slices.Clone(milestones)
+	for _, k := range kinds {
+		all = append(all, k.name)
+	}
+	table := fmt.Sprintf("%d schedules, of which %d failed, reached:", s.runs, s.failures)
+	for _, what := range all {
+		table += fmt.Sprintf("\n%6d %s", s.reached[what], what)
+		if s.runs >= defaultSeeds {
+			assert.Positive(t, s.reached[what], "no schedule has reached %s", what)
+		}
+	}
+	t.Log(table)
+}
