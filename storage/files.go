@@ -9,6 +9,10 @@ import (
 // Files may be implemented by a Log that also keeps whole files, for what is too long for a record, such as the state
 // of an application. Any number of goroutines may call its methods, at the same time as those of the log. An error of a
 // file, a full disk for instance, does not break the log. After the log's Close the error is [ErrClosed].
+//
+// A failed sync is permanent, because a second one may succeed without writing what the first one lost (spec R3). If it
+// is the sync of a file, that file can only be read, removed or replaced. If it is a sync of the names, all later changes
+// may fail with [ErrBroken] until the log is opened again.
 type Files interface {
 	// CreateFile begins a file. Its content and its name are durable together, once Commit has returned nil. Until then
 	// the name belongs to the file that had it before, if there is one. Names are those that [CheckFileName] accepts.
@@ -36,7 +40,7 @@ type Files interface {
 type NewFile interface {
 	io.Writer
 
-	// Commit makes the file durable under its name.
+	// Commit makes the file durable under its name. It fails if an earlier Write or Commit has failed.
 	Commit() error
 
 	// Close discards the file if it was not committed. Every file must be closed.
@@ -58,7 +62,8 @@ type WritableFile interface {
 	File
 	io.WriterAt
 
-	// Sync makes durable what was written.
+	// Sync makes durable what was written. Once it has failed, WriteAt and Sync fail, and so do OpenWritable and
+	// RenameFile for this file.
 	Sync() error
 }
 

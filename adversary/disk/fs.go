@@ -254,6 +254,13 @@ func (d *FS) files() []*inode {
 	return all
 }
 
+// FreeBytes returns how much of Capacity is left, and false if there is no limit. It is the optional method of wal.FS.
+func (d *FS) FreeBytes(string) (free int64, known bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return max(d.Capacity-d.used(), 0), d.Capacity > 0
+}
+
 // used returns the total length of all files.
 func (d *FS) used() (sum int64) {
 	for _, f := range d.names { // order: a sum

@@ -1,6 +1,7 @@
 package disk_test
 
 import (
+	"errors"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -75,4 +76,51 @@ func TestLittleRoom(t *testing.T) {
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, log.Last(), index-1)
 	require.NoError(t, log.Close())
+}
+
+// A download and a new file fail before they take the space that the log needs. Afterwards a certificate can be saved,
+// a whole segment can be written, and the log restarts.
+func TestFilesLeaveRoomForTheLog(t *testing.T) {
+	const segment, chunk = 64 << 10, 1000
+	for name, fill := range map[string]func(log *wal.Log) error{
+		"download": func(log *wal.Log) error {
+			f, err := log.OpenWritable("download")
+			require.NoError(t, err)
+			for at := int64(0); err == nil; at += 7 * chunk {
+				_, err = f.WriteAt(make([]byte, chunk), at)
+			}
+			return err
+		},
+		"new file": func(log *wal.Log) error {
+			f, err := log.CreateFile("snapshot")
+			require.NoError(t, err)
+			for err == nil {
+				_, err = f.Write(make([]byte, chunk))
+			}
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := disk.New(func(_ string, n uint64) uint64 { return n - 1 })
+			d.Capacity = 8 * segment
+			opts := wal.Options{SegmentBytes: segment, FS: d}
+			log, err := wal.Create(dir, opts)
+			require.NoError(t, err)
+			require.NoError(t, log.Write([]storage.Record{{Slot: 1, Data: make([]byte, 10*chunk)}}))
+			err = fill(log)
+			require.ErrorIs(t, err, syscall.ENOSPC)
+			require.Regexp(t, `\d+ bytes are free, and \d+ are kept`, err.Error())
+
+			for i := range uint64(segment / chunk) {
+				require.NoError(t, log.Write([]storage.Record{{Index: i + 1, Data: make([]byte, chunk)}}))
+			}
+			f, err := log.CreateFile("certificate")
+			require.NoError(t, err)
+			_, err = f.Write(make([]byte, chunk))
+			require.NoError(t, errors.Join(err, f.Commit(), f.Close(), log.Close()))
+			log, err = wal.Open(dir, opts)
+			require.NoError(t, err)
+			require.NoError(t, log.Close())
+		})
+	}
 }

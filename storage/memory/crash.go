@@ -32,7 +32,7 @@ func (l *Log) Reopen() (*Log, error) {
 }
 
 // FailSync makes the next sync fail with err, in Sync, Truncate or Close, and so breaks the log. Before that sync,
-// FailSync(nil) undoes it.
+// FailSync(nil) undoes it. Meanwhile Commit and Sync of a file fail with err as well, which is permanent for that file.
 func (l *Log) FailSync(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -2,6 +2,7 @@ package memory
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
@@ -49,6 +50,9 @@ func (l *Log) OpenWritable(name string) (storage.WritableFile, error) {
 	if err := l.checkFile(name); err != nil {
 		return nil, err
 	}
+	if err := l.failed[name]; err != nil {
+		return nil, err
+	}
 	f := &writableFile{log: l, name: name, data: bytes.Clone(l.files[name])}
 	f.size = int64(len(f.data))
 	l.putFile(name, l.files[name])
@@ -59,7 +63,7 @@ func (l *Log) OpenWritable(name string) (storage.WritableFile, error) {
 func (l *Log) RenameFile(from, to string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := errors.Join(l.checkFile(from), storage.CheckFileName(to)); err != nil {
+	if err := errors.Join(l.checkFile(from), storage.CheckFileName(to), l.failed[from]); err != nil {
 		return err
 	}
 	data, ok := l.files[from]
@@ -67,7 +71,7 @@ func (l *Log) RenameFile(from, to string) error {
 		return &fs.PathError{Op: "rename", Path: from, Err: fs.ErrNotExist}
 	}
 	delete(l.files, from)
-	l.files[to] = data
+	l.putFile(to, data)
 	return nil
 }
 
@@ -78,6 +82,7 @@ func (l *Log) RemoveFile(name string) error {
 	err := l.checkFile(name)
 	if err == nil {
 		delete(l.files, name)
+		delete(l.failed, name)
 	}
 	return err
 }
@@ -98,6 +103,7 @@ func (l *Log) putFile(name string, data []byte) {
 		l.files = make(map[string][]byte)
 	}
 	l.files[name] = data
+	delete(l.failed, name)
 }
 
 // newFile is a file that is being written.
@@ -106,9 +112,15 @@ type newFile struct {
 	name   string
 	data   bytes.Buffer
 	closed bool
+	err    error // of the Commit that failed
 }
 
-func (f *newFile) Write(b []byte) (int, error) { return f.data.Write(b) }
+func (f *newFile) Write(b []byte) (int, error) {
+	if f.err != nil {
+		return 0, f.err
+	}
+	return f.data.Write(b)
+}
 
 // Commit implements storage.NewFile.
 func (f *newFile) Commit() error {
@@ -120,8 +132,10 @@ func (f *newFile) Commit() error {
 	case f.log.closed:
 		return storage.ErrClosed
 	}
-	f.log.putFile(f.name, bytes.Clone(f.data.Bytes()))
-	return nil
+	if f.err = cmp.Or(f.err, f.log.syncErr); f.err == nil {
+		f.log.putFile(f.name, bytes.Clone(f.data.Bytes()))
+	}
+	return f.err
 }
 
 // Close implements storage.NewFile.
@@ -144,6 +158,7 @@ type writableFile struct {
 	mu     sync.Mutex
 	data   []byte
 	closed bool
+	err    error // of the Sync that failed
 }
 
 func (f *writableFile) Size() int64 { return f.size }
@@ -176,7 +191,7 @@ func (f *writableFile) usable() error {
 	case f.closed:
 		return fs.ErrClosed
 	}
-	return nil
+	return f.err
 }
 
 func (f *writableFile) Sync() error {
@@ -187,17 +202,29 @@ func (f *writableFile) Sync() error {
 	if err := f.usable(); err != nil {
 		return err
 	}
-	f.log.putFile(f.name, bytes.Clone(f.data))
-	return nil
+	if f.err = f.log.syncErr; f.err == nil {
+		f.log.putFile(f.name, bytes.Clone(f.data))
+		return nil
+	}
+	if f.log.failed == nil {
+		f.log.failed = make(map[string]error)
+	}
+	f.log.failed[f.name] = f.err
+	return f.err
 }
 
 func (f *writableFile) Close() error {
-	err := f.Sync()
-	if errors.Is(err, storage.ErrClosed) {
-		err = nil
-	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.log.mu.Lock()
+	defer f.log.mu.Unlock()
+	err := f.usable()
 	f.closed = true
-	return err
+	if err == nil {
+		f.log.putFile(f.name, bytes.Clone(f.data))
+	}
+	if errors.Is(err, fs.ErrClosed) {
+		return err
+	}
+	return nil
 }

@@ -33,6 +33,7 @@ type Log struct {
 	closed   bool
 	reopened bool
 	files    map[string][]byte // committed, by name; their content never changes
+	failed   map[string]error  // committed files whose sync failed, until they are removed or replaced
 }
 
 // image is the content of the simulated disk.

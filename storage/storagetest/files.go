@@ -165,6 +165,56 @@ func testWritableFilesAfterCrash(f *fixture) {
 	require.Equal(f, []string{"b"}, names)
 }
 
+// failsFile reports whether Disk.FailSync made a sync of a file fail. On a disk where it affects only records, the log
+// has been restarted when failsFile returns.
+func (f *fixture) failsFile(sync func() error) bool {
+	f.Helper()
+	f.disk.FailSync(errDisk)
+	err := sync()
+	if err != nil {
+		require.ErrorIs(f, err, errDisk)
+		return true
+	}
+	f.write(entry(1, "lost"))
+	require.ErrorIs(f, f.log.Sync(), errDisk)
+	f.crash()
+	return false
+}
+
+// A second Commit must not report success for content that the first one may have lost.
+func testFailedCommit(f *fixture) {
+	f.commit("a", "old")
+	file := f.begin("a", "new")
+	if !f.failsFile(file.Commit) {
+		return
+	}
+	require.ErrorIs(f, file.Commit(), errDisk)
+	_, err := io.WriteString(file, "more")
+	require.ErrorIs(f, err, errDisk)
+	require.NoError(f, file.Close())
+	f.crash()
+	f.checkFiles("a", "old")
+}
+
+// After a failed Sync, neither another handle nor another name makes the file count as durable.
+func testFailedWritableSync(f *fixture) {
+	file := f.openWritable("a")
+	f.writeAt(file, 0, "lost")
+	if !f.failsFile(file.Sync) {
+		return
+	}
+	require.ErrorIs(f, file.Sync(), errDisk)
+	_, err := file.WriteAt([]byte("more"), 0)
+	require.ErrorIs(f, err, errDisk)
+	require.NoError(f, file.Close())
+	_, err = f.files().OpenWritable("a")
+	require.ErrorIs(f, err, errDisk)
+	require.ErrorIs(f, f.files().RenameFile("a", "b"), errDisk)
+	require.NoError(f, f.files().RemoveFile("a"))
+	require.NoError(f, f.openWritable("a").Close(), "a new file may have the name")
+	f.crash()
+}
+
 // No name leads out of the files' folder, and none is one on this system and not on another.
 func testFileNames(f *fixture) {
 	for _, name := range []string{"", ".", "..", "../log", "/etc/passwd", `a\b`, "a/b", "A", "a.tmp", "a b", "ä", "a\x00", strings.Repeat("a", storage.FileNameMax+1)} {

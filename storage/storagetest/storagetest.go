@@ -23,7 +23,7 @@ type Disk interface {
 	// Crash ends the open log without Close, as a power failure does: synced records survive, and any prefix of the
 	// others.
 	Crash()
-	// FailSync makes the next sync of the open log fail with err.
+	// FailSync makes the next sync of the open log fail with err. That may be the sync of a file.
 	FailSync(err error)
 }
 
@@ -58,6 +58,8 @@ func Run(t *testing.T, newDisk func(t *testing.T) Disk) {
 		{"files after a crash", testFilesAfterCrash},
 		{"files written in place", testWritableFiles},
 		{"files written in place after a crash", testWritableFilesAfterCrash},
+		{"failed sync of a new file is permanent", testFailedCommit},
+		{"failed sync of a file written in place is permanent", testFailedWritableSync},
 		{"names of files", testFileNames},
 		{"files of a closed log", testFilesOfClosedLog},
 	} {

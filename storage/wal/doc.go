@@ -71,6 +71,10 @@
 // running log stops for good at the first failure. A process that starts afterwards reads from the same page cache. So
 // Open writes all records that no later record proves durable again, in place, and syncs them.
 //
+// The same holds for the files beside the log. A file whose sync failed cannot be written, synced, committed or renamed
+// any more, only read, removed or replaced. After a failed sync of their directory, every change to the files fails with
+// [storage.ErrBroken] until the log is opened again. Records can still be written in both cases.
+//
 // # Assumptions
 //
 // A sector that is rewritten with its first bytes unchanged keeps those bytes through a power failure (one sync may end
@@ -84,6 +88,16 @@
 // Space is allocated 16 MB at a time. If there is less, the log goes on without allocating ahead. Once nothing can be
 // written, the log breaks, and the error says how much space is free. All synced records are safe. The next Open first
 // frees the space that was allocated and not used.
+//
+// The files beside the log cannot fill the disk. A write to one fails with syscall.ENOSPC if it would leave less than
+// the log needs to go on and to restart: SegmentBytes, two copies of the states, and room for one tiny file, which is
+// about 65 MB by default. Tiny files are exempt. They have up to 1/64 of SegmentBytes, or 2 KB if that is more.
+//
+// # Removing files
+//
+// RemoveFile does not change what a hard link to the file shows, or what a process that has it open reads. Freeing a
+// long file in one step can delay syncs. So on Linux the log frees it 4 MB at a time, if the file has no other link and
+// a lease proves that nobody else has it open. In all other cases the system frees the file after its last user.
 //
 // # Costs
 //

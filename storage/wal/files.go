@@ -17,61 +17,68 @@ import (
 // files is what a log has of storage.Files. A file is written and synced under a temporary name, which begins with its
 // own, and then renamed, in a folder of its own beside the segments.
 type files struct {
-	mu      sync.Mutex     // held while names change, so that none does after Close
-	temps   uint64         // temporary names that were given out since the log was opened, each another one
-	readers map[string]int // open files by name
-	freeing sync.WaitGroup // goroutines that free long files
+	mu      sync.Mutex       // held while names change, so that none does after Close
+	temps   uint64           // temporary names that were given out since the log was opened, each another one
+	failed  map[string]error // committed files whose sync failed, by name, until they are removed or replaced
+	broken  error            // a sync of a directory failed, so no later change of a name is known to be durable
+	freeing sync.WaitGroup   // goroutines that free long files
 	closed  bool
 	closing chan struct{}
+
+	writing sync.Mutex // held from a check of the free space to the end of the write that it allows
 }
 
-const (
-	filesDir        = "files"
-	fileBufferBytes = 64 << 10 // longer pieces are written as they come
-	fileSyncBytes   = 1 << 20  // of a long file so much is written at most before it is synced
-)
+const filesDir = "files"
 
 var _ storage.Files = (*Log)(nil)
 
 func (l *Log) filePath(name string) string { return filepath.Join(l.dir, filesDir, name) }
 
-// changeFiles calls change, which changes names in the files' folder, and syncs the folder.
+// usable returns the error that prevents changes of names, or nil. mu is held.
+func (f *files) usable() error {
+	if f.closed {
+		return storage.ErrClosed
+	}
+	return f.broken
+}
+
+// check returns err, and makes it permanent if it is that of a directory's sync (spec R3). mu is held.
+func (f *files) check(err error) error {
+	if _, ok := errors.AsType[dirSyncError](err); ok {
+		f.broken = fmt.Errorf("%w: no file can be saved until the log is opened again, because the sync of a directory failed: %w", storage.ErrBroken, err)
+		return f.broken
+	}
+	return err
+}
+
+// changeFiles calls change, which changes names in the files' directory, and syncs the directory.
 func (l *Log) changeFiles(change func() error) error {
 	l.files.mu.Lock()
 	defer l.files.mu.Unlock()
-	if l.files.closed {
-		return storage.ErrClosed
-	}
-	return firstError(change, func() error { return syncDir(l.opts.FS, l.filePath("")) })
+	return l.files.check(firstError(l.files.usable, change, l.syncFilesDir))
 }
+
+func (l *Log) syncFilesDir() error { return syncDir(l.opts.FS, l.filePath("")) }
 
 // CreateFile implements storage.Files.
 func (l *Log) CreateFile(name string) (storage.NewFile, error) {
 	if err := storage.CheckFileName(name); err != nil {
 		return nil, err
 	}
-	f := &newFile{log: l, name: l.filePath(name)}
 	l.files.mu.Lock()
 	defer l.files.mu.Unlock()
-	if l.files.closed {
-		return nil, storage.ErrClosed
-	}
-	f.temp = l.tempName(f.name)
+	l.files.temps++
+	f := &newFile{log: l, name: name, temp: fmt.Sprintf("%s.%d%s", l.filePath(name), l.files.temps, suffixTemp)}
 	err := firstError(
+		l.files.usable,
 		func() error { return makeDir(l.opts.FS, l.filePath("")) },
 		func() (err error) { f.file, err = l.opts.FS.Create(f.temp); return err },
 	)
 	if err != nil {
-		return nil, err
+		return nil, l.files.check(err)
 	}
-	f.buf = bufio.NewWriterSize(io.NewOffsetWriter(f.file, 0), fileBufferBytes)
+	f.buf = bufio.NewWriterSize(io.NewOffsetWriter(sparingWriter{l, f.file}, 0), fileBufferBytes)
 	return f, nil
-}
-
-// tempName returns a name that no file has. files.mu is held.
-func (l *Log) tempName(path string) string {
-	l.files.temps++
-	return fmt.Sprintf("%s.%d%s", path, l.files.temps, suffixTemp)
 }
 
 // OpenFile implements storage.Files.
@@ -79,8 +86,6 @@ func (l *Log) OpenFile(name string) (storage.File, error) {
 	if err := l.checkFile(name); err != nil {
 		return nil, err
 	}
-	l.files.mu.Lock()
-	defer l.files.mu.Unlock()
 	f, err := l.opened(name, l.opts.FS.Open)
 	if err != nil {
 		return nil, err
@@ -88,7 +93,7 @@ func (l *Log) OpenFile(name string) (storage.File, error) {
 	return f, nil
 }
 
-// opened opens a committed file with a function of the file system. files.mu is held.
+// opened opens a committed file with a function of the file system.
 func (l *Log) opened(name string, open func(path string) (File, error)) (*oldFile, error) {
 	f, err := open(l.filePath(name))
 	if err != nil {
@@ -98,8 +103,7 @@ func (l *Log) opened(name string, open func(path string) (File, error)) (*oldFil
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	l.files.readers[name]++
-	return &oldFile{File: f, log: l, name: name, size: size}, nil
+	return &oldFile{File: f, size: size}, nil
 }
 
 // OpenWritable implements storage.Files.
@@ -109,6 +113,9 @@ func (l *Log) OpenWritable(name string) (storage.WritableFile, error) {
 	}
 	var f *oldFile
 	err := l.changeFiles(func() (err error) {
+		if failed := l.files.failed[name]; failed != nil {
+			return failed
+		}
 		if f, err = l.opened(name, l.opts.FS.OpenReadWrite); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -119,7 +126,7 @@ func (l *Log) OpenWritable(name string) (storage.WritableFile, error) {
 	})
 	switch {
 	case err == nil:
-		return writableFile{f}, nil
+		return &writableFile{oldFile: f, log: l, name: name}, nil
 	case f != nil: // the folder could not be synced
 		err = errors.Join(err, f.Close())
 	}
@@ -131,7 +138,16 @@ func (l *Log) RenameFile(from, to string) error {
 	if err := errors.Join(storage.CheckFileName(from), storage.CheckFileName(to)); err != nil {
 		return err
 	}
-	return l.changeFiles(func() error { return l.opts.FS.Rename(l.filePath(from), l.filePath(to)) })
+	return l.changeFiles(func() error {
+		if failed := l.files.failed[from]; failed != nil {
+			return failed
+		}
+		err := l.opts.FS.Rename(l.filePath(from), l.filePath(to))
+		if err == nil {
+			delete(l.files.failed, to)
+		}
+		return err
+	})
 }
 
 // checkFile returns an error if name is none, or the log is closed.
@@ -144,24 +160,26 @@ func (l *Log) checkFile(name string) error {
 	return storage.CheckFileName(name)
 }
 
-// RemoveFile implements storage.Files.
+// RemoveFile implements storage.Files. It does not change what a hard link to the file shows, or what a process that
+// has the file open reads.
 func (l *Log) RemoveFile(name string) error {
 	if err := storage.CheckFileName(name); err != nil {
 		return err
 	}
-	path, long := l.filePath(name), ""
+	var long removedFile
 	err := l.changeFiles(func() error {
-		if l.files.readers[name] > 0 || !l.isLong(path) {
-			return l.opts.FS.Remove(path)
+		long = l.openIfLong(l.filePath(name))
+		err := l.opts.FS.Remove(l.filePath(name))
+		if err == nil || errors.Is(err, fs.ErrNotExist) {
+			delete(l.files.failed, name)
 		}
-		long = l.tempName(path)
-		return l.opts.FS.Rename(path, long)
+		return err
 	})
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	if long != nil {
+		l.free(long, err == nil)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	case err == nil && long != "":
-		l.free(long)
 	}
 	return err
 }
@@ -186,7 +204,8 @@ func (l *Log) listFiles() ([]string, error) {
 	return names, err
 }
 
-// removeTempFiles removes what a crash has left of files that were not committed.
+// removeTempFiles removes what a crash has left of files that were not committed. It then makes the remaining names
+// durable, since the last process may have ended between a rename and its sync.
 func (l *Log) removeTempFiles() error {
 	names, err := l.listFiles()
 	for _, name := range names {
@@ -194,7 +213,10 @@ func (l *Log) removeTempFiles() error {
 			err = l.opts.FS.Remove(l.filePath(name))
 		}
 	}
-	return err
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	return l.syncFilesDir()
 }
 
 // closeFiles waits until no name is being changed. From then on none is.
@@ -204,101 +226,4 @@ func (l *Log) closeFiles() {
 	close(l.files.closing)
 	l.files.mu.Unlock()
 	l.files.freeing.Wait()
-}
-
-// newFile is a file that is being written.
-type newFile struct {
-	log        *Log
-	name, temp string // paths
-	file       File   // nil once it is closed
-	buf        *bufio.Writer
-	unsynced   int
-}
-
-// Write implements io.Writer. If all of a long file were left to Commit, no sync of the log would return until the disk
-// has all of it.
-func (f *newFile) Write(b []byte) (int, error) {
-	if f.unsynced >= fileSyncBytes {
-		if err := f.file.SyncData(); err != nil {
-			return 0, err
-		}
-		f.unsynced = 0
-	}
-	n, err := f.buf.Write(b)
-	f.unsynced += n
-	return n, err
-}
-
-// Commit implements storage.NewFile.
-func (f *newFile) Commit() error {
-	if f.file == nil {
-		return fs.ErrClosed
-	}
-	if err := firstError(f.buf.Flush, f.file.Sync); err != nil {
-		return err
-	}
-	err := f.log.changeFiles(func() error { return f.log.opts.FS.Rename(f.temp, f.name) })
-	if err == nil {
-		f.temp = ""
-	}
-	return err
-}
-
-// Close implements storage.NewFile.
-func (f *newFile) Close() error {
-	if f.file == nil {
-		return nil
-	}
-	err := f.file.Close()
-	f.file = nil
-	if f.temp == "" {
-		return err
-	}
-	if gone := f.log.opts.FS.Remove(f.temp); !errors.Is(gone, fs.ErrNotExist) { // it has its name, but the folder could not be synced
-		err = errors.Join(err, gone)
-	}
-	return err
-}
-
-// oldFile is a committed file.
-type oldFile struct {
-	File
-
-	log  *Log
-	name string
-	size int64
-	once sync.Once
-}
-
-func (f *oldFile) Size() int64 { return f.size }
-
-// writableFile is a committed file that is written in place.
-type writableFile struct{ *oldFile }
-
-func (f writableFile) WriteAt(b []byte, at int64) (int, error) {
-	if err := f.log.checkFile(f.name); err != nil {
-		return 0, err
-	}
-	return f.File.WriteAt(b, at)
-}
-
-func (f writableFile) Sync() error {
-	if err := f.log.checkFile(f.name); err != nil {
-		return err
-	}
-	return f.SyncData()
-}
-
-func (f *oldFile) Close() error {
-	err := fs.ErrClosed
-	f.once.Do(func() {
-		l := &f.log.files
-		l.mu.Lock()
-		if l.readers[f.name]--; l.readers[f.name] == 0 {
-			delete(l.readers, f.name)
-		}
-		l.mu.Unlock()
-		err = f.File.Close()
-	})
-	return err
 }

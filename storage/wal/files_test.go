@@ -123,3 +123,57 @@ func TestLongFileIsSyncedInPieces(t *testing.T) {
 	require.NoError(t, file.Close())
 	require.NoError(t, log.Close())
 }
+
+// A sync that fails in the middle of a long file fails its Commit too.
+func TestFailedSyncInWrite(t *testing.T) {
+	d := &memDisk{mem: newMemFS()}
+	log, err := Create(dirName, d.options())
+	require.NoError(t, err)
+	file, err := log.CreateFile("long")
+	require.NoError(t, err)
+	d.FailSync(syscall.EIO)
+	for err == nil {
+		_, err = file.Write(make([]byte, 100_000))
+	}
+	require.ErrorIs(t, file.Commit(), syscall.EIO)
+	require.NoError(t, errors.Join(file.Close(), log.Close()))
+}
+
+// After a failed sync of a directory no change of a name succeeds, until Open has synced the directory.
+func TestFailedSyncOfNames(t *testing.T) {
+	changes := []func(log *Log) error{
+		func(log *Log) error { return replaceFile(log, "new") },
+		func(log *Log) error { return log.RemoveFile("file") },
+		func(log *Log) error { return log.RenameFile("file", "other") },
+		func(log *Log) error { _, err := log.OpenWritable("other"); return err },
+	}
+	for _, first := range changes {
+		var fail error
+		synced := 0
+		opts := Options{FS: &hookFS{newMemFS(), func(o op, name string) (err error) {
+			if o == opSyncDir {
+				if err, fail = fail, nil; name == filesDir {
+					synced++
+				}
+			}
+			return err
+		}}}
+		log, err := Create(dirName, opts)
+		require.NoError(t, err)
+		require.NoError(t, errors.Join(replaceFile(log, ""), log.RenameFile("file", "kept"), replaceFile(log, "old")))
+		fail = syscall.EIO
+		require.ErrorIs(t, first(log), syscall.EIO)
+		for _, later := range changes {
+			err := later(log)
+			require.ErrorIs(t, err, syscall.EIO)
+			require.ErrorIs(t, err, storage.ErrBroken)
+		}
+		require.NoError(t, errors.Join(log.Write(numbered(1, 1)), log.Close()))
+
+		synced = 0
+		log, err = Open(dirName, opts)
+		require.NoError(t, err)
+		require.Equal(t, 1, synced)
+		require.NoError(t, errors.Join(replaceFile(log, "new"), log.Close()))
+	}
+}

@@ -13,6 +13,12 @@ import (
 // FS is the file system interface that the log uses. It follows the interface of the same name in pebble's vfs package,
 // so that tests can adapt pebble's file systems. Names are paths as package filepath makes them. Errors for missing
 // files satisfy errors.Is(err, fs.ErrNotExist).
+//
+// An FS may also have the following method, which returns how many bytes can still be written to the disk of a
+// directory. Without it, the log cannot keep files from using the space that it needs itself. [OS] has it on Linux,
+// macOS, FreeBSD and Windows.
+//
+//	FreeBytes(dir string) (free int64, known bool)
 type FS interface {
 	// Create makes an empty file for reading and writing. It replaces an existing one.
 	Create(name string) (File, error)

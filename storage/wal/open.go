@@ -48,7 +48,7 @@ func openLocked(dir string, opts Options, start func(*Log, []uint64) error) (*Lo
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{dir: dir, opts: opts, lock: lock, files: files{readers: make(map[string]int), closing: make(chan struct{})}}
+	l := &Log{dir: dir, opts: opts, lock: lock, files: files{failed: make(map[string]error), closing: make(chan struct{})}}
 	numbers, err := listSegments(opts.FS, dir)
 	if err == nil {
 		err = start(l, numbers)

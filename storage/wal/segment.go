@@ -132,9 +132,14 @@ func syncDir(fsys FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	err = d.Sync()
-	if closeErr := d.Close(); err == nil {
-		err = closeErr
+	if err := d.Sync(); err != nil {
+		_ = d.Close()
+		return dirSyncError{err}
 	}
-	return err
+	return d.Close()
 }
+
+// dirSyncError is the error of a directory's sync. Unlike a failure to open the directory, it may have lost changes.
+type dirSyncError struct{ error }
+
+func (e dirSyncError) Unwrap() error { return e.error }

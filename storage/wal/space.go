@@ -23,6 +23,63 @@ func reserve(f File, from, to int64) error {
 	return err
 }
 
+// spaceReporter is the optional method of an [FS] that the documentation of FS describes.
+type spaceReporter interface {
+	FreeBytes(dir string) (free int64, known bool)
+}
+
+func (l *Log) freeBytes() (int64, bool) {
+	if fsys, ok := l.opts.FS.(spaceReporter); ok {
+		return fsys.FreeBytes(l.dir)
+	}
+	return 0, false
+}
+
+// tinyBytes returns the length up to which a file may use the space that is kept for the log. Such a file may be the
+// certificate that allows the log to be truncated.
+func (l *Log) tinyBytes() int64 { return max(l.opts.SegmentBytes/64, 2<<10) }
+
+// keptBytes returns the free space that files must leave: a full segment with its head to go on, another head to
+// restart, and a tiny file.
+func (l *Log) keptBytes() int64 {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	head := int64(headerBytes)
+	for _, state := range l.states {
+		if state != nil {
+			head += extent(int64(len(state)))
+		}
+	}
+	return l.opts.SegmentBytes + 2*head + l.tinyBytes()
+}
+
+// sparingWriter writes to a file beside the log, unless that would take the space that is kept for the log.
+type sparingWriter struct {
+	log  *Log
+	file File
+}
+
+// WriteAt implements io.WriterAt. All of b counts as new space, since it may fill a hole, and so does a gap before it.
+func (w sparingWriter) WriteAt(b []byte, at int64) (int, error) {
+	l, end := w.log, at+int64(len(b))
+	if end <= l.tinyBytes() {
+		return w.file.WriteAt(b, at)
+	}
+	l.files.writing.Lock()
+	defer l.files.writing.Unlock()
+	if free, ok := l.freeBytes(); ok {
+		size, err := w.file.Size()
+		if err != nil {
+			return 0, err
+		}
+		if need, kept := end-min(at, size), l.keptBytes(); free-need < kept {
+			return 0, fmt.Errorf("write %d bytes to a file in %s: %w: %d bytes are free, and %d are kept so that the log can go on and restart; free some space on that disk",
+				need, l.dir, syscall.ENOSPC, free, kept)
+		}
+	}
+	return w.file.WriteAt(b, at)
+}
+
 // describeError adds what an operator needs to know: the folder of a damaged log, or the free and the needed space if
 // the disk is full. It also replaces the temporary name of a segment, under which the system reports errors of its open
 // file, by the folder.
@@ -38,7 +95,7 @@ func (l *Log) describeError(err error) error {
 		return err
 	}
 	has := ""
-	if free, ok := freeBytes(l.dir); ok && l.opts.FS == OS {
+	if free, ok := l.freeBytes(); ok {
 		has = fmt.Sprintf("%.1f MB are free, and ", float64(free)/(1<<20))
 	}
 	return fmt.Errorf("%w: %sthe next segment takes up to %.1f MB; what was synced is safe", err, has, float64(l.opts.SegmentBytes)/(1<<20))

@@ -31,11 +31,16 @@ func uninterrupted(call func() error) error {
 	}
 }
 
-// freeBytes returns the bytes that this user can still write to the disk of a folder, if that is known.
-func freeBytes(dir string) (int64, bool) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return 0, false
+// unseen implements removedFile. Linux grants a write lease only if no other descriptor or mapping refers to the file.
+// The lease is released at once: a file without a name gets no new readers.
+func (f osFile) unseen() bool {
+	var s unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &s); err != nil || s.Nlink > 0 {
+		return false
 	}
-	return int64(s.Bavail) * int64(s.Bsize), true //nolint:unconvert // on 32 bits both are smaller
+	if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+		return false
+	}
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+	return err == nil
 }

@@ -7,5 +7,3 @@ import "os"
 func syncData(f *os.File) error { return f.Sync() }
 
 func preallocate(*os.File, int64, int64) error { return nil }
-
-func freeBytes(string) (int64, bool) { return 0, false }

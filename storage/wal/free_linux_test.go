@@ -1,6 +1,9 @@
 package wal
 
 import (
+	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +31,8 @@ func (f *freedFS) OpenReadWrite(name string) (File, error) {
 	file, err := f.FS.OpenReadWrite(name)
 	return &freedFile{file, f}, err
 }
+
+func (f *freedFile) unseen() bool { return f.File.(removedFile).unseen() }
 
 func (f *freedFile) Truncate(size int64) error {
 	before, err := f.Size()
@@ -77,7 +82,7 @@ func TestLongFileIsFreedInSteps(t *testing.T) {
 	})
 }
 
-// Who reads a file when it is removed reads it to the end.
+// A reader that has the file open when it is removed reads it to the end.
 func TestLongFileIsReadToItsEnd(t *testing.T) {
 	withLongFile(t, func(t *testing.T, log *Log, disk *freedFS, content string) {
 		f, err := log.OpenFile("file")
@@ -106,4 +111,47 @@ func TestCloseFreesTheRest(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, all)
 	})
+}
+
+// A backup of a removed file stays whole, whether it is a hard link or a copy that does not go through the log.
+func TestRemovalSparesBackups(t *testing.T) {
+	backup := filepath.Join(t.TempDir(), "backup")
+	for _, linked := range []bool{true, false} {
+		withLongFile(t, func(t *testing.T, log *Log, disk *freedFS, content string) {
+			var f *os.File
+			var err error
+			if linked {
+				err = os.Link(log.filePath("file"), backup)
+			} else {
+				f, err = os.Open(log.filePath("file"))
+			}
+			require.NoError(t, err)
+			require.NoError(t, log.RemoveFile("file"))
+			time.Sleep(time.Second)
+			require.Empty(t, disk.taken())
+			if linked {
+				f, err = os.Open(backup)
+				require.NoError(t, err)
+			}
+			got, err := io.ReadAll(f)
+			require.NoError(t, err)
+			require.Equal(t, content, string(got))
+			require.NoError(t, f.Close())
+			require.NoError(t, log.Close())
+		})
+	}
+}
+
+// On the real file system too, a write is refused if it would not leave the space that is kept for the log.
+func TestRealFreeSpace(t *testing.T) {
+	log, err := Create(t.TempDir(), Options{})
+	require.NoError(t, err)
+	free, known := log.freeBytes()
+	require.True(t, known)
+	f, err := log.OpenWritable("file")
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte{1}, 2*free)
+	require.ErrorContains(t, err, "are kept so that the log can go on")
+	require.NoError(t, f.Close())
+	require.NoError(t, log.Close())
 }
