@@ -1,6 +1,7 @@
 package replicasim
 
 import (
+	"context"
 	"slices"
 	"testing"
 
@@ -8,11 +9,11 @@ import (
 )
 
 // shrink returns a smaller schedule that still fails. A candidate is tried up to repeats times, because the order of
-// goroutines differs from run to run. At most budget runs are made in all.
-func shrink(s schedule, repeats, budget int, fails func(schedule) bool) schedule {
+// goroutines differs from run to run. No run begins after ctx has ended.
+func shrink(ctx context.Context, s schedule, fails func(schedule) bool) schedule {
 	try := func(candidate schedule) bool {
-		for i := 0; i < repeats && budget > 0; i++ {
-			if budget--; fails(candidate) {
+		for i := 0; i < repeats && ctx.Err() == nil; i++ {
+			if fails(candidate) {
 				s = candidate
 				return true
 			}
@@ -44,15 +45,15 @@ func shrink(s schedule, repeats, budget int, fails func(schedule) bool) schedule
 	return s
 }
 
-// The failure needs two of the actions, and shows only in every third run.
+// The failure needs two of the actions, and shows only in the last of the repeated runs.
 func TestShrinkRepeatsCandidates(t *testing.T) {
 	s := generate(1)
 	s.config.Wrong = []int{1}
 	s.actions = slices.Concat([]action{{Do: "first", On: []int{0, 2, 3}}}, s.actions, []action{{Do: "second"}}, s.actions)
 	runs := 0
-	small := shrink(s, 3, 1000, func(s schedule) bool {
+	small := shrink(t.Context(), s, func(s schedule) bool {
 		runs++
-		return runs%3 == 0 &&
+		return runs%repeats == 0 &&
 			slices.ContainsFunc(s.actions, func(a action) bool { return a.Do == "first" && slices.Contains(a.On, 2) }) &&
 			slices.ContainsFunc(s.actions, func(a action) bool { return a.Do == "second" })
 	})

@@ -1,6 +1,7 @@
 package replicasim
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -17,7 +19,7 @@ import (
 var (
 	firstFlag     = flag.Uint64("first", 1, "the first seed")
 	seedsFlag     = flag.Uint64("seeds", 0, "the number of seeds; 0 runs the default range")
-	shrinkFlag    = flag.Int("shrink", 200, "the number of runs that shrinking one failure may take")
+	shrinkFlag    = flag.Duration("shrink", time.Minute, "the time that shrinking one failure may take")
 	logsFlag      = flag.Bool("logs", false, "add the replicas' logs to the trace, and print the trace of every run")
 	schedulesFlag = flag.String("schedules", "testdata/*.jsonl", "the files that TestSchedules runs")
 )
@@ -54,7 +56,9 @@ func TestSeeds(t *testing.T) {
 			r := run(t, s)
 			failures := totals.add(r)
 			if !passed(t, s, r) && *shrinkFlag > 0 && failures <= shrinksMax {
-				small := shrink(s, repeats, *shrinkFlag, func(s schedule) bool {
+				ctx, cancel := context.WithTimeout(t.Context(), *shrinkFlag)
+				defer cancel()
+				small := shrink(ctx, s, func(s schedule) bool {
 					again := run(t, s)
 					if again.check != r.check {
 						return false
