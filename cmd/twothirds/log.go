@@ -98,7 +98,7 @@ func (a *audit) printInfo(w io.Writer) error {
 	if s := a.hardState(); s == nil {
 		f.add("view", "none: the replica has not taken part yet")
 	} else {
-		f.add("decided", "up to block %d, with %d operations", a.decided.Seq, a.operations)
+		f.add("decided", "up to block %d, with %d operations", a.chain.top.Seq, a.chain.operations)
 		f.add("stable checkpoint", "%d", a.stable)
 		f.add("view", "%d", s.View)
 	}

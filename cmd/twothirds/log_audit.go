@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -15,69 +16,67 @@ import (
 	"github.com/twothirds-bft/twothirds/storage/wal"
 )
 
-// audit goes through a log once, from its first record to its last. It holds the newest states and the heads of the
-// blocks above the last stable checkpoint, however long the log is.
+// audit goes through a log once, from its first record to its last. It holds the newest states, the checkpoints, and
+// the links of the blocks that no certificate has been traced through yet.
 type audit struct {
+	findings
+
 	log    *setup.FoundLog
 	reader *wal.Reader
 	inUse  bool
-	fault  func(string)  // told of each, if it is not nil
 	door   *message.Door // nil if signatures are not to be checked, or the genesis is not that of the log
 
 	owner       *pbft.LogOwner
 	newest      map[uint8]pbft.Logged // states by slot
 	first, last message.Seq           // blocks
 	whole       message.Seq           // from here on all are there, as the replica says; 0 = from the first on
-	gaps        []gap
+	chain       decidedChain
 	stable      message.Seq
-	checkpoints int // certificates
-	decided     message.Point
-	above       map[message.Digest]logLink // blocks above decided, by the chain that ends with them
-	operations  int                        // decided
+	certs       map[message.Seq]*message.CheckpointCert // without their signatures
+	skipped     []skippedDamage
+	loggedAgain uint64
+	tables      []message.Seq // the blocks whose saved session tables count
+	saved       map[message.Seq]savedState
 	opened      time.Time
 	openedLast  time.Time
-	faults      int
-	damaged     bool   // some of them are damage
-	begins      uint64 // segment of the first record
-	segment     uint64 // and of the last
+	segment     uint64 // of the last record
 }
 
-// gap is what the log lacks up to a block. Whether that is a fault shows at its end: the replica may have let it go.
-type gap struct {
-	last message.Seq
-	text string
+// skippedDamage is damage that a start skips. Whether it still matters shows at the end of the log.
+type skippedDamage struct {
+	text          string
+	after, before message.Seq // the highest block before it, and the next higher one in the log or 0
 }
 
-// logLink is a block as a link of a chain.
-type logLink struct {
-	parent     message.Digest
-	seq        message.Seq
-	operations int
-}
+// savedState says what the log's entries hold of the state after a block.
+type savedState struct{ table, snapshot bool }
+
+// The names by which pbft.ReadLogged and 'log dump' identify the records that a start depends on.
+const (
+	nameTable    = "session table"
+	nameSnapshot = "snapshot"
+	nameTables   = "places of session tables"
+	nameAgain    = "times that the application was mended"
+)
+
+// readOptions make a reader classify damage as a start does.
+var readOptions = wal.Options{SkipDamaged: true}
 
 func newAudit(l *setup.FoundLog) (*audit, error) {
-	r, err := wal.NewReader(l.Dir, wal.Options{})
+	r, err := wal.NewReader(l.Dir, readOptions)
 	if err != nil {
 		return nil, &exitError{exitFailed, err.Error()}
 	}
-	a := &audit{log: l, reader: r, newest: make(map[uint8]pbft.Logged), above: make(map[message.Digest]logLink)}
+	a := &audit{
+		log: l, reader: r, newest: make(map[uint8]pbft.Logged), chain: decidedChain{links: make(map[message.Digest]chainLink)},
+		certs: make(map[message.Seq]*message.CheckpointCert), saved: make(map[message.Seq]savedState),
+	}
 	a.inUse, err = wal.InUse(l.Dir)
 	return a, err
 }
 
-// damage notes that something is not as the replica wrote it.
-func (a *audit) damage(format string, args ...any) {
-	a.damaged = true
-	a.wrong(format, args...)
-}
-
-// wrong notes a fault.
-func (a *audit) wrong(format string, args ...any) {
-	a.faults++
-	if a.fault != nil {
-		a.fault(fmt.Sprintf(format, args...))
-	}
-}
+// again returns the recovery generation of the next start (spec C6).
+func (a *audit) again() uint64 { return max(a.log.Again, a.loggedAgain) }
 
 // run reads the log. Its error is the file system's, or says that it was interrupted.
 func (a *audit) run(ctx context.Context) error {
@@ -89,7 +88,7 @@ func (a *audit) run(ctx context.Context) error {
 			return &exitError{code: exitInterrupted}
 		}
 		if c, damaged := errors.AsType[*storage.CorruptError](err); damaged {
-			a.damage("%s, offset %d, after block %d: %s", wal.SegmentName(c.Segment), c.Offset, a.last, c.Reason)
+			a.damage(c, rec.Skipped)
 			continue
 		}
 		if err != nil {
@@ -98,15 +97,16 @@ func (a *audit) run(ctx context.Context) error {
 		if n++; n%10_000 == 0 {
 			line.show("block %d", a.last)
 		}
-		if a.segment = rec.Segment; a.begins == 0 {
-			a.begins = rec.Segment
-		}
+		a.segment = rec.Segment
 		l, err := pbft.ReadLogged(rec.Record)
-		if err != nil && a.owner == nil && a.faults == 0 {
+		if err != nil && a.owner == nil && a.faults+len(a.skipped) == 0 {
 			return &exitError{exitUsage, fmt.Sprintf("%s is the log of no replica: something else wrote it", a.log.Dir)}
 		}
 		if err != nil {
-			a.damage("%s, offset %d, after block %d: the record is whole, but %v", wal.SegmentName(rec.Segment), rec.Offset, a.last, err)
+			a.note(faulty, "%s: the record is whole, but %v", a.place(rec.Segment, rec.Offset), err)
+			if rec.Slot != 0 {
+				a.newest[rec.Slot] = pbft.Logged{}
+			}
 			continue
 		}
 		a.take(&rec, &l)
@@ -115,28 +115,48 @@ func (a *audit) run(ctx context.Context) error {
 	return nil
 }
 
-// end takes in what the newest states prove: what is decided above the last stable checkpoint, and that one itself, if
-// a crash came between the state and the entry with its certificate.
-func (a *audit) end() {
-	for _, g := range a.gaps {
-		if g.last >= a.whole {
-			a.damage("%s", g.text)
-		}
+func (a *audit) place(segment uint64, offset int64) string {
+	return fmt.Sprintf("%s, offset %d, after block %d", wal.SegmentName(segment), offset, a.last)
+}
+
+// damage takes in damage to the files of the log.
+func (a *audit) damage(c *storage.CorruptError, skipped bool) {
+	text := a.place(c.Segment, c.Offset) + ": " + c.Reason
+	switch {
+	case !skipped:
+		a.note(mustNotVote, "%s", text)
+	case len(a.skipped) == findingsMax:
+		a.note(faulty, "%s", text)
+	default:
+		a.skipped = append(a.skipped, skippedDamage{text: text, after: a.last})
 	}
-	var points []message.Point
+}
+
+// end takes in what the newest states prove: what is decided above the last stable checkpoint, and that one itself, if
+// a crash came between the state and the entry with its certificate. Then it is known which damage still matters.
+func (a *audit) end() {
+	a.contradiction(a.chain.trace())
 	if r := a.newestOf(core.RecordStable); r != nil {
-		c := r.Message.(*message.CheckpointCert)
-		a.stable = max(a.stable, c.Seq)
-		points = append(points, c.Point())
+		a.checkpoint(r.Message.(*message.CheckpointCert))
 	}
 	if r := a.newestOf(core.RecordCommit); r != nil {
-		points = append(points, r.Message.(*message.CommitCert).Point())
+		a.contradiction(a.chain.certify(r.Message.(*message.CommitCert).Point()))
 	}
-	for _, p := range points {
-		err := a.decide(p)
-		if _, lost := errors.AsType[*lostError](err); err != nil && !lost { // those are fetched when the replica starts
-			a.damage("the newest certificate, of block %d, contradicts older ones: %v", p.Seq, err)
+	for _, d := range a.skipped {
+		switch {
+		case d.before > 0 && d.before <= a.whole:
+			a.note(remark, "%s; this no longer matters, because the log begins at block %d", d.text, a.whole)
+		case d.before > d.after+1 && d.before <= a.chain.top.Seq+1 && !a.chain.lacksAny(d.after+1, d.before-1):
+			a.note(remark, "%s; this no longer matters, because the replica has refetched %s", d.text, blockRange(d.after+1, d.before-1))
+		default: // even if no block is lost, the record may have held results or a certificate
+			a.note(faulty, "%s", d.text)
 		}
+	}
+}
+
+func (a *audit) contradiction(err error) {
+	if err != nil {
+		a.note(faulty, "%v", err)
 	}
 }
 
@@ -162,16 +182,31 @@ func (a *audit) hardState() *core.HardState {
 func (a *audit) take(rec *wal.Found, l *pbft.Logged) {
 	switch {
 	case rec.Slot != 0:
-		if a.newest[rec.Slot] = *l; l.Owner != nil {
-			a.own(l.Owner)
-		}
-		if l.First > 0 {
-			a.whole = l.First
-		}
+		a.state(rec, l)
+	case l.Name == nameTable || l.Name == nameSnapshot:
+		s := a.saved[message.Seq(rec.Index)]
+		a.saved[message.Seq(rec.Index)] = savedState{s.table || l.Name == nameTable, s.snapshot || l.Name == nameSnapshot}
 	case l.Record.Kind == core.RecordBlock:
 		a.block(&l.Record)
 	case l.Record.Kind == core.RecordStable:
 		a.certified(rec, l.Record.Message.(*message.CheckpointCert))
+	}
+}
+
+// state takes in a value of a state.
+func (a *audit) state(rec *wal.Found, l *pbft.Logged) {
+	switch a.newest[rec.Slot] = *l; {
+	case l.Owner != nil:
+		a.own(l.Owner)
+	case l.First > 0:
+		a.whole = l.First
+	case l.Name == nameAgain && len(rec.Data) == 8:
+		a.loggedAgain = binary.BigEndian.Uint64(rec.Data)
+	case l.Name == nameTables:
+		a.tables = a.tables[:0]
+		for b := rec.Data; len(b) >= 8; b = b[8:] {
+			a.tables = append(a.tables, message.Seq(binary.BigEndian.Uint64(b)))
+		}
 	}
 }
 
@@ -181,8 +216,8 @@ func (a *audit) own(o *pbft.LogOwner) {
 		return
 	}
 	a.owner = o
-	if a.last == 0 {
-		a.decided = message.Root(o.Cluster)
+	if a.chain.top.Seq == 0 {
+		a.chain.top = message.Root(o.Cluster)
 	}
 	if g := a.log.Genesis; g != nil && a.genesisID() == o.Cluster {
 		_, members, _ := g.Cluster()
@@ -192,14 +227,13 @@ func (a *audit) own(o *pbft.LogOwner) {
 
 func (a *audit) block(r *core.Record) {
 	h := &r.Block.Header
-	if a.first == 0 && a.begins > 1 && h.Seq > 1 {
-		a.gaps = append(a.gaps, gap{h.Seq - 1, fmt.Sprintf("%s is missing, and with it what was before block %d", wal.SegmentName(a.begins-1), h.Seq)})
-		a.decided = message.Point{Seq: h.Seq - 1, Chain: r.Parent}
+	for i := len(a.skipped) - 1; i >= 0 && a.skipped[i].before == 0 && h.Seq > a.last; i-- {
+		a.skipped[i].before = h.Seq
 	}
 	if a.last = max(a.last, h.Seq); a.first == 0 || h.Seq < a.first {
 		a.first = h.Seq
 	}
-	b := logLink{parent: r.Parent, seq: h.Seq}
+	b := chainLink{parent: r.Parent, seq: h.Seq}
 	for i := range r.Block.Payload.Requests {
 		req := &r.Block.Payload.Requests[i]
 		b.operations += req.Count()
@@ -207,9 +241,7 @@ func (a *audit) block(r *core.Record) {
 			a.openedAt(req.Number)
 		}
 	}
-	if h.Seq > a.decided.Seq {
-		a.above[r.Parent.Extend(h.Digest())] = b
-	}
+	a.chain.add(r.Parent.Extend(h.Digest()), b)
 }
 
 // openedAt takes in the nonce of an opening, which is the client's clock in nanoseconds. A client may say anything, so
@@ -227,78 +259,19 @@ func (a *audit) openedAt(nonce uint64) {
 	}
 }
 
-// certified takes in a stable checkpoint: the blocks up to it stand in the log before it.
+// certified takes in an entry with the certificate of a stable checkpoint.
 func (a *audit) certified(rec *wal.Found, c *message.CheckpointCert) {
 	if a.door != nil {
 		if err := a.door.CheckpointCert(c); err != nil {
-			a.damage("%s, offset %d: the certificate of stable checkpoint %d does not count: %v", wal.SegmentName(rec.Segment), rec.Offset, c.Seq, err)
+			a.note(faulty, "%s: the certificate of stable checkpoint %d is not valid: %v", a.place(rec.Segment, rec.Offset), c.Seq, err)
 			return
 		}
 	}
-	a.checkpoints++
+	a.checkpoint(c)
+}
+
+func (a *audit) checkpoint(c *message.CheckpointCert) {
+	a.certs[c.Seq] = &message.CheckpointCert{CheckpointBody: c.CheckpointBody}
 	a.stable = max(a.stable, c.Seq)
-	if err := a.decide(c.Point()); err != nil {
-		text := fmt.Sprintf("stable checkpoint %d: %v", c.Seq, err)
-		if lost, ok := errors.AsType[*lostError](err); ok {
-			a.gaps = append(a.gaps, gap{lost.last, text})
-		} else {
-			a.damage("%s", text)
-		}
-		a.decided = c.Point()
-		a.forget()
-	}
-}
-
-// decide follows the chain from a certified point down to the one before. It changes nothing if that fails.
-func (a *audit) decide(p message.Point) error {
-	if p.Seq <= a.decided.Seq {
-		return nil
-	}
-	at, operations := p.Chain, 0
-	for seq := p.Seq; seq > a.decided.Seq; seq-- {
-		b, ok := a.above[at]
-		if !ok {
-			return &lostError{a.firstLost(seq), seq}
-		}
-		at, operations = b.parent, operations+b.operations
-	}
-	if at != a.decided.Chain {
-		return fmt.Errorf("its chain does not lead back to block %d", a.decided.Seq)
-	}
-	a.decided, a.operations = p, a.operations+operations
-	a.forget()
-	return nil
-}
-
-// lostError says that a certificate builds on blocks that are not in the log.
-type lostError struct{ first, last message.Seq }
-
-func (e *lostError) Error() string {
-	if e.first == e.last {
-		return fmt.Sprintf("it builds on block %d, which is not in the log", e.last)
-	}
-	return fmt.Sprintf("it builds on blocks %d to %d, which are not in the log", e.first, e.last)
-}
-
-// firstLost returns the lowest block up to last that is not in the log on any chain, or last.
-func (a *audit) firstLost(last message.Seq) message.Seq {
-	there := make(map[message.Seq]bool, len(a.above))
-	for _, b := range a.above {
-		there[b.seq] = true
-	}
-	for seq := a.decided.Seq + 1; seq < last; seq++ {
-		if !there[seq] {
-			return seq
-		}
-	}
-	return last
-}
-
-// forget drops the blocks that nothing builds on any more.
-func (a *audit) forget() {
-	for chain, b := range a.above {
-		if b.seq <= a.decided.Seq {
-			delete(a.above, chain)
-		}
-	}
+	a.contradiction(a.chain.certify(c.Point()))
 }

@@ -77,7 +77,7 @@ With --json each record is an object on a line of its own. An operation is "text
 			if err != nil {
 				return err
 			}
-			r, err := wal.NewReader(l.Dir, wal.Options{})
+			r, err := wal.NewReader(l.Dir, readOptions)
 			if err != nil {
 				return &exitError{exitFailed, err.Error()}
 			}
@@ -110,7 +110,7 @@ func (d *dump) run(ctx context.Context, r *wal.Reader, w io.Writer) (damaged boo
 			s = shown{Record: damage, Segment: wal.SegmentName(c.Segment), Offset: c.Offset, Note: c.Reason}
 		case err != nil:
 			return damaged, err
-		case d.past(&rec):
+		case !damaged && d.past(&rec):
 			return damaged, nil
 		default:
 			first = cmp.Or(first, rec.Segment)
@@ -130,7 +130,7 @@ func (d *dump) run(ctx context.Context, r *wal.Reader, w io.Writer) (damaged boo
 }
 
 // past reports whether nothing follows that was asked for: blocks are logged at most two intervals above what is
-// stable, and none below.
+// stable, and none below, unless they are refetched after damage.
 func (d *dump) past(rec *wal.Found) bool {
 	return rec.Slot == 0 && rec.Index > d.to && rec.Index-d.to > 2*message.IntervalMax
 }

@@ -35,6 +35,10 @@ func TestLog(t *testing.T) {
 			require.NoError(t, os.CopyFS(".", os.DirFS(whole)))
 			written := time.Date(2026, 12, 24, 2, 24, 27, 0, time.UTC)
 			require.NoError(t, os.Chtimes("replica1/log/0000000000000006.wal", written, written))
+		case "edit":
+			for line := range strings.Lines(d.Input) {
+				editLog(t, filepath.Join(whole, "replica1/log"), strings.Fields(line))
+			}
 		case "remove":
 			require.NoError(t, os.RemoveAll(words[0]))
 		case "rename":

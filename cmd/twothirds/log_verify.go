@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -19,17 +20,22 @@ func logVerifyCommand() *cobra.Command {
 	var genesis string
 	cmd := &cobra.Command{
 		Use:   "verify DIR|node.toml",
-		Short: "Check every record of a log, and print what is wrong, where, and what to do",
-		Long: `Check every record of a log, and print what is wrong, where, and what to do. The exit code is 0 only if
-nothing is.
+		Short: "Check a replica's log and snapshots, and say what a start would do",
+		Long: `Check a replica's log and snapshots, print each fault, and say what a start would do. The exit code is 0
+only if there is no fault. Damage below the log's first block, or to blocks that the replica has refetched
+since, is mentioned but is not a fault.
 
-Each record must match its checksum, the blocks must lead from the genesis, or from where the replica has cut
-its log, to each stable checkpoint and to what is decided last, members of the cluster must have signed the certificates, and the states that bind the
-replica must agree. Of states the newest counts, so signatures of older ones are not checked.
+Each record must match its checksum, the blocks must lead to each stable checkpoint, members of the cluster
+must have signed the certificates, and the newest states of the protocol must agree with each other. Each
+snapshot is read to its end and compared with its certificate.
 
-What a crash tore off at the end is no damage: nobody was told of it. A log that lacks its newest records,
-such as an old copy, looks like one that ended earlier. The other members can tell, and do so when the
-replica starts.`,
+The verdict comes from the function that the replica itself calls when it starts. Verify cannot run the
+application, so it says what it assumes about it. A program that opens the log itself must set
+wal.Options.SkipDamaged, or it refuses to start on any damage to the log.
+
+An unfinished write at the end of the log is not damage, because it was never acknowledged. A log that lacks
+its newest records, such as an old copy, looks like one that ended earlier. Only the other members can tell,
+and they do when the replica starts.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			l, err := findLog(args[0], genesis)
@@ -40,40 +46,61 @@ replica starts.`,
 			if err != nil {
 				return err
 			}
-			out := cmd.OutOrStdout()
-			a.fault = func(what string) { fmt.Fprintln(out, what) }
-			if err := a.run(cmd.Context()); err != nil {
-				return err
-			}
-			a.judge()
-			return a.printVerdict(out)
+			return a.verify(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
 	genesisFlag(cmd, &genesis)
 	return cmd
 }
 
+// verify checks the log and the snapshots, and prints the findings and the verdict.
+func (a *audit) verify(ctx context.Context, w io.Writer) error {
+	s, err := a.check(ctx)
+	a.print(w)
+	if err != nil {
+		return err
+	}
+	return a.printVerdict(w, s)
+}
+
+func (a *audit) check(ctx context.Context) (*startup, error) {
+	if err := a.run(ctx); err != nil {
+		return nil, err
+	}
+	a.judge()
+	snapshots, err := a.checkSnapshots(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := a.planStart(snapshots)
+	a.judgeStart(s)
+	return s, nil
+}
+
 // judge checks the states that count, and whose log it is.
 func (a *audit) judge() {
 	if a.owner == nil {
 		if a.last > 0 {
-			a.damage("no record says whose log it is, and a replica does not start on it")
+			a.note(refused, "no record says whose log it is, and a replica does not start on it")
 		}
 		return
 	}
 	if a.log.Genesis != nil && a.door == nil {
-		a.wrong("the log is of cluster %v, and the genesis is that of cluster %v: compare the place of the log with the genesis", a.owner.Cluster, a.genesisID())
+		a.note(refused, "the log is of cluster %v, and the genesis is that of cluster %v: compare the place of the log with the genesis", a.owner.Cluster, a.genesisID())
 	}
 	if self := a.log.Self; self != nil && *self != a.owner.Replica {
-		a.wrong("the log is that of replica %d, and %s is that of replica %d: each replica has its own", a.owner.Replica, a.log.Node, *self)
+		a.note(refused, "the log is that of replica %d, and %s is that of replica %d: each replica has its own", a.owner.Replica, a.log.Node, *self)
 	}
 	for _, slot := range slices.Sorted(maps.Keys(a.newest)) {
 		l := a.newest[slot]
+		if l.Name == "" {
+			a.note(refused, "the newest state in slot %d cannot be decoded", slot)
+		}
 		if err := a.signatures(&l.Record); err != nil {
-			a.damage("the newest %s does not count: %v", l.Name, err)
+			a.note(faulty, "the newest %s is not valid: %v", l.Name, err)
 		}
 		if e := l.Record.Forgotten; e != nil {
-			a.wrong("the replica has stopped for good: %v", e)
+			a.note(refused, "the replica has stopped permanently: %v", e)
 		}
 	}
 	a.judgeState()
@@ -91,7 +118,8 @@ func (a *audit) signatures(r *core.Record) (err error) {
 	return err
 }
 
-// judgeState compares the hard state with the certificates that it speaks of.
+// judgeState compares the hard state with the newest NEW-VIEW. Its low watermark is not compared with the stable
+// checkpoint, because a state transfer raises the one without the other.
 func (a *audit) judgeState() {
 	s := a.hardState()
 	if s == nil {
@@ -102,40 +130,44 @@ func (a *audit) judgeState() {
 		entered = r.Message.(*message.NewView).View
 	}
 	if s.View > entered {
-		a.damage("the hard state is in view %d, and the newest NEW-VIEW is that of view %d", s.View, entered)
-	}
-	if s.Low.Seq > a.stable {
-		a.damage("the hard state builds on stable checkpoint %d, and the newest certificate is that of %d", s.Low.Seq, a.stable)
+		a.note(faulty, "the hard state is in view %d, and the newest NEW-VIEW is that of view %d", s.View, entered)
 	}
 }
 
-// printVerdict says how the log is as a whole.
-func (a *audit) printVerdict(w io.Writer) error {
-	if a.faults > 0 {
-		text := fmt.Sprintf("%s is not in order: %s.", a.log.Dir, count(a.faults, "fault"))
-		if a.damaged {
-			text += "\n" + setup.DamagedLog
-		}
-		return &exitError{exitFailed, text}
+// printVerdict says what a start would do, and how the directory is as a whole.
+func (a *audit) printVerdict(w io.Writer, s *startup) error {
+	if a.faults == 0 {
+		fmt.Fprintf(w, "%s is in order: %s.\n", a.log.Dir, a.summary(s))
 	}
-	fmt.Fprintf(w, "%s is in order: each record is whole, and %s.\n", a.log.Dir, a.chain())
-	if a.door == nil {
+	if a.worst < refused {
+		fmt.Fprintln(w, s.describe(a.owner != nil && !a.owner.Learner))
+	} else {
+		fmt.Fprintln(w, "The replica refuses to start.")
+	}
+	if a.door == nil && (a.log.Genesis == nil || a.owner == nil) {
 		fmt.Fprintf(w, "Signatures were not checked: %v. Name the cluster's genesis.toml by --genesis.\n", cmp.Or(a.log.Without, errors.New("the log has no owner yet")))
 	}
 	if x := a.reader.Extent(); a.inUse || x.Torn > 0 {
-		fmt.Fprintf(w, "It is %s.\n", a.ending())
+		fmt.Fprintf(w, "The log is %s.\n", a.ending())
 	}
-	return nil
+	if a.faults == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("%s is not in order: %s.", a.log.Dir, count(a.faults, "fault"))
+	switch a.worst {
+	case mustNotVote:
+		text += "\n" + setup.DamagedLog
+	case faulty:
+		text += " The replica can still use this directory. Check its disk."
+	default:
+	}
+	return &exitError{exitFailed, text}
 }
 
-// chain says how far the blocks lead.
-func (a *audit) chain() string {
-	if a.decided.Seq == 0 {
+// summary says what was found in a directory without faults.
+func (a *audit) summary(s *startup) string {
+	if s.disk.Decided == 0 && len(s.disk.Snapshots) == 0 {
 		return "no block is decided yet"
 	}
-	from := "the genesis"
-	if a.whole > 1 {
-		from = fmt.Sprintf("block %d", a.whole)
-	}
-	return fmt.Sprintf("the blocks lead from %s to block %d, by %s", from, a.decided.Seq, count(a.checkpoints, "stable checkpoint"))
+	return fmt.Sprintf("blocks are decided up to %d, with %s and %s", s.disk.Decided, count(len(a.certs), "stable checkpoint"), count(len(s.disk.Snapshots), "snapshot"))
 }

@@ -19,6 +19,8 @@ type FoundLog struct {
 	Dir  string
 	Node string // the node.toml that names the log, "" if there is none
 	Self *message.ReplicaID
+	// Again is the recovery generation that the node.toml sets.
+	Again uint64
 	// Genesis is that of the node.toml. If it is nil, Without says why.
 	Genesis *message.Genesis
 	Without error
@@ -62,7 +64,7 @@ func logOf(node string) (*FoundLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &FoundLog{Dir: string(says.Log), Node: node}
+	l := &FoundLog{Dir: string(says.Log), Node: node, Again: says.Again}
 	if about.Has("self") {
 		l.Self = new(message.ReplicaID(says.Self))
 	}

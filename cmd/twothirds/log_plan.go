@@ -1,0 +1,150 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// startup is what a start of the replica would find and do (spec R7).
+type startup struct {
+	disk    recovery.Disk
+	plan    recovery.Plan
+	durable bool // the log shows that the application keeps its own state
+}
+
+// planStart describes the disk as the replica would, and decides. The application cannot be asked, so it is assumed to
+// be able to restore snapshots and, if it is durable, to have kept its state up to the stable checkpoint.
+func (a *audit) planStart(snapshots []recovery.Snapshot) *startup {
+	s := &startup{disk: recovery.Disk{
+		Stable: a.stable, Decided: a.chain.top.Seq, Gaps: a.chain.gaps(a.whole), Snapshots: snapshots,
+		App: recovery.App{Restores: true}, Again: a.again(), LoggedAgain: a.loggedAgain,
+	}}
+	d := &s.disk
+	if a.log.Genesis != nil {
+		d.Interval = a.log.Genesis.Interval
+	}
+	tables := []message.Seq{0}
+	for _, seq := range a.tables {
+		if !a.saved[seq].table {
+			continue
+		}
+		if !a.saved[seq].snapshot {
+			tables, s.durable = append(tables, seq), true
+		} else if cert := a.certs[seq]; cert != nil {
+			d.Snapshots = append(d.Snapshots, recovery.Snapshot{Seq: seq, Confirmed: cert.Again() >= d.Again, Again: d.LoggedAgain, InLog: true})
+		}
+	}
+	if s.durable && d.Again == d.LoggedAgain {
+		d.App.Applied, d.App.Tables = max(d.Stable, slices.Max(tables)), tables
+	}
+	s.plan = recovery.Decide(*d)
+	return s
+}
+
+// judgeStart notes what keeps the replica from starting with its own data alone.
+func (a *audit) judgeStart(s *startup) {
+	if s.plan.Refusal != 0 {
+		a.note(refused, "%s", s.refusal())
+		return
+	}
+	for _, gap := range s.disk.Gaps {
+		needed := gap.Last > s.plan.Base
+		switch compacted := gap.Last < a.whole; {
+		case compacted && needed:
+			a.note(faulty, "the log begins at block %d, and no usable snapshot reaches that far", a.whole)
+		case compacted, needed && gap.First > a.stable: // a replica may learn of a decision before it has the block
+		case needed:
+			a.note(faulty, "the decided chain has a gap: %s", blockRange(max(gap.First, a.whole), gap.Last))
+		default:
+			a.note(remark, "the log lacks %s, which a start does not need", blockRange(max(gap.First, a.whole), gap.Last))
+		}
+	}
+}
+
+// refusal says why the replica does not start, and what to do.
+func (s *startup) refusal() string {
+	seq := s.plan.Snapshot.Seq
+	return map[recovery.Refusal]string{
+		recovery.Ahead:    "the application's state is ahead of the log; discard that state",
+		recovery.Outdated: "the application's state is from before again was raised; discard that state",
+		recovery.Unresumable: "the log lacks what is needed to resume from the application's own state, and no snapshot can replace that state; " +
+			"discard it, and the replica fetches what it needs",
+		recovery.Unrestorable: fmt.Sprintf("the replica needs the snapshot of block %d, which the application did not restore faithfully; "+
+			"the fault is in its Snapshot, Restore or Digest and not in the disk, so start a program that fixes it", seq),
+		recovery.NotHere: fmt.Sprintf("the accepted snapshot of block %d is not usable on this disk; copy its files from another replica", seq),
+	}[s.plan.Refusal]
+}
+
+// describe returns the plan in sentences, each on its own line. votes says that the replica is no learner.
+func (s *startup) describe(votes bool) string {
+	p, end := &s.plan, s.disk.Decided
+	var gap recovery.Range
+	if i := slices.IndexFunc(s.disk.Gaps, func(g recovery.Range) bool { return g.Last > p.Base }); i >= 0 {
+		gap = s.disk.Gaps[i]
+		end = gap.First - 1
+	}
+	text := "A start " + map[recovery.Source]string{
+		recovery.Genesis: "begins with the empty state",
+		recovery.Restore: fmt.Sprintf("restores the snapshot of block %d", p.Base),
+		recovery.Resume:  "resumes from the state that the application has kept",
+	}[p.Source]
+	if end > p.Base {
+		text += " and executes " + blockRange(p.Base+1, end)
+	}
+	lines := []string{text + "."}
+	if gap.Last > 0 {
+		lines = append(lines, fetchSentence(gap, p.Base, votes))
+	}
+	if len(p.Remove) > 0 {
+		lines = append(lines, "It removes "+snapshotList(p.Remove)+".")
+	}
+	return strings.Join(append(lines, s.assumptions()...), "\n")
+}
+
+// fetchSentence says how the replica gets past the first gap above block base.
+func fetchSentence(gap recovery.Range, base message.Seq, votes bool) string {
+	blocks := blockRange(max(gap.First, base+1), gap.Last)
+	text := "It then refetches " + blocks + " from its peers, or downloads a snapshot if they have compacted their logs."
+	if gap.First == 1 {
+		text = "It must then download a snapshot from its peers, unless one of them still has " + blocks + "."
+	}
+	if votes {
+		text += " It keeps its vote."
+	}
+	return text
+}
+
+// assumptions returns what the plan depends on that only the application can tell.
+func (s *startup) assumptions() (lines []string) {
+	if applied := s.disk.App.Applied; applied > 0 {
+		lines = append(lines, fmt.Sprintf("This assumes that the application, which keeps its own state, has kept it up to block %d.", applied))
+	} else if s.durable {
+		lines = append(lines, "This assumes that the application's own state has been discarded, as raising again requires.")
+	}
+	if s.plan.Source == recovery.Restore {
+		lines = append(lines, "This assumes that the application restores the snapshot faithfully, which verify cannot try.")
+	}
+	return lines
+}
+
+func blockRange(first, last message.Seq) string {
+	if first == last {
+		return fmt.Sprintf("block %d", first)
+	}
+	return fmt.Sprintf("blocks %d to %d", first, last)
+}
+
+func snapshotList(list []recovery.Snapshot) string {
+	seqs := make([]string, len(list))
+	for i, s := range list {
+		seqs[i] = fmt.Sprint(s.Seq)
+	}
+	if len(list) == 1 {
+		return "the snapshot of block " + seqs[0]
+	}
+	return "the snapshots of blocks " + strings.Join(seqs, ", ")
+}
