@@ -27,8 +27,8 @@ var (
 	ErrClosed = errors.New("storage: the log is closed")
 )
 
-// CorruptError reports damage to a record that had been durable. The log is not repaired. If the record may have been
-// a state, it is unknown what the replica promised with it, so the replica must not vote (spec R2, R4).
+// CorruptError reports damage to a record that had been durable. The log is not repaired. If the record may have been a
+// state, it is unknown what the replica promised with it, so the replica must not vote (spec R2, R4).
 type CorruptError struct {
 	Segment uint64 // number of the file
 	Offset  int64  // where the record begins in it, in bytes; 0 for the file as a whole

@@ -11,8 +11,8 @@ import (
 // file, a full disk for instance, does not break the log. After the log's Close the error is [ErrClosed].
 //
 // A failed sync is permanent, because a second one may succeed without writing what the first one lost (spec R3). If it
-// is the sync of a file, that file can only be read, removed or replaced. If it is a sync of the names, all later changes
-// may fail with [ErrBroken] until the log is opened again.
+// is the sync of a file, that file can only be read, removed or replaced. If it is a sync of the names, all later
+// changes may fail with [ErrBroken] until the log is opened again.
 type Files interface {
 	// CreateFile begins a file. Its content and its name are durable together, once Commit has returned nil. Until then
 	// the name belongs to the file that had it before, if there is one. Names are those that [CheckFileName] accepts.

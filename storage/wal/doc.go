@@ -55,11 +55,11 @@
 //
 // # Skipping damage
 //
-// By default Open refuses all damage. With [Options.SkipDamaged] it refuses only damage that may have touched the newest
-// value of a state. The newest segment has every state, so any damage to an older one costs only entries. In the newest
-// segment the same holds for a damaged record whose intact header says that it is an entry. Open continues with the
-// next whole record, and [Log.Damage] lists what it skipped. It repairs and deletes nothing, so each Open reports the
-// damage again until Truncate has removed the segment.
+// By default Open refuses all damage. With [Options.SkipDamaged] it refuses only damage that may have touched the
+// newest value of a state. The newest segment has every state, so any damage to an older one costs only entries. In the
+// newest segment the same holds for a damaged record whose intact header says that it is an entry. Open continues with
+// the next whole record, and [Log.Damage] lists what it skipped. It repairs and deletes nothing, so each Open reports
+// the damage again until Truncate has removed the segment.
 //
 // The id of the log comes from the newest segment, unless that is the only one with its id and several others agree on
 // another: then the newest file is foreign, and Open refuses. If the successor of an older segment is lost, its end is
@@ -72,8 +72,8 @@
 // Open writes all records that no later record proves durable again, in place, and syncs them.
 //
 // The same holds for the files beside the log. A file whose sync failed cannot be written, synced, committed or renamed
-// any more, only read, removed or replaced. After a failed sync of their directory, every change to the files fails with
-// [storage.ErrBroken] until the log is opened again. Records can still be written in both cases.
+// any more, only read, removed or replaced. After a failed sync of their directory, every change to the files fails
+// with [storage.ErrBroken] until the log is opened again. Records can still be written in both cases.
 //
 // # Assumptions
 //

@@ -19,9 +19,9 @@ type Options struct {
 	FS FS
 
 	// SkipDamaged makes Open tolerate damage that cannot have touched the newest value of a state: any damage to a
-	// segment other than the newest, including a missing file or an unreadable sector, and damage to the data of an entry
-	// in the newest segment. The affected entries are absent from the log, and [Log.Damage] lists what was skipped. Set it
-	// only if the caller notices missing entries and can do without them or fetch them again.
+	// segment other than the newest, including a missing file or an unreadable sector, and damage to the data of an
+	// entry in the newest segment. The affected entries are absent from the log, and [Log.Damage] lists what was
+	// skipped. Set it only if the caller notices missing entries and can do without them or fetch them again.
 	SkipDamaged bool
 }
 

@@ -13,8 +13,8 @@ const damageMax = 100 // Open skips further damage without listing it
 
 // Damage returns the damage that Open skipped because of [Options.SkipDamaged], or nil if there was none. Each error is
 // a *storage.CorruptError, and there are at most 100. The list does not say which entries are lost, because a damaged
-// record may not show its index: the caller must look for the entries that it needs. The list does not change while
-// the log is open, and Damage is safe for concurrent use.
+// record may not show its index: the caller must look for the entries that it needs. The list does not change while the
+// log is open, and Damage is safe for concurrent use.
 func (l *Log) Damage() []error { return slices.Clone(l.skipped) }
 
 // recover reads an existing log (spec R2). The package documentation gives the reasons for each step.

@@ -8,8 +8,8 @@ import (
 
 const sectorBytes = 512
 
-// isDamage reports whether an error of the file system counts as damage to the file. With SkipDamaged, that is the
-// case if the disk cannot return the data. Other errors, such as a lack of permission, say nothing about the data.
+// isDamage reports whether an error of the file system counts as damage to the file. With SkipDamaged, that is the case
+// if the disk cannot return the data. Other errors, such as a lack of permission, say nothing about the data.
 func (l *Log) isDamage(err error) bool {
 	return l.opts.SkipDamaged && (errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EBADMSG))
 }
