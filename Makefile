@@ -12,6 +12,9 @@ TOOLS := .bin/$(firstword $(shell cat tools/go.mod tools/go.sum | cksum))
 # The go command on the source with the seeded bugs in it, as in $(SEEDED) test ./pbft/core.
 SEEDED := go run ./internal/bug/overlay
 
+# Appended to a `go test -run` command, this fails if the pattern selects no test in a package, as after a rename.
+SOME_RAN := | awk '{ print } /no tests to run/ { none = 1 } END { exit none }'
+
 .PHONY: help
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -28,7 +31,7 @@ test: ## all tests
 .PHONY: race
 race: ## the packages that have goroutines, under the race detector
 	go test -race -short $$(go list ./... | grep -E '$(RACY)')
-	go test -race -run Campaign ./adversary/sim
+	go test -race -run Campaign ./adversary/sim $(SOME_RAN)
 
 # The tests of known worlds: each attack of the catalogue, each world that once failed, a crash after each effect.
 PLAYED := TestHonestEngine|TestReplays|TestSweep
@@ -38,8 +41,8 @@ adversary: ## SEEDS (1..10000), known attacks, replays, a crash everywhere, bugs
 	@start=$$SECONDS; set -e; \
 	out=$$(go run ./cmd/twothirds hunt --seeds $(SEEDS)) || { echo "$$out"; exit 1; }; echo "$$out"; \
 	if grep -q '^never reached' <<<"$$out"; then exit 1; fi; \
-	go test -run '^($(PLAYED))$$' ./adversary/attack ./adversary/sim; \
-	$(SEEDED) test -run 'Seeded|Door' ./adversary/liar ./adversary/sim; \
+	go test -run '^($(PLAYED))$$' ./adversary/attack ./adversary/sim $(SOME_RAN); \
+	$(SEEDED) test -run 'Seeded|Door' ./adversary/liar ./adversary/sim $(SOME_RAN); \
 	$(SEEDED) run ./cmd/twothirds score --quick; \
 	echo "the adversary took $$((SECONDS - start)) s on $$(nproc) cores"
 
@@ -48,7 +51,7 @@ misuse: ## which mistakes in applications are found, 20 runs each, into docs/tes
 	go test ./adversary/misuse -run Table -runs 20 -timeout 2h
 
 .PHONY: released
-released: ## programs written for the released version, its logs and its members, with this one
+released: ## compatibility with each release: API, example programs, stored data, mixed clusters
 	.ci/released
 
 .PHONY: compare
