@@ -6,6 +6,11 @@ SIMTIME  ?= 60s
 COUNT    ?= 6
 SHELL    := bash -o pipefail
 
+# The faults of `make crash`. SEED=0 chooses a seed at random.
+KILLS          ?= 20
+POWER_FAILURES ?= 10
+SEED           ?= 0
+
 # Tools are built once into a folder named after the versions that tools/go.mod pins.
 TOOLS := .bin/$(firstword $(shell cat tools/go.mod tools/go.sum | cksum))
 
@@ -53,6 +58,10 @@ misuse: ## which mistakes in applications are found, 20 runs each, into docs/tes
 .PHONY: released
 released: ## compatibility with each release: API, example programs, stored data, mixed clusters
 	.ci/released
+
+.PHONY: crash
+crash: ## real replicas under load through KILLS (20) kill -9 cycles and POWER_FAILURES (10), which need root
+	go run ./internal/crash -kills $(KILLS) -power-failures $(POWER_FAILURES) -seed $(SEED)
 
 .PHONY: compare
 compare: ## ours beside CometBFT and etcd's raft, interleaved; ARGS="--rounds 3 --for 10s"

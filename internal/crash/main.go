@@ -1,0 +1,83 @@
+// Command crash runs four `twothirds node` processes under load, and crashes them with kill -9 and with power failures
+// of a real file system. It fails if an acknowledged write is lost or executed twice, if a replica stops by itself, if
+// the replicas do not reach the same state, or if `twothirds log verify` rejects a replica's data.
+//
+// Run it with `make crash`. docs/testing.md describes the faults. Power failures need Linux, root and loop devices.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+// config describes one run.
+type config struct {
+	kills, powerFailures int
+	seed                 uint64
+	program              string // path of the twothirds command; if empty, it is built from the source tree
+	out                  io.Writer
+}
+
+func main() {
+	cfg := config{out: os.Stdout}
+	flag.IntVar(&cfg.kills, "kills", 20, "number of kill -9 cycles")
+	flag.IntVar(&cfg.powerFailures, "power-failures", 10, "number of power failures; they need Linux, root and loop devices")
+	flag.Uint64Var(&cfg.seed, "seed", 0, "seed of the fault schedule; 0 chooses one at random")
+	flag.StringVar(&cfg.program, "program", "", "path of the twothirds command to test; by default it is built from this source tree")
+	flag.Parse()
+	if flag.NArg() > 0 || cfg.kills < 0 || cfg.powerFailures < 0 || cfg.kills+cfg.powerFailures == 0 {
+		fmt.Fprintln(os.Stderr, "crash: expected flags only, with counts that are not negative and not both zero; see -help")
+		os.Exit(2)
+	}
+	if cfg.seed == 0 {
+		cfg.seed = uint64(rand.Uint32()) + 1
+	}
+	// The signals stay caught until the process exits, so that a second interrupt cannot leave a file system mounted.
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	signal.Ignore(syscall.SIGPIPE)
+	if _, err := run(ctx, cfg); err != nil {
+		fmt.Fprintf(os.Stderr, "crash: FAILED with seed %d: %v\n", cfg.seed, err)
+		os.Exit(1)
+	}
+	stop()
+}
+
+// run carries out the faults of a seed and prints a summary. It leaves no process, mount or loop device behind. After a
+// failure it keeps the replicas' data and output, and the error names their directory.
+func run(ctx context.Context, cfg config) (summary, error) {
+	if cfg.powerFailures > 0 {
+		if err := checkPowerFailures(); err != nil {
+			return summary{}, fmt.Errorf("%w; to run kill -9 cycles only, use `make crash POWER_FAILURES=0`", err)
+		}
+	}
+	dir, err := os.MkdirTemp("", "twothirds-crash-")
+	if err != nil {
+		return summary{}, err
+	}
+	fmt.Fprintf(cfg.out, "seed %d: %d kill -9 cycles and %d power failures in %s\n", cfg.seed, cfg.kills, cfg.powerFailures, dir)
+
+	start := time.Now()
+	r := &runner{cluster: newCluster(ctx, dir, cfg.program), out: cfg.out}
+	err = r.run(schedule(cfg.seed, cfg.kills, cfg.powerFailures), cfg.powerFailures > 0)
+	keep := err != nil && ctx.Err() == nil && r.cluster.started
+	if ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	closeErr := r.close()
+	r.summary.print(cfg.out, time.Since(start))
+	if keep || closeErr != nil {
+		return r.summary, fmt.Errorf("%w\nThe data and the output of the replicas are in %s", errors.Join(err, closeErr), dir)
+	}
+	if err = errors.Join(err, os.RemoveAll(dir)); err == nil {
+		fmt.Fprintln(cfg.out, "ok: no acknowledged write was lost or executed twice, and all replicas have the same state")
+	}
+	return r.summary, err
+}
