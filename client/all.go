@@ -30,10 +30,9 @@ func (c *Client) DoAll(ctx context.Context, ops [][]byte) (results [][]byte, err
 	c.kick()
 	end := c.outcome
 	if !a.wait(ctx) {
-		apart := c.apart()
+		end = c.canceller(ctx)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		end = func(o *caller.Op) ([]byte, error) { return c.cancel(o, ctx.Err(), apart) }
 	}
 	for i := len(ops) - 1; i >= 0; i-- { // the newest first: they are the last in the calls that they leave
 		if o := &a.ops[i]; o.Call() != nil {

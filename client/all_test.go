@@ -91,7 +91,7 @@ func TestDoAllCancelled(t *testing.T) {
 				unknown = append(unknown, e)
 				continue
 			}
-			require.Equal(t, context.DeadlineExceeded, errs[i])
+			require.ErrorIs(t, errs[i], context.DeadlineExceeded)
 			kinds += "-"
 		}
 		require.Equal(t, strings.Repeat("u", 14)+strings.Repeat("-", 6), kinds)

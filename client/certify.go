@@ -42,7 +42,7 @@ func (c *Client) DoCertified(ctx context.Context, op []byte) (*cert.Proof, error
 	p, err := c.collect(ctx, k, s, all)
 	apart := ""
 	if err != nil && err != ErrClosed { //nolint:errorlint // then no replica is linked
-		apart = c.apart()
+		apart = c.reach().missing
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -103,6 +104,9 @@ func jitter(d clock.Duration) clock.Duration { return d + rand.N(d/4+1) }
 // those after it can be forgotten. So a context that ends does not undo an operation; Resolve tells what became of it.
 // The other errors are ErrTooLarge, ErrRefused, ErrOtherGenesis, ErrForgotten, also as ErrResultTooLong or a
 // *ResultsDifferError, the Signer's, and ErrSessionExpired, ErrUnanswered or ErrReply in an *UnknownOutcomeError.
+//
+// If the deadline of ctx passes while no quorum is connected or none answers, the error wraps context.DeadlineExceeded
+// and names the cause. Test for it with errors.Is.
 func (c *Client) Do(ctx context.Context, op []byte) ([]byte, error) {
 	return c.do(ctx, &caller.Op{Data: op})
 }
@@ -174,9 +178,9 @@ func (c *Client) await(ctx context.Context, o *caller.Op) (result []byte, err er
 	case <-done(o):
 		result, err = c.outcome(o)
 	case <-ctx.Done():
-		apart := c.apart()
+		cancel := c.canceller(ctx)
 		c.mu.Lock()
-		result, err = c.cancel(o, ctx.Err(), apart)
+		result, err = cancel(o)
 		c.mu.Unlock()
 	}
 	if err == nil && len(o.Call().Ops()) > 1 {
@@ -191,10 +195,22 @@ func (c *Client) outcome(o *caller.Op) ([]byte, error) {
 	return result, c.explain(o, err, "")
 }
 
-// cancel ends the wait for an operation. The lock is held.
-func (c *Client) cancel(o *caller.Op, reason error, apart string) ([]byte, error) {
-	result, err := c.caller.Cancel(o, reason)
-	return result, c.explain(o, err, apart)
+// canceller returns a function that ends the wait for an operation whose context has ended. The lock must be held to
+// call that function, and must not be held to call canceller.
+func (c *Client) canceller(ctx context.Context) func(*caller.Op) ([]byte, error) {
+	reason := ctx.Err()
+	cause, stalled := c.cause()
+	unsent := reason
+	if stalled && errors.Is(reason, context.DeadlineExceeded) {
+		unsent = fmt.Errorf("%w%s", reason, cause)
+	}
+	return func(o *caller.Op) ([]byte, error) {
+		result, err := c.caller.Cancel(o, reason)
+		if err == reason { //nolint:errorlint // Cancel returns it as it is if the operation has not left
+			return nil, unsent
+		}
+		return result, c.explain(o, err, cause)
+	}
 }
 
 // Close ends the links and all calls: those that may have been sent with an *UnknownOutcomeError that wraps ErrClosed,

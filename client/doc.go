@@ -43,8 +43,8 @@
 //
 // Command examples/unknown plays the six things that may have become of an operation without an answer.
 //
-// Where operations end with their context and nothing is ever answered, [Client.Status] says to which replicas there is
-// a link, and what is wrong with the others.
+// If a deadline passes because the cluster has no quorum, the error says so, and names the replicas that are not
+// connected. It still matches context.DeadlineExceeded with errors.Is. [Client.Status] shows the link to each replica.
 //
 // The outcome stays unknown for good in four cases, in which Resolve returns at once: the session ended
 // ([ErrSessionExpired]; the operation will not be executed any more, so that looking at the application's state and
@@ -72,6 +72,14 @@
 // are refused; the client then adds a second to its nonce, then two, four and so on, until it is above the last one,
 // which takes some dozen openings for hours and years alike. To keep out openings of long ago that somebody may have
 // stored, Config.Nonce may come from a better source.
+//
+// # A cluster that was restored from a backup
+//
+// If all replicas are restored from a backup, they may not know the client's session. The client notices that when its
+// requests stay unanswered, logs a warning and opens a new session; it takes f+1 replicas to convince it. Operations
+// that were in flight end with [ErrSessionExpired] and are not sent again, because they may have been executed before
+// the restore. If the restored cluster does know the session, they are executed at most once in its log, as always.
+// Operations that were acknowledged after the backup was taken are lost, and the client does not report that.
 //
 // # Faulty replicas
 //

@@ -33,7 +33,8 @@ var (
 	// ErrSessionExpired means that the session of the operation had ended when the cluster came to it, so that it will
 	// not be executed from now on. It always comes in an *UnknownOutcomeError: whether an earlier copy was executed
 	// while the session lived is not known, and nobody can tell any more (spec X1). Look at the application's state
-	// before doing it again. The Client itself goes on with a new session.
+	// before doing it again. The Client itself goes on with a new session. Operations also end with it if the cluster
+	// does not know their session because all replicas were restored from a backup.
 	ErrSessionExpired = caller.ErrSessionExpired
 
 	// ErrOverloaded means that replicas which include a correct one refused the operation for want of room when its
@@ -109,13 +110,13 @@ type UnknownOutcomeError struct {
 
 	client *Client
 	op     *caller.Op
-	apart  string // who was not linked then
+	cause  string // why there was no answer then
 }
 
 // Error implements error.
 func (e *UnknownOutcomeError) Error() string {
 	return fmt.Sprintf("client: unknown outcome of operation %d of session %d.%d (%v): %v%s",
-		e.Number, e.Session.Seq, e.Session.Pos, e.Digest, e.Err, e.apart)
+		e.Number, e.Session.Seq, e.Session.Pos, e.Digest, e.Err, e.cause)
 }
 
 // Unwrap returns Err.
@@ -139,13 +140,13 @@ func (e *UnprovenError) Error() string {
 // Unwrap returns ErrForgotten and Err.
 func (e *UnprovenError) Unwrap() []error { return []error{ErrForgotten, e.Err} }
 
-// explain makes an error of this package of what an operation ended with. apart is who was not linked then.
-func (c *Client) explain(o *caller.Op, err error, apart string) error {
+// explain makes an error of this package of what an operation ended with. cause is the text of Client.cause.
+func (c *Client) explain(o *caller.Op, err error, cause string) error {
 	switch e := err.(type) { //nolint:errorlint // the caller's own, never wrapped
 	case *caller.UnknownError:
 		x := o.Call()
 		r := x.Request()
-		return &UnknownOutcomeError{Session: r.Session, Number: r.Number, Digest: x.Digest(), Err: e.Err, client: c, op: o, apart: apart}
+		return &UnknownOutcomeError{Session: r.Session, Number: r.Number, Digest: x.Digest(), Err: e.Err, client: c, op: o, cause: cause}
 	case *caller.DifferError:
 		differ := new(ResultsDifferError)
 		for _, r := range e.Results {

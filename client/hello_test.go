@@ -95,9 +95,10 @@ func TestNobodyIsLinked(t *testing.T) {
 		c.nodes[0].kill()
 		for range 3 {
 			_, err := cl.Do(within(t, time.Second), nil)
-			require.Equal(t, context.DeadlineExceeded, err)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
 			_, errs := cl.DoAll(within(t, time.Second), [][]byte{nil})
-			require.Equal(t, context.DeadlineExceeded, errs[0])
+			require.ErrorIs(t, errs[0], context.DeadlineExceeded)
+			require.ErrorContains(t, errs[0], "no quorum is reachable")
 		}
 		require.Equal(t, 1, strings.Count(log.String(), "no replica is linked"))
 		require.Contains(t, log.String(), "replica 13: ")

@@ -217,7 +217,8 @@ func TestWindowFull(t *testing.T) {
 		}
 		synctest.Wait()
 		_, err := cl.Do(within(t, time.Second), []byte("never"))
-		require.Equal(t, context.DeadlineExceeded, err)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.NotErrorAs(t, err, new(*client.UnknownOutcomeError))
 		require.Equal(t, 2, cl.Status().Outstanding)
 		c.release(0)
 		wg.Wait()

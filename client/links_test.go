@@ -131,7 +131,8 @@ func TestNoLinks(t *testing.T) {
 		}
 		for _, timeout := range []time.Duration{0, time.Millisecond, time.Second} {
 			_, err := cl.Do(within(t, timeout), []byte("never"))
-			require.Equal(t, context.DeadlineExceeded, err)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.NotErrorAs(t, err, new(*client.UnknownOutcomeError))
 		}
 		time.AfterFunc(10*time.Millisecond, func() {
 			for _, n := range c.nodes {

@@ -39,7 +39,12 @@ func (c *Client) sendAll() time.Duration {
 		c.mu.Unlock()
 		c.greet(out.Greet)
 		c.post(out.Send)
+		c.recheck(out.Recheck)
 		c.ask(out.Ask)
+		if id := out.Disowned; id.Seq != 0 {
+			c.cfg.Logger.Warn("client: the cluster does not know the session, as after a restore from a backup; opening a new one",
+				"session", fmt.Sprintf("%d.%d", id.Seq, id.Pos))
+		}
 		for _, k := range out.Ended {
 			k.Tag.(*signatures).tell()
 		}
@@ -104,6 +109,20 @@ func (c *Client) post(out []caller.Parcel) {
 			c.mu.Unlock()
 			c.kick()
 		}
+	}
+}
+
+// recheck sends the opening of the session to all members again, unless it is nil.
+func (c *Client) recheck(opening *message.Request) {
+	if opening == nil {
+		return
+	}
+	frame, err := wire.Append(nil, &message.Requests{List: []message.Request{*opening}})
+	if err != nil {
+		panic("client: " + err.Error()) // it was encoded before
+	}
+	for member := range c.members.Len() {
+		c.sendTo(member, frame)
 	}
 }
 

@@ -32,12 +32,14 @@ type Caller struct {
 	resultBytes   int           // bytes that an operation results in, on average
 	deadline      clock.Instant // when the first call under way is due; may be too early
 	progress      clock.Instant // when the target last had a call answered
+	unanswered    clock.Instant // since when calls have been outstanding and none was answered
 	passed        uint64        // the newest transmission to it that was answered
 	sends         uint64
-	withheld      *Call // lost, while others sent after it were sent to all
-	ups           []up  // links that have come up
-	hellosDue     []int // and to whom HELLO is still to be said
-	other         error // weak power has another genesis
+	withheld      *Call             // lost, while others sent after it were sent to all
+	ups           []up              // links that have come up
+	hellosDue     []int             // and to whom HELLO is still to be said
+	other         error             // weak power has another genesis
+	disowned      message.SessionID // for the next Output
 	certifying    []*Certification
 	stats         Stats
 	reports       []report     // by member
@@ -92,7 +94,7 @@ func (c *Caller) ready(now clock.Instant) bool {
 
 // opens reports whether a session is to be opened.
 func (c *Caller) opens() bool {
-	return !c.session.live() && c.opener.call == nil && (c.queue.len > 0 || c.eager)
+	return !c.session.live() && c.opener.call == nil && (c.queue.len > 0 || c.eager || c.opener.needed)
 }
 
 // Pending reports whether there is something to send.
@@ -150,7 +152,12 @@ func (c *Caller) launch(x *Call, digest message.Digest, err error, now clock.Ins
 	x.first = now
 	c.stamp(x, now)
 	c.launches++
-	x.order = c.launches
+	if x.ops != nil { // an opening keeps order 0, so that it never waits behind calls of an earlier session
+		x.order = c.launches
+	}
+	if !c.awaits() {
+		c.unanswered = now
+	}
 	c.under.pushBack(x)
 	patience := c.firstPatience(now)
 	if x.probe {
@@ -287,6 +294,7 @@ type up struct {
 func (c *Caller) LinkUp(member int, now clock.Instant) {
 	c.Estrange(member, nil)
 	c.route.members[member].linked = true
+	c.reports[member].relinked = true
 	c.hellosDue = append(c.hellosDue, member)
 	c.askAgain(member, now)
 	first := c.meet(member, now)

@@ -17,18 +17,22 @@ const requestsMax = 4096
 // Output is what is to be done now, in the order of its fields. The shell asks for another one, with the time of then,
 // until there is nothing to sign and nothing to send.
 type Output struct {
-	Greet []int            // members to say HELLO to, since their links have come up
-	Send  []Parcel         // requests that were sent before, or that no link took
-	Sign  []*Call          // to be signed and handed to Launch, whose parcels are to be sent
-	Ask   []Question       // of results that are to be signed; one that no link takes comes again
-	Ended []*Certification // that are given up: Err says why
-	Next  clock.Instant    // when there is more to do though nothing happens; zero: never
+	Greet    []int             // members to say HELLO to, since their links have come up
+	Send     []Parcel          // requests that were sent before, or that no link took
+	Recheck  *message.Request  // the opening of the live session, to be sent to all members again
+	Sign     []*Call           // to be signed and handed to Launch, whose parcels are to be sent
+	Ask      []Question        // of results that are to be signed; one that no link takes comes again
+	Ended    []*Certification  // that are given up: Err says why
+	Disowned message.SessionID // to be logged if not zero: the cluster does not know this session, and another is opened
+	Next     clock.Instant     // when there is more to do though nothing happens; zero: never
 }
 
 // Output returns what is to be done now.
 func (c *Caller) Output(now clock.Instant) (out Output) {
 	out.Greet, c.hellosDue = c.hellosDue, nil
 	out.Send = c.collect(now)
+	out.Recheck = c.dueRecheck(now)
+	out.Disowned, c.disowned = c.disowned, message.SessionID{}
 	out.Sign = c.stage(now, signMax)
 	out.Ask, out.Ended, out.Next = c.ask(now, c.next())
 	return out

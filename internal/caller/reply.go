@@ -26,7 +26,7 @@ func (c *Caller) Wanted(member int, m *message.Replies, now clock.Instant) (list
 func (c *Caller) wanted(member int, list []message.Reply) []message.Reply {
 	n := 0
 	for i := range list {
-		if c.find(&list[i]) != nil {
+		if c.find(&list[i]) != nil || c.session.recheck.answeredBy(&list[i]) {
 			list[n] = list[i]
 			n++
 		}
@@ -39,6 +39,10 @@ func (c *Caller) wanted(member int, list []message.Reply) []message.Reply {
 // weak power says the same (spec X2). A reply to anything but an open request of our own is dropped. content is the
 // reply's Fingerprint.
 func (c *Caller) Count(member int, r *message.Reply, content message.Digest, now clock.Instant) {
+	if c.session.recheck.answeredBy(r) {
+		c.countRecheck(member, r, now)
+		return
+	}
 	x := c.find(r)
 	if x == nil { // settled since it was wanted
 		c.reports[member].unasked++
@@ -70,6 +74,7 @@ func (c *Caller) Count(member int, r *message.Reply, content message.Digest, now
 		}
 		return
 	}
+	c.unanswered = now
 	c.judge(x, &v, now)
 	if from == to {
 		c.flow.answered()
@@ -211,13 +216,14 @@ func (c *Caller) refused(x *Call) {
 
 // opening settles an opening. If it brought no session the next one follows as soon as an operation waits for it.
 func (c *Caller) opening(x *Call, r *message.Reply, now clock.Instant) {
+	k := recheck{opening: x.req, digest: x.digest, disowned: make([]bool, c.members.Len())}
 	c.settle(x, nil)
 	c.opener.call = nil
 	switch {
 	case r.Code == message.ReplyOK && r.Session.Seq != 0:
-		c.stats.Sessions++
-		c.opener.bump = 0
-		c.session.begin(r.Session, c.cfg.Window, now)
+		if c.opener.needed = c.endUnknownSessions(r.Session); !c.opener.needed {
+			c.begin(r.Session, k, now)
+		}
 	case r.Code == message.ReplyRefused:
 		c.stats.Refused++
 		c.opener.refused()
@@ -245,6 +251,7 @@ func (c *Caller) expire(id message.SessionID, now clock.Instant) {
 			c.requeue(x)
 		}
 	}
+	c.opener.unused = max(c.opener.unused, c.session.next)
 	c.session = session{}
 }
 

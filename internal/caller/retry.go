@@ -60,18 +60,18 @@ func (c *Caller) overdue(now clock.Instant) (list []*Call) {
 		x.tries++
 		slow = slow || x.sends > 0 && !x.vain
 		several := len(late) > 1 || c.flow.under > 1 && x.sends > c.passed
-		withhold := i == 0 && several && x.tries == 2 && !x.all && x.sends > 0 && !x.probe && !c.withheld.undecided()
+		opening := x.ops == nil // never waits, because the other calls may not be answered before it is
+		withhold := !opening && i == 0 && several && x.tries == 2 && !x.all && x.sends > 0 && !x.probe && !c.withheld.undecided()
 		if withhold {
 			c.withheld = x
 		}
-		if withhold || asked >= askMax {
+		if withhold || asked >= askMax && !opening {
 			c.lose(x, now)
 			continue
 		}
 		asked++
-		if x.all && x.tries >= vainTries && !x.vain {
-			x.vain = true // whatever keeps it from being answered is not to keep others from being sent
-			c.flow.under--
+		if x.all && x.tries >= vainTries {
+			c.inVain(x, now)
 		}
 		x.all = true
 		list = append(list, x)
@@ -84,6 +84,15 @@ func (c *Caller) overdue(now clock.Instant) (list []*Call) {
 
 // vainTries is how often a call is sent before it takes no room any more: all were asked then, and did not answer.
 const vainTries = 3
+
+// inVain notes that all members were asked for a call and have not answered.
+func (c *Caller) inVain(x *Call, now clock.Instant) {
+	c.doubt(x, now)
+	if !x.vain {
+		x.vain = true // whatever keeps it from being answered is not to keep others from being sent
+		c.flow.under--
+	}
+}
 
 // hopelessTries is how often a call is sent before it may be given up: for about 20 s.
 const hopelessTries = 8

@@ -14,10 +14,22 @@ type session struct {
 	base   uint64
 	slots  []*Call // by number mod window
 	opened clock.Instant
+
+	recheck recheck
 }
 
-func (s *session) begin(id message.SessionID, window int, now clock.Instant) {
-	*s = session{id: id, next: 1, base: 1, slots: make([]*Call, window), opened: now}
+// begin starts to use a session. Ids only rise, unless the cluster was restored from a backup. Then an id may come up a
+// second time, so the numbers continue above all earlier ones, and no old request can pass for a new one (spec X1).
+func (c *Caller) begin(id message.SessionID, k recheck, now clock.Instant) {
+	o, first := &c.opener, uint64(1)
+	if id.Compare(o.highest) > 0 {
+		o.highest = id
+	} else {
+		first = max(o.unused, 1)
+	}
+	o.bump = 0
+	c.stats.Sessions++
+	c.session = session{id: id, next: first, base: first, slots: make([]*Call, c.cfg.Window), opened: now, recheck: k}
 }
 
 func (s *session) live() bool { return s.id.Seq != 0 }
@@ -57,6 +69,10 @@ type opener struct {
 	after  clock.Instant
 	shorts int    // short sessions in a row
 	bump   uint64 // by how much the next nonce exceeds one that was refused
+	needed bool   // a session is opened even if no operation waits for one
+
+	highest message.SessionID // of all sessions so far
+	unused  uint64            // no session that has ended gave out this number or a higher one
 }
 
 // bumpMin is added to a nonce that was refused, and doubled as long as that goes on: the live session has a higher one,

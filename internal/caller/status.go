@@ -39,8 +39,9 @@ type MemberStatus struct {
 type report struct {
 	counted, unasked, malformed, disagreed uint64
 
-	view  message.View // the latest that it said it has entered
-	other error        // it has another genesis
+	view     message.View // the latest that it said it has entered
+	relinked bool         // it has not named its view since its link came up
+	other    error        // it has another genesis
 }
 
 // Status returns a snapshot.

@@ -10,15 +10,16 @@ import (
 // noteView takes a member's word for the view that it has entered, as its replies tell (Castro and Liskov, section
 // 4.1), and reports whether requests go elsewhere for it. One member's word is worth nothing; but what weak power has
 // at least entered, a correct replica has (spec X2). It matters where only the primary takes requests (spec X6): else
-// members are judged by how they do.
+// members are judged by how they do. A member's view only rises, except on a new link: all replicas may have been
+// restored from a backup.
 func (c *Caller) noteView(member int, view message.View, now clock.Instant) bool {
 	v := &c.reports[member]
-	if c.route.relays || view <= v.view {
+	if c.route.relays || view <= v.view && !v.relinked {
 		return false
 	}
-	v.view = view
+	v.view, v.relinked = view, false
 	w := c.entered()
-	if w <= c.view {
+	if w == c.view {
 		return false
 	}
 	c.view = w

@@ -3,6 +3,7 @@ package core
 import (
 	"bytes"
 	"container/list"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -272,8 +273,18 @@ func (p *pool) executed(n *node) {
 		if r.Type == message.RequestOpen && p.reopens[r.Client] <= n.point.Seq {
 			delete(p.reopens, r.Client)
 		}
+		if r.Type == message.RequestOpen {
+			p.dropEarly(r.Client, n.point.Seq)
+		}
 		p.remove(keyOf(r))
 	}
+}
+
+// dropEarly forgets a client's requests that name a session beyond the block in which it has just opened one. After a
+// restore from a backup these are requests that the client has given up, and a later session of its key may get their
+// id (spec X1). A replica that was only lagging is sent them again.
+func (p *pool) dropEarly(client message.PublicKey, opened message.Seq) {
+	p.early = slices.DeleteFunc(p.early, func(w early) bool { return w.req.Client == client && w.req.Session.Seq > opened })
 }
 
 // remove forgets a request that is executed or can never be.

@@ -1,0 +1,93 @@
+package client
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/transport"
+)
+
+// links returns what is known of the links to the members.
+func (c *Client) links() map[transport.Peer]transport.Link {
+	e, ok := c.endpoint.(interface{ Links() []transport.Link })
+	if !ok {
+		return nil
+	}
+	all := make(map[transport.Peer]transport.Link)
+	for _, l := range e.Links() {
+		all[l.Peer] = l
+	}
+	return all
+}
+
+// reach says which members the client is connected to.
+type reach struct {
+	all     bool   // it is known to be connected to every member
+	power   uint64 // of the members that are not known to be disconnected
+	missing string // names the others and says why, as the end of an error message
+}
+
+// reach inspects the links. If fewer than a quorum are up it logs a warning, once until another link has come up.
+func (c *Client) reach() reach {
+	var list []string
+	links := c.links()
+	r := reach{power: c.members.Quorums().Total()}
+	for peer, l := range links {
+		i, ok := c.index[peer]
+		if !ok || l.Connected {
+			continue
+		}
+		r.power -= c.members.At(i).Power
+		why := "not yet"
+		if l.LastErr != nil {
+			why = l.LastErr.Error()
+		}
+		list = append(list, fmt.Sprintf("replica %d: %s", c.members.At(i).ID, why))
+	}
+	if len(list) == 0 {
+		r.all = len(links) > 0
+		return r
+	}
+	slices.Sort(list)
+	text := strings.Join(list, ", ")
+	if r.power < c.members.Quorums().Quorum() && c.warned.CompareAndSwap(false, true) {
+		what := "client: too few replicas are linked"
+		if r.power == 0 {
+			what = "client: no replica is linked"
+		}
+		c.cfg.Logger.Warn(what, "why", text)
+	}
+	r.missing = "; not linked: " + text
+	return r
+}
+
+// cause explains why operations get no answer, as the end of an error message. stalled is false if, as far as the
+// client can tell, the cluster works and an operation merely ran out of time. The lock must not be held.
+//
+// Replicas do not tell clients whether they vote, so the client lists the possible reasons if enough are connected.
+func (c *Client) cause() (text string, stalled bool) {
+	r, q := c.reach(), c.members.Quorums()
+	c.mu.Lock()
+	stall := c.caller.Stall(c.clock.Now())
+	c.mu.Unlock()
+	switch {
+	case r.power < q.Quorum():
+		text = fmt.Sprintf("no quorum is reachable: the connected replicas have voting power %d of %d, and %d is needed",
+			r.power, q.Total(), q.Quorum())
+	case stall.For > 0:
+		text = fmt.Sprintf("no quorum has answered for %v", stall.For.Round(time.Millisecond))
+		if r.all {
+			text += ", although all replicas are connected"
+		}
+		text += ": too few may be voting (learners do not vote), or they cannot reach each other or are overloaded; " +
+			"see the status and the log of each replica"
+	default:
+		return r.missing, false
+	}
+	if stall.Opening {
+		text = "cannot open a session: " + text
+	}
+	return "; " + text + r.missing, true
+}
