@@ -31,6 +31,12 @@ type Cluster struct {
 
 // Start starts a cluster. begin makes the application of each replica in turn.
 func Start(name string, begin func(g message.Genesis, replica int) (pbft.Application, error)) (*Cluster, error) {
+	return StartWithScratch(name, begin, nil)
+}
+
+// StartWithScratch is Start for an application with snapshots. scratch makes the empty instances in which a replica
+// checks that its snapshots restore (pbft.Config.Scratch). It may be called concurrently, and may be nil.
+func StartWithScratch(name string, begin, scratch func(g message.Genesis, replica int) (pbft.Application, error)) (*Cluster, error) {
 	const n = 4
 	var keys [n]*crypto.PrivateKey
 	c := &Cluster{genesis: message.Genesis{Name: name, Interval: 128}, members: map[transport.Peer]string{}, net: links.NewNetwork()}
@@ -49,12 +55,16 @@ func Start(name string, begin func(g message.Genesis, replica int) (pbft.Applica
 			return nil, errors.Join(err, c.Close())
 		}
 		line := newLine()
-		r, err := pbft.Start(pbft.Config{
+		cfg := pbft.Config{
 			Genesis: c.genesis, Self: message.ReplicaID(i), Key: k, Log: memory.New(), Bootstrap: true, Application: app, Logger: quiet,
 			Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 				return line.join(c.net.Join, k.Public(), transport.Config{Members: c.members, Handler: h, OnUp: up})
 			},
-		})
+		}
+		if scratch != nil {
+			cfg.Scratch = func() (pbft.Application, error) { return scratch(c.genesis, i) }
+		}
+		r, err := pbft.Start(cfg)
 		if err != nil {
 			return nil, errors.Join(err, c.Close())
 		}

@@ -3,7 +3,8 @@
 // over the Redis protocol.
 //
 //	store, err := kv.New(kv.Config{})
-//	replica, err := twothirds.Start("node.toml", pbft.Config{Application: store}) // on every member
+//	scratch := func() (pbft.Application, error) { return kv.New(kv.Config{}) } // to check that snapshots restore
+//	replica, err := twothirds.Start("node.toml", pbft.Config{Application: store, Scratch: scratch}) // on every member
 //
 //	op, err := kv.Append(nil, kv.Set, []byte("greeting"), []byte("hello"))
 //	op, err = kv.Append(op, kv.Incr, []byte("visits")) // one operation, two commands

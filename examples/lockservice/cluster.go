@@ -57,6 +57,7 @@ func startCluster(dir, name string) (*cluster, error) {
 		r, err := pbft.Start(pbft.Config{
 			Genesis: genesis, Self: message.ReplicaID(i), Key: key, Log: memory.New(), Bootstrap: true, Logger: quiet,
 			Application: lock.NewLocks(), Connect: tcp.Connect(key.TLSKey(), members, ports[i]),
+			Scratch: func() (pbft.Application, error) { return lock.NewLocks(), nil },
 		})
 		if err != nil {
 			c.close()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"maps"
@@ -149,6 +150,22 @@ func TestPlacesFollowTime(t *testing.T) {
 		}
 		require.Greater(t, min(ordered, together, misled), 1000, "too little happened: %d, %d, %d", ordered, together, misled)
 	})
+}
+
+// Keys and values may be any bytes. A snapshot preserves them, and the digest tells them apart.
+func TestArbitraryBytesSurviveSnapshot(t *testing.T) {
+	digests := map[pbft.Digest]bool{}
+	for _, odd := range []string{"\xfc", "\xff", "\ufffd", "\x00"} {
+		var before, after registers
+		before.apply("1.0", "put k"+odd+" v"+odd)
+		var snapshot bytes.Buffer
+		require.NoError(t, before.Snapshot(&snapshot))
+		require.NoError(t, after.Restore(&snapshot))
+		require.Equal(t, "1.0 v"+odd, after.apply("2.0", "get k"+odd))
+		require.Equal(t, before.Digest(), after.Digest())
+		digests[after.Digest()] = true
+	}
+	require.Len(t, digests, 4)
 }
 
 func TestRegisters(t *testing.T) {

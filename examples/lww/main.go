@@ -26,7 +26,8 @@ func main() {
 }
 
 func run(ctx context.Context, out io.Writer) error {
-	cluster, err := inprocess.Start("registers", func(message.Genesis, int) (pbft.Application, error) { return &registers{}, nil })
+	empty := func(message.Genesis, int) (pbft.Application, error) { return &registers{}, nil }
+	cluster, err := inprocess.StartWithScratch("registers", empty, empty)
 	if err != nil {
 		return err
 	}

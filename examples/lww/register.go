@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -53,17 +55,41 @@ func (r *registers) apply(place, op string) string {
 	return place
 }
 
-// Digest implements pbft.Application.
-func (r *registers) Digest() pbft.Digest {
-	b, err := json.Marshal(r)
-	if err != nil {
-		panic(err) // there is nothing in it that JSON does not have
-	}
-	return sha256.Sum256(b)
+// saved is a register in a snapshot. Keys and values are whatever bytes clients have sent, so they are []byte here:
+// package json would replace invalid UTF-8 in a string or in the key of a map, and the snapshot would restore to
+// another state.
+type saved struct {
+	Key, Value []byte
+	Place      string
 }
 
-// Snapshot implements pbft.Snapshotter.
-func (r *registers) Snapshot(w io.Writer) error { return json.NewEncoder(w).Encode(r) }
+// Digest implements pbft.Application. It is the hash of the snapshot, so that the two cover the same state.
+func (r *registers) Digest() pbft.Digest {
+	h := sha256.New()
+	if err := r.Snapshot(h); err != nil {
+		panic(err) // neither encoding these types nor writing to a hash can fail
+	}
+	return pbft.Digest(h.Sum(nil))
+}
+
+// Snapshot implements pbft.Snapshotter. It sorts the keys, because equal states must give equal bytes.
+func (r *registers) Snapshot(w io.Writer) error {
+	var list []saved
+	for _, key := range slices.Sorted(maps.Keys(r.Cells)) {
+		list = append(list, saved{[]byte(key), []byte(r.Cells[key].Value), r.Cells[key].Place})
+	}
+	return json.NewEncoder(w).Encode(list)
+}
 
 // Restore implements pbft.Snapshotter.
-func (r *registers) Restore(rd io.Reader) error { return json.NewDecoder(rd).Decode(r) }
+func (r *registers) Restore(rd io.Reader) error {
+	var list []saved
+	if err := json.NewDecoder(rd).Decode(&list); err != nil {
+		return err
+	}
+	r.Cells = make(map[string]register, len(list))
+	for _, s := range list {
+		r.Cells[string(s.Key)] = register{string(s.Value), s.Place}
+	}
+	return nil
+}

@@ -38,7 +38,7 @@ func (s *Seats) Execute(b *pbft.Block) [][]byte {
 // apply does an operation, such as "book 7 ann" or, from version 1 on, "cancel 7 ann".
 func (s *Seats) apply(op string) string {
 	words := strings.Fields(op)
-	if len(words) != 3 || !utf8.ValidString(op) {
+	if len(words) != 3 || !utf8.ValidString(op) { // package json would change invalid UTF-8 in a snapshot
 		return "refused: malformed"
 	}
 	seat, err := strconv.Atoi(words[1])

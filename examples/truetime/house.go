@@ -8,9 +8,11 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twothirds-bft/twothirds/agreed"
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // house is an auction house, the replicated state.
@@ -19,6 +21,12 @@ type house struct {
 	Sales []sale
 
 	sold func(*sale) // tells this replica's process; nil if it need not know
+}
+
+// newHouse returns a house without sales.
+func newHouse(g message.Genesis) (*house, error) {
+	now, err := agreed.New(g)
+	return &house{Time: now}, err
 }
 
 // sale is of one thing, to whoever bids most before it ends.
@@ -41,7 +49,7 @@ func (h *house) Execute(b *pbft.Block) [][]byte {
 	results := make([][]byte, len(b.Ops))
 	for i, op := range b.Ops {
 		if !h.Time.Tick(op) {
-			results[i] = []byte(h.apply(strings.Fields(string(op.Data))))
+			results[i] = []byte(h.apply(string(op.Data)))
 		}
 		for i := range h.Sales {
 			if s := &h.Sales[i]; !s.Over && h.Time.Reached(s.Ends) {
@@ -57,8 +65,11 @@ func (h *house) Execute(b *pbft.Block) [][]byte {
 
 // apply does an operation: "sell ITEM ENDS", "bid ITEM WHO PRICE STAMP" or "show ITEM". Times are in nanoseconds since
 // 1970, which all programs read alike.
-func (h *house) apply(words []string) string {
+func (h *house) apply(op string) string {
+	words := strings.Fields(op)
 	switch {
+	case !utf8.ValidString(op): // package json would change such a name, and the snapshot would restore to another state
+		return "refused"
 	case len(words) == 2 && words[0] == "show":
 		b, err := json.Marshal(h.find(words[1]))
 		if err != nil {

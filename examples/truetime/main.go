@@ -77,15 +77,14 @@ func (m machine) latest() time.Time {
 // open starts an auction house whose members have these clocks. What is sold is told to sold.
 func open(name string, clocks [4]machine, sold func(*sale)) (*inprocess.Cluster, []*house, error) {
 	var houses []*house
-	c, err := inprocess.Start(name, func(g message.Genesis, replica int) (pbft.Application, error) {
-		now, err := agreed.New(g)
-		h := &house{Time: now}
+	c, err := inprocess.StartWithScratch(name, func(g message.Genesis, replica int) (pbft.Application, error) {
+		h, err := newHouse(g)
 		if replica == 3 { // all come to the same, so one is enough to tell us
 			h.sold = sold
 		}
 		houses = append(houses, h)
 		return h, err
-	})
+	}, func(g message.Genesis, _ int) (pbft.Application, error) { return newHouse(g) })
 	if err != nil {
 		return nil, nil, err
 	}

@@ -9,7 +9,6 @@ package main
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -44,11 +43,7 @@ func (c counters) Execute(b *pbft.Block) (results [][]byte) {
 
 // Digest implements pbft.Application.
 func (c counters) Digest() pbft.Digest {
-	b, err := json.Marshal(c) // in the order of the names
-	if err != nil {
-		panic(err) // there is nothing in it that JSON does not have
-	}
-	return sha256.Sum256(b)
+	return sha256.Sum256(fmt.Appendf(nil, "%#v", map[string]int(c))) // sorts the names, and quotes any bytes in them
 }
 
 // What may have happened to a request without an answer. The primary is replica 0, which orders the requests.

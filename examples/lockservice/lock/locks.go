@@ -15,6 +15,7 @@ import (
 	"io"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -74,8 +75,12 @@ func (o op) String() string {
 	return fmt.Sprintf("%s %s %d", o.verb, o.name, o.Number)
 }
 
-// parse returns an operation, and whether it is one.
+// parse returns an operation, and whether it is one. Names must be valid UTF-8, because package json would change
+// others, and a snapshot would restore to another state.
 func parse(s string) (o op, ok bool) {
+	if !utf8.ValidString(s) {
+		return op{}, false
+	}
 	var ms int64
 	if strings.HasPrefix(s, "lock ") {
 		_, _ = fmt.Sscanf(s, "%s %s %d %d %d", &o.verb, &o.name, &ms, &o.Number, &o.Renewed)
