@@ -22,13 +22,20 @@ const (
 )
 
 // tryApplication plays the application without a cluster, on operations that are the same in each run. What it finds
-// needs no liar, no lost message and no crash.
+// needs no liar, no lost message and no crash. It tries the workload as it is, and then with arbitrary bytes.
 func (c *config) tryApplication(t *testing.T) *solo.Fault {
 	if c.app == nil {
 		return nil
 	}
 	for seed := range uint64(soloRounds) {
 		if f := solo.Find(t, c.app, c.draw(sim.Seed(seed+1)), soloTime/soloRounds); f != nil {
+			return f
+		}
+	}
+	for seed := range uint64(soloRounds) {
+		src := sim.Seed(seed + 1)
+		if f := solo.Find(t, c.app, withArbitraryBytes(c.draw(src), src), soloTime/soloRounds); f != nil {
+			f.Text = arbitraryBytesNote + f.Text
 			return f
 		}
 	}

@@ -74,10 +74,11 @@ func (f *Finding) Shrink() *Finding {
 	return &Finding{Seed: f.Seed, Scenario: r.Scenario, Failure: r.Failure, config: f.config, file: r.File}
 }
 
-// Check first plays the application without a cluster, then one world per seed until a world breaks an invariant or all
-// have been played. It fails the test with a report: of a fault of the application, the first operation after which two
-// replicas differ, and why; else the smallest world that still fails. Failing scenarios are saved under
-// testdata/adversary, and later runs of the same test play them first. TWOTHIRDS_SEED=n plays only the world of seed n.
+// Check first plays the application without a cluster, also on operations into which it has put arbitrary bytes such as
+// invalid UTF-8. Then it plays one world per seed until a world breaks an invariant or all have been played. It fails
+// the test with a report: of a fault of the application, the first operation after which two replicas differ, and why;
+// else the smallest world that still fails. Failing scenarios are saved under testdata/adversary, and later runs of the
+// same test play them first. TWOTHIRDS_SEED=n plays only the world of seed n.
 func Check(t *testing.T, opts ...Option) {
 	t.Helper()
 	newConfig(opts).check(t)

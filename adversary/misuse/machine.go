@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/twothirds-bft/twothirds/pbft"
 )
@@ -41,10 +42,11 @@ func Operation(draw func(label string, n uint64) uint64) []byte {
 // table is what most of the applications keep.
 type table map[string]string
 
-// do executes an operation as it should be.
+// do executes an operation as it should be. It refuses invalid UTF-8, which snapshots in JSON would not preserve.
 func (t table) do(op []byte) string {
 	f := strings.Fields(string(op))
 	switch {
+	case !utf8.Valid(op):
 	case len(f) == 3 && f[0] == "put":
 		t[f[1]] = f[2]
 		return "ok"
