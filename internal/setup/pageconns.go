@@ -17,8 +17,8 @@ type pageConns struct {
 	open []net.Conn // least recently active first
 }
 
-// track is the ConnState hook of the page's server. The server calls it for a new connection before it accepts the
-// next one, so the bound holds during a burst too.
+// track is the ConnState hook of the page's server. The server calls it for a new connection before it accepts the next
+// one, so the bound holds during a burst too.
 func (p *pageConns) track(c net.Conn, state http.ConnState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
