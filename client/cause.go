@@ -81,7 +81,7 @@ func (c *Client) cause() (text string, stalled bool) {
 		if r.all {
 			text += ", although all replicas are connected"
 		}
-		text += ": too few may be voting (learners do not vote), or they cannot reach each other or are overloaded; " +
+		text += ": too few may be voting (learners do not vote), they may be overloaded, or messages may be lost; " +
 			"see the status and the log of each replica"
 	default:
 		return r.missing, false

@@ -105,8 +105,8 @@ func jitter(d clock.Duration) clock.Duration { return d + rand.N(d/4+1) }
 // The other errors are ErrTooLarge, ErrRefused, ErrOtherGenesis, ErrForgotten, also as ErrResultTooLong or a
 // *ResultsDifferError, the Signer's, and ErrSessionExpired, ErrUnanswered or ErrReply in an *UnknownOutcomeError.
 //
-// If the deadline of ctx passes while no quorum is connected or none answers, the error wraps context.DeadlineExceeded
-// and names the cause. Test for it with errors.Is.
+// If the deadline of ctx passes while no quorum is connected or none has answered for twice Config.RetryMin, the error
+// wraps context.DeadlineExceeded and names the cause. Test for it with errors.Is.
 func (c *Client) Do(ctx context.Context, op []byte) ([]byte, error) {
 	return c.do(ctx, &caller.Op{Data: op})
 }

@@ -8,10 +8,11 @@ type Stall struct {
 	Opening bool           // the client has no session
 }
 
-// Stall reports whether requests have been outstanding, without any answer, for at least Config.RetryMin.
+// Stall reports whether requests have been outstanding, without any answer, for twice Config.RetryMin. Before that not
+// all members have been asked and had time to answer.
 func (c *Caller) Stall(now clock.Instant) Stall {
 	s := Stall{Opening: !c.session.live()}
-	if c.awaits() && now.Sub(c.unanswered) >= c.cfg.RetryMin {
+	if c.awaits() && now.Sub(c.unanswered) >= 2*c.cfg.RetryMin {
 		s.For = now.Sub(c.unanswered)
 	}
 	return s
