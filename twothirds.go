@@ -48,10 +48,10 @@ func Start(file string, cfg pbft.Config) (*pbft.Replica, error) {
 	return n.Start(cfg, setup.Fields)
 }
 
-// Run is Start for a program that only runs its replica: it returns once ctx ends, with nil, or the replica stops for
-// good, with the reason. A replica that was away until the others had cut the blocks it lacked fetches their state, and
-// has to start again with that (pbft.ErrStateFetched), which Run does. configure is called for each start and returns a
-// new Application:
+// Run is Start for a program that only runs its replica. It returns nil once ctx ends, or the reason why the replica
+// has stopped permanently. It starts the replica again after that has downloaded a snapshot (pbft.ErrStateFetched) or
+// set one aside (pbft.ErrStartAgain). configure is called once for each start and for nothing else, and returns a new
+// Application:
 //
 //	err := twothirds.Run(ctx, "net/replica0/node.toml", func() (pbft.Config, error) {
 //		return pbft.Config{Application: &counter{}}, nil

@@ -190,6 +190,8 @@ func (cfg *Config) limits() error {
 	switch k := cfg.Genesis.Interval; {
 	case cfg.Bootstrap && cfg.Learn:
 		return errors.New("set Bootstrap for a new replica, or Learn for one that lost its log, not both")
+	case cfg.AcceptSnapshot != 0 && cfg.Again == 0:
+		return errors.New("AcceptSnapshot begins a new recovery generation: increase Again as well")
 	case k == 0:
 		return errors.New("Genesis.Interval is 0; 128 is a good start")
 	case cfg.Window < 0 || uint64(cfg.Window) > uint64(k):

@@ -39,10 +39,32 @@ func (s *syncer) cutWork() func() error {
 // forget begins to remove the blocks below first. From which block on the log has all is durable before anything goes
 // (spec R1). The other members are told at once, since pulls below that are not answered any more (spec C7).
 func (s *syncer) forget(first message.Seq) error {
-	s.r.history.first.Store(uint64(first))
+	s.r.history.raiseFirst(first)
 	s.cutting.before = first
 	s.r.exchange.update(func(m *transfer.Machine) { m.Cut(first) })
-	return s.write([]storage.Record{{Slot: slotFirst, Data: binary.BigEndian.AppendUint64(nil, uint64(first))}})
+	return s.write(s.appendFirst(nil))
+}
+
+// appendFirst appends the record that says from which block on the log has all blocks, if that has changed.
+func (s *syncer) appendFirst(recs []storage.Record) []storage.Record {
+	first := s.r.history.first.Load()
+	if first == s.first {
+		return recs
+	}
+	s.first = first
+	return append(recs, storage.Record{Slot: slotFirst, Data: binary.BigEndian.AppendUint64(nil, first)})
+}
+
+// compact has the log give up the blocks below first (spec C5). Only the exchange calls it.
+func (r *Replica) compact(first message.Seq) {
+	if first <= message.Seq(r.history.first.Load()) {
+		return
+	}
+	if r.cfg.Scratch == nil && !r.warnedOfScratch {
+		r.warnedOfScratch = true
+		r.log.Warn("the log is compacted without a test that the snapshots restore; set Config.Scratch, and leave skip_snapshot_test out of node.toml")
+	}
+	r.syncer.cut(first)
 }
 
 // removePart removes the oldest part of the log, if all of it may go.

@@ -1,7 +1,6 @@
 package pbft
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -80,95 +79,86 @@ func parseMeta(b []byte) (m meta, err error) {
 	return m, nil
 }
 
-// resume brings the session table to where a durable application stands, and returns the checkpoints above low that lie
-// before it: they may have to be signed yet.
-func (r *Replica) resume(app Durable, res *core.Restored) ([]core.Executed, error) {
-	applied, err := r.exec.durable(app)
-	if err != nil {
-		return nil, err
+// resume brings the session table to where the durable application stands. It notes the checkpoints above Low on the
+// way, because they may not have been signed yet.
+func (s *startup) resume() error {
+	x, from, every := s.exec, s.plan.Table, s.cfg.Genesis.Interval
+	pass := func(seq message.Seq) {
+		if seq%every == 0 && seq > s.plan.Low {
+			s.res.Passed = append(s.res.Passed, core.Executed{Seq: seq, Clients: x.table.Digest()})
+		}
 	}
-	end := res.State.Low.Seq
-	if res.Commit != nil {
-		end = max(end, res.Commit.Seq)
+	passed := func(seq message.Seq, state Digest) {
+		if n := len(s.res.Passed); n > 0 && s.res.Passed[n-1].Seq == seq {
+			s.res.Passed[n-1].State = state
+		}
 	}
-	if applied > end {
-		return nil, fmt.Errorf("%w: it is at %d, the log at %d", ErrApplicationAhead, applied, end)
+	if err := s.loadTable(from); err != nil {
+		return s.unresumable(err)
 	}
-	if fetched, err := r.replace(app, res); fetched || err != nil {
-		return nil, err
-	}
-	from, err := r.loadSessions(res, applied)
-	if err != nil {
-		return nil, err
-	}
-	var passed []core.Executed
-	err = r.history.decided(message.Point{Seq: from}, res, applied, func(p message.Point, b *core.RestoredBlock) error {
-		var raw []byte
-		err := r.exec.callFallible(fmt.Sprintf("meta of block %d", p.Seq), func() (err error) { raw, err = app.Meta(p.Seq); return err })
+	pass(from)
+	err := s.history.decided(message.Point{Seq: from}, &s.res, s.plan.Base, func(p message.Point, b *core.RestoredBlock) error {
+		m, err := x.storedMeta(p)
 		if err != nil {
 			return err
 		}
-		m, err := parseMeta(raw)
-		if err != nil {
-			return err
-		}
-		if m.point != p {
-			return fmt.Errorf("%w: it executed %v, the log decided %v", ErrApplicationAhead, m.point, p)
-		}
-		if n := len(passed); n > 0 && passed[n-1].Seq+1 == p.Seq {
-			passed[n-1].State = m.before
-		}
-		if err := r.exec.reapply(p, b, m.results); err != nil {
-			return err
-		}
-		if p.Seq%r.cfg.Genesis.Interval == 0 && p.Seq > res.State.Low.Seq {
-			passed = append(passed, core.Executed{Seq: p.Seq, Clients: r.exec.table.Digest()})
-		}
-		return nil
+		passed(p.Seq-1, m.before)
+		err = x.reapply(p, b, m.results)
+		pass(p.Seq)
+		return err
 	})
-	if err != nil {
-		return nil, err
+	if isLost(err) || errors.Is(err, errNoMeta) {
+		return s.unresumable(err)
 	}
-	if err := r.exec.playable(applied, true); err != nil {
-		return nil, err
+	if err == nil {
+		err = x.playable(s.plan.Base, true)
 	}
-	if applied > 0 && applied%r.cfg.Genesis.Interval == 0 {
-		if r.exec.checkpointState, err = r.exec.digest(); err != nil {
-			return nil, err
-		}
-		if n := len(passed); n > 0 {
-			passed[n-1].State = r.exec.checkpointState
-		}
+	if err == nil && s.plan.Base%every == 0 {
+		x.checkpointState, err = x.digest()
+		passed(s.plan.Base, x.checkpointState)
 	}
-	return passed, nil
+	return err
 }
 
-// replace gives a durable application a state that was fetched, and reports whether there is one. It lies above the
-// stable checkpoint: this replica lacked blocks from there on, or its window was full.
-func (r *Replica) replace(app Durable, res *core.Restored) (bool, error) {
-	snapshotter, ok := app.(Snapshotter)
-	if !ok || r.exec.snapshots == nil {
-		return false, nil
+// unresumable has the replica plan again without the session table from which it tried to resume.
+func (s *startup) unresumable(why error) error {
+	s.log.Warn("the application's own state cannot be resumed", "block", s.plan.Base, "err", why)
+	s.disk.dropTable(s.plan.Table)
+	return errReplan
+}
+
+// errNoMeta says that a durable application has nothing stored for a block.
+var errNoMeta = errors.New("the application has no meta")
+
+// storedMeta returns what the durable application has stored with a block.
+func (x *executor) storedMeta(p message.Point) (meta, error) {
+	var raw []byte
+	err := x.callFallible(fmt.Sprintf("meta of block %d", p.Seq), func() (err error) { raw, err = x.cfg.Application.(Durable).Meta(p.Seq); return err })
+	if err != nil {
+		return meta{}, err
 	}
-	found, err := r.exec.snapshots.newest(res.State.Low.Seq+1, res.State.Low.Seq, r.history, r.cfg.Again)
-	if found == nil || err != nil {
-		return false, err
+	if len(raw) == 0 {
+		return meta{}, fmt.Errorf("%w of block %d", errNoMeta, p.Seq)
 	}
-	at := found.Point
-	if err := r.restoreFile(snapshotter, found); err != nil {
-		return false, err
+	m, err := parseMeta(raw)
+	if err == nil && m.point != p {
+		err = fmt.Errorf("%w: it executed %v, the log decided %v", ErrApplicationAhead, m.point, p)
 	}
-	applied, err := r.exec.durable(app)
-	if err == nil && applied != at.Seq {
-		err = fmt.Errorf("%w: Applied returns %d after Restore of the state after block %d", ErrApplication, applied, at.Seq)
+	return m, err
+}
+
+// adopt makes the snapshot that a durable application has restored the point from which it resumes.
+func (s *startup) adopt(app Durable) error {
+	seq := s.plan.Base
+	applied, err := s.exec.durable(app)
+	if err == nil && applied != seq {
+		err = fmt.Errorf("%w: Applied returns %d after Restore of the state after block %d", ErrApplication, applied, seq)
 	}
 	if err != nil {
-		return false, err
+		return err
 	}
-	if err := claim(r.cfg.Log, storage.Record{Slot: slotSessions}); err != nil { // those before are of no use any more
-		return false, err
-	}
-	return true, r.startAbove(at, res)
+	s.disk.tables = []message.Seq{seq}
+	return claim(s.cfg.Log, append(s.exec.tableRecords(seq), tablesRecord(s.disk.tables))...)
 }
 
 // reapply repeats a block's transitions of the session table with results that are known already.
@@ -177,7 +167,7 @@ func (x *executor) reapply(p message.Point, b *core.RestoredBlock, results [][]b
 	if err := x.table.Execute(p.Seq, b.Block.Payload.Requests, known, func(int, session.Outcome) {}); err != nil {
 		return fmt.Errorf("%w: meta: %w", ErrApplication, err)
 	}
-	x.seq = p.Seq
+	x.seq, x.point = p.Seq, p
 	return nil
 }
 
@@ -220,69 +210,12 @@ func (x *executor) saveSessions(app Durable, seq message.Seq) error {
 		return nil // or it was saved before a restart: a second one, cut short, would take its place
 	}
 	x.loggedSnapshots = append(x.loggedSnapshots, seq)
-	list := make([]byte, 0, 8*len(x.loggedSnapshots))
-	for _, s := range x.loggedSnapshots {
-		list = binary.BigEndian.AppendUint64(list, uint64(s))
-	}
-	recs := chunked(seq, entrySessions, x.table.AppendSnapshot(nil))
-	recs = append(recs, storage.Record{Index: uint64(seq), Data: x.table.AppendOffers([]byte{entryOffers})})
-	x.syncer.putSessions(seq, append(recs, storage.Record{Slot: slotSessions, Data: list}))
+	x.syncer.putSessions(seq, append(x.tableRecords(seq), tablesRecord(x.loggedSnapshots)))
 	return nil
 }
 
-// loadSessions restores the newest session table at or before seq, and returns where it stands: 0 with an empty table
-// if none was saved.
-func (r *Replica) loadSessions(res *core.Restored, seq message.Seq) (message.Seq, error) {
-	list := r.cfg.Log.State(slotSessions)
-	best := message.Seq(0)
-	for ; len(list) >= 8; list = list[8:] {
-		s := message.Seq(binary.BigEndian.Uint64(list))
-		r.exec.loggedSnapshots = append(r.exec.loggedSnapshots, s)
-		if s <= seq {
-			best = max(best, s)
-		}
-	}
-	if best == 0 {
-		return r.loadFetched(seq)
-	}
-	entries, err := r.cfg.Log.Entries(uint64(best))
-	if err != nil {
-		return 0, err
-	}
-	chunks := newest(entries, entrySessions)
-	if chunks == nil {
-		return 0, fmt.Errorf("pbft: session table %d is not in the log", best)
-	}
-	return best, r.restoreSessions(best, bytes.Join(chunks, nil), func(t *session.Table) error {
-		if offers := newest(entries, entryOffers); offers != nil {
-			return t.FollowOffers(r.members, offers[0])
-		}
-		return t.Follow(r.members, r.openings(res)) // an older release wrote it, which cuts no log
-	})
-}
-
-// loadFetched restores the session table of a state that a durable application was given, if none was saved since.
-func (r *Replica) loadFetched(seq message.Seq) (message.Seq, error) {
-	if _, ok := r.cfg.Application.(Durable); !ok || r.exec.snapshots == nil || seq == 0 {
-		return 0, nil
-	}
-	found, err := r.exec.snapshots.newest(1, seq, r.history, r.cfg.Again)
-	if found == nil || err != nil {
-		return 0, err
-	}
-	defer found.Close()
-	return found.Point.Seq, r.restoreSessions(found.Point.Seq, found.table, found.follow(r.members))
-}
-
-// restoreSessions takes up the session table as it was after a block. follow tells it what the members offered.
-func (r *Replica) restoreSessions(at message.Seq, snapshot []byte, follow func(*session.Table) error) error {
-	t, err := session.Restore(r.exec.table.Config(), snapshot)
-	if err == nil {
-		err = follow(t)
-	}
-	if err != nil {
-		return fmt.Errorf("pbft: session table %d: %w", at, err)
-	}
-	r.exec.table, r.exec.seq = t, at
-	return nil
+// tableRecords returns the session table and the members' offers as entries at a block.
+func (x *executor) tableRecords(seq message.Seq) []storage.Record {
+	offers := storage.Record{Index: uint64(seq), Data: x.table.AppendOffers([]byte{entryOffers})}
+	return append(chunked(seq, entrySessions, x.table.AppendSnapshot(nil)), offers)
 }

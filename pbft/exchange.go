@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,43 +43,57 @@ type exchange struct {
 	resumed      *transfer.State         // that the last process was fetching
 	wake         chan struct{}           // has an element if there may be something to do
 
-	mu          sync.Mutex
-	machine     *transfer.Machine
-	parts       map[message.ReplicaID][]*message.State // parts of a state that are not checked yet
-	differ      string                                 // last warning about snapshots that differ
-	fetchBegan  clock.Instant                          // when this process began to fetch the state
-	bytesBefore uint64                                 // bytes of it that were here then
-	lastReport  clock.Instant                          // when the progress was logged last
+	fill      func(through message.Seq) // has the primary propose filler blocks
+	certified message.Seq               // block of a certificate stored since snapshots were last removed, or 0; only run's goroutine uses this
+
+	harmed   chan struct{}  // has an element if a snapshot or blocks were found lost
+	losing   sync.Mutex     // is held while a lost snapshot is withdrawn
+	untested []transfer.Own // snapshots of earlier processes that this program has not restored
+	tested   atomic.Bool    // checkUntested is done with them
+
+	mu           sync.Mutex
+	unrestorable string // why the last snapshot failed its test, or empty if it passed
+	machine      *transfer.Machine
+	parts        map[message.ReplicaID][]*message.State // parts of a state that are not checked yet
+	differ       string                                 // last warning about snapshots that differ
+	fetchBegan   clock.Instant                          // when this process began to fetch the state
+	bytesBefore  uint64                                 // bytes of it that were here then
+	lastReport   clock.Instant                          // when the progress was logged last
 }
 
 // partsMost bounds the unchecked parts of each member. A Fetcher requests fewer.
 const partsMost = 16
 
 // newExchange returns nil if the application has no snapshots, or the log keeps no files.
-func newExchange(r *Replica) (*exchange, error) {
-	files := r.exec.snapshots
+func newExchange(s *startup) *exchange {
+	r, files := s.Replica, s.exec.snapshots
 	if _, ok := r.cfg.Application.(Snapshotter); !ok || files == nil {
-		return nil, nil
+		return nil
 	}
-	here, err := files.list()
-	if err != nil {
-		return nil, err
-	}
+	here, lost := s.kept()
 	marks := logMarks(r.cfg.Log, r.exec.applied())
 	length := marks[len(marks)-1].Bytes
 	e := &exchange{
-		shutdown: &r.shutdown, clock: r.clock, log: r.log, members: r.members, files: files, cut: r.syncer.cut,
+		shutdown: &r.shutdown, clock: r.clock, log: r.log, members: r.members, files: files, cut: r.compact, fill: r.fillThrough,
 		sign:   func(v *message.Snapshot) error { _, err := r.door.Sign(r.cfg.Key, r.cfg.Self, v); return err },
 		send:   func(to message.ReplicaID, m message.Message) { r.send([]core.Outgoing{{To: to, Msg: m}}) },
 		length: func() uint64 { return length + r.syncer.bytes.Load() },
-		wake:   make(chan struct{}, 1), parts: make(map[message.ReplicaID][]*message.State),
+		wake:   make(chan struct{}, 1), harmed: make(chan struct{}, 1), parts: make(map[message.ReplicaID][]*message.State),
 		machine: transfer.NewMachine(r.transfer(), here, marks, message.Seq(r.history.first.Load())),
 	}
 	if !isDurable(r.cfg.Application) {
 		e.resumeAfter.Store(math.MaxUint64) // else 0, until its first session table is durable
 	}
+	for _, seq := range lost {
+		e.machine.Lost(seq)
+	}
+	for _, own := range here {
+		if e.untested = append(e.untested, own); files.scratch == nil || s.disk.file(own.Seq).Restores {
+			e.untested = nil
+		}
+	}
 	files.onSaved = e.onSaved
-	return e, nil
+	return e
 }
 
 // transfer returns the configuration of this replica for package transfer.
@@ -89,7 +104,7 @@ func (r *Replica) transfer() transfer.Config {
 			Members: r.members, Self: r.cfg.Self, Learner: r.learner, Interval: r.cfg.Genesis.Interval,
 			KeepBytes: uint64(r.cfg.KeepBytes), Every: message.Seq(r.cfg.SnapshotEvery), Least: r.cfg.leastLog(),
 		},
-		Oldest: program.Oldest, Newest: program.Newest,
+		Oldest: program.Oldest, Newest: program.Newest, Again: r.cfg.Again,
 	}
 }
 
@@ -133,18 +148,29 @@ func (e *exchange) start(applied, stable message.Seq) error {
 
 // onSaved takes the outcome of a snapshot.
 func (e *exchange) onSaved(seq message.Seq, m *snapshot.Manifest, err error) {
-	e.update(func(x *transfer.Machine) {
-		if err != nil {
-			x.Failed(seq)
-		} else {
-			x.Written(seq, m.Root(), m.Size)
-		}
-	})
+	switch {
+	case err == nil:
+		e.update(func(x *transfer.Machine) { x.Written(seq, m.Root(), m.Size); e.unrestorable = "" })
+		return
+	case e.Err() != nil:
+	case errors.Is(err, ErrApplication):
+		e.onUnrestorable(seq, err)
+	default:
+		e.log.Warn("no snapshot was made, so a restart will execute more of the log", "err", err)
+	}
+	e.update(func(x *transfer.Machine) { x.Failed(seq) })
 }
 
-func (e *exchange) signal() {
+// beginLocal reports whether the executor must make a snapshot now, for this replica's own restart.
+func (e *exchange) beginLocal() (begin bool) {
+	e.update(func(m *transfer.Machine) { begin = m.BeginLocal() })
+	return begin
+}
+
+// signal puts an element into a channel, unless it has one.
+func signal(ch chan<- struct{}) {
 	select {
-	case e.wake <- struct{}{}:
+	case ch <- struct{}{}:
 	default:
 	}
 }
@@ -157,7 +183,7 @@ func (e *exchange) update(f func(m *transfer.Machine)) {
 	e.mu.Lock()
 	f(e.machine)
 	e.mu.Unlock()
-	e.signal()
+	signal(e.wake)
 }
 
 // setResumeAfter sets the block after which a durable application would go on after a restart.
@@ -251,6 +277,7 @@ func (e *exchange) turn() (next clock.Instant, err error) {
 		e.mu.Unlock()
 		next = out.Next
 		e.logProgress(now)
+		e.fill(out.Fill)
 		busy = e.carryOutKeeper(&out.KeeperOutput) || busy
 		for _, m := range out.Send {
 			e.send(m.To, m.Msg)
@@ -300,7 +327,7 @@ func (e *exchange) carryOutKeeper(out *transfer.KeeperOutput) bool {
 		e.mu.Unlock()
 	}
 	e.unsavedCerts, e.obsolete = append(e.unsavedCerts, out.Store...), append(e.obsolete, out.Remove...)
-	if e.storeCerts(len(out.Store) > 0) {
+	if e.storeCerts(len(out.Store) > 0) && e.tested.Load() {
 		e.removeObsolete()
 	}
 	return len(out.Sign)+len(out.Store) > 0
@@ -311,13 +338,13 @@ func (e *exchange) carryOutKeeper(out *transfer.KeeperOutput) bool {
 // each try.
 func (e *exchange) storeCerts(say bool) bool {
 	for len(e.unsavedCerts) > 0 {
-		if err := e.files.storeCert(e.unsavedCerts[0]); err != nil {
+		if err := e.files.files.WriteCert(e.unsavedCerts[0]); err != nil {
 			if say {
 				e.log.Warn("the certificate of a snapshot cannot be written, so the log is not cut", "block", e.unsavedCerts[0].Seq, "err", err)
 			}
 			return false
 		}
-		e.unsavedCerts = e.unsavedCerts[1:]
+		e.unsavedCerts, e.certified = e.unsavedCerts[1:], e.unsavedCerts[0].Seq
 	}
 	return true
 }
@@ -325,11 +352,21 @@ func (e *exchange) storeCerts(say bool) bool {
 // removeObsolete removes the snapshots and the part of the log that are not needed any more. The certificates that make
 // them superfluous are durable (spec R1, C5).
 func (e *exchange) removeObsolete() {
+	if e.certified != 0 { // snapshots that were set aside are of no use any more
+		all, _ := e.files.files.List() // after an error the next certificate removes them
+		relied := e.snapshots()
+		for _, seq := range all {
+			if seq < e.certified && !slices.ContainsFunc(relied, func(s transfer.Own) bool { return s.Seq == seq }) {
+				e.obsolete = append(e.obsolete, seq)
+			}
+		}
+		e.certified = 0
+	}
 	if len(e.obsolete) > 0 {
 		e.files.closeServed() // it may be one of them, and would keep its space
 	}
 	for _, seq := range e.obsolete {
-		if err := e.files.remove(seq); err != nil {
+		if err := e.files.files.Remove(seq); err != nil {
 			e.log.Warn("an old snapshot cannot be removed", "block", seq, "err", err)
 		}
 	}
@@ -340,21 +377,4 @@ func (e *exchange) removeObsolete() {
 	if first > 0 {
 		e.cut(first)
 	}
-}
-
-// sendPart sends a member the part of a snapshot that it has requested, or an empty answer if the part is not here.
-func (e *exchange) sendPart(a *transfer.Ask) {
-	data, err := e.files.readPart(&a.FetchState)
-	switch {
-	case errors.Is(err, snapshot.ErrDamaged):
-		e.update(func(m *transfer.Machine) { m.Failed(a.Seq) })
-		data, err = nil, e.files.discard(a.Seq, err)
-	case err != nil:
-		data = nil
-	}
-	if err != nil {
-		e.log.Warn("a snapshot that others want cannot be read", "block", a.Seq, "err", err)
-	}
-	e.send(a.To, &message.State{Seq: a.Seq, Root: a.Root, Part: a.Part, Data: data})
-	e.update(func(m *transfer.Machine) { m.Sent(len(data), e.clock.Now()) })
 }

@@ -216,9 +216,14 @@ func TestPowerFailsOnTheWayToAState(t *testing.T) {
 			require.NoError(t, err)
 			left, died := n, make(chan struct{})
 			c.reopen = func(int) storage.Log { return mortal{old, &left, n%2 == 0, died} }
-			c.start(3, false)
-			c.logs[3] = old
-			if c.reps[3].Status().Room.First > 1 {
+			time.Sleep(time.Millisecond)
+			r, err := pbft.Start(c.config(3, false))
+			if c.logs[3] = old; err != nil {
+				require.ErrorIs(t, err, storage.ErrClosed, "the power fails while the start writes its note on the snapshot")
+				continue
+			}
+			t.Cleanup(func() { _ = r.Close() })
+			if c.reps[3] = r; c.reps[3].Status().Room.First > 1 {
 				break // the last life had written all
 			}
 			select {
@@ -231,7 +236,7 @@ func TestPowerFailsOnTheWayToAState(t *testing.T) {
 		names, err := c.logs[3].(storage.Files).FileNames()
 		require.NoError(t, err)
 		for _, name := range names {
-			require.Regexp(t, "^(snapshot|certificate)-", name)
+			require.Regexp(t, "^(snapshot|certificate|note)-", name)
 		}
 		require.NoError(t, c.reps[0].Close())
 		c.load(1, 20)

@@ -37,6 +37,9 @@ type executor struct {
 	exchange    *exchange      // decides when a snapshot is made; nil during the start, or if there are no snapshots
 
 	table           *session.Table
+	point           message.Point // the last executed block; its chain digest may be zero for a durable application
+	restored        message.Seq   // the block of the snapshot from which the replica started, or 0
+	sound           bool          // its goroutine has ended between two blocks
 	checkpointState Digest        // digest of the application's state if the last block was a checkpoint, else zero
 	loggedSnapshots []message.Seq // blocks of which the log has a session table
 	finished        chan []core.Executed
@@ -137,7 +140,7 @@ func (x *executor) loop() error {
 		if err := x.execute(blocks); err != nil {
 			return err
 		}
-		if x.Err() != nil {
+		if x.sound = x.Err() != nil; x.sound {
 			return nil //nolint:nilerr // the replica stops for a reason of its own
 		}
 	}
@@ -265,6 +268,7 @@ func (x *executor) run(d *core.Decided) (core.Executed, error) {
 	if err != nil {
 		return core.Executed{}, err
 	}
+	x.point = d.Point
 	x.advance(d.Point.Seq)
 	if opened || version != x.table.Version() {
 		x.noteVersions()
@@ -288,7 +292,7 @@ func (x *executor) run(d *core.Decided) (core.Executed, error) {
 	}
 	switch app, ok := x.cfg.Application.(Snapshotter); {
 	case snapshot:
-		err = x.saveSnapshot(app, d.Point, &e)
+		err = x.saveSnapshot(x.snapshots, &e)
 	case ok && x.snapshots == nil && !isDurable(x.cfg.Application):
 		err = x.logSnapshot(app, e.Seq, e.State)
 	}

@@ -1,7 +1,6 @@
 package pbft
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -18,21 +17,11 @@ type history struct {
 	log   storage.Log
 	every message.Seq   // blocks between checkpoints
 	first atomic.Uint64 // the log has all decided blocks from here on
-}
 
-// begin reads from which block on the log has all.
-func (h *history) begin() {
-	if b := h.log.State(slotFirst); len(b) == 8 {
-		h.first.Store(binary.BigEndian.Uint64(b))
-	}
-}
-
-// follows returns ErrTruncated if the log does not have all blocks after seq.
-func (h *history) follows(seq message.Seq) error {
-	if first := message.Seq(h.first.Load()); seq+1 < first {
-		return fmt.Errorf("%w: block %d; it begins at %d", ErrTruncated, seq+1, first)
-	}
-	return nil
+	// refetching is not 0 while the replica fetches blocks that are missing below first. The log has all blocks from
+	// there up to the last executed one.
+	refetching atomic.Uint64
+	onLost     func(first message.Seq, why error) // is told when blocks turn out to be lost
 }
 
 // headBytes is how much is read of each entry to find the chain: the header of a block, and all of a short one, which
@@ -143,7 +132,7 @@ func (h *history) interval(from message.Point) ([]core.RestoredBlock, *message.C
 func (h *history) stable(seq message.Seq) (*message.CheckpointCert, error) {
 	encoded := h.log.State(slotStable)
 	entries, err := h.log.Entries(uint64(seq), entryStable)
-	if err != nil {
+	if err != nil && !isLost(err) {
 		return nil, err
 	}
 	if n := len(entries); n > 0 {
@@ -156,22 +145,34 @@ func (h *history) stable(seq message.Seq) (*message.CheckpointCert, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cert := m.(*message.CheckpointCert); cert.Seq == seq {
+	if cert, ok := m.(*message.CheckpointCert); ok && cert.Seq == seq {
 		return cert, nil
 	}
 	return nil, errMissing
+}
+
+// certificate returns the checkpoint certificate of seq, or nil if the log cannot show one.
+func (h *history) certificate(seq message.Seq) *message.CheckpointCert {
+	cert, _ := h.stable(seq)
+	return cert
 }
 
 // errMissing says that a certificate stands in the log and a block below it does not: what is decided here may not be
 // held here yet (spec M5).
 var errMissing = errors.New("pbft: the log lacks a block of the decided chain")
 
-// trace follows a chain through blocks from its end down to from.
-func trace(blocks []core.RestoredBlock, end, from message.Point) ([]core.RestoredBlock, error) {
+// indexByChain returns blocks by their chain digests.
+func indexByChain(blocks []core.RestoredBlock) map[message.Digest]*core.RestoredBlock {
 	byChain := make(map[message.Digest]*core.RestoredBlock, len(blocks))
 	for i := range blocks {
 		byChain[blocks[i].Parent.Extend(blocks[i].Block.Header.Digest())] = &blocks[i]
 	}
+	return byChain
+}
+
+// trace follows a chain through blocks from its end down to from.
+func trace(blocks []core.RestoredBlock, end, from message.Point) ([]core.RestoredBlock, error) {
+	byChain := indexByChain(blocks)
 	list := make([]core.RestoredBlock, end.Seq-from.Seq)
 	at := end.Chain
 	for i := len(list) - 1; i >= 0; i-- {
@@ -236,12 +237,12 @@ func (h *history) tail(from message.Point, cert *message.CommitCert) ([]core.Res
 func (h *history) serve(s core.Serve, bytesMax int) (*message.Blocks, error) {
 	blocks, stable, err := h.interval(message.Point{Seq: s.From})
 	if err != nil {
-		return nil, err
+		return nil, h.checkLost(s.From, err)
 	}
 	m := core.Answer(s, blocks, stable, bytesMax)
 	for i := 0; s.Bodies && i < len(m.Blocks); i++ {
 		if m.Blocks[i].Raw, err = h.raw(blocks[i].Parent, &blocks[i].Block); err != nil {
-			return nil, err
+			return nil, h.checkLost(blocks[i].Block.Header.Seq-1, err)
 		}
 	}
 	return m, nil

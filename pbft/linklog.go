@@ -23,9 +23,8 @@ type Peer struct {
 // linkLog logs why this replica and other members cannot communicate: once for each member and reason, and once when
 // the problem is over. It is safe for concurrent use.
 type linkLog struct {
-	r      *Replica
-	next   clock.Instant // when the loop checks the links again
-	margin int64         // core.Status.Margin at the last check
+	r    *Replica
+	next clock.Instant // when the loop checks the links again
 
 	mu    sync.Mutex
 	peers map[message.ReplicaID]*peerLog
@@ -95,9 +94,7 @@ func (l *linkLog) check(now clock.Instant) {
 		return
 	}
 	l.next = now.Add(checkEvery)
-	margin := l.r.core.Status().Margin
-	l.r.spare.Store(max(margin, l.margin)) // right after a start nobody has answered yet
-	l.margin = margin
+	l.r.watchQuorum(now)
 	l.locked(func(now clock.Instant) {
 		links := l.r.net.Links()
 		for i := range links {

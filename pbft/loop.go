@@ -104,6 +104,9 @@ func (r *Replica) executed(list []core.Executed) {
 // until an output has no new votes. It returns the next deadline.
 func (r *Replica) turn() (clock.Instant, error) {
 	r.core.Measured(r.syncer.cost())
+	if err := r.proposeFiller(); err != nil {
+		return clock.Instant{}, err
+	}
 	for {
 		out := r.core.Output()
 		own := make([]message.Verified, 0, len(out.Sign))
@@ -142,12 +145,42 @@ func (r *Replica) turn() (clock.Instant, error) {
 	}
 }
 
+// fillThrough has the loop propose filler blocks up to a block while this replica is the primary (spec C8).
+func (r *Replica) fillThrough(seq message.Seq) {
+	if r.fill.Swap(uint64(seq)) < uint64(seq) {
+		select {
+		case r.inbox <- message.Verified{}: // wakes the loop
+		default:
+		}
+	}
+}
+
+func (r *Replica) proposeFiller() error {
+	through := message.Seq(r.fill.Load())
+	if through == 0 {
+		return nil
+	}
+	if r.filler == nil {
+		r.filler = new(transfer.Filler(r.cfg.Key.Public()))
+		if err := r.door.SignRequest(r.cfg.Key, r.filler); err != nil {
+			return err
+		}
+	}
+	r.core.Fill(through, r.filler)
+	return nil
+}
+
 // publish updates the filter of the verifiers with the progress of the core.
 func (r *Replica) publish() {
 	m := r.core.Marks()
 	r.pool.Publish(new(verify.Filter(m)))
 	if r.low.Swap(uint64(m.Low)) != uint64(m.Low) {
 		r.exchange.update(func(x *transfer.Machine) { x.Stable(m.Low) })
+		if first := r.history.refetching.Load(); first != 0 { // peers do have the missing blocks, and the log grows from first on
+			r.history.first.Store(first)
+			r.history.refetching.Store(0)
+			r.exchange.update(func(x *transfer.Machine) { x.Refetched(message.Seq(first)) })
+		}
 	}
 	if r.view.Swap(uint64(m.View)) != uint64(m.View) {
 		r.log.Info("view entered", "view", m.View, "primary", r.members.Primary(m.View), "why", core.Why(r.core.Left()))

@@ -214,3 +214,20 @@ func (r *Replica) identity() []byte {
 func identity(cluster message.Digest, self message.ReplicaID) []byte {
 	return binary.BigEndian.AppendUint32(append([]byte{message.Version}, cluster[:]...), uint32(self))
 }
+
+// tablesRecord returns the record that lists the blocks after which the log has a session table.
+func tablesRecord(list []message.Seq) storage.Record {
+	data := make([]byte, 0, 8*len(list))
+	for _, seq := range list {
+		data = binary.BigEndian.AppendUint64(data, uint64(seq))
+	}
+	return storage.Record{Slot: slotSessions, Data: data}
+}
+
+// loggedTables returns the list that tablesRecord has written.
+func loggedTables(log storage.Log) (list []message.Seq) {
+	for b := log.State(slotSessions); len(b) >= 8; b = b[8:] {
+		list = append(list, message.Seq(binary.BigEndian.Uint64(b)))
+	}
+	return list
+}

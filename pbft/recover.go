@@ -3,7 +3,6 @@ package pbft
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -49,9 +48,8 @@ func (r *Replica) writeIdentity() error {
 	return claim(r.cfg.Log, rec...)
 }
 
-// restore reads the log, and executes the decided blocks up to the stable checkpoint again.
-func (r *Replica) restore() (core.Restored, error) {
-	r.history.begin()
+// readLog reads the states in the log and the blocks above its stable checkpoint.
+func (r *Replica) readLog() (core.Restored, error) {
 	recs, err := r.readStates()
 	if err != nil {
 		return core.Restored{}, err
@@ -76,124 +74,7 @@ func (r *Replica) restore() (core.Restored, error) {
 		}
 		recs = append(recs, core.Record{Kind: core.RecordBlock, Parent: b.Parent, Block: &b.Block})
 	}
-	res := core.Assemble(recs, r.root)
-	r.cfg.Again = max(r.cfg.Again, r.loggedAgain())
-	if res.Stable != nil {
-		r.warnOfAgain(res.Stable)
-	}
-	if err := r.discardStates(res.State.Low.Seq); err != nil {
-		return core.Restored{}, err
-	}
-	if app, ok := r.cfg.Application.(Durable); ok {
-		if res.Passed, err = r.resume(app, &res); err != nil {
-			return core.Restored{}, err
-		}
-	}
-	from := r.root
-	if app, ok := r.cfg.Application.(Snapshotter); ok && !isDurable(r.cfg.Application) {
-		if from, err = r.restoreSnapshot(app, &res); err != nil {
-			return core.Restored{}, err
-		}
-	}
-	if err := r.replay(from, &res); err != nil {
-		return core.Restored{}, err
-	}
-	res.Now, res.Bootstrap, res.Newcomer = r.clock.Now(), r.fresh, r.fresh
-	res.Executed = core.Executed{Seq: r.exec.applied()}
-	res.Sessions, err = r.exec.mirror()
-	return res, err
-}
-
-// replay executes the log again, from the state that the application has up to the stable checkpoint. at is the block
-// of that state. The core releases the decided blocks above the checkpoint later (spec X7). If another program has
-// written the log, replay executes these too: before anybody can see a result of this program, all its results must be
-// equal to the old ones (spec X9).
-func (r *Replica) replay(at message.Point, res *core.Restored) error {
-	from, end := message.Point{Seq: r.exec.applied()}, res.State.Low.Seq
-	if corrected := r.corrected(); corrected || r.anotherProgram() {
-		r.exec.comparison = &comparison{log: r.cfg.Log, app: r.cfg.Application, again: r.cfg.Again}
-		defer func() { r.exec.comparison = nil }()
-		if corrected {
-			r.exec.comparison.corrections = &corrections{r: r, out: r.cfg.Corrections}
-		}
-		if res.Commit != nil {
-			end = max(end, res.Commit.Seq)
-		}
-	}
-	if from.Seq < end {
-		r.log.Info("executing the log again", "after", from.Seq, "to", end)
-	}
-	err := r.history.decided(from, res, end, func(p message.Point, b *core.RestoredBlock) error {
-		r.exec.resultsLogged = p.Seq <= res.State.Low.Seq
-		e, err := r.exec.run(&core.Decided{Block: b.Block, Parent: b.Parent, Point: p})
-		at = p
-		if err == nil && p == res.State.Low {
-			err = r.diverged(&e, res.Stable)
-		}
-		if p.Seq > res.State.Low.Seq && p.Seq%r.cfg.Genesis.Interval == 0 {
-			res.Passed = append(res.Passed, e)
-		}
-		return r.exec.comparison.judge(p.Seq, res.State.Low.Seq, err)
-	})
-	if r.exec.resultsLogged = false; errors.Is(err, errMissing) || errors.Is(err, ErrTruncated) {
-		err = r.startBelow(at, res, err)
-	}
-	if name := r.cfg.program(); r.corrected() || string(r.cfg.Log.State(slotProgram)) != name {
-		r.syncer.putProgram(name, r.cfg.Again)
-	}
-	return err
-}
-
-// startBelow has the replica start below its stable checkpoint, after the last block that the log could give it. It
-// fetches the missing blocks, or a state (spec R7).
-func (r *Replica) startBelow(at message.Point, res *core.Restored, missing error) error {
-	if r.exec.applied() >= res.State.Low.Seq {
-		return nil
-	}
-	if _, ok := r.cfg.Application.(Snapshotter); !ok || at.Seq != r.exec.applied() {
-		return missing // it could not take a state from others
-	}
-	r.log.Warn("the log does not lead on, so the rest is fetched", "after", at.Seq, "to", res.State.Low.Seq, "err", missing)
-	stable, err := r.history.stable(at.Seq)
-	if err != nil {
-		stable = nil // the block is not at a checkpoint, or its certificate was removed
-	}
-	res.StartAt(at, stable)
-	return r.setFirstBlock(at.Seq)
-}
-
-// setFirstBlock makes durable that the log has all blocks after seq.
-func (r *Replica) setFirstBlock(seq message.Seq) error {
-	first := uint64(seq) + 1
-	r.history.first.Store(first)
-	return claim(r.cfg.Log, storage.Record{Slot: slotFirst, Data: binary.BigEndian.AppendUint64(nil, first)})
-}
-
-// startAbove has the replica start with a state above its stable checkpoint. If the state was fetched, the log lacks
-// the blocks in between.
-func (r *Replica) startAbove(at message.Point, res *core.Restored) error {
-	low := res.State.Low
-	blocks, err := r.history.blocks(low.Seq+1, at.Seq)
-	if err == nil {
-		_, err = trace(blocks, at, low)
-	}
-	res.StartAt(at, nil)
-	if !errors.Is(err, errMissing) && !errors.Is(err, ErrTruncated) {
-		return err
-	}
-	return r.setFirstBlock(at.Seq)
-}
-
-// diverged returns an error if executing the log again has led to another state than the stable checkpoint. The
-// application is then not deterministic, or not the one that wrote the log, and the replica must not vote (spec C2). It
-// is no error if the application was corrected since (spec C6).
-func (r *Replica) diverged(e *core.Executed, stable *message.CheckpointCert) error {
-	if core.Confirms(&stable.CheckpointBody, e.State, e.Clients, r.cfg.Again) {
-		return nil
-	}
-	own := stable.CheckpointBody
-	own.State, own.Clients = e.State, e.Clients
-	return &core.DivergedError{Seq: e.Seq, Own: own, Stable: stable.CheckpointBody}
+	return core.Assemble(recs, r.root), nil
 }
 
 // readStates decodes the records that the log keeps by slot.

@@ -19,10 +19,10 @@ import (
 
 // Replica is one running replica. Its methods are safe for concurrent use.
 //
-// Inside are five goroutines and one reader for each link: the loop, which owns the protocol core; the syncer, which
+// Inside are six goroutines and one reader for each link: the loop, which owns the protocol core; the syncer, which
 // makes outputs durable and releases them in order; the executor, which owns the application; the server, which answers
-// those who ask for blocks; and the exchange, which has snapshots certified, served and fetched. When any of them
-// cannot go on, all stop, Done is closed and Err says why: a replica is never half alive.
+// those who ask for blocks; the exchange, which has snapshots certified, served and fetched; and the scrub, which
+// checks them. When any of them cannot go on, all stop, Done is closed and Err says why: a replica is never half alive.
 type Replica struct {
 	shutdown
 
@@ -49,6 +49,13 @@ type Replica struct {
 	exchange *exchange
 	own      *submitter
 
+	unconfirmed     unconfirmedStart
+	warnedOfScratch bool             // the exchange's
+	scrubbed        chan struct{}    // closed when the scrub has ended; nil without an exchange
+	fill            atomic.Uint64    // the block up to which filler blocks are wanted, or 0
+	filler          *message.Request // the loop's; signed when it is first needed
+	quorum          quorumWatch
+
 	inbox  chan message.Verified
 	early  []message.Verified       // the loop's: what came before this replica takes part
 	warned uint64                   // the loop's: the highest Config.Again of others of which it has warned
@@ -60,7 +67,6 @@ type Replica struct {
 	last   atomic.Pointer[standing] // then
 	low    atomic.Uint64            // stable checkpoint
 	view   atomic.Uint64            // entered, for clients
-	spare  atomic.Int64             // core.Status.Margin of the last second, for those who must not wait for the loop
 	wg     sync.WaitGroup
 	peers  map[transport.Peer]message.ReplicaID
 	slots  slots
@@ -124,6 +130,11 @@ func start(cfg Config) (*Replica, error) {
 	r.wg.Go(r.guard(inServer, r.server.loop))
 	if r.exchange != nil {
 		r.wg.Go(r.guard(inExchange, r.exchange.run))
+		r.scrubbed = make(chan struct{})
+		go func() {
+			defer close(r.scrubbed)
+			r.guard(inScrub, func() error { return r.exchange.scrub(r.exec.saveLocal) })()
+		}()
 	}
 	go func() { defer close(r.exec.ended); r.guard(inExecutor, r.exec.loop)() }()
 	go r.cleanUp()
@@ -171,6 +182,10 @@ func newReplica(cfg Config) (*Replica, error) {
 		m := members.At(i)
 		r.peers[m.Key] = m.ID
 	}
+	r.history.onLost = func(first message.Seq, why error) {
+		r.log.Error("blocks in the log are lost, so the replica no longer offers them; check the disk", "first", first, "err", why)
+		r.exchange.onBlocksLost(first)
+	}
 	r.syncer = newSyncer(r)
 	r.exec = newExecutor(r)
 	r.server = newServer(r)
@@ -187,24 +202,23 @@ func (r *Replica) recover() error {
 	if err := r.exec.introduce(r); err != nil {
 		return err
 	}
-	res, err := r.restore()
+	s, err := r.restore()
 	if err != nil {
 		return err
 	}
 	cfg := r.cfg.core(r.members, r.root)
 	cfg.Learner = r.learner
-	r.core, err = core.New(cfg, res)
+	r.core, err = core.New(cfg, s.res)
 	if err != nil {
 		return fmt.Errorf("pbft: %w", err)
 	}
-	r.syncer.start(&res)
-	if r.exchange, err = newExchange(r); err != nil {
-		return err
-	}
+	r.syncer.start(&s.res)
+	r.exchange = newExchange(s)
 	r.exec.exchange = r.exchange
-	if err := r.exchange.start(r.exec.applied(), res.State.Low.Seq); err != nil {
+	if err := r.exchange.start(r.exec.applied(), s.res.State.Low.Seq); err != nil {
 		return err
 	}
+	r.low.Store(uint64(s.res.State.Low.Seq))
 	r.own.executed(r.exec.applied())
 	r.view.Store(uint64(r.core.Marks().View)) // it goes on there, which is no news
 	r.publish()

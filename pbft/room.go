@@ -14,7 +14,7 @@ import (
 
 // Room says how much room a replica's log and snapshots take, and how far the fetch of a state is (spec C5, C7).
 type Room struct {
-	First     message.Seq // the log has all decided blocks from this one on
+	First     message.Seq // the log has all blocks from this one up to the last executed one
 	Log       uint64      // bytes
 	Snapshots uint64      // bytes
 	// Pause is the longest time since the start that execution has waited for a snapshot. A Freezer makes it short.
@@ -24,6 +24,9 @@ type Room struct {
 	// Differ says which replicas have different snapshots of one block, and what to do; "" if none have. The log is not
 	// cut until snapshots are equal.
 	Differ string
+	// Unrestorable says why the last snapshot failed its test in a scratch instance (Config.Scratch), and is empty if it
+	// passed. The log is not compacted until snapshots pass.
+	Unrestorable string
 	// Fetching is the state that is being fetched, nil if none is.
 	Fetching *Fetching
 }
@@ -50,6 +53,7 @@ func (r *Replica) room() Room {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		_, out.Floor = e.machine.Floor(message.Seq(e.resumeAfter.Load()))
+		out.Unrestorable = e.unrestorable
 		out.Snapshots, out.Differ, out.Fetching = e.machine.Size(), e.differ, e.fetching(e.clock.Now())
 	}
 	return out

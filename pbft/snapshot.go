@@ -2,33 +2,33 @@ package pbft
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"io"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
-	"github.com/twothirds-bft/twothirds/storage"
 )
 
 // Snapshotter may be implemented by a volatile Application, so that a restart begins at the newest snapshot instead of
 // at genesis (spec X7). One that does not declares snapshots absent: the log is executed from the start.
 //
 // A snapshot is a canonical byte stream: equal states give equal streams on all replicas. Both methods are called like
-// Execute, never concurrently with it.
+// Execute, never concurrently with it. Restore must reproduce the state and its Digest exactly, whatever bytes clients
+// have sent; encoding/json, for example, changes strings that are not UTF-8. Config.Scratch has that checked.
 type Snapshotter interface {
 	// Snapshot writes the whole state after the last Execute.
 	Snapshot(w io.Writer) error
-	// Restore replaces the state by one that Snapshot wrote. The application is new then: nothing was executed.
+	// Restore replaces the state by one that Snapshot wrote. This instance has not executed anything then, but a
+	// Durable application may have a state from an earlier process.
 	Restore(r io.Reader) error
 }
 
-// saveSnapshot writes application and session table down in a file, as they are after a checkpoint (spec C3).
-func (x *executor) saveSnapshot(app Snapshotter, at message.Point, e *core.Executed) error {
-	m := snapshot.Manifest{Point: at, Version: x.table.Version(), State: e.State, Clients: e.Clients}
+// saveSnapshot writes the application and the session table to a file, as they are after the last block (spec C3).
+func (x *executor) saveSnapshot(to *snapshotFiles, e *core.Executed) error {
+	m := snapshot.Manifest{Point: x.point, Version: x.table.Version(), State: e.State, Clients: e.Clients, Again: x.cfg.Again}
 	began := x.clock.Now()
-	err := x.callFallible(fmt.Sprintf("snapshot at %d", at.Seq), func() error { return x.snapshots.save(app, m, x.table) })
+	err := x.callFallible(fmt.Sprintf("snapshot at %d", e.Seq), func() error { return to.save(m, x.table) })
 	if took := int64(x.clock.Now().Sub(began)); took > x.snapshotPause.Load() {
 		x.snapshotPause.Store(took)
 	}
@@ -52,76 +52,7 @@ func (x *executor) logSnapshot(app Snapshotter, seq message.Seq, state Digest) e
 	}
 	x.loggedSnapshots = append(x.loggedSnapshots, seq)
 	x.loggedSnapshots = x.loggedSnapshots[max(0, len(x.loggedSnapshots)-3):] // two may lie above the stable checkpoint, within the window
-	list := make([]byte, 0, 16)
-	for _, s := range x.loggedSnapshots {
-		list = binary.BigEndian.AppendUint64(list, uint64(s))
-	}
-	recs := append(chunked(seq, entrySnapshot, buf.Bytes()), chunked(seq, entrySessions, x.table.AppendSnapshot(nil))...)
-	x.syncer.putSessions(seq, append(recs, storage.Record{Slot: slotSessions, Data: list}))
+	recs := append(chunked(seq, entrySnapshot, buf.Bytes()), x.tableRecords(seq)...)
+	x.syncer.putSessions(seq, append(recs, tablesRecord(x.loggedSnapshots)))
 	return nil
-}
-
-// restoreSnapshot brings the application and the session table to the newest state that counts (spec R7), and returns
-// the block that it is of. Without one, both stay empty.
-func (r *Replica) restoreSnapshot(app Snapshotter, res *core.Restored) (message.Point, error) {
-	if r.exec.snapshots != nil {
-		found, err := r.exec.snapshots.newest(1, res.State.Low.Seq, r.history, r.cfg.Again)
-		if err != nil {
-			return r.root, err
-		}
-		if found != nil {
-			if err := r.restoreFile(app, found); err != nil || found.Point.Seq <= res.State.Low.Seq {
-				return found.Point, err
-			}
-			return found.Point, r.startAbove(found.Point, res)
-		}
-	}
-	return r.root, r.restoreLogged(app, res)
-}
-
-// restoreFile takes up a snapshot that was found whole, and closes it.
-func (r *Replica) restoreFile(app Snapshotter, f *snapshotFile) error {
-	defer f.Close()
-	if err := r.restoreSessions(f.Point.Seq, f.table, f.follow(r.members)); err != nil {
-		return err
-	}
-	return r.restoreState(app, f.Point.Seq, f.app, f.State)
-}
-
-// restoreState has the application restore a snapshot that its program plays, and checks that it is of the state that
-// it says.
-func (r *Replica) restoreState(app Snapshotter, at message.Seq, stream io.Reader, state Digest) error {
-	if err := r.exec.playable(at, true); err != nil {
-		return err
-	}
-	if err := r.exec.callFallible(fmt.Sprintf("restore of snapshot %d", at), func() error { return app.Restore(stream) }); err != nil {
-		return err
-	}
-	got, err := r.exec.digest()
-	if err == nil && got != state {
-		err = fmt.Errorf("%w: snapshot %d restores to %v, it was taken of %v", ErrApplication, at, got, state)
-	}
-	return err
-}
-
-// restoreLogged takes up the newest snapshot in the log itself, where logs that keep no files have them, and older
-// releases put them.
-func (r *Replica) restoreLogged(app Snapshotter, res *core.Restored) error {
-	at, err := r.loadSessions(res, res.State.Low.Seq)
-	if err != nil || at == 0 {
-		return err
-	}
-	entries, err := r.cfg.Log.Entries(uint64(at))
-	if err != nil {
-		return err
-	}
-	var chunks []io.Reader
-	for _, c := range newest(entries, entrySnapshot) {
-		chunks = append(chunks, bytes.NewReader(c))
-	}
-	stream, state := io.MultiReader(chunks...), Digest{}
-	if _, err := io.ReadFull(stream, state[:]); err != nil {
-		return fmt.Errorf("pbft: snapshot %d in the log: %w", at, err)
-	}
-	return r.restoreState(app, at, stream, state)
 }

@@ -134,7 +134,7 @@ func (c *cluster) snapshots(i, least int) (found []message.Seq) {
 }
 
 // A snapshot that was damaged, or that is of another state than its certificate says, is removed. The replica starts
-// from the one before it, or else executes the log.
+// from the one before it, or else executes the log, and orders filler blocks until it has a new one (spec R7, C8).
 func TestRestartBesideDamagedSnapshots(t *testing.T) {
 	for _, damage := range []struct {
 		name   string
@@ -152,28 +152,35 @@ func TestRestartBesideDamagedSnapshots(t *testing.T) {
 	} {
 		t.Run(damage.name, func(t *testing.T) {
 			app := &snapshotting{}
-			c := newCluster(t, 1, func(cfg *pbft.Config) { cfg.Application, cfg.SnapshotEvery = app, 16 })
-			c.start(0, true)
-			c.blocks(0, 81)
-			c.await("the checkpoint is stable", func() bool { return c.reps[0].Status().Stable.Seq == 80 })
-			sum, digest := app.state()
-			c.snapshots(0, 1)
-			for more := true; more; {
-				require.NoError(t, c.reps[0].Close())
-				c.logs[0] = c.nextLog(0)
-				found := c.snapshots(0, 1)
-				last, before := len(found)-1, 0
-				if more = last > 0; more {
-					before = int(found[last-1])
+			inBubble(t, 1, func(cfg *pbft.Config) { cfg.Application, cfg.SnapshotEvery = app, 16 }, func(t *testing.T, c *cluster) {
+				c.start(0, true)
+				c.blocks(0, 81)
+				c.rest()
+				sum, digest := app.state()
+				for _, all := range []bool{false, true} {
+					executed := c.reps[0].Status().Executed
+					require.NoError(t, c.reps[0].Close())
+					c.logs[0] = c.nextLog(0)
+					found := c.snapshots(0, 2)
+					before, damaged := found[len(found)-2], found[len(found)-1:]
+					if all {
+						before, damaged = 0, found
+					}
+					for _, seq := range damaged {
+						damage.change(t, c.logs[0].(storage.Files), seq)
+					}
+					require.NoError(t, c.logs[0].Close())
+					app = &snapshotting{}
+					c.start(0, false)
+					c.rest()
+					s, d := app.state()
+					require.True(t, s == sum && d == digest, "filler blocks do not change the state")
+					require.Equal(t, int(c.reps[0].Status().Executed-before), app.blocks, "it executes what follows the one before")
+					now := c.snapshots(0, 1)
+					require.NotContains(t, now, damaged[0])
+					require.Greater(t, now[len(now)-1], executed)
 				}
-				damage.change(t, c.logs[0].(storage.Files), found[last])
-				require.NoError(t, c.logs[0].Close())
-				app = &snapshotting{}
-				c.start(0, false)
-				c.await("the same state", func() bool { s, d := app.state(); return s == sum && d == digest })
-				require.Equal(t, 81-before, app.blocks, "it executes what follows the one before")
-				require.NotContains(t, c.snapshots(0, 0), found[last])
-			}
+			})
 		})
 	}
 }

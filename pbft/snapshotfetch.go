@@ -27,6 +27,10 @@ func (e *exchange) carryOutFetcher(out *transfer.FetcherOutput) (opened bool, er
 		e.log.Error("the others are at a version of the application that this program does not play, and their log is gone: start a newer program",
 			"block", out.Other.Cert.Seq, "version", out.Other.Manifest.Version)
 	}
+	if s := out.Outdated; s != nil {
+		e.log.Warn("the others offer a snapshot that the application made before it was fixed; this replica waits until they run with the same value of again",
+			"block", s.Cert.Seq, "again", s.Manifest.Again)
+	}
 	switch err := e.files.store(out); {
 	case err != nil:
 		e.onUnwritten(err)
@@ -141,7 +145,7 @@ func (s *snapshotFiles) loadFetching() (*transfer.State, error) {
 		return nil, fmt.Errorf("%w: the manifest of what is being fetched", snapshot.ErrDamaged)
 	}
 	size := binary.BigEndian.Uint32(b)
-	cert, err := s.parseCert(b[4 : 4+size])
+	cert, err := s.files.ParseCert(b[4 : 4+size])
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +158,7 @@ func (s *snapshotFiles) loadFetching() (*transfer.State, error) {
 
 // complete makes a snapshot of the chunks. The next start finds it by its certificate, which is there before it.
 func (s *snapshotFiles) complete(x *transfer.State) error {
-	if err := s.storeCert(&x.Cert); err != nil {
+	if err := s.files.WriteCert(&x.Cert); err != nil {
 		return err
 	}
 	done := s.partial

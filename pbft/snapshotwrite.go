@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
@@ -28,18 +30,20 @@ type Freezer interface {
 	Freeze() (write func(w io.Writer) error, err error)
 }
 
-// snapshotFiles writes the snapshots of this replica to files beside its log (spec C3), and finds the one to start
-// with.
+// snapshotFiles writes the snapshots of this replica to files beside its log (spec C3), and reads them.
 type snapshotFiles struct {
 	*shutdown
 
-	files   storage.Files
-	clock   clock.Clock
-	door    *message.Door
-	log     *slog.Logger
-	stop    func(error)
-	writing chan struct{}                                          // has an element while a snapshot is being written
-	onSaved func(seq message.Seq, m *snapshot.Manifest, err error) // takes the outcome of each snapshot
+	files    recovery.Files
+	clock    clock.Clock
+	log      *slog.Logger
+	stop     func(error)
+	live     Application
+	scratch  func() (Application, error)                            // see Config.Scratch
+	hurry    bool                                                   // nothing else needs the disk, so writing does not rest
+	progress atomic.Uint64                                          // counts the writes and reads of snapshots
+	writing  chan struct{}                                          // has an element while a snapshot is being written
+	onSaved  func(seq message.Seq, m *snapshot.Manifest, err error) // takes the outcome of each snapshot
 
 	partial    *snapshot.Partial  // the state that is being fetched, nil if there is none
 	served     *snapshot.Snapshot // the last one of which a part was sent; it stays open
@@ -52,12 +56,15 @@ func newSnapshotFiles(r *Replica) *snapshotFiles {
 	if !ok {
 		return nil
 	}
-	return &snapshotFiles{shutdown: &r.shutdown, files: files, clock: r.clock, door: r.door, log: r.log, stop: r.stop, writing: make(chan struct{}, 1)}
+	return &snapshotFiles{
+		shutdown: &r.shutdown, files: recovery.Files{Files: files, Door: r.door, Program: r.cfg.program()}, clock: r.clock, log: r.log, stop: r.stop,
+		live: r.cfg.Application, scratch: r.cfg.Scratch, writing: make(chan struct{}, 1),
+	}
 }
 
 // save writes a snapshot of the application and the session table. The replica goes on if the disk fails, since the log
 // has everything.
-func (s *snapshotFiles) save(app Snapshotter, m snapshot.Manifest, table *session.Table) error {
+func (s *snapshotFiles) save(m snapshot.Manifest, table *session.Table) error {
 	select {
 	case s.writing <- struct{}{}: // once the one before is written
 	case <-s.done:
@@ -77,7 +84,7 @@ func (s *snapshotFiles) save(app Snapshotter, m snapshot.Manifest, table *sessio
 		_, _ = w.Write(binary.BigEndian.AppendUint32(nil, uint32(len(offers))))
 		_, _ = w.Write(offers)
 	}
-	rest, err := s.freeze(app, w, before)
+	rest, err := s.freeze(s.live.(Snapshotter), w, before)
 	if _, failed := w.Write(nil); failed != nil {
 		rest, err = func(io.Writer) error { return failed }, nil // the disk's fault, and not the application's
 	}
@@ -100,19 +107,20 @@ func (s *snapshotFiles) freeze(app Snapshotter, w *snapshot.Writer, before func(
 		return func(w io.Writer) error { before(); return write(w) }, err
 	}
 	before()
-	return func(io.Writer) error { return nil }, app.Snapshot(unlessStopped{w, s.shutdown})
+	return func(io.Writer) error { return nil }, app.Snapshot(unlessStopped{w, s})
 }
 
 // unlessStopped is a Writer that fails once the replica stops, so that a long snapshot does not delay that.
 type unlessStopped struct {
 	io.Writer
-	*shutdown
+	files *snapshotFiles
 }
 
 func (w unlessStopped) Write(b []byte) (int, error) {
-	if err := w.Err(); err != nil {
+	if err := w.files.Err(); err != nil {
 		return 0, err
 	}
+	w.files.progress.Add(1)
 	return w.Writer.Write(b)
 }
 
@@ -125,18 +133,21 @@ const restMost = 30 * time.Millisecond
 type unhurried struct {
 	unlessStopped
 
-	clock clock.Clock
 	bytes int            // written since the last rest
 	took  clock.Duration // to write them
 }
 
+func (s *snapshotFiles) unhurried(w io.Writer) io.Writer {
+	return &unhurried{unlessStopped: unlessStopped{w, s}}
+}
+
 func (w *unhurried) Write(b []byte) (int, error) {
-	began := w.clock.Now()
+	began := w.files.clock.Now()
 	n, err := w.unlessStopped.Write(b)
-	w.bytes, w.took = w.bytes+n, w.took+w.clock.Now().Sub(began)
-	if w.bytes >= snapshot.ChunkBytes {
+	w.bytes, w.took = w.bytes+n, w.took+w.files.clock.Now().Sub(began)
+	if w.bytes >= snapshot.ChunkBytes && !w.files.hurry {
 		select {
-		case <-w.done:
+		case <-w.files.done:
 		case <-time.After(min(3*w.took, restMost)):
 		}
 		w.bytes, w.took = 0, 0
@@ -144,7 +155,7 @@ func (w *unhurried) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// finish writes the rest of a snapshot, commits it and reads it back.
+// finish writes the rest of a snapshot, commits it and tests it.
 func (s *snapshotFiles) finish(w *snapshot.Writer, rest func(io.Writer) error) (m *snapshot.Manifest, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -153,32 +164,26 @@ func (s *snapshotFiles) finish(w *snapshot.Writer, rest func(io.Writer) error) (
 		}
 		err = errors.Join(err, w.Close())
 	}()
-	if err = rest(&unhurried{unlessStopped: unlessStopped{w, s.shutdown}, clock: s.clock}); err != nil {
+	if err = rest(s.unhurried(w)); err != nil {
 		return nil, err
 	}
 	if m, err = w.Commit(); err != nil {
 		return nil, err
 	}
-	file, err := snapshot.Open(s.files, m.Point.Seq)
-	if err != nil {
-		return nil, err
-	}
-	_, err = io.Copy(unlessStopped{io.Discard, s.shutdown}, file.Reader())
-	return m, errors.Join(err, file.Close())
+	return m, s.test(m.Point.Seq)
 }
 
 // onFinished reports the outcome of a snapshot, and lets the next one begin.
 func (s *snapshotFiles) onFinished(seq message.Seq, m *snapshot.Manifest, err error) {
 	switch {
 	case s.Err() != nil:
-	case err != nil:
-		s.log.Warn("no snapshot was made, so a restart will execute more of the log", "err", err)
-		err = errors.Join(err, s.remove(seq)) // it may have been committed, and be unreadable
-	default:
+	case err != nil && m != nil: // it was committed
+		err = errors.Join(err, s.files.Remove(seq))
+	case err == nil:
 		s.log.Info("snapshot", "block", m.Point.Seq, "bytes", m.Size)
 	}
-	<-s.writing
 	s.onSaved(seq, m, err)
+	<-s.writing
 }
 
 // wait returns once no snapshot is being written, or ctx has ended. No other one can begin after that.

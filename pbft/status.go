@@ -55,6 +55,9 @@ func (r *Replica) Status() Status {
 	if v := r.exec.upgrades.known.Load(); v != nil {
 		s.Versions = *v
 	}
+	if s.Margin < 0 && r.quorum.reported.Load() && s.Err == nil {
+		s.Waiting = fmt.Sprintf("a quorum: %s; then %s", r.lackOfQuorum(s.Margin), s.Waiting)
+	}
 	if f := s.Room.Fetching; f != nil {
 		s.Waiting = fmt.Sprintf("a state from others: %d of %d MB, %v left", f.Bytes>>20, f.Of>>20, f.Left)
 	}

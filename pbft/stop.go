@@ -94,6 +94,7 @@ func (r *Replica) stop(err error) {
 	}
 	if r.Err() == nil {
 		r.exec.showResults(err) // before anybody can see it
+		err = r.explainDivergence(err)
 	}
 	if !r.begin(err) {
 		return
@@ -121,19 +122,38 @@ func (r *Replica) cleanUp() {
 	limit, cancel := context.WithTimeout(context.Background(), callMax)
 	defer cancel()
 	r.exec.snapshots.wait(limit)
+	if r.scrubbed != nil {
+		awaitClosed(limit, r.scrubbed)
+	}
+	if err := r.saveBeforeStop(limit); err != nil {
+		r.left = fmt.Errorf("pbft: no snapshot on the disk is usable and none could be saved, so the next start has to download the state: %w", err)
+		r.log.Error("the state was not saved", "err", r.left)
+	}
 	logErr := errors.Join(r.syncer.finish(), r.cfg.Log.Close())
 	for _, err := range []error{netErr, logErr} {
 		if err != nil {
 			r.log.Warn("closing", "err", err)
 		}
 	}
-	select {
-	case <-r.exec.ended:
-	case <-limit.Done():
-		r.left = r.behind()
+	if !awaitClosed(limit, r.exec.ended) {
+		r.left = errors.Join(r.behind(), r.left)
 		r.log.Error("the application is left behind", "err", r.left)
 	}
 	close(r.gone)
+}
+
+// awaitClosed waits until a channel is closed or ctx ends, and reports whether the channel is closed.
+func awaitClosed(ctx context.Context, ch <-chan struct{}) bool {
+	select {
+	case <-ch:
+	case <-ctx.Done():
+	}
+	select {
+	case <-ch:
+		return true
+	default:
+		return false
+	}
 }
 
 // behind says that the application did not return.
@@ -142,7 +162,9 @@ func (r *Replica) behind() error {
 }
 
 // Close stops the replica and waits until all its goroutines have ended and the log is closed. It returns what had
-// stopped the replica before, or nil. What was acknowledged is in the log by then.
+// stopped the replica before, or nil. What was acknowledged is in the log by then. If the log is compacted, Close reads
+// the newest snapshot, and writes a new one if none is whole. That takes as long as the state is large, and Close
+// returns an error if it fails.
 //
 // Close waits for the one call of the application that is under way, but no longer than 10 seconds: it may never
 // return, if it waits for whoever calls Close. Then the error matches ErrApplication, all but that call has ended, and
@@ -181,6 +203,7 @@ const (
 	inServer   room = "server"
 	inExecutor room = "executor"
 	inExchange room = "exchange"
+	inScrub    room = "scrub"
 )
 
 // enlist notes that the goroutine is the replica's own, and marks it for within.

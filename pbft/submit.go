@@ -83,7 +83,7 @@ func (r *Replica) Submit(ctx context.Context, op []byte) ([]byte, error) {
 	s := r.own
 	t, awaited, ch, err := s.issue(ctx)
 	if err != nil {
-		return nil, err
+		return nil, r.blameQuorum(ctx, err)
 	}
 	if err := s.send(ctx, message.Request{Session: t.session, Number: t.number, Awaited: awaited, Op: own}); err != nil {
 		s.withdraw(t)
@@ -93,9 +93,7 @@ func (r *Replica) Submit(ctx context.Context, op []byte) ([]byte, error) {
 	case o := <-ch:
 		return s.conclude(t, ch, o)
 	case <-ctx.Done():
-		if err = ctx.Err(); r.spare.Load() < 0 {
-			err = fmt.Errorf("%w: %w", ErrNoQuorum, err)
-		}
+		err = r.blameQuorum(ctx, ctx.Err())
 	case <-r.done: // waiting for r.gone could be a deadlock, because the application may wait for the caller
 		err = r.Err()
 	}

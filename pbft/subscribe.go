@@ -93,8 +93,8 @@ func (r *Replica) proven(from message.Point) ([]*Proven, error) {
 		if err == nil {
 			return prove(blocks, end, nil, stable), nil
 		}
-		if !errors.Is(err, ErrTruncated) {
-			return nil, err
+		if isLost(err) || !errors.Is(err, ErrTruncated) {
+			return nil, r.history.checkLost(from.Seq, err)
 		}
 	}
 	cert := r.syncer.proof.Load()

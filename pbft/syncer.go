@@ -39,7 +39,8 @@ type syncer struct {
 	times   syncTimes
 	busy    *replies // to requests that there is no room for
 	cutting logCut
-	sound   bool // it has ended, and not because the log failed or panicked
+	first   uint64 // the first block, as the log has it
+	sound   bool   // it has ended, and not because the log failed or panicked
 }
 
 // queueMax bounds the outputs that wait for the disk; then the loop waits, and with it the inbox.
@@ -95,9 +96,6 @@ func (s *syncer) putProgram(name string, again uint64) {
 
 // cut has the log forget the blocks below first (spec C5).
 func (s *syncer) cut(first message.Seq) {
-	if first <= message.Seq(s.r.history.first.Load()) {
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.keep = first
@@ -202,7 +200,7 @@ func (s *syncer) flush() {
 // persist writes outputs and session tables to the log, and syncs it if that is asked for.
 func (s *syncer) persist(batch []core.Output, tables []storage.Record, sync bool) error {
 	start := s.r.clock.Now()
-	recs := append(s.results.take(), tables...)
+	recs := s.appendFirst(append(s.results.take(), tables...))
 	if diverged := new(core.DivergedError); errors.As(batch[len(batch)-1].Fault, &diverged) {
 		recs = append(recs, storage.Record{Slot: slotProgram}) // what it told clients was wrong: another may say something else (spec X9)
 	}

@@ -55,6 +55,7 @@ func syncing(t *testing.T, app Application, test func(s *syncer, log *gatedLog, 
 		r, _ := unstarted(t)
 		r.cfg.Self, r.cfg.Log, r.cfg.Application, r.members, r.clock, r.net = 0, log, app, members, clock.System(), out
 		r.syncer = newSyncer(r)
+		r.history = &history{}
 		r.exec, r.server = newExecutor(r), newServer(r)
 		r.syncer.start(new(core.Restored))
 		ended := make(chan error, 1)

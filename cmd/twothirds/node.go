@@ -88,6 +88,7 @@ func runNode(n *setup.Node, cfg pbft.Config) error {
 		running = false
 		store, err := kv.New(kv.Config{})
 		cfg.Application = store
+		cfg.Scratch = func() (pbft.Application, error) { return kv.New(kv.Config{}) }
 		return cfg, err
 	}
 	err := n.Run(ctx, configure, func(*pbft.Replica) { running = true }, setup.Flags)

@@ -99,14 +99,15 @@ func (d *Disk) choose() Plan {
 	})
 	slices.SortStableFunc(options, d.compare)
 	slices.SortStableFunc(blocked, d.compare)
+	best := Plan{Refusal: Unresumable} // it gets as far as the empty state, once its own is discarded
+	if len(options) > 0 {
+		best = options[0]
+	}
 	// Peers have the same bytes, so a download cannot make up for a snapshot that does not restore.
-	if len(blocked) > 0 && (len(options) == 0 || d.progress(blocked[0]) > d.progress(options[0])) {
+	if len(blocked) > 0 && d.progress(blocked[0]) > d.progress(best) {
 		return Plan{Refusal: Unrestorable, Snapshot: blocked[0].Snapshot}
 	}
-	if len(options) == 0 {
-		return Plan{Refusal: Unresumable}
-	}
-	return options[0]
+	return best
 }
 
 // options returns every state that is on the disk.

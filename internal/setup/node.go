@@ -25,6 +25,8 @@ type NodeFile struct {
 	TimeoutMin time.Duration `toml:"timeout_min" comment:"lower bound of the view timeout; 0s = default"`
 	Alone      bool          `toml:"upgrade_without_others,omitempty" comment:"the next version of the application need not wait for members that do not play it"`
 	Again      uint64        `toml:"again,omitzero" comment:"how often a wrong application was mended on all replicas; raise it when an error says so"`
+	Accept     uint64        `toml:"accept_snapshot,omitzero" comment:"the snapshot with which the generation again begins; set it when an error says so"`
+	SkipTest   bool          `toml:"skip_snapshot_test,omitempty" comment:"do not test snapshots by restoring them, which holds the state in memory twice"`
 }
 
 var nodeRules = files.Rules{

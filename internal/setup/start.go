@@ -64,19 +64,24 @@ func (n *Node) Start(cfg pbft.Config, say Words) (*pbft.Replica, error) {
 }
 
 // Run runs the replica until ctx ends or it stops for good, and returns why. It starts it again whenever it has fetched
-// a state, each time with what configure returns. running is told of each replica that runs, unless it is nil.
+// a state or set a snapshot aside, each time with what configure returns. running is told of each replica that
+// runs, unless it is nil.
 func (n *Node) Run(ctx context.Context, configure func() (pbft.Config, error), running func(*pbft.Replica), say Words) error {
-	for started := false; ; started = true {
+	for started := false; ; {
 		cfg, err := configure()
 		if err != nil {
 			return err
 		}
 		cfg.Context, cfg.Bootstrap, cfg.Learn = ctx, cfg.Bootstrap && !started, cfg.Learn && !started
 		r, err := n.Start(cfg, say)
+		if errors.Is(err, pbft.ErrStartAgain) && ctx.Err() == nil {
+			cmp.Or(cfg.Logger, slog.Default()).Error("the replica starts again without a snapshot that does not restore", "err", err)
+			continue
+		}
 		if err != nil {
 			return err
 		}
-		if running != nil {
+		if started = true; running != nil {
 			running(r)
 		}
 		select {
@@ -103,6 +108,9 @@ func (n *Node) start(cfg pbft.Config) (*pbft.Replica, error) {
 	cfg.UpgradeWithoutOthers = cfg.UpgradeWithoutOthers || n.Says.Alone
 	if cfg.Again = max(cfg.Again, n.Says.Again); cfg.Corrections == nil {
 		cfg.Corrections = &lateFile{path: filepath.Join(filepath.Dir(n.File), fmt.Sprintf("corrections-%d.txt", cfg.Again))}
+	}
+	if cfg.AcceptSnapshot = cmp.Or(cfg.AcceptSnapshot, message.Seq(n.Says.Accept)); n.Says.SkipTest {
+		cfg.Scratch = nil
 	}
 	if cfg.Log == nil {
 		log, err := n.openLog(cfg.Bootstrap || cfg.Learn)
@@ -152,7 +160,7 @@ func (n *Node) listen(key, address string) (net.Listener, error) {
 // is new is for package pbft to say.
 func (n *Node) openLog(create bool) (storage.Log, error) {
 	dir := string(n.Says.Log)
-	log, err := wal.Open(dir, wal.Options{})
+	log, err := wal.Open(dir, wal.Options{SkipDamaged: true})
 	if create && errors.Is(err, storage.ErrNotExist) {
 		log, err = wal.Create(dir, wal.Options{})
 	}

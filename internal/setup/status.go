@@ -54,12 +54,13 @@ type Peer struct {
 
 // Room is what the page shows of log and snapshots.
 type Room struct {
-	First     uint64    `json:"first"`     // block from which on the log has all
-	Log       uint64    `json:"log"`       // bytes
-	Snapshots uint64    `json:"snapshots"` // bytes
-	Floor     string    `json:"floor"`     // why the log does not begin later
-	Differ    string    `json:"differ,omitempty"`
-	Fetching  *Fetching `json:"fetching,omitempty"`
+	First        uint64    `json:"first"`     // block from which on the log has all
+	Log          uint64    `json:"log"`       // bytes
+	Snapshots    uint64    `json:"snapshots"` // bytes
+	Floor        string    `json:"floor"`     // why the log does not begin later
+	Differ       string    `json:"differ,omitempty"`
+	Unrestorable string    `json:"unrestorable,omitempty"`
+	Fetching     *Fetching `json:"fetching,omitempty"`
 }
 
 // Fetching is what the page shows of a state that is being fetched.
@@ -72,7 +73,7 @@ type Fetching struct {
 }
 
 func makeRoom(s *pbft.Room) *Room {
-	r := &Room{First: uint64(s.First), Log: s.Log, Snapshots: s.Snapshots, Floor: s.Floor, Differ: s.Differ}
+	r := &Room{First: uint64(s.First), Log: s.Log, Snapshots: s.Snapshots, Floor: s.Floor, Differ: s.Differ, Unrestorable: s.Unrestorable}
 	if f := s.Fetching; f != nil {
 		r.Fetching = &Fetching{Block: uint64(f.Seq), Bytes: f.Bytes, Of: f.Of, Rate: f.Rate, Left: f.Left.String()}
 	}

@@ -1,0 +1,200 @@
+package pbft
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
+	"github.com/twothirds-bft/twothirds/pbft/snapshot"
+)
+
+// snapshotFile is an open snapshot that was read to its end without an error.
+type snapshotFile struct {
+	*snapshot.Snapshot
+
+	table  []byte    // the session table
+	offers []byte    // the versions that the members support
+	app    io.Reader // the application's stream
+}
+
+// open opens a snapshot and reads all of it first, so that the application never gets a part of a damaged one.
+func (s *snapshotFiles) open(seq message.Seq) (f *snapshotFile, err error) {
+	file, err := snapshot.Open(s.files, seq)
+	if err != nil {
+		return nil, err
+	}
+	f = &snapshotFile{Snapshot: file, app: file.Reader()}
+	_, err = io.Copy(unlessStopped{io.Discard, s}, file.Reader())
+	for _, section := range []*[]byte{&f.table, &f.offers} {
+		if err == nil {
+			*section, err = readSection(f.app, file.Size)
+		}
+	}
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return f, nil
+}
+
+// readSection reads one of the sections before the application's stream. Each begins with its length.
+func readSection(r io.Reader, most uint64) ([]byte, error) {
+	var size [4]byte
+	if _, err := io.ReadFull(r, size[:]); err != nil {
+		return nil, err
+	}
+	b := make([]byte, min(uint64(binary.BigEndian.Uint32(size[:])), most))
+	_, err := io.ReadFull(r, b)
+	return b, err
+}
+
+// restoreSnapshot restores the application and the session table from the plan's snapshot.
+func (s *startup) restoreSnapshot() error {
+	chosen, x := s.plan.Snapshot, s.exec
+	restore := s.restoreFile
+	if chosen.InLog {
+		restore = s.restoreLogged
+	}
+	if err := restore(chosen.Seq); err != nil {
+		return err
+	}
+	x.restored = chosen.Seq
+	if outdated := chosen.Again < s.cfg.Again; !chosen.Confirmed && (outdated || !chosen.Certified) {
+		s.unconfirmed = unconfirmedStart{snapshot: chosen.Seq, until: s.plan.Low + 2*s.cfg.Genesis.Interval, outdated: outdated}
+	}
+	if chosen.Seq%s.cfg.Genesis.Interval == 0 {
+		if x.checkpointState = x.lastState.Load().digest; chosen.Seq > s.plan.Low {
+			s.res.Passed = []core.Executed{{Seq: chosen.Seq, State: x.checkpointState, Clients: x.table.Digest()}}
+		}
+	}
+	if app, ok := s.cfg.Application.(Durable); ok {
+		return s.adopt(app)
+	}
+	return nil
+}
+
+func (s *startup) restoreFile(seq message.Seq) error {
+	files := s.exec.snapshots
+	f, err := files.open(seq)
+	if recovery.IsDamage(err) {
+		logLost(s.log, seq, err)
+		s.disk.setCondition(s.plan.Snapshot, recovery.Damaged)
+		return errReplan
+	}
+	if err != nil {
+		return fmt.Errorf("pbft: read the snapshot of block %d: %w", seq, err)
+	}
+	defer f.Close()
+	table, err := session.Restore(s.exec.table.Config(), f.table)
+	if err == nil {
+		err = table.FollowOffers(s.members, f.offers)
+	}
+	if err != nil {
+		return fmt.Errorf("pbft: session table %d: %w", seq, err)
+	}
+	s.exec.table, s.exec.seq = table, seq
+	err = s.restoreState(f.app, f.State, func() error { return files.files.WriteNote(&f.Manifest, recovery.NotRestored) })
+	if known := s.disk.file(seq); err == nil && !s.plan.Accept && !known.Restores {
+		known.Restores = true
+		_ = files.files.WriteNote(&f.Manifest, recovery.Restored) // without the note it is only checked once more
+	}
+	return err
+}
+
+func (s *startup) restoreLogged(seq message.Seq) error {
+	state, stream, err := s.loggedSnapshot(seq)
+	if err == nil {
+		err = s.loadTable(seq)
+	}
+	if err != nil {
+		return err
+	}
+	return s.restoreState(stream, state, func() error { s.disk.dropTable(seq); return s.saveTables() })
+}
+
+// loadTable loads the session table after a block from the log.
+func (s *startup) loadTable(seq message.Seq) error {
+	if seq == 0 {
+		s.exec.table, s.exec.seq = session.New(s.exec.table.Config()), 0
+		return s.exec.table.Follow(s.members, nil)
+	}
+	table, err := s.loggedTable(seq)
+	var offers [][]byte
+	if err == nil {
+		offers, err = s.cfg.Log.Entries(uint64(seq), entryOffers)
+	}
+	if n := len(offers); n > 0 {
+		err = table.FollowOffers(s.members, offers[n-1][1:])
+	} else if err == nil { // an earlier release wrote it, which did not compact its log
+		err = table.Follow(s.members, s.openings(&s.res))
+	}
+	if err != nil {
+		return fmt.Errorf("pbft: session table %d: %w", seq, err)
+	}
+	s.exec.table, s.exec.seq = table, seq
+	return nil
+}
+
+// restoreState has the application restore the plan's snapshot, and checks that the result has the digest state. If it
+// has not, setAside is called to keep later starts from choosing that snapshot.
+func (s *startup) restoreState(stream io.Reader, state Digest, setAside func() error) error {
+	seq := s.plan.Base
+	if err := s.exec.playable(seq, true); err != nil {
+		return err
+	}
+	var got Digest
+	err := s.exec.callFallible(fmt.Sprintf("restore of snapshot %d", seq), func() error { return s.cfg.Application.(Snapshotter).Restore(stream) })
+	if err == nil {
+		got, err = s.exec.digest()
+	}
+	switch {
+	case err == nil && got == state:
+		return nil
+	case err == nil && s.plan.Accept:
+		s.log.Warn("accepted a snapshot that restores to another state than it was taken of", "block", seq, "taken", state, "restored", got)
+		return nil
+	case err == nil:
+		err = unfaithful(seq, got, state)
+	case s.plan.Accept || s.interrupted() != nil:
+		return err
+	}
+	if failed := setAside(); failed != nil {
+		return errors.Join(err, failed)
+	}
+	s.disk.setCondition(s.plan.Snapshot, recovery.Unfaithful)
+	next, failed := s.decide()
+	if !s.plan.Snapshot.InLog && (s.retried || next.Refusal == recovery.Unrestorable) {
+		return &RestoreError{Seq: seq, Again: s.cfg.Again + 1, Cause: err}
+	}
+	return errors.Join(err, ErrStartAgain, failed)
+}
+
+// unfaithful returns the error for a snapshot that restores to the digest got and was taken of the state want.
+func unfaithful(seq message.Seq, got, want Digest) error {
+	return fmt.Errorf("%w: snapshot %d restores to %v, it was taken of %v; its bytes are as they were written, "+
+		"so the fault is in the application's Snapshot, Restore or Digest and not in the disk", ErrApplication, seq, got, want)
+}
+
+// unconfirmedStart describes a start from a snapshot whose state no quorum has confirmed. It is zero after others.
+type unconfirmedStart struct {
+	snapshot message.Seq
+	until    message.Seq // the last checkpoint that could be the first to show a difference
+	outdated bool        // the snapshot is of an earlier recovery generation
+}
+
+// explainDivergence adds advice to an error about differing states if the snapshot of the start may be the cause.
+func (r *Replica) explainDivergence(err error) error {
+	u := r.unconfirmed
+	if e, ok := errors.AsType[*core.DivergedError](err); ok && e.Seq <= u.until {
+		return fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot)
+	}
+	if _, ok := errors.AsType[*core.NondeterministicError](err); ok && u.outdated {
+		return fmt.Errorf("%w. This replica began from the snapshot of block %d, which the earlier application made. If the replicas name different blocks, "+
+			"also set accept_snapshot (Config.AcceptSnapshot) to the highest of them on every replica", err, u.snapshot)
+	}
+	return err
+}

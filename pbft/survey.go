@@ -1,0 +1,187 @@
+package pbft
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
+)
+
+// survey describes the disk of a starting replica for package recovery. The first description is cheap: it believes
+// what the log says about its own extent, and reads no snapshot to its end. It is corrected as the start learns more.
+type survey struct {
+	recovery.Disk
+
+	r       *Replica
+	log     *core.Restored  // the states in the log, and the blocks above its stable checkpoint
+	files   []recovery.File // the snapshots in files
+	tables  []message.Seq   // the blocks after which the log has a session table
+	claimed message.Seq     // the first block, according to the log
+	walked  bool            // Gaps rests on reading the whole chain
+}
+
+func newSurvey(r *Replica, log *core.Restored) (*survey, error) {
+	s := &survey{r: r, log: log, tables: loggedTables(r.cfg.Log), claimed: r.history.claimed()}
+	s.Interval, s.Stable, s.Decided = r.cfg.Genesis.Interval, log.State.Low.Seq, s.top().Seq
+	s.Again, s.LoggedAgain, s.Accept = r.cfg.Again, r.loggedAgain(), r.cfg.AcceptSnapshot
+	_, s.App.Restores = r.cfg.Application.(Snapshotter)
+	if err := errors.Join(s.findApplication(), s.findFiles()); err != nil {
+		return nil, err
+	}
+	if r.history.damaged(r.log) || message.Seq(r.cfg.Log.First()) > s.claimed {
+		return s, s.walk()
+	}
+	gaps, err := r.history.gaps(s.top(), max(s.Stable, s.claimed-1))
+	if s.Gaps = gaps; s.claimed > 1 {
+		s.Gaps = slices.Insert(gaps, 0, recovery.Range{First: 1, Last: s.claimed - 1})
+	}
+	return s, err
+}
+
+// top returns the newest block that the log shows as decided.
+func (s *survey) top() message.Point {
+	if c := s.log.Commit; c != nil && c.Seq > s.log.State.Low.Seq {
+		return c.Point()
+	}
+	return s.log.State.Low
+}
+
+// walk finds out which blocks and session tables the log really has.
+func (s *survey) walk() (err error) {
+	s.walked = true
+	for _, seq := range slices.Clone(s.tables) {
+		if _, err := s.r.loggedTable(seq); err != nil {
+			s.dropTable(seq)
+		}
+	}
+	s.Gaps, err = s.r.history.gaps(s.top(), 0)
+	return err
+}
+
+// findApplication finds the state of a durable application, or the snapshots that another one has in the log.
+func (s *survey) findApplication() (err error) {
+	app, durable := s.r.cfg.Application.(Durable)
+	if !durable {
+		for _, seq := range s.tables {
+			s.Snapshots = append(s.Snapshots, s.describeLogged(seq))
+		}
+		return nil
+	}
+	if s.App.Applied, err = s.r.exec.durable(app); s.App.Applied == 0 {
+		s.tables = nil // they belong to a state that was discarded
+	}
+	// The application may have forgotten the results up to any table that its durable state has passed.
+	newest := message.Seq(0)
+	for _, seq := range s.tables {
+		if seq <= s.App.Applied {
+			newest = max(newest, seq)
+		}
+	}
+	s.App.Tables = []message.Seq{newest}
+	return err
+}
+
+// describeLogged describes a snapshot in the log itself, where logs without files and earlier releases keep them.
+func (s *survey) describeLogged(seq message.Seq) recovery.Snapshot {
+	found := recovery.Snapshot{Seq: seq, Again: s.LoggedAgain, InLog: true, Condition: recovery.Wrong}
+	cert := s.r.history.certificate(seq)
+	if cert == nil {
+		return found
+	}
+	table, tableErr := s.r.loggedTable(seq)
+	state, _, err := s.r.loggedSnapshot(seq)
+	if tableErr == nil && err == nil {
+		found.Condition = recovery.Whole
+		found.Confirm(cert, state, table.Digest(), s.Again)
+	}
+	return found
+}
+
+// findFiles finds the snapshots in files, and logs those that cannot be used.
+func (s *survey) findFiles() (err error) {
+	if s.r.exec.snapshots == nil {
+		return nil
+	}
+	if s.files, err = s.r.exec.snapshots.files.Survey(s.r.history.certificate, s.Again); err != nil {
+		return fmt.Errorf("pbft: read the snapshots: %w", err)
+	}
+	for i := range s.files {
+		f := &s.files[i]
+		if s.Snapshots = append(s.Snapshots, f.Snapshot); f.Condition == recovery.Damaged {
+			logLost(s.r.log, f.Seq, f.Problem)
+		}
+	}
+	return nil
+}
+
+// file returns the snapshot file of a block, or nil.
+func (s *survey) file(seq message.Seq) *recovery.File {
+	if i := slices.IndexFunc(s.files, func(f recovery.File) bool { return f.Seq == seq }); i >= 0 {
+		return &s.files[i]
+	}
+	return nil
+}
+
+// setCondition corrects the condition of a snapshot.
+func (s *survey) setCondition(snapshot recovery.Snapshot, c recovery.Condition) {
+	s.Snapshots[slices.Index(s.Snapshots, snapshot)].Condition = c
+}
+
+// dropTable notes that the session table after a block is of no use.
+func (s *survey) dropTable(seq message.Seq) {
+	is := func(t message.Seq) bool { return t == seq }
+	s.tables, s.App.Tables = slices.DeleteFunc(s.tables, is), slices.DeleteFunc(s.App.Tables, is)
+}
+
+// point returns the chain digest of a decided block, if a certificate, a snapshot or the next block names it.
+func (s *survey) point(seq message.Seq) (message.Point, bool) {
+	if seq == 0 {
+		return s.r.root, true
+	}
+	if cert := s.r.history.certificate(seq); cert != nil {
+		return cert.Point(), true
+	}
+	if f := s.file(seq); f != nil && f.Manifest != nil {
+		return f.Manifest.Point, true
+	}
+	if c := s.log.Commit; c != nil && c.Seq == seq {
+		return c.Point(), true
+	} else if c != nil && c.Seq > seq {
+		if blocks, err := s.r.history.tail(message.Point{Seq: seq}, c); err == nil {
+			return message.Point{Seq: seq, Chain: blocks[0].Parent}, true
+		}
+	}
+	return message.Point{}, false
+}
+
+// loggedTable reads the session table after a block from the log. It does not know the members' offers yet.
+func (r *Replica) loggedTable(seq message.Seq) (*session.Table, error) {
+	entries, err := r.cfg.Log.Entries(uint64(seq))
+	if err != nil {
+		return nil, unread(seq, err)
+	}
+	return session.Restore(r.exec.table.Config(), bytes.Join(newest(entries, entrySessions), nil))
+}
+
+// loggedSnapshot returns the digest and the stream of a snapshot in the log.
+func (r *Replica) loggedSnapshot(seq message.Seq) (state Digest, stream io.Reader, err error) {
+	entries, err := r.cfg.Log.Entries(uint64(seq))
+	if err != nil {
+		return state, nil, unread(seq, err)
+	}
+	var chunks []io.Reader
+	for _, c := range newest(entries, entrySnapshot) {
+		chunks = append(chunks, bytes.NewReader(c))
+	}
+	stream = io.MultiReader(chunks...)
+	if _, err := io.ReadFull(stream, state[:]); err != nil {
+		return state, nil, fmt.Errorf("pbft: snapshot %d in the log: %w", seq, err)
+	}
+	return state, stream, nil
+}
