@@ -132,9 +132,10 @@ func TestFailedSyncInWrite(t *testing.T) {
 	file, err := log.CreateFile("long")
 	require.NoError(t, err)
 	d.FailSync(syscall.EIO)
-	for err == nil {
-		_, err = file.Write(make([]byte, 100_000))
-	}
+	_, err = file.Write(make([]byte, fileSyncBytes))
+	require.NoError(t, err)
+	_, err = file.Write([]byte{1})
+	require.ErrorIs(t, err, syscall.EIO)
 	require.ErrorIs(t, file.Commit(), syscall.EIO)
 	require.NoError(t, errors.Join(file.Close(), log.Close()))
 }
