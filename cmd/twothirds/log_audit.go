@@ -145,7 +145,7 @@ func (a *audit) end() {
 	for _, d := range a.skipped {
 		switch {
 		case d.before > 0 && d.before <= a.whole:
-			a.note(remark, "%s; this no longer matters, because the log begins at block %d", d.text, a.whole)
+			a.note(remark, "%s; this is below block %d, the first one that the log claims to hold", d.text, a.whole)
 		case d.before > d.after+1 && d.before <= a.chain.top.Seq+1 && !a.chain.lacksAny(d.after+1, d.before-1):
 			a.note(remark, "%s; this no longer matters, because the replica has refetched %s", d.text, blockRange(d.after+1, d.before-1))
 		default: // even if no block is lost, the record may have held results or a certificate

@@ -21,28 +21,39 @@ type startup struct {
 func (a *audit) planStart(snapshots []recovery.Snapshot) *startup {
 	s := &startup{disk: recovery.Disk{
 		Stable: a.stable, Decided: a.chain.top.Seq, Gaps: a.chain.gaps(a.whole), Snapshots: snapshots,
-		App: recovery.App{Restores: true}, Again: a.again(), LoggedAgain: a.loggedAgain,
+		App: recovery.App{Restores: true}, Again: a.again(), LoggedAgain: a.loggedAgain, Accept: a.log.Accept,
 	}}
 	d := &s.disk
 	if a.log.Genesis != nil {
 		d.Interval = a.log.Genesis.Interval
 	}
-	tables := []message.Seq{0}
+	a.describeTables(s)
+	// A start relies on blocks below the first one that the log claims only if it has a reason to read the whole chain.
+	s.plan = recovery.Decide(*d)
+	if len(a.skipped) > 0 || a.first > max(a.whole, 1) || s.plan.Refusal != 0 || s.plan.Missing != (recovery.Range{}) {
+		d.Gaps = a.chain.gaps(0)
+		s.plan = recovery.Decide(*d)
+	}
+	return s
+}
+
+// describeTables adds what the session tables in the log stand for: snapshots in the log, or a durable application.
+func (a *audit) describeTables(s *startup) {
+	d := &s.disk
+	s.durable = len(a.tables) > 0
 	for _, seq := range a.tables {
-		if !a.saved[seq].table {
-			continue
-		}
-		if !a.saved[seq].snapshot {
-			tables, s.durable = append(tables, seq), true
-		} else if cert := a.certs[seq]; cert != nil {
+		saved, cert := a.saved[seq], a.certs[seq]
+		if s.durable = s.durable && !saved.snapshot; saved.snapshot && saved.table && cert != nil {
 			d.Snapshots = append(d.Snapshots, recovery.Snapshot{Seq: seq, Confirmed: cert.Again() >= d.Again, Again: d.LoggedAgain, InLog: true})
 		}
 	}
-	if s.durable && d.Again == d.LoggedAgain {
-		d.App.Applied, d.App.Tables = max(d.Stable, slices.Max(tables)), tables
+	if !s.durable || d.Again > d.LoggedAgain {
+		return
 	}
-	s.plan = recovery.Decide(*d)
-	return s
+	newest := slices.Max(a.tables)
+	if d.App.Applied = max(d.Stable, newest); a.saved[newest].table {
+		d.App.Tables = []message.Seq{newest}
+	}
 }
 
 // judgeStart notes what keeps the replica from starting with its own data alone.
@@ -54,11 +65,11 @@ func (a *audit) judgeStart(s *startup) {
 	for _, gap := range s.disk.Gaps {
 		needed := gap.Last > s.plan.Base
 		switch compacted := gap.Last < a.whole; {
-		case compacted && needed:
-			a.note(faulty, "the log begins at block %d, and no usable snapshot reaches that far", a.whole)
-		case compacted, needed && gap.First > a.stable: // a replica may learn of a decision before it has the block
+		case compacted && needed && gap.First == 1:
+			a.note(faulty, "the log begins at block %d, and no usable snapshot reaches that far", gap.Last+1)
+		case compacted && !needed, needed && gap.First > a.stable: // a replica may learn of a decision before it has the block
 		case needed:
-			a.note(faulty, "the decided chain has a gap: %s", blockRange(max(gap.First, a.whole), gap.Last))
+			a.note(faulty, "the decided chain has a gap: %s", blockRange(max(gap.First, s.plan.Base+1), gap.Last))
 		default:
 			a.note(remark, "the log lacks %s, which a start does not need", blockRange(max(gap.First, a.whole), gap.Last))
 		}
@@ -74,8 +85,8 @@ func (s *startup) refusal() string {
 		recovery.Unresumable: "the log lacks what is needed to resume from the application's own state, and no snapshot can replace that state; " +
 			"discard it, and the replica fetches what it needs",
 		recovery.Unrestorable: fmt.Sprintf("the replica needs the snapshot of block %d, which the application did not restore faithfully; "+
-			"the fault is in its Snapshot, Restore or Digest and not in the disk, so start a program that fixes it", seq),
-		recovery.NotHere: fmt.Sprintf("the accepted snapshot of block %d is not usable on this disk; copy its files from another replica", seq),
+			"the fault is in its Snapshot, Restore or Digest and not in the disk. A start tries the snapshot once more, in case that has been fixed", seq),
+		recovery.NotHere: fmt.Sprintf("there is no usable snapshot of block %d, which accept_snapshot names; copy its files from another replica", seq),
 	}[s.plan.Refusal]
 }
 

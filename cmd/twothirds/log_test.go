@@ -39,6 +39,10 @@ func TestLog(t *testing.T) {
 			for line := range strings.Lines(d.Input) {
 				editLog(t, filepath.Join(whole, "replica1/log"), strings.Fields(line))
 			}
+		case "append": // FILE, then lines
+			text, err := os.ReadFile(words[0])
+			require.NoError(t, err)
+			require.NoError(t, os.WriteFile(words[0], append(text, strings.TrimPrefix(d.Input, words[0])...), 0o600))
 		case "remove":
 			require.NoError(t, os.RemoveAll(words[0]))
 		case "rename":

@@ -19,8 +19,9 @@ type FoundLog struct {
 	Dir  string
 	Node string // the node.toml that names the log, "" if there is none
 	Self *message.ReplicaID
-	// Again is the recovery generation that the node.toml sets.
-	Again uint64
+	// Again and Accept are the recovery generation and the accepted snapshot that the node.toml sets.
+	Again  uint64
+	Accept message.Seq
 	// Genesis is that of the node.toml. If it is nil, Without says why.
 	Genesis *message.Genesis
 	Without error
@@ -64,7 +65,7 @@ func logOf(node string) (*FoundLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &FoundLog{Dir: string(says.Log), Node: node, Again: says.Again}
+	l := &FoundLog{Dir: string(says.Log), Node: node, Again: says.Again, Accept: message.Seq(says.Accept)}
 	if about.Has("self") {
 		l.Self = new(message.ReplicaID(says.Self))
 	}
