@@ -222,4 +222,7 @@ var all = []Bug{
 	{ID: "M156", Class: Easy, Layer: Fence, Rule: "X3", What: "a former holder of a lock is let in"},
 	{ID: "M157", Class: Easy, Layer: Solo, Rule: "C2", What: "replicas of an application are taken for equal if their states are, whatever they answer"},
 	{ID: "M158", Class: Directed, Layer: Client, Rule: "X2", What: "a former primary that was faster gets requests again that it cannot pass on"},
+	{ID: "M159", Class: Medium, Layer: Core, Rule: "R2 V3", What: "a replica signs a VIEW-CHANGE while blocks below its certificate are lost"},
+	{ID: "M160", Class: Medium, Layer: Core, Rule: "R2 N4", What: "a replica repeats its last COMMIT while blocks below it are lost"},
+	{ID: "M161", Class: Directed, Layer: Transfer, Rule: "C6 C7", What: "a snapshot of an earlier recovery generation is fetched"},
 }

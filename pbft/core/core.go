@@ -43,6 +43,7 @@ type Core struct {
 	prepares tally
 	commits  tally
 	pc       *message.PrepareCert // highest held durably
+	lost     bool                 // blocks below pc were lost before this start: see lost.go
 	cc       *message.CommitCert  // highest held
 	wantCC   *message.CommitCert  // proves more than is known here: headers are missing
 
@@ -226,9 +227,9 @@ func (c *Core) Output() Output {
 		c.catchUp()
 	}
 	if c.halted == nil && !c.newcomer {
-		c.signChange()
 		c.propose()
 		c.vote()
+		c.sendWithheld()
 		c.sealCommitCert()
 		c.dispatch()
 		c.saveCommit()

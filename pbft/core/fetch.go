@@ -18,7 +18,7 @@ const (
 	needBase                     // what leads to the base
 	needBodies                   // payloads of the own chain
 	needAhead                    // what peers have decided
-	needReported                 // the blocks of a certificate that an own VIEW-CHANGE or NEW-VIEW lacks
+	needReported                 // the blocks of a certificate that were lost here, or that an own NEW-VIEW lacks
 	needProof                    // a certificate for what is decided here: it cannot be executed without
 	needVotes                    // the chain of a vote
 	needKinds
@@ -86,7 +86,7 @@ func (c *Core) need(k needKind) (need, bool) {
 			return need{message.Fetch{From: head, Bodies: true}, func(i int) bool { return c.peers[i].status.Decided > c.decided.Seq }}, true
 		}
 	case needReported:
-		if n, ok := c.needCertified(); ok && !full {
+		if n, ok := c.needCertified(); ok {
 			return n, true
 		}
 		if m, i := c.unbacked(); m != nil && !full {

@@ -148,16 +148,13 @@ func (c *Core) leave(w message.View, why *message.Leave) {
 		c.persist(Record{Kind: RecordLeave, Message: c.mine.reason()}) // first: a crash may come between
 		c.broadcast(why)
 	}
-	c.signChange()
+	if !c.lost {
+		c.signChange()
+	}
 }
 
-// signChange signs the VIEW-CHANGE for the target view, unless that is done or has to wait for lost blocks (spec V2,
-// R2).
+// signChange signs the VIEW-CHANGE for the target view (spec V2).
 func (c *Core) signChange() {
-	if !c.owesChange() || c.lacksCertified() {
-		return
-	}
-	c.logCertified()
 	vc := &message.ViewChange{Epoch: c.epoch, View: c.target, Rank: message.Rank{Epoch: c.epoch}, Chain: c.cfg.Root.Chain, Signer: c.cfg.Self}
 	vc.Rank.Seq = c.cfg.Root.Seq
 	if c.pc != nil {

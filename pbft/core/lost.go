@@ -2,38 +2,64 @@ package core
 
 import "github.com/twothirds-bft/twothirds/pbft/message"
 
-// A replica whose log was damaged, or that lost its snapshots, may lack blocks below its own highest certificate. It
-// keeps its vote, but it signs no VIEW-CHANGE until it has fetched those blocks again (spec R2). It must not report a
-// lower certificate, which could undo a decision, and a new primary relies on a reporter to hold the blocks (spec V3).
+// A replica whose log was damaged, or that lost its snapshots, may start without blocks below its own highest
+// certificate. It keeps its vote, but it sends no VIEW-CHANGE and repeats no COMMIT until it has fetched those blocks
+// again (spec R2). It must not report a lower certificate, which could undo a decision, and a new primary relies on a
+// reporter to hold the blocks (spec V3).
 
-// lacksCertified reports whether blocks below the highest own certificate are missing.
-func (c *Core) lacksCertified() bool { return c.pc != nil && !c.hasBodies(c.pc.Point()) }
-
-// owesChange reports whether this replica has left its view and has not signed the VIEW-CHANGE for its target yet.
-func (c *Core) owesChange() bool {
-	return c.target > c.view && (c.mine.change == nil || c.mine.change.View < c.target)
+// holds reports whether every block up to p is here with its payload, including the decided ones.
+func (c *Core) holds(p message.Point) bool {
+	return c.held >= min(p.Seq, c.decided.Seq) && c.hasBodies(p)
 }
 
-// needCertified returns the pull for the blocks that hold back a VIEW-CHANGE.
+// lacksCertified reports whether blocks below the highest own certificate are missing and still matter. They no longer
+// do if cc, which may be nil, is of a later view: the own certificate cannot become a base then, and the peers may have
+// dropped its blocks (spec V5).
+func (c *Core) lacksCertified(cc *message.CommitCert) bool {
+	return c.pc != nil && !c.holds(c.pc.Point()) && (cc == nil || cc.View <= c.pc.View)
+}
+
+// needCertified returns the pull for lost blocks. Those that are decided, or lie above the window, come by the ordinary
+// pulls.
 func (c *Core) needCertified() (need, bool) {
-	if !c.owesChange() || !c.lacksCertified() {
+	if !c.lost || c.pc.Seq > c.high() || c.hasBodies(c.pc.Point()) {
 		return need{}, false
 	}
 	want := message.Fetch{From: c.decided, Want: c.pc.Point(), Bodies: true}
 	return need{want, func(i int) bool { return signed(c.pc.Votes, c.members.At(i).ID) }}, true
 }
 
+// sendWithheld sends what had to wait for lost blocks, once they are here again.
+func (c *Core) sendWithheld() {
+	if !c.lost || c.lacksCertified(c.cc) {
+		return
+	}
+	c.lost = false
+	c.logCertified()
+	switch signed := c.mine.change; {
+	case c.target == c.view:
+		if c.mine.commit == nil && c.commit.Seq > c.decided.Seq {
+			c.repeatCommit()
+		}
+	case signed == nil || signed.View < c.target:
+		c.signChange()
+	default:
+		c.repeatChange()
+		c.awaitNewView()
+		c.justify()
+	}
+}
+
 // logCertified makes the blocks below the highest own certificate durable, if they were fetched again.
 func (c *Core) logCertified() {
-	if c.pc == nil {
+	if !c.hasBodies(c.pc.Point()) {
 		return
 	}
 	blocks, _ := c.path(c.pc.Point(), c.decided.Seq)
 	for _, n := range blocks {
-		if !n.logged {
-			c.cover(n)
-			c.log(n)
-			c.countBranches()
-		}
+		c.cover(n)
+		c.log(n)
 	}
+	c.countBranches()
+	c.extendHeld()
 }

@@ -41,6 +41,7 @@ func (c *Core) restore(r Restored) error {
 	if err := c.restoreView(r); err != nil {
 		return err
 	}
+	c.lost = !c.cfg.Learner && c.lacksCertified(r.Commit)
 	c.restoreCheckpoints(r)
 	for _, e := range r.Evidence {
 		c.seen.known[[2]uint32{uint32(e.Culprit), uint32(e.Kind)}] = e
@@ -178,20 +179,16 @@ func (c *Core) resume(r Restored) {
 	switch {
 	case c.target > c.view:
 		c.restartTimers()
-		c.changes.newest[c.self] = c.mine.change
 		for _, l := range c.mine.leaves {
 			c.broadcast(l) // who knows it may have been this replica alone (spec V1)
 		}
-		c.broadcast(c.mine.change)
-		c.sendCert()
+		if !c.lost {
+			c.repeatChange()
+		}
 	case c.primary(c.view) == c.self && !r.Bootstrap && c.n > 1:
 		c.leave(c.view+1, nil)
-	case c.commit.Seq != 0 && c.pc != nil && c.pc.View == c.view && c.pc.Seq >= c.commit.Seq && c.hasBodies(c.commit):
-		// The last COMMIT is repeated, unless low has lifted it or blocks below it are lost.
-		m := &message.Commit{Epoch: c.epoch, View: c.view, Seq: c.commit.Seq, Chain: c.commit.Chain, Signer: c.cfg.Self}
-		c.sign(m)
-		c.broadcast(m)
-		c.mine.commit = m
+	default:
+		c.repeatCommit()
 	}
 	c.writeState(c.hardState())
 	// No PREPARE of this process before the log is new no more, or before what a good end said is taken back.
@@ -200,6 +197,24 @@ func (c *Core) resume(r Restored) {
 		c.resumeEntry(m)
 	}
 	c.progress()
+}
+
+// repeatChange sends the VIEW-CHANGE that was signed before the restart.
+func (c *Core) repeatChange() {
+	c.changes.newest[c.self] = c.mine.change
+	c.broadcast(c.mine.change)
+	c.sendCert()
+}
+
+// repeatCommit signs the last COMMIT of before the restart again, unless low has lifted it or blocks below it are lost.
+func (c *Core) repeatCommit() {
+	if c.commit.Seq == 0 || c.pc == nil || c.pc.View != c.view || c.pc.Seq < c.commit.Seq || !c.holds(c.commit) {
+		return
+	}
+	m := &message.Commit{Epoch: c.epoch, View: c.view, Seq: c.commit.Seq, Chain: c.commit.Chain, Signer: c.cfg.Self}
+	c.sign(m)
+	c.broadcast(m)
+	c.mine.commit = m
 }
 
 // resumeEntry enters a view whose NEW-VIEW was written and the entry was not. That took the place of the one of the

@@ -18,6 +18,8 @@ import (
 var tests = map[string]string{
 	"M47":  "TestAnInstalledStateEndsPrepares",
 	"M137": "TestAReplicaThatFellBackRemembersItsVotes",
+	"M159": "TestViewChangeWaitsForLostBlocks",
+	"M160": "TestCommitWaitsForLostBlocks",
 
 	"M05": "TestCommitFollowsTheCertificate",
 	"M06": "TestCommitsOfTheViewBeforeStillDecide",

@@ -101,7 +101,7 @@ func (c *Core) waiting() string {
 	switch {
 	case c.halted != nil:
 		return "stopped: " + c.halted.Error()
-	case c.owesChange():
+	case c.lost && c.target > c.view:
 		return fmt.Sprintf("lost blocks above %d, without which it cannot ask for view %d", c.held, c.target)
 	case c.target > c.view:
 		return fmt.Sprintf("NEW-VIEW %d from replica %d; VIEW-CHANGEs of power %d of %d held", c.target, p, c.changePower(), c.sys.Quorum())

@@ -160,7 +160,7 @@ func (c *Core) repeatTo(i int, s *message.Status) {
 				c.send(i, l)
 			}
 		}
-		if c.owesChange() {
+		if c.lost {
 			return
 		}
 		c.send(i, o.change)

@@ -56,6 +56,9 @@ func (c *Core) onPrepareCert(i int, m *message.PrepareCert) {
 // justify builds NEW-VIEW for the target view if this replica is its primary and holds enough (spec V3): summaries of
 // quorum power, the own one among them, and the certificate of their highest rank, if its blocks can be had.
 func (c *Core) justify() {
+	if c.lost {
+		return // the own VIEW-CHANGE may have come back in a LEAVE, and must not back its certificate (spec R2)
+	}
 	own := c.changes.newest[c.self]
 	if c.target <= c.view || c.primary(c.target) != c.self || own == nil || own.View != c.target || c.overtaken(c.target) {
 		return

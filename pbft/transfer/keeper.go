@@ -46,6 +46,7 @@ type ownSnapshot struct {
 	Own
 
 	complete bool               // written and read back
+	extra    bool               // made outside the schedule: on request, or for a restart (spec C8)
 	signed   bool               // this replica's vote was handed to the caller, or none is due: only checkpoints get votes
 	votes    []message.Snapshot // the first of each member
 }
@@ -104,7 +105,8 @@ func NewKeeper(cfg KeeperConfig, here []Own, log []Mark) *Keeper {
 		}
 	}
 	for i, s := range here {
-		k.list = append(k.list, &ownSnapshot{Own: s, complete: true, signed: s.Cert != nil || s.Seq%cfg.Interval != 0})
+		local := s.Seq%cfg.Interval != 0
+		k.list = append(k.list, &ownSnapshot{Own: s, complete: true, extra: local, signed: s.Cert != nil || local})
 		k.size, k.next = s.Size, s.Seq+cfg.Every
 		if level := k.divisible(s.Seq); i == 0 || level < k.level {
 			k.level = level // as those were made
@@ -125,8 +127,7 @@ func (k *Keeper) Checkpoint(at Mark) (begin bool) {
 	k.noteLog(at)
 	k.log = at.Bytes
 	need := max(k.size, k.cfg.Least)
-	last := k.newest()
-	certified := last == nil || last.Cert != nil
+	certified := !k.awaitsCertificate()
 	// The level rises during a quiet period. When load returns, the log must not grow until the next multiple comes.
 	for certified && k.level > 0 && at.Bytes-k.lengthAt[k.level] >= max(2*need, 8*k.certifiedAfter) {
 		k.level--
@@ -139,7 +140,7 @@ func (k *Keeper) Checkpoint(at Mark) (begin bool) {
 		return false
 	}
 	since := at.Bytes - k.lengthAtBegin
-	begin = since >= need && at.Seq >= k.next && k.begin(at.Seq)
+	begin = since >= need && at.Seq >= k.next && k.begin(at.Seq, false)
 	switch {
 	case !begin || !certified:
 		k.level = min(k.level+1, k.levelMost())
@@ -150,14 +151,27 @@ func (k *Keeper) Checkpoint(at Mark) (begin bool) {
 }
 
 // begin notes that a snapshot of the state after a block is being written. It reports false if another one is, or if
-// there is one as new already.
-func (k *Keeper) begin(seq message.Seq) bool {
+// there is one as new already. An extra snapshot leaves the schedule as it is. Otherwise a faulty member could put off
+// compaction indefinitely, by asking each replica for a different one.
+func (k *Keeper) begin(seq message.Seq, extra bool) bool {
 	if last := k.newest(); last != nil && (!last.complete || last.Seq >= seq) {
 		return false
 	}
-	k.lengthAtBegin, k.next = k.log, seq+k.cfg.Every
-	k.list = append(k.list, &ownSnapshot{Own: Own{Seq: seq}, signed: seq%k.cfg.Interval != 0})
+	if !extra {
+		k.lengthAtBegin, k.next = k.log, seq+k.cfg.Every
+	}
+	k.list = append(k.list, &ownSnapshot{Own: Own{Seq: seq}, extra: extra, signed: seq%k.cfg.Interval != 0})
 	return true
+}
+
+// awaitsCertificate reports whether a scheduled snapshot is newer than all certified ones.
+func (k *Keeper) awaitsCertificate() bool {
+	for _, s := range slices.Backward(k.list) {
+		if s.Cert != nil || !s.extra {
+			return s.Cert == nil
+		}
+	}
+	return false
 }
 
 // levelMost is the highest level. Where the log is never cut snapshots only make restarts shorter, and are made as
@@ -197,16 +211,18 @@ func (k *Keeper) Failed(seq message.Seq) {
 }
 
 // removeObsolete removes snapshots. It keeps the newest two certified ones, since others may be fetching the older one.
-// Above them it keeps the newest one, the newest one up to the stable checkpoint, with which a restart can begin, and
-// one that is being written.
+// Above them it keeps the newest scheduled one, the newest scheduled one up to the stable checkpoint, with which a
+// restart can begin, the newest extra one, and one that is being written.
 func (k *Keeper) removeObsolete() {
-	certified, complete, begins := 0, 0, false
+	certified, complete, begins, extra := 0, 0, false, false
 	for i := len(k.list) - 1; i >= 0; i-- {
 		s, keep := k.list[i], true
 		switch {
 		case s.Cert != nil:
 			keep = certified < 2
 			certified++
+		case s.complete && s.extra:
+			keep, extra = certified == 0 && !extra, true
 		case s.complete:
 			keep = certified == 0 && (complete == 0 || !begins && s.Seq <= k.stable)
 			complete++

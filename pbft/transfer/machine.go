@@ -50,8 +50,7 @@ type peer struct {
 	nextHolds clock.Instant // when this replica's HOLDS is sent again; zero: at once
 	told      bool          // it has this replica's request for a new snapshot
 
-	requested   message.Seq   // the checkpoint of which it wants a snapshot, or 0
-	nextRequest clock.Instant // its requests are ignored until then
+	request request // its last request for a new snapshot that was honoured
 }
 
 // Outgoing is a message to a member.
@@ -102,7 +101,7 @@ func (m *Machine) peer(id message.ReplicaID) *peer {
 func (m *Machine) Linked(id message.ReplicaID) {
 	if p := m.peer(id); p != nil {
 		m.Unlinked(id)
-		*p = peer{linked: true, requested: p.requested, nextRequest: p.nextRequest}
+		*p = peer{linked: true, request: p.request}
 		m.fetcher.Linked(id)
 	}
 }
@@ -160,7 +159,7 @@ func (m *Machine) Executed(at Mark) (begin bool) {
 	if m.executed = at.Seq; at.Seq%m.cfg.Interval != 0 {
 		return false
 	}
-	return m.makes() && m.keeper.Checkpoint(at) || m.requested(at.Seq) && m.keeper.begin(at.Seq)
+	return m.makes() && m.keeper.Checkpoint(at) || m.requested(at.Seq) && m.keeper.begin(at.Seq, true)
 }
 
 // makes reports whether this replica is configured to make snapshots.
@@ -235,7 +234,7 @@ func (m *Machine) Output(now clock.Instant) Output {
 		m.holds = m.keeper.Holds(m.first)
 	}
 	if len(out.Store) > 0 {
-		m.repair.lost = false
+		m.onCertified()
 	}
 	m.request(now, &out)
 	out.Fill = m.fill()

@@ -20,6 +20,8 @@ type crew struct {
 	members *message.Members
 	now     clock.Instant
 	list    []*hand
+	idle    bool // blocks are filler, so the log hardly grows
+	log     uint64
 }
 
 type hand struct {
@@ -64,9 +66,12 @@ func (c *crew) link(list ...int) {
 
 // execute has some replicas execute the blocks of an interval, which make a checkpoint stable and 8 MiB of log.
 func (c *crew) execute(seq message.Seq, list ...int) {
+	if !c.idle {
+		c.log = uint64(seq) << 16
+	}
 	for _, i := range list {
 		h := c.list[i]
-		if h.Executed(transfer.Mark{Seq: seq, Bytes: uint64(seq) << 16}) {
+		if h.Executed(transfer.Mark{Seq: seq, Bytes: c.log}) {
 			h.here[seq] = true
 			h.Written(seq, stateAt(seq).Root(), 2*snapshot.ChunkBytes)
 		}

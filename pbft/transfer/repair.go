@@ -15,7 +15,8 @@ import (
 
 const (
 	// requestRest is the least time between two requests of one member that are honoured. It grows by a second for each
-	// restBytes of the last snapshot, so that a faulty member cannot keep the others busy writing snapshots.
+	// restBytes of the last snapshot, so that a faulty member cannot keep the others busy writing snapshots. It doubles
+	// with each request until a snapshot is certified, so that such a member cannot prevent that either.
 	requestRest = 5 * clock.Second
 	restBytes   = 4 << 20
 	// backoffMost bounds how often the pause after a request that brought no certificate doubles.
@@ -30,6 +31,13 @@ type repair struct {
 	seq   message.Seq   // the checkpoint that it has asked for, or 0
 	tries int           // requests that brought no certificate
 	next  clock.Instant // when it asks again
+}
+
+// request is a member's request for a new snapshot.
+type request struct {
+	seq   message.Seq   // the checkpoint, or 0
+	at    clock.Instant // when it came
+	count int           // requests of that member that were honoured since a snapshot was last certified
 }
 
 // Filler returns the request of which a filler block consists, to be signed by the primary. No opening can create its
@@ -60,7 +68,7 @@ func (m *Machine) Unsaved() bool {
 
 // BeginLocal reports whether the caller must begin a snapshot of the state after the last executed block, for its own
 // restart. Written or Failed says how that ends.
-func (m *Machine) BeginLocal() bool { return m.Unsaved() && m.keeper.begin(m.executed) }
+func (m *Machine) BeginLocal() bool { return m.Unsaved() && m.keeper.begin(m.executed, true) }
 
 // Snapshots returns the snapshots that this replica relies on, oldest first.
 func (m *Machine) Snapshots() (list []Own) {
@@ -87,17 +95,27 @@ func (m *Machine) rest() clock.Duration {
 
 // onRequest takes a member's request for a snapshot of a checkpoint.
 func (m *Machine) onRequest(p *peer, seq message.Seq, now clock.Instant) {
-	k := m.cfg.Interval
-	if seq%k != 0 || seq+2*k <= m.keeper.stable || seq > m.executed+(leadMost+2)*k || seq == p.requested || now.Before(p.nextRequest) {
+	k, last := m.cfg.Interval, &p.request
+	if seq == 0 || seq%k != 0 || seq > m.executed+(leadMost+2)*k || seq+2*k <= m.keeper.stable || seq == last.seq {
 		return
 	}
-	p.requested, p.nextRequest = seq, now.Add(m.rest())
+	if last.seq == 0 || now.Sub(last.at)>>max(last.count-1, 0) >= m.rest() {
+		*last = request{seq: seq, at: now, count: last.count + 1}
+	}
+}
+
+// onCertified notes that a snapshot of this replica was certified.
+func (m *Machine) onCertified() {
+	m.repair.lost = false
+	for i := range m.peers {
+		m.peers[i].request.count = 0
+	}
 }
 
 // requested reports whether a member, or this replica itself, has asked for a snapshot of a checkpoint.
 func (m *Machine) requested(seq message.Seq) bool {
 	for i := range m.peers {
-		if m.peers[i].requested == seq && m.makes() {
+		if m.peers[i].request.seq == seq && m.makes() {
 			return true
 		}
 	}
@@ -145,7 +163,7 @@ func (m *Machine) request(now clock.Instant, out *Output) {
 func (m *Machine) fill() message.Seq {
 	last := m.repair.seq
 	for i := range m.peers {
-		last = max(last, m.peers[i].requested)
+		last = max(last, m.peers[i].request.seq)
 	}
 	if end := last + 2*m.cfg.Interval; last != 0 && end > m.keeper.stable {
 		return end

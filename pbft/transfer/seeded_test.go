@@ -22,5 +22,6 @@ func TestSeededBugs(t *testing.T) {
 		"M146": "TestAStateIsWrittenOnce",
 		"M147": "TestThoseBehindNeedAStateTogether",
 		"M148": "TestNewerStatesThatOnlyALiarHas",
+		"M161": "TestSnapshotOfAnEarlierGenerationIsNotFetched",
 	})
 }

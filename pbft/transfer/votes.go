@@ -72,7 +72,7 @@ func (k *Keeper) certify(s *ownSnapshot) {
 	if !s.complete || s.Cert != nil || k.power(s, s.Root) < m.Quorums().Weak() {
 		return
 	}
-	if s == k.newest() {
+	if !s.extra && s.Seq+k.cfg.Every == k.next { // the last scheduled one
 		k.certifiedAfter = k.log - k.lengthAtBegin
 	}
 	s.Cert = &message.SnapshotCert{Epoch: m.Epoch(), Seq: s.Seq, Root: s.Root}
