@@ -17,6 +17,7 @@ type executor struct {
 	app         pbft.Application
 	table       *session.Table
 	seq         message.Seq
+	chain       message.Digest    // of block seq
 	outcomes    []session.Outcome // of the current block
 	lastOps     []pbft.Op         // of the last block
 	lastResults [][]byte          // results of ops
@@ -29,7 +30,8 @@ type executor struct {
 
 // snapshot is the state after a block, for restarts.
 type snapshot struct {
-	seq        message.Seq
+	point      message.Point
+	again      uint64 // the recovery generation in which it was made
 	state      message.Digest
 	clients    message.Digest // of the session table
 	app, table []byte
@@ -47,8 +49,13 @@ func (x *executor) snapshot() (*snapshot, error) {
 	if err := app.Snapshot(&buf); err != nil {
 		return nil, err
 	}
-	return &snapshot{seq: x.seq, state: x.digest(), app: buf.Bytes(), table: x.table.AppendSnapshot(nil), mistake: x.mistake}, nil
+	return &snapshot{
+		point: x.point(), state: x.digest(), clients: x.table.Digest(), app: buf.Bytes(), table: x.table.AppendSnapshot(nil), mistake: x.mistake,
+	}, nil
 }
+
+// point returns the last block that was executed.
+func (x *executor) point() message.Point { return message.Point{Seq: x.seq, Chain: x.chain} }
 
 // restore brings a new executor to a snapshot.
 func (x *executor) restore(s *snapshot) (err error) {
@@ -63,7 +70,7 @@ func (x *executor) restore(s *snapshot) (err error) {
 	if err := x.app.(pbft.Snapshotter).Restore(bytes.NewReader(s.app)); err != nil {
 		return err
 	}
-	x.seq, x.mistake = s.seq, s.mistake
+	x.seq, x.chain, x.mistake = s.point.Seq, s.point.Chain, s.mistake
 	if x.digest() != s.state {
 		return fmt.Errorf("restored to state %v, the snapshot was of %v", x.digest(), s.state)
 	}
@@ -83,7 +90,7 @@ func newExecutor(app pbft.Application, sessions int) executor {
 
 // execute applies a block and returns its replies.
 func (x *executor) execute(id message.ReplicaID, cluster message.Digest, d *core.Decided) []message.Reply {
-	x.seq, x.fresh = d.Point.Seq, x.fresh[:0]
+	x.seq, x.chain, x.fresh = d.Point.Seq, d.Point.Chain, x.fresh[:0]
 	reqs := d.Block.Payload.Requests
 	out := make([]message.Reply, len(reqs))
 	run := func(outcomes []session.Outcome) ([][]byte, error) {

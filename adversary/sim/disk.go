@@ -13,8 +13,9 @@ import (
 type disk struct {
 	records []core.Record
 	damaged map[int]bool
-	synced  int // number of records at the last sync
-	proven  int // number of records that a later record shows to be synced
+	lost    map[int]bool // records of blocks that were in a damaged part of the log
+	synced  int          // number of records at the last sync
+	proven  int          // number of records that a later record shows to be synced
 	index   index
 	first   message.Seq // blocks below were removed, but may have been written again since
 	before  int         // number of records when they were removed
@@ -48,7 +49,7 @@ func (d *disk) fresh() bool {
 
 // recover returns what a restart reads.
 func (d *disk) recover(root message.Point) core.Restored {
-	if d.first == 0 {
+	if d.first == 0 && len(d.lost) == 0 {
 		return core.Assemble(d.records, root)
 	}
 	var here []core.Record
@@ -60,9 +61,9 @@ func (d *disk) recover(root message.Point) core.Restored {
 	return core.Assemble(here, root)
 }
 
-// isCut reports whether a record is a block that was removed from the beginning of the log.
+// isCut reports whether a record is a block that was lost, or removed from the beginning of the log.
 func (d *disk) isCut(i int) bool {
-	return i < d.before && d.records[i].Kind == core.RecordBlock && d.records[i].Block.Header.Seq < d.first
+	return d.lost[i] || i < d.before && d.records[i].Kind == core.RecordBlock && d.records[i].Block.Header.Seq < d.first
 }
 
 // index finds blocks by their chain digests, and stable checkpoints. It is extended on demand.
@@ -154,20 +155,14 @@ func proven(r *core.Restored) message.Seq {
 	return r.Commit.Seq
 }
 
-// reachableStable returns the last stable checkpoint that the log reaches from a block, with its certificate, and the
-// blocks up to there. If it reaches none, that is the block itself, with its certificate if there is one.
-func (d *disk) reachableStable(from message.Point) (end message.Point, stable *message.CheckpointCert, blocks []core.RestoredBlock) {
+// stable returns the newest checkpoint certificate of a block, or nil.
+func (d *disk) stable(seq message.Seq) *message.CheckpointCert {
 	for _, m := range slices.Backward(d.indexed().stables) {
-		if m.Seq == from.Seq {
-			stable = m
-		}
-		if m.Seq > from.Seq {
-			if blocks = d.blocksUpTo(m.Point(), from); blocks != nil {
-				return m.Point(), m, blocks
-			}
+		if m.Seq == seq {
+			return m
 		}
 	}
-	return from, stable, nil
+	return nil
 }
 
 // firstBlock returns the first block of those without a gap up to p.

@@ -1,7 +1,12 @@
 package sim
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // takeDue reports whether a fault of a kind is due, and removes the first such fault.
@@ -106,6 +111,7 @@ func (d *disk) cut(h *host, keep int, f DiskFault) bool {
 		return false
 	}
 	d.records = d.records[:keep:keep]
+	maps.DeleteFunc(d.lost, func(i int, _ bool) bool { return i >= keep })
 	d.index = index{}
 	h.reportFault(string(f))
 	return true
@@ -125,8 +131,41 @@ func (d *disk) mount(h *host) bool {
 	if d.takeDue(OldImage, t) {
 		d.cut(h, d.image, OldImage)
 	}
+	if len(d.faults) > 0 && len(d.indexed().blocks) > 0 && d.takeDue(LostBlocks, t) {
+		d.loseBlocks(h)
+	}
 	d.synced, d.proven = len(d.records), len(d.records)
 	return true
+}
+
+// hasLost reports whether blocks were ever lost from the log.
+func (d *disk) hasLost() bool { return len(d.lost) > 0 }
+
+// loseBlocks loses a range of blocks, with the snapshots that the log has of them, and keeps all other records. In half
+// of the cases the range is drawn from the newest blocks, which may not be decided.
+func (d *disk) loseBlocks(h *host) {
+	top := uint64(0)
+	for _, b := range d.indexed().blocks { // order: a maximum
+		top = max(top, uint64(b.Block.Header.Seq))
+	}
+	among := top
+	if h.src.Draw("newest", 2) == 1 {
+		among = min(top, uint64(h.w.sc.Window)+1)
+	}
+	last := top - h.src.Draw("last", among)
+	first := last - h.src.Draw("first", min(last, among))
+	inRange := func(s message.Seq) bool { return first <= uint64(s) && uint64(s) <= last }
+	if d.lost == nil {
+		d.lost = map[int]bool{}
+	}
+	for i, r := range d.records {
+		if r.Kind == core.RecordBlock && inRange(r.Block.Header.Seq) {
+			d.lost[i] = true
+		}
+	}
+	h.snapshots = slices.DeleteFunc(h.snapshots, func(s *snapshot) bool { return inRange(s.point.Seq) })
+	d.index = index{}
+	h.reportFault(string(LostBlocks))
 }
 
 // staleMost is the greatest number of records that a stale read hides.

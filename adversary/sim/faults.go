@@ -137,6 +137,10 @@ const (
 	Slow        DiskFault = "slow"        // syncs take longer between From and To
 	BadState    DiskFault = "bad-state"   // the first start after From that finds two certified states beside the log cannot read the newest one
 	NoStates    DiskFault = "no-states"   // the first start after From finds no states beside the log
+
+	LostBlocks  DiskFault = "lost-blocks"  // the first start after From finds a range of blocks missing from the log, and the hard state intact
+	RottenState DiskFault = "rotten-state" // after From the running replica finds one of two certified snapshots damaged
+	GoneStates  DiskFault = "gone-states"  // after From the running replica finds that all its snapshots were deleted
 )
 
 // Clock says what is wrong with one replica's clocks, before and after Heal. Monotonic time begins anew at each start

@@ -20,7 +20,10 @@ const (
 var harms = map[DiskFault]harm{
 	Slow:        harmless,
 	BadState:    harmless,
+	RottenState: harmless,
 	NoStates:    losesBlocks,
+	GoneStates:  losesBlocks,
+	LostBlocks:  losesBlocks,
 	Rot:         stopsReplica,
 	Misdirected: stopsReplica,
 	SyncError:   stopsReplica,

@@ -64,6 +64,7 @@ type host struct {
 	execQueue       []core.Decided
 	executing       bool
 	mending         mending
+	mayLack         bool // in some life it has started without blocks or snapshots that it had had
 }
 
 func (h *host) config() core.Config {
@@ -166,6 +167,7 @@ func (h *host) turn() {
 	if !h.faulty {
 		h.w.oracle.onTurn(h)
 	}
+	h.proposeFiller()
 	h.handleOutput(h.core.Output())
 	h.deliverEarly()
 	h.runTransfer()
@@ -348,9 +350,7 @@ func (h *host) run(b *core.Decided) (core.Executed, []message.Reply, *snapshot) 
 	e := core.Executed{Seq: b.Point.Seq, State: h.app.stateDigest()}
 	if e.Seq%message.Seq(h.w.sc.Interval) == 0 {
 		e.Clients = h.app.table.Digest()
-		if frozen = h.snapshot(); frozen != nil {
-			frozen.clients = e.Clients
-		}
+		frozen = h.snapshot()
 	}
 	h.w.hashEvent(3, uint64(h.at), uint64(e.Seq), binary.BigEndian.Uint64(e.State[:]))
 	if h.w.watched() {
@@ -362,9 +362,22 @@ func (h *host) run(b *core.Decided) (core.Executed, []message.Reply, *snapshot) 
 	return e, replies, frozen
 }
 
-// snapshot makes a snapshot and keeps the newest two, because a restart may need the older one: the last checkpoint may
-// not be stable yet.
+// snapshot makes a snapshot at a checkpoint and keeps the newest two, because a restart may need the older one: the
+// last checkpoint may not be stable yet.
 func (h *host) snapshot() *snapshot {
+	s := h.freeze()
+	if s == nil {
+		return nil
+	}
+	h.snapshots = append(h.snapshots[max(0, len(h.snapshots)-1):], s)
+	if (int(s.point.Seq)/h.w.sc.Interval+h.at)%4 == 0 {
+		h.replaceExecutor(s)
+	}
+	return s
+}
+
+// freeze returns a snapshot of the state after the last block, or nil if the application makes none.
+func (h *host) freeze() *snapshot {
 	s, err := h.app.snapshot()
 	if err != nil {
 		h.w.fail("app", fmt.Sprintf("replica %d: snapshot at %d: %v", h.at, h.app.seq, err))
@@ -372,15 +385,12 @@ func (h *host) snapshot() *snapshot {
 	if s == nil {
 		return nil
 	}
+	s.again = h.mending.again
 	if h.w.sc.Keep > 0 && h.app.choice != nil { // the log may not reach back to the openings
 		s.offers = h.app.table.AppendOffers(nil)
 	}
 	if !h.faulty && h.app.wrongFrom == 0 {
 		h.w.oracle.onSnapshot(h, s)
-	}
-	h.snapshots = append(h.snapshots[max(0, len(h.snapshots)-1):], s)
-	if (int(s.seq)/h.w.sc.Interval+h.at)%4 == 0 {
-		h.replaceExecutor(s)
 	}
 	return s
 }
@@ -390,40 +400,11 @@ func (h *host) snapshot() *snapshot {
 func (h *host) replaceExecutor(s *snapshot) {
 	x := h.newExecutor()
 	if err := x.restore(s); err != nil {
-		h.w.fail("app", fmt.Sprintf("replica %d: restore of the snapshot at %d: %v", h.at, s.seq, err))
+		h.w.fail("app", fmt.Sprintf("replica %d: restore of the snapshot at %d: %v", h.at, s.point.Seq, err))
 		return
 	}
 	x.outcomes, x.lastOps, x.lastResults, x.memory, x.fresh, x.wrongFrom = h.app.outcomes, h.app.lastOps, h.app.lastResults, h.app.memory, h.app.fresh, h.app.wrongFrom
 	h.app = x
-}
-
-// rebuild brings a new application to the stable checkpoint, by a snapshot and the log or by the whole log.
-func (h *host) rebuild(low message.Point) {
-	h.discardStates(low.Seq)
-	h.app = h.newExecutor()
-	from := h.w.root
-	for i := len(h.snapshots) - 1; i >= 0; i-- {
-		if s := h.snapshots[i]; s.seq <= low.Seq && h.proves(s.seq, s.state, s.clients) {
-			if err := h.app.restore(s); err != nil {
-				h.w.fail("app", fmt.Sprintf("replica %d: restore of the snapshot at %d: %v", h.at, s.seq, err))
-			}
-			from.Seq = s.seq
-			break
-		}
-	}
-	h.replay(h.disk.blocksUpTo(low, from))
-}
-
-// replay executes blocks of the log again.
-func (h *host) replay(blocks []core.RestoredBlock) {
-	for _, b := range blocks {
-		d := core.Decided{Block: b.Block, Parent: b.Parent, Point: message.Point{Seq: b.Block.Header.Seq}}
-		h.makeMistake(d.Point.Seq)
-		h.app.execute(h.id, h.w.door.Cluster(), &d)
-		if !h.faulty {
-			h.w.oracle.checkOutcome(h, h.app.stateDigest())
-		}
-	}
 }
 
 // serve answers pulls from the log.

@@ -151,7 +151,7 @@ func (f *idleFinder) machines() {
 			}
 		}
 		again := slices.ContainsFunc(s.Crashes, func(c Crash) bool { return c.All || c.Replica == d.Replica })
-		lasting := d.Fault == LostSync || d.Fault == StaleRead || d.Fault == OldImage || d.Fault == BadState || d.Fault == NoStates
+		lasting := slices.Contains([]DiskFault{LostSync, StaleRead, OldImage, BadState, NoStates, LostBlocks}, d.Fault)
 		f.add(lasting && !again, key, "it cannot strike: it shows when the process starts again, and no crash is of replica %d", d.Replica)
 	}
 	for i, c := range s.Clocks {

@@ -139,10 +139,15 @@ var toleratedFaults = []struct {
 		}
 	}},
 	{Fault{"mend", "programs", "applications are wrong, and are mended while the cluster runs; only where it is asked for"}, 0, (*gen).mistakes},
+	{Fault{string(RottenState), "states", "a running replica finds a snapshot damaged"}, 0, func(g *gen) {
+		for range 1 + g.draw("rotten", 2) {
+			g.loseStatesWhileRunning(g.replica(), RottenState)
+		}
+	}},
 }
 
 // noFaultWeight is the weight of no fault at one of the f replicas that may fail.
-const noFaultWeight = 10
+const noFaultWeight = 6
 
 // replicaFault is a fault of a replica that may fail.
 type replicaFault struct {
@@ -152,6 +157,7 @@ type replicaFault struct {
 }
 
 var replicaFaults = []replicaFault{
+	{Fault{string(LostBlocks), "disks", "blocks are missing from a log whose hard state is intact"}, 4, (*gen).loseBlocks},
 	{Fault{"liar", "liars", "a replica lies"}, 90, func(g *gen, r int) {
 		g.s.Byzantine = append(g.s.Byzantine, Liar{Replica: r, Behaviour: g.o.behaviour(g.src)})
 	}},
@@ -180,13 +186,19 @@ var replicaFaults = []replicaFault{
 		g.s.Byzantine = append(g.s.Byzantine, Liar{Replica: r, Behaviour: liar.RandomSource(g.src.Draw)})
 	}},
 	{Fault{string(NoStates), "states", "all states beside a log are lost"}, 0, func(g *gen, r int) { g.loseStates(r, NoStates) }},
+	{Fault{string(GoneStates), "states", "all snapshots of a running replica are deleted"}, 0, func(g *gen, r int) {
+		at := g.loseStatesWhileRunning(r, GoneStates)
+		if g.draw("restart", 2) == 1 {
+			g.crash(Crash{Replica: r, At: at + g.duration()/8, Orderly: g.draw("orderly", 2) == 1})
+		}
+	}},
 }
 
 // weight returns the weight of a fault. Faults of snapshots are frequent where logs are cut, and do not occur
-// elsewhere.
+// elsewhere. Lost blocks are more frequent there, too.
 func (g *gen) weight(i int) uint64 {
 	k := &replicaFaults[i]
-	if k.Group == "states" && (g.s.Keep > 0 || k.in(g.o.Only)) {
+	if k.Group == "states" && (g.s.Keep > 0 || k.in(g.o.Only)) || k.Name == string(LostBlocks) && g.s.Keep > 0 {
 		return 60
 	}
 	return k.weight
@@ -250,6 +262,26 @@ func (g *gen) loseStates(r int, f DiskFault) {
 	at := g.s.Heal * clock.Duration(8+g.draw("late", 8)) / 16
 	g.s.Disks = append(g.s.Disks, Disk{Replica: r, Fault: f, From: at})
 	g.crash(Crash{Replica: r, At: at, Orderly: g.draw("orderly", 2) == 1})
+}
+
+// loseStatesWhileRunning has a running replica lose snapshots, possibly when the cluster has become idle. It returns
+// the time.
+func (g *gen) loseStatesWhileRunning(r int, f DiskFault) clock.Duration {
+	g.cutLogs()
+	at := g.s.Heal * clock.Duration(4+g.draw("late", 20)) / 16
+	g.s.Disks = append(g.s.Disks, Disk{Replica: r, Fault: f, From: at})
+	return at
+}
+
+// loseBlocks has a replica lose blocks in a crash. In half of the cases another replica crashes at about the same time,
+// so that the cluster needs the votes of the first.
+func (g *gen) loseBlocks(r int) {
+	at := g.time()
+	g.s.Disks = append(g.s.Disks, Disk{Replica: r, Fault: LostBlocks, From: at})
+	g.crash(Crash{Replica: r, At: at, Orderly: g.draw("orderly", 4) == 0})
+	if g.draw("another", 2) == 1 {
+		g.crash(Crash{Replica: g.replica(), At: at + g.duration()/4})
+	}
 }
 
 func (g *gen) replays() {

@@ -30,7 +30,7 @@ func (x *received) checkFollowed(o *oracle, h *host) string {
 	}
 	c.lastCheck, gap = now, min(gap, gapMost)
 	target := x.target(h)
-	if target == x.state.View || !o.w.healed() || h.lost {
+	if target == x.state.View || !o.w.healed() || h.lost || x.withholds { // a resignation takes a VIEW-CHANGE (R2)
 		clear(c.notFollowed)
 		return ""
 	}

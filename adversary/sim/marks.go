@@ -53,6 +53,13 @@ const (
 	wrongPartRefused    = "wrong part of a state refused"
 	startedAbove        = "started above its log"
 	startedBelow        = "started below its stable checkpoint"
+	startedUnconfirmed  = "started from an unconfirmed snapshot"
+	snapshotSetAside    = "snapshot of an earlier generation set aside"
+	outdatedRefused     = "snapshot of an earlier generation not fetched"
+	localSnapshot       = "local snapshot saved"
+	snapshotReplaced    = "lost snapshot replaced"
+	fillerExecuted      = "filler block executed"
+	changeWithheld      = "view left without the blocks of the own certificate"
 
 	viewEntered   = "view changed"
 	viewInherited = "view begins with blocks that are not decided"
@@ -71,6 +78,7 @@ func Expected() []string {
 		stateDiffers, divergedStopped, sessionExpired, sessionReopened, bundleAcked, resultsInParts,
 		viewEntered, viewInherited, viewDecided, viewLost, missedWindow, evidenceKept,
 		string(LostSync), string(StaleRead), string(OldImage), string(Rot), string(Misdirected), string(SyncError), string(Full), string(Slow),
+		string(LostBlocks), changeWithheld,
 	}
 }
 

@@ -168,33 +168,13 @@ func (x *executor) withMistake(list [][]byte) [][]byte {
 // mended reports whether the application was mended on all replicas since the log was executed last.
 func (m *mending) mended() bool { return m.again > m.done }
 
-// discardStates removes the saved states that may be wrong, as the product does: those above the stable checkpoint low,
-// unless they are certified, and all of them after the application was mended on all replicas. Only the oldest one
-// stays where the log was cut.
-func (h *host) discardStates(low message.Seq) {
-	m, f := &h.mending, &h.states.stateFiles
-	h.snapshots = slices.DeleteFunc(h.snapshots, func(s *snapshot) bool { return core.Outdated(s.seq, low, m.mended()) })
-	f.files = slices.DeleteFunc(f.files, func(k *stateFile) bool {
-		oldest := h.disk.first > 0 && k == f.files[0]
-		return !oldest && core.Outdated(k.Point.Seq, low, m.mended()) && (k.cert == nil || m.mended())
-	})
-}
-
-// proves reports whether the log has a certificate of a state after a block (spec C6). One of a later checkpoint proves
-// nothing: it may have come before this replica executed that far.
-func (h *host) proves(seq message.Seq, state, clients message.Digest) bool {
-	return slices.ContainsFunc(h.disk.indexed().stables, func(m *message.CheckpointCert) bool {
-		return m.Seq == seq && core.Confirms(&m.CheckpointBody, state, clients, h.mending.again)
-	})
-}
-
 // executeDecided executes what the log shows as decided above the stable checkpoint, after the application was mended
 // on all replicas. Elsewhere the core releases these blocks later.
 func (h *host) executeDecided(r *core.Restored) {
 	if !h.mending.mended() || r.Commit == nil || r.Commit.Seq <= h.app.seq {
 		return
 	}
-	at := r.State.Low
+	at := h.app.point()
 	for _, b := range h.disk.blocksUpTo(r.Commit.Point(), at) {
 		at = message.Point{Seq: b.Block.Header.Seq, Chain: b.Parent.Extend(b.Block.Header.Digest())}
 		d := []core.Decided{{Block: b.Block, Parent: b.Parent, Point: at}}
@@ -212,7 +192,7 @@ func (h *host) executeDecided(r *core.Restored) {
 // mended on all replicas since (spec C2, C6). A correct one does, but for its mistakes.
 func (h *host) confirmed(r *core.Restored) bool {
 	s := r.Stable
-	if s == nil || h.faulty || core.Confirms(&s.CheckpointBody, h.app.digest(), h.app.table.Digest(), h.mending.again) {
+	if s == nil || s.Seq != h.app.seq || h.faulty || core.Confirms(&s.CheckpointBody, h.app.digest(), h.app.table.Digest(), h.mending.again) {
 		return true
 	}
 	own := s.CheckpointBody

@@ -216,6 +216,7 @@ func (o *oracle) onExecuted(h *host, d *core.Decided, state message.Digest, repl
 	o.checkOutcome(h, state)
 	for i := range replies {
 		r := &replies[i]
+		o.w.Sometimes(fillerExecuted, isFiller(&d.Block.Payload.Requests[i]))
 		if !o.issued[r.Request] {
 			o.w.fail("I3", fmt.Sprintf("replica %d executes at %d what no client asked for", h.at, d.Point.Seq))
 		}
@@ -232,13 +233,13 @@ func (o *oracle) onExecuted(h *host, d *core.Decided, state message.Digest, repl
 
 // onSnapshot checks that equal states have equal snapshots (I9).
 func (o *oracle) onSnapshot(h *host, s *snapshot) {
-	old := o.snapshots[execution{s.seq, s.mistake}]
+	old := o.snapshots[execution{s.point.Seq, s.mistake}]
 	if old == nil {
-		o.snapshots[execution{s.seq, s.mistake}] = s
+		o.snapshots[execution{s.point.Seq, s.mistake}] = s
 	} else if !bytes.Equal(old.app, s.app) {
-		o.w.fail("I9", fmt.Sprintf("replica %d has another snapshot of %d than others", h.at, s.seq))
+		o.w.fail("I9", fmt.Sprintf("replica %d has another snapshot of %d than others", h.at, s.point.Seq))
 	} else if !bytes.Equal(old.table, s.table) {
-		o.w.fail("I9", fmt.Sprintf("replica %d has other sessions at %d than others", h.at, s.seq))
+		o.w.fail("I9", fmt.Sprintf("replica %d has other sessions at %d than others", h.at, s.point.Seq))
 	}
 }
 
@@ -288,6 +289,9 @@ func (o *oracle) onSent(h *host, out *core.Outgoing) {
 			o.received[h.at].onSent(h, m)
 			if what := o.references[h.at].checkSend(o, m); what != "" {
 				o.w.fail("I20", fmt.Sprintf("replica %d (life %d) %s: %v", h.at, h.life, what, Describe(m)))
+			}
+			if what := o.checkHeld(h, m); what != "" {
+				o.w.fail("R2", fmt.Sprintf("replica %d (life %d) %s: %v", h.at, h.life, what, Describe(m)))
 			}
 			if what := o.ledger[h.at].add(o, m); what != "" {
 				o.w.fail("I5", fmt.Sprintf("replica %d (life %d) %s: %v", h.at, h.life, what, Describe(m)))

@@ -38,12 +38,13 @@ func (h *host) boot(first bool) {
 		h.w.fail("R1", fmt.Sprintf("replica %d does not restart: %v", h.at, err))
 		return
 	}
-	if shown := proven(&r); h.durable && !h.faulty && shown < h.highestExecuted && h.w.sc.Keep == 0 {
+	if shown := proven(&r); h.durable && !h.faulty && shown < h.highestExecuted && h.w.sc.Keep == 0 && !h.disk.hasLost() {
 		h.w.fail("X7", fmt.Sprintf("replica %d executed to %d, and its log shows no more than %d decided", h.at, h.highestExecuted, shown))
 	}
 	h.core = c
 	h.view = r.State.View
 	h.w.oracle.onBoot(h, &r)
+	h.states.lostFiles = false
 	h.w.oracle.onRecovered(h, &r)
 	h.recallAll()
 	h.startTransfer(r.State.Low)
@@ -153,6 +154,7 @@ func (h *host) proposing() bool {
 // stopOrderly stops the replica in good order: it writes all its records, and that it has stopped.
 func (h *host) stopOrderly() {
 	h.w.Sometimes(stoppedOrderly, true)
+	h.saveBeforeStop()
 	for _, r := range h.unsynced {
 		h.write(r)
 	}

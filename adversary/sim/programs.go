@@ -55,6 +55,7 @@ type versionChoice struct {
 // newExecutor starts the replica's program with an empty state.
 func (h *host) newExecutor() executor {
 	x := newExecutor(h.w.newApp(int(h.id)), h.w.sc.Sessions)
+	x.chain = h.w.root.Chain
 	if p := x.choice; p != nil {
 		if h.versions.openings == nil {
 			h.versions.openings = map[message.SessionID]*message.Request{}
@@ -78,7 +79,7 @@ func (p *versionChoice) follow(t *session.Table) error {
 // resume does the same for the session table of a snapshot. It panics with wrongProgram if the program does not support
 // the snapshot's version.
 func (p *versionChoice) resume(t *session.Table, s *snapshot) error {
-	p.check(t, s.seq, true)
+	p.check(t, s.point.Seq, true)
 	if s.offers != nil {
 		return t.FollowOffers(p.members, s.offers)
 	}
@@ -119,12 +120,7 @@ func (h *host) restoreExecutor(r *core.Restored) bool {
 			panic(p)
 		}
 	}()
-	if h.w.sc.Keep > 0 {
-		h.restoreState(r)
-	} else {
-		h.rebuild(r.State.Low)
-	}
-	sound := h.confirmed(r)
+	sound := h.followPlan(r) && h.confirmed(r)
 	if sound {
 		h.executeDecided(r)
 	}

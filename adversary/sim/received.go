@@ -19,6 +19,8 @@ type received struct {
 	statuses          []message.Status
 	highestDecided    []message.Seq  // highest block that each member has ever reported as decided, since a STATUS may be a replay
 	forwardedSuspects []message.View // by forwarded SUSPECTs since the last output: the suspected view + 1
+	left              message.View   // the view that the replica has left for without a VIEW-CHANGE (R2)
+	withholds         bool           // it started without the blocks of its certificate, and has sent no VIEW-CHANGE since
 	mustResign        bool           // the replica led its view when it started, so its next output must leave the view
 	startView         message.View   // the view in which it started
 	newVotes          bool           // votes have arrived since the last output
@@ -76,12 +78,15 @@ func (x *received) reset(h *host, r *core.Restored) {
 	if r.Change != nil {
 		x.changes[h.id] = r.Change.View
 	}
+	x.left, x.withholds = 0, h.startsLacking(r)
 	x.startView = r.State.View
 	x.mustResign = h.leads(r.State.View) && x.target(h) == r.State.View && !r.Bootstrap && h.w.sc.Replicas > 1
 }
 
 // target returns the view that the replica asks for, or the entered one.
-func (x *received) target(h *host) message.View { return max(x.state.View, x.changes[h.id]) }
+func (x *received) target(h *host) message.View {
+	return max(x.state.View, x.changes[h.id], x.left)
+}
 
 // onReceived records a message that a correct replica has verified.
 func (o *oracle) onReceived(h *host, p *packet) {
@@ -177,14 +182,19 @@ func (x *received) recordOutput(o *oracle, h *host, out *core.Output, fail func(
 		switch r := &out.Persist[i]; r.Kind {
 		case core.RecordChange:
 			w := r.Message.(*message.ViewChange).View
-			fail(x.checkLeave(o, h, w, out))
-			o.onViewLeft(h, x.target(h), w)
-			x.changes[h.id] = w
+			if w != x.left {
+				fail(x.checkLeave(o, h, w, out))
+				o.onViewLeft(h, x.target(h), w)
+			}
+			x.changes[h.id], x.withholds = w, false
 			fail(x.checkTimeout(h))
 		case core.RecordState:
 			x.newVotes = x.newVotes || r.State.Tip != x.state.Tip
 			x.state = *r.State
 		}
+	}
+	if x.withholds {
+		fail(x.recordWithheld(o, h, out))
 	}
 	for _, m := range out.Sign {
 		if s, ok := m.(*message.Suspect); ok {

@@ -83,7 +83,7 @@ func (x *received) missingAt(h *host, i int, decided message.Seq) (need [repeate
 	}
 	need[repeatedCheckpoint] = x.repeats.checkpoint > at.Low.Seq && s.Stable < x.repeats.checkpoint
 	target := x.target(h)
-	need[repeatedViewChange] = target > at.View && s.Entered < target
+	need[repeatedViewChange] = target > at.View && s.Entered < target && !x.withholds
 	return need
 }
 

@@ -3,11 +3,9 @@ package sim
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"fmt"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	form "github.com/twothirds-bft/twothirds/pbft/snapshot"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
@@ -23,7 +21,11 @@ type states struct {
 
 	machine     *transfer.Machine // nil while the process is down, and where logs are not cut
 	timerEvent  clock.Instant     // time of the earliest turn that is planned for the machine
-	lostFiles   bool              // a fault of the disk has removed states before this life
+	fill        message.Seq       // the block up to which the machine wants filler blocks
+	filler      *message.Request  // signed when it is first needed
+	writing     *stateFile        // the snapshot that is being written, or nil
+	lostFiles   bool              // snapshots were lost, so the next start may be below the stable checkpoint
+	replacing   bool              // a snapshot was lost in this life, and none has been certified since
 	slow        clock.Duration    // longest time that its disk takes to write a state
 	leastBlocks uint64            // blocks of log that are worth a state
 	rate        uint64            // bytes of states that it sends in a second
@@ -43,6 +45,8 @@ type stateFile struct {
 	stream  []byte
 	cert    *message.SnapshotCert // nil if it is not certified yet
 	mistake int                   // that the state shows
+	damaged bool                  // it cannot be read
+	aside   bool                  // the recovery plan has set it aside until a newer one is certified
 }
 
 // writeFactors has the factors by which writing a state may take longer than a sync: disks differ.
@@ -114,15 +118,17 @@ func (k *stateFile) chunk(i int) []byte {
 	return k.stream[i*form.ChunkBytes : min((i+1)*form.ChunkBytes, len(k.stream))]
 }
 
-// encodeState encodes the state of an executor after block p: the session table and the members' offers, each after its
+// encodeState encodes the state of an executor: the session table and the members' offers, each after its
 // length, and the application's snapshot.
-func encodeState(x *executor, s *snapshot, p message.Point) *stateFile {
+func encodeState(x *executor, s *snapshot) *stateFile {
 	k := &stateFile{mistake: s.mistake}
 	for _, part := range [][]byte{s.table, s.offers} {
 		k.stream = append(binary.BigEndian.AppendUint32(k.stream, uint32(len(part))), part...)
 	}
 	k.stream = append(k.stream, s.app...)
-	k.Manifest = &form.Manifest{Point: p, Version: x.table.Version(), State: s.state, Clients: x.table.Digest(), Size: uint64(len(k.stream))}
+	k.Manifest = &form.Manifest{
+		Point: s.point, Version: x.table.Version(), State: s.state, Clients: s.clients, Size: uint64(len(k.stream)), Again: s.again,
+	}
 	for c := range slices.Chunk(k.stream, form.ChunkBytes) {
 		k.Chunks = append(k.Chunks, sha256.Sum256(c))
 	}
@@ -131,7 +137,7 @@ func encodeState(x *executor, s *snapshot, p message.Point) *stateFile {
 
 // decode is the reverse of encodeState.
 func (k *stateFile) decode() *snapshot {
-	s, rest := &snapshot{seq: k.Point.Seq, state: k.State, mistake: k.mistake}, k.stream
+	s, rest := &snapshot{point: k.Point, state: k.State, clients: k.Clients, again: k.Again, mistake: k.mistake}, k.stream
 	for _, part := range []*[]byte{&s.table, &s.offers} {
 		if n := binary.BigEndian.Uint32(rest); n > 0 {
 			*part = rest[4 : 4+n]
@@ -140,65 +146,6 @@ func (k *stateFile) decode() *snapshot {
 	}
 	s.app = rest
 	return s
-}
-
-// injectStateFaults injects the disk faults that concern states.
-func (h *host) injectStateFaults() {
-	s, t := &h.states, h.w.elapsed()
-	s.lostFiles = false
-	if h.disk.takeDue(NoStates, t) {
-		s.stateFiles, s.lostFiles = stateFiles{}, true
-		h.reportFault(string(NoStates))
-	}
-	certified := 0
-	for _, k := range s.files {
-		if k.cert != nil {
-			certified++
-		}
-	}
-	if certified > 1 && h.disk.takeDue(BadState, t) {
-		s.files, s.lostFiles = s.files[:len(s.files)-1], true // it restores to a wrong digest, so the replica removes it
-		h.reportFault(string(BadState))
-	}
-}
-
-// restoreState brings a new application to the newest state that is here, and then as far as the log leads (spec R7).
-func (h *host) restoreState(r *core.Restored) {
-	h.injectStateFaults()
-	h.discardStates(r.State.Low.Seq)
-	h.app = h.newExecutor()
-	at := h.w.root
-	if k := h.newestState(r.State.Low.Seq); k != nil {
-		if err := h.app.restore(k.decode()); err != nil {
-			h.w.fail("app", fmt.Sprintf("replica %d: restore of the state after %v: %v", h.at, k.Point, err))
-			return
-		}
-		at = k.Point
-		if !h.faulty {
-			h.w.oracle.onInstalled(h, k)
-		}
-	}
-	end, stable, blocks := h.disk.reachableStable(at)
-	if end != r.State.Low {
-		h.w.Sometimes(startedAbove, end.Seq > r.State.Low.Seq)
-		h.w.Sometimes(startedBelow, end.Seq < r.State.Low.Seq)
-		r.StartAt(end, stable)
-	}
-	h.replay(blocks)
-	if !h.faulty {
-		h.w.oracle.onStarted(h, &r.State)
-	}
-}
-
-// newestState returns the newest state with which the replica may start: it has a certificate, or is not above the
-// stable checkpoint low and the log has a certificate of the same state.
-func (h *host) newestState(low message.Seq) *stateFile {
-	for _, k := range slices.Backward(h.states.files) {
-		if k.cert != nil || k.Point.Seq <= low && h.proves(k.Point.Seq, k.State, k.Clients) {
-			return k
-		}
-	}
-	return nil
 }
 
 // diedAfterWrite counts a write beside the log, or a cut of the log, as an effect and as a step. It reports whether the

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -20,19 +21,24 @@ func (h *host) startTransfer(low message.Point) {
 		KeeperConfig: transfer.KeeperConfig{
 			Members: w.door.Members(), Self: h.id, Interval: message.Seq(w.sc.Interval), KeepBytes: uint64(w.sc.Keep), Least: s.leastBlocks,
 		},
-		Rate: s.rate,
+		Rate: s.rate, Again: h.mending.again,
 	}
 	if p := h.app.choice; p != nil {
 		cfg.Oldest, cfg.Newest = p.program.Oldest, p.program.Newest
 	}
 	var here []transfer.Own
 	for _, k := range s.files {
-		here = append(here, transfer.Own{Seq: k.Point.Seq, Root: k.Root(), Size: 1, Cert: k.cert})
+		if !k.aside {
+			here = append(here, transfer.Own{Seq: k.Point.Seq, Root: k.Root(), Size: 1, Cert: k.cert})
+		}
 	}
 	first := h.disk.firstBlock(low)
-	log := []transfer.Mark{logMark(first - 1), logMark(low.Seq)}
+	log := []transfer.Mark{logMark(first - 1), logMark(h.app.seq)}
 	s.machine = transfer.NewMachine(cfg, here, log, first)
 	s.machine.Stable(low.Seq)
+	if s.replacing {
+		s.machine.Lost(0)
+	}
 	if s.fetching != nil {
 		s.machine.Begin(s.fetching, s.has, h.now())
 	}
@@ -68,7 +74,7 @@ func (h *host) disconnect() {
 	if s.machine == nil {
 		return
 	}
-	s.machine, s.timerEvent = nil, clock.Instant{}
+	s.machine, s.timerEvent, s.fill, s.writing, s.replacing = nil, clock.Instant{}, 0, nil, false
 	for _, o := range h.w.hosts {
 		if o.states.machine != nil && o.id != h.id {
 			o.states.machine.Unlinked(h.id)
@@ -78,18 +84,23 @@ func (h *host) disconnect() {
 
 // afterExecution tells the machine that a block was executed, and writes the state down if the machine wants it.
 func (h *host) afterExecution(p message.Point, s *snapshot) {
+	if m := h.states.machine; m != nil && m.Executed(logMark(p.Seq)) {
+		h.writeState(s)
+	}
+}
+
+// writeState begins to write a snapshot of the state after the last block. s is nil if the application makes none.
+func (h *host) writeState(s *snapshot) {
 	m := h.states.machine
-	if m == nil || !m.Executed(logMark(p.Seq)) {
-		return
-	}
 	if s == nil {
-		m.Failed(p.Seq)
+		m.Failed(h.app.seq)
 		return
 	}
-	k := encodeState(&h.app, s, p)
+	k := encodeState(&h.app, s)
+	h.states.writing = k
 	d := clock.Duration(h.src.Draw("state", uint64(h.states.slow+h.disk.slow(h))+1))
 	h.schedule(h.w.now.Add(d), func() {
-		h.states.put(k)
+		h.completeState()
 		if !h.diedAfterWrite() {
 			m.Written(k.Point.Seq, k.Root(), 1)
 			h.wake(0)
@@ -97,11 +108,21 @@ func (h *host) afterExecution(p message.Point, s *snapshot) {
 	})
 }
 
+// completeState makes the snapshot that is being written durable.
+func (h *host) completeState() {
+	s := &h.states
+	s.put(s.writing)
+	s.writing, s.lostFiles = nil, false
+}
+
 // runTransfer carries out what the machine decides.
 func (h *host) runTransfer() {
 	for h.states.machine != nil {
 		h.states.machine.Stable(h.core.Marks().Low)
+		h.scrub()
+		h.saveLocal()
 		out := h.states.machine.Output(h.now())
+		h.wantFiller(out.Fill)
 		if !h.carryOutKeeper(&out.KeeperOutput) || !h.cutLog() || !h.sendAll(out.Send) || !h.carryOutFetcher(&out.FetcherOutput) || !h.sendPart(out.Answer) {
 			return
 		}
@@ -147,6 +168,8 @@ func (h *host) carryOutKeeper(o *transfer.KeeperOutput) bool {
 			h.w.fail("C3", fmt.Sprintf("replica %d has a certificate for the state after %d, which it does not have", h.at, c.Seq))
 		}
 		h.w.Sometimes(stateCertified, true)
+		h.w.Sometimes(snapshotReplaced, s.replacing)
+		s.replacing, s.files = false, slices.DeleteFunc(s.files, func(k *stateFile) bool { return k.aside })
 		if h.diedAfterWrite() {
 			return false
 		}
@@ -199,6 +222,10 @@ func (h *host) carryOutFetcher(o *transfer.FetcherOutput) bool {
 			h.w.fail("C7", fmt.Sprintf("replica %d takes replica %d for a liar", h.at, id))
 		}
 	}
+	h.w.Sometimes(outdatedRefused, o.Outdated != nil)
+	if o.Open != nil && !h.faulty {
+		h.w.oracle.checkGeneration(h, "fetches", o.Open.Manifest)
+	}
 	switch {
 	case o.Done != nil:
 		h.install(o.Done)
@@ -231,6 +258,9 @@ func (h *host) install(s *transfer.State) {
 // sendAll sends the messages of the machine.
 func (h *host) sendAll(list []transfer.Outgoing) bool {
 	for _, m := range list {
+		if holds, ok := m.Msg.(*message.Holds); ok && !h.faulty {
+			h.w.oracle.onOffered(h, holds)
+		}
 		if h.send([]core.Outgoing{{To: m.To, Msg: m.Msg}}); h.core == nil {
 			return false
 		}

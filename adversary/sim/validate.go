@@ -176,7 +176,7 @@ func (c *checks) rule(r *Rule) {
 func (c *checks) disk(d *Disk) {
 	_, known := harms[d.Fault]
 	c.must(known, "a disk cannot have the fault %q", d.Fault)
-	c.must(c.s.Keep > 0 || d.Fault != BadState && d.Fault != NoStates, "a disk has states beside the log only where keep is set")
+	c.must(c.s.Keep > 0 || !slices.Contains([]DiskFault{BadState, NoStates, RottenState, GoneStates}, d.Fault), "a disk has states beside the log only where keep is set")
 	c.process("a disk", d.Replica)
 	c.times("the fault of a disk", d.From, max(d.To, d.From))
 }

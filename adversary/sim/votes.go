@@ -151,6 +151,9 @@ func (x *received) checkCommitSent(o *oracle, h *host) string {
 			n++
 		}
 	}
+	if h.mayLack && !h.holds(at) {
+		return "" // R2
+	}
 	if n < o.quorum() || s.Commit.Seq > 0 && !o.onChain(at, s.Commit) {
 		return "" // another chain is certified
 	}

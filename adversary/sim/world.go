@@ -37,9 +37,10 @@ type World struct {
 	broken      *Failure // beyond f: what the faulty replicas achieved
 	convicted   int
 	steps       uint64
-	eventsNow   int         // events at the present instant so far
-	finalSeq    message.Seq // block that all must execute before the world ends; 0 while clients have open requests
-	missed      int         // most blocks that a replica lacked when it started
+	eventsNow   int            // events at the present instant so far
+	finalSeq    message.Seq    // block that all must execute before the world ends; 0 while clients have open requests
+	lastScrub   clock.Duration // the world does not end before the last loss of snapshots at a running replica
+	missed      int            // most blocks that a replica lacked when it started
 
 	trace      func(Event)
 	invariants []Invariant
@@ -149,6 +150,9 @@ func (w *World) loop() {
 		}
 		w.steps++
 		if w.elapsed() > w.sc.Heal+w.sc.Load+w.sc.Limit || w.steps > eventsMax || w.eventsNow > instantMax {
+			if h := w.unreplaced(); h != nil && w.finalSeq != 0 {
+				w.fail("C8", fmt.Sprintf("replica %d gets no snapshot certified in place of a lost one: %s", h.at, w.describeProgress()))
+			}
 			w.fail("I13", "not everything is decided: "+w.describeProgress())
 			return
 		}
@@ -287,6 +291,9 @@ func (w *World) scheduleFaults() {
 			disk := &w.hosts[d.Replica].disk
 			w.after(d.From, func() { disk.image = len(disk.records) })
 		}
+		if d.Fault == RottenState || d.Fault == GoneStates {
+			w.lastScrub = max(w.lastScrub, d.From+floor) // an idle replica takes a turn within that time
+		}
 	}
 }
 
@@ -320,7 +327,7 @@ func (w *World) finished() bool {
 			return false
 		}
 	}
-	return w.allInView()
+	return w.allInView() && w.unreplaced() == nil && w.elapsed() >= w.lastScrub
 }
 
 // hashEvent adds an event to the trace hash (FNV-1a).

@@ -1,0 +1,150 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// A replica starts as the product does: it describes its disk, and follows the plan of recovery.Decide (spec R7). Where
+// logs are compacted its snapshots are files. Elsewhere they stand for snapshots in the log.
+
+// followPlan brings a new application to the state with which the replica starts. It reports whether that succeeded.
+func (h *host) followPlan(r *core.Restored) bool {
+	h.injectStateFaults()
+	h.mayLack = h.mayLack || h.states.lostFiles || h.disk.hasLost()
+	plan := recovery.Decide(h.describeDisk(r))
+	if plan.Refusal != 0 {
+		h.w.fail("R7", fmt.Sprintf("replica %d refuses to start: %+v", h.at, plan))
+		return false
+	}
+	h.sortSnapshots(&plan)
+	h.app = h.newExecutor()
+	if plan.Source == recovery.Restore && !h.restoreSnapshot(plan.Snapshot) {
+		return false
+	}
+	low, stable := h.app.point(), h.disk.stable(plan.Low)
+	if stable != nil {
+		low = stable.Point()
+	} else if plan.Low == 0 {
+		low = h.w.root
+	}
+	if low != r.State.Low {
+		h.w.Sometimes(startedAbove, low.Seq > r.State.Low.Seq)
+		h.w.Sometimes(startedBelow, low.Seq < r.State.Low.Seq)
+		r.StartAt(low, stable)
+	}
+	if x := &h.app; x.seq <= low.Seq {
+		h.replay(h.disk.blocksUpTo(low, x.point()))
+	} else if x.seq%message.Seq(h.w.sc.Interval) == 0 {
+		r.Passed = append(r.Passed, core.Executed{Seq: x.seq, State: x.stateDigest(), Clients: x.table.Digest()})
+	}
+	if !h.faulty {
+		h.w.oracle.onStarted(h, &r.State)
+	}
+	return true
+}
+
+// describeDisk returns what the replica has when it starts.
+func (h *host) describeDisk(r *core.Restored) recovery.Disk {
+	d := recovery.Disk{
+		Interval: message.Seq(h.w.sc.Interval), Stable: r.State.Low.Seq, Decided: r.State.Low.Seq,
+		App: recovery.App{Restores: true}, Again: h.mending.again, LoggedAgain: h.mending.done,
+	}
+	certified := map[message.Seq]message.Digest{}
+	for _, m := range h.disk.indexed().stables {
+		certified[m.Seq] = m.Chain
+	}
+	if m := r.Commit; m != nil && m.Seq > d.Stable {
+		d.Decided, certified[m.Seq] = m.Seq, m.Chain
+	}
+	d.Gaps = h.disk.gaps(d.Decided, certified)
+	add := func(s recovery.Snapshot, state, clients message.Digest) {
+		s.Confirm(h.disk.stable(s.Seq), state, clients, d.Again)
+		d.Snapshots = append(d.Snapshots, s)
+	}
+	for _, k := range h.states.files {
+		s := recovery.Snapshot{Seq: k.Point.Seq, Certified: k.cert != nil, Again: k.Again}
+		if k.damaged {
+			s.Condition = recovery.Damaged
+		}
+		add(s, k.State, k.Clients)
+	}
+	if h.w.sc.Keep == 0 {
+		for _, s := range h.snapshots {
+			add(recovery.Snapshot{Seq: s.point.Seq, Again: s.again, InLog: true}, s.state, s.clients)
+		}
+	}
+	return d
+}
+
+// gaps returns the blocks up to block last that the log lacks. certified has the chain digests that certificates name.
+// A block counts only if the log links it to one of those, because another block of its seq may have been decided.
+func (d *disk) gaps(last message.Seq, certified map[message.Seq]message.Digest) (list []recovery.Range) {
+	var chain message.Digest
+	for seq := last; seq > 0; seq-- {
+		if c, ok := certified[seq]; ok {
+			chain = c
+		}
+		b, ok := d.block(chain)
+		switch n := len(list); {
+		case ok:
+		case n > 0 && list[n-1].First == seq+1:
+			list[n-1].First = seq
+		default:
+			list = append(list, recovery.Range{First: seq, Last: seq})
+		}
+		chain = b.Parent
+	}
+	slices.Reverse(list)
+	return list
+}
+
+// sortSnapshots removes the snapshots that a plan calls useless, and sets aside those that it does not keep.
+func (h *host) sortSnapshots(plan *recovery.Plan) {
+	among := func(list []recovery.Snapshot, seq message.Seq) bool {
+		return slices.ContainsFunc(list, func(s recovery.Snapshot) bool { return s.Seq == seq })
+	}
+	s := &h.states
+	s.replacing = slices.ContainsFunc(s.files, func(k *stateFile) bool { return k.damaged })
+	h.snapshots = slices.DeleteFunc(h.snapshots, func(s *snapshot) bool { return among(plan.Remove, s.point.Seq) })
+	s.files = slices.DeleteFunc(s.files, func(k *stateFile) bool { return among(plan.Remove, k.Point.Seq) })
+	for _, k := range s.files {
+		k.aside = !among(plan.Keep, k.Point.Seq)
+		h.w.Sometimes(snapshotSetAside, k.aside && k.Again < h.mending.again)
+	}
+}
+
+// restoreSnapshot brings the new application to a snapshot. It reports whether that succeeded.
+func (h *host) restoreSnapshot(which recovery.Snapshot) bool {
+	var s *snapshot
+	if which.InLog {
+		s = h.snapshots[slices.IndexFunc(h.snapshots, func(s *snapshot) bool { return s.point.Seq == which.Seq })]
+	} else {
+		s = h.states.find(which.Seq).decode()
+	}
+	if err := h.app.restore(s); err != nil {
+		h.w.fail("app", fmt.Sprintf("replica %d: restore of the snapshot at %d: %v", h.at, which.Seq, err))
+		return false
+	}
+	h.w.Sometimes(startedUnconfirmed, !which.Certified && !which.Confirmed)
+	if !h.faulty {
+		h.w.oracle.onInstalled(h, s)
+	}
+	return true
+}
+
+// replay executes blocks of the log again.
+func (h *host) replay(blocks []core.RestoredBlock) {
+	for _, b := range blocks {
+		d := core.Decided{Block: b.Block, Parent: b.Parent, Point: message.Point{Seq: b.Block.Header.Seq, Chain: b.Parent.Extend(b.Block.Header.Digest())}}
+		h.makeMistake(d.Point.Seq)
+		h.app.execute(h.id, h.w.door.Cluster(), &d)
+		if !h.faulty {
+			h.w.oracle.checkOutcome(h, h.app.stateDigest())
+		}
+	}
+}

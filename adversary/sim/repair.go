@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/transfer"
+)
+
+// Snapshots are lost, and replicas replace them (spec C8).
+
+// injectStateFaults injects the losses of snapshots that show at a start.
+func (h *host) injectStateFaults() {
+	s, t := &h.states, h.w.elapsed()
+	if h.disk.takeDue(NoStates, t) {
+		s.stateFiles, s.lostFiles = stateFiles{}, true
+		h.reportFault(string(NoStates))
+	}
+	if list := s.certified(); len(list) > 1 && h.disk.takeDue(BadState, t) {
+		list[len(list)-1].damaged, s.lostFiles = true, true
+		h.reportFault(string(BadState))
+	}
+}
+
+// scrub injects the losses of snapshots that a running replica notices.
+func (h *host) scrub() {
+	s, t := &h.states, h.w.elapsed()
+	if len(h.disk.faults) == 0 || len(s.files) == 0 {
+		return
+	}
+	var lost []*stateFile
+	if list := s.certified(); len(list) > 1 && h.disk.takeDue(RottenState, t) {
+		lost = list[h.src.Draw("rotten", uint64(len(list))):][:1]
+		h.reportFault(string(RottenState))
+	} else if h.disk.takeDue(GoneStates, t) {
+		lost = slices.Clone(s.files)
+		h.reportFault(string(GoneStates))
+	}
+	for _, k := range lost {
+		s.remove(k.Point.Seq)
+		s.machine.Lost(k.Point.Seq)
+		s.replacing, s.lostFiles = true, true
+	}
+}
+
+// certified returns the certified snapshots on which the replica relies, oldest first.
+func (f *stateFiles) certified() []*stateFile {
+	return slices.DeleteFunc(slices.Clone(f.files), func(k *stateFile) bool { return k.cert == nil || k.aside || k.damaged })
+}
+
+// saveLocal begins a snapshot of the last executed block, if a restart could not come back to that state.
+func (h *host) saveLocal() {
+	if h.states.machine.BeginLocal() {
+		h.w.Sometimes(localSnapshot, true)
+		h.writeState(h.freeze())
+	}
+}
+
+// saveBeforeStop completes the snapshot that a replica needs to come back from a graceful stop.
+func (h *host) saveBeforeStop() {
+	if h.states.machine == nil {
+		return
+	}
+	if h.saveLocal(); h.states.writing != nil && h.states.lostFiles {
+		h.completeState()
+	}
+}
+
+// wantFiller notes up to which block the machine wants filler blocks. The next turn proposes them.
+func (h *host) wantFiller(through message.Seq) {
+	if through > h.states.fill {
+		h.wake(0)
+	}
+	h.states.fill = through
+}
+
+// proposeFiller has the core propose the filler blocks that are wanted, if it is the primary.
+func (h *host) proposeFiller() {
+	s := &h.states
+	if s.fill == 0 {
+		return
+	}
+	if s.filler == nil {
+		r := transfer.Filler(h.signer.Public())
+		if err := h.w.door.SignRequest(h.signer, &r); err != nil {
+			panic(err)
+		}
+		s.filler = &r
+		h.w.oracle.onIssued(&r, r.Digest(h.w.door.Cluster()), nil)
+	}
+	h.core.Fill(s.fill, s.filler)
+}
+
+func isFiller(r *message.Request) bool { return r.Session == transfer.Filler(r.Client).Session }
+
+// unreplaced returns a correct replica that still needs a certified snapshot, or nil. A world does not end before each
+// has one (C8). Only a correct primary is bound to propose the filler blocks that this takes in an idle cluster.
+func (w *World) unreplaced() *host {
+	if w.sc.Keep == 0 {
+		return nil
+	}
+	if primary := w.hosts[w.leader()]; primary.faulty || primary.lost {
+		return nil
+	}
+	for _, h := range w.hosts {
+		if h.faulty || h.lost || h.core == nil {
+			continue
+		}
+		if h.states.replacing || len(h.states.certified()) == 0 && h.disk.firstBlock(h.app.point()) > 1 {
+			return h
+		}
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+package sim_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/clock"
+)
+
+// compacting returns a scenario whose replicas have compacted their logs and are idle after two seconds.
+func compacting() sim.Scenario {
+	return sim.Scenario{Keep: 4, Interval: 2, Window: 2, Until: 80, Burst: true, Heal: 3 * clock.Second, Limit: 120 * clock.Second}
+}
+
+// Spec C8: a replica of an idle cluster loses its snapshots. It saves a local one, and the primary proposes filler
+// blocks until a replacement is certified.
+func TestIdleClusterReplacesSnapshots(t *testing.T) {
+	for replica := range 2 {
+		sc := compacting()
+		sc.Disks = []sim.Disk{{Replica: replica, Fault: sim.GoneStates, From: 2 * clock.Second}}
+
+		r := sim.Play(sc)
+
+		require.Nil(t, r.Failure)
+		for _, mark := range []string{"local snapshot saved", "filler block executed", "lost snapshot replaced"} {
+			require.Positive(t, r.Marks[mark], mark)
+		}
+		require.Zero(t, r.Views)
+	}
+}
+
+// Spec C8, R7: all replicas lose their snapshots while no message arrives, and are then stopped gracefully. Each starts
+// from its local snapshot, and they get a new one certified.
+func TestAllRestartFromLocalSnapshots(t *testing.T) {
+	for seed := range uint64(8) {
+		sc := compacting()
+		sc.Seed, sc.Beyond = seed, true
+		sc.Rules = []sim.Rule{{Do: sim.Drop, Begin: 1900 * clock.Millisecond}}
+		for replica := range 4 {
+			sc.Disks = append(sc.Disks, sim.Disk{Replica: replica, Fault: sim.GoneStates, From: 2 * clock.Second})
+			sc.Crashes = append(sc.Crashes, sim.Crash{Replica: replica, At: 2500 * clock.Millisecond, Down: 10 * clock.Millisecond, Orderly: true})
+		}
+
+		r := sim.Play(sc)
+
+		require.Nil(t, r.Failure)
+		require.Nil(t, r.Broken)
+		require.EqualValues(t, 4, r.Marks["local snapshot saved"])
+		require.Zero(t, r.Marks["started below its stable checkpoint"])
+		require.Positive(t, r.Marks["filler block executed"])
+	}
+}
+
+// Spec R2: replicas lose ranges of blocks and keep their hard state, among crashes and lost messages.
+func TestLostBlocksAreFetchedAgain(t *testing.T) {
+	c := sim.Campaign{From: 1, To: 200, Workers: 2, Twice: 50, Options: sim.Options{Only: []string{"lost-blocks", "crash", "loss"}}}
+
+	tally := c.Run()
+
+	require.Empty(t, tally.Failures)
+	for _, mark := range []string{"view left without the blocks of the own certificate", "started below its stable checkpoint"} {
+		require.Positive(t, tally.Marks[mark], mark)
+	}
+}
+
+// upgradedFirst returns a scenario in which replica 3 is offline while the others compact their logs. It comes back
+// with the fixed application while they still offer snapshots of the earlier generation.
+func upgradedFirst() sim.Scenario {
+	sc := compacting()
+	sc.Heal = 6 * clock.Second
+	sc.Mistakes = []sim.Mistake{{Replicas: []int{0}, Block: 70}, {Replicas: []int{3}, Block: 70}}
+	sc.Crashes = []sim.Crash{{Replica: 3, At: 50 * clock.Millisecond, Down: 2 * clock.Second}, {Replica: 3, Mend: true}}
+	return sc
+}
+
+// Spec C6: a lagging replica does not fetch a snapshot of an earlier generation.
+func TestEarlierGenerationIsNotFetched(t *testing.T) {
+	r := sim.Play(upgradedFirst())
+
+	require.Nil(t, r.Failure)
+	require.Positive(t, r.Marks["snapshot of an earlier generation not fetched"])
+	require.Positive(t, r.Marks["state of others installed"])
+}
