@@ -108,8 +108,12 @@ func TestOnlyAndWithout(t *testing.T) {
 	for _, disk := range []string{"lost-sync", "stale-read", "old-image", "rot", "misdirected"} {
 		shows[disk] = []string{"crash", "effect", disk}
 	}
+	shows["lost-blocks"] = []string{"crash", "stop", "lost-blocks"}
 	away := []string{"keep", "cuts", "crash", "stop"}
-	for name, more := range map[string]string{"keep": "keep", "break": "step", "bad-state": "bad-state", "no-states": "no-states", "source": "liar"} {
+	for name, more := range map[string]string{
+		"keep": "keep", "break": "step", "bad-state": "bad-state", "no-states": "no-states", "source": "liar",
+		"rotten-state": "rotten-state", "gone-states": "gone-states",
+	} {
 		shows[name] = append([]string{more}, away...)
 	}
 	shared := []string{"cuts", "crash", "effect", "drop", "liar", "lost", "wide"} // other kinds bring them too

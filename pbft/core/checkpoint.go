@@ -254,4 +254,7 @@ func Confirms(stable *message.CheckpointBody, state, clients message.Digest, aga
 // Outdated reports whether a state that was saved after block s counts for nothing at a restart, which executes the
 // block again (spec C6): the application was mended on all members since, or the process that made it ended before any
 // stable checkpoint, of which the newest is low, could show that its state was right.
+//
+// Deprecated: Replicas no longer use this rule. Which snapshots count at a restart also depends on their certificates
+// and on the blocks that the log has (spec R7).
 func Outdated(s, low message.Seq, mended bool) bool { return mended || s > low }
