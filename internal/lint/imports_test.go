@@ -120,6 +120,11 @@ var edges = []edge{
 	{"cmd/twothirds", "internal/loopback", "demo runs a cluster of processes"},
 	{"cmd/twothirds", module, "a gateway is a client like any other"},
 	{"cmd/twothirds", "benchmarks/report", "report"},
+	{"internal/crash", engine, "its load comes from real clients"},
+	{"internal/crash", "examples", "the replicas run the key-value store"},
+	{"internal/crash", "internal/setup", "the files and status pages of a cluster"},
+	{"internal/crash", "internal/files", "the addresses in those files"},
+	{"internal/crash", "golang.org/x/sys", "it shuts down and unmounts file systems"},
 	{"examples", engine, "they show its use"},
 	{"examples", module, "as a program begins"},
 	{"examples", "github.com/tidwall/redcon", "the key-value store's Redis port"},
@@ -164,7 +169,7 @@ var engineRooms = []string{
 }
 
 var otherRooms = []string{
-	".", "adversary", "cmd/twothirds", "examples", "benchmarks", "benchmarks/report", "internal/bug", "internal/files", "internal/genesis", "internal/loopback", "internal/setup", "internal/lint",
+	".", "adversary", "cmd/twothirds", "examples", "benchmarks", "benchmarks/report", "internal/bug", "internal/crash", "internal/files", "internal/genesis", "internal/loopback", "internal/setup", "internal/lint",
 	"internal/replicasim",
 }
 

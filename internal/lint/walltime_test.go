@@ -20,6 +20,7 @@ var tellers = map[string]string{
 	"cmd":                 "it serves people, who live in wall time",
 	"benchmarks":          "it measures wall time",
 	"adversary/host":      "it drives real processes",
+	"internal/crash":      "it drives real processes",
 	"adversary/misuse":    "a clock in an application is one of its faults",
 	"adversary/solo":      "it lets time pass for an application",
 }
