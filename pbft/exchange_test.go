@@ -216,7 +216,7 @@ func TestPowerFailsOnTheWayToAState(t *testing.T) {
 			require.NoError(t, err)
 			left, died := n, make(chan struct{})
 			c.reopen = func(int) storage.Log { return mortal{old, &left, n%2 == 0, died} }
-			time.Sleep(time.Millisecond)
+			c.rest()
 			r, err := pbft.Start(c.config(3, false))
 			if c.logs[3] = old; err != nil {
 				require.ErrorIs(t, err, storage.ErrClosed, "the power fails while the start writes its note on the snapshot")

@@ -45,6 +45,7 @@ type Own struct {
 type ownSnapshot struct {
 	Own
 
+	length   uint64             // of the log when it was begun; 0 if an earlier process made it
 	complete bool               // written and read back
 	extra    bool               // made outside the schedule: on request, or for a restart (spec C8)
 	signed   bool               // this replica's vote was handed to the caller, or none is due: only checkpoints get votes
@@ -129,7 +130,7 @@ func (k *Keeper) Checkpoint(at Mark) (begin bool) {
 	need := max(k.size, k.cfg.Least)
 	certified := !k.awaitsCertificate()
 	// The level rises during a quiet period. When load returns, the log must not grow until the next multiple comes.
-	for certified && k.level > 0 && at.Bytes-k.lengthAt[k.level] >= max(2*need, 8*k.certifiedAfter) {
+	for certified && k.level > 0 && at.Bytes-k.lengthAt[k.level] >= max(2*need, 3*k.certifiedAfter) {
 		k.level--
 	}
 	divisible := k.divisible(at.Seq)
@@ -160,7 +161,7 @@ func (k *Keeper) begin(seq message.Seq, extra bool) bool {
 	if !extra {
 		k.lengthAtBegin, k.next = k.log, seq+k.cfg.Every
 	}
-	k.list = append(k.list, &ownSnapshot{Own: Own{Seq: seq}, extra: extra, signed: seq%k.cfg.Interval != 0})
+	k.list = append(k.list, &ownSnapshot{Own: Own{Seq: seq}, length: k.log, extra: extra, signed: seq%k.cfg.Interval != 0})
 	return true
 }
 
@@ -172,6 +173,28 @@ func (k *Keeper) awaitsCertificate() bool {
 		}
 	}
 	return false
+}
+
+// overdueBytes is the least length of log for which a snapshot's certificate is worth filler blocks. It is far more
+// than those blocks take, so that they cannot call for more of them.
+const overdueBytes = 16 << 20
+
+// overdue returns the block of the newest scheduled snapshot if the log is longer than it should be for want of that
+// snapshot's certificate, and else 0.
+func (k *Keeper) overdue() message.Seq {
+	floor := uint64(0)
+	if len(k.list) > 1 && k.list[1].Cert != nil {
+		floor = k.list[0].length
+	}
+	for _, s := range slices.Backward(k.list) {
+		if s.Cert != nil {
+			break
+		}
+		if s.complete && !s.extra && k.cfg.KeepBytes > 0 && s.length >= floor+max(k.cfg.KeepBytes, overdueBytes) {
+			return s.Seq
+		}
+	}
+	return 0
 }
 
 // levelMost is the highest level. Where the log is never cut snapshots only make restarts shorter, and are made as

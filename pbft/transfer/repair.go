@@ -159,9 +159,9 @@ func (m *Machine) request(now clock.Instant, out *Output) {
 	out.wakeAt(r.next)
 }
 
-// fill returns the checkpoint that must become stable for the requested snapshots to be certified, or 0.
+// fill returns the checkpoint that must become stable for requested and overdue snapshots to be certified, or 0.
 func (m *Machine) fill() message.Seq {
-	last := m.repair.seq
+	last := max(m.repair.seq, m.keeper.overdue())
 	for i := range m.peers {
 		last = max(last, m.peers[i].request.seq)
 	}

@@ -311,3 +311,15 @@ func TestSnapshotOfAnEarlierGenerationIsNotFetched(t *testing.T) {
 	f.Begin(&outdated.State, func(message.Digest) bool { return true }, now)
 	require.Nil(t, f.Output(now).Done)
 }
+
+// A snapshot is certified two intervals after its block. If the log is longer than it should be, the primary does not
+// wait for clients to bring those blocks (spec C8).
+func TestOverdueSnapshotGetsFiller(t *testing.T) {
+	for log, want := range map[uint64]message.Seq{1 << 20: 0, 32 << 20: tip + 6*interval} {
+		r := newSound(t, 0)
+		require.True(t, r.execute(tip+4*interval, log))
+		require.Equal(t, want, r.Output(r.now).Fill, "after %d bytes", log)
+		r.Stable(tip + 6*interval)
+		require.Zero(t, r.Output(r.now).Fill)
+	}
+}
