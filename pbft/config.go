@@ -54,9 +54,9 @@ type Config struct {
 	// state (spec C6). It never decreases. Discard the state of a Durable application first.
 	Again uint64
 	// AcceptSnapshot names the block of the snapshot with which the generation Again begins, whatever state that
-	// snapshot restores to. Set it to the same block on every replica, and increase Again, when a RestoreError tells you
-	// to. Whatever Snapshot and Restore lose of the state is then lost permanently. The setting has no effect once the
-	// replica has a snapshot of the new generation.
+	// snapshot restores to. Set it to the same block on every replica, and increase Again, when a RestoreError tells
+	// you to. Whatever Snapshot and Restore lose of the state is then lost permanently. The setting has no effect once
+	// the replica has a snapshot of the new generation.
 	AcceptSnapshot message.Seq
 	// Corrections takes a line for each operation of which clients were told another result then. The Logger has them
 	// too.

@@ -24,8 +24,8 @@ type Room struct {
 	// Differ says which replicas have different snapshots of one block, and what to do; "" if none have. The log is not
 	// cut until snapshots are equal.
 	Differ string
-	// Unrestorable says why the last snapshot failed its test in a scratch instance (Config.Scratch), and is empty if it
-	// passed. The log is not compacted until snapshots pass.
+	// Unrestorable says why the last snapshot failed its test in a scratch instance (Config.Scratch), and is empty if
+	// it passed. The log is not compacted until snapshots pass.
 	Unrestorable string
 	// Fetching is the state that is being fetched, nil if none is.
 	Fetching *Fetching

@@ -70,7 +70,8 @@ func (o *oracle) onCut(h *host) {
 }
 
 // onStarted checks the hard state with which a correct replica starts: it is the one that the replica wrote last, but
-// for points that are below its state (R7). Only a replica that has lost snapshots or blocks starts below its stable checkpoint.
+// for points that are below its state (R7). Only a replica that has lost snapshots or blocks starts below its stable
+// checkpoint.
 func (o *oracle) onStarted(h *host, s *core.HardState) {
 	b := o.references[h.at]
 	old, what := b.state, ""

@@ -118,8 +118,8 @@ func (k *stateFile) chunk(i int) []byte {
 	return k.stream[i*form.ChunkBytes : min((i+1)*form.ChunkBytes, len(k.stream))]
 }
 
-// encodeState encodes the state of an executor: the session table and the members' offers, each after its
-// length, and the application's snapshot.
+// encodeState encodes the state of an executor: the session table and the members' offers, each after its length, and
+// the application's snapshot.
 func encodeState(x *executor, s *snapshot) *stateFile {
 	k := &stateFile{mistake: s.mistake}
 	for _, part := range [][]byte{s.table, s.offers} {

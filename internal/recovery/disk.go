@@ -13,8 +13,8 @@ type Disk struct {
 	Stable   message.Seq // the newest stable checkpoint in the log
 	Decided  message.Seq // the newest block that a certificate in the log shows as decided, at least Stable
 
-	// Gaps lists the blocks up to Decided that the log lacks, in ascending order. The blocks that compaction has removed
-	// are a gap that begins at block 1.
+	// Gaps lists the blocks up to Decided that the log lacks, in ascending order. The blocks that compaction has
+	// removed are a gap that begins at block 1.
 	Gaps []Range
 
 	Snapshots []Snapshot
@@ -34,8 +34,8 @@ type App struct {
 
 	// Applied is the last block in the state that a durable application has kept. It is 0 for other applications.
 	Applied message.Seq
-	// Tables lists the blocks after which the session table is known and from which the application's stored results can
-	// carry it forward to Applied. Block 0 stands for the empty table.
+	// Tables lists the blocks after which the session table is known and from which the application's stored results
+	// can carry it forward to Applied. Block 0 stands for the empty table.
 	Tables []message.Seq
 }
 

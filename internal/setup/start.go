@@ -64,8 +64,8 @@ func (n *Node) Start(cfg pbft.Config, say Words) (*pbft.Replica, error) {
 }
 
 // Run runs the replica until ctx ends or it stops for good, and returns why. It starts it again whenever it has fetched
-// a state or set a snapshot aside, each time with what configure returns. running is told of each replica that
-// runs, unless it is nil.
+// a state or set a snapshot aside, each time with what configure returns. running is told of each replica that runs,
+// unless it is nil.
 func (n *Node) Run(ctx context.Context, configure func() (pbft.Config, error), running func(*pbft.Replica), say Words) error {
 	for started := false; ; {
 		cfg, err := configure()

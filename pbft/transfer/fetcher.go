@@ -255,8 +255,7 @@ func (f *Fetcher) choose(now clock.Instant) {
 	}
 }
 
-// withdrawn reports whether no member offers a state any more, although members of weak power have said what they
-// have.
+// withdrawn reports whether no member offers a state any more, although members of weak power have said what they have.
 func (f *Fetcher) withdrawn(c *message.SnapshotCert) bool {
 	has := func(s source) bool { return !s.liar && s.has(c.Root) }
 	return !slices.ContainsFunc(f.sources, has) && f.weak(func(s *source) bool { return s.holds != nil })

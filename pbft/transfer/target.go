@@ -130,8 +130,8 @@ func (t *target) check(m *message.State) (*snapshot.Manifest, bool) {
 	return manifest, err == nil && manifest.Root() == t.Cert.Root
 }
 
-// open has the caller open the state of a manifest, if this program supports its version and it is not of an
-// earlier generation.
+// open has the caller open the state of a manifest, if this program supports its version and it is not of an earlier
+// generation.
 func (f *Fetcher) open(m *snapshot.Manifest) {
 	t := f.target
 	t.Manifest = m
