@@ -4,6 +4,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // kind is an entry in the table of actions.
@@ -100,12 +102,18 @@ func wait(c *cluster, a action) bool {
 	return true
 }
 
-// awaitScrub waits until the running replicas must have replaced their damaged snapshots.
+// awaitScrub waits until the running replicas have replaced their damaged snapshots, or must have done so.
 func awaitScrub(c *cluster, _ action) bool {
 	if c.count((*node).atRisk) == 0 {
 		return false
 	}
-	c.pass(scrubTime)
+	waiting := func(n *node) bool {
+		return n.atRisk() && !slices.ContainsFunc(n.wholeSnapshots(0), func(seq message.Seq) bool { return seq > n.damagedUpTo })
+	}
+	c.await(scrubTime, func() bool { return c.count(waiting) == 0 })
+	for _, n := range c.nodes {
+		n.exposed = time.Time{}
+	}
 	return true
 }
 

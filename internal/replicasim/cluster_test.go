@@ -36,6 +36,7 @@ type cluster struct {
 	version     uint32      // the highest version that was deployed
 	miscomputed atomic.Bool // a wrong program has executed opTricky
 	unfixable   message.Seq // a fix cannot undo wrong results up to this block (spec C6)
+	highestBase message.Seq // the highest snapshot from which a correct replica has begun the current generation
 	accepted    message.Seq // the highest snapshot that the operator has accepted
 }
 
@@ -108,6 +109,7 @@ func run(t *testing.T, s schedule) (r *report) {
 			c.perform(a)
 		}
 		c.perform(action{Do: "settle"})
+		c.logf("the run has ended")
 	})
 	return r
 }
@@ -197,6 +199,7 @@ func pause(operations int) { time.Sleep(time.Duration(operations) * pace) }
 func (c *cluster) await(limit time.Duration, done func() bool) bool {
 	began := time.Now()
 	for {
+		c.compareStates()
 		c.tend()
 		synctest.Wait()
 		waited := time.Since(began)

@@ -35,11 +35,12 @@ type node struct {
 	struck  atomic.Pointer[crash]   // one that has struck, until the operator has noticed it
 
 	// The configuration of the next start.
-	program   program
-	bootstrap bool
-	learn     bool
-	again     uint64
-	accept    message.Seq
+	program      program
+	bootstrap    bool
+	learn        bool
+	again        uint64
+	startedAgain uint64 // Config.Again of the last start that succeeded
+	accept       message.Seq
 
 	held      bool          // the schedule keeps the replica down
 	notBefore time.Time     // of the next start
@@ -47,6 +48,7 @@ type node struct {
 	lastError error         // why it last stopped or refused to start
 	refusal   *restoreError // it waits for the operator's decision about snapshots that do not restore
 	emptied   bool          // its snapshots were removed after such a refusal
+	copied    bool          // it was given a copy of the accepted snapshot
 	first     message.Seq   // Status.Room.First when it last ran
 }
 

@@ -2,7 +2,9 @@ package replicasim
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing/synctest"
 	"time"
@@ -49,7 +51,10 @@ func (n *node) tend() bool {
 		n.bury(p, err)
 		return true
 	}
-	n.bootstrap, n.learn = false, false
+	if n.startedAgain < n.again && !n.byzantine {
+		n.cluster.highestBase = max(n.cluster.highestBase, p.app.restored)
+	}
+	n.bootstrap, n.learn, n.startedAgain = false, false, n.again
 	n.cluster.checkStart(p, offered)
 	return true
 }
@@ -132,9 +137,10 @@ func (n *node) adviseOnApplication(p *process, err error) bool {
 	)
 	switch {
 	case errors.As(err, &version):
-		justified := version.Version > n.program.version && version.Version <= c.version
-		n.deployVersion(version.Version)
-		return justified
+		n.program.version = max(n.program.version, version.Version)
+		return version.Version > p.app.program.version && version.Version <= c.version
+	case errors.Is(err, pbft.ErrConfig) && n.accept > 0:
+		return n.supplyAccepted()
 	case isDiscardState(err):
 		c.reach(reachDiscard)
 		stored := n.database.state.seq > 0
@@ -181,7 +187,9 @@ func (n *node) deployFix() {
 	n.stop()
 	if raised {
 		c.reach(reachAgain)
-		c.unfixable = max(c.unfixable, n.oldestState())
+		if !n.byzantine {
+			c.unfixable = max(c.unfixable, n.oldestState())
+		}
 	} else if wasWrong {
 		n.database = &database{} // without a higher Again the replica cannot know that its state is void
 	}
@@ -227,8 +235,8 @@ func (n *node) resolveDisagreement(p *process, err error) bool {
 	case alone && n.amnesic: // the backup may be from before the fix
 		n.replaceDisk()
 		n.learn = true
-	case c.unfixable > c.accepted: // the replicas have started from different snapshots of the wrong program
-		c.acceptSnapshot(c.unfixable, c.again+1)
+	case c.highestBase > c.accepted: // the replicas have started from different snapshots of the wrong program
+		c.acceptSnapshot(c.highestBase, c.again+1)
 	default:
 		return false
 	}
@@ -270,17 +278,62 @@ func (c *cluster) resolveRefusals() bool {
 			seq, again = min(seq, other.refusal.Seq), max(again, other.refusal.Again)
 		}
 	}
+	c.unfixable = max(c.unfixable, seq)
 	c.acceptSnapshot(seq, again)
 	return true
+}
+
+// supplyAccepted deals with a replica that lacks the accepted snapshot. It gets a copy if another replica still has
+// one, and otherwise downloads the state of the others, who have gone on since.
+func (n *node) supplyAccepted() bool {
+	has := func(other *node) bool { return slices.Contains(other.wholeSnapshots(0), n.accept) }
+	i := slices.IndexFunc(n.cluster.nodes, func(other *node) bool { return other != n && !other.byzantine && has(other) })
+	if i < 0 || n.copied {
+		n.accept = 0
+		n.loseSnapshots()
+		n.removeSnapshots()
+		return n.cluster.count(func(other *node) bool { return other.startedAgain >= n.again }) > n.cluster.config.f()
+	}
+	donor := n.cluster.nodes[i]
+	n.cluster.logf("the operator copies snapshot %d from %v to %v", n.accept, donor, n)
+	_ = n.disk.MkdirAll(filesDir, 0) // it cannot fail
+	for _, path := range donor.paths(filesDir) {
+		if strings.HasSuffix(path, fmt.Sprintf("-%016x", uint64(n.accept))) {
+			n.disk.SetContent(path, donor.disk.Content(path))
+		}
+	}
+	n.copied = true
+	return true
+}
+
+// compareStates deals with replicas that have started from different snapshots of the wrong program while another
+// member signs no honest checkpoints. None of them stops then, because that member might still complete a quorum (spec
+// C2), so the operator has to compare the states in their status.
+func (c *cluster) compareStates() {
+	if !c.miscomputed.Load() || c.highestBase <= c.accepted || c.count((*node).faulty) == 0 || c.count((*node).needsFix) > 0 {
+		return
+	}
+	states := map[message.Seq]pbft.Digest{}
+	for _, n := range c.nodes {
+		if p := n.running(); p != nil && !n.faulty() {
+			s := p.replica.Status()
+			if other, ok := states[s.StateSeq]; ok && other != s.State && s.StateSeq > s.Stable.Seq {
+				c.logf("the operator sees different states after block %d", s.StateSeq)
+				c.acceptSnapshot(c.highestBase, c.again+1)
+				return
+			}
+			states[s.StateSeq] = s.State
+		}
+	}
 }
 
 func (c *cluster) acceptSnapshot(seq message.Seq, again uint64) {
 	c.logf("the operator accepts snapshot %d with again = %d", seq, again)
 	c.reach(reachAccept)
-	c.accepted, c.unfixable = max(c.accepted, seq), max(c.unfixable, seq)
+	c.accepted, c.highestBase = max(c.accepted, seq), 0
 	c.deployAgain(again)
 	for _, n := range c.nodes {
 		n.stop()
-		n.accept, n.refusal, n.emptied = seq, nil, false
+		n.accept, n.refusal, n.emptied, n.copied = seq, nil, false, false
 	}
 }
