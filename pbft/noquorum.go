@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // quorumWatch notices when too few voting members answer to decide anything, whether the others are down or are
@@ -15,11 +16,16 @@ type quorumWatch struct {
 	since    clock.Instant // the loop's: since when there has been no quorum, or zero
 	lacking  atomic.Bool   // the last two checks found no quorum; right after a start nobody has answered yet
 	reported atomic.Bool   // the log says that there is none
+
+	disputed      message.Seq   // the loop's: core.Status.Disputed at the last check
+	disputedSince clock.Instant // the loop's: since when it has had that value; zero once that is logged
 }
 
 // watchQuorum logs when the quorum has been lost for a while, and when it is back. Only the loop calls it.
 func (r *Replica) watchQuorum(now clock.Instant) {
-	q, margin := &r.quorum, r.core.Status().Margin
+	status := r.core.Status()
+	r.watchDispute(now, status.Disputed)
+	q, margin := &r.quorum, status.Margin
 	q.lacking.Store(margin < 0 && !q.since.IsZero())
 	switch {
 	case margin >= 0:
@@ -32,6 +38,24 @@ func (r *Replica) watchQuorum(now clock.Instant) {
 	case now.Sub(q.since) >= reportAfter && !q.reported.Swap(true):
 		r.log.Warn("no quorum, so nothing can be decided", "why", r.lackOfQuorum(margin))
 	}
+}
+
+// watchDispute logs once when members have disagreed about a checkpoint for a while. They stop for that only if no
+// state can get a quorum any more (spec C2), which a silent member leaves open.
+func (r *Replica) watchDispute(now clock.Instant, seq message.Seq) {
+	q := &r.quorum
+	if seq != q.disputed {
+		q.disputed, q.disputedSince = seq, now
+	}
+	if seq == 0 || q.disputedSince.IsZero() || now.Sub(q.disputedSince) < reportAfter {
+		return
+	}
+	q.disputedSince = clock.Instant{}
+	advice := "compare state at /status of all replicas, and start those that are down"
+	if u := r.unconfirmed; u.outdated {
+		advice = u.advice()
+	}
+	r.log.Warn("members have signed different states and none has a quorum, so the cluster will stall", "checkpoint", seq, "advice", advice)
 }
 
 // lackOfQuorum describes a negative Status.Margin.

@@ -193,8 +193,13 @@ func (r *Replica) explainDivergence(err error) error {
 		return fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot)
 	}
 	if _, ok := errors.AsType[*core.NondeterministicError](err); ok && u.outdated {
-		return fmt.Errorf("%w. This replica began from the snapshot of block %d, which the earlier application made. If the replicas name different blocks, "+
-			"also set accept_snapshot (Config.AcceptSnapshot) to the highest of them on every replica", err, u.snapshot)
+		return fmt.Errorf("%w. In addition, %s", err, u.advice())
 	}
 	return err
+}
+
+// advice says what to do if replicas that began a generation from different snapshots disagree.
+func (u unconfirmedStart) advice() string {
+	return fmt.Sprintf("this replica began from the snapshot of block %d, which the earlier application made. If the replicas began from different snapshots, "+
+		"copy the files of the highest one to every replica, set accept_snapshot (Config.AcceptSnapshot) to its block, and increase again", u.snapshot)
 }

@@ -179,7 +179,7 @@ func (s *startup) replay() error {
 		if corrected {
 			x.comparison.corrections = &corrections{r: s.Replica, out: s.cfg.Corrections}
 		}
-		if low >= s.disk.Stable {
+		if low >= s.disk.Stable && s.disk.Decided <= low+2*s.cfg.Genesis.Interval { // the core takes no block beyond its window
 			end = max(end, s.disk.Decided)
 		}
 	}
@@ -220,6 +220,12 @@ func (s *startup) startBelow(unexpected error) error {
 		s.history.raiseFirst(s.disk.Stable + 1)
 	}
 	s.log.Warn("the log lacks blocks, so the replica will fetch them or download a snapshot from its peers", "after", at.Seq, "stable", s.disk.Stable)
+	for _, unused := range s.disk.Snapshots {
+		if unused.Condition == recovery.Unfaithful && unused.Seq > at.Seq {
+			s.log.Error("a snapshot that does not restore is not used; if no replica has the state, fix the application or set accept_snapshot and again on all",
+				"accept_snapshot", unused.Seq, "again", s.cfg.Again+1)
+		}
+	}
 	s.res.StartAt(at, s.history.certificate(at.Seq))
 	return nil
 }

@@ -56,7 +56,7 @@ const (
 	// Unresumable means that the session table of a durable application's state cannot be rebuilt and that no snapshot
 	// can replace the state, which therefore has to be discarded.
 	Unresumable
-	// Unrestorable means that the replica needs Plan.Snapshot, which the application does not restore faithfully.
+	// Unrestorable means that the replica needs Plan.Snapshot, which is certified and does not restore faithfully.
 	Unrestorable
 	// NotHere means that the snapshot that the operator has accepted is not on this disk.
 	NotHere
@@ -92,7 +92,7 @@ func (d *Disk) choose() Plan {
 	}
 	var blocked []Plan
 	options = slices.DeleteFunc(options, func(p Plan) bool {
-		if p.Snapshot.Condition == Unfaithful {
+		if p.Snapshot.Condition == Unfaithful && p.Snapshot.Certified {
 			blocked = append(blocked, p)
 		}
 		return p.Snapshot.Condition == Unfaithful
@@ -103,7 +103,7 @@ func (d *Disk) choose() Plan {
 	if len(options) > 0 {
 		best = options[0]
 	}
-	// Peers have the same bytes, so a download cannot make up for a snapshot that does not restore.
+	// Peers have the same bytes, so a download cannot make up for a certified snapshot that does not restore.
 	if len(blocked) > 0 && d.progress(blocked[0]) > d.progress(best) {
 		return Plan{Refusal: Unrestorable, Snapshot: blocked[0].Snapshot}
 	}
@@ -198,7 +198,7 @@ func (d *Disk) placeWindow(p *Plan) {
 		p.Low, p.Missing = end, d.gapAfter(p.Base)
 	case p.Base <= d.Stable:
 		p.Low = d.Stable
-	case d.downloaded(*p) || d.reach(d.Stable) < p.Base || p.Base > d.Stable+2*d.Interval:
+	case d.downloaded(*p) || d.reach(d.Stable) < p.Base || d.Decided > d.Stable+2*d.Interval:
 		p.Low = max(p.Table, d.Stable)
 	default:
 		p.Low = d.Stable // the window stays, so that the replica can still give its blocks to others

@@ -3,6 +3,7 @@ package recovery_test
 import (
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"testing"
 
@@ -12,10 +13,9 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// positions is the highest block in the enumeration. With the blocks 0 to 3, the stable checkpoint, the last decided
-// block, both ends of a gap, two snapshots and the application take every order relative to each other in which at most
-// four of them differ, and the cases below add the orders that need more.
-const positions = 3
+// positions is the highest block in a log. Snapshots and applications lie up to one block higher, so the start of the
+// log, its stable checkpoint, its end, two snapshots and the application take every order, ties included.
+const positions = 4
 
 // logs yields every stable checkpoint, last decided block and set of missing blocks.
 func logs(yield func(recovery.Disk) bool) {
@@ -51,7 +51,7 @@ var kinds = []recovery.Snapshot{
 	{Again: 1, Certified: true, Condition: recovery.Damaged},
 	{Again: 1, Condition: recovery.Wrong},
 	{Again: 1, Certified: true, Condition: recovery.Unfaithful},
-	{Again: 0, Certified: true, Condition: recovery.Unfaithful},
+	{Again: 0, Condition: recovery.Unfaithful},
 	{Again: 0, InLog: true},
 }
 
@@ -162,7 +162,9 @@ var properties = map[string]func(d *recovery.Disk, p *recovery.Plan) bool{
 		return p.Missing.First == p.Low+1 && !holds(d, p.Low, p.Low+1)
 	},
 	"a downloaded snapshot moves the window": func(d *recovery.Disk, p *recovery.Plan) bool {
-		return !slices.ContainsFunc(d.Snapshots, func(s recovery.Snapshot) bool { return restorable(d, s) && s.Certified && !outdated(s) && s.Seq > p.Low })
+		return !slices.ContainsFunc(d.Snapshots, func(s recovery.Snapshot) bool {
+			return restorable(d, s) && s.Certified && !outdated(s) && s.Seq > p.Low
+		})
 	},
 	"an outdated snapshot is the last resort, and the oldest is used": func(d *recovery.Disk, p *recovery.Plan) bool {
 		better := func(s *recovery.Snapshot) bool { return s == nil || !outdated(*s) || s.Seq < p.Base }
@@ -200,7 +202,7 @@ func justified(d *recovery.Disk, p *recovery.Plan) bool {
 	case recovery.Unresumable:
 		return d.App.Applied > 0 && !reachesStable(d, anyState)
 	case recovery.Unrestorable:
-		return p.Snapshot.Condition == recovery.Unfaithful && (p.Snapshot.Seq > d.Stable || !reachesStable(d, anyState))
+		return p.Snapshot.Condition == recovery.Unfaithful && p.Snapshot.Certified && (p.Snapshot.Seq > d.Stable || !reachesStable(d, anyState))
 	}
 	return d.Accept != 0 && !slices.ContainsFunc(d.Snapshots, func(s recovery.Snapshot) bool { return s.Seq == d.Accept && restorable(d, s) })
 }
@@ -214,7 +216,11 @@ func TestEveryDisk(t *testing.T) {
 		refusal recovery.Refusal
 		source  recovery.Source
 	}
-	seen := map[outcome]bool{}
+	seen, names := map[outcome]bool{}, slices.Sorted(maps.Keys(properties))
+	var checks []func(*recovery.Disk, *recovery.Plan) bool
+	for _, name := range names {
+		checks = append(checks, properties[name])
+	}
 	for d := range disks() {
 		p := recovery.Decide(d)
 		seen[outcome{p.Refusal, p.Source}] = true
@@ -224,9 +230,9 @@ func TestEveryDisk(t *testing.T) {
 			}
 			continue
 		}
-		for name, holds := range properties {
-			if !holds(&d, &p) {
-				t.Fatalf("violated: %s\n%+v\n%+v", name, d, p)
+		for i, check := range checks {
+			if !check(&d, &p) {
+				t.Fatalf("violated: %s\n%+v\n%+v", names[i], d, p)
 			}
 		}
 	}

@@ -88,7 +88,7 @@ func settle(c *cluster, _ action) bool {
 	c.work(opPlain, 1)
 	if !c.await(settleTime, c.served) {
 		c.fail("liveness", "operations are not answered:\n%s", c.describe())
-	} else if !c.await(settleTime, c.converged) {
+	} else if !c.awaitConvergence() {
 		c.fail("convergence", "the replicas do not reach the same state:\n%s", c.describe())
 	} else if !c.await(settleTime, func() bool { return c.converged() && c.snapshotsReplaced() }) {
 		c.fail("snapshot repair", "a replica with a compacted log has no whole snapshot:\n%s", c.describe())
@@ -103,6 +103,15 @@ func settle(c *cluster, _ action) bool {
 		}
 	}
 	return true
+}
+
+// awaitConvergence waits for all replicas to reach the same state. If that takes long, the operator looks for advice.
+func (c *cluster) awaitConvergence() bool {
+	if c.await(time.Minute, c.converged) {
+		return true
+	}
+	c.makeRestorable()
+	return c.await(settleTime, func() bool { return c.served() && c.converged() })
 }
 
 func (c *cluster) endFaults() {

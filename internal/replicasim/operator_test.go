@@ -236,7 +236,7 @@ func (n *node) resolveDisagreement(p *process, err error) bool {
 		n.replaceDisk()
 		n.learn = true
 	case c.highestBase > c.accepted: // the replicas have started from different snapshots of the wrong program
-		c.acceptSnapshot(c.highestBase, c.again+1)
+		c.acceptHighest()
 	default:
 		return false
 	}
@@ -294,21 +294,52 @@ func (n *node) supplyAccepted() bool {
 		n.removeSnapshots()
 		return n.cluster.count(func(other *node) bool { return other.startedAgain >= n.again }) > n.cluster.config.f()
 	}
-	donor := n.cluster.nodes[i]
-	n.cluster.logf("the operator copies snapshot %d from %v to %v", n.accept, donor, n)
-	_ = n.disk.MkdirAll(filesDir, 0) // it cannot fail
-	for _, path := range donor.paths(filesDir) {
-		if strings.HasSuffix(path, fmt.Sprintf("-%016x", uint64(n.accept))) {
-			n.disk.SetContent(path, donor.disk.Content(path))
-		}
-	}
+	n.copySnapshot(n.cluster.nodes[i], n.accept)
 	n.copied = true
 	return true
 }
 
+// copySnapshot gives a replica that is down the files of another one's snapshot.
+func (n *node) copySnapshot(donor *node, seq message.Seq) {
+	n.cluster.logf("the operator copies snapshot %d from %v to %v", seq, donor, n)
+	_ = n.disk.MkdirAll(filesDir, 0) // it cannot fail
+	for _, path := range donor.paths(filesDir) {
+		if strings.HasSuffix(path, fmt.Sprintf("-%016x", uint64(seq))) {
+			n.disk.SetContent(path, donor.disk.Content(path))
+		}
+	}
+}
+
+// acceptHighest has all replicas begin a new generation from the highest snapshot from which one began this one. Their
+// own snapshots of that block may differ, so each that has one gets a copy.
+func (c *cluster) acceptHighest() {
+	seq := c.highestBase
+	c.acceptSnapshot(seq, c.again+1)
+	var donor *node
+	for _, n := range c.nodes {
+		switch {
+		case n.byzantine || !slices.Contains(n.wholeSnapshots(0), seq):
+		case donor == nil:
+			donor = n
+		default:
+			n.copySnapshot(donor, seq)
+		}
+	}
+}
+
+// makeRestorable overwrites the value that the application's snapshots mangle, if replicas report that. After Again was
+// increased a lagging replica needs a new snapshot, and none can be certified until then (docs/recovery.md).
+func (c *cluster) makeRestorable() {
+	reports := func(n *node) bool { p := n.running(); return p != nil && p.replica.Status().Room.Unrestorable != "" }
+	if c.again > 0 && c.count(reports) > 0 {
+		c.logf("the operator overwrites the value that does not restore")
+		c.work(opText, 1)
+	}
+}
+
 // compareStates deals with replicas that have started from different snapshots of the wrong program while another
 // member signs no honest checkpoints. None of them stops then, because that member might still complete a quorum (spec
-// C2), so the operator has to compare the states in their status.
+// C2), and they only log that they disagree.
 func (c *cluster) compareStates() {
 	if !c.miscomputed.Load() || c.highestBase <= c.accepted || c.count((*node).faulty) == 0 || c.count((*node).needsFix) > 0 {
 		return
@@ -319,7 +350,7 @@ func (c *cluster) compareStates() {
 			s := p.replica.Status()
 			if other, ok := states[s.StateSeq]; ok && other != s.State && s.StateSeq > s.Stable.Seq {
 				c.logf("the operator sees different states after block %d", s.StateSeq)
-				c.acceptSnapshot(c.highestBase, c.again+1)
+				c.acceptHighest()
 				return
 			}
 			states[s.StateSeq] = s.State

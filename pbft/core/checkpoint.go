@@ -258,3 +258,21 @@ func Confirms(stable *message.CheckpointBody, state, clients message.Digest, aga
 // Deprecated: Replicas no longer use this rule. Which snapshots count at a restart also depends on their certificates
 // and on the blocks that the log has (spec R7).
 func Outdated(s, low message.Seq, mended bool) bool { return mended || s > low }
+
+// disputed returns the first checkpoint above low at which two members have signed different states in this replica's
+// generation, or 0.
+func (c *Core) disputed() message.Seq {
+	for s := c.low.Seq - c.low.Seq%c.cfg.Interval + c.cfg.Interval; s <= c.high(); s += c.cfg.Interval {
+		var first *message.Checkpoint
+		for _, v := range c.checkpoints.votes[s] {
+			switch {
+			case v == nil || v.Again() != c.checkpoints.again:
+			case first == nil:
+				first = v
+			case v.CheckpointBody != first.CheckpointBody:
+				return s
+			}
+		}
+	}
+	return 0
+}

@@ -79,6 +79,10 @@ type Status struct {
 	Waiting    string // what the progress timer waits for, for people
 	Margin     int64  // power that may fail before there is no quorum, of the members that answer; below 0 there is none
 	Stats      Stats
+
+	// Disputed is the first checkpoint above Stable for which members have signed different states, or 0. If that
+	// lasts, no state has a quorum and the cluster will stall (spec C2).
+	Disputed message.Seq
 }
 
 // Status returns a copy of where the replica stands.
@@ -89,7 +93,7 @@ func (c *Core) Status() Status {
 		Suspected: c.timing.unmet(), Pending: c.pool.live, Timeout: c.timing.timeout(),
 		Backoff: c.timing.k, BackoffMax: c.timing.bound, Waiting: c.waiting(), Margin: c.margin(), Stats: c.stats,
 	}
-	if c.pc != nil {
+	if s.Disputed = c.disputed(); c.pc != nil {
 		s.Prepare = c.pc.Rank()
 	}
 	return s
