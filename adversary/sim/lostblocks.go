@@ -15,11 +15,16 @@ func (h *host) holds(p message.Point) bool {
 	return p.Seq <= low || h.disk.blocksUpTo(p, message.Point{Seq: low}) != nil
 }
 
-// startsLacking reports whether a replica starts without the blocks of its highest certificate. Blocks above its window
-// do not count even if its log has them, because it fetches those again (R7).
+// startsLacking reports whether a replica starts without the blocks of its highest certificate. Even if its log has
+// them, it fetches those again that lie above its window, or below a stable checkpoint that it has fallen back from
+// (R7).
 func (h *host) startsLacking(r *core.Restored) bool {
-	pc, high := r.Prepare, r.State.Low.Seq+2*message.Seq(h.w.sc.Interval)
-	return h.mayLack && pc != nil && (pc.Seq > high || !h.holds(pc.Point()))
+	pc, low := r.Prepare, r.State.Low.Seq
+	if !h.mayLack || pc == nil || pc.Seq <= low {
+		return false
+	}
+	next := func(b core.RestoredBlock) bool { return b.Block.Header.Seq == low+1 }
+	return pc.Seq > low+2*message.Seq(h.w.sc.Interval) || !slices.ContainsFunc(r.Blocks, next) || !h.holds(pc.Point())
 }
 
 // checkHeld returns what is wrong if a message rests on blocks that are not in the replica's log, or "". A VIEW-CHANGE

@@ -37,7 +37,7 @@ func (h *host) startTransfer(low message.Point) {
 	s.machine = transfer.NewMachine(cfg, here, log, first)
 	s.machine.Stable(low.Seq)
 	if s.replacing {
-		s.machine.Lost(0)
+		s.machine.Lost(0) // the recovery plan has removed it already
 	}
 	if s.fetching != nil {
 		s.machine.Begin(s.fetching, s.has, h.now())

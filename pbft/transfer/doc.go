@@ -7,11 +7,11 @@
 //   - A [Fetcher] is for a replica that may be behind. It decides whether a state is fetched, which one, and which
 //     chunks from whom.
 //   - A [Server] decides in which order and how fast the requests of others are answered.
-//   - A [Machine] has all three, and says what is sent to whom.
+//   - A [Machine] has all three, and says what is sent to whom. It also gets a lost snapshot replaced.
 //
 // None of them is safe for concurrent use. The caller has verified all signatures; nothing else in a message is
 // trusted. What faulty members can make them hold is bounded by the number of members.
 //
-// The rules are in the specification: C3 for snapshots, C5 for the log, C7 for fetching. Where a rule leaves a number
-// open, a constant here has it.
+// The rules are in the specification: C3 for snapshots, C5 for the log, C7 for fetching, C8 for repair. Where a rule
+// leaves a number open, a constant here has it.
 package transfer
