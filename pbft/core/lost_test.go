@@ -48,12 +48,12 @@ func TestViewChangeWaitsForLostBlocks(t *testing.T) {
 			s.play(t, "crash 0", end+" 2")
 			kept := h.loseBlocks(2, 2)
 
-			s.play(t, "mute *->2 BLOCKS", "restart 2", "run in=2s", "expect 1,2,3 view=0! target=1!")
+			s.play(t, "mute *->2 BLOCKS,PREPARE", "restart 2", "run in=2s", "expect 1,2,3 view=0! target=1!")
 			require.Empty(t, h.sentKind(message.KindViewChange))
 			require.NotEmpty(t, h.sentKind(message.KindFetch))
 			require.Contains(t, h.core.Status().Waiting, "lost blocks")
 
-			s.play(t, "unmute", "mute *->* COMMIT", "run in=1s who=1,2,3 view=1")
+			s.play(t, "unmute", "mute *->* PREPARE,COMMIT", "run in=1s who=1,2,3 view=1")
 			change := h.sentKind(message.KindViewChange)[0].(*message.ViewChange)
 			require.Equal(t, message.Rank{View: 0, Seq: 3}, change.Rank)
 			require.Equal(t, []message.Seq{2}, h.logged(kept))
@@ -73,7 +73,7 @@ func TestSignedViewChangeWaitsForLostBlocks(t *testing.T) {
 	s.play(t, "unmute", "mute *->* COMMIT,BLOCKS", "restart 2", "run in=2s")
 	require.Empty(t, h.sentKind(message.KindViewChange))
 
-	s.play(t, "unmute", "mute *->* COMMIT", "run in=1s who=1,2,3 view=1")
+	s.play(t, "unmute", "mute *->* PREPARE,COMMIT", "run in=1s who=1,2,3 view=1")
 	require.Same(t, signed, h.sentKind(message.KindViewChange)[0])
 	require.Equal(t, []message.Seq{1, 2, 3}, h.logged(kept))
 }
