@@ -1,0 +1,28 @@
+//go:build twothirds_bug
+
+package sim_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/internal/bug"
+)
+
+// The oracles find votes that rest on lost blocks (spec R2), and the download of an outdated snapshot (spec C6).
+func TestSeededRepair(t *testing.T) {
+	t.Cleanup(func() { bug.Set() })
+	for _, id := range []string{"M159", "M160"} {
+		bug.Set(id)
+		tally := sim.Campaign{From: 1, To: 50, Workers: 2, Options: sim.Options{Only: []string{"lost-blocks"}}}.Run()
+		require.NotEmpty(t, tally.Failures, id)
+		require.Equal(t, "R2", tally.Failures[0].Oracle, id)
+	}
+
+	bug.Set("M161")
+	failure := sim.Play(upgradedFirst()).Failure
+	require.NotNil(t, failure)
+	require.Equal(t, "C6", failure.Oracle)
+}
