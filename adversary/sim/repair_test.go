@@ -36,7 +36,7 @@ func TestIdleClusterReplacesSnapshots(t *testing.T) {
 func TestAllRestartFromLocalSnapshots(t *testing.T) {
 	for seed := range uint64(8) {
 		sc := compacting()
-		sc.Seed, sc.Beyond = seed, true
+		sc.Seed, sc.Beyond, sc.Until = seed, true, 200
 		sc.Rules = []sim.Rule{{Do: sim.Drop, Begin: 1900 * clock.Millisecond}}
 		for replica := range 4 {
 			sc.Disks = append(sc.Disks, sim.Disk{Replica: replica, Fault: sim.GoneStates, From: 2 * clock.Second})
@@ -82,4 +82,21 @@ func TestEarlierGenerationIsNotFetched(t *testing.T) {
 	require.Nil(t, r.Failure)
 	require.Positive(t, r.Marks["snapshot of an earlier generation not fetched"])
 	require.Positive(t, r.Marks["state of others installed"])
+}
+
+// Spec C3: replicas whose disks differ in speed make snapshots of the same blocks, so each of them compacts its log.
+// A replica that has compacted its log saves a local snapshot when it loses the others.
+func TestSlowDisksCompactToo(t *testing.T) {
+	for seed := range uint64(12) {
+		sc := compacting()
+		sc.Seed, sc.Beyond, sc.Until = seed, true, 300
+		for replica := range 4 {
+			sc.Disks = append(sc.Disks, sim.Disk{Replica: replica, Fault: sim.GoneStates, From: 5 * clock.Second})
+		}
+
+		r := sim.Play(sc)
+
+		require.Nil(t, r.Failure)
+		require.EqualValues(t, 4, r.Marks["local snapshot saved"], "seed %d", seed)
+	}
 }
