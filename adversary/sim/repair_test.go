@@ -84,8 +84,8 @@ func TestEarlierGenerationIsNotFetched(t *testing.T) {
 	require.Positive(t, r.Marks["state of others installed"])
 }
 
-// Spec C3: replicas whose disks differ in speed make snapshots of the same blocks, so each of them compacts its log.
-// A replica that has compacted its log saves a local snapshot when it loses the others.
+// Spec C3: replicas whose disks differ in speed make snapshots of the same blocks, so each of them compacts its log. A
+// replica that has compacted its log saves a local snapshot when it loses the others.
 func TestSlowDisksCompactToo(t *testing.T) {
 	for seed := range uint64(12) {
 		sc := compacting()

@@ -146,8 +146,8 @@ func (k *Keeper) Checkpoint(at Mark) (begin bool) {
 	case !begin || !certified:
 		k.level = min(k.level+1, k.levelMost())
 	case since >= 2*need && since > 2*k.certifiedAfter && k.level > 0:
-		// At a distance shorter than the wait for a certificate, the next snapshots would displace this one before it is
-		// voted for. Slower replicas make only snapshots at high multiples like this one, and need those votes.
+		// At a distance shorter than the wait for a certificate, the next snapshots would displace this one before it
+		// is voted for. Slower replicas make only snapshots at high multiples like this one, and need those votes.
 		k.level--
 	}
 	return begin
