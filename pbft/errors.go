@@ -62,9 +62,10 @@ type RestoreError struct {
 // Error implements error.
 func (e *RestoreError) Error() string {
 	return fmt.Sprintf("%v. The log up to block %d is gone, so this replica cannot start without that snapshot. "+
-		"Start a program whose Restore and Digest reproduce the state. Or, if the other replicas are running, move this replica's snapshot files away, "+
-		"and it will download their state. If no replica starts, you can give up what the snapshot does not restore: set accept_snapshot = %d and again = %d "+
-		"on every replica (AcceptSnapshot and Again in a program); if the replicas name different blocks, take the lowest", e.Cause, e.Seq, e.Seq, e.Again)
+		"Start a program whose Restore and Digest reproduce the state. If other replicas have a snapshot that restores, you can instead move this replica's "+
+		"snapshot files away, and it will download theirs. If no replica starts and only the digest differs, you can give up what the snapshot does not restore: "+
+		"set accept_snapshot = %d and again = %d on every replica (AcceptSnapshot and Again in a program). If the replicas name different blocks, "+
+		"take the highest, and copy its files to those that lack it", e.Cause, e.Seq, e.Seq, e.Again)
 }
 
 // Unwrap returns the cause.

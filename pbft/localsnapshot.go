@@ -57,7 +57,10 @@ func (r *Replica) saveBeforeStop(limit context.Context) error {
 			break
 		}
 		err := r.exec.snapshots.files.Verify(s.Seq, s.Root, io.Discard)
-		if err == nil {
+		if err == nil { // without its note a start cannot tell that an uncertified snapshot is complete
+			if err := r.exec.snapshots.files.RepairNote(s.Seq); s.Cert == nil {
+				return err
+			}
 			return nil
 		}
 		r.exchange.checkLost(s.Seq, s.Root, err)

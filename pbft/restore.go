@@ -167,6 +167,9 @@ func (s *startup) restoreState(stream io.Reader, state Digest, setAside func() e
 	}
 	s.disk.setCondition(s.plan.Snapshot, recovery.Unfaithful)
 	next, failed := s.decide()
+	if next.Refusal == recovery.Unrestorable {
+		seq = next.Snapshot.Seq // each start names the same one, whichever it has tried
+	}
 	if !s.plan.Snapshot.InLog && (s.retried || next.Refusal == recovery.Unrestorable) {
 		return &RestoreError{Seq: seq, Again: s.cfg.Again + 1, Cause: err}
 	}

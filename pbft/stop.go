@@ -19,7 +19,12 @@ func (r *Replica) recovered() error {
 		return err
 	}
 	end := make(chan error, 1)
-	go ending("start", r.recover, func(err error) { end <- cmp.Or(r.Err(), err) })
+	go ending("start", r.recover, func(err error) {
+		if !errors.Is(err, r.Err()) { // else err says more
+			err = cmp.Or(r.Err(), err)
+		}
+		end <- err
+	})
 	select {
 	case err := <-end:
 		return err

@@ -214,6 +214,19 @@ func (f Files) WriteNote(m *snapshot.Manifest, outcome Outcome) error {
 	return snapshot.WriteFile(f, fileName(notePrefix, m.Point.Seq), append(sum[:], body...))
 }
 
+// RepairNote writes the note of a complete snapshot again if it is missing or damaged.
+func (f Files) RepairNote(seq message.Seq) error {
+	if n, err := f.readNote(seq); n != nil || err != nil {
+		return err
+	}
+	file, err := snapshot.Open(f, seq)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return f.WriteNote(&file.Manifest, NotTried)
+}
+
 // readNote returns nil if the note is missing or damaged.
 func (f Files) readNote(seq message.Seq) (*note, error) {
 	b, err := f.readSmall(fileName(notePrefix, seq))

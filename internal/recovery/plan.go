@@ -87,7 +87,8 @@ func (d *Disk) ahead() bool {
 // choose returns the best state to start from.
 func (d *Disk) choose() Plan {
 	options := d.options()
-	if d.Accept != 0 && d.Again > 0 && !slices.ContainsFunc(options, d.current) {
+	begun := func(p Plan) bool { return d.current(p) && p.Snapshot.Condition == Whole }
+	if d.Accept != 0 && d.Again > 0 && !slices.ContainsFunc(options, begun) {
 		return d.accepted()
 	}
 	var blocked []Plan

@@ -261,6 +261,15 @@ func TestTypicalDisks(t *testing.T) {
 		"blocks above both are lost": {
 			func(d *recovery.Disk) { d.Gaps = append(d.Gaps, recovery.Range{First: 81, Last: 85}) }, "restore 64, low 80, missing 81-85",
 		},
+		"the accepted one stays in use while no newer one restores": {
+			func(d *recovery.Disk) {
+				d.Again, d.Accept = 1, 64
+				d.Snapshots = append(d.Snapshots, recovery.Snapshot{Seq: 99, Again: 1, Condition: recovery.Unfaithful})
+			}, "accept 64, low 96",
+		},
+		"the log is decided beyond the window of a local one": {
+			func(d *recovery.Disk) { d.Snapshots, d.Decided = []recovery.Snapshot{local}, 200 }, "restore 99, low 99",
+		},
 		"a durable application has flushed late": {
 			func(d *recovery.Disk) { d.App.Applied, d.App.Tables = 50, []message.Seq{48} }, "resume 50, low 96",
 		},
@@ -275,6 +284,9 @@ func TestTypicalDisks(t *testing.T) {
 		c.change(&d)
 		p := recovery.Decide(d)
 		got := fmt.Sprintf("%s %d, low %d", []string{"genesis", "restore", "resume"}[p.Source], p.Base, p.Low)
+		if p.Accept {
+			got = fmt.Sprintf("accept %d, low %d", p.Base, p.Low)
+		}
 		if p.Missing.Last > 0 {
 			got += fmt.Sprintf(", missing %d-%d", p.Missing.First, p.Missing.Last)
 		}

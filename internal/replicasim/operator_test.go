@@ -252,7 +252,7 @@ func (n *node) removeSnapshots() {
 
 // resolveRefusals follows the advice of a RestoreError, and reports whether there was one. If a quorum runs with a
 // later state, the replica first tries their snapshots. Otherwise all replicas are restarted to learn which snapshots
-// they name, and the lowest one is accepted.
+// they name, and the highest one is accepted.
 func (c *cluster) resolveRefusals() bool {
 	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.refusal != nil })
 	if i < 0 {
@@ -275,7 +275,7 @@ func (c *cluster) resolveRefusals() bool {
 	for _, other := range c.nodes {
 		other.held, other.notBefore = false, time.Time{}
 		if other.tend(); other.refusal != nil {
-			seq, again = min(seq, other.refusal.Seq), max(again, other.refusal.Again)
+			seq, again = max(seq, other.refusal.Seq), max(again, other.refusal.Again)
 		}
 	}
 	c.unfixable = max(c.unfixable, seq)
