@@ -95,6 +95,7 @@ func (l *linkLog) check(now clock.Instant) {
 	}
 	l.next = now.Add(checkEvery)
 	l.r.watchQuorum(now)
+	l.r.watchFiller(now)
 	l.locked(func(now clock.Instant) {
 		links := l.r.net.Links()
 		for i := range links {

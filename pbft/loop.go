@@ -145,31 +145,6 @@ func (r *Replica) turn() (clock.Instant, error) {
 	}
 }
 
-// fillThrough has the loop propose filler blocks up to a block while this replica is the primary (spec C8).
-func (r *Replica) fillThrough(seq message.Seq) {
-	if r.fill.Swap(uint64(seq)) < uint64(seq) {
-		select {
-		case r.inbox <- message.Verified{}: // wakes the loop
-		default:
-		}
-	}
-}
-
-func (r *Replica) proposeFiller() error {
-	through := message.Seq(r.fill.Load())
-	if through == 0 {
-		return nil
-	}
-	if r.filler == nil {
-		r.filler = new(transfer.Filler(r.cfg.Key.Public()))
-		if err := r.door.SignRequest(r.cfg.Key, r.filler); err != nil {
-			return err
-		}
-	}
-	r.core.Fill(through, r.filler)
-	return nil
-}
-
 // publish updates the filter of the verifiers with the progress of the core.
 func (r *Replica) publish() {
 	m := r.core.Marks()

@@ -259,8 +259,8 @@ func TestAcceptSnapshotStartsAllReplicas(t *testing.T) {
 	})
 }
 
-// The state survives a graceful restart of all replicas after all their snapshots were deleted, whether or not they
-// had time to notice the loss (spec C8).
+// The state survives a graceful restart of all replicas after all their snapshots were deleted, whether or not they had
+// time to notice the loss (spec C8).
 func TestGracefulRestartAfterAllSnapshotsAreDeleted(t *testing.T) {
 	for _, pause := range []time.Duration{0, 15 * time.Second} {
 		t.Run(fmt.Sprintf("after %v", pause), func(t *testing.T) {

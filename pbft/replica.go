@@ -54,6 +54,7 @@ type Replica struct {
 	scrubbed        chan struct{}    // closed when the scrub has ended; nil without an exchange
 	fill            atomic.Uint64    // the block up to which filler blocks are wanted, or 0
 	filler          *message.Request // the loop's; signed when it is first needed
+	fillWait        fillWait
 	quorum          quorumWatch
 
 	inbox  chan message.Verified

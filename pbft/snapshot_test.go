@@ -161,10 +161,10 @@ func TestRestartBesideDamagedSnapshots(t *testing.T) {
 					executed := c.reps[0].Status().Executed
 					require.NoError(t, c.reps[0].Close())
 					c.logs[0] = c.nextLog(0)
-					found := c.snapshots(0, 2)
-					before, damaged := found[len(found)-2], found[len(found)-1:]
-					if all {
-						before, damaged = 0, found
+					found := c.snapshots(0, 1)
+					before, damaged := message.Seq(0), found
+					if n := len(found); n > 1 && !all {
+						before, damaged = found[n-2], found[n-1:]
 					}
 					for _, seq := range damaged {
 						damage.change(t, c.logs[0].(storage.Files), seq)

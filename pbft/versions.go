@@ -89,6 +89,20 @@ func (r *Replica) openings(res *core.Restored) func(message.SessionID) (*message
 func (s *submitter) announce(executed func() <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.reopen(executed)
+}
+
+// reopenIfIdle opens a new session, unless that would end operations in flight.
+func (s *submitter) reopenIfIdle(executed func() <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.waiting) == 0 {
+		s.reopen(executed)
+	}
+}
+
+// reopen begins to open a new session. s.mu is held.
+func (s *submitter) reopen(executed func() <-chan struct{}) {
 	if s.announcing {
 		return
 	}
