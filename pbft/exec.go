@@ -141,7 +141,7 @@ func (x *executor) loop() error {
 			return err
 		}
 		if x.sound = x.Err() != nil; x.sound {
-			return nil //nolint:nilerr // the replica stops for a reason of its own
+			return nil // the replica stops for a reason of its own
 		}
 	}
 }
@@ -177,7 +177,7 @@ func (x *executor) execute(blocks []core.Decided) error {
 	var done []core.Executed
 	for i := range blocks {
 		if x.Err() != nil {
-			return nil //nolint:nilerr // as in loop
+			return nil //nolint:nilerr // the replica stops for a reason of its own
 		}
 		e, err := x.run(&blocks[i])
 		if err != nil {
