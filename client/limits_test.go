@@ -72,7 +72,12 @@ func TestOverloaded(t *testing.T) {
 		e := unknown(t, cl, 10*time.Second, "op")
 		require.ErrorIs(t, e, client.ErrOverloaded)
 		requests, _ := c.received(3)
-		require.LessOrEqual(t, len(requests), 7, "the pauses double")
+		count := map[message.RequestType]int{}
+		for i := range requests {
+			count[requests[i].Type]++
+		}
+		require.LessOrEqual(t, count[message.RequestOperation], 7, "the pauses double")
+		require.LessOrEqual(t, count[message.RequestOpen], 4, "the session is checked no more often")
 		c.do(func() {
 			for _, n := range c.nodes {
 				n.deaf = nil
