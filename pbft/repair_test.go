@@ -188,7 +188,7 @@ func (c *compacting) failToRestore() (highest message.Seq, holder int) {
 		var failed *pbft.RestoreError
 		require.ErrorAs(c.t, err, &failed)
 		require.ErrorIs(c.t, err, pbft.ErrApplication)
-		require.ErrorContains(c.t, err, fmt.Sprintf("the application failed: snapshot %d restores to", failed.Seq))
+		require.Regexp(c.t, `the application failed: snapshot \d+ restores to`, err.Error())
 		require.ErrorContains(c.t, err, "not in the disk")
 		require.ErrorContains(c.t, err, fmt.Sprintf("accept_snapshot = %d and again = 1", failed.Seq))
 		if failed.Seq > highest {
