@@ -87,7 +87,8 @@ func (d *Disk) ahead() bool {
 // choose returns the best state to start from.
 func (d *Disk) choose() Plan {
 	options := d.options()
-	begun := func(p Plan) bool { return d.current(p) && p.Snapshot.Condition == Whole }
+	// Accepting a snapshot of the current generation would change the state without a new generation.
+	begun := func(p Plan) bool { return d.current(p) && (p.Snapshot.Condition == Whole || p.Base == d.Accept) }
 	if d.Accept != 0 && d.Again > 0 && !slices.ContainsFunc(options, begun) {
 		return d.accepted()
 	}
