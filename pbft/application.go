@@ -82,7 +82,8 @@ type Snapshotter interface {
 	// Snapshot writes the whole state after the last Execute.
 	Snapshot(w io.Writer) error
 	// Restore replaces the state by one that Snapshot wrote. This instance has not executed anything then, but a
-	// Durable application may have a state from an earlier process.
+	// Durable application may have a state from an earlier process. If it cannot replace that state, it leaves it
+	// unchanged and returns an error that matches ErrDiscardState.
 	Restore(r io.Reader) error
 }
 

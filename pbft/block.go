@@ -36,6 +36,12 @@ type Op struct {
 // chain, the results, and the digest of the last checkpoint.
 func (b *Block) Meta(results [][]byte) []byte { return apply.Meta(b.point, b.before, results) }
 
+// Abort stops the replica from within Execute, and does not return. Call it if the block cannot be executed here, for
+// instance because the application's database has failed. Replica.Err then matches both ErrApplication and err. No
+// client gets a result of the block from this replica, and the next start executes the block again. Abort unwinds the
+// stack by a panic, which the application must not recover.
+func (b *Block) Abort(err error) { panic(apply.Aborted{Seq: b.Seq, Cause: err}) }
+
 // blockRunner turns the executor's batches into Blocks for the application.
 type blockRunner struct {
 	app      Application

@@ -67,6 +67,18 @@ func (x *Executor) Digest() (d message.Digest, err error) {
 	return d, nil
 }
 
+// Aborted is the value with which pbft.Block.Abort panics.
+type Aborted struct {
+	Seq   message.Seq
+	Cause error
+}
+
+// Error implements error.
+func (a Aborted) Error() string { return fmt.Sprintf("block %d was aborted: %v", a.Seq, a.Cause) }
+
+// Unwrap returns the cause.
+func (a Aborted) Unwrap() error { return a.Cause }
+
 // call calls the application. If that panics, or ends the goroutine as a failed assertion of a test does, the replica
 // stops with an error that says where.
 func (x *Executor) call(f func()) (err error) {
@@ -80,14 +92,19 @@ func (x *Executor) call(f func()) (err error) {
 		if returned {
 			return
 		}
-		if p := recover(); p != nil {
+		switch p := recover().(type) {
+		case nil:
+			x.Stop(fmt.Errorf("%w: it called runtime.Goexit after block %d, as a failed assertion of a test does", life.ErrApplication, x.Executed()))
+		case Aborted:
+			err = fmt.Errorf("%w: %w", life.ErrApplication, p)
+			x.failed = err
+			x.Stop(err)
+		default:
 			err = fmt.Errorf("%w: panic after block %d: %v (%s)", life.ErrApplication, x.Executed(), p, life.PanicSite())
 			x.failed = err
 			x.Stop(err) // first, for a logger may close the replica
 			x.Log.Error("the application panicked", "panic", p, "stack", string(debug.Stack()))
-			return
 		}
-		x.Stop(fmt.Errorf("%w: it called runtime.Goexit after block %d, as a failed assertion of a test does", life.ErrApplication, x.Executed()))
 	}()
 	f()
 	returned = true

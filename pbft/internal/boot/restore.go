@@ -7,6 +7,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/statesync"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -121,7 +122,7 @@ func (s *startup) restoreState(stream io.Reader, state message.Digest, setAside 
 		return nil
 	case err == nil:
 		err = statesync.Unfaithful(seq, got, state)
-	case s.plan.Accept || s.Interrupted() != nil:
+	case s.plan.Accept || s.Interrupted() != nil || errors.Is(err, apply.ErrDiscardState): // the snapshot is not at fault
 		return err
 	}
 	failed := setAside()
