@@ -24,6 +24,8 @@ type Node struct {
 
 	Dir    string // the directory of node.toml, in which an application may keep its own files
 	LogDir string // the directory of the log and the snapshots, which only the replica may write to
+
+	KeepBytes int64 // the amount of log that compaction retains, or 0 if the log is never compacted
 }
 
 // ReadNode reads a node.toml and the genesis and key files that it names, and checks that they belong together. It does
@@ -36,5 +38,6 @@ func ReadNode(file string) (*Node, error) {
 	return &Node{
 		Self: message.ReplicaID(n.Says.Self), Key: n.Key, Genesis: n.Genesis, Members: n.Members, Epochs: n.Epochs.Certs(), Joining: n.Joining(),
 		Listen: n.Address(), Admin: string(n.Says.Admin), Dir: filepath.Dir(file), LogDir: string(n.Says.Log),
+		KeepBytes: int64(n.Says.Keep),
 	}, nil
 }

@@ -216,6 +216,7 @@ var edges = []edge{
 	{"internal/setup", "internal/adminserver", "the server at the admin address"},
 	{"internal/setup", "internal/statuspage", "/status"},
 
+	{".", "internal/files", "the addresses of a testnet"},
 	{".", engine, "it starts replicas and clients"},
 	{".", "internal/setup", "from the files that the command writes"},
 	{"internal/setup", engine, "what these files are about"},

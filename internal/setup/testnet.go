@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -26,6 +27,10 @@ type Testnet struct {
 	Interval   uint64
 	Level      uint32 // feature level of the first block
 	TimeoutMin time.Duration
+	OpBytes    int // 0 selects the default
+	// Keep is the amount of log that compaction retains. The default is 1 GiB, and a negative value turns compaction
+	// off.
+	Keep int64
 	// Separate makes each directory self-contained, for a host of its own. A replica whose address is not a loopback
 	// address then listens on all interfaces, because its name may resolve to an address that its host does not have.
 	Separate bool
@@ -42,7 +47,7 @@ const sessions = 1 << 14
 // Write creates genesis.toml and, for each replica, a directory with its node.toml, its key and a log that holds only
 // the replica's identity. A spare replica gets no log.
 func (t *Testnet) Write() error {
-	f := genesis.File{Name: filepath.Base(t.Dir), Interval: t.Interval, Level: t.Level, Sessions: sessions}
+	f := genesis.File{Name: filepath.Base(t.Dir), Interval: t.Interval, Level: t.Level, Sessions: sessions, OpBytes: t.OpBytes}
 	t.Restore.inherit(&f)
 	founders := len(t.Listen) - t.Spares
 	for i, address := range t.Listen {
@@ -50,7 +55,7 @@ func (t *Testnet) Write() error {
 		if err != nil {
 			return err
 		}
-		n := NodeFile{Genesis: t.GenesisPath(), Self: uint32(i), Key: "key.pem", Log: "log", Keep: keep, TimeoutMin: t.TimeoutMin}
+		n := NodeFile{Genesis: t.GenesisPath(), Self: uint32(i), Key: "key.pem", Log: "log", Keep: files.Size(max(cmp.Or(t.Keep, keep), 0)), TimeoutMin: t.TimeoutMin}
 		if i < founders {
 			f.Members = append(f.Members, genesis.Member{ID: uint32(i), Key: crypto.FormatPublic(key.Public()), Power: 1, Address: address})
 		} else {

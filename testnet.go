@@ -1,0 +1,60 @@
+package twothirds
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/files"
+	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Testnet describes a new cluster, for a program that creates its files as `twothirds testnet` does. Only Addresses is
+// required.
+type Testnet struct {
+	Addresses []string // the HOST:PORT of each replica
+	Admin     []string // the admin address of each replica, or none
+	Spares    int      // how many of the last replicas are not members until they are added
+
+	Interval   message.Seq   // blocks between checkpoints; the default is 128
+	OpBytes    int           // the largest operation; the default is 64 KiB
+	KeepBytes  int64         // the log that compaction retains; the default is 1 GiB, and -1 turns compaction off
+	TimeoutMin time.Duration // see pbft.Config
+}
+
+// Write creates dir, which must not exist, with a genesis.toml and the directories replica0, replica1 and so on. Each
+// of those has a node.toml and a new key. Members have power 1 and get a new log. If Write fails, it leaves nothing
+// behind.
+func (t Testnet) Write(dir string) error {
+	if t.Spares < 0 || t.Spares >= len(t.Addresses) || len(t.Admin) > 0 && len(t.Admin) != len(t.Addresses) {
+		return fmt.Errorf("%w: a testnet needs at least one address that is not a spare's, and an admin address for each replica or for none", pbft.ErrConfig)
+	}
+	cluster := setup.Testnet{
+		Dir: dir, Spares: t.Spares, Interval: uint64(cmp.Or(t.Interval, 128)), Level: message.NewestLevel(),
+		OpBytes: t.OpBytes, Keep: t.KeepBytes, TimeoutMin: t.TimeoutMin,
+	}
+	for i, address := range t.Addresses {
+		if cluster.Listen = append(cluster.Listen, files.Address(address)); len(t.Admin) > 0 {
+			cluster.Admin = append(cluster.Admin, files.Address(t.Admin[i]))
+		}
+	}
+	if err := os.MkdirAll(filepath.Dir(filepath.Clean(dir)), 0o755); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return fmt.Errorf("%w; name a directory that does not exist yet", err)
+	}
+	err := cluster.Write()
+	for i := 0; i < len(t.Addresses) && err == nil; i++ { // this checks the addresses and the other settings
+		_, err = ReadNode(filepath.Join(dir, fmt.Sprintf("replica%d", i), "node.toml"))
+	}
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+	return nil
+}
