@@ -1,0 +1,202 @@
+// Package chain turns the engine's ordered operations into the heights of an ABCI application.
+//
+// Validators submit proposals as operations. Each replica executes one by calling ProcessProposal, and if the
+// application accepts it, FinalizeBlock and Commit (execute.go). The replicated state is a pure function of those heights
+// (state.go). A journal lets the replica recover the application after a crash (recover.go), and a snapshot consists of
+// the application's own snapshot and the heights after it (snapshot.go).
+//
+// The package starts no goroutine.
+package chain
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	abci "github.com/cometbft/cometbft/abci/types"
+	"github.com/cometbft/cometbft/types"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
+	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+	"github.com/twothirds-bft/twothirds/agreed"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Config configures a Machine. The fields up to Logger are required.
+type Config struct {
+	App     *appconn.Conn
+	Journal *journal.Journal
+	Genesis *Genesis
+	Cluster message.Genesis
+	Logger  *slog.Logger
+
+	// Self is the replica's key. Operations that arrive from any other client are not admitted.
+	Self message.PublicKey
+	// SnapshotInterval is the number of heights between the application's snapshots, or 0 if it makes none.
+	SnapshotInterval int64
+	// AroundCommit lets the mempool pause while a new height is committed. It must call commit and return its error.
+	AroundCommit func(h *journal.Height, commit func() error) error
+	// OnSignature gets each signature for a change of members that a voter has ordered. It has not been verified.
+	OnSignature func(voter message.PublicKey, sig []byte)
+}
+
+// Machine is the pbft.Application that drives an ABCI application. View, Prepare, Query and Info are safe for concurrent
+// use, also with the engine's calls.
+type Machine struct {
+	cfg  Config
+	view atomic.Pointer[View]
+
+	// mu is held from ProcessProposal to Commit, so that other calls of the application come between heights. It guards
+	// the fields below.
+	mu       sync.Mutex
+	seq      message.Seq // the last block
+	state    State
+	clock    *agreed.Time
+	caughtUp bool  // the application has been brought to the journal's last height
+	failed   error // the application may be in the middle of a height, and is not called any more
+	retain   int64 // the application's last retain_height
+	saved    struct {
+		seq    message.Seq
+		height int64
+	}
+
+	pinned  atomic.Int64 // the first height that the snapshot being written needs, or 0
+	queries sync.Mutex   // lets only one query at a time compete with execution for mu
+}
+
+// View is the chain as the application has committed it. It must not be modified.
+type View struct {
+	State
+
+	// Ready says that InitChain has run and that recovery has ended.
+	Ready bool
+	// MaxTxBytes bounds the sum of Size over the transactions of the next height.
+	MaxTxBytes int64
+}
+
+// Open returns a machine with the state that the journal has saved last. It calls only Info.
+func Open(cfg Config) (*Machine, error) {
+	if cfg.Cluster.Unsigned {
+		return nil, errors.New("genesis.toml sets unsigned, so a primary could propose in the name of any validator; create a cluster without that setting")
+	}
+	if v := cfg.Genesis.validators; v != nil {
+		if err := checkFounders(v, cfg.Cluster.Founders()); err != nil {
+			return nil, err
+		}
+	}
+	clock, err := agreed.New(cfg.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	m := &Machine{cfg: cfg, clock: clock}
+	m.awaitNextSecond()
+	if err := m.load(); err != nil {
+		return nil, err
+	}
+	m.publish()
+	return m, nil
+}
+
+// Application returns the machine for pbft.Config. It is a pbft.Freezer only if there is a snapshot interval.
+func (m *Machine) Application() pbft.Application {
+	if m.cfg.SnapshotInterval > 0 {
+		return Snapshotting{m}
+	}
+	return m
+}
+
+// Clock returns the agreed time, which the caller must start.
+func (m *Machine) Clock() *agreed.Time { return m.clock }
+
+// View returns the chain after the last Commit.
+func (m *Machine) View() *View { return m.view.Load() }
+
+func (m *Machine) publish() {
+	_, last := m.cfg.Journal.Range()
+	m.view.Store(&View{State: m.state, Ready: m.caughtUp && m.state.Height >= last, MaxTxBytes: m.maxTxBytes()})
+}
+
+// maxTxBytes returns the smaller of the engine's limit and the application's.
+func (m *Machine) maxTxBytes() int64 {
+	limit := int64(m.cfg.Cluster.Limits().OpBytes - proposalOverhead)
+	if block := m.state.Params.Block.MaxBytes; block > 0 { // CometBFT leaves this much for transactions
+		limit = min(limit, block-types.MaxOverheadForBlock-types.MaxHeaderBytes-types.MaxCommitBytes(len(m.state.Current.List())))
+	}
+	return max(limit, 0)
+}
+
+// AdmitClient implements pbft.ClientAdmitter. Only validators have operations to submit, and each does so itself.
+func (m *Machine) AdmitClient(client message.PublicKey, _ []byte) error {
+	if client != m.cfg.Self {
+		return errors.New("this cluster runs an ABCI application; send transactions to its JSON-RPC address")
+	}
+	return nil
+}
+
+// ErrNotReady says that the application cannot be called yet.
+var ErrNotReady = errors.New("the replica is not ready: it is recovering, has failed, or waits for a quorum to begin the chain")
+
+// betweenHeights calls f while the application has no height in progress.
+func (m *Machine) betweenHeights(f func() error) error {
+	if !m.View().Ready { // recovery may hold mu for long
+		return ErrNotReady
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.failed != nil {
+		return ErrNotReady
+	}
+	return f()
+}
+
+// Query calls the application's Query between two heights.
+func (m *Machine) Query(req *abci.RequestQuery) (res *abci.ResponseQuery, err error) {
+	m.queries.Lock()
+	defer m.queries.Unlock()
+	err = m.betweenHeights(func() (err error) { res, err = m.cfg.App.Query(req); return err })
+	return res, err
+}
+
+// Info calls the application's Info between two heights.
+func (m *Machine) Info() (res *abci.ResponseInfo, err error) {
+	m.queries.Lock()
+	defer m.queries.Unlock()
+	err = m.betweenHeights(func() (err error) { res, err = m.cfg.App.Info(); return err })
+	return res, err
+}
+
+// Prepare calls PrepareProposal in the name of a validator. It returns the height that it has named, and the
+// transactions to propose. It leaves out the last of txs if the limit has fallen since the caller chose them.
+func (m *Machine) Prepare(proposer message.PublicKey, txs [][]byte) (height int64, prepared [][]byte, err error) {
+	err = m.betweenHeights(func() error {
+		limit := m.maxTxBytes()
+		for size := (Proposal{Txs: txs}).size(); size > limit; txs = txs[:len(txs)-1] {
+			size -= Size(txs[len(txs)-1])
+		}
+		next := m.state.propose(m.cfg.Genesis, proposer, nil, m.clock.Now()).Request
+		req := &abci.RequestPrepareProposal{
+			MaxTxBytes: limit, Txs: txs, Height: next.Height, Time: next.Time, NextValidatorsHash: next.NextValidatorsHash, ProposerAddress: next.ProposerAddress,
+		}
+		for _, v := range next.DecidedLastCommit.Votes {
+			req.LocalLastCommit.Votes = append(req.LocalLastCommit.Votes, abci.ExtendedVoteInfo{Validator: v.Validator, BlockIdFlag: v.BlockIdFlag})
+		}
+		res, err := m.cfg.App.PrepareProposal(req)
+		if err != nil {
+			return err
+		}
+		if size := (Proposal{Txs: res.Txs}).size(); size > limit || len(res.Txs) > TxsMax {
+			return fmt.Errorf("PrepareProposal returned %d transactions of %d bytes, but a height has at most %d transactions of max_tx_bytes = %d; fix the application",
+				len(res.Txs), size, TxsMax, limit)
+		}
+		height, prepared = next.Height, res.Txs
+		return nil
+	})
+	return height, prepared, err
+}
+
+// awaitNextSecond makes the members report their clocks once a second, so that the agreed time stays recent.
+func (m *Machine) awaitNextSecond() { m.clock.Reached(m.clock.Now().Add(time.Second)) }

@@ -1,0 +1,154 @@
+package chain
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	abci "github.com/cometbft/cometbft/abci/types"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+)
+
+// Restore implements pbft.Snapshotter. The application must be empty, or at one of the heights in the snapshot, because
+// ABCI cannot replace an existing state. The journal is rebuilt, and counts as empty until its state is saved at the end.
+func (m Snapshotting) Restore(r io.Reader) error {
+	return m.locked(func() error {
+		info, err := m.cfg.App.Info()
+		if err != nil {
+			return err
+		}
+		snapshot, err := m.readHead(r)
+		if err != nil {
+			return err
+		}
+		base := int64(snapshot.Height)
+		if at := info.LastBlockHeight; at != 0 && (at < base || at > m.state.Height) {
+			return &DiscardError{Problem: fmt.Sprintf("this replica needs a snapshot with the heights %d to %d, which it cannot restore because the application is at height %d",
+				base, m.state.Height, at)}
+		}
+		if err := m.cfg.Journal.Reset(); err != nil {
+			return err
+		}
+		if err := m.restoreApplication(r, snapshot, info); err != nil {
+			return err
+		}
+		for height := max(base+1, m.cfg.Genesis.Doc.InitialHeight); height <= m.state.Height; height++ {
+			if err := m.restoreHeight(r, height, info); err != nil {
+				return err
+			}
+		}
+		if err := m.save(); err != nil {
+			return err
+		}
+		m.caughtUp = m.state.Initialized()
+		m.publish()
+		return nil
+	})
+}
+
+// readHead loads the machine's state, and returns the description of the application's snapshot.
+func (m *Machine) readHead(r io.Reader) (*abci.Snapshot, error) {
+	state, err := readFrame(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.decode(state); err != nil {
+		return nil, fmt.Errorf("read the snapshot: %w", err)
+	}
+	description, err := readFrame(r)
+	if err != nil {
+		return nil, err
+	}
+	snapshot := new(abci.Snapshot)
+	if snapshot.Unmarshal(description) != nil || snapshot.Height > uint64(m.state.Height) {
+		return nil, errors.New("read the snapshot: the description of the application's snapshot is malformed")
+	}
+	return snapshot, nil
+}
+
+func readHeight(r io.Reader, height int64) (*journal.Height, error) {
+	b, err := readFrame(r)
+	if err != nil {
+		return nil, err
+	}
+	h, err := journal.DecodeHeight(b)
+	if err == nil && h.Request.Height != height {
+		err = fmt.Errorf("read the snapshot: it has height %d in the place of height %d", h.Request.Height, height)
+	}
+	return h, err
+}
+
+// restoreApplication brings an empty application to the height of its snapshot, or initializes it if there is none.
+// For any other application it skips the chunks.
+func (m *Machine) restoreApplication(r io.Reader, snapshot *abci.Snapshot, info *abci.ResponseInfo) error {
+	empty := info.LastBlockHeight == 0
+	if snapshot.Height == 0 {
+		if empty && m.state.Initialized() {
+			return m.initChain()
+		}
+		return nil
+	}
+	h, err := readHeight(r, int64(snapshot.Height))
+	if err != nil {
+		return err
+	}
+	if empty {
+		info, err = m.applySnapshot(r, snapshot, h.Response.AppHash)
+	} else {
+		for i := uint32(0); i < snapshot.Chunks && err == nil; i++ {
+			_, err = readFrame(r)
+		}
+	}
+	if err == nil && (empty || info.LastBlockHeight == h.Request.Height) {
+		err = m.checkAppHash(info, h)
+	}
+	if err != nil {
+		return err
+	}
+	return m.cfg.Journal.Append(h)
+}
+
+// applySnapshot passes a snapshot to the application, and returns what it reports afterwards. The engine has verified
+// the bytes, so no chunk is fetched again.
+func (m *Machine) applySnapshot(r io.Reader, snapshot *abci.Snapshot, appHash []byte) (*abci.ResponseInfo, error) {
+	offer, err := m.cfg.App.OfferSnapshot(&abci.RequestOfferSnapshot{Snapshot: snapshot, AppHash: appHash})
+	if err != nil {
+		return nil, err
+	}
+	if offer.Result != abci.ResponseOfferSnapshot_ACCEPT {
+		return nil, fmt.Errorf("OfferSnapshot returned %v for the snapshot of height %d in format %d; check that the application has snapshots enabled and is the version that the other replicas run",
+			offer.Result, snapshot.Height, snapshot.Format)
+	}
+	for i := range snapshot.Chunks {
+		chunk, err := readFrame(r)
+		if err != nil {
+			return nil, err
+		}
+		res, err := m.cfg.App.ApplySnapshotChunk(&abci.RequestApplySnapshotChunk{Index: i, Chunk: chunk})
+		if err != nil {
+			return nil, err
+		}
+		if res.Result != abci.ResponseApplySnapshotChunk_ACCEPT {
+			return nil, fmt.Errorf("ApplySnapshotChunk returned %v for chunk %d of the snapshot of height %d, which other replicas have certified; see the application's log",
+				res.Result, i, snapshot.Height)
+		}
+	}
+	return m.cfg.App.Info()
+}
+
+// restoreHeight adds the next height of a snapshot to the journal, and replays it unless the application has it.
+func (m *Machine) restoreHeight(r io.Reader, height int64, info *abci.ResponseInfo) error {
+	h, err := readHeight(r, height)
+	switch {
+	case err != nil:
+	case height > info.LastBlockHeight:
+		h.Response, err = m.replay(h)
+	case height == info.LastBlockHeight:
+		err = m.checkAppHash(info, h)
+	}
+	if err != nil {
+		return err
+	}
+	return m.cfg.Journal.Append(h)
+}

@@ -1,0 +1,124 @@
+package journal
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	abci "github.com/cometbft/cometbft/abci/types"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Hash identifies a transaction. It is the SHA-256 of its bytes, as in CometBFT.
+type Hash = [sha256.Size]byte
+
+// Position is the place of an operation in the engine's log.
+type Position struct {
+	Seq message.Seq // of the block
+	Op  int         // the index among the operations that the block executes
+}
+
+// Before reports whether p comes before q in the log.
+func (p Position) Before(q Position) bool { return p.Seq < q.Seq || p.Seq == q.Seq && p.Op < q.Op }
+
+// Height is one height of the chain: an accepted proposal and its outcome. It must not be modified once it is shared.
+type Height struct {
+	At       Position // of the proposal; zero if the height came from a snapshot
+	Request  *abci.RequestFinalizeBlock
+	Response *abci.ResponseFinalizeBlock // without results and events unless HasResults is true
+	TxHashes []Hash                      // of Request.Txs
+
+	LastHash, LastAppHash []byte // of the previous height
+	ValidatorsHash        []byte
+	ResultsHash           []byte // covers the code, the data and the gas of this height's transactions
+}
+
+// HashAll returns the hashes of transactions.
+func HashAll(txs [][]byte) []Hash {
+	hashes := make([]Hash, len(txs))
+	for i, tx := range txs {
+		hashes[i] = sha256.Sum256(tx)
+	}
+	return hashes
+}
+
+// HasResults reports whether the response has the results of the transactions. They are missing if they were too large
+// for the journal, or if the height came from a snapshot and the application had executed it before.
+func (h *Height) HasResults() bool { return len(h.Response.TxResults) == len(h.Request.Txs) }
+
+// Canonical returns a copy without the parts that may differ between replicas.
+func (h *Height) Canonical() *Height {
+	c := *h
+	c.At, c.Response = Position{}, &abci.ResponseFinalizeBlock{AppHash: h.Response.AppHash}
+	return &c
+}
+
+// heightFormat is the first byte of an encoded Height.
+const heightFormat = 1
+
+// Encode returns the format, the position, and then each other field after its length. Numbers are unsigned varints.
+func (h *Height) Encode() ([]byte, error) {
+	request, err1 := h.Request.Marshal()
+	response, err2 := h.Response.Marshal()
+	if err := errors.Join(err1, err2); err != nil {
+		return nil, fmt.Errorf("encode height %d: %w", h.Request.Height, err)
+	}
+	b := append(make([]byte, 0, len(request)+len(response)+256), heightFormat)
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(h.At.Seq)), uint64(h.At.Op))
+	for _, field := range [][]byte{h.LastHash, h.LastAppHash, h.ValidatorsHash, h.ResultsHash, request, response} {
+		b = AppendField(b, field)
+	}
+	return b, nil
+}
+
+var errMalformed = errors.New("a stored height is malformed or was written by a later release")
+
+// DecodeHeight is the inverse of Encode. The result aliases b.
+func DecodeHeight(b []byte) (*Height, error) {
+	if len(b) == 0 || b[0] != heightFormat {
+		return nil, errMalformed
+	}
+	seq, b, ok1 := CutNumber(b[1:])
+	op, b, ok2 := CutNumber(b)
+	if !ok1 || !ok2 || op > 1<<30 {
+		return nil, errMalformed
+	}
+	h := &Height{At: Position{message.Seq(seq), int(op)}, Request: new(abci.RequestFinalizeBlock), Response: new(abci.ResponseFinalizeBlock)}
+	var request, response []byte
+	for _, field := range []*[]byte{&h.LastHash, &h.LastAppHash, &h.ValidatorsHash, &h.ResultsHash, &request, &response} {
+		var ok bool
+		if *field, b, ok = CutField(b); !ok {
+			return nil, errMalformed
+		}
+	}
+	if len(b) > 0 || h.Request.Unmarshal(request) != nil || h.Response.Unmarshal(response) != nil {
+		return nil, errMalformed
+	}
+	h.TxHashes = HashAll(h.Request.Txs)
+	return h, nil
+}
+
+// AppendField appends the length of a field and the field.
+func AppendField(b, field []byte) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(field))), field...)
+}
+
+// CutField splits what AppendField has appended from the front of b.
+func CutField(b []byte) (field, rest []byte, ok bool) {
+	n, b, ok := CutNumber(b)
+	if !ok || n > uint64(len(b)) {
+		return nil, nil, false
+	}
+	return b[:n:n], b[n:], true
+}
+
+// CutNumber splits an unsigned varint from the front of b.
+func CutNumber(b []byte) (n uint64, rest []byte, ok bool) {
+	n, size := binary.Uvarint(b)
+	if size <= 0 {
+		return 0, nil, false
+	}
+	return n, b[size:], true
+}

@@ -1,0 +1,172 @@
+// Package journal stores what the adapter needs to recover an ABCI application, which cannot store anything for it.
+//
+// A journal consists of two logs. One has consecutive heights, each of which is durable before the application commits
+// it. The other has the engine's meta of each block, and the adapter's state as of the last checkpoint. After a crash
+// the engine executes the blocks since that checkpoint again, and the adapter answers them from the heights.
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+
+	abci "github.com/cometbft/cometbft/abci/types"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/storage"
+)
+
+// ErrNoHeight says that the journal does not have a height.
+var ErrNoHeight = errors.New("height is not available")
+
+const stateSlot = 1
+
+// Journal is an open journal. It is safe for concurrent use.
+type Journal struct {
+	store Storage
+	txs   txIndex
+
+	writing sync.Mutex   // a log has one writer at a time
+	mu      sync.RWMutex // guards logs, which Reset replaces
+	logs    Logs
+}
+
+// Open opens the journal in a storage, which is created if there is none.
+func Open(store Storage) (*Journal, error) {
+	logs, err := store.Open()
+	if err != nil {
+		return nil, fmt.Errorf("open the journal %v: %w", store, err)
+	}
+	j := &Journal{store: store, logs: logs}
+	if err := j.txs.load(j); err != nil {
+		return nil, errors.Join(err, j.Close())
+	}
+	return j, nil
+}
+
+func (j *Journal) current() Logs {
+	j.mu.RLock()
+	defer j.mu.RUnlock()
+	return j.logs
+}
+
+// write runs an operation that changes the logs.
+func (j *Journal) write(f func(Logs) error) error {
+	j.writing.Lock()
+	defer j.writing.Unlock()
+	if err := f(j.current()); err != nil {
+		return fmt.Errorf("write the journal %v: %w", j.store, err)
+	}
+	return nil
+}
+
+// String names the journal in errors.
+func (j *Journal) String() string { return j.store.String() }
+
+// Close makes all that was written durable, and closes the logs.
+func (j *Journal) Close() error { return j.write(Logs.close) }
+
+// Reset empties the journal. A crash leaves it either empty or as it was.
+func (j *Journal) Reset() error {
+	return j.write(func(old Logs) error {
+		if err := errors.Join(old.close(), j.store.Remove()); err != nil {
+			return err
+		}
+		logs, err := j.store.Open()
+		if err != nil {
+			return err
+		}
+		j.txs.clear()
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.logs = logs
+		return nil
+	})
+}
+
+// Range returns the first and the last height of the journal, or zeros if it has none.
+func (j *Journal) Range() (first, last int64) {
+	heights := j.current().Heights
+	return int64(heights.First()), int64(heights.Last())
+}
+
+// Append adds the next height. It is durable after Sync or SaveState.
+func (j *Journal) Append(h *Height) error {
+	b, err := h.Encode()
+	if err == nil && len(b) > storage.EntryBytesMax { // recovery needs no results, so they must not stop the replica
+		lean, r := *h, h.Response
+		lean.Response = &abci.ResponseFinalizeBlock{AppHash: r.AppHash, ValidatorUpdates: r.ValidatorUpdates, ConsensusParamUpdates: r.ConsensusParamUpdates}
+		h = &lean
+		b, err = h.Encode()
+	}
+	if err != nil {
+		return err
+	}
+	err = j.write(func(l Logs) error {
+		return l.Heights.Write([]storage.Record{{Index: uint64(h.Request.Height), Data: b}})
+	})
+	if err == nil {
+		j.txs.add(h)
+	}
+	return err
+}
+
+// Sync makes the heights durable.
+func (j *Journal) Sync() error { return j.write(func(l Logs) error { return l.Heights.Sync() }) }
+
+// Height reads a height. The error matches ErrNoHeight if the journal does not have it.
+func (j *Journal) Height(height int64) (*Height, error) {
+	var found [][]byte
+	var err error
+	if height > 0 {
+		found, err = j.current().Heights.Entries(uint64(height))
+	}
+	if err != nil && !errors.Is(err, storage.ErrTruncated) {
+		return nil, fmt.Errorf("read height %d from the journal %v: %w", height, j, err)
+	}
+	if len(found) == 0 {
+		first, last := j.Range()
+		return nil, fmt.Errorf("%w: asked for %d, and this replica has %d to %d", ErrNoHeight, height, first, last)
+	}
+	return DecodeHeight(found[0])
+}
+
+// PutMeta stores the engine's meta of a block. It is durable after SaveState.
+func (j *Journal) PutMeta(seq message.Seq, meta []byte) error {
+	return j.write(func(l Logs) error { return l.Blocks.Write([]storage.Record{{Index: uint64(seq), Data: meta}}) })
+}
+
+// Meta returns the meta of a block, or nil if there is none.
+func (j *Journal) Meta(seq message.Seq) ([]byte, error) {
+	found, err := j.current().Blocks.Entries(uint64(seq))
+	if errors.Is(err, storage.ErrTruncated) {
+		return nil, nil
+	}
+	if len(found) == 0 {
+		return nil, err
+	}
+	return found[len(found)-1], nil // a block that was executed again after a crash has several
+}
+
+// SaveState makes all heights and metas durable, and then the adapter's state.
+func (j *Journal) SaveState(state []byte) error {
+	return j.write(func(l Logs) error {
+		if err := l.Heights.Sync(); err != nil {
+			return err
+		}
+		if err := l.Blocks.Write([]storage.Record{{Slot: stateSlot, Data: state}}); err != nil {
+			return err
+		}
+		return l.Blocks.Sync()
+	})
+}
+
+// State returns what SaveState has stored last, or nil.
+func (j *Journal) State() []byte { return j.current().Blocks.State(stateSlot) }
+
+// Compact may remove the metas below a block and the heights below a height.
+func (j *Journal) Compact(block message.Seq, height int64) error {
+	return j.write(func(l Logs) error {
+		return errors.Join(l.Blocks.Truncate(uint64(block)), l.Heights.Truncate(uint64(max(height, 0))))
+	})
+}

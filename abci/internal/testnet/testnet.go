@@ -1,0 +1,73 @@
+// Package testnet creates the files of a new cluster for an ABCI application: those of the engine, and a genesis.json
+// whose validators are its members.
+package testnet
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/cometbft/cometbft/crypto/ed25519"
+	cmtjson "github.com/cometbft/cometbft/libs/json"
+	"github.com/cometbft/cometbft/types"
+
+	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// opBytesMax is the largest op_bytes in a genesis.toml.
+const opBytesMax = 255 << 10
+
+// Net is the directory of a cluster.
+type Net string
+
+// Write creates a cluster in a directory that does not exist. Unless engine says otherwise, a proposal may be as large as
+// the engine allows, and the log is not compacted.
+func Write(dir string, engine twothirds.Testnet) (Net, error) {
+	engine.OpBytes, engine.KeepBytes = cmp.Or(engine.OpBytes, opBytesMax), cmp.Or(engine.KeepBytes, -1)
+	if err := engine.Write(dir); err != nil {
+		return "", err
+	}
+	n := Net(dir)
+	cluster, _, err := twothirds.ReadGenesis(n.EngineGenesis())
+	if err != nil {
+		return "", err
+	}
+	doc := Genesis(cluster)
+	doc.GenesisTime = time.Now().UTC().Truncate(time.Second)
+	text, err := cmtjson.MarshalIndent(doc, "", "  ")
+	if err != nil {
+		return "", err
+	}
+	return n, os.WriteFile(n.Genesis(), append(text, '\n'), 0o644)
+}
+
+// Genesis returns a CometBFT genesis with the default parameters, whose validators are a cluster's founders. Its time is
+// the start of 1970.
+func Genesis(cluster message.Genesis) *types.GenesisDoc {
+	name := cmp.Or(cluster.Name, "twothirds")
+	doc := &types.GenesisDoc{
+		GenesisTime: time.Unix(0, 0).UTC(), ChainID: name[:min(len(name), types.MaxChainIDLen)], InitialHeight: 1, ConsensusParams: types.DefaultConsensusParams(),
+	}
+	for _, m := range cluster.Founders() {
+		key := ed25519.PubKey(m.Key[:])
+		doc.Validators = append(doc.Validators, types.GenesisValidator{Address: key.Address(), PubKey: key, Power: int64(m.Power), Name: fmt.Sprintf("replica%d", m.ID)})
+	}
+	return doc
+}
+
+// Genesis returns the path of genesis.json.
+func (n Net) Genesis() string { return filepath.Join(string(n), "genesis.json") }
+
+// EngineGenesis returns the path of genesis.toml.
+func (n Net) EngineGenesis() string { return filepath.Join(string(n), "genesis.toml") }
+
+// Dir returns the directory of a replica.
+func (n Net) Dir(replica int) string {
+	return filepath.Join(string(n), fmt.Sprintf("replica%d", replica))
+}
+
+// Node returns the path of a replica's node.toml.
+func (n Net) Node(replica int) string { return filepath.Join(n.Dir(replica), "node.toml") }

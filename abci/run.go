@@ -1,0 +1,127 @@
+package abci
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"sync/atomic"
+
+	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
+	"github.com/twothirds-bft/twothirds/abci/internal/chain"
+	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
+	"github.com/twothirds-bft/twothirds/abci/internal/node"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+)
+
+// Run runs the replica that a node.toml describes, with an ABCI application, until ctx ends. It then stops the replica
+// gracefully and returns nil. It returns an error if the replica cannot start, if ctx ends during a start, or if the
+// replica fails. A failure of the application or of the connection to it matches pbft.ErrApplication.
+//
+// Run restarts the replica after a state transfer, with the same application. If running is not nil, Run calls it after
+// each start and waits for it.
+func Run(ctx context.Context, nodeFile string, cfg Config, running func(*Node)) error {
+	x, err := newRunner(nodeFile, cfg)
+	if err != nil {
+		return err
+	}
+	if cfg.Application != nil {
+		x.adapter.App = appconn.InProcess(cfg.Application)
+	} else if x.adapter.App, err = appconn.Dial(ctx, cfg.Address, x.adapter.Logger); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	err = twothirds.Run(ctx, nodeFile, x.configure, func(r *pbft.Replica) {
+		n := x.current.Load()
+		n.Serve(r)
+		go func() {
+			if <-n.Done(); n.Err() != nil {
+				stop()
+			}
+		}()
+		if running != nil {
+			running(&Node{n, r})
+		}
+	})
+	if n := x.current.Load(); n != nil && err == nil {
+		err = n.Err()
+	}
+	x.adapter.App.Close() // first, so that no goroutine waits for an application that hangs
+	return errors.Join(x.explain(err), x.closeNode())
+}
+
+// runner holds what lasts from one start of the replica to the next.
+type runner struct {
+	adapter node.Config
+	engine  pbft.Config
+	current atomic.Pointer[node.Node]
+}
+
+func newRunner(nodeFile string, cfg Config) (*runner, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	files, err := twothirds.ReadNode(nodeFile)
+	if err != nil {
+		return nil, err
+	}
+	genesis, err := readGenesis(cfg.GenesisFile)
+	if err != nil {
+		return nil, err
+	}
+	key := cfg.Engine.Key
+	if files.Key != nil {
+		key = files.Key
+	}
+	if key == nil {
+		return nil, fmt.Errorf("%w: %s names no key file, so set Engine.Key", pbft.ErrConfig, nodeFile)
+	}
+	dir, log := cmp.Or(cfg.Dir, filepath.Join(files.Dir, "abci")), cmp.Or(cfg.Engine.Logger, slog.Default())
+	x := &runner{engine: cfg.Engine, adapter: node.Config{
+		Journal: journal.Dir(filepath.Join(dir, "journal")), Genesis: genesis, Cluster: files.Genesis, Key: key, Logger: log,
+		Reconfigure:      (&submitter{files, filepath.Join(dir, "client.pem"), log}).reconfigure,
+		SnapshotInterval: cfg.SnapshotInterval, EmptyInterval: cfg.emptyInterval(),
+		Mempool: mempool.Config{TxsMax: cfg.MempoolTxs, BytesMax: cfg.MempoolBytes, SkipRecheck: cfg.SkipRecheck},
+	}}
+	x.engine.KeepBytes = cmp.Or(x.engine.KeepBytes, files.KeepBytes)
+	return x, nil
+}
+
+// configure replaces the node of the last start by a new one.
+func (x *runner) configure() (pbft.Config, error) {
+	if err := x.closeNode(); err != nil {
+		return pbft.Config{}, err
+	}
+	n, err := node.Open(x.adapter)
+	if err != nil {
+		return pbft.Config{}, err
+	}
+	x.current.Store(n)
+	return n.Configure(x.engine)
+}
+
+func (x *runner) closeNode() error {
+	if n := x.current.Swap(nil); n != nil {
+		return n.Close()
+	}
+	return nil
+}
+
+// explain adds what the engine's advice means for an ABCI application.
+func (x *runner) explain(err error) error {
+	switch {
+	case errors.As(err, new(*chain.DiscardError)):
+	case errors.Is(err, pbft.ErrDiscardState), errors.Is(err, pbft.ErrApplicationAhead):
+		return fmt.Errorf("%w\nThe application's state consists of its own data and the journal %v. Delete both", err, x.adapter.Journal)
+	case errors.As(err, new(*core.DivergedError)), errors.As(err, new(*core.NondeterministicError)):
+		return fmt.Errorf("%w\nThe state covers the app hash, the transactions' results and genesis.json, whose hash here is %X. "+
+			"Compare the replicas' genesis files and the versions of their applications", err, x.adapter.Genesis.Hash)
+	}
+	return err
+}
