@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/files"
 	"github.com/twothirds-bft/twothirds/internal/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -21,6 +23,9 @@ type Testnet struct {
 	Admin     []string // the admin address of each replica, or none
 	Spares    int      // how many of the last replicas are not members until they are added
 
+	Keys   []*crypto.PrivateKey // existing keys for the first replicas; the others get new ones
+	Powers []uint64             // the voting powers of the first members; the others have power 1
+
 	Interval   message.Seq   // blocks between checkpoints; the default is 128
 	OpBytes    int           // the largest operation; the default is 64 KiB
 	KeepBytes  int64         // the log that compaction retains; the default is 1 GiB, and -1 turns compaction off
@@ -28,14 +33,16 @@ type Testnet struct {
 }
 
 // Write creates dir, which must not exist, with a genesis.toml and the directories replica0, replica1 and so on. Each
-// of those has a node.toml and a new key. Members have power 1 and get a new log. If Write fails, it leaves nothing
-// behind.
+// of those has a node.toml and a key. Members get a new log. If Write fails, it leaves nothing behind.
 func (t Testnet) Write(dir string) error {
 	if t.Spares < 0 || t.Spares >= len(t.Addresses) || len(t.Admin) > 0 && len(t.Admin) != len(t.Addresses) {
 		return fmt.Errorf("%w: a testnet needs at least one address that is not a spare's, and an admin address for each replica or for none", pbft.ErrConfig)
 	}
+	if len(t.Keys) > len(t.Addresses) || slices.Contains(t.Keys, nil) || len(t.Powers) > len(t.Addresses)-t.Spares {
+		return fmt.Errorf("%w: a testnet takes at most one key for each replica and one power for each member, and no key may be nil", pbft.ErrConfig)
+	}
 	cluster := setup.Testnet{
-		Dir: dir, Spares: t.Spares, Interval: uint64(cmp.Or(t.Interval, 128)), Level: message.NewestLevel(),
+		Dir: dir, Spares: t.Spares, Keys: t.Keys, Powers: t.Powers, Interval: uint64(cmp.Or(t.Interval, 128)), Level: message.NewestLevel(),
 		OpBytes: t.OpBytes, Keep: t.KeepBytes, TimeoutMin: t.TimeoutMin,
 	}
 	for i, address := range t.Addresses {

@@ -20,10 +20,12 @@ import (
 
 // Testnet describes a cluster whose files are written to one directory.
 type Testnet struct {
-	Dir        string          // its last element is the cluster's name
-	Listen     []files.Address // one for each replica
-	Admin      []files.Address // status page addresses, one for each replica; may be empty
-	Spares     int             // how many of the last replicas are not in the genesis, and can be added later
+	Dir        string               // its last element is the cluster's name
+	Listen     []files.Address      // one for each replica
+	Admin      []files.Address      // status page addresses, one for each replica; may be empty
+	Spares     int                  // how many of the last replicas are not in the genesis, and can be added later
+	Keys       []*crypto.PrivateKey // of the first replicas; the others get new keys
+	Powers     []uint64             // of the first members; the others have power 1
 	Interval   uint64
 	Level      uint32 // feature level of the first block
 	TimeoutMin time.Duration
@@ -51,13 +53,13 @@ func (t *Testnet) Write() error {
 	t.Restore.inherit(&f)
 	founders := len(t.Listen) - t.Spares
 	for i, address := range t.Listen {
-		key, err := NewKey(t.replicaDir(i))
+		key, err := t.saveKey(i)
 		if err != nil {
 			return err
 		}
 		n := NodeFile{Genesis: t.GenesisPath(), Self: uint32(i), Key: "key.pem", Log: "log", Keep: files.Size(max(cmp.Or(t.Keep, keep), 0)), TimeoutMin: t.TimeoutMin}
 		if i < founders {
-			f.Members = append(f.Members, genesis.Member{ID: uint32(i), Key: crypto.FormatPublic(key.Public()), Power: 1, Address: address})
+			f.Members = append(f.Members, genesis.Member{ID: uint32(i), Key: crypto.FormatPublic(key.Public()), Power: t.power(i), Address: address})
 		} else {
 			n.Join = t.Listen[0]
 		}
@@ -86,6 +88,20 @@ func (t *Testnet) Write() error {
 		err = t.Restore.install(filepath.Join(t.replicaDir(i), "log"), message.Digest{})
 	}
 	return err
+}
+
+func (t *Testnet) saveKey(replica int) (*crypto.PrivateKey, error) {
+	if replica < len(t.Keys) {
+		return t.Keys[replica], saveKey(t.replicaDir(replica), t.Keys[replica])
+	}
+	return NewKey(t.replicaDir(replica))
+}
+
+func (t *Testnet) power(member int) uint64 {
+	if member < len(t.Powers) {
+		return t.Powers[member]
+	}
+	return 1
 }
 
 // GenesisPath returns the path of the genesis, relative to a subdirectory of t.Dir.
@@ -136,12 +152,16 @@ func format(dir string, genesis message.Genesis, self message.ReplicaID) error {
 
 // NewKey creates dir and saves a new key in it as key.pem.
 func NewKey(dir string) (*crypto.PrivateKey, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
 	key, err := crypto.Generate(rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	return key, crypto.SaveKey(filepath.Join(dir, "key.pem"), key)
+	return key, saveKey(dir, key)
+}
+
+func saveKey(dir string, key *crypto.PrivateKey) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return crypto.SaveKey(filepath.Join(dir, "key.pem"), key)
 }
