@@ -1,14 +1,11 @@
 package abci
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/cometbft/cometbft/abci/types"
 
-	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -21,7 +18,7 @@ type Config struct {
 	// does. The connection is neither authenticated nor encrypted.
 	Address string
 	// GenesisFile is CometBFT's genesis.json. It must be equal on all replicas. The validators in it, or those that
-	// InitChain returns, must be the members in genesis.toml, with the same powers.
+	// InitChain returns, must be the members in genesis.toml, with the same powers. Run fails if CometBFT's config.toml is beside it and selects the application-side mempool.
 	GenesisFile string
 
 	// RPC is the HOST:PORT at which the replica serves CometBFT's JSON-RPC routes. The default is not to serve them.
@@ -72,19 +69,4 @@ func (cfg *Config) emptyInterval() time.Duration {
 		return time.Second
 	}
 	return max(cfg.EmptyInterval, 0)
-}
-
-func readGenesis(file string) (*chain.Genesis, error) {
-	text, err := os.ReadFile(file)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%w; name CometBFT's genesis.json of this chain", err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	genesis, err := chain.ParseGenesis(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
-	}
-	return genesis, nil
 }

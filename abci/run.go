@@ -12,6 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
+	"github.com/twothirds-bft/twothirds/abci/internal/home"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 	"github.com/twothirds-bft/twothirds/abci/internal/node"
@@ -71,7 +72,7 @@ func newRunner(nodeFile string, cfg Config) (*runner, error) {
 	if err != nil {
 		return nil, err
 	}
-	genesis, err := readGenesis(cfg.GenesisFile)
+	genesis, err := home.ReadGenesis(cfg.GenesisFile)
 	if err != nil {
 		return nil, err
 	}

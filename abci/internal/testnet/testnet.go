@@ -26,8 +26,7 @@ type Net string
 // Write creates a cluster in a directory that does not exist. Unless engine says otherwise, a proposal may be as large as
 // the engine allows, and the log is not compacted.
 func Write(dir string, engine twothirds.Testnet) (Net, error) {
-	engine.OpBytes, engine.KeepBytes = cmp.Or(engine.OpBytes, opBytesMax), cmp.Or(engine.KeepBytes, -1)
-	if err := engine.Write(dir); err != nil {
+	if err := writeEngine(dir, engine); err != nil {
 		return "", err
 	}
 	n := Net(dir)
@@ -42,6 +41,23 @@ func Write(dir string, engine twothirds.Testnet) (Net, error) {
 		return "", err
 	}
 	return n, os.WriteFile(n.Genesis(), append(text, '\n'), 0o644)
+}
+
+// WriteFor is like Write for a chain that has a genesis.json already, which it copies.
+func WriteFor(dir string, engine twothirds.Testnet, genesisFile string) (Net, error) {
+	text, err := os.ReadFile(genesisFile)
+	if err != nil {
+		return "", err
+	}
+	if err := writeEngine(dir, engine); err != nil {
+		return "", err
+	}
+	return Net(dir), os.WriteFile(Net(dir).Genesis(), text, 0o644)
+}
+
+func writeEngine(dir string, engine twothirds.Testnet) error {
+	engine.OpBytes, engine.KeepBytes = cmp.Or(engine.OpBytes, opBytesMax), cmp.Or(engine.KeepBytes, -1)
+	return engine.Write(dir)
 }
 
 // Genesis returns a CometBFT genesis with the default parameters, whose validators are a cluster's founders. Its time is
