@@ -2,9 +2,6 @@
 # and to review. House rules with reasons of their own are tests in internal/lint.
 version: "2"
 
-run:
-  timeout: 10m
-
 linters:
   default: none
   enable:

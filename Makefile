@@ -17,6 +17,9 @@ SYSTEMS ?= linux/amd64 linux/arm64 linux/386 darwin/arm64 openbsd/amd64 windows/
 # Tools are built once into a directory named after the versions that tools/go.mod pins.
 TOOLS := .bin/$(firstword $(shell cat tools/go.mod tools/go.sum | cksum))
 
+# The directories of the root module and of the nested modules.
+MODULES = ./ $(dir $(shell git ls-files --cached --others --exclude-standard -- '*/go.mod'))
+
 # The go command on the source with the seeded bugs in it, as in $(SEEDED) test ./pbft/core.
 SEEDED := go run ./internal/bug/overlay
 
@@ -24,7 +27,7 @@ SEEDED := go run ./internal/bug/overlay
 SOME_RAN := | awk '{ print } /no tests to run/ { none = 1 } END { exit none }'
 
 # These targets run the long campaigns in full (see internal/longtest).
-test-long race adversary misuse budgets cover: export TWOTHIRDS_LONG := 1
+test-long race known seeded misuse budgets cover: export TWOTHIRDS_LONG := 1
 
 .PHONY: help
 help: ## print this list
@@ -43,24 +46,34 @@ test-long: ## all tests, with the long campaigns in full
 	go test ./...
 
 # With -short, tests skip long cases that use only one goroutine. The race detector makes tests five times slower, so
-# these packages run a sample of each campaign.
+# these packages run a sample of each campaign. By default it also delays the exit of each process by a second, and the
+# tests of the command start dozens.
 .PHONY: race
+race: export GORACE ?= atexit_sleep_ms=50
 race: ## the packages that have goroutines, under the race detector
 	TWOTHIRDS_LONG= go test -race -short $$(go list ./... | grep -E '$(RACY)')
 	go test -race -run Campaign ./adversary/sim $(SOME_RAN)
 
+.PHONY: adversary
+adversary: ## the targets seeds, known and seeded, and the time that they took
+	@$(MAKE) --no-print-directory seeds known seeded && echo "the adversary took $$SECONDS s on $$(nproc) cores"
+
+.PHONY: seeds
+seeds: ## simulate SEEDS (1..10000), which must reach every rare state
+	go run ./cmd/twothirds hunt --seeds $(SEEDS) | awk '{ print } /^never reached/ { missed = 1 } END { exit missed }'
+
 # The tests of known scenarios: each attack, each run that once failed, and a crash after each effect.
 KNOWN := TestHonestEngine|TestReplays|TestSweep
 
-.PHONY: adversary
-adversary: ## simulate SEEDS (1..10000), known attacks, saved failures and crash points; check that seeded bugs are found
-	@start=$$SECONDS; set -e; \
-	out=$$(go run ./cmd/twothirds hunt --seeds $(SEEDS)) || { echo "$$out"; exit 1; }; echo "$$out"; \
-	if grep -q '^never reached' <<<"$$out"; then exit 1; fi; \
-	go test -run '^($(KNOWN))$$' ./adversary/attack ./adversary/sim $(SOME_RAN); \
-	$(SEEDED) test -run 'Seeded|Door' ./adversary/liar ./adversary/sim $(SOME_RAN); \
-	$(SEEDED) run ./cmd/twothirds score --quick; \
-	echo "the adversary took $$((SECONDS - start)) s on $$(nproc) cores"
+.PHONY: known
+known: ## simulate known attacks, saved failures and crash points (a part of test-long)
+	go test -run '^($(KNOWN))$$' ./adversary/attack ./adversary/sim $(SOME_RAN)
+
+.PHONY: seeded
+seeded: ## check that the simulator finds the easy seeded bugs, and raises no false alarm
+	$(SEEDED) test -run 'Seeded|Door' ./adversary/liar ./adversary/sim $(SOME_RAN)
+	$(SEEDED) run ./cmd/twothirds score --quick --class E
+	$(SEEDED) run ./cmd/twothirds score --quick --bugs none
 
 .PHONY: misuse
 misuse: ## check that each typical application bug is found in 20 runs of adversary.Check
@@ -131,13 +144,16 @@ bench: $(TOOLS)/benchstat ## run the benchmarks COUNT (6) times and summarise th
 generate: ## regenerate what is generated from proto/
 	go generate ./...
 
-.PHONY: linter
-linter: $(TOOLS)/golangci-lint
-
 .PHONY: lint
-lint: $(TOOLS)/golangci-lint ## run the linters and the project's own rules
-	$< run ./...
+lint: golangci ## run the linters and the project's own rules
 	go test ./internal/lint
+
+.PHONY: golangci
+golangci: $(TOOLS)/golangci-lint ## run only the linters, in every module
+	@status=0; for dir in $(MODULES); do \
+		echo "$$dir"; \
+		(cd "$$dir" && "$(CURDIR)/$<" run --config "$(CURDIR)/.golangci.yml" ./...) || status=1; \
+	done; exit $$status
 
 .PHONY: cover
 cover: ## coverage of all tests, in total and as coverage.html

@@ -59,7 +59,7 @@ func (f *figures) run(cmd *cobra.Command) error {
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(400) // as in simulate
 	list := append(score.Speeds(f.budget), score.Closed())
-	list = append(append(list, table.Figures()...), clean, score.Figure{What: "in CI: 10,000 runs, known attacks, crash sweeps, easy bugs", Goal: "90 s", Measured: f.ci, How: "make adversary"})
+	list = append(append(list, table.Figures()...), clean, score.Figure{What: "10,000 runs, known attacks, crash sweeps, easy bugs", Goal: "90 s", Measured: f.ci, How: "make adversary"})
 	text := score.FigureTable(list)
 	if err := insert(f.doc, "figures", text); err != nil {
 		return err
