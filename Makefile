@@ -92,7 +92,7 @@ crash: ## real replicas under load through KILLS (20) kill -9 cycles and POWER_F
 	go run ./internal/crash -kills $(KILLS) -power-failures $(POWER_FAILURES) -seed $(SEED)
 
 .PHONY: compare
-compare: ## benchmark beside CometBFT and etcd's raft, in turns; ARGS="--rounds 3 --for 10s"
+compare: ## benchmark beside CometBFT and etcd's raft, in turns; ARGS="--rounds 3 --for 10s" or ARGS=--kvstore
 	go run -C benchmarks/compare . $(ARGS)
 
 .PHONY: probe

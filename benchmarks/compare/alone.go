@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime/pprof"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -67,6 +68,9 @@ func systems() (map[string]starter, []string) {
 		}
 		return etcd.StartIn(ctx, places, o.replicas, o.dir)
 	})
+	for name := range strings.SplitSeq(kvAll, ",") {
+		add(name, kvStarter(name))
+	}
 	return all, names
 }
 
@@ -125,15 +129,18 @@ func alone(ctx context.Context, o *options, w io.Writer) error {
 	return errors.Join(err, s.Close(), ctx.Err())
 }
 
-// measure injects the "silent" fault, if requested, and runs the load.
+// measure stops a silent replica, if requested, and runs the load.
 func measure(ctx context.Context, s benchmarks.System, o *options) (*benchmarks.Result, error) {
-	if o.fault == "silent" {
+	if o.silent() {
 		f, ok := s.(benchmarks.Faulty)
 		if !ok {
 			return nil, fmt.Errorf("%s does not support fault injection", s.Name())
 		}
-		last := (f.Primary() + f.Replicas() - 1) % f.Replicas() // the replica that would become primary last
-		if err := f.Kill(last); err != nil {
+		victim := f.Primary()
+		if o.fault == "silent" {
+			victim = (victim + f.Replicas() - 1) % f.Replicas() // the replica that would become primary last
+		}
+		if err := f.Kill(victim); err != nil {
 			return nil, err
 		}
 	}

@@ -125,6 +125,7 @@ require (
 	github.com/spaolacci/murmur3 v1.1.0 // indirect
 	github.com/supranational/blst v0.3.16 // indirect
 	github.com/syndtr/goleveldb v1.0.1-0.20210819022825-2ae1ddf74ef7 // indirect
+	github.com/twothirds-bft/twothirds/abci v0.0.0
 	github.com/wlynxg/anet v0.0.5 // indirect
 	github.com/zeebo/blake3 v0.3.0 // indirect
 	go.etcd.io/bbolt v1.4.0-alpha.0.0.20240404170359-43604f3112c5 // indirect
@@ -151,3 +152,5 @@ require (
 )
 
 replace github.com/twothirds-bft/twothirds => ../..
+
+replace github.com/twothirds-bft/twothirds/abci => ../../abci

@@ -8,6 +8,9 @@
 //	go run -C benchmarks/compare . --regions 50ms --clients-at 0 --clients 1 --outstanding 1
 //	go run -C benchmarks/compare . --regions 50ms --rate 500 --fault stopped-backup --for 15s
 //	go run -C benchmarks/compare . --systems twothirds-signed,etcd --loads 1000x1,16x1,16x1/reads=1
+//	go run -C benchmarks/compare . --kvstore
+//
+// Without flags, it measures the default systems and then runs the comparison that --kvstore selects.
 //
 // Each measurement runs in a new process that contains the replicas and the clients, so systems share no heap and leave
 // nothing behind. Two differences favour the other systems: CometBFT's clients use no network, and CometBFT and etcd
@@ -40,6 +43,7 @@ type options struct {
 	out      string
 	alone    string
 	profile  string
+	kvstore  bool
 	loads    []*options // those of each entry of --loads
 	regions  regions.Config
 	load     benchmarks.Load
@@ -48,13 +52,9 @@ type options struct {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	o, err := parse(os.Args[1:])
-	if err == nil {
-		if o.alone != "" {
-			err = alone(ctx, o, os.Stdout)
-		} else {
-			err = interleave(ctx, o)
-		}
+	err := run(ctx, os.Args[1:])
+	if err == nil && len(os.Args) == 1 {
+		err = run(ctx, []string{"--kvstore"})
 	}
 	if errors.Is(err, flag.ErrHelp) {
 		return
@@ -65,14 +65,26 @@ func main() {
 	}
 }
 
+func run(ctx context.Context, args []string) error {
+	o, err := parse(args)
+	if err != nil {
+		return err
+	}
+	if o.alone != "" {
+		return alone(ctx, o, os.Stdout)
+	}
+	return interleave(ctx, o)
+}
+
 func parse(args []string) (*options, error) {
 	o := new(options)
 	f := flag.NewFlagSet("compare", flag.ContinueOnError)
 	_, names := systems()
 	asked := f.String("systems", "twothirds,cometbft,cometbft-nogossip,etcd", "comma-separated systems to measure, out of "+strings.Join(names, ", "))
+	f.BoolVar(&o.kvstore, "kvstore", false, "run only the comparison of CometBFT's kvstore on twothirds and on CometBFT; it has its own systems and loads, with --warm 1s and --for 3s")
 	f.IntVar(&o.replicas, "replicas", 4, "number of replicas of each system")
 	f.IntVar(&o.rounds, "rounds", 3, "number of rounds; each round measures every system once")
-	f.StringVar(&o.fault, "fault", "", `"silent" stops one backup before the load; "stopped-primary" and "stopped-backup" pause a replica for a third of --for and need --regions`)
+	f.StringVar(&o.fault, "fault", "", `"silent" stops one backup before the load, and "silent-primary" the primary; "stopped-primary" and "stopped-backup" pause a replica for a third of --for and need --regions`)
 	f.StringVar(&o.regions.Map, "regions", "", "wide-area delays, as for 'twothirds bench': a one-way delay such as 50ms, world, or a file")
 	f.StringVar(&o.regions.Clients, "clients-at", "", "region of all clients, or the number of a replica whose region they share (default: spread over the replicas)")
 	f.Float64Var(&o.regions.Loss, "loss", 0, "percentage of packets lost between regions")
@@ -101,21 +113,29 @@ func parse(args []string) (*options, error) {
 	if o.alone != "" {
 		o.systems = []string{o.alone}
 	}
-	if *loads != "" {
-		return o, o.parseLoads(args, *loads)
+	if o.kvstore {
+		args = slices.Concat(kvDefaults, args, []string{"--kvstore=false"})
 	}
-	if o.load.Reads > 0 { // CometBFT has no linearizable reads
-		o.systems = slices.DeleteFunc(o.systems, func(name string) bool { return strings.HasPrefix(name, "cometbft") })
+	if *loads != "" {
+		return o, o.parseLoads(args, strings.Split(*loads, ","))
+	}
+	if o.kvstore {
+		return o, o.parseLoads(args, kvLoads)
+	}
+	if o.load.Reads > 0 { // CometBFT and ABCI have no linearizable reads
+		o.systems = slices.DeleteFunc(o.systems, func(name string) bool {
+			return strings.HasPrefix(name, "cometbft") || strings.HasSuffix(name, kvSuffix)
+		})
 	}
 	return o, o.validate()
 }
 
 // parseLoads reads each entry of --loads as further flags after args.
-func (o *options) parseLoads(args []string, loads string) error {
+func (o *options) parseLoads(args, loads []string) error {
 	if o.alone != "" {
-		return errors.New("--alone measures one load; use --clients and --outstanding instead of --loads")
+		return errors.New("--alone measures one load; use --clients and --outstanding instead of --loads or --kvstore")
 	}
-	for load := range strings.SplitSeq(loads, ",") {
+	for _, load := range loads {
 		parts := strings.Split(load, "/")
 		clients, outstanding, _ := strings.Cut(parts[0], "x")
 		own := slices.Concat(args, []string{"--loads=", "--clients=" + clients, "--outstanding=" + outstanding})
@@ -137,6 +157,9 @@ func (o *options) validate() error {
 		if all[name] == nil {
 			return fmt.Errorf("unknown system %q; want one of %s", name, strings.Join(names, ", "))
 		}
+		if strings.HasSuffix(name, kvSuffix) && o.regions.Map != "" {
+			return fmt.Errorf("%s does not support --regions", name)
+		}
 	}
 	still := o.fault == "stopped-primary" || o.fault == "stopped-backup"
 	switch {
@@ -144,8 +167,8 @@ func (o *options) validate() error {
 		return errors.New("none of these systems supports reads; choose twothirds or etcd")
 	case o.profile != "" && o.alone == "":
 		return errors.New("--cpuprofile needs --alone")
-	case o.fault != "" && o.fault != "silent" && !still:
-		return fmt.Errorf("unknown fault %q; want silent, stopped-primary or stopped-backup", o.fault)
+	case o.fault != "" && !o.silent() && !still:
+		return fmt.Errorf("unknown fault %q; want silent, silent-primary, stopped-primary or stopped-backup", o.fault)
 	case still && o.regions.Map == "":
 		return fmt.Errorf("fault %s needs --regions, because a replica is paused by holding its traffic in the relay between regions", o.fault)
 	case o.replicas < 1 || o.rounds < 1:
@@ -157,6 +180,9 @@ func (o *options) validate() error {
 	_, err := o.regions.Places(o.replicas)
 	return errors.Join(o.load.Validate(), err)
 }
+
+// silent reports whether a replica is stopped before the load.
+func (o *options) silent() bool { return o.fault == "silent" || o.fault == "silent-primary" }
 
 // interleave measures each system under each load once per round, and prints a table for each load. If a measurement
 // fails, it prints those that it has.
@@ -176,19 +202,25 @@ func interleave(ctx context.Context, o *options) (err error) {
 	for i, load := range loads {
 		text(os.Stdout, load, results[i])
 	}
+	if o.kvstore {
+		summary(os.Stdout, results)
+	}
 	return errors.Join(err, verdict(slices.Concat(results...)))
 }
 
 // measureRound measures each system once.
 func measureRound(ctx context.Context, o *options, round int) (results []*measured, _ error) {
 	load := fmt.Sprintf("%dx%d%s", o.load.Clients, o.load.Outstanding, o.load.ReadsName())
+	if o.fault != "" {
+		load += "/fault=" + o.fault
+	}
 	for i := range o.systems {
 		name, began := o.systems[(i+round)%len(o.systems)], time.Now() // rotate the order in each round
 		r, err := process(ctx, o, name)
 		if err != nil {
 			return results, fmt.Errorf("round %d, %s, %s: %w", round+1, load, name, err)
 		}
-		fmt.Fprintf(os.Stderr, "round %d of %d  %s  %-24s %9.0f/s  p50 %v  (took %.1fs)\n",
+		fmt.Fprintf(os.Stderr, "round %d of %d  %s  %-25s %9.0f/s  p50 %v  (took %.1fs)\n",
 			round+1, o.rounds, load, name, r.PerSec, latency(p50(r)), time.Since(began).Seconds())
 		r.complete(o)
 		results = append(results, r)

@@ -17,6 +17,7 @@ func TestParse(t *testing.T) {
 		"--systems etcd,raft": `unknown system "raft"`, "--fault slow": `unknown fault "slow"`, "--rounds 0": "0 rounds", "--clients 0": "0 clients",
 		"--alone raft": `unknown system "raft"`, "--regions moon": "regions", "--fault stopped-backup": "needs --regions",
 		"--loads 16": `load "16"`, "--loads 1x1/reads=2": "read share 2", "--systems cometbft --reads 1": "supports reads",
+		"--kvstore --regions 5ms": "does not support --regions", "--kvstore --alone etcd": "measures one load",
 	} {
 		_, err := parse(strings.Fields(args))
 		require.ErrorContains(t, err, message, args)

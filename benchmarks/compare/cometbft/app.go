@@ -62,8 +62,7 @@ func (a *app) stop(why error) {
 // notified here instead of after Commit, because this is the earliest correct moment.
 func (a *app) FinalizeBlock(_ context.Context, req *abci.RequestFinalizeBlock) (*abci.ResponseFinalizeBlock, error) {
 	if len(req.Txs) > 0 {
-		a.ledger.Add(req.Txs...)
-		a.notify(req.Txs)
+		a.executed(req.Txs...)
 	}
 	res := &abci.ResponseFinalizeBlock{TxResults: make([]*abci.ExecTxResult, len(req.Txs))}
 	for i := range res.TxResults {
@@ -79,7 +78,9 @@ func (a *app) FinalizeBlock(_ context.Context, req *abci.RequestFinalizeBlock) (
 // accepted is the shared, read-only result of every transaction.
 var accepted abci.ExecTxResult
 
-func (a *app) notify(txs [][]byte) {
+// executed adds a block to the ledger and notifies its callers.
+func (a *app) executed(txs ...[]byte) {
+	a.ledger.Add(txs...)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, tx := range txs {

@@ -2,7 +2,8 @@
 // application, communicate over SecretConnections on loopback, and keep their databases and logs on disk.
 //
 // The setup favours CometBFT in three ways. A client runs in its node's process and needs no RPC. It trusts that one
-// node, whereas a twothirds client waits for f+1 replies. It is notified as soon as the node executes the block.
+// node, whereas a twothirds client waits for f+1 replies. It is notified as soon as the node executes the block, or
+// commits it if Settings.NewApp is set.
 package cometbft
 
 import (
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	db "github.com/cometbft/cometbft-db"
+	abci "github.com/cometbft/cometbft/abci/types"
 	"github.com/cometbft/cometbft/config"
 	"github.com/cometbft/cometbft/crypto/ed25519"
 	"github.com/cometbft/cometbft/libs/log"
@@ -149,9 +151,13 @@ func (s *System) newMember(i int, c *config.Config) (*member, error) {
 		return nil, err
 	}
 	a := newApp(!s.settings.Tuned)
+	var application abci.Application = a
+	if s.settings.NewApp != nil {
+		application = s.settings.NewApp(i, a.executed)
+	}
 	v := &validator{PrivValidator: privval.LoadFilePV(c.PrivValidatorKeyFile(), c.PrivValidatorStateFile())}
 	n, err := node.NewNode(c, v, id,
-		proxy.NewConnSyncLocalClientCreator(a), func() (*types.GenesisDoc, error) { return s.genesis, nil },
+		proxy.NewConnSyncLocalClientCreator(application), func() (*types.GenesisDoc, error) { return s.genesis, nil },
 		keepOpen, node.DefaultMetricsProvider(c.Instrumentation), log.NewNopLogger())
 	return &member{Node: n, index: i, app: a, validator: v}, err
 }
@@ -201,7 +207,7 @@ func (s *System) About() []string {
 	c := s.settings.config("", 0, "", "")
 	m, k := c.Mempool, c.Consensus
 	about := []string{
-		"CometBFT v0.40.0, full nodes, built-in application; in-process clients without RPC, each trusting its own node",
+		"CometBFT v0.40.0, full nodes, in-process application and clients without RPC, each trusting its own node",
 		"encrypts: SecretConnection (X25519, ChaCha20-Poly1305) between nodes",
 		"syncs: consensus log, block store and state (" + c.DBBackend + "), the last signature of each validator (a file per signature)",
 		"signs: proposal, prevote and precommit (Ed25519) of each block; requests are not signed",
@@ -209,7 +215,7 @@ func (s *System) About() []string {
 			s.settings.Tuned, m.Broadcast, m.ExperimentalMaxGossipConnectionsToPersistentPeers,
 			k.TimeoutPropose, k.TimeoutPrevote, k.TimeoutPrecommit, k.TimeoutCommit),
 		fmt.Sprintf("settings: empty blocks %v, gossip sleep %v, flush %v, application's state in headers %v",
-			k.CreateEmptyBlocks, k.PeerGossipSleepDuration, c.P2P.FlushThrottleTimeout, !s.settings.Tuned),
+			k.CreateEmptyBlocks, k.PeerGossipSleepDuration, c.P2P.FlushThrottleTimeout, !s.settings.Tuned || s.settings.NewApp != nil),
 	}
 	if s.settings.Places != nil {
 		about = append(about, "regions: as for twothirds; a client uses the nearest node")

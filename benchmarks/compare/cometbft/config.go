@@ -7,6 +7,7 @@ import (
 
 	"github.com/cometbft/cometbft/config"
 
+	"github.com/twothirds-bft/twothirds/benchmarks/compare/kvstore"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 )
 
@@ -27,6 +28,12 @@ type Settings struct {
 
 	// NoGossip disables mempool gossip, so each node proposes only its own clients' transactions.
 	NoGossip bool
+
+	// Eager makes a tuned node look more often for what its peers are missing, which trades CPU time for latency.
+	Eager bool
+
+	// NewApp replaces the built-in application. Callers are then notified after Commit.
+	NewApp kvstore.NewApp
 }
 
 // Variants returns the settings that can be compared.
@@ -83,6 +90,9 @@ func (s Settings) tune(c *config.Config) {
 	c.Consensus.TimeoutCommit = 0
 	c.Consensus.SkipTimeoutCommit = true
 	c.Consensus.PeerGossipSleepDuration = gossipSleep
+	if s.Eager {
+		c.Consensus.PeerGossipSleepDuration = time.Millisecond
+	}
 	if !s.Patient {
 		trip := time.Duration(0)
 		if s.Places != nil {
@@ -104,7 +114,9 @@ func (s Settings) tune(c *config.Config) {
 	c.Mempool.Size = 200_000
 	c.Mempool.CacheSize = 400_000
 	c.Mempool.Recheck = false
-	c.Mempool.ExperimentalMaxGossipConnectionsToPersistentPeers = gossipPeers
+	if s.NewApp == nil { // under the kvstore's light load, a transaction must reach the proposer at once
+		c.Mempool.ExperimentalMaxGossipConnectionsToPersistentPeers = gossipPeers
+	}
 	c.TxIndex.Indexer = "null"
 	c.Storage.DiscardABCIResponses = true
 }

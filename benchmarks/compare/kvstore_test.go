@@ -1,0 +1,61 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/benchmarks/compare/adapter"
+)
+
+// Both engines commit the kvstore's transactions on three of four nodes.
+func TestKVStore(t *testing.T) {
+	for _, name := range []string{adapter.Name, kvNoGossip} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o, err := parse([]string{"--alone", name, "--fault", "silent-primary", "--clients", "3", "--outstanding", "2", "--warm", "0s", "--for", "200ms", "--dir", t.TempDir()})
+			require.NoError(t, err)
+			o.load.Drain = 2 * time.Minute
+			var out bytes.Buffer
+			require.NoError(t, alone(t.Context(), o, &out))
+			var r benchmarks.Result
+			require.NoError(t, json.Unmarshal(out.Bytes(), &r))
+			require.Empty(t, r.Unsafe)
+			require.Empty(t, r.Behind)
+			require.Zero(t, r.Failed, r.FirstError)
+			require.GreaterOrEqual(t, r.Acknowledged, uint64(3))
+			require.LessOrEqual(t, r.Cost.System.Executed, 3*r.Submitted, "one of four does not run")
+		})
+	}
+}
+
+// The summary takes each side's best load, CometBFT's best variant, and the worse silent replica of twothirds.
+func TestSummary(t *testing.T) {
+	o, err := parse(strings.Fields("--kvstore --for 2s"))
+	require.NoError(t, err)
+	var results [][]*measured
+	for i, load := range o.loads {
+		require.Equal(t, 2*time.Second, load.load.For)
+		var runs []*measured
+		for j, name := range load.systems {
+			for round := range 3 {
+				m := of(name, float64(1000*i+100*j+round), "")
+				m.Load, m.Latency.P50 = load.load, time.Duration(10-j)*time.Millisecond/time.Duration(i+1)
+				m.complete(load)
+				runs = append(runs, m)
+			}
+		}
+		results = append(results, runs)
+	}
+	var out bytes.Buffer
+	summary(&out, results)
+	text := strings.Join(strings.Fields(out.String()), " ")
+	require.Contains(t, text, "transactions/s 3001 (3000 to 3002) twothirds 64x256 3101 (3100 to 3102) cometbft-nogossip 64x256 0.97x")
+	require.Contains(t, text, "ms 10.00 (10.00 to 10.00) twothirds 4x16 7.00 (7.00 to 7.00) cometbft-eager 4x16 1.43x")
+	require.Contains(t, text, "silent 5001 (5000 to 5002) twothirds 64x256 silent 5101 (5100 to 5102) cometbft-nogossip 64x256 silent 0.98x")
+}
