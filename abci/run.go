@@ -16,6 +16,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 	"github.com/twothirds-bft/twothirds/abci/internal/node"
+	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 )
@@ -30,6 +31,14 @@ func Run(ctx context.Context, nodeFile string, cfg Config, running func(*Node)) 
 	x, err := newRunner(nodeFile, cfg)
 	if err != nil {
 		return err
+	}
+	if cfg.RPC != "" {
+		l, err := rpc.Listen(cfg.RPC)
+		if err != nil {
+			return err
+		}
+		// The server stops after the node, which first gives each waiting transaction its outcome.
+		defer rpc.Serve(l, rpc.NewReplica(l.Addr().String(), x.current.Load), cfg.RPCConnections, x.adapter.Logger).Close()
 	}
 	if cfg.Application != nil {
 		x.adapter.App = appconn.InProcess(cfg.Application)

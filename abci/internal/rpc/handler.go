@@ -1,0 +1,186 @@
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	cmtjson "github.com/cometbft/cometbft/libs/json"
+	rpctypes "github.com/cometbft/cometbft/rpc/jsonrpc/types"
+)
+
+// The codes of errors. All but the last are those of JSON-RPC 2.0.
+const (
+	codeParse   = -32700
+	codeRequest = -32600
+	codeMethod  = -32601
+	codeParams  = -32602
+	// CodeFailed is CometBFT's code for any error of a route.
+	CodeFailed = -32603
+	// CodeUnavailable says that the server has done nothing, and may be able to answer later.
+	CodeUnavailable = -32000
+)
+
+var codes = map[int]struct {
+	message string
+	status  int // for a call by URI; a call in a body gets status 200
+}{
+	codeParse:       {"Parse error", http.StatusBadRequest},
+	codeRequest:     {"Invalid Request", http.StatusBadRequest},
+	codeMethod:      {"Method not found", http.StatusNotFound},
+	codeParams:      {"Invalid params", http.StatusBadRequest},
+	CodeFailed:      {"Internal error", http.StatusInternalServerError},
+	CodeUnavailable: {"Unavailable", http.StatusServiceUnavailable},
+}
+
+// Errorf returns an error that the client gets with a code. Any other error of a Backend gets CodeFailed.
+func Errorf(code int, format string, a ...any) *rpctypes.RPCError {
+	return &rpctypes.RPCError{Code: code, Message: codes[code].message, Data: fmt.Sprintf(format, a...)}
+}
+
+type request struct {
+	ID     json.RawMessage `json:"id"`
+	Method string          `json:"method"`
+	Params json.RawMessage `json:"params"`
+}
+
+// Response is the reply to one call.
+type Response struct {
+	Version string             `json:"jsonrpc"`
+	ID      json.RawMessage    `json:"id"`
+	Result  json.RawMessage    `json:"result,omitempty"`
+	Error   *rpctypes.RPCError `json:"error,omitempty"`
+}
+
+func respond(id json.RawMessage, result any, err error) *Response {
+	res := &Response{Version: "2.0", ID: id}
+	if err == nil {
+		res.Result, err = cmtjson.Marshal(result)
+	}
+	if err != nil && !errors.As(err, &res.Error) {
+		res.Error = Errorf(CodeFailed, "%v", err)
+	}
+	return res
+}
+
+// uriID is the id with which CometBFT answers a call by URI.
+var uriID = json.RawMessage("-1")
+
+type handler struct{ backend Backend }
+
+func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	status, reply := h.serve(w, r)
+	if reply == nil {
+		w.WriteHeader(http.StatusNoContent)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(reply) // fails only if the client has gone
+}
+
+func (h handler) serve(w http.ResponseWriter, r *http.Request) (status int, reply any) {
+	if r.Method != http.MethodGet && r.Method != http.MethodPost {
+		w.Header().Set("Allow", "GET, POST")
+		return http.StatusMethodNotAllowed, respond(nil, nil, Errorf(codeRequest, "use GET or POST"))
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, bodyBytesMax))
+	if errors.As(err, new(*http.MaxBytesError)) {
+		return http.StatusRequestEntityTooLarge, respond(nil, nil, Errorf(codeRequest, "the request is larger than %d bytes", bodyBytesMax))
+	}
+	if err != nil {
+		return refuse(Errorf(codeRequest, "read the request: %v", err))
+	}
+	ctx, cancel := context.WithTimeoutCause(r.Context(), Timeout, errTimeout)
+	defer cancel()
+	if body = bytes.TrimSpace(body); len(r.URL.Path) > 1 {
+		result, err := h.call(ctx, r.URL.Path[1:], func([]string) *params { return uriParams(r.URL.RawQuery, body) })
+		res := respond(uriID, result, err)
+		if res.Error != nil {
+			return codes[res.Error.Code].status, res
+		}
+		return http.StatusOK, res
+	}
+	return h.serveBody(ctx, body)
+}
+
+// refuse answers a request of which no call was made.
+func refuse(err *rpctypes.RPCError) (status int, reply any) {
+	return codes[err.Code].status, respond(nil, nil, err)
+}
+
+// serveBody makes the calls of a body one after the other, so that transactions keep their order.
+func (h handler) serveBody(ctx context.Context, body []byte) (status int, reply any) {
+	if len(body) == 0 {
+		return refuse(Errorf(codeRequest, "send a JSON-RPC request, or name a route in the URI; the routes are %s", supported()))
+	}
+	calls, err := parseCalls(body)
+	if err != nil {
+		return refuse(err)
+	}
+	var replies []*Response
+	for _, c := range calls {
+		result, err := h.call(ctx, c.Method, func(names []string) *params { return jsonParams(c.Params, names) })
+		if c.ID != nil { // a notification gets no reply
+			replies = append(replies, respond(c.ID, result, err))
+		}
+	}
+	switch {
+	case replies == nil:
+		return 0, nil
+	case body[0] == '[':
+		return http.StatusOK, replies
+	}
+	return http.StatusOK, replies[0]
+}
+
+// parseCalls parses one call or a batch. It stops at the batch's limit, because short calls take far more memory than
+// their text.
+func parseCalls(body []byte) ([]request, *rpctypes.RPCError) {
+	if !json.Valid(body) {
+		return nil, Errorf(codeParse, "the request is not valid JSON")
+	}
+	d := json.NewDecoder(bytes.NewReader(body))
+	if body[0] == '[' {
+		_, _ = d.Token() // the bracket
+	}
+	var calls []request
+	for d.More() {
+		if len(calls) == batchMax {
+			return nil, Errorf(codeRequest, "a batch has at most %d calls", batchMax)
+		}
+		var c request
+		if err := d.Decode(&c); err != nil || c.Method == "" || c.ID != nil && bytes.ContainsAny(c.ID[:1], "[{tf") {
+			return nil, Errorf(codeRequest, `a call is an object such as {"jsonrpc": "2.0", "id": 1, "method": "status", "params": {}}`)
+		}
+		calls = append(calls, c)
+	}
+	if calls == nil {
+		return nil, Errorf(codeRequest, "the batch is empty")
+	}
+	return calls, nil
+}
+
+// call calls a route. parse gets the names of its parameters, in their order.
+func (h handler) call(ctx context.Context, method string, parse func(names []string) *params) (any, error) {
+	r, ok := routes[method]
+	if !ok {
+		return nil, Errorf(codeMethod, "%.64q is not supported; the routes are %s", method, supported())
+	}
+	p := parse(r.params)
+	run, least := r.bind(p), p.height(MinHeight)
+	switch {
+	case p.err != nil:
+		return nil, Errorf(codeParams, "%v", p.err)
+	case ctx.Err() != nil:
+		return nil, Errorf(CodeUnavailable, "the call was not made: %v", context.Cause(ctx))
+	case least > 0 && h.backend.Height() < least:
+		return nil, Errorf(CodeUnavailable, "height %d has not been committed here yet", least)
+	}
+	return run(ctx, h.backend)
+}

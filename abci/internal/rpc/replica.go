@@ -1,0 +1,197 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	abci "github.com/cometbft/cometbft/abci/types"
+	ctypes "github.com/cometbft/cometbft/rpc/core/types"
+	"github.com/cometbft/cometbft/types"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/chain"
+	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
+	"github.com/twothirds-bft/twothirds/abci/internal/node"
+)
+
+// Replica is the Backend of one replica. It outlives the nodes of that replica.
+type Replica struct {
+	current func() *node.Node
+	address string
+	queries chan struct{} // holds a token for each call of the application, also after its client has given up
+
+	earliest, latest atomic.Pointer[summary]
+}
+
+// queriesMax bounds the goroutines that wait for the application. Further queries wait for them.
+const queriesMax = 64
+
+// NewReplica returns the backend that listens at an address. current returns the replica's node, or nil while it has
+// none.
+func NewReplica(address string, current func() *node.Node) *Replica {
+	return &Replica{current: current, address: address, queries: make(chan struct{}, queriesMax)}
+}
+
+func (r *Replica) node() (*node.Node, error) {
+	if n := r.current(); n != nil {
+		select {
+		case <-n.Done():
+		default:
+			return n, nil
+		}
+	}
+	return nil, Errorf(CodeUnavailable, "the replica is not running: it waits for its application, is starting or stopping, or restarts after a state transfer; try again later")
+}
+
+// classify gives CodeUnavailable to the errors of a node that starts or stops.
+func classify(err error) error {
+	if !errors.Is(err, mempool.ErrUnknown) && (errors.Is(err, chain.ErrNotReady) || errors.Is(err, mempool.ErrStopped)) {
+		return Errorf(CodeUnavailable, "%v", err)
+	}
+	return err
+}
+
+// Height implements Backend.
+func (r *Replica) Height() int64 {
+	if n := r.current(); n != nil {
+		return n.Status().Height
+	}
+	return 0
+}
+
+// Health implements Backend. As in CometBFT, it says only that the replica runs.
+func (r *Replica) Health(context.Context) error {
+	_, err := r.node()
+	return err
+}
+
+func (r *Replica) add(ctx context.Context, tx types.Tx) (*mempool.Tx, error) {
+	n, err := r.node()
+	if err != nil {
+		return nil, err
+	}
+	pending, err := n.Broadcast(ctx, tx)
+	return pending, classify(err)
+}
+
+func (r *Replica) check(ctx context.Context, tx types.Tx) (*mempool.Tx, *abci.ResponseCheckTx, error) {
+	pending, err := r.add(ctx, tx)
+	if err != nil {
+		return nil, nil, err
+	}
+	check, err := pending.Checked(ctx)
+	return pending, check, classify(err)
+}
+
+// BroadcastAsync implements Backend.
+func (r *Replica) BroadcastAsync(ctx context.Context, tx types.Tx) (*ctypes.ResultBroadcastTx, error) {
+	pending, err := r.add(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	return &ctypes.ResultBroadcastTx{Hash: pending.Hash[:]}, nil
+}
+
+// BroadcastSync implements Backend.
+func (r *Replica) BroadcastSync(ctx context.Context, tx types.Tx) (*ctypes.ResultBroadcastTx, error) {
+	pending, check, err := r.check(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	return &ctypes.ResultBroadcastTx{Code: check.Code, Data: check.Data, Log: check.Log, Codespace: check.Codespace, Hash: pending.Hash[:]}, nil
+}
+
+// BroadcastCommit implements Backend.
+func (r *Replica) BroadcastCommit(ctx context.Context, tx types.Tx) (*ctypes.ResultBroadcastTxCommit, error) {
+	pending, check, err := r.check(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	executed, err := pending.Wait(ctx)
+	if errors.Is(err, errTimeout) {
+		return nil, NotIncluded(tx, err)
+	}
+	if err != nil {
+		return nil, classify(err)
+	}
+	res := &ctypes.ResultBroadcastTxCommit{CheckTx: *check, Hash: pending.Hash[:]}
+	if executed != nil {
+		res.Height, res.TxResult = executed.Height, *executed.Result
+	}
+	return res, nil
+}
+
+// NotIncluded is the error of a broadcast_tx_commit that has run out of time. It begins with CometBFT's words, because
+// clients match them.
+func NotIncluded(tx types.Tx, why error) error {
+	return fmt.Errorf("timed out waiting for tx to be included in a block: %w; look for it with /tx?hash=0x%X", why, tx.Hash())
+}
+
+// Query implements Backend.
+func (r *Replica) Query(ctx context.Context, req *abci.RequestQuery) (*ctypes.ResultABCIQuery, error) {
+	res, err := askApplication(ctx, r, func(n *node.Node) (*abci.ResponseQuery, error) { return n.Query(ctx, req) })
+	if err != nil {
+		return nil, err
+	}
+	return &ctypes.ResultABCIQuery{Response: *res}, nil
+}
+
+// Info implements Backend.
+func (r *Replica) Info(ctx context.Context) (*ctypes.ResultABCIInfo, error) {
+	res, err := askApplication(ctx, r, func(n *node.Node) (*abci.ResponseInfo, error) { return n.Info(ctx) })
+	if err != nil {
+		return nil, err
+	}
+	return &ctypes.ResultABCIInfo{Response: *res}, nil
+}
+
+// askApplication calls ask, but returns when ctx ends. A call of the application cannot be canceled.
+func askApplication[T any](ctx context.Context, r *Replica, ask func(*node.Node) (*T, error)) (*T, error) {
+	n, err := r.node()
+	if err != nil {
+		return nil, err
+	}
+	var res *T
+	done := make(chan error, 1)
+	select {
+	case r.queries <- struct{}{}:
+		go func() {
+			defer func() { <-r.queries }()
+			var err error
+			res, err = ask(n)
+			done <- err
+		}()
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-done:
+		return res, classify(err)
+	case <-ctx.Done():
+	}
+	if !n.Status().Ready {
+		return nil, classify(chain.ErrNotReady)
+	}
+	return nil, Errorf(CodeUnavailable, "the application has not answered: %v", context.Cause(ctx))
+}
+
+// Tx implements Backend. The proof leads to the data_hash of the block.
+func (r *Replica) Tx(_ context.Context, hash journal.Hash, prove bool) (*ctypes.ResultTx, error) {
+	n, err := r.node()
+	if err != nil {
+		return nil, err
+	}
+	h, i, err := n.Tx(hash)
+	if err != nil {
+		return nil, err
+	}
+	if !h.HasResults() {
+		return nil, fmt.Errorf("tx (%X) is in height %d, whose results this replica does not have; ask another replica", hash, h.Request.Height)
+	}
+	res := &ctypes.ResultTx{Hash: hash[:], Height: h.Request.Height, Index: uint32(i), TxResult: *h.Response.TxResults[i], Tx: h.Request.Txs[i]}
+	if prove {
+		res.Proof = types.ToTxs(h.Request.Txs).Proof(i)
+	}
+	return res, nil
+}

@@ -1,0 +1,103 @@
+// Package rpc serves the subset of CometBFT's JSON-RPC routes that the adapter supports, for a replica (replica.go) or
+// for a gateway.
+//
+// The results are CometBFT's own types. Its server is not used, because that cannot stop gracefully, cannot say why a
+// route is missing, and answers a batch of one call without an array.
+package rpc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/net/netutil"
+)
+
+// The limits of a server. Those that CometBFT has too are its defaults.
+const (
+	// Timeout bounds the calls of one request together. A call that reaches it returns an error.
+	Timeout = 10 * time.Second
+	// IdleTimeout is how long a client may take to begin a request, to send it, and to read the reply. The server then
+	// closes the connection.
+	IdleTimeout = 10 * time.Second
+
+	connectionsDefault = 900       // further connections wait in the listener's backlog
+	bodyBytesMax       = 1_000_000 // a larger body gets status 413
+	headerBytesMax     = 1 << 20   // a larger header gets status 431; a URI may hold the largest transaction in hex
+	batchMax           = 10        // a longer batch is refused as a whole
+
+	// stopGrace is how long Close lets calls continue, and then how long it lets clients read their replies.
+	stopGrace = 2 * time.Second
+)
+
+var (
+	errTimeout  = fmt.Errorf("timed out after %v", Timeout)
+	errStopping = errors.New("the server is stopping")
+)
+
+// Listen listens at HOST:PORT, or at tcp://HOST:PORT as CometBFT's configuration has it.
+func Listen(address string) (net.Listener, error) {
+	l, err := net.Listen("tcp", strings.TrimPrefix(address, "tcp://"))
+	if err != nil {
+		return nil, fmt.Errorf("serve JSON-RPC: %w; choose a free HOST:PORT of this machine", err)
+	}
+	return l, nil
+}
+
+// Server is a running JSON-RPC server.
+type Server struct {
+	http   http.Server
+	cancel context.CancelCauseFunc // ends all calls
+	done   chan struct{}
+	unused sync.Map // the connections that have not delivered a request yet
+}
+
+// Serve serves a backend on at most the given number of connections, or 900 if that is 0. It returns at once, and the
+// server owns the listener.
+func Serve(l net.Listener, b Backend, connections int, log *slog.Logger) *Server {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	s := &Server{cancel: cancel, done: make(chan struct{})}
+	s.http = http.Server{
+		Handler: handler{b}, BaseContext: func(net.Listener) context.Context { return ctx }, ConnState: s.track,
+		MaxHeaderBytes: headerBytesMax, ReadTimeout: IdleTimeout, IdleTimeout: IdleTimeout, WriteTimeout: Timeout + 2*IdleTimeout,
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+	}
+	log.Info("serving JSON-RPC", "address", l.Addr().String())
+	go func() {
+		defer close(s.done)
+		if err := s.http.Serve(netutil.LimitListener(l, cmp.Or(connections, connectionsDefault))); !errors.Is(err, http.ErrServerClosed) {
+			log.Error("the JSON-RPC server accepts no more connections", "err", err)
+		}
+		for c := range s.unused.Range { // Shutdown would wait five seconds for them
+			_ = c.(net.Conn).Close()
+		}
+	}()
+	return s
+}
+
+func (s *Server) track(c net.Conn, state http.ConnState) {
+	if state == http.StateNew {
+		s.unused.Store(c, nil)
+	} else {
+		s.unused.Delete(c)
+	}
+}
+
+// Close stops the server. Each request in flight gets its reply, which is an error if the call does not end soon.
+func (s *Server) Close() {
+	defer time.AfterFunc(stopGrace, func() { s.cancel(errStopping) }).Stop()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*stopGrace)
+	defer cancel()
+	if s.http.Shutdown(ctx) != nil {
+		_ = s.http.Close()
+	}
+	s.cancel(errStopping)
+	<-s.done
+}
