@@ -1,0 +1,204 @@
+package gateway
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	cmtjson "github.com/cometbft/cometbft/libs/json"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+const (
+	// The pause between two rounds of a question grows from roundMin to roundMax.
+	roundMin, roundMax = 4 * time.Millisecond, 100 * time.Millisecond
+	// linger is how long the gateway waits for more votes once it could return an error or an answer without its logs.
+	// Without it, one fast Byzantine replica could have the events removed from every result.
+	linger = 250 * time.Millisecond
+)
+
+// ids is a set of replicas.
+type ids map[message.ReplicaID]bool
+
+func (s ids) power(members *message.Members) (sum uint64) {
+	for id := range s {
+		if i := members.Index(id); i >= 0 {
+			sum += members.At(i).Power
+		}
+	}
+	return sum
+}
+
+// weak reports whether the set has the power of f+1, and so includes a correct replica.
+func (s ids) weak(members *message.Members) bool { return s.power(members) >= members.Quorums().Weak() }
+
+// votes has the replicas that have given each answer. A replica may vote for several: all that a correct one says is true.
+type votes[K comparable] map[K]ids
+
+func (v votes[K]) add(answer K, id message.ReplicaID) ids {
+	if v[answer] == nil {
+		v[answer] = make(ids)
+	}
+	v[answer][id] = true
+	return v[answer]
+}
+
+// reports says for an error what each replica has done.
+type reports map[message.ReplicaID]string
+
+func (r reports) String() string {
+	var all []string
+	for _, id := range slices.Sorted(maps.Keys(r)) {
+		all = append(all, fmt.Sprintf("replica %d: %s", id, r[id]))
+	}
+	return strings.Join(all, "; ")
+}
+
+// question is a call that may be repeated.
+type question[T any] struct {
+	method string
+	params args
+	// forms returns an answer with fewer and fewer of the parts in which correct replicas may differ. The last form has
+	// only the height and the deterministic fields. If there is none, the answer does not count.
+	forms func(T) []T
+	// patient says that errors of replicas do not end the question.
+	patient bool
+}
+
+type digest = [sha256.Size]byte
+
+// answer is what one replica has said in one round.
+type answer[T any] struct {
+	from    message.ReplicaID
+	forms   []T
+	digests []digest // of forms
+	err     error
+}
+
+// agree returns the fullest form of an answer that f+1 replicas have given. Replicas under load answer at different
+// heights, so it asks them in rounds and keeps all votes. A round skips the replicas that still owe an answer.
+func agree[T any](ctx context.Context, g *gateway, q question[T]) (*T, error) {
+	if err := g.ready(ctx); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	q.params[rpc.MinHeight] = g.floor.Load()
+	t := &tally[T]{patient: q.patient, votes: make(votes[digest]), refused: make(ids), reports: make(reports)}
+	answers, busy := make(chan answer[T], len(g.replicas)), make(ids)
+	round, pause := time.After(0), roundMin
+	var enough <-chan time.Time
+	for {
+		select {
+		case <-round:
+			for _, r := range g.voters(g.cluster.Members()) {
+				if !busy[r.id] {
+					busy[r.id] = true
+					go func() { answers <- q.ask(ctx, g, r) }()
+				}
+			}
+			round, pause = time.After(pause), min(pause*5/4, roundMax)
+		case a := <-answers:
+			delete(busy, a.from)
+			if t.add(a, g.cluster.Members()) {
+				return t.outcome()
+			}
+			if enough == nil && (t.best != nil || t.err != nil) {
+				enough = time.After(linger)
+			}
+		case <-enough:
+			return t.outcome()
+		case <-ctx.Done():
+			if t.best != nil || t.err != nil {
+				return t.outcome()
+			}
+			return nil, fmt.Errorf("no answer was confirmed by f+1 replicas: %w (%v)", context.Cause(ctx), t.reports)
+		}
+	}
+}
+
+// ask asks one replica. Once sent, the call outlives ctx, because canceling it would close the connection to whichever
+// replica is slowest, after every question.
+func (q *question[T]) ask(ctx context.Context, g *gateway, r *replica) (a answer[T]) {
+	a.from = r.id
+	if !r.acquire(ctx) {
+		a.err = errNotSent
+		return a
+	}
+	defer r.release()
+	ctx, cancel := context.WithTimeout(g.ctx, callTimeout)
+	defer cancel()
+	result, err := call[T](ctx, r, q.method, q.params)
+	if a.err = err; err != nil {
+		return a
+	}
+	defer survive(&a.err)
+	a.forms = q.forms(*result)
+	for i := range a.forms {
+		text, err := cmtjson.Marshal(&a.forms[i])
+		if err != nil {
+			a.err = errMalformed
+		}
+		a.digests = append(a.digests, sha256.Sum256(append(text, byte(i))))
+	}
+	return a
+}
+
+// tally counts the answers to one question.
+type tally[T any] struct {
+	patient bool
+	votes   votes[digest]
+	refused ids
+	reports reports
+
+	best *T  // the fullest form that f+1 have confirmed
+	rank int // its index among the forms
+	err  error
+	same bool // f+1 have sent the text of err
+}
+
+// add counts an answer, and reports whether it is pointless to wait for more.
+func (t *tally[T]) add(a answer[T], members *message.Members) (final bool) {
+	if a.err != nil {
+		return t.addError(a.from, a.err, members)
+	}
+	t.reports[a.from] = "too few others gave its answers"
+	for i, d := range a.digests {
+		voters := t.votes.add(d, a.from)
+		if voters.weak(members) && (t.best == nil || i < t.rank) {
+			t.best, t.rank = &a.forms[i], i
+		}
+		final = voters.power(members) == members.Quorums().Total()
+	}
+	return t.best != nil && (t.rank == 0 || final)
+}
+
+func (t *tally[T]) addError(from message.ReplicaID, err error, members *message.Members) (final bool) {
+	t.reports[from] = err.Error()
+	var r *refusal
+	if t.patient || !errors.As(err, &r) || r.code != rpc.CodeFailed {
+		return false
+	}
+	t.refused[from] = true
+	if t.votes.add(sha256.Sum256([]byte("error "+r.text)), from).weak(members) {
+		t.err, t.same = errors.New(r.text), true
+	} else if !t.same && t.refused.weak(members) {
+		t.err = fmt.Errorf("f+1 replicas have no answer, for reasons that are not confirmed (%v)", t.reports)
+	}
+	rest := members.Quorums().Total() - t.refused.power(members)
+	return t.same && t.best == nil && rest < members.Quorums().Weak()
+}
+
+func (t *tally[T]) outcome() (*T, error) {
+	if t.best != nil {
+		return t.best, nil
+	}
+	return nil, t.err
+}

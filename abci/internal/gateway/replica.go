@@ -1,0 +1,202 @@
+package gateway
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	cmtjson "github.com/cometbft/cometbft/libs/json"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// The limits of calls to a replica. A call that exceeds one fails, and does not count as an answer.
+const (
+	callTimeout    = 5 * time.Second
+	replyBytesMax  = 8 << 20
+	headerBytesMax = 16 << 10
+	callsMax       = 64  // in flight for clients; further calls wait
+	quoteBytesMax  = 400 // of a replica's own words in an error or a log line; the rest is cut off
+)
+
+// replica is the JSON-RPC server of one member. Everything that it sends is hostile.
+type replica struct {
+	id       message.ReplicaID
+	url      string
+	http     *http.Client
+	calls    chan struct{} // holds a token for each call in flight
+	auditing atomic.Bool
+
+	mu   sync.Mutex
+	last replicaState
+}
+
+// replicaState is what the gateway has seen of a replica.
+type replicaState struct {
+	key    message.PublicKey // these three are from its last status
+	height int64
+	held   bool
+
+	down   error     // why it did not answer the last check, or nil
+	failed time.Time // when a transaction that it had taken was last found missing
+}
+
+var errNotAsked = errors.New("it has not answered yet")
+
+func newReplicas(urls map[message.ReplicaID]string) (map[message.ReplicaID]*replica, error) {
+	if len(urls) == 0 {
+		return nil, errors.New("a gateway needs the JSON-RPC URL of each member")
+	}
+	replicas, owners := make(map[message.ReplicaID]*replica), make(map[string]message.ReplicaID)
+	for _, id := range slices.Sorted(maps.Keys(urls)) {
+		u, err := parseURL(urls[id])
+		if err != nil {
+			return nil, fmt.Errorf("replica %d: %w", id, err)
+		}
+		place := strings.ToLower(u.Hostname()) + " " + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]) + strings.TrimRight(u.Path, "/")
+		if other, ok := owners[place]; ok {
+			return nil, fmt.Errorf("replicas %d and %d have the same URL, %s, so one server would vote twice; give each member its own", other, id, u.Redacted())
+		}
+		owners[place] = id
+		replicas[id] = &replica{id: id, url: u.String(), http: newHTTPClient(), calls: make(chan struct{}, callsMax), last: replicaState{down: errNotAsked}}
+	}
+	return replicas, nil
+}
+
+// parseURL also accepts HOST:PORT and tcp://HOST:PORT, which mean http.
+func parseURL(text string) (*url.URL, error) {
+	if text = strings.TrimPrefix(text, "tcp://"); !strings.Contains(text, "://") {
+		text = "http://" + text
+	}
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+		return nil, errors.New("the URL must have the form http://HOST:PORT or https://HOST:PORT")
+	}
+	return u, nil
+}
+
+// newHTTPClient returns a client that uses no proxy and follows no redirect, with which a replica could borrow another's
+// answer or aim the gateway at any address. It drops an idle connection before the server does.
+func newHTTPClient() *http.Client {
+	return &http.Client{
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport: &http.Transport{
+			DialContext: (&net.Dialer{Timeout: callTimeout}).DialContext, TLSHandshakeTimeout: callTimeout, DisableCompression: true,
+			MaxIdleConnsPerHost: callsMax, IdleConnTimeout: rpc.IdleTimeout / 2, MaxResponseHeaderBytes: headerBytesMax,
+		},
+	}
+}
+
+func (r *replica) state() replicaState {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.last
+}
+
+func (r *replica) update(f func(*replicaState)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f(&r.last)
+}
+
+// acquire waits for a place among the calls in flight. If it returns true, the caller must call release.
+func (r *replica) acquire(ctx context.Context) bool {
+	select {
+	case r.calls <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (r *replica) release() { <-r.calls }
+
+// args are the named parameters of a call, in a form that encoding/json writes as the route expects.
+type args map[string]any
+
+// errNotSent says that no byte of a call has left the gateway.
+var errNotSent = errors.New("it cannot be reached")
+
+// refusal is an error that a replica has sent.
+type refusal struct {
+	code int
+	text string
+}
+
+func (e *refusal) Error() string { return quote(e.text) }
+
+func quote(text string) string { return fmt.Sprintf("%.*q", quoteBytesMax, text) }
+
+// call makes one call. Its error is a *refusal, matches errNotSent, or leaves open what the replica has done.
+func call[T any](ctx context.Context, r *replica, method string, params args) (result *T, err error) {
+	body, err := r.post(ctx, args{"jsonrpc": "2.0", "id": 0, "method": method, "params": params})
+	if err != nil {
+		return nil, err
+	}
+	defer survive(&err)
+	var res rpc.Response
+	if json.Unmarshal(body, &res) != nil {
+		return nil, errMalformed
+	}
+	if res.Error != nil {
+		return nil, &refusal{res.Error.Code, res.Error.Data}
+	}
+	if result = new(T); !bytes.HasPrefix(res.Result, []byte("{")) || cmtjson.Unmarshal(res.Result, result) != nil {
+		return nil, errMalformed
+	}
+	return result, nil
+}
+
+var errMalformed = errors.New("its reply is not the JSON-RPC result of this route")
+
+// survive turns a panic into errMalformed. CometBFT's codecs use reflection, and panic on some values.
+func survive(err *error) {
+	if recover() != nil { //nolint:revive // the callers defer this function
+		*err = errMalformed
+	}
+}
+
+func (r *replica) post(ctx context.Context, request args) ([]byte, error) {
+	text, err := json.Marshal(request)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNotSent, err)
+	}
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, r.url, bytes.NewReader(text))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNotSent, err)
+	}
+	req.Header.Set("Content-Type", "application/json")
+	res, err := r.http.Do(req)
+	if err != nil {
+		if err = cmp.Or(errors.Unwrap(err), err); !connected.Load() { // without the URL, which may hold a secret
+			return nil, fmt.Errorf("%w: %.*s", errNotSent, quoteBytesMax, err.Error())
+		}
+		return nil, fmt.Errorf("it has not answered: %.*s", quoteBytesMax, err.Error())
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(res.Body, replyBytesMax+1))
+	if err != nil {
+		return nil, fmt.Errorf("its reply broke off: %.*s", quoteBytesMax, err.Error())
+	}
+	if len(body) > replyBytesMax {
+		return nil, fmt.Errorf("its reply is larger than %d bytes", replyBytesMax)
+	}
+	return body, nil
+}
