@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	abci "github.com/cometbft/cometbft/abci/types"
+	"github.com/cometbft/cometbft/libs/protoio"
 )
 
 // Errors of a connection over a socket.
@@ -24,6 +26,10 @@ var (
 const (
 	// pipelineMax bounds the requests that are sent before a response is read.
 	pipelineMax = 256
+	// responseMax bounds the bytes of a response. A longer one ends the connection.
+	responseMax = 256 << 20
+	// lastWords is how long a broken connection waits for an exception on another one, which would say why.
+	lastWords   = 200 * time.Millisecond
 	redialAfter = 200 * time.Millisecond
 	// echoTimeout is how long a new connection may take to show that an ABCI server is at its other end.
 	echoTimeout = 10 * time.Second
@@ -48,6 +54,7 @@ type stream struct {
 	mu        sync.Mutex // is held from a request to its response
 	w         *bufio.Writer
 	responses chan *abci.Response
+	due       atomic.Int64 // responses that have been asked for and not read
 }
 
 // Dial connects to an application at an address such as tcp://127.0.0.1:26658 or unix:///run/app.sock. If nothing
@@ -72,6 +79,12 @@ func Dial(ctx context.Context, address string, log *slog.Logger) (*Conn, error) 
 		return nil, err
 	}
 	return &Conn{app: s, socket: s}, nil
+}
+
+// CheckAddress returns an error if Dial would refuse an address.
+func CheckAddress(address string) error {
+	_, _, err := splitAddress(address)
+	return err
 }
 
 func splitAddress(address string) (network, target string, err error) {
@@ -130,19 +143,32 @@ func (s *socket) lost(cause error) error {
 	return fmt.Errorf("%w at %s: %w; see its log, and restart it together with this replica", ErrLost, s.address, cause)
 }
 
+// broken returns the error for a failed read or write. An application that exits breaks all connections at once, so it
+// first lets the others deliver what they have.
+func (s *socket) broken(cause error) error {
+	select {
+	case <-s.ctx.Done():
+	case <-time.After(lastWords):
+	}
+	return s.lost(cause)
+}
+
 func (t *stream) read(r *bufio.Reader) error {
 	for {
 		res := new(abci.Response)
-		if err := abci.ReadMessage(r, res); err != nil {
-			return t.lost(err)
+		if _, err := protoio.NewDelimitedReader(r, responseMax).ReadMsg(res); err != nil {
+			return t.broken(err)
 		}
 		if e := res.GetException(); e != nil {
 			return t.exception(e.Error)
 		}
+		if t.due.Add(-1) < 0 { // the next call would take it for its own
+			return t.lost(fmt.Errorf("it sent the response %T, which nobody had asked for", res.Value))
+		}
 		select {
 		case t.responses <- res:
-		default:
-			return t.lost(errors.New("it sent responses that nobody asked for"))
+		case <-t.ctx.Done():
+			return nil
 		}
 	}
 }
@@ -159,12 +185,12 @@ func (s *socket) exception(text string) error {
 func (t *stream) exchange(requests ...*abci.Request) ([]*abci.Response, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var err error
-	for _, req := range append(requests, abci.ToRequestFlush()) {
-		err = errors.Join(err, abci.WriteMessage(req, t.w))
+	if err := context.Cause(t.ctx); err != nil {
+		return nil, err
 	}
-	if err != nil || t.w.Flush() != nil {
-		t.fail(t.lost(errors.Join(err, t.w.Flush()))) // a failed Flush keeps returning its error
+	t.due.Add(int64(len(requests) + 1))
+	if err := t.send(requests); err != nil {
+		t.fail(t.broken(err))
 	}
 	responses := make([]*abci.Response, len(requests)+1)
 	for i := range responses {
@@ -178,6 +204,16 @@ func (t *stream) exchange(requests ...*abci.Request) ([]*abci.Response, error) {
 		return nil, t.unexpected(last)
 	}
 	return responses[:len(requests)], nil
+}
+
+// send writes requests and one Flush.
+func (t *stream) send(requests []*abci.Request) error {
+	for _, req := range append(requests, abci.ToRequestFlush()) {
+		if err := abci.WriteMessage(req, t.w); err != nil {
+			return err
+		}
+	}
+	return t.w.Flush()
 }
 
 // unexpected ends the connection because of a response of the wrong kind.

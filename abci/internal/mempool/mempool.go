@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -20,92 +19,18 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 )
 
-// Reasons why a transaction has no result. Except with ErrUnknown, this replica has not had it executed on this
-// occasion and will not. The texts of the first three are CometBFT's, because clients match them.
-var (
-	ErrDuplicate = errors.New("tx already exists in cache")
-	ErrFull      = errors.New("mempool is full")
-	ErrTooLarge  = errors.New("tx too large")
-	// ErrDropped says that the transaction passed CheckTx and was later removed from the mempool.
-	ErrDropped = errors.New("the transaction was dropped")
-	// ErrUnknown says that the transaction may have been executed, or may still be.
-	ErrUnknown = errors.New("the outcome of the transaction is unknown")
-)
-
 // Config sets the limits of a mempool. The zero value selects the defaults.
 type Config struct {
 	TxsMax      int // the default is 5000
 	BytesMax    int // the default is 64 MiB
 	SkipRecheck bool
+	// Hold returns why nothing may be proposed now, or nil. ErrNotValidator empties the mempool. Hold must not block, and
+	// must be safe for concurrent use.
+	Hold func() error
 }
 
-const (
-	// checkBatchMax bounds the transactions that wait for CheckTx, and those that are checked while Commit waits.
-	checkBatchMax = 256
-	// recentMax is how many of the last successful transactions count as duplicates.
-	recentMax = 10_000
-)
-
-// Executed is a transaction's place in the chain and its result.
-type Executed struct {
-	Height int64
-	Index  int
-	Result *abci.ExecTxResult
-}
-
-// Tx is a transaction that was added to a mempool.
-type Tx struct {
-	Hash journal.Hash
-
-	bytes   []byte
-	checked chan struct{} // is closed once check or err is set
-	done    chan struct{} // is closed once the transaction has left the mempool, or has not entered it
-	pool    *Pool
-
-	// These are guarded by the pool's lock until a channel publishes them.
-	check      *abci.ResponseCheckTx
-	executed   *Executed
-	err        error
-	invalid    error // why the transaction has to be dropped once it is no longer in flight
-	inFlight   bool
-	rejections int
-}
-
-// Checked waits for CheckTx and returns its response. The transaction is in the mempool if the code is 0.
-func (t *Tx) Checked(ctx context.Context) (*abci.ResponseCheckTx, error) {
-	if err := t.await(ctx, t.checked); err != nil {
-		return nil, err
-	}
-	if t.check == nil {
-		return nil, t.err
-	}
-	return t.check, nil
-}
-
-// Wait waits until the transaction has been committed. It returns nil and no error if CheckTx has refused it.
-func (t *Tx) Wait(ctx context.Context) (*Executed, error) {
-	if err := t.await(ctx, t.done); err != nil {
-		return nil, err
-	}
-	return t.executed, t.err
-}
-
-func (t *Tx) await(ctx context.Context, event <-chan struct{}) error {
-	select {
-	case <-event:
-		return nil
-	default:
-	}
-	select {
-	case <-event:
-		return nil
-	case <-ctx.Done():
-		if held := t.pool.Held(); held != nil {
-			return fmt.Errorf("%w: %w; this replica proposes nothing: %w", ErrUnknown, context.Cause(ctx), held)
-		}
-		return fmt.Errorf("%w: %w", ErrUnknown, context.Cause(ctx))
-	}
-}
+// checkBatchMax bounds the transactions that wait for CheckTx. A Commit waits for at most one such batch and one recheck.
+const checkBatchMax = 256
 
 // Pool is a mempool. It is safe for concurrent use.
 type Pool struct {
@@ -114,11 +39,10 @@ type Pool struct {
 	view func() *chain.View
 
 	arrivals chan *Tx      // wait for CheckTx
-	stopped  chan struct{} // is closed when the pool takes no more transactions
-	adding   sync.RWMutex  // is held shared while a transaction is put into arrivals
 	wake     chan struct{} // tells the proposer that there are new transactions
-	held     atomic.Pointer[error]
 	size     atomic.Int64
+	life     context.Context // its cause is the error of the transactions that have no outcome when the pool ends
+	end      context.CancelCauseFunc
 
 	// mu is held during CheckTx and Commit, because Commit resets the state against which the application checks.
 	mu        sync.Mutex
@@ -128,6 +52,8 @@ type Pool struct {
 	stale     bool      // a height was committed since the last refresh
 	committed time.Time // when the last height was
 	recent    recent
+	flying    bool  // a proposal is being prepared or ordered
+	doomed    []*Tx // have become invalid while flying was set
 }
 
 // New returns an empty mempool. It works once Run is called.
@@ -135,9 +61,9 @@ func New(cfg Config, app *appconn.Conn, view func() *chain.View) *Pool {
 	cfg.TxsMax, cfg.BytesMax = cmp.Or(cfg.TxsMax, 5000), cmp.Or(cfg.BytesMax, 64<<20)
 	p := &Pool{
 		cfg: cfg, app: app, view: view, byHash: make(map[journal.Hash]*Tx), committed: time.Now(),
-		arrivals: make(chan *Tx, checkBatchMax), stopped: make(chan struct{}), wake: make(chan struct{}, 1),
+		arrivals: make(chan *Tx, checkBatchMax), wake: make(chan struct{}, 1),
 	}
-	p.hold(chain.ErrNotReady)
+	p.life, p.end = context.WithCancelCause(context.Background())
 	return p
 }
 
@@ -145,33 +71,32 @@ func New(cfg Config, app *appconn.Conn, view func() *chain.View) *Pool {
 func (p *Pool) Len() int { return int(p.size.Load()) }
 
 // Held returns why the replica proposes nothing, or nil.
-func (p *Pool) Held() error { return *p.held.Load() }
-
-func (p *Pool) hold(why error) { p.held.Store(&why) }
-
-// ErrStopped says that the replica is stopping or restarting.
-var ErrStopped = errors.New("the replica is stopping; send the transaction again later, or to another validator")
+func (p *Pool) Held() error {
+	if p.cfg.Hold == nil {
+		return nil
+	}
+	return p.cfg.Hold()
+}
 
 // Add queues a transaction for CheckTx. The chain must be ready, and the caller must not modify tx afterwards.
 func (p *Pool) Add(ctx context.Context, tx []byte) (*Tx, error) {
 	if err := fits(tx, p.view()); err != nil {
 		return nil, err
 	}
-	t := &Tx{Hash: sha256.Sum256(tx), bytes: tx, pool: p, checked: make(chan struct{}), done: make(chan struct{})}
-	p.adding.RLock()
-	defer p.adding.RUnlock()
-	select {
-	case <-p.stopped:
-		return nil, ErrStopped
-	default:
+	if len(tx) > p.cfg.BytesMax {
+		return nil, fmt.Errorf("%w: it has %d bytes, and the whole mempool holds %d; raise that limit", ErrTooLarge, len(tx), p.cfg.BytesMax)
 	}
+	if p.life.Err() != nil {
+		return nil, ErrStopped
+	}
+	t := &Tx{Hash: sha256.Sum256(tx), bytes: tx, pool: p, checked: make(chan struct{}), done: make(chan struct{})}
 	select {
 	case p.arrivals <- t:
 		return t, nil
-	case <-p.stopped:
+	case <-p.life.Done():
 		return nil, ErrStopped
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return nil, fmt.Errorf("%w: %d transactions wait for CheckTx: %w", ErrFull, checkBatchMax, context.Cause(ctx))
 	}
 }
 
@@ -185,7 +110,7 @@ func fits(tx []byte, v *chain.View) error {
 
 // Run checks arriving transactions until ctx ends.
 func (p *Pool) Run(ctx context.Context) {
-	for {
+	for ctx.Err() == nil {
 		select {
 		case t := <-p.arrivals:
 			batch := []*Tx{t}
@@ -194,27 +119,18 @@ func (p *Pool) Run(ctx context.Context) {
 			}
 			p.admit(batch)
 		case <-ctx.Done():
-			return
 		}
 	}
 }
 
 // Close fails all transactions. Run and the proposer must have returned.
 func (p *Pool) Close() {
-	close(p.stopped)
-	p.adding.Lock()
-	defer p.adding.Unlock()
-	for range len(p.arrivals) {
-		(<-p.arrivals).refuse(nil, ErrStopped)
-	}
 	p.dropAll(ErrStopped)
+	p.end(ErrStopped)
 }
 
-func (t *Tx) refuse(check *abci.ResponseCheckTx, err error) {
-	t.check, t.err = check, err
-	close(t.checked)
-	close(t.done)
-}
+// Abandon takes the place of Close if the application hangs. All outcomes become unknown.
+func (p *Pool) Abandon(why error) { p.end(fmt.Errorf("%w: %w", ErrUnknown, why)) }
 
 // admit calls CheckTx for new transactions, and keeps those that pass. It takes their room first, because a successful
 // CheckTx changes the application's check state, such as a sequence number.
@@ -293,9 +209,16 @@ func (p *Pool) finish(t *Tx, executed *Executed, err error) {
 	}
 }
 
-// drop removes a transaction that is no longer valid. One that is in flight stays until its proposal has an outcome.
+// drop removes a transaction that is no longer valid. While a proposal is in flight, that waits for its outcome.
+// PrepareProposal may include any transaction that the application has checked, even one that it was not offered.
 func (p *Pool) drop(t *Tx, why error) {
-	if t.invalid = fmt.Errorf("%w: %w", ErrDropped, why); !t.inFlight {
+	if t.invalid != nil {
+		return
+	}
+	t.invalid = fmt.Errorf("%w: %w", ErrDropped, why)
+	if p.flying {
+		p.doomed = append(p.doomed, t)
+	} else {
 		p.finish(t, nil, t.invalid)
 	}
 }
@@ -309,9 +232,12 @@ func (p *Pool) dropAll(why error) {
 	p.compact()
 }
 
-func (p *Pool) compact() { p.queue = slices.DeleteFunc(p.queue, func(t *Tx) bool { return !p.has(t) }) }
+func (p *Pool) compact() {
+	p.queue = slices.DeleteFunc(p.queue, func(t *Tx) bool { return !p.has(t) || t.invalid != nil })
+}
 
-// refresh rechecks the transactions after a Commit. Several heights may share one recheck.
+// refresh rechecks the transactions after a Commit. Several heights may share one recheck. Nothing else
+// may cause one: against a check state that no Commit has reset, each transaction would look like its own replay.
 func (p *Pool) refresh() {
 	if !p.stale {
 		return
@@ -348,32 +274,4 @@ func (p *Pool) AroundCommit(h *journal.Height, commit func() error) error {
 		}
 	}
 	return nil
-}
-
-// recent is the set of the last recentMax hashes.
-type recent struct {
-	set  map[journal.Hash]struct{}
-	ring []journal.Hash
-	next int // the oldest in a full ring
-}
-
-func (r *recent) has(hash journal.Hash) bool {
-	_, ok := r.set[hash]
-	return ok
-}
-
-func (r *recent) add(hash journal.Hash) {
-	switch {
-	case r.has(hash):
-		return
-	case r.set == nil:
-		r.set = make(map[journal.Hash]struct{})
-	}
-	if len(r.ring) < recentMax {
-		r.ring = append(r.ring, hash)
-	} else {
-		delete(r.set, r.ring[r.next])
-		r.ring[r.next], r.next = hash, (r.next+1)%recentMax
-	}
-	r.set[hash] = struct{}{}
 }

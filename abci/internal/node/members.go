@@ -4,16 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/quorum"
 )
 
 // follower makes the engine's voters follow the application's validators. A change of members needs the signatures of a
@@ -22,16 +22,29 @@ import (
 //
 // The signatures are not replicated state. A restart loses them, so voters repeat theirs until the epoch ends.
 type follower struct {
-	cfg Config
+	key         crypto.Signer
+	log         *slog.Logger
+	replica     replica
+	reconfigure func(context.Context, *message.Change) error
 
 	mu         sync.Mutex
 	signatures map[message.PublicKey][]byte // the last one of each voter
 	differ     error
 
-	signed    message.Digest // the members to which this replica's last signature leads
-	signedAt  time.Time
-	retryAt   time.Time // of the next submission
-	submitErr error     // of the last one
+	attempt attempt
+}
+
+// replica is what the follower needs of a pbft.Replica.
+type replica interface {
+	Door() *message.Door
+	Submit(ctx context.Context, op []byte) ([]byte, error)
+}
+
+// attempt is this replica's work on one change of members.
+type attempt struct {
+	to               message.Digest // the next members
+	signAt, submitAt time.Time      // when each is due again
+	err              error          // of the last submission
 }
 
 const (
@@ -59,7 +72,7 @@ func (f *follower) difference() error {
 
 // run follows the validators until ctx ends. It does nothing while the replica is behind, so that it never signs for
 // validators that have been replaced.
-func (f *follower) run(ctx context.Context, r *pbft.Replica, view func() *chain.View, behind func() error) {
+func (f *follower) run(ctx context.Context, view func() *chain.View, behind func() error) {
 	tick := time.NewTicker(followEvery)
 	defer tick.Stop()
 	for {
@@ -68,8 +81,11 @@ func (f *follower) run(ctx context.Context, r *pbft.Replica, view func() *chain.
 			return
 		case <-tick.C:
 		}
-		if behind() == nil {
-			f.note(f.step(ctx, r, view()))
+		if behind() != nil {
+			continue
+		}
+		if differ := f.step(ctx, view()); ctx.Err() == nil {
+			f.note(differ)
 		}
 	}
 }
@@ -82,9 +98,9 @@ func (f *follower) note(differ error) {
 	switch {
 	case fmt.Sprint(before) == fmt.Sprint(differ):
 	case differ != nil:
-		f.cfg.Logger.Warn("the voters differ from the application's validators", "reason", differ)
+		f.log.Warn("the voters differ from the application's validators", "reason", differ)
 	default:
-		f.cfg.Logger.Info("the voters are the application's validators")
+		f.log.Info("the voters are the application's validators")
 	}
 }
 
@@ -94,10 +110,11 @@ var (
 )
 
 // step does what is due, and returns how the voters differ from the validators.
-func (f *follower) step(ctx context.Context, r *pbft.Replica, view *chain.View) error {
-	members := r.Members()
+func (f *follower) step(ctx context.Context, view *chain.View) error {
+	door := f.replica.Door()
+	members := door.Members()
 	if view.Voters.Are(members.List()) {
-		if f.submitErr = nil; view.Current.Are(members.List()) {
+		if view.Current.Are(members.List()) {
 			return nil
 		}
 		return errSmall
@@ -106,24 +123,33 @@ func (f *follower) step(ctx context.Context, r *pbft.Replica, view *chain.View) 
 	if err != nil {
 		return err
 	}
-	cluster, _, err := f.cfg.Cluster.Cluster()
-	if err != nil {
-		return err
+	if f.attempt.to != next.Digest() {
+		f.attempt = attempt{to: next.Digest()}
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	if err := f.sign(ctx, r, cluster, members, next); err != nil {
+	if err := f.sign(ctx, door.Cluster(), members, next); err != nil {
 		return fmt.Errorf("this replica cannot order its signature for the change of members: %w", err)
 	}
-	change := f.gather(cluster, members, next)
-	if _, incomplete := r.Door().Change(change); incomplete == nil && !time.Now().Before(f.retryAt) {
-		f.note(errPending)
-		if f.submitErr = f.cfg.Reconfigure(ctx, r, change); f.submitErr != nil {
-			f.retryAt = time.Now().Add(repeatAfter)
-		}
+	change := f.gather(door.Cluster(), members, next)
+	if _, err := door.Change(change); err != nil {
+		return fmt.Errorf("%w, but cannot be submitted with the %d signatures so far: %w", errPending, len(change.Votes), err)
 	}
-	if f.submitErr != nil {
-		return fmt.Errorf("the change of members has not taken effect: %w", f.submitErr)
+	return f.submit(ctx, change)
+}
+
+// submit submits a complete change, unless it has done so recently.
+func (f *follower) submit(ctx context.Context, change *message.Change) error {
+	a := &f.attempt
+	if !time.Now().Before(a.submitAt) {
+		if a.err == nil {
+			f.note(errPending)
+		}
+		a.err = f.reconfigure(ctx, change)
+		a.submitAt = time.Now().Add(repeatAfter)
+	}
+	if a.err != nil {
+		return fmt.Errorf("the change of members has not taken effect: %w", a.err)
 	}
 	return errPending
 }
@@ -146,25 +172,25 @@ func follow(members *message.Members, validators *chain.Validators) (*message.Me
 	}
 	next, err := message.NewMembers(members.Epoch()+1, list)
 	if err != nil {
-		return nil, fmt.Errorf("the validators' powers cannot be those of members: %w", err)
+		return nil, fmt.Errorf("the validators' powers cannot be those of members: %w; have the application keep their sum at or below %d", err, uint64(quorum.PowerMax))
 	}
 	return next, nil
 }
 
 // sign orders this replica's signature, if it is a voter and has not done so recently.
-func (f *follower) sign(ctx context.Context, r *pbft.Replica, cluster message.Digest, members, next *message.Members) error {
-	i := members.IndexOfKey(f.cfg.Key.Public())
-	if i < 0 || members.At(i).Power == 0 || f.signed == next.Digest() && time.Since(f.signedAt) < repeatAfter {
+func (f *follower) sign(ctx context.Context, cluster message.Digest, members, next *message.Members) error {
+	i := members.IndexOfKey(f.key.Public())
+	if i < 0 || members.At(i).Power == 0 || time.Now().Before(f.attempt.signAt) {
 		return nil
 	}
 	change := &message.Change{From: members.Digest(), To: next.List()}
-	if err := change.Sign(cluster, members.At(i).ID, f.cfg.Key); err != nil {
+	if err := change.Sign(cluster, members.At(i).ID, f.key); err != nil {
 		return err
 	}
-	if _, err := r.Submit(ctx, chain.Signature(change.Votes[0].Sig)); err != nil {
+	if _, err := f.replica.Submit(ctx, chain.Signature(change.Votes[0].Sig)); err != nil {
 		return err
 	}
-	f.signed, f.signedAt = next.Digest(), time.Now()
+	f.attempt.signAt = time.Now().Add(repeatAfter)
 	return nil
 }
 
@@ -176,10 +202,9 @@ func (f *follower) gather(cluster message.Digest, members, next *message.Members
 	f.mu.Unlock()
 	change := &message.Change{From: members.Digest(), To: next.List()}
 	for _, m := range members.List() { // sorted by id, as votes must be
-		if sig := signatures[m.Key]; sig != nil && m.Power > 0 {
-			if change.Votes = append(change.Votes, message.CertVote{Signer: m.ID, Sig: sig}); !change.SignedBy(cluster, m, crypto.Ed25519{}) {
-				change.Votes = slices.Delete(change.Votes, len(change.Votes)-1, len(change.Votes))
-			}
+		one := message.Change{From: change.From, To: change.To, Votes: []message.CertVote{{Signer: m.ID, Sig: signatures[m.Key]}}}
+		if m.Power > 0 && one.SignedBy(cluster, m, crypto.Ed25519{}) {
+			change.Votes = append(change.Votes, one.Votes...)
 		}
 	}
 	return change

@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	abci "github.com/cometbft/cometbft/abci/types"
-
 	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
@@ -51,17 +49,23 @@ type Node struct {
 	machine  *chain.Machine
 	pool     *mempool.Pool
 	follower *follower
+	program  string        // see pbft.Config
+	asking   chan struct{} // holds a token while a query is in progress
 
 	ctx     context.Context // ends when the node stops
 	stop    context.CancelCauseFunc
 	workers sync.WaitGroup
 }
 
-// Open opens the journal.
+// Open asks the application for its version, and opens the journal.
 func Open(cfg Config) (*Node, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	if cfg.Wall == nil {
 		cfg.Wall = clock.SystemWall{Bound: 100 * time.Millisecond, Vouched: true}
+	}
+	info, err := cfg.App.Info()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", pbft.ErrApplication, err)
 	}
 	j, err := journal.Open(cfg.Journal)
 	if errors.Is(err, storage.ErrCorrupt) {
@@ -70,7 +74,11 @@ func Open(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, journal: j, follower: &follower{cfg: cfg}}
+	n := &Node{cfg: cfg, journal: j, follower: &follower{key: cfg.Key, log: cfg.Logger}, asking: make(chan struct{}, 1)}
+	if cfg.App.External() {
+		n.program = fmt.Sprintf("ABCI application %.100q, app version %d", info.Version, info.AppVersion)
+	}
+	cfg.Mempool.Hold = n.hold
 	n.pool = mempool.New(cfg.Mempool, cfg.App, func() *chain.View { return n.machine.View() })
 	n.machine, err = chain.Open(chain.Config{
 		App: cfg.App, Journal: j, Genesis: cfg.Genesis, Cluster: cfg.Cluster, Logger: cfg.Logger, Self: cfg.Key.Public(),
@@ -88,14 +96,7 @@ func (n *Node) Configure(cfg pbft.Config) (pbft.Config, error) {
 	if cfg.KeepBytes > 0 && n.cfg.SnapshotInterval == 0 {
 		return cfg, fmt.Errorf("keep is %d bytes, but log compaction needs the application's snapshots; set the snapshot interval, or keep = 0 in node.toml", cfg.KeepBytes)
 	}
-	cfg.Application = n.machine.Application()
-	if cfg.Program == "" && n.cfg.App.External() {
-		info, err := n.cfg.App.Info()
-		if err != nil {
-			return cfg, err
-		}
-		cfg.Program = fmt.Sprintf("ABCI application %.100q, app version %d", info.Version, info.AppVersion)
-	}
+	cfg.Application, cfg.Program = n.machine.Application(), cmp.Or(cfg.Program, n.program)
 	return cfg, nil
 }
 
@@ -104,7 +105,7 @@ func (n *Node) Serve(r *pbft.Replica) {
 	n.machine.Clock().Start(r, agreed.Config{Wall: n.cfg.Wall, Logger: n.cfg.Logger})
 	self := n.cfg.Key.Public()
 	proposer := &mempool.Proposer{
-		Pool: n.pool, Hold: n.hold, Submit: r.Submit, EmptyInterval: n.cfg.EmptyInterval,
+		Pool: n.pool, Submit: r.Submit, EmptyInterval: n.cfg.EmptyInterval, Logger: n.cfg.Logger,
 		Prepare: func(txs [][]byte) (int64, [][]byte, error) { return n.machine.Prepare(self, txs) },
 	}
 	n.workers.Go(func() {
@@ -113,20 +114,31 @@ func (n *Node) Serve(r *pbft.Replica) {
 			err = proposer.Run(n.ctx)
 		}
 		if err != nil {
-			n.stop(fmt.Errorf("%w: %w", pbft.ErrApplication, err))
+			n.fail(err)
 		}
 	})
 	n.workers.Go(func() { n.pool.Run(n.ctx) })
-	n.workers.Go(func() { n.follower.run(n.ctx, r, n.machine.View, n.behind) })
+	n.workers.Go(func() { logHolds(n.ctx, n.cfg.Logger, n.hold) })
+	n.follower.replica = r
+	n.follower.reconfigure = func(ctx context.Context, change *message.Change) error { return n.cfg.Reconfigure(ctx, r, change) }
+	n.workers.Go(func() { n.follower.run(n.ctx, n.machine.View, n.behind) })
 	n.workers.Go(func() {
 		select {
 		case <-n.cfg.App.Lost():
-			n.stop(fmt.Errorf("%w: %w", pbft.ErrApplication, n.cfg.App.Err()))
+			n.fail(n.cfg.App.Err())
 		case <-r.Done():
 			n.stop(mempool.ErrStopped)
 		case <-n.ctx.Done():
 		}
 	})
+}
+
+// fail stops the node because of the application.
+func (n *Node) fail(err error) {
+	if p, ok := errors.AsType[*appconn.PanicError](err); ok {
+		n.cfg.Logger.Error("the application panicked", "panic", p.Value, "stack", string(p.Stack))
+	}
+	n.stop(fmt.Errorf("%w: %w", pbft.ErrApplication, err))
 }
 
 // Done is closed when the node or its replica has stopped. The caller must then close both.
@@ -140,128 +152,27 @@ func (n *Node) Err() error {
 	return nil
 }
 
+// patience is how long Close waits for the application. The engine waits as long.
+const patience = 10 * time.Second
+
 // Close ends the node's goroutines, fails the transactions in its mempool, and closes the journal. Close the replica
-// first. It waits for calls of the application that are in progress.
+// first, and call Close once. If a call of the application does not return within 10 seconds, the error matches
+// pbft.ErrApplication, and that call still runs.
 func (n *Node) Close() error {
 	n.stop(mempool.ErrStopped)
-	n.workers.Wait()
-	n.pool.Close()
-	return n.journal.Close()
-}
-
-// lagMax is how far the agreed time may be behind this replica's clock before it stops proposing. Normally the lag is
-// about a second.
-const lagMax = 5 * time.Second
-
-// behind returns why this replica's view of the chain may be out of date, or nil.
-func (n *Node) behind() error {
-	if !n.machine.View().Ready {
-		return chain.ErrNotReady
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		n.workers.Wait()
+		n.pool.Close()
+		n.asking <- struct{}{}
+	}()
+	var err error
+	select {
+	case <-ended:
+	case <-time.After(patience):
+		err = fmt.Errorf("%w: a call has not returned %v after the replica stopped; do not close the application while it runs", pbft.ErrApplication, patience)
+		n.pool.Abandon(err)
 	}
-	now, err := n.cfg.Wall.Now()
-	if err != nil {
-		return err
-	}
-	if agreedTime := n.machine.Clock().Now(); now.Earliest.Sub(agreedTime) > lagMax {
-		return fmt.Errorf("the agreed time, %s, is more than %v behind its clock; it is catching up, lacks a quorum, or the members' clocks differ",
-			agreedTime.Format(time.RFC3339), lagMax)
-	}
-	return nil
-}
-
-// hold returns why this replica must not propose now, or nil.
-func (n *Node) hold() error {
-	if err := n.behind(); err != nil {
-		return err
-	}
-	if n.machine.View().Current.Power(n.cfg.Key.Public()) == 0 {
-		return mempool.ErrNotValidator
-	}
-	if begins := n.cfg.Genesis.Doc.GenesisTime; n.machine.Clock().Now().Before(begins) {
-		return fmt.Errorf("the chain begins at its genesis_time, %s", begins.Format(time.RFC3339))
-	}
-	return nil
-}
-
-// readyPoll is how often a call that arrives during a start looks whether the node is ready.
-const readyPoll = 20 * time.Millisecond
-
-func (n *Node) awaitReady(ctx context.Context) error {
-	for n.ctx.Err() == nil {
-		if n.machine.View().Ready {
-			return nil
-		}
-		select {
-		case <-time.After(readyPoll):
-		case <-n.ctx.Done():
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", chain.ErrNotReady, context.Cause(ctx))
-		}
-	}
-	return mempool.ErrStopped
-}
-
-// Broadcast queues a transaction for CheckTx, once the node is ready. The caller must not modify tx afterwards.
-func (n *Node) Broadcast(ctx context.Context, tx []byte) (*mempool.Tx, error) {
-	if err := n.awaitReady(ctx); err != nil {
-		return nil, err
-	}
-	if n.machine.View().Current.Power(n.cfg.Key.Public()) == 0 {
-		return nil, mempool.ErrNotValidator
-	}
-	return n.pool.Add(ctx, tx)
-}
-
-// Query calls the application's Query between two heights, once the node is ready.
-func (n *Node) Query(ctx context.Context, req *abci.RequestQuery) (*abci.ResponseQuery, error) {
-	if err := n.awaitReady(ctx); err != nil {
-		return nil, err
-	}
-	return n.machine.Query(req)
-}
-
-// Info calls the application's Info between two heights, once the node is ready.
-func (n *Node) Info(ctx context.Context) (*abci.ResponseInfo, error) {
-	if err := n.awaitReady(ctx); err != nil {
-		return nil, err
-	}
-	return n.machine.Info()
-}
-
-// Height returns a committed height. The error matches journal.ErrNoHeight if the replica does not have it.
-func (n *Node) Height(height int64) (*journal.Height, error) {
-	if last := n.machine.View().Height; height > last {
-		return nil, fmt.Errorf("%w: height %d must be less than or equal to the current blockchain height %d", journal.ErrNoHeight, height, last)
-	}
-	return n.journal.Height(height)
-}
-
-// Tx returns the committed height that contains a recent transaction, and the transaction's index in it. The error
-// matches journal.ErrNoTx if the replica does not know it.
-func (n *Node) Tx(hash journal.Hash) (*journal.Height, int, error) {
-	return n.journal.Tx(hash, n.machine.View().Height)
-}
-
-// Status describes a node at one moment.
-type Status struct {
-	*chain.View
-
-	ChainID  string
-	Self     message.PublicKey
-	Earliest int64 // the first height that Height returns, or 0
-	Mempool  int   // transactions
-
-	Behind  error // why the replica's view may be out of date, or nil
-	Held    error // why the replica proposes nothing, or nil
-	Members error // how the engine's voters differ from the validators, or nil
-}
-
-// Status never waits for the application.
-func (n *Node) Status() Status {
-	first, _ := n.journal.Range()
-	view := n.machine.View()
-	return Status{
-		View: view, ChainID: n.cfg.Genesis.Doc.ChainID, Self: n.cfg.Key.Public(), Earliest: min(first, view.Height), Mempool: n.pool.Len(),
-		Behind: n.behind(), Held: n.hold(), Members: n.follower.difference(),
-	}
+	return errors.Join(err, n.journal.Close())
 }

@@ -1,0 +1,128 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	abci "github.com/cometbft/cometbft/abci/types"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/chain"
+	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// readyPoll is how often a call that arrives during a start looks whether the node is ready.
+const readyPoll = 20 * time.Millisecond
+
+func (n *Node) awaitReady(ctx context.Context) error {
+	for n.ctx.Err() == nil {
+		if n.machine.View().Ready {
+			return nil
+		}
+		select {
+		case <-time.After(readyPoll):
+		case <-n.ctx.Done():
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", chain.ErrNotReady, context.Cause(ctx))
+		}
+	}
+	return n.stopped()
+}
+
+// stopped returns the error for a call of a node that has stopped.
+func (n *Node) stopped() error {
+	if err := n.Err(); err != nil {
+		return fmt.Errorf("%w: %w", mempool.ErrStopped, err)
+	}
+	return mempool.ErrStopped
+}
+
+// Broadcast queues a transaction for CheckTx, once the node is ready. The caller must not modify tx afterwards.
+func (n *Node) Broadcast(ctx context.Context, tx []byte) (*mempool.Tx, error) {
+	if err := n.awaitReady(ctx); err != nil {
+		return nil, err
+	}
+	if n.machine.View().Current.Power(n.cfg.Key.Public()) == 0 {
+		return nil, mempool.ErrNotValidator
+	}
+	return n.pool.Add(ctx, tx)
+}
+
+// Query calls the application's Query between two heights, once the node is ready.
+func (n *Node) Query(ctx context.Context, req *abci.RequestQuery) (*abci.ResponseQuery, error) {
+	own := &abci.RequestQuery{Data: bytes.Clone(req.GetData()), Path: req.GetPath(), Height: req.GetHeight(), Prove: req.GetProve()}
+	return ask(ctx, n, func() (*abci.ResponseQuery, error) { return n.machine.Query(own) })
+}
+
+// Info calls the application's Info between two heights, once the node is ready.
+func (n *Node) Info(ctx context.Context) (*abci.ResponseInfo, error) {
+	return ask(ctx, n, n.machine.Info)
+}
+
+// ask makes one query at a time. ABCI cannot cancel a call, so it goes on if ctx ends, and Close waits for it.
+func ask[Res any](ctx context.Context, n *Node, query func() (*Res, error)) (*Res, error) {
+	if err := n.awaitReady(ctx); err != nil {
+		return nil, err
+	}
+	var res *Res
+	var err error
+	turn, done := n.asking, make(chan struct{})
+	for {
+		select {
+		case turn <- struct{}{}:
+			turn = nil
+			go func() {
+				res, err = query()
+				close(done)
+				<-n.asking
+			}()
+		case <-done:
+			return res, err
+		case <-n.ctx.Done():
+			return nil, n.stopped()
+		case <-ctx.Done():
+			return nil, fmt.Errorf("the application has not answered: %w", context.Cause(ctx))
+		}
+	}
+}
+
+// Height returns a committed height. The error matches journal.ErrNoHeight if the replica does not have it.
+func (n *Node) Height(height int64) (*journal.Height, error) {
+	if last := n.machine.View().Height; height > last {
+		return nil, fmt.Errorf("%w: height %d must be less than or equal to the current blockchain height %d", journal.ErrNoHeight, height, last)
+	}
+	return n.journal.Height(height)
+}
+
+// Tx returns the committed height that contains a recent transaction, and the transaction's index in it. The error
+// matches journal.ErrNoTx if the replica does not know it.
+func (n *Node) Tx(hash journal.Hash) (*journal.Height, int, error) {
+	return n.journal.Tx(hash, n.machine.View().Height)
+}
+
+// Status describes a node at one moment.
+type Status struct {
+	*chain.View
+
+	ChainID  string
+	Self     message.PublicKey
+	Earliest int64 // the first height that Height returns, or 0
+	Mempool  int   // transactions
+
+	Behind  error // why the replica's view may be out of date, or nil
+	Held    error // why the replica proposes nothing, or nil
+	Members error // how the engine's voters differ from the validators, or nil
+}
+
+// Status never waits for the application.
+func (n *Node) Status() Status {
+	first, _ := n.journal.Range()
+	view := n.machine.View()
+	return Status{
+		View: view, ChainID: n.cfg.Genesis.Doc.ChainID, Self: n.cfg.Key.Public(), Earliest: min(first, view.Height), Mempool: n.pool.Len(),
+		Behind: n.behind(), Held: n.hold(), Members: n.follower.difference(),
+	}
+}

@@ -1,0 +1,71 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/chain"
+	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
+)
+
+// lagMax is how far the agreed time may be behind this replica's clock before it stops proposing. Normally the lag is
+// about a second.
+const lagMax = 5 * time.Second
+
+// behind returns why this replica's view of the chain may be out of date, or nil.
+func (n *Node) behind() error {
+	if !n.machine.View().Ready {
+		return chain.ErrNotReady
+	}
+	now, err := n.cfg.Wall.Now()
+	if err != nil {
+		return err
+	}
+	if agreedTime := n.machine.Clock().Now(); now.Earliest.Sub(agreedTime) > lagMax {
+		return fmt.Errorf("the agreed time, %s, is more than %v behind its clock; it is catching up, lacks a quorum, or the members' clocks differ",
+			agreedTime.Format(time.RFC3339), lagMax)
+	}
+	return nil
+}
+
+// hold returns why this replica must not propose now, or nil.
+func (n *Node) hold() error {
+	if err := n.behind(); err != nil {
+		return err
+	}
+	if n.machine.View().Current.Power(n.cfg.Key.Public()) == 0 {
+		return mempool.ErrNotValidator
+	}
+	if begins := n.cfg.Genesis.Doc.GenesisTime; n.machine.Clock().Now().Before(begins) {
+		return fmt.Errorf("the chain begins at its genesis_time, %s", begins.Format(time.RFC3339))
+	}
+	return nil
+}
+
+// holdEvery is how often logHolds looks. The hold of an ordinary start is shorter, and is not logged.
+const holdEvery = 5 * time.Second
+
+// logHolds logs why the replica proposes nothing whenever the reason changes, until ctx ends.
+func logHolds(ctx context.Context, log *slog.Logger, hold func() error) {
+	tick := time.NewTicker(holdEvery)
+	defer tick.Stop()
+	var before error
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		held := hold()
+		switch {
+		case fmt.Sprint(held) == fmt.Sprint(before):
+		case held != nil:
+			log.Warn("this replica proposes nothing", "reason", held)
+		default:
+			log.Info("this replica proposes again")
+		}
+		before = held
+	}
+}
