@@ -55,7 +55,7 @@ Use the command twothirds for status, members, logs and backups.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.AddCommand(testnetCommand(), nodeCommand(), keyCommand(), versionCommand())
+	root.AddCommand(demoCommand(), testnetCommand(), nodeCommand(), gatewayCommand(), keyCommand(), versionCommand())
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)

@@ -217,5 +217,3 @@ func (t *testnetFlags) printNext(w io.Writer, net testnet.Net, engine twothirds.
 		fmt.Fprintf(w, "Start a spare replica, which waits until it is added (docs/abci.md):\n  %s --bootstrap\n", node(i))
 	}
 }
-
-const gatewayAddress = "127.0.0.1:26657"
