@@ -1,0 +1,55 @@
+// ABCI's socket protocol. Each message is a protobuf after its length as a varint. A replica opens four connections,
+// and each gets its responses in the order of its requests.
+import { createServer } from "node:net";
+import { Request, Response } from "cosmjs-types/tendermint/abci/types";
+
+// serve answers requests on a port of 127.0.0.1. app has a function for each kind of request, such as checkTx, which
+// returns the fields of the response.
+export function serve(app, port) {
+  // Responses are sent as soon as they exist, so Flush only needs its own response.
+  const methods = { echo: ({ message }) => ({ message }), flush: () => ({}), ...app };
+  const server = createServer({ noDelay: true }, (socket) => {
+    let buffer = Buffer.alloc(0);
+    socket.on("error", (err) => console.error(err.message));
+    socket.on("data", (chunk) => {
+      buffer = Buffer.concat([buffer, chunk]);
+      socket.cork();
+      for (let frame; (frame = cut(buffer)); buffer = frame.rest) {
+        const response = Response.encode(Response.fromPartial(answer(methods, frame.message))).finish();
+        socket.write(Buffer.concat([varint(response.length), response]));
+      }
+      socket.uncork();
+    });
+  });
+  server.listen(port, "127.0.0.1", () => console.log(`listening on tcp://127.0.0.1:${server.address().port}`));
+}
+
+// answer turns a failure into an exception, which stops the replica.
+function answer(methods, message) {
+  try {
+    const [name, request] = Object.entries(Request.decode(message)).find(([, value]) => value) ?? [];
+    if (!methods[name]) {
+      throw new Error(`the application does not implement ${name ?? "this request"}`);
+    }
+    return { [name]: methods[name](request) };
+  } catch (err) {
+    return { exception: { error: String(err) } };
+  }
+}
+
+// cut splits the first message off a buffer. It returns undefined if that message is not complete yet.
+function cut(buffer) {
+  const start = buffer.findIndex((byte) => byte < 128) + 1;
+  const end = start + buffer.subarray(0, start).reduceRight((length, byte) => length * 128 + (byte & 127), 0);
+  if (start > 0 && end <= buffer.length) {
+    return { message: buffer.subarray(start, end), rest: buffer.subarray(end) };
+  }
+}
+
+function varint(n) {
+  const bytes = [];
+  for (; n >= 128; n >>>= 7) {
+    bytes.push((n & 127) | 128);
+  }
+  return Buffer.from([...bytes, n]);
+}
