@@ -45,6 +45,7 @@ type misuse struct {
 // The rules that a report quotes.
 const (
 	resultForEach = "Return exactly one result for each operation, in the order of the block. Rejected operations need a result too."
+	abortIsLocal  = "Abort is for a failure of one replica, such as that of its disk. If an operation causes it, every replica stops, and clients can send any bytes. Return a result that rejects the operation."
 	resultIsGiven = "A result must not change after Execute returns it, because the replica sends it later and caches it for retries. Allocate each result, or return a copy made with bytes.Clone."
 )
 

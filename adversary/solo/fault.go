@@ -22,16 +22,7 @@ type Fault struct {
 // Error implements error.
 func (f *Fault) Error() string { return f.What }
 
-// wording has the texts of the report for one cause.
-type wording struct {
-	methods []string  // that the cause implicates
-	summary string    // the first part of Fault.What; $ stands for the methods
-	sides   [2]string // labels of the two replicas
-	action  string    // the step that the test adds to a block, if any
-	advice  string
-}
-
-var wordings = map[Cause]wording{
+var wordings = map[Cause]Wording{
 	Chance: {
 		[]string{"Execute"}, "$ is not deterministic", [2]string{"one replica", "the other"}, "",
 		"Two new replicas executed the same operations under the same conditions. Remove any dependence on map iteration order, random numbers, goroutines, memory addresses, the clock, files and package variables.",
@@ -72,7 +63,7 @@ var wordings = map[Cause]wording{
 		[]string{"Digest"}, "$ omits a part of the state", [2]string{"before the operation", "after it"}, "compare Snapshot and Digest with those of a replica that skips the operations of this block",
 		"Replicas compare digests, so they would not notice a divergence in this part of the state. Include it in the digest.",
 	},
-	Damaged: {methods: []string{"Execute"}},
+	Damaged: {Methods: []string{"Execute"}},
 	Queried: {
 		[]string{"Query"}, "$ changes the state", [2]string{"not queried", "queried"}, "",
 		"Not every replica answers a query, and none does so again after a restart. Query must not change anything that affects results, digests or snapshots.",
@@ -92,63 +83,69 @@ const (
 // report is a difference with the wording that fits it.
 type report struct {
 	*difference
-	wording
+	Wording
 	strings.Builder
 }
 
 func newFault(d *difference) *Fault {
-	r := &report{difference: d, wording: wordings[d.cause]}
+	r := &report{difference: d, Wording: wordings[d.cause]}
 	f := &Fault{Cause: d.cause}
 	switch {
 	case d.what == nothing && d.cause == Restored && d.method != "Restore" && d.restarted:
-		r.methods = r.methods[:1]
-		f.What = r.summary + ": after a restart, " + d.violation()
+		r.Methods = r.Methods[:1]
+		f.What = r.Summary + ": after a restart, " + d.violation()
 	case d.what == nothing:
-		r.wording = wording{methods: []string{d.method}, sides: [2]string{"when returned", "later"}, advice: d.rule}
+		r.Wording = Wording{Methods: []string{d.method}, Sides: [2]string{"when returned", "later"}, Advice: d.rule}
 		if d.method == "Restore" {
-			r.methods = []string{"Restore", "Snapshot"}
+			r.Methods = []string{"Restore", "Snapshot"}
 		}
-		if d.method == "Execute" && d.panicked.file != "" {
-			r.advice = "A panic stops every replica, and clients can send any bytes. Validate the operation before you use it, and return a result that rejects it."
+		if d.method == "Execute" && d.panicked.file != "" && d.rule == "" {
+			r.Advice = "A panic stops every replica, and clients can send any bytes. Validate the operation before you use it, and return a result that rejects it."
 		}
 		if d.method == "Query" && d.panicked.file != "" {
-			r.advice = "A replica survives this panic, but logs an error, tells the client no reason, and goes on with whatever Query has left behind, such as a locked mutex. Clients can send any bytes. Validate the query before you use it, and return an error."
+			r.Advice = "A replica survives this panic, but logs an error, tells the client no reason, and goes on with whatever Query has left behind, such as a locked mutex. Clients can send any bytes. Validate the query before you use it, and return an error."
 		}
 		f.Cause, f.What = Misuse, d.violation()
 	case d.what == beginning:
-		r.methods = nil
-		r.advice = "The constructor and Digest must give the same initial state and digest on every replica."
+		r.Methods = nil
+		r.Advice = "The constructor and Digest must give the same initial state and digest on every replica."
 		f.What = "new replicas do not start in the same state"
 	default:
 		switch {
 		case d.what == answer:
 			r.blameQuery()
 		case d.onlyDigests():
-			r.methods = []string{"Digest"}
+			r.Methods = []string{"Digest"}
 		case d.digestPossible():
-			r.methods = []string{"Execute", "Digest"}
+			r.Methods = []string{"Execute", "Digest"}
 		}
-		f.What = strings.Replace(r.summary, "$", strings.Join(r.methods, " or "), 1) + ": " + d.symptom()
+		f.What = strings.Replace(r.Summary, "$", strings.Join(r.Methods, " or "), 1) + ": " + d.symptom()
 	}
+	r.adapt(f)
 	r.writeLocations()
 	r.writeSteps()
 	r.writeValues()
 	r.section("what to do")
-	r.wrap(r.advice)
-	r.WriteString(indent + "The contract: go doc github.com/twothirds-bft/twothirds/pbft." + r.contract() + "\n")
+	r.wrap(r.Advice)
+	r.WriteString(indent + "The contract: " + r.contract() + "\n")
 	f.Text = r.String()
 	return f
 }
 
-// contract returns the name of the interface that documents the implicated methods.
+// contract says where the implicated methods are documented.
 func (r *report) contract() string {
-	if slices.Contains(r.methods, "Snapshot") || slices.Contains(r.methods, "Restore") {
-		return "Snapshotter"
+	if a, ok := r.describer.(Adapter); ok {
+		_, contract := a.Adapted()
+		return contract
 	}
-	if slices.Contains(r.methods, "Query") {
-		return "Querier"
+	const doc = "go doc github.com/twothirds-bft/twothirds/pbft."
+	if slices.Contains(r.Methods, "Snapshot") || slices.Contains(r.Methods, "Restore") {
+		return doc + "Snapshotter"
 	}
-	return "Application"
+	if slices.Contains(r.Methods, "Query") {
+		return doc + "Querier"
+	}
+	return doc + "Application"
 }
 
 // violation says how the application has violated its contract.
@@ -208,18 +205,24 @@ func (r *report) section(title string) {
 // writeLocations lists the implicated methods, the line of a panic, and the evidence that narrows the search.
 func (r *report) writeLocations() {
 	var lines []string
-	methods := r.methods
+	methods := r.Methods
 	if r.what == answer && !slices.Contains(methods, "Query") {
 		methods = append(slices.Clone(methods), "Query")
 	}
+	width := 8
 	for _, name := range methods {
 		if name != constructor {
-			at := methodLocation(reflect.TypeOf(r.describer), name)
-			lines = append(lines, fmt.Sprintf("%-8s   %v", name, at))
+			width = max(width, len(name))
+		}
+	}
+	for _, name := range methods {
+		if name != constructor {
+			at := methodLocation(reflect.TypeOf(subject(r.describer)), name)
+			lines = append(lines, fmt.Sprintf("%-*s   %v", width, name, at))
 		}
 	}
 	if at := r.panicked; at.file != "" {
-		lines = append(lines, fmt.Sprintf("%-8s   %v   %s", "panic", at, at.source()))
+		lines = append(lines, fmt.Sprintf("%-*s   %v   %s", width, cmp.Or(r.stopped, "panic"), at, at.source()))
 	}
 	if len(lines) == 0 {
 		return
@@ -233,6 +236,7 @@ func (r *report) writeLocations() {
 
 // evidence returns what the test has observed about the cause, or "".
 func (d *difference) evidence() string {
+	_, adapter := d.describer.(Adapter)
 	switch {
 	case d.restored != nil && len(d.restored.causes) == 1:
 		return d.restored.causes[0] + " is wrong after Restore: the failure disappears if it gets its value from before the restart."
@@ -244,6 +248,8 @@ func (d *difference) evidence() string {
 		return d.kept + " points into the bytes of a query."
 	case d.kept != "":
 		return d.kept + " shares memory with a result."
+	case d.starts && adapter:
+		return "The application starts goroutines."
 	case d.starts:
 		return "Execute starts goroutines."
 	case d.cause == Chance && d.reordered():
@@ -293,9 +299,9 @@ func (r *report) writeValues() {
 
 // contrast writes a label and the values of the two replicas, one below the other.
 func (r *report) contrast(label, one, two string) {
-	width := max(len(r.sides[0]), len(r.sides[1])) + 1
-	fmt.Fprintf(r, "%s   %-*s %s\n", label, width, r.sides[0]+":", one)
-	fmt.Fprintf(r, "%*s   %-*s %s\n", len([]rune(label)), "", width, r.sides[1]+":", two)
+	width := max(len(r.Sides[0]), len(r.Sides[1])) + 1
+	fmt.Fprintf(r, "%s   %-*s %s\n", label, width, r.Sides[0]+":", one)
+	fmt.Fprintf(r, "%*s   %-*s %s\n", len([]rune(label)), "", width, r.Sides[1]+":", two)
 }
 
 // named returns an operation as it appears within a sentence.
@@ -351,7 +357,8 @@ func (r *report) writeSteps() {
 	for i := from; i < len(r.script); i++ {
 		width = max(width, min(len(r.op(i)), 60))
 	}
-	action, before, end := wordings[r.trial.cause].action, r.trial.actsBefore(), 0
+	tried, _ := r.wordingOf(r.trial.cause)
+	action, before, end := tried.Action, r.trial.actsBefore(), 0
 	epoch := message.Epoch(0)
 	for _, ops := range split(r.script) {
 		if end += len(ops); end <= from {

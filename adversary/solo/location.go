@@ -84,20 +84,21 @@ func methodLocation(t reflect.Type, name string) location {
 	return methodLocation(embedded[0], name)
 }
 
-// panicLocation returns the innermost line of a panic that is outside the standard library. A deferred function calls
-// it during the panic.
-func panicLocation() location {
-	pc := make([]uintptr, 128)
-	frames, below := runtime.CallersFrames(pc[:runtime.Callers(1, pc)]), false
+// panicLocation returns the innermost line of a panic that is outside the standard library, and whether that line calls
+// Block.Abort. callers is the stack of a deferred function during the panic.
+func panicLocation(callers []uintptr) (at location, aborted bool) {
+	frames, below := runtime.CallersFrames(callers), false
 	for more := true; more; {
 		var f runtime.Frame
 		f, more = frames.Next()
 		standard := strings.HasPrefix(f.Function, "runtime.") || strings.HasPrefix(f.Function, "internal/") ||
 			strings.HasPrefix(f.File, filepath.ToSlash(build.Default.GOROOT)+"/src/")
-		if below && !standard && strings.HasSuffix(f.File, ".go") {
-			return location{f.File, f.Line}
+		if below && strings.HasSuffix(f.Function, "/pbft.(*Block).Abort") {
+			aborted = true
+		} else if below && !standard && strings.HasSuffix(f.File, ".go") {
+			return location{f.File, f.Line}, aborted
 		}
 		below = below || f.Function == "runtime.gopanic"
 	}
-	return location{}
+	return location{}, aborted
 }

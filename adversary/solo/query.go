@@ -133,7 +133,7 @@ var answerAdvice = map[Cause]string{
 // blameQuery adapts the wording to replicas that give different answers.
 func (r *report) blameQuery() {
 	if advice, ok := answerAdvice[r.cause]; ok {
-		r.methods, r.advice = []string{"Query"}, advice
+		r.Methods, r.Advice = []string{"Query"}, advice
 	}
 }
 

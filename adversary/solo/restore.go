@@ -61,7 +61,7 @@ func fieldsOf(app pbft.Application) (list []field) {
 			}
 		}
 	}
-	walk(rootName(app), reflect.ValueOf(app), "", true)
+	walk(rootName(app), reflect.ValueOf(subject(app)), "", true)
 	return list
 }
 

@@ -2,9 +2,12 @@ package solo
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"runtime/pprof"
 	"slices"
 	"sync"
@@ -290,8 +293,20 @@ func (p *play) broke(why any) {
 		d.misuse = d.method + " calls runtime.Goexit" + when + ", as a failed test assertion does"
 	case misuse:
 		d.misuse, d.rule, d.values = why.what, why.rule, why.values
+	case *ProgramError:
+		if d.method == "Admit" {
+			when = " on " + thisOp
+		}
+		d.misuse, d.blamed = why.What+when+": "+why.Detail, why
+		d.panicked, _ = panicLocation(why.Callers)
 	default:
-		d.misuse, d.panicked = fmt.Sprintf("%s panics%s: %v", d.method, when, why), panicLocation()
+		var aborted bool
+		pc := make([]uintptr, 128)
+		d.panicked, aborted = panicLocation(pc[:runtime.Callers(1, pc)])
+		d.misuse = fmt.Sprintf("%s panics%s: %v", d.method, when, why)
+		if err, ok := why.(error); ok && aborted {
+			d.misuse, d.rule, d.stopped = fmt.Sprintf("%s calls Block.Abort%s: %v", d.method, when, cmp.Or(errors.Unwrap(err), err)), abortIsLocal, "Abort"
+		}
 	}
 	p.found = d
 }

@@ -111,6 +111,8 @@ type difference struct {
 	misuse   string // what the method did
 	rule     string // that this violates
 	panicked location
+	stopped  string        // labels that location, unless it is a panic
+	blamed   *ProgramError // if an adapter's program has failed
 
 	values    []value        // parts of the states that differ at the failure
 	opaque    bool           // the state has closures, whose variables cannot be read

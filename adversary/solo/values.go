@@ -37,17 +37,23 @@ const (
 type view struct {
 	description string // from DescribeState
 	parts       *parts
+	adapted     bool // the description is an adapter's, and the parts are its program's
 }
 
-func viewOf(a pbft.Application) *view { return &view{pbft.DescribeState(a), newParts(a)} }
+func viewOf(a pbft.Application) *view {
+	_, adapted := a.(Adapter)
+	return &view{pbft.DescribeState(a), newParts(a), adapted}
+}
 
 // compareValues returns the differences between two states: lines of their descriptions if those differ, and otherwise
-// fields, elements and entries.
-func compareValues(one, two *view) []value {
+// fields, elements and entries. For an adapter it returns both.
+func compareValues(one, two *view) (list []value) {
 	if one.description != two.description {
-		return compareLines(one.description, two.description)
+		if list = compareLines(one.description, two.description); !one.adapted {
+			return list
+		}
 	}
-	return withoutEmptySlices(compareParts(one.parts, two.parts))
+	return append(list, withoutEmptySlices(compareParts(one.parts, two.parts))...)
 }
 
 // withoutEmptySlices leaves out the differences between nil and empty slices, unless there are no others.
@@ -138,13 +144,13 @@ func newParts(a pbft.Application, lent ...[]byte) *parts {
 	p := &parts{
 		known: map[string]bool{}, text: map[string]string{}, shape: map[string]string{}, above: map[unsafe.Pointer]bool{}, lent: lent,
 	}
-	p.add(rootName(a), reflect.ValueOf(a), 0)
+	p.add(rootName(a), reflect.ValueOf(subject(a)), 0)
 	return p
 }
 
 // rootName returns the name of the application's type, with which all paths begin.
 func rootName(a pbft.Application) string {
-	t := reflect.TypeOf(a)
+	t := reflect.TypeOf(subject(a))
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
