@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"runtime/debug"
 	"sync"
 
@@ -57,6 +58,8 @@ func (c *Conn) External() bool { return c.socket != nil }
 type PanicError struct {
 	Value any
 	Stack []byte
+
+	Callers []uintptr // Stack, as runtime.Callers returns it
 }
 
 // Error implements error.
@@ -71,7 +74,8 @@ func call[Req, Res any](c *Conn, name string, method func(context.Context, *Req)
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			err = &PanicError{p, debug.Stack()}
+			pc := make([]uintptr, 64)
+			err = &PanicError{Value: p, Stack: debug.Stack(), Callers: pc[:runtime.Callers(1, pc)]}
 		}
 		if err != nil || res == nil {
 			res, err = nil, fmt.Errorf("%s: %w", name, cmp.Or(err, errNoResponse))
