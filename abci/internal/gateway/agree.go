@@ -24,6 +24,8 @@ const (
 	linger = 250 * time.Millisecond
 )
 
+func longer(pause time.Duration) time.Duration { return min(pause*5/4, roundMax) }
+
 // ids is a set of replicas.
 type ids map[message.ReplicaID]bool
 
@@ -104,7 +106,7 @@ func agree[T any](ctx context.Context, g *gateway, q question[T]) (*T, error) {
 					go func() { answers <- q.ask(ctx, g, r) }()
 				}
 			}
-			round, pause = time.After(pause), min(pause*5/4, roundMax)
+			round, pause = time.After(pause), longer(pause)
 		case a := <-answers:
 			delete(busy, a.from)
 			if t.add(a, g.cluster.Members()) {
@@ -128,26 +130,24 @@ func agree[T any](ctx context.Context, g *gateway, q question[T]) (*T, error) {
 // replica is slowest, after every question.
 func (q *question[T]) ask(ctx context.Context, g *gateway, r *replica) (a answer[T]) {
 	a.from = r.id
-	if !r.acquire(ctx) {
+	if !acquire(ctx, r.calls) {
 		a.err = errNotSent
 		return a
 	}
-	defer r.release()
+	defer func() { <-r.calls }()
 	ctx, cancel := context.WithTimeout(g.ctx, callTimeout)
 	defer cancel()
-	result, err := call[T](ctx, r, q.method, q.params)
-	if a.err = err; err != nil {
-		return a
-	}
-	defer survive(&a.err)
-	a.forms = q.forms(*result)
-	for i := range a.forms {
-		text, err := cmtjson.Marshal(&a.forms[i])
-		if err != nil {
-			a.err = errMalformed
+	a.err = call(ctx, r, q.method, q.params, func(result *T) error {
+		a.forms = q.forms(*result)
+		for i := range a.forms {
+			text, err := cmtjson.Marshal(&a.forms[i])
+			if err != nil {
+				return errMalformed
+			}
+			a.digests = append(a.digests, sha256.Sum256(append(text, byte(i))))
 		}
-		a.digests = append(a.digests, sha256.Sum256(append(text, byte(i))))
-	}
+		return nil
+	})
 	return a
 }
 

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -22,7 +24,7 @@ import (
 // saying so falsely, because it can propose a transaction twice anyway.
 //
 // A validator that takes a transaction and never proposes it makes that one call end with an unknown outcome. The client
-// decides whether to send the transaction again, and it then goes to another validator.
+// decides whether to send the transaction again, and it then goes to another validator, at the latest after a rotation.
 const (
 	// knockTimeout is how long a validator has to show that it answers before another one is preferred.
 	knockTimeout = 500 * time.Millisecond
@@ -108,11 +110,7 @@ func (g *gateway) forward(ctx context.Context, tx types.Tx) (holder *replica, ch
 func offer(ctx context.Context, r *replica, tx []byte) (*ctypes.ResultBroadcastTx, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if !r.acquire(ctx) {
-		return nil, errNotSent
-	}
-	defer r.release()
-	return call[ctypes.ResultBroadcastTx](ctx, r, "broadcast_tx_sync", args{"tx": append([]byte{}, tx...)})
+	return callForClient[ctypes.ResultBroadcastTx](ctx, r, "broadcast_tx_sync", args{"tx": append([]byte{}, tx...)})
 }
 
 // verdict is a refusal by CheckTx.
@@ -133,53 +131,69 @@ func (g *gateway) countRefusal(refusals votes[verdict], r *replica, check *ctype
 
 // candidates returns the voters in the order in which they are offered a transaction.
 func (g *gateway) candidates(tx types.Tx) []*replica {
-	voters, now, hash := g.voters(g.cluster.Members()), time.Now(), tx.Hash()
+	members, now, hash := g.cluster.Members(), time.Now(), tx.Hash()
+	voters := g.voters(members)
 	if len(voters) == 0 {
 		return nil
 	}
 	first := (int64(hash[0])<<8 + int64(hash[1]) + now.UnixNano()/int64(rotation)) % int64(len(voters))
 	voters = slices.Concat(voters[first:], voters[:first])
-	penalty := make(map[*replica]time.Duration)
+	suspended, penalty := make(ids), make(map[*replica]int)
 	for _, r := range voters {
-		s := r.state()
-		if penalty[r] = suspension - min(now.Sub(s.failed), suspension); s.down != nil || s.held {
-			penalty[r] += suspension
+		if s := r.state(); s.down != nil || s.held {
+			penalty[r] = 2
+		} else if now.Sub(s.failed) < suspension {
+			suspended[r.id], penalty[r] = true, 1
 		}
+	}
+	// Anyone can have a correct validator suspended, with a transaction that turns invalid in its mempool. That must not
+	// drive all transactions to a Byzantine one.
+	if suspended.weak(members) {
+		maps.DeleteFunc(penalty, func(r *replica, _ int) bool { return suspended[r.id] })
 	}
 	slices.SortStableFunc(voters, func(a, b *replica) int { return cmp.Compare(penalty[a], penalty[b]) })
 	return voters
 }
 
 // reachable yields each candidate that has just answered a call, because a transaction that is sent to a silent one
-// cannot be sent elsewhere. Slow candidates get a second chance after all others.
-func (g *gateway) reachable(ctx context.Context, candidates []*replica, problems reports) func(func(*replica) bool) {
+// cannot be sent elsewhere. Slow candidates get a second chance, unless a correct one is among those that have answered.
+func (g *gateway) reachable(ctx context.Context, candidates []*replica, problems reports) iter.Seq[*replica] {
 	return func(yield func(*replica) bool) {
+		answered := make(ids)
 		for _, timeout := range []time.Duration{knockTimeout, callTimeout} {
 			var slow []*replica
 			for _, r := range candidates {
-				err := knock(ctx, r, timeout)
-				if err == nil && !yield(r) || ctx.Err() != nil {
+				switch err := g.knock(ctx, r, timeout); {
+				case ctx.Err() != nil:
+					problems[r.id] = context.Cause(ctx).Error()
 					return
-				}
-				if err != nil {
+				case err != nil:
 					r.update(func(s *replicaState) { s.down = err })
 					problems[r.id], slow = err.Error(), append(slow, r)
+				case !yield(r):
+					return
+				default:
+					answered[r.id] = true
 				}
 			}
-			candidates = slow
+			if candidates = slow; answered.weak(g.cluster.Members()) {
+				return
+			}
 		}
 	}
 }
 
-func knock(ctx context.Context, r *replica, timeout time.Duration) error {
+// knock waits until a replica runs and has reached the floor, so that its CheckTx sees the client's earlier transactions.
+func (g *gateway) knock(ctx context.Context, r *replica, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if !r.acquire(ctx) {
-		return errNotSent
+	params := args{rpc.MinHeight: g.floor.Load()}
+	for pause := roundMin; ; pause = longer(pause) {
+		_, err := callForClient[struct{}](ctx, r, "health", params)
+		if !errors.As(err, new(*refusal)) || !sleep(ctx, pause) {
+			return err
+		}
 	}
-	defer r.release()
-	_, err := call[struct{}](ctx, r, "health", nil)
-	return err
 }
 
 // audit checks later that a transaction was executed, whether or not its client waits for that. It checks one

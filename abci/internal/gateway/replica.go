@@ -28,7 +28,8 @@ import (
 // The limits of calls to a replica. A call that exceeds one fails, and does not count as an answer.
 const (
 	callTimeout    = 5 * time.Second
-	replyBytesMax  = 8 << 20
+	replyBytesMax  = 4 << 20
+	smallBytesMax  = 64 << 10 // larger replies are handled one at a time, because decoding may multiply their size
 	headerBytesMax = 16 << 10
 	callsMax       = 64  // in flight for clients; further calls wait
 	quoteBytesMax  = 400 // of a replica's own words in an error or a log line; the rest is cut off
@@ -40,6 +41,7 @@ type replica struct {
 	url      string
 	http     *http.Client
 	calls    chan struct{} // holds a token for each call in flight
+	large    chan struct{} // holds a token while a large reply is handled
 	auditing atomic.Bool
 
 	mu   sync.Mutex
@@ -73,7 +75,9 @@ func newReplicas(urls map[message.ReplicaID]string) (map[message.ReplicaID]*repl
 			return nil, fmt.Errorf("replicas %d and %d have the same URL, %s, so one server would vote twice; give each member its own", other, id, u.Redacted())
 		}
 		owners[place] = id
-		replicas[id] = &replica{id: id, url: u.String(), http: newHTTPClient(), calls: make(chan struct{}, callsMax), last: replicaState{down: errNotAsked}}
+		replicas[id] = &replica{
+			id: id, url: u.String(), http: newHTTPClient(), calls: make(chan struct{}, callsMax), large: make(chan struct{}, 1), last: replicaState{down: errNotAsked},
+		}
 	}
 	return replicas, nil
 }
@@ -114,17 +118,15 @@ func (r *replica) update(f func(*replicaState)) {
 	f(&r.last)
 }
 
-// acquire waits for a place among the calls in flight. If it returns true, the caller must call release.
-func (r *replica) acquire(ctx context.Context) bool {
+// acquire waits for room for a token, and reports whether it has put one there.
+func acquire(ctx context.Context, tokens chan<- struct{}) bool {
 	select {
-	case r.calls <- struct{}{}:
+	case tokens <- struct{}{}:
 		return true
 	case <-ctx.Done():
 		return false
 	}
 }
-
-func (r *replica) release() { <-r.calls }
 
 // args are the named parameters of a call, in a form that encoding/json writes as the route expects.
 type args map[string]any
@@ -142,36 +144,63 @@ func (e *refusal) Error() string { return quote(e.text) }
 
 func quote(text string) string { return fmt.Sprintf("%.*q", quoteBytesMax, text) }
 
-// call makes one call. Its error is a *refusal, matches errNotSent, or leaves open what the replica has done.
-func call[T any](ctx context.Context, r *replica, method string, params args) (result *T, err error) {
-	body, err := r.post(ctx, args{"jsonrpc": "2.0", "id": 0, "method": method, "params": params})
+// call makes one call, and passes its result to use. The error is a *refusal, matches errNotSent, or leaves open what the
+// replica has done.
+func call[T any](ctx context.Context, r *replica, method string, params args, use func(*T) error) error {
+	res, err := r.post(ctx, args{"jsonrpc": "2.0", "id": 0, "method": method, "params": params})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	defer survive(&err)
-	var res rpc.Response
-	if json.Unmarshal(body, &res) != nil {
-		return nil, errMalformed
+	defer res.Body.Close()
+	var body bytes.Buffer
+	if _, err = io.CopyN(&body, res.Body, smallBytesMax); err == nil {
+		if !acquire(ctx, r.large) {
+			return errors.New("it sends too many large replies")
+		}
+		defer func() { <-r.large }()
+		if _, err = io.CopyN(&body, res.Body, replyBytesMax+1-smallBytesMax); err == nil {
+			return fmt.Errorf("its reply is larger than %d bytes", replyBytesMax)
+		}
 	}
-	if res.Error != nil {
-		return nil, &refusal{res.Error.Code, res.Error.Data}
+	if !errors.Is(err, io.EOF) {
+		return fmt.Errorf("its reply broke off: %.*s", quoteBytesMax, err.Error())
 	}
-	if result = new(T); !bytes.HasPrefix(res.Result, []byte("{")) || cmtjson.Unmarshal(res.Result, result) != nil {
-		return nil, errMalformed
-	}
-	return result, nil
+	return decode(body.Bytes(), use)
 }
 
 var errMalformed = errors.New("its reply is not the JSON-RPC result of this route")
 
-// survive turns a panic into errMalformed. CometBFT's codecs use reflection, and panic on some values.
-func survive(err *error) {
-	if recover() != nil { //nolint:revive // the callers defer this function
-		*err = errMalformed
+func decode[T any](body []byte, use func(*T) error) (err error) {
+	defer func() {
+		if recover() != nil { // CometBFT's codecs use reflection, and panic on some values
+			err = errMalformed
+		}
+	}()
+	var res rpc.Response
+	if json.Unmarshal(body, &res) != nil {
+		return errMalformed
 	}
+	if res.Error != nil {
+		return &refusal{res.Error.Code, res.Error.Data}
+	}
+	result := new(T)
+	if !bytes.HasPrefix(res.Result, []byte("{")) || cmtjson.Unmarshal(res.Result, result) != nil {
+		return errMalformed
+	}
+	return use(result)
 }
 
-func (r *replica) post(ctx context.Context, request args) ([]byte, error) {
+// callForClient is like call, but counts against callsMax and returns the result.
+func callForClient[T any](ctx context.Context, r *replica, method string, params args) (result *T, err error) {
+	if !acquire(ctx, r.calls) {
+		return nil, errNotSent
+	}
+	defer func() { <-r.calls }()
+	err = call(ctx, r, method, params, func(res *T) error { result = res; return nil })
+	return result, err
+}
+
+func (r *replica) post(ctx context.Context, request args) (*http.Response, error) {
 	text, err := json.Marshal(request)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNotSent, err)
@@ -190,13 +219,5 @@ func (r *replica) post(ctx context.Context, request args) ([]byte, error) {
 		}
 		return nil, fmt.Errorf("it has not answered: %.*s", quoteBytesMax, err.Error())
 	}
-	defer res.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(res.Body, replyBytesMax+1))
-	if err != nil {
-		return nil, fmt.Errorf("its reply broke off: %.*s", quoteBytesMax, err.Error())
-	}
-	if len(body) > replyBytesMax {
-		return nil, fmt.Errorf("its reply is larger than %d bytes", replyBytesMax)
-	}
-	return body, nil
+	return res, nil
 }

@@ -59,7 +59,8 @@ func (g *gateway) followMembers() {
 func (g *gateway) watch(r *replica) {
 	for wait := time.Duration(0); sleep(g.ctx, wait); {
 		ctx, cancel := context.WithTimeout(g.ctx, callTimeout)
-		status, err := call[rpc.Status](ctx, r, "status", nil)
+		var status *rpc.Status
+		err := call(ctx, r, "status", nil, func(s *rpc.Status) error { status = s; return nil })
 		if cancel(); g.ctx.Err() != nil {
 			return
 		}

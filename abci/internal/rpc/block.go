@@ -20,12 +20,12 @@ func (r *Replica) Block(_ context.Context, height int64) (*ctypes.ResultBlock, e
 	status := n.Status()
 	if height == 0 {
 		if height = status.Height; height == 0 {
-			return nil, errors.New("the chain has no block yet")
+			return nil, missing(status.Ready, errors.New("the chain has no block yet"))
 		}
 	}
 	h, err := n.Height(height)
 	if err != nil {
-		return nil, err
+		return nil, missing(status.Ready, err)
 	}
 	req := h.Request
 	b := &types.Block{Data: types.Data{Txs: types.ToTxs(req.Txs)}, LastCommit: &types.Commit{Signatures: []types.CommitSig{}}}

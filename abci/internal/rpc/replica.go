@@ -176,15 +176,24 @@ func askApplication[T any](ctx context.Context, r *Replica, ask func(*node.Node)
 	return nil, Errorf(CodeUnavailable, "the application has not answered: %v", context.Cause(ctx))
 }
 
+// missing keeps a replica that is recovering from denying what it has committed before.
+func missing(ready bool, err error) error {
+	if !ready {
+		return classify(chain.ErrNotReady)
+	}
+	return err
+}
+
 // Tx implements Backend. The proof leads to the data_hash of the block.
 func (r *Replica) Tx(_ context.Context, hash journal.Hash, prove bool) (*ctypes.ResultTx, error) {
 	n, err := r.node()
 	if err != nil {
 		return nil, err
 	}
+	ready := n.Status().Ready
 	h, i, err := n.Tx(hash)
 	if err != nil {
-		return nil, err
+		return nil, missing(ready, err)
 	}
 	if !h.HasResults() {
 		return nil, fmt.Errorf("tx (%X) is in height %d, whose results this replica does not have; ask another replica", hash, h.Request.Height)

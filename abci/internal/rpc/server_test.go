@@ -1,0 +1,225 @@
+package rpc
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	abci "github.com/cometbft/cometbft/abci/types"
+	ctypes "github.com/cometbft/cometbft/rpc/core/types"
+	"github.com/cometbft/cometbft/types"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/node"
+	"github.com/twothirds-bft/twothirds/abci/internal/rpc/rpctest"
+)
+
+// echo is a replica without a node, but at height 7, and with two routes that show their arguments. A transaction that
+// is a duration takes that long.
+type echo struct{ *Replica }
+
+func newEcho() echo { return echo{NewReplica("", func() *node.Node { return nil })} }
+
+func (echo) Height() int64 { return 7 }
+
+func (echo) Query(_ context.Context, q *abci.RequestQuery) (*ctypes.ResultABCIQuery, error) {
+	return &ctypes.ResultABCIQuery{Response: abci.ResponseQuery{Log: fmt.Sprintf("%s|%s|%d|%t", q.Path, q.Data, q.Height, q.Prove)}}, nil
+}
+
+func (echo) BroadcastSync(ctx context.Context, tx types.Tx) (*ctypes.ResultBroadcastTx, error) {
+	d, _ := time.ParseDuration(string(tx))
+	select {
+	case <-time.After(d):
+		return &ctypes.ResultBroadcastTx{Log: "got " + string(tx)}, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+func callOf(method, params string) string {
+	return fmt.Sprintf(`{"jsonrpc":"2.0","id":1,"method":%q,"params":%s}`, method, params)
+}
+
+func batchOf(n int, call string) string { return "[" + strings.Repeat(call+",", n-1) + call + "]" }
+
+var requests = []struct {
+	target, body string
+	status       int
+	want         string
+}{
+	{"POST /", callOf("abci_query", `{"path":"/p","data":"6162","height":"3","prove":true}`), 200, "/p|ab|3|true"},
+	{"POST /", callOf("abci_query", `["/p","6162",3,false]`), 200, "/p|ab|3|false"},
+	{"POST /", callOf("abci_query", `["/p"]`), 200, "/p||0|false"},
+	{"POST /", callOf("abci_query", `{"path":null,"height":null,"other":1}`), 200, "||0|false"},
+	{"POST /", callOf("abci_query", `null`), 200, "||0|false"},
+	{`GET /abci_query?path="/p"&data=0x6162&height=3&prove=true`, "", 200, "/p|ab|3|true"},
+	{`POST /abci_query`, `data="ab"&height="3"`, 200, "|ab|3|false"},
+	{`GET /broadcast_tx_sync?tx="a=b"`, "", 200, "got a=b"},
+	{"POST /", callOf("broadcast_tx_sync", `["YT1i"]`), 200, "got a=b"},
+	{"POST /", `{"id":"x","method":"abci_query"}`, 200, `{"jsonrpc":"2.0","id":"x","result"`},
+	{"POST /", `{"method":"abci_query"}`, 204, ""},
+	{"POST /", batchOf(1, callOf("abci_query", "{}")), 200, `[{"jsonrpc"`},
+	{"POST /", batchOf(batchMax, callOf("abci_query", "{}")), 200, `}},{"jsonrpc"`},
+	{"POST /", "[" + callOf("commit", "[1]") + "," + callOf("abci_query", "[]") + "]", 200, "||0|false"},
+	{"GET /abci_query?min_height=7", "", 200, "||0|false"},
+
+	{"GET /abci_query?min_height=8", "", 503, "height 8 has not been committed"},
+	{"GET /health", "", 503, "the replica is not running"},
+	{"POST /", callOf("broadcast_tx_commit", `[""]`), 200, `"code":-32000`},
+	{"GET /websocket", "", 404, "is not supported; the routes are abci_info, abci_query, block,"},
+	{"GET /tx_search?query=x", "", 404, "is not supported"},
+	{"POST /", callOf("subscribe", `["q"]`), 200, `"code":-32601`},
+	{"GET /", "", 400, "the routes are abci_info"},
+	{"PUT /status", "", 405, "use GET or POST"},
+	{"POST /", "{", 400, `"id":null,"error":{"code":-32700`},
+	{"POST /", strings.Repeat("[", 100_000), 400, `"code":-32700`},
+	{"POST /", "[]", 400, "the batch is empty"},
+	{"POST /", "[1]", 400, "a call is an object"},
+	{"POST /", "null", 400, "a call is an object"},
+	{"POST /", `{"id":{},"method":"status"}`, 400, "a call is an object"},
+	{"POST /", batchOf(batchMax+1, callOf("abci_query", "{}")), 400, "at most 10 calls"},
+	{"POST /", strings.Repeat(" ", bodyBytesMax+1), 413, "larger than 1000000 bytes"},
+	{"POST /", callOf("abci_query", `["","",0,false,null]`), 200, "at most 4 values"},
+	{"POST /", callOf("abci_query", `7`), 200, "params must be an object"},
+	{"POST /", callOf("abci_query", `{"data":"xy"}`), 200, "data must be a string in hex"},
+	{"POST /", callOf("abci_query", `{"prove":1}`), 200, "prove must be true or false"},
+	{"POST /", callOf("broadcast_tx_sync", `["a=b"]`), 200, "tx must be a string in base64"},
+	{"GET /broadcast_tx_sync", "", 400, "tx must be given"},
+	{"GET /broadcast_tx_sync?tx=abc", "", 400, "in double quotes, or 0x"},
+	{"GET /broadcast_tx_sync?tx=%zz", "", 400, "invalid URL escape"},
+	{"GET /tx?hash=0x00", "", 400, "hash must be 32 bytes"},
+	{"GET /block?height=0", "", 400, "height must be greater than 0"},
+	{"GET /block?height=-1", "", 400, "not negative"},
+	{"GET /block?height=9223372036854775808", "", 400, "a whole number"},
+}
+
+func TestRequests(t *testing.T) {
+	for _, c := range requests {
+		method, target, _ := strings.Cut(c.target, " ")
+		w := httptest.NewRecorder()
+		handler{newEcho()}.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader(c.body)))
+		assert.Equal(t, c.status, w.Code, "%s %.100s", c.target, c.body)
+		assert.Contains(t, w.Body.String(), c.want, "%s %.100s", c.target, c.body)
+	}
+}
+
+// Whatever the request is, the reply is JSON or empty.
+func FuzzRequest(f *testing.F) {
+	for _, c := range requests {
+		if _, target, _ := strings.Cut(c.target, " "); len(c.body) < 1000 {
+			path, query, _ := strings.Cut(target, "?")
+			f.Add(path, query, c.body)
+		}
+	}
+	f.Fuzz(func(t *testing.T, path, query, body string) {
+		synctest.Test(t, func(t *testing.T) {
+			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body))
+			r.URL.Path, r.URL.RawQuery = path, query
+			handler{newEcho()}.ServeHTTP(w, r)
+			require.True(t, w.Code == http.StatusNoContent || json.Valid(w.Body.Bytes()), w.Body.String())
+		})
+	})
+}
+
+// piped is a server in virtual time.
+type piped struct {
+	*Server
+	*rpctest.Listener
+}
+
+func servePipes(t *testing.T, connections int) piped {
+	l := rpctest.Listen()
+	s := Serve(l, newEcho(), connections, slog.New(slog.DiscardHandler))
+	t.Cleanup(s.Close)
+	return piped{s, l}
+}
+
+// send makes a request on a connection of its own, and returns the reply or the error.
+func (p piped) send(uri, body string) string {
+	c := http.Client{Transport: &http.Transport{DialContext: p.Dial, DisableKeepAlives: true}}
+	res, err := c.Post("http://pipe"+uri, "", strings.NewReader(body))
+	if err != nil {
+		return err.Error()
+	}
+	defer res.Body.Close()
+	text, _ := io.ReadAll(res.Body)
+	return string(text)
+}
+
+// A client that holds the only connection without using it delays the next client, but only until it times out.
+func TestStalledClientsLoseTheirConnections(t *testing.T) {
+	const get = "GET /abci_query HTTP/1.1\r\nHost: x\r\n"
+	for name, c := range map[string]struct {
+		sends string
+		reads bool
+		held  time.Duration
+	}{
+		"silent":      {"", true, IdleTimeout},
+		"slow header": {get, true, IdleTimeout},
+		"slow body":   {"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n{", true, IdleTimeout},
+		"idle":        {get + "\r\n", true, IdleTimeout},
+		"never reads": {get + "\r\n", false, Timeout + 2*IdleTimeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p, began := servePipes(t, 1), time.Now()
+				conn, err := p.Dial(t.Context(), "", "")
+				require.NoError(t, err)
+				defer conn.Close()
+				_, err = io.WriteString(conn, c.sends)
+				require.NoError(t, err)
+				if c.reads {
+					go func() { _, _ = io.Copy(io.Discard, conn) }()
+				}
+				require.Contains(t, p.send("/abci_query", ""), "result")
+				require.InDelta(t, c.held.Seconds(), time.Since(began).Seconds(), 1)
+			})
+		})
+	}
+}
+
+func TestHeaderLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := servePipes(t, 0)
+		require.Contains(t, p.send("/broadcast_tx_sync?tx=0x"+strings.Repeat("61", 255<<10), ""), "got aaa")
+		require.Contains(t, p.send("/broadcast_tx_sync?tx=0x"+strings.Repeat("61", headerBytesMax), ""), "431")
+		time.Sleep(time.Second) // net/http lingers before it closes such a connection
+	})
+}
+
+// The calls of a batch share one timeout, and those after it are not made.
+func TestTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var replies []Response
+		sixSeconds := callOf("broadcast_tx_sync", `["NnM="]`)
+		require.NoError(t, json.Unmarshal([]byte(servePipes(t, 0).send("/", batchOf(3, sixSeconds))), &replies))
+		require.Nil(t, replies[0].Error)
+		require.Equal(t, Errorf(CodeFailed, "timed out after 10s"), replies[1].Error)
+		require.Equal(t, Errorf(CodeUnavailable, "the call was not made: timed out after 10s"), replies[2].Error)
+	})
+}
+
+func TestCloseDeliversReplies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, short, long := servePipes(t, 0), make(chan string, 1), make(chan string, 1)
+		go func() { short <- p.send(`/broadcast_tx_sync?tx="1s"`, "") }()
+		go func() { long <- p.send(`/broadcast_tx_sync?tx="9s"`, "") }()
+		_, err := p.Dial(t.Context(), "", "") // an unused connection does not delay the end
+		require.NoError(t, err)
+		synctest.Wait()
+		began := time.Now()
+		p.Server.Close()
+		require.Less(t, time.Since(began), 2*stopGrace)
+		require.Contains(t, <-short, "got 1s")
+		require.Contains(t, <-long, "the server is stopping")
+	})
+}
