@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -28,14 +29,21 @@ type exitError struct {
 
 func (e *exitError) Error() string { return e.text }
 
-func usage(err error) error { return &exitError{exitUsage, err.Error()} }
+// ownTerms rewrites the engine's advice, which names fields of pbft.Config and the command twothirds.
+var ownTerms = strings.NewReplacer(
+	" with Bootstrap", " with --bootstrap", " without Bootstrap", " without --bootstrap", " use Bootstrap", " use --bootstrap",
+	" with Learn", " with --learn", " without Learn", " without --learn",
+	"'twothirds testnet", "'twothirds-abci testnet", "'twothirds node", "'twothirds-abci node",
+)
+
+func usage(err error) error { return &exitError{exitUsage, ownTerms.Replace(err.Error())} }
 
 // failed returns nil if err is nil.
 func failed(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &exitError{exitFailed, err.Error()}
+	return &exitError{exitFailed, ownTerms.Replace(err.Error())}
 }
 
 func main() {

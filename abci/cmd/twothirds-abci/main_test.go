@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -121,11 +122,12 @@ func TestMistakes(t *testing.T) {
 	gateway := "gateway --listen " + local(freePorts(t, 1)) + " --genesis net/genesis.toml "
 	for line, want := range map[string]string{
 		"node":                                          `"app", "config", "genesis" not set`,
-		node + "--config none.toml":                     "none.toml",
+		node + "--config none.toml":                     "run 'twothirds-abci testnet",
 		node + "--genesis none.json":                    "name CometBFT's genesis.json",
 		node + "--genesis app/genesis.json":             "an application-side mempool is not supported",
 		node + "--genesis votes.json":                   "vote_extensions_enable_height is 7",
 		node + "--app kvstor":                           `--app "kvstor": expected`,
+		node + "--app grpc://127.0.0.1:1":               "expected tcp://HOST:PORT",
 		node + "--snapshot-interval 0":                  "pass --snapshot-interval",
 		node + "--mempool-txs -1":                       "--mempool-txs is -1",
 		node + "--log-level loud":                       `--log-level "loud"`,
@@ -162,6 +164,7 @@ func TestNode(t *testing.T) {
 	node := background(t, commands[0]+" --app persistent_kvstore --log-level info")
 	node.await(t, `"msg":"replica started"`)
 	writeFile(t, file, readFile(t, file)+"max_clients = 777\n")
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // a late signal must not end the test
 	self, err := os.FindProcess(os.Getpid())
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {

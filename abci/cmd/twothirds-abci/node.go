@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/abci"
+	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/abci/internal/home"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
@@ -96,7 +96,7 @@ func (n *nodeFlags) run(cmd *cobra.Command) error {
 		defer db.Close()
 		cfg.Application = kvstore.NewApplication(db)
 	default:
-		if cfg.Address = n.app; !strings.Contains(n.app, ":") {
+		if cfg.Address = n.app; appconn.CheckAddress(n.app) != nil {
 			return fmt.Errorf("--app %q: expected tcp://HOST:PORT, unix://PATH, kvstore or persistent_kvstore", n.app)
 		}
 	}
@@ -125,12 +125,6 @@ func (n *nodeFlags) readFiles() (*twothirds.Node, error) {
 	return files, err
 }
 
-// asFlags rewrites the engine's advice, which names fields of pbft.Config.
-var asFlags = strings.NewReplacer(
-	" with Bootstrap", " with --bootstrap", " without Bootstrap", " without --bootstrap", " use Bootstrap", " use --bootstrap",
-	" with Learn", " with --learn", " without Learn", " without --learn",
-)
-
 // runNode runs a replica until ctx ends.
 func runNode(ctx context.Context, file string, cfg abci.Config) error {
 	var replica atomic.Pointer[pbft.Replica]
@@ -144,7 +138,7 @@ func runNode(ctx context.Context, file string, cfg abci.Config) error {
 		cfg.Engine.Logger.Info("replica closed")
 		return nil
 	}
-	return &exitError{exitFailed, asFlags.Replace(err.Error())}
+	return failed(err)
 }
 
 // reloadOnHangup reloads the settings for clients on each SIGHUP, until the function that it returns is called.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -53,9 +54,7 @@ func testnetCommand() *cobra.Command {
 			if err := notNegative(cmd, "spares"); err != nil {
 				return err
 			}
-			if len(t.keyFiles) > 0 {
-				t.replicas = len(t.keyFiles)
-			}
+			t.replicas = cmp.Or(len(t.keyFiles), t.replicas)
 			engine, err := t.layout()
 			if err != nil {
 				return usage(err)
@@ -91,7 +90,7 @@ func (t *testnetFlags) layout() (engine twothirds.Testnet, err error) {
 	switch {
 	case err != nil || keep > math.MaxInt64:
 		return engine, fmt.Errorf("--keep %q: expected a size such as 512MiB or 1GiB", t.keep)
-	case t.replicas < 4 && len(t.keyFiles) == 0:
+	case t.replicas < 4:
 		return engine, fmt.Errorf("%d replicas cannot tolerate a fault; use at least 4 (7 to tolerate two faults)", t.replicas)
 	case t.interval < 1 || t.interval > message.IntervalMax:
 		return engine, fmt.Errorf("--interval is %d, but must be from 1 to %d", t.interval, message.IntervalMax)
@@ -199,9 +198,6 @@ func (t *testnetFlags) printNext(w io.Writer, net testnet.Net, engine twothirds.
 		return command
 	}
 	fmt.Fprintf(w, "wrote %d replicas and genesis.json to %s\n", t.replicas, t.out)
-	if t.replicas < 4 {
-		fmt.Fprintln(w, "Fewer than 4 replicas cannot tolerate a fault.")
-	}
 	fmt.Fprintln(w, "Start each replica. For your own application, replace kvstore by the address of its socket:")
 	var replicas []string
 	for i := range t.replicas {

@@ -28,6 +28,8 @@ func TestTestnetWithValidatorKeys(t *testing.T) {
 		pv.Save()
 		all = append(all, types.GenesisValidator{PubKey: pv.Key.PubKey, Power: int64(10 + i)})
 	}
+	doc.Validators = all
+	require.NoError(t, doc.SaveAs("five.json"))
 	doc.Validators = []types.GenesisValidator{all[3], all[1], all[0], all[2]}
 	require.NoError(t, doc.SaveAs("genesis.json"))
 	const three = " --validator-key key0.json --validator-key key1.json --validator-key key2.json"
@@ -60,13 +62,14 @@ func TestTestnetWithValidatorKeys(t *testing.T) {
 	writeFile(t, "damaged.json", fmt.Sprintf(`{"priv_key": {"type": "tendermint/PrivKeyEd25519", "value": %q}}`, base64.StdEncoding.EncodeToString(make([]byte, 64))))
 	writeFile(t, "short.json", `{"priv_key": {"type": "tendermint/PrivKeyEd25519", "value": "AAAA"}}`)
 	for flags, want := range map[string]string{
-		"--genesis genesis.json" + three:                          "names only 3",
+		"--genesis genesis.json" + three:                          "use at least 4",
+		"--genesis five.json" + four:                              "names only 4",
 		"--genesis genesis.json --validator-key key4.json" + four: "key4.json is not among the validators",
 		"--genesis unlisted.json" + four:                          "with --power",
 		"--validator-key key1.json" + three:                       "hold the same key",
-		"--validator-key genesis.json":                            "has no Ed25519 priv_key",
-		"--validator-key short.json":                              "has no Ed25519 priv_key",
-		"--validator-key damaged.json":                            "is damaged",
+		"--validator-key genesis.json" + three:                    "has no Ed25519 priv_key",
+		"--validator-key short.json" + three:                      "has no Ed25519 priv_key",
+		"--validator-key damaged.json" + three:                    "is damaged",
 	} {
 		code, out := execute(t, "testnet --out x "+flags)
 		assert.Equal(t, exitUsage, code, flags)

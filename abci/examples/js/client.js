@@ -1,9 +1,9 @@
-// A client that commits a transaction and reads it back.
+// A client that commits a transaction and reads it back. A replica refuses a transaction that it has recently committed.
 //
-//   node client.js http://127.0.0.1:26657 name=ada
+//   node client.js http://127.0.0.1:26657 city=london
 import { connectComet } from "@cosmjs/tendermint-rpc";
 
-const [url = "http://127.0.0.1:26657", tx = "name=ada"] = process.argv.slice(2);
+const [url = "http://127.0.0.1:26657", tx = `time=${Date.now()}`] = process.argv.slice(2);
 const text = (bytes) => Buffer.from(bytes).toString();
 const client = await connectComet(url);
 
