@@ -1,0 +1,212 @@
+package simulation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
+	"github.com/twothirds-bft/twothirds/abci/internal/chain"
+	"github.com/twothirds-bft/twothirds/abci/internal/grammar"
+	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+	"github.com/twothirds-bft/twothirds/abci/internal/node"
+	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/storage/memory"
+	"github.com/twothirds-bft/twothirds/transport"
+)
+
+// machine is the host of one member, and what the operator knows about it.
+type machine struct {
+	c        *cluster
+	id       int
+	key      *crypto.PrivateKey
+	log      *memory.Log
+	journal  journal.Memory
+	app      *app
+	recorder *grammar.Recorder
+
+	process atomic.Pointer[process] // nil while it is down
+	serving atomic.Pointer[process] // nil until the start has ended
+	trap    atomic.Pointer[trap]
+
+	member       bool
+	epochs       []message.EpochCert
+	bootstrapped bool
+	notBefore    time.Time // of the next start
+
+	// The reasons for which the operator may be told to delete data. They hold until the application is empty.
+	fetched     bool // it has downloaded a snapshot, which may lie above the application
+	lostJournal bool
+}
+
+func (m *machine) String() string { return fmt.Sprint("replica ", m.id) }
+
+// emptyApplication deletes the application's data while the machine is down.
+func (m *machine) emptyApplication() {
+	if m.recorder != nil {
+		m.checkGrammar()
+	}
+	m.app = &app{m: m}
+	m.recorder, m.fetched, m.lostJournal = grammar.Record(m.app), false, false
+}
+
+func (m *machine) checkGrammar() {
+	if err := m.recorder.Err(); err != nil {
+		m.c.fail("%v: %v", m, err)
+	}
+}
+
+// tend buries a process that has ended, and starts the next one when that is due.
+func (m *machine) tend() {
+	if p := m.process.Load(); p != nil {
+		select {
+		case <-p.ended:
+			m.bury(p)
+		default:
+			return
+		}
+	}
+	if m.member && !time.Now().Before(m.notBefore) {
+		m.start()
+	}
+}
+
+func (m *machine) start() {
+	m.recorder.Restart()
+	p := &process{machine: m, ended: make(chan struct{}), killed: make(chan struct{})}
+	if m.log == nil {
+		m.log = memory.New()
+	} else if m.log, p.err = m.log.Reopen(); p.err != nil {
+		panic(p.err)
+	}
+	m.process.Store(p)
+	if p.err = p.open(); p.err != nil {
+		if p.node != nil {
+			_ = p.node.Close() // it repeats the error
+		}
+		close(p.ended)
+		return
+	}
+	m.bootstrapped = true
+	p.node.Serve(p.replica)
+	m.serving.Store(p)
+	go func() {
+		defer close(p.ended)
+		select {
+		case <-p.killed:
+		case <-p.node.Done():
+		}
+		m.serving.Store(nil)
+		p.err = cmp.Or(p.replica.Close(), p.node.Err(), p.node.Close())
+	}()
+}
+
+// wall is an exact clock.
+type wall struct{}
+
+func (wall) Now() (clock.Interval, error) {
+	return clock.Interval{Earliest: time.Now(), Latest: time.Now()}, nil
+}
+
+func (p *process) open() (err error) {
+	c, log := p.c, p.c.logger().With("machine", p.id)
+	p.node, err = node.Open(node.Config{
+		App: appconn.InProcess(processApp{p.recorder, p}), Journal: processJournal{p}, Genesis: c.chain, Cluster: c.genesis, Key: p.key,
+		SnapshotInterval: c.snapshotEvery, EmptyInterval: c.emptyInterval, Wall: wall{}, Logger: log,
+		Reconfigure: func(ctx context.Context, r *pbft.Replica, change *message.Change) error {
+			return c.reconfigure(ctx, 100+p.id, r, change)
+		},
+	})
+	if err != nil {
+		return err
+	}
+	cfg, err := p.node.Configure(pbft.Config{
+		Genesis: c.genesis, Epochs: p.epochs, Self: message.ReplicaID(p.id), Key: p.key, Log: processLog{p.log, p, "log"}, Bootstrap: !p.bootstrapped,
+		KeepBytes: c.keep, Program: "simulation", Workers: 1, Logger: log, TimeoutMax: 2 * time.Second,
+		AllowBackup: func(message.PublicKey) bool { return true },
+		Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
+			e, err := c.network.Join(p.key.Public(), transport.Config{Members: peers(c.genesis.Members), Handler: h, OnUp: up})
+			return processEndpoint{e, p}, err
+		},
+	})
+	if err == nil {
+		cfg.Application = watch(p, cfg.Application)
+		p.replica, err = pbft.Start(cfg)
+	}
+	return err
+}
+
+func peers(members []message.Member) map[transport.Peer]string {
+	all := map[transport.Peer]string{}
+	for _, m := range members {
+		all[m.Key] = ""
+	}
+	return all
+}
+
+// reconfigure submits a change of members with a client of its own.
+func (c *cluster) reconfigure(ctx context.Context, keyNumber int, r *pbft.Replica, change *message.Change) error {
+	key := c.key(keyNumber)
+	cl, err := client.New(client.Config{
+		Genesis: c.genesis, Epochs: r.Epochs(), Key: key, Logger: c.logger(),
+		Connect: func(h transport.Handler, up func(transport.Peer)) (client.Endpoint, error) {
+			return c.network.JoinClient(key.Public(), transport.Config{Members: peers(r.Members().List()), Handler: h, OnUp: up})
+		},
+	})
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	return cl.Reconfigure(ctx, change, false)
+}
+
+// bury has the operator deal with a process that has ended. The operator does exactly what an error says.
+func (m *machine) bury(p *process) {
+	crashed := p.dead.Load()
+	p.kill()
+	m.process.Store(nil)
+	m.fetched = m.fetched || errors.Is(p.err, pbft.ErrStateFetched) || p.replica != nil && p.replica.Status().Room.Fetching != nil
+	if crashed {
+		p.err = errDead // the errors of a dead process mean nothing
+	}
+	m.c.logf("%v has stopped: %v", m, p.err)
+	discard, told := errors.AsType[*chain.DiscardError](p.err)
+	switch {
+	case crashed && m.c.rand(4) == 0:
+		m.c.note(m, reachSurvivor)
+	case crashed, p.syncFailed.Load():
+		m.app.restart()
+	case errors.Is(p.err, pbft.ErrBootstrapped):
+		m.bootstrapped = true
+	case errors.Is(p.err, pbft.ErrStateFetched):
+		m.c.reach(reachFetched)
+	case told && m.app.committed().Height == 0:
+		m.c.fail("%v asks to delete an empty application: %v", m, p.err)
+	case told && discard.Journal == "" && (m.fetched || m.lostJournal):
+		m.c.note(m, reachDiscard)
+		m.emptyApplication()
+	case told && m.lostJournal:
+		m.c.note(m, reachDiscardBoth)
+		m.emptyApplication()
+		m.journal = journal.Memory{}
+	default:
+		m.c.fail("%v has stopped without a cause: %v", m, p.err)
+	}
+}
+
+// down crashes a machine, and keeps it down for a time. It returns once the disks may be changed.
+func (m *machine) down(d time.Duration) {
+	m.c.crash(m)
+	if p := m.process.Load(); p != nil {
+		<-p.ended
+		m.bury(p)
+	}
+	m.notBefore = time.Now().Add(d)
+}

@@ -1,0 +1,170 @@
+// Package simulation tests whole replicas with the ABCI adapter. It consists of tests only:
+//
+//	go test -C abci ./internal/simulation                                  # a few seeds
+//	go test -C abci ./internal/simulation -run Seeds -seeds 500 -v         # -v prints what the runs reached
+//	go test -C abci ./internal/simulation -run Seeds -first 7 -seeds 1 -logs
+//
+// Real replicas run in virtual time (testing/synctest), on the memory transport and memory logs. A seed chooses how the
+// application behaves, and a series of faults. A model of the operator restarts replicas and does what their errors say.
+// A run fails in these cases:
+//
+//   - An acknowledged transaction is missing or at another height, a transaction is executed twice, or one is executed
+//     although its client was told that it never would be.
+//   - Two replicas, or two starts of one, differ in a request of FinalizeBlock, a result, a digest or a snapshot.
+//   - The calls of an application break the grammar of ABCI.
+//   - A replica stops, and the injected faults do not justify that.
+//   - After the faults, a validator commits nothing, a log is never compacted, or the voters are not the validators.
+//   - A goroutine outlives its replica.
+//
+// The seed does not fix the order of goroutines, so a failure prints a trace. Use -count to repeat it.
+package simulation
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/chain"
+	"github.com/twothirds-bft/twothirds/internal/longtest"
+)
+
+var (
+	firstFlag = flag.Uint64("first", 1, "the first seed")
+	seedsFlag = flag.Uint64("seeds", 0, "the number of seeds; 0 runs the default range")
+	logsFlag  = flag.Bool("logs", false, "add the replicas' logs to the trace")
+)
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(800) // the live heap is small, and each snapshot allocates a whole chunk
+	os.Exit(m.Run())
+}
+
+// Faults and paths of recovery that a run may reach.
+const (
+	reachAllCrash       = "crash of all replicas"
+	reachSurvivor       = "the application survives its replica"
+	reachBelowCommit    = "the application restarts below its last Commit"
+	reachDeleted        = "the application's data is deleted"
+	reachPartition      = "partition"
+	reachListedLate     = "a snapshot is listed late"
+	reachFetched        = "state transfer"
+	reachRestoreEmpty   = "restore into an empty application"
+	reachRestoreLagging = "restore into an application that has a state"
+	reachReset          = "the journal is emptied at the start"
+	reachDiscard        = "told to delete the application's data"
+	reachDiscardBoth    = "told to delete the application's data and the journal"
+	reachUnknown        = "unknown outcome"
+	reachDropped        = "dropped transaction"
+	reachParams         = "update of parameters"
+	reachJoined         = "an observer joins"
+	reachVoter          = "an observer becomes a voter"
+	reachNoVoter        = "a voter becomes an observer"
+)
+
+func milestones() []string {
+	all := []string{
+		reachAllCrash, reachSurvivor, reachBelowCommit, reachDeleted, reachPartition, reachListedLate, reachFetched, reachRestoreEmpty, reachRestoreLagging,
+		reachReset, reachDiscard, reachDiscardBoth, reachUnknown, reachDropped, reachParams, reachJoined, reachVoter, reachNoVoter,
+		"recalled as " + chain.Accepted.String(), "recalled as " + chain.Rejected.String(),
+	}
+	for v := chain.Accepted; v <= chain.Superseded; v++ {
+		all = append(all, v.String())
+	}
+	for _, where := range slices.Concat(points, startPoints, []string{inRestore, inReplay}) {
+		all = append(all, "crash: "+where)
+	}
+	for i, log := range []string{"heights", "blocks", "log"} {
+		all = append(all, "failure "+syncPoints[i], "lost records of "+log, "compaction of "+log)
+	}
+	return all
+}
+
+// campaignSeeds is the number of seeds from which on each milestone must be reached.
+const campaignSeeds = 200
+
+func TestSeeds(t *testing.T) {
+	var mu sync.Mutex
+	reached, count := map[string]int{}, seeds(longtest.Pick[uint64](2, 12))
+	t.Cleanup(func() {
+		table := fmt.Sprintf("of %d runs, so many reached:", count)
+		for _, what := range milestones() {
+			table += fmt.Sprintf("\n%5d %s", reached[what], what)
+			assert.True(t, count < campaignSeeds || reached[what] > 0, "no run has reached: %s", what)
+		}
+		t.Log(table)
+	})
+	run(t, count, func(c *cluster) {
+		c.suffer()
+		mu.Lock()
+		defer mu.Unlock()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for what, is := range c.reached {
+			if is {
+				reached[what]++
+			}
+		}
+	})
+}
+
+func seeds(normal uint64) uint64 {
+	if *seedsFlag > 0 {
+		return *seedsFlag
+	}
+	return normal
+}
+
+// run runs a scenario for each seed. The bubble reports goroutines that outlive it.
+func run(t *testing.T, count uint64, scenario func(*cluster)) {
+	for seed := *firstFlag; seed < *firstFlag+count; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(seed)
+			synctest.Test(t, func(t *testing.T) {
+				c.open()
+				scenario(c)
+				if c.close(); c.failed() {
+					t.Errorf("%s\ntrace:\n%s", c.failure, &c.trace)
+				}
+			})
+		})
+	}
+}
+
+// startPoints are the points that only a new chain or an empty application passes.
+var startPoints = []string{"before InitChain", "after InitChain"}
+
+// suffer injects faults under load, lets the cluster recover, and checks it.
+func (c *cluster) suffer() {
+	c.arm(c.machines[c.plan.IntN(founders)], pick(c.plan, append(startPoints, "before blocks sync", "before Commit")...), 1)
+	stop := make(chan struct{})
+	c.workers.Go(func() { c.load(stop) })
+	for i := range 12 {
+		c.pass(c.duration(3 * time.Second))
+		if c.changes && i == 1 && !c.machines[joiner].member {
+			c.workers.Go(c.addObserver)
+		}
+		if c.changes {
+			c.changeValidators()
+		}
+		if m := pick(c.plan, c.machines...); m.member {
+			pick(c.plan, faults...)(c, m)
+		}
+	}
+	c.settle() // the last traps may still strike
+	close(stop)
+	c.mu.Lock()
+	fates := maps.Clone(c.fates)
+	c.mu.Unlock()
+	c.settle()
+	c.checkTransactions(fates)
+}
