@@ -25,7 +25,7 @@ import (
 type State struct {
 	Height  int64 // 0 before the first height, whatever the initial height is
 	Hash    []byte
-	AppHash []byte
+	AppHash []byte    `json:",omitempty"` // an empty one may be nil or not, and both must have the same digest
 	Time    time.Time // the genesis time before the first height
 	History []byte    // a hash of the results and app hashes of all heights
 	Params  Params
