@@ -101,9 +101,15 @@ func (c *cluster) open() {
 	if c.chain, err = chain.NewGenesis(&types.GenesisDoc{ChainID: "simulation", GenesisTime: time.Now(), InitialHeight: c.initialHeight, ConsensusParams: params}); err != nil {
 		panic(err)
 	}
-	c.network, c.began = network.NewNetwork(), time.Now()
-	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.began = time.Now()
 	c.logf("%+v", c.settings)
+	c.connect()
+}
+
+// connect makes the network, and lets clients work until close.
+func (c *cluster) connect() {
+	c.network = network.NewNetwork()
+	c.ctx, c.cancel = context.WithCancel(context.Background())
 }
 
 func (c *cluster) close() {

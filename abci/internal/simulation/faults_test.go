@@ -129,7 +129,11 @@ func crashAtPoint(c *cluster, m *machine) { c.arm(m, pick(c.plan, points...), 3)
 
 var syncPoints = []string{"before heights sync", "before blocks sync", "before log sync"}
 
+// failSync fails the next sync of one log. If the application's data is deleted first, that may be one of Restore.
 func failSync(c *cluster, m *machine) {
+	if c.plan.IntN(3) == 0 {
+		deleteData(c, m)
+	}
 	t := &trap{where: pick(c.plan, syncPoints...)}
 	t.n.Store(1)
 	m.trap.Store(t)
@@ -177,7 +181,7 @@ func deleteData(c *cluster, m *machine) {
 func deleteJournal(c *cluster, m *machine) {
 	m.down(0)
 	c.logf("%v: its journal is deleted", m)
-	m.journal, m.lostJournal = journal.Memory{}, true
+	m.journal, m.damaged = journal.Memory{}, true
 }
 
 // changeValidators makes the joiner a validator, removes a founder or changes a power.

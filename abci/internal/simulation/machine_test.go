@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -42,8 +44,8 @@ type machine struct {
 	notBefore    time.Time // of the next start
 
 	// The reasons for which the operator may be told to delete data. They hold until the application is empty.
-	fetched     bool // it has downloaded a snapshot, which may lie above the application
-	lostJournal bool
+	fetched bool // it has downloaded a snapshot, which may lie above the application
+	damaged bool // its journal was deleted, or the engine has set a snapshot aside because the disk failed in Restore
 }
 
 func (m *machine) String() string { return fmt.Sprint("replica ", m.id) }
@@ -54,7 +56,7 @@ func (m *machine) emptyApplication() {
 		m.checkGrammar()
 	}
 	m.app = &app{m: m}
-	m.recorder, m.fetched, m.lostJournal = grammar.Record(m.app), false, false
+	m.recorder, m.fetched, m.damaged = grammar.Record(m.app), false, false
 }
 
 func (m *machine) checkGrammar() {
@@ -181,7 +183,10 @@ func (m *machine) bury(p *process) {
 	switch {
 	case crashed && m.c.rand(4) == 0:
 		m.c.note(m, reachSurvivor)
-	case crashed, p.syncFailed.Load():
+	case crashed:
+		m.app.restart()
+	case p.syncFailed.Load():
+		m.damaged = m.damaged || p.replica == nil
 		m.app.restart()
 	case errors.Is(p.err, pbft.ErrBootstrapped):
 		m.bootstrapped = true
@@ -189,16 +194,24 @@ func (m *machine) bury(p *process) {
 		m.c.reach(reachFetched)
 	case told && m.app.committed().Height == 0:
 		m.c.fail("%v asks to delete an empty application: %v", m, p.err)
-	case told && discard.Journal == "" && (m.fetched || m.lostJournal):
+	case told && discard.Journal == "" && (m.fetched && m.app.committed().Height < firstNeeded(discard) || m.damaged):
 		m.c.note(m, reachDiscard)
 		m.emptyApplication()
-	case told && m.lostJournal:
+	case told && m.damaged:
 		m.c.note(m, reachDiscardBoth)
 		m.emptyApplication()
 		m.journal = journal.Memory{}
 	default:
 		m.c.fail("%v has stopped without a cause: %v", m, p.err)
 	}
+}
+
+// firstNeeded returns the first height of the snapshot or the journal that an error names, or 0.
+func firstNeeded(e *chain.DiscardError) (height int64) {
+	if match := regexp.MustCompile(`(?:with the heights|begins at height) (\d+)`).FindStringSubmatch(e.Problem); match != nil {
+		height, _ = strconv.ParseInt(match[1], 10, 64)
+	}
+	return height
 }
 
 // down crashes a machine, and keeps it down for a time. It returns once the disks may be changed.

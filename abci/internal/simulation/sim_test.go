@@ -103,6 +103,7 @@ func TestSeeds(t *testing.T) {
 		t.Log(table)
 	})
 	run(t, count, func(c *cluster) {
+		c.arm(c.machines[c.plan.IntN(founders)], pick(c.plan, append(startPoints, "before blocks sync", "before Commit")...), 1)
 		c.suffer()
 		mu.Lock()
 		defer mu.Unlock()
@@ -145,7 +146,6 @@ var startPoints = []string{"before InitChain", "after InitChain"}
 
 // suffer injects faults under load, lets the cluster recover, and checks it.
 func (c *cluster) suffer() {
-	c.arm(c.machines[c.plan.IntN(founders)], pick(c.plan, append(startPoints, "before blocks sync", "before Commit")...), 1)
 	stop := make(chan struct{})
 	c.workers.Go(func() { c.load(stop) })
 	for i := range 12 {
