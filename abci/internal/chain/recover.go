@@ -54,7 +54,7 @@ func (m *Machine) load() error {
 		return nil
 	case state == nil: // Restore was interrupted
 		return m.cfg.Journal.Reset()
-	case info.LastBlockHeight == 0 && first > m.cfg.Genesis.Doc.InitialHeight:
+	case info.LastBlockHeight == 0 && first > m.cfg.Genesis.Doc.InitialHeight && m.checkOrigin(state) == nil: // a mistake must not cost the journal
 		m.cfg.Logger.Info("the application is empty and the journal lacks the first heights, so both are rebuilt", "first_height", first)
 		return m.cfg.Journal.Reset()
 	}
@@ -205,13 +205,14 @@ func (m *Machine) save() error {
 }
 
 // Applied implements pbft.Durable. The engine calls it at each checkpoint, and the state becomes durable then.
-func (m *Machine) Applied() (message.Seq, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.seq == m.saved.seq {
-		return m.seq, nil
-	}
-	return m.seq, m.save()
+func (m *Machine) Applied() (seq message.Seq, err error) {
+	err = m.locked(func() error { // after a failure, the state may not be that of any block
+		if seq = m.seq; seq == m.saved.seq {
+			return nil
+		}
+		return m.save()
+	})
+	return seq, err
 }
 
 // Meta implements pbft.Durable.

@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -10,8 +11,8 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 )
 
-// Restore implements pbft.Snapshotter. The application must be empty, or at one of the heights in the snapshot, because
-// ABCI cannot replace an existing state. The journal is rebuilt, and counts as empty until its state is saved at the end.
+// Restore implements pbft.Snapshotter. ABCI cannot replace an existing state, so the application must be empty or at one
+// of the heights in the snapshot, unless the journal has all those heights already.
 func (m Snapshotting) Restore(r io.Reader) error {
 	return m.locked(func() error {
 		info, err := m.cfg.App.Info()
@@ -22,29 +23,57 @@ func (m Snapshotting) Restore(r io.Reader) error {
 		if err != nil {
 			return err
 		}
-		base := int64(snapshot.Height)
-		if at := info.LastBlockHeight; at != 0 && (at < base || at > m.state.Height) {
-			return &DiscardError{Problem: fmt.Sprintf("this replica needs a snapshot with the heights %d to %d, which it cannot restore because the application is at height %d",
-				base, m.state.Height, at)}
-		}
-		if err := m.cfg.Journal.Reset(); err != nil {
-			return err
-		}
-		if err := m.restoreApplication(r, snapshot, info); err != nil {
-			return err
-		}
-		for height := max(base+1, m.cfg.Genesis.Doc.InitialHeight); height <= m.state.Height; height++ {
-			if err := m.restoreHeight(r, height, info); err != nil {
+		if info.LastBlockHeight == 0 || !m.journalCovers(int64(snapshot.Height)) {
+			if err := m.rebuild(r, snapshot, info); err != nil {
 				return err
 			}
 		}
 		if err := m.save(); err != nil {
 			return err
 		}
-		m.caughtUp = m.state.Initialized()
 		m.publish()
 		return nil
 	})
+}
+
+// journalCovers reports whether the journal has the heights from base to that of the state, and can recall any later
+// ones. The snapshot is then like a state that the journal has saved itself, and catchUp does the rest. This happens if a
+// replica crashes while it executes a backup, because each start restores the backup's snapshot again (spec K7).
+func (m *Machine) journalCovers(base int64) bool {
+	first, last := m.cfg.Journal.Range()
+	h, err := m.cfg.Journal.Height(m.state.Height)
+	if err != nil || first > max(base, m.cfg.Genesis.Doc.InitialHeight) ||
+		!bytes.Equal(h.Request.Hash, m.state.Hash) || !bytes.Equal(h.Response.AppHash, m.state.AppHash) {
+		return false
+	}
+	if last == m.state.Height {
+		return true
+	}
+	next, err := m.cfg.Journal.Height(m.state.Height + 1)
+	return err == nil && next.At.Seq > m.seq
+}
+
+// rebuild replaces the journal by the heights in a snapshot, and brings the application to the last of them. The journal
+// counts as empty until a state is saved.
+func (m *Machine) rebuild(r io.Reader, snapshot *abci.Snapshot, info *abci.ResponseInfo) error {
+	base := int64(snapshot.Height)
+	if at := info.LastBlockHeight; at != 0 && (at < base || at > m.state.Height) {
+		return &DiscardError{Problem: fmt.Sprintf("this replica needs a snapshot with the heights %d to %d, which it cannot restore because the application is at height %d",
+			base, m.state.Height, at)}
+	}
+	if err := m.cfg.Journal.Reset(); err != nil {
+		return err
+	}
+	if err := m.restoreApplication(r, snapshot, info); err != nil {
+		return err
+	}
+	for height := max(base+1, m.cfg.Genesis.Doc.InitialHeight); height <= m.state.Height; height++ {
+		if err := m.restoreHeight(r, height, info); err != nil {
+			return err
+		}
+	}
+	m.caughtUp = m.state.Initialized()
+	return nil
 }
 
 // readHead loads the machine's state, and returns the description of the application's snapshot.

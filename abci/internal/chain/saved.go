@@ -35,18 +35,33 @@ func (m *Machine) encode(seq message.Seq) []byte {
 	return b
 }
 
-// decode replaces the machine's state by an encoded one.
-func (m *Machine) decode(b []byte) error {
-	s := saved{Clock: m.clock}
-	if err := json.Unmarshal(b, &s); err != nil {
-		return fmt.Errorf("%w: %w", errState, err)
+// checkOrigin refuses an encoded state of another format or another chain.
+func (m *Machine) checkOrigin(b []byte) error {
+	var s struct {
+		Format  int
+		Genesis []byte
 	}
-	if s.Format != savedFormat || s.State.Height < 0 || s.State.Initialized() && (s.State.Next == nil || s.State.Voters == nil) {
+	if json.Unmarshal(b, &s) != nil || s.Format != savedFormat {
 		return errState
 	}
 	if !bytes.Equal(s.Genesis, m.cfg.Genesis.Hash[:]) {
 		return fmt.Errorf("it belongs to a chain whose genesis has the hash %X, and this genesis file has the hash %X; use the chain's own genesis file",
 			s.Genesis, m.cfg.Genesis.Hash)
+	}
+	return nil
+}
+
+// decode replaces the machine's state by an encoded one.
+func (m *Machine) decode(b []byte) error {
+	if err := m.checkOrigin(b); err != nil {
+		return err
+	}
+	s := saved{Clock: m.clock}
+	if err := json.Unmarshal(b, &s); err != nil {
+		return fmt.Errorf("%w: %w", errState, err)
+	}
+	if s.State.Height < 0 || s.State.Initialized() && (s.State.Next == nil || s.State.Voters == nil) {
+		return errState
 	}
 	m.seq, m.state = s.Seq, s.State
 	return nil
