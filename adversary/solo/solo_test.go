@@ -189,6 +189,17 @@ func (h *panicking) Execute(b *pbft.Block) [][]byte {
 	})
 }
 
+type aborting struct{ hall }
+
+func (h *aborting) Execute(b *pbft.Block) [][]byte {
+	return each(b, func(op []byte) string {
+		if string(op) == "list" {
+			b.Abort(io.ErrUnexpectedEOF) // fault: aborting
+		}
+		return h.do(op)
+	})
+}
+
 type trusting struct{ hall }
 
 func (h *trusting) Execute(b *pbft.Block) [][]byte {
@@ -324,6 +335,7 @@ func TestFaultsAreNamed(t *testing.T) {
 		{&sharing{}, func() pbft.Application { return &sharing{hall: newHall()} }, solo.Misuse, "sharing.Execute", `^Execute overwrites a result that it has returned: the result of "`, `sharing.buf shares memory .* the result of ".*" when returned: ".*" later: "`},
 		{&counting{}, func() pbft.Application { return &counting{hall: newHall()} }, solo.Asked, "counting.Digest", `^Digest changes the state: replicas return different results for ".*"$`, `counting.asked Digest not called: 0 Digest called: 1`},
 		{&panicking{}, func() pbft.Application { return &panicking{newHall()} }, solo.Misuse, "panicking.Execute", `^Execute panics on "list": runtime error: index out of range`, `panic solo_test.go:\d+ .* // fault: panicking .* return a result that rejects it`},
+		{&aborting{}, func() pbft.Application { return &aborting{newHall()} }, solo.Misuse, "aborting.Execute", `^Execute calls Block.Abort on "list": unexpected EOF$`, `Abort solo_test.go:\d+ .* // fault: aborting .* a failure of one replica`},
 		{&trusting{}, func() pbft.Application { return &trusting{newHall()} }, solo.Misuse, "trusting.Execute", `^Execute panics on .*: runtime error: index out of range \[3\]`, `// fault: trusting .* \(a malformed copy of ".*": clients can send any bytes\)`},
 		{&hasty{}, func() pbft.Application { return &hasty{newHall()} }, solo.Misuse, "hasty.Execute", `^Execute panics on an empty operation: runtime error: index out of range \[0\]`, `// fault: hasty .* 1. \(an empty operation\)`},
 		{&blind{}, func() pbft.Application { return &blind{hall: newHall()} }, solo.Omitted, "blind.Digest", `^Digest omits a part of the state: "list" changes the snapshot but not the digest$`, `blind.Lists before the operation: 0 after it: 1`},

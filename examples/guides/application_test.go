@@ -43,7 +43,7 @@ func (c *counter) Execute(b *pbft.Block) (results [][]byte) {
 		results = append(results, fmt.Append(nil, sum))
 	}
 	if err := c.db.commit(b.Seq, sum, b.Meta(results)); err != nil {
-		panic(err) // stops this replica
+		b.Abort(err) // stops this replica
 	}
 	return results
 }

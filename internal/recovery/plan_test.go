@@ -284,6 +284,9 @@ func TestTypicalDisks(t *testing.T) {
 		"a durable application has flushed late": {
 			func(d *recovery.Disk) { d.App.Applied, d.App.Tables = 50, []message.Seq{48} }, "resume 50, low 96",
 		},
+		"a durable application lies below its only table": {
+			func(d *recovery.Disk) { d.App.Applied, d.App.Tables = 50, []message.Seq{64} }, "restore 64, low 96",
+		},
 		"a durable application lies below the log": {
 			func(d *recovery.Disk) { d.App.Applied, d.App.Tables = 5, []message.Seq{0} }, "restore 64, low 96",
 		},

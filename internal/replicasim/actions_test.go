@@ -15,7 +15,7 @@ type kind struct {
 	do func(*cluster, action) bool
 
 	// The other fields tell the generator how to use the action.
-	weight  int                    // 0: only sequels, addReads and addStatus use it
+	weight  int                    // 0: only sequels, addReads, addStatus and addAborts use it
 	always  bool                   // every schedule may use it
 	needs   func(*config) bool     // nil if it fits every configuration
 	on      func(*generator) []int // draws action.On
@@ -51,6 +51,7 @@ var kinds = []kind{
 
 	{name: "fill-disk", do: each(fillDisk), weight: 2, on: some, n: 12_000, sequels: underLoad},
 	{name: "fail-sync", do: each(failSync), weight: 2, on: few, sequels: underLoad},
+	{name: "abort", do: each(abort)},
 	{name: "signer-outage", do: each(signerOutage), weight: 12, always: true, needs: hasDevices, on: some, n: 4, ms: 20_000, sequels: duringOutage},
 	{name: "delete-snapshots", do: each(damageSnapshots(remove)), weight: 3, needs: hasSnapshots, on: some, n: 9999, sequels: afterDamage},
 	{name: "corrupt-snapshots", do: each(damageSnapshots(corrupt)), weight: 3, needs: hasSnapshots, on: some, n: 9999, sequels: afterDamage},
@@ -241,6 +242,15 @@ func failSync(n *node, _ action) bool {
 		return false
 	}
 	n.disk.FailSync(syscall.EIO)
+	return true
+}
+
+// abort makes the application call Block.Abort in its next block, which may be one that a start replays.
+func abort(n *node, _ action) bool {
+	if !n.afford((*node).limitDisk) {
+		return false
+	}
+	n.aborts.Store(true)
 	return true
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -130,6 +131,7 @@ type app struct {
 	process *process // nil for a scratch instance
 
 	executing  atomic.Bool
+	aborted    atomic.Bool
 	operations atomic.Uint64 // given to Execute since the start has finished its replay
 
 	mu       sync.Mutex
@@ -137,6 +139,8 @@ type app struct {
 	stored   *database
 	restored message.Seq // block of the snapshot that Restore was given
 }
+
+var errDatabase = errors.New("the application's database has failed")
 
 // newApp returns an instance that starts from stored, and its form for the replica.
 func newApp(c *cluster, prog program, p *process, stored *database) (*app, pbft.Application) {
@@ -177,6 +181,11 @@ func (a *app) Execute(b *pbft.Block) [][]byte {
 		a.cluster.fail("execution order", "the application got block %d of the unsupported version %d", b.Seq, b.Version)
 	}
 	s.seq = b.Seq
+	if a.process != nil && a.process.node.aborts.Swap(false) {
+		s.add(entry{Block: b.Seq, Mark: markWrong}) // no snapshot or checkpoint may have this half-executed state
+		a.aborted.Store(true)
+		abortBlock(b, errDatabase)
+	}
 	results := make([][]byte, len(b.Ops))
 	for i, op := range b.Ops {
 		if told, _ := a.cluster.blockEpochs.LoadOrStore(b.Seq, op.Members.Epoch()); told != op.Members.Epoch() {

@@ -15,7 +15,7 @@ const scrubTime = 15 * time.Minute
 type injuries struct {
 	byzantine bool
 	amnesic   bool // its disk was wiped or rolled back, so it counts against f permanently (spec R4)
-	limited   bool // its disk may be full, or a sync may fail
+	limited   bool // its disk may be full, or a sync or its application may fail
 
 	everDamaged bool // its log or its snapshots
 

@@ -162,6 +162,7 @@ func (c *cluster) endFaults() {
 	for _, n := range c.machines {
 		n.crash.Store(nil)
 		n.outage.Store(nil)
+		n.aborts.Store(false)
 		n.disk.LeaveFree(-1)
 		n.disk.FailSync(nil)
 		n.held, n.limited = false, false

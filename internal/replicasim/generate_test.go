@@ -48,7 +48,7 @@ func generate(seed uint64, changes bool) schedule {
 		s.actions = append(s.actions, g.episode(pick(g, pool...))...)
 	}
 	s.actions = g.addStatus(g.addReads(s.actions))
-	s.actions = addBackups(s.config.Seed, s.actions)
+	s.actions = addAborts(seed, addBackups(s.config.Seed, s.actions))
 	return s
 }
 
@@ -67,6 +67,16 @@ func (g *generator) addReads(actions []action) (out []action) {
 		}
 	}
 	return out
+}
+
+// addAborts lets the application's database fail in place of the replica's disk, in one schedule of three.
+func addAborts(seed uint64, actions []action) []action {
+	for i := range actions {
+		if actions[i].Do == "fail-sync" && seed%3 == 0 {
+			actions[i].Do = "abort"
+		}
+	}
+	return actions
 }
 
 var firstChanges = []string{"add-observer", "add-voters", "replace", "replace", "replace-all"}

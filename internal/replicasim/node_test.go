@@ -36,6 +36,7 @@ type node struct {
 
 	outage atomic.Pointer[outage] // the newest one of its signer
 
+	aborts   atomic.Bool  // its application fails in the next block
 	slowness atomic.Int64 // the delay of COMMITs to it, and the time that its Execute takes
 
 	// The configuration of the next start.

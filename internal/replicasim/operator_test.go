@@ -140,6 +140,8 @@ func (n *node) adviseOnApplication(p *process, err error) bool {
 		rewritten *pbft.RewrittenError
 	)
 	switch {
+	case errors.Is(err, errDatabase):
+		return p.app.aborted.Load() && errors.Is(err, pbft.ErrApplication)
 	case errors.As(err, &version):
 		n.program.version = max(n.program.version, version.Version)
 		return version.Version > p.app.program.version && version.Version <= c.version

@@ -18,6 +18,8 @@ func isDiscardState(err error) bool { return errors.Is(err, pbft.ErrDiscardState
 
 func isUnconfirmedSnapshot(err error) bool { return errors.Is(err, pbft.ErrUnconfirmedSnapshot) }
 
+func abortBlock(b *pbft.Block, err error) { b.Abort(err) }
+
 func configureRecovery(cfg *pbft.Config, opts *wal.Options, scratch func() (pbft.Application, error), accept message.Seq) {
 	cfg.Scratch, cfg.AcceptSnapshot, opts.SkipDamaged = scratch, accept, true
 }

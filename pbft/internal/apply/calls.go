@@ -67,14 +67,19 @@ func (x *Executor) Digest() (d message.Digest, err error) {
 	return d, nil
 }
 
-// Aborted is the value with which pbft.Block.Abort panics.
+// Aborted is the value with which pbft.Block.Abort panics (spec X7).
 type Aborted struct {
 	Seq   message.Seq
 	Cause error
 }
 
 // Error implements error.
-func (a Aborted) Error() string { return fmt.Sprintf("block %d was aborted: %v", a.Seq, a.Cause) }
+func (a Aborted) Error() string {
+	if a.Cause == nil {
+		return fmt.Sprintf("block %d was aborted", a.Seq)
+	}
+	return fmt.Sprintf("block %d was aborted: %v", a.Seq, a.Cause)
+}
 
 // Unwrap returns the cause.
 func (a Aborted) Unwrap() error { return a.Cause }

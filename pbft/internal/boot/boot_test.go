@@ -2,6 +2,7 @@ package boot
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"testing"
 
@@ -88,6 +89,49 @@ func TestFailedRestoreIsNeverResumed(t *testing.T) {
 	require.NoError(t, d.files.Dir.Remove(8))
 	_, err = d.start(t, app)
 	require.ErrorIs(t, err, apply.ErrDiscardState)
+}
+
+// A durable application that lies below every session table must not continue with the table of a later snapshot,
+// because it would skip the blocks between them. It restores that snapshot (spec X7).
+func TestApplicationBelowEveryTable(t *testing.T) {
+	app := &database{Tape: parttest.Tape{Data: []byte("old")}, applied: 3}
+	from, err := newDisk(t).start(t, app)
+	require.NoError(t, err)
+	require.Equal(t, "state", string(app.Data))
+	require.EqualValues(t, 8, from.Core.Executed.Seq)
+
+	type withoutSnapshots interface {
+		apply.Durable
+		Digest() message.Digest
+	}
+	_, err = newDisk(t).start(t, struct{ withoutSnapshots }{&database{applied: 3}})
+	require.ErrorIs(t, err, apply.ErrDiscardState)
+}
+
+// immutable is a durable application that can restore a snapshot only while it is empty.
+type immutable struct{ database }
+
+func (a *immutable) Restore(r io.Reader) error {
+	if a.applied > 0 {
+		return fmt.Errorf("the database is not empty: %w", apply.ErrDiscardState)
+	}
+	return a.database.Restore(r)
+}
+
+// A snapshot is not blamed for a state that the application cannot replace. Each start says to discard that state, and
+// the snapshot serves once that is done (spec R7).
+func TestRestoreAsksToDiscardTheState(t *testing.T) {
+	d := newDisk(t)
+	for range 2 {
+		_, err := d.start(t, &immutable{database{applied: 3}})
+		require.ErrorIs(t, err, apply.ErrDiscardState)
+		require.NotErrorIs(t, err, ErrStartAgain)
+		require.NotErrorAs(t, err, new(*RestoreError))
+	}
+	app := new(immutable)
+	_, err := d.start(t, app)
+	require.NoError(t, err)
+	require.Equal(t, "state", string(app.Data))
 }
 
 // A replica that starts from an unconfirmed state is told how to replace it, unless a checkpoint before the one at

@@ -122,7 +122,7 @@ func (s *startup) restoreState(stream io.Reader, state message.Digest, setAside 
 		return nil
 	case err == nil:
 		err = statesync.Unfaithful(seq, got, state)
-	case s.plan.Accept || s.Interrupted() != nil || errors.Is(err, apply.ErrDiscardState): // the snapshot is not at fault
+	case s.plan.Accept || s.Interrupted() != nil || errors.Is(err, apply.ErrDiscardState): // the snapshot is not at fault (spec R7)
 		return err
 	}
 	failed := setAside()
