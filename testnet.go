@@ -21,7 +21,9 @@ import (
 type Testnet struct {
 	Addresses []string // the HOST:PORT of each replica
 	Admin     []string // the admin address of each replica, or none
-	Spares    int      // how many of the last replicas are not members until they are added
+	// Spares is how many of the last replicas are not members until they are added. A spare listens at the address with
+	// which it is added, so pass its entry of Addresses then.
+	Spares int
 
 	Keys   []*crypto.PrivateKey // existing keys for the first replicas; the others get new ones
 	Powers []uint64             // the voting powers of the first members; the others have power 1
@@ -46,6 +48,9 @@ func (t Testnet) Write(dir string) error {
 		OpBytes: t.OpBytes, Keep: t.KeepBytes, TimeoutMin: t.TimeoutMin,
 	}
 	for i, address := range t.Addresses {
+		if _, err := files.ParseAddress(address); err != nil { // a spare's is in no file
+			return fmt.Errorf("%w: the address %q of replica %d: %w", pbft.ErrConfig, address, i, err)
+		}
 		if cluster.Listen = append(cluster.Listen, files.Address(address)); len(t.Admin) > 0 {
 			cluster.Admin = append(cluster.Admin, files.Address(t.Admin[i]))
 		}
