@@ -17,8 +17,8 @@ var (
 const arbitraryBytesNote = `
 about these operations
      The test put arbitrary bytes into operations of the workload, because clients can send anything.
-     An application must reject such an operation, or preserve its bytes in Snapshot, Restore and
-     Digest. For example, encoding/json changes strings that are not valid UTF-8, but preserves []byte.
+     An application must reject such an operation, or preserve its bytes in its state and its
+     snapshots. For example, encoding/json changes strings that are not valid UTF-8, but preserves []byte.
 `
 
 // withArbitraryBytes returns the blocks with an altered copy before each. The copy comes first so that it meets the

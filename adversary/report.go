@@ -152,7 +152,11 @@ func (c *config) report(t *testing.T, f *Finding, fault *solo.Fault, again strin
 	rerun := fmt.Sprintf("to run it again\n     %s\n     The scenario is saved as %s, which later runs replay first.\n"+
 		"     go test -artifacts keeps its timeline as story.html.", again, file)
 	if fault != nil {
-		t.Fatalf("%s\n\n%s\nfirst seen in a cluster as\n     %v\n\n%s", fault.What, fault.Text, f.Failure, rerun)
+		seen := f.Failure.Error()
+		if fault.Cause == solo.Misuse { // the report has the line of a panic, and the rest of the stack is the simulator's
+			seen, _, _ = strings.Cut(seen, "\ngoroutine ")
+		}
+		t.Fatalf("%s\n\n%s\nfirst seen in a cluster as\n     %v\n\n%s", fault.What, fault.Text, seen, rerun)
 	}
 	t.Fatalf("%v\n\n%s\n%s", f.Failure, c.explain(f.Scenario, f.Failure), rerun)
 }
