@@ -6,6 +6,7 @@ import (
 
 	"github.com/cometbft/cometbft/abci/types"
 
+	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -58,6 +59,8 @@ func (cfg *Config) Validate() error {
 		problem = "the snapshot interval and the limits of the mempool and of RPC connections must not be negative"
 	case cfg.Engine.Application != nil || cfg.Engine.Scratch != nil:
 		problem = "leave Engine.Application and Engine.Scratch empty, because the adapter is the engine's application"
+	case cfg.Address != "" && appconn.CheckAddress(cfg.Address) != nil:
+		problem = appconn.CheckAddress(cfg.Address).Error()
 	default:
 		return nil
 	}

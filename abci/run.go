@@ -25,6 +25,9 @@ import (
 // gracefully and returns nil. It returns an error if the replica cannot start, if ctx ends during a start, or if the
 // replica fails. A failure of the application or of the connection to it matches pbft.ErrApplication.
 //
+// A stop waits a limited time for an application that hangs. If a call of an application in this process still runs
+// then, the error says so. A start cannot interrupt such a call.
+//
 // Run restarts the replica after a state transfer, with the same application. If running is not nil, Run calls it after
 // each start and waits for it.
 func Run(ctx context.Context, nodeFile string, cfg Config, running func(*Node)) error {
@@ -40,19 +43,43 @@ func Run(ctx context.Context, nodeFile string, cfg Config, running func(*Node)) 
 		// The server stops after the node, which first gives each waiting transaction its outcome.
 		defer rpc.Serve(l, rpc.NewReplica(l.Addr().String(), x.current.Load), cfg.RPCConnections, x.adapter.Logger).Close()
 	}
-	if cfg.Application != nil {
-		x.adapter.App = appconn.InProcess(cfg.Application)
-	} else if x.adapter.App, err = appconn.Dial(ctx, cfg.Address, x.adapter.Logger); err != nil {
+	if x.adapter.App, err = connect(ctx, cfg, x.adapter.Logger); err != nil {
 		return err
 	}
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	err = twothirds.Run(ctx, nodeFile, x.configure, func(r *pbft.Replica) {
+	err = x.run(ctx, nodeFile, running)
+	x.adapter.App.Close() // first, so that no goroutine waits for an application that hangs
+	return errors.Join(x.explain(err), x.closeNode())
+}
+
+func connect(ctx context.Context, cfg Config, log *slog.Logger) (*appconn.Conn, error) {
+	if cfg.Application != nil {
+		return appconn.InProcess(cfg.Application), nil
+	}
+	conn, err := appconn.Dial(ctx, cfg.Address, log)
+	if err != nil && ctx.Err() == nil {
+		err = fmt.Errorf("%w: %w", pbft.ErrApplication, err)
+	}
+	return conn, err
+}
+
+// run runs the replica until ctx ends, or the replica or its node fails.
+func (x *runner) run(ctx context.Context, nodeFile string, running func(*Node)) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	// A start that waits for the application can only be ended by closing the connection.
+	disarm := func() bool { return false }
+	defer func() { disarm() }()
+	err := twothirds.Run(ctx, nodeFile, func() (pbft.Config, error) {
+		disarm()
+		disarm = context.AfterFunc(ctx, x.adapter.App.Close)
+		return x.configure()
+	}, func(r *pbft.Replica) {
+		disarm()
 		n := x.current.Load()
 		n.Serve(r)
 		go func() {
 			if <-n.Done(); n.Err() != nil {
-				stop()
+				stop(n.Err())
 			}
 		}()
 		if running != nil {
@@ -62,8 +89,10 @@ func Run(ctx context.Context, nodeFile string, cfg Config, running func(*Node)) 
 	if n := x.current.Load(); n != nil && err == nil {
 		err = n.Err()
 	}
-	x.adapter.App.Close() // first, so that no goroutine waits for an application that hangs
-	return errors.Join(x.explain(err), x.closeNode())
+	if errors.Is(err, appconn.ErrClosed) {
+		return fmt.Errorf("the start of the replica was interrupted: %w", context.Cause(ctx))
+	}
+	return err
 }
 
 // runner holds what lasts from one start of the replica to the next.

@@ -289,7 +289,7 @@ func TestHangingServer(t *testing.T) {
 		time.Sleep(time.Hour)
 		require.NoError(t, errOf(c.Info()), "a slow Commit neither times out nor blocks the other connections")
 		c.Close()
-		require.ErrorIs(t, <-done, errClosed)
+		require.ErrorIs(t, <-done, ErrClosed)
 	})
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := mock(t, replying())

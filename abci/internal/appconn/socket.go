@@ -20,7 +20,7 @@ import (
 // Errors of a connection over a socket.
 var (
 	ErrLost   = errors.New("lost the connection to the application")
-	errClosed = errors.New("the connection to the application was closed")
+	ErrClosed = errors.New("the connection to the application was closed")
 )
 
 const (
@@ -135,7 +135,7 @@ func (s *socket) open(conn net.Conn) *stream {
 }
 
 func (s *socket) close() {
-	s.fail(errClosed)
+	s.fail(ErrClosed)
 	s.readers.Wait()
 }
 
