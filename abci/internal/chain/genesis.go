@@ -86,7 +86,7 @@ func (g *Genesis) request() *abci.RequestInitChain {
 // checkParams refuses consensus parameters that are invalid or that the adapter cannot honor.
 func checkParams(p *types.ConsensusParams) error {
 	if err := p.ValidateBasic(); err != nil {
-		return fmt.Errorf("invalid consensus parameters: %w", err)
+		return fmt.Errorf("invalid consensus parameters: %w; correct the application that returned them", err)
 	}
 	if h := p.ABCI.VoteExtensionsEnableHeight; h != 0 {
 		return fmt.Errorf("vote_extensions_enable_height is %d, but vote extensions need CometBFT's votes and are not supported; set it to 0", h)

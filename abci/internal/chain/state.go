@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -133,7 +132,8 @@ func (s *State) after(h *journal.Height) (State, error) {
 	}
 	adds := slices.ContainsFunc(res.ValidatorUpdates, func(u abci.ValidatorUpdate) bool { return u.Power > 0 })
 	if adds && !slices.Contains(s.Params.Validator.PubKeyTypes, ed25519.KeyType) {
-		return State{}, errors.New("the consensus parameter pub_key_types does not allow Ed25519, which is the only type of key that replicas have")
+		return State{}, fmt.Errorf(`the application updates a validator, but the consensus parameter pub_key_types is %v; replicas have Ed25519 keys, so add "ed25519" to it`,
+			s.Params.Validator.PubKeyTypes)
 	}
 	var err error
 	if next.Next, err = s.Next.update(res.ValidatorUpdates); err != nil {

@@ -51,7 +51,7 @@ func (v *Validators) update(updates []abci.ValidatorUpdate) (*Validators, error)
 	for i, u := range updates {
 		key, err := encoding.PubKeyFromProto(u.PubKey)
 		if err != nil {
-			return nil, fmt.Errorf("validator key %v is not a valid Ed25519 key: %w", u.PubKey.Sum, err)
+			return nil, fmt.Errorf("validator key %v is not a valid Ed25519 key: %w; replicas have Ed25519 keys, so use only those", u.PubKey.Sum, err)
 		}
 		if changes[i], err = newValidator(key, u.Power); err != nil {
 			return nil, err
@@ -67,7 +67,7 @@ func (v *Validators) change(changes []*types.Validator) (*Validators, error) {
 		set = v.set.Copy()
 	}
 	if err := set.UpdateWithChangeSet(changes); err != nil {
-		return nil, fmt.Errorf("invalid validators: %w", err)
+		return nil, fmt.Errorf("invalid validators: %w; CometBFT refuses them too, so correct the application or the genesis file that gave them", err)
 	}
 	next := &Validators{set: set, power: make(map[message.PublicKey]int64), hash: set.Hash()}
 	for _, each := range set.Validators {
