@@ -54,7 +54,7 @@ func TestInvalidInFlight(t *testing.T) {
 			r.set(func() { r.invalid["a"], r.invalid["b"] = true, true })
 			r.commit()
 			r.add("b")
-			require.Contains(t, r.calls, "RECHECK a")
+			require.Contains(t, locked(r, &r.calls), "RECHECK a")
 			if verdict == chain.Accepted {
 				r.executed(a)
 			} else {
