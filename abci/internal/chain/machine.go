@@ -42,6 +42,8 @@ type Config struct {
 	AroundCommit func(h *journal.Height, commit func() error) error
 	// OnSignature gets each signature for a change of members that a voter has ordered. It has not been verified.
 	OnSignature func(voter message.PublicKey, sig []byte)
+	// Stopped is closed when the replica stops. That ends a replay, which may otherwise take hours.
+	Stopped <-chan struct{}
 }
 
 // Machine is the pbft.Application that drives an ABCI application. View, Prepare, Query and Info are safe for concurrent

@@ -103,6 +103,11 @@ func (m *Machine) catchUp() error {
 		m.cfg.Logger.Info("replaying heights to the application", "from", from, "to", last)
 	}
 	for height := from; height <= last; height++ {
+		select {
+		case <-m.cfg.Stopped:
+			return fmt.Errorf("the replay was interrupted before height %d of %d; the next start continues it", height, last)
+		default:
+		}
 		h, err := m.cfg.Journal.Height(height)
 		if err != nil {
 			return err

@@ -80,14 +80,15 @@ func Open(cfg Config) (*Node, error) {
 	}
 	cfg.Mempool.Hold = n.hold
 	n.pool = mempool.New(cfg.Mempool, cfg.App, func() *chain.View { return n.machine.View() })
+	n.ctx, n.stop = context.WithCancelCause(context.Background())
 	n.machine, err = chain.Open(chain.Config{
 		App: cfg.App, Journal: j, Genesis: cfg.Genesis, Cluster: cfg.Cluster, Logger: cfg.Logger, Self: cfg.Key.Public(),
-		SnapshotInterval: cfg.SnapshotInterval, AroundCommit: n.pool.AroundCommit, OnSignature: n.follower.collect,
+		SnapshotInterval: cfg.SnapshotInterval, AroundCommit: n.pool.AroundCommit, OnSignature: n.follower.collect, Stopped: n.ctx.Done(),
 	})
 	if err != nil {
+		n.stop(err)
 		return nil, errors.Join(err, j.Close())
 	}
-	n.ctx, n.stop = context.WithCancelCause(context.Background())
 	return n, nil
 }
 

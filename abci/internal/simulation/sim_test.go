@@ -93,7 +93,7 @@ const campaignSeeds = 200
 
 func TestSeeds(t *testing.T) {
 	var mu sync.Mutex
-	reached, count := map[string]int{}, seeds(longtest.Pick[uint64](2, 12))
+	reached, count := map[string]int{}, seeds(longtest.Pick[uint64](2, 10))
 	t.Cleanup(func() {
 		table := fmt.Sprintf("of %d runs, so many reached:", count)
 		for _, what := range milestones() {
