@@ -22,6 +22,8 @@ const (
 	// linger is how long the gateway waits for more votes once it could return an error or an answer without its logs.
 	// Without it, one fast Byzantine replica could have the events removed from every result.
 	linger = 250 * time.Millisecond
+	// rest is the pause before a replica is asked again for a stable answer, which may be large.
+	rest = time.Second
 )
 
 func longer(pause time.Duration) time.Duration { return min(pause*5/4, roundMax) }
@@ -72,6 +74,8 @@ type question[T any] struct {
 	forms func(T) []T
 	// patient says that errors of replicas do not end the question.
 	patient bool
+	// stable says that an answer rarely changes, so a replica that has given one is left alone for a while.
+	stable bool
 }
 
 type digest = [sha256.Size]byte
@@ -94,21 +98,23 @@ func agree[T any](ctx context.Context, g *gateway, q question[T]) (*T, error) {
 	defer cancel()
 	q.params[rpc.MinHeight] = g.floor.Load()
 	t := &tally[T]{patient: q.patient, votes: make(votes[digest]), refused: make(ids), reports: make(reports)}
-	answers, busy := make(chan answer[T], len(g.replicas)), make(ids)
+	answers, busy, restUntil := make(chan answer[T], len(g.replicas)), make(ids), make(map[message.ReplicaID]time.Time)
 	round, pause := time.After(0), roundMin
 	var enough <-chan time.Time
 	for {
 		select {
 		case <-round:
 			for _, r := range g.voters(g.cluster.Members()) {
-				if !busy[r.id] {
+				if !busy[r.id] && time.Now().After(restUntil[r.id]) {
 					busy[r.id] = true
 					go func() { answers <- q.ask(ctx, g, r) }()
 				}
 			}
 			round, pause = time.After(pause), longer(pause)
 		case a := <-answers:
-			delete(busy, a.from)
+			if delete(busy, a.from); q.stable && len(a.digests) > 0 {
+				restUntil[a.from] = time.Now().Add(rest)
+			}
 			if t.add(a, g.cluster.Members()) {
 				return t.outcome()
 			}
@@ -135,9 +141,12 @@ func (q *question[T]) ask(ctx context.Context, g *gateway, r *replica) (a answer
 		return a
 	}
 	defer func() { <-r.calls }()
-	ctx, cancel := context.WithTimeout(g.ctx, callTimeout)
+	detached, cancel := context.WithTimeout(g.ctx, callTimeout)
 	defer cancel()
-	a.err = call(ctx, r, q.method, q.params, func(result *T) error {
+	a.err = call(detached, r, q.method, q.params, func(result *T) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		a.forms = q.forms(*result)
 		for i := range a.forms {
 			text, err := cmtjson.Marshal(&a.forms[i])
@@ -192,8 +201,8 @@ func (t *tally[T]) addError(from message.ReplicaID, err error, members *message.
 	} else if !t.same && t.refused.weak(members) {
 		t.err = fmt.Errorf("f+1 replicas have no answer, for reasons that are not confirmed (%v)", t.reports)
 	}
-	rest := members.Quorums().Total() - t.refused.power(members)
-	return t.same && t.best == nil && rest < members.Quorums().Weak()
+	others := members.Quorums().Total() - t.refused.power(members)
+	return t.same && t.best == nil && others < members.Quorums().Weak()
 }
 
 func (t *tally[T]) outcome() (*T, error) {

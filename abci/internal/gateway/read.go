@@ -59,6 +59,7 @@ func (g *gateway) awaitTx(ctx context.Context, hash []byte, above int64) (*ctype
 }
 
 func (g *gateway) findTx(ctx context.Context, q question[ctypes.ResultTx]) (*ctypes.ResultTx, error) {
+	q.stable = true
 	res, err := agree(ctx, g, q)
 	if err == nil {
 		g.raiseFloor(res.Height)
@@ -88,7 +89,7 @@ func (g *gateway) Block(ctx context.Context, height int64) (*ctypes.ResultBlock,
 	if height > 0 {
 		params["height"] = height
 	}
-	res, err := agree(ctx, g, question[ctypes.ResultBlock]{method: "block", params: params, forms: blockForms})
+	res, err := agree(ctx, g, question[ctypes.ResultBlock]{method: "block", params: params, forms: blockForms, stable: true})
 	if err == nil {
 		g.raiseFloor(res.Block.Height)
 	}
