@@ -15,6 +15,7 @@ import (
 	"time"
 
 	abci "github.com/cometbft/cometbft/abci/types"
+	cmtjson "github.com/cometbft/cometbft/libs/json"
 	ctypes "github.com/cometbft/cometbft/rpc/core/types"
 	"github.com/cometbft/cometbft/types"
 	"github.com/stretchr/testify/require"
@@ -437,6 +438,20 @@ func TestUnknownMembers(t *testing.T) {
 		c.cutOff.Store(false)
 		require.Equal(c.t, "a", c.lastTx())
 	}, func(c *mockCluster) { c.cutOff.Store(true) })
+}
+
+// Clients that are not written in Go tell an empty list from a missing one.
+func TestEmptyListsSurvive(t *testing.T) {
+	require.NoError(t, decode([]byte(`{"result":{"proof":{"proof":{"total":"1","aunts":[]}}}}`), func(res *ctypes.ResultTx) error {
+		text, err := cmtjson.Marshal(&txForms(*res)[0])
+		require.Contains(t, string(text), `"aunts":[]`)
+		return err
+	}))
+	require.NoError(t, decode([]byte(`{"result":{"block":{"last_commit":{"signatures":[]}}}}`), func(res *ctypes.ResultBlock) error {
+		text, err := cmtjson.Marshal(&blockForms(*res)[0])
+		require.NotContains(t, string(text), "null")
+		return err
+	}))
 }
 
 func TestHostileReplies(t *testing.T) {

@@ -67,7 +67,18 @@ func (g *gateway) findTx(ctx context.Context, q question[ctypes.ResultTx]) (*cty
 	return res, err
 }
 
+// listed restores an empty list, which CometBFT's decoder turns into nil. CosmJS refuses some lists that are missing.
+func listed[S ~[]E, E any](list S) S {
+	if list == nil {
+		return S{}
+	}
+	return list
+}
+
 func txForms(full ctypes.ResultTx) []ctypes.ResultTx {
+	if proof := &full.Proof.Proof; proof.Total > 0 {
+		proof.Aunts = listed(proof.Aunts)
+	}
 	quiet, bare, r := full, full, full.TxResult
 	quiet.TxResult.Log, quiet.TxResult.Info = leftOut("the log and the info"), ""
 	bare.TxResult = abci.ExecTxResult{
@@ -99,9 +110,10 @@ func (g *gateway) Block(ctx context.Context, height int64) (*ctypes.ResultBlock,
 // blockForms allows for a replica that lacks the previous height, and so the hash of its results.
 func blockForms(full ctypes.ResultBlock) []ctypes.ResultBlock {
 	b := full.Block
-	if b == nil {
+	if b == nil || b.LastCommit == nil {
 		return nil
 	}
+	b.Txs, b.Evidence.Evidence, b.LastCommit.Signatures = listed(b.Txs), listed(b.Evidence.Evidence), listed(b.LastCommit.Signatures)
 	bare := &types.Block{Header: b.Header, Data: b.Data, Evidence: b.Evidence, LastCommit: b.LastCommit}
 	bare.LastResultsHash = nil
 	return []ctypes.ResultBlock{full, {BlockID: full.BlockID, Block: bare}}
