@@ -91,6 +91,11 @@ release: ## build archives and SHA256SUMS in dist/ for SYSTEMS, stamped with VER
 crash: ## real replicas under load through KILLS (20) kill -9 cycles and POWER_FAILURES (10), which need root
 	go run ./internal/crash -kills $(KILLS) -power-failures $(POWER_FAILURES) -seed $(SEED)
 
+.PHONY: abci-crash
+abci-crash: KILLS = 50
+abci-crash: ## CometBFT's applications, tests and tools on real replicas, with KILLS (50) kill -9 cycles under load
+	TWOTHIRDS_LONG=1 go test -C abci ./internal/acceptance -v -count 1 -timeout 2h -kills $(KILLS) -rate 2000 -seed $(SEED)
+
 .PHONY: compare
 compare: ## benchmark beside CometBFT and etcd's raft, in turns; ARGS="--rounds 3 --for 10s" or ARGS=--kvstore
 	go run -C benchmarks/compare . $(ARGS)
