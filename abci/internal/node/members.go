@@ -97,6 +97,8 @@ func (f *follower) note(differ error) {
 	f.mu.Unlock()
 	switch {
 	case fmt.Sprint(before) == fmt.Sprint(differ):
+	case errors.Is(differ, errPending) || errors.Is(differ, errSmall): // these need no operator
+		f.log.Info("the voters differ from the application's validators", "reason", differ)
 	case differ != nil:
 		f.log.Warn("the voters differ from the application's validators", "reason", differ)
 	default:
@@ -132,8 +134,15 @@ func (f *follower) step(ctx context.Context, view *chain.View) error {
 		return fmt.Errorf("this replica cannot order its signature for the change of members: %w", err)
 	}
 	change := f.gather(door.Cluster(), members, next)
+	var signed uint64
+	for _, v := range change.Votes {
+		signed += members.At(members.Index(v.Signer)).Power
+	}
+	if quorum := members.Quorums().Quorum(); signed < quorum {
+		return fmt.Errorf("%w: voters with power %d have signed it, and it needs %d", errPending, signed, quorum)
+	}
 	if _, err := door.Change(change); err != nil {
-		return fmt.Errorf("%w, but cannot be submitted with the %d signatures so far: %w", errPending, len(change.Votes), err)
+		return fmt.Errorf("the members cannot be changed: %w", err)
 	}
 	return f.submit(ctx, change)
 }

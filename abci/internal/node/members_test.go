@@ -112,8 +112,7 @@ func TestFollowerCountsOnlyValidSignatures(t *testing.T) {
 			spoil()
 			v.runFor(time.Second, view)
 			require.Empty(t, v.submitted)
-			require.ErrorContains(t, v.difference(), "with the 2 signatures so far")
-			require.ErrorContains(t, v.difference(), "voters with power 3")
+			require.ErrorContains(t, v.difference(), "voters with power 2 have signed it, and it needs 3")
 		}
 		require.Equal(t, 2, v.signed, "a voter repeats its signature every five seconds")
 		require.NotContains(t, v.signatures, key(5).Public())
