@@ -26,7 +26,7 @@ import (
 
 const (
 	initialHeight    = 1001
-	snapshotInterval = 10
+	snapshotInterval = 5
 )
 
 var initialState = map[string]string{"initial1": "a", "initial2": "b", "initial3": "c"}

@@ -4,12 +4,14 @@ package acceptance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/cometbft/cometbft/abci/example/kvstore"
@@ -60,6 +62,9 @@ func startLoad(c *cluster, perSecond int) *load {
 func (l *load) write(id int, n int64) bool {
 	key, value := fmt.Sprintf("key%d", n), fmt.Sprintf("%d.%s", n, strings.Repeat("v", 100))
 	res, err := l.c.clients[id].BroadcastTxCommit(l.c.t.Context(), kvstore.NewTx(key, value))
+	if errors.Is(err, syscall.ECONNREFUSED) { // nothing was sent
+		return false
+	}
 	if err != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -124,7 +129,7 @@ func (l *load) verify() (state abci.ResponseInfo, written int) {
 		}
 		require.Equal(c.t, executed, found, "replicas %d and %d", c.members[0], id)
 	}
-	c.t.Logf("replicas %v agree on height %d and app hash %X; each has all %d acknowledged keys, and the same %d of %d keys whose requests failed",
+	c.t.Logf("replicas %v agree on height %d and app hash %X; each has all %d acknowledged keys, and the same %d of %d keys with an unknown outcome",
 		c.members, state.LastBlockHeight, state.LastBlockAppHash, len(l.acked), len(executed), len(l.unknown))
 	return state, len(l.acked) + len(executed)
 }

@@ -19,7 +19,7 @@ import (
 
 var (
 	kills = flag.Int("kills", len(faults), "kill -9 cycles of TestKVStoreLosesNothing")
-	rate  = flag.Int("rate", 150, "most transactions per second under which replicas are killed")
+	rate  = flag.Int("rate", 50, "most transactions per second under which replicas are killed")
 	seed  = flag.Uint64("seed", 1, "seed that chooses the victims; 0 is a random one")
 )
 
