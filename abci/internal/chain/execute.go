@@ -50,6 +50,9 @@ func (m *Machine) execute(b *pbft.Block) ([][]byte, error) {
 		}
 	}
 	return results, m.locked(func() error {
+		if err := m.checkRecalled(b.Seq); err != nil {
+			return err
+		}
 		m.seq = b.Seq
 		return m.cfg.Journal.PutMeta(b.Seq, b.Meta(results))
 	})

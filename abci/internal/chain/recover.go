@@ -2,6 +2,7 @@ package chain
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	abci "github.com/cometbft/cometbft/abci/types"
@@ -58,7 +59,10 @@ func (m *Machine) load() error {
 		m.cfg.Logger.Info("the application is empty and the journal lacks the first heights, so both are rebuilt", "first_height", first)
 		return m.cfg.Journal.Reset()
 	}
-	if err := m.decode(state); err != nil {
+	if err := m.decode(state); errors.Is(err, errOtherGenesis) {
+		return fmt.Errorf("read the journal %v: %w. If this is that file, and the replica was once started with a wrong one, "+
+			"delete the journal and the application's data", m.cfg.Journal, err)
+	} else if err != nil {
 		return fmt.Errorf("read the journal %v: %w", m.cfg.Journal, err)
 	}
 	m.saved.seq, m.saved.height = m.seq, m.state.Height
@@ -199,6 +203,20 @@ func (m *Machine) recall(h *journal.Height) (accepted bool, err error) {
 	m.state = next
 	m.publish()
 	return true, nil
+}
+
+// checkRecalled refuses a journal whose next height came from a block that has now been executed without it. The journal
+// then belongs to another log, such as that of the cluster from whose backup this one was restored.
+func (m *Machine) checkRecalled(seq message.Seq) error {
+	next := m.state.nextHeight(m.cfg.Genesis)
+	if _, last := m.cfg.Journal.Range(); next > last {
+		return nil
+	}
+	known, err := m.cfg.Journal.Height(next)
+	if err != nil || known.At.Seq > seq {
+		return err
+	}
+	return m.contradiction("the journal has height %d from block %d, but that block of the log has no such height", next, known.At.Seq)
 }
 
 func (m *Machine) save() error {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
+	"github.com/twothirds-bft/twothirds/pbft"
 )
 
 // The journal and a socket turn an empty app hash into nil.
@@ -37,7 +38,7 @@ func TestWrongGenesisDoesNotEmptyTheJournal(t *testing.T) {
 	r := newRig(t).open()
 	require.NoError(t, r.restore(newRig(t).open().heights("a", "b", "c", "d").snapshot()))
 	r.app, r.doc.AppState = newHashApp(), []byte("{}")
-	says(t, r.tryOpen(), "use the chain's own genesis file")
+	says(t, r.tryOpen(), "use the chain's own genesis file. If .* delete")
 	_, last := r.cfg.Journal.Range()
 	require.EqualValues(t, 4, last)
 }
@@ -60,4 +61,17 @@ func TestStopInterruptsTheReplay(t *testing.T) {
 	r.app.onCommit, r.cfg.Stopped = nil, nil
 	require.NoError(t, r.open().CatchUp())
 	require.EqualValues(t, 3, r.app.height)
+}
+
+// An operator restores a backup, and keeps a journal with heights that the backup lacks. No validator would propose
+// again, because each would wait for the log to reach those heights.
+func TestJournalWithHeightsThatTheLogLacks(t *testing.T) {
+	r := newRig(t).open().heights("a")
+	r.block()
+	r.heights("lost").open()
+	r.seq = 0
+	r.heights("a").block()
+	_, err := r.try()
+	require.ErrorIs(t, err, pbft.ErrDiscardState)
+	says(t, err, "the journal has height 2 from block 3, but that block of the log has no such height.*delete its data and the journal")
 }

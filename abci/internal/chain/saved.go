@@ -25,7 +25,10 @@ type saved struct {
 	Clock   *agreed.Time
 }
 
-var errState = errors.New("the adapter's saved state is malformed or was written by a later release")
+var (
+	errState        = errors.New("the adapter's saved state is malformed or was written by a later release")
+	errOtherGenesis = errors.New("use the chain's own genesis file")
+)
 
 func (m *Machine) encode(seq message.Seq) []byte {
 	b, err := json.Marshal(saved{savedFormat, m.cfg.Genesis.Hash[:], seq, m.state, m.clock})
@@ -45,8 +48,8 @@ func (m *Machine) checkOrigin(b []byte) error {
 		return errState
 	}
 	if !bytes.Equal(s.Genesis, m.cfg.Genesis.Hash[:]) {
-		return fmt.Errorf("it belongs to a chain whose genesis has the hash %X, and this genesis file has the hash %X; use the chain's own genesis file",
-			s.Genesis, m.cfg.Genesis.Hash)
+		return fmt.Errorf("it belongs to a chain whose genesis has the hash %X, and this genesis file has the hash %X; %w",
+			s.Genesis, m.cfg.Genesis.Hash, errOtherGenesis)
 	}
 	return nil
 }
