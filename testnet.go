@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/files"
@@ -28,10 +27,9 @@ type Testnet struct {
 	Keys   []*crypto.PrivateKey // existing keys for the first replicas; the others get new ones
 	Powers []uint64             // the voting powers of the first members; the others have power 1
 
-	Interval   message.Seq   // blocks between checkpoints; the default is 128
-	OpBytes    int           // the largest operation; the default is 64 KiB
-	KeepBytes  int64         // the log that compaction retains; the default is 1 GiB, and -1 turns compaction off
-	TimeoutMin time.Duration // see pbft.Config
+	Interval  message.Seq // blocks between checkpoints; the default is 128
+	OpBytes   int         // the largest operation; the default is 64 KiB
+	KeepBytes int64       // the log that compaction retains; the default is 1 GiB, and -1 turns compaction off
 }
 
 // Write creates dir, which must not exist, with a genesis.toml and the directories replica0, replica1 and so on. Each
@@ -45,7 +43,7 @@ func (t Testnet) Write(dir string) error {
 	}
 	cluster := setup.Testnet{
 		Dir: dir, Spares: t.Spares, Keys: t.Keys, Powers: t.Powers, Interval: uint64(cmp.Or(t.Interval, 128)), Level: message.NewestLevel(),
-		OpBytes: t.OpBytes, Keep: t.KeepBytes, TimeoutMin: t.TimeoutMin,
+		OpBytes: t.OpBytes, Keep: t.KeepBytes,
 	}
 	for i, address := range t.Addresses {
 		if _, err := files.ParseAddress(address); err != nil { // a spare's is in no file

@@ -63,7 +63,6 @@ func TestTestnetRefusals(t *testing.T) {
 		"huge operations":     {Addresses: four, OpBytes: 1 << 30},
 		"negative operations": {Addresses: four, OpBytes: -1},
 		"a huge interval":     {Addresses: four, Interval: 1 << 40},
-		"a negative timeout":  {Addresses: four, TimeoutMin: -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			parent := t.TempDir()

@@ -30,20 +30,13 @@ type config struct {
 
 func newConfig(opts []Option) *config {
 	c := &config{worlds: 200, shrink: 30 * time.Second}
-	Options(opts...)(c)
+	for _, o := range opts {
+		o(c)
+	}
 	if len(c.sizes) == 0 {
 		c.sizes = []int{4}
 	}
 	return c
-}
-
-// Options combines options into one, for a package that prepares tests of a kind of application.
-func Options(opts ...Option) Option {
-	return func(c *config) {
-		for _, o := range opts {
-			o(c)
-		}
-	}
 }
 
 // ForApp sets the application under test. begin returns a new instance in its initial state. It is called concurrently,

@@ -6,7 +6,7 @@
 //
 // The application runs in this process, behind the adapter that package abci uses. Correct validators propose
 // transactions that have passed CheckTx and PrepareProposal. Byzantine validators skip both, repeat transactions and
-// alter their bytes. Time advances in steps of up to an hour. The test fails if:
+// alter their bytes; reports call that an unprepared proposal. Time advances in steps of up to an hour. The test fails if:
 //
 //   - A method panics or returns an error, or a response is one that would stop a replica.
 //   - Replicas differ in a verdict of ProcessProposal, an app hash, the code, data or gas of a result, the validators or
@@ -43,11 +43,20 @@ func For[A abci.Application](begin func() A, tx func(src adversary.Source) []byt
 		o(c)
 	}
 	w := &workload{config: c, tx: tx}
-	return adversary.Options(
+	return combine(
 		adversary.ForGenesis(func(g message.Genesis) (*replica, error) { return newReplica(c, g) }),
 		adversary.MemberWorkload(w.member),
 		adversary.Workload(w.client),
 	)
+}
+
+// combine makes one option of several. It is generic because the type that they configure is not exported.
+func combine[O ~func(C), C any](opts ...O) O {
+	return func(c C) {
+		for _, o := range opts {
+			o(c)
+		}
+	}
 }
 
 // Option configures [For].

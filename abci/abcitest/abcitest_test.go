@@ -148,7 +148,7 @@ func TestReports(t *testing.T) {
 			for _, part := range parts {
 				require.Contains(t, report, strings.Join(strings.Fields(part), " "))
 			}
-			for _, adapter := range []string{"Execute", "Admit", "Digest", "internal/chain", "replica.go", "journal"} {
+			for _, adapter := range []string{"Execute", "Admit", "Digest", "internal/chain", "replica.go", "journal", "types/application.go"} {
 				require.NotContains(t, report, adapter)
 			}
 		})

@@ -2,6 +2,8 @@ package solo
 
 import (
 	"fmt"
+	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -61,13 +63,33 @@ func (d *difference) wordingOf(cause Cause) (w Wording, adapted bool) {
 	return wordings[cause], false
 }
 
+// ownMethods leaves out the defaults that the program inherits from an embedded struct without fields, unless there are
+// no other methods.
+func (d *difference) ownMethods(methods []string) []string {
+	t := reflect.TypeOf(subject(d.describer))
+	if t == nil || t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct {
+		return methods
+	}
+	own := slices.DeleteFunc(slices.Clone(methods), func(name string) bool {
+		at := methodLocation(t, name)
+		return at.file != "" && slices.ContainsFunc(reflect.VisibleFields(t.Elem()), func(f reflect.StructField) bool {
+			return f.Anonymous && f.Type.Size() == 0 && methodLocation(f.Type, name) == at
+		})
+	})
+	if len(own) == 0 {
+		return methods
+	}
+	return own
+}
+
 // adapt rewords the report and its summary if an adapter's program is at fault.
 func (r *report) adapt(f *Fault) {
 	w, adapted := r.wordingOf(r.cause)
+	w.Methods = r.ownMethods(w.Methods)
 	summary := strings.Replace(w.Summary, "$", strings.Join(w.Methods, " or "), 1)
 	switch {
 	case r.blamed != nil && f.Cause == Misuse:
-		r.Methods, r.Advice = r.blamed.Methods, r.blamed.Advice
+		r.Methods, r.Advice = r.ownMethods(r.blamed.Methods), r.blamed.Advice
 	case r.blamed != nil && adapted:
 		r.Wording, f.What = w, summary+": after a restart, "+r.violation()
 	case adapted && r.what != nothing && r.what != beginning:

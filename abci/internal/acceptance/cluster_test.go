@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -49,8 +50,15 @@ type cluster struct {
 	mayExit           map[int]bool     // any other exit fails the test
 }
 
+// settings are those of a cluster's files.
+type settings struct {
+	twothirds.Testnet
+
+	timeoutMin time.Duration
+}
+
 // newCluster writes the files of four replicas and of engine.Spares further ones. It starts none.
-func newCluster(t *testing.T, engine twothirds.Testnet, command func(*cluster, int) *exec.Cmd) *cluster {
+func newCluster(t *testing.T, engine settings, command func(*cluster, int) *exec.Cmd) *cluster {
 	longtest.Only(t)
 	n := founders + engine.Spares
 	c := &cluster{
@@ -62,8 +70,15 @@ func newCluster(t *testing.T, engine twothirds.Testnet, command func(*cluster, i
 	t.Cleanup(c.web.CloseIdleConnections)
 	engine.Addresses, engine.Admin = c.links, c.admin
 	var err error
-	c.net, err = testnet.Write(filepath.Join(t.TempDir(), "net"), engine)
+	c.net, err = testnet.Write(filepath.Join(t.TempDir(), "net"), engine.Testnet)
 	require.NoError(t, err)
+	for id := range n {
+		text, err := os.ReadFile(c.net.Node(id))
+		require.NoError(t, err)
+		before, after, found := strings.Cut(string(text), `timeout_min = "0s"`)
+		require.True(t, found)
+		require.NoError(t, os.WriteFile(c.net.Node(id), fmt.Appendf(nil, "%stimeout_min = %q%s", before, engine.timeoutMin, after), 0o600))
+	}
 	for _, address := range c.rpc {
 		client, err := rpchttp.NewWithClient("http://"+address, "/websocket", c.web)
 		require.NoError(t, err)
@@ -80,8 +95,8 @@ func newCluster(t *testing.T, engine twothirds.Testnet, command func(*cluster, i
 }
 
 // quick returns settings with which crashes cost little time. With keep above 0, logs are compacted every few seconds.
-func quick(keep int64) twothirds.Testnet {
-	return twothirds.Testnet{Interval: 8, KeepBytes: keep, TimeoutMin: 300 * time.Millisecond}
+func quick(keep int64) settings {
+	return settings{twothirds.Testnet{Interval: 8, KeepBytes: keep}, 300 * time.Millisecond}
 }
 
 func freeAddresses(t *testing.T, n int) (addresses []string) {

@@ -21,7 +21,6 @@ import (
 	"github.com/cometbft/cometbft/types"
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds"
 )
 
 const (
@@ -32,7 +31,7 @@ const (
 var initialState = map[string]string{"initial1": "a", "initial2": "b", "initial3": "c"}
 
 // newE2E returns a cluster of CometBFT's e2e application, with an initial height and an initial state.
-func newE2E(t *testing.T, engine twothirds.Testnet, replica embedded) *cluster {
+func newE2E(t *testing.T, engine settings, replica embedded) *cluster {
 	replica.E2E.KeyType, replica.E2E.VoteExtensionsUpdateHeight = "ed25519", -1
 	c := newCluster(t, engine, replica.command)
 	state, err := json.Marshal(initialState)
@@ -159,7 +158,7 @@ func (c *cluster) awaitAnyHeight(id int) (height int64) {
 // CometBFT's own end-to-end tests of an application pass. TestApp_Hash allows only five seconds for a height, so this
 // test does not run in parallel with the others, and no slow primary is replaced.
 func TestCometBFTTests(t *testing.T) {
-	c := newE2E(t, twothirds.Testnet{TimeoutMin: 30 * time.Second}, embedded{E2E: e2eapp.DefaultConfig(""), EmptyInterval: 200 * time.Millisecond})
+	c := newE2E(t, settings{timeoutMin: 30 * time.Second}, embedded{E2E: e2eapp.DefaultConfig(""), EmptyInterval: 200 * time.Millisecond})
 	dir, tests := t.TempDir(), []string{"TestApp_InitialState", "TestApp_Hash", "TestApp_Tx"}
 	binary := filepath.Join(dir, "e2e.test")
 	output, err := exec.Command("go", "test", "-c", "-vet=off", stripped, "-o", binary, "github.com/cometbft/cometbft/test/e2e/tests").CombinedOutput()
