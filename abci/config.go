@@ -19,7 +19,8 @@ type Config struct {
 	// does. The connection is neither authenticated nor encrypted.
 	Address string
 	// GenesisFile is CometBFT's genesis.json. It must be equal on all replicas. The validators in it, or those that
-	// InitChain returns, must be the members in genesis.toml, with the same powers. Run fails if CometBFT's config.toml is beside it and selects the application-side mempool.
+	// InitChain returns, must be the members in genesis.toml, with the same powers. Run fails if CometBFT's config.toml
+	// is beside it and selects the application-side mempool.
 	GenesisFile string
 
 	// RPC is the HOST:PORT at which the replica serves CometBFT's JSON-RPC routes. The default is not to serve them.

@@ -160,7 +160,7 @@ func (x *runner) explain(err error) error {
 		return fmt.Errorf("%w\nThe application's state consists of its own data and the journal %v. Delete both", err, x.adapter.Journal)
 	case errors.As(err, new(*core.DivergedError)), errors.As(err, new(*core.NondeterministicError)):
 		return fmt.Errorf("%w\nThe state covers the app hash, the transactions' results and genesis.json, whose hash here is %X. "+
-			"Compare the replicas' genesis files and the versions of their applications", err, x.adapter.Genesis.Hash)
+			"Compare the replicas' genesis files and the versions of their applications, and check that each has its own copy of the application", err, x.adapter.Genesis.Hash)
 	}
 	return err
 }

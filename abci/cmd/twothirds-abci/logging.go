@@ -21,8 +21,8 @@ type logFlags struct {
 
 // add declares the flags. If the log is JSON, the error with which the command ends is logged as JSON too.
 func (l *logFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&l.Format, "log-format", "", "text or json (default: text, unless node.toml sets log_format)")
-	cmd.Flags().StringVar(&l.Level, "log-level", "", "debug, info, warn or error (default: info, unless node.toml sets log_level)")
+	cmd.Flags().StringVar(&l.Format, "log-format", "", "text or json (default text)")
+	cmd.Flags().StringVar(&l.Level, "log-level", "", "debug, info, warn or error (default info)")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if l.format() != "text" && l.format() != "json" {

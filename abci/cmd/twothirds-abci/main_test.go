@@ -118,6 +118,7 @@ func TestMistakes(t *testing.T) {
 	writeFile(t, "app/genesis.json", genesis)
 	writeFile(t, "app/config.toml", "[mempool]\ntype = \"app\"\n")
 	writeFile(t, "votes.json", strings.Replace(genesis, `"vote_extensions_enable_height": "0"`, `"vote_extensions_enable_height": "7"`, 1))
+	writeFile(t, "comma.json", strings.Replace(genesis, `"net",`, `"net"`, 1))
 	const node = "node --config net/replica0/node.toml --genesis net/genesis.json --app kvstore --snapshot-interval 10 "
 	gateway := "gateway --listen " + local(freePorts(t, 1)) + " --genesis net/genesis.toml "
 	for line, want := range map[string]string{
@@ -126,8 +127,11 @@ func TestMistakes(t *testing.T) {
 		node + "--genesis none.json":                    "name CometBFT's genesis.json",
 		node + "--genesis app/genesis.json":             "an application-side mempool is not supported",
 		node + "--genesis votes.json":                   "vote_extensions_enable_height is 7",
+		node + "--genesis net/genesis.toml":             "is the engine's genesis; name CometBFT's genesis.json",
+		node + "--genesis comma.json":                   "comma.json, line 4: not a JSON object",
+		"start":                                         "Did you mean this?\n\tnode",
 		node + "--app kvstor":                           `--app "kvstor": expected`,
-		node + "--app grpc://127.0.0.1:1":               "expected tcp://HOST:PORT",
+		node + "--app grpc://127.0.0.1:1":               "gRPC is not supported",
 		node + "--snapshot-interval 0":                  "pass --snapshot-interval",
 		node + "--mempool-txs -1":                       "--mempool-txs is -1",
 		node + "--log-level loud":                       `--log-level "loud"`,

@@ -32,7 +32,8 @@ the application listens, and exits if the connection is lost. Restart the two to
 persistent_kvstore run CometBFT's example in this process; the second keeps its data in kvstore.db beside node.toml.
 
 The replica serves /status, /livez, /readyz and /metrics at the admin address in node.toml. SIGHUP reloads
-client_keys, client_keys_dir, backup_keys and max_clients.
+client_keys, client_keys_dir, backup_keys and max_clients. The flags for logging take precedence over log_format
+and log_level in node.toml.
 
 'twothirds-abci testnet' creates a log for each member. Any other replica needs --bootstrap at its first start, and
 never again. A replica that has lost its log must be replaced (docs/members.md). Until then, start it once with
@@ -48,12 +49,13 @@ type nodeFlags struct {
 func nodeCommand() *cobra.Command {
 	var n nodeFlags
 	cmd := &cobra.Command{
-		Use:     "node",
-		Short:   "Run one replica of an ABCI application",
-		Long:    nodeHelp,
-		Example: "  twothirds-abci node --config net/replica0/node.toml --genesis net/genesis.json --app tcp://127.0.0.1:26658 --rpc 127.0.0.1:26657",
-		Args:    cobra.NoArgs,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return n.run(cmd) },
+		Use:        "node",
+		SuggestFor: []string{"start", "run"}, // CometBFT's names
+		Short:      "Run one replica of an ABCI application",
+		Long:       nodeHelp,
+		Example:    "  twothirds-abci node --config net/replica0/node.toml --genesis net/genesis.json --app tcp://127.0.0.1:26658 --rpc 127.0.0.1:26657",
+		Args:       cobra.NoArgs,
+		RunE:       func(cmd *cobra.Command, _ []string) error { return n.run(cmd) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&n.file, "config", "", "path of the replica's node.toml (required)")
@@ -97,7 +99,7 @@ func (n *nodeFlags) run(cmd *cobra.Command) error {
 		cfg.Application = kvstore.NewApplication(db)
 	default:
 		if cfg.Address = n.app; appconn.CheckAddress(n.app) != nil {
-			return fmt.Errorf("--app %q: expected tcp://HOST:PORT, unix://PATH, kvstore or persistent_kvstore", n.app)
+			return fmt.Errorf("--app %q: expected tcp://HOST:PORT, unix://PATH, kvstore or persistent_kvstore; gRPC is not supported", n.app)
 		}
 	}
 	return runNode(cmd.Context(), n.file, cfg)

@@ -43,9 +43,10 @@ type testnetFlags struct {
 func testnetCommand() *cobra.Command {
 	var t testnetFlags
 	cmd := &cobra.Command{
-		Use:   "testnet",
-		Short: "Generate keys and configuration files for a new cluster",
-		Long:  testnetHelp,
+		Use:        "testnet",
+		SuggestFor: []string{"init"},
+		Short:      "Generate keys and configuration files for a new cluster",
+		Long:       testnetHelp,
 		Example: "  twothirds-abci testnet --out net\n" +
 			"  twothirds-abci testnet --out net --genesis node0/config/genesis.json \\\n" +
 			"      --validator-key=node{0,1,2,3}/config/priv_validator_key.json",
@@ -90,6 +91,9 @@ func (t *testnetFlags) layout() (engine twothirds.Testnet, err error) {
 	switch {
 	case err != nil || keep > math.MaxInt64:
 		return engine, fmt.Errorf("--keep %q: expected a size such as 512MiB or 1GiB", t.keep)
+	case t.replicas < 4 && len(t.keyFiles) > 0:
+		return engine, fmt.Errorf("a cluster needs at least 4 validators to tolerate a fault, but --validator-key names %d; name the others too, "+
+			"or leave out --validator-key and --genesis, and copy your chain_id and app_state into the new genesis.json", t.replicas)
 	case t.replicas < 4:
 		return engine, fmt.Errorf("%d replicas cannot tolerate a fault; use at least 4 (7 to tolerate two faults)", t.replicas)
 	case t.interval < 1 || t.interval > message.IntervalMax:

@@ -62,13 +62,14 @@ func TestTestnetWithValidatorKeys(t *testing.T) {
 	writeFile(t, "damaged.json", fmt.Sprintf(`{"priv_key": {"type": "tendermint/PrivKeyEd25519", "value": %q}}`, base64.StdEncoding.EncodeToString(make([]byte, 64))))
 	writeFile(t, "short.json", `{"priv_key": {"type": "tendermint/PrivKeyEd25519", "value": "AAAA"}}`)
 	for flags, want := range map[string]string{
-		"--genesis genesis.json" + three:                          "use at least 4",
+		"--genesis genesis.json" + three:                          "copy your chain_id and app_state",
 		"--genesis five.json" + four:                              "names only 4",
 		"--genesis genesis.json --validator-key key4.json" + four: "key4.json is not among the validators",
 		"--genesis unlisted.json" + four:                          "with --power",
 		"--validator-key key1.json" + three:                       "hold the same key",
 		"--validator-key genesis.json" + three:                    "has no Ed25519 priv_key",
 		"--validator-key short.json" + three:                      "has no Ed25519 priv_key",
+		"--validator-key net/replica0/key.pem" + three:            "key.pem is not valid JSON",
 		"--validator-key damaged.json" + three:                    "is damaged",
 	} {
 		code, out := execute(t, "testnet --out x "+flags)

@@ -121,7 +121,7 @@ func (s *socket) echo(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { s.fail(context.Cause(ctx)) })()
 	defer time.AfterFunc(echoTimeout, func() { s.fail(fmt.Errorf("no answer within %v", echoTimeout)) }).Stop()
 	if _, err := ask(s.query, abci.ToRequestEcho("twothirds"), (*abci.Response).GetEcho); err != nil {
-		return fmt.Errorf("%s does not answer like an ABCI 2.0 server: %w; the application must use the socket transport of CometBFT 0.38 or later", s.address, err)
+		return fmt.Errorf("%s does not answer like an ABCI 2.0 server: %w; the application must use the socket transport of CometBFT 0.38 or later, and not gRPC", s.address, err)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package home
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -29,6 +30,12 @@ func ReadGenesis(file string) (*chain.Genesis, error) {
 		return nil, err
 	}
 	genesis, err := chain.ParseGenesis(text)
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		if filepath.Base(file) == "genesis.toml" {
+			return nil, fmt.Errorf("%s is the engine's genesis; name CometBFT's genesis.json, which 'twothirds-abci testnet' writes beside it", file)
+		}
+		return nil, fmt.Errorf("%s, line %d: %w", file, 1+bytes.Count(text[:min(syntax.Offset, int64(len(text)))], []byte("\n")), err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
@@ -54,6 +61,9 @@ func ReadKey(file string) (*crypto.PrivateKey, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
+	}
+	if text = bytes.TrimPrefix(text, []byte("\uFEFF")); !json.Valid(text) {
+		return nil, fmt.Errorf("%s is not valid JSON; name an intact priv_validator_key.json", file)
 	}
 	var saved struct {
 		Key cmtcrypto.PrivKey `json:"priv_key"`
