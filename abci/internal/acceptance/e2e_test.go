@@ -20,7 +20,6 @@ import (
 	e2e "github.com/cometbft/cometbft/test/e2e/pkg"
 	"github.com/cometbft/cometbft/types"
 	"github.com/stretchr/testify/require"
-
 )
 
 const (
