@@ -51,7 +51,7 @@ func TestLayoutOfTheGenesisDoesNotMatter(t *testing.T) {
 	want := parse(t, cometGenesis)
 	theirs, err := types.GenesisDocFromJSON([]byte(cometGenesis))
 	require.NoError(t, err)
-	require.Equal(t, theirs, want.Doc)
+	require.Equal(t, want.Doc, theirs)
 	for name, text := range map[string]string{
 		"BOM":           "\uFEFF" + cometGenesis,
 		"CRLF":          strings.ReplaceAll(cometGenesis, "\n", "\r\n"),

@@ -65,7 +65,7 @@ func TestHeightsCountAcceptedProposals(t *testing.T) {
 	var got []string
 	for _, o := range r.block(
 		proposal(0, "a"), proposal(1, "reject"), proposal(4, "b"), pbft.Op{Client: keys[0], Data: []byte("a=b")}, pbft.Op{Client: keys[0]},
-		only(2), only(2), only(4), proposal(2, strings.Repeat("x", int(r.cfg.Cluster.Limits().OpBytes)-6)), proposal(3, "c", ""),
+		only(2), only(2), only(4), proposal(2, strings.Repeat("x", r.cfg.Cluster.Limits().OpBytes-6)), proposal(3, "c", ""),
 	) {
 		got = append(got, fmt.Sprint(o.Height, " ", o.Verdict))
 	}
