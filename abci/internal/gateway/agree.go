@@ -97,6 +97,10 @@ func agree[T any](ctx context.Context, g *gateway, q question[T]) (*T, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	q.params[rpc.MinHeight] = g.floor.Load()
+	request := encode(q.method, q.params)
+	if err := checkSize(request); err != nil {
+		return nil, err
+	}
 	t := &tally[T]{patient: q.patient, votes: make(votes[digest]), refused: make(ids), reports: make(reports)}
 	answers, busy, restUntil := make(chan answer[T], len(g.replicas)), make(ids), make(map[message.ReplicaID]time.Time)
 	round, pause := time.After(0), roundMin
@@ -107,7 +111,7 @@ func agree[T any](ctx context.Context, g *gateway, q question[T]) (*T, error) {
 			for _, r := range g.voters(g.cluster.Members()) {
 				if !busy[r.id] && time.Now().After(restUntil[r.id]) {
 					busy[r.id] = true
-					go func() { answers <- q.ask(ctx, g, r) }()
+					go func() { answers <- q.ask(ctx, g, r, request) }()
 				}
 			}
 			round, pause = time.After(pause), longer(pause)
@@ -134,7 +138,7 @@ func agree[T any](ctx context.Context, g *gateway, q question[T]) (*T, error) {
 
 // ask asks one replica. Once sent, the call outlives ctx, because canceling it would close the connection to whichever
 // replica is slowest, after every question.
-func (q *question[T]) ask(ctx context.Context, g *gateway, r *replica) (a answer[T]) {
+func (q *question[T]) ask(ctx context.Context, g *gateway, r *replica, request []byte) (a answer[T]) {
 	a.from = r.id
 	if !acquire(ctx, r.calls) {
 		a.err = errNotSent
@@ -143,7 +147,7 @@ func (q *question[T]) ask(ctx context.Context, g *gateway, r *replica) (a answer
 	defer func() { <-r.calls }()
 	detached, cancel := context.WithTimeout(g.ctx, callTimeout)
 	defer cancel()
-	a.err = call(detached, r, q.method, q.params, func(result *T) error {
+	a.err = call(detached, r, request, func(result *T) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -192,7 +196,9 @@ func (t *tally[T]) add(a answer[T], members *message.Members) (final bool) {
 func (t *tally[T]) addError(from message.ReplicaID, err error, members *message.Members) (final bool) {
 	t.reports[from] = err.Error()
 	var r *refusal
-	if t.patient || !errors.As(err, &r) || r.code != rpc.CodeFailed {
+	if errors.Is(err, errTooLarge) {
+		r = &refusal{rpc.CodeFailed, fmt.Sprintf("the answer is too large for the gateway, which takes %d bytes and %d JSON values; ask a replica", replyBytesMax, valuesMax)}
+	} else if t.patient || !errors.As(err, &r) || r.code != rpc.CodeFailed {
 		return false
 	}
 	t.refused[from] = true

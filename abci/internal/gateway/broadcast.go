@@ -80,9 +80,13 @@ func (g *gateway) forward(ctx context.Context, tx types.Tx) (holder *replica, ch
 	if err := g.ready(ctx); err != nil {
 		return nil, nil, err
 	}
+	request := encode("broadcast_tx_sync", args{"tx": append([]byte{}, tx...)})
+	if err := checkSize(request); err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", mempool.ErrTooLarge, err)
+	}
 	refusals, problems := make(votes[verdict]), make(reports)
 	for r := range g.reachable(ctx, g.candidates(tx), problems) {
-		check, err := offer(ctx, r, tx)
+		check, err := offer(ctx, r, request)
 		var said *refusal
 		switch errors.As(err, &said); {
 		case err == nil && check.Code == abci.CodeTypeOK:
@@ -104,13 +108,13 @@ func (g *gateway) forward(ctx context.Context, tx types.Tx) (holder *replica, ch
 			return r, nil, fmt.Errorf("%w: it went to replica %d: %w", mempool.ErrUnknown, r.id, err)
 		}
 	}
-	return nil, nil, fmt.Errorf("no validator has taken the transaction, for reasons that are not confirmed (%v)", problems)
+	return nil, nil, fmt.Errorf("no validator says that it has taken the transaction, for reasons that are not confirmed (%v)", problems)
 }
 
-func offer(ctx context.Context, r *replica, tx []byte) (*ctypes.ResultBroadcastTx, error) {
+func offer(ctx context.Context, r *replica, request []byte) (*ctypes.ResultBroadcastTx, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return callForClient[ctypes.ResultBroadcastTx](ctx, r, "broadcast_tx_sync", args{"tx": append([]byte{}, tx...)})
+	return callForClient[ctypes.ResultBroadcastTx](ctx, r, request)
 }
 
 // verdict is a refusal by CheckTx.
@@ -187,9 +191,9 @@ func (g *gateway) reachable(ctx context.Context, candidates []*replica, problems
 func (g *gateway) knock(ctx context.Context, r *replica, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	params := args{rpc.MinHeight: g.floor.Load()}
+	request := encode("health", args{rpc.MinHeight: g.floor.Load()})
 	for pause := roundMin; ; pause = longer(pause) {
-		_, err := callForClient[struct{}](ctx, r, "health", params)
+		_, err := callForClient[struct{}](ctx, r, request)
 		if !errors.As(err, new(*refusal)) || !sleep(ctx, pause) {
 			return err
 		}

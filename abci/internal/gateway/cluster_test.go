@@ -2,8 +2,10 @@ package gateway
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -19,6 +21,7 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/abci"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/loopback"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -38,25 +41,32 @@ func eventually(t *testing.T, check func(*assert.CollectT)) {
 	require.EventuallyWithT(t, check, 2*time.Minute, 50*time.Millisecond)
 }
 
-// Five replicas run kvstore, which then removes the validator that has most of the power. Before that, f+1 is more than
-// the other four have together, so they can confirm an answer only if the gateway has followed the change.
-func TestCluster(t *testing.T) {
-	const n = 5
-	ports, err := loopback.Listen(2*n + 1)
+// newNet creates a cluster with the given powers, and returns further free addresses.
+func newNet(t *testing.T, powers []uint64, further int) (testnet.Net, []string) {
+	ports, err := loopback.Listen(further + len(powers))
 	require.NoError(t, err)
+	defer ports.Close()
 	var addresses []string
 	for _, l := range ports {
 		addresses = append(addresses, l.Addr().String())
 	}
-	net, err := testnet.Write(filepath.Join(t.TempDir(), "net"), twothirds.Testnet{Addresses: addresses[:n], Powers: []uint64{1, 1, 1, 1, 10}, Interval: 16})
+	net, err := testnet.Write(filepath.Join(t.TempDir(), "net"), twothirds.Testnet{Addresses: addresses[further:], Powers: powers, Interval: 16})
 	require.NoError(t, err)
-	ports.Close()
+	return net, addresses[:further]
+}
+
+// Five replicas run kvstore, which then removes the validator that has most of the power. Before that, f+1 is more than
+// the other four have together, so they can confirm an answer only if the gateway has followed the change.
+func TestCluster(t *testing.T) {
+	t.Parallel()
+	const n = 5
+	net, addresses := newNet(t, []uint64{1, 1, 1, 1, 10}, n+1)
 	log, ctx := slog.New(slog.NewTextHandler(t.Output(), nil)), t.Context()
-	cfg := Config{Listen: addresses[2*n], Genesis: net.EngineGenesis(), Replicas: make(map[message.ReplicaID]string), Logger: log}
+	cfg := Config{Listen: addresses[n], Genesis: net.EngineGenesis(), Replicas: make(map[message.ReplicaID]string), Logger: log}
 	var stopLast func()
 	var nodes sync.Map
 	for i := range n {
-		replica := abci.Config{Application: kvstore.NewInMemoryApplication(), GenesisFile: net.Genesis(), RPC: addresses[n+i], EmptyInterval: 200 * time.Millisecond}
+		replica := abci.Config{Application: kvstore.NewInMemoryApplication(), GenesisFile: net.Genesis(), RPC: addresses[i], EmptyInterval: 200 * time.Millisecond}
 		replica.Engine.Logger, cfg.Replicas[message.ReplicaID(i)] = log.With("replica", i), replica.RPC
 		stopLast = background(t, func(ctx context.Context) error {
 			return abci.Run(ctx, net.Node(i), replica, func(node *abci.Node) { nodes.Store(i, node) })
@@ -116,4 +126,33 @@ func TestCluster(t *testing.T) {
 	})
 	stopLast()
 	eventually(t, useAllRoutes)
+}
+
+// The first replica is a quorum by itself, and allows one client.
+func TestRestrictedClients(t *testing.T) {
+	t.Parallel()
+	net, addresses := newNet(t, []uint64{10, 1, 1, 1}, 2)
+	key, err := crypto.Generate(rand.Reader)
+	require.NoError(t, err)
+	settings, err := os.ReadFile(net.Node(0))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(net.Node(0), fmt.Appendf(nil, "client_keys = [%q]\n%s", crypto.FormatPublic(key.Public()), settings), 0o600))
+	log := slog.New(slog.NewTextHandler(t.Output(), nil))
+	replica := abci.Config{Application: kvstore.NewInMemoryApplication(), GenesisFile: net.Genesis(), RPC: addresses[0]}
+	replica.Engine.Logger = log
+	background(t, func(ctx context.Context) error { return abci.Run(ctx, net.Node(0), replica, nil) })
+	cfg := Config{Listen: addresses[1], Genesis: net.EngineGenesis(), Replicas: map[message.ReplicaID]string{0: replica.RPC}, Logger: log}
+	client, err := rpchttp.New("http://"+cfg.Listen, "/websocket")
+	require.NoError(t, err)
+	health := func() error { _, err := client.Health(t.Context()); return err }
+
+	stop := background(t, func(ctx context.Context) error { return Run(ctx, cfg) })
+	eventually(t, func(t *assert.CollectT) { assert.ErrorContains(t, health(), "the key in gateway.pem") })
+	stop()
+	require.NoError(t, crypto.SaveKey(filepath.Join(string(net), keyFile), key))
+	background(t, func(ctx context.Context) error { return Run(ctx, cfg) })
+	eventually(t, func(t *assert.CollectT) { assert.NoError(t, health()) })
+
+	require.NoError(t, os.WriteFile(filepath.Join(string(net), keyFile), []byte("damaged"), 0o600))
+	require.ErrorContains(t, Run(t.Context(), cfg), keyFile)
 }

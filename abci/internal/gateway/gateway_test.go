@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -47,6 +48,7 @@ type behavior struct {
 	log    string
 	event  string
 	key    byte
+	value  []byte                                               // replaces the answer to a query
 	take   func(tx types.Tx) (*ctypes.ResultBroadcastTx, error) // replaces the mempool
 }
 
@@ -56,6 +58,7 @@ type mock struct {
 	c        *mockCluster
 	listener *rpctest.Listener
 	server   *rpc.Server
+	calls    atomic.Int64
 	offered  atomic.Int64
 	height   atomic.Int64
 	is       behavior
@@ -165,6 +168,10 @@ func (m *mock) wait(ctx context.Context) (behavior, []string) {
 	m.c.mu.Lock()
 	b := m.is
 	m.c.mu.Unlock()
+	// Virtual time stands still while a gateway asks without a pause, so no timeout would end that.
+	if m.calls.Add(1) == 5000 {
+		go panic("the gateway keeps calling a replica")
+	}
 	sleep(ctx, b.delay)
 	m.c.mu.Lock()
 	defer m.c.mu.Unlock()
@@ -193,9 +200,12 @@ func (m *mock) Status(ctx context.Context) (*rpc.Status, error) {
 func (m *mock) Query(ctx context.Context, q *abci.RequestQuery) (*ctypes.ResultABCIQuery, error) {
 	b, chain := m.wait(ctx)
 	res := abci.ResponseQuery{Log: b.log, Height: q.Height}
-	if b.forges {
+	switch {
+	case b.forges:
 		res.Value = []byte("forged")
-	} else if len(chain) > 0 {
+	case b.value != nil:
+		res.Value = b.value
+	case len(chain) > 0:
 		res.Value = []byte(chain[len(chain)-1])
 	}
 	return &ctypes.ResultABCIQuery{Response: res}, nil
@@ -467,13 +477,16 @@ func TestHostileReplies(t *testing.T) {
 		{text(`{"result":{"block":7}}`), "not the JSON-RPC result"},
 		{text(`{"result":{"block":{"evidence":{"evidence":[{"type":"tendermint/PubKeyEd25519","value":""}]}}}}`), "not the JSON-RPC result"},
 		{text(strings.Repeat(" ", replyBytesMax+1)), "larger than"},
+		{text(`{"result":{"block":{"evidence":{"evidence":[` + strings.Repeat(`{"type":"tendermint/event/NewEvidence","value":{"evidence":`, 100) + "null" + strings.Repeat("}}", 100) + "]}}}}"), "nested more than"},
+		{text(`{"result":{"block":{"last_commit":{"signatures":[` + strings.Repeat("0,", 1<<17) + "0]}}}}"), "more than 131072 values"},
+		{text(`{"error":{"data":"\\\"` + strings.Repeat("[,", 1<<17) + `"}}`), `[,[,`},
 		{text(`{"error":{"data":"\n` + strings.Repeat("x", 1<<20) + `"}}`), `"\nxxx`},
 		{func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("X", strings.Repeat("x", headerBytesMax)) }, "has not answered"},
 		{func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "/other", http.StatusTemporaryRedirect)
 		}, "not the JSON-RPC result"},
 		{func(w http.ResponseWriter, r *http.Request) {
-			for sleep(r.Context(), time.Second) {
+			for i := 0; i < 60 && sleep(r.Context(), time.Second); i++ {
 				_, _ = io.WriteString(w, " ")
 				w.(http.Flusher).Flush()
 			}
@@ -488,10 +501,52 @@ func TestHostileReplies(t *testing.T) {
 			require.NoError(t, err)
 			replicas[0].http.Transport.(*http.Transport).DialContext = l.Dial
 			q := question[ctypes.ResultBlock]{method: "block", forms: blockForms}
-			err = q.ask(t.Context(), &gateway{ctx: t.Context()}, replicas[0]).err
+			err = q.ask(t.Context(), &gateway{ctx: t.Context()}, replicas[0], nil).err
 			require.ErrorContains(t, err, c.want, i)
 			require.Less(t, len(err.Error()), 2*quoteBytesMax)
 			require.NotErrorIs(t, err, errNotSent)
 		})
 	}
+}
+
+// The gateway does not keep trying what must fail for its size.
+func TestTooLarge(t *testing.T) {
+	inCluster(t, func(c *mockCluster) {
+		began := time.Now()
+		_, err := c.Query(c.request(), &abci.RequestQuery{Data: make([]byte, 600_000)})
+		require.ErrorContains(c.t, err, "a replica accepts at most 1000000")
+		_, err = c.BroadcastSync(c.request(), make([]byte, 800_000))
+		require.ErrorContains(c.t, err, "tx too large")
+		require.Equal(c.t, began, time.Now(), "no replica was asked")
+
+		c.execute("a")
+		huge := func(b *behavior) { b.value, b.delay = make([]byte, replyBytesMax*3/4), 0 }
+		c.set(0, huge)
+		require.Equal(c.t, "a", c.lastTx())
+		c.set(1, huge)
+		c.set(2, huge)
+		c.set(3, silent)
+		require.Contains(c.t, c.lastTx(), "the answer is too large for the gateway")
+		require.Less(c.t, time.Since(began), linger)
+	})
+}
+
+// A certificate that the system does not trust keeps the call from being sent.
+func TestHTTPS(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"result":{"code":7}}`) }))
+	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, 0)
+	server.StartTLS()
+	defer server.Close()
+	replicas, err := newReplicas(map[message.ReplicaID]string{0: server.URL})
+	require.NoError(t, err)
+	transport := replicas[0].http.Transport.(*http.Transport)
+	transport.TLSHandshakeTimeout, transport.DialContext = 0, nil // the machine may be slow
+	_, err = callForClient[ctypes.ResultBroadcastTx](t.Context(), replicas[0], nil)
+	require.ErrorIs(t, err, errNotSent)
+	require.ErrorContains(t, err, "certificate")
+
+	transport.TLSClientConfig = server.Client().Transport.(*http.Transport).TLSClientConfig
+	res, err := callForClient[ctypes.ResultBroadcastTx](t.Context(), replicas[0], nil)
+	require.NoError(t, err)
+	require.EqualValues(t, 7, res.Code)
 }

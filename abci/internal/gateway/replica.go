@@ -19,8 +19,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	cmtjson "github.com/cometbft/cometbft/libs/json"
-
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -29,7 +27,7 @@ import (
 const (
 	callTimeout    = 5 * time.Second
 	replyBytesMax  = 4 << 20
-	smallBytesMax  = 64 << 10 // larger replies are handled one at a time, because decoding may multiply their size
+	smallBytesMax  = 64 << 10 // larger replies are read one at a time
 	headerBytesMax = 16 << 10
 	callsMax       = 64  // in flight for clients; further calls wait
 	quoteBytesMax  = 400 // of a replica's own words in an error or a log line; the rest is cut off
@@ -42,6 +40,7 @@ type replica struct {
 	http     *http.Client
 	calls    chan struct{} // holds a token for each call in flight
 	large    chan struct{} // holds a token while a large reply is handled
+	decoding chan struct{} // holds a token while a reply is decoded, so that a replica occupies at most one processor
 	auditing atomic.Bool
 
 	mu   sync.Mutex
@@ -76,7 +75,8 @@ func newReplicas(urls map[message.ReplicaID]string) (map[message.ReplicaID]*repl
 		}
 		owners[place] = id
 		replicas[id] = &replica{
-			id: id, url: u.String(), http: newHTTPClient(), calls: make(chan struct{}, callsMax), large: make(chan struct{}, 1), last: replicaState{down: errNotAsked},
+			id: id, url: u.String(), http: newHTTPClient(), last: replicaState{down: errNotAsked},
+			calls: make(chan struct{}, callsMax), large: make(chan struct{}, 1), decoding: make(chan struct{}, 1),
 		}
 	}
 	return replicas, nil
@@ -131,6 +131,20 @@ func acquire(ctx context.Context, tokens chan<- struct{}) bool {
 // args are the named parameters of a call, in a form that encoding/json writes as the route expects.
 type args map[string]any
 
+// encode returns the text of a call.
+func encode(method string, params args) []byte {
+	text, _ := json.Marshal(args{"jsonrpc": "2.0", "id": 0, "method": method, "params": params}) //nolint:errchkjson // it has only strings, bytes, numbers and booleans
+	return text
+}
+
+// checkSize returns an error for a call that no replica would read. It may be longer than the client's own request.
+func checkSize(request []byte) error {
+	if len(request) > rpc.BodyBytesMax {
+		return fmt.Errorf("the call takes %d bytes as JSON, and a replica accepts at most %d", len(request), rpc.BodyBytesMax)
+	}
+	return nil
+}
+
 // errNotSent says that no byte of a call has left the gateway.
 var errNotSent = errors.New("it cannot be reached")
 
@@ -146,8 +160,8 @@ func quote(text string) string { return fmt.Sprintf("%.*q", quoteBytesMax, text)
 
 // call makes one call, and passes its result to use. The error is a *refusal, matches errNotSent, or leaves open what the
 // replica has done.
-func call[T any](ctx context.Context, r *replica, method string, params args, use func(*T) error) error {
-	res, err := r.post(ctx, args{"jsonrpc": "2.0", "id": 0, "method": method, "params": params})
+func call[T any](ctx context.Context, r *replica, request []byte, use func(*T) error) error {
+	res, err := r.post(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -159,55 +173,33 @@ func call[T any](ctx context.Context, r *replica, method string, params args, us
 		}
 		defer func() { <-r.large }()
 		if _, err = io.CopyN(&body, res.Body, replyBytesMax+1-smallBytesMax); err == nil {
-			return fmt.Errorf("its reply is larger than %d bytes", replyBytesMax)
+			return fmt.Errorf("%w: it is larger than %d bytes", errTooLarge, replyBytesMax)
 		}
 	}
 	if !errors.Is(err, io.EOF) {
 		return fmt.Errorf("its reply broke off: %.*s", quoteBytesMax, err.Error())
 	}
+	if !acquire(ctx, r.decoding) {
+		return errors.New("its replies take too long to decode")
+	}
+	defer func() { <-r.decoding }()
 	return decode(body.Bytes(), use)
 }
 
-var errMalformed = errors.New("its reply is not the JSON-RPC result of this route")
-
-func decode[T any](body []byte, use func(*T) error) (err error) {
-	defer func() {
-		if recover() != nil { // CometBFT's codecs use reflection, and panic on some values
-			err = errMalformed
-		}
-	}()
-	var res rpc.Response
-	if json.Unmarshal(body, &res) != nil {
-		return errMalformed
-	}
-	if res.Error != nil {
-		return &refusal{res.Error.Code, res.Error.Data}
-	}
-	result := new(T)
-	if !bytes.HasPrefix(res.Result, []byte("{")) || cmtjson.Unmarshal(res.Result, result) != nil {
-		return errMalformed
-	}
-	return use(result)
-}
-
 // callForClient is like call, but counts against callsMax and returns the result.
-func callForClient[T any](ctx context.Context, r *replica, method string, params args) (result *T, err error) {
+func callForClient[T any](ctx context.Context, r *replica, request []byte) (result *T, err error) {
 	if !acquire(ctx, r.calls) {
 		return nil, errNotSent
 	}
 	defer func() { <-r.calls }()
-	err = call(ctx, r, method, params, func(res *T) error { result = res; return nil })
+	err = call(ctx, r, request, func(res *T) error { result = res; return nil })
 	return result, err
 }
 
-func (r *replica) post(ctx context.Context, request args) (*http.Response, error) {
-	text, err := json.Marshal(request)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errNotSent, err)
-	}
+func (r *replica) post(ctx context.Context, request []byte) (*http.Response, error) {
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, r.url, bytes.NewReader(text))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, r.url, bytes.NewReader(request))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNotSent, err)
 	}

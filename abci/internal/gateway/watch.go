@@ -60,7 +60,7 @@ func (g *gateway) watch(r *replica) {
 	for wait := time.Duration(0); sleep(g.ctx, wait); {
 		ctx, cancel := context.WithTimeout(g.ctx, callTimeout)
 		var status *rpc.Status
-		err := call(ctx, r, "status", nil, func(s *rpc.Status) error { status = s; return nil })
+		err := call(ctx, r, encode("status", nil), func(s *rpc.Status) error { status = s; return nil })
 		if cancel(); g.ctx.Err() != nil {
 			return
 		}

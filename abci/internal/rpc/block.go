@@ -8,24 +8,26 @@ import (
 	ctypes "github.com/cometbft/cometbft/rpc/core/types"
 	"github.com/cometbft/cometbft/types"
 	"github.com/cometbft/cometbft/version"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/node"
 )
 
 // Block implements Backend. The block's id has the hash that the application was given, which is not the Merkle root of
 // the header. The last commit has no signatures.
-func (r *Replica) Block(_ context.Context, height int64) (*ctypes.ResultBlock, error) {
-	n, err := r.node()
-	if err != nil {
-		return nil, err
-	}
+func (r *Replica) Block(ctx context.Context, height int64) (*ctypes.ResultBlock, error) {
+	return readJournal(ctx, r, func(n *node.Node) (*ctypes.ResultBlock, error) { return findBlock(n, height) })
+}
+
+func findBlock(n *node.Node, height int64) (*ctypes.ResultBlock, error) {
 	status := n.Status()
 	if height == 0 {
 		if height = status.Height; height == 0 {
-			return nil, missing(status.Ready, errors.New("the chain has no block yet"))
+			return nil, errors.New("the chain has no block yet")
 		}
 	}
 	h, err := n.Height(height)
 	if err != nil {
-		return nil, missing(status.Ready, err)
+		return nil, err
 	}
 	req := h.Request
 	b := &types.Block{Data: types.Data{Txs: types.ToTxs(req.Txs)}, LastCommit: &types.Commit{Signatures: []types.CommitSig{}}}

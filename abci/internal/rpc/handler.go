@@ -73,75 +73,77 @@ var uriID = json.RawMessage("-1")
 type handler struct{ backend Backend }
 
 func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	status, reply := h.serve(w, r)
-	if reply == nil {
-		w.WriteHeader(http.StatusNoContent)
-		return
-	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(reply) // fails only if the client has gone
-}
-
-func (h handler) serve(w http.ResponseWriter, r *http.Request) (status int, reply any) {
 	if r.Method != http.MethodGet && r.Method != http.MethodPost {
 		w.Header().Set("Allow", "GET, POST")
-		return http.StatusMethodNotAllowed, respond(nil, nil, Errorf(codeRequest, "use GET or POST"))
+		refuse(w, http.StatusMethodNotAllowed, Errorf(codeRequest, "use GET or POST"))
+		return
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, bodyBytesMax))
-	if errors.As(err, new(*http.MaxBytesError)) {
-		return http.StatusRequestEntityTooLarge, respond(nil, nil, Errorf(codeRequest, "the request is larger than %d bytes", bodyBytesMax))
-	}
-	if err != nil {
-		return refuse(Errorf(codeRequest, "read the request: %v", err))
-	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, BodyBytesMax))
 	ctx, cancel := context.WithTimeoutCause(r.Context(), Timeout, errTimeout)
 	defer cancel()
-	if body = bytes.TrimSpace(body); len(r.URL.Path) > 1 {
+	switch body = bytes.TrimSpace(body); {
+	case errors.As(err, new(*http.MaxBytesError)):
+		refuse(w, http.StatusRequestEntityTooLarge, Errorf(codeRequest, "the request is larger than %d bytes", BodyBytesMax))
+	case err != nil:
+		refuse(w, http.StatusBadRequest, Errorf(codeRequest, "read the request: %v", err))
+	case len(r.URL.Path) > 1:
 		result, err := h.call(ctx, r.URL.Path[1:], func([]string) *params { return uriParams(r.URL.RawQuery, body) })
 		res := respond(uriID, result, err)
 		if res.Error != nil {
-			return codes[res.Error.Code].status, res
+			w.WriteHeader(codes[res.Error.Code].status)
 		}
-		return http.StatusOK, res
+		write(w, "", res)
+	default:
+		h.serveBody(ctx, w, body)
 	}
-	return h.serveBody(ctx, body)
+}
+
+// write writes a prefix and a reply. It fails only if the client has gone, which also ends the request's context.
+func write(w io.Writer, prefix string, res *Response) {
+	_, _ = io.WriteString(w, prefix)
+	_ = json.NewEncoder(w).Encode(res)
 }
 
 // refuse answers a request of which no call was made.
-func refuse(err *rpctypes.RPCError) (status int, reply any) {
-	return codes[err.Code].status, respond(nil, nil, err)
+func refuse(w http.ResponseWriter, status int, err error) {
+	w.WriteHeader(status)
+	write(w, "", respond(nil, nil, err))
 }
 
-// serveBody makes the calls of a body one after the other, so that transactions keep their order.
-func (h handler) serveBody(ctx context.Context, body []byte) (status int, reply any) {
-	if len(body) == 0 {
-		return refuse(Errorf(codeRequest, "send a JSON-RPC request, or name a route in the URI; the routes are %s", supported()))
-	}
+// serveBody makes the calls of a body one after the other, so that transactions keep their order. It writes each reply
+// before the next call, so that a client that does not read holds only one in memory.
+func (h handler) serveBody(ctx context.Context, w http.ResponseWriter, body []byte) {
 	calls, err := parseCalls(body)
 	if err != nil {
-		return refuse(err)
+		refuse(w, http.StatusBadRequest, err)
+		return
 	}
-	var replies []*Response
+	prefix, suffix := "", ""
+	if body[0] == '[' {
+		prefix, suffix = "[", "]\n"
+	}
 	for _, c := range calls {
 		result, err := h.call(ctx, c.Method, func(names []string) *params { return jsonParams(c.Params, names) })
 		if c.ID != nil { // a notification gets no reply
-			replies = append(replies, respond(c.ID, result, err))
+			write(w, prefix, respond(c.ID, result, err))
+			prefix = ","
 		}
 	}
-	switch {
-	case replies == nil:
-		return 0, nil
-	case body[0] == '[':
-		return http.StatusOK, replies
+	if prefix != "," {
+		w.WriteHeader(http.StatusNoContent)
+		return
 	}
-	return http.StatusOK, replies[0]
+	_, _ = io.WriteString(w, suffix)
 }
 
 // parseCalls parses one call or a batch. It stops at the batch's limit, because short calls take far more memory than
 // their text.
-func parseCalls(body []byte) ([]request, *rpctypes.RPCError) {
+func parseCalls(body []byte) ([]request, error) {
+	if len(body) == 0 {
+		return nil, Errorf(codeRequest, "send a JSON-RPC request, or name a route in the URI; the routes are %s", supported())
+	}
 	if !json.Valid(body) {
 		return nil, Errorf(codeParse, "the request is not valid JSON")
 	}

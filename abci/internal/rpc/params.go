@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/base64"
 	"encoding/hex"
@@ -26,20 +27,29 @@ func uriParams(query string, form []byte) *params {
 	return &params{get: values.Get, uri: true, err: err}
 }
 
-// jsonParams parses an object, or an array in the order of names.
+// namesMax bounds the names in an object of parameters, because short ones take far more memory than their text.
+const namesMax = 32
+
+// jsonParams parses an object, or an array in the order of names. The text is valid JSON, or empty.
 func jsonParams(text json.RawMessage, names []string) *params {
-	var named map[string]json.RawMessage
+	named := make(map[string]json.RawMessage)
 	p := &params{get: func(name string) string { return string(named[name]) }}
-	if len(text) == 0 || json.Unmarshal(text, &named) == nil {
-		return p
+	d := json.NewDecoder(bytes.NewReader(text))
+	first, _ := d.Token()
+	limit := map[json.Token]int{json.Delim('{'): namesMax, json.Delim('['): len(names)}[first]
+	for i := 0; i < limit && d.More(); i++ {
+		var name json.Token
+		if first == json.Delim('[') {
+			name = names[i]
+		} else {
+			name, _ = d.Token()
+		}
+		var value json.RawMessage
+		_ = d.Decode(&value)
+		named[fmt.Sprint(name)] = value
 	}
-	var list [positionsMax + 1]json.RawMessage // an array, so that a long list takes no memory
-	if json.Unmarshal(text, &list) != nil || list[len(names)] != nil {
-		p.err = fmt.Errorf("params must be an object, or an array of at most %d values %v", len(names), names)
-	}
-	named = make(map[string]json.RawMessage)
-	for i, name := range names {
-		named[name] = list[i]
+	if _, nested := first.(json.Delim); d.More() || !nested && len(text) > 0 && string(text) != "null" {
+		p.err = fmt.Errorf("params must be an object with at most %d names, or an array of at most %d values %v", namesMax, len(names), names)
 	}
 	return p
 }

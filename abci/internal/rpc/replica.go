@@ -20,18 +20,18 @@ import (
 type Replica struct {
 	current func() *node.Node
 	address string
-	queries chan struct{} // holds a token for each call of the application, also after its client has given up
+	reads   chan struct{} // holds a token for each call that reads the journal
 
 	earliest, latest atomic.Pointer[summary]
 }
 
-// queriesMax bounds the goroutines that wait for the application. Further queries wait for them.
-const queriesMax = 64
+// readsMax bounds the calls that decode a height, which may have 64 MiB of results. Further calls wait for them.
+const readsMax = 8
 
 // NewReplica returns the backend that listens at an address. current returns the replica's node, or nil while it has
 // none.
 func NewReplica(address string, current func() *node.Node) *Replica {
-	return &Replica{current: current, address: address, queries: make(chan struct{}, queriesMax)}
+	return &Replica{current: current, address: address, reads: make(chan struct{}, readsMax)}
 }
 
 func (r *Replica) node() (*node.Node, error) {
@@ -147,53 +147,52 @@ func (r *Replica) Info(ctx context.Context) (*ctypes.ResultABCIInfo, error) {
 	return &ctypes.ResultABCIInfo{Response: *res}, nil
 }
 
-// askApplication calls ask, but returns when ctx ends. A call of the application cannot be canceled.
+// askApplication calls ask, which returns when ctx ends even if the application hangs.
 func askApplication[T any](ctx context.Context, r *Replica, ask func(*node.Node) (*T, error)) (*T, error) {
 	n, err := r.node()
 	if err != nil {
 		return nil, err
 	}
-	var res *T
-	done := make(chan error, 1)
-	select {
-	case r.queries <- struct{}{}:
-		go func() {
-			defer func() { <-r.queries }()
-			var err error
-			res, err = ask(n)
-			done <- err
-		}()
-	case <-ctx.Done():
+	res, err := ask(n)
+	if err != nil && ctx.Err() != nil {
+		return nil, Errorf(CodeUnavailable, "%v", err)
 	}
-	select {
-	case err := <-done:
-		return res, classify(err)
-	case <-ctx.Done():
-	}
-	if !n.Status().Ready {
-		return nil, classify(chain.ErrNotReady)
-	}
-	return nil, Errorf(CodeUnavailable, "the application has not answered: %v", context.Cause(ctx))
+	return res, classify(err)
 }
 
-// missing keeps a replica that is recovering from denying what it has committed before.
-func missing(ready bool, err error) error {
-	if !ready {
-		return classify(chain.ErrNotReady)
+// readJournal calls read once fewer than readsMax others run.
+func readJournal[T any](ctx context.Context, r *Replica, read func(*node.Node) (*T, error)) (*T, error) {
+	select {
+	case r.reads <- struct{}{}:
+		defer func() { <-r.reads }()
+	case <-ctx.Done():
+		return nil, Errorf(CodeUnavailable, "the journal is busy with other calls: %v", context.Cause(ctx))
 	}
-	return err
-}
-
-// Tx implements Backend. The proof leads to the data_hash of the block.
-func (r *Replica) Tx(_ context.Context, hash journal.Hash, prove bool) (*ctypes.ResultTx, error) {
 	n, err := r.node()
 	if err != nil {
 		return nil, err
 	}
 	ready := n.Status().Ready
+	res, err := read(n)
+	if err == nil {
+		return res, nil
+	}
+	// A replica that recovers, or has closed its journal meanwhile, must not deny what it has committed before.
+	if now, _ := r.node(); !ready || now != n {
+		return nil, classify(chain.ErrNotReady)
+	}
+	return nil, err
+}
+
+// Tx implements Backend. The proof leads to the data_hash of the block.
+func (r *Replica) Tx(ctx context.Context, hash journal.Hash, prove bool) (*ctypes.ResultTx, error) {
+	return readJournal(ctx, r, func(n *node.Node) (*ctypes.ResultTx, error) { return findTx(n, hash, prove) })
+}
+
+func findTx(n *node.Node, hash journal.Hash, prove bool) (*ctypes.ResultTx, error) {
 	h, i, err := n.Tx(hash)
 	if err != nil {
-		return nil, missing(ready, err)
+		return nil, err
 	}
 	if !h.HasResults() {
 		return nil, fmt.Errorf("tx (%X) is in height %d, whose results this replica does not have; ask another replica", hash, h.Request.Height)

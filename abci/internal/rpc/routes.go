@@ -50,13 +50,11 @@ type AdapterStatus struct {
 
 // route is a method of JSON-RPC. bind reads the parameters, and its result is called only if all are valid.
 type route struct {
-	params []string // at most positionsMax
+	params []string // in the order of an array
 	bind   func(p *params) action
 }
 
 type action func(context.Context, Backend) (any, error)
-
-const positionsMax = 4
 
 var routes = map[string]route{
 	"broadcast_tx_async":  broadcast(Backend.BroadcastAsync),

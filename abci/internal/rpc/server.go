@@ -27,11 +27,12 @@ const (
 	// IdleTimeout is how long a client may take to begin a request, to send it, and to read the reply. The server then
 	// closes the connection.
 	IdleTimeout = 10 * time.Second
+	// BodyBytesMax bounds the body of a request. A larger one gets status 413.
+	BodyBytesMax = 1_000_000
 
-	connectionsDefault = 900       // further connections wait in the listener's backlog
-	bodyBytesMax       = 1_000_000 // a larger body gets status 413
-	headerBytesMax     = 1 << 20   // a larger header gets status 431; a URI may hold the largest transaction in hex
-	batchMax           = 10        // a longer batch is refused as a whole
+	connectionsDefault = 900     // further connections wait in the listener's backlog
+	headerBytesMax     = 1 << 20 // a larger header gets status 431; a URI may hold the largest transaction in hex
+	batchMax           = 10      // a longer batch is refused as a whole
 
 	// stopGrace is how long Close lets calls continue, and then how long it lets clients read their replies.
 	stopGrace = 2 * time.Second
@@ -72,7 +73,7 @@ func Serve(l net.Listener, b Backend, connections int, log *slog.Logger) *Server
 	log.Info("serving JSON-RPC", "address", l.Addr().String())
 	go func() {
 		defer close(s.done)
-		if err := s.http.Serve(netutil.LimitListener(l, cmp.Or(connections, connectionsDefault))); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.http.Serve(listener{netutil.LimitListener(l, cmp.Or(connections, connectionsDefault))}); !errors.Is(err, http.ErrServerClosed) {
 			log.Error("the JSON-RPC server accepts no more connections", "err", err)
 		}
 		for c := range s.unused.Range { // Shutdown would wait five seconds for them
@@ -83,6 +84,7 @@ func Serve(l net.Listener, b Backend, connections int, log *slog.Logger) *Server
 }
 
 func (s *Server) track(c net.Conn, state http.ConnState) {
+	c.(*conn).expectHeader(state != http.StateActive)
 	if state == http.StateNew {
 		s.unused.Store(c, nil)
 	} else {

@@ -9,12 +9,17 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	abci "github.com/cometbft/cometbft/abci/types"
+	cmtbytes "github.com/cometbft/cometbft/libs/bytes"
+	cmtlog "github.com/cometbft/cometbft/libs/log"
 	ctypes "github.com/cometbft/cometbft/rpc/core/types"
+	cmtserver "github.com/cometbft/cometbft/rpc/jsonrpc/server"
+	rpctypes "github.com/cometbft/cometbft/rpc/jsonrpc/types"
 	"github.com/cometbft/cometbft/types"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -67,8 +72,10 @@ var requests = []struct {
 	{"POST /", callOf("broadcast_tx_sync", `["YT1i"]`), 200, "got a=b"},
 	{"POST /", `{"id":"x","method":"abci_query"}`, 200, `{"jsonrpc":"2.0","id":"x","result"`},
 	{"POST /", `{"method":"abci_query"}`, 204, ""},
+	{"POST /", batchOf(2, `{"method":"abci_query"}`), 204, ""},
+	{"POST /", `[{"method":"abci_query"},{"id":2,"method":"abci_query"},{"method":"abci_query"}]`, 200, `[{"jsonrpc":"2.0","id":2,`},
 	{"POST /", batchOf(1, callOf("abci_query", "{}")), 200, `[{"jsonrpc"`},
-	{"POST /", batchOf(batchMax, callOf("abci_query", "{}")), 200, `}},{"jsonrpc"`},
+	{"POST /", batchOf(batchMax, callOf("abci_query", "{}")), 200, "}}\n,{"},
 	{"POST /", "[" + callOf("commit", "[1]") + "," + callOf("abci_query", "[]") + "]", 200, "||0|false"},
 	{"GET /abci_query?min_height=7", "", 200, "||0|false"},
 
@@ -87,8 +94,9 @@ var requests = []struct {
 	{"POST /", "null", 400, "a call is an object"},
 	{"POST /", `{"id":{},"method":"status"}`, 400, "a call is an object"},
 	{"POST /", batchOf(batchMax+1, callOf("abci_query", "{}")), 400, "at most 10 calls"},
-	{"POST /", strings.Repeat(" ", bodyBytesMax+1), 413, "larger than 1000000 bytes"},
+	{"POST /", strings.Repeat(" ", BodyBytesMax+1), 413, "larger than 1000000 bytes"},
 	{"POST /", callOf("abci_query", `["","",0,false,null]`), 200, "at most 4 values"},
+	{"POST /", callOf("abci_query", "{"+strings.Repeat(`"a":0,`, 32)+`"a":0}`), 200, "at most 32 names"},
 	{"POST /", callOf("abci_query", `7`), 200, "params must be an object"},
 	{"POST /", callOf("abci_query", `{"data":"xy"}`), 200, "data must be a string in hex"},
 	{"POST /", callOf("abci_query", `{"prove":1}`), 200, "prove must be true or false"},
@@ -109,7 +117,63 @@ func TestRequests(t *testing.T) {
 		handler{newEcho()}.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader(c.body)))
 		assert.Equal(t, c.status, w.Code, "%s %.100s", c.target, c.body)
 		assert.Contains(t, w.Body.String(), c.want, "%s %.100s", c.target, c.body)
+		assert.True(t, w.Code == http.StatusNoContent || json.Valid(w.Body.Bytes()), w.Body.String())
 	}
+}
+
+// CometBFT's own server gets the same arguments from a URI, and refuses the same ones.
+func TestURIsAsInCometBFT(t *testing.T) {
+	comet := http.NewServeMux()
+	cmtserver.RegisterRPCFuncs(comet, map[string]*cmtserver.RPCFunc{
+		"abci_query": cmtserver.NewRPCFunc(func(_ *rpctypes.Context, path string, data cmtbytes.HexBytes, height int64, prove bool) (*ctypes.ResultABCIQuery, error) {
+			return newEcho().Query(t.Context(), &abci.RequestQuery{Path: path, Data: data, Height: height, Prove: prove})
+		}, "path,data,height,prove"),
+	}, cmtlog.NewNopLogger())
+	for _, name := range []string{"path", "data", "height", "prove", "other"} {
+		for _, value := range []string{
+			"", `""`, `"a"`, `"6162"`, `"0x61"`, `"a+b%2B%26"`, `"\u00e9\n\""`, `"\q"`, `"%ff"`, `"a"b"`, "a", "YWJj", "'a'", "null",
+			"0x", "0x61", "0X6A6b", "0x6", "0xzz", "0", "12", `"12"`, "1.5", "1e3", "9223372036854775808", "true", "false", `"true"`, "True",
+		} {
+			uri, results := "/abci_query?"+name+"="+value, []string{}
+			for _, h := range []http.Handler{comet, handler{newEcho()}} {
+				var res Response
+				w := httptest.NewRecorder()
+				h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, uri, nil))
+				require.NoError(t, json.Unmarshal(w.Body.Bytes(), &res))
+				results = append(results, string(res.Result))
+			}
+			assert.Equal(t, results[0], results[1], uri)
+		}
+	}
+}
+
+// counting counts the queries that reach it.
+type counting struct {
+	echo
+
+	queries *atomic.Int64
+}
+
+func (c counting) Query(context.Context, *abci.RequestQuery) (*ctypes.ResultABCIQuery, error) {
+	c.queries.Add(1)
+	return &ctypes.ResultABCIQuery{Response: abci.ResponseQuery{Value: make([]byte, 64<<10)}}, nil
+}
+
+// A client that does not read makes the server hold one reply, and not those of its whole batch. Once it has gone, the
+// other calls are not made.
+func TestBatchWaitsForItsReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, backend, body := rpctest.Listen(), counting{newEcho(), new(atomic.Int64)}, batchOf(batchMax, callOf("abci_query", "{}"))
+		defer Serve(l, backend, 0, slog.New(slog.DiscardHandler)).Close()
+		conn, err := l.Dial(t.Context(), "", "")
+		require.NoError(t, err)
+		_, err = fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+		require.NoError(t, err)
+		synctest.Wait()
+		require.NoError(t, conn.Close())
+		synctest.Wait()
+		require.EqualValues(t, 1, backend.queries.Load())
+	})
 }
 
 // Whatever the request is, the reply is JSON or empty.
@@ -193,6 +257,25 @@ func TestHeaderLimit(t *testing.T) {
 		require.Contains(t, p.send("/broadcast_tx_sync?tx=0x"+strings.Repeat("61", 255<<10), ""), "got aaa")
 		require.Contains(t, p.send("/broadcast_tx_sync?tx=0x"+strings.Repeat("61", headerBytesMax), ""), "431")
 		time.Sleep(time.Second) // net/http lingers before it closes such a connection
+	})
+}
+
+// Short header lines take many times their size in memory. The limit is for each header, and not for bodies.
+func TestHeaderLines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := http.Client{Transport: &http.Transport{DialContext: servePipes(t, 1).Dial}}
+		defer client.CloseIdleConnections()
+		for _, lines := range []int{4000, 4000, 4000, 10_000} {
+			req, err := http.NewRequest(http.MethodPost, "http://pipe/", strings.NewReader(callOf("abci_query", strings.Repeat("\n", 20_000)+"{}")))
+			require.NoError(t, err)
+			req.Header["A"] = make([]string, lines)
+			res, err := client.Do(req)
+			if err == nil {
+				_, _ = io.Copy(io.Discard, res.Body)
+				require.NoError(t, res.Body.Close())
+			}
+			require.Equal(t, lines < headerLinesMax, err == nil && res.StatusCode == http.StatusOK, "%d lines: %v", lines, err)
+		}
 	})
 }
 
