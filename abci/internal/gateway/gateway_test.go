@@ -34,6 +34,7 @@ type mockCluster struct {
 	t       *testing.T
 	mocks   []*mock
 	members atomic.Pointer[message.Members]
+	steps   atomic.Int64
 	cutOff  atomic.Bool // the engine's addresses do not answer
 
 	mu    sync.Mutex // guards chain and the behavior of each mock
@@ -58,7 +59,6 @@ type mock struct {
 	c        *mockCluster
 	listener *rpctest.Listener
 	server   *rpc.Server
-	calls    atomic.Int64
 	offered  atomic.Int64
 	height   atomic.Int64
 	is       behavior
@@ -103,7 +103,14 @@ func (c *mockCluster) setPowers(powers ...uint64) {
 	c.members.Store(members)
 }
 
-func (c *mockCluster) Members() *message.Members { return c.members.Load() }
+// step ends the tests if the gateway spins. Virtual time would stand still then, so that no timeout could.
+func (c *mockCluster) step() {
+	if c.steps.Add(1) == 100_000 {
+		go func() { panic("the gateway spins") }() // the HTTP server would recover a panic of this goroutine
+	}
+}
+
+func (c *mockCluster) Members() *message.Members { c.step(); return c.members.Load() }
 
 func (c *mockCluster) Epochs(context.Context) ([]message.EpochCert, error) {
 	if c.cutOff.Load() {
@@ -168,10 +175,7 @@ func (m *mock) wait(ctx context.Context) (behavior, []string) {
 	m.c.mu.Lock()
 	b := m.is
 	m.c.mu.Unlock()
-	// Virtual time stands still while a gateway asks without a pause, so no timeout would end that.
-	if m.calls.Add(1) == 5000 {
-		go panic("the gateway keeps calling a replica")
-	}
+	m.c.step()
 	sleep(ctx, b.delay)
 	m.c.mu.Lock()
 	defer m.c.mu.Unlock()
