@@ -66,7 +66,7 @@ var routes = map[string]route{
 	}},
 	"abci_info": plain(Backend.Info),
 	"status":    plain(Backend.Status),
-	"health":    plain(func(b Backend, ctx context.Context) (struct{}, error) { return struct{}{}, b.Health(ctx) }), //nolint:revive // the order of a method expression
+	"health":    plain(func(b Backend, ctx context.Context) (struct{}, error) { return struct{}{}, b.Health(ctx) }),
 	"tx": {[]string{"hash", "prove"}, func(p *params) action {
 		hash, prove := p.bytes("hash", asBase64), p.flag("prove")
 		p.check("hash", len(hash) == sha256.Size, "32 bytes: in a URI as 0x and hex digits, and in JSON as base64")
