@@ -111,7 +111,7 @@ func receiver(d *ast.FuncDecl) *ast.Ident {
 }
 
 func TestExported(t *testing.T) {
-	for _, f := range goFiles(t) {
+	for _, f := range productFiles(t) {
 		if isPublic(f) {
 			report(t, checkExported(f))
 		}

@@ -42,7 +42,7 @@ func checkSize(f *file) map[string]int {
 
 func TestSize(t *testing.T) {
 	large := make(map[string]int)
-	for _, f := range goFiles(t) {
+	for _, f := range productFiles(t) {
 		if f.source() {
 			for what, lines := range checkSize(f) {
 				large[what] = lines

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -22,6 +23,8 @@ import (
 const (
 	module = "github.com/twothirds-bft/twothirds"
 	root   = "../.."
+	// adapter is the directory of the only nested module that users import.
+	adapter = "abci"
 )
 
 // file is one tracked file. Names of folders and files are relative to the root and have slashes.
@@ -76,6 +79,12 @@ func tree(t *testing.T) []*file {
 // goFiles returns the tracked Go files of the root module.
 func goFiles(t *testing.T) []*file {
 	t.Helper()
+	return slices.DeleteFunc(productFiles(t), func(f *file) bool { return inside(f.dir(), adapter) })
+}
+
+// productFiles returns the Go files of the root module and of the ABCI adapter.
+func productFiles(t *testing.T) []*file {
+	t.Helper()
 	var found []*file
 	for _, f := range tree(t) {
 		if f.ast != nil {
@@ -119,7 +128,7 @@ var load = sync.OnceValues(func() ([]*file, error) {
 func nestedModules(names []string) []string {
 	var dirs []string
 	for _, name := range names {
-		if path.Base(name) == "go.mod" && name != "go.mod" {
+		if path.Base(name) == "go.mod" && name != "go.mod" && path.Dir(name) != adapter {
 			dirs = append(dirs, path.Dir(name)+"/")
 		}
 	}

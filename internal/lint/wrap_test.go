@@ -79,7 +79,7 @@ func fill(list []*ast.Comment, width int) (out []string) {
 }
 
 func TestWrap(t *testing.T) {
-	for _, f := range goFiles(t) {
+	for _, f := range productFiles(t) {
 		if f.generated {
 			continue
 		}
