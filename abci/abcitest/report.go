@@ -102,7 +102,7 @@ func (r *replica) blameRestore(err error) *solo.ProgramError {
 	if r.app.restored != nil {
 		w = wordings[solo.Restored]
 	}
-	if d, ok := errors.AsType[*chain.DiscardError](err); ok { // its advice is for operators
+	if d, ok := errors.AsType[*chain.UnfaithfulError](err); ok {
 		return &solo.ProgramError{Methods: w.Methods, What: fmt.Sprintf("%s of height %d", w.Summary, r.app.height), Detail: d.Problem, Advice: w.Advice}
 	}
 	return r.blame(err, w.Advice)

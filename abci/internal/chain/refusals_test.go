@@ -117,6 +117,16 @@ func TestInvalidAnswersAboutProposals(t *testing.T) {
 	says(t, err, "status UNKNOWN; it must return ACCEPT or REJECT")
 }
 
+// If the engine were told to discard the state, it would choose the same snapshot at every start.
+func TestSnapshotThatDoesNotRestoreIsBlamed(t *testing.T) {
+	snapshot := newRig(t).open().heights("a", "b", "c", "d").snapshot()
+	r := newRig(t).open()
+	r.app.hashes[3] = []byte("left over")
+	err := r.restore(snapshot)
+	says(t, err, "does not reach the state of the snapshot: the application reports height 3 and app hash")
+	require.NotErrorIs(t, err, pbft.ErrDiscardState)
+}
+
 func TestRefusedSnapshots(t *testing.T) {
 	snapshot := newRig(t).open().heights("a", "b", "c", "d").snapshot()
 	for want, txs := range map[string][]string{

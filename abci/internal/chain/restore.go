@@ -11,6 +11,15 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 )
 
+// UnfaithfulError says that an empty application has restored a snapshot to another state. Deleting its data again would
+// not help, so the engine sets the snapshot aside (spec R7).
+type UnfaithfulError struct{ Problem string }
+
+// Error implements error.
+func (e *UnfaithfulError) Error() string {
+	return "an empty application does not reach the state of the snapshot: " + e.Problem
+}
+
 // Restore implements pbft.Snapshotter. ABCI cannot replace an existing state, so the application must be empty or at one
 // of the heights in the snapshot, unless the journal has all those heights already.
 func (m Snapshotting) Restore(r io.Reader) error {
@@ -24,7 +33,11 @@ func (m Snapshotting) Restore(r io.Reader) error {
 			return err
 		}
 		if info.LastBlockHeight == 0 || !m.journalCovers(int64(snapshot.Height)) {
-			if err := m.rebuild(r, snapshot, info); err != nil {
+			err := m.rebuild(r, snapshot, info)
+			if d, ok := errors.AsType[*DiscardError](err); ok && info.LastBlockHeight == 0 {
+				return &UnfaithfulError{d.Problem}
+			}
+			if err != nil {
 				return err
 			}
 		}
