@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	abci "github.com/cometbft/cometbft/abci/types"
 
@@ -60,18 +61,24 @@ const heightFormat = 1
 
 // Encode returns the format, the position, and then each other field after its length. Numbers are unsigned varints.
 func (h *Height) Encode() ([]byte, error) {
-	request, err1 := h.Request.Marshal()
-	response, err2 := h.Response.Marshal()
-	if err := errors.Join(err1, err2); err != nil {
-		return nil, fmt.Errorf("encode height %d: %w", h.Request.Height, err)
-	}
-	b := append(make([]byte, 0, len(request)+len(response)+256), heightFormat)
+	messages := []sizedMessage{h.Request, h.Response}
+	sizes := []int{h.Request.Size(), h.Response.Size()}
+	b := append(make([]byte, 0, sizes[0]+sizes[1]+256), heightFormat)
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(h.At.Seq)), uint64(h.At.Op))
-	for _, field := range [][]byte{h.LastHash, h.LastAppHash, h.ValidatorsHash, h.ResultsHash, request, response} {
+	for _, field := range [][]byte{h.LastHash, h.LastAppHash, h.ValidatorsHash, h.ResultsHash} {
 		b = AppendField(b, field)
+	}
+	for i, size := range sizes { // in place, because the response is most of what a replica allocates
+		b = slices.Grow(binary.AppendUvarint(b, uint64(size)), size)
+		b = b[:len(b)+size]
+		if _, err := messages[i].MarshalToSizedBuffer(b[len(b)-size:]); err != nil {
+			return nil, fmt.Errorf("encode height %d: %w", h.Request.Height, err)
+		}
 	}
 	return b, nil
 }
+
+type sizedMessage interface{ MarshalToSizedBuffer([]byte) (int, error) }
 
 var errMalformed = errors.New("a stored height is malformed or was written by a later release")
 
