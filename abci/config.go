@@ -28,8 +28,8 @@ type Config struct {
 	// RPCConnections bounds the connections to RPC. The default is 900.
 	RPCConnections int
 
-	// SnapshotInterval says that the application makes a snapshot at each height that is a multiple of it. It must be equal
-	// on all replicas. Log compaction and state transfer need it.
+	// SnapshotInterval says that the application makes a snapshot at each height that is a multiple of it. It must be
+	// equal on all replicas. Log compaction and state transfer need it.
 	SnapshotInterval int64
 	// EmptyInterval is the time after which an idle chain gets an empty height. The default is one second. If it is
 	// negative, only the first height is proposed without transactions.

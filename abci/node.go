@@ -11,8 +11,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
-// Node is a running replica of an ABCI application. It is safe for concurrent use. Its methods fail once the replica has
-// stopped, also for the restart after a state transfer.
+// Node is a running replica of an ABCI application. It is safe for concurrent use. Its methods fail once the replica
+// has stopped, also for the restart after a state transfer.
 type Node struct {
 	node    *node.Node
 	replica *pbft.Replica

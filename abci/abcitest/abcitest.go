@@ -6,7 +6,8 @@
 //
 // The application runs in this process, behind the adapter that package abci uses. Correct validators propose
 // transactions that have passed CheckTx and PrepareProposal. Byzantine validators skip both, repeat transactions and
-// alter their bytes; reports call that an unprepared proposal. Time advances in steps of up to an hour. The test fails if:
+// alter their bytes; reports call that an unprepared proposal. Time advances in steps of up to an hour. The test fails
+// if:
 //
 //   - A method panics or returns an error, or a response is one that would stop a replica.
 //   - Replicas differ in a verdict of ProcessProposal, an app hash, the code, data or gas of a result, the validators or
@@ -68,9 +69,9 @@ type config struct {
 	interval int64
 }
 
-// Genesis lets edit change the genesis of each instance, for example to set AppState. The genesis has CometBFT's default
-// parameters and the validators of the simulated cluster, which must stay. edit is called concurrently, and must make
-// the same change every time.
+// Genesis lets edit change the genesis of each instance, for example to set AppState. The genesis has CometBFT's
+// default parameters and the validators of the simulated cluster, which must stay. edit is called concurrently, and
+// must make the same change every time.
 func Genesis(edit func(*types.GenesisDoc)) Option { return func(c *config) { c.genesis = edit } }
 
 // SnapshotInterval says that the application makes a snapshot at every height that is a multiple of heights. Choose a
@@ -78,7 +79,8 @@ func Genesis(edit func(*types.GenesisDoc)) Option { return func(c *config) { c.g
 // again.
 func SnapshotInterval(heights int64) Option { return func(c *config) { c.interval = heights } }
 
-// snapshotInterval returns the adapter's interval. With one that is never reached, its snapshots consist of all heights.
+// snapshotInterval returns the adapter's interval. With one that is never reached, its snapshots consist of all
+// heights.
 func (c *config) snapshotInterval() int64 {
 	if c.interval == 0 {
 		return math.MaxInt64

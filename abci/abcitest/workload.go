@@ -17,8 +17,8 @@ const (
 	// then those with their lengths, and then the last one. That has no length, so the proposal stays well-formed when
 	// the adversary inserts or cuts bytes.
 	opUnprepared = 'U'
-	// opWait is followed by a duration, by which all members' clocks advance. A workload has no state, so it cannot draw
-	// increasing readings itself.
+	// opWait is followed by a duration, by which all members' clocks advance. A workload has no state, so it cannot
+	// draw increasing readings itself.
 	opWait = "wait "
 )
 

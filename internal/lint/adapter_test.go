@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The rule: the ABCI adapter uses only the engine's public API, although its import path would let it use more. It does not
-// import the parts of CometBFT that bring in a whole node.
+// The rule: the ABCI adapter uses only the engine's public API, although its import path would let it use more. It does
+// not import the parts of CometBFT that bring in a whole node.
 
 var wholeNode = []string{"github.com/cometbft/cometbft/rpc/core", "github.com/cometbft/cometbft/node"}
 

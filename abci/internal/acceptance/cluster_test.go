@@ -64,7 +64,8 @@ func newCluster(t *testing.T, engine settings, command func(*cluster, int) *exec
 	c := &cluster{
 		t: t, command: command, members: []int{0, 1, 2, 3}, last: map[int]*process{}, mayExit: map[int]bool{},
 		links: freeAddresses(t, n), admin: freeAddresses(t, n), rpc: freeAddresses(t, n),
-		// A request fails if the server closes its connection as idle at the same moment, so the client closes it first.
+		// A request fails if the server closes its connection as idle at the same moment, so the client closes it
+		// first.
 		web: &http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: 2 * writers, IdleConnTimeout: rpc.IdleTimeout / 10}},
 	}
 	t.Cleanup(c.web.CloseIdleConnections)
@@ -260,8 +261,8 @@ func (c *cluster) awaitPowers(want map[int]int) {
 	})
 }
 
-// awaitCompaction waits until some replicas have compacted all blocks that exist now, and a few more. It calls
-// grow while they have not.
+// awaitCompaction waits until some replicas have compacted all blocks that exist now, and a few more. It calls grow
+// while they have not.
 func (c *cluster) awaitCompaction(grow func(), ids ...int) {
 	c.t.Helper()
 	var beyond uint64

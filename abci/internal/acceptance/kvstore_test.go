@@ -102,8 +102,8 @@ func (c *cluster) killCycle(l *load, f fault, random *rand.Rand) {
 	c.t.Logf("killed %s %v; all acknowledge transactions after %.1f s", f.name, victims, time.Since(began).Seconds())
 }
 
-// replace replaces a validator by a spare. The operator adds and removes observers, and the application moves the power.
-// It returns the number of transactions that it has sent.
+// replace replaces a validator by a spare. The operator adds and removes observers, and the application moves the
+// power. It returns the number of transactions that it has sent.
 func (c *cluster) replace(l *load, old, spare int) (txs int) {
 	powers := map[int]int{0: 1, 1: 1, 2: 1, 3: 1, spare: 0}
 	c.reconfigure(func(list []message.Member) []message.Member {
@@ -171,8 +171,8 @@ func (c *cluster) reconfigure(edit func([]message.Member) []message.Member) {
 // replaying is what a replica logs if its journal is ahead of its application.
 const replaying = "replaying heights to the application"
 
-// One replica, and then all of them, die at each point around Commit. Where the height is executed again, they die there
-// a second time.
+// One replica, and then all of them, die at each point around Commit. Where the height is executed again, they die
+// there a second time.
 func TestKVStoreCrashesAroundCommit(t *testing.T) {
 	t.Parallel()
 	for _, what := range []crash{{At: afterFinalize, Times: 2}, {At: beforeCommit, Times: 2}, {At: afterCommit, Times: 1}} {

@@ -110,8 +110,8 @@ func (l *load) awaitWrites(more int) {
 	l.c.await("transactions are acknowledged", func() bool { now, _ := l.acknowledged(); return now >= before+more })
 }
 
-// verify ends the load. It checks that every member has every acknowledged key, and that all agree on the other keys, on
-// the height and on its hashes. It returns the applications' common state, and the number of keys that were written.
+// verify ends the load. It checks that every member has every acknowledged key, and that all agree on the other keys,
+// on the height and on its hashes. It returns the applications' common state, and the number of keys that were written.
 func (l *load) verify() (state abci.ResponseInfo, written int) {
 	c := l.c
 	c.t.Helper()

@@ -1,9 +1,9 @@
 // Package chain turns the engine's ordered operations into the heights of an ABCI application.
 //
 // Validators submit proposals as operations. Each replica executes one by calling ProcessProposal, and if the
-// application accepts it, FinalizeBlock and Commit (execute.go). The replicated state is a pure function of those heights
-// (state.go). A journal lets the replica recover the application after a crash (recover.go), and a snapshot consists of
-// the application's own snapshot and the heights after it (snapshot.go).
+// application accepts it, FinalizeBlock and Commit (execute.go). The replicated state is a pure function of those
+// heights (state.go). A journal lets the replica recover the application after a crash (recover.go), and a snapshot
+// consists of the application's own snapshot and the heights after it (snapshot.go).
 //
 // The package starts no goroutine.
 package chain
@@ -46,8 +46,8 @@ type Config struct {
 	Stopped <-chan struct{}
 }
 
-// Machine is the pbft.Application that drives an ABCI application. View, Prepare, Query and Info are safe for concurrent
-// use, also with the engine's calls.
+// Machine is the pbft.Application that drives an ABCI application. View, Prepare, Query and Info are safe for
+// concurrent use, also with the engine's calls.
 type Machine struct {
 	cfg  Config
 	view atomic.Pointer[View]

@@ -22,8 +22,8 @@ const TxsMax = 1 << 14
 
 // Proposal is what a validator wants to become the next height.
 type Proposal struct {
-	// Only, unless it is 0, is the only height that the proposal may become. Validators set it in the empty proposals of
-	// an idle chain, so that they make one height together.
+	// Only, unless it is 0, is the only height that the proposal may become. Validators set it in the empty proposals
+	// of an idle chain, so that they make one height together.
 	Only int64
 	Txs  [][]byte
 }

@@ -205,8 +205,8 @@ func (m *Machine) recall(h *journal.Height) (accepted bool, err error) {
 	return true, nil
 }
 
-// checkRecalled refuses a journal whose next height came from a block that has now been executed without it. The journal
-// then belongs to another log, such as that of the cluster from whose backup this one was restored.
+// checkRecalled refuses a journal whose next height came from a block that has now been executed without it. The
+// journal then belongs to another log, such as that of the cluster from whose backup this one was restored.
 func (m *Machine) checkRecalled(seq message.Seq) error {
 	next := m.state.nextHeight(m.cfg.Genesis)
 	if _, last := m.cfg.Journal.Range(); next > last {

@@ -11,8 +11,8 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 )
 
-// UnfaithfulError says that an empty application has restored a snapshot to another state. Deleting its data again would
-// not help, so the engine sets the snapshot aside (spec R7).
+// UnfaithfulError says that an empty application has restored a snapshot to another state. Deleting its data again
+// would not help, so the engine sets the snapshot aside (spec R7).
 type UnfaithfulError struct{ Problem string }
 
 // Error implements error.
@@ -20,8 +20,8 @@ func (e *UnfaithfulError) Error() string {
 	return "an empty application does not reach the state of the snapshot: " + e.Problem
 }
 
-// Restore implements pbft.Snapshotter. ABCI cannot replace an existing state, so the application must be empty or at one
-// of the heights in the snapshot, unless the journal has all those heights already.
+// Restore implements pbft.Snapshotter. ABCI cannot replace an existing state, so the application must be empty or at
+// one of the heights in the snapshot, unless the journal has all those heights already.
 func (m Snapshotting) Restore(r io.Reader) error {
 	return m.locked(func() error {
 		info, err := m.cfg.App.Info()
@@ -50,8 +50,8 @@ func (m Snapshotting) Restore(r io.Reader) error {
 }
 
 // journalCovers reports whether the journal has the heights from base to that of the state, and can recall any later
-// ones. The snapshot is then like a state that the journal has saved itself, and catchUp does the rest. This happens if a
-// replica crashes while it executes a backup, because each start restores the backup's snapshot again (spec K7).
+// ones. The snapshot is then like a state that the journal has saved itself, and catchUp does the rest. This happens if
+// a replica crashes while it executes a backup, because each start restores the backup's snapshot again (spec K7).
 func (m *Machine) journalCovers(base int64) bool {
 	first, last := m.cfg.Journal.Range()
 	h, err := m.cfg.Journal.Height(m.state.Height)
@@ -66,8 +66,8 @@ func (m *Machine) journalCovers(base int64) bool {
 	return err == nil && next.At.Seq > m.seq
 }
 
-// rebuild replaces the journal by the heights in a snapshot, and brings the application to the last of them. The journal
-// counts as empty until a state is saved.
+// rebuild replaces the journal by the heights in a snapshot, and brings the application to the last of them. The
+// journal counts as empty until a state is saved.
 func (m *Machine) rebuild(r io.Reader, snapshot *abci.Snapshot, info *abci.ResponseInfo) error {
 	base := int64(snapshot.Height)
 	if at := info.LastBlockHeight; at != 0 && (at < base || at > m.state.Height) {
@@ -121,8 +121,8 @@ func readHeight(r io.Reader, height int64) (*journal.Height, error) {
 	return h, err
 }
 
-// restoreApplication brings an empty application to the height of its snapshot, or initializes it if there is none.
-// For any other application it skips the chunks.
+// restoreApplication brings an empty application to the height of its snapshot, or initializes it if there is none. For
+// any other application it skips the chunks.
 func (m *Machine) restoreApplication(r io.Reader, snapshot *abci.Snapshot, info *abci.ResponseInfo) error {
 	empty := info.LastBlockHeight == 0
 	if snapshot.Height == 0 {

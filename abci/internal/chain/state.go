@@ -149,9 +149,9 @@ func (s *State) after(h *journal.Height) (State, error) {
 // powerDelay is the least time between two changes of members that change only powers.
 const powerDelay = time.Minute
 
-// followValidators decides when the members follow the validators. Each change of members begins an epoch, and a cluster
-// can have only a few thousand of them, while every delegation in a staking application changes a power. So the members
-// follow a change of keys at once, but a change of powers only once it amounts to 1% and powerDelay has passed.
+// followValidators decides when the members follow the validators. Each change of members begins an epoch, and a
+// cluster can have only a few thousand of them, while every delegation in a staking application changes a power. So the
+// members follow a change of keys at once, but a change of powers only once it amounts to 1% and powerDelay has passed.
 func (s *State) followValidators() {
 	if s.Current == s.Voters {
 		return

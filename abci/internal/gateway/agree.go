@@ -43,7 +43,8 @@ func (s ids) power(members *message.Members) (sum uint64) {
 // weak reports whether the set has the power of f+1, and so includes a correct replica.
 func (s ids) weak(members *message.Members) bool { return s.power(members) >= members.Quorums().Weak() }
 
-// votes has the replicas that have given each answer. A replica may vote for several: all that a correct one says is true.
+// votes has the replicas that have given each answer. A replica may vote for several: all that a correct one says is
+// true.
 type votes[K comparable] map[K]ids
 
 func (v votes[K]) add(answer K, id message.ReplicaID) ids {

@@ -23,15 +23,16 @@ import (
 // first has not been sent the transaction, or says that it has not taken it. A Byzantine validator gains nothing by
 // saying so falsely, because it can propose a transaction twice anyway.
 //
-// A validator that takes a transaction and never proposes it makes that one call end with an unknown outcome. The client
-// decides whether to send the transaction again, and it then goes to another validator, at the latest after a rotation.
+// A validator that takes a transaction and never proposes it makes that one call end with an unknown outcome. The
+// client decides whether to send the transaction again, and it then goes to another validator, at the latest after a
+// rotation.
 const (
 	// knockTimeout is how long a validator has to show that it answers before another one is preferred.
 	knockTimeout = 500 * time.Millisecond
 	// suspension is how long a validator that has lost a transaction gets others only as a last resort.
 	suspension = time.Minute
-	// rotation is how long a transaction has the same first choice, whose mempool recognizes a duplicate. After that the
-	// choice moves on, so that a validator cannot censor a transaction permanently.
+	// rotation is how long a transaction has the same first choice, whose mempool recognizes a duplicate. After that
+	// the choice moves on, so that a validator cannot censor a transaction permanently.
 	rotation = 30 * time.Second
 )
 
@@ -40,8 +41,8 @@ func (g *gateway) BroadcastAsync(ctx context.Context, tx types.Tx) (*ctypes.Resu
 	return g.BroadcastSync(ctx, tx)
 }
 
-// BroadcastSync implements rpc.Backend. Code 0 is the word of one validator, and the log says so. Any other code is that
-// of f+1.
+// BroadcastSync implements rpc.Backend. Code 0 is the word of one validator, and the log says so. Any other code is
+// that of f+1.
 func (g *gateway) BroadcastSync(ctx context.Context, tx types.Tx) (*ctypes.ResultBroadcastTx, error) {
 	_, check, err := g.forward(ctx, tx)
 	return check, err
@@ -150,8 +151,8 @@ func (g *gateway) candidates(tx types.Tx) []*replica {
 			suspended[r.id], penalty[r] = true, 1
 		}
 	}
-	// Anyone can have a correct validator suspended, with a transaction that turns invalid in its mempool. That must not
-	// drive all transactions to a Byzantine one.
+	// Anyone can have a correct validator suspended, with a transaction that turns invalid in its mempool. That must
+	// not drive all transactions to a Byzantine one.
 	if suspended.weak(members) {
 		maps.DeleteFunc(penalty, func(r *replica, _ int) bool { return suspended[r.id] })
 	}
@@ -160,7 +161,8 @@ func (g *gateway) candidates(tx types.Tx) []*replica {
 }
 
 // reachable yields each candidate that has just answered a call, because a transaction that is sent to a silent one
-// cannot be sent elsewhere. Slow candidates get a second chance, unless a correct one is among those that have answered.
+// cannot be sent elsewhere. Slow candidates get a second chance, unless a correct one is among those that have
+// answered.
 func (g *gateway) reachable(ctx context.Context, candidates []*replica, problems reports) iter.Seq[*replica] {
 	return func(yield func(*replica) bool) {
 		answered := make(ids)
@@ -187,7 +189,8 @@ func (g *gateway) reachable(ctx context.Context, candidates []*replica, problems
 	}
 }
 
-// knock waits until a replica runs and has reached the floor, so that its CheckTx sees the client's earlier transactions.
+// knock waits until a replica runs and has reached the floor, so that its CheckTx sees the client's earlier
+// transactions.
 func (g *gateway) knock(ctx context.Context, r *replica, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

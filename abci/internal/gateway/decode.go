@@ -11,8 +11,8 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
 )
 
-// A reply that exceeds one of these limits is not decoded. CometBFT's decoder keeps a copy of the text for each level of
-// nesting, and some of its types can contain each other, so that 4 MiB could otherwise take tens of gigabytes.
+// A reply that exceeds one of these limits is not decoded. CometBFT's decoder keeps a copy of the text for each level
+// of nesting, and some of its types can contain each other, so that 4 MiB could otherwise take tens of gigabytes.
 const (
 	depthMax  = 10      // the attributes of an event are at depth 7
 	valuesMax = 1 << 17 // a value of two bytes may take hundreds

@@ -1,6 +1,6 @@
 // Package gateway serves the routes of package rpc from the JSON-RPC addresses of all replicas, so that a client need
-// not trust any one of them. It passes on an answer once replicas with the voting power of f+1 have given it (agree.go),
-// and sends each transaction to one validator (broadcast.go).
+// not trust any one of them. It passes on an answer once replicas with the voting power of f+1 have given it
+// (agree.go), and sends each transaction to one validator (broadcast.go).
 //
 // The voting powers are those of the engine's members, which the gateway follows from genesis.toml through verified
 // certificates. The answers are not signed, so the gateway trusts that each URL leads to its member: it trusts the
@@ -92,10 +92,11 @@ type gateway struct {
 	cluster  cluster
 	log      *slog.Logger
 
-	// unsure says why the members may still be those of an old genesis, whose keys and machines may have been given away.
-	// It is nil once the cluster has answered.
+	// unsure says why the members may still be those of an old genesis, whose keys and machines may have been given
+	// away. It is nil once the cluster has answered.
 	unsure atomic.Pointer[error]
-	// floor is a height that a correct replica has committed. Replicas below it do not vote, so a client reads its writes.
+	// floor is a height that a correct replica has committed. Replicas below it do not vote, so a client reads its
+	// writes.
 	floor atomic.Int64
 
 	ctx     context.Context // ends when the gateway closes

@@ -94,8 +94,8 @@ func parseURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// newHTTPClient returns a client that uses no proxy and follows no redirect, with which a replica could borrow another's
-// answer or aim the gateway at any address. It drops an idle connection before the server does.
+// newHTTPClient returns a client that uses no proxy and follows no redirect, with which a replica could borrow
+// another's answer or aim the gateway at any address. It drops an idle connection before the server does.
 func newHTTPClient() *http.Client {
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -158,8 +158,8 @@ func (e *refusal) Error() string { return quote(e.text) }
 
 func quote(text string) string { return fmt.Sprintf("%.*q", quoteBytesMax, text) }
 
-// call makes one call, and passes its result to use. The error is a *refusal, matches errNotSent, or leaves open what the
-// replica has done.
+// call makes one call, and passes its result to use. The error is a *refusal, matches errNotSent, or leaves open what
+// the replica has done.
 func call[T any](ctx context.Context, r *replica, request []byte, use func(*T) error) error {
 	res, err := r.post(ctx, request)
 	if err != nil {

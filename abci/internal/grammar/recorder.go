@@ -1,7 +1,7 @@
 // Package grammar checks the calls that an ABCI application receives. It is for tests.
 //
-// The calls must follow the grammar in CometBFT's spec/abci/abci++_comet_expected_behavior.md, and keep these promises of
-// the adapter:
+// The calls must follow the grammar in CometBFT's spec/abci/abci++_comet_expected_behavior.md, and keep these promises
+// of the adapter:
 //
 //   - Heights are consecutive and their times increase. Only the first height has an empty last commit.
 //   - An accepted proposal is finalized next, unchanged. FinalizeBlock comes without ProcessProposal only in recovery,

@@ -83,8 +83,8 @@ func (p *Pool) board(f *flight, txs [][]byte) {
 	}
 }
 
-// postpone moves transactions to the end of the queue. If PrepareProposal keeps omitting as many as a height holds, they
-// would otherwise block all others.
+// postpone moves transactions to the end of the queue. If PrepareProposal keeps omitting as many as a height holds,
+// they would otherwise block all others.
 func (p *Pool) postpone(hashes map[journal.Hash]bool) {
 	front := slices.DeleteFunc(slices.Clone(p.queue), func(t *Tx) bool { return hashes[t.Hash] })
 	p.queue = append(front, slices.DeleteFunc(p.queue, func(t *Tx) bool { return !hashes[t.Hash] })...)

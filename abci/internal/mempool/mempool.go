@@ -24,12 +24,13 @@ type Config struct {
 	TxsMax      int // the default is 5000
 	BytesMax    int // the default is 64 MiB
 	SkipRecheck bool
-	// Hold returns why nothing may be proposed now, or nil. ErrNotValidator empties the mempool. Hold must not block, and
-	// must be safe for concurrent use.
+	// Hold returns why nothing may be proposed now, or nil. ErrNotValidator empties the mempool. Hold must not block,
+	// and must be safe for concurrent use.
 	Hold func() error
 }
 
-// checkBatchMax bounds the transactions that wait for CheckTx. A Commit waits for at most one such batch and one recheck.
+// checkBatchMax bounds the transactions that wait for CheckTx. A Commit waits for at most one such batch and one
+// recheck.
 const checkBatchMax = 256
 
 // Pool is a mempool. It is safe for concurrent use.
@@ -236,8 +237,8 @@ func (p *Pool) compact() {
 	p.queue = slices.DeleteFunc(p.queue, func(t *Tx) bool { return !p.has(t) || t.invalid != nil })
 }
 
-// refresh rechecks the transactions after a Commit. Several heights may share one recheck. Nothing else
-// may cause one: against a check state that no Commit has reset, each transaction would look like its own replay.
+// refresh rechecks the transactions after a Commit. Several heights may share one recheck. Nothing else may cause one:
+// against a check state that no Commit has reset, each transaction would look like its own replay.
 func (p *Pool) refresh() {
 	if !p.stale {
 		return

@@ -43,8 +43,8 @@ func TestArrivalWakesTheProposer(t *testing.T) {
 	})
 }
 
-// A recheck refuses a transaction that is in a proposal. Its sender must not hear that it was dropped while the proposal
-// may still execute it.
+// A recheck refuses a transaction that is in a proposal. Its sender must not hear that it was dropped while the
+// proposal may still execute it.
 func TestInvalidInFlight(t *testing.T) {
 	for _, verdict := range []chain.Verdict{chain.Accepted, chain.Rejected} {
 		run(t, Config{}, func(r *rig) {

@@ -31,7 +31,8 @@ type Config struct {
 	Genesis *chain.Genesis
 	Cluster message.Genesis
 	Key     crypto.Signer
-	// Reconfigure submits a change of members that a quorum has signed, as client.Client.Reconfigure does without force.
+	// Reconfigure submits a change of members that a quorum has signed, as client.Client.Reconfigure does without
+	// force.
 	Reconfigure func(ctx context.Context, r *pbft.Replica, change *message.Change) error
 
 	SnapshotInterval int64         // see chain.Config

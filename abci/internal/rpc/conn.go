@@ -8,8 +8,8 @@ import (
 )
 
 // headerLinesMax bounds the lines of a header, because net/http bounds only its bytes, and a short line takes about 20
-// times its size in memory. A longer header gets status 400. The limit leaves room for the 4 KiB of a body that net/http
-// may read together with the header.
+// times its size in memory. A longer header gets status 400. The limit leaves room for the 4 KiB of a body that
+// net/http may read together with the header.
 const headerLinesMax = 8192
 
 var errHeaderLines = errors.New("the header has too many lines")

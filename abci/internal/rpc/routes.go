@@ -29,8 +29,9 @@ type Backend interface {
 	Height() int64
 }
 
-// MinHeight is a named parameter of every route, which CometBFT does not have. A server that has not reached this height
-// answers with CodeUnavailable. It lets a gateway exclude stale answers, whatever height the application reports.
+// MinHeight is a named parameter of every route, which CometBFT does not have. A server that has not reached this
+// height answers with CodeUnavailable. It lets a gateway exclude stale answers, whatever height the application
+// reports.
 const MinHeight = "min_height"
 
 // Status is CometBFT's result of the route status, with one more object.

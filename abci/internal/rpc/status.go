@@ -30,8 +30,8 @@ func NewStatus(moniker, address string, key message.PublicKey) *Status {
 	}
 }
 
-// Status implements Backend. As in CometBFT, the app hashes are those in the blocks' headers, so each describes the state
-// before its block.
+// Status implements Backend. As in CometBFT, the app hashes are those in the blocks' headers, so each describes the
+// state before its block.
 func (r *Replica) Status(context.Context) (*Status, error) {
 	n, err := r.node()
 	if err != nil {
@@ -65,8 +65,8 @@ type summary struct {
 	time          time.Time
 }
 
-// summarize returns the zero summary if the journal lacks the height. It keeps its last result in cache, because clients
-// poll the status and a height may be large.
+// summarize returns the zero summary if the journal lacks the height. It keeps its last result in cache, because
+// clients poll the status and a height may be large.
 func summarize(n *node.Node, height int64, cache *atomic.Pointer[summary]) summary {
 	if s := cache.Load(); s != nil && s.height == height {
 		return *s

@@ -23,8 +23,8 @@ const opBytesMax = 255 << 10
 // Net is the directory of a cluster.
 type Net string
 
-// Write creates a cluster in a directory that does not exist. Unless engine says otherwise, a proposal may be as large as
-// the engine allows, and the log is not compacted.
+// Write creates a cluster in a directory that does not exist. Unless engine says otherwise, a proposal may be as large
+// as the engine allows, and the log is not compacted.
 func Write(dir string, engine twothirds.Testnet) (Net, error) {
 	if err := writeEngine(dir, engine); err != nil {
 		return "", err
@@ -60,8 +60,8 @@ func writeEngine(dir string, engine twothirds.Testnet) error {
 	return engine.Write(dir)
 }
 
-// Genesis returns a CometBFT genesis with the default parameters, whose validators are a cluster's founders. Its time is
-// the start of 1970.
+// Genesis returns a CometBFT genesis with the default parameters, whose validators are a cluster's founders. Its time
+// is the start of 1970.
 func Genesis(cluster message.Genesis) *types.GenesisDoc {
 	name := cmp.Or(cluster.Name, "twothirds")
 	doc := &types.GenesisDoc{
