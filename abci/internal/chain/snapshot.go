@@ -76,7 +76,7 @@ func (m *Machine) writeHeight(w io.Writer, height int64) error {
 	if err != nil {
 		return err
 	}
-	b, err := h.Canonical().Encode()
+	b, err := h.Canonical().AppendTo(nil)
 	if err != nil {
 		return err
 	}

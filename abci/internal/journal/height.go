@@ -59,16 +59,16 @@ func (h *Height) Canonical() *Height {
 // heightFormat is the first byte of an encoded Height.
 const heightFormat = 1
 
-// Encode returns the format, the position, and then each other field after its length. Numbers are unsigned varints.
-func (h *Height) Encode() ([]byte, error) {
+// AppendTo appends the format, the position, and then each other field after its length. Numbers are unsigned varints.
+func (h *Height) AppendTo(b []byte) ([]byte, error) {
 	messages := []sizedMessage{h.Request, h.Response}
 	sizes := []int{h.Request.Size(), h.Response.Size()}
-	b := append(make([]byte, 0, sizes[0]+sizes[1]+256), heightFormat)
+	b = append(slices.Grow(b, sizes[0]+sizes[1]+256), heightFormat)
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(h.At.Seq)), uint64(h.At.Op))
 	for _, field := range [][]byte{h.LastHash, h.LastAppHash, h.ValidatorsHash, h.ResultsHash} {
 		b = AppendField(b, field)
 	}
-	for i, size := range sizes { // in place, because the response is most of what a replica allocates
+	for i, size := range sizes {
 		b = slices.Grow(binary.AppendUvarint(b, uint64(size)), size)
 		b = b[:len(b)+size]
 		if _, err := messages[i].MarshalToSizedBuffer(b[len(b)-size:]); err != nil {
@@ -82,7 +82,7 @@ type sizedMessage interface{ MarshalToSizedBuffer([]byte) (int, error) }
 
 var errMalformed = errors.New("a stored height is malformed or was written by a later release")
 
-// DecodeHeight is the inverse of Encode. The result aliases b.
+// DecodeHeight is the inverse of AppendTo. The result aliases b.
 func DecodeHeight(b []byte) (*Height, error) {
 	if len(b) == 0 || b[0] != heightFormat {
 		return nil, errMalformed

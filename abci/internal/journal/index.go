@@ -18,6 +18,7 @@ var ErrNoTx = errors.New("not found")
 type txIndex struct {
 	mu           sync.RWMutex
 	newer, older map[txKey]txPlace
+	last         uint32 // the number of the newest transaction
 }
 
 // txKey is the first half of a hash.
@@ -25,7 +26,8 @@ type txKey [16]byte
 
 type txPlace struct {
 	height int64
-	index  int32
+	number uint32 // counts the indexed transactions, and may wrap around
+	index  uint16 // a height has at most 16,384 transactions
 	failed bool
 }
 
@@ -33,6 +35,7 @@ type txPlace struct {
 func (x *txIndex) load(j *Journal) error {
 	first, height := j.Range()
 	x.older = make(map[txKey]txPlace)
+	number := x.last
 	for ; height >= max(first, 1) && len(x.older) < TxsIndexed; height-- {
 		h, err := j.Height(height)
 		if err != nil {
@@ -40,15 +43,16 @@ func (x *txIndex) load(j *Journal) error {
 		}
 		for i, hash := range slices.Backward(h.TxHashes) {
 			if later, ok := x.older[txKey(hash[:])]; h.HasResults() && (!ok || later.failed && h.Response.TxResults[i].IsOK()) {
-				x.older[txKey(hash[:])] = placeOf(h, i)
+				x.older[txKey(hash[:])] = placeOf(h, i, number)
 			}
+			number--
 		}
 	}
 	return nil
 }
 
-func placeOf(h *Height, i int) txPlace {
-	return txPlace{h.Request.Height, int32(i), h.Response.TxResults[i].IsErr()}
+func placeOf(h *Height, i int, number uint32) txPlace {
+	return txPlace{h.Request.Height, number, uint16(i), h.Response.TxResults[i].IsErr()}
 }
 
 // add indexes the next height. If a transaction is executed again, a failure does not replace a success.
@@ -65,7 +69,8 @@ func (x *txIndex) add(h *Height) {
 		x.newer = make(map[txKey]txPlace)
 	}
 	for i, hash := range h.TxHashes {
-		place := placeOf(h, i)
+		x.last++
+		place := placeOf(h, i, x.last)
 		if place.failed {
 			if earlier, ok := x.find(hash); ok && !earlier.failed {
 				continue
@@ -86,6 +91,17 @@ func (x *txIndex) clear() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.newer, x.older = nil, nil
+}
+
+// recentTxs is the size of CometBFT's cache of transactions.
+const recentTxs = 10_000
+
+// Succeeded reports whether a transaction is among the last 10,000, and had the code 0.
+func (j *Journal) Succeeded(hash Hash) bool {
+	j.txs.mu.RLock()
+	defer j.txs.mu.RUnlock()
+	place, ok := j.txs.find(hash)
+	return ok && !place.failed && j.txs.last-place.number < recentTxs
 }
 
 // Tx returns the height that contains a transaction, and the transaction's index in it. It finds none above the height

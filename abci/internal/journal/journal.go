@@ -19,7 +19,11 @@ import (
 // ErrNoHeight says that the journal does not have a height.
 var ErrNoHeight = errors.New("height is not available")
 
-const stateSlot = 1
+const (
+	stateSlot = 1
+	// bufferMax bounds the memory that is kept from one height to the next.
+	bufferMax = 4 << 20
+)
 
 // Journal is an open journal. It is safe for concurrent use.
 type Journal struct {
@@ -27,6 +31,7 @@ type Journal struct {
 	txs   txIndex
 
 	writing sync.Mutex   // a log has one writer at a time
+	buffer  []byte       // for encoding a height; guarded by writing
 	mu      sync.RWMutex // guards logs, which Reset replaces
 	logs    Logs
 }
@@ -92,23 +97,26 @@ func (j *Journal) Range() (first, last int64) {
 
 // Append adds the next height. It is durable after Sync or SaveState.
 func (j *Journal) Append(h *Height) error {
-	b, err := h.Encode()
-	if err == nil && len(b) > storage.EntryBytesMax { // recovery needs no results, so they must not stop the replica
-		lean, r := *h, h.Response
-		lean.Response = &abci.ResponseFinalizeBlock{AppHash: r.AppHash, ValidatorUpdates: r.ValidatorUpdates, ConsensusParamUpdates: r.ConsensusParamUpdates}
-		h = &lean
-		b, err = h.Encode()
-	}
-	if err != nil {
-		return err
-	}
-	err = j.write(func(l Logs) error {
-		return l.Heights.Write([]storage.Record{{Index: uint64(h.Request.Height), Data: b}})
-	})
-	if err == nil {
+	return j.write(func(l Logs) error {
+		b, err := h.AppendTo(j.buffer[:0])
+		if err == nil && len(b) > storage.EntryBytesMax { // recovery needs no results, so they must not stop the replica
+			lean, r := *h, h.Response
+			lean.Response = &abci.ResponseFinalizeBlock{AppHash: r.AppHash, ValidatorUpdates: r.ValidatorUpdates, ConsensusParamUpdates: r.ConsensusParamUpdates}
+			h = &lean
+			b, err = h.AppendTo(b[:0])
+		}
+		if err != nil {
+			return err
+		}
+		if cap(b) <= bufferMax {
+			j.buffer = b
+		}
+		if err := l.Heights.Write([]storage.Record{{Index: uint64(h.Request.Height), Data: b}}); err != nil {
+			return err
+		}
 		j.txs.add(h)
-	}
-	return err
+		return nil
+	})
 }
 
 // Sync makes the heights durable.

@@ -72,7 +72,7 @@ const storedHeight = "01" + "ac02" + "02" + "01a1" + "01a2" + "01a3" + "01a4" +
 
 func TestHeightFormat(t *testing.T) {
 	want := heightOf(7, "a", "!b")
-	b, err := want.Encode()
+	b, err := want.AppendTo(nil)
 	require.NoError(t, err)
 	require.Equal(t, storedHeight, hex.EncodeToString(b))
 	got, err := journal.DecodeHeight(b)
@@ -97,11 +97,11 @@ func FuzzDecodeHeight(f *testing.F) {
 		if err != nil {
 			return
 		}
-		b, err = h.Encode()
+		b, err = h.AppendTo(nil)
 		require.NoError(t, err)
 		h, err = journal.DecodeHeight(b)
 		require.NoError(t, err)
-		again, err := h.Encode()
+		again, err := h.AppendTo(nil)
 		require.NoError(t, err)
 		require.Equal(t, b, again)
 	})
@@ -225,6 +225,19 @@ func TestTxIndex(t *testing.T) {
 	similar[31]++
 	_, _, err := j.Tx(similar, 3)
 	require.ErrorIs(t, err, journal.ErrNoTx)
+}
+
+func TestSucceededCoversTheLastTenThousand(t *testing.T) {
+	store := new(journal.Memory)
+	j := open(t, store, heightOf(1, "too old", "oldest"), heightOf(2, make([]string, 9997)...), heightOf(3, "!failed", "newest"))
+	for range 2 {
+		for tx, want := range map[string]bool{"too old": false, "oldest": true, "failed": false, "newest": true, "unknown": false} {
+			require.Equal(t, want, j.Succeeded(sha256.Sum256([]byte(tx))), tx)
+		}
+		j = reopen(t, j, store)
+	}
+	require.NoError(t, j.Append(heightOf(4, "next")))
+	require.False(t, j.Succeeded(sha256.Sum256([]byte("oldest"))))
 }
 
 func TestTxIndexIsBounded(t *testing.T) {

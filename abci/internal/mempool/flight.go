@@ -1,6 +1,7 @@
 package mempool
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"time"
@@ -31,7 +32,7 @@ func (p *Pool) take(limit int) (txs []*Tx) {
 	v := p.view()
 	room, gas := v.MaxTxBytes, v.Params.Block.MaxGas
 	for _, t := range p.queue {
-		if !p.has(t) {
+		if t.left {
 			continue
 		}
 		if err := errors.Join(fits(t.bytes, v), checkGas(t.check, v.Params.Block.MaxGas)); err != nil { // a limit has fallen
@@ -52,6 +53,10 @@ func (p *Pool) take(limit int) (txs []*Tx) {
 // PrepareProposal has left one out. If the proposal has transactions that the mempool lacks, a missing one counts as
 // rewritten, unless it may have been cut off for lack of space. All others are offered again.
 func (p *Pool) board(f *flight, txs [][]byte) {
+	if len(txs) > 0 && slices.EqualFunc(f.offered, txs, func(t *Tx, tx []byte) bool { return bytes.Equal(t.bytes, tx) }) {
+		f.included = f.offered // the usual case needs no hashes
+		return
+	}
 	hashes, room := journal.HashAll(txs), p.view().MaxTxBytes
 	offered, seen, foreign := make(map[journal.Hash]bool, len(f.offered)), make(map[journal.Hash]bool, len(txs)), make(map[int]bool)
 	for _, t := range f.offered {

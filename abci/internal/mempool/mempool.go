@@ -27,6 +27,8 @@ type Config struct {
 	// Hold returns why nothing may be proposed now, or nil. ErrNotValidator empties the mempool. Hold must not block,
 	// and must be safe for concurrent use.
 	Hold func() error
+	// Succeeded reports whether a transaction was recently executed with success, which makes it a duplicate.
+	Succeeded func(journal.Hash) bool
 }
 
 // checkBatchMax bounds the transactions that wait for CheckTx. A Commit waits for at most one such batch and one
@@ -52,9 +54,8 @@ type Pool struct {
 	bytes     int
 	stale     bool      // a height was committed since the last refresh
 	committed time.Time // when the last height was
-	recent    recent
-	flying    bool  // a proposal is being prepared or ordered
-	doomed    []*Tx // have become invalid while flying was set
+	flying    bool      // a proposal is being prepared or ordered
+	doomed    []*Tx     // have become invalid while flying was set
 }
 
 // New returns an empty mempool. It works once Run is called.
@@ -182,7 +183,7 @@ func bytesOf(txs []*Tx) [][]byte {
 }
 
 func (p *Pool) reserve(t *Tx) error {
-	if p.byHash[t.Hash] != nil || p.recent.has(t.Hash) {
+	if p.byHash[t.Hash] != nil || p.cfg.Succeeded != nil && p.cfg.Succeeded(t.Hash) {
 		return ErrDuplicate
 	}
 	if len(p.byHash) >= p.cfg.TxsMax || p.bytes+len(t.bytes) > p.cfg.BytesMax {
@@ -194,16 +195,15 @@ func (p *Pool) reserve(t *Tx) error {
 }
 
 func (p *Pool) release(t *Tx) {
+	t.left = true
 	delete(p.byHash, t.Hash)
 	p.bytes -= len(t.bytes)
 	p.size.Add(-1)
 }
 
-func (p *Pool) has(t *Tx) bool { return p.byHash[t.Hash] == t }
-
 // finish removes a transaction, unless it has left already, and tells its sender why.
 func (p *Pool) finish(t *Tx, executed *Executed, err error) {
-	if p.has(t) {
+	if !t.left {
 		p.release(t)
 		t.executed, t.err = executed, err
 		close(t.done)
@@ -234,7 +234,7 @@ func (p *Pool) dropAll(why error) {
 }
 
 func (p *Pool) compact() {
-	p.queue = slices.DeleteFunc(p.queue, func(t *Tx) bool { return !p.has(t) || t.invalid != nil })
+	p.queue = slices.DeleteFunc(p.queue, func(t *Tx) bool { return t.left || t.invalid != nil })
 }
 
 // refresh rechecks the transactions after a Commit. Several heights may share one recheck. Nothing else may cause one:
@@ -266,12 +266,8 @@ func (p *Pool) AroundCommit(h *journal.Height, commit func() error) error {
 	}
 	p.stale, p.committed = true, time.Now()
 	for i, hash := range h.TxHashes {
-		result := h.Response.TxResults[i]
-		if result.IsOK() {
-			p.recent.add(hash)
-		}
 		if t := p.byHash[hash]; t != nil {
-			p.finish(t, &Executed{h.Request.Height, i, result}, nil)
+			p.finish(t, &Executed{h.Request.Height, i, h.Response.TxResults[i]}, nil)
 		}
 	}
 	return nil

@@ -269,29 +269,17 @@ func TestRefusedByCheckTx(t *testing.T) {
 }
 
 func TestDuplicates(t *testing.T) {
-	run(t, Config{}, func(r *rig) {
+	succeeded := func(hash journal.Hash) bool { return hash == journal.HashAll(raw("earlier"))[0] }
+	run(t, Config{Succeeded: succeeded}, func(r *rig) {
 		first := r.add("a", "fail")
 		require.ErrorIs(t, r.checkErr("a"), ErrDuplicate)
 		r.commit("other", "a", "fail")
 		executed, err := r.wait(first[0])
 		require.NoError(t, err)
 		require.Equal(t, &Executed{2, 1, &abci.ExecTxResult{Data: []byte("a")}}, executed)
-		require.ErrorIs(t, r.checkErr("a"), ErrDuplicate)
-		require.ErrorIs(t, r.checkErr("other"), ErrDuplicate)
+		require.ErrorIs(t, r.checkErr("earlier"), ErrDuplicate)
 		require.NoError(t, r.checkErr("fail"), "a failed transaction may succeed later")
 	})
-}
-
-func TestRecentForgetsTheOldest(t *testing.T) {
-	var r recent
-	hash := func(i int) journal.Hash { return journal.Hash{byte(i), byte(i >> 8)} }
-	for i := range 2*recentMax + 5 {
-		r.add(hash(i))
-		r.add(hash(i))
-	}
-	require.Len(t, r.set, recentMax)
-	require.False(t, r.has(hash(recentMax+4)))
-	require.True(t, r.has(hash(recentMax+5)))
 }
 
 // Two heights share one recheck, which comes before the next CheckTx. A later height is rechecked before a proposal.

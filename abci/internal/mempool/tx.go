@@ -46,6 +46,7 @@ type Tx struct {
 	err        error
 	invalid    error // why the transaction has to be dropped once no proposal is in flight
 	rejections int
+	left       bool // it is no longer in the mempool
 }
 
 // Checked waits for CheckTx and returns its response. The transaction is in the mempool if the code is 0.

@@ -79,7 +79,7 @@ func Open(cfg Config) (*Node, error) {
 	if cfg.App.External() {
 		n.program = fmt.Sprintf("ABCI application %.100q, app version %d", info.Version, info.AppVersion)
 	}
-	cfg.Mempool.Hold = n.hold
+	cfg.Mempool.Hold, cfg.Mempool.Succeeded = n.hold, n.journal.Succeeded
 	n.pool = mempool.New(cfg.Mempool, cfg.App, func() *chain.View { return n.machine.View() })
 	n.ctx, n.stop = context.WithCancelCause(context.Background())
 	n.machine, err = chain.Open(chain.Config{
