@@ -117,6 +117,12 @@ func (o *options) args(name, dir string) []string {
 
 // alone measures one system in this process and writes the result.
 func alone(ctx context.Context, o *options, w io.Writer) error {
+	dir, err := os.MkdirTemp(o.dir, "alone-*")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	o.dir = dir
 	all, _ := systems()
 	s, err := all[o.alone](ctx, o)
 	if err != nil {

@@ -25,8 +25,8 @@ const (
 	kvAll      = kvPair + "," + kvGossip + "," + kvEager
 )
 
-// kvDefaults are the defaults of --kvstore.
-var kvDefaults = []string{"--systems=" + kvAll, "--warm=1s", "--for=3s"}
+// kvDefaults are the defaults of --kvstore. A run must span several of CometBFT's largest blocks, which take a second each.
+var kvDefaults = []string{"--systems=" + kvAll, "--warm=3s", "--for=6s"}
 
 // kvLoads are the loads of --kvstore, written as for --loads. Gossip only costs CometBFT throughput, so the heavy loads
 // leave it out. CometBFT has no lasting primary, so it makes no difference which of its nodes is silent.
@@ -35,8 +35,10 @@ var kvLoads = []string{
 	"64x16/systems=" + kvPair + "," + kvGossip,
 	"64x64/systems=" + kvPair,
 	"64x256/systems=" + kvPair,
+	"64x512/systems=" + kvNoGossip,
 	"64x64/fault=silent/systems=" + kvPair,
 	"64x256/fault=silent/systems=" + kvPair,
+	"64x512/fault=silent/systems=" + kvNoGossip,
 	"64x64/fault=silent-primary/systems=" + adapter.Name,
 }
 
