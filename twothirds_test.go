@@ -186,6 +186,7 @@ func TestReadNode(t *testing.T) {
 	require.NoError(t, err)
 	want := &twothirds.Node{
 		Self: 2, Key: key, Genesis: genesis, Members: members, Listen: members[key.Public()], Dir: dir, LogDir: filepath.Join(dir, "log"),
+		KeepBytes: 1 << 30,
 	}
 	file := filepath.Join(dir, "node.toml")
 	node, err := twothirds.ReadNode(file)
@@ -195,7 +196,7 @@ func TestReadNode(t *testing.T) {
 	// Without self, the key decides which replica this is. The log need not exist.
 	text := "genesis = '../genesis.toml'\nkey = 'key.pem'\nlog = 'data'\nlisten = '127.0.0.1:7002'\nadmin = '127.0.0.1:7702'\n"
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-	want.Listen, want.Admin, want.LogDir = "127.0.0.1:7002", "127.0.0.1:7702", filepath.Join(dir, "data")
+	want.Listen, want.Admin, want.LogDir, want.KeepBytes = "127.0.0.1:7002", "127.0.0.1:7702", filepath.Join(dir, "data"), 0
 	node, err = twothirds.ReadNode(file)
 	require.NoError(t, err)
 	require.Equal(t, want, node)
