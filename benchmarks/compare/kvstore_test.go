@@ -55,7 +55,7 @@ func TestSummary(t *testing.T) {
 	var out bytes.Buffer
 	summary(&out, results)
 	text := strings.Join(strings.Fields(out.String()), " ")
-	require.Contains(t, text, "transactions/s 3001 (3000 to 3002) twothirds 64x256 3101 (3100 to 3102) cometbft-nogossip 64x256 0.97x")
+	require.Contains(t, text, "transactions/s 3001 (3000 to 3002) twothirds 64x256 4001 (4000 to 4002) cometbft-nogossip 64x512 0.75x")
 	require.Contains(t, text, "ms 10.00 (10.00 to 10.00) twothirds 4x16 7.00 (7.00 to 7.00) cometbft-eager 4x16 1.43x")
-	require.Contains(t, text, "silent 5001 (5000 to 5002) twothirds 64x256 silent 5101 (5100 to 5102) cometbft-nogossip 64x256 silent 0.98x")
+	require.Contains(t, text, "silent 6001 (6000 to 6002) twothirds 64x256 silent 7001 (7000 to 7002) cometbft-nogossip 64x512 silent 0.86x")
 }

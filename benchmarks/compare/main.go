@@ -81,7 +81,7 @@ func parse(args []string) (*options, error) {
 	f := flag.NewFlagSet("compare", flag.ContinueOnError)
 	_, names := systems()
 	asked := f.String("systems", "twothirds,cometbft,cometbft-nogossip,etcd", "comma-separated systems to measure, out of "+strings.Join(names, ", "))
-	f.BoolVar(&o.kvstore, "kvstore", false, "run only the comparison of CometBFT's kvstore on twothirds and on CometBFT; it has its own systems and loads, with --warm 1s and --for 3s")
+	f.BoolVar(&o.kvstore, "kvstore", false, "run only the comparison of CometBFT's kvstore on twothirds and on CometBFT; it has its own systems and loads, with --warm 3s and --for 6s")
 	f.IntVar(&o.replicas, "replicas", 4, "number of replicas of each system")
 	f.IntVar(&o.rounds, "rounds", 3, "number of rounds; each round measures every system once")
 	f.StringVar(&o.fault, "fault", "", `"silent" stops one backup before the load, and "silent-primary" the primary; "stopped-primary" and "stopped-backup" pause a replica for a third of --for and need --regions`)
