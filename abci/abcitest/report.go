@@ -65,7 +65,7 @@ var replayed = solo.Wording{
 	Advice: "A replica that recovers calls only FinalizeBlock and Commit, so they must not depend on anything that ProcessProposal has left behind.",
 }
 
-// What to do about a method that has failed.
+// The advice that a report gives when a method has failed.
 const (
 	executeAdvice = "This stops every replica. A Byzantine validator can propose any bytes without calling CheckTx or PrepareProposal. " +
 		"Have ProcessProposal reject such a proposal, or have FinalizeBlock give the transaction a code other than 0 and skip it."

@@ -118,7 +118,7 @@ func (r *replica) update(f func(*replicaState)) {
 	f(&r.last)
 }
 
-// acquire waits for room for a token, and reports whether it has put one there.
+// acquire takes a slot of a semaphore. It reports false if ctx ends first.
 func acquire(ctx context.Context, tokens chan<- struct{}) bool {
 	select {
 	case tokens <- struct{}{}:

@@ -134,8 +134,8 @@ func (p *Pool) Close() {
 // Abandon takes the place of Close if the application hangs. All outcomes become unknown.
 func (p *Pool) Abandon(why error) { p.end(fmt.Errorf("%w: %w", ErrUnknown, why)) }
 
-// admit calls CheckTx for new transactions, and keeps those that pass. It takes their room first, because a successful
-// CheckTx changes the application's check state, such as a sequence number.
+// admit calls CheckTx for new transactions, and keeps those that pass. It reserves their capacity first, because a
+// successful CheckTx changes the application's check state, such as a sequence number.
 func (p *Pool) admit(batch []*Tx) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
