@@ -124,6 +124,10 @@ score-full: ## add the missing pairs of strategy and seeded bug to docs/score.js
 	-$(SCORE) --cpu 2s >/dev/null
 	$(SCORE) --bugs none --cpu 40s --worlds 100000 --doc docs/score.md >/dev/null
 
+.PHONY: mutate
+mutate: ## remove each condition of a safety rule, and check that a test notices; ARGS="-match Core.adopt -v"
+	go run ./internal/bug/mutate $(ARGS)
+
 .PHONY: figures
 figures: ## print the speed of the simulator and the figures of docs/score.json
 	go run ./cmd/twothirds score figures

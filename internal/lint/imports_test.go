@@ -253,6 +253,8 @@ var edges = []edge{
 	{"cmd/twothirds", "internal/loopback", "demo runs a cluster of processes"},
 	{"cmd/twothirds", module, "a gateway is a client like any other"},
 	{"cmd/twothirds", "benchmarks/report", "report"},
+	{"internal/bug/mutate", "adversary", "the catalogue of attacks"},
+	{"internal/bug/mutate", "internal/lint", "the rules that a function cites"},
 	{"internal/crash", engine, "its load comes from real clients"},
 	{"internal/crash", "examples", "the replicas run the key-value store"},
 	{"internal/crash", "internal/setup", "the files and status pages of a cluster"},
@@ -331,6 +333,7 @@ var protocolRooms = []string{
 var otherRooms = []string{
 	"metrics", "internal/measure",
 	"internal/release",
+	"internal/bug/mutate",
 	"admin", "internal/adminserver", "internal/statuspage", "pbft/internal/health",
 	"internal/logstore/audit",
 	"internal/version",

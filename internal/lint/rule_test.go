@@ -35,13 +35,13 @@ func ruleText(spec, rule string) string {
 
 // citers returns f with those of its declarations that cite a rule, or nothing.
 func citers(f *file, rule string) string {
-	if place(f) == "" || !slices.Contains(cited(string(f.src)), rule) {
+	if place(f) == "" || !slices.Contains(Cited(string(f.src)), rule) {
 		return ""
 	}
 	var places []string
 	if f.ast != nil {
 		for _, d := range f.ast.Decls {
-			if name := declared(d); name != "" && slices.Contains(cited(source(f, d)), rule) {
+			if name := declared(d); name != "" && slices.Contains(Cited(source(f, d)), rule) {
 				places = append(places, name)
 			}
 		}

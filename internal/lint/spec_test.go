@@ -3,7 +3,6 @@ package lint
 import (
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -19,13 +18,7 @@ const (
 	roadmapPath = "docs/roadmap.md"
 )
 
-var (
-	definition = regexp.MustCompile(`(?m)^- \*\*([A-Z][0-9]+)\*\*`)
-	citation   = regexp.MustCompile(`\bspec ((?:[A-Z][0-9]+)(?:(?:,|-| and| to|, and) ?[A-Z][0-9]+)*)`)
-	ruleOrDash = regexp.MustCompile(`[A-Z][0-9]+|-|to`)
-	// commentBreak joins a citation that runs over the end of a comment's line.
-	commentBreak = regexp.MustCompile(`\s*\n\s*(?://|#|>)?\s*`)
-)
+var definition = regexp.MustCompile(`(?m)^- \*\*([A-Z][0-9]+)\*\*`)
 
 // defined returns the numbers of the rules that a text defines, in order.
 func defined(text string) (rules []string) {
@@ -50,41 +43,6 @@ func specification(t *testing.T) (rules, planned []string) {
 	return rules, planned
 }
 
-// cited returns the rules that a text cites, with those inside ranges like T1-T5.
-func cited(text string) []string {
-	var rules []string
-	text = commentBreak.ReplaceAllString(text, " ")
-	for _, m := range citation.FindAllStringSubmatch(text, -1) {
-		ranged := false
-		for _, part := range ruleOrDash.FindAllString(m[1], -1) {
-			switch {
-			case part == "-" || part == "to":
-				ranged = true
-			case ranged:
-				rules = append(rules, between(rules[len(rules)-1], part)...)
-				ranged = false
-			default:
-				rules = append(rules, part)
-			}
-		}
-	}
-	return rules
-}
-
-// between returns the rules after from, up to and with to: T2 to T5 behind T1.
-func between(from, to string) []string {
-	first, _ := strconv.Atoi(from[1:])
-	last, _ := strconv.Atoi(to[1:])
-	if from[0] != to[0] || last-first > 50 {
-		return []string{to}
-	}
-	var rules []string
-	for i := first + 1; i <= last; i++ {
-		rules = append(rules, to[:1]+strconv.Itoa(i))
-	}
-	return rules
-}
-
 // place returns where a citation in f counts: in code, in a test, or nowhere.
 func place(f *file) string {
 	switch {
@@ -102,7 +60,7 @@ func TestSpecIsCited(t *testing.T) {
 	rules, _ := specification(t)
 	seen := make(map[string]bool)
 	for _, f := range tree(t) {
-		for _, rule := range cited(string(f.src)) {
+		for _, rule := range Cited(string(f.src)) {
 			seen[rule+" "+place(f)] = true
 		}
 	}
@@ -128,7 +86,7 @@ func TestSpecCitesOnlyRules(t *testing.T) {
 		if place(f) == "" {
 			continue
 		}
-		for _, rule := range cited(string(f.src)) {
+		for _, rule := range Cited(string(f.src)) {
 			if !known[rule] {
 				t.Errorf("%s cites spec %s, which neither %s nor %s defines", f.path, rule, specPath, roadmapPath)
 			}
@@ -146,7 +104,7 @@ func TestSpecNotices(t *testing.T) {
 		"so the\n\t// door is shut (spec\n\t// D1,\n// D2)": {"D1", "D2"},
 		"the inspec N3, special N3, N3, spec":               nil,
 	} {
-		require.Equal(t, want, cited(text), text)
+		require.Equal(t, want, Cited(text), text)
 	}
 	require.Equal(t, "code", place(plant(t, "pbft/a.go", "package pbft")))
 	require.Equal(t, "test", place(plant(t, "pbft/a_test.go", "package pbft")))

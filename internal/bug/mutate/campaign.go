@@ -1,0 +1,185 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/bug/mutate/removed"
+)
+
+// A profile describes a run of one check without any mutation.
+type profile struct {
+	CPU     time.Duration
+	Changed []int // in order, the conditions that had another value than their constant at least once
+}
+
+// A result says what is known about one mutation.
+type result struct {
+	FoundBy string   `json:",omitempty"` // the key of the check that failed
+	Source  string   `json:",omitempty"` // the digest of the source with which it failed
+	Passed  []string `json:",omitempty"` // the keys of the checks that missed the mutation
+}
+
+// state is what a campaign saves, so that the next one continues from there.
+type state struct {
+	Source   string             // the digest of the source that Profiles describes
+	Profiles map[string]profile // by the key of the check
+	Results  map[string]*result // by the name of the mutation
+}
+
+// A campaign runs checks on mutations.
+type campaign struct {
+	root   string
+	dir    string        // holds the programs and the state
+	budget time.Duration // the processor time for the checks of one mutation
+	checks []*check
+	state  state
+}
+
+// start builds the suites with all mutations, loads the saved state, and profiles the checks that it lacks.
+func (c *campaign) start(ctx context.Context, all []*mutation, suites []*suite) error {
+	if len(all) > removed.Limit {
+		return fmt.Errorf("%d conditions are more than the switch has numbers for; raise removed.Limit", len(all))
+	}
+	if err := os.MkdirAll(c.dir, 0o750); err != nil {
+		return err
+	}
+	c.state = state{Profiles: map[string]profile{}, Results: map[string]*result{}}
+	saved, err := os.ReadFile(c.statePath())
+	if err == nil {
+		err = json.Unmarshal(saved, &c.state)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read %s: %w; remove the file to begin again", c.statePath(), err)
+	}
+	texts := instrument(all)
+	if source := digest(slices.Sorted(maps.Values(texts))); source != c.state.Source {
+		c.state.Source = source
+		clear(c.state.Profiles)
+	}
+	if err := build(ctx, c.root, c.dir, texts, suites); err != nil {
+		return err
+	}
+	for _, s := range suites {
+		for _, k := range s.checks {
+			if err := c.profile(ctx, k); err != nil {
+				return err
+			}
+			c.checks = append(c.checks, k)
+		}
+	}
+	return c.save()
+}
+
+func (c *campaign) statePath() string { return filepath.Join(c.dir, "state.json") }
+
+func (c *campaign) save() error { return writeJSON(c.statePath(), c.state) }
+
+// profile fills in the profile of a check, which must pass without a mutation.
+func (c *campaign) profile(ctx context.Context, k *check) error {
+	var known bool
+	if k.profile, known = c.state.Profiles[k.key()]; known {
+		return nil
+	}
+	path := filepath.Join(c.dir, "record")
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		return err
+	}
+	o, err := execute(ctx, c.root, []*check{k}, maxWait, removed.Record+"="+path)
+	if err != nil {
+		return err
+	}
+	if o.failed {
+		return fmt.Errorf("%s %s fails without any mutation; fix that first:\n%s", k.suite.pkg, k.name, o.output)
+	}
+	record, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	for field := range strings.FieldsSeq(string(record)) {
+		n, err := strconv.Atoi(field)
+		if err != nil {
+			return fmt.Errorf("read %s: %w", path, err)
+		}
+		k.Changed = append(k.Changed, n)
+	}
+	slices.Sort(k.Changed)
+	k.CPU = o.cpu
+	c.state.Profiles[k.key()] = k.profile
+	return nil
+}
+
+// relevant returns the checks whose course a mutation can change: first the tests of its package, then the other tests,
+// then the simulator, and in each group the cheapest first.
+func (c *campaign) relevant(m *mutation) (list []*check) {
+	for _, k := range c.checks {
+		if _, changed := slices.BinarySearch(k.Changed, m.number); changed {
+			list = append(list, k)
+		}
+	}
+	stage := func(k *check) string { return fmt.Sprint(k.suite.simulator, k.suite.pkg != m.pkg, k.suite.pkg) }
+	slices.SortStableFunc(list, func(a, b *check) int { return cmp.Or(cmp.Compare(stage(a), stage(b)), cmp.Compare(a.CPU, b.CPU)) })
+	return list
+}
+
+// A verdict is the outcome of a mutation.
+type verdict struct {
+	foundBy          *check // nil if the mutation survived
+	passed, relevant int    // numbers of checks, which differ for a survivor only if the budget was too small
+}
+
+// try runs the relevant checks on a mutation until one fails. It skips those that have missed it before. If a check has
+// found it before, that check runs again only if the source has changed.
+func (c *campaign) try(ctx context.Context, m *mutation) (verdict, error) {
+	r := cmp.Or(c.state.Results[m.name], &result{})
+	c.state.Results[m.name] = r
+	relevant := c.relevant(m)
+	v := verdict{relevant: len(relevant)}
+	var queue []*check
+	left := c.budget
+	for _, k := range relevant {
+		left -= k.CPU
+		switch key := k.key(); {
+		case key == r.FoundBy && r.Source == c.state.Source:
+			return verdict{foundBy: k}, nil
+		case key == r.FoundBy:
+			queue = slices.Insert(queue, 0, k)
+		case slices.Contains(r.Passed, key):
+			v.passed++
+		case left >= 0:
+			queue = append(queue, k)
+		}
+	}
+	// Most mutations are found at once, and survivors must not pay for hundreds of processes, so the batches grow.
+	for size := 1; len(queue) > 0; size *= 4 {
+		n, cpu := 1, queue[0].CPU
+		for ; n < min(size, len(queue)) && queue[n].suite == queue[0].suite && queue[n].suite.batches && cpu < time.Second; n++ {
+			cpu += queue[n].CPU
+		}
+		o, err := execute(ctx, c.root, queue[:n], time.Second+5*cpu, fmt.Sprint(removed.Switch, "=", m.number))
+		if err != nil {
+			return v, err
+		}
+		if o.failed {
+			k := culprit(queue[:n], o.output)
+			*r = result{FoundBy: k.key(), Source: c.state.Source}
+			return verdict{foundBy: k}, nil
+		}
+		for _, k := range queue[:n] {
+			r.Passed = append(r.Passed, k.key())
+		}
+		v.passed, queue = v.passed+n, queue[n:]
+	}
+	return v, nil
+}

@@ -1,0 +1,194 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/longtest"
+)
+
+// This test fails when a condition that has a recorded reason is changed or removed.
+func TestReasonsNameConditions(t *testing.T) {
+	all, err := mutations("../../..", packages)
+	require.NoError(t, err)
+	text, err := os.ReadFile(filepath.Base(reasonsPath))
+	require.NoError(t, err)
+
+	_, err = parseReasons(string(text), all)
+
+	require.NoError(t, err)
+}
+
+func TestParseReasons(t *testing.T) {
+	all := []*mutation{{name: "p f: a"}, {name: "p f: b"}}
+
+	reasons, err := parseReasons("# comment\n\np f: a\np f: b\n\tOne\n\treason.\n", all)
+
+	require.NoError(t, err)
+	require.Equal(t, map[string]string{"p f: a": "One reason.", "p f: b": "One reason."}, reasons)
+	for text, want := range map[string]string{
+		"p f: c\n\tWhy.\n":                   `there is no condition "p f: c"`,
+		"p f: a\n":                           `"p f: a" has no reason`,
+		"p f: a\n\tWhy.\n\np f: a\n\tWhy.\n": `"p f: a" has two reasons`,
+		"p f: a\n\tWhy.\np f: b\n\tWhy.\n":   `an empty line must precede "p f: b"`,
+	} {
+		_, err := parseReasons(text, all)
+		require.ErrorContains(t, err, want)
+	}
+}
+
+// plant writes files, given as pairs of a path and a text, into a directory.
+func plant(t *testing.T, root string, files ...string) {
+	t.Helper()
+	for pair := range slices.Chunk(files, 2) {
+		path := filepath.Join(root, pair[0])
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o750))
+		require.NoError(t, os.WriteFile(path, []byte(pair[1]), 0o600))
+	}
+}
+
+// parsed returns the mutations of a package p with the given declarations.
+func parsed(t *testing.T, declarations string) []*mutation {
+	t.Helper()
+	root := t.TempDir()
+	plant(t, root, "p/p.go", "package p\n"+declarations)
+	all, err := mutations(root, []string{"p"})
+	require.NoError(t, err)
+	return all
+}
+
+func TestConditions(t *testing.T) {
+	for body, want := range map[string]string{
+		"if a { return }":                 "a=false",
+		"if a { panic(0) }":               "a=false",
+		"for { if a { continue } }":       "a=false",
+		"if a { g() }":                    "a=true",
+		"if a || b || c { return }":       "c=false, a=false, b=false",
+		"if a && b { return }":            "a && b=false, a=true, b=true",
+		"if a && b { g() }":               "a=true, b=true",
+		"g(a && (b || c))":                "a=true, b || c=true, b=false, c=false",
+		"if a { g() }; if a { return }":   "a=true, a #2=false",
+		"g(func() bool { return a||b })":  "a=false, b=false",
+		"const k = true && false; g(a|b)": "",
+	} {
+		var got []string
+
+		for _, m := range parsed(t, "func (t *T) f() { "+body+" }") {
+			got = append(got, fmt.Sprint(strings.TrimPrefix(m.name, "p T.f: "), "=", m.constant))
+		}
+
+		require.Equal(t, want, strings.Join(got, ", "), body)
+	}
+}
+
+func TestSafetyRules(t *testing.T) {
+	const uncited = "func f() { if a {} }\n"
+	for declarations, want := range map[string]bool{
+		"// f is (spec T1, N3).\n" + uncited:                  true,
+		"// f is (spec G4-G6).\n" + uncited:                   true,
+		"// f is (spec C2).\n" + uncited + "// spec N1, V1\n": false,
+		uncited + "// spec N1, V1, T1\n":                      true,
+		uncited + "// spec N1, T1\n":                          false,
+		uncited:                                               false,
+	} {
+		all := parsed(t, declarations)
+
+		require.Equal(t, want, all[0].safety, declarations)
+	}
+}
+
+func TestSampleIsStable(t *testing.T) {
+	var all []*mutation
+	for i := range 100 {
+		all = append(all, &mutation{name: fmt.Sprint(i), number: i})
+	}
+	o := options{rules: "all", sample: 10, seed: 1}
+	sample, err := choose(all, o)
+	require.NoError(t, err)
+	fewer := slices.DeleteFunc(slices.Clone(all), func(m *mutation) bool { return m.number%2 == 0 && !slices.Contains(sample, m) })
+
+	same, _ := choose(fewer, o)
+	o.seed++
+	other, _ := choose(all, o)
+
+	require.Len(t, sample, 10)
+	require.Equal(t, sample, same)
+	require.NotEqual(t, sample, other)
+}
+
+const plantedCode = `package p
+
+// F has a condition for each verdict (spec N1).
+func F(n int, p *int) int {
+	for i := 0; ; i++ {
+		if i == n {
+			break
+		}
+	}
+	if n > 100 || n == 2 || p != nil && *p > 0 {
+		return 0
+	}
+	return n
+}
+`
+
+const plantedTests = `package p
+
+import "testing"
+
+func TestCall(t *testing.T) {
+	one := 1
+	if F(1, nil) != 1 || F(1, &one) != 0 {
+		t.Fail()
+	}
+	F(2, nil)
+}
+`
+
+// A campaign finds wrong results, crashes and hangs, and runs a check only if the mutation can change its course. A
+// second campaign runs only the new test, and only on survivors.
+func TestCampaign(t *testing.T) {
+	longtest.Only(t)
+	root := t.TempDir()
+	theSwitch, err := os.ReadFile("removed/removed.go")
+	require.NoError(t, err)
+	module, path, _ := strings.Cut(switchPackage, "/internal/")
+	plant(t, root, "go.mod", "module "+module+"\ngo 1.26\n", "internal/"+path+"/removed.go", string(theSwitch))
+	plant(t, root, "p/p.go", plantedCode, "p/p_test.go", plantedTests)
+	mutate := func(reasons map[string]string) (string, error) {
+		all, err := mutations(root, []string{"p"})
+		require.NoError(t, err)
+		tests, err := packageTests(root, "p")
+		require.NoError(t, err)
+		c := &campaign{root: root, dir: filepath.Join(root, ".mutate"), budget: time.Minute}
+		require.NoError(t, c.start(t.Context(), all, []*suite{tests}))
+		var out strings.Builder
+		err = c.report(t.Context(), &out, all, reasons, true)
+		require.NoError(t, c.save())
+		return out.String(), err
+	}
+
+	out, err := mutate(nil)
+
+	require.ErrorContains(t, err, "3 mutations of safety rules survived")
+	require.Contains(t, out, "i == n\n\t-> false: found by p TestCall", "a hang")
+	require.Contains(t, out, "p != nil\n\t-> true: found by p TestCall", "a crash")
+	require.Contains(t, out, "p != nil && *p > 0\n\t-> false: found by p TestCall", "a wrong result")
+	require.Contains(t, out, "n == 2\n\t-> false: survived 1 of 1 relevant checks")
+	require.Contains(t, out, "n > 100\n\t-> false: survived 0 of 0 relevant checks")
+
+	plant(t, root, "p/p_test.go", plantedTests+"func TestTwo(t *testing.T) { if F(2, nil) != 0 { t.Fail() } }\n")
+	out, err = mutate(map[string]string{"p F: n > 100": "Why.", "p F: *p > 0": "Why.", "p F: i == n": "Why."})
+
+	require.NoError(t, err)
+	require.Contains(t, out, "n == 2\n\t-> false: found by p TestTwo")
+	require.Contains(t, out, "i == n\n\t-> false: found by p TestCall, so its reason is obsolete")
+	require.Contains(t, out, "6 mutations: tests found 4, the simulator found 0 more, 2 survived with a reason and 0 without")
+}
