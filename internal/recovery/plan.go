@@ -85,7 +85,7 @@ func (d *Disk) ahead() bool {
 	return at > d.Decided && !slices.Contains(d.App.Tables, at) && !slices.ContainsFunc(d.Snapshots, func(s Snapshot) bool { return s.Seq == at })
 }
 
-// choose returns the best state to start from.
+// choose returns the best state to start from (spec R7).
 func (d *Disk) choose() Plan {
 	options := d.options()
 	// Accepting a snapshot of the current generation would change the state without a new generation.
@@ -116,7 +116,7 @@ func (d *Disk) choose() Plan {
 	return best
 }
 
-// options returns every state that is on the disk.
+// options returns every state that is on the disk (spec R7).
 func (d *Disk) options() (list []Plan) {
 	applied := d.App.Applied
 	if applied == 0 {
@@ -200,7 +200,7 @@ func (d *Disk) compare(a, b Plan) int {
 	return cmp.Or(cmp.Compare(d.progress(b), d.progress(a)), cmp.Compare(d.rank(a), d.rank(b)), age)
 }
 
-// placeWindow sets Low and Missing.
+// placeWindow sets Low and Missing (spec R7).
 func (d *Disk) placeWindow(p *Plan) {
 	switch end := d.reach(p.Base); {
 	case end < d.Stable:
@@ -215,7 +215,7 @@ func (d *Disk) placeWindow(p *Plan) {
 }
 
 // sortSnapshots sets Keep and Remove. An unconfirmed snapshot is kept only if the replica starts with it: the process
-// that saved it ended before a checkpoint could show whether its state was right (spec C6).
+// that saved it ended before a checkpoint could show whether its state was right (spec C6, R7).
 func (d *Disk) sortSnapshots(p *Plan) {
 	for _, s := range d.Snapshots {
 		used := p.Source == Restore && s == p.Snapshot

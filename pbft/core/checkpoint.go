@@ -73,7 +73,7 @@ func (c *Core) signedAbove(b *message.CheckpointBody) bool {
 	})
 }
 
-// onCheckpoint handles a CHECKPOINT that came directly from its signer.
+// onCheckpoint handles a CHECKPOINT that came directly from its signer (spec C1).
 func (c *Core) onCheckpoint(i int, m *message.Checkpoint) {
 	k := &c.checkpoints
 	if m.Seq <= max(c.low.Seq, c.cfg.Root.Seq) || m.Seq%c.cfg.Interval != 0 || m.Seq > c.high() {

@@ -167,7 +167,7 @@ func (c *Core) Step(now clock.Instant, v message.Verified) {
 		return
 	}
 	c.advanceClock(now)
-	if !c.counts(v) {
+	if !c.counts(v) { // spec G8
 		c.drop(DropOldVote)
 		return
 	}

@@ -61,7 +61,7 @@ type recall struct {
 	forgotten *ForgottenError
 }
 
-// message checks the votes in m. A certificate may be a nil pointer, because it is optional in other messages.
+// message checks the votes in m (spec R6). A certificate may be a nil pointer, because other messages may omit it.
 func (r *recall) message(m message.Message) {
 	switch m := m.(type) {
 	case *message.Hello:

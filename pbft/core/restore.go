@@ -225,7 +225,7 @@ func (c *Core) repeatCommit() {
 
 // resumeEntry enters a view whose NEW-VIEW reached the log although the hard state did not. That record has replaced
 // the NEW-VIEW of the previous view, which this replica could no longer show to peers (spec S1). No message of the new
-// view has been sent, not even this replica's own NEW-VIEW.
+// view has been sent, not even this replica's own NEW-VIEW (spec N7).
 func (c *Core) resumeEntry(m *message.NewView) {
 	if m.Signer != c.cfg.Self {
 		c.onNewView(c.members.Index(m.Signer), m)

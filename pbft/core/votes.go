@@ -215,8 +215,8 @@ func (c *Core) countPast(t *tally) {
 }
 
 // certifiedAmong returns the highest point on any known chain that a quorum of votes with the same view and base
-// certifies, and one of those votes. Usually fewer than a quorum have voted off the local chain, and then it walks no
-// chain at all (spec D2).
+// certifies, and one of those votes (spec N3, N5). Usually fewer than a quorum have voted off the local chain, and then
+// it walks no chain at all (spec D2).
 func (c *Core) certifiedAmong(votes []vote) (best message.Point, of *vote, ok bool) {
 	for i := range votes {
 		h := &votes[i]

@@ -32,7 +32,7 @@ func (g *Genesis) Epochs(keys Verifier, certs []EpochCert) (*Epochs, error) {
 }
 
 // Extend returns the history with further certificates, oldest first. It skips those that it knows already, and fails
-// with ErrCert if one is invalid, contradicts the history or leaves a gap.
+// with ErrCert if one is invalid, contradicts the history or leaves a gap (spec G6).
 func (e *Epochs) Extend(keys Verifier, certs ...EpochCert) (*Epochs, error) {
 	for i := range certs {
 		c := &certs[i]

@@ -350,6 +350,7 @@ func (d *Door) checkBlocks(m *Blocks) error {
 	return nil
 }
 
+// checkLeave checks the form and the signatures of the reasons for leaving a view (spec V1).
 func (d *Door) checkLeave(m *Leave) error {
 	n := d.members.Len()
 	if m.Epoch != d.members.epoch {
@@ -375,7 +376,7 @@ func (d *Door) checkLeave(m *Leave) error {
 	return nil
 }
 
-// checkNewView checks the part of V4 that does not depend on the receiver's state.
+// checkNewView checks the conditions for entering a view that do not depend on the receiver's state (spec V4).
 func (d *Door) checkNewView(m *NewView) error {
 	if err := d.Signature(m); err != nil {
 		return err
