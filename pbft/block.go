@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -34,13 +34,26 @@ type Op struct {
 
 // Meta returns what a Durable application stores together with the effects of the block: the block's place on the
 // chain, the results, and the digest of the last checkpoint.
-func (b *Block) Meta(results [][]byte) []byte { return apply.Meta(b.point, b.before, results) }
+func (b *Block) Meta(results [][]byte) []byte { return exec.Meta(b.point, b.before, results) }
 
 // Abort stops the replica from within Execute, and does not return. Call it if the block cannot be executed here, for
 // instance because the application's database has failed. Replica.Err then matches both ErrApplication and err. No
 // client gets a result of the block from this replica, and the next start executes the block again. Abort unwinds the
 // stack by a panic, which the application must not recover.
-func (b *Block) Abort(err error) { panic(apply.Aborted{Seq: b.Seq, Cause: err}) }
+func (b *Block) Abort(err error) { panic(exec.Aborted{Seq: b.Seq, Cause: err}) }
+
+func init() { exec.Bind = func(app any) exec.App { return bind(app.(Application)) } }
+
+// bind returns an application as package exec calls it.
+func bind(app Application) exec.App {
+	a := exec.App{Value: app, Execute: (&blockRunner{app: app}).execute, Digest: app.Digest}
+	if q, ok := app.(Querier); ok {
+		_, unordered := app.(UnorderedQuerier)
+		a.Query = func(client message.PublicKey, data []byte) ([]byte, error) { return q.Query(Query{client, data}) }
+		a.OrderQueries = !unordered
+	}
+	return a
+}
 
 // blockRunner turns the executor's batches into Blocks for the application.
 type blockRunner struct {
@@ -54,7 +67,7 @@ const opsKeptMax = 1 << 14
 
 // execute has the application execute copies of the operations. It may decode them in place while other replicas still
 // fetch the original. The copies are not used again, so an application that wrongly keeps one does not see it change.
-func (x *blockRunner) execute(batch apply.Batch) [][]byte {
+func (x *blockRunner) execute(batch exec.Batch) [][]byte {
 	for r := range batch.Executed {
 		x.payloads = append(x.payloads, r.Op)
 	}

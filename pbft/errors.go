@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/internal/logstore"
-	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/boot"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/internal/local"
@@ -52,7 +52,7 @@ var (
 	ErrStartAgain = boot.ErrStartAgain
 	// ErrDiscardState says that the state of a Durable application cannot be used. The replica rebuilds it once Applied
 	// returns 0.
-	ErrDiscardState = apply.ErrDiscardState
+	ErrDiscardState = exec.ErrDiscardState
 	// ErrUnconfirmedSnapshot accompanies a *core.DivergedError if the replica started from a snapshot whose state no
 	// quorum has confirmed.
 	ErrUnconfirmedSnapshot = boot.ErrUnconfirmedSnapshot
@@ -87,7 +87,7 @@ type VersionError = session.VersionError
 
 // ErrApplicationAhead says that a durable application holds blocks that the log does not show as decided. Either the
 // two belong to different replicas, or the log was replaced by an older one. The replica must not vote (spec X7, R4).
-var ErrApplicationAhead = apply.ErrAhead
+var ErrApplicationAhead = exec.ErrAhead
 
 // RestoreError says that the replica cannot start because the application does not restore a snapshot to the state of
 // which it was taken, and the log that led to that state has been compacted. It matches ErrApplication.

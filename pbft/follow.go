@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -58,8 +58,8 @@ func (r *Replica) Results(ctx context.Context) iter.Seq2[*ExecutedBlock, error] 
 
 // publishing returns a function that calls execute and passes the results to the readers of Results. Like clients, they
 // get no results of a block that ends after the replica has stopped (spec X9).
-func (r *Replica) publishing(execute func(apply.Batch) [][]byte) func(apply.Batch) [][]byte {
-	return func(batch apply.Batch) [][]byte {
+func (r *Replica) publishing(execute func(exec.Batch) [][]byte) func(exec.Batch) [][]byte {
+	return func(batch exec.Batch) [][]byte {
 		results := execute(batch)
 		if r.Err() == nil {
 			r.publish(batch, results)
@@ -69,7 +69,7 @@ func (r *Replica) publishing(execute func(apply.Batch) [][]byte) func(apply.Batc
 }
 
 // publish queues a copy of a block for each reader of Results.
-func (r *Replica) publish(batch apply.Batch, results [][]byte) {
+func (r *Replica) publish(batch exec.Batch, results [][]byte) {
 	r.followers.Publish(func() (*ExecutedBlock, int) {
 		if b := copyExecuted(batch, results); len(b.Ops) == len(results) {
 			return b, b.size()
@@ -82,7 +82,7 @@ func (r *Replica) publish(batch apply.Batch, results [][]byte) {
 }
 
 // copyExecuted takes the operations from the batch, because the application may have overwritten those of its Block.
-func copyExecuted(batch apply.Batch, results [][]byte) *ExecutedBlock {
+func copyExecuted(batch exec.Batch, results [][]byte) *ExecutedBlock {
 	b := &ExecutedBlock{Seq: batch.Point.Seq, Results: make([][]byte, len(results))}
 	for r := range batch.Executed {
 		index := 0

@@ -43,13 +43,3 @@ func (r *Replica) Query(ctx context.Context, query []byte) ([]byte, error) {
 	}
 	return r.exec.QueryLocally(ctx, query)
 }
-
-// queries returns the application's Query or nil, and whether queries may be ordered.
-func queries(app Application) (query func(message.PublicKey, []byte) ([]byte, error), ordered bool) {
-	q, ok := app.(Querier)
-	if !ok {
-		return nil, false
-	}
-	_, unordered := app.(UnorderedQuerier)
-	return func(client message.PublicKey, data []byte) ([]byte, error) { return q.Query(Query{client, data}) }, !unordered
-}

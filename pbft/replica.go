@@ -8,6 +8,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/logstore"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/boot"
 	"github.com/twothirds-bft/twothirds/pbft/internal/engine"
@@ -97,11 +98,13 @@ func (r *Replica) open() error {
 	if dir, ok := cfg.Log.(storage.Files); ok {
 		files = statesync.NewFiles(r.life, recovery.Files{Files: dir, Door: r.Door, Program: cfg.Program}, cfg.scratch())
 	}
-	query, ordered := queries(cfg.Application)
+	app := bind(cfg.Application)
+	app.Execute = r.publishing(app.Execute)
 	r.exec = apply.New(r.life, apply.Config{
-		App: cfg.Application, Execute: r.publishing((&blockRunner{app: cfg.Application}).execute), Store: r.store, Files: files,
-		Cluster: cluster, Members: founders, Key: cfg.Key.Public(), Interval: cfg.Genesis.Interval, Sessions: cfg.Sessions,
-		SnapshotEvery: message.Seq(cfg.SnapshotEvery), Again: cfg.Again, Alone: cfg.UpgradeWithoutOthers, Starting: cfg.Context, Query: query, OrderQueries: ordered,
+		Config: exec.Config{
+			App: app, Cluster: cluster, Members: founders, Key: cfg.Key.Public(), Interval: cfg.Genesis.Interval, Sessions: cfg.Sessions, Alone: cfg.UpgradeWithoutOthers,
+		},
+		Store: r.store, Files: files, SnapshotEvery: message.Seq(cfg.SnapshotEvery), Again: cfg.Again, Starting: cfg.Context,
 	})
 	r.local = local.New(r.life, int(r.exec.Sessions.Window), func(ctx context.Context, q message.Request) error { return r.engine.Submit(ctx, q) })
 	r.peers = peers.New(r.life, peers.Config{Cluster: cluster, Self: cfg.Self, Key: cfg.Key.Public(), Unsigned: cfg.Genesis.Unsigned, Local: r.local.OnReply}, history.Members())
@@ -132,9 +135,6 @@ func (r *Replica) recover() error {
 	parts := engine.Config{
 		Core: cfg.core(r.Door(), r.store.Learner()), Door: r.Door(), OnEpoch: r.setDoor, Key: cfg.Key, Workers: cfg.Workers, HoldLevel: cfg.HoldLevel, Alone: cfg.UpgradeWithoutOthers,
 		Store: r.store, Exec: r.exec, Peers: r.peers, Local: r.local, Snapshots: r.snapshots, Origin: from.Origin, AllowBackup: cfg.AllowBackup, Verifier: &r.keys,
-	}
-	if app, ok := cfg.Application.(ClientAdmitter); ok {
-		parts.Admit = app.AdmitClient
 	}
 	r.engine, err = engine.New(r.life, parts, from.Core)
 	return err

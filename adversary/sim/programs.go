@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/statements"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -164,7 +163,7 @@ func (h *host) offerVersion() {
 	if h.liar != nil {
 		o = session.Offer{Newest: uint32(h.src.Draw("offer", 4)), Alone: h.src.Draw("alone", 2) == 1}
 	}
-	if h.app.seq < h.versions.until || !statements.MustOffer(t, key, o) && (h.liar == nil || t.Offer(key) == o) {
+	if h.app.seq < h.versions.until || t.Offer(key) == o || h.liar == nil && max(t.Offer(key).Newest, o.Newest) <= t.Version() {
 		return
 	}
 	h.versions.until = h.app.seq + offerAgain

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
-	"github.com/twothirds-bft/twothirds/internal/preference"
+	"github.com/twothirds-bft/twothirds/internal/replica/preference"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -87,7 +87,7 @@ func (x *executor) execute(d *core.Decided, preferences *preference.Table) []cli
 	x.seq = d.Point.Seq
 	reqs := d.Block.Payload.Requests
 	var out replyBatches
-	crowded := preference.Crowded(reqs)
+	crowded := preference.Crowded(reqs, preference.FewClients)
 	run := func(outcomes []session.Outcome) ([][]byte, error) { return x.apply(reqs, outcomes), nil }
 	err := x.table.Execute(x.seq, reqs, run, func(i int, o session.Outcome) {
 		if !d.Old && (!crowded || !preference.Optional(&o) || preferences.Wanted(&reqs[i])) {

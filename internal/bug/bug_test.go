@@ -24,7 +24,7 @@ var dirs = map[bug.Layer]string{
 	bug.Verify: "pbft/verify", bug.Shell: "pbft", bug.Log: "storage/wal", bug.Client: "internal/caller", bug.Clock: "clock",
 	bug.Transfer: "pbft/transfer",
 	bug.Agreed:   "agreed", bug.Wall: "clock", bug.TCP: "transport/tcp", bug.Queue: "transport/internal/links", bug.Fence: "fence",
-	bug.Solo: "adversary/solo", bug.Admission: "client", bug.Statements: "internal/statements",
+	bug.Solo: "adversary/solo", bug.Admission: "client", bug.Statements: "internal/replica/statements",
 	bug.Reads: "internal/reads", bug.Boot: "pbft/internal/boot",
 }
 

@@ -41,7 +41,7 @@ const (
 	Clock   Layer = "clock"   // the part of clock that the engine's timers use
 
 	Transfer   Layer = "transfer"   // pbft/transfer
-	Statements Layer = "statements" // internal/statements
+	Statements Layer = "statements" // internal/replica/statements
 	Reads      Layer = "reads"      // internal/reads
 )
 

@@ -14,7 +14,7 @@ import (
 // for the time or for chance, and does no I/O, so that the same inputs give the same outputs in a process, in
 // simulation, in the explorer and in a replay of last year's trace.
 
-var pureRooms = []string{"pbft/core", "pbft/message", "pbft/quorum", "pbft/session", "pbft/transfer", "internal/caller", "internal/reads", "internal/preference"}
+var pureRooms = []string{"pbft/core", "pbft/message", "pbft/quorum", "pbft/session", "pbft/transfer", "internal/caller", "internal/reads", "internal/replica"}
 
 // impure lists imports by what they would bring in; each holds for what lies below.
 var impure = map[string]string{
@@ -34,7 +34,7 @@ var impure = map[string]string{
 }
 
 func isPure(f *file) bool {
-	return f.source() && slices.Contains(pureRooms, f.dir())
+	return f.source() && slices.ContainsFunc(pureRooms, func(room string) bool { return inside(f.dir(), room) })
 }
 
 // checkPure returns what in f depends on more than its arguments.

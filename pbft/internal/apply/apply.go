@@ -1,6 +1,6 @@
-// Package apply executes decided blocks. It runs the application and the replicated session table, replies to clients,
-// answers queries, records results, and makes this replica's offers of application versions (spec N6, X1, X8). It knows
-// nothing of the protocol, so an Executor outlives the engine that feeds it.
+// Package apply runs an exec.Executor for a real replica. It queues the decided blocks and the clients' questions,
+// turns a panic of the application into a stop, and stores results, session tables and snapshots (spec N6, X7, X9). It
+// knows nothing of the protocol, so an Executor outlives the engine that feeds it.
 //
 // An Executor owns one goroutine, from Start on. That is the only one that calls the application, except that package
 // boot drives the Executor from its own before.
@@ -13,34 +13,22 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/logstore"
 	"github.com/twothirds-bft/twothirds/internal/reads"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/replica/preference"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/internal/statesync"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // Config is what an Executor works with.
 type Config struct {
-	// App is the state machine. It may also have the methods of pbft.Durable, pbft.Snapshotter and pbft.Versioned.
-	App interface{ Digest() message.Digest }
-	// Execute has App execute the operations of a batch, and returns one result for each.
-	Execute func(Batch) [][]byte
-	// Query has App answer a query, and is nil if it answers none. OrderQueries says that it answers ordered ones too.
-	Query        func(client message.PublicKey, query []byte) ([]byte, error)
-	OrderQueries bool
+	exec.Config // New sets Guard and FewClients
 
-	Store   *logstore.Store
-	Files   *statesync.Files // nil if the log keeps no files
-	Cluster message.Digest
-	Members *message.Members  // the founders
-	Key     message.PublicKey // of this replica
-
-	Interval      message.Seq // blocks between checkpoints
-	Sessions      session.Config
-	SnapshotEvery message.Seq // for snapshots in the log; 0 means never
-	Again         uint64      // the recovery generation
-	Alone         bool        // see pbft.Config.UpgradeWithoutOthers
+	Store         *logstore.Store
+	Files         *statesync.Files // nil if the log keeps no files
+	SnapshotEvery message.Seq      // for snapshots in the log; 0 means never
+	Again         uint64           // the recovery generation
 
 	// Starting interrupts the calls of App before Start.
 	Starting context.Context
@@ -48,17 +36,18 @@ type Config struct {
 
 // Replies takes the replies to clients. See peers.Replies.
 type Replies interface {
-	Wanted(q *message.Request) bool
-	Add(q *message.Request, reply message.Reply, from int)
+	exec.Clients
+
 	Flush()
 	Answer(client message.PublicKey, answers *message.Answers, served bool)
 }
 
 // Executor executes blocks. A slow application delays neither agreement nor the log, and the blocks that wait for it
 // are bounded by the window above the stable checkpoint. Its exported methods are safe for concurrent use, except for
-// those in start.go.
+// those of the embedded exec.Executor and those in start.go, which other packages may call only before Start.
 type Executor struct {
 	*life.Life
+	*exec.Executor
 	Config
 
 	// Set by Start. Until then nobody is told anything, and no snapshot is written to a file.
@@ -68,19 +57,16 @@ type Executor struct {
 	ended     <-chan struct{}
 
 	// Only the executing goroutine uses these.
-	table           *session.Table
-	point           message.Point  // the last executed block; its chain digest may be zero for a durable application
-	restored        message.Seq    // the block of the snapshot from which the replica started, or 0
-	sound           bool           // the goroutine has ended between two blocks
-	checkpointState message.Digest // the digest of the application's state if the last block was a checkpoint, else zero
-	tables          []message.Seq  // the blocks after which the log has a session table
-	offers          offers
-	querying        querying
-	shared          *State // the digest that the waiting calls of State share, or nil
-	failed          error  // the panic of the application, which is not called again afterwards
+	restored message.Seq   // the block of the snapshot from which the replica started, or 0
+	sound    bool          // the goroutine has ended between two blocks
+	logged   []message.Seq // the blocks after which the log has a snapshot
+	querying querying
+	shared   *State // the digest that the waiting calls of State share, or nil
+	failed   error  // the panic of the application, which is not called again afterwards
 
 	finished      chan []core.Executed
 	callSince     atomic.Int64             // when the current call of the application began, 0 if there is none
+	callAfter     atomic.Uint64            // the last block that was executed before that call
 	warnedOf      atomic.Int64             // the value of callSince for which a warning was logged
 	lastState     atomic.Pointer[State]    // the last digest that was computed
 	versions      atomic.Pointer[Versions] // as of the last block
@@ -100,20 +86,27 @@ type Executor struct {
 
 // New returns an executor at block 0 that does not run yet.
 func New(l *life.Life, cfg Config) *Executor {
-	cfg.Sessions.Replies = true
-	x := &Executor{Life: l, Config: cfg, table: session.New(cfg.Sessions), finished: make(chan []core.Executed, 16)}
-	x.Sessions, x.cond = x.table.Config(), l.NewCond(&x.mu)
+	x := &Executor{Life: l, Config: cfg, finished: make(chan []core.Executed, 16)}
+	x.Guard, x.FewClients = x.call, preference.FewClients
+	x.App.Digest = func() message.Digest {
+		d := cfg.App.Digest()
+		x.lastState.Store(&State{x.Point().Seq, d})
+		return d
+	}
+	if cfg.App.Query != nil {
+		x.App.Query = x.guardQuery(cfg.App.Query)
+	}
+	x.Executor = exec.New(x.Config.Config)
+	x.Sessions, x.cond = x.Table().Config(), l.NewCond(&x.mu)
 	x.Measures.SessionsMax = x.Sessions.Sessions
 	x.lastState.Store(new(State))
-	x.level.Store(x.table.Level())
 	return x
 }
 
 // Start starts the goroutine. snapshots is nil if no snapshots are written to files.
 func (x *Executor) Start(replies Replies, opener Opener, snapshots *statesync.Service) {
-	x.replies, x.opener, x.snapshots, x.Starting = replies, opener, snapshots, context.Background()
+	x.replies, x.opener, x.snapshots, x.Starting = untilStopped{replies, x.Life}, opener, snapshots, context.Background()
 	x.noteVersions()
-	x.Measures.Sessions.Store(int64(x.table.Len()))
 	x.ended = x.Go("executor", x.loop)
 }
 
@@ -178,7 +171,7 @@ func (x *Executor) answerWaiting(blocks bool) {
 		close(c.done)
 	}
 	for i := range list {
-		x.answer(&list[i], 0)
+		x.countRejection(x.Answer(&list[i], 0, x.replies))
 	}
 	x.replies.Flush()
 	if ready > 0 {
@@ -195,7 +188,7 @@ func (x *Executor) execute(blocks []core.Decided) error {
 			return nil //nolint:nilerr // the replica stops for a reason of its own
 		}
 		began := x.Clock.Now()
-		e, err := x.run(&blocks[i], x.logResults)
+		e, err := x.run(&blocks[i])
 		if err != nil {
 			return err
 		}

@@ -6,7 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/preference"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/replica/preference"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
@@ -26,9 +27,9 @@ func (*clients) Flush()                                           {}
 func (*clients) SetOffer(uint64)                                  {}
 func (*clients) Reopen(bool)                                      {}
 
-func start(t *testing.T, app interface{ Digest() message.Digest }, execute func(Batch) [][]byte) (*Executor, *clients) {
+func start(t *testing.T, app interface{ Digest() message.Digest }, execute func(exec.Batch) [][]byte) (*Executor, *clients) {
 	n, out := parttest.NewNode(t), new(clients)
-	x := New(n.Life, Config{App: app, Execute: execute, Store: n.Store, Members: n.Door.Members(), Interval: parttest.Interval, Starting: t.Context()})
+	x := New(n.Life, Config{Config: n.Config(app, execute), Store: n.Store, Starting: t.Context()})
 	require.NoError(t, x.AskVersions())
 	x.Start(out, out, nil)
 	return x, out
@@ -48,7 +49,7 @@ var (
 func TestExecutesOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		app := new(parttest.Tape)
-		x, out := start(t, app, func(b Batch) [][]byte { return app.Append(b.Executed) })
+		x, out := start(t, app, func(b exec.Batch) [][]byte { return app.Append(b.Executed) })
 		decide(x, 1, opening)
 		decide(x, 2, operation)
 		decide(x, 3, operation)
@@ -69,7 +70,7 @@ func TestExecutesOnce(t *testing.T) {
 // that was left out is sent on request, and its result can be signed (spec H2).
 func TestQuietClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, out := start(t, new(parttest.Tape), func(b Batch) (results [][]byte) {
+		x, out := start(t, new(parttest.Tape), func(b exec.Batch) (results [][]byte) {
 			for r := range b.Executed {
 				results = append(results, r.Op)
 			}
@@ -110,7 +111,7 @@ func TestQuietClients(t *testing.T) {
 func TestFailingApplication(t *testing.T) {
 	for _, fail := range []func() [][]byte{func() [][]byte { panic("boom") }, func() [][]byte { return nil }} {
 		synctest.Test(t, func(t *testing.T) {
-			x, out := start(t, new(parttest.Tape), func(b Batch) [][]byte {
+			x, out := start(t, new(parttest.Tape), func(b exec.Batch) [][]byte {
 				if b.Point.Seq == 1 {
 					return nil
 				}
@@ -144,7 +145,7 @@ func TestStateIsComputedOnce(t *testing.T) {
 	for _, broken := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			app, proceed := &digester{broken: broken}, make(chan struct{})
-			x, _ := start(t, app, func(Batch) [][]byte { <-proceed; return nil })
+			x, _ := start(t, app, func(exec.Batch) [][]byte { <-proceed; return nil })
 			decide(x, 1, opening)
 			errs := make(chan error, 10)
 			for range cap(errs) {

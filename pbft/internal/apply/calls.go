@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // pendingCall waits for the executor.
@@ -51,38 +51,9 @@ const stuckAfter = 10 * time.Second
 // WarnIfStuck logs a warning, once, if a call of the application does not return.
 func (x *Executor) WarnIfStuck() {
 	if began := x.callSince.Load(); x.busy() > stuckAfter && x.warnedOf.Swap(began) != began {
-		x.Log.Warn("the application has not returned from a call; it may have deadlocked by calling its own Replica, so take a goroutine dump", "after_block", x.Executed(), "for", x.busy().Round(time.Second))
+		x.Log.Warn("the application has not returned from a call; it may have deadlocked by calling its own Replica, so take a goroutine dump", "after_block", x.callAfter.Load(), "for", x.busy().Round(time.Second))
 	}
 }
-
-// Digest returns the digest of the application's state. Other packages may call it only before Start.
-func (x *Executor) Digest() (d message.Digest, err error) {
-	if err = x.call(func() { d = x.App.Digest() }); err != nil {
-		return d, err
-	}
-	x.lastState.Store(&State{x.point.Seq, d})
-	if x.point.Seq > 0 && x.point.Seq%x.Interval == 0 {
-		x.checkpointState = d
-	}
-	return d, nil
-}
-
-// Aborted is the value with which pbft.Block.Abort panics (spec X7).
-type Aborted struct {
-	Seq   message.Seq
-	Cause error
-}
-
-// Error implements error.
-func (a Aborted) Error() string {
-	if a.Cause == nil {
-		return fmt.Sprintf("block %d was aborted", a.Seq)
-	}
-	return fmt.Sprintf("block %d was aborted: %v", a.Seq, a.Cause)
-}
-
-// Unwrap returns the cause.
-func (a Aborted) Unwrap() error { return a.Cause }
 
 // call calls the application. If that panics, or ends the goroutine as a failed assertion of a test does, the replica
 // stops with an error that says where.
@@ -90,6 +61,7 @@ func (x *Executor) call(f func()) (err error) {
 	if err := cmp.Or(x.failed, x.Interrupted()); err != nil {
 		return err
 	}
+	x.callAfter.Store(uint64(x.Point().Seq))
 	x.callSince.Store(x.Clock.Now().Nanos())
 	returned := false
 	defer func() {
@@ -99,13 +71,13 @@ func (x *Executor) call(f func()) (err error) {
 		}
 		switch p := recover().(type) {
 		case nil:
-			x.Stop(fmt.Errorf("%w: it called runtime.Goexit after block %d, as a failed assertion of a test does", life.ErrApplication, x.Executed()))
-		case Aborted:
+			x.Stop(fmt.Errorf("%w: it called runtime.Goexit after block %d, as a failed assertion of a test does", life.ErrApplication, x.callAfter.Load()))
+		case exec.Aborted:
 			err = fmt.Errorf("%w: %w", life.ErrApplication, p)
 			x.failed = err
 			x.Stop(err)
 		default:
-			err = fmt.Errorf("%w: panic after block %d: %v (%s)", life.ErrApplication, x.Executed(), p, life.PanicSite())
+			err = fmt.Errorf("%w: panic after block %d: %v (%s)", life.ErrApplication, x.callAfter.Load(), p, life.PanicSite())
 			x.failed = err
 			x.Stop(err) // first, for a logger may close the replica
 			x.Log.Error("the application panicked", "panic", p, "stack", string(debug.Stack()))
@@ -116,21 +88,9 @@ func (x *Executor) call(f func()) (err error) {
 	return nil
 }
 
-// callFallible calls a method of the application that returns an error. what names the call in the error.
-func (x *Executor) callFallible(what string, f func() error) error {
-	var failed error
-	if err := x.call(func() { failed = f() }); err != nil {
-		return err
-	}
-	if failed != nil {
-		return fmt.Errorf("%w: %s: %w", life.ErrApplication, what, failed)
-	}
-	return nil
-}
-
 // Stuck returns the error for a call of the application that does not return.
 func (x *Executor) Stuck() error {
-	return fmt.Errorf("%w: it has not returned from a call after block %d, although the stopping replica waited for %v", life.ErrApplication, x.Executed(), life.Patience)
+	return fmt.Errorf("%w: it has not returned from a call after block %d, although the stopping replica waited for %v", life.ErrApplication, x.callAfter.Load(), life.Patience)
 }
 
 // Interrupted returns why the start is to end early, or nil.

@@ -3,19 +3,20 @@ package apply
 import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/measure"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
-// countOutcomes counts the operations and the rejected requests of a block. Blocks that a start executes again do not
-// count.
-func (x *Executor) countOutcomes(outcomes []session.Outcome, operations int) {
-	if !x.started() {
-		return
-	}
+// countOutcomes counts the operations, the rejected requests and the ordered queries of a block. The queries of an old
+// block are not answered.
+func (x *Executor) countOutcomes(b exec.Batch, operations int, old bool) {
 	x.Measures.Operations.Add(uint64(operations))
-	for i := range outcomes {
-		x.countRejection(outcomes[i].Verdict)
+	for i := range b.Outcomes {
+		x.countRejection(b.Outcomes[i].Verdict)
+		if b.Outcomes[i].Verdict == session.Query && !old {
+			x.Measures.Reads[measure.ReadOrdered].Add(uint64(len(b.Requests[i].Queries())))
+		}
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/measure"
-	"github.com/twothirds-bft/twothirds/internal/reads"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -58,7 +57,7 @@ func (x *Executor) Read(client message.PublicKey, m *message.Read) (answers bool
 // QueryLocally has the application answer a query of this process between two blocks. It keeps no reference to its
 // argument, and the answer belongs to the caller.
 func (x *Executor) QueryLocally(ctx context.Context, query []byte) ([]byte, error) {
-	if x.Query == nil {
+	if x.App.Query == nil {
 		return nil, ErrNoQuery
 	}
 	var (
@@ -68,7 +67,7 @@ func (x *Executor) QueryLocally(ctx context.Context, query []byte) ([]byte, erro
 	query = bytes.Clone(query) // the call may be made after ctx has ended
 	err := x.betweenBlocks(ctx, func() {
 		if failed = ctx.Err(); failed == nil {
-			answer, failed = x.query(x.Key, query)
+			answer, failed = x.App.Query(x.Key, query)
 			answer = bytes.Clone(answer)
 			x.Measures.Reads[measure.ReadLocal].Add(1)
 		}
@@ -95,52 +94,38 @@ func (x *Executor) serveReads(ready int, blocks bool) {
 		x.mu.Lock()
 		p := x.reads.Next()
 		x.mu.Unlock()
-		list := reads.Evaluate(p.Read.Queries, x.answerer(p.Client, x.Query != nil), more)
-		x.countReads(p.Read.Stale, len(list))
-		served := slices.ContainsFunc(list, func(a []byte) bool { return message.AnswerCode(a[0]) == message.AnswerOK })
+		m := x.AnswerRead(p.Client, p.Read, more)
+		x.countReads(p.Read.Stale, len(m.List))
+		served := slices.ContainsFunc(m.List, func(a []byte) bool { return message.AnswerCode(a[0]) == message.AnswerOK })
 		if x.Err() == nil {
-			x.replies.Answer(p.Client, &message.Answers{ID: p.Read.ID, Seq: x.point.Seq, Ordered: x.OrdersQueries(), List: list}, served)
+			x.replies.Answer(p.Client, m, served)
 		}
 	}
 	x.querying.credit -= x.Clock.Now().Sub(began)
 }
 
 // OrdersQueries reports whether this replica accepts ordered queries (spec Q3).
-func (x *Executor) OrdersQueries() bool { return x.OrderQueries && x.level.Load() >= message.ReadLevel }
+func (x *Executor) OrdersQueries() bool { return x.App.OrdersQueries(x.level.Load()) }
 
-// answerOrdered returns the result of a request of queries, from the state after its block (spec Q3).
-func (x *Executor) answerOrdered(r *message.Request) []byte {
-	own := message.Request{Op: bytes.Clone(r.Op)} // other replicas may still fetch the block
-	queries := own.Queries()
-	x.Measures.Reads[measure.ReadOrdered].Add(uint64(len(queries)))
-	return reads.EvaluateOrdered(queries, x.answerer(r.Client, x.OrderQueries))
-}
-
-// answerer returns the function that makes the encoded answers to a client's queries.
-func (x *Executor) answerer(client message.PublicKey, supported bool) func([]byte) []byte {
-	if !supported {
-		return reads.Unsupported
-	}
-	return func(query []byte) []byte { return reads.Encode(x.query(client, query)) }
-}
-
-// query calls the application's Query. A panic there fails only that query (spec Q4).
-func (x *Executor) query(client message.PublicKey, query []byte) (answer []byte, err error) {
-	stopped := x.call(func() {
-		defer func() {
-			if p := recover(); p != nil {
-				answer, err = nil, errQueryPanic
-				x.logQueryPanic(p)
+// guardQuery returns a function that calls the application's Query. A panic there fails only that query (spec Q4).
+func (x *Executor) guardQuery(ask func(message.PublicKey, []byte) ([]byte, error)) func(message.PublicKey, []byte) ([]byte, error) {
+	return func(client message.PublicKey, query []byte) (answer []byte, err error) {
+		stopped := x.call(func() {
+			defer func() {
+				if p := recover(); p != nil {
+					answer, err = nil, errQueryPanic
+					x.logQueryPanic(p)
+				}
+			}()
+			if answer, err = ask(client, query); err != nil {
+				answer, err = nil, fmt.Errorf("%w", err) // calls its Error method while a panic is still recovered
 			}
-		}()
-		if answer, err = x.Query(client, query); err != nil {
-			answer, err = nil, fmt.Errorf("%w", err) // calls its Error method while a panic is still recovered
+		})
+		if stopped != nil {
+			return nil, stopped
 		}
-	})
-	if stopped != nil {
-		return nil, stopped
+		return answer, err
 	}
-	return answer, err
 }
 
 func (x *Executor) logQueryPanic(p any) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -24,11 +25,9 @@ func startSlow(t *testing.T) (*Executor, *strings.Builder) {
 		trace.WriteString(text)
 		time.Sleep(slowCall)
 	}
-	x := New(n.Life, Config{
-		App: new(parttest.Tape), Store: n.Store, Members: n.Door.Members(), Interval: 1000, Starting: t.Context(),
-		Execute: func(Batch) [][]byte { call("."); return nil },
-		Query:   func(_ message.PublicKey, q []byte) ([]byte, error) { call(string(q)); return nil, nil },
-	})
+	cfg := n.Config(new(parttest.Tape), func(exec.Batch) [][]byte { call("."); return nil })
+	cfg.App.Query = func(_ message.PublicKey, q []byte) ([]byte, error) { call(string(q)); return nil, nil }
+	x := New(n.Life, Config{Config: cfg, Store: n.Store, Starting: t.Context()})
 	require.NoError(t, x.AskVersions())
 	x.Start(out, out, nil)
 	t.Cleanup(func() {

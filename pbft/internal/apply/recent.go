@@ -28,7 +28,7 @@ type recent struct {
 
 // keepRecent stores the newest results at a checkpoint.
 func (x *Executor) keepRecent(seq message.Seq) {
-	e := recent{seq: seq, results: recentResults(x.table)}
+	e := recent{seq: seq, results: recentResults(x.Table())}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.recent = append(x.recent, e); len(x.recent) > checkpointsMax {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/statesync"
@@ -14,9 +13,9 @@ import (
 
 // saveSnapshot writes the application and the session table to a file, as they are after the last block (spec C3).
 func (x *Executor) saveSnapshot(to *statesync.Files, e *core.Executed) error {
-	m := snapshot.Manifest{Point: x.point, Version: x.table.Version(), State: e.State, Clients: e.Clients, Again: x.Again}
+	m := snapshot.Manifest{Point: x.Point(), Version: x.Table().Version(), State: e.State, Clients: e.Clients, Again: x.Again}
 	began := x.Clock.Now()
-	err := x.callFallible(fmt.Sprintf("snapshot at %d", e.Seq), func() error { return to.Save(m, x.App.(statesync.Application), x.table) })
+	err := to.Save(m, x.Snapshot)
 	took := x.Clock.Now().Sub(began)
 	x.snapshotPause.Store(max(int64(took), x.snapshotPause.Load()))
 	x.Measures.SnapshotPause.Observe(took, 1)
@@ -25,23 +24,23 @@ func (x *Executor) saveSnapshot(to *statesync.Files, e *core.Executed) error {
 
 // logSnapshot writes them into a log that keeps no files, if the last time is long enough ago. Execution pauses
 // meanwhile on all replicas, so it is rare.
-func (x *Executor) logSnapshot(app statesync.Application, e *core.Executed) error {
+func (x *Executor) logSnapshot(e *core.Executed) error {
 	last := message.Seq(0)
-	if n := len(x.tables); n > 0 {
-		last = x.tables[n-1]
+	if n := len(x.logged); n > 0 {
+		last = x.logged[n-1]
 	}
 	if x.SnapshotEvery == 0 || e.Seq < last+x.SnapshotEvery {
 		return nil
 	}
 	buf, began := bytes.NewBuffer(bytes.Clone(e.State[:])), x.Clock.Now()
-	if err := x.callFallible(fmt.Sprintf("snapshot at %d", e.Seq), func() error { return app.Snapshot(buf) }); err != nil {
+	if err := x.SnapshotState(buf); err != nil {
 		return err
 	}
 	took := x.Clock.Now().Sub(began)
 	x.Measures.Snapshot.Observe(took, 1)
 	x.Measures.SnapshotPause.Observe(took, 1)
-	x.tables = append(x.tables[max(0, len(x.tables)-2):], e.Seq) // two may lie above the stable checkpoint, within the window
-	x.Store.PutTable(e.Seq, x.table, buf.Bytes(), x.tables)
+	x.logged = append(x.logged[max(0, len(x.logged)-2):], e.Seq) // two may lie above the stable checkpoint, within the window
+	x.Store.PutTable(e.Seq, x.Table(), buf.Bytes(), x.logged)
 	return nil
 }
 
@@ -50,7 +49,7 @@ func (x *Executor) logSnapshot(app statesync.Application, e *core.Executed) erro
 
 // SaveLocal begins a local snapshot of a running replica, if it still needs one.
 func (x *Executor) SaveLocal() {
-	if x.IsDurable() {
+	if x.App.IsDurable() {
 		return
 	}
 	_ = x.betweenBlocks(context.Background(), func() { // a replica that stops calls SaveLast
@@ -66,7 +65,7 @@ func (x *Executor) SaveLocal() {
 // SaveLast makes sure that a replica that has stopped can start again with its state. It is called after the Wait of
 // the snapshot service, and ctx bounds the wait for the executor's goroutine.
 func (x *Executor) SaveLast(ctx context.Context) error {
-	if first := x.Store.First(); x.snapshots == nil || x.IsDurable() || first <= 1 || x.Executed()+1 < first {
+	if first := x.Store.First(); x.snapshots == nil || x.App.IsDurable() || first <= 1 || x.Executed()+1 < first {
 		return nil
 	}
 	if whole, err := x.snapshots.VerifyNewest(); whole {
@@ -82,7 +81,7 @@ func (x *Executor) SaveLast(ctx context.Context) error {
 		if x.stillRestorable(files) {
 			return false, nil
 		}
-		x.Log.Warn("no snapshot on the disk is usable, so the replica saves its state before it stops", "block", x.point.Seq)
+		x.Log.Warn("no snapshot on the disk is usable, so the replica saves its state before it stops", "block", x.Point().Seq)
 		return true, x.snapshotNow(files)
 	})
 }
@@ -90,7 +89,7 @@ func (x *Executor) SaveLast(ctx context.Context) error {
 // stillRestorable reports whether the state is that of the snapshot from which the replica started, and that is whole.
 // It must not be written over, because a crash in the middle would lose both.
 func (x *Executor) stillRestorable(s *statesync.Files) bool {
-	return x.restored == x.point.Seq && s.Whole(x.restored)
+	return x.restored == x.Point().Seq && s.Whole(x.restored)
 }
 
 // snapshotNow begins a snapshot of the state after the last executed block.

@@ -58,13 +58,13 @@ func (x *Executor) Executed() message.Seq {
 	return x.seq
 }
 
-func (x *Executor) advance(to message.Point) {
-	x.point, x.checkpointState = to, message.Digest{}
-	x.level.Store(x.table.Level())
-	x.Measures.Sessions.Store(int64(x.table.Len()))
+// Publish makes the last executed block known to other goroutines. Other packages may call it only before Start.
+func (x *Executor) Publish() {
+	x.level.Store(x.Table().Level())
+	x.Measures.Sessions.Store(int64(x.Table().Len()))
 	x.mu.Lock()
-	x.seq = to.Seq
-	x.reads.Executed(to.Seq)
+	x.seq = x.Point().Seq
+	x.reads.Executed(x.seq)
 	x.mu.Unlock()
 	x.Notify()
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
@@ -116,7 +117,8 @@ func (s *startup) run() error {
 	if err != nil {
 		return s.origin.Explain(err)
 	}
-	s.res.Executed, s.origin.compared = core.Executed{Seq: s.Executed()}, s.plan.Table
+	s.Publish()
+	s.res.Executed, s.origin.compared = core.Executed{Seq: s.Point().Seq}, s.plan.Table
 	s.res.Sessions, err = recovery.ForCore(s.Table())
 	return err
 }
@@ -168,9 +170,9 @@ func (s *startup) refuse() error {
 	switch s.plan.Refusal {
 	case recovery.Ahead:
 		return fmt.Errorf("%w: it has applied block %d, but the log ends at block %d. If the log was replaced by an older copy, "+
-			"put the current one back; otherwise delete the application's storage", apply.ErrAhead, d.App.Applied, d.Decided)
+			"put the current one back; otherwise delete the application's storage", exec.ErrAhead, d.App.Applied, d.Decided)
 	case recovery.Outdated:
-		return fmt.Errorf("%w: Config.Again was increased, and the application still has its earlier state: %w", life.ErrApplication, apply.ErrDiscardState)
+		return fmt.Errorf("%w: Config.Again was increased, and the application still has its earlier state: %w", life.ErrApplication, exec.ErrDiscardState)
 	case recovery.NotHere:
 		return fmt.Errorf("%w: there is no usable snapshot of block %d, which accept_snapshot (Config.AcceptSnapshot) names. Copy the files for block %016x "+
 			"from the files directory of another replica's log. If the other replicas have gone on since, remove the setting and move this replica's snapshot files away",
@@ -181,7 +183,7 @@ func (s *startup) refuse() error {
 		return errReplan
 	}
 	return fmt.Errorf("pbft: the application's state after block %d cannot be resumed, because blocks, results or a session table that belong to it are lost "+
-		"and no snapshot can replace it: %w", d.App.Applied, apply.ErrDiscardState)
+		"and no snapshot can replace it: %w", d.App.Applied, exec.ErrDiscardState)
 }
 
 // claimBlocks sets the block from which on the replica says that it has all blocks. While it has to fetch missing
@@ -208,7 +210,7 @@ func (s *startup) tidy() error {
 
 // snapshots returns what the snapshot service begins with.
 func (s *startup) snapshots() statesync.Start {
-	start := statesync.Start{Executed: s.Executed(), Stable: s.res.State.Low.Seq, Durable: s.IsDurable()}
+	start := statesync.Start{Executed: s.Point().Seq, Stable: s.res.State.Low.Seq, Durable: s.App.IsDurable()}
 	for _, snapshot := range s.plan.Keep {
 		if f := s.disk.file(snapshot.Seq); !snapshot.InLog {
 			own := transfer.Own{Seq: f.Seq, Root: f.Manifest.Root(), Size: f.Manifest.Size, Cert: f.Cert}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
@@ -42,15 +43,17 @@ func newDisk(t *testing.T) disk {
 	require.NoError(t, n.Store.Compact(9))
 	_, err := n.Store.Write([]core.Output{{Persist: []core.Record{{Kind: core.RecordStable, Message: stable}}}}, nil, true)
 	require.NoError(t, errors.Join(err, n.Store.SaveTable(at.Seq, table)))
+	x := exec.New(n.Config(app, nil))
+	x.Load(table, at)
 	require.NoError(t, newFiles().SaveLast(func(f *statesync.Files) (bool, error) {
-		return true, f.Save(snapshot.Manifest{Point: at, State: app.Digest(), Clients: table.Digest()}, app, table)
+		return true, f.Save(snapshot.Manifest{Point: at, State: app.Digest(), Clients: table.Digest()}, x.Snapshot)
 	}))
 	return disk{n, newFiles()}
 }
 
 func (d disk) start(t *testing.T, app interface{ Digest() message.Digest }) (*Result, error) {
 	return Run(apply.New(parttest.NewLife(t), apply.Config{
-		App: app, Store: d.Store, Files: d.files, Cluster: d.Door.Cluster(), Members: d.Door.Members(), Interval: parttest.Interval, Starting: t.Context(),
+		Config: d.Config(app, nil), Store: d.Store, Files: d.files, Starting: t.Context(),
 	}), Options{})
 }
 
@@ -88,7 +91,7 @@ func TestFailedRestoreIsNeverResumed(t *testing.T) {
 	require.ErrorIs(t, err, life.ErrApplication)
 	require.NoError(t, d.files.Dir.Remove(8))
 	_, err = d.start(t, app)
-	require.ErrorIs(t, err, apply.ErrDiscardState)
+	require.ErrorIs(t, err, exec.ErrDiscardState)
 }
 
 // A durable application that lies below every session table must not continue with the table of a later snapshot,
@@ -101,11 +104,11 @@ func TestApplicationBelowEveryTable(t *testing.T) {
 	require.EqualValues(t, 8, from.Core.Executed.Seq)
 
 	type withoutSnapshots interface {
-		apply.Durable
+		exec.Durable
 		Digest() message.Digest
 	}
 	_, err = newDisk(t).start(t, struct{ withoutSnapshots }{&database{applied: 3}})
-	require.ErrorIs(t, err, apply.ErrDiscardState)
+	require.ErrorIs(t, err, exec.ErrDiscardState)
 }
 
 // immutable is a durable application that can restore a snapshot only while it is empty.
@@ -113,7 +116,7 @@ type immutable struct{ database }
 
 func (a *immutable) Restore(r io.Reader) error {
 	if a.applied > 0 {
-		return fmt.Errorf("the database is not empty: %w", apply.ErrDiscardState)
+		return fmt.Errorf("the database is not empty: %w", exec.ErrDiscardState)
 	}
 	return a.database.Restore(r)
 }
@@ -124,7 +127,7 @@ func TestRestoreAsksToDiscardTheState(t *testing.T) {
 	d := newDisk(t)
 	for range 2 {
 		_, err := d.start(t, &immutable{database{applied: 3}})
-		require.ErrorIs(t, err, apply.ErrDiscardState)
+		require.ErrorIs(t, err, exec.ErrDiscardState)
 		require.NotErrorIs(t, err, ErrStartAgain)
 		require.NotErrorAs(t, err, new(*RestoreError))
 	}

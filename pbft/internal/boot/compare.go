@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/twothirds-bft/twothirds/internal/logstore"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/describe"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -27,7 +28,7 @@ type comparison struct {
 }
 
 // compare compares the results of a block. It stops at the first difference, unless the application was corrected.
-func (c *comparison) compare(b apply.Batch, results [][]byte) error {
+func (c *comparison) compare(b exec.Batch, results [][]byte) error {
 	if c.first != nil {
 		return nil //nolint:nilerr // judge returns that error once it is known to matter
 	}
@@ -38,7 +39,7 @@ func (c *comparison) compare(b apply.Batch, results [][]byte) error {
 			if err == nil && c.first == nil && i < len(told) && !told[i].Equal(results[i]) {
 				err = c.report(&RewrittenError{
 					Seq: b.Point.Seq, Operation: i + 1, Again: c.Again + 1,
-					Asked: describe.Op(c.App, op), Told: c.describe(op, told[i]), Now: describe.Result(c.App, op, results[i]),
+					Asked: describe.Op(c.App.Value, op), Told: c.describe(op, told[i]), Now: describe.Result(c.App.Value, op, results[i]),
 				})
 			}
 			i++
@@ -84,7 +85,7 @@ func (c *comparison) describe(op []byte, told logstore.Result) string {
 	if hashed {
 		return "a longer result, with the SHA-256 " + hex.EncodeToString(b)
 	}
-	return describe.Result(c.App, op, b)
+	return describe.Result(c.App.Value, op, b)
 }
 
 // Executable returns the digest of this process's executable. If that cannot be read it returns "", which is taken for

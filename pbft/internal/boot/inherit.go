@@ -10,9 +10,10 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/backup"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
-	"github.com/twothirds-bft/twothirds/pbft/internal/statesync"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
@@ -81,7 +82,7 @@ func (s *startup) inherit() error {
 		}
 		return errReplan
 	}
-	if s.IsDurable() && s.Store.Fresh() { // the next start must not take a part of this state for one of an earlier generation
+	if s.App.IsDurable() && s.Store.Fresh() { // the next start must not take a part of this state for one of an earlier generation
 		if err := s.Store.SetProgram(s.opts.Program, s.Again); err != nil {
 			return err
 		}
@@ -92,7 +93,7 @@ func (s *startup) inherit() error {
 		return fmt.Errorf("pbft: execute the backup on which the cluster was founded: %w", err)
 	}
 	state, err := s.Digest()
-	if err == nil && s.IsDurable() {
+	if err == nil && s.App.IsDurable() {
 		s.disk.tables = []message.Seq{s.plan.Table}
 		err = s.Store.SaveTable(s.plan.Table, s.Table())
 	}
@@ -177,14 +178,11 @@ func (h *heir) restore(m *snapshot.Manifest, stream io.Reader, limits session.Co
 	if !h.disk.App.Restores {
 		return fmt.Errorf("%w: the backup begins with a snapshot, and the application does not implement Snapshotter", life.ErrConfig)
 	}
-	encoded, offers, err := statesync.ReadSections(stream, m.Size)
+	sections, err := exec.ReadSections(stream, m.Size)
 	if err != nil {
 		return err
 	}
-	table, err := session.Restore(limits, encoded)
-	if err == nil {
-		err = table.FollowOffers(founders, offers)
-	}
+	table, err := sections.Decode(limits, founders)
 	if err != nil {
 		return fmt.Errorf("session table %d: %w", m.Point.Seq, err)
 	}
@@ -222,18 +220,37 @@ func (h *heir) executeBlocks(r *backup.Reader) error {
 // execute executes one block, unless the durable application has it already.
 func (h *heir) execute(p message.Point, requests []message.Request) error {
 	if p.Seq > h.applied {
-		err := h.Inherit(p, requests)
-		if err == nil && h.IsDurable() && p.Seq%h.Interval == 0 {
-			err = h.ForgetInherited()
+		err := h.Apply(&core.Decided{Block: message.Block{Payload: &message.Payload{Requests: requests}}, Point: p, Old: true}, nil, nil)
+		if err == nil && h.App.IsDurable() && p.Seq%h.Interval == 0 {
+			err = h.forget()
 		}
 		return err
 	}
 	if p.Seq == h.applied {
 		if err := h.CheckApplied(p); err != nil {
-			return errors.Join(fmt.Errorf("the application's state after block %d is not from this backup: %w", p.Seq, apply.ErrDiscardState), err)
+			return errors.Join(fmt.Errorf("the application's state after block %d is not from this backup: %w", p.Seq, exec.ErrDiscardState), err)
 		}
 	}
-	return h.Skip(p, requests)
+	return h.skip(p, requests)
+}
+
+// forget lets the durable application forget all metas but that of its last durable block.
+func (h *heir) forget() error {
+	applied, err := h.Applied()
+	if err != nil || applied <= 1 {
+		return err
+	}
+	return h.Forget(applied - 1)
+}
+
+// skip takes only the session table through a block that the durable application has executed in an earlier start. The
+// table's verdicts do not depend on results (spec C6), so it needs none.
+func (h *heir) skip(p message.Point, requests []message.Request) error {
+	err := h.Table().Execute(p.Seq, requests, func(outcomes []session.Outcome) ([][]byte, error) {
+		return make([][]byte, exec.Batch{Requests: requests, Outcomes: outcomes}.Operations()), h.Interrupted()
+	}, func(int, session.Outcome) {})
+	h.Load(h.Table(), p)
+	return err
 }
 
 // compare takes the certified state after the last block, and checks the application if that is the newest such state.
@@ -280,7 +297,7 @@ func (p *progressReader) Read(b []byte) (int, error) {
 	}
 	if now := p.Clock.Now(); !now.Before(p.next) {
 		p.next = now.Add(progressEvery)
-		p.Log.Info("restoring", "step", p.step, "percent", 100*p.read/max(p.size, 1), "block", p.Executed())
+		p.Log.Info("restoring", "step", p.step, "percent", 100*p.read/max(p.size, 1), "block", p.Point().Seq)
 	}
 	n, err := p.in.Read(b)
 	p.read += uint64(n)

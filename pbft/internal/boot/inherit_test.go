@@ -14,6 +14,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/backup"
 	"github.com/twothirds-bft/twothirds/internal/logstore"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
@@ -68,7 +69,7 @@ func newRestored(t *testing.T) *restored {
 	return r
 }
 
-func (r *restored) start(t *testing.T, app interface{ Digest() message.Digest }, execute func(apply.Batch) [][]byte) (*Result, error) {
+func (r *restored) start(t *testing.T, app interface{ Digest() message.Digest }, execute func(exec.Batch) [][]byte) (*Result, error) {
 	history, err := r.genesis.Epochs(nil, nil)
 	require.NoError(t, err)
 	l := parttest.NewLife(t)
@@ -77,13 +78,16 @@ func (r *restored) start(t *testing.T, app interface{ Digest() message.Digest },
 	limits, err := session.Config{}.Agreed(&r.genesis)
 	require.NoError(t, err)
 	return Run(apply.New(l, apply.Config{
-		App: app, Execute: execute, Store: store, Files: statesync.NewFiles(l, recovery.Files{Files: r.log}, nil), Sessions: limits,
-		Cluster: history.Cluster(), Members: history.Members(), Key: r.key, Interval: 4, Again: r.again, Starting: t.Context(),
+		Config: exec.Config{
+			App:     exec.App{Value: app, Execute: execute, Digest: app.Digest},
+			Cluster: history.Cluster(), Members: history.Members(), Key: r.key, Interval: 4, Sessions: limits,
+		},
+		Store: store, Files: statesync.NewFiles(l, recovery.Files{Files: r.log}, nil), Again: r.again, Starting: t.Context(),
 	}), Options{Genesis: &r.genesis})
 }
 
 func (r *restored) startTape(t *testing.T, app *parttest.Tape) (*Result, error) {
-	return r.start(t, app, func(b apply.Batch) [][]byte { return app.Append(b.Executed) })
+	return r.start(t, app, func(b exec.Batch) [][]byte { return app.Append(b.Executed) })
 }
 
 // The old blocks are executed under the old limits, and the new cluster begins at its root without sessions (spec K7).
@@ -124,9 +128,9 @@ func (a *ledger) Forget(through message.Seq) error {
 	return nil
 }
 
-func (a *ledger) execute(b apply.Batch) [][]byte {
+func (a *ledger) execute(b exec.Batch) [][]byte {
 	results := a.tape.Append(b.Executed)
-	if a.metas = append(a.metas, apply.Meta(b.Point, b.Before, results)); b.Point.Seq == a.crash {
+	if a.metas = append(a.metas, exec.Meta(b.Point, b.Before, results)); b.Point.Seq == a.crash {
 		panic("the process ends")
 	}
 	return results
@@ -142,7 +146,7 @@ func TestDurableApplicationContinuesTheBackup(t *testing.T) {
 
 		foreign := &ledger{metas: slices.Clone(app.metas)}
 		_, err = newRestored(t).start(t, foreign, foreign.execute)
-		require.ErrorIs(t, err, apply.ErrDiscardState)
+		require.ErrorIs(t, err, exec.ErrDiscardState)
 
 		for range 2 {
 			from, err := r.start(t, app, app.execute)
@@ -164,11 +168,11 @@ func TestDatabaseOfTheOldCluster(t *testing.T) {
 		_, err := other.start(t, app, app.execute)
 		require.ErrorIs(t, err, life.ErrApplication)
 		for range lost {
-			app.metas = append(app.metas, apply.Meta(message.Point{Seq: message.Seq(len(app.metas) + 1), Chain: message.Digest{1}}, message.Digest{}, nil))
+			app.metas = append(app.metas, exec.Meta(message.Point{Seq: message.Seq(len(app.metas) + 1), Chain: message.Digest{1}}, message.Digest{}, nil))
 		}
 		return app
 	}
-	for lost, want := range map[int]error{0: nil, 1: apply.ErrDiscardState, 4: apply.ErrDiscardState, 5: apply.ErrAhead} {
+	for lost, want := range map[int]error{0: nil, 1: exec.ErrDiscardState, 4: exec.ErrDiscardState, 5: exec.ErrAhead} {
 		r := newRestored(t)
 		app := database(r, lost)
 		for range 2 {
@@ -181,7 +185,7 @@ func TestDatabaseOfTheOldCluster(t *testing.T) {
 	r.again = 1
 	for range 2 {
 		_, err := r.start(t, app, app.execute)
-		require.ErrorIs(t, err, apply.ErrDiscardState)
+		require.ErrorIs(t, err, exec.ErrDiscardState)
 	}
 	app = &ledger{crash: 2}
 	_, err := r.start(t, app, app.execute)

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/twothirds-bft/twothirds/internal/logstore"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
-	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -20,10 +20,13 @@ func (s *startup) replay() error {
 	if compare && low >= s.disk.Stable && s.disk.Decided <= low+2*s.Interval { // the core takes no block beyond its window
 		end = max(end, s.disk.Decided)
 	}
-	if s.Executed() < end {
-		s.Log.Info("replaying the log", "after", s.Executed(), "to", end)
+	if s.Point().Seq < end {
+		s.Log.Info("replaying the log", "after", s.Point().Seq, "to", end)
 	}
-	onResults := func(b apply.Batch, results [][]byte) error {
+	onResults := func(b exec.Batch, results [][]byte) error {
+		if len(results) == 0 {
+			return nil
+		}
 		if b.Point.Seq > low { // the log has the results that a stable checkpoint covers
 			s.Store.PutResults(b.Point.Seq, results)
 		}
@@ -32,7 +35,7 @@ func (s *startup) replay() error {
 		}
 		return nil
 	}
-	err := s.Store.Decided(message.Point{Seq: s.Executed()}, &s.res, end, func(p message.Point, b *core.RestoredBlock) error {
+	err := s.Store.Decided(message.Point{Seq: s.Point().Seq}, &s.res, end, func(p message.Point, b *core.RestoredBlock) error {
 		e, err := s.Replay(&core.Decided{Block: b.Block, Parent: b.Parent, Point: p}, onResults)
 		if err == nil && p.Seq == low {
 			err = s.diverged(&e, s.Store.Certificate(low))
@@ -45,7 +48,7 @@ func (s *startup) replay() error {
 	if err != nil && !logstore.IsLost(err) && !errors.Is(err, logstore.ErrTruncated) {
 		return err
 	}
-	if s.Executed() < s.res.State.Low.Seq {
+	if s.Point().Seq < s.res.State.Low.Seq {
 		if err := s.startBelow(err); err != nil {
 			return err
 		}

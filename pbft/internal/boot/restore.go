@@ -6,8 +6,8 @@ import (
 	"io"
 
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
-	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/statesync"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -27,7 +27,7 @@ func (s *startup) restoreSnapshot() error {
 	if !chosen.Confirmed && (s.Again > 0 || !chosen.Certified) {
 		s.origin.snapshot, s.origin.outdated = chosen.Seq, chosen.Again < s.Again
 	}
-	if s.IsDurable() {
+	if s.App.IsDurable() {
 		return s.adopt()
 	}
 	return nil
@@ -44,10 +44,7 @@ func (s *startup) restoreFile(seq message.Seq) error {
 		return fmt.Errorf("pbft: read the snapshot of block %d: %w", seq, err)
 	}
 	defer f.Close()
-	table, err := session.Restore(s.Sessions, f.Table)
-	if err == nil {
-		err = table.FollowOffers(s.Members, f.Offers)
-	}
+	table, err := f.Decode(s.Sessions, s.Members)
 	if err != nil {
 		return fmt.Errorf("pbft: session table %d: %w", seq, err)
 	}
@@ -122,11 +119,11 @@ func (s *startup) restoreState(stream io.Reader, state message.Digest, setAside 
 		return nil
 	case err == nil:
 		err = statesync.Unfaithful(seq, got, state)
-	case s.plan.Accept || s.Interrupted() != nil || errors.Is(err, apply.ErrDiscardState): // the snapshot is not at fault (spec R7)
+	case s.plan.Accept || s.Interrupted() != nil || errors.Is(err, exec.ErrDiscardState): // the snapshot is not at fault (spec R7)
 		return err
 	}
 	failed := setAside()
-	if s.IsDurable() { // it keeps whatever Restore has left, and without a session table no start resumes from that
+	if s.App.IsDurable() { // it keeps whatever Restore has left, and without a session table no start resumes from that
 		failed = errors.Join(failed, s.KeepTables(nil))
 	}
 	if failed != nil {

@@ -3,57 +3,36 @@ package boot
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/internal/logstore"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
-	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
-	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // resume brings the session table to where the durable application stands. It notes the checkpoints above Low on the
 // way, because they may not have been signed yet.
 func (s *startup) resume() error {
-	pass := func(seq message.Seq) {
-		if seq%s.Interval == 0 && seq > s.plan.Low {
-			s.res.Passed = append(s.res.Passed, core.Executed{Seq: seq, Clients: s.Table().Digest()})
-		}
-	}
-	setState := func(seq message.Seq, state message.Digest) {
-		if n := len(s.res.Passed); n > 0 && s.res.Passed[n-1].Seq == seq {
-			s.res.Passed[n-1].State = state
-		}
-	}
 	if err := s.loadTable(); err != nil {
 		return s.unresumable(err)
 	}
 	if stable := s.res.Stable; s.Again > 0 && (stable == nil || stable.Again() < s.Again) {
 		s.origin.snapshot = s.plan.Base // an earlier process began this generation, and no quorum has confirmed its state
 	}
-	pass(s.plan.Table)
-	err := s.Store.Decided(message.Point{Seq: s.plan.Table}, &s.res, s.plan.Base, func(p message.Point, b *core.RestoredBlock) error {
-		before, err := s.Resume(p, b.Block.Payload.Requests)
-		setState(p.Seq-1, before)
-		pass(p.Seq)
-		return err
+	passed, err := s.Resume(func(visit func(message.Point, *core.RestoredBlock) error) error {
+		return s.Store.Decided(message.Point{Seq: s.plan.Table}, &s.res, s.plan.Base, visit)
 	})
 	// Restore may have removed the metas, in a start that ended before it had saved the snapshot's session table.
-	if logstore.IsLost(err) || errors.Is(err, apply.ErrNoMeta) || errors.Is(err, apply.ErrDiscardState) && s.disk.file(s.plan.Base) != nil {
+	if logstore.IsLost(err) || errors.Is(err, exec.ErrNoMeta) || errors.Is(err, exec.ErrDiscardState) && s.disk.file(s.plan.Base) != nil {
 		return s.unresumable(err)
 	}
-	if err == nil {
-		err = s.CheckVersion()
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = s.checkResumed()
-	}
-	if err == nil && s.plan.Base%s.Interval == 0 {
-		var state message.Digest
-		state, err = s.Digest()
-		setState(s.plan.Base, state)
-	}
-	return err
+	s.res.Passed = slices.DeleteFunc(passed, func(e core.Executed) bool { return e.Seq <= s.plan.Low })
+	return s.checkResumed()
 }
 
 // checkResumed compares the application's state with the snapshot of the same block, if there is one. An earlier start
@@ -80,11 +59,7 @@ func (s *startup) unresumable(why error) error {
 // adopt makes the snapshot that a durable application has restored the point from which it resumes.
 func (s *startup) adopt() error {
 	seq := s.plan.Base
-	applied, err := s.Applied()
-	if err == nil && applied != seq {
-		err = fmt.Errorf("%w: Applied returns %d after Restore of the state after block %d", life.ErrApplication, applied, seq)
-	}
-	if err != nil {
+	if err := s.CheckRestored(); err != nil {
 		return err
 	}
 	s.disk.tables = []message.Seq{seq}

@@ -29,7 +29,7 @@ func newSurvey(x *apply.Executor, log *core.Restored, accept message.Seq) (*surv
 	s := &survey{x: x, log: log, tables: x.Store.Tables(), claimed: x.Store.Claimed()}
 	s.Interval, s.Stable, s.Decided = x.Interval, log.State.Low.Seq, s.top().Seq
 	s.Again, s.LoggedAgain, s.Accept = x.Again, x.Store.Again(), accept
-	_, s.App.Restores = x.App.(statesync.Application)
+	s.App.Restores = x.App.Restores()
 	if err := errors.Join(s.findApplication(), s.findFiles()); err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (s *survey) walk() (err error) {
 
 // findApplication finds the state of a durable application, or the snapshots that another one has in the log.
 func (s *survey) findApplication() (err error) {
-	if !s.x.IsDurable() {
+	if !s.x.App.IsDurable() {
 		for _, seq := range s.tables {
 			s.Snapshots = append(s.Snapshots, s.describeLogged(seq))
 		}

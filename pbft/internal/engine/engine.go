@@ -16,7 +16,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/logstore"
-	"github.com/twothirds-bft/twothirds/internal/statements"
+	"github.com/twothirds-bft/twothirds/internal/replica/statements"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/boot"
@@ -42,8 +42,6 @@ type Config struct {
 	Verifier crypto.Verifier
 
 	HoldLevel, Alone bool // see HoldLevel and UpgradeWithoutOthers of pbft.Config
-	// Admit, unless it is nil, returns why an operation from a client's link is rejected. See pbft.ClientAdmitter.
-	Admit func(client message.PublicKey, op []byte) error
 	// AllowBackup, unless it is nil, reports whether a client may download backups.
 	AllowBackup func(client message.PublicKey) bool
 
@@ -115,7 +113,7 @@ func New(l *life.Life, cfg Config, from core.Restored) (e *Engine, err error) {
 	if !cfg.Core.Unsigned { // otherwise a backup would suspect the primary of leaving out a client that it delays (spec X6)
 		e.pool.Ration(l.Clock, l.Done())
 	}
-	e.syncer = newSyncer(l, &e.Config, cfg.Exec, core.NewRelease(cfg.Core.Self, cfg.Exec.IsDurable(), &from))
+	e.syncer = newSyncer(l, &e.Config, cfg.Exec, core.NewRelease(cfg.Core.Self, cfg.Exec.App.IsDurable(), &from))
 	e.syncer.onEpochs, e.health = e.announce, e.syncer.health
 	e.signer.onAttempt = func() { e.health.Signing(l.Clock.Now()) }
 	e.epochs.durable.Store(cfg.Door.Epochs())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/boot"
@@ -31,19 +32,18 @@ type rig struct {
 func newRig(t *testing.T) (*rig, core.Restored) {
 	r := &rig{Node: parttest.NewNode(t)}
 	members := r.Door.Members()
-	exec := apply.New(r.Life, apply.Config{
-		App: &r.app, Execute: func(b apply.Batch) [][]byte { return r.app.Append(b.Executed) }, Store: r.Store,
-		Cluster: r.Door.Cluster(), Members: members, Key: r.Key.Public(), Interval: parttest.Interval, Starting: t.Context(),
-	})
-	from, err := boot.Run(exec, boot.Options{})
+	x := apply.New(r.Life, apply.Config{Config: r.Config(&r.app, r.execute), Store: r.Store, Starting: t.Context()})
+	from, err := boot.Run(x, boot.Options{})
 	require.NoError(t, err)
 	own := local.New(r.Life, 64, func(ctx context.Context, q message.Request) error { return r.engine.Submit(ctx, q) })
 	set := peers.New(r.Life, peers.Config{Key: r.Key.Public(), Local: own.OnReply}, members)
 	set.Connect(new(post))
-	exec.Start(set.NewReplies(), own, nil)
-	r.cfg = Config{Key: r.Key, HoldLevel: true, Store: r.Store, Exec: exec, Peers: set, Local: own, Origin: from.Origin}
+	x.Start(set.NewReplies(), own, nil)
+	r.cfg = Config{Key: r.Key, HoldLevel: true, Store: r.Store, Exec: x, Peers: set, Local: own, Origin: from.Origin}
 	return r, from.Core
 }
+
+func (r *rig) execute(b exec.Batch) [][]byte { return r.app.Append(b.Executed) }
 
 // run starts an engine with a life, a core, a validator and members of its own.
 func (r *rig) run(t *testing.T, from core.Restored) {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/health"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
@@ -177,10 +178,7 @@ func (s *syncer) sendAll(free []core.Output) {
 		o := &free[i]
 		s.send(o.Early)
 		s.send(o.Send)
-		for k := range o.Busy {
-			r := &o.Busy[k]
-			s.busy.Add(r, message.Reply{Code: message.ReplyBusy, Session: r.Session}, 0)
-		}
+		exec.Busy(o.Busy, s.busy)
 		s.busy.Flush()
 		s.server.read(o.Serve)
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/measure"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/goroutine"
 )
 
@@ -27,7 +28,7 @@ var (
 	ErrConfig       = errors.New("pbft: invalid configuration")
 	ErrReentrant    = errors.New("pbft: called from within the application, which would deadlock; call it from another goroutine")
 	ErrClosed       = errors.New("pbft: replica closed")
-	ErrApplication  = errors.New("pbft: the application failed")
+	ErrApplication  = exec.ErrApplication
 	ErrStateFetched = errors.New("pbft: a newer snapshot was downloaded; start the replica again with a new Application")
 )
 

@@ -15,6 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
 	"github.com/twothirds-bft/twothirds/internal/logstore"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage/memory"
@@ -57,6 +58,14 @@ func NewLife(t testing.TB) *life.Life {
 	l := life.New(clock.System(), slog.New(slog.DiscardHandler))
 	t.Cleanup(func() { l.Stop(nil) })
 	return l
+}
+
+// Config returns the configuration of the node's executor for an application, whose blocks execute runs.
+func (n *Node) Config(app interface{ Digest() message.Digest }, execute func(exec.Batch) [][]byte) exec.Config {
+	return exec.Config{
+		App:     exec.App{Value: app, Execute: execute, Digest: app.Digest},
+		Cluster: n.Door.Cluster(), Members: n.Door.Members(), Key: n.Key.Public(), Interval: Interval,
+	}
 }
 
 // Tape is an application whose state is all its operations, one after another.

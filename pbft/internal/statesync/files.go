@@ -1,7 +1,6 @@
 package statesync
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -10,16 +9,16 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
 )
 
-// Application is what snapshots need of the state machine. See pbft.Snapshotter.
+// Application is a scratch instance of the state machine.
 type Application interface {
-	Snapshot(w io.Writer) error
-	Restore(r io.Reader) error
+	exec.Snapshotter
+
 	Digest() message.Digest
 }
 
@@ -76,9 +75,9 @@ func (s *Files) SaveLast(begin func(*Files) (bool, error)) error {
 // ErrStuck says that the last snapshot cannot be saved because the application or the write makes no progress.
 var ErrStuck = errors.New("cannot save a snapshot before stopping, because the application or the write to disk is stuck")
 
-// Save begins a snapshot of the application and the session table, and returns once they may change again. The replica
-// goes on if the file cannot be written, since the log has everything.
-func (s *Files) Save(m snapshot.Manifest, app Application, table *session.Table) error {
+// Save begins a snapshot by calling begin, which is exec.Executor.Snapshot, and returns once the state may change
+// again. The replica goes on if the file cannot be written, since the log has everything.
+func (s *Files) Save(m snapshot.Manifest, begin func(io.Writer) (rest func(io.Writer) error, err error)) error {
 	select {
 	case s.writing <- struct{}{}: // once the one before is written
 	case <-s.Done():
@@ -91,15 +90,8 @@ func (s *Files) Save(m snapshot.Manifest, app Application, table *session.Table)
 			<-s.writing
 		}
 	}()
-	sessions, offers := table.Freeze(), table.AppendOffers(nil)
-	before := func() {
-		_, _ = w.Write(binary.BigEndian.AppendUint32(nil, uint32(sessions.Size()))) // Commit returns the first error
-		_, _ = sessions.WriteTo(w)
-		_, _ = w.Write(binary.BigEndian.AppendUint32(nil, uint32(len(offers))))
-		_, _ = w.Write(offers)
-	}
-	rest, err := s.freeze(app, w, before)
-	if _, failed := w.Write(nil); failed != nil {
+	rest, err := begin(unlessStopped{w, s})
+	if _, failed := w.Write(nil); failed != nil && err != nil {
 		rest, err = func(io.Writer) error { return failed }, nil // the disk's fault, and not the application's
 	}
 	if err != nil {
@@ -116,19 +108,6 @@ func (s *Files) Save(m snapshot.Manifest, app Application, table *session.Table)
 		s.onFinished(m.Point.Seq, made, err)
 	}()
 	return nil
-}
-
-// freeze returns a function that writes the rest of a snapshot. For a pbft.Freezer that is all of it, and before is
-// called there. Another application writes its whole state at once.
-func (s *Files) freeze(app Application, w *snapshot.Writer, before func()) (func(io.Writer) error, error) {
-	if app, ok := app.(interface {
-		Freeze() (func(io.Writer) error, error)
-	}); ok {
-		write, err := app.Freeze()
-		return func(w io.Writer) error { before(); return write(w) }, err
-	}
-	before()
-	return func(io.Writer) error { return nil }, app.Snapshot(unlessStopped{w, s})
 }
 
 // unlessStopped is a Writer that fails once the replica stops, so that a long snapshot does not delay that.

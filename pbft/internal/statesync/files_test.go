@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
 )
 
@@ -22,9 +22,9 @@ func TestSnapshotIsTestedBeforeItCounts(t *testing.T) {
 		files := NewFiles(n.Life, recovery.Files{Files: n.Log}, func() (Application, error) { return &parttest.Tape{Lossy: lossy}, nil })
 		saved := make(chan error)
 		files.onSaved = func(_ message.Seq, _ *snapshot.Manifest, err error) { saved <- err }
-		table := session.New(session.Config{})
-		require.NoError(t, table.Follow(n.Door.Members(), nil))
-		require.NoError(t, files.Save(snapshot.Manifest{Point: message.Point{Seq: 4}, State: app.Digest()}, app, table))
+		x := exec.New(n.Config(app, nil))
+		require.NoError(t, x.AskVersions())
+		require.NoError(t, files.Save(snapshot.Manifest{Point: message.Point{Seq: 4}, State: app.Digest()}, x.Snapshot))
 		err := <-saved
 		require.Equal(t, !lossy, files.Whole(4))
 		if lossy {
@@ -37,6 +37,6 @@ func TestSnapshotIsTestedBeforeItCounts(t *testing.T) {
 		data, err := io.ReadAll(f.App)
 		require.NoError(t, errors.Join(err, f.Close()))
 		require.Equal(t, app.Data, data)
-		require.Equal(t, table.AppendSnapshot(nil), f.Table)
+		require.Equal(t, x.Table().AppendSnapshot(nil), f.Table)
 	}
 }

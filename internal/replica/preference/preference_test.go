@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/preference"
+	"github.com/twothirds-bft/twothirds/internal/replica/preference"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
@@ -53,8 +53,8 @@ func TestCrowded(t *testing.T) {
 	for i := range 3 * preference.FewClients {
 		block = append(block, message.Request{Client: message.PublicKey{byte(i % preference.FewClients)}})
 	}
-	require.False(t, preference.Crowded(block))
-	require.True(t, preference.Crowded(append(block, message.Request{Client: message.PublicKey{99}})))
+	require.False(t, preference.Crowded(block, preference.FewClients))
+	require.True(t, preference.Crowded(append(block, message.Request{Client: message.PublicKey{99}}), preference.FewClients))
 }
 
 // Only short new results and the answers to queries may be left out (spec H2).

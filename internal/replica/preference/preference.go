@@ -15,15 +15,15 @@ import (
 // FewClients is the most clients that a block may have for all replicas to reply to it (spec H2).
 const FewClients = 4
 
-// Crowded reports whether a block has requests of more than FewClients clients. Preferences apply only to such a block.
-func Crowded(block []message.Request) bool {
+// Crowded reports whether a block has requests of more than few clients. Preferences apply only to such a block.
+func Crowded(block []message.Request, few int) bool {
 	seen := make([]*message.PublicKey, 0, FewClients)
 	for i := range block {
 		key := &block[i].Client
 		if slices.ContainsFunc(seen, func(k *message.PublicKey) bool { return *k == *key }) {
 			continue
 		}
-		if len(seen) == FewClients {
+		if len(seen) == few {
 			return true
 		}
 		seen = append(seen, key)

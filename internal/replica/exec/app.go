@@ -1,0 +1,114 @@
+package exec
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Errors about the application. Package pbft exports and documents them.
+var (
+	ErrApplication  = errors.New("pbft: the application failed")
+	ErrAhead        = errors.New("pbft: the application is ahead of the durable log")
+	ErrDiscardState = errors.New("discard that state, so that Applied returns 0, and keep the log")
+)
+
+// App is an application, without the types of package pbft.
+type App struct {
+	// Value is the application itself. It may have the methods of pbft.Durable, Snapshotter, Freezer, Versioned and
+	// ClientAdmitter.
+	Value any
+
+	// Execute executes the operations of a batch, and returns one result for each.
+	Execute func(Batch) [][]byte
+	Digest  func() message.Digest
+	// Query is nil if the application answers no queries. OrderQueries says that it answers ordered ones too.
+	Query        func(client message.PublicKey, query []byte) ([]byte, error)
+	OrderQueries bool
+}
+
+// Bind returns the App for a pbft.Application. Package pbft sets it, because only that can construct a pbft.Block.
+var Bind func(application any) App
+
+// Durable has the methods that pbft.Durable adds to an application.
+type Durable interface {
+	Applied() (message.Seq, error)
+	Meta(seq message.Seq) ([]byte, error)
+	Forget(through message.Seq) error
+}
+
+// Snapshotter is pbft.Snapshotter.
+type Snapshotter interface {
+	Snapshot(w io.Writer) error
+	Restore(r io.Reader) error
+}
+
+// IsDurable reports whether the application keeps its state itself (spec X7).
+func (a *App) IsDurable() bool {
+	_, ok := a.Value.(Durable)
+	return ok
+}
+
+// Restores reports whether the application has snapshots.
+func (a *App) Restores() bool {
+	_, ok := a.Value.(Snapshotter)
+	return ok
+}
+
+// Aborted is the value with which pbft.Block.Abort panics (spec X7).
+type Aborted struct {
+	Seq   message.Seq
+	Cause error
+}
+
+// Error implements error.
+func (a Aborted) Error() string {
+	if a.Cause == nil {
+		return fmt.Sprintf("block %d was aborted", a.Seq)
+	}
+	return fmt.Sprintf("block %d was aborted: %v", a.Seq, a.Cause)
+}
+
+// Unwrap returns the cause.
+func (a Aborted) Unwrap() error { return a.Cause }
+
+// Admit removes the requests that the application rejects from a client's message, and calls reject with the reply to
+// each (spec X2). Unlike the methods of an Executor, it may be called concurrently with any other call.
+func (a *App) Admit(m *message.Requests, reject func(*message.Request, message.Reply)) {
+	kept := 0
+	for i := range m.List {
+		q := &m.List[i]
+		if reason := a.rejection(q); reason != nil {
+			reject(q, message.Reply{Code: message.ReplyRejected, Session: q.Session, Result: reason})
+			continue
+		}
+		if kept < i {
+			m.List[kept] = *q
+		}
+		kept++
+	}
+	m.List = m.List[:kept]
+}
+
+// rejection returns the result of a ReplyRejected for the first operation that the application rejects, or nil.
+func (a *App) rejection(q *message.Request) []byte {
+	if q.Type == message.RequestQuery && !a.OrderQueries { // they would only fill the log (spec Q3)
+		return message.AppendRejection(nil, 0, "the application does not answer ordered queries")
+	}
+	app, ok := a.Value.(interface {
+		AdmitClient(client message.PublicKey, op []byte) error
+	})
+	if !ok {
+		return nil
+	}
+	index := 0
+	for op := range q.Ops() {
+		if err := app.AdmitClient(q.Client, op); err != nil {
+			return message.AppendRejection(nil, index, err.Error())
+		}
+		index++
+	}
+	return nil
+}

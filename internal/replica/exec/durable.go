@@ -1,0 +1,160 @@
+package exec
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
+)
+
+// The methods in this file are for an application that keeps its state itself (spec X7).
+
+// Meta encodes what a durable application stores with a block. See pbft.Block.Meta.
+func Meta(point message.Point, before message.Digest, results [][]byte) []byte {
+	m := append(append(binary.BigEndian.AppendUint64(nil, uint64(point.Seq)), point.Chain[:]...), before[:]...)
+	m = binary.BigEndian.AppendUint32(m, uint32(len(results)))
+	for _, r := range results {
+		m = append(binary.BigEndian.AppendUint32(m, uint32(len(r))), r...)
+	}
+	return m
+}
+
+// meta is what Meta encodes.
+type meta struct {
+	point   message.Point
+	before  message.Digest // state before the block if that was a checkpoint, else zero
+	results [][]byte
+}
+
+func parseMeta(b []byte) (m meta, err error) {
+	const head = 8 + 32 + 32 + 4
+	if len(b) < head {
+		return m, fmt.Errorf("%w: meta of %d bytes", ErrApplication, len(b))
+	}
+	m.point, m.before = message.Point{Seq: message.Seq(binary.BigEndian.Uint64(b)), Chain: message.Digest(b[8:40])}, message.Digest(b[40:72])
+	n := binary.BigEndian.Uint32(b[72:])
+	for b = b[head:]; n > 0; n-- {
+		if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
+			return m, fmt.Errorf("%w: meta of block %d is cut short", ErrApplication, m.point.Seq)
+		}
+		size := binary.BigEndian.Uint32(b)
+		m.results, b = append(m.results, b[4:4+size]), b[4+size:]
+	}
+	return m, nil
+}
+
+// ErrNoMeta says that a durable application has nothing stored for a block.
+var ErrNoMeta = errors.New("the application has no meta")
+
+// storedMeta returns what the durable application has stored with a block.
+func (x *Executor) storedMeta(p message.Point) (meta, error) {
+	var raw []byte
+	err := x.callFallible(fmt.Sprintf("meta of block %d", p.Seq), func() (err error) { raw, err = x.durable().Meta(p.Seq); return err })
+	if err != nil { // a log that has lost its end may name a session table that the application was told to forget
+		return meta{}, fmt.Errorf("%w; if the application no longer has it, %w", err, ErrDiscardState)
+	}
+	if len(raw) == 0 {
+		return meta{}, fmt.Errorf("%w of block %d", ErrNoMeta, p.Seq)
+	}
+	m, err := parseMeta(raw)
+	if err == nil && m.point != p {
+		err = fmt.Errorf("%w: it executed %v, but the log decided %v; check that its storage and the log belong to the same replica", ErrAhead, m.point, p)
+	}
+	return m, err
+}
+
+// CheckApplied returns an error unless the application has executed this very block.
+func (x *Executor) CheckApplied(p message.Point) error {
+	_, err := x.storedMeta(p)
+	return err
+}
+
+func (x *Executor) durable() Durable { return x.cfg.App.Value.(Durable) }
+
+// Applied returns the newest block whose effects the application says are durable.
+func (x *Executor) Applied() (seq message.Seq, err error) {
+	err = x.callFallible("applied", func() (err error) { seq, err = x.durable().Applied(); return err })
+	return seq, err
+}
+
+// Forget lets the application forget the metas up to a block.
+func (x *Executor) Forget(through message.Seq) error {
+	return x.callFallible("forget", func() error { return x.durable().Forget(through) })
+}
+
+// Resume takes the session table that was loaded to where the application stands, with the results that the application
+// has stored. blocks calls visit for each block in between. Resume returns the digests of the checkpoints on the way,
+// both ends included, because they may not have been signed yet.
+func (x *Executor) Resume(blocks func(visit func(message.Point, *core.RestoredBlock) error) error) (passed []core.Executed, err error) {
+	err = blocks(func(p message.Point, b *core.RestoredBlock) error {
+		m, err := x.storedMeta(p)
+		if err != nil {
+			return err
+		}
+		if x.AtCheckpoint() {
+			passed = append(passed, core.Executed{Seq: x.point.Seq, State: m.before, Clients: x.table.Digest()})
+		}
+		stored := func([]session.Outcome) ([][]byte, error) { return m.results, nil }
+		if err := x.table.Execute(p.Seq, b.Block.Payload.Requests, stored, func(int, session.Outcome) {}); err != nil {
+			return fmt.Errorf("%w: meta: %w", ErrApplication, err)
+		}
+		x.Load(x.table, p)
+		return nil
+	})
+	if err == nil {
+		err = x.CheckVersion()
+	}
+	if err != nil || !x.AtCheckpoint() {
+		return passed, err
+	}
+	last, err := x.Digests()
+	return append(passed, last), err
+}
+
+// CheckRestored returns an error unless the application says that the snapshot that it has restored is durable.
+func (x *Executor) CheckRestored() error {
+	applied, err := x.Applied()
+	if err == nil && applied != x.point.Seq {
+		return fmt.Errorf("%w: Applied returns %d after Restore of the state after block %d", ErrApplication, applied, x.point.Seq)
+	}
+	return err
+}
+
+// SetTables says after which blocks the log of a starting replica has a session table.
+func (x *Executor) SetTables(tables []message.Seq) { x.tables = slices.Clone(tables) }
+
+// tablesMax bounds the session tables that an application may lag behind. While it does, no more are saved.
+const tablesMax = 64
+
+// Checkpoint is called after each checkpoint. saved is the newest session table that is durable in the log. Once both a
+// table and the application's state after its block are durable, a restart resumes from there, and the application
+// forgets the metas before it. Checkpoint returns that block, or 0. Unless tables is nil, the driver must write the
+// current session table to the log, with this list of the tables that count.
+func (x *Executor) Checkpoint(saved message.Seq) (base message.Seq, tables []message.Seq, err error) {
+	applied, err := x.Applied()
+	if err != nil {
+		return 0, nil, err
+	}
+	for _, s := range x.tables {
+		if s <= min(applied, saved) {
+			base = max(base, s)
+		}
+	}
+	if base > 0 {
+		if err := x.Forget(base); err != nil {
+			return 0, nil, err
+		}
+	}
+	x.tables = slices.DeleteFunc(x.tables, func(s message.Seq) bool { return s < base })
+	// A table that was saved before a restart is not written again, because a second one that a crash cuts short would
+	// take its place.
+	if len(x.tables) >= tablesMax || slices.Contains(x.tables, x.point.Seq) {
+		return base, nil, nil
+	}
+	x.tables = append(x.tables, x.point.Seq)
+	return base, x.tables, nil
+}

@@ -1,0 +1,100 @@
+// Package exec executes decided blocks. It owns the replicated session table, calls the application, checks its
+// version, and chooses the replies (spec N6, X1, X7, X8). The real replica and every simulator execute blocks through
+// it, so an application under test is called as it is in production.
+//
+// An [Executor] is a state machine without goroutines, locks, clocks or I/O. Its driver decides when a block is
+// executed, delivers the replies, and stores the snapshots and session tables.
+package exec
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
+)
+
+// Config is what an Executor works with.
+type Config struct {
+	App App
+	// Guard, unless it is nil, makes each call of the application except those of Query. It may recover a panic and
+	// return it as an error.
+	Guard func(call func()) error
+
+	Cluster message.Digest
+	Members *message.Members  // the founders
+	Key     message.PublicKey // of this replica
+
+	Interval   message.Seq // blocks between checkpoints
+	Sessions   session.Config
+	FewClients int  // see preference.Crowded
+	Alone      bool // see pbft.Config.UpgradeWithoutOthers
+}
+
+// Executor holds the state after the last executed block. It is not safe for concurrent use.
+type Executor struct {
+	cfg Config
+
+	table      *session.Table
+	point      message.Point  // the last executed block; its chain digest may be zero for a durable application
+	checkpoint message.Digest // the digest of the application's state if the last block was a checkpoint, else zero
+	tables     []message.Seq  // the blocks after which the log has a session table, for a durable application
+
+	program  session.Program // the versions that the application supports
+	withdraw bool            // the replica has yet to open a session in order to withdraw an earlier offer
+}
+
+// New returns an executor at block 0. AskVersions must be called next.
+func New(cfg Config) *Executor {
+	cfg.Sessions.Replies = true
+	return &Executor{cfg: cfg, table: session.New(cfg.Sessions)}
+}
+
+// Table returns the session table after the last block.
+func (x *Executor) Table() *session.Table { return x.table }
+
+// Point returns the last block. Its chain digest may be zero for a durable application.
+func (x *Executor) Point() message.Point { return x.point }
+
+// CurrentMembers returns the members of the block that is being executed, or else of the next one.
+func (x *Executor) CurrentMembers() *message.Members { return cmp.Or(x.table.Members(), x.cfg.Members) }
+
+// Load replaces the session table by the one after a block. Restore or Resume then brings the application in line.
+func (x *Executor) Load(table *session.Table, at message.Point) {
+	x.table, x.point, x.checkpoint = table, at, message.Digest{}
+}
+
+// AtCheckpoint reports whether the last block is a checkpoint.
+func (x *Executor) AtCheckpoint() bool { return x.point.Seq > 0 && x.point.Seq%x.cfg.Interval == 0 }
+
+// Digest returns the digest of the application's state.
+func (x *Executor) Digest() (d message.Digest, err error) {
+	if err = x.call(func() { d = x.cfg.App.Digest() }); err == nil && x.AtCheckpoint() {
+		x.checkpoint = d
+	}
+	return d, err
+}
+
+// Digests returns the digests of the application and the session table after the last block.
+func (x *Executor) Digests() (core.Executed, error) {
+	state, err := x.Digest()
+	return core.Executed{Seq: x.point.Seq, State: state, Clients: x.table.Digest()}, err
+}
+
+func (x *Executor) call(f func()) error {
+	if x.cfg.Guard != nil {
+		return x.cfg.Guard(f)
+	}
+	f()
+	return nil
+}
+
+// callFallible calls a method of the application that returns an error. what names the call in the error.
+func (x *Executor) callFallible(what string, f func() error) error {
+	var failed error
+	if err := x.call(func() { failed = f() }); err != nil || failed == nil {
+		return err
+	}
+	return fmt.Errorf("%w: %s: %w", ErrApplication, what, failed)
+}

@@ -1,0 +1,63 @@
+package exec
+
+import (
+	"bytes"
+
+	"github.com/twothirds-bft/twothirds/internal/reads"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
+)
+
+// Clients takes replies one by one, so that the results of a block need not be in memory all at once.
+type Clients interface {
+	// Wanted reports whether the client wants this replica's reply to a request (spec H2).
+	Wanted(q *message.Request) bool
+	// Add takes a reply. The client has the results of a bundle's operations before number from.
+	Add(q *message.Request, reply message.Reply, from int)
+}
+
+// Answer replies to a repeated request from the session table, without ordering anything. It returns the verdict.
+func (x *Executor) Answer(q *message.Request, from int, clients Clients) session.Verdict {
+	o := x.table.Judge(q)
+	if o.Verdict == session.Execute || o.Verdict == session.Query || o.Verdict == session.Opened {
+		// The table has no answer: the request is an opening, and the older session was evicted since the core looked.
+		// The client asks again. This process does so only once it is told.
+		if q.Client != x.cfg.Key {
+			return o.Verdict
+		}
+		o.Verdict = session.Refused
+	}
+	clients.Add(q, o.Conclude(0, q), from)
+	return o.Verdict
+}
+
+// Busy tells clients that the core's pool had no room for their requests.
+func Busy(list []message.Request, clients Clients) {
+	for i := range list {
+		clients.Add(&list[i], message.Reply{Code: message.ReplyBusy, Session: list[i].Session}, 0)
+	}
+}
+
+// OrdersQueries reports whether the application accepts ordered queries at a feature level (spec Q3).
+func (a *App) OrdersQueries(level uint32) bool { return a.OrderQueries && level >= message.ReadLevel }
+
+// AnswerRead answers the queries of a read from the state after the last block, for as long as more allows (spec Q4).
+func (x *Executor) AnswerRead(client message.PublicKey, m *message.Read, more func() bool) *message.Answers {
+	app := &x.cfg.App
+	list := reads.Evaluate(m.Queries, x.answerer(client, app.Query != nil), more)
+	return &message.Answers{ID: m.ID, Seq: x.point.Seq, Ordered: app.OrdersQueries(x.table.Level()), List: list}
+}
+
+// answerOrdered returns the result of a request of queries, from the state after its block (spec Q3).
+func (x *Executor) answerOrdered(r *message.Request) []byte {
+	own := message.Request{Op: bytes.Clone(r.Op)} // other replicas may still fetch the block
+	return reads.EvaluateOrdered(own.Queries(), x.answerer(r.Client, x.cfg.App.OrderQueries))
+}
+
+// answerer returns the function that makes the encoded answers to a client's queries.
+func (x *Executor) answerer(client message.PublicKey, supported bool) func([]byte) []byte {
+	if !supported {
+		return reads.Unsupported
+	}
+	return func(query []byte) []byte { return reads.Encode(x.cfg.App.Query(client, query)) }
+}
