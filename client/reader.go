@@ -99,7 +99,7 @@ func (c *Client) explainRead(err error, why reads.Obstacle, x *reads.Read) error
 	switch {
 	case stalled || why == reads.NoObstacle:
 	case why == reads.Silence:
-		cause = "; too few replicas have answered: they may wait for a view change, or run a release without reads (see Config.QueryOperation)" + cause
+		cause = "; too few replicas have answered: they may wait for a view change, or run release 0.1 or 0.2, which ignore reads (see Config.QueryOperation)" + cause
 	case x.Stale && x.AtLeast > c.Seen():
 		cause = fmt.Sprintf("; too few replicas have given the same answer at or above block %d, which Stale.AtLeast asks for%s", x.AtLeast, cause)
 	default:

@@ -12,8 +12,8 @@ import (
 	"github.com/twothirds-bft/twothirds/storage/wal"
 )
 
-// A guard begins with the state that releases without epochs store, and knows only the genesis. Once it has accepted a
-// token of new members, the former ones cannot raise the number, even after a restart (spec G13).
+// A guard begins with the state that release 0.2 stores, and knows only the genesis. Once it has accepted a token of
+// new members, the former ones cannot raise the number, even after a restart (spec G13).
 func TestRetiredKeysCannotRaiseTheNumber(t *testing.T) {
 	c, dir := newCluster(t, "locks"), t.TempDir()
 	log, err := wal.Create(dir, wal.Options{})

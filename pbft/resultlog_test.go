@@ -178,7 +178,7 @@ func TestNoLastResultsForAFailedLog(t *testing.T) {
 }
 
 // Who executes the log with the program that wrote it is told nothing, whatever it comes to: memory may have been wrong
-// the first time (spec X9). So it is with a log that has no results, as older releases wrote it.
+// the first time (spec X9). So it is with a log that has no results, as release 0.1 wrote it.
 func TestOnlyAnotherProgramIsCompared(t *testing.T) {
 	for name, forget := range map[string]bool{"the same program": false, "a log without results": true} {
 		t.Run(name, func(t *testing.T) {

@@ -16,7 +16,7 @@ func TestSavedFailuresNeedTheirTest(t *testing.T) {
 		file, test string
 	}{
 		"named":              {"test = \"go test -run '^TestShop$' example.com/shop\"\nreplicas = 1\n", "go test -run '^TestShop$' example.com/shop"},
-		"first release":      {"# app at 9.6ms: replica 0: restore\n# Trace hash 1.\nreplicas = 1\n", "go test -run '^TestShop$'"},
+		"release 0.1":        {"# app at 9.6ms: replica 0: restore\n# Trace hash 1.\nreplicas = 1\n", "go test -run '^TestShop$'"},
 		"custom invariant":   {"# no seat twice at 1m9.6s: 12A\n# Trace hash 1.\nreplicas = 1\n", "go test -run '^TestShop$'"},
 		"protocol invariant": {"# I13 at 9.6ms: not everything is decided\n# Trace hash 1.\nreplicas = 1\n", ""},
 	} {

@@ -47,8 +47,8 @@ func scenario(arg string, o sim.Options) (sim.Scenario, error) {
 }
 
 // testOf returns the go test command that replays a saved failure, if the failure depends on the test's own
-// application, clients or invariants. Otherwise it returns "". Files from the first release do not record the command.
-// For those, the directory gives the test's name and the first line gives the violated invariant.
+// application, clients or invariants. Otherwise it returns "". Files from release 0.1 do not record the command. For
+// those, the directory gives the test's name and the first line gives the violated invariant.
 func testOf(file string, b []byte, sc *sim.Scenario) string {
 	dir, test := filepath.Split(filepath.Dir(file))
 	failed := failedFirst.FindSubmatch(b)

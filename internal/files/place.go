@@ -105,7 +105,7 @@ var (
 )
 
 // Beside resolves a path that appears in file. env looks up environment variables, like os.LookupEnv. If the path
-// exists without expansion, it is used as it is, because older releases created a directory named "~" for "~/log".
+// exists without expansion, it is used as it is, because release 0.1 created a directory named "~" for "~/log".
 func (p Path) Beside(file string, env func(string) (string, bool)) (string, error) {
 	s := strings.TrimSpace(string(p))
 	if s == "" {

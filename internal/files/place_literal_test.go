@@ -10,7 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/files"
 )
 
-// A log that an older release created in a directory named "~" is still found.
+// A log that release 0.1 created in a directory named "~" is still found.
 func TestPathThatIsThere(t *testing.T) {
 	dir, home := t.TempDir(), t.TempDir()
 	env := func(string) (string, bool) { return home, true }

@@ -141,8 +141,8 @@ func readOwner(b []byte) (*Owner, error) {
 	return &Owner{Version: b[0], Cluster: message.Digest(b[1:33]), Replica: message.ReplicaID(binary.BigEndian.Uint32(b[33:])), Learner: learner}, nil
 }
 
-// A hard state has stateSize bytes in epoch 0. In later epochs it has one more, so that releases which know no epochs
-// refuse the log (spec G8).
+// A hard state has stateSize bytes in epoch 0. In later epochs it has one more, so that releases 0.1 and 0.2 refuse the
+// log (spec G8).
 const stateSize = 2*8 + 4*40 + 1
 
 // The flags of a hard state.

@@ -45,8 +45,7 @@ func (s *Store) PutResults(seq message.Seq, results [][]byte) {
 	b.recs = append(b.recs, storage.Record{Index: uint64(seq), Data: slices.Clip(b.buf[from:])})
 }
 
-// Results returns the results of a block. There are none if they were lost in a crash, or an earlier release wrote the
-// log.
+// Results returns the results of a block. There are none if they were lost in a crash, or release 0.1 wrote the log.
 func (s *Store) Results(seq message.Seq) (list []Result, err error) {
 	entries, err := s.log.Entries(uint64(seq), entryResults)
 	if err != nil || len(entries) == 0 {

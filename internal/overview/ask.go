@@ -25,7 +25,7 @@ type Observation struct {
 	Connected   bool
 	LinkErr     error          // why the last attempt to connect has failed
 	Cluster     message.Digest // the id of its cluster; zero if it has not told it
-	KnowsEpochs bool           // it has answered FETCH-EPOCH, which the releases without HEALTH do not
+	KnowsEpochs bool           // it has answered FETCH-EPOCH, which releases 0.1 and 0.2 do not
 }
 
 // olderRelease reports whether the replica has answered HELLO, but not the question that was sent before it.
@@ -45,7 +45,7 @@ type asker struct {
 // they prove. It asks a second time, after a pause, unless all are idle at the same block and healthy. Each round waits
 // at most for timeout in each epoch.
 //
-// The connections are new each time, because the handshake is the only sign of life that the oldest release gives.
+// The connections are new each time, because the handshake is the only sign of life that release 0.1 gives.
 func Ask(ctx context.Context, cluster *setup.Cluster, dial setup.Dialer, timeout time.Duration) (_ *Overview, err error) {
 	a := &asker{cluster: cluster, replicas: maps.Clone(cluster.Members), seen: map[transport.Peer]*Observation{}, late: map[transport.Peer]bool{}}
 	if a.links, err = dial.Connect(cluster.Members); err != nil {

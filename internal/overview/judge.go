@@ -169,7 +169,7 @@ func (j *judge) conclude() {
 		j.Verdict = NoQuorum
 	case some(func(s State) bool { return s == stateReachable }) && j.saying(func(h *message.Health) bool { return h.Margin >= j.Margin }) < j.quorums.Weak():
 		j.Verdict = Degraded
-		j.notef("Too few members report their health to confirm that those of older releases work. The margin assumes that they do.")
+		j.notef("Too few members report their health to confirm that those of releases 0.1 and 0.2 work. The margin assumes that they do.")
 	case j.Margin < int64(j.Power-j.Quorum) || j.View == nil || some(func(s State) bool { return s != stateHealthy && s != stateReachable }):
 		j.Verdict = Degraded
 	default:

@@ -73,11 +73,11 @@ func (j *judge) state(i int) (State, string) {
 	case o.olderRelease() && upgraded:
 		return stateNotVoting, "its release is too old for the cluster's feature level"
 	case o.olderRelease():
-		return stateReachable, "it runs an older release, which does not report its health"
+		return stateReachable, "it runs release 0.2, which does not report its health"
 	case o.KnowsEpochs || upgraded:
 		return stateUnresponsive, "it accepts the connection, but does not answer"
 	}
-	return stateReachable, "it accepts the connection and is silent, as the oldest release is"
+	return stateReachable, "it accepts the connection and is silent, as release 0.1 is"
 }
 
 // failure returns why a member that has answered does not count towards a quorum, or "" if it does.

@@ -113,7 +113,7 @@ func current(cluster *setup.Cluster, executed func() message.Seq) replica {
 	}
 }
 
-// older is a replica of a release that knows only HELLO.
+// older is a replica of release 0.2, which knows only HELLO.
 func older(cluster *setup.Cluster) replica {
 	return func(m message.Message) message.Message {
 		if h, ok := m.(*message.Hello); ok && h.Cluster != cluster.Epochs.Cluster() {
@@ -172,8 +172,8 @@ func TestAsk(t *testing.T) {
 		"idle":            {idle, idle, Healthy, stateHealthy, 0},
 		"slightly behind": {behind(0), behind(900 * time.Millisecond), Healthy, stateHealthy, pause},
 		"lagging":         {behind(0), behind(2 * time.Second), Degraded, stateLagging, pause},
-		"3d79491":         {idle, older(cluster), Healthy, stateReachable, 0},
-		"6e4eac1":         {idle, silent, Healthy, stateReachable, 3 * time.Second},
+		"0.2":             {idle, older(cluster), Healthy, stateReachable, 0},
+		"0.1":             {idle, silent, Healthy, stateReachable, 3 * time.Second},
 		"wrong nonce":     {idle, replaying, Degraded, stateUnresponsive, 3*time.Second + pause},
 		"other genesis":   {idle, older(newCluster(t, 5)), Degraded, stateRefused, pause},
 	} {

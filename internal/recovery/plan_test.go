@@ -50,7 +50,7 @@ var kinds = []recovery.Snapshot{
 	{Again: 1},
 	{Again: 0, Certified: true},
 	{Again: 0},
-	{Again: 0, Confirmed: true}, // an earlier release did not record the generation
+	{Again: 0, Confirmed: true}, // release 0.2 did not record the generation
 	{Again: 1, Certified: true, Condition: recovery.Damaged},
 	{Again: 1, Condition: recovery.Wrong},
 	{Again: 1, Certified: true, Condition: recovery.Unfaithful},

@@ -8,8 +8,8 @@ import (
 	"github.com/twothirds-bft/twothirds/storage/wal"
 )
 
-// This file holds every use of the API that release 3d79491 lacks. To run the simulation against that release, replace
-// this file.
+// This file holds every use of the API that release 0.2 lacks. To run the simulation against that release, replace this
+// file.
 
 type restoreError = pbft.RestoreError
 

@@ -9,7 +9,8 @@ import (
 )
 
 // linkRate measures how fast the backups transfer blocks (spec T2). A probe is an ordinary pull of decided blocks that
-// this replica already has, so released members answer it too. Its time includes the verification of the answer.
+// this replica already has, so members of every release answer it too. Its time includes the verification of the
+// answer.
 type linkRate struct {
 	perKB    clock.Duration // time that a quorum needs to send 1 KB to all other members; 0 while unknown
 	largest  int            // bytes of the largest recent request

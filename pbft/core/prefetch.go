@@ -243,8 +243,8 @@ func (a *prefetch) segmentAbove(s message.Seq) *message.Blocks {
 }
 
 // catchUp applies stored segments as far as the window allows, and pulls the following ranges (spec N9). It starts only
-// after an ordinary pull has shown that the missing blocks are not in flight. Members that run an older release ignore
-// a FETCH without a digest for blocks above their stable checkpoint, so such pulls time out.
+// after an ordinary pull has shown that the missing blocks are not in flight. Members that run release 0.1 or 0.2
+// ignore a FETCH without a digest for blocks above their stable checkpoint, so such pulls time out.
 func (c *Core) catchUp() {
 	a := &c.prefetch
 	for c.decided.Seq < c.high() && !c.halted() {

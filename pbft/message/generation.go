@@ -4,7 +4,7 @@ import "encoding/binary"
 
 // Again returns the recovery generation in which the checkpoint was signed (spec C6). Operators raise the generation
 // when they deploy a fix that changes past results. It is stored at the end of Reputation, which has no other use, so
-// that checkpoints of generation 0 are identical to those of older releases.
+// that checkpoints of generation 0 are identical to those of release 0.1.
 func (m *CheckpointBody) Again() uint64 { return binary.BigEndian.Uint64(m.Reputation[24:]) }
 
 // SetAgain sets the recovery generation.

@@ -183,7 +183,7 @@ func (g *Genesis) Cluster() (Digest, *Members, error) {
 	b = append(appendUint64(b, uint64(g.Interval), uint64(l.OpBytes), uint64(l.PayloadBytes)), signed)
 	d := m.Digest()
 	b = append(b, d[:]...)
-	if g.Sessions != 0 || g.SessionWindow != 0 || g.ReplyBytes != 0 || g.Level != 0 || g.Origin != nil { // without these fields the id stays the same as in older releases
+	if g.Sessions != 0 || g.SessionWindow != 0 || g.ReplyBytes != 0 || g.Level != 0 || g.Origin != nil { // without these fields the id stays the same as in release 0.1
 		b = appendUint64(b, uint64(g.Sessions), g.SessionWindow, uint64(g.ReplyBytes))
 	}
 	if g.Level != 0 || g.Origin != nil {

@@ -36,7 +36,7 @@ type Manifest struct {
 	Chunks  []message.Digest
 
 	// Again is the recovery generation in which the snapshot was made (spec C6). It is encoded after the chunks, and
-	// only if it is not 0, so that other snapshots have the roots that earlier releases compute.
+	// only if it is not 0, so that other snapshots have the roots that release 0.2 computes.
 	Again uint64
 }
 

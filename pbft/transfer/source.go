@@ -31,7 +31,7 @@ type partRequest struct {
 func (s *source) usable() bool { return s.linked && !s.faulty }
 
 // offersBlocks reports whether a source claims to have all blocks from seq up to a stable checkpoint. A source that has
-// only the next few blocks is lagging too, and cannot move this replica's window. Older releases send no HOLDS and
+// only the next few blocks is lagging too, and cannot move this replica's window. Replicas of 0.1 send no HOLDS and
 // retain all blocks.
 func (s *source) offersBlocks(seq message.Seq) bool {
 	return seq <= s.stable && (s.holds == nil || s.holds.First <= seq)

@@ -57,9 +57,9 @@
 // A link to a member has a reading and a writing goroutine. A link to a client has only a reading one, and shares the
 // endpoint's writers. Buffers are borrowed for one read or write. A link with a client at either end uses TLS records
 // of 3 KiB, because crypto/tls never shrinks its own buffer. An idle client thus costs about 21 KB besides the kernel's
-// memory, or up to 30 KB more if it sends larger records, as older releases do. Frames belong to the Handler, and are
-// allocated one by one. On Windows, and if a Listener wraps its connections, a link also keeps a read buffer: 64 KiB
-// between members, and 2 KiB otherwise.
+// memory, or up to 30 KB more if it sends larger records, as releases 0.1 and 0.2 do. Frames belong to the Handler, and
+// are allocated one by one. On Windows, and if a Listener wraps its connections, a link also keeps a read buffer: 64
+// KiB between members, and 2 KiB otherwise.
 //
 // A write takes up to 64 KiB of each class from the queues. On Unix, Send itself writes a short frame to or from a
 // client, without waiting, unless the frame is part of a burst.

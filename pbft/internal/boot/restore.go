@@ -76,7 +76,7 @@ func (s *startup) loadTable() (err error) {
 	}
 	if err == nil && offers != nil {
 		err = table.FollowOffers(s.Members, offers)
-	} else if err == nil { // it is empty, or an earlier release wrote it, which did not compact its log
+	} else if err == nil { // it is empty, or it is from release 0.1, which did not compact its log
 		err = table.Follow(s.Members, s.opening)
 	}
 	if err != nil {

@@ -85,7 +85,7 @@ func (s *survey) findApplication() (err error) {
 	return err
 }
 
-// describeLogged describes a snapshot in the log itself, where logs without files and earlier releases keep them.
+// describeLogged describes a snapshot in the log itself, where logs without files and release 0.1 keep them.
 func (s *survey) describeLogged(seq message.Seq) recovery.Snapshot {
 	found := recovery.Snapshot{Seq: seq, Again: s.LoggedAgain, InLog: true, Condition: recovery.Wrong}
 	cert := s.x.Store.Certificate(seq)
