@@ -80,7 +80,7 @@ misuse: ## check that each typical application bug is found in 20 runs of advers
 	go test ./adversary/misuse -run Table -v -runs 20 -timeout 2h
 
 .PHONY: released
-released: ## compatibility with each release: API, example programs, stored data, mixed clusters
+released: ## compatibility with each release: API, example programs, stored data, backups, mixed clusters
 	.ci/released
 
 .PHONY: release
