@@ -74,6 +74,12 @@ var edges = []edge{
 	{"internal/replica/exec", "internal/reads", "the answers to queries"},
 	{"internal/replica/exec", "internal/replica/preference", "which replies may be left out (spec H2)"},
 
+	{"internal/replica/node", "pbft/core", "the state machine that it owns"},
+	{"internal/replica/node", "pbft/message", "verified messages, and the validator"},
+	{"internal/replica/node", "pbft/transfer", "the request of a filler block"},
+	{"internal/replica/node", "internal/replica/statements", "members' statements"},
+	{"internal/replica/node", "clock", "Instant, the only time that it is told"},
+
 	{"internal/logstore", "pbft/core", "the records that it stores"},
 	{"internal/logstore", "pbft/message", "blocks and certificates"},
 	{"internal/logstore", "pbft/session", "session tables are stored beside the blocks"},
@@ -119,7 +125,7 @@ var edges = []edge{
 	{"pbft/internal/engine", "internal/replica/exec", "replies to refused requests"},
 	{"pbft/internal/engine", "internal/logstore", "the log"},
 	{"pbft/internal/engine", "internal/version", "HEALTH names the release (spec S4)"},
-	{"pbft/internal/engine", "internal/replica/statements", "members' statements"},
+	{"pbft/internal/engine", "internal/replica/node", "the shell around it"},
 	{"pbft/internal/engine", "pbft/internal/apply", "the executor"},
 	{"pbft/internal/engine", "pbft/internal/boot", "the start from the disk"},
 	{"pbft/internal/engine", "pbft/internal/life", "the clock, the logger and the decision to stop"},
@@ -352,7 +358,7 @@ var otherRooms = []string{
 	"internal/overview",
 	"internal/backup", "internal/backup/offline", "internal/backup/online", "internal/logstore/view",
 	".", "adversary", "cmd/twothirds", "examples", "benchmarks", "benchmarks/report", "internal/bug", "internal/crash", "internal/files", "internal/genesis", "internal/loopback", "internal/setup", "internal/lint",
-	"internal/logstore", "internal/longtest", "internal/plan", "internal/recovery", "internal/replicasim", "internal/replica/statements", "internal/replica/exec",
+	"internal/logstore", "internal/longtest", "internal/plan", "internal/recovery", "internal/replicasim", "internal/replica/statements", "internal/replica/exec", "internal/replica/node",
 	"pbft/internal/parttest", "pbft/internal/goroutine", "pbft/internal/life", "pbft/internal/describe", "pbft/internal/fanout", "pbft/internal/local", "pbft/internal/peers", "pbft/internal/statesync", "pbft/internal/apply", "pbft/internal/boot", "pbft/internal/engine",
 }
 

@@ -1,10 +1,10 @@
-// Package engine drives the protocol core. It verifies what arrives (receive.go), steps the core (loop.go), makes its
-// outputs durable and releases them (syncer.go), and publishes its status (status.go).
+// Package engine runs a node.Node for a real replica. It verifies what arrives (receive.go), takes the node's turns
+// (loop.go), makes its outputs durable and releases them (syncer.go), and publishes its status (status.go).
 //
-// When the members change, it replaces the core and the validator while the log and the application keep running
+// When the members change, it replaces the validator and the links while the log and the application keep running
 // (epochs.go).
 //
-// An Engine owns four goroutines: the loop, which alone uses the core; the syncer, which alone writes the log; the
+// An Engine owns four goroutines: the loop, which alone uses the node; the syncer, which alone writes the log; the
 // server, which answers requests for blocks; and the announcer, which tells clients of a new view. Receive and LinkUp
 // run in the transport's goroutines. A key that is not in memory is called in short goroutines (signer.go).
 package engine
@@ -13,10 +13,11 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/logstore"
-	"github.com/twothirds-bft/twothirds/internal/replica/statements"
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/boot"
@@ -76,16 +77,11 @@ type Engine struct {
 	lastTurn      atomic.Int64  // when the loop last ran, as clock.Instant.Nanos; 0 before Start
 
 	// Only the loop uses these.
-	core       *core.Core
-	marks      core.Marks         // as they were published last
-	readPoint  core.ReadPoint     // likewise
-	early      []message.Verified // messages that came before this replica takes part
-	filler     *message.Request   // signed when it is first needed
-	statements *statements.Member
-	holdLevel  bool // this member agrees to no further level
-	level      Level
-	watch      watch
-	meter      meter
+	node      *node.Node
+	marks     core.Marks     // as they were published last
+	readPoint core.ReadPoint // likewise
+	watch     watch
+	meter     meter
 
 	mu        sync.Mutex // is held only to copy
 	published Status
@@ -107,7 +103,7 @@ func New(l *life.Life, cfg Config, from core.Restored) (e *Engine, err error) {
 	e.meter.onEvidence(from.Evidence)
 	e.handover.done, e.newView = make(chan struct{}), make(chan struct{}, 1)
 	e.signer = newSigner(l, cfg.Key, cfg.Verifier)
-	if e.core, err = core.New(cfg.Core, from); err != nil {
+	if e.node, err = node.New(e.nodeConfig(), from); err != nil {
 		return nil, fmt.Errorf("pbft: %w", err)
 	}
 	if !cfg.Core.Unsigned { // otherwise a backup would suspect the primary of leaving out a client that it delays (spec X6)
@@ -117,14 +113,34 @@ func New(l *life.Life, cfg Config, from core.Restored) (e *Engine, err error) {
 	e.syncer.onEpochs, e.health = e.announce, e.syncer.health
 	e.signer.onAttempt = func() { e.health.Signing(l.Clock.Now()) }
 	e.epochs.durable.Store(cfg.Door.Epochs())
-	e.marks.Low, e.holdLevel = from.State.Low.Seq, cfg.HoldLevel
-	e.meter.onStart(&Status{Core: e.core.Progress(), Left: e.core.Left()})
-	e.resetStatements()
+	e.marks.Low = from.State.Low.Seq
+	e.meter.onStart(&Status{Core: e.node.Core().Progress(), Left: e.node.Core().Left()})
 	e.Local.OnExecuted(from.Executed.Seq)
-	e.Peers.EnterView(e.core.Marks().View) // going on in the same view is no news
-	e.updateLevel()
+	e.Peers.EnterView(e.node.Core().Marks().View) // going on in the same view is no news
 	e.publish()
 	return e, nil
+}
+
+const (
+	statementRepeat = time.Second
+	// sessionPeriod is the least time for which a session is safe from eviction after its last operation (spec X11).
+	sessionPeriod = 30 * time.Second
+)
+
+func (e *Engine) nodeConfig() node.Config {
+	cfg := node.Config{
+		Core: e.Core, Sign: e.Sign, Validator: e.pool.Door, Observer: observer{e},
+		SignRequest: func(q *message.Request) error { return e.Door.SignRequest(e.signer.votes, q) },
+		Advance: func(cert *message.EpochCert) error {
+			_, err := e.advance(&message.EpochStatus{Cert: cert})
+			return err
+		},
+		Statements: node.Statements{Alone: e.Alone, Repeat: statementRepeat, Period: max(sessionPeriod, e.Core.TimeoutCap)},
+	}
+	if !e.HoldLevel {
+		cfg.Statements.Newest = message.NewestLevel()
+	}
+	return cfg
 }
 
 // Start starts the goroutines.

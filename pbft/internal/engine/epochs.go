@@ -11,8 +11,8 @@ import (
 )
 
 // An epoch begins in three steps. The goroutine that gets the certificate replaces the validator at once, so that the
-// next message on the same link is checked for the new epoch (advance). The loop then replaces the core (followEpoch).
-// Once the new core's first output is durable, the certificate may be sent to anyone (announce).
+// next message on the same link is checked for the new epoch (advance). The node then replaces the core in its next
+// turn. Once the new core's first output is durable, the certificate may be sent to anyone (announce).
 
 // epochs is the engine's part in changes of the members (spec G7, G11).
 type epochs struct {
@@ -49,36 +49,6 @@ func (e *Engine) advance(m *message.EpochStatus) (*message.FetchEpoch, error) {
 	default:
 	}
 	return ask, nil
-}
-
-// followEpoch replaces the core if a later epoch is known. Only the loop calls it.
-func (e *Engine) followEpoch() {
-	door := e.pool.Door()
-	if door.Epochs().Epoch() == e.core.Members().Epoch() {
-		return
-	}
-	old := e.core
-	e.meter.onStatus(&Status{Core: old.Progress(), Left: old.Left()}) // the next core forgets the views that were left in this turn
-	if e.core = old.Next(e.Clock.Now(), door.Epochs()); e.core == old {
-		return // it has halted
-	}
-	members := door.Members()
-	e.Peers.EnterView(0)
-	e.resetStatements()
-	e.updateLevel()
-	e.Log.Info("epoch began", "epoch", members.Epoch(), "after_block", door.Epochs().Root().Seq, "members", members.Len(),
-		"f", members.Quorums().F(), "own_power", members.At(members.Index(e.Core.Self)).Power)
-}
-
-// endEpoch begins the next epoch if the core has seen its own end.
-func (e *Engine) endEpoch() error {
-	if cert := e.core.Ended(); cert != nil {
-		if _, err := e.advance(&message.EpochStatus{Cert: cert}); err != nil {
-			return err
-		}
-	}
-	e.followEpoch()
-	return nil
 }
 
 // announce is called once a history is durable. The core tells the members, and this tells clients and former members.

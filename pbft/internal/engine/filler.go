@@ -3,7 +3,6 @@ package engine
 import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/transfer"
 )
 
 // Fill implements statesync.Host. It has the loop propose filler blocks up to a block while this replica is the primary
@@ -15,21 +14,6 @@ func (e *Engine) Fill(seq message.Seq) {
 		default:
 		}
 	}
-}
-
-func (e *Engine) proposeFiller() error {
-	through := max(message.Seq(e.fill.Load()), e.core.End()) // (spec C8, G5)
-	if through == 0 {
-		return nil
-	}
-	if e.filler == nil {
-		e.filler = new(transfer.Filler(e.Key.Public()))
-		if err := e.Door.SignRequest(e.signer.votes, e.filler); err != nil {
-			return err
-		}
-	}
-	e.core.Fill(through, e.filler)
-	return nil
 }
 
 // fillPatience is how long a replica waits for filler blocks before it tests the primary with a request.

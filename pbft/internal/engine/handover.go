@@ -42,18 +42,16 @@ func (e *Engine) HandOver() {
 	}
 }
 
-// retire tells the core of a handover before each turn, since a new epoch brings a new core.
-func (e *Engine) retire() {
-	h := &e.handover
-	if h.begun = h.wanted.Load(); h.begun && e.Peers.QuorumLinked() {
-		e.core.Retire(e.Clock.Now())
-	}
+// retires reports whether the next turn hands over.
+func (e *Engine) retires() bool {
+	e.handover.begun = e.handover.wanted.Load()
+	return e.handover.begun && e.Peers.QuorumLinked()
 }
 
 // checkRetired ends the wait of HandOver. A closed link does not show that a member is down, but nothing can be handed
 // over on it, so replicas that are closed together do not wait for each other.
 func (e *Engine) checkRetired() {
-	if h := &e.handover; h.begun && (e.core.Retired() || !e.Peers.QuorumLinked()) {
+	if h := &e.handover; h.begun && (e.node.Core().Retired() || !e.Peers.QuorumLinked()) {
 		h.end.Do(func() { close(h.done) })
 	}
 }

@@ -1,11 +1,11 @@
 package engine
 
 import (
-	"cmp"
 	"runtime"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -14,20 +14,19 @@ import (
 // turnMax bounds the messages of one turn, so that a long inbox does not delay timers and votes.
 const turnMax = 512
 
-// loop is the only goroutine that uses the core. In each turn it steps the core with all messages of the inbox and then
-// takes one output, which contains at most one PREPARE and one COMMIT (spec N2).
+// loop is the only goroutine that uses the node. Each turn takes all messages of the inbox, so that their votes are
+// cumulative (spec N2).
 func (e *Engine) loop() error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	deadline, err := e.turn() // the record of a graceful stop must not overtake the core's first records (spec G7, R2)
-	if err != nil {
+	if err := e.turn(e.Clock.Now()); err != nil { // the record of a graceful stop must not overtake the core's first records (spec G7, R2)
 		return err
 	}
 	for {
 		select {
 		case <-e.Done():
 			if life.Graceful(e.Err()) {
-				e.syncer.put(core.Output{Persist: []core.Record{e.core.Stop()}, Barrier: true})
+				e.syncer.put(core.Output{Persist: []core.Record{e.node.Core().Stop()}, Barrier: true})
 			}
 			return nil
 		case v := <-e.inbox:
@@ -41,21 +40,14 @@ func (e *Engine) loop() error {
 			e.drain()
 		}
 		now := e.Clock.Now()
-		if !deadline.IsZero() && !now.Before(deadline) {
-			e.core.Tick(now)
-		}
 		e.lastTurn.Store(now.Nanos())
 		e.check(now)
-		e.retire()
 		e.Exec.WarnIfStuck()
-		if err := e.makeStatements(now); err != nil {
-			return err
-		}
-		if deadline, err = e.turn(); err != nil {
+		if err := e.turn(now); err != nil {
 			return err
 		}
 		e.checkRetired()
-		timer.Reset(min(checkEvery, e.Until(deadline), e.Until(e.statements.Deadline(e.core.Sessions()))))
+		timer.Reset(min(checkEvery, e.Until(e.node.Deadline())))
 	}
 }
 
@@ -74,93 +66,42 @@ func (e *Engine) drain() {
 	}
 }
 
-// step gives the core one message of the inbox. A replica with a new log does not take part yet (spec R6). It keeps the
-// messages that it receives until then, as many as the inbox holds, and would otherwise have to fetch the first blocks.
+// step gives the node one message of the inbox. Requests of this process count as the work of an established client.
 func (e *Engine) step(v message.Verified) {
-	if v.Epoch() > e.core.Members().Epoch() {
-		e.followEpoch()
-	}
-	if e.core.Newcomer() && len(e.early) < inboxMax && (v.Message() == nil || !core.Greets(v.Message().Kind())) {
-		e.early = append(e.early, v)
-		return
-	}
 	if m, ok := v.Message().(*message.Requests); ok && !v.FromClient() && v.From() == e.Core.Self {
 		e.pool.Saw(m.List)
 	}
-	if m, ok := v.Message().(*message.Status); ok && !v.FromClient() {
-		e.health.Hear(e.Clock.Now(), v.From(), m)
-	}
-	switch now := e.Clock.Now(); {
-	case v.Message() == nil: // it only wakes the loop, or takes up a place
-	case !v.FromClient() && v.Epoch() == e.core.Members().Epoch() && e.statements.Hear(now, v.From(), v.Message()):
-		e.updateLevel()
-	default:
-		if m, ok := v.Message().(*message.Requests); ok {
-			e.meter.onRequests(now, m.List)
-		}
-		e.core.Step(now, v)
-	}
-	if len(e.early) > 0 && !e.core.Newcomer() {
-		list := e.early
-		e.early = nil
-		for _, v := range list {
-			e.step(v)
-		}
-	}
+	e.node.Step(e.Clock.Now(), v)
 }
 
 func (e *Engine) executed(list []core.Executed) {
 	for _, block := range list {
-		e.core.Executed(e.Clock.Now(), block)
+		e.node.Executed(e.Clock.Now(), block)
 		e.Local.OnExecuted(block.Seq)
-	}
-	if e.core.Sessions().Level() != e.level.Current {
-		e.updateLevel()
 	}
 }
 
-// turn takes outputs of the core, signs their messages, queues them for the log, and returns the own votes to the core,
-// until an output has no new votes. It returns the next deadline.
-func (e *Engine) turn() (clock.Instant, error) {
-	e.core.Measured(e.syncer.syncTime(), 0)
+// turn ends a turn of the node, and queues its outputs for the log.
+func (e *Engine) turn(now clock.Instant) error {
+	if err := e.node.Begin(now, node.Input{SyncTime: e.syncer.syncTime(), Fill: message.Seq(e.fill.Load()), Retire: e.retires()}); err != nil {
+		return err
+	}
 	for {
-		if err := cmp.Or(e.endEpoch(), e.proposeFiller()); err != nil {
-			return clock.Instant{}, err
+		out, more, err := e.node.Output(e.Clock.Now())
+		if err != nil {
+			return err
 		}
-		out := e.core.Output()
-		own := make([]message.Verified, 0, len(out.Sign))
-		for _, m := range out.Sign {
-			v, err := e.Sign(m)
-			if err != nil { // nothing of this output is logged or sent, as if the replica had crashed before it (spec D4)
-				return clock.Instant{}, err
-			}
-			own = append(own, v)
-		}
-		e.publish()
-		if out.Fault != nil {
-			// The log keeps the proof of the fault. Messages that were signed before are still sent, because the other
-			// replicas need them to detect the same fault (spec C2).
-			e.syncer.put(core.Output{Persist: out.Persist, Fault: out.Fault})
+		if e.publish(); out.Fault != nil {
+			e.syncer.put(out)
 			<-e.Done()
-			return clock.Instant{}, out.Fault
-		}
-		for _, x := range out.Evidence {
-			e.Log.Warn("evidence", "culprit", x.Culprit, "kind", uint8(x.Kind), "view", x.View(), "signed", x.Kind.Proves())
-		}
-		for i := range out.Persist {
-			if stable, ok := out.Persist[i].Message.(*message.CheckpointCert); ok {
-				e.Origin.OnStable(stable)
-			}
+			return out.Fault
 		}
 		if !out.Empty() {
-			e.meter.onOutput(e.Clock.Now(), &out)
+			e.observeOutput(&out)
 			e.syncer.put(out)
 		}
-		if len(own) == 0 {
-			return out.Deadline, nil
-		}
-		for _, v := range own {
-			e.core.Step(e.Clock.Now(), v)
+		if !more {
+			return nil
 		}
 	}
 }

@@ -27,7 +27,7 @@ func (e *Engine) publishPrimary(epoch message.Epoch, view message.View) {
 	if old != nil && old.Epoch == epoch && old.View == view {
 		return
 	}
-	e.term.Store(&term{Primary{e.core.Members().Primary(view), epoch, view}, make(chan struct{})})
+	e.term.Store(&term{Primary{e.node.Core().Members().Primary(view), epoch, view}, make(chan struct{})})
 	if old != nil {
 		close(old.ended)
 	}

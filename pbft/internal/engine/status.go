@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
 	"github.com/twothirds-bft/twothirds/pbft/verify"
 )
@@ -15,7 +15,7 @@ import (
 type Status struct {
 	Core     core.Status
 	Left     []core.Left
-	Level    Level
+	Level    node.Level
 	Frames   verify.Counts
 	SyncTime time.Duration
 
@@ -24,27 +24,23 @@ type Status struct {
 	readPoint core.ReadPoint
 }
 
-// Level describes the feature level. See pbft.Level.
-type Level struct {
-	Current, Supported uint32
-	Waits              []message.ReplicaID
-}
-
 // publish makes the progress of the core known: to Status, to reads, to the verifiers, to the snapshot service and to
 // clients. The loop calls it before it releases an output, so the status is never behind what a client has seen.
 func (e *Engine) publish() {
-	s := Status{Core: e.core.Progress(), Left: e.core.Left(), Level: e.level, stalls: e.watch.stalls, newcomer: e.core.Newcomer()}
+	c := e.node.Core()
+	s := Status{Core: c.Progress(), Left: c.Left(), Level: e.node.Level(), stalls: e.watch.stalls, newcomer: c.Newcomer()}
 	e.meter.onStatus(&s)
-	s.readPoint = e.core.ReadPoint()
+	e.executedLevel.Store(s.Level.Current)
+	s.readPoint = c.ReadPoint()
 	e.mu.Lock()
 	e.published = s
 	e.mu.Unlock()
-	e.health.Observe(e.Clock.Now(), e.core.Members(), &s.Core)
+	e.health.Observe(e.Clock.Now(), c.Members(), &s.Core)
 	if p := s.readPoint; p != e.readPoint {
 		e.readPoint = p
 		e.Exec.SetReadPoint(p)
 	}
-	m, old := e.core.Marks(), e.marks
+	m, old := c.Marks(), e.marks
 	if e.marks = m; m != old {
 		e.pool.Publish(new(verify.Filter(m)))
 	}
@@ -56,7 +52,7 @@ func (e *Engine) publish() {
 	}
 	e.publishPrimary(m.Epoch, m.View)
 	if e.Peers.EnterView(m.View) {
-		e.Log.Info("view entered", "view", m.View, "primary", e.core.Members().Primary(m.View), "why", core.Why(s.Left))
+		e.Log.Info("view entered", "view", m.View, "primary", c.Members().Primary(m.View), "why", core.Why(s.Left))
 		e.announceView()
 	}
 }

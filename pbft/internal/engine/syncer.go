@@ -6,6 +6,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/health"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
@@ -41,7 +42,7 @@ type syncer struct {
 	ended   bool        // the loop puts nothing any more
 
 	// Only the syncer's goroutine uses these.
-	times      syncTimes
+	times      node.SyncTimes
 	busy       *peers.Replies // to requests that the pool has refused
 	compaction compaction
 	sound      bool // it has ended, and not because the log failed or panicked
@@ -132,9 +133,9 @@ func (s *syncer) persist(batch []core.Output, sync bool) (bool, error) {
 	synced, err := s.cfg.Store.Write(batch, s.cfg.Core.Members, sync)
 	if synced && err == nil {
 		now := s.Clock.Now()
-		s.times.note(now, now.Sub(start))
+		s.times.Note(now, now.Sub(start))
 		s.Measures.Sync.Observe(now.Sub(start), 1)
-		s.typical.Store(int64(s.times.typical()))
+		s.typical.Store(int64(s.times.Typical()))
 	}
 	return synced, err
 }

@@ -52,13 +52,13 @@ func (e *Engine) check(now clock.Instant) {
 		return
 	}
 	e.watch.next = now.Add(checkEvery)
-	status := e.core.Progress()
+	status := e.node.Core().Progress()
 	e.watchDispute(now, status.Disputed)
 	e.watchLag(now, &status)
 	e.watchQuorum(now, status.Margin)
 	e.watchFiller(now)
-	e.meter.onPeers(e.core.PeerReports(), status.Decided.Seq)
-	e.updateLevel()
+	e.meter.onPeers(e.node.Core().PeerReports(), status.Decided.Seq)
+	e.node.UpdateLevel(now)
 	e.Peers.CheckLinks()
 }
 

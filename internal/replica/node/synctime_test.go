@@ -1,4 +1,4 @@
-package engine
+package node
 
 import (
 	"testing"
@@ -12,25 +12,25 @@ import (
 // slower, or fast again, is known within seconds (spec T2).
 func TestSyncTimes(t *testing.T) {
 	const quick, slow, standstill = 2 * clock.Millisecond, 80 * clock.Millisecond, 3 * clock.Second
-	times, now := syncTimes{}, clock.At(1)
+	times, now := SyncTimes{}, clock.At(1)
 	syncs := func(took, within clock.Duration) {
 		for end := now.Add(within); now.Before(end); {
 			now = now.Add(took)
-			times.note(now, took)
+			times.Note(now, took)
 			now = now.Add(10 * clock.Millisecond)
 		}
 	}
-	require.Zero(t, times.typical())
+	require.Zero(t, times.Typical())
 	syncs(quick, clock.Second)
-	require.Equal(t, quick, times.typical())
+	require.Equal(t, quick, times.Typical())
 	for range 3 {
 		syncs(standstill, clock.Millisecond)
-		require.Equal(t, quick, times.typical(), "an accident")
+		require.Equal(t, quick, times.Typical(), "an accident")
 		syncs(quick, 5*clock.Second)
-		require.Equal(t, quick, times.typical())
+		require.Equal(t, quick, times.Typical())
 	}
 	syncs(slow, 4*clock.Second)
-	require.Equal(t, slow, times.typical(), "that is what the disk is like")
+	require.Equal(t, slow, times.Typical(), "that is what the disk is like")
 	syncs(quick, 4*clock.Second)
-	require.Equal(t, quick, times.typical())
+	require.Equal(t, quick, times.Typical())
 }

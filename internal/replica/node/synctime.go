@@ -1,4 +1,4 @@
-package engine
+package node
 
 import (
 	"slices"
@@ -6,19 +6,19 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 )
 
-// syncTimes estimates the duration of a slow sync, for the timeouts of T2. The estimate is the median of the longest
+// SyncTimes estimates the duration of a slow sync, for the timeouts of T2. The estimate is the median of the longest
 // syncs of the last five seconds that had any. A single pause of the disk or the machine affects one or two of these
 // seconds and does not change the estimate, however idle the replica is afterwards. A disk that has become slower
 // changes it after three seconds.
-type syncTimes struct {
+type SyncTimes struct {
 	since   clock.Instant    // the beginning of the newest second
 	longest []clock.Duration // longest sync of each second, the newest last
 }
 
 const syncSeconds = 5
 
-// note records a sync that ended now.
-func (t *syncTimes) note(now clock.Instant, took clock.Duration) {
+// Note records a sync that ended now.
+func (t *SyncTimes) Note(now clock.Instant, took clock.Duration) {
 	if len(t.longest) == 0 || now.Sub(t.since) >= clock.Second {
 		t.longest = append(t.longest[max(0, len(t.longest)+1-syncSeconds):], 0)
 		t.since = now
@@ -27,8 +27,8 @@ func (t *syncTimes) note(now clock.Instant, took clock.Duration) {
 	*newest = max(*newest, took)
 }
 
-// typical returns the estimate, or 0 before the first sync.
-func (t *syncTimes) typical() clock.Duration {
+// Typical returns the estimate, or 0 before the first sync.
+func (t *SyncTimes) Typical() clock.Duration {
 	if len(t.longest) == 0 {
 		return 0
 	}
