@@ -44,6 +44,11 @@ func (c *config) constructor(sc Scenario) func() pbft.Application {
 	return func() pbft.Application { return c.app(sc.Genesis()) }
 }
 
+// tester returns a tester for the application of a scenario's cluster.
+func (c *config) tester(t testing.TB, sc Scenario) *solo.Tester {
+	return &solo.Tester{Test: t, Open: func(string) pbft.Application { return c.app(sc.Genesis()) }, ShrinkFor: c.shrink}
+}
+
 // soloCluster describes the cluster whose genesis and members the test without a cluster uses.
 func (c *config) soloCluster() Scenario { return Scenario{Replicas: c.sizes[0]} }
 
@@ -72,18 +77,18 @@ func (c *config) tryApplication(t *testing.T) *solo.Fault {
 	if c.app == nil {
 		return nil
 	}
-	begin, draw := c.constructor(c.soloCluster()), c.draw
+	x, draw := c.tester(t, c.soloCluster()), c.draw
 	if c.answersQueries(t) {
 		draw = func(src Source) [][]solo.Op { return c.withQueries(c.draw(src), src) }
 	}
 	for seed := range uint64(soloRounds) {
-		if f := solo.Find(t, begin, draw(sim.Seed(seed+1)), soloTime/soloRounds); f != nil {
+		if f := x.Find(draw(sim.Seed(seed+1)), soloTime/soloRounds); f != nil {
 			return f
 		}
 	}
 	for seed := range uint64(soloRounds) {
 		src := sim.Seed(seed + 1)
-		if f := solo.Find(t, begin, withArbitraryBytes(draw(src), src), soloTime/soloRounds); f != nil {
+		if f := x.Find(withArbitraryBytes(draw(src), src), soloTime/soloRounds); f != nil {
 			f.Text += arbitraryBytesNote
 			return f
 		}
@@ -133,7 +138,7 @@ func (c *config) faultIn(t testing.TB, sc Scenario, failure *Failure) *solo.Faul
 	if len(blocks) == 0 {
 		return nil
 	}
-	if f := solo.Find(t, c.constructor(sc), blocks, soloTime); f != nil || failure == nil || !c.concernsApplication(failure) {
+	if f := c.tester(t, sc).Find(blocks, soloTime); f != nil || failure == nil || !c.concernsApplication(failure) {
 		return f
 	}
 	return c.faultOfOne(log.operations(), failure)

@@ -55,6 +55,7 @@ var summaries = map[string]string{
 	"writes a snapshot in map iteration order":              "Snapshot is not deterministic",
 	"merges a snapshot into its initial state":              "Restore does not reproduce the state",
 	"changes its state in Snapshot":                         "Snapshot changes the state",
+	"does not copy its state in Freeze":                     "Freeze does not capture the state at the time of the call",
 	"changes its state in Digest":                           "Digest changes the state",
 	"panics on an operation that is too short":              "Execute panics",
 	"assumes that an operation has a separator":             "Execute panics",

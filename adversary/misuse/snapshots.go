@@ -78,6 +78,14 @@ var snapshots = []Fault{
 			return fmt.Append(nil, t.do(op), " behind ", pending)
 		}}
 	}},
+	{Name: "does not copy its state in Freeze", New: func() pbft.Application { return &unfrozen{*Correct().(*saved)} }},
+}
+
+// unfrozen leaves all the work of Freeze to the writer.
+type unfrozen struct{ saved }
+
+func (u *unfrozen) Freeze() (func(io.Writer) error, error) {
+	return u.Snapshot, nil // fault: the writer sees later blocks
 }
 
 // opened has an entry in its initial state.

@@ -3,6 +3,8 @@ package solo
 import (
 	"bytes"
 	"fmt"
+	"io"
+	"slices"
 	"unsafe"
 
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -11,7 +13,10 @@ import (
 
 // actor is a replica that consists only of the application.
 type actor struct {
-	app     pbft.Application
+	*instance
+	storage
+	tester  *Tester
+	metas   map[message.Seq][]byte       // what a Durable application must store with each block
 	numbers map[message.SessionID]uint64 // of the last request in each session
 	given   []given
 	lent    [][]byte    // the operations that Execute has received, and the buffers of queries
@@ -22,8 +27,12 @@ type actor struct {
 	restarted bool
 }
 
-// constructor stands for the function that creates the application, where a report names a method.
-const constructor = "the constructor"
+// Functions that a report names like methods.
+const (
+	constructor  = "the constructor"
+	reopening    = "the constructor, in a directory that has a state,"
+	freezeWriter = "Freeze's writer"
+)
 
 // given is a result that Execute has returned, with a copy to detect later changes.
 type given struct {
@@ -31,15 +40,34 @@ type given struct {
 	result, was []byte
 }
 
-func newActor(app pbft.Application) *actor {
-	return &actor{app: app, numbers: map[message.SessionID]uint64{}}
+func (x *Tester) newActor(in *instance) *actor {
+	return &actor{instance: in, tester: x, numbers: map[message.SessionID]uint64{}, metas: map[message.Seq][]byte{}}
+}
+
+// call records that a method is about to be called.
+func (a *actor) call(method string) {
+	a.doing = method
+	a.tester.called(method)
+}
+
+// skipTo prepares the actor for the block after the given ones, which its application has got in some other way.
+func (a *actor) skipTo(blocks [][]step) {
+	clear(a.numbers)
+	a.seq = message.Seq(len(blocks))
+	for _, s := range slices.Concat(blocks...) {
+		if _, session := s.op.sender(); !s.op.empty {
+			a.numbers[session]++
+		}
+	}
 }
 
 // misuse is a violation of the contract of pbft.Application that shows on one replica alone. It is thrown as a panic,
 // which ends the run.
 type misuse struct {
 	what, rule string
-	values     []value // that have changed
+	values     []value   // that have changed
+	sides      [2]string // their labels, unless they are results
+	methods    []string  // that are implicated; nil means the one that was called
 }
 
 // The rules that a report quotes.
@@ -62,6 +90,10 @@ func count(n int, what string) string {
 // execute executes a block and returns copies of its results. If lends is set, it overwrites the operations afterwards,
 // as a replica may when it reuses their memory.
 func (a *actor) execute(seq message.Seq, ops []step, lends bool) [][]byte {
+	results := make([][]byte, len(ops))
+	if len(ops) == 1 && ops[0].op.empty {
+		ops = nil
+	}
 	b, data := pbft.Block{Seq: seq}, make([][]byte, len(ops))
 	for i := range ops {
 		op := &ops[i].op
@@ -70,8 +102,8 @@ func (a *actor) execute(seq message.Seq, ops []step, lends bool) [][]byte {
 		data[i] = bytes.Clone(op.Data)
 		b.Ops = append(b.Ops, pbft.Op{Client: key, Session: session, Number: a.numbers[session], Data: data[i], Members: op.Members})
 	}
-	a.doing, a.seq = "Execute", seq
-	a.lent = append(a.lent, data...)
+	a.call("Execute")
+	a.seq, a.lent = seq, append(a.lent, data...)
 	out := a.app.Execute(&b)
 	if len(out) != len(ops) {
 		panic(misuse{what: fmt.Sprintf("Execute returns %s for %s", count(len(out), "result"), count(len(ops), "operation")), rule: resultForEach})
@@ -79,7 +111,9 @@ func (a *actor) execute(seq message.Seq, ops []step, lends bool) [][]byte {
 	if !lends { // otherwise a result may be part of an operation that the test has overwritten
 		a.checkGiven()
 	}
-	results := make([][]byte, len(out))
+	if is[pbft.Durable](a.app) {
+		a.metas[seq] = b.Meta(out)
+	}
 	for i := range out {
 		results[i] = bytes.Clone(out[i])
 		a.given = append(a.given, given{ops[i].op.Data, out[i], results[i]})
@@ -106,12 +140,19 @@ func (a *actor) perform(ops []step) [][]byte {
 	return a.execute(a.seq+1, ops, false)
 }
 
+// performAll executes a script.
+func (a *actor) performAll(script []step) {
+	for _, ops := range split(script) {
+		a.perform(ops)
+	}
+}
+
 // checkGiven panics if a result has changed.
 func (a *actor) checkGiven() {
 	for _, g := range a.given {
 		if !bytes.Equal(g.result, g.was) {
 			op := named(a.app, g.op)
-			panic(misuse{"Execute overwrites a result that it has returned: the result of " + op, resultIsGiven, []value{{
+			panic(misuse{what: "Execute overwrites a result that it has returned: the result of " + op, rule: resultIsGiven, values: []value{{
 				path:  "the result of " + op,
 				sides: [2]string{pbft.DescribeResult(a.app, g.op, g.was), pbft.DescribeResult(a.app, g.op, g.result)},
 			}}})
@@ -120,7 +161,7 @@ func (a *actor) checkGiven() {
 }
 
 func (a *actor) digest() pbft.Digest {
-	a.doing = "Digest"
+	a.call("Digest")
 	return a.app.Digest()
 }
 
@@ -130,7 +171,7 @@ func (a *actor) snapshot() []byte {
 	if !ok {
 		return nil
 	}
-	a.doing = "Snapshot"
+	a.call("Snapshot")
 	var b bytes.Buffer
 	if err := s.Snapshot(&b); err != nil {
 		panic(misuse{what: fmt.Sprintf("Snapshot fails after %s: %v", thisOp, err)})
@@ -138,27 +179,41 @@ func (a *actor) snapshot() []byte {
 	return append([]byte{}, b.Bytes()...) // not nil, even if it is empty
 }
 
-// restart replaces the application by a new instance that restores its snapshot. It returns false if the application is
-// not a Snapshotter.
-func (a *actor) restart(begin func() pbft.Application) bool {
-	b := a.snapshot()
-	if b == nil {
-		return false
+// restore restores the snapshot of a block, and checks that a Durable application then reports that block.
+func (a *actor) restore(r io.Reader, seq message.Seq) error {
+	a.call("Restore")
+	if err := a.app.(pbft.Snapshotter).Restore(r); err != nil || !is[pbft.Durable](a.app) {
+		return err
 	}
-	a.doing = constructor
-	a.app, a.given = begin(), nil
-	a.doing, a.restarted = "Restore", true
-	if err := a.app.(pbft.Snapshotter).Restore(bytes.NewReader(b)); err != nil {
-		panic(misuse{what: fmt.Sprintf("Restore rejects the snapshot taken after %s: %v", thisOp, err), rule: "Restore must accept everything that Snapshot writes."})
+	applied := a.askApplied()
+	if a.doing, a.storage = "Restore", (storage{seq, seq}); applied != seq {
+		panic(misuse{
+			what: fmt.Sprintf("Restore does not set the position: Applied returns %d after the snapshot of block %d was restored", applied, seq),
+			rule: "Write the number of the last block into the snapshot. Restore must store it with the state, and make both durable.",
+		})
 	}
-	return true
+	return nil
 }
 
-// admit calls Admit if the application is an Admitter.
-func (a *actor) admit(op []byte) {
+// admit calls Admit and AdmitClient, if the application has them.
+func (a *actor) admit(op *Op) {
+	ask := func(method string, admit func([]byte) error) {
+		a.call(method)
+		data := bytes.Clone(op.Data)
+		if _ = admit(data); !bytes.Equal(data, op.Data) {
+			panic(misuse{
+				what: method + " changes the operation " + named(a.app, op.Data), sides: [2]string{"before", "after"},
+				rule:   "The replica goes on to order the same bytes, and a signature covers them. Decode a copy.",
+				values: []value{{"operation", [2]string{pbft.DescribeOp(nil, op.Data), pbft.DescribeOp(nil, data)}}},
+			})
+		}
+	}
 	if x, ok := a.app.(pbft.Admitter); ok {
-		a.doing = "Admit"
-		_ = x.Admit(bytes.Clone(op))
+		ask("Admit", x.Admit)
+	}
+	if x, ok := a.app.(pbft.ClientAdmitter); ok {
+		key, _ := op.sender()
+		ask("AdmitClient", func(data []byte) error { return x.AdmitClient(key, data) })
 	}
 }
 

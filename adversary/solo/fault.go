@@ -22,58 +22,6 @@ type Fault struct {
 // Error implements error.
 func (f *Fault) Error() string { return f.What }
 
-var wordings = map[Cause]Wording{
-	Chance: {
-		[]string{"Execute"}, "$ is not deterministic", [2]string{"one replica", "the other"}, "",
-		"Two new replicas executed the same operations under the same conditions. Remove any dependence on map iteration order, random numbers, goroutines, memory addresses, the clock, files and package variables.",
-	},
-	Written: {
-		[]string{"Snapshot"}, "$ is not deterministic", [2]string{"one replica", "the other"}, "call Snapshot on both replicas",
-		"Equal states must have byte-identical snapshots. Write maps in the order of their keys. Package encoding/json does that, and encoding/gob does not.",
-	},
-	Time: {
-		[]string{"Execute"}, "$ depends on the clock", [2]string{"at once", "a day later"}, "advance the clock of one replica by a day",
-		"Replicas execute a block at different times, and again after a restart. Do not use time.Now or timers. Take the time from package github.com/twothirds-bft/twothirds/agreed.",
-	},
-	Asked: {
-		[]string{"Digest"}, "$ changes the state", [2]string{"Digest not called", "Digest called"}, "call Digest on one replica",
-		"Replicas call Digest at different times, so it must not change anything that affects later results or digests.",
-	},
-	Saved: {
-		[]string{"Snapshot"}, "$ changes the state", [2]string{"Snapshot not called", "Snapshot called"}, "call Snapshot on one replica",
-		"Replicas call Snapshot at different times, so it must not change anything that affects later results or digests.",
-	},
-	Admitted: {
-		[]string{"Admit"}, "$ changes the state", [2]string{"Admit not called", "Admit called"}, "call Admit on one replica, with the operations of the next block",
-		"Not every replica calls Admit for an operation, so it must not change anything that affects results or digests.",
-	},
-	Borrowed: {
-		[]string{"Execute"}, "$ keeps an operation's bytes without copying them", [2]string{"left intact", "overwritten"}, "overwrite the operation's bytes with # on one replica",
-		"Op.Data is valid only until Execute returns. Copy what you keep, with bytes.Clone or string(...).",
-	},
-	Shared: {
-		[]string{"Execute"}, "$ returns two results in the same memory", [2]string{"one by one", "in one block"}, "",
-		resultIsGiven,
-	},
-	Restored: {
-		[]string{"Restore", "Snapshot"}, "Restore does not reproduce the state", [2]string{"kept running", "restarted"}, "restart one replica: Snapshot, then Restore into a new instance",
-		"Restore must replace the whole state. Check that Snapshot writes the part that differs and that Restore reads or rebuilds it.",
-	},
-	Omitted: {
-		[]string{"Digest"}, "$ omits a part of the state", [2]string{"before the operation", "after it"}, "compare Snapshot and Digest with those of a replica that skips the operations of this block",
-		"Replicas compare digests, so they would not notice a divergence in this part of the state. Include it in the digest.",
-	},
-	Damaged: {Methods: []string{"Execute"}},
-	Queried: {
-		[]string{"Query"}, "$ changes the state", [2]string{"not queried", "queried"}, "",
-		"Not every replica answers a query, and none does so again after a restart. Query must not change anything that affects results, digests or snapshots.",
-	},
-	Kept: {
-		[]string{"Query"}, "$ keeps a query's bytes without copying them", [2]string{"left intact", "overwritten"}, "",
-		"One replica got all queries in the same buffer, which was overwritten with # after each. Query.Data is valid only until Query returns. Copy what you keep, with bytes.Clone or string(...).",
-	},
-}
-
 const (
 	stepsShown  = 12 // if the steps were not reproduced; otherwise all are shown
 	valuesShown = 4
@@ -90,21 +38,15 @@ type report struct {
 func newFault(d *difference) *Fault {
 	r := &report{difference: d, Wording: wordings[d.cause]}
 	f := &Fault{Cause: d.cause}
+	if d.cause == Admitted && d.describer != nil {
+		r.Methods = slices.DeleteFunc(slices.Clone(r.Methods), func(name string) bool { return !reflect.ValueOf(d.describer).MethodByName(name).IsValid() })
+	}
 	switch {
-	case d.what == nothing && d.cause == Restored && d.method != "Restore" && d.restarted:
+	case d.what == nothing && d.restarted && d.cause != Killed && d.method != "Restore" && d.method != reopening && d.methods == nil:
 		r.Methods = r.Methods[:1]
 		f.What = r.Summary + ": after a restart, " + d.violation()
 	case d.what == nothing:
-		r.Wording = Wording{Methods: []string{d.method}, Sides: [2]string{"when returned", "later"}, Advice: d.rule}
-		if d.method == "Restore" {
-			r.Methods = []string{"Restore", "Snapshot"}
-		}
-		if d.method == "Execute" && d.panicked.file != "" && d.rule == "" {
-			r.Advice = "A panic stops every replica, and clients can send any bytes. Validate the operation before you use it, and return a result that rejects it."
-		}
-		if d.method == "Query" && d.panicked.file != "" {
-			r.Advice = "A replica survives this panic, but logs an error, tells the client no reason, and goes on with whatever Query has left behind, such as a locked mutex. Clients can send any bytes. Validate the query before you use it, and return an error."
-		}
+		r.Wording = d.misuseWording()
 		f.Cause, f.What = Misuse, d.violation()
 	case d.what == beginning:
 		r.Methods = nil
@@ -124,6 +66,7 @@ func newFault(d *difference) *Fault {
 	r.adapt(f)
 	r.writeLocations()
 	r.writeSteps()
+	r.writeStory()
 	r.writeValues()
 	r.section("what to do")
 	r.wrap(r.Advice)
@@ -139,6 +82,15 @@ func (r *report) contract() string {
 		return contract
 	}
 	const doc = "go doc github.com/twothirds-bft/twothirds/pbft."
+	switch r.cause {
+	case Frozen, Abandoned:
+		return doc + "Freezer"
+	case Recorded, Forgotten, Reopened, Replaced, Killed:
+		return doc + "Durable"
+	}
+	if slices.Contains(r.Methods, "AdmitClient") {
+		return doc + "ClientAdmitter"
+	}
 	if slices.Contains(r.Methods, "Snapshot") || slices.Contains(r.Methods, "Restore") {
 		return doc + "Snapshotter"
 	}
@@ -162,6 +114,9 @@ func (d *difference) violation() string {
 
 // name returns an operation or a query as it appears within a sentence.
 func (d *difference) name(op *Op) string {
+	if op.empty {
+		return "a block without operations"
+	}
 	if op.Query {
 		return "the query " + pbft.DescribeOp(nil, op.Data)
 	}
@@ -211,15 +166,11 @@ func (r *report) writeLocations() {
 	}
 	width := 8
 	for _, name := range methods {
-		if name != constructor {
-			width = max(width, len(name))
-		}
+		width = max(width, len(name))
 	}
 	for _, name := range methods {
-		if name != constructor {
-			at := methodLocation(reflect.TypeOf(subject(r.describer)), name)
-			lines = append(lines, fmt.Sprintf("%-*s   %v", width, name, at))
-		}
+		at := methodLocation(reflect.TypeOf(subject(r.describer)), name)
+		lines = append(lines, fmt.Sprintf("%-*s   %v", width, name, at))
 	}
 	if at := r.panicked; at.file != "" {
 		lines = append(lines, fmt.Sprintf("%-*s   %v   %s", width, cmp.Or(r.stopped, "panic"), at, at.source()))
@@ -278,7 +229,7 @@ func (r *report) writeValues() {
 		}
 	}
 	if r.opaque && len(r.values) == 0 && r.what != snapshots && !r.onlyDigests() {
-		note = "Variables that a closure has captured cannot be shown. Implement pbft.StateDescriber to see them here."
+		note = "The contents of a database and the variables of a closure cannot be shown. Implement pbft.StateDescriber to see them here."
 	}
 	if len(list) == 0 && (note == "" || r.cause != Restored) {
 		return
@@ -316,17 +267,29 @@ func named(a pbft.Application, op []byte) string {
 	return `"` + s + `"` // quotes set the application's description apart from the sentence
 }
 
+// describeOp returns an operation as it appears on a line of its own.
+func describeOp(a pbft.Application, op *Op) string {
+	switch s := pbft.DescribeOp(a, op.Data); {
+	case op.empty:
+		return "(a block without operations)"
+	case s == `""`:
+		return "(an empty operation)"
+	default:
+		return s
+	}
+}
+
 // op returns an operation as it appears in the list of steps. The sender is shown if the failure may depend on it.
 func (d *difference) op(i int) string {
 	op := d.script[i].op
-	s := pbft.DescribeOp(d.describer, op.Data)
+	s := describeOp(d.describer, &op)
 	switch {
+	case op.empty:
+		return s
 	case op.alone && d.cause == Queried && d.what != nothing:
 		s = "query on one replica: " + pbft.DescribeOp(nil, op.Data)
 	case op.Query:
 		s = "query: " + pbft.DescribeOp(nil, op.Data)
-	case s == `""`:
-		s = "(an empty operation)"
 	}
 	switch {
 	case op.fromMember():
@@ -387,13 +350,24 @@ func (r *report) writeSteps() {
 	if r.cause == Chance && r.replay == reproduced && r.what != nothing {
 		r.WriteString(indent + "(the failure may take several attempts)\n")
 	}
+	if r.unfinished {
+		r.WriteString(indent + "(the time for reducing these steps ran out; adversary.ShrinkFor sets it)\n")
+	}
+}
+
+// writeStory says what has happened around a kill. Such a failure depends on timing, so it is not reduced.
+func (r *report) writeStory() {
+	if len(r.story) > 0 {
+		r.section("what happened")
+		r.WriteString(indent + strings.Join(r.story, "\n"+indent) + "\n")
+	}
 }
 
 func (r *report) writeStep(i int, label string) {
 	op := r.script[i].op
 	result := func(side int) string { return pbft.DescribeResult(r.describer, op.Data, r.results[side][i]) }
 	switch {
-	case i >= len(r.results[0]) || i >= len(r.results[1]):
+	case op.empty || i >= len(r.results[0]) || i >= len(r.results[1]):
 		r.WriteString(strings.TrimRight(label, " ") + "\n")
 	case op.Query:
 		r.writeAnswers(label, r.results[0][i], r.results[1][i])

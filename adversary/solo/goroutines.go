@@ -3,8 +3,6 @@ package solo
 import (
 	"math"
 	"runtime/metrics"
-
-	"github.com/twothirds-bft/twothirds/pbft"
 )
 
 // startsGoroutines reports whether an application starts goroutines when it executes a script. Other tests of the
@@ -19,14 +17,13 @@ func (s *search) startsGoroutines(script []step) bool {
 
 // started returns how many goroutines the process starts while one instance executes a script.
 func (s *search) started(script []step) (n uint64) {
-	var app pbft.Application
-	guard(func() {
-		app = s.begin()
+	if !s.probe(func(a *actor) {
 		before := goroutines()
-		executeAll(app, script)
+		a.performAll(script)
 		n = goroutines() - before
-	}, func(any) { n = math.MaxUint64 })
-	closeApp(app)
+	}) {
+		return math.MaxUint64
+	}
 	return n
 }
 

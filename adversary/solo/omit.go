@@ -36,8 +36,8 @@ func (p *play) restoredFrom(snapshot []byte) *actor {
 	if snapshot == nil {
 		return nil
 	}
-	p.at = newActor(p.begin())
-	p.at.doing = "Restore"
+	p.at = p.newActor(p.start(p.newDir()))
+	p.at.call("Restore")
 	if p.at.app.(pbft.Snapshotter).Restore(bytes.NewReader(snapshot)) != nil {
 		return nil
 	}

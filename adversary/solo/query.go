@@ -14,25 +14,15 @@ var queryTrials = []trial{
 	{cause: Queried, change: func(blocks [][]Op) [][]Op { return askOne(withDamagedQueries(blocks), 0) }},
 	{cause: Chance, tries: 12, change: withDamagedQueries},
 	{cause: Queried, change: func(blocks [][]Op) [][]Op { return askOne(blocks, 3) }},
-	{cause: Time, before: (*play).waitADay},
+	{cause: Time, needs: hasClock, before: (*play).waitADay},
 	{cause: Asked, after: (*play).callDigest},
-	{cause: Saved, after: (*play).callSnapshot},
-	{cause: Admitted, before: (*play).callAdmit},
+	{cause: Saved, needs: has[pbft.Snapshotter], after: (*play).callSnapshot},
+	{cause: Admitted, needs: admits, before: (*play).callAdmit},
 	{cause: Borrowed},
 	{cause: Kept},
-	{cause: Restored, after: (*play).restart},
-}
-
-// hasQueries reports whether there are queries, and the application answers them.
-func (s *search) hasQueries(blocks [][]Op) (ok bool) {
-	if !slices.ContainsFunc(slices.Concat(blocks...), func(op Op) bool { return op.Query }) {
-		return false
-	}
-	var app pbft.Application
-	guard(func() { app = s.begin() }, func(any) {}) // the trials report a constructor that fails
-	defer closeApp(app)
-	_, ok = app.(pbft.Querier)
-	return ok
+	{cause: Reopened, needs: inDir, after: (*play).reopen},
+	{cause: Restored, needs: has[pbft.Snapshotter], after: (*play).restart},
+	{cause: Replaced, needs: replaces, every: 3, before: (*play).saveImage, after: (*play).rollBack},
 }
 
 // mapQueries returns the blocks with each query replaced by the result of f. n counts the queries from 1.
@@ -93,12 +83,16 @@ func (a *actor) query(op *Op, lends bool) []byte {
 		defer overwrite(data)
 	}
 	key, _ := op.sender()
-	a.doing = "Query"
+	a.call("Query")
 	return reads.Encode(app.Query(pbft.Query{Client: key, Data: data}))
 }
 
-// ask has the replicas answer a query, and compares them.
-func (p *play) ask(op *Op) {
+// repeats is how often the last query of a script is asked, if answers may differ by chance. That is much cheaper than
+// running the script again on new instances.
+const repeats = 50
+
+// ask has the replicas answer a query, and compares them. last says that it ends the script.
+func (p *play) ask(op *Op, last bool) {
 	var answers [2][]byte
 	alone := op.alone && p.cause == Queried
 	switch p.at = p.one; {
@@ -109,6 +103,12 @@ func (p *play) ask(op *Op) {
 	}
 	p.at = p.two
 	answers[1] = p.two.query(op, p.cause == Kept)
+	for i := 0; i < repeats && last && p.cause == Chance && bytes.Equal(answers[0], answers[1]); i++ {
+		p.at = p.one
+		answers[0] = p.one.query(op, false)
+		p.at = p.two
+		answers[1] = p.two.query(op, false)
+	}
 	for side := range answers {
 		p.results[side] = append(p.results[side], answers[side])
 	}
@@ -121,6 +121,15 @@ func (p *play) ask(op *Op) {
 	case !mayDiffer && !bytes.Equal(answers[0], answers[1]):
 		p.differ(answer, p.done-1, "", "")
 	}
+}
+
+// withEarlierQueriesAlone addresses all queries before the last step to the second replica.
+func withEarlierQueriesAlone(script []step) []step {
+	script = slices.Clone(script)
+	for i := range script[:len(script)-1] {
+		script[i].op.alone = script[i].op.Query
+	}
+	return script
 }
 
 // answerAdvice has the advice for replicas that give different answers, where that for results would mislead.

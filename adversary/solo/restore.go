@@ -1,6 +1,8 @@
 package solo
 
 import (
+	"bytes"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -133,9 +135,11 @@ func (r *restoredState) shown() []value {
 
 // restart replaces the second replica by a new instance that restores its snapshot.
 func (p *play) restart([]step) {
-	old := p.two.app
-	if !p.two.restart(p.begin) {
-		return
+	old, snapshot := p.two.app, p.two.snapshot()
+	p.two.doing = constructor
+	p.two.instance, p.two.given, p.two.restarted = p.start(p.newDir()), nil, true
+	if err := p.two.restore(bytes.NewReader(snapshot), p.seq); err != nil {
+		panic(misuse{what: fmt.Sprintf("Restore rejects the snapshot taken after %s: %v", thisOp, err), rule: "Restore must accept everything that Snapshot writes."})
 	}
 	if len(p.carried) > 0 {
 		swapFields(old, p.two.app, p.carried)

@@ -18,6 +18,7 @@ type Op struct {
 	Query bool
 
 	from  []byte // the original, if this is a malformed copy
+	empty bool   // it stands for a block without operations
 	alone bool   // only the second replica gets the query
 }
 
@@ -51,11 +52,12 @@ func fromOneClient(list []step) []step {
 	return list
 }
 
-// newScript returns a script of blocks with the treatment at every operation. Each query is a block of its own.
-func newScript(blocks [][]Op) (list []step) {
-	for _, b := range blocks {
+// newScript returns a script of blocks. The treatment is at every operation of one block in so many, where 0 means all.
+// Each query is a block of its own.
+func newScript(blocks [][]Op, every int) (list []step) {
+	for n, b := range blocks {
 		for i, op := range b {
-			list = append(list, step{op: op, joined: i > 0 && !op.Query && !b[i-1].Query, treated: !op.Query})
+			list = append(list, step{op: op, joined: i > 0 && !op.Query && !b[i-1].Query, treated: !op.Query && (n+1)%max(every, 1) == 0})
 		}
 	}
 	return list
@@ -82,6 +84,21 @@ func reduce(list []step, fails func([]step) bool) []step {
 		list = reduceFlags(reduceSteps(list, fails), fails)
 	}
 	return list
+}
+
+// withLastTreatment keeps only the last treatment. Most failures need no more, and each may open a database.
+func withLastTreatment(list []step) []step {
+	list, seen := slices.Clone(list), false
+	for i := len(list) - 1; i >= 0; i-- {
+		list[i].treated, seen = list[i].treated && !seen, seen || list[i].treated
+	}
+	return list
+}
+
+// withLastQuery removes all queries before the last step.
+func withLastQuery(list []step) []step {
+	last := max(len(list)-1, 0)
+	return append(slices.DeleteFunc(slices.Clone(list[:last]), func(s step) bool { return s.op.Query }), list[last:]...)
 }
 
 func reduceSteps(list []step, fails func([]step) bool) []step {

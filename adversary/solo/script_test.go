@@ -9,7 +9,7 @@ import (
 // Removing the first operation of a block does not merge the rest into the previous block.
 func TestWithoutKeepsBlocksApart(t *testing.T) {
 	op := func(s string) Op { return Op{Data: []byte(s)} }
-	list := newScript([][]Op{{op("a"), op("b")}, {op("c"), op("d"), op("e")}})
+	list := newScript([][]Op{{op("a"), op("b")}, {op("c"), op("d"), op("e")}}, 0)
 	for _, x := range []struct {
 		from, to int
 		want     []int // lengths of blocks
@@ -29,7 +29,7 @@ func TestReduceTakesOutAllThatIsNotNeeded(t *testing.T) {
 	for i := range 9 {
 		b = append(b, []Op{{Data: []byte{byte(i)}}, {Data: []byte{byte(i), 1}}})
 	}
-	left := reduce(newScript(b), func(list []step) bool { // 3 and 7 in two blocks
+	left := reduce(newScript(b, 0), func(list []step) bool { // 3 and 7 in two blocks
 		blocks := split(list)
 		first := -1
 		for i, ops := range blocks {

@@ -6,11 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"runtime"
 	"runtime/pprof"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,36 +16,46 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
-// search is one call of Find.
+// search is one call of Find or Kill.
 type search struct {
-	test       testing.TB // may be nil
-	t          *testing.T // test, if the application can run on a simulated clock
-	begin      func() pbft.Application
+	*Tester
+	t          *testing.T       // Test, if the application can run on a simulated clock
+	sample     pbft.Application // a closed instance that shows the application's type; nil if the constructor fails
 	until      time.Time
 	background bool // the application has goroutines that outlive its calls
 }
 
-// reducing limits the time for reducing a failure, and again for confirming it.
-const reducing = 4 * time.Second
+func (x *Tester) newSearch(limit time.Duration) *search {
+	s := &search{Tester: x, until: time.Now().Add(limit), background: true}
+	x.probe(func(a *actor) { s.sample = a.app })
+	return s
+}
+
+// confirming limits the time for each experiment that determines the cause of a failure.
+const confirming = 4 * time.Second
 
 // controls is how often a failing script is run under equal conditions, to rule out plain nondeterminism.
 const controls = 50
 
+// Find is [Tester.Find] for an application that begin creates in memory. It reduces a fault for at most 4 seconds.
+func Find(test testing.TB, begin func() pbft.Application, blocks [][]Op, limit time.Duration) *Fault {
+	x := Tester{Test: test, Open: func(string) pbft.Application { return begin() }, ShrinkFor: confirming}
+	return x.Find(blocks, limit)
+}
+
 // Find executes blocks of operations and queries under each condition that could reveal a bug, and returns the first
-// fault, or nil. begin returns a new instance of the application. Instances that implement io.Closer are closed.
+// fault, or nil.
 //
 // Each condition is tried at least once, however slow the machine is. Those that depend on chance are repeated until
 // limit has passed.
-//
-// test may be nil. If it is a *testing.T, the application runs on a simulated clock. Otherwise, or if the application
-// has background goroutines, a dependence on time is reported as [Chance].
-func Find(test testing.TB, begin func() pbft.Application, blocks [][]Op, limit time.Duration) *Fault {
-	s := &search{test: test, begin: begin, until: time.Now().Add(limit), background: lasting(begin, blocks)}
-	if t, ok := test.(*testing.T); ok && !s.background && !waits(begin, blocks) {
+func (x *Tester) Find(blocks [][]Op, limit time.Duration) *Fault {
+	s := x.newSearch(limit)
+	s.background = x.lasting(blocks)
+	if t, ok := x.Test.(*testing.T); ok && !s.background && !x.waits(blocks) {
 		s.t = t
 	}
 	f := s.find(trials, withoutQueries(blocks))
-	if f == nil && s.hasQueries(blocks) {
+	if f == nil && has[pbft.Querier](s) && slices.ContainsFunc(slices.Concat(blocks...), func(op Op) bool { return op.Query }) {
 		f = s.find(queryTrials, blocks)
 	}
 	return f
@@ -57,16 +65,17 @@ func Find(test testing.TB, begin func() pbft.Application, blocks [][]Op, limit t
 func (s *search) find(trials []trial, blocks [][]Op) *Fault {
 	for i := range trials {
 		x := &trials[i]
-		if x.cause == Time && s.t == nil {
+		if x.needs != nil && !x.needs(s) {
 			continue
 		}
 		list := blocks
 		if x.change != nil {
 			list = x.change(blocks)
 		}
-		script := newScript(list)
+		s.tally.add(string(x.cause))
+		script := newScript(list, x.every)
 		first := s.try(x, script, x.tries)
-		if first == nil && x.cause == Chance && s.started(script) > 0 {
+		if first == nil && x.cause == Chance && !s.late() && s.started(script) > 0 {
 			first = s.try(x, script, 10*controls) // goroutines run in the same order most of the time
 		}
 		if first != nil {
@@ -82,21 +91,29 @@ func (s *search) diagnose(d *difference) *difference {
 		d.replay = notReplayed // the application makes assertions, and each replay would log them
 		return d
 	}
-	s.until = time.Now().Add(reducing)
+	if d.what == answer && d.restarted { // a restart also clears what earlier queries have left behind
+		if control := s.play(&queryTrials[0], withEarlierQueriesAlone(d.script)); control != nil {
+			d = control
+		}
+	}
+	s.until = time.Now().Add(s.ShrinkFor)
 	d, times := s.reduce(d)
-	s.until = time.Now().Add(reducing)
+	unfinished := s.late()
+	s.until = time.Now().Add(confirming)
 	if d.cause != Chance && d.what != snapshots {
 		script := d.script
 		if d.cause == Queried && d.what != answer { // a Query that changes the state may do so at random
 			script = slices.DeleteFunc(slices.Clone(script), func(s step) bool { return s.op.Query })
 		}
-		if control := s.try(&trials[0], script, controls); control != nil {
+		if control := s.try(&trials[0], script, controls); control != nil && (d.what != nothing || d.sameKind(control)) {
 			d, times = control, max(times, 10*controls) // the replicas also differ under equal conditions
 		}
 	}
+	s.until = time.Now().Add(confirming)
 	d = s.confirm(d, times)
+	d.unfinished = unfinished
 	d.starts = d.cause == Chance && d.what != nothing && d.what != answer && !s.failed() && s.startsGoroutines(d.script)
-	if d.restored != nil && !s.background { // otherwise goroutines may be using the fields
+	if d.restored != nil && !s.background && !s.InDir { // otherwise goroutines or files may depend on the fields
 		d.restored.causes = s.findCauses(d)
 	}
 	return d
@@ -106,9 +123,7 @@ func (s *search) diagnose(d *difference) *difference {
 // sure that it shows.
 func (s *search) reduce(first *difference) (last *difference, times int) {
 	x := first.trial
-	if last = first; x.tries > 0 {
-		times = max(2*x.tries, 10*first.tries)
-	}
+	last = first
 	fails := func(list []step) bool {
 		if s.late() {
 			return false
@@ -118,15 +133,27 @@ func (s *search) reduce(first *difference) (last *difference, times int) {
 			return false
 		}
 		last = d
-		if x.tries > 0 {
+		if times > 0 {
 			times = max(times, 10*d.tries) // otherwise a rare failure would seem to need steps that it does not
 		}
 		return true
 	}
-	if fails(first.script) {
-		reduce(first.script, fails)
-		fails(fromOneClient(last.script))
+	if s.background || s.InDir { // each run opens a database, so guesses that remove much at once pay off
+		fails(withLastTreatment(last.script))
+		fails(withLastQuery(last.script))
 	}
+	// Showing that a failure which depends on chance needs a step takes many runs. So a first pass, with one run for
+	// each attempt, removes what it can.
+	reduce(last.script, fails)
+	if x.tries > 0 {
+		if times = 10 * first.tries; first.what != answer { // each run repeats the last query
+			times = max(times, 2*x.tries)
+		}
+		if fails(last.script) {
+			reduce(last.script, fails)
+		}
+	}
+	fails(fromOneClient(last.script))
 	return last, times
 }
 
@@ -145,13 +172,15 @@ func (s *search) confirm(d *difference, times int) *difference {
 }
 
 // report words a difference. A new instance describes the operations.
-func (s *search) report(d *difference) *Fault {
-	guard(func() { d.describer = s.begin() }, func(any) {})
-	defer closeApp(d.describer)
-	return newFault(d)
+func (s *search) report(d *difference) (f *Fault) {
+	if !s.probe(func(a *actor) { d.describer = a.app; f = newFault(d) }) {
+		d.describer = nil
+		f = newFault(d)
+	}
+	return f
 }
 
-func (s *search) failed() bool { return s.test != nil && s.test.Failed() }
+func (s *search) failed() bool { return s.Test != nil && s.Test.Failed() }
 
 // try runs a script up to the given number of times, but at least once, and returns the first difference.
 func (s *search) try(x *trial, script []step, times int) *difference {
@@ -169,29 +198,18 @@ func (s *search) try(x *trial, script []step, times int) *difference {
 
 func (s *search) late() bool { return time.Now().After(s.until) }
 
-// play runs a script once, and closes all instances that this takes.
+// play runs a script once.
 func (s *search) play(x *trial, script []step) *difference {
-	var p *play
-	s.onSimulatedClock(func() {
-		var instances []pbft.Application
-		p = &play{trial: x, at: &actor{doing: constructor}, begin: func() pbft.Application {
-			instances = append(instances, s.begin())
-			return instances[len(instances)-1]
-		}}
-		guard(func() {
-			p.one, p.two = newActor(p.begin()), newActor(p.begin())
-			p.run(script)
-		}, p.broke)
-		if p.found != nil {
-			guard(func() { p.explain(len(script)) }, func(any) {}) // a state that cannot be read is not shown
-		}
-		p.at = &actor{doing: "Close"}
-		for _, app := range instances {
-			if c, ok := app.(io.Closer); ok {
-				guard(func() { _ = c.Close() }, p.broke)
-			}
-		}
-	})
+	p, ended := &play{Tester: s.Tester, trial: x}, false
+	run := func() { p.conduct(func() { p.run(script) }, len(script)); ended = true }
+	if x.cause == Frozen || x.cause == Abandoned { // these need a timer that fires while Execute waits for a lock
+		run()
+	} else {
+		s.onSimulatedClock(run)
+	}
+	if !ended { // the simulated clock has detected a deadlock
+		p.broke(misuse{what: p.at.doing + " never returns", rule: "It waits for something that no goroutine will do."})
+	}
 	if d := p.found; d != nil {
 		if d.trial, d.script = x, p.executed(script); d.method != "Restore" {
 			d.restored = p.restored
@@ -202,6 +220,35 @@ func (s *search) play(x *trial, script []step) *difference {
 		d.restarted = p.two != nil && p.two.restarted && d.method != "Close"
 	}
 	return p.found
+}
+
+// conduct opens two new replicas, calls run, and closes all instances that this takes. steps is the length of the
+// script.
+func (p *play) conduct(run func(), steps int) {
+	p.at = &actor{doing: constructor}
+	guard(func() {
+		p.one, p.two = p.newActor(p.start(p.newDir())), p.newActor(p.start(p.newDir()))
+		run()
+	}, p.broke)
+	if p.frozen != nil { // Close may wait for the writer
+		guard(p.frozen.run, func(any) {})
+	}
+	if p.found != nil {
+		guard(func() { p.explain(steps) }, func(any) {}) // a state that cannot be read is not shown
+	}
+	p.at = &actor{doing: "Close"}
+	for _, in := range p.instances {
+		p.called("Close")
+		guard(in.close, p.broke)
+	}
+	p.removeDirs()
+}
+
+// start opens an instance that is closed at the end of the run.
+func (p *play) start(dir string) *instance {
+	in := p.open(dir)
+	p.instances = append(p.instances, in)
+	return in
 }
 
 // guard calls f in a new goroutine and waits for it. If f panics, failed is called with the panic's value, on the
@@ -220,13 +267,6 @@ func guard(f func(), failed func(why any)) {
 		returned = true
 	}()
 	<-ended
-}
-
-// closeApp closes an instance that is not under test. The trials report a Close that panics.
-func closeApp(app pbft.Application) {
-	if c, ok := app.(io.Closer); ok {
-		guard(func() { _ = c.Close() }, func(any) {})
-	}
 }
 
 // explain records how the two states differ, and which part of a state shares memory with an operation or a result.
@@ -280,9 +320,9 @@ func (p *play) broke(why any) {
 	d := &difference{cause: p.cause, step: max(p.end-1, 0), results: p.results, method: p.at.doing}
 	when := " after " + thisOp
 	switch d.method {
-	case "Execute", "Query":
+	case "Execute", "Query", "Admit", "AdmitClient":
 		when = " on " + thisOp
-	case "Admit", "Close", constructor:
+	case "Close", constructor, reopening, freezeWriter:
 		when = ""
 	}
 	if p.end == 0 {
@@ -292,11 +332,8 @@ func (p *play) broke(why any) {
 	case nil:
 		d.misuse = d.method + " calls runtime.Goexit" + when + ", as a failed test assertion does"
 	case misuse:
-		d.misuse, d.rule, d.values = why.what, why.rule, why.values
+		d.misuse, d.rule, d.values, d.methods, d.sides = why.what, why.rule, why.values, why.methods, why.sides
 	case *ProgramError:
-		if d.method == "Admit" {
-			when = " on " + thisOp
-		}
 		d.misuse, d.blamed = why.What+when+": "+why.Detail, why
 		d.panicked, _ = panicLocation(why.Callers)
 	default:
@@ -328,32 +365,22 @@ func (s *search) onSimulatedClock(f func()) {
 }
 
 // lasting reports whether an application starts goroutines that keep running after it has executed operations.
-func lasting(begin func() pbft.Application, blocks [][]Op) bool {
-	const label = "twothirds application"
-	var app pbft.Application
-	defer func() { closeApp(app) }()
-	var ran sync.WaitGroup
-	ran.Go(func() {
-		defer func() { _ = recover() }() // the trials will report it
-		pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels(label, "")))
-		app = begin()
-		executeAll(app, newScript(blocks[:min(len(blocks), 4)]))
-	})
-	ran.Wait()
-	for range 20 { // some goroutines take a moment to end
-		var b bytes.Buffer
-		if err := pprof.Lookup("goroutine").WriteTo(&b, 1); err != nil || !bytes.Contains(b.Bytes(), []byte(label)) {
-			return false
+func (x *Tester) lasting(blocks [][]Op) (lasts bool) {
+	ctx, label := cmp.Or(x.Context, context.Background()), fmt.Sprintf("twothirds application %p", x)
+	labelled := &Tester{InDir: x.InDir, OnCall: x.OnCall, Open: func(dir string) pbft.Application {
+		pprof.SetGoroutineLabels(pprof.WithLabels(ctx, pprof.Labels(label, "")))
+		return x.Open(dir)
+	}}
+	labelled.probe(func(a *actor) {
+		a.performAll(newScript(blocks[:min(len(blocks), 4)], 0))
+		pprof.SetGoroutineLabels(ctx)
+		for range 20 { // some goroutines take a moment to end
+			var b bytes.Buffer
+			if lasts = pprof.Lookup("goroutine").WriteTo(&b, 1) == nil && bytes.Contains(b.Bytes(), []byte(label)); !lasts {
+				return
+			}
+			time.Sleep(time.Millisecond)
 		}
-		time.Sleep(time.Millisecond)
-	}
-	return true
-}
-
-// executeAll executes a script on one instance.
-func executeAll(app pbft.Application, script []step) {
-	a := newActor(app)
-	for _, ops := range split(script) {
-		a.perform(ops)
-	}
+	})
+	return lasts
 }

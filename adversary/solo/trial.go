@@ -15,26 +15,35 @@ type Cause string
 
 // The causes, in the order in which they are tried. Each trial relies on the earlier ones having passed.
 const (
-	Misuse   Cause = "misuse"      // one replica alone violates the contract, for example by panicking
-	Chance   Cause = "chance"      // the conditions are equal
-	Written  Cause = "order"       // the conditions and states are equal, but the snapshots differ
-	Time     Cause = "clock"       // one replica executes a day later
-	Asked    Cause = "digest"      // Digest is called more often on one replica
-	Saved    Cause = "snapshot"    // Snapshot is called on one replica only
-	Admitted Cause = "admit"       // Admit is called on one replica only
-	Borrowed Cause = "bytes"       // on one replica the operations are overwritten after Execute
-	Shared   Cause = "results"     // one replica executes operations in one block, the other one by one
-	Restored Cause = "restart"     // one replica restarts from a snapshot
-	Omitted  Cause = "blind"       // one replica skips operations, which changes its snapshot but not its digest
-	Damaged  Cause = "damage"      // the conditions are equal, and some operations are malformed
-	Queried  Cause = "query"       // Query is called on one replica only
-	Kept     Cause = "query bytes" // on one replica the queries are overwritten after Query
+	Misuse    Cause = "misuse"      // one replica alone violates the contract, for example by panicking
+	Chance    Cause = "chance"      // the conditions are equal
+	Written   Cause = "order"       // the conditions and states are equal, but the snapshots differ
+	Time      Cause = "clock"       // one replica executes a day later
+	Asked     Cause = "digest"      // Digest is called more often on one replica
+	Saved     Cause = "snapshot"    // Snapshot is called on one replica only
+	Admitted  Cause = "admit"       // Admit and AdmitClient are called on one replica only
+	Borrowed  Cause = "bytes"       // on one replica the operations are overwritten after Execute
+	Shared    Cause = "results"     // one replica executes operations in one block, the other one by one
+	Restored  Cause = "restart"     // one replica restarts from a snapshot
+	Frozen    Cause = "freeze"      // one replica writes snapshots with Freeze
+	Abandoned Cause = "abandon"     // likewise, but the snapshots cannot be written
+	Recorded  Cause = "meta"        // Applied and Meta are called on one replica
+	Forgotten Cause = "forget"      // Forget is called on one replica
+	Reopened  Cause = "reopen"      // one replica is closed and opened again in its directory
+	Replaced  Cause = "replace"     // one replica restores a snapshot over its state
+	Omitted   Cause = "blind"       // one replica skips operations, which changes its snapshot but not its digest
+	Damaged   Cause = "damage"      // the conditions are equal, and some operations are malformed
+	Queried   Cause = "query"       // Query is called on one replica only
+	Kept      Cause = "query bytes" // on one replica the queries are overwritten after Query
+	Killed    Cause = "kill"        // the process of one replica is killed
 )
 
 // trial is an experiment. It applies a treatment to the second of two replicas, before or after a block.
 type trial struct {
 	cause  Cause
-	tries  int // runs, if the failure depends on chance
+	tries  int                // runs, if the failure depends on chance
+	needs  func(*search) bool // reports whether the trial applies to the application; nil means always
+	every  int                // the treatment applies to one block in so many; 0 means all
 	change func([][]Op) [][]Op
 	before func(*play, []step)
 	after  func(*play, []step)
@@ -48,17 +57,31 @@ func (x *trial) actsBefore() bool { return x.before != nil && x.after == nil }
 
 var trials = []trial{
 	{cause: Chance, tries: 12},
-	{cause: Written, tries: 12, after: func(p *play, _ []step) { p.compareSnapshots() }},
-	{cause: Time, before: (*play).waitADay},
+	{cause: Written, tries: 12, needs: has[pbft.Snapshotter], after: func(p *play, _ []step) { p.compareSnapshots() }},
+	{cause: Time, needs: hasClock, before: (*play).waitADay},
 	{cause: Asked, after: (*play).callDigest},
-	{cause: Saved, after: (*play).callSnapshot},
-	{cause: Admitted, before: (*play).callAdmit},
+	{cause: Saved, needs: has[pbft.Snapshotter], after: (*play).callSnapshot},
+	{cause: Admitted, needs: admits, before: (*play).callAdmit},
 	{cause: Borrowed},
 	{cause: Shared},
-	{cause: Restored, after: (*play).restart},
-	{cause: Omitted, before: (*play).save, after: (*play).omit},
+	{cause: Recorded, needs: has[pbft.Durable], change: withEmptyBlocks, every: 3, after: (*play).checkRecords},
+	{cause: Forgotten, needs: has[pbft.Durable], change: withEmptyBlocks, every: 12, after: (*play).forgetAll},
+	{cause: Restored, needs: has[pbft.Snapshotter], after: (*play).restart},
+	{cause: Frozen, needs: has[pbft.Freezer], after: (*play).freeze},
+	{cause: Frozen, needs: has[pbft.Freezer], every: 5, after: (*play).freeze},
+	{cause: Abandoned, needs: has[pbft.Freezer], every: 3, after: (*play).freeze},
+	{cause: Reopened, needs: inDir, change: withEmptyBlocks, after: (*play).reopen},
+	{cause: Replaced, needs: replaces, before: (*play).saveImage, after: (*play).rollBack},
+	{cause: Omitted, needs: has[pbft.Snapshotter], before: (*play).save, after: (*play).omit},
 	{cause: Damaged, change: damaged},
+	{cause: Admitted, needs: admits, change: damaged, before: (*play).callAdmit},
 }
+
+func has[I any](s *search) bool { return is[I](s.sample) }
+func hasClock(s *search) bool   { return s.t != nil }
+func inDir(s *search) bool      { return s.InDir }
+func admits(s *search) bool     { return has[pbft.Admitter](s) || has[pbft.ClientAdmitter](s) }
+func replaces(s *search) bool   { return s.InDir && has[pbft.Durable](s) && has[pbft.Snapshotter](s) }
 
 func (*play) waitADay([]step)       { time.Sleep(25 * time.Hour) }
 func (p *play) callDigest([]step)   { p.two.digest() }
@@ -66,27 +89,31 @@ func (p *play) callSnapshot([]step) { p.two.snapshot() }
 
 func (p *play) callAdmit(ops []step) {
 	for i := range ops {
-		p.two.admit(ops[i].op.Data)
+		p.two.admit(&ops[i].op)
 	}
 }
 
 // play is one run of a script on two new replicas.
 type play struct {
 	*trial
-	begin    func() pbft.Application
-	one, two *actor
-	at       *actor      // the replica that is being called
-	done     int         // steps that both replicas have executed
-	end      int         // steps up to the end of the current block
-	block    int         // index of the current block or query
-	seq      message.Seq // of the current block
-	pending  bool        // the treatment after the current block has not begun
-	saved    []byte      // the snapshot before the current block
-	results  [2][][]byte // of each replica, by step
-	early    []outcome   // of the first replica, if it executes all blocks before the second one begins
-	view     *view       // its state after those blocks
-	restored *restoredState
-	found    *difference
+	*Tester
+	instances []*instance // that have been opened
+	history   [][]step    // the blocks from block 1 on, without queries
+	one, two  *actor
+	at        *actor      // the replica that is being called
+	done      int         // steps that both replicas have executed
+	end       int         // steps up to the end of the current block
+	block     int         // index of the current block or query
+	seq       message.Seq // of the current block
+	pending   bool        // the treatment after the current block has not begun
+	saved     []byte      // the snapshot before the current block
+	older     image       // the state before the current block
+	frozen    *frozen     // the second replica's snapshot whose writer has not ended
+	results   [2][][]byte // of each replica, by step
+	early     []outcome   // of the first replica, if it executes all blocks before the second one begins
+	view      *view       // its state after those blocks
+	restored  *restoredState
+	found     *difference
 }
 
 // outcome is the results of a block and the digest after it.
@@ -97,19 +124,23 @@ type outcome struct {
 
 // difference is the first failure of a run.
 type difference struct {
-	trial   *trial
-	cause   Cause
-	script  []step      // the steps up to the failure
-	step    int         // at which the failure shows
-	results [2][][]byte // of each replica, by step
-	what    differs
-	tries   int // runs until it showed
-	replay  replay
+	trial      *trial
+	cause      Cause
+	script     []step      // the steps up to the failure
+	step       int         // at which the failure shows
+	results    [2][][]byte // of each replica, by step
+	what       differs
+	tries      int // runs until it showed
+	replay     replay
+	story      []string // replaces the script after a kill
+	unfinished bool     // the time for reducing the script ran out
 
 	// If what is nothing:
-	method   string // that was called
-	misuse   string // what the method did
-	rule     string // that this violates
+	method   string   // that was called
+	misuse   string   // what the method did
+	rule     string   // that this violates
+	methods  []string // see misuse
+	sides    [2]string
 	panicked location
 	stopped  string        // labels that location, unless it is a panic
 	blamed   *ProgramError // if an adapter's program has failed
@@ -128,7 +159,7 @@ type difference struct {
 
 // sameKind reports whether other is the same failure as d, possibly after other steps. other may be nil.
 func (d *difference) sameKind(other *difference) bool {
-	return other != nil && other.what == d.what && other.method == d.method && other.panicked == d.panicked
+	return other != nil && other.what == d.what && other.method == d.method && other.panicked == d.panicked && other.rule == d.rule
 }
 
 // differs says what differs between the replicas.
@@ -177,7 +208,7 @@ func (p *play) run(script []step) {
 	}
 	for n, ops := range blocks {
 		if p.block, p.end = n, p.done+len(ops); ops[0].op.Query {
-			p.ask(&ops[0].op)
+			p.ask(&ops[0].op, n == len(blocks)-1)
 		} else {
 			p.execute(ops)
 		}
@@ -185,7 +216,7 @@ func (p *play) run(script []step) {
 			return
 		}
 	}
-	if p.cause == Asked {
+	if p.thaw(); p.cause == Asked {
 		p.compareStates()
 	}
 }
@@ -194,27 +225,32 @@ func (p *play) run(script []step) {
 func (p *play) execute(ops []step) {
 	var results [2][][]byte
 	p.seq, p.pending = p.seq+1, p.after != nil && p.before == nil
+	p.history = append(p.history, ops)
 	switch p.at = p.one; {
 	case p.early != nil:
 		results[0] = p.early[p.block].results
 	case p.cause == Shared:
 		for i := range ops {
-			results[0] = append(results[0], p.one.execute(p.seq, ops[i:i+1], false)...)
+			seq := p.seq
+			if is[pbft.Durable](p.one.app) { // it may insist on consecutive blocks
+				seq = p.one.seq + 1
+			}
+			results[0] = append(results[0], p.one.execute(seq, ops[i:i+1], false)...)
 		}
 	default:
 		results[0] = p.one.execute(p.seq, ops, false)
 	}
-	p.at = p.two
-	if p.before != nil && treated(ops) {
+	if p.at = p.two; p.before != nil && treated(ops) {
 		p.before(p, ops)
 	}
-	results[1] = p.two.execute(p.seq, ops, p.cause == Borrowed)
+	p.at = p.two
+	p.whileFrozen(func() { results[1] = p.two.execute(p.seq, ops, p.cause == Borrowed) })
 	p.compareResults(results)
 	if p.cause != Asked && p.cause != Shared {
 		p.compareStates()
 	}
 	if p.after != nil && treated(ops) && p.found == nil {
-		p.pending = false
+		p.pending, p.at = false, p.two
 		p.after(p, ops)
 	}
 }

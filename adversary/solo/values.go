@@ -1,6 +1,7 @@
 package solo
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -137,7 +138,8 @@ type parts struct {
 	steps  int
 	lent   [][]byte // memory of operations or results
 	kept   string   // the first part that points into lent
-	opaque bool     // the state has a closure
+	opaque bool     // the state has a closure or a database
+	pkg    string   // of the application's type, or of the embedded type that is being visited
 }
 
 func newParts(a pbft.Application, lent ...[]byte) *parts {
@@ -209,14 +211,15 @@ func (p *parts) add(path string, v reflect.Value, depth int) {
 			p.leaf(path, timeOf(v).String())
 			return
 		}
-		for i := range v.NumField() {
-			p.add(path+"."+v.Type().Field(i).Name, v.Field(i), depth+1)
-		}
+		p.addStruct(path, v, depth)
 	case reflect.Map:
 		p.addMap(path, v, depth)
 	case reflect.Slice, reflect.Array:
 		p.addList(path, v, depth)
 	case reflect.String:
+		if strings.Contains(v.String(), dirPrefix) { // each instance has its own directory
+			return
+		}
 		p.holds(path, unsafe.StringData(v.String()), v.Len())
 		p.leaf(path, pbft.DescribeOp(nil, []byte(v.String())))
 	case reflect.Func:
@@ -225,6 +228,34 @@ func (p *parts) add(path string, v reflect.Value, depth int) {
 	default:
 		p.leaf(path, fmt.Sprint(v))
 	}
+}
+
+// addStruct leaves out databases and files, which it recognizes as types of another package with a Close method. Their
+// internals always differ, and their goroutines may be changing them.
+func (p *parts) addStruct(path string, v reflect.Value, depth int) {
+	t, outer := v.Type(), p.pkg
+	defer func() { p.pkg = outer }()
+	if _, closes := reflect.PointerTo(t).MethodByName("Close"); closes && p.pkg != "" && t.PkgPath() != p.pkg && t.PkgPath() != "" {
+		p.opaque = true
+		return
+	}
+	own := cmp.Or(outer, t.PkgPath())
+	for i := range v.NumField() {
+		if p.pkg = own; t.Field(i).Anonymous && isApplication(v.Field(i).Type()) {
+			p.pkg = ""
+		}
+		p.add(path+"."+t.Field(i).Name, v.Field(i), depth+1)
+	}
+}
+
+// isApplication reports whether a type is an application, of this engine or of an adapter, that another one may embed.
+func isApplication(t reflect.Type) bool {
+	if t.Kind() == reflect.Struct {
+		t = reflect.PointerTo(t)
+	}
+	_, executes := t.MethodByName("Execute")
+	_, finalizes := t.MethodByName("FinalizeBlock")
+	return executes || finalizes
 }
 
 func (p *parts) addMap(path string, v reflect.Value, depth int) {

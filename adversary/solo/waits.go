@@ -4,28 +4,17 @@ import (
 	"flag"
 	"runtime"
 	"strings"
-	"sync"
-
-	"github.com/twothirds-bft/twothirds/pbft"
 )
 
 // waits reports whether an application waits for other goroutines in Execute or Query. Such an application cannot run
 // in a synctest bubble: if a goroutine outside the bubble answers it, the process crashes.
-func waits(begin func() pbft.Application, blocks [][]Op) bool {
+func (x *Tester) waits(blocks [][]Op) bool {
 	if f := flag.Lookup("test.blockprofile"); f == nil || f.Value.String() == "" {
 		runtime.SetBlockProfileRate(1)
 		defer runtime.SetBlockProfileRate(0)
 	}
-	var app pbft.Application
-	defer func() { closeApp(app) }()
 	before := blocked()
-	var ran sync.WaitGroup
-	ran.Go(func() {
-		defer func() { _ = recover() }() // the trials will report it
-		app = begin()
-		executeAll(app, newScript(blocks[:min(len(blocks), 8)]))
-	})
-	ran.Wait()
+	x.probe(func(a *actor) { a.performAll(newScript(blocks[:min(len(blocks), 8)], 0)) })
 	return blocked() > before
 }
 

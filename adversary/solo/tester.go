@@ -1,0 +1,139 @@
+package solo
+
+import (
+	"context"
+	"io"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/pbft"
+)
+
+// Tester tests one application, and keeps count of what it has tested. Its methods must not be called concurrently.
+type Tester struct {
+	// Test may be nil. If it is a *testing.T, the application runs on a simulated clock. Otherwise, or if the
+	// application has background goroutines, a dependence on time is reported as [Chance].
+	Test testing.TB
+	// Open returns an instance of the application, and panics if it cannot. Instances that implement io.Closer are
+	// closed.
+	Open func(dir string) pbft.Application
+	// InDir says that Open keeps the state in dir, which is empty unless an earlier instance has used it. Otherwise dir
+	// is "", and instances are never reopened.
+	InDir bool
+	// ShrinkFor limits the time for reducing the steps of a fault.
+	ShrinkFor time.Duration
+	// OnCall is called before each call of the application, possibly from several goroutines. It may be nil.
+	OnCall func()
+	// Context has the profiler labels that the application's goroutines keep. It may be nil.
+	Context context.Context
+
+	dirs    []string // that have not been removed yet
+	overdue int      // consecutive blocks that have waited for the writer of a snapshot
+	tally   tally
+}
+
+// tally counts the calls of each method, the trials of each cause, and the events below.
+type tally struct {
+	mu sync.Mutex
+	of map[string]int
+}
+
+// The events that are counted.
+const (
+	reopenings   = "reopenings"
+	replacements = "replacements" // calls of Restore that have replaced a state
+	refusals     = "refusals"     // calls of Restore that have returned ErrDiscardState
+	lateWriters  = "late writers" // writers of Freeze that began after a further block
+	killsIn      = "kills in "    // followed by the method
+)
+
+func (t *tally) add(what string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.of == nil {
+		t.of = map[string]int{}
+	}
+	t.of[what]++
+}
+
+func (t *tally) get(what string) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.of[what]
+}
+
+// called records that a method is about to be called.
+func (x *Tester) called(method string) {
+	if x.tally.add(method); x.OnCall != nil {
+		x.OnCall()
+	}
+}
+
+// dirPrefix begins the names of the instances' directories.
+const dirPrefix = "twothirds-instance-"
+
+// newDir returns the directory for a new instance.
+func (x *Tester) newDir() string {
+	if !x.InDir {
+		return ""
+	}
+	dir, err := os.MkdirTemp("", dirPrefix)
+	if err != nil {
+		panic(err)
+	}
+	x.dirs = append(x.dirs, dir)
+	return dir
+}
+
+// removeDirs removes the directories of all instances, which must have been closed. Databases preallocate files, so
+// the directories of a whole test could fill the disk.
+func (x *Tester) removeDirs() {
+	for _, dir := range x.dirs {
+		_ = os.RemoveAll(dir) // it is temporary
+	}
+	x.dirs = nil
+}
+
+// instance is an open application.
+type instance struct {
+	app    pbft.Application
+	dir    string
+	closed bool
+}
+
+func (x *Tester) open(dir string) *instance {
+	x.called(constructor)
+	return &instance{app: x.Open(dir), dir: dir}
+}
+
+// close closes the application once. The error is ignored, because a replica never closes its application.
+func (in *instance) close() {
+	if c, ok := in.app.(io.Closer); ok && !in.closed {
+		in.closed = true
+		_ = c.Close()
+	}
+}
+
+// probe calls f with a new instance that is not under test, and closes it. It reports whether f has returned. Panics are
+// ignored, because the trials report them.
+func (x *Tester) probe(f func(*actor)) (returned bool) {
+	var a *actor
+	guard(func() {
+		a = x.newActor(x.open(x.newDir()))
+		f(a)
+		returned = true
+	}, func(any) {})
+	if a != nil {
+		guard(a.close, func(any) {})
+	}
+	x.removeDirs()
+	return returned
+}
+
+// is reports whether an application implements an interface.
+func is[I any](app pbft.Application) bool {
+	_, ok := app.(I)
+	return ok
+}

@@ -1,0 +1,101 @@
+package solo
+
+import "cmp"
+
+var wordings = map[Cause]Wording{
+	Chance: {
+		[]string{"Execute"}, "$ is not deterministic", [2]string{"one replica", "the other"}, "",
+		"Two new replicas executed the same operations under the same conditions. Remove any dependence on map iteration order, random numbers, goroutines, memory addresses, the clock, files and package variables.",
+	},
+	Written: {
+		[]string{"Snapshot"}, "$ is not deterministic", [2]string{"one replica", "the other"}, "call Snapshot on both replicas",
+		"Equal states must have byte-identical snapshots. Write maps in the order of their keys. Package encoding/json does that, and encoding/gob does not.",
+	},
+	Time: {
+		[]string{"Execute"}, "$ depends on the clock", [2]string{"at once", "a day later"}, "advance the clock of one replica by a day",
+		"Replicas execute a block at different times, and again after a restart. Do not use time.Now or timers. Take the time from package github.com/twothirds-bft/twothirds/agreed.",
+	},
+	Asked: {
+		[]string{"Digest"}, "$ changes the state", [2]string{"Digest not called", "Digest called"}, "call Digest on one replica",
+		"Replicas call Digest at different times, so it must not change anything that affects later results or digests.",
+	},
+	Saved: {
+		[]string{"Snapshot"}, "$ changes the state", [2]string{"Snapshot not called", "Snapshot called"}, "call Snapshot on one replica",
+		"Replicas call Snapshot at different times, so it must not change anything that affects later results or digests.",
+	},
+	Admitted: {
+		[]string{"Admit", "AdmitClient"}, "$ changes the state", [2]string{"not called", "called"}, "ask one replica to admit the operations of the next block",
+		"Not every replica is asked to admit an operation, so doing that must not change anything that affects results or digests.",
+	},
+	Borrowed: {
+		[]string{"Execute"}, "$ keeps an operation's bytes without copying them", [2]string{"left intact", "overwritten"}, "overwrite the operation's bytes with # on one replica",
+		"Op.Data is valid only until Execute returns. Copy what you keep, with bytes.Clone or string(...).",
+	},
+	Shared: {
+		[]string{"Execute"}, "$ returns two results in the same memory", [2]string{"one by one", "in one block"}, "",
+		resultIsGiven,
+	},
+	Restored: {
+		[]string{"Restore", "Snapshot"}, "Restore does not reproduce the state", [2]string{"kept running", "restarted"}, "restart one replica: Snapshot, then Restore into a new instance",
+		"Restore must replace the whole state. Check that Snapshot writes the part that differs and that Restore reads or rebuilds it.",
+	},
+	Frozen: {
+		[]string{"Freeze"}, "$ changes the state", [2]string{"Freeze not called", "Freeze called"}, "call Freeze on one replica; its writer runs before the next Freeze, or at the end",
+		"Replicas call Freeze at different times, so neither it nor its writer may change anything that affects later results or digests.",
+	},
+	Abandoned: {
+		[]string{"Freeze"}, "$ changes the state if its writer fails", [2]string{"Freeze not called", "Freeze called"}, "call Freeze on one replica; its writer later gets an io.Writer that fails",
+		"A replica gives the writer an io.Writer that fails if it no longer needs the snapshot. Release the view and return the error.",
+	},
+	Recorded: {
+		[]string{"Applied", "Meta"}, "$ changes the state", [2]string{"not called", "called"}, "call Applied and Meta on one replica",
+		"Replicas call Applied and Meta at different times, so they must not change anything that affects results or digests.",
+	},
+	Forgotten: {afterForget.methods, afterForget.summary, [2]string{"Forget not called", "Forget called"}, "call Forget on one replica, for one durable block after the other", afterForget.rule},
+	Reopened:  {afterReopening.methods, afterReopening.summary, [2]string{"kept running", "reopened"}, "call Applied on one replica, close it, and open it again in its directory", afterReopening.rule},
+	Replaced: {
+		afterReplacing.methods, afterReplacing.summary, [2]string{"kept running", "restored"},
+		"reopen one replica, restore the snapshot from before this block, and execute the block again", afterReplacing.rule,
+	},
+	Omitted: {
+		[]string{"Digest"}, "$ omits a part of the state", [2]string{"before the operation", "after it"}, "compare Snapshot and Digest with those of a replica that skips the operations of this block",
+		"Replicas compare digests, so they would not notice a divergence in this part of the state. Include it in the digest.",
+	},
+	Damaged: {Methods: []string{"Execute"}},
+	Queried: {
+		[]string{"Query"}, "$ changes the state", [2]string{"not queried", "queried"}, "",
+		"Not every replica answers a query, and none does so again after a restart. Query must not change anything that affects results, digests or snapshots.",
+	},
+	Kept: {
+		[]string{"Query"}, "$ keeps a query's bytes without copying them", [2]string{"left intact", "overwritten"}, "",
+		"One replica got all queries in the same buffer, which was overwritten with # after each. Query.Data is valid only until Query returns. Copy what you keep, with bytes.Clone or string(...).",
+	},
+}
+
+// panicAdvice has the advice for a panic in each method.
+var panicAdvice = map[string]string{
+	"Execute":     "A panic stops every replica, and clients can send any bytes. Validate the operation before you use it, and return a result that rejects it.",
+	"Query":       "A replica survives this panic, but logs an error, tells the client no reason, and goes on with whatever Query has left behind, such as a locked mutex. Clients can send any bytes. Validate the query before you use it, and return an error.",
+	"Admit":       "Admit gets whatever bytes are submitted. Validate the operation before you use it, and return an error.",
+	"AdmitClient": "A panic stops the replica, and clients can send any bytes. Validate the operation before you use it, and return an error.",
+	freezeWriter:  "A panic stops the replica. The writer runs while Execute goes on, and its io.Writer may fail at any point. Return that error.",
+	reopening:     "The application must open whatever Close or a crash has left in its directory. If the directory is still locked, give the application the method Close() error, and close the database there.",
+}
+
+// misuseWording returns the texts for a violation of the contract.
+func (d *difference) misuseWording() Wording {
+	w := Wording{Methods: d.methods, Sides: cmp.Or(d.sides, [2]string{"when returned", "later"}), Advice: d.rule}
+	if w.Advice == "" && d.panicked.file != "" {
+		w.Advice = panicAdvice[d.method]
+	}
+	switch {
+	case w.Methods != nil || d.method == constructor || d.method == reopening:
+	case d.method == "Restore":
+		w.Methods = []string{"Restore", "Snapshot"}
+	case d.method == freezeWriter:
+		w.Methods = []string{"Freeze"}
+	default:
+		w.Methods = []string{d.method}
+	}
+	return w
+}
