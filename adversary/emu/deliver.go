@@ -11,7 +11,7 @@ import (
 // replica drops such a frame, and ErrDown if the replica is down. It copies the frame.
 func (d *Driver) Raw(from message.ReplicaID, frame []byte) error {
 	d.t.Helper()
-	if d.core == nil {
+	if d.node == nil {
 		return ErrDown
 	}
 	m, err := wire.Decode(bytes.Clone(frame))
@@ -24,7 +24,7 @@ func (d *Driver) Raw(from message.ReplicaID, frame []byte) error {
 		d.log("refused: %v", err)
 		return err
 	}
-	d.core.Step(d.now, v)
+	d.node.Step(d.now, v)
 	d.settle()
 	return nil
 }
@@ -102,16 +102,14 @@ func (d *Driver) signRequest(client string, r message.Request) message.Request {
 // Submit delivers requests to the replica, each on its client's own link.
 func (d *Driver) Submit(list ...message.Request) {
 	d.t.Helper()
-	if d.core == nil {
+	if d.node == nil {
 		d.t.Fatalf("emu: %s", d.state())
 	}
 	for _, r := range list {
 		v, err := d.door.VerifyClient(r.Client, &message.Requests{List: []message.Request{r}})
-		if err != nil {
-			d.t.Fatalf("emu: %v", err)
-		}
+		d.must(err)
 		d.log("client %s: %s", d.names.clients[r.Client], d.names.request(&r))
-		d.core.Step(d.now, v)
+		d.node.Step(d.now, v)
 	}
 	d.settle()
 }

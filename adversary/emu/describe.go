@@ -157,13 +157,13 @@ func (d *Driver) describeSent(s *Sent) string {
 
 // state describes the replica's state.
 func (d *Driver) state() string {
-	if d.core == nil {
+	if d.node == nil {
 		if d.fault != nil {
 			return fmt.Sprintf("stopped: %v", d.fault)
 		}
 		return "down"
 	}
-	s := d.core.Status()
+	s := d.node.Core().Status()
 	view := fmt.Sprint(s.View)
 	if s.Target != s.View {
 		view += fmt.Sprintf(", left for %d", s.Target)

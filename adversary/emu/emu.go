@@ -7,9 +7,10 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // TB is the part of a test that a Driver uses: *testing.T, *testing.B, *rapid.T or Panic.
@@ -87,19 +88,18 @@ type Driver struct {
 	bases   map[message.View]message.Point
 	names   names
 
-	signer   crypto.Signer // of the replica
-	core     *core.Core    // nil while the replica is down
-	now      clock.Instant
-	deadline clock.Instant
-	fault    error
+	signer crypto.Signer // of the replica
+	node   *node.Node    // nil while the replica is down
+	now    clock.Instant
+	fault  error
 
-	disk        []core.Record
-	release     core.Release
-	unsynced    []core.Record // written records, in order, that are not yet durable
-	holdDisk    bool
-	pending     []core.Decided // decided blocks that are not yet executed
-	holdApp     bool
-	application application
+	disk     []core.Record
+	release  core.Release
+	unsynced []core.Record // written records, in order, that are not yet durable
+	holdDisk bool
+	pending  []core.Decided // decided blocks that are not yet executed
+	holdApp  bool
+	executor *exec.Executor
 
 	sent       []Sent            // neither required nor cleared yet
 	signatures map[string][]byte // the replica's signatures, by signed bytes
@@ -121,9 +121,7 @@ func New(t TB, cfg Config) *Driver {
 		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(i), Key: d.ring.Signer(i).Public(), Power: p})
 	}
 	cluster, members, err := g.Cluster()
-	if err != nil {
-		t.Fatalf("emu: %v", err)
-	}
+	d.must(err)
 	if members.Index(cfg.Self) < 0 {
 		t.Fatalf("emu: replica %d is not a member", cfg.Self)
 	}
@@ -150,10 +148,10 @@ func (d *Driver) Door() *message.Door { return d.door }
 // Status returns the replica's state. It fails the test if the replica is down.
 func (d *Driver) Status() core.Status {
 	d.t.Helper()
-	if d.core == nil {
+	if d.node == nil {
 		d.t.Fatalf("emu: %s", d.state())
 	}
-	return d.core.Status()
+	return d.node.Core().Status()
 }
 
 // Now returns the replica's time.
@@ -161,19 +159,3 @@ func (d *Driver) Now() clock.Instant { return d.now }
 
 // Disk returns the durable records, oldest first. They must not be changed.
 func (d *Driver) Disk() []core.Record { return d.disk }
-
-// application keeps the session table and a hash of the executed blocks.
-type application struct {
-	seq   message.Seq
-	state message.Digest
-	table *session.Table
-}
-
-func (a *application) apply(b *core.Decided) core.Executed {
-	a.seq = b.Point.Seq
-	for i := range b.Block.Payload.Requests {
-		a.table.Apply(a.seq, uint32(i), &b.Block.Payload.Requests[i])
-	}
-	a.state = a.state.Extend(b.Point.Chain)
-	return core.Executed{Seq: a.seq, State: a.state, Clients: a.table.Digest()}
-}

@@ -6,9 +6,11 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 )
 
@@ -23,24 +25,47 @@ const turnsMost = 1000
 func (d *Driver) boot(first bool) {
 	d.t.Helper()
 	r := core.Assemble(d.disk, d.root)
-	d.application = application{table: session.New(session.Config{})}
+	d.executor = d.newExecutor()
 	for _, b := range d.logged(r.State.Low) {
-		d.application.apply(&b)
+		d.must(d.executor.Apply(&b, nil, nil))
 	}
-	mirror, err := session.Restore(d.application.table.Config(), d.application.table.AppendSnapshot(nil))
-	if err != nil {
-		d.t.Fatalf("emu: %v", err)
-	}
-	r.Now, r.Bootstrap, r.Sessions, r.Executed = d.now, first, mirror, core.Executed{Seq: d.application.seq}
+	table, err := recovery.ForCore(d.executor.Table())
+	d.must(err)
+	r.Now, r.Bootstrap, r.Sessions, r.Executed = d.now, first, table, core.Executed{Seq: d.executor.Point().Seq}
 	d.release = core.NewRelease(d.cfg.Self, false, &r)
-	d.core, err = core.New(core.Config{
-		Self: d.cfg.Self, Members: d.members, Root: d.root, Interval: d.cfg.Interval, Window: d.cfg.Window,
-		BlockRequests: d.cfg.Batch, TimeoutFloor: d.cfg.TimeoutFloor, TimeoutCap: d.cfg.TimeoutCap,
+	d.node, err = node.New(node.Config{
+		Core: core.Config{
+			Self: d.cfg.Self, Members: d.members, Root: d.root, Interval: d.cfg.Interval, Window: d.cfg.Window,
+			BlockRequests: d.cfg.Batch, TimeoutFloor: d.cfg.TimeoutFloor, TimeoutCap: d.cfg.TimeoutCap,
+		},
+		Sign:        func(m message.Signed) (message.Verified, error) { return d.door.Sign(d.signer, d.cfg.Self, m) },
+		SignRequest: func(q *message.Request) error { return d.door.SignRequest(d.signer, q) },
+		Validator:   d.Door,
 	}, r)
+	d.must(err)
+	d.settle()
+}
+
+// newExecutor returns an executor at block 0. Its application keeps a hash of the executed blocks.
+func (d *Driver) newExecutor() *exec.Executor {
+	var state message.Digest
+	x := exec.New(exec.Config{Cluster: d.door.Cluster(), Members: d.members, Key: d.signer.Public(), Interval: d.cfg.Interval, App: exec.App{
+		Execute: func(b exec.Batch) [][]byte {
+			state = state.Extend(b.Point.Chain)
+			return make([][]byte, b.Operations())
+		},
+		Digest: func() message.Digest { return state },
+	}})
+	d.must(x.AskVersions())
+	return x
+}
+
+// must fails the test if there is an error.
+func (d *Driver) must(err error) {
+	d.t.Helper()
 	if err != nil {
 		d.t.Fatalf("emu: %v", err)
 	}
-	d.settle()
 }
 
 // logged returns the blocks in the log from genesis up to p.
@@ -78,38 +103,32 @@ func (d *Driver) settle() {
 	d.t.Fatalf("emu: the replica never becomes idle; %s", d.state())
 }
 
-// turn takes one output, signs its messages, and carries out the effects that need not wait for the disk (spec N7). It
-// reports whether there was anything to do.
-func (d *Driver) turn() bool {
-	if d.core == nil {
+// turn ends a turn of the node, and carries out the effects that need not wait for the disk (spec N7). It reports
+// whether there was anything to do.
+func (d *Driver) turn() (busy bool) {
+	if d.node == nil {
 		return false
 	}
-	o := d.core.Output()
-	var own []message.Verified
-	for _, m := range o.Sign {
-		v, err := d.door.Sign(d.signer, d.cfg.Self, m)
-		if err != nil {
-			d.t.Fatalf("emu: %v", err)
+	d.must(d.node.Begin(d.now, node.Input{}))
+	for {
+		o, more, err := d.node.Output(d.now)
+		d.must(err)
+		busy, d.unsynced = busy || !o.Empty(), append(d.unsynced, o.Persist...)
+		for i := range o.Persist {
+			if e := o.Persist[i].Evidence; e != nil {
+				d.evidence = append(d.evidence, e)
+			}
 		}
-		own = append(own, v)
+		now := d.release.Take(o)
+		d.carryOut(&now)
+		if o.Fault != nil {
+			d.fault, d.node = o.Fault, nil
+			d.log("stops: %v", o.Fault)
+		}
+		if !more {
+			return busy
+		}
 	}
-	d.deadline = o.Deadline
-	if o.Empty() {
-		return false
-	}
-	d.evidence = append(d.evidence, o.Evidence...)
-	d.unsynced = append(d.unsynced, o.Persist...)
-	now := d.release.Take(o)
-	d.carryOut(&now)
-	if o.Fault != nil {
-		d.fault, d.core = o.Fault, nil
-		d.log("stops: %v", o.Fault)
-		return true
-	}
-	for _, v := range own {
-		d.core.Step(d.now, v)
-	}
-	return true
 }
 
 // sync makes the written records durable, and carries out the effects that were waiting for them.
@@ -136,11 +155,13 @@ func (d *Driver) carryOut(o *core.Output) {
 }
 
 func (d *Driver) execute() bool {
-	if d.core == nil || len(d.pending) == 0 {
+	if d.node == nil || len(d.pending) == 0 {
 		return false
 	}
 	for i := range d.pending {
-		d.core.Executed(d.now, d.application.apply(&d.pending[i]))
+		e, err := d.executor.Execute(&d.pending[i], nil, nil)
+		d.must(err)
+		d.node.Executed(d.now, e)
 	}
 	d.pending = nil
 	return true
@@ -223,13 +244,13 @@ func (d *Driver) Execute() {
 // Crash stops the replica. If HoldDisk is in effect, the first keep unsynced records survive.
 func (d *Driver) Crash(keep int) {
 	d.disk = append(d.disk, d.unsynced[:min(keep, len(d.unsynced))]...)
-	d.core, d.unsynced, d.pending, d.deadline, d.holdDisk, d.holdApp = nil, nil, nil, clock.Instant{}, false, false
+	d.node, d.unsynced, d.pending, d.holdDisk, d.holdApp = nil, nil, nil, false, false
 	d.log("crashes")
 }
 
 // Stop shuts the replica down gracefully: all records are durable, including one that marks the clean shutdown.
 func (d *Driver) Stop() {
-	last := d.core.Stop()
+	last := d.node.Core().Stop()
 	d.Crash(math.MaxInt)
 	d.disk = append(d.disk, last)
 }
@@ -246,14 +267,13 @@ func (d *Driver) Restart() {
 func (d *Driver) Advance(by clock.Duration) {
 	d.t.Helper()
 	end := d.now.Add(by)
-	for ticks := 0; d.core != nil && !d.deadline.IsZero() && !d.deadline.After(end); ticks++ {
+	for ticks := 0; !d.deadline().IsZero() && !d.deadline().After(end); ticks++ {
 		if ticks == turnsMost {
 			d.t.Fatalf("emu: the replica's deadline does not advance; %s", d.state())
 		}
-		if d.deadline.After(d.now) {
-			d.now, ticks = d.deadline, 0
+		if at := d.deadline(); at.After(d.now) {
+			d.now, ticks = at, 0
 		}
-		d.core.Tick(d.now)
 		d.settle()
 	}
 	d.now = end
@@ -262,7 +282,15 @@ func (d *Driver) Advance(by clock.Duration) {
 // Tick lets time pass until the replica's next deadline, if there is one.
 func (d *Driver) Tick() {
 	d.t.Helper()
-	if !d.deadline.IsZero() {
-		d.Advance(max(d.deadline.Sub(d.now), 0))
+	if at := d.deadline(); !at.IsZero() {
+		d.Advance(max(at.Sub(d.now), 0))
 	}
+}
+
+// deadline returns when the replica's next turn is due, or the zero Instant.
+func (d *Driver) deadline() clock.Instant {
+	if d.node == nil {
+		return clock.Instant{}
+	}
+	return d.node.Deadline()
 }

@@ -141,7 +141,7 @@ func (c *client) done(o *operation, result []byte, err error) {
 	}
 }
 
-// Sign implements caller.Shell. It remembers the request's digest, because simulated replies omit it.
+// Sign implements caller.Shell. It remembers the request's digest, because simulated replies may omit it.
 func (c *client) Sign(x *caller.Call) (message.Digest, error) {
 	r := x.Request()
 	if err := c.w.door.SignRequest(c.signer, r); err != nil {

@@ -136,7 +136,7 @@ func (d *disk) forget() {
 		if k := len(r.disk.stable); k > 0 {
 			low = r.disk.stable[k-1].Seq
 		}
-		least = min(least, low, r.app.seq)
+		least = min(least, low, r.app.Point().Seq)
 	}
 	for ; d.first <= least; d.first++ {
 		delete(d.blocks, d.first)

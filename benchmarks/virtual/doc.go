@@ -1,11 +1,12 @@
 // Package virtual is not needed by applications. It measures a simulated cluster in virtual time (--class C). One
 // process simulates all machines, and a given seed always produces the same figures.
 //
-// These parts are real: the protocol core, session tables, messages and their encoding, message validation and the
-// filter before it, group commit, and the order of work of package pbft (verify, step, sync, release, execute). Time is
-// modelled. Each replica is a machine with some cores, on which jobs run in the order of arrival and take the time that
-// Costs gives. It has an outgoing link on which votes overtake block bodies, and a disk that syncs one batch at a time.
-// Each link has a delay that varies a little with the seed.
+// These parts are real: a replica's turn and the execution of a block (internal/replica), with the protocol core and
+// the session tables, messages and their encoding, message validation and the filter before it, group commit, and the
+// order of work of package pbft (verify, step, sync, release, execute). Time is modelled. Each replica is a machine
+// with some cores, on which jobs run in the order of arrival and take the time that Costs gives. It has an outgoing
+// link on which votes overtake block bodies, and a disk that syncs one batch at a time. Each link has a delay that
+// varies a little with the seed.
 //
 // The model omits contention within a machine other than for cores (garbage collection is part of the cost of a
 // request), queue overflow, votes that supersede each other in a queue, TCP's windows and losses, and caches. Clients

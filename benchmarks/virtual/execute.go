@@ -6,22 +6,21 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/internal/replica/preference"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
-// executor holds the session table and the application, which counts operations and adds each to a CRC-32C. The
+// executor is an exec.Executor with its application, which counts operations and adds each to a CRC-32C. The
 // application is volatile (spec X7): after a crash it resumes from a snapshot at the stable checkpoint.
 type executor struct {
-	id       message.ReplicaID
-	table    *session.Table
-	interval message.Seq // blocks between checkpoints
-	seq      message.Seq
-	ops      uint64
-	sum      uint32
-	results  [][]byte // buffer for the results of one block
+	*exec.Executor
+
+	ops     uint64
+	sum     uint32
+	results [][]byte // buffer for the results of one block
 
 	snapshots map[message.Seq]snapshot // by checkpoint, from the stable one on; nil in runs without a fault
 }
@@ -33,18 +32,34 @@ type snapshot struct {
 	sum   uint32
 }
 
-// save takes a snapshot if the executor is at a checkpoint.
-func (x *executor) save() {
-	if x.snapshots != nil && x.seq%x.interval == 0 {
-		x.snapshots[x.seq] = snapshot{x.table.Clone(), x.ops, x.sum}
+// init prepares the executor of a replica at block 0.
+func (x *executor) init(r *replica) error {
+	w := r.w
+	x.Executor = exec.New(exec.Config{
+		App: exec.App{Execute: x.apply, Digest: x.state}, Cluster: w.door.Cluster(), Members: w.door.Members(), Key: r.signer.Public(),
+		Interval: message.Seq(w.cfg.Interval), Sessions: w.sessions(), FewClients: preference.FewClients,
+	})
+	if w.load.Fault != "" {
+		x.snapshots = map[message.Seq]snapshot{0: {table: x.Table().Clone()}}
 	}
+	return x.AskVersions()
+}
+
+// execute executes a block, and takes a snapshot at a checkpoint.
+func (x *executor) execute(d *core.Decided, clients exec.Clients) (core.Executed, error) {
+	e, err := x.Execute(d, clients, nil)
+	if x.snapshots != nil && x.AtCheckpoint() {
+		x.snapshots[e.Seq] = snapshot{x.Table().Clone(), x.ops, x.sum}
+	}
+	return e, err
 }
 
 // rewind returns to the snapshot at a checkpoint, if the executor has passed it. A restart needs this because execution
 // may run ahead of the commit certificates in the log.
 func (x *executor) rewind(to message.Seq) {
-	if s, ok := x.snapshots[to]; ok && to < x.seq {
-		x.seq, x.table, x.ops, x.sum = to, s.table.Clone(), s.ops, s.sum
+	if s, ok := x.snapshots[to]; ok && to < x.Point().Seq {
+		x.Load(s.table.Clone(), message.Point{Seq: to})
+		x.ops, x.sum = s.ops, s.sum
 	}
 }
 
@@ -56,11 +71,18 @@ type clientReplies struct {
 
 // replyBatches collects replies by client, in the order of each client's first one.
 type replyBatches struct {
+	from  *replica
 	list  []clientReplies
 	index map[message.PublicKey]int
 }
 
-func (l *replyBatches) add(to message.PublicKey, m message.Reply) {
+// Wanted implements exec.Clients.
+func (l *replyBatches) Wanted(q *message.Request) bool { return l.from.preferences.Wanted(q) }
+
+// Add implements exec.Clients.
+func (l *replyBatches) Add(q *message.Request, m message.Reply, _ int) {
+	to := q.Client
+	m.Replica, m.Number = l.from.id, q.Number
 	i, ok := l.index[to]
 	if !ok {
 		if l.index == nil {
@@ -82,84 +104,17 @@ func (x *executor) state() (d message.Digest) {
 	return d
 }
 
-// execute executes a block and returns the replies that its clients want. The result of an operation is its position.
-func (x *executor) execute(d *core.Decided, preferences *preference.Table) []clientReplies {
-	x.seq = d.Point.Seq
-	reqs := d.Block.Payload.Requests
-	var out replyBatches
-	crowded := preference.Crowded(reqs, preference.FewClients)
-	run := func(outcomes []session.Outcome) ([][]byte, error) { return x.apply(reqs, outcomes), nil }
-	err := x.table.Execute(x.seq, reqs, run, func(i int, o session.Outcome) {
-		if !d.Old && (!crowded || !preference.Optional(&o) || preferences.Wanted(&reqs[i])) {
-			out.add(reqs[i].Client, x.reply(x.seq, &reqs[i], &o))
-		}
-	})
-	if err != nil {
-		panic(err) // apply returns a result for each operation
-	}
-	x.save()
-	return out.list
-}
-
-// apply is the application: it returns the results of the operations that are to be executed.
-func (x *executor) apply(reqs []message.Request, outcomes []session.Outcome) [][]byte {
+// apply is the application. The result of an operation is its position.
+func (x *executor) apply(b exec.Batch) [][]byte {
 	x.results = x.results[:0]
-	for i := range reqs {
-		if outcomes[i].Verdict != session.Execute {
-			continue
-		}
-		for op := range reqs[i].Ops() {
+	for q := range b.Executed {
+		for op := range q.Ops() {
 			x.ops++
 			x.sum = crc32.Update(x.sum, castagnoli, op)
 			x.results = append(x.results, binary.BigEndian.AppendUint64(nil, x.ops))
 		}
 	}
 	return x.results
-}
-
-func (x *executor) reply(seq message.Seq, q *message.Request, o *session.Outcome) message.Reply {
-	m := o.Conclude(seq, q)
-	m.Replica, m.Number = x.id, q.Number
-	return m
-}
-
-// answer returns the replies to requests that were executed before.
-func (x *executor) answer(list []message.Request) []clientReplies {
-	var out replyBatches
-	for i := range list {
-		q := &list[i]
-		if o := x.table.Judge(q); o.Verdict != session.Execute && o.Verdict != session.Opened {
-			out.add(q.Client, x.reply(0, q, &o))
-		}
-	}
-	return out.list
-}
-
-// after returns what the core must know about the last executed block.
-func (x *executor) after() core.Executed {
-	e := core.Executed{Seq: x.seq}
-	if x.seq%x.interval == 0 {
-		e.State, e.Clients = x.state(), x.table.Digest()
-	}
-	return e
-}
-
-// replay executes blocks from the log.
-func (x *executor) replay(list []core.RestoredBlock) {
-	for i := range list {
-		x.execute(&core.Decided{Block: list[i].Block, Point: message.Point{Seq: list[i].Block.Header.Seq}}, new(preference.Table))
-	}
-}
-
-// mirror copies the table without its replies.
-func (x *executor) mirror() *session.Table {
-	cfg := x.table.Config()
-	cfg.Replies = false
-	m, err := session.Restore(cfg, x.table.AppendSnapshot(nil))
-	if err != nil {
-		panic(err) // a table can always restore its own snapshot
-	}
-	return m
 }
 
 // executing returns the CPU time of executing a block.
@@ -222,19 +177,9 @@ func (r *replica) spoil(list []clientReplies) (delay time.Duration) {
 
 // tellClients announces the view, with a reply that belongs to no request, to all clients (spec X2).
 func (r *replica) tellClients() {
-	var out replyBatches
+	out := replyBatches{from: r}
 	for _, c := range r.w.clients {
-		out.add(c.key, message.Reply{Replica: r.id})
-	}
-	r.sendReplies([][]clientReplies{out.list})
-}
-
-// refuse tells clients that the request pool is full.
-func (r *replica) refuse(list []message.Request) {
-	var out replyBatches
-	for i := range list {
-		q := &list[i]
-		out.add(q.Client, message.Reply{Replica: r.id, Number: q.Number, Session: q.Session, Code: message.ReplyBusy})
+		out.Add(&message.Request{Client: c.key}, message.Reply{}, 0)
 	}
 	r.sendReplies([][]clientReplies{out.list})
 }

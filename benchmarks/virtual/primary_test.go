@@ -10,7 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/internal/longtest"
-	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
 )
 
 const megabit = 1e6 / 8
@@ -19,11 +19,11 @@ const megabit = 1e6 / 8
 func throttle(t *testing.T, r *replica) {
 	t.Helper()
 	cfg, res := r.config(), r.disk.recover(r.w.root)
-	cfg.WindowBytes, cfg.BlockBytes = 1, 64<<10
+	cfg.Core.WindowBytes, cfg.Core.BlockBytes = 1, 64<<10
 	res.Now, res.Bootstrap = r.w.now, true
-	c, err := core.New(cfg, res)
+	n, err := node.New(cfg, res)
 	require.NoError(t, err)
-	r.core = c
+	r.node = n
 }
 
 // The backups judge a primary by the rate that they measure among themselves. It keeps its view if it is nearly as fast

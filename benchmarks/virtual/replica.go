@@ -1,18 +1,22 @@
 package virtual
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/internal/replica/preference"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/verify"
 )
 
-// replica simulates one replica and its machine. It does its work in the same order as package pbft.
+// replica simulates one replica and its machine. It runs the same node and executor as package pbft.
 type replica struct {
 	w      *world
 	at     int // index
@@ -24,13 +28,13 @@ type replica struct {
 	away   time.Duration      // extra delay to and from the other replicas
 	heard  [][2]clock.Instant // arrival time of the latest frame, by sender and traffic class
 
-	core     *core.Core // nil while it is down
+	node     *node.Node // nil while it is down
 	door     *message.Door
 	filter   verify.Filter
 	inbox    []message.Verified
 	executed []core.Executed
 	turning  bool
-	tickAt   clock.Instant // the core's next deadline
+	tickAt   clock.Instant // the node's next deadline
 	alarm    clock.Instant // time of the earliest timer event scheduled for it
 
 	disk        disk
@@ -48,35 +52,50 @@ type replica struct {
 // turnMax is the most messages that one loop iteration handles, as in package pbft.
 const turnMax = 512
 
-func (r *replica) config() core.Config {
-	return core.Config{
-		Self: r.id, Members: r.w.door.Members(), Root: r.w.root, Interval: message.Seq(r.w.cfg.Interval), BlockBytes: r.w.door.Limits().PayloadBytes,
-		Sessions: r.w.sessions(), Unsigned: r.w.genesis.Unsigned,
+func (r *replica) config() node.Config {
+	return node.Config{
+		Core: core.Config{
+			Self: r.id, Members: r.w.door.Members(), Root: r.w.root, Interval: message.Seq(r.w.cfg.Interval), BlockBytes: r.w.door.Limits().PayloadBytes,
+			Sessions: r.w.sessions(), Unsigned: r.w.genesis.Unsigned,
+		},
+		Sign:        func(m message.Signed) (message.Verified, error) { return r.w.door.Sign(r.signer, r.id, m) },
+		SignRequest: func(q *message.Request) error { return r.w.door.SignRequest(r.signer, q) },
+		Validator:   func() *message.Door { return r.door },
 	}
 }
 
 // boot starts the replica from its disk.
-func (r *replica) boot(first bool) error {
+func (r *replica) boot(first bool) (err error) {
 	res := r.disk.recover(r.w.root)
-	res.Now, res.Bootstrap = r.w.now, first
 	r.app.rewind(res.State.Low.Seq)
-	r.app.replay(r.disk.between(r.app.seq, res.State.Low))
-	res.Executed, res.Sessions = core.Executed{Seq: r.app.seq}, r.app.mirror()
-	r.disk.release = core.NewRelease(r.id, false, &res)
-	c, err := core.New(r.config(), res)
-	if err != nil {
+	for _, b := range r.disk.between(r.app.Point().Seq, res.State.Low) {
+		if _, err := r.app.execute(&core.Decided{Block: b.Block, Point: message.Point{Seq: b.Block.Header.Seq}, Old: true}, nil); err != nil {
+			return err
+		}
+	}
+	res.Now, res.Bootstrap, res.Executed = r.w.now, first, core.Executed{Seq: r.app.Point().Seq}
+	if res.Sessions, err = recovery.ForCore(r.app.Table()); err != nil {
 		return err
 	}
-	r.core, r.door = c, r.w.newDoor()
+	r.disk.release, r.door = core.NewRelease(r.id, false, &res), r.w.newDoor()
+	if r.node, err = node.New(r.config(), res); err != nil {
+		return err
+	}
 	r.cpu.reset(r.w.cfg.Cores)
 	r.w.relink(r, true)
 	r.wake()
 	return nil
 }
 
+// fail ends the run, because the replica has stopped by itself.
+func (r *replica) fail(err error) {
+	r.w.unsafe("replica %d stopped: %v", r.at, err)
+	r.die()
+}
+
 // die crashes the replica. It loses its volatile state and all unsynced writes.
 func (r *replica) die() {
-	r.core = nil
+	r.node = nil
 	r.inbox, r.executed, r.execQueue, r.answers, r.copies = nil, nil, nil, nil, nil
 	r.turning, r.executing, r.tickAt, r.alarm = false, false, clock.Instant{}, clock.Instant{}
 	r.filter, r.preferences = verify.Filter{}, preference.Table{}
@@ -87,7 +106,7 @@ func (r *replica) die() {
 
 // hear receives a frame from another replica and passes it through the filter and the validator.
 func (r *replica) hear(p *packet) {
-	if r.core == nil || r.failing == benchmarks.Isolation {
+	if r.node == nil || r.failing == benchmarks.Isolation {
 		return
 	}
 	cost := r.receiving(p.bytes)
@@ -120,7 +139,7 @@ func (r *replica) receiving(bytes int) time.Duration {
 
 // serve receives requests from a client.
 func (r *replica) serve(key message.PublicKey, m *message.Requests, bytes int) {
-	if r.core == nil {
+	if r.node == nil {
 		return
 	}
 	r.spent.ClientBytes += uint64(bytes)
@@ -143,7 +162,7 @@ func (r *replica) serve(key message.PublicKey, m *message.Requests, bytes int) {
 
 // prefer receives a client's PREFER.
 func (r *replica) prefer(key message.PublicKey, m *message.Prefer, bytes int) {
-	if r.core == nil {
+	if r.node == nil {
 		return
 	}
 	r.spent.ClientBytes += uint64(bytes)
@@ -164,36 +183,34 @@ func (r *replica) wake() {
 	}
 }
 
-// turn is one loop iteration. It drains the inbox, ticks if a deadline has passed, and collects outputs until there is
-// nothing left to sign.
+// turn is one turn of the node. Its outputs take effect once its CPU time has passed.
 func (r *replica) turn() (time.Duration, func()) {
 	r.turns++
 	now, c := r.w.now, r.w.costs()
 	n := min(len(r.inbox), turnMax)
 	for _, v := range r.inbox[:n] {
-		r.core.Step(now, v)
+		r.node.Step(now, v)
 	}
 	r.inbox = append(r.inbox[:0], r.inbox[n:]...)
 	for _, e := range r.executed {
-		r.core.Executed(now, e)
+		r.node.Executed(now, e)
 	}
 	r.executed = r.executed[:0]
-	if !r.tickAt.IsZero() && !now.Before(r.tickAt) {
-		r.core.Tick(now)
-	}
-	r.core.Measured(r.w.cfg.syncTime(1<<20), 0)
 	cost := c.Turn + time.Duration(n)*c.Step
 	var outs []core.Output
-	for {
-		out := r.core.Output()
-		cost += r.sign(out.Sign) + r.proposing(&out)
-		outs = append(outs, out)
-		if len(out.Sign) == 0 || out.Fault != nil {
-			break
-		}
+	err := r.node.Begin(now, node.Input{SyncTime: r.w.cfg.syncTime(1 << 20)})
+	for more := true; more && err == nil; {
+		var out core.Output
+		out, more, err = r.node.Output(now)
+		r.spent.Signed += uint64(len(out.Sign))
+		cost += time.Duration(len(out.Sign))*c.Sign + r.proposing(&out)
+		outs, err = append(outs, out), cmp.Or(err, out.Fault)
+	}
+	if err != nil {
+		return cost, func() { r.fail(err) }
 	}
 	before := r.filter.View
-	r.filter = verify.Filter(r.core.Marks())
+	r.filter = verify.Filter(r.node.Core().Marks())
 	entered := r.filter.View != before
 	return cost, func() {
 		r.turned(outs)
@@ -201,23 +218,6 @@ func (r *replica) turn() (time.Duration, func()) {
 			r.tellClients()
 		}
 	}
-}
-
-// sign signs the replica's messages in place, feeds them back to the core, and returns the CPU time.
-func (r *replica) sign(list []message.Signed) time.Duration {
-	var own []message.Verified
-	for _, m := range list {
-		v, err := r.w.door.Sign(r.signer, r.id, m)
-		if err != nil {
-			panic(err) // the test signer cannot fail
-		}
-		own = append(own, v)
-	}
-	for _, v := range own {
-		r.core.Step(r.w.now, v)
-	}
-	r.spent.Signed += uint64(len(list))
-	return time.Duration(len(list)) * r.w.costs().Sign
 }
 
 // proposing returns the CPU time of building and sending the blocks of an output.
@@ -233,15 +233,9 @@ func (r *replica) proposing(o *core.Output) time.Duration {
 
 func (r *replica) turned(outs []core.Output) {
 	r.turning = false
+	r.arm(r.node.Deadline())
 	for i := range outs {
-		o := &outs[i]
-		if o.Fault != nil {
-			r.w.unsafe("replica %d stopped: %v", r.at, o.Fault)
-			r.die()
-			return
-		}
-		r.arm(o.Deadline)
-		now := r.disk.release.Take(*o)
+		now := r.disk.release.Take(outs[i])
 		r.carryOut(&now)
 		r.disk.sync()
 	}
@@ -261,13 +255,15 @@ func (r *replica) carryOut(o *core.Output) {
 	}
 	r.execQueue = append(r.execQueue, o.Execute...)
 	r.answers = append(r.answers, o.Answer...)
-	r.refuse(o.Busy)
+	busy := replyBatches{from: r}
+	exec.Busy(o.Busy, &busy)
+	r.sendReplies([][]clientReplies{busy.list})
 	for _, s := range o.Serve {
 		r.disk.serve(s)
 	}
 }
 
-// arm schedules the next Tick. An event that is already scheduled also serves a later deadline.
+// arm schedules a turn for a deadline. An event that is already scheduled also serves a later deadline.
 func (r *replica) arm(deadline clock.Instant) {
 	r.tickAt = deadline
 	if deadline.IsZero() || !r.alarm.IsZero() && !deadline.Before(r.alarm) {
@@ -303,17 +299,23 @@ func (r *replica) execute() {
 		var replies [][]clientReplies
 		for i := range r.execQueue {
 			d := &r.execQueue[i]
-			before := r.app.ops
-			list := r.app.execute(d, &r.preferences)
-			cost += c.executing(&d.Block) + r.replyCost(list)
-			replies, done = append(replies, list), append(done, r.app.after())
+			before, out := r.app.ops, replyBatches{from: r}
+			e, err := r.app.execute(d, &out)
+			if err != nil {
+				return cost, func() { r.fail(err) }
+			}
+			cost += c.executing(&d.Block) + r.replyCost(out.list)
+			replies, done = append(replies, out.list), append(done, e)
 			r.spent.Blocks++
 			r.spent.Executed += r.app.ops - before
 			r.w.agree(r, d.Point.Seq)
 		}
-		known := r.app.answer(r.answers)
-		cost += r.replyCost(known)
-		replies = append(replies, known)
+		known := replyBatches{from: r}
+		for i := range r.answers {
+			r.app.Answer(&r.answers[i], 0, &known)
+		}
+		cost += r.replyCost(known.list)
+		replies = append(replies, known.list)
 		r.execQueue, r.answers = nil, nil
 		return cost, func() {
 			r.executing = false

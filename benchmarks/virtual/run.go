@@ -182,7 +182,7 @@ func (s system) Check(_ context.Context, acknowledged, submitted uint64) error {
 	w := s.w
 	same := func() bool {
 		for _, r := range w.replicas {
-			if r.core != nil && !r.cpu.halted && (int(r.app.seq) != len(w.states)-1 || r.app.ops < acknowledged) {
+			if r.node != nil && !r.cpu.halted && (int(r.app.Point().Seq) != len(w.states)-1 || r.app.ops < acknowledged) {
 				return w.wrong != nil
 			}
 		}
@@ -205,11 +205,11 @@ func (w *world) unsettled(acknowledged uint64) error {
 	var behind []int
 	var most uint64
 	for _, r := range w.replicas {
-		if r.core == nil || r.cpu.halted {
+		if r.node == nil || r.cpu.halted {
 			continue
 		}
 		most = max(most, r.app.ops)
-		if int(r.app.seq) < len(w.states)-1 {
+		if int(r.app.Point().Seq) < len(w.states)-1 {
 			behind = append(behind, r.at)
 		}
 	}

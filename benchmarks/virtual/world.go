@@ -74,12 +74,8 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 			r.cpu.times, r.away = slowWork, slowLine
 		}
 		r.disk = disk{r: r, blocks: make(map[message.Seq]core.RestoredBlock)}
-		tables := w.sessions()
-		tables.Replies = true
-		r.app = executor{id: r.id, table: session.New(tables), interval: message.Seq(cfg.Interval)}
-		if load.Fault != "" {
-			r.app.snapshots = make(map[message.Seq]snapshot)
-			r.app.save()
+		if err := r.app.init(r); err != nil {
+			return nil, err
 		}
 		w.replicas = append(w.replicas, r)
 	}

@@ -253,6 +253,8 @@ var edges = []edge{
 
 	// What drives, tests and shows the engine.
 	{"adversary", engine, "it puts every room into one world"},
+	{"adversary", "internal/replica/node", "a simulated replica takes the real one's turns"},
+	{"adversary", "internal/replica/exec", "a simulated replica executes blocks as the real one does"},
 	{"adversary", "internal/bug", "it names the seeded bug that a run is built with"},
 	{"adversary", "github.com/anishathalye/porcupine", "linearizability of histories"},
 	{"adversary", "internal/files", "scenario files as people write them"},
@@ -281,6 +283,9 @@ var edges = []edge{
 	{"examples", module, "as a program begins"},
 	{"examples", "github.com/tidwall/redcon", "the key-value store's Redis port"},
 	{"benchmarks", engine, "what is measured"},
+	{"benchmarks", "internal/replica/node", "a simulated machine takes the real replica's turns"},
+	{"benchmarks", "internal/replica/exec", "a simulated machine executes blocks as the real replica does"},
+	{"benchmarks", "internal/recovery", "the core's copy of the session table after a restart"},
 	{"benchmarks", "internal/loopback", "replicas are killed and come back"},
 	{"benchmarks", "internal/plan", "a member is replaced while the cluster is measured"},
 	{"benchmarks", "adversary", "replicas that lie while they are measured"},
