@@ -74,6 +74,12 @@ func Workload(f func(src Source) []byte) Option {
 	return func(c *config) { c.work, c.own, c.with = f, true, append(c.with, sim.WithWorkload(f)) }
 }
 
+// OpBytes sets the size of the largest operation in the simulated clusters, as op_bytes does in a genesis. The default
+// is 64 KiB, and the limit is a little less than 2 MiB. A longer operation of the [Workload] fails the test.
+func OpBytes(n int) Option {
+	return func(c *config) { c.own, c.with = true, append(c.with, sim.WithOpBytes(n)) }
+}
+
 // MemberWorkload makes the members of the genesis submit operations under their own keys, in addition to the clients.
 // Use it for operations that an application accepts only from members, such as agreed.Reading. member is the sender's
 // index in the genesis. f may return nil to submit nothing, and otherwise follows the rules of [Workload].

@@ -47,6 +47,9 @@ func init() { exec.Bind = func(app any) exec.App { return bind(app.(Application)
 // bind returns an application as package exec calls it.
 func bind(app Application) exec.App {
 	a := exec.App{Value: app, Execute: (&blockRunner{app: app}).execute, Digest: app.Digest}
+	if v, ok := app.(Versioned); ok {
+		a.Versions = v.Versions
+	}
 	if q, ok := app.(Querier); ok {
 		_, unordered := app.(UnorderedQuerier)
 		a.Query = func(client message.PublicKey, data []byte) ([]byte, error) { return q.Query(Query{client, data}) }

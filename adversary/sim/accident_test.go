@@ -98,7 +98,7 @@ func TestSlowApplicationsDeposeNobody(t *testing.T) {
 				}
 				suspects[i] = s.Stats.Suspects
 				require.Equal(t, s.Decided.Seq, s.Applied, "seed %d, %d clients: replica %d has work, and suspects", seed, clients, i)
-				require.LessOrEqual(t, w.Now()-full[s.Primary], s.Timeout, "seed %d, %d clients: the primary had room", seed, clients)
+				require.LessOrEqual(t, w.Now()-full[s.View%4], s.Timeout, "seed %d, %d clients: the primary had room", seed, clients)
 			}))
 			require.Nil(t, r.Failure)
 			require.LessOrEqual(t, int(r.Views), 1, "seed %d, %d clients", seed, clients)

@@ -19,14 +19,20 @@ var wideMask = slices.Repeat([]byte{0xff}, 8)
 
 // answerFrom returns the encoded answer to a query in a state.
 func answerFrom(state message.Digest, query []byte) []byte {
+	return reads.Encode(masked(state, query), nil)
+}
+
+func masked(state message.Digest, query []byte) []byte {
 	bits := state[:min(len(query), len(state))]
 	for i := range bits {
 		bits[i] &= query[i]
 	}
-	return reads.Encode(bits, nil)
+	return bits
 }
 
-func (x *executor) answer(query []byte) []byte { return answerFrom(x.stateDigest(), query) }
+func (x *executor) query(_ message.PublicKey, query []byte) ([]byte, error) {
+	return masked(x.stateDigest(), query), nil
+}
 
 // startReads gives a starting process an empty queue of reads.
 func (h *host) startReads() {
@@ -72,7 +78,7 @@ func (h *host) onRead(c *simClient, m *message.Read) {
 	}
 	if !h.reads.Add(c.key, m) {
 		h.w.Sometimes(readAbstained, true)
-		h.sendAnswers(c, &message.Answers{ID: m.ID})
+		h.sendAnswers(c, &message.Answers{ID: m.ID, Ordered: h.app.bound.OrdersQueries(h.app.Table().Level())})
 		return
 	}
 	if !h.faulty && !m.Stale {
@@ -87,13 +93,12 @@ func (h *host) onRead(c *simClient, m *message.Read) {
 func (h *host) serveReads() {
 	for p := h.reads.Next(); p != nil; p = h.reads.Next() {
 		c := h.w.clients[slices.IndexFunc(h.w.clients, func(c *simClient) bool { return c.key == p.Client })]
-		list := reads.Evaluate(p.Read.Queries, h.app.answer, func() bool { return !chance(h.src, "cut", 10) })
-		h.sendAnswers(c, &message.Answers{ID: p.Read.ID, Seq: h.app.seq, List: list})
+		h.sendAnswers(c, h.app.AnswerRead(p.Client, p.Read, func() bool { return !chance(h.src, "cut", 10) }))
 	}
 }
 
 func (h *host) sendAnswers(c *simClient, m *message.Answers) {
-	if m.Ordered = h.app.table.Level() >= message.ReadLevel; h.liar != nil {
+	if h.liar != nil {
 		h.liar.lie(h.w.idOf(c.linkEnd), m)
 	} else {
 		h.forgeAnswers(c, m)

@@ -17,6 +17,9 @@ const (
 	opBytesMost  = 256 << 10
 )
 
+// blockBytesMost is the largest block that a genesis permits. Runs with operations above opBytesMost have it.
+const blockBytesMost = 2 << 20
+
 // blocksMost bounds the number of blocks that a run must decide. No run reaches it within eventsMax events.
 const blocksMost = 1_000_000
 

@@ -1,9 +1,9 @@
 package sim
 
 import (
+	"bytes"
 	"encoding/binary"
 
-	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -24,10 +24,10 @@ func (c *simClient) operations() [][]byte {
 	var list [][]byte
 	for len(list) < n && room >= 4 {
 		op := c.operation(style, len(list), n)
-		if style == filling && len(list) == n-1 && n > 1 {
+		if style == filling && c.w.workload == nil && len(list) == n-1 && n > 1 {
 			op = append(op, make([]byte, max(room-4-len(op), 0))...)
 		}
-		if room -= 4 + len(op); room < 0 {
+		if room -= 4 + len(op); room < 0 && len(list) > 0 { // one that fits into no bundle is sent alone
 			break
 		}
 		list = append(list, op)
@@ -39,23 +39,28 @@ func (c *simClient) operations() [][]byte {
 type style uint8
 
 const (
-	plain   style = iota
-	hollow        // some operations are empty
-	filling       // the request has the maximum size
-	verbose       // the results are sent in parts
+	plain     style = iota
+	hollow          // some operations are empty
+	filling         // the request has the maximum size
+	verbose         // the results are sent in parts
+	unwelcome       // the application rejects the last operation
 )
 
-var styles = [16]style{plain, plain, plain, plain, plain, plain, plain, hollow, hollow, hollow, hollow, filling, filling, filling, filling, verbose}
+var styles = [16]style{plain, plain, plain, plain, plain, plain, unwelcome, hollow, hollow, hollow, hollow, filling, filling, filling, filling, verbose}
 
 // operation draws one of n operations of a request.
 func (c *simClient) operation(s style, index, n int) []byte {
-	if op := c.w.workload(c.src); op != nil {
-		return op
+	if c.w.workload != nil {
+		if op := c.w.workload(c.src); op != nil {
+			return op
+		}
 	}
 	op := binary.BigEndian.AppendUint64([]byte{byte(c.id)}, c.groups)
 	switch {
 	case c.w.sc.Bundle <= 1:
 		return op
+	case s == unwelcome && index == n-1 && c.groups > 8: // late, because a client makes no bundles after a rejection
+		return bytes.Clone(unwelcomeOp)
 	case s == hollow && c.src.Draw("hollow", 2) == 1:
 		return []byte{}
 	}
@@ -73,14 +78,4 @@ func resultSize(op []byte) int {
 		return 0
 	}
 	return int(min(binary.BigEndian.Uint32(op[at:]), 2*resultsMost))
-}
-
-// appendOps appends the operations of a request in the form in which the application receives them.
-func appendOps(list []pbft.Op, r *message.Request, session message.SessionID, members *message.Members) []pbft.Op {
-	index := 0
-	for data := range r.Ops() {
-		list = append(list, pbft.Op{Client: r.Client, Session: session, Number: r.Number, Index: index, Data: data, Members: members})
-		index++
-	}
-	return list
 }

@@ -187,7 +187,7 @@ func (w *World) offerEarly(c *Change) {
 			continue
 		}
 		h.versions.early = true
-		offer := h.app.table.Awaited(session.Offer{Newest: 1, Alone: true})
+		offer := h.app.Table().Awaited(session.Offer{Newest: 1, Alone: true})
 		m := w.signed(h.signer, message.Request{Type: message.RequestOpen, Client: h.signer.Public(), Number: 1 << 36, Awaited: offer})
 		for _, to := range w.hosts {
 			if to.core != nil {

@@ -78,7 +78,7 @@ func TestSingleFounderCrashesAtTheSwitch(t *testing.T) {
 func TestMemberSleepsThroughEpochs(t *testing.T) {
 	for _, keep := range []int{0, 1} {
 		sc := replacement()
-		sc.Keep, sc.Until, sc.Heal = keep, 60, 3*clock.Second
+		sc.Keep, sc.Until, sc.Heal = keep, 100, 3*clock.Second
 		sc.Crashes = []sim.Crash{{Replica: 3, At: clock.Millisecond, Down: sc.Heal}}
 		var epochs []string
 		r := sim.Play(sc, sim.WithTrace(func(e sim.Event) {

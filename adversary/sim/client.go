@@ -36,6 +36,8 @@ type simClient struct {
 	reply          *message.Reply    // the reply being handled, which caused the outcomes in ended
 	lastBroadcast  *message.Requests // last requests sent; with Wide they go to all replicas at once
 	acked          int
+	rejected       int               // requests that were rejected since the last acknowledgement
+	rejection      error             // the reason for the last of them
 	ackedAt        message.Seq       // highest block from which it has accepted a reply
 	hasSession     bool              // a session was opened
 	openingSince   *clock.Duration   // when the outstanding session opening was sent, or nil
@@ -159,15 +161,17 @@ func (c *simClient) deliver(h *host, m *message.Requests) {
 
 // onClientRequests handles requests that arrive on a client link. The client may be a Byzantine replica.
 func (h *host) onClientRequests(client message.PublicKey, m *message.Requests) {
+	m = new(*m) // other replicas get the same message, and admission changes it
+	m.List = slices.Clone(m.List)
 	v, err := h.validator.VerifyClient(client, m)
 	if err != nil {
 		return
 	}
-	if !h.faulty {
-		h.w.oracle.onRequests(h, m)
+	if h.app.bound.Admit(m, func(q *message.Request, r message.Reply) { h.Add(q, r, 0) }); len(m.List) > 0 {
+		h.w.oracle.onAdmitted(h, m)
+		h.noteAsked(client, m.List)
+		h.push(v)
 	}
-	h.noteAsked(client, m.List)
-	h.push(v)
 }
 
 // relinkClients gives clients a new link to a replica whose process has restarted.
@@ -246,6 +250,10 @@ func (c *simClient) recordOutcome(x *call) {
 			c.w.Sometimes(sessionExpired, true)
 			return
 		}
+		if errors.Is(err, caller.ErrRejected) || errors.Is(err, caller.ErrBundleRejected) {
+			c.onRejected(err)
+			return
+		}
 		if _, differ := errors.AsType[*caller.DifferError](err); differ && len(c.w.oracle.resultsOf(x.call, i)) > 1 {
 			c.w.Sometimes(resultsDiffer, true)
 			return
@@ -263,6 +271,7 @@ func (c *simClient) recordOutcome(x *call) {
 	c.w.provokeReads()
 	c.acked += len(x.operations)
 	c.ackedInSession++
+	c.rejected = 0
 	c.w.Sometimes(bundleAcked, len(x.operations) > 1)
 	for i, op := range x.operations {
 		op.Return, op.Output, op.Done = c.w.elapsed(), results[i], true
@@ -285,7 +294,7 @@ func (c *simClient) think() clock.Duration {
 		return clock.Duration(c.src.Draw("think", uint64(clock.Second/2))) // recovering from an application bug may take long
 	}
 	most := uint64(c.w.sc.Heal+c.w.sc.Load) * 2 / uint64(c.w.sc.Decisions)
-	if c.w.sc.Burst || most == 0 {
+	if c.w.sc.Burst || most == 0 || c.rejected > 0 {
 		return 0
 	}
 	return clock.Duration(c.src.Draw("think", most))
@@ -299,7 +308,7 @@ func (c *simClient) submitMore() {
 		}
 		return
 	}
-	for len(c.open) < c.w.sc.Ahead && c.needsMore() {
+	for len(c.open) < c.w.sc.Ahead && c.needsMore() && c.w.failure == nil && c.w.broken == nil {
 		c.groups++
 		c.w.submitMemberRequests()
 		for _, data := range c.operations() {
@@ -313,7 +322,9 @@ func (c *simClient) submitMore() {
 func (c *simClient) submit(data []byte) {
 	own := &caller.Op{Data: data}
 	if err := c.caller.Submit(own); err != nil {
-		panic(err) // operations are drawn within the limits of the genesis
+		c.w.fail("workload", fmt.Sprintf("the workload has drawn an operation of %d bytes, and the cluster's op_bytes is %d; draw shorter ones, or raise the limit with adversary.OpBytes",
+			len(data), c.w.validator.Limits().OpBytes))
+		return
 	}
 	x := c.callOf(own.Call())
 	if x == nil {

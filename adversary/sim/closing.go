@@ -11,20 +11,23 @@ import (
 // An application that implements io.Closer is closed exactly once: when its replica replaces it, or when the run ends.
 // As in a real replica's check of a snapshot, the error of Close is ignored.
 
-// closeApp closes an instance that no replica runs. If Close does not return, the run fails.
+// closeApp closes an instance that no replica runs.
 func (w *World) closeApp(app pbft.Application) {
-	c, ok := app.(io.Closer)
-	if !ok {
-		return
+	if c, ok := app.(io.Closer); ok {
+		w.callAside("Close", func() { _ = c.Close() })
 	}
-	what := "Close called runtime.Goexit, for example through a failed test assertion"
+}
+
+// callAside makes a call of the application that need not be part of an event. If it does not return, the run fails.
+func (w *World) callAside(name string, call func()) {
+	what := name + " called runtime.Goexit, for example through a failed test assertion"
 	isolated(func() {
 		defer func() {
 			if p := recover(); p != nil {
-				what = fmt.Sprint("Close panicked: ", p)
+				what = fmt.Sprint(name, " panicked: ", p)
 			}
 		}()
-		_ = c.Close()
+		call()
 		what = ""
 	})
 	if what != "" {
@@ -41,6 +44,7 @@ func isolated(f func()) {
 
 // closeReplaced closes the instances of a process, except for the newest keep.
 func (h *host) closeReplaced(keep int) {
+	h.abandonSnapshot()
 	for len(h.instances) > keep {
 		app := h.instances[0]
 		h.instances = h.instances[1:]
@@ -48,9 +52,9 @@ func (h *host) closeReplaced(keep int) {
 	}
 }
 
-// closeApps closes the instances that are still open.
+// closeApps closes the instances that are still open, and removes their directories.
 func (w *World) closeApps() {
 	for _, h := range w.hosts {
-		h.closeReplaced(0)
+		h.discardState()
 	}
 }

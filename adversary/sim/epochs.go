@@ -75,37 +75,10 @@ func (h *host) advance(m *message.EpochStatus) (*message.FetchEpoch, error) {
 		if h.states.machine != nil {
 			h.states.machine.SetMembers(next.Members())
 		}
-		h.resetStatements()
 		h.w.greetAdded(h)
 	}
 	h.wake(clock.Duration(h.src.Draw("turn", uint64(h.w.sc.TurnMax)+1)))
 	return ask, nil
-}
-
-// followEpoch replaces the core if a later epoch is known.
-func (h *host) followEpoch() {
-	old, history := h.core, h.validator.Epochs()
-	if history.Epoch() == old.Members().Epoch() {
-		return
-	}
-	if h.core = old.Next(h.now(), history); h.core == old {
-		return // it has halted
-	}
-	h.view, h.tickAt = 0, clock.Instant{}
-	h.w.Sometimes(switchedBehind, h.app.seq < history.Root().Seq)
-	h.w.Sometimes(switchedInViewChange, old.Status().Target > old.Status().View)
-	h.w.hashEvent(7, uint64(h.at), uint64(history.Epoch()))
-	h.w.emit(Event{Kind: EventEpoch, Replica: h.at, Point: history.Root(), Epoch: history.Epoch()})
-}
-
-// endEpoch begins the next epoch if the core has seen its own end.
-func (h *host) endEpoch() {
-	if cert := h.core.Ended(); cert != nil {
-		if _, err := h.advance(&message.EpochStatus{Cert: cert}); err != nil && !h.faulty {
-			h.w.fail("G6", fmt.Sprintf("replica %d ends its epoch with an invalid certificate: %v", h.at, err))
-		}
-	}
-	h.followEpoch()
 }
 
 // armCrashes starts to count the effects of the crashes that wait for the beginning of an epoch.

@@ -1,17 +1,16 @@
 package sim
 
 import (
-	"encoding/binary"
 	"errors"
-	"fmt"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/reads"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // host is one replica's process and machine. Like a real replica, it has an event loop, a log that is synced and an
@@ -32,7 +31,8 @@ type host struct {
 	diverged   bool          // a bit has flipped in its application's state, before or after the last restart
 	liar       *liarCore     // nil if its messages pass unchanged
 
-	core            *core.Core // nil while down
+	node            *node.Node // nil while down
+	core            *core.Core // of node
 	life            int        // incarnation number; events of an earlier incarnation are discarded
 	stopped         bool       // stopped permanently
 	crashes         int
@@ -47,22 +47,26 @@ type host struct {
 	filter     filter
 	turns      int
 	inbox      []message.Verified
-	early      []*packet // messages that are held until this replica has joined (spec R6)
 	executed   []core.Executed
 	turning    bool
 	retiring   bool // it hands over before a graceful stop (spec V8)
 	pausedTo   clock.Instant
 	tickAt     clock.Instant // the core's deadline, on the process's clock
+	wakeAt     clock.Instant // the node's deadline, likewise
 	timerEvent clock.Instant // deadline of the earliest timer event, or zero if none is scheduled
 	view       message.View  // the view that it has entered, for the trace
 
-	disk     disk
-	durable  bool // simulates an application with durable state, which must not get ahead of the log (spec X7)
-	release  core.Release
-	unsynced []core.Record // records that release has taken, oldest first
-	syncing  int           // how many of them the sync in flight covers; 0 if there is none
+	disk      disk
+	durable   bool // its application has durable state, or is treated so, and must not get ahead of the log (spec X7)
+	release   core.Release
+	unsynced  []core.Record // records that release has taken, oldest first
+	syncing   int           // how many of them the sync in flight covers; 0 if there is none
+	syncTimes node.SyncTimes
+	syncBegan clock.Instant // on the process's clock
 
-	app             executor
+	app             *executor
+	kept            kept
+	frozen          *frozen            // nil if the last snapshot is complete
 	instances       []pbft.Application // not closed yet, oldest first
 	states          states
 	preferring      preferring
@@ -82,7 +86,7 @@ func (h *host) config() core.Config {
 	cfg := core.Config{
 		Self: h.id, Members: h.validator.Members(), Root: h.validator.Epochs().Root(), Unsigned: s.Unsigned,
 		Interval: message.Seq(s.Interval), Window: message.Seq(s.Window), BlockRequests: s.OpsBlock, AnswerBytes: s.Answer,
-		TimeoutFloor: floor, TimeoutCap: s.Cap, Again: h.fix.again,
+		BlockBytes: h.w.validator.Limits().PayloadBytes, TimeoutFloor: floor, TimeoutCap: s.Cap, Again: h.fix.again,
 	}
 	if len(s.Changes) > 0 {
 		cfg.Epochs = h.validator.Epochs()
@@ -123,15 +127,8 @@ func (h *host) arrive(p *packet) {
 	if !h.faulty {
 		h.w.oracle.onVerified(h, p)
 	}
-	if p.err != nil || h.hearStatement(p) || h.onEpochMessage(p) {
+	if p.err != nil || h.refusesLevel(p.msg) || h.onEpochMessage(p) {
 		return
-	}
-	if h.core.Newcomer() && !core.Greets(p.msg.Kind()) {
-		h.early = append(h.early, p)
-		return
-	}
-	if !h.faulty {
-		h.w.oracle.onReceived(h, p)
 	}
 	h.push(p.v)
 }
@@ -165,78 +162,46 @@ func (h *host) schedule(at clock.Instant, f func()) {
 	h.w.events.push(event{at: at, host: h, life: h.life, action: action{run: f}})
 }
 
-// turn is one iteration of the event loop. It passes the inbox to the core, calls Tick if the deadline has passed, and
-// handles one output.
+// turn is one turn of the node. Its outputs are carried out as far as they need not wait for the disk.
 func (h *host) turn() {
 	h.turning = false
 	now := h.now()
 	for _, v := range h.inbox {
-		if v.Epoch() > h.core.Members().Epoch() {
-			h.followEpoch()
-		}
-		if v.From() != h.id {
-			h.recall(v.Message())
-		}
-		if m := h.states.machine; m != nil {
+		if m := h.states.machine; m != nil && !v.FromClient() {
 			m.Take(v.From(), v.Message(), now)
 		}
-		h.core.Step(now, v)
+		h.node.Step(now, v)
 	}
 	clear(h.inbox)
 	h.inbox = h.inbox[:0]
 	for _, e := range h.executed {
-		h.core.Executed(now, e)
+		h.node.Executed(now, e)
 	}
 	h.executed = h.executed[:0]
-	if !h.tickAt.IsZero() && !now.Before(h.tickAt) {
-		late := now.Sub(h.tickAt)
-		h.w.Sometimes(timerLate, late > timerLateAfter)
-		if late > pauseLeast && !h.faulty {
-			h.w.oracle.onLate(h)
+	h.noteRelease()
+	err := h.node.Begin(now, node.Input{SyncTime: h.syncTimes.Typical(), Fill: h.states.fill, Retire: h.retiring})
+	for life, more := h.life, true; more && h.life == life; {
+		var o core.Output
+		if err == nil {
+			o, more, err = h.node.Output(now)
 		}
-		h.core.Tick(now)
+		if err != nil {
+			panic(err) // a simulated key never fails
+		}
+		h.handleOutput(o)
 	}
-	h.endEpoch()
-	if !h.faulty {
-		h.w.oracle.onTurn(h)
-	}
-	h.makeStatements()
-	h.proposeFiller()
-	h.handleOutput(h.core.Output())
-	h.deliverEarly()
 	h.runTransfer()
 	if h.w.observe != nil {
 		h.w.observe(h.w, h.at)
 	}
 }
 
-// deliverEarly delivers the messages that were held until the replica had joined.
-func (h *host) deliverEarly() {
-	if h.core == nil || h.core.Newcomer() {
-		return
-	}
-	list := h.early
-	h.early = nil
-	for _, p := range list {
-		if !h.faulty {
-			h.w.oracle.onReceived(h, p)
-		}
-		h.push(p.v)
-	}
-}
-
-// handleOutput signs the messages of an output, and carries out what need not wait for the disk.
+// handleOutput checks an output, and carries out what need not wait for the disk.
 func (h *host) handleOutput(o core.Output) {
-	for _, m := range o.Sign {
-		v, err := h.w.validator.Sign(h.signer, h.id, m)
-		if err != nil {
-			panic(err)
-		}
-		h.push(v)
-	}
 	h.filter.publish(h.core.Marks())
 	h.publishReadPoint(&o)
 	if !h.faulty {
+		h.w.oracle.onTurn(h)
 		h.checkDiverged(&o)
 		h.w.oracle.onOutput(h, &o)
 	}
@@ -249,7 +214,8 @@ func (h *host) handleOutput(o core.Output) {
 		return
 	}
 	h.noteLastBlock(&o)
-	h.setTimer(o.Deadline)
+	h.tickAt = o.Deadline
+	h.setTimer(h.node.Deadline())
 	h.unsynced = append(h.unsynced, o.Persist...)
 	now := h.release.Take(o)
 	if h.carryOut(&now) {
@@ -258,9 +224,9 @@ func (h *host) handleOutput(o core.Output) {
 	}
 }
 
-// setTimer schedules the core's next Tick. If an earlier timer event exists, that event schedules the next one.
+// setTimer schedules the node's next turn. If an earlier timer event exists, that event schedules the next one.
 func (h *host) setTimer(deadline clock.Instant) {
-	h.tickAt = deadline
+	h.wakeAt = deadline
 	if deadline.IsZero() || !h.timerEvent.IsZero() && !deadline.Before(h.timerEvent) {
 		return
 	}
@@ -271,9 +237,9 @@ func (h *host) setTimer(deadline clock.Instant) {
 		}
 		h.timerEvent = clock.Instant{}
 		switch {
-		case h.tickAt.IsZero():
-		case h.now().Before(h.tickAt):
-			h.setTimer(h.tickAt)
+		case h.wakeAt.IsZero():
+		case h.now().Before(h.wakeAt):
+			h.setTimer(h.wakeAt)
 		default:
 			h.wake(0)
 		}
@@ -290,13 +256,14 @@ func (h *host) sync() {
 		h.written(false)
 		return
 	}
-	h.syncing = len(h.unsynced)
+	h.syncing, h.syncBegan = len(h.unsynced), h.now()
 	d := clock.Duration(h.src.Draw("sync", uint64(h.w.sc.SyncMax+h.disk.slow(h))+1))
 	h.schedule(h.w.now.Add(d), h.callbacks.synced)
 }
 
 func (h *host) synced() {
 	if h.persist() {
+		h.syncTimes.Note(h.now(), h.now().Sub(h.syncBegan))
 		h.written(true)
 	}
 }
@@ -315,7 +282,7 @@ func (h *host) persist() bool {
 		}
 	}
 	h.disk.sync(h)
-	h.fix.done = h.fix.again
+	h.fix.done, h.kept.tables = h.fix.again, h.kept.next
 	return !h.diedAfterEffect()
 }
 
@@ -354,103 +321,8 @@ func (h *host) carryOut(o *core.Output) bool {
 	h.execQueue = append(h.execQueue, o.Execute...)
 	h.serve(o.Serve)
 	h.answerKnown(o.Answer)
+	exec.Busy(o.Busy, h)
 	return true
-}
-
-// execute schedules the execution of the next block, which runs concurrently with the event loop.
-func (h *host) execute() {
-	if h.executing || len(h.execQueue) == 0 {
-		return
-	}
-	h.executing = true
-	d := clock.Duration(h.src.Draw("exec", uint64(h.w.sc.ExecMax)+1))
-	h.schedule(h.w.now.Add(d), h.callbacks.execute)
-}
-
-func (h *host) executeOne() {
-	h.executing = false
-	b := h.execQueue[0]
-	h.execQueue = h.execQueue[1:]
-	e, replies, frozen := h.run(&b)
-	for i := range replies {
-		if q := &b.Block.Payload.Requests[i]; !h.leavesOut(i, q, &replies[i]) {
-			h.reply(q, &replies[i])
-		}
-	}
-	h.reads.Executed(e.Seq)
-	h.serveReads()
-	h.executed = append(h.executed, e)
-	h.afterExecution(b.Point, frozen)
-	h.offerVersion()
-	h.wake(0)
-	h.execute()
-}
-
-// run executes a decided block. At a checkpoint it also takes a snapshot.
-func (h *host) run(b *core.Decided) (core.Executed, []message.Reply, *snapshot) {
-	h.flipDueBit(b.Point.Seq)
-	h.makeMistake(b.Point.Seq)
-	replies, frozen := h.app.execute(h.id, h.w.validator.Cluster(), b), (*snapshot)(nil)
-	h.highestExecuted = max(h.highestExecuted, b.Point.Seq)
-	e := core.Executed{Seq: b.Point.Seq, State: h.app.stateDigest()}
-	if e.Seq%message.Seq(h.w.sc.Interval) == 0 {
-		e.Clients = h.app.table.Digest()
-		frozen = h.snapshot()
-	}
-	h.w.hashEvent(3, uint64(h.at), uint64(e.Seq), binary.BigEndian.Uint64(e.State[:]))
-	if h.w.watched() {
-		h.w.emit(Event{Kind: EventExecute, Replica: h.at, Point: b.Point, Note: e.State.String()})
-	}
-	if !h.faulty && h.app.wrongFrom == 0 {
-		h.w.oracle.onExecuted(h, b, e.State, replies)
-	}
-	return e, replies, frozen
-}
-
-// snapshot takes a snapshot at a checkpoint. It keeps the two newest, because the last checkpoint may not be stable yet
-// and a restart would then need the older one.
-func (h *host) snapshot() *snapshot {
-	s := h.freeze()
-	if s == nil {
-		return nil
-	}
-	h.snapshots = append(h.snapshots[max(0, len(h.snapshots)-1):], s)
-	if (int(s.point.Seq)/h.w.sc.Interval+h.at)%4 == 0 {
-		h.replaceExecutor(s)
-	}
-	return s
-}
-
-// freeze returns a snapshot of the state after the last block, or nil if the application does not support snapshots.
-func (h *host) freeze() *snapshot {
-	s, err := h.app.snapshot()
-	if err != nil {
-		h.w.fail("app", fmt.Sprintf("replica %d: Snapshot after block %d failed: %v", h.at, h.app.seq, err))
-	}
-	if s == nil {
-		return nil
-	}
-	s.again = h.fix.again
-	if (h.w.sc.Keep > 0 || len(h.w.sc.Changes) > 0) && h.app.choice != nil { // the openings may be compacted, or no longer count
-		s.offers = h.app.table.AppendOffers(nil)
-	}
-	if !h.faulty && h.app.wrongFrom == 0 {
-		h.w.oracle.onSnapshot(h, s)
-	}
-	return s
-}
-
-// replaceExecutor replaces the application with a new instance restored from the newest snapshot, which must make no
-// difference. This finds incomplete snapshots sooner than crashes do.
-func (h *host) replaceExecutor(s *snapshot) {
-	x := h.newExecutor()
-	if err := x.restore(s); err != nil {
-		h.w.fail("app", fmt.Sprintf("replica %d: restoring the snapshot of block %d failed: %v", h.at, s.point.Seq, err))
-		return
-	}
-	x.outcomes, x.lastOps, x.lastResults, x.memory, x.fresh, x.wrongFrom = h.app.outcomes, h.app.lastOps, h.app.lastResults, h.app.memory, h.app.fresh, h.app.wrongFrom
-	h.app = x
-	h.closeReplaced(1)
 }
 
 // serve answers pulls from the log.
@@ -459,19 +331,5 @@ func (h *host) serve(list []core.Serve) {
 		if m := h.disk.blocks(s); m != nil {
 			h.transmit(s.To, &packet{from: h.id, msg: m})
 		}
-	}
-}
-
-// answerKnown answers requests that were executed before.
-func (h *host) answerKnown(list []message.Request) {
-	for i := range list {
-		r := &list[i]
-		j := h.app.table.Judge(r)
-		if j.Verdict == session.Execute || j.Verdict == session.Query || j.Verdict == session.Opened {
-			continue // the table no longer has the reply, so the client will retry
-		}
-		m := j.Conclude(0, r)
-		m.Replica, m.Number, m.Request = h.id, r.Number, r.Digest(h.w.validator.Cluster())
-		h.reply(r, &m)
 	}
 }

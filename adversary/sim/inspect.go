@@ -30,14 +30,14 @@ func (w *World) Status(process int) core.Status {
 
 // App returns a process's application, and the last block that it has executed.
 func (w *World) App(process int) (pbft.Application, message.Seq) {
-	x := &w.hosts[process].app
+	x := w.hosts[process].app
 	return x.app, x.seq
 }
 
 // Executed returns the operations and results of the last block that a process has executed. The caller must not change
 // them.
 func (w *World) Executed(process int) (ops []pbft.Op, results [][]byte) {
-	x := &w.hosts[process].app
+	x := w.hosts[process].app
 	return x.lastOps, x.lastResults
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/replica/statements"
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -29,62 +29,58 @@ const upgradeAfter = 2 * floor
 
 // engine is the release of this library that a replica runs.
 type engine struct {
-	older      bool               // it has no levels
-	statements *statements.Member // nil in an older release
-	first      clock.Instant      // when the replica first ran a release with levels
-	last       clock.Instant      // when it last did
+	older bool          // it has no levels
+	first clock.Instant // when the replica first ran a release with levels
+	last  clock.Instant // when it last did
 }
 
-// startEngine sets up feature-level statements for a starting process. An older release cannot read a log that raises
+// startEngine chooses the release of a starting process. An older release cannot read a log that raises
 // the level, so the simulated operator upgrades such a replica immediately.
 func (h *host) startEngine() {
 	e := &h.engine
-	if e.older && (h.app.table.Level() > 0 || h.epoch() > 0 || slices.ContainsFunc(h.disk.records, func(r core.Record) bool { return r.Block != nil && beginsLevel(&r.Block.Header) })) {
+	if e.older && (h.app.Table().Level() > 0 || h.epoch() > 0 || slices.ContainsFunc(h.disk.records, func(r core.Record) bool { return r.Block != nil && beginsLevel(&r.Block.Header) })) {
 		e.older = false
 	}
-	h.resetStatements()
-}
-
-// resetStatements begins the replica's statements anew.
-func (h *host) resetStatements() {
-	e, l := &h.engine, &h.w.sc.Levels
-	if e.statements = nil; e.older || !h.w.sc.hasLevels() {
-		return
-	}
-	cfg := statements.Config{
-		Members: h.validator.Members(), Self: h.id, Interval: h.w.genesis.Interval, Sign: h.signStatement,
-		Newest: message.NewestLevel(), Alone: l.Alone, Repeat: statementRepeat, Period: l.Period,
-	}
-	if h.faulty {
-		cfg.Period = 0
-	}
-	if e.statements = statements.New(cfg, h.now()); e.first.IsZero() {
+	if h.hasLevels() && e.first.IsZero() {
 		e.first = h.w.now
 	}
 }
 
+// hasLevels reports whether the replica runs a release with feature levels.
+func (h *host) hasLevels() bool { return h.w.sc.hasLevels() && !h.engine.older }
+
+// noteRelease records that the replica takes a turn in which it may make statements.
+func (h *host) noteRelease() {
+	if h.hasLevels() && !h.core.Newcomer() {
+		h.engine.last = h.w.now
+	}
+}
+
+// statements returns what the replica says about levels and periods. A Byzantine one ticks as often as it can.
+func (h *host) statements() node.Statements {
+	if !h.hasLevels() {
+		return node.Statements{Repeat: statementRepeat, Period: worldMost}
+	}
+	s := node.Statements{Newest: message.NewestLevel(), Alone: h.w.sc.Levels.Alone, Repeat: statementRepeat, Period: h.w.sc.Levels.Period}
+	if h.faulty {
+		s.Period = 0
+	}
+	return s
+}
+
 func beginsLevel(h *message.Header) bool { return h.PayloadKind > message.PayloadBatch }
 
-// signStatement signs a request with the replica's own key, and records it so that a flood can replay it.
-func (h *host) signStatement(r *message.Request) error {
+// signOwn signs a request with the replica's own key, and records it so that a flood can replay it.
+func (h *host) signOwn(r *message.Request) error {
 	err := h.w.validator.SignRequest(h.signer, r)
 	h.w.oracle.onIssued(r, r.Digest(h.w.validator.Cluster()), nil)
 	h.w.remember(r)
 	return err
 }
 
-// hearStatement reports whether a message is consumed before it reaches the core, because it is a statement about a
-// level or because an older release rejects it (spec F2, F4).
-func (h *host) hearStatement(p *packet) bool {
-	e := &h.engine
-	if e.statements != nil {
-		heard := e.statements.Hear(h.now(), p.from, p.msg)
-		if heard {
-			h.wake(0)
-		}
-		return heard
-	}
-	if !e.older || !needsLevel(p.msg) {
+// refusesLevel reports whether the replica runs an older release that rejects a message (spec F4).
+func (h *host) refusesLevel(m message.Message) bool {
+	if !h.engine.older || !needsLevel(m) {
 		return false
 	}
 	h.w.Sometimes(levelRefused, true)
@@ -109,28 +105,6 @@ func needsLevel(m message.Message) bool {
 	return false
 }
 
-// makeStatements sends and submits the statements that are due.
-func (h *host) makeStatements() {
-	e := &h.engine
-	if e.statements == nil || h.core.Newcomer() || !h.knows(h.id) {
-		return
-	}
-	e.last = h.w.now
-	at := h.core.Marks()
-	out, err := e.statements.Step(h.now(), h.core.Sessions(), at.Decided, h.leads(at.View))
-	if err != nil {
-		panic(err)
-	}
-	for _, to := range h.w.hosts[:h.w.sc.Replicas] {
-		if out.Broadcast != nil && to.id != h.id && h.knows(to.id) {
-			h.transmit(to.id, &packet{from: h.id, msg: &message.Requests{List: out.Broadcast}})
-		}
-	}
-	if out.Submit != nil {
-		h.submit(&message.Requests{List: out.Submit})
-	}
-}
-
 // submit passes requests to the core as if they came from the replica's own process.
 func (h *host) submit(m *message.Requests) {
 	v, err := h.validator.Verify(h.id, m)
@@ -140,7 +114,6 @@ func (h *host) submit(m *message.Requests) {
 	if err != nil {
 		panic(err)
 	}
-	h.w.oracle.onRequests(h, m)
 	h.push(v)
 }
 
@@ -152,7 +125,7 @@ func (c *simClient) chooseForm(r *message.Request) {
 		if i := c.index(h.id); i >= 0 && h.faulty && !c.w.sc.Beyond {
 			c.caller.NoteLevel(i, message.NewestLevel())
 		} else if i >= 0 && h.core != nil {
-			c.caller.NoteLevel(i, h.app.table.Level())
+			c.caller.NoteLevel(i, h.app.Table().Level())
 		}
 	}
 	r.ByDigest = r.ByDigest || r.Count() > 0 && r.Number%2 == 1 && c.caller.Level() >= message.DigestLevel
@@ -175,7 +148,7 @@ func (o *oracle) onLevel() {
 func (w *World) awaitsLevel() bool {
 	supporters := 0
 	for _, h := range w.hosts {
-		if h.engine.statements != nil && h.available() {
+		if h.hasLevels() && !h.engine.first.IsZero() && h.available() {
 			supporters++
 		}
 	}

@@ -64,6 +64,9 @@ const (
 	tableFull           = "opening refused by a full session table"
 	idleEvicted         = "idle session evicted"
 	changeWithheld      = "view left without the blocks of the own certificate"
+	stateResumed        = "durable application resumed"
+	frozenWrittenLater  = "frozen snapshot written after further blocks"
+	requestRejected     = "request rejected by the application"
 
 	epochBegun           = "next epoch"
 	changeIgnored        = "second change of an epoch ordered"
@@ -99,7 +102,7 @@ func Expected() []string {
 		stateDiffers, divergedStopped, sessionExpired, sessionReopened, bundleAcked, resultsInParts,
 		viewEntered, viewInherited, viewDecided, viewLost, missedWindow, evidenceKept,
 		string(LostSync), string(StaleRead), string(OldImage), string(Rot), string(Misdirected), string(SyncError), string(Full), string(Slow),
-		string(LostBlocks), changeWithheld,
+		string(LostBlocks), changeWithheld, stateResumed, frozenWrittenLater, requestRejected,
 	}
 }
 

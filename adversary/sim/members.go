@@ -12,10 +12,26 @@ import (
 func (s Scenario) Genesis() message.Genesis {
 	sc, ring := s.withDefaults(), cryptotest.NewRing(1)
 	g := message.Genesis{Name: "sim", Interval: message.Seq(sc.Interval), OpBytes: sc.OpBytes, Level: sc.Levels.First, Unsigned: sc.Unsigned}
+	if g.OpBytes > opBytesMost {
+		g.BlockBytes = blockBytesMost
+	}
 	for i := range sc.founders() {
 		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(i), Key: ring.Signer(i).Public(), Power: 1})
 	}
 	return g
+}
+
+// checkOpBytes returns an error if the size that WithOpBytes has set is not permitted.
+func (w *World) checkOpBytes() error {
+	if w.opBytes == 0 {
+		return nil
+	}
+	if w.opBytes < opBytesLeast {
+		return wrong("", "the size of the largest operation is %d; it must be at least %d", w.opBytes, opBytesLeast)
+	}
+	g := w.sc.Genesis()
+	_, _, err := g.Cluster()
+	return err
 }
 
 // WithMemberWorkload makes the correct members of the genesis submit operations under their own keys while clients are

@@ -25,30 +25,19 @@ type blockResults struct {
 // resultsWatched is the number of recent blocks whose results are compared with their copies.
 const resultsWatched = 16
 
-// execute runs a block on copies of the operations and overwrites the copies afterwards. Each replica writes a
-// different pattern, and one replica in four writes nothing. If the application retains an operation, the replicas
-// therefore diverge.
+// execute runs a block and overwrites its operations afterwards. Each replica writes a different pattern, and one
+// replica in four writes nothing. If the application retains an operation, the replicas therefore diverge.
 func (m *memoryRules) execute(app pbft.Application, b *pbft.Block, at message.ReplicaID) [][]byte {
-	size := 0
-	for i := range b.Ops {
-		size += len(b.Ops[i].Data)
-	}
-	own := pbft.Block{Seq: b.Seq, Version: b.Version, Ops: make([]pbft.Op, len(b.Ops))}
-	data := make([]byte, 0, size)
-	for i, op := range b.Ops {
-		from := len(data)
-		data = append(data, op.Data...)
-		op.Data = data[from:len(data):len(data)]
-		own.Ops[i] = op
-	}
-	returned := app.Execute(&own)
+	lent := slices.Clone(b.Ops)
+	returned := app.Execute(b)
 	m.check()
 	results := cloneAll(returned) // results may alias operations
 	if !m.off && (uint64(b.Seq)+uint64(at))%4 > 0 {
-		for i := range data {
-			data[i] = 0xA0 + byte(at)
+		for _, op := range lent {
+			for i := range op.Data {
+				op.Data[i] = 0xA0 + byte(at)
+			}
 		}
-		clear(own.Ops)
 	}
 	m.past = append(m.past[max(0, len(m.past)-resultsWatched+1):], blockResults{b.Seq, slices.Clone(returned), cloneAll(returned)})
 	return results
@@ -70,16 +59,8 @@ func (m *memoryRules) check() {
 }
 
 // WithoutOverwriting stops the simulator from overwriting operations after Execute. If a failure disappears with this
-// option, the application retains operations after the call. It must come after WithApp.
-func WithoutOverwriting() Option {
-	return func(w *World) {
-		begin := w.newApp
-		w.newApp = func(replica int) pbft.Application { return ownsOperations{begin(replica)} }
-	}
-}
-
-// ownsOperations marks an application whose operations are not overwritten after the call.
-type ownsOperations struct{ pbft.Application }
+// option, the application retains operations after the call.
+func WithoutOverwriting() Option { return func(w *World) { w.ownsOperations = true } }
 
 func cloneAll(list [][]byte) [][]byte {
 	out := make([][]byte, len(list))

@@ -174,7 +174,7 @@ func (h *host) executeDecided(r *core.Restored) {
 	if !h.fix.newGeneration() || r.Commit == nil || r.Commit.Seq <= h.app.seq {
 		return
 	}
-	at := h.app.point()
+	at := h.app.Point()
 	for _, b := range h.disk.blocksUpTo(r.Commit.Point(), at) {
 		at = message.Point{Seq: b.Block.Header.Seq, Chain: b.Parent.Extend(b.Block.Header.Digest())}
 		d := []core.Decided{{Block: b.Block, Parent: b.Parent, Point: at}}
@@ -182,7 +182,7 @@ func (h *host) executeDecided(r *core.Restored) {
 			h.w.oracle.onDecided(h, d)
 			h.w.oracle.onReleased(h, d)
 		}
-		if e, _, _ := h.run(&d[0]); e.Seq%message.Seq(h.w.sc.Interval) == 0 {
+		if e, _ := h.run(&d[0], nil); e.Seq%message.Seq(h.w.sc.Interval) == 0 {
 			r.Passed = append(r.Passed, e)
 		}
 	}
@@ -192,11 +192,11 @@ func (h *host) executeDecided(r *core.Restored) {
 // excuses the difference (spec C2, C6). Only a Mistake may cause a mismatch at a correct replica.
 func (h *host) confirmed(r *core.Restored) bool {
 	s := r.Stable
-	if s == nil || s.Seq != h.app.seq || h.faulty || core.Confirms(&s.CheckpointBody, h.app.digest(), h.app.table.Digest(), h.fix.again) {
+	if s == nil || s.Seq != h.app.seq || h.faulty || core.Confirms(&s.CheckpointBody, h.app.digest(), h.app.Table().Digest(), h.fix.again) {
 		return true
 	}
 	own := s.CheckpointBody
-	own.State, own.Clients = h.app.digest(), h.app.table.Digest()
+	own.State, own.Clients = h.app.digest(), h.app.Table().Digest()
 	if why := (&core.DivergedError{Seq: s.Seq, Own: own, Stable: s.CheckpointBody}); !h.stoppedByMistake(why) {
 		h.w.fail("halt", fmt.Sprintf("replica %d cannot start: %v", h.at, why))
 	}

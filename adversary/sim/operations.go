@@ -46,7 +46,7 @@ func (o *oracle) checkOperations(h *host, d *core.Decided, replies []message.Rep
 		return
 	}
 	o.operationsSeen = d.Point.Seq
-	x, given := &h.app, 0
+	x, given := h.app, 0
 	for i := range d.Block.Payload.Requests {
 		if r := &d.Block.Payload.Requests[i]; x.executes(i) {
 			n := o.checkOperation(h, d, r, given)
@@ -98,7 +98,7 @@ func (o *oracle) checkOperation(h *host, d *core.Decided, r *message.Request, at
 // checkOutcome checks that the last block produced the same results and state as on the replica that executed it first
 // (I2), and that a fixed application no longer shows its Mistake.
 func (o *oracle) checkOutcome(h *host, state message.Digest) {
-	x := &h.app
+	x := h.app
 	if x.mistake > 0 && !h.fix.due {
 		o.w.fail("I2", fmt.Sprintf("replica %d runs the fixed application, but its state after block %d is still wrong", h.at, x.seq))
 	}

@@ -240,8 +240,8 @@ func (o *oracle) onSnapshot(h *host, s *snapshot) {
 	if old == nil {
 		o.snapshots[execution{s.point.Seq, s.mistake}] = s
 	} else if !bytes.Equal(old.app, s.app) {
-		o.w.fail("I9", fmt.Sprintf("replica %d writes a different snapshot of block %d than another replica; Snapshot must be deterministic", h.at, s.point.Seq))
-	} else if !bytes.Equal(old.table, s.table) {
+		o.w.fail("I9", fmt.Sprintf("replica %d writes a different snapshot of block %d than another replica; Snapshot must be deterministic%s", h.at, s.point.Seq, h.app.freezeHint()))
+	} else if !bytes.Equal(old.Table, s.Table) {
 		o.w.fail("I9", fmt.Sprintf("replica %d has a different session table after block %d than another replica", h.at, s.point.Seq))
 	}
 }

@@ -51,11 +51,13 @@ func Oracles() []Oracle {
 		{"R1", "a replica can restart from the contents of its disk", "at each start"},
 		{"R2", "a replica that has lost blocks sends no VIEW-CHANGE or COMMIT that depends on them", "when a message is sent"},
 		{"R7", "a replica starts with the state that execution produces and with the hard state that it last wrote", "at each start"},
+		{"X2", "a replica admits no request with an operation that the application rejects", "when a client's request arrives"},
 		{"X7", "if an application has durable state, the log shows every executed block as decided", "at each start"},
 		{"X8", "each block is executed under the application version that the preceding blocks determine, by a release that supports it", "after each execution, in runs with several releases"},
 		{"X11", "from feature level 1 on, recently used sessions and members' sessions are never evicted, and a new session is refused only if none can be evicted", "when a session is opened"},
 		{"app", "the application restores the state that it saved, returns one result per operation, and does not modify results afterwards", "at each start and after each execution"},
 		{"halt", "no correct replica halts permanently", "always"},
+		{"workload", "the workload's operations fit the cluster's limit, and the application does not reject them all", "at each operation and rejection"},
 		{"wire", "every message that a correct replica sends can be encoded and decoded", "in one run in twenty"},
 	}
 }

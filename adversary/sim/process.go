@@ -6,6 +6,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 )
 
@@ -29,11 +30,12 @@ func (h *host) boot(first bool) {
 	}
 	r.Executed = core.Executed{Seq: h.app.seq}
 	var err error
-	if r.Sessions, err = recovery.ForCore(h.app.table); err != nil {
+	if r.Sessions, err = recovery.ForCore(h.app.Table()); err != nil {
 		panic(err)
 	}
 	h.release = core.NewRelease(h.id, h.durable, &r)
-	c, err := core.New(h.config(), r)
+	h.startEngine()
+	n, err := node.New(h.nodeConfig(), r)
 	if err != nil && h.faulty {
 		h.stop(faultyCannotRestart)
 		return
@@ -45,7 +47,7 @@ func (h *host) boot(first bool) {
 	if shown := proven(&r); h.durable && !h.faulty && shown < h.highestExecuted && h.w.sc.Keep == 0 && !h.disk.hasLost() {
 		h.w.fail("X7", fmt.Sprintf("replica %d executed up to block %d, but its log shows decisions only up to block %d", h.at, h.highestExecuted, shown))
 	}
-	h.core = c
+	h.node, h.core = n, n.Core()
 	h.view = h.w.oracle.epochs[h.epoch()].restored(&r).State.View
 	h.w.oracle.onBoot(h, &r)
 	h.states.lostFiles = false
@@ -62,7 +64,8 @@ func (h *host) boot(first bool) {
 	h.w.hashEvent(1, uint64(h.at), uint64(h.life))
 	h.w.emit(Event{Kind: EventBoot, Replica: h.at, View: h.view, Point: r.State.Low})
 	h.w.relinkClients(h)
-	h.startEngine()
+	h.versions.highest = max(h.versions.highest, h.app.Offer().Awaited())
+	h.app.Offered(h.versions.highest)
 	h.offerVersion()
 	h.turn()
 }
@@ -106,6 +109,7 @@ func (h *host) crash(c Crash) {
 	if c.Amnesia {
 		h.w.Sometimes(diskWiped, true)
 		h.disk.wipe()
+		h.discardState()
 		h.snapshots, h.states.stateFiles = nil, stateFiles{}
 	}
 	if c.Swap {
@@ -132,9 +136,8 @@ func (h *host) handOver(c Crash) {
 		h.schedule(h.w.now.Add(handoverPoll), poll)
 	}
 	h.retiring = true
-	h.core.Retire(h.now())
 	h.wake(0)
-	poll()
+	h.schedule(h.w.now.Add(handoverPoll), poll)
 }
 
 // startAgain restarts a process that has halted or failed to start, after c.Down.
@@ -164,13 +167,13 @@ func (h *host) stop(why string) {
 // endProcess discards everything that a process has in memory.
 func (h *host) endProcess() {
 	h.life++
-	h.disconnect()
-	h.core, h.inbox, h.early, h.executed, h.execQueue = nil, nil, nil, nil, nil
+	h.stopTransfer()
+	h.node, h.core, h.inbox, h.executed, h.execQueue = nil, nil, nil, nil, nil
 	h.filter.marks = core.Marks{}
-	h.release, h.unsynced, h.syncing = core.Release{}, nil, 0
+	h.release, h.unsynced, h.syncing, h.syncTimes = core.Release{}, nil, 0, node.SyncTimes{}
 	h.turning, h.executing, h.retiring = false, false, false
 	h.versions.until, h.preferring = 0, preferring{}
-	h.tickAt, h.timerEvent, h.pausedTo = clock.Instant{}, clock.Instant{}, clock.Instant{}
+	h.tickAt, h.wakeAt, h.timerEvent, h.pausedTo = clock.Instant{}, clock.Instant{}, clock.Instant{}, clock.Instant{}
 }
 
 // reportFault counts and reports a fault of this replica.

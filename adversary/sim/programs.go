@@ -1,7 +1,10 @@
 package sim
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -20,11 +23,8 @@ import (
 func WithPrograms(begin ...func(replica int) pbft.Application) Option {
 	return func(w *World) {
 		p := &programs{begin: begin, at: map[message.ReplicaID]int{}}
-		w.programs = p
-		w.newApp = func(replica int) pbft.Application {
-			id := message.ReplicaID(replica)
-			return program{p.begin[p.at[id]](replica)}
-		}
+		w.programs, w.openDir = p, nil
+		w.newApp = func(replica int) pbft.Application { return p.begin[p.at[message.ReplicaID(replica)]](replica) }
 	}
 }
 
@@ -33,69 +33,29 @@ type programs struct {
 	begin []func(replica int) pbft.Application
 	at    map[message.ReplicaID]int // index in begin
 	alone bool                      // a quorum may move to a new version without waiting for all members
-	nonce uint64                    // nonce of the last offer
 }
-
-// program marks an application as one of several releases.
-type program struct{ pbft.Application }
 
 // offerState is what a replica remembers for version negotiation (spec X8).
 type offerState struct {
-	openings map[message.SessionID]*message.Request // all executed session openings, which a real replica would read from its log
-	early    bool                                   // it has made an offer before it was a member, and makes no other
-	until    message.Seq                            // the replica makes no new offer up to this block, because its last one may still be executed
+	highest uint64      // see exec.Executor.Offered
+	early   bool        // it has made an offer before it was a member, and makes no other
+	until   message.Seq // the replica makes no new offer up to this block, because its last one may still be executed
 }
 
-// versionChoice is what an executor needs for version negotiation.
-type versionChoice struct {
-	program  session.Program
-	members  *message.Members
-	openings map[message.SessionID]*message.Request
-}
-
-// newExecutor starts the replica's program with an empty state.
-func (h *host) newExecutor() executor {
-	sessions, err := session.Config{Sessions: h.w.sc.Sessions, Replies: true}.Agreed(&h.w.genesis)
-	if err != nil {
-		panic(err) // the scenario has been validated
+// versions returns the versions that the application supports. A simulated cluster begins at version 0, and without
+// WithPrograms there is no earlier release that could run it until then.
+func (x *executor) versions() (oldest, newest uint32) {
+	p := session.ProgramOf(x.app)
+	if x.host.w.programs == nil && p.Oldest <= p.Newest {
+		p.Oldest = 0
 	}
-	x := newExecutor(h.w.newApp(int(h.id)), sessions)
-	x.chain, h.instances = h.w.root.Chain, append(h.instances, x.app)
-	if p := x.choice; p != nil {
-		if h.versions.openings == nil {
-			h.versions.openings = map[message.SessionID]*message.Request{}
-		}
-		p.members, p.openings = h.w.validator.Members(), h.versions.openings
-		_ = p.follow(x.table) // cannot fail, because the table is empty
-	}
-	return x
+	return p.Oldest, p.Newest
 }
 
-// follow enables version negotiation in a session table.
-func (p *versionChoice) follow(t *session.Table) error {
-	return t.Follow(p.members, func(id message.SessionID) (*message.Request, error) {
-		if r := p.openings[id]; r != nil {
-			return r, nil
-		}
-		return nil, fmt.Errorf("session %v was never opened", id)
-	})
-}
-
-// resume is like follow, for a session table restored from a snapshot. It panics with wrongProgram if the program does
-// not support the snapshot's version.
-func (p *versionChoice) resume(t *session.Table, s *snapshot) error {
-	p.check(t, s.point.Seq, true)
-	if s.offers != nil {
-		return t.FollowOffers(p.members, s.offers)
-	}
-	return p.follow(t)
-}
-
-// check panics with wrongProgram if the program does not support the version of the next block or of the snapshot.
-func (p *versionChoice) check(t *session.Table, seq message.Seq, state bool) {
-	if err := t.Playable(p.program, seq, state); err != nil {
-		panic(wrongProgram{err.(*session.VersionError)}) //nolint:errorlint // it returns no other
-	}
+// negotiates reports whether the replica offers versions. With only one release of the application, a scenario that
+// limits the number of sessions has none to spare for that.
+func (h *host) negotiates() bool {
+	return h.w.programs != nil || h.app.Program().Newest > 0 && h.w.sc.Sessions == 0
 }
 
 // swap selects the next program for a replica's next start.
@@ -136,7 +96,7 @@ func (h *host) restoreExecutor(r *core.Restored) bool {
 // startProgramFor restarts a replica with a program that supports the version in the error, as an operator would after
 // reading it.
 func (h *host) startProgramFor(e wrongProgram) {
-	p := h.w.programs
+	p := cmp.Or(h.w.programs, new(programs))
 	for i, begin := range p.begin {
 		app := begin(int(h.id))
 		r := session.ProgramOf(app)
@@ -154,22 +114,20 @@ func (h *host) startProgramFor(e wrongProgram) {
 // offerVersion announces the versions that the replica's program supports, unless the others already know them. A
 // Byzantine replica announces random versions.
 func (h *host) offerVersion() {
-	p := h.app.choice
-	if p == nil || h.core == nil || h.versions.early {
+	if h.core == nil || !h.negotiates() || h.versions.early || h.app.seq < h.versions.until {
 		return
 	}
-	o := session.Offer{Newest: p.program.Newest, Alone: h.w.programs.alone && p.program.Newest > 0}
-	t, key := h.app.table, h.signer.Public()
+	o, t, key := h.app.Offer(), h.app.Table(), h.signer.Public()
 	if h.liar != nil {
 		o = session.Offer{Newest: uint32(h.src.Draw("offer", 4)), Alone: h.src.Draw("alone", 2) == 1}
 	}
-	if h.app.seq < h.versions.until || t.Offer(key) == o || h.liar == nil && max(t.Offer(key).Newest, o.Newest) <= t.Version() {
+	if !h.app.MustOffer() && (h.liar == nil || t.Offer(key) == o) {
 		return
 	}
 	h.versions.until = h.app.seq + offerAgain
-	h.w.programs.nonce++
-	r := message.Request{Type: message.RequestOpen, Client: key, Number: math.MaxUint32<<8 + h.w.programs.nonce, Awaited: t.Awaited(o)}
-	if err := h.signStatement(&r); err != nil {
+	h.w.offers++
+	r := message.Request{Type: message.RequestOpen, Client: key, Number: math.MaxUint32<<8 + h.w.offers, Awaited: t.Awaited(o)}
+	if err := h.signOwn(&r); err != nil {
 		panic(err)
 	}
 	h.submit(&message.Requests{List: []message.Request{r}})
@@ -186,11 +144,11 @@ type versionModel struct {
 
 // onVersion compares the version under which a replica executed its last block with the model.
 func (o *oracle) onVersion(h *host) {
-	p, e := h.app.choice, &o.versions
-	if p == nil {
+	p, e := h.app.Program(), &o.versions
+	if !h.negotiates() {
 		return
 	}
-	seq, got := int(h.app.seq), h.app.table.Version()
+	seq, got := int(h.app.seq), h.app.Table().Version()
 	if seq == len(e.versions)+1 {
 		e.versions = append(e.versions, o.nextVersion())
 	}
@@ -198,8 +156,8 @@ func (o *oracle) onVersion(h *host) {
 	case seq > len(e.versions):
 	case got != e.versions[seq-1]:
 		o.w.fail("X8", fmt.Sprintf("replica %d executes block %d under application version %d, but version %d is due", h.at, seq, got, e.versions[seq-1]))
-	case got < p.program.Oldest || got > p.program.Newest:
-		o.w.fail("X8", fmt.Sprintf("replica %d executes block %d under version %d, but its release supports %v", h.at, seq, got, p.program))
+	case got < p.Oldest || got > p.Newest:
+		o.w.fail("X8", fmt.Sprintf("replica %d executes block %d under version %d, but its release supports %v", h.at, seq, got, p))
 	}
 	o.w.Sometimes(versionRisen, got > 0)
 }
@@ -261,11 +219,10 @@ func (a *chainApp2) Snapshot(w io.Writer) error {
 // Restore implements pbft.Snapshotter.
 func (a *chainApp2) Restore(r io.Reader) error {
 	b, err := io.ReadAll(r)
-	if len(b) > len(a.state) {
+	if len(b) > chainBytes {
 		a.version, b = uint32(b[0]), b[1:]
 	}
-	copy(a.state[:], b)
-	return err
+	return errors.Join(err, a.chainApp.Restore(bytes.NewReader(b)))
 }
 
 // swaps reports whether replicas change programs.

@@ -92,16 +92,23 @@ func (x *received) target(h *host) message.View {
 	return max(x.state.View, x.changes[h.id], x.left)
 }
 
-// onReceived records a message that a correct replica has verified.
-func (o *oracle) onReceived(h *host, p *packet) {
+// onReceived records a message that the core of a correct replica is about to get.
+func (o *oracle) onReceived(h *host, v message.Verified) {
+	m, current := v.Message(), v.Epoch() == o.received[h.at].epoch.number // otherwise it was held while the replica switched (G8)
+	if !v.FromClient() && o.w.hosts[v.From()].faulty {
+		o.recordVotes(m)
+	}
+	if list, ok := m.(*message.Requests); ok && current {
+		o.onRequests(h, list)
+	} else if current && !v.FromClient() {
+		o.onMessage(h, v.From(), m)
+	}
+}
+
+// onMessage records a member's message of the current epoch.
+func (o *oracle) onMessage(h *host, from message.ReplicaID, msg message.Message) {
 	x := o.received[h.at]
-	if o.w.hosts[p.from].faulty {
-		o.recordVotes(p.msg)
-	}
-	if p.epoch != x.epoch.number {
-		return // it was held while the replica switched (G8)
-	}
-	switch m := p.msg.(type) {
+	switch m := msg.(type) {
 	case *message.Prepare:
 		x.newVotes = x.addVote(x.prepares, m.Signer, vote{m.View, m.Base, m.Point()}) || x.newVotes
 	case *message.Commit:
@@ -128,16 +135,14 @@ func (o *oracle) onReceived(h *host, p *packet) {
 		}
 	case *message.Body:
 		x.onBody(o, h, m)
-	case *message.Requests:
-		o.onRequests(h, m)
 	case *message.FetchView:
 		if m.Epoch == x.epoch.number {
-			x.newViews.onFetchView(o, int(p.from), m)
+			x.newViews.onFetchView(o, int(from), m)
 		}
 	case *message.Status:
 		if m.Epoch == x.state.Epoch {
-			x.statuses[p.from], x.mute = *m, x.mute || m.Mute && x.epoch.votes(p.from)
-			x.highestDecided[p.from] = max(x.highestDecided[p.from], m.Decided)
+			x.statuses[from], x.mute = *m, x.mute || m.Mute && x.epoch.votes(from)
+			x.highestDecided[from] = max(x.highestDecided[from], m.Decided)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // still returns a run of four replicas, the last of them Byzantine, before its first event.
 func still() *World {
-	w := &World{sc: Scenario{Replicas: 4, Byzantine: []Liar{{Replica: 3, Behaviour: "silent"}}}.withDefaults(), now: clock.At(1), marks: map[string]uint64{}, newApp: newChainApp}
+	w := &World{sc: Scenario{Replicas: 4, Byzantine: []Liar{{Replica: 3, Behaviour: "silent"}}}.withDefaults(), now: clock.At(1), marks: map[string]uint64{}}
 	w.build(Seed(1))
 	return w
 }
@@ -83,7 +83,7 @@ func TestViewsAreLeftForAReason(t *testing.T) {
 	w := still()
 	o, h := w.oracle, w.hosts[1]
 	x := o.received[1]
-	told := func(from message.ReplicaID, m message.Message) { o.onReceived(h, &packet{from: from, msg: m}) }
+	told := func(from message.ReplicaID, m message.Message) { o.onMessage(h, from, m) }
 	left := func(v message.View, send ...message.Message) string {
 		out := &core.Output{}
 		for _, m := range send {
@@ -129,7 +129,7 @@ func TestVotesAreCounted(t *testing.T) {
 	counts := func(known message.Seq) string { return x.checkQuorum(o, h, x.commits, 0, known, "") }
 	for i, p := range []message.Point{chain[2], chain[1], chain[2]} {
 		require.Empty(t, counts(0))
-		o.onReceived(h, &packet{msg: &message.Commit{Seq: p.Seq, Chain: p.Chain, Signer: message.ReplicaID(i)}})
+		o.onMessage(h, 0, &message.Commit{Seq: p.Seq, Chain: p.Chain, Signer: message.ReplicaID(i)})
 	}
 	require.NotEmpty(t, counts(0))
 	require.Empty(t, counts(1), "two of them go on to the second block")
@@ -151,7 +151,7 @@ func TestCaughtUpAccepts(t *testing.T) {
 	x.state.Tip, h.app.seq = chain[1], 2
 	x.nextBlock = vote{at: chain[3], base: 2}
 	require.Empty(t, x.checkAccept(o, h, 2), "its primary has not signed it")
-	o.onReceived(h, &packet{msg: &message.Prepare{Seq: 3, Chain: chain[3].Chain}})
+	o.onMessage(h, 0, &message.Prepare{Seq: 3, Chain: chain[3].Chain})
 	require.NotEmpty(t, x.checkAccept(o, h, 2))
 	require.Empty(t, x.checkAccept(o, h, 3), "it is decided")
 	x.state.Tip = fork[0]

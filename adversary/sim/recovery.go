@@ -1,11 +1,13 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/internal/logstore"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -17,18 +19,24 @@ import (
 func (h *host) followPlan(r *core.Restored) bool {
 	h.injectStateFaults()
 	h.mayLack = h.mayLack || h.states.lostFiles || h.disk.hasLost()
+	if h.closeReplaced(0); !h.mayResume() {
+		h.discardState()
+	}
+	h.app = h.newExecutor()
+	h.durable = h.durable || h.app.bound.IsDurable()
 	plan := recovery.Decide(h.describeDisk(r))
 	if plan.Refusal != 0 {
 		h.w.fail("R7", fmt.Sprintf("replica %d refuses to start: %+v", h.at, plan))
 		return false
 	}
 	h.sortSnapshots(&plan)
-	h.closeReplaced(0)
-	h.app = h.newExecutor()
 	if plan.Source == recovery.Restore && !h.restoreSnapshot(plan.Snapshot) {
 		return false
 	}
-	low, stable := h.app.point(), h.disk.stable(plan.Low)
+	low, stable := h.app.Point(), h.disk.stable(plan.Low)
+	if plan.Source == recovery.Resume {
+		low = h.resume(&plan, r)
+	}
 	if stable != nil {
 		low = stable.Point()
 	} else if plan.Low == 0 {
@@ -39,10 +47,10 @@ func (h *host) followPlan(r *core.Restored) bool {
 		h.w.Sometimes(startedBelow, low.Seq < r.State.Low.Seq)
 		r.StartAt(low, stable)
 	}
-	if x := &h.app; x.seq <= low.Seq {
-		h.replay(h.disk.blocksUpTo(low, x.point()))
-	} else if x.seq%message.Seq(h.w.sc.Interval) == 0 {
-		r.Passed = append(r.Passed, core.Executed{Seq: x.seq, State: x.stateDigest(), Clients: x.table.Digest()})
+	if x := h.app; x.seq <= low.Seq {
+		h.replay(h.disk.blocksUpTo(low, x.Point()))
+	} else if x.AtCheckpoint() && plan.Source != recovery.Resume {
+		r.Passed = append(r.Passed, core.Executed{Seq: x.seq, State: x.stateDigest(), Clients: x.Table().Digest()})
 	}
 	if !h.faulty {
 		h.w.oracle.onStarted(h, &r.State)
@@ -50,18 +58,22 @@ func (h *host) followPlan(r *core.Restored) bool {
 	return true
 }
 
+// top returns the newest block that the log shows as decided.
+func top(r *core.Restored) message.Point {
+	if m := r.Commit; m != nil && m.Seq > r.State.Low.Seq {
+		return m.Point()
+	}
+	return r.State.Low
+}
+
 // describeDisk returns what the replica has when it starts.
 func (h *host) describeDisk(r *core.Restored) recovery.Disk {
 	d := recovery.Disk{
-		Interval: message.Seq(h.w.sc.Interval), Stable: r.State.Low.Seq, Decided: r.State.Low.Seq,
-		App: recovery.App{Restores: true}, Again: h.fix.again, LoggedAgain: h.fix.done,
-	}
-	top := r.State.Low
-	if m := r.Commit; m != nil && m.Seq > d.Stable {
-		d.Decided, top = m.Seq, m.Point()
+		Interval: message.Seq(h.w.sc.Interval), Stable: r.State.Low.Seq, Decided: top(r).Seq,
+		App: h.describeApp(), Again: h.fix.again, LoggedAgain: h.fix.done,
 	}
 	read := func(_, _ message.Seq) (logstore.Index, error) { return h.disk.indexed().blocks, nil }
-	d.Gaps, _ = logstore.FindGaps(top, 0, d.Interval, 0, h.disk.stable, read) // read never fails
+	d.Gaps, _ = logstore.FindGaps(top(r), 0, d.Interval, 0, h.disk.stable, read) // read never fails
 	add := func(s recovery.Snapshot, state, clients message.Digest) {
 		s.Confirm(h.disk.stable(s.Seq), state, clients, d.Again)
 		d.Snapshots = append(d.Snapshots, s)
@@ -104,7 +116,13 @@ func (h *host) restoreSnapshot(which recovery.Snapshot) bool {
 	} else {
 		s = h.states.find(which.Seq).decode()
 	}
-	if err := h.app.restore(s); err != nil {
+	err := h.app.restore(s)
+	if errors.Is(err, pbft.ErrDiscardState) { // the operator does what the error says
+		h.discardState()
+		h.app = h.newExecutor()
+		err = h.app.restore(s)
+	}
+	if err != nil {
 		h.w.fail("app", fmt.Sprintf("replica %d: restoring the snapshot of block %d failed: %v", h.at, which.Seq, err))
 		return false
 	}
@@ -119,10 +137,8 @@ func (h *host) restoreSnapshot(which recovery.Snapshot) bool {
 func (h *host) replay(blocks []core.RestoredBlock) {
 	for _, b := range blocks {
 		d := core.Decided{Block: b.Block, Parent: b.Parent, Point: logstore.PointOf(&b)}
-		h.makeMistake(d.Point.Seq)
-		h.app.execute(h.id, h.w.validator.Cluster(), &d)
-		if !h.faulty {
-			h.w.oracle.checkOutcome(h, h.app.stateDigest())
+		if e := h.app.execute(&d, nil); !h.faulty {
+			h.w.oracle.checkOutcome(h, e.State)
 		}
 	}
 }

@@ -74,24 +74,6 @@ func (h *host) wantFiller(through message.Seq) {
 	h.states.fill = through
 }
 
-// proposeFiller asks the core to propose the requested filler blocks, which it does if it is the primary.
-func (h *host) proposeFiller() {
-	s := &h.states
-	through := max(s.fill, h.core.End()) // (spec G5)
-	if through == 0 {
-		return
-	}
-	if s.filler == nil {
-		r := transfer.Filler(h.signer.Public())
-		if err := h.w.validator.SignRequest(h.signer, &r); err != nil {
-			panic(err)
-		}
-		s.filler = &r
-		h.w.oracle.onIssued(&r, r.Digest(h.w.validator.Cluster()), nil)
-	}
-	h.core.Fill(through, s.filler)
-}
-
 func isFiller(r *message.Request) bool {
 	return r.Session == transfer.Filler(r.Client).Session && len(r.Op) == 0
 }
@@ -110,7 +92,7 @@ func (w *World) unreplaced() *host {
 		if !h.available() || h.core == nil {
 			continue
 		}
-		if h.states.replacing || len(h.states.certified()) == 0 && h.disk.firstBlock(h.app.point()) > 1 {
+		if h.states.replacing || len(h.states.certified()) == 0 && h.disk.firstBlock(h.app.Point()) > 1 {
 			return h
 		}
 	}

@@ -81,11 +81,20 @@ func upgradedFirst() sim.Scenario {
 
 // Spec C6: a lagging replica does not fetch a snapshot of an earlier generation.
 func TestEarlierGenerationIsNotFetched(t *testing.T) {
-	r := sim.Play(upgradedFirst())
+	refused := 0
+	for seed := range uint64(4) { // the seed decides how often replicas take snapshots, and so whether they compact in time
+		sc := upgradedFirst()
+		sc.Seed += seed
 
-	require.Nil(t, r.Failure)
-	require.Positive(t, r.Marks["snapshot of an earlier generation not fetched"])
-	require.Positive(t, r.Marks["state of others installed"])
+		r := sim.Play(sc)
+
+		require.Nil(t, r.Failure, seed)
+		if r.Marks["snapshot of an earlier generation not fetched"] > 0 {
+			refused++
+			require.Positive(t, r.Marks["state of others installed"], seed)
+		}
+	}
+	require.Positive(t, refused)
 }
 
 // Spec C3: replicas whose disks differ in speed make snapshots of the same blocks, so each of them compacts its log. A

@@ -77,16 +77,14 @@ func (h *host) noteAsked(client message.PublicKey, list []message.Request) {
 	h.answerKnown(missed)
 }
 
-// leavesOut reports whether the replica sends no reply to request i of the last block. Simulated blocks are small, so
-// preferences apply to all of them.
-func (h *host) leavesOut(i int, q *message.Request, r *message.Reply) bool {
-	o := h.app.outcomes[i]
-	if o.Reply.Result = r.Result; !h.w.sc.Prefer || !preference.Optional(&o) || h.preferring.table.Wanted(q) {
-		return false
+// Wanted implements exec.Clients.
+func (h *host) Wanted(q *message.Request) bool {
+	if !h.w.sc.Prefer || h.preferring.table.Wanted(q) {
+		return true
 	}
 	h.w.Sometimes(replyLeftOut, true)
-	if _, asked := h.preferring.asked[r.Request]; asked {
+	if _, asked := h.preferring.asked[q.Digest(h.w.validator.Cluster())]; asked {
 		h.w.fail("H2", fmt.Sprintf("replica %d leaves out its reply to request %d, which the client has sent to it", h.at, q.Number))
 	}
-	return true
+	return false
 }

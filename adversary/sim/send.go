@@ -80,9 +80,13 @@ func (h *host) encode(p **packet) bool {
 	return false
 }
 
-// reply sends a reply to a client. It sends all parts of a long result at once, because simulated client links have
+// Add implements exec.Clients. It sends all parts of a long result at once, because simulated client links have
 // unbounded queues.
-func (h *host) reply(q *message.Request, r *message.Reply) {
+func (h *host) Add(q *message.Request, reply message.Reply, _ int) {
+	r := &reply
+	if r.Replica, r.Number = h.id, q.Number; r.Request.IsZero() {
+		r.Request = q.Digest(h.w.validator.Cluster())
+	}
 	if !q.Type.Bundled() || r.Code != message.ReplyOK {
 		h.sendReply(q.Client, r)
 		return

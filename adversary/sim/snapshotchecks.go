@@ -18,7 +18,7 @@ func (o *oracle) onInstalled(h *host, s *snapshot) {
 		o.w.fail("R7", fmt.Sprintf("replica %d starts from a snapshot of %v, which is not decided", h.at, p))
 	case right == nil || right.state != s.state || !bytes.Equal(right.app, s.app):
 		o.w.fail("R7", fmt.Sprintf("replica %d starts from a snapshot of %v whose state differs from the one that execution produces", h.at, p))
-	case !bytes.Equal(right.table, s.table):
+	case !bytes.Equal(right.Table, s.Table):
 		o.w.fail("R7", fmt.Sprintf("replica %d starts from a snapshot of %v whose session table differs from the one that execution produces", h.at, p))
 	}
 }
@@ -56,8 +56,8 @@ func (o *oracle) onOffered(h *host, m *message.Holds) {
 // (C5).
 func (o *oracle) onCut(h *host) {
 	certified, low := 0, message.Seq(0)
-	for _, k := range h.states.files {
-		if k.cert == nil || len(k.cert.Votes) < o.epochs[k.cert.Epoch].weak() {
+	for _, k := range h.states.certified() {
+		if len(k.cert.Votes) < o.epochs[k.cert.Epoch].weak() {
 			continue
 		}
 		if certified++; low == 0 {

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"crypto/sha256"
-	"encoding/binary"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
@@ -22,8 +21,7 @@ type states struct {
 	machine     *transfer.Machine // nil while the process is down, and in runs without log compaction
 	timerEvent  clock.Instant     // time of the machine's earliest scheduled turn
 	fill        message.Seq       // the block up to which the machine wants filler blocks
-	filler      *message.Request  // signed when it is first needed
-	writing     *stateFile        // the snapshot that is being written, or nil
+	writing     *snapshot         // the snapshot that is being written, or nil
 	lostFiles   bool              // snapshots were lost, so the next start may be below the stable checkpoint
 	replacing   bool              // a snapshot was lost since the last start, and none has been certified since
 	slow        clock.Duration    // maximum time that the disk takes to write a snapshot
@@ -119,17 +117,10 @@ func (k *stateFile) chunk(i int) []byte {
 	return k.stream[i*form.ChunkBytes : min((i+1)*form.ChunkBytes, len(k.stream))]
 }
 
-// encodeState encodes an executor's snapshot: the session table and the members' offers, each with a length prefix,
-// followed by the application's snapshot.
-func encodeState(x *executor, s *snapshot) *stateFile {
-	k := &stateFile{mistake: s.mistake}
-	for _, part := range [][]byte{s.table, s.offers} {
-		k.stream = append(binary.BigEndian.AppendUint32(k.stream, uint32(len(part))), part...)
-	}
-	k.stream = append(k.stream, s.app...)
-	k.Manifest = &form.Manifest{
-		Point: s.point, Version: x.table.Version(), State: s.state, Clients: s.clients, Size: uint64(len(k.stream)), Again: s.again,
-	}
+// encodeState returns the file of a complete snapshot.
+func encodeState(s *snapshot) *stateFile {
+	k := &stateFile{mistake: s.mistake, stream: s.stream}
+	k.Manifest = &form.Manifest{Point: s.point, Version: s.version, State: s.state, Clients: s.clients, Size: uint64(len(k.stream)), Again: s.again}
 	for c := range slices.Chunk(k.stream, form.ChunkBytes) {
 		k.Chunks = append(k.Chunks, sha256.Sum256(c))
 	}
@@ -138,15 +129,8 @@ func encodeState(x *executor, s *snapshot) *stateFile {
 
 // decode is the reverse of encodeState.
 func (k *stateFile) decode() *snapshot {
-	s, rest := &snapshot{point: k.Point, state: k.State, clients: k.Clients, again: k.Again, mistake: k.mistake}, k.stream
-	for _, part := range []*[]byte{&s.table, &s.offers} {
-		if n := binary.BigEndian.Uint32(rest); n > 0 {
-			*part = rest[4 : 4+n]
-		}
-		rest = rest[4+binary.BigEndian.Uint32(rest):]
-	}
-	s.app = rest
-	return s
+	s := &snapshot{point: k.Point, state: k.State, clients: k.Clients, again: k.Again, mistake: k.mistake}
+	return s.setStream(k.stream)
 }
 
 // diedAfterWrite counts a snapshot write or a log compaction as both an effect and a step. It reports whether a crash

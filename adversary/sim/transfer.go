@@ -23,9 +23,7 @@ func (h *host) startTransfer(low message.Point) {
 		},
 		Rate: s.rate, Again: h.fix.again,
 	}
-	if p := h.app.choice; p != nil {
-		cfg.Oldest, cfg.Newest = p.program.Oldest, p.program.Newest
-	}
+	cfg.Oldest, cfg.Newest = h.app.Program().Oldest, h.app.Program().Newest
 	var here []transfer.Own
 	for _, k := range s.files {
 		if !k.aside {
@@ -75,18 +73,11 @@ func (w *World) reconnect() {
 	}
 }
 
-// disconnect ends the links of a process that has died.
-func (h *host) disconnect() {
+// stopTransfer forgets the machine of a process that has died. Like a real replica's, its peers' machines are not told:
+// they learn of it from a timeout or from the next link.
+func (h *host) stopTransfer() {
 	s := &h.states
-	if s.machine == nil {
-		return
-	}
 	s.machine, s.timerEvent, s.fill, s.writing, s.replacing = nil, clock.Instant{}, 0, nil, false
-	for _, o := range h.w.hosts {
-		if o.states.machine != nil && o.id != h.id && o.knows(h.id) {
-			o.states.machine.Unlinked(h.id)
-		}
-	}
 }
 
 // afterExecution tells the machine that a block was executed, and writes a snapshot if the machine asks for one.
@@ -104,12 +95,10 @@ func (h *host) writeState(s *snapshot) {
 		m.Failed(h.app.seq)
 		return
 	}
-	k := encodeState(&h.app, s)
-	h.states.writing = k
+	h.states.writing = s
 	d := clock.Duration(h.src.Draw("state", uint64(h.states.slow+h.disk.slow(h))+1))
 	h.schedule(h.w.now.Add(d), func() {
-		h.completeState()
-		if !h.diedAfterWrite() {
+		if k := h.completeState(); !h.diedAfterWrite() {
 			m.Written(k.Point.Seq, k.Root(), 1)
 			h.wake(0)
 		}
@@ -117,10 +106,15 @@ func (h *host) writeState(s *snapshot) {
 }
 
 // completeState makes the snapshot that is being written durable.
-func (h *host) completeState() {
+func (h *host) completeState() *stateFile {
 	s := &h.states
-	s.put(s.writing)
+	if s.writing.stream == nil {
+		h.finishSnapshot()
+	}
+	k := encodeState(s.writing)
+	s.put(k)
 	s.writing, s.lostFiles = nil, false
+	return k
 }
 
 // runTransfer carries out what the machine decides.
@@ -192,7 +186,11 @@ func (h *host) carryOutKeeper(o *transfer.KeeperOutput) bool {
 
 // cutLog compacts the log by removing the blocks that the machine no longer needs.
 func (h *host) cutLog() bool {
-	from := h.states.machine.KeepFrom(h.app.seq)
+	resumeAfter := h.app.seq
+	if h.app.bound.IsDurable() {
+		resumeAfter = h.kept.base
+	}
+	from := h.states.machine.KeepFrom(resumeAfter)
 	if from <= h.disk.first {
 		return true
 	}

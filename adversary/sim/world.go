@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"runtime/debug"
 	"slices"
@@ -42,18 +43,22 @@ type World struct {
 	lastScrub clock.Duration // the run does not end before this time, when the last snapshot loss is noticed
 	missed    int            // largest number of blocks by which a replica lagged when it started
 
-	trace      func(Event)
-	invariants []Invariant
-	observe    func(*World, int)
-	marks      map[string]uint64
-	behaviours []liar.Behaviour // user-defined behaviours
-	tune       func(*core.Config)
-	newApp     func(replica int) pbft.Application
-	programs   *programs // nil if all replicas run the same release of the application
-	mistaken   bool      // a Mistake has taken effect
-	fixes      []Crash   // restarts that deploy the fix, timed from that moment
-	workload   func(src Source) []byte
-	members    memberLoad
+	trace          func(Event)
+	invariants     []Invariant
+	observe        func(*World, int)
+	marks          map[string]uint64
+	behaviours     []liar.Behaviour // user-defined behaviours
+	tune           func(*core.Config)
+	newApp         func(replica int) pbft.Application // nil for the default application, and with openDir
+	openDir        func(replica int, dir string) pbft.Application
+	ownsOperations bool                    // see WithoutOverwriting
+	offers         uint64                  // how many offers of versions were made
+	opBytes        int                     // see WithOpBytes
+	programs       *programs               // nil if all replicas run the same release of the application
+	mistaken       bool                    // a Mistake has taken effect
+	fixes          []Crash                 // restarts that deploy the fix, timed from that moment
+	workload       func(src Source) []byte // nil for the default one
+	members        memberLoad
 
 	memberRequests []message.Request // requests that members have signed; recorded only if there are floods
 }
@@ -103,10 +108,16 @@ func WithConfig(f func(*core.Config)) Option { return func(w *World) { w.tune = 
 
 // WithApp runs the application that f creates on every replica. The application must not persist any state itself. A
 // restarted replica gets a new instance, which replays the log or restores a snapshot.
-func WithApp(f func(replica int) pbft.Application) Option { return func(w *World) { w.newApp = f } }
+func WithApp(f func(replica int) pbft.Application) Option {
+	return func(w *World) { w.programs, w.newApp, w.openDir = nil, f, nil }
+}
 
-// WithWorkload makes clients draw their operations from f.
+// WithWorkload makes clients draw their operations from f. A Scenario.OpBytes below the default then has no effect,
+// because generated scenarios choose it to fit the default workload.
 func WithWorkload(f func(Source) []byte) Option { return func(w *World) { w.workload = f } }
+
+// WithOpBytes sets the size of the largest operation, in place of Scenario.OpBytes.
+func WithOpBytes(n int) Option { return func(w *World) { w.opBytes = n } }
 
 // Limits that end a run that makes no progress.
 const (
@@ -116,17 +127,17 @@ const (
 
 // Run runs a scenario to its end or to the first violation. src makes the random choices that the scenario leaves open.
 func Run(src Source, sc Scenario, opts ...Option) *Result {
-	w := &World{
-		sc: sc.withDefaults(), now: clock.At(1), hash: 14695981039346656037, marks: map[string]uint64{},
-		newApp: newChainApp, workload: func(src Source) []byte { return nil },
-	}
+	w := &World{sc: sc.withDefaults(), now: clock.At(1), hash: 14695981039346656037, marks: map[string]uint64{}}
 	if sc.swaps() {
 		WithPrograms(chainPrograms...)(w)
 	}
 	for _, o := range opts {
 		o(w)
 	}
-	if err := sc.validate(w.behaviour); err != nil {
+	if w.opBytes != 0 || w.workload != nil && w.sc.OpBytes < new(message.Genesis).Limits().OpBytes {
+		w.sc.OpBytes = w.opBytes
+	}
+	if err := cmp.Or(sc.validate(w.behaviour), w.checkOpBytes()); err != nil {
 		return &Result{Failure: &Failure{Oracle: "scenario", What: err.Error()}, Scenario: sc}
 	}
 	defer w.closeApps() // in case an invariant panics
@@ -156,6 +167,9 @@ func (w *World) loop() {
 		if w.elapsed() > deadline || w.steps > eventsMax || w.eventsNow > instantMax {
 			if h := w.unreplaced(); h != nil && w.finalSeq != 0 {
 				w.fail("C8", fmt.Sprintf("replica %d has not replaced its lost snapshot with a certified one: %s", h.at, w.describeProgress()))
+			}
+			for _, c := range w.clients {
+				c.blameRejections(rejectedSome)
 			}
 			w.fail("I13", "the cluster did not decide all requests within the time limit: "+w.describeProgress())
 			return
@@ -227,7 +241,7 @@ func (w *World) build(src Source) {
 			id = w.sc.Twins[i-w.sc.Replicas]
 		}
 		w.hosts = append(w.hosts, &host{
-			w: w, at: i, id: message.ReplicaID(id), signer: ring.Signer(id), faulty: faulty[id], src: split(src, 1, uint64(i)),
+			w: w, app: new(executor), at: i, id: message.ReplicaID(id), signer: ring.Signer(id), faulty: faulty[id], src: split(src, 1, uint64(i)),
 			filter: newFilter(split(src, 6, uint64(i))), durable: split(src, 7, uint64(i)).Draw("durable", 2) == 1,
 			states: newStates(&w.sc, split(src, 16, uint64(i))), engine: engine{older: slices.Contains(w.sc.Levels.Older, id)},
 		})

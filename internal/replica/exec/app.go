@@ -17,13 +17,15 @@ var (
 
 // App is an application, without the types of package pbft.
 type App struct {
-	// Value is the application itself. It may have the methods of pbft.Durable, Snapshotter, Freezer, Versioned and
+	// Value is the application itself. It may have the methods of pbft.Durable, Snapshotter, Freezer and
 	// ClientAdmitter.
 	Value any
 
 	// Execute executes the operations of a batch, and returns one result for each.
 	Execute func(Batch) [][]byte
 	Digest  func() message.Digest
+	// Versions is nil if the application supports only version 0.
+	Versions func() (oldest, newest uint32)
 	// Query is nil if the application answers no queries. OrderQueries says that it answers ordered ones too.
 	Query        func(client message.PublicKey, query []byte) ([]byte, error)
 	OrderQueries bool

@@ -11,8 +11,10 @@ import (
 // AskVersions asks the application which versions it supports.
 func (x *Executor) AskVersions() error {
 	p := &x.program
-	if err := x.call(func() { *p = session.ProgramOf(x.cfg.App.Value) }); err != nil {
-		return err
+	if ask := x.cfg.App.Versions; ask != nil {
+		if err := x.call(func() { p.Oldest, p.Newest = ask() }); err != nil {
+			return err
+		}
 	}
 	if p.Oldest > p.Newest {
 		return fmt.Errorf("%w: Versions returns %d and %d: the oldest version must come first", ErrApplication, p.Oldest, p.Newest)
