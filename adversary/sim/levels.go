@@ -34,8 +34,8 @@ type engine struct {
 	last  clock.Instant // when it last did
 }
 
-// startEngine chooses the release of a starting process. An older release cannot read a log that raises
-// the level, so the simulated operator upgrades such a replica immediately.
+// startEngine chooses the release of a starting process. An older release cannot read a log that raises the level, so
+// the simulated operator upgrades such a replica immediately.
 func (h *host) startEngine() {
 	e := &h.engine
 	if e.older && (h.app.Table().Level() > 0 || h.epoch() > 0 || slices.ContainsFunc(h.disk.records, func(r core.Record) bool { return r.Block != nil && beginsLevel(&r.Block.Header) })) {

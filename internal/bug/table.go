@@ -40,6 +40,8 @@ const (
 	Client  Layer = "client"  // internal/caller
 	Clock   Layer = "clock"   // the part of clock that the engine's timers use
 
+	Node       Layer = "node"       // internal/replica/node
+	Exec       Layer = "exec"       // internal/replica/exec
 	Transfer   Layer = "transfer"   // pbft/transfer
 	Statements Layer = "statements" // internal/replica/statements
 	Reads      Layer = "reads"      // internal/reads
@@ -362,4 +364,6 @@ var all = []Bug{
 	{ID: "M331", Class: Directed, Layer: Core, Rule: "V8", What: "a replica that is far behind begins its view"},
 	{ID: "M332", Class: Directed, Layer: Core, Rule: "V9", What: "a member that answers pings is taken for silent"},
 	{ID: "M333", Class: Directed, Layer: Core, Rule: "V9", What: "a replica that gets no pongs at all skips primaries"},
+	{ID: "M340", Class: Easy, Layer: Node, Rule: "N5", What: "a replica does not count its own COMMIT"},
+	{ID: "M341", Class: Medium, Layer: Exec, Rule: "X7", What: "a durable application forgets metas that no session table in the log covers"},
 }
