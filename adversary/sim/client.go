@@ -55,6 +55,9 @@ type call struct {
 // retryMax is short so that clients notice quickly when the network has healed.
 const retryMax = 2 * clock.Second
 
+// frameOverhead is more than a frame adds to the operations of one request.
+const frameOverhead = 1 << 10
+
 func newClient(w *World, id int, s crypto.Signer, src, jitter Source) *simClient {
 	return &simClient{w: w, id: id, linkEnd: len(w.hosts) + id, signer: s, key: s.Public(), src: src, jitter: jitter, epochs: w.validator.Epochs()}
 }
@@ -67,8 +70,8 @@ func (c *simClient) start() {
 	c.ackedInSession = 0
 	c.caller = caller.New(caller.Config{
 		Key: c.key, Members: c.epochs.Members(), Unsigned: c.w.sc.Unsigned, Level: c.w.genesis.Level, Bundle: max(c.w.sc.Bundle, 1), OpBytesMax: c.w.validator.Limits().OpBytes, RetryMax: retryMax,
-		Prefer: c.w.sc.Prefer,
-		Nonce:  func() uint64 { return nonce << 32 },
+		Prefer: c.w.sc.Prefer, FrameBytesMax: max(caller.FrameBytesMax, c.w.sc.OpBytes+frameOverhead),
+		Nonce: func() uint64 { return nonce << 32 },
 		Jitter: func(d clock.Duration) clock.Duration {
 			return d + clock.Duration(c.jitter.Draw("jitter", uint64(d/4)+1))
 		},

@@ -22,8 +22,8 @@ const root = "../.."
 var dirs = map[bug.Layer]string{
 	bug.Core: "pbft/core", bug.Message: "pbft/message", bug.Quorum: "pbft/quorum", bug.Session: "pbft/session",
 	bug.Verify: "pbft/verify", bug.Shell: "pbft", bug.Log: "storage/wal", bug.Client: "internal/caller", bug.Clock: "clock",
-	bug.Transfer: "pbft/transfer",
-	bug.Agreed:   "agreed", bug.Wall: "clock", bug.TCP: "transport/tcp", bug.Queue: "transport/internal/links", bug.Fence: "fence",
+	bug.Node: "internal/replica/node", bug.Exec: "internal/replica/exec", bug.Transfer: "pbft/transfer",
+	bug.Agreed: "agreed", bug.Wall: "clock", bug.TCP: "transport/tcp", bug.Queue: "transport/internal/links", bug.Fence: "fence",
 	bug.Solo: "adversary/solo", bug.Admission: "client", bug.Statements: "internal/replica/statements",
 	bug.Reads: "internal/reads", bug.Boot: "pbft/internal/boot",
 }

@@ -11,7 +11,7 @@ import (
 // The rule: the real replica and every simulator drive the core through internal/replica/node, because copies of its
 // turn drift apart (ADR 052). Only the explorer and tests make a core of their own, since they need single steps.
 
-var coreDrivers = []string{"internal/replica/node", "adversary/explore", "adversary/sim"}
+var coreDrivers = []string{"internal/replica/node", "adversary/explore"}
 
 // checkDriver returns the places where f uses core.New without being allowed to.
 func checkDriver(f *file) []finding {

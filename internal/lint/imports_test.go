@@ -160,8 +160,6 @@ var edges = []edge{
 	{"metrics", "github.com/prometheus/client_golang", "collectors and the exposition format"},
 
 	// The public faces.
-	{"adversary", "internal/replica/node", "a simulated replica takes the same turns"},
-	{"adversary", "internal/replica/exec", "and executes blocks in the same way"},
 	{"adversary", "internal/reads", "simulated replicas and clients read in the same way"},
 	{"adversary", "internal/recovery", "a simulated replica follows the same recovery plan"},
 	{"internal/logstore/audit", "internal/recovery", "an audit reports the recovery plan"},
