@@ -233,7 +233,8 @@ func (p *play) reopen([]step) {
 	}
 }
 
-// resume checks the second replica after it was opened again, and leaves both replicas at the block that it has applied.
+// resume checks the second replica after it was opened again, and leaves both replicas at the block that it has
+// applied.
 func (p *play) resume(o occasion) {
 	p.checkApplied(o)
 	p.moveReference(p.two.applied)
@@ -283,8 +284,8 @@ func (p *play) rollBack([]step) {
 	p.follow(afterReplacing)
 }
 
-// replace restores a snapshot into the second replica, which has just been opened. If the application refuses to replace
-// its state, it gets an empty directory, as it would from an operator.
+// replace restores a snapshot into the second replica, which has just been opened. If the application refuses to
+// replace its state, it gets an empty directory, as it would from an operator.
 func (p *play) replace(want image, seq message.Seq) {
 	p.at = p.two
 	applied, had := p.two.askApplied(), p.imageOf(p.two)

@@ -87,8 +87,8 @@ func (x *Tester) newDir() string {
 	return dir
 }
 
-// removeDirs removes the directories of all instances, which must have been closed. Databases preallocate files, so
-// the directories of a whole test could fill the disk.
+// removeDirs removes the directories of all instances, which must have been closed. Databases preallocate files, so the
+// directories of a whole test could fill the disk.
 func (x *Tester) removeDirs() {
 	for _, dir := range x.dirs {
 		_ = os.RemoveAll(dir) // it is temporary
@@ -116,8 +116,8 @@ func (in *instance) close() {
 	}
 }
 
-// probe calls f with a new instance that is not under test, and closes it. It reports whether f has returned. Panics are
-// ignored, because the trials report them.
+// probe calls f with a new instance that is not under test, and closes it. It reports whether f has returned. Panics
+// are ignored, because the trials report them.
 func (x *Tester) probe(f func(*actor)) (returned bool) {
 	var a *actor
 	guard(func() {
