@@ -323,11 +323,13 @@ func (c *simClient) submitMore() {
 
 // submit submits one operation. It may share a request with other waiting operations.
 func (c *simClient) submit(data []byte) {
+	if most := c.w.validator.Limits().OpBytes; len(data) > most {
+		c.w.fail("workload", fmt.Sprintf("the workload has drawn an operation of %d bytes, and the limit is %d; draw shorter ones, or raise the limit with adversary.OpBytes", len(data), most))
+		return
+	}
 	own := &caller.Op{Data: data}
 	if err := c.caller.Submit(own); err != nil {
-		c.w.fail("workload", fmt.Sprintf("the workload has drawn an operation of %d bytes, and the cluster's op_bytes is %d; draw shorter ones, or raise the limit with adversary.OpBytes",
-			len(data), c.w.validator.Limits().OpBytes))
-		return
+		panic(err) // the client is not closed
 	}
 	x := c.callOf(own.Call())
 	if x == nil {

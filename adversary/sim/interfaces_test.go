@@ -100,8 +100,7 @@ type filed struct {
 	Tally tally
 	Metas map[message.Seq][]byte
 
-	path    string
-	forgets message.Seq // blocks that Forget removes beyond those that it may
+	path string
 }
 
 func openFiled(t *testing.T, dir string) *filed {
@@ -127,7 +126,7 @@ func (a *filed) Applied() (message.Seq, error)        { return a.Tally.Seq, nil 
 func (a *filed) Meta(seq message.Seq) ([]byte, error) { return a.Metas[seq], nil }
 
 func (a *filed) Forget(through message.Seq) error {
-	maps.DeleteFunc(a.Metas, func(seq message.Seq, _ []byte) bool { return seq <= through+a.forgets })
+	maps.DeleteFunc(a.Metas, func(seq message.Seq, _ []byte) bool { return seq <= through })
 	return nil
 }
 
@@ -148,7 +147,7 @@ func TestDurableApplicationIsReopened(t *testing.T) {
 	require.Nil(t, sound.Failure)
 	require.Positive(t, sound.Marks["durable application resumed"])
 	require.ErrorContains(t, play(func(a *filed) { a.Tally.Count = 0 }).Failure, "Digest differs")
-	require.ErrorContains(t, play(func(a *filed) { a.forgets = 100 }).Failure, "has no meta")
+	require.ErrorContains(t, play(func(a *filed) { clear(a.Metas) }).Failure, "has no meta")
 	for _, dir := range dirs {
 		require.NoDirExists(t, dir)
 	}
