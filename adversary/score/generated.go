@@ -95,6 +95,13 @@ func reading(src sim.Source, o sim.Options) sim.Scenario {
 	return sim.Generate(src, o)
 }
 
+// features generates scenarios with one of the features that no other strategy turns on.
+func features(src sim.Source, o sim.Options) sim.Scenario {
+	with := [][]string{{"upgrade"}, {"session-flood"}, {"prefer"}, {"members"}, {"members", "keep", "swap"}, {"members", "prefer"}}
+	o.With = with[src.Draw("feature", uint64(len(with)))]
+	return sim.Generate(src, o)
+}
+
 // mutated generates Byzantine replicas that mutate messages without knowing their meaning.
 func mutated(src sim.Source, o sim.Options) sim.Scenario {
 	o.Behaviours = []string{"mutate", "mutate-deep"}

@@ -153,7 +153,7 @@ var (
 const quickSample = 5 // --quick measures every fifth bug that is not easy
 
 // quickStrategies find most bugs in few runs. The quickest come first.
-var quickStrategies = []string{"random", "floods", "medley", "logs", "attacks", "exhaustive"}
+var quickStrategies = []string{"random", "floods", "medley", "logs", "attacks", "twins", "exhaustive"}
 
 // rows returns the jobs to run. If one kill per bug is enough, each bug has one row.
 func (s *scoring) rows() (rows [][]score.Job, err error) {

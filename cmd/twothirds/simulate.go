@@ -28,6 +28,11 @@ func worldFlags(cmd *cobra.Command, o *sim.Options) {
 	list(cmd, &o.Only, "only", nil, "inject only these faults, given by name or group (see 'twothirds list faults')")
 	list(cmd, &o.Without, "without", nil, "never inject these faults")
 	list(cmd, &o.With, "with", nil, "inject these faults in every run, in addition to the random ones")
+	cmd.PreRun = func(*cobra.Command, []string) {
+		if len(o.Only)+len(o.With) == 0 { // otherwise no run would have feature levels, epochs or queries
+			o.Sometimes = []string{"members", "reads"}
+		}
+	}
 }
 
 func replayLine(seed uint64, o sim.Options) string {
