@@ -54,7 +54,7 @@ func (n *Node) Output(now clock.Instant) (out core.Output, more bool, err error)
 		n.own = append(n.own, v)
 	}
 	if out.Fault != nil {
-		return core.Output{Persist: out.Persist, Fault: out.Fault}, false, nil
+		return core.Output{Persist: out.Persist, Fault: out.Fault}, false, nil //nolint:nilerr // the driver logs the fault before it stops
 	}
 	if n.broadcast != nil {
 		out.Early = append(out.Early, core.Outgoing{All: true, Msg: &message.Requests{List: n.broadcast}})
