@@ -1,0 +1,245 @@
+package solo
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// A kill lands between two writes of a block with a probability that is their distance divided by the time of a block,
+// because the child does nothing but execute blocks. That ratio does not depend on the speed of the disk.
+//
+// Kills come in rounds, each with a new directory and new blocks, because many workloads stop changing the state once
+// it is large. The last kill of a round follows a long run, which fills the buffers of a database that does not sync.
+const (
+	killRounds   = 8
+	executeKills = 8 // in each round
+	restoreKills = 5
+	longRun      = 400 // blocks
+	spareBlocks  = 40  // that a child may execute while the kill is on its way
+	killTime     = 30 * time.Second
+)
+
+// KillBlocks is how many blocks a round of [Tester.Kill] needs.
+const KillBlocks = 1000
+
+var (
+	afterKill = occasion{
+		"Execute does not store a block in one atomic write", "", []string{"Execute", "Applied"},
+		"Write the effects of a block, its number and the bytes of Block.Meta in one transaction or batch. After a crash the application must be exactly as it was after the block that Applied returns, because the replica executes the later blocks again.",
+		"after the kill",
+	}
+	afterKilledRestore = occasion{
+		"Restore does not survive a crash", "", []string{"Restore", "Applied"},
+		"After a crash in Restore, the application must open with its earlier state, with the state of the snapshot, or empty, and Applied must say which. Once Restore has returned, the snapshot must be durable. Restore in one synced transaction, or first store a mark that makes the constructor delete everything, and remove the mark last.",
+		"after the kill",
+	}
+	afterChild = occasion{
+		"the application behaves differently in another process", "after a child process has executed blocks and closed the application", []string{"Execute", "Digest"},
+		"No process was killed yet. The application may depend on something that differs between processes, such as a random seed in a package variable. Otherwise the test does: the child runs it again, and must reach the same call of Check with the same application. Use fixed keys, and give each call of Check its own subtest.",
+		"other process",
+	}
+)
+
+// killer is one call of Kill.
+type killer struct {
+	*play
+	run     func(dir string) ([]byte, error)
+	rand    *rand.Rand
+	queries []Op
+	span    time.Duration // about how long Restore takes in a child
+	story   []string      // what has happened since the state was last right
+	last    message.Seq   // the last block that any process has begun to execute
+}
+
+// Kill tests a Durable application in a directory against crashes, and returns the first fault, or nil. Child processes
+// execute blocks and restore snapshots, and are killed meanwhile. After each kill the application is opened again and
+// compared with an instance that has executed the same blocks without interruption.
+//
+// draw returns at least KillBlocks blocks for a round. run starts a process that calls [Tester.Serve] with dir, waits
+// for it, and returns its output. If short is set, there is a quarter of the kills.
+func (x *Tester) Kill(draw func(round uint64) [][]Op, run func(dir string) ([]byte, error), short bool) *Fault {
+	s := x.newSearch(killTime)
+	if !x.InDir || !is[pbft.Durable](s.sample) {
+		return nil
+	}
+	k := &killer{run: run, rand: rand.New(rand.NewPCG(1, 2))}
+	for round := uint64(0); round < killRounds && (round < killRounds/4 || !short && !s.late()); round++ {
+		blocks := draw(round)
+		script := newScript(withEmptyBlocks(withoutQueries(blocks)), 0)
+		k.queries = slices.DeleteFunc(slices.Concat(blocks...), func(op Op) bool { return !op.Query })
+		k.play, k.last = &play{Tester: x, trial: &trial{cause: Killed}, history: split(script)}, 0
+		if k.conduct(func() { k.round(round) }, 0); k.found == nil {
+			continue
+		}
+		// These blocks are new, so they may have revealed a bug that needs no kill.
+		s.until = time.Now().Add(confirming)
+		if d := s.try(&trials[0], script[:len(slices.Concat(k.history[:max(k.last, k.one.reached())]...))], 3); d != nil {
+			return s.report(s.diagnose(d))
+		}
+		k.found.trial, k.found.story = k.trial, k.story
+		return s.report(k.found)
+	}
+	return nil
+}
+
+// reached returns the last block of a replica, which may not exist.
+func (a *actor) reached() message.Seq {
+	if a == nil {
+		return 0
+	}
+	return a.seq
+}
+
+func (k *killer) round(round uint64) {
+	if round == 0 {
+		k.interruptExecute(job{Safe: 8, Spared: true})
+	}
+	for i := range executeKills - 1 {
+		k.interruptExecute(job{Safe: 1 + k.rand.IntN(3), Fraction: k.rand.Float64(), Every: []int{0, 0, 0, 1, 0, 0, 2}[i]})
+	}
+	for i := 0; i < restoreKills && is[pbft.Snapshotter](k.two.app); i++ {
+		k.interruptRestore(i, round)
+	}
+	k.interruptExecute(job{Safe: longRun/2 + k.rand.IntN(longRun/2), Fraction: k.rand.Float64()})
+}
+
+// interruptExecute has a child execute the next blocks until it is killed.
+func (k *killer) interruptExecute(j job) {
+	for _, ops := range k.history[:int(k.two.seq)+j.Safe+spareBlocks] {
+		var sent []sentOp
+		for _, s := range ops {
+			sent = append(sent, sentOp{s.op.Client, s.op.Data, s.op.Member, s.op.empty})
+		}
+		j.Blocks = append(j.Blocks, sent)
+	}
+	got := k.send(j)
+	k.story = []string{fmt.Sprintf("a child process opens the application and executes the blocks up to block %d, which has:", got.Seq)}
+	for _, s := range k.history[got.Seq-1] {
+		k.story = append(k.story, "    "+describeOp(k.one.app, &s.op))
+	}
+	o := afterChild
+	if !j.Spared {
+		at := "between two calls"
+		if got.Doing != "" {
+			at = "in " + got.Doing
+		}
+		o = afterKill
+		o.when = fmt.Sprintf("after a kill %s at block %d", at, got.Seq)
+		k.story = append(k.story, "the process is killed "+at)
+	}
+	k.two.seq, k.last = max(k.two.seq, got.Seq), max(k.last, got.Seq)
+	k.two.storage = storage{max(k.two.applied, got.Applied), max(k.two.forgotten, got.Forgotten)}
+	k.openAgain(k.two.dir)
+	k.check(o)
+	k.follow(o)
+	k.follow(o)
+}
+
+// interruptRestore has a child restore a later snapshot, and then restores it again, as a replica does after a crash.
+// The first child of a round is killed when Restore has returned or by the reader, and the others after a delay.
+func (k *killer) interruptRestore(i int, round uint64) {
+	seq := k.two.seq + 3
+	k.moveReference(seq)
+	want := k.imageOf(k.one)
+	j := job{Snapshot: want.snapshot, Seq: seq, Offset: -1}
+	switch {
+	case i == 0 && (round%2 == 0 || k.span == 0):
+	case i <= 1:
+		j.Offset = len(j.Snapshot) - i*k.rand.IntN(len(j.Snapshot)+1)
+	default:
+		j.Delay = 1 + time.Duration(k.rand.Float64()*float64(k.span))
+	}
+	if k.tally.get(refusals) > 0 || i == int(round) {
+		k.openAgain(k.newDir())
+		k.two.skipTo(nil)
+	}
+	got, at := k.send(j), "in Restore"
+	switch {
+	case got.Took > 0:
+		k.span, at = got.Took, "directly after Restore"
+	case j.Delay > 0:
+		k.span += k.span / 8 // otherwise one fast Restore would keep all later kills near the beginning
+	case j.Offset >= 0 && !got.Refused:
+		at = fmt.Sprintf("in Restore, which had read %d of %d bytes", j.Offset, len(j.Snapshot))
+	}
+	k.story = []string{
+		fmt.Sprintf("a child process opens the application at block %d and restores the snapshot of block %d", k.two.seq, seq),
+		"the process is killed " + at,
+	}
+	o := afterKilledRestore
+	o.when = "after a kill " + at
+	k.openAgain(k.two.dir)
+	switch applied := k.two.askApplied(); {
+	case applied == seq || got.Took > 0:
+		k.two.seq, k.two.storage = seq, storage{seq, seq}
+	case applied == 0:
+		k.two.storage = storage{}
+	}
+	k.check(o)
+	k.story = append(k.story, fmt.Sprintf("it restores the snapshot of block %d", seq))
+	k.replace(want, seq)
+	k.follow(o)
+}
+
+// check compares the application that a child has left with the reference.
+func (k *killer) check(o occasion) {
+	k.story = append(k.story, fmt.Sprintf("the application is opened again, and Applied returns %d", k.two.askApplied()))
+	k.resume(o)
+	for i := 0; i < min(len(k.queries), 8) && !is[pbft.UnorderedQuerier](k.two.app); i++ {
+		query := &k.queries[k.rand.IntN(len(k.queries))]
+		k.at = k.one
+		want := k.one.query(query, false)
+		k.at = k.two
+		if got := k.two.query(query, false); !bytes.Equal(got, want) {
+			sides := [2]string{describeAnswer(want), describeAnswer(got)}
+			o.fail([]value{{"answer", sides}}, "the answer to the query %s is not that of block %d", pbft.DescribeOp(nil, query.Data), k.two.seq)
+		}
+	}
+}
+
+// outputShown is how many lines of a failed child's output a report has.
+const outputShown = 40
+
+// send closes the second replica, has a child do a job in its directory, and returns how far the child got.
+func (k *killer) send(j job) (got progress) {
+	k.at, j.Dir = k.two, k.two.dir
+	k.two.call("Close")
+	k.two.close()
+	dir := k.newDir()
+	b, err := json.Marshal(j)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, jobFile), b, 0o600)
+	}
+	if err == nil {
+		b, err = k.run(dir)
+	}
+	if err != nil {
+		panic(misuse{what: "start a child process: " + err.Error(), rule: "Check kills copies of the test binary, so it must be able to start them.", methods: []string{}})
+	}
+	if state, err := os.ReadFile(filepath.Join(dir, progressFile)); err == nil && json.Unmarshal(state, &got) == nil && got.Doomed {
+		if !j.Spared {
+			k.tally.add(killsIn + got.Doing)
+		}
+		return got
+	}
+	lines := strings.Split(strings.TrimSpace(string(b)), "\n")
+	k.story, k.last = append([]string{"a child process wrote:"}, lines[:min(len(lines), outputShown)]...), max(k.last, got.Seq)
+	if got == (progress{}) {
+		panic(misuse{
+			what: "a child process did not reach this call of Check", methods: []string{},
+			rule: "Check starts the test binary again to kill it. There, TestMain and the test run up to this call, and earlier calls of Check return at once. They must not need anything that only one process can have, such as a fixed port. Give each call of Check its own subtest.",
+		})
+	}
+	panic(misuse{what: cmp.Or(got.Doing, "the application") + " fails or does not return in a child process", rule: afterChild.rule, methods: []string{}})
+}
