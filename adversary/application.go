@@ -4,11 +4,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/adversary/internal/child"
 	"github.com/twothirds-bft/twothirds/adversary/shrink"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/solo"
@@ -31,22 +33,34 @@ func closeApp(app pbft.Application) {
 	}
 }
 
-// discard closes an instance that is not under test, and ignores a Close that does not return. The test without a
-// cluster and the simulator report that.
-func discard(app pbft.Application) {
-	var done sync.WaitGroup
-	done.Go(func() { catch(func() { closeApp(app) }) })
-	done.Wait()
-}
-
-// constructor returns a function that creates the application for the cluster of a scenario.
-func (c *config) constructor(sc Scenario) func() pbft.Application {
-	return func() pbft.Application { return c.app(sc.Genesis()) }
+// sample returns an instance for the cluster of a scenario that is not under test. discard closes it, and ignores a
+// Close that panics. The test without a cluster and the simulator report that.
+func (c *config) sample(sc Scenario) (app pbft.Application, discard func()) {
+	var dir string
+	if c.inDir {
+		var err error
+		if dir, err = os.MkdirTemp("", "twothirds-sample-"); err != nil {
+			panic(err)
+		}
+	}
+	discard = func() {
+		var done sync.WaitGroup
+		done.Go(func() { catch(func() { closeApp(app) }) })
+		done.Wait()
+		_ = os.RemoveAll(dir) // it is temporary, and "" is ignored
+	}
+	defer func() {
+		if app == nil { // the constructor has failed
+			discard()
+		}
+	}()
+	return c.app(sc.Genesis(), dir), discard
 }
 
 // tester returns a tester for the application of a scenario's cluster.
 func (c *config) tester(t testing.TB, sc Scenario) *solo.Tester {
-	return &solo.Tester{Test: t, Open: func(string) pbft.Application { return c.app(sc.Genesis()) }, ShrinkFor: c.shrink}
+	open := func(dir string) pbft.Application { return c.app(sc.Genesis(), dir) }
+	return &solo.Tester{Test: t, Open: open, InDir: c.inDir, ShrinkFor: c.shrink}
 }
 
 // soloCluster describes the cluster whose genesis and members the test without a cluster uses.
@@ -57,7 +71,7 @@ func (c *config) soloCluster() Scenario { return Scenario{Replicas: c.sizes[0]} 
 func (c *config) tryConstructor(t *testing.T) {
 	t.Helper()
 	for i := 0; c.app != nil && i < len(c.sizes); i++ {
-		if p := catch(func() { discard(c.constructor(Scenario{Replicas: c.sizes[i]})()) }); p != nil {
+		if p := catch(func() { _, discard := c.sample(Scenario{Replicas: c.sizes[i]}); discard() }); p != nil {
 			t.Fatalf("the application's constructor fails: %v", p)
 		}
 	}
@@ -71,36 +85,67 @@ func catch(f func()) (panicked any) {
 }
 
 // tryApplication tests the application without a cluster: first with the workload, then with arbitrary bytes in its
-// operations and queries. Every call uses the same operations.
-func (c *config) tryApplication(t *testing.T) *solo.Fault {
-	t.Helper()
-	if c.app == nil {
-		return nil
+// operations and queries, and then in child processes that are killed. Every call uses the same operations.
+func (c *config) tryApplication(x *solo.Tester, queries bool, site child.Site) *solo.Fault {
+	draw := func(src Source, n uint64) [][]solo.Op {
+		if queries {
+			return c.withQueries(c.draw(src, n), src)
+		}
+		return c.draw(src, n)
 	}
-	x, draw := c.tester(t, c.soloCluster()), c.draw
-	if c.answersQueries(t) {
-		draw = func(src Source) [][]solo.Op { return c.withQueries(c.draw(src), src) }
+	rounds := uint64(soloRounds)
+	if c.inDir { // a round opens a database hundreds of times
+		rounds = 1
 	}
-	for seed := range uint64(soloRounds) {
-		if f := x.Find(draw(sim.Seed(seed+1)), soloTime/soloRounds); f != nil {
+	for seed := range rounds {
+		if f := x.Find(draw(sim.Seed(seed+1), soloBlocks), soloTime/soloRounds); f != nil {
 			return f
 		}
 	}
-	for seed := range uint64(soloRounds) {
+	for seed := range rounds {
 		src := sim.Seed(seed + 1)
-		if f := x.Find(withArbitraryBytes(draw(src), src), soloTime/soloRounds); f != nil {
+		if f := x.Find(withArbitraryBytes(draw(src, soloBlocks), src), soloTime/soloRounds); f != nil {
 			f.Text += arbitraryBytesNote
 			return f
 		}
 	}
-	return nil
+	return x.Kill(func(round uint64) [][]solo.Op { return draw(sim.Seed(round+2), solo.KillBlocks) }, site.Run, testing.Short())
 }
 
-// draw draws blocks of operations from the workloads of clients and members.
-func (c *config) draw(src Source) (blocks [][]solo.Op) {
-	members := c.soloCluster().Genesis().Members
-	founders, _ := message.NewMembers(0, members) // the simulator's members are valid
-	for i := range uint64(soloBlocks) {
+// checkApplication fails the test if the application has a bug that shows without a cluster. Otherwise it logs what was
+// tested and what was not.
+func (c *config) checkApplication(t *testing.T, site child.Site) {
+	t.Helper()
+	if c.app == nil {
+		return
+	}
+	x := c.tester(t, c.soloCluster())
+	if f := c.tryApplication(x, c.answersQueries(t), site); f != nil {
+		again := "the operations are the same every time"
+		if f.Cause == solo.Killed {
+			again += ", but the moments of the kills are not"
+		}
+		t.Fatalf("%s\n\n%s\nto run it again\n     go test -run '%s'   (%s)", f.What, f.Text, child.Pattern(t), again)
+	}
+	tested, untested := x.Summary()
+	for _, line := range tested {
+		t.Log(line)
+	}
+	for _, line := range untested {
+		t.Log("not tested: " + line)
+	}
+}
+
+// founders returns the members of the test without a cluster.
+func (c *config) founders() *message.Members {
+	founders, _ := message.NewMembers(0, c.soloCluster().Genesis().Members) // the simulator's members are valid
+	return founders
+}
+
+// draw draws n blocks of operations from the workloads of clients and members.
+func (c *config) draw(src Source, n uint64) (blocks [][]solo.Op) {
+	members, founders := c.soloCluster().Genesis().Members, c.founders()
+	for i := range n {
 		var b []solo.Op
 		for k := range 1 + src.Draw("operations", 3) {
 			op := solo.Op{Client: int(src.Draw("client", 2)), Members: founders}
@@ -204,7 +249,7 @@ func (c *config) playOne(ops [][]byte, interval int) (*chronicle, *Failure) {
 
 // describe lists the last entries of a chronicle, with the application's descriptions of operations and results.
 func (c *config) describe(log *chronicle, last int) string {
-	app := c.app(log.world.Scenario().Genesis())
-	defer discard(app)
+	app, discard := c.sample(log.world.Scenario())
+	defer discard()
 	return log.text(app, last)
 }

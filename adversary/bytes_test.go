@@ -11,7 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/adversary/internal/child"
 	"github.com/twothirds-bft/twothirds/adversary/misuse"
+	"github.com/twothirds-bft/twothirds/adversary/solo"
 	"github.com/twothirds-bft/twothirds/internal/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
@@ -80,7 +82,7 @@ func TestArbitraryBytes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			begin := func() *jsonStore { return &jsonStore{Cells: map[string]string{}, parse: x.parse} }
-			f := newConfig([]Option{ForApp(begin), Workload(x.work)}).tryApplication(t)
+			f := tryAlone(t, ForApp(begin), Workload(x.work))
 			require.Equal(t, x.faulty, f != nil, "found: %v", f)
 			if f != nil {
 				require.Contains(t, f.What, "Restore does not reproduce the state")
@@ -89,5 +91,12 @@ func TestArbitraryBytes(t *testing.T) {
 		})
 	}
 	work := func(src Source) []byte { return misuse.Operation(src.Draw) }
-	require.Nil(t, newConfig([]Option{ForApp(misuse.Correct), Workload(work)}).tryApplication(t))
+	require.Nil(t, tryAlone(t, ForApp(misuse.Correct), Workload(work)))
+}
+
+// tryAlone runs only the test without a cluster.
+func tryAlone(t *testing.T, opts ...Option) *solo.Fault {
+	t.Helper()
+	c := newConfig(opts)
+	return c.tryApplication(c.tester(t, c.soloCluster()), false, child.Here(t))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/adversary/explore"
+	"github.com/twothirds-bft/twothirds/adversary/internal/child"
 	"github.com/twothirds-bft/twothirds/adversary/shrink"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 )
@@ -78,7 +79,8 @@ func (f *Finding) Shrink() *Finding {
 //
 //  1. It compares two instances of the application without a cluster, under conditions that differ in one respect, such
 //     as the time or a restart. It repeats this with arbitrary bytes, such as invalid UTF-8, in the operations. This
-//     step also tests Query; see [QueryWorkload].
+//     step also calls the methods of the optional interfaces; see [QueryWorkload] and [ForDir]. It logs which of them
+//     it has exercised, and what it could not test.
 //  2. It replays the failures that earlier runs of the test have saved under testdata/adversary.
 //  3. It runs one simulation per seed, until an invariant is violated or all seeds have passed. In one run of eight
 //     the members change. It saves the scenario of a failure.
@@ -95,11 +97,16 @@ func Check(t *testing.T, opts ...Option) {
 
 func (c *config) check(t *testing.T) {
 	t.Helper()
+	site := child.Here(t)
+	if child.Running() {
+		if dir, ok := site.Job(); ok {
+			c.tester(t, c.soloCluster()).Serve(dir, c.founders())
+		}
+		return
+	}
 	c.tryConstructor(t)
 	if os.Getenv(seedVariable) == "" {
-		if f := c.tryApplication(t); f != nil {
-			t.Fatalf("%s\n\n%s\nto run it again\n     go test -run '%s'   (the operations are the same every time)", f.What, f.Text, pattern(t))
-		}
+		c.checkApplication(t, site)
 		c.replayKept(t)
 	}
 	if testing.Short() && c.limit == 0 {
@@ -120,7 +127,7 @@ func (c *config) check(t *testing.T) {
 		if c.own {
 			found.Scenario.Test = command(t)
 		}
-		again := fmt.Sprintf("%s=%d go test -run '%s'", seedVariable, found.Seed, pattern(t))
+		again := fmt.Sprintf("%s=%d go test -run '%s'", seedVariable, found.Seed, child.Pattern(t))
 		fault := c.faultIn(t, found.Scenario, found.Failure)
 		if fault == nil && !t.Failed() { // an application that makes assertions would log them on each attempt to shrink
 			found = found.Shrink()

@@ -21,17 +21,26 @@ type config struct {
 	shrink time.Duration
 	sizes  []int
 
-	app        func(message.Genesis) pbft.Application // nil: the simulator's default application
-	work       func(Source) []byte                    // nil: the simulator's default workload
-	memberWork func(Source, int) []byte               // nil: members submit no operations
-	queryWork  func(Source) []byte                    // nil: operations serve as queries
-	own        bool                                   // a scenario can only be replayed with the test's code
+	app        opener                   // nil: the simulator's default application
+	inDir      bool                     // app keeps its state in the directory
+	work       func(Source) []byte      // nil: the simulator's default workload
+	memberWork func(Source, int) []byte // nil: members submit no operations
+	queryWork  func(Source) []byte      // nil: operations serve as queries
+	own        bool                     // a scenario can only be replayed with the test's code
 }
 
+// opener returns an instance of the application under test, and panics if it cannot.
+type opener func(g message.Genesis, dir string) pbft.Application
+
 func newConfig(opts []Option) *config {
-	c := &config{worlds: 200, shrink: 30 * time.Second}
+	c := &config{shrink: 30 * time.Second}
 	for _, o := range opts {
 		o(c)
+	}
+	if c.worlds == 0 {
+		if c.worlds = 200; c.inDir {
+			c.worlds = 20
+		}
 	}
 	if len(c.sizes) == 0 {
 		c.sizes = []int{4}
@@ -41,7 +50,8 @@ func newConfig(opts []Option) *config {
 
 // ForApp sets the application under test. begin returns a new instance in its initial state. It is called concurrently,
 // for each replica and again for each restart. Instances must not share state, and each must start empty, even if it
-// uses files. An application that implements [pbft.Snapshotter] is also restarted from its snapshots.
+// uses files; see [ForDir] for those. An application that implements [pbft.Snapshotter] is also restarted from its
+// snapshots.
 //
 // If the application implements [io.Closer], every instance is closed exactly once, also after a panic or a failure.
 // The error of Close is ignored.
@@ -52,7 +62,7 @@ func ForApp[A pbft.Application](begin func() A) Option {
 // ForGenesis is like [ForApp] for an application that needs the cluster's genesis, such as one that uses agreed.Time.
 // begin may keep the genesis. An error from begin is treated as a panic, which [Check] reports as a test failure.
 func ForGenesis[A pbft.Application](begin func(message.Genesis) (A, error)) Option {
-	create := func(g message.Genesis) pbft.Application {
+	create := func(g message.Genesis, _ string) pbft.Application {
 		app, err := begin(g)
 		if err != nil {
 			panic(fmt.Errorf("create the application for %d members: %w", len(g.Members), err))
@@ -60,10 +70,34 @@ func ForGenesis[A pbft.Application](begin func(message.Genesis) (A, error)) Opti
 		return app
 	}
 	return func(c *config) {
-		c.app, c.own = create, true
+		c.app, c.inDir, c.own = create, false, true
 		c.with = append(c.with, func(w *sim.World) {
-			sim.WithApp(func(int) pbft.Application { return create(w.Scenario().Genesis()) })(w)
+			sim.WithApp(func(int) pbft.Application { return create(w.Scenario().Genesis(), "") })(w)
 		})
+	}
+}
+
+// ForDir is like [ForApp] for an application that keeps its state in a directory, such as a [pbft.Durable] on an
+// embedded database. open returns the application with the state that dir has, or in its initial state if dir is empty.
+// The directories are temporary. Implement [io.Closer] if the database must be closed before it is opened again.
+//
+// [Check] closes and reopens the application, restores snapshots over its state, and kills child processes during
+// Execute and Restore. After each reopening, the state, Applied and Meta must equal those of an instance that has
+// executed the same blocks without interruption.
+//
+// A child process is the test binary, which runs TestMain and the same test again up to the call of Check. That code
+// must therefore set up the same application each time, and must not need a resource that only one process can have.
+func ForDir[A pbft.Application](open func(dir string) (A, error)) Option {
+	create := func(_ message.Genesis, dir string) pbft.Application {
+		app, err := open(dir)
+		if err != nil {
+			panic(fmt.Errorf("open the application: %w", err))
+		}
+		return app
+	}
+	return func(c *config) {
+		c.app, c.inDir, c.own = create, true, true
+		c.with = append(c.with, sim.WithDir(func(_ int, dir string) pbft.Application { return create(message.Genesis{}, dir) }))
 	}
 }
 
@@ -120,7 +154,8 @@ func Replicas(n ...int) Option { return func(c *config) { c.sizes = n } }
 // Decisions sets the minimum number of blocks that a simulation run decides. The default is 20.
 func Decisions(n int) Option { return func(c *config) { c.world.Decisions = n } }
 
-// Worlds sets the number of simulation runs of [Check]. The default is 200. With -short, Check runs a tenth of them.
+// Worlds sets the number of simulation runs of [Check]. The default is 200, or 20 with [ForDir]. With -short, Check
+// runs a tenth of them.
 func Worlds(n int) Option { return func(c *config) { c.worlds = uint64(max(n, 1)) } }
 
 // For makes [Check] run simulations for d for each cluster size, instead of a fixed number of them.

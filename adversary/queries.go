@@ -17,8 +17,8 @@ func QueryWorkload(f func(src Source) []byte) Option { return func(c *config) { 
 // answersQueries reports whether the application is a pbft.Querier, and tells the user if the options do not fit that.
 func (c *config) answersQueries(t *testing.T) bool {
 	t.Helper()
-	app := c.constructor(c.soloCluster())()
-	defer discard(app)
+	app, discard := c.sample(c.soloCluster())
+	defer discard()
 	_, ok := app.(pbft.Querier)
 	switch {
 	case !ok && c.queryWork != nil:

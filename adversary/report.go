@@ -7,11 +7,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/twothirds-bft/twothirds/adversary/internal/child"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/solo"
 	"github.com/twothirds-bft/twothirds/adversary/story"
@@ -33,7 +33,7 @@ func (c *config) replayKept(t *testing.T) {
 		sc := c.load(t, file)
 		r := c.play(sc)
 		if f := c.faultIn(t, sc, r.Failure); f != nil {
-			t.Fatalf("%s\n\n%s\nto run it again\n     go test -run '%s'   (replays %s)", f.What, f.Text, pattern(t), file)
+			t.Fatalf("%s\n\n%s\nto run it again\n     go test -run '%s'   (replays %s)", f.What, f.Text, child.Pattern(t), file)
 		}
 		if r.Failure != nil {
 			t.Fatalf("%s fails again: %v\n\n%s", file, r.Failure, c.explain(sc, r.Failure))
@@ -170,16 +170,7 @@ func command(t *testing.T) string {
 	}
 	dir, file := path.Split(name)
 	file, _, _ = strings.Cut(file, ".")
-	return fmt.Sprintf("go test -run '%s' %s%s", pattern(t), dir, strings.TrimSuffix(file, "_test"))
-}
-
-// pattern returns the argument of go test -run that selects a test.
-func pattern(t *testing.T) string {
-	parts := strings.Split(t.Name(), "/")
-	for i := range parts {
-		parts[i] = "^" + regexp.QuoteMeta(parts[i]) + "$"
-	}
-	return strings.Join(parts, "/")
+	return fmt.Sprintf("go test -run '%s' %s%s", child.Pattern(t), dir, strings.TrimSuffix(file, "_test"))
 }
 
 // save writes a finding to a file named after a hash of its scenario.

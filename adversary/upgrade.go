@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twothirds-bft/twothirds/adversary/internal/child"
 	"github.com/twothirds-bft/twothirds/adversary/shrink"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/solo"
@@ -27,7 +28,7 @@ func Upgrade(t *testing.T, begin, next func() pbft.Application, opts ...Option) 
 	t.Helper()
 	r := releases{begin, next}
 	c := newConfig(append(opts[:len(opts):len(opts)], r.option()))
-	if os.Getenv(seedVariable) == "" {
+	if os.Getenv(seedVariable) == "" && !child.Running() {
 		if err := r.compare(c); err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +45,7 @@ func (r releases) option() Option {
 		return func(int) pbft.Application { return begin() }
 	}
 	return func(c *config) {
-		c.app, c.own = func(message.Genesis) pbft.Application { return r.next() }, true
+		c.app, c.inDir, c.own = func(message.Genesis, string) pbft.Application { return r.next() }, false, true
 		c.with = append(c.with, sim.WithPrograms(each(r.old), each(r.next)))
 		c.world.With = append(c.world.With, "swap")
 	}
@@ -71,7 +72,7 @@ func (r releases) compare(c *config) error {
 	_, snapshots := next.(pbft.Snapshotter)
 	for seed := range uint64(soloRounds) {
 		var steps []step
-		blocks := c.draw(sim.Seed(seed + 1))
+		blocks := c.draw(sim.Seed(seed+1), soloBlocks)
 		for i, ops := range blocks {
 			version := uint32(uint64(i) * (uint64(was.Newest) + 1) / uint64(len(blocks)))
 			for k, op := range ops {

@@ -83,7 +83,7 @@ type Snapshotter interface {
 	Snapshot(w io.Writer) error
 	// Restore replaces the state by one that Snapshot wrote. This instance has not executed anything then, but a
 	// Durable application may have a state from an earlier process. If it cannot replace that state, it leaves it
-	// unchanged and returns an error that matches ErrDiscardState.
+	// unchanged and returns an error that matches ErrDiscardState. Durable has further rules.
 	Restore(r io.Reader) error
 }
 
@@ -105,6 +105,13 @@ type Freezer interface {
 // Execute must store the effects of a block and the bytes of Block.Meta in one atomic write. The application decides
 // when that write becomes durable, as long as blocks become durable in order. Blocks that are lost in a crash are
 // executed again.
+//
+// If the application is a Snapshotter too, Restore replaces its whole state, even by a snapshot that is older than that
+// state. Once Restore has returned, the snapshot is durable and Applied returns its block. After a crash during Restore,
+// the application must open with its earlier state, with the state of the snapshot, or empty, and Applied must say
+// which.
+//
+// Test these rules on the application's database with adversary.ForDir.
 type Durable interface {
 	Application
 

@@ -2,13 +2,16 @@ package solo
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"slices"
 	"unsafe"
 
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // actor is a replica that consists only of the application.
@@ -55,8 +58,8 @@ func (a *actor) skipTo(blocks [][]step) {
 	clear(a.numbers)
 	a.seq = message.Seq(len(blocks))
 	for _, s := range slices.Concat(blocks...) {
-		if _, session := s.op.sender(); !s.op.empty {
-			a.numbers[session]++
+		if _, id := s.op.sender(); !s.op.empty {
+			a.numbers[id]++
 		}
 	}
 }
@@ -94,25 +97,16 @@ func (a *actor) execute(seq message.Seq, ops []step, lends bool) [][]byte {
 	if len(ops) == 1 && ops[0].op.empty {
 		ops = nil
 	}
-	b, data := pbft.Block{Seq: seq}, make([][]byte, len(ops))
-	for i := range ops {
-		op := &ops[i].op
-		key, session := op.sender()
-		a.numbers[session]++
-		data[i] = bytes.Clone(op.Data)
-		b.Ops = append(b.Ops, pbft.Op{Client: key, Session: session, Number: a.numbers[session], Data: data[i], Members: op.Members})
-	}
 	a.call("Execute")
-	a.seq, a.lent = seq, append(a.lent, data...)
-	out := a.app.Execute(&b)
+	a.seq = seq
+	before := len(a.lent)
+	out := exec.Bind(lender{a.app, a}).Execute(a.batch(ops))
+	data := a.lent[before:]
 	if len(out) != len(ops) {
 		panic(misuse{what: fmt.Sprintf("Execute returns %s for %s", count(len(out), "result"), count(len(ops), "operation")), rule: resultForEach})
 	}
 	if !lends { // otherwise a result may be part of an operation that the test has overwritten
 		a.checkGiven()
-	}
-	if is[pbft.Durable](a.app) {
-		a.metas[seq] = b.Meta(out)
 	}
 	for i := range out {
 		results[i] = bytes.Clone(out[i])
@@ -122,6 +116,39 @@ func (a *actor) execute(seq message.Seq, ops []step, lends bool) [][]byte {
 		if lends && ops[i].treated {
 			overwrite(data[i])
 		}
+	}
+	return results
+}
+
+// batch returns the current block as a replica's session table passes it on. The chain digest is made up. It depends
+// only on the number of the block, so that an instance which has restored a snapshot stores the same Block.Meta.
+func (a *actor) batch(ops []step) exec.Batch {
+	b := exec.Batch{Point: message.Point{Seq: a.seq, Chain: sha256.Sum256(fmt.Append(nil, a.seq))}}
+	for i := range ops {
+		op := &ops[i].op
+		key, id := op.sender()
+		a.numbers[id]++
+		b.Members = op.Members
+		b.Requests = append(b.Requests, message.Request{Type: message.RequestOperation, Client: key, Session: id, Number: a.numbers[id], Op: op.Data})
+		b.Outcomes = append(b.Outcomes, session.Outcome{Verdict: session.Execute})
+	}
+	return b
+}
+
+// lender records the bytes that an application is lent, and those that a Durable one must store.
+type lender struct {
+	pbft.Application
+	actor *actor
+}
+
+// Execute implements pbft.Application.
+func (l lender) Execute(b *pbft.Block) [][]byte {
+	for i := range b.Ops {
+		l.actor.lent = append(l.actor.lent, b.Ops[i].Data)
+	}
+	results := l.Application.Execute(b)
+	if is[pbft.Durable](l.Application) {
+		l.actor.metas[b.Seq] = b.Meta(results)
 	}
 	return results
 }

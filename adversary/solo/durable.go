@@ -271,7 +271,8 @@ func (p *play) follow(o occasion) {
 	p.checkState(o, p.imageOf(p.one), p.two.seq)
 }
 
-func (p *play) saveImage([]step) { p.older = p.imageOf(p.one) }
+// saveImage takes the image from the second replica, because the first has executed the block already.
+func (p *play) saveImage([]step) { p.older = p.imageOf(p.two) }
 
 // rollBack reopens the second replica, restores the snapshot from before the last block, and executes that block again.
 // An older snapshot shows a Restore that merges even if the workload never deletes anything.

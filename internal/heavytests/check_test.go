@@ -1,0 +1,72 @@
+package heavytests
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/adversary"
+)
+
+// checkRegistry runs Check with its default settings.
+func checkRegistry(t *testing.T, open func(dir string) (database, error), b bug) {
+	t.Helper()
+	name := func(src adversary.Source) []byte { return fmt.Append(nil, "name", src.Draw("name", 16)) }
+	adversary.Check(t,
+		adversary.ForDir(func(dir string) (*registry, error) {
+			db, err := open(dir)
+			if err != nil {
+				return nil, err
+			}
+			return openRegistry(db, b)
+		}),
+		adversary.QueryWorkload(name),
+		adversary.Workload(func(src adversary.Source) []byte {
+			if src.Draw("delete", 4) == 0 {
+				return name(src)
+			}
+			return fmt.Append(append(name(src), '='), src.Draw("value", 100))
+		}))
+}
+
+func TestCorrectApplicationPasses(t *testing.T) {
+	for name, open := range databases {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			checkRegistry(t, open, "")
+		})
+	}
+}
+
+// bugVariable makes a subtest of TestBugsAreNamed call Check, and so fail.
+const bugVariable = "HEAVYTESTS_BUG"
+
+func TestBugsAreNamed(t *testing.T) {
+	for b, rule := range map[bug]string{
+		separateWrites: "Execute does not store a block in one atomic write",
+		skipsEmpty:     "Execute does not store a block without operations",
+		losesDigest:    "the state does not survive reopening",
+		merges:         "Restore does not replace an existing state",
+		restoreInSteps: "Restore does not survive a crash",
+		freezesLate:    "Freeze does not capture the state at the time of the call",
+		forgetsTooMuch: "Forget deletes too much",
+	} {
+		t.Run(string(b), func(t *testing.T) {
+			if os.Getenv(bugVariable) != "" {
+				t.Chdir(t.TempDir()) // Check may save a scenario
+				checkRegistry(t, openPebble, b)
+				return
+			}
+			t.Parallel()
+			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestBugsAreNamed$/^"+string(b)+"$", "-test.timeout=5m")
+			cmd.Env = append(os.Environ(), bugVariable+"=1")
+			out, err := cmd.CombinedOutput()
+			t.Logf("%s", out)
+			require.Error(t, err)
+			require.Contains(t, string(out), rule)
+		})
+	}
+}
