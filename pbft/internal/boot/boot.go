@@ -45,7 +45,7 @@ func Run(x *apply.Executor, opts Options) (*Result, error) {
 	if err := x.Interrupted(); err != nil {
 		return nil, err
 	}
-	s, end := &startup{Executor: x, opts: opts, origin: &Origin{log: x.Log, again: x.Again}}, make(chan error, 1)
+	s, end := &startup{Executor: x, opts: opts, origin: &Origin{log: x.Log, again: x.Again, durable: x.App.IsDurable()}}, make(chan error, 1)
 	go life.Guard("start", s.run, func(err error) {
 		if !errors.Is(err, x.Err()) { // otherwise err says more
 			err = cmp.Or(x.Err(), err)
@@ -153,10 +153,12 @@ func (s *startup) load() (err error) {
 	if s.at = (message.Point{Seq: s.plan.Table, Chain: at.Chain}); s.plan.Low > s.disk.Stable {
 		s.res.StartAt(at, nil)
 	}
+	s.origin.resumed = 0
 	switch s.plan.Source {
 	case recovery.Restore:
 		return s.restoreSnapshot()
 	case recovery.Resume:
+		s.origin.resumed = s.plan.Base
 		return s.resume()
 	case recovery.Inherit:
 		return s.inherit()

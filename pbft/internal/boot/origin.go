@@ -15,7 +15,9 @@ type Origin struct {
 	log       *slog.Logger
 	again     uint64        // the recovery generation
 	snapshot  message.Seq   // the block of the start if no quorum had confirmed its state, else 0
+	durable   bool          // the application keeps its state across restarts
 	outdated  bool          // that snapshot is of an earlier recovery generation
+	resumed   message.Seq   // the block after which a durable application resumed from its own storage, else 0
 	compared  message.Seq   // the replica has no state to compare with a checkpoint below this block
 	confirmed atomic.Uint64 // the first checkpoint of the current generation that has become stable from there on, or 0
 	warned    uint64        // the highest generation of other members that was logged
@@ -38,12 +40,26 @@ func (o *Origin) warnOfAgain(stable *message.CheckpointCert) {
 	}
 }
 
-// Explain adds advice to an error about differing states if the snapshot of the start may be the cause.
+// discardDurable is the cure for a durable application that has diverged. The replica's own snapshots may have the
+// wrong state too.
+const discardDurable = "A durable application keeps its wrong state across a restart. After fixing the cause, delete the application's storage, " +
+	"move this replica's snapshot files away, keep its log, and start it while the other replicas are running"
+
+// Explain adds advice to an error about differing states if the state of the start may be the cause.
 func (o *Origin) Explain(err error) error {
 	// A checkpoint can become stable before this replica has compared its state, so only an earlier one confirms it.
 	first := message.Seq(o.confirmed.Load())
-	if d, ok := errors.AsType[*core.DivergedError](err); ok && o.snapshot > 0 && (first == 0 || first >= d.Seq) {
-		return fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot)
+	if d, ok := errors.AsType[*core.DivergedError](err); ok {
+		switch unconfirmed := first == 0 || first >= d.Seq; {
+		case o.snapshot > 0 && unconfirmed:
+			return fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot)
+		case o.resumed > 0 && unconfirmed && d.Stable.Again() <= d.Own.Again():
+			return fmt.Errorf("%w. The application resumed from its own storage after block %d, and no later checkpoint has confirmed that state. "+
+				"It has probably not stored a block's effects and Block.Meta in one atomic write, or has lost a part of its state on reopening; "+
+				"adversary.ForDir tests both. %s", err, o.resumed, discardDurable)
+		case o.durable:
+			return fmt.Errorf("%w. %s", err, discardDurable)
+		}
 	}
 	if _, ok := errors.AsType[*core.NondeterministicError](err); ok && o.outdated {
 		return fmt.Errorf("%w. In addition, %s", err, o.Advice())
