@@ -1,6 +1,7 @@
 package adversary
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/adversary/internal/child"
+	"github.com/twothirds-bft/twothirds/adversary/internal/watchdog"
 	"github.com/twothirds-bft/twothirds/adversary/shrink"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/solo"
@@ -71,7 +73,11 @@ func (c *config) soloCluster() Scenario { return Scenario{Replicas: c.sizes[0]} 
 func (c *config) tryConstructor(t *testing.T) {
 	t.Helper()
 	for i := 0; c.app != nil && i < len(c.sizes); i++ {
-		if p := catch(func() { _, discard := c.sample(Scenario{Replicas: c.sizes[i]}); discard() }); p != nil {
+		var p any
+		watch(t, func(context.Context, *watchdog.Watchdog) {
+			p = catch(func() { _, discard := c.sample(Scenario{Replicas: c.sizes[i]}); discard() })
+		})
+		if p != nil {
 			t.Fatalf("the application's constructor fails: %v", p)
 		}
 	}
@@ -119,8 +125,13 @@ func (c *config) checkApplication(t *testing.T, site child.Site) {
 	if c.app == nil {
 		return
 	}
-	x := c.tester(t, c.soloCluster())
-	if f := c.tryApplication(x, c.answersQueries(t), site); f != nil {
+	x, queries := c.tester(t, c.soloCluster()), c.answersQueries(t)
+	var f *solo.Fault
+	watch(t, func(ctx context.Context, w *watchdog.Watchdog) {
+		x.Context, x.OnCall = ctx, w.Progress
+		f = c.tryApplication(x, queries, site)
+	})
+	if f != nil {
 		again := "the operations are the same every time"
 		if f.Cause == solo.Killed {
 			again += ", but the moments of the kills are not"

@@ -1,6 +1,7 @@
 package adversary
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"runtime"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/explore"
 	"github.com/twothirds-bft/twothirds/adversary/internal/child"
+	"github.com/twothirds-bft/twothirds/adversary/internal/watchdog"
 	"github.com/twothirds-bft/twothirds/adversary/shrink"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 )
@@ -88,6 +90,8 @@ func (f *Finding) Shrink() *Finding {
 // For a bug in the application, the report lists the steps that reproduce it. For a bug in the protocol, it shows the
 // timeline of the smallest failing scenario found.
 //
+// If a call of the application or the workload does not return for 90 seconds, Check fails and shows its stack.
+//
 // With TWOTHIRDS_SEED=n in the environment, Check runs only the simulation of seed n. With TWOTHIRDS_STORY=1, the
 // report of an application's failure that needs a cluster also has the timeline.
 func Check(t *testing.T, opts ...Option) {
@@ -113,9 +117,14 @@ func (c *config) check(t *testing.T) {
 		c.worlds = max(c.worlds/10, 1)
 	}
 	var clean []string
-	found, err := c.search(func(tally sim.Tally, n int) {
-		clean = append(clean, fmt.Sprintf("%d runs of %d replicas (%d with a Byzantine replica): %d blocks decided, %d views, %d crashes, no violations",
-			tally.Worlds, n, tally.Lying, tally.Decisions, tally.Views, tally.Crashes))
+	var found *Finding
+	var err error
+	watch(t, func(_ context.Context, w *watchdog.Watchdog) {
+		c.with = append(c.with, sim.WithInvariant(heartbeat{w}))
+		found, err = c.search(func(tally sim.Tally, n int) {
+			clean = append(clean, fmt.Sprintf("%d runs of %d replicas (%d with a Byzantine replica): %d blocks decided, %d views, %d crashes, no violations",
+				tally.Worlds, n, tally.Lying, tally.Decisions, tally.Views, tally.Crashes))
+		})
 	})
 	for _, line := range clean { // logged here and not in search, so that the log names the caller's line
 		t.Log(line)

@@ -46,14 +46,19 @@ func (w *Watchdog) Progress() {
 	}
 }
 
-// Run calls f in a new goroutine and returns its error. If the work stops advancing, Run abandons f and returns an error
+// Run calls f in a new goroutine and waits for it. If the work stops advancing, Run abandons f and returns an error
 // that names the call. A goroutine that changes its profiler labels must derive them from ctx.
-func (w *Watchdog) Run(f func(ctx context.Context) error) error {
+func (w *Watchdog) Run(f func(ctx context.Context)) error {
+	if now := time.Now(); now == now.Round(0) { //nolint:staticcheck // only == compares the monotonic readings
+		f(context.Background()) // this is a synctest bubble, whose clock jumps and has no monotonic reading
+		return nil
+	}
 	ended := make(chan error, 1)
 	go pprof.Do(context.Background(), pprof.Labels(label, w.id), func(ctx context.Context) {
 		err := errors.New("the constructor, a workload or an invariant called runtime.Goexit, as a failed test assertion does")
 		defer func() { ended <- err }()
-		err = f(ctx)
+		f(ctx)
+		err = nil
 	})
 	tick := time.NewTicker(w.patience / ticks)
 	defer tick.Stop()

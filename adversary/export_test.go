@@ -1,0 +1,4 @@
+package adversary
+
+// Patience lets a test shorten the wait for a call that never returns.
+var Patience = &patience
