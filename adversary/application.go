@@ -90,8 +90,8 @@ func catch(f func()) (panicked any) {
 	return nil
 }
 
-// tryApplication tests the application without a cluster: first with the workload, then with arbitrary bytes in its
-// operations and queries, and then in child processes that are killed. Every call uses the same operations.
+// tryApplication tests the application without a cluster: first with the workload, then in child processes that are
+// killed, and then with arbitrary bytes in its operations and queries. Every call uses the same operations.
 func (c *config) tryApplication(x *solo.Tester, queries bool, site child.Site) *solo.Fault {
 	draw := func(src Source, n uint64) [][]solo.Op {
 		if queries {
@@ -108,6 +108,10 @@ func (c *config) tryApplication(x *solo.Tester, queries bool, site child.Site) *
 			return f
 		}
 	}
+	forKills := func(round uint64) [][]solo.Op { return draw(sim.Seed(round+2), solo.KillBlocks) }
+	if f := x.Kill(forKills, site.Run, testing.Short()); f != nil {
+		return f
+	}
 	for seed := range rounds {
 		src := sim.Seed(seed + 1)
 		if f := x.Find(withArbitraryBytes(draw(src, soloBlocks), src), soloTime/soloRounds); f != nil {
@@ -115,7 +119,7 @@ func (c *config) tryApplication(x *solo.Tester, queries bool, site child.Site) *
 			return f
 		}
 	}
-	return x.Kill(func(round uint64) [][]solo.Op { return draw(sim.Seed(round+2), solo.KillBlocks) }, site.Run, testing.Short())
+	return nil
 }
 
 // checkApplication fails the test if the application has a bug that shows without a cluster. Otherwise it logs what was

@@ -27,7 +27,6 @@ const (
 	restoreKills = 5
 	longRun      = 400 // blocks
 	spareBlocks  = 40  // that a child may execute while the kill is on its way
-	killTime     = 30 * time.Second
 )
 
 // KillBlocks is how many blocks a round of [Tester.Kill] needs.
@@ -69,12 +68,16 @@ type killer struct {
 // draw returns at least KillBlocks blocks for a round. run starts a process that calls [Tester.Serve] with dir, waits
 // for it, and returns its output. If short is set, there is a quarter of the kills.
 func (x *Tester) Kill(draw func(round uint64) [][]Op, run func(dir string) ([]byte, error), short bool) *Fault {
-	s := x.newSearch(killTime)
+	s := x.newSearch(0)
 	if !x.InDir || !is[pbft.Durable](s.sample) {
 		return nil
 	}
 	k := &killer{run: run, rand: rand.New(rand.NewPCG(1, 2))}
-	for round := uint64(0); round < killRounds && (round < killRounds/4 || !short && !s.late()); round++ {
+	rounds := uint64(killRounds)
+	if short {
+		rounds /= 4
+	}
+	for round := range rounds {
 		blocks := draw(round)
 		script := newScript(withEmptyBlocks(withoutQueries(blocks)), 0)
 		k.queries = slices.DeleteFunc(slices.Concat(blocks...), func(op Op) bool { return !op.Query })

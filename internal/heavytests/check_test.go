@@ -11,25 +11,26 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary"
 )
 
+func drawName(src adversary.Source) []byte { return fmt.Append(nil, "name", src.Draw("name", 16)) }
+
+func setOrDelete(src adversary.Source) []byte {
+	if src.Draw("delete", 4) == 0 {
+		return drawName(src)
+	}
+	return fmt.Append(append(drawName(src), '='), src.Draw("value", 100))
+}
+
 // checkRegistry runs Check with its default settings.
-func checkRegistry(t *testing.T, open func(dir string) (database, error), b bug) {
+func checkRegistry(t *testing.T, openDatabase func(dir string) (database, error), b bug) {
 	t.Helper()
-	name := func(src adversary.Source) []byte { return fmt.Append(nil, "name", src.Draw("name", 16)) }
-	adversary.Check(t,
-		adversary.ForDir(func(dir string) (*registry, error) {
-			db, err := open(dir)
-			if err != nil {
-				return nil, err
-			}
-			return openRegistry(db, b)
-		}),
-		adversary.QueryWorkload(name),
-		adversary.Workload(func(src adversary.Source) []byte {
-			if src.Draw("delete", 4) == 0 {
-				return name(src)
-			}
-			return fmt.Append(append(name(src), '='), src.Draw("value", 100))
-		}))
+	open := func(dir string) (*registry, error) {
+		db, err := openDatabase(dir)
+		if err != nil {
+			return nil, err
+		}
+		return openRegistry(db, b)
+	}
+	adversary.Check(t, adversary.ForDir(open), adversary.Workload(setOrDelete), adversary.QueryWorkload(drawName))
 }
 
 func TestCorrectApplicationPasses(t *testing.T) {
