@@ -9,6 +9,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary"
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // Applications on real databases are tested in internal/heavytests.
@@ -41,4 +42,22 @@ func TestSummaryNamesAnInterfaceThatIsNearlyImplemented(t *testing.T) {
 	out := runInner(t, t.TempDir(), t.Name())
 	require.Contains(t, out, "not tested: pbft.Durable, which *adversary_test.almostDurable does not implement: Applied has the signature () uint64")
 	require.Contains(t, out, "no violations")
+}
+
+// neverSyncs is a pbft.Durable that never makes a block durable, which the contract allows.
+type neverSyncs struct{ sum }
+
+func (*neverSyncs) Applied() (message.Seq, error)    { return 0, nil }
+func (*neverSyncs) Meta(message.Seq) ([]byte, error) { return nil, nil }
+func (*neverSyncs) Forget(message.Seq) error         { return nil }
+
+func TestChildThatMissesTheCallIsReported(t *testing.T) {
+	if os.Getenv("TWOTHIRDS_INNER") != "" {
+		require.NoError(t, os.Mkdir("only-once", 0o700))
+		adversary.Check(t, adversary.ForDir(func(string) (*neverSyncs, error) { return &neverSyncs{}, nil }))
+		return
+	}
+	out := runInner(t, t.TempDir(), t.Name())
+	require.Contains(t, out, "a child process did not reach this call of Check")
+	require.Contains(t, out, "mkdir only-once")
 }

@@ -107,9 +107,9 @@ type Freezer interface {
 // executed again.
 //
 // If the application is a Snapshotter too, Restore replaces its whole state, even by a snapshot that is older than that
-// state. Once Restore has returned, the snapshot is durable and Applied returns its block. After a crash during Restore,
-// the application must open with its earlier state, with the state of the snapshot, or empty, and Applied must say
-// which.
+// state. Once Restore has returned, the snapshot is durable and Applied returns its block. After a crash during
+// Restore, the application must open with its earlier state, with the state of the snapshot, or empty, and Applied must
+// say which.
 //
 // Test these rules on the application's database with adversary.ForDir.
 type Durable interface {

@@ -94,7 +94,7 @@ func (w *Watchdog) explain() error {
 		return fmt.Errorf("the test has not advanced for %v\n\nits goroutines\n%s", w.patience, strings.Join(all, "\n"))
 	}
 	return fmt.Errorf("%s has not returned for %v\n\nwhere it is\n%s\nwhat to do\n"+
-		"     Look for an endless loop, or for a lock or a transaction that an earlier call has not released.",
+		"     Look for an endless loop, or for a lock or a transaction that an earlier call has not released",
 		strings.Join(calls, " or "), w.patience, strings.Join(stuck, "\n"))
 }
 
