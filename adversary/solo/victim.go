@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"runtime/debug"
 	"time"
 
@@ -76,7 +75,6 @@ type victim struct {
 // Serve does the work of a child process that [Tester.Kill] has started, and ends the process. dir is the directory of
 // the job, and members become Op.Members.
 func (x *Tester) Serve(dir string, members *message.Members) {
-	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), 2)) // one keeps the time of the kill
 	v := &victim{}
 	guard(func() {
 		b, err := os.ReadFile(filepath.Join(dir, jobFile))
@@ -122,20 +120,10 @@ func (v *victim) during(method string, f func()) {
 	v.note()
 }
 
-// dieIn has the process killed after a delay. It spins, because timers are too coarse and fire mostly when goroutines
-// wait.
 func (v *victim) dieIn(delay time.Duration) {
 	v.state.Doomed = true
 	v.note()
-	running := make(chan struct{})
-	go func() {
-		close(running)
-		runtime.Gosched() // lets the caller go on at once
-		for began := time.Now(); time.Since(began) < delay; {
-		}
-		child.Die()
-	}()
-	<-running
+	child.DieIn(delay)
 }
 
 func (v *victim) executeBlocks(members *message.Members) {

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -111,6 +112,24 @@ func withoutTestFlags(args []string) (kept []string) {
 		}
 	}
 	return kept
+}
+
+// DieIn has this process killed after a delay, and returns at once.
+func DieIn(delay time.Duration) {
+	if setTimer(delay) {
+		return
+	}
+	// A goroutine spins instead, because Go's timers are too coarse and fire mostly when goroutines wait.
+	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), 2))
+	running := make(chan struct{})
+	go func() {
+		close(running)
+		runtime.Gosched() // lets the caller go on at once
+		for began := time.Now(); time.Since(began) < delay; {
+		}
+		Die()
+	}()
+	<-running
 }
 
 // Die ends this process as kill -9 does, and does not return.
