@@ -31,7 +31,7 @@ func (x *Executor) Answer(q *message.Request, from int, clients Clients) session
 	return o.Verdict
 }
 
-// Busy tells clients that the core's pool had no room for their requests.
+// Busy tells clients that the core's pool is too full for their requests.
 func Busy(list []message.Request, clients Clients) {
 	for i := range list {
 		clients.Add(&list[i], message.Reply{Code: message.ReplyBusy, Session: list[i].Session}, 0)
