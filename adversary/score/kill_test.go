@@ -33,7 +33,7 @@ func TestKill(t *testing.T) {
 func TestKillOf(t *testing.T) {
 	for _, x := range []struct{ bug, strategy, oracle string }{
 		{"M33", "logs", "R1"}, {"M34", "logs", "R1"}, {"M35", "logs", "R2"}, {"M39", "logs", "R1"},
-		{"M51", "floods", "I11"}, {"M52", "floods", "I12"}, {"M46", "sweep", "I2"}, {"M75", "sweep", "N6"},
+		{"M51", "floods", "I11"}, {"M52", "floods", "I12"}, {"M46", "sweep", "app"}, {"M75", "sweep", "N6"},
 	} {
 		require.Equal(t, x.oracle, play(t, x.bug, x.strategy, score.Budget{Worlds: 2000}).Oracle, "%s by %s", x.bug, x.strategy)
 	}

@@ -28,7 +28,8 @@ const (
 
 // onRejected records that f+1 replicas have rejected a request. Its operations remain without an outcome, because a
 // faulty replica may still have them ordered.
-func (c *simClient) onRejected(why error) {
+func (c *simClient) onRejected(r *message.Request, why error) {
+	c.w.oracle.rejected[keyOf(r)] = true
 	c.w.Sometimes(requestRejected, true)
 	c.rejected, c.rejection = c.rejected+1, why
 	c.blameRejections(rejectedMost)

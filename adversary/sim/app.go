@@ -46,6 +46,7 @@ func (h *host) newExecutor() *executor {
 	x.Executor = exec.New(exec.Config{
 		App: x.bound, Cluster: w.validator.Cluster(), Members: w.validator.Members(), Key: h.signer.Public(),
 		Interval: w.genesis.Interval, Sessions: sessions, Alone: w.programs != nil && w.programs.alone && session.ProgramOf(x.app).Newest > 0,
+		Guard:      func(call func()) error { defer h.unblockLater()(); call(); return nil },
 		FewClients: 0, // simulated blocks are small, so preferences apply to all of them
 	})
 	must(x.AskVersions())
@@ -111,7 +112,6 @@ func (a intercepted) Execute(b *pbft.Block) [][]byte {
 		op.Data = bytes.Clone(op.Data)
 		x.lastOps[i] = op
 	}
-	defer x.host.unblockLater()()
 	return x.withMistake(x.withFlip(x.memory.execute(x.app, b, x.host.id)))
 }
 

@@ -170,6 +170,7 @@ func (h *host) onClientRequests(client message.PublicKey, m *message.Requests) {
 	if err != nil {
 		return
 	}
+	defer h.unblockLater()()
 	if h.app.bound.Admit(m, func(q *message.Request, r message.Reply) { h.Add(q, r, 0) }); len(m.List) > 0 {
 		h.w.oracle.onAdmitted(h, m)
 		h.noteAsked(client, m.List)
@@ -254,7 +255,7 @@ func (c *simClient) recordOutcome(x *call) {
 			return
 		}
 		if errors.Is(err, caller.ErrRejected) || errors.Is(err, caller.ErrBundleRejected) {
-			c.onRejected(err)
+			c.onRejected(x.call.Request(), err)
 			return
 		}
 		if _, differ := errors.AsType[*caller.DifferError](err); differ && len(c.w.oracle.resultsOf(x.call, i)) > 1 {

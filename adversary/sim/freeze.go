@@ -97,7 +97,7 @@ func (h *host) abandonSnapshot() {
 	}
 }
 
-// freezePatience is the real time after which a call of Execute is taken to wait for an unfinished snapshot.
+// freezePatience is the real time after which a call of the application is taken to wait for an unfinished snapshot.
 const freezePatience = 100 * time.Millisecond
 
 // unblockLater has the unfinished snapshot written by another goroutine unless stop is called soon. A database may make

@@ -68,7 +68,7 @@ type lateFreezer struct{ tally }
 
 func (a *lateFreezer) Freeze() (func(io.Writer) error, error) { return a.Snapshot, nil }
 
-// lockingFreezer is correct, because Execute waits for its writer.
+// lockingFreezer is correct, because its other methods wait for its writer.
 type lockingFreezer struct {
 	tally
 
@@ -81,6 +81,12 @@ func (a *lockingFreezer) Execute(b *pbft.Block) [][]byte {
 	return a.tally.Execute(b)
 }
 
+func (a *lockingFreezer) Digest() pbft.Digest {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.tally.Digest()
+}
+
 func (a *lockingFreezer) Freeze() (func(io.Writer) error, error) {
 	a.mu.Lock()
 	return func(w io.Writer) error { defer a.mu.Unlock(); return a.Snapshot(w) }, nil
@@ -91,7 +97,7 @@ func TestFreezeIsWrittenLater(t *testing.T) {
 	late := sim.Play(sim.Scenario{}, withApp(func() *lateFreezer { return new(lateFreezer) }))
 	require.ErrorContains(t, late.Failure, "as it was during Freeze")
 
-	locking := sim.Play(sim.Scenario{Replicas: 1, Decisions: 10}, withApp(func() *lockingFreezer { return new(lockingFreezer) }))
+	locking := sim.Play(sim.Scenario{Replicas: 1, Decisions: 20, Reads: true}, withApp(func() *lockingFreezer { return new(lockingFreezer) }))
 	require.Nil(t, locking.Failure)
 }
 
@@ -151,4 +157,24 @@ func TestDurableApplicationIsReopened(t *testing.T) {
 	for _, dir := range dirs {
 		require.NoDirExists(t, dir)
 	}
+}
+
+type choosy struct{ tally }
+
+func (*choosy) AdmitClient(_ message.PublicKey, op []byte) error {
+	if op[0] == 0 {
+		return errors.New("not that one")
+	}
+	return nil
+}
+
+// A Byzantine replica forwards a request that the others have rejected. They need not order it once its client has gone
+// on, and the invariants must not wait for that (spec T1, X2).
+func TestForwardedRejectionIsNoObligation(t *testing.T) {
+	workload := sim.WithWorkload(func(src sim.Source) []byte { return []byte{byte(src.Draw("op", 8))} })
+
+	r := sim.Play(sim.Generate(sim.Seed(481), sim.Options{}), workload, withApp(func() *choosy { return new(choosy) }))
+
+	require.Nil(t, r.Failure)
+	require.Positive(t, r.Marks["request rejected by the application"])
 }

@@ -152,6 +152,7 @@ func (w *World) mistakeShows() {
 
 // digest returns the application's digest after the last block, corrupted if a Mistake has taken effect.
 func (x *executor) digest() message.Digest {
+	defer x.host.unblockLater()()
 	d := x.app.Digest()
 	d[1] ^= byte(x.mistake)
 	return d

@@ -24,6 +24,7 @@ type oracle struct {
 	executedAt     map[message.Digest]message.Seq    // block in which a request was executed
 	orderedAt      map[requestKey]message.Seq        // first block that contains a request
 	numberAt       map[requestKey]message.Seq        // block in which a request number was executed
+	rejected       map[requestKey]bool               // requests that their clients have given up after a rejection
 	places         map[message.Digest]place          // where the results of unacknowledged requests are
 	operationsSeen message.Seq                       // last block whose operations were checked
 	acked          map[message.Digest]message.Seq    // acknowledged requests, and the block of each
@@ -52,7 +53,7 @@ func newOracle(w *World) *oracle {
 	o := &oracle{
 		w: w, chain: map[message.Seq]message.Digest{}, first: map[execution]*outcome{},
 		parents: map[message.Digest]parent{}, issued: map[message.Digest]bool{}, executedAt: map[message.Digest]message.Seq{},
-		numberAt: map[requestKey]message.Seq{}, places: map[message.Digest]place{},
+		numberAt: map[requestKey]message.Seq{}, rejected: map[requestKey]bool{}, places: map[message.Digest]place{},
 		acked: map[message.Digest]message.Seq{}, orderedAt: map[requestKey]message.Seq{},
 		sessions: newSessionModel(&w.sc), versions: versionModel{offers: map[message.SessionID]uint64{}}, epochs: newEpochModels(w), snapshots: map[execution]*snapshot{}, grace: w.sc.grace(), lostViews: newLostViews(&w.sc),
 	}

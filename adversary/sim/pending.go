@@ -101,7 +101,11 @@ func (o *oracle) onReleased(h *host, list []core.Decided) {
 func (x *received) checkProgressTimer(o *oracle, h *host, out *core.Output, decided message.Seq, paused bool) string {
 	a, now := &x.requests, h.now()
 	first := 0
-	for first < len(a.list) && a.served(o, a.list[first].key) {
+	// A rejected request is never ordered, and ends when its client no longer awaits it.
+	over := func(k requestKey) bool {
+		return a.served(o, k) || o.rejected[k] && h.core.Sessions().Executed(k.session, k.number)
+	}
+	for first < len(a.list) && over(a.list[first].key) {
 		first++
 	}
 	if first > 0 {

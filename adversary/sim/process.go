@@ -109,7 +109,6 @@ func (h *host) crash(c Crash) {
 	if c.Amnesia {
 		h.w.Sometimes(diskWiped, true)
 		h.disk.wipe()
-		h.discardState()
 		h.snapshots, h.states.stateFiles = nil, stateFiles{}
 	}
 	if c.Swap {

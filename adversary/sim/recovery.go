@@ -19,7 +19,7 @@ import (
 func (h *host) followPlan(r *core.Restored) bool {
 	h.injectStateFaults()
 	h.mayLack = h.mayLack || h.states.lostFiles || h.disk.hasLost()
-	if h.closeReplaced(0); !h.mayResume() {
+	if h.closeReplaced(0); r.Bootstrap || !h.mayResume() {
 		h.discardState()
 	}
 	h.app = h.newExecutor()

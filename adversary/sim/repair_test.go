@@ -48,7 +48,9 @@ func TestAllRestartFromLocalSnapshots(t *testing.T) {
 
 		require.Nil(t, r.Failure)
 		require.Nil(t, r.Broken)
-		require.EqualValues(t, 4, r.Marks["local snapshot saved"])
+		again := r.Marks["durable application resumed"] // such a start removes an unconfirmed snapshot, and saves another
+		require.GreaterOrEqual(t, r.Marks["local snapshot saved"], uint64(4))
+		require.LessOrEqual(t, r.Marks["local snapshot saved"], 4+again)
 		require.Zero(t, r.Marks["started below its stable checkpoint"])
 		require.Positive(t, r.Marks["filler block executed"])
 	}
@@ -73,6 +75,7 @@ func TestLostBlocksAreFetchedAgain(t *testing.T) {
 // with the fixed application while they still offer snapshots of the earlier generation.
 func upgradedFirst() sim.Scenario {
 	sc := compacting()
+	sc.Seed++ // with this one, the others compact their logs before replica 3 returns
 	sc.Heal = 6 * clock.Second
 	sc.Mistakes = []sim.Mistake{{Replicas: []int{0}, Block: 70}, {Replicas: []int{3}, Block: 70}}
 	sc.Crashes = []sim.Crash{{Replica: 3, At: 50 * clock.Millisecond, Down: 2 * clock.Second}, {Replica: 3, Mend: true}}

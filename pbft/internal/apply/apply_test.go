@@ -166,3 +166,23 @@ func TestStateIsComputedOnce(t *testing.T) {
 		})
 	}
 }
+
+// slowDigester returns from Digest when it is closed.
+type slowDigester chan struct{}
+
+func (d slowDigester) Digest() message.Digest { <-d; return message.Digest{1} }
+
+// A checkpoint counts as executed as soon as its replies exist, however long its digest takes.
+func TestExecutedDoesNotWaitForTheDigest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		app := make(slowDigester)
+		defer close(app)
+		x, _ := start(t, app, func(exec.Batch) [][]byte { return nil })
+
+		for seq := range message.Seq(parttest.Interval) {
+			decide(x, seq+1)
+		}
+
+		require.EqualValues(t, parttest.Interval, x.Status().Executed)
+	})
+}

@@ -13,7 +13,7 @@ import (
 func (x *Executor) run(d *core.Decided) (core.Executed, error) {
 	table := x.Table()
 	version, level, members, opened := table.Version(), table.Level(), x.CurrentMembers(), false
-	e, err := x.Execute(d, x.replies, func(b exec.Batch, results [][]byte) error {
+	err := x.Apply(d, x.replies, func(b exec.Batch, results [][]byte) error {
 		opened = slices.ContainsFunc(b.Outcomes, func(o session.Outcome) bool { return o.Verdict == session.Opened })
 		x.countOutcomes(b, len(results), d.Old)
 		if len(results) > 0 {
@@ -21,16 +21,22 @@ func (x *Executor) run(d *core.Decided) (core.Executed, error) {
 		}
 		return nil
 	})
+	e := core.Executed{Seq: d.Point.Seq}
 	if err != nil {
 		x.sound = x.failed == nil && errors.As(err, new(*session.VersionError))
 		return e, err
 	}
-	x.Publish()
+	x.Publish() // before the digests, which may take long, because clients have their results already
 	if level != table.Level() {
 		x.Log.Info("feature level has begun", "feature_level", table.Level(), "block", e.Seq)
 	}
 	if opened || version != table.Version() || level != table.Level() || members != x.CurrentMembers() {
 		x.noteVersions()
+	}
+	if x.AtCheckpoint() {
+		if e, err = x.Digests(); err != nil {
+			return e, err
+		}
 	}
 	return e, x.save(e)
 }

@@ -13,6 +13,9 @@ import (
 // admit removes the requests that the application rejects from a client's message, and tells the client (spec X2). It
 // reports whether any request is left. The message must not have been given to the loop yet.
 func (e *Engine) admit(m *message.Requests) (left bool) {
+	if !e.Peers.AwaitConnect() {
+		return false
+	}
 	returned := false
 	defer func() {
 		if p := recover(); !returned {
@@ -21,9 +24,6 @@ func (e *Engine) admit(m *message.Requests) (left bool) {
 	}()
 	var rejections *peers.Replies
 	e.Exec.App.Admit(m, func(q *message.Request, reply message.Reply) {
-		if !e.Peers.AwaitConnect() {
-			return
-		}
 		if rejections == nil {
 			rejections = e.Peers.NewReplies()
 		}
