@@ -1,0 +1,14 @@
+//go:build twothirds_bug
+
+package exec_test
+
+import (
+	"testing"
+
+	"github.com/twothirds-bft/twothirds/internal/bug"
+	"github.com/twothirds-bft/twothirds/internal/bug/bugtest"
+)
+
+func TestSeededBugs(t *testing.T) {
+	bugtest.Find(t, bug.Exec, map[string]string{"M341": "TestForgetWaitsForStateAndTable"})
+}

@@ -1,0 +1,14 @@
+//go:build twothirds_bug
+
+package node_test
+
+import (
+	"testing"
+
+	"github.com/twothirds-bft/twothirds/internal/bug"
+	"github.com/twothirds-bft/twothirds/internal/bug/bugtest"
+)
+
+func TestSeededBugs(t *testing.T) {
+	bugtest.Find(t, bug.Node, map[string]string{"M340": "TestOwnVotesCountInTheSameTurn"})
+}
