@@ -88,6 +88,10 @@ type Executor struct {
 func New(l *life.Life, cfg Config) *Executor {
 	x := &Executor{Life: l, Config: cfg, finished: make(chan []core.Executed, 16)}
 	x.Guard, x.FewClients = x.call, preference.FewClients
+	x.App.Execute = func(b exec.Batch) [][]byte {
+		x.countOutcomes(b)
+		return cfg.App.Execute(b)
+	}
 	x.App.Digest = func() message.Digest {
 		d := cfg.App.Digest()
 		x.lastState.Store(&State{x.Point().Seq, d})

@@ -15,7 +15,9 @@ func (x *Executor) run(d *core.Decided) (core.Executed, error) {
 	version, level, members, opened := table.Version(), table.Level(), x.CurrentMembers(), false
 	err := x.Apply(d, x.replies, func(b exec.Batch, results [][]byte) error {
 		opened = slices.ContainsFunc(b.Outcomes, func(o session.Outcome) bool { return o.Verdict == session.Opened })
-		x.countOutcomes(b, len(results), d.Old)
+		if !d.Old {
+			x.countQueries(b)
+		}
 		if len(results) > 0 {
 			x.Store.PutResults(b.Point.Seq, results)
 		}

@@ -8,13 +8,22 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
-// countOutcomes counts the operations, the rejected requests and the ordered queries of a block. The queries of an old
-// block are not answered.
-func (x *Executor) countOutcomes(b exec.Batch, operations int, old bool) {
-	x.Measures.Operations.Add(uint64(operations))
+// countOutcomes counts the operations and the rejected requests of a block, before the application gets it. Blocks that
+// a start executes again do not count.
+func (x *Executor) countOutcomes(b exec.Batch) {
+	if x.replies == nil {
+		return
+	}
+	x.Measures.Operations.Add(uint64(b.Operations()))
 	for i := range b.Outcomes {
 		x.countRejection(b.Outcomes[i].Verdict)
-		if b.Outcomes[i].Verdict == session.Query && !old {
+	}
+}
+
+// countQueries counts the ordered queries of a block that this replica answers.
+func (x *Executor) countQueries(b exec.Batch) {
+	for i := range b.Outcomes {
+		if b.Outcomes[i].Verdict == session.Query {
 			x.Measures.Reads[measure.ReadOrdered].Add(uint64(len(b.Requests[i].Queries())))
 		}
 	}
