@@ -15,7 +15,7 @@ const resultsMost = 72 << 10
 // operations draws the operations of a client's next request. Without bundles there is one operation, and neither a
 // count nor a style is drawn.
 func (c *simClient) operations() [][]byte {
-	if c.w.sc.Bundle <= 1 {
+	if c.w.sc.Bundle <= 1 || c.rejection != nil { // the client has stopped bundling, and must not exceed Ahead requests
 		return [][]byte{c.operation(plain, 0, 1)}
 	}
 	n := 1 + int(c.src.Draw("bundle", uint64(c.w.sc.Bundle)))

@@ -37,7 +37,7 @@ type simClient struct {
 	lastBroadcast  *message.Requests // last requests sent; with Wide they go to all replicas at once
 	acked          int
 	rejected       int               // requests that were rejected since the last acknowledgement
-	rejection      error             // the reason for the last of them
+	rejection      error             // the reason for the last rejection; nil if the process still bundles
 	ackedAt        message.Seq       // highest block from which it has accepted a reply
 	hasSession     bool              // a session was opened
 	openingSince   *clock.Duration   // when the outstanding session opening was sent, or nil
@@ -68,6 +68,9 @@ func (c *simClient) start() {
 	c.nonce++
 	nonce := c.nonce
 	c.ackedInSession = 0
+	if c.rejected == 0 {
+		c.rejection = nil
+	}
 	c.caller = caller.New(caller.Config{
 		Key: c.key, Members: c.epochs.Members(), Unsigned: c.w.sc.Unsigned, Level: c.w.genesis.Level, Bundle: max(c.w.sc.Bundle, 1), OpBytesMax: c.w.validator.Limits().OpBytes, RetryMax: retryMax,
 		Prefer: c.w.sc.Prefer, FrameBytesMax: max(caller.FrameBytesMax, c.w.sc.OpBytes+frameOverhead),

@@ -178,3 +178,12 @@ func TestForwardedRejectionIsNoObligation(t *testing.T) {
 	require.Nil(t, r.Failure)
 	require.Positive(t, r.Marks["request rejected by the application"])
 }
+
+// After a rejection a client sends each operation in a request of its own. That must not multiply the load, which the
+// limit on latency allows for.
+func TestRejectionDoesNotRaiseTheLoad(t *testing.T) {
+	r := sim.Play(sim.Generate(sim.Seed(3375), sim.Options{}))
+
+	require.Nil(t, r.Failure)
+	require.Positive(t, r.Marks["request rejected by the application"])
+}
