@@ -51,10 +51,14 @@ import (
 )
 
 // packages are the deterministic packages that implement the protocol.
-var packages = []string{"pbft/core", "pbft/message", "pbft/quorum", "pbft/session", "pbft/verify", "pbft/transfer", "internal/recovery"}
+var packages = []string{
+	"pbft/core", "pbft/message", "pbft/quorum", "pbft/session", "pbft/verify", "pbft/transfer",
+	"internal/recovery", "internal/replica/node", "internal/replica/exec",
+}
 
 type options struct {
 	rules, match, dir string
+	tests             string
 	sample, seeds     int
 	seed              uint64
 	budget            time.Duration
@@ -65,6 +69,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.rules, "rules", "safety", "which conditions to remove: safety, other or all")
 	flag.StringVar(&o.match, "match", "", "remove only conditions whose names match this regular expression")
+	flag.StringVar(&o.tests, "tests", "", "run only the tests whose names match this regular expression, to try new ones quickly")
 	flag.IntVar(&o.sample, "sample", 0, "remove only this many of them, drawn at random; 0 means all")
 	flag.Uint64Var(&o.seed, "seed", 1, "the seed of -sample")
 	flag.IntVar(&o.seeds, "runs", 600, "the number of simulation runs; 0 also leaves out the attacks")
@@ -112,21 +117,39 @@ func run(ctx context.Context, o options) error {
 		}
 		return nil
 	}
-	var suites []*suite
-	for _, pkg := range packages {
-		s, err := packageTests(c.root, pkg)
-		if err != nil {
-			return err
-		}
-		suites = append(suites, s)
-	}
-	if o.seeds > 0 {
-		suites = append(suites, simulatorSuites(o.seeds)...)
+	suites, err := chooseSuites(c.root, o)
+	if err != nil {
+		return err
 	}
 	if err := c.start(ctx, all, suites); err != nil {
 		return err
 	}
 	return errors.Join(c.report(ctx, os.Stdout, chosen, reasons, o.verbose), c.save())
+}
+
+// chooseSuites returns the checks that the options select.
+func chooseSuites(root string, o options) (suites []*suite, err error) {
+	match, err := regexp.Compile(o.tests)
+	if err != nil {
+		return nil, fmt.Errorf("-tests: %w", err)
+	}
+	for _, pkg := range packages {
+		s, err := packageTests(root, pkg)
+		if err != nil {
+			return nil, err
+		}
+		s.checks = slices.DeleteFunc(s.checks, func(k *check) bool { return !match.MatchString(k.name) })
+		if len(s.checks) > 0 {
+			suites = append(suites, s)
+		}
+	}
+	if len(suites) == 0 {
+		return nil, fmt.Errorf("no test matches -tests %q", o.tests)
+	}
+	if o.seeds > 0 {
+		suites = append(suites, simulatorSuites(o.seeds)...)
+	}
+	return suites, nil
 }
 
 // choose returns the mutations that the options select. A sample takes those whose names have the lowest digests under
