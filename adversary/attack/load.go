@@ -76,6 +76,20 @@ var load = []*Attack{
 		Waiting: "per-peer verification counts in the simulator",
 	},
 	{
+		ID: "A80", Name: "floods under invented keys",
+		About: "An attacker invents a key for each request, and sends to all replicas or through the Byzantine one. " +
+			"While established clients are active, both ways are rate-limited, so the flood causes few signature " +
+			"checks. An overdue request is exempt, or a flood at the backups would depose a correct primary (spec D2).",
+		Falls:  "fair shares for each client key, when keys are free",
+		Source: "Douceur: The Sybil Attack, IPTPS 2002", Oracles: []string{"I12", "I13"},
+		Worlds: []World{
+			{File: "a80-new-keys", Seeds: 1, Want: Want{Burned: none, Checks: 2.5}},
+			{File: "a80-forwarded", Seeds: 1, Want: Want{Burned: none, Checks: 3.25}},
+			{File: "a80-overdue", Seeds: 1, Want: Want{Burned: none}},
+		},
+		Weak: []string{"M207", "M208", "M209"},
+	},
+	{
 		ID: "A69", Name: "amplification",
 		About: "The Byzantine replica floods replicas with pulls and statuses, which are small and have large " +
 			"answers. A replica sends one answer per turn, from a bounded range.",

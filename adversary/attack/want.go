@@ -15,10 +15,12 @@ type Want struct {
 	Hidden   int    // minimum number of views entered while only one correct replica had the latest decision
 	States   uint64 // minimum number of completed state transfers
 	Epochs   uint64 // minimum number of changes of members
-	// These fields limit the harm. A failure is reported as I13 for Burned, I12 for Traffic and I16 for the others.
+	// These fields limit the harm. A failure is reported as I13 for Burned, I12 for Traffic and Checks, and I16 for the
+	// others.
 	Burned  uint64  // maximum number of views after Heal; 0 means f + c, where c is the longest run of consecutive faulty members
 	Share   float64 // minimum throughput, as a fraction of that of the same scenario without faults
 	Traffic float64 // maximum messages of correct replicas per operation, as a multiple of the same scenario without faults
+	Checks  float64 // maximum signature checks per operation, likewise
 	Fair    float64 // minimum ratio of the operations of the worst-served client to those of the best-served one
 }
 
@@ -55,16 +57,19 @@ func (w *Want) harm(r *sim.Result, g *gauge, calm func() (*sim.Result, *gauge)) 
 		return "I13", fmt.Sprintf("%d views passed after the network had healed, want at most %d", g.burned(), most)
 	case g.fairness() < w.Fair:
 		return "I16", fmt.Sprintf("operations per client are %v, want a ratio of lowest to highest of at least %.2f", g.acked, w.Fair)
-	case w.Share == 0 && w.Traffic == 0:
+	case w.Share == 0 && w.Traffic == 0 && w.Checks == 0:
 		return "", ""
 	}
 	without, quiet := calm()
 	share, traffic := rate(r)/rate(without), g.traffic(r)/quiet.traffic(without)
+	checks := float64(r.Checks*without.Requests) / float64(without.Checks*r.Requests)
 	switch {
 	case share < w.Share:
 		return "I16", fmt.Sprintf("throughput is %.3f of that without faults, want at least %.3f", share, w.Share)
 	case w.Traffic > 0 && traffic > w.Traffic:
 		return "I12", fmt.Sprintf("an operation costs %.2f times as many messages as without faults, want at most %.2f", traffic, w.Traffic)
+	case w.Checks > 0 && checks > w.Checks:
+		return "I12", fmt.Sprintf("an operation costs %.2f times as many signature checks as without faults, want at most %.2f", checks, w.Checks)
 	}
 	return "", ""
 }

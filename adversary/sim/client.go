@@ -167,11 +167,25 @@ func (c *simClient) deliver(h *host, m *message.Requests) {
 
 // onClientRequests handles requests that arrive on a client link. The client may be a Byzantine replica.
 func (h *host) onClientRequests(client message.PublicKey, m *message.Requests) {
+	if h.rations != nil {
+		if wait := h.rations.FromClient(h.now(), client, m.List); wait > 0 {
+			h.schedule(h.w.now.Add(wait), func() { h.admit(client, m) })
+			return
+		}
+	}
+	h.admit(client, m)
+}
+
+// admit verifies a client's requests, and passes on those that the application accepts.
+func (h *host) admit(client message.PublicKey, m *message.Requests) {
 	m = new(*m) // other replicas get the same message, and admission changes it
 	m.List = slices.Clone(m.List)
 	v, err := h.validator.VerifyClient(client, m)
 	if err != nil {
 		return
+	}
+	if h.rations != nil {
+		h.rations.Saw(h.now(), m.List)
 	}
 	defer h.unblockLater()()
 	if h.app.bound.Admit(m, func(q *message.Request, r message.Reply) { h.Add(q, r, 0) }); len(m.List) > 0 {

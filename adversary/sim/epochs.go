@@ -51,6 +51,9 @@ func (h *host) setValidator(d *message.Door) {
 	if h.validator = d; h.liar != nil {
 		h.liar.env.Door = d
 	}
+	if h.rations != nil {
+		h.rations.SetMembers(d.Members())
+	}
 }
 
 // advance follows an EPOCH message, and returns the request for the next certificate if its sender has more.

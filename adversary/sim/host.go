@@ -5,6 +5,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/ration"
 	"github.com/twothirds-bft/twothirds/internal/reads"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/internal/replica/node"
@@ -45,6 +46,7 @@ type host struct {
 	callbacks struct{ turn, synced, execute func() }
 
 	filter     filter
+	rations    *ration.Rations // nil unless the scenario has them
 	turns      int
 	inbox      []message.Verified
 	executed   []core.Executed
@@ -121,6 +123,10 @@ func (h *host) arrive(p *packet) {
 	}
 	if !h.filter.passes(p.msg, h.validator.Members()) {
 		h.w.Sometimes(droppedUnverified, true)
+		h.w.oracle.onFiltered(h, p.msg)
+		return
+	}
+	if p = h.rationMember(p); p == nil {
 		return
 	}
 	p = h.verify(p)
@@ -130,6 +136,7 @@ func (h *host) arrive(p *packet) {
 	if p.err != nil || h.refusesLevel(p.msg) || h.onEpochMessage(p) {
 		return
 	}
+	h.sawMember(p)
 	h.push(p.v)
 }
 

@@ -54,6 +54,7 @@ func (h *host) boot(first bool) {
 	h.w.oracle.onRecovered(h, &r)
 	h.recallAll()
 	h.startReads()
+	h.startRations()
 	h.startTransfer(r.State.Low)
 	for _, o := range h.w.hosts {
 		h.connect(o)

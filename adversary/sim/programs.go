@@ -122,6 +122,9 @@ func (h *host) offerVersion() {
 		o = session.Offer{Newest: uint32(h.src.Draw("offer", 4)), Alone: h.src.Draw("alone", 2) == 1}
 	}
 	if !h.app.MustOffer() && (h.liar == nil || t.Offer(key) == o) {
+		if newest := h.app.Program().Newest; !h.faulty && newest > t.Version() && t.Offer(key).Newest != newest {
+			h.w.fail("X8", fmt.Sprintf("replica %d supports application version %d, but does not announce it", h.at, newest))
+		}
 		return
 	}
 	h.versions.until = h.app.seq + offerAgain

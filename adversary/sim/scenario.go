@@ -37,6 +37,9 @@ type Scenario struct {
 	// Reads has clients also read, mainly right after writes, restarts, and changes of views and epochs.
 	Reads bool `toml:"reads,omitempty,omitzero"`
 
+	// Rations has replicas rate-limit new client keys and the requests that members forward, as real ones do (spec D2).
+	Rations bool `toml:"rations,omitempty,omitzero"`
+
 	// Beyond allows more than f faulty replicas. Agreement may then be violated, and the run checks that the signed
 	// messages convict the replicas responsible (I17).
 	Beyond    bool   `toml:"beyond_f,omitempty,omitzero"`

@@ -31,8 +31,7 @@ func (f *filter) publish(m core.Marks) {
 }
 
 func (f *filter) passes(m message.Message, members *message.Members) bool {
-	v := verify.Filter(f.marks)
-	return f.marks.Epoch != members.Epoch() || v.Useful(m, members)
+	return (*verify.Filter)(&f.marks).Passes(m, members)
 }
 
 // countingVerifier counts the signatures that a Verifier checks.
@@ -78,6 +77,16 @@ func (o *oracle) onVerified(h *host, p *packet) {
 	}
 	if p.checks > 0 && h.obsolete(p.msg) {
 		o.w.fail("I12", fmt.Sprintf("replica %d checks %d signatures of a message that is obsolete as of %+v: %s", h.at, p.checks, h.filter.marks, Describe(p.msg)))
+	}
+}
+
+// onFiltered checks that a vote for a view or a block is dropped unverified only if it is obsolete (I20, spec N8, G8).
+func (o *oracle) onFiltered(h *host, m message.Message) {
+	switch m.(type) {
+	case *message.Prepare, *message.Suspect, *message.ViewChange:
+		if !h.faulty && !h.obsolete(m) {
+			o.w.fail("I20", fmt.Sprintf("replica %d drops a message that is not obsolete as of %+v: %s", h.at, h.filter.marks, Describe(m)))
+		}
 	}
 }
 

@@ -82,6 +82,7 @@ type Result struct {
 	Requests  int            // client operations acknowledged
 	Elapsed   clock.Duration // virtual time
 	Evidence  int            // pieces of evidence that correct replicas recorded
+	Checks    int            // signatures that were verified
 	Crashes   int
 	Missed    int               // largest number of blocks by which a replica lagged when it started
 	Marks     map[string]uint64 // how often rare states were reached, by name
@@ -433,7 +434,8 @@ func (w *World) describeProgress() string {
 
 func (w *World) result(sc Scenario) *Result {
 	r := &Result{
-		Hash: w.hash, Decisions: w.oracle.decided(), Events: w.steps, Elapsed: w.elapsed(), Failure: w.failure, Broken: w.broken, Convicted: w.convicted,
+		Checks: w.verifier.checks,
+		Hash:   w.hash, Decisions: w.oracle.decided(), Events: w.steps, Elapsed: w.elapsed(), Failure: w.failure, Broken: w.broken, Convicted: w.convicted,
 		Scenario: sc, Evidence: w.oracle.evidence, Missed: w.missed,
 	}
 	for _, h := range w.hosts {

@@ -111,7 +111,7 @@ func (r *replica) hear(p *packet) {
 	}
 	cost := r.receiving(p.bytes)
 	r.cpu.put(func() (time.Duration, func()) {
-		if !r.filter.Useful(p.msg, r.w.door.Members()) {
+		if !r.filter.Passes(p.msg, r.w.door.Members()) {
 			return cost, nil
 		}
 		r.verify(p)

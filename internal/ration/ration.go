@@ -7,6 +7,7 @@
 package ration
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/twothirds-bft/twothirds/clock"
@@ -172,6 +173,23 @@ func (r *Rations) Saw(now clock.Instant, list []message.Request) {
 			r.work += cost(q)
 		}
 	}
+}
+
+// Work returns the requests in a member's valid message that may be reported to Saw: the member's own, or those in a
+// block from the primary of the current view, from which a backup learns that established clients are active.
+func Work(members *message.Members, view message.View, from message.ReplicaID, m message.Message) []message.Request {
+	switch m := m.(type) {
+	case *message.Body:
+		if m.Payload != nil && members.Primary(view) == from {
+			return m.Payload.Requests
+		}
+	case *message.Requests:
+		own := members.At(members.Index(from)).Key
+		if !slices.ContainsFunc(m.List, func(r message.Request) bool { return r.Client != own }) {
+			return m.List
+		}
+	}
+	return nil
 }
 
 func cost(q *message.Request) int { return costOf(q.Size()) }

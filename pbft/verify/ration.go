@@ -24,20 +24,10 @@ func (p *Pool) Saw(list []message.Request) {
 	}
 }
 
-// sawMember counts the work that a member's valid message shows: the member's own requests, or a block from the current
-// primary, from which a backup learns that established clients are active.
+// sawMember counts the work that a member's valid message shows.
 func (p *Pool) sawMember(e *epoch, from message.ReplicaID, m message.Message) {
-	members := e.validator.Members()
-	switch m := m.(type) {
-	case *message.Body:
-		if m.Payload != nil && members.Primary(p.filter.Load().View) == from {
-			p.Saw(m.Payload.Requests)
-		}
-	case *message.Requests:
-		own := members.At(members.Index(from)).Key
-		if !slices.ContainsFunc(m.List, func(r message.Request) bool { return r.Client != own }) {
-			p.Saw(m.List)
-		}
+	if list := ration.Work(e.validator.Members(), p.filter.Load().View, from, m); len(list) > 0 {
+		p.Saw(list)
 	}
 }
 

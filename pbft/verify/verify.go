@@ -198,10 +198,9 @@ func (e *epoch) lastVote(from message.ReplicaID, m message.Message) *atomic.Poin
 	return nil
 }
 
-// passesFilter applies the newest filter to a message, and counts it if it is stale. A filter of another epoch says
-// nothing.
+// passesFilter applies the newest filter to a message, and counts it if it is stale.
 func (p *Pool) passesFilter(e *epoch, m message.Message) bool {
-	if f, members := p.filter.Load(), e.validator.Members(); f.Epoch != members.Epoch() || f.Useful(m, members) {
+	if p.filter.Load().Passes(m, e.validator.Members()) {
 		return true
 	}
 	p.stale.Add(1)
@@ -262,6 +261,11 @@ func (p *Pool) releaseForClient() {
 func (p *Pool) refuse(err error) (message.Verified, error) {
 	p.refused.Add(1)
 	return message.Verified{}, fmt.Errorf("verify: %w", err)
+}
+
+// Passes reports whether a message must be verified. A filter of another epoch than that of the members drops nothing.
+func (f *Filter) Passes(m message.Message, members *message.Members) bool {
+	return f.Epoch != members.Epoch() || f.Useful(m, members)
 }
 
 // Useful reports whether a message can still matter. A primary's PREPARE always can, since it may prove that the
