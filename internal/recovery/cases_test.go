@@ -42,6 +42,14 @@ func TestParticularDisks(t *testing.T) {
 			recovery.Disk{Accept: 2, Again: 1, LoggedAgain: 1, App: recovery.App{Applied: 4, Tables: []message.Seq{4}}},
 			recovery.Plan{Source: recovery.Resume, Base: 4, Table: 4, Low: 4},
 		},
+		"the backup does not stand in for the accepted snapshot": {
+			recovery.Disk{Backup: 2, Accept: 2, Again: 1},
+			recovery.Plan{Refusal: recovery.NotHere, Snapshot: recovery.Snapshot{Seq: 2}},
+		},
+		"an unconfirmed snapshot of block 0 is not the empty state": {
+			recovery.Disk{Snapshots: []recovery.Snapshot{{}}},
+			recovery.Plan{Source: recovery.Genesis, Low: 4, Remove: []recovery.Snapshot{{}}},
+		},
 		"a snapshot in the log": {
 			recovery.Disk{App: recovery.App{Restores: true}, Snapshots: []recovery.Snapshot{inLog}},
 			recovery.Plan{Source: recovery.Restore, Base: 4, Table: 4, Low: 4, Snapshot: inLog, Keep: []recovery.Snapshot{inLog}},

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 )
 
@@ -47,4 +48,29 @@ func TestFootprintUnderAFlood(t *testing.T) {
 		most = max(most, f.Loose)
 	}
 	require.Equal(t, 16, most)
+}
+
+// Spec D1: the bytes of unsigned blocks are bounded too, long before their number is.
+func TestFootprintUnderAFloodOfBytes(t *testing.T) {
+	s := play(t, "new n=4 bytes=200 byz=0", "crash 0")
+	for i := range 20 {
+		m := s.forgeChain("root", 0, 1, i)[0]
+		s.receive(0, 1, m)
+		require.LessOrEqual(t, s.hosts[1].core.Footprint().LooseBytes, 2*200+len(m.Raw))
+	}
+}
+
+// Spec D1: a signed block is stray only if it is neither on the local chain nor in the log.
+func TestFootprintOfStrayBlocks(t *testing.T) {
+	r := newLone(t, 4, 3)
+	logged, other := r.block(0, r.root(), "logged"), r.block(0, r.root(), "other")
+	header := r.block(0, logged, "header")
+	r.receiveProposal(logged)
+	r.receive(0, &message.PrePrepare{Parent: logged.Chain, Header: header.body.Header})
+	r.receive(0, prepareFor(0, 0, header))
+	require.Zero(t, r.core.Footprint().Stray)
+
+	r.receiveBodies(other)
+	r.receive(0, r.commitCert(0, other, 0, 1, 2))
+	require.Equal(t, 1, r.core.Footprint().Stray)
 }

@@ -102,6 +102,17 @@ func TestSurplusLevelIsNoObligation(t *testing.T) {
 	s.play(t, "run in=3s", "expect all view=0!")
 }
 
+// The session table is full. A tick for another period frees no slot, so the primary refuses an opening although it has
+// not executed that tick yet (spec X11).
+func TestIneffectiveTickAdmitsNoOpening(t *testing.T) {
+	s := play(t, "new n=4 level=1 sessions=1", "submit 0 a", "run", "busy 0")
+	tick := s.statement(0, message.Statement{Kind: message.StatementTick, Number: 5})
+	s.hosts[0].core.Fill(2, &tick)
+	s.play(t, "run in=100ms", "expect 0 decided=2! executed=1!")
+
+	s.play(t, "submit 0 b", "expect 0 pending=0!")
+}
+
 // idleSession returns a cluster whose only session is idle. The script lines in before run before the ticks that make
 // it idle.
 func idleSession(t *testing.T, before ...string) *script {

@@ -243,8 +243,8 @@ func TestBytesInFlightFollowDecisions(t *testing.T) {
 	require.Equal(t, 512<<10, round(1<<20, 800*msec))
 }
 
-// A backup forwards requests no faster than its link carries them, and skips those that a block holds by then (spec
-// T1).
+// A backup forwards requests no faster than its link carries them, and skips those that are in a block or executed
+// by then (spec T1).
 func TestForwardingFollowsTheRate(t *testing.T) {
 	c := rated(t, 4, 1)
 	c.timing.link.perKB = 6 * msec
@@ -262,7 +262,8 @@ func TestForwardingFollowsTheRate(t *testing.T) {
 	require.Equal(t, []byte{0}, forwarded(0))
 	require.Empty(t, forwarded(10*msec))
 	c.pool.items[keyOf(&c.pool.toForward[0])].block = 1
-	require.Equal(t, []byte{2}, forwarded(400*msec))
+	c.pool.remove(keyOf(&c.pool.toForward[1]))
+	require.Equal(t, []byte{3}, forwarded(400*msec))
 }
 
 // T4 holds between distant members once the rate is measured, but not after the bound has doubled (spec T4).
@@ -284,4 +285,56 @@ func TestWithheldAnswerDoesNotSetTheRate(t *testing.T) {
 	c.onBlocks(3, &message.Blocks{From: c.peers[3].probes.from, Blocks: []message.BlockData{{Raw: make([]byte, rateBlock)}}, Commit: &message.CommitCert{}})
 	probeRound(c, 10*clock.Second, perKB)
 	require.Equal(t, c.timing.floor, c.timing.timeout())
+}
+
+// The answer to a probe is a sample and nothing else. An answer that an earlier pull explains is no sample (spec T2).
+func TestProbesAndPullsAreToldApart(t *testing.T) {
+	for _, pulled := range []bool{false, true} {
+		c := rated(t, 4, 1)
+		decideSized(c, rateBlock)
+		if pulled {
+			c.prefetch.notePull(2, 0, 1, c.now, clock.Second)
+		}
+
+		probeRound(c, 4*clock.Second, func(int, int) clock.Duration { return msec })
+
+		require.Equal(t, pulled, c.peers[2].probes.best(c.now) == 0)
+		require.Equal(t, pulled, c.stats.Drops[DropUnasked] > 0)
+	}
+}
+
+// No credit is used while the timer is off, and used credit is not returned when the limit falls (spec T2).
+func TestCreditHasLimits(t *testing.T) {
+	c := narrowed(t)
+	c.timing.progress = clock.Instant{}
+	decideSized(c, rateBlock)
+	require.Zero(t, c.timing.progress)
+	require.Zero(t, c.timing.credited)
+
+	c = narrowed(t)
+	used := 2 * c.creditMax()
+	c.timing.credited = used
+	decideSized(c, rateBlock)
+	require.Equal(t, used, c.timing.credited)
+}
+
+// Blocks are made smaller only if the links, and not WindowBytes, limit the bytes in flight (spec B4).
+func TestOnlyNarrowLinksShrinkBlocks(t *testing.T) {
+	c := rated(t, 4, 0)
+	c.cfg.WindowBytes = 2 << 20
+	for proven, want := range map[int]int{1 << 20: 256 << 10, 2 << 20: c.cfg.BlockBytes} {
+		c.flight.proven = proven
+		require.Equal(t, want, c.blockBytes())
+	}
+}
+
+// A delay by the flight limit is remembered until the end of the turn, when it may start a round of probes (spec T2).
+func TestFullLinksAreRememberedForTheTurn(t *testing.T) {
+	c := rated(t, 4, 0)
+	c.top = 2
+
+	require.True(t, c.linksFull(flightBytesCold))
+	require.False(t, c.linksFull(0))
+
+	require.True(t, c.timing.link.full)
 }

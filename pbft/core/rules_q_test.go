@@ -108,3 +108,11 @@ func TestEndOfEpochOutlastsALostSnapshot(t *testing.T) {
 		}
 	}
 }
+
+// Spec Q2: a replica that has executed the end of its epoch abstains, even after that checkpoint has become stable.
+func TestReplicaAbstainsAtAStableEnd(t *testing.T) {
+	s := play(t, "new n=4 level=1 interval=4", "epochs", "stay all", "change 0 2,2,2,2", "run in=2s")
+
+	s.play(t, "expect 1 epoch=0! stable=8!")
+	require.True(t, s.readPoint(1).Abstains)
+}

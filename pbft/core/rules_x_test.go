@@ -124,3 +124,20 @@ func TestExecutedBlocksAreProven(t *testing.T) {
 		require.GreaterOrEqual(t, r.Commit.Seq, executed)
 	}
 }
+
+// Spec X1: a client that repeats an executed request is answered, even while a duplicate waits in a decided block.
+func TestRepeatIsAnsweredBeforeItsDuplicateIsExecuted(t *testing.T) {
+	r := newLone(t, 4, 3)
+	first := r.block(0, r.root(), "a")
+	duplicate := r.block(0, first, "a")
+	r.busy = true
+	r.submit("a")
+	r.receiveBodies(first, duplicate)
+	r.receive(0, r.commitCert(0, duplicate, 0, 1, 2))
+	r.finishTurn()
+	r.core.Executed(r.now, r.apply(&r.run[0]))
+
+	r.submit("a")
+
+	require.Len(t, r.core.Output().Answer, 1)
+}

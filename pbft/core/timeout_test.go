@@ -106,3 +106,16 @@ func TestDistanceFollowsPrepares(t *testing.T) {
 	tm.onPrepared(second(3), clock.Instant{}, 11*clock.Millisecond)
 	require.False(t, tm.distant, "a block that was not accepted here says nothing")
 }
+
+// Spec T3: a period lowers the backoff only if at most one in a hundred of its decisions was slow.
+func TestSlowDecisionsKeepTheBackoff(t *testing.T) {
+	for blocks, want := range map[message.Seq]int{99: 1, 100: 0} {
+		x := timing{floor: clock.Second, cap: 60 * clock.Second, backoff: 1, since: second(1), calm: calmPeriod{from: second(1)}}
+		x.onDecided(second(2), 1, blocks)
+		x.since = clock.Instant{}
+
+		x.lowerBackoff(second(11), 1)
+
+		require.Equal(t, want, x.backoff, "%d blocks", blocks)
+	}
+}

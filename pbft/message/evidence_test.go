@@ -76,6 +76,7 @@ func TestEvidenceConvicts(t *testing.T) {
 		"covered from above":           w.payload([]byte("no batch"), unchanged, 8),
 		"empty payload":                w.payload(nil, unchanged, 6),
 		"request with a bad signature": w.payload(AppendBatch(nil, []Request{w.request(0, 1), badClient}), unchanged, 5),
+		"batch of kind 0":              w.payload(AppendBatch(nil, []Request{w.request(0, 1)}), func(h *Header) { h.PayloadKind = 0 }, 5),
 		"batch of no known kind":       w.payload(AppendBatch(nil, []Request{w.request(0, 1)}), func(h *Header) { h.PayloadKind++ }, 5),
 	} {
 		id, err := w.validator.Evidence(e)
@@ -164,6 +165,13 @@ func TestEvidenceSparesTheInnocent(t *testing.T) {
 		"size other than the header's":   w.payload([]byte("no batch"), func(h *Header) { h.PayloadSize++ }, 5),
 		"digest other than the header's": w.payload([]byte("no batch"), func(h *Header) { h.PayloadDigest[0]++ }, 5),
 		"COMMIT for a payload":           of(w.payload([]byte("no batch"), unchanged, 5), func(e *Evidence) { e.First = w.commit(0, 4, e.First.(*Prepare).Point()) }),
+		"fewer links than the seqs need": of(w.payload([]byte("no batch"), unchanged, 5), func(e *Evidence) {
+			e.First = w.prepare(0, 4, 2, Point{6, e.First.(*Prepare).Chain})
+		}),
+		"seqs that wrap around": of(w.payload([]byte("no batch"), unchanged, 5), func(e *Evidence) {
+			e.Header.Seq, e.Links = 1<<64-1, make([]Digest, 6)
+			e.First = w.prepare(0, 4, 2, Point{5, Fold(e.Fork.Extend(e.Header.Digest()), e.Links)})
+		}),
 	} {
 		_, err := w.validator.Evidence(e)
 		require.Error(t, err, name)

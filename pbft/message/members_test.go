@@ -3,6 +3,7 @@ package message_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -56,6 +57,30 @@ func TestInvalidMembers(t *testing.T) {
 		require.ErrorIs(t, err, ErrMembers, name)
 		_, _, err = (&Genesis{Members: list}).Cluster()
 		require.ErrorIs(t, err, ErrMembers, name)
+		_, err = (&Genesis{Members: list}).Epochs(nil, nil)
+		require.ErrorIs(t, err, ErrMembers, name)
+	}
+}
+
+// An address has at most 255 characters, which are printable ASCII and no spaces.
+func TestMemberAddresses(t *testing.T) {
+	for address, want := range map[string]error{
+		"": nil, "!host~:1": nil, strings.Repeat("a", 255): nil,
+		"a b": ErrMembers, "a\n": ErrMembers, "a\x7f": ErrMembers, "é": ErrMembers, strings.Repeat("a", 256): ErrMembers,
+	} {
+		_, err := NewMembers(1, []Member{{ID: 1, Power: 1, Address: address}})
+		require.ErrorIs(t, err, want, "%q", address)
+	}
+}
+
+// Only members with power vote. SNAPSHOTs and RESULTs need f+1 of them, and other votes a quorum (spec G2, X3).
+func TestVotersAndThresholds(t *testing.T) {
+	m := newFixture(t, 1, 1, 1, 1, 0).members
+	require.True(t, m.Votes(memberID(0)))
+	require.False(t, m.Votes(memberID(4)))
+	require.False(t, m.Votes(memberID(outsider)))
+	for kind, power := range map[Kind]uint64{KindSnapshot: 2, KindResult: 2, KindPrepare: 3, KindCommit: 3, KindCheckpoint: 3, KindViewChange: 3} {
+		require.Equal(t, power, m.Needed(kind), kind)
 	}
 }
 

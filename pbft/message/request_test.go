@@ -180,3 +180,26 @@ func BenchmarkParseBatch(b *testing.B) {
 		}
 	})
 }
+
+// Level requests and changes belong to no session. Awaited is a known level in the former, and 0 in the latter (spec
+// F3, G3).
+func TestFormOfEpochBoundRequests(t *testing.T) {
+	for name, c := range map[string]struct {
+		r    Request
+		want error
+	}{
+		"level":               {Request{Type: RequestLevel, Awaited: 1}, nil},
+		"level 0":             {Request{Type: RequestLevel}, ErrBatch},
+		"unknown level":       {Request{Type: RequestLevel, Awaited: uint64(NewestLevel()) + 1}, ErrBatch},
+		"level in a session":  {Request{Type: RequestLevel, Awaited: 1, Session: SessionID{Seq: 1}}, ErrBatch},
+		"change":              {Request{Type: RequestChange}, nil},
+		"change that awaits":  {Request{Type: RequestChange, Awaited: 1}, ErrBatch},
+		"change in a session": {Request{Type: RequestChange, Session: SessionID{Seq: 1}}, ErrBatch},
+	} {
+		c.r.Number = 100
+
+		_, err := ParseFlat(c.r.AppendFlat(nil))
+
+		require.ErrorIs(t, err, c.want, name)
+	}
+}

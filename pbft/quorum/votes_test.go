@@ -171,7 +171,7 @@ func TestVotesReset(t *testing.T) {
 
 func TestVotesRefuseNonsense(t *testing.T) {
 	s := system(t, equalPowers(4)...)
-	require.Panics(t, func() { quorum.NewVotes(s, 0) })
+	require.PanicsWithValue(t, "quorum: threshold 0 outside 1..4", func() { quorum.NewVotes(s, 0) })
 	require.Panics(t, func() { quorum.NewVotes(s, 5) })
 	votes := quorum.NewVotes(s, 4)
 	for _, i := range []int{-1, 4} {

@@ -77,6 +77,21 @@ func TestChangeNeedsLevelOne(t *testing.T) {
 	require.Equal(t, []session.Verdict{session.Noted, session.Noted}, w.block(*levelRequest, change))
 }
 
+// A change that does not parse, or names no valid members, does not end the epoch (spec G3).
+func TestInvalidChangeEndsNoEpoch(t *testing.T) {
+	w := newChangingTable(t, 1)
+	w.block(w.change(2, 1, 1, 1))
+	w.finish()
+	malformed, powerless := w.change(3, 1, 1, 1), w.change(0, 0, 0, 0)
+	malformed.Op = malformed.Op[:1]
+
+	w.block(malformed, powerless)
+
+	end, next := w.Ends(1)
+	require.Zero(t, end)
+	require.Nil(t, next)
+}
+
 // Only the first change of an epoch has an effect, and it has none in the next epoch (spec G3).
 func TestOneChangeInAnEpoch(t *testing.T) {
 	w := newChangingTable(t, 1)

@@ -65,6 +65,36 @@ func TestEarlierSnapshotCertIsAdopted(t *testing.T) {
 	require.Equal(t, []*message.SnapshotCert{&cert}, m.Output(now).Store)
 }
 
+// A new epoch brings no vote for a snapshot that is certified already, or whose block is not a checkpoint (spec G9).
+func TestSomeSnapshotsNeedNoNewVote(t *testing.T) {
+	for _, own := range []transfer.Own{{Seq: interval, Cert: &message.SnapshotCert{Seq: interval}}, {Seq: interval + 1}} {
+		cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: members(t, 4), Self: 11, Interval: interval}}
+		m := transfer.NewMachine(cfg, []transfer.Own{own}, nil, 1)
+		m.Stable(4 * interval)
+
+		m.SetMembers(shifted(t, 1))
+
+		require.Empty(t, m.Output(clock.At(1)).Sign, "block %d", own.Seq)
+	}
+}
+
+// A certificate of an earlier epoch is adopted only once, and only for a snapshot that is complete here (spec G9).
+func TestEarlierSnapshotCertNeedsACompleteSnapshot(t *testing.T) {
+	k := transfer.NewKeeper(transfer.KeeperConfig{Members: shifted(t, 1), Self: 11, Interval: interval, Least: 1}, nil, nil)
+	stored := func() int {
+		k.Certificate(&message.SnapshotCert{Seq: interval})
+		return len(k.Output().Store)
+	}
+	require.Zero(t, stored(), "there is no snapshot")
+
+	require.True(t, k.Checkpoint(transfer.Mark{Seq: interval, Bytes: 1}))
+	require.Zero(t, stored(), "its root is not known yet")
+
+	k.Written(interval, message.Digest{}, 1)
+	require.Equal(t, 1, stored())
+	require.Zero(t, stored(), "it is certified already")
+}
+
 // A member that was in an earlier epoch has refused HOLDS. It must not wait for the next repeat (spec G9).
 func TestHoldsIsRepeatedToAMemberThatArrives(t *testing.T) {
 	m, now := withSnapshot(t), clock.At(2)
@@ -82,6 +112,7 @@ func TestHoldsIsRepeatedToAMemberThatArrives(t *testing.T) {
 	require.Equal(t, []message.ReplicaID{12, 14}, told(), "a new member counts as linked")
 	require.Empty(t, told())
 
+	m.Reached(10) // it has left
 	m.Reached(12)
 
 	require.Equal(t, []message.ReplicaID{12}, told())

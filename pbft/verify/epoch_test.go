@@ -49,6 +49,48 @@ func TestHelloKeepsVotesAcrossASwitch(t *testing.T) {
 	require.Nil(t, p.Hello(3).Commit)
 }
 
+// HELLO returns only a member's own votes. A replica that is no member, or has just become one, gets none (spec R6).
+func TestHelloHasOnlyOwnVotes(t *testing.T) {
+	w := newFixture(t)
+	p, empty := verify.New(w.validator, 1), &message.Hello{Cluster: w.validator.Cluster()}
+	vote := w.frame(t, 7, &message.Commit{Seq: 1})
+
+	_, err := p.Member(7, vote)
+	require.Error(t, err)
+	require.Equal(t, empty, p.Hello(7))
+
+	_, err = p.Member(2, vote)
+	require.Error(t, err)
+	require.Equal(t, empty, p.Hello(2))
+
+	next, err := message.NewMembers(1, append(w.validator.Members().List(), message.Member{ID: 7, Key: w.ring.Signer(7).Public()}))
+	require.NoError(t, err)
+	p.SetEpoch(message.NewDoor(w.validator.Cluster(), next, w.keys, true, w.validator.Limits()))
+	require.Equal(t, empty, p.Hello(7))
+}
+
+// A change carries the signatures of members, so it waits for a permit even if its client does not sign (spec D2).
+func TestChangeWaitsForAPermit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFixture(t)
+		p, client := verify.New(w.validator, 1), w.ring.Signer(9).Public()
+		vote := w.frame(t, 1, &message.Suspect{})
+		change := w.frame(t, 9, &message.Requests{List: []message.Request{new(message.Change).Request(client, 0)}})
+		w.keys.gate = make(chan struct{})
+		go func() { _, _ = p.Member(1, vote) }()
+		synctest.Wait()
+
+		go func() { _, _ = p.Client(client, change) }()
+		synctest.Wait()
+		waiting := p.Counts()
+		close(w.keys.gate)
+		synctest.Wait()
+
+		require.Zero(t, waiting)
+		require.Equal(t, verify.Counts{Verified: 1, Refused: 1}, p.Counts())
+	})
+}
+
 // Anyone may send a certificate, so the signatures in forged ones count toward the ration of new clients (spec D2,
 // G11).
 func TestEpochCertsOfNewClientsAreRationed(t *testing.T) {

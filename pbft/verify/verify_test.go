@@ -237,6 +237,17 @@ func TestFaultsAreRefused(t *testing.T) {
 	require.True(t, v.FromClient())
 }
 
+// The error for a frame that does not decode says why.
+func TestDecodingErrorIsReported(t *testing.T) {
+	p, garbage := verify.New(newFixture(t).validator, 1), []byte("garbage")
+	_, want := wire.Decode(garbage)
+
+	_, err := p.Member(1, garbage)
+	require.ErrorContains(t, err, want.Error())
+	_, err = p.Client(message.PublicKey{}, garbage)
+	require.ErrorContains(t, err, want.Error())
+}
+
 // Clients hold at most half of the permits, so a flood of requests does not block members (spec D2).
 func TestMembersAreNotStarved(t *testing.T) {
 	w := newFixture(t)

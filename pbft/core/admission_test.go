@@ -1,0 +1,128 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// operationOf returns an operation in the session that the first request of block 1 opens.
+func operationOf(client byte, number, bytes int) *message.Request {
+	return &message.Request{Client: message.PublicKey{client}, Session: message.SessionID{Seq: 1}, Number: uint64(number), Op: make([]byte, bytes)}
+}
+
+// addObligations gives a client so many operations in the pool.
+func addObligations(c *Core, client byte, count, bytes int) {
+	for i := range count {
+		x := c.pool.add(operationOf(client, i+1, bytes), ownLink, true, c.now)
+		x.age = c.pool.byAge.PushBack(x)
+	}
+}
+
+// addOpening gives the pool a client's opening, which is admissible.
+func addOpening(c *Core, client byte, direct bool) *pending {
+	r := &message.Request{Type: message.RequestOpen, Client: message.PublicKey{client}, Number: 1}
+	c.admit(r, openings, direct, false)
+	return c.pool.items[keyOf(r)]
+}
+
+// Spec T1: a source may exceed its share of the backlog until the whole backlog is as much as can be ordered in time.
+func TestSharesApplyOnlyToABacklog(t *testing.T) {
+	c := rated(t, 4, 0)
+	c.pool.pace.perSecond = 16_000 // 2,000 requests in a quarter of the floor
+	addObligations(c, 1, 1500, 0)
+	addObligations(c, 2, 499, 0)
+	require.False(t, c.overShare(usage{count: 1500}))
+
+	addObligations(c, 3, 1, 0)
+	require.True(t, c.overShare(usage{count: 1500}))
+	require.False(t, c.overShare(usage{count: 499}))
+}
+
+// Spec T1, D1: a full pool evicts only for a source that stays within an equal share of the requests and of the bytes.
+func TestEvictionIsForSourcesWithinTheirShare(t *testing.T) {
+	for name, tc := range map[string]struct {
+		r        *message.Request
+		admitted bool
+	}{
+		"within its share":  {operationOf(3, 9, 0), true},
+		"too many requests": {operationOf(2, 9, 0), false},
+		"too many bytes":    {operationOf(3, 9, 1000), false},
+	} {
+		c := rated(t, 4, 0)
+		c.pool.cfg.PoolRequests, c.pool.cfg.PoolBytes = 6, 3000
+		addObligations(c, 1, 3, 0)
+		addObligations(c, 2, 2, 0)
+		addObligations(c, 3, 1, 0)
+
+		require.Equal(t, tc.admitted, c.withinLimits(tc.r, ownLink), name)
+		require.Equal(t, tc.admitted, c.pool.live == 5, name)
+	}
+}
+
+// Spec T1: all clients whose requests a member forwards are one source, so new keys do not help it to fill the list of
+// early requests.
+func TestForwardedEarlyRequestsAreOneSource(t *testing.T) {
+	c := rated(t, 4, 0)
+	for i := range earlyMax {
+		c.admit(operationOf(byte(i), 1, 0), forwardedBy(3), false, false)
+	}
+	r := operationOf(1, 2, 0)
+
+	c.admit(r, ownLink, true, false)
+
+	require.Len(t, c.pool.early, earlyMax)
+	require.Equal(t, *r, c.pool.early[earlyMax-1].req)
+}
+
+// Spec T1: before a decided opening is executed, only its client's operations may be proposed. Their number is bounded,
+// but an overdue one is always admitted.
+func TestOperationsOfAnUnexecutedOpening(t *testing.T) {
+	c := rated(t, 4, 0)
+	decideSized(c, 0)
+	c.ownBlock(1).payload.Requests[0] = message.Request{Type: message.RequestOpen, Client: message.PublicKey{1}, Number: 1}
+
+	c.admit(operationOf(2, 1, 0), ownLink, true, false)
+	require.Zero(t, c.pool.live)
+
+	for i := range earlyMax + 1 {
+		c.admit(operationOf(1, i+1, 0), ownLink, true, false)
+	}
+	require.Equal(t, earlyMax, c.pool.live)
+
+	c.admit(operationOf(1, earlyMax+1, 0), forwardedBy(3), false, true)
+	require.Equal(t, earlyMax+1, c.pool.live)
+}
+
+// Spec T1, X11: a request is no obligation for as long as a decided opening may make it inadmissible.
+func TestRequestInDoubtStaysDeferred(t *testing.T) {
+	c := rated(t, 4, 1)
+	x := addOpening(c, 1, true)
+	c.pool.reopens[x.req.Client] = 1
+	require.True(t, c.expire(x))
+
+	c.readmit()
+	require.Nil(t, c.pool.oldest())
+
+	clear(c.pool.reopens)
+	c.readmit()
+	require.Same(t, x, c.pool.oldest())
+}
+
+// Spec V5, T1: a new view forwards the requests that are still pending, even if it lacks the body of its base.
+func TestRequeueSkipsWhatIsGone(t *testing.T) {
+	c := rated(t, 4, 1)
+	gone, kept := operationOf(1, 1, 0), operationOf(1, 2, 0)
+	for _, r := range []*message.Request{gone, kept} {
+		c.pool.deferred = append(c.pool.deferred, c.pool.add(r, ownLink, true, c.now).key)
+	}
+	c.pool.remove(keyOf(gone))
+	c.base = c.learn(c.decided.Chain, &message.Header{Seq: 1}).point
+	c.switchChain(c.base)
+
+	c.requeue()
+
+	require.Equal(t, []message.Request{*kept}, c.pool.toForward)
+}

@@ -1,0 +1,150 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Spec N9: a range is not pulled again while its answer is awaited. After the timeout it counts as not requested.
+func TestRangeIsRequestedUntilItsTimeout(t *testing.T) {
+	a := prefetch{pulls: make([]rangePull, PullsMost)}
+	a.notePull(0, 4, 6, second(1), clock.Second)
+
+	for at, want := range map[message.Seq]clock.Instant{3: {}, 4: second(2), 5: second(2), 6: {}} {
+		_, due := a.requestedTo(at, second(1))
+		require.Equal(t, want, due, "the block after %d", at)
+	}
+	require.EqualValues(t, 4, a.rangeEnd(0, 8, second(1)))
+	require.EqualValues(t, 8, a.rangeEnd(0, 8, second(2)))
+}
+
+// Spec N9: a member that has timed out gets one pull at a time, with exponential backoff.
+func TestSlowMemberIsAskedWithBackoff(t *testing.T) {
+	a := prefetch{pulls: make([]rangePull, PullsMost)}
+	var asked []int
+	for s := 1; s <= 20; s++ {
+		if a.mayAsk(a.pullsTo(0), second(s)) {
+			a.notePull(0, 0, 8, second(s), clock.Second)
+			asked = append(asked, s)
+		}
+	}
+	require.Equal(t, []int{1, 2, 4, 8, 16}, asked)
+}
+
+// Spec N9: an answer ends its pull and the earlier ones, which count as lost. An unsolicited answer ends none.
+func TestAnswerEndsEarlierPulls(t *testing.T) {
+	for from, open := range map[message.Seq]int{0: 3, 8: 2, 16: 1, 24: 0, 32: 3} {
+		a := prefetch{pulls: make([]rangePull, PullsMost)}
+		for s := message.Seq(8); s <= 24; s += 8 {
+			a.notePull(0, s, s+8, second(1), clock.Second)
+		}
+
+		a.noteAnswer(0, from)
+
+		require.Equal(t, open, countOpen(a.pullsTo(0)), "an answer above %d", from)
+	}
+}
+
+// committedRange returns an answer with empty blocks above from, and a CC for the last one.
+func committedRange(from, to message.Seq) *message.Blocks {
+	m := &message.Blocks{From: message.Point{Seq: from}, Commit: &message.CommitCert{Seq: to}}
+	for s := from + 1; s <= to; s++ {
+		h := message.Header{Seq: s}
+		m.Blocks = append(m.Blocks, message.BlockData{Header: h, Payload: &message.Payload{}})
+		m.Commit.Chain = m.Commit.Chain.Extend(h.Digest())
+	}
+	return m
+}
+
+// Spec N9: an answer is stored only while the replica prefetches, and only if it proves blocks that are new.
+func TestOnlyNewProvenBlocksAreStored(t *testing.T) {
+	const decided = 4
+	var a prefetch
+	store := func(m *message.Blocks) bool { return a.store(m, decided, 8, 1000) }
+	require.False(t, store(committedRange(8, 12)), "nothing was pulled")
+
+	a.active = true
+	other := committedRange(8, 12)
+	other.Commit.Chain[0]++
+	require.False(t, store(other), "the CC is for other blocks")
+	require.False(t, store(committedRange(8, 8)), "it has no blocks")
+	require.False(t, store(committedRange(0, decided)), "its blocks are decided")
+	require.True(t, store(committedRange(8, 12)))
+	require.False(t, store(committedRange(9, 11)), "its blocks are stored")
+	require.True(t, store(committedRange(7, 11)))
+	require.True(t, store(committedRange(9, 13)))
+	require.Len(t, a.segments, 3)
+	require.True(t, store(committedRange(8, 13)))
+	require.Len(t, a.segments, 2, "it replaces the two that it contains")
+}
+
+// Spec N9: the estimated size of an answer lasts while a pull is outstanding, and is forgotten afterwards.
+func TestPrefetchEndsWithItsLastPull(t *testing.T) {
+	c := rated(t, 4, 3)
+	a := &c.prefetch
+	a.active, a.span = true, 5
+	a.notePull(1, 0, 5, c.now, clock.Second)
+
+	c.catchUp()
+	require.True(t, a.active)
+	require.EqualValues(t, 5, a.span)
+
+	c.now = c.now.Add(clock.Second)
+	c.catchUp()
+	require.False(t, a.active)
+	require.Zero(t, a.span)
+}
+
+// Spec N9: the primary, member 0, is asked only if no backup has the blocks and answers in time. A member that owes the
+// answer to another kind of pull is not asked.
+func TestChoiceOfPrefetchPeer(t *testing.T) {
+	now, later := second(5), second(6)
+	for name, tc := range map[string]struct {
+		have, timedOut []int
+		owes           openPull // member 1
+		want           int
+	}{
+		"all have the blocks":        {have: []int{0, 1, 2}, want: 1},
+		"only the primary has them":  {have: []int{0}, want: 0},
+		"nobody has them":            {want: -1},
+		"both backups are slow":      {have: []int{0, 1, 2}, timedOut: []int{1, 2}, want: 0},
+		"one owes bodies":            {have: []int{0, 1, 2}, owes: openPull{open: true, kind: needBodies, due: later}, want: 2},
+		"one owed them for too long": {have: []int{0, 1, 2}, owes: openPull{open: true, kind: needBodies, due: now}, want: 1},
+		"one owes decided blocks":    {have: []int{0, 1, 2}, owes: openPull{open: true, kind: needPeerDecided, due: later}, want: 1},
+	} {
+		c := rated(t, 4, 3)
+		for _, i := range tc.have {
+			c.onStatus(i, &message.Status{Decided: 1000})
+		}
+		for _, i := range tc.timedOut {
+			c.prefetch.notePull(i, 0, 128, c.now, clock.Second)
+		}
+		c.now, c.prefetch.next, c.pulls.byPeer[1] = now, 0, tc.owes
+
+		require.Equal(t, tc.want, c.nextPrefetchPeer(128), name)
+	}
+}
+
+// Spec C4, N5: an answer with more links than a CC may have still decides its blocks, and never takes back a decision.
+func TestDistantCommitCertDecidesAnAnswer(t *testing.T) {
+	for last, want := range map[message.Seq]message.Seq{1: 2, 3: 3} {
+		c := rated(t, 4, 3)
+		for range 3 {
+			decideSized(c, 1)
+		}
+		c.decided = c.ownPoint(2)
+		m := &message.Blocks{Links: make([]message.Digest, c.linksMax())}
+		m.Commit = &message.CommitCert{
+			Seq: last + message.Seq(len(m.Links)), Chain: message.Fold(c.own[last], m.Links), Links: make([]message.Digest, 1),
+		}
+
+		c.applyProof(m, c.ownPoint(last))
+
+		require.Equal(t, want, c.decided.Seq)
+		require.Nil(t, c.cc, "peers would refuse it")
+	}
+}
