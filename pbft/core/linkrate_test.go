@@ -243,8 +243,8 @@ func TestBytesInFlightFollowDecisions(t *testing.T) {
 	require.Equal(t, 512<<10, round(1<<20, 800*msec))
 }
 
-// A backup forwards requests no faster than its link carries them, and skips those that are in a block or executed
-// by then (spec T1).
+// A backup forwards requests no faster than its link carries them, and skips those that are in a block or executed by
+// then (spec T1).
 func TestForwardingFollowsTheRate(t *testing.T) {
 	c := rated(t, 4, 1)
 	c.timing.link.perKB = 6 * msec
