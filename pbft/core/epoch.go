@@ -104,10 +104,8 @@ func (c *Core) loggedBlocks() (blocks []RestoredBlock) {
 // the blocks that it has handed to execution, the states that it has computed, and its measurements.
 func (c *Core) inherit(old *Core) {
 	c.out = old.out
-	if old.dispatched > c.decided.Seq {
-		c.decided = old.ownPoint(old.dispatched)
-		c.grow(c.path(c.decided, c.low.Seq))
-	}
+	c.decided = old.ownPoint(old.dispatched)
+	c.grow(c.path(c.decided, c.low.Seq))
 	c.dispatched, c.proofs = old.dispatched, old.proofs
 	c.outbox.computed = slices.Clone(old.outbox.computed)
 	c.stats, c.pool.pace = old.stats, old.pool.pace

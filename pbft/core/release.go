@@ -34,7 +34,7 @@ type Release struct {
 	waiting  bool     // a block in queue or writing is not released yet, so later blocks wait behind it
 
 	binding bool // the log has unsynced records other than CCs
-	proving bool // the log has unsynced CCs
+	dirty   bool // the log has unsynced records
 	backlog int  // unsynced payload bytes in the log
 
 	commit *message.Commit     // this replica's newest COMMIT that is durable
@@ -129,10 +129,9 @@ func (r *Release) Write() (batch []Output, sync bool) {
 			if b := o.Persist[k].Block; b != nil {
 				r.backlog += int(b.Header.PayloadSize)
 			}
-			certificate := o.Persist[k].Kind == RecordCommit
-			r.binding, r.proving = r.binding || !certificate, r.proving || certificate
+			r.binding, r.dirty = r.binding || o.Persist[k].Kind != RecordCommit, true
 		}
-		waits := r.binding && o.Rests() || (r.binding || r.proving) && len(o.Execute) > 0
+		waits := r.binding && o.Rests() || r.dirty && len(o.Execute) > 0
 		r.sync = r.sync || waits || o.SyncAhead && r.backlog >= backlogMax
 	}
 	return r.writing, r.sync
@@ -147,7 +146,7 @@ func (r *Release) Written(synced bool) []Output {
 	free := r.writing
 	r.writing, r.sync = nil, false
 	if synced {
-		r.binding, r.proving, r.backlog = false, false, 0
+		r.binding, r.dirty, r.backlog = false, false, 0
 	}
 	if !r.binding {
 		r.proof, r.stable = r.logged, r.stableLogged

@@ -44,9 +44,7 @@ func (c *Core) restore(r Restored) error {
 	if err := c.restoreDecided(r); err != nil {
 		return err
 	}
-	if err := c.restoreView(r); err != nil {
-		return err
-	}
+	c.restoreView(r)
 	c.mode.lostBlocks = !c.isLearner() && c.lacksCertified(r.commitOf(c.epoch))
 	c.outbox.checkpoints = r.Checkpoints
 	for _, e := range r.Evidence {
@@ -115,7 +113,7 @@ func (c *Core) restoreDecided(r Restored) error {
 }
 
 // restoreView restores the hard state and the highest PC.
-func (c *Core) restoreView(r Restored) error {
+func (c *Core) restoreView(r Restored) {
 	s := &r.State
 	c.view, c.target, c.pc = s.View, s.View, r.Prepare
 	if r.NewView != nil && r.NewView.View == s.View {
@@ -126,7 +124,7 @@ func (c *Core) restoreView(r Restored) error {
 	}
 	c.base, c.tip, c.commit = s.Base, s.Tip, s.Commit
 	c.mode.preparesClosed, c.mode.closedThrough = s.Over, s.Mute
-	if c.tip.Seq == 0 && s.View == 0 {
+	if c.tip.Seq == 0 {
 		c.tip = c.cfg.Root
 	}
 	c.branchesDropped = s.View
@@ -154,7 +152,6 @@ func (c *Core) restoreView(r Restored) error {
 			c.outbox.addLeave(l)
 		}
 	}
-	return nil
 }
 
 // restoreGeneration takes the highest recovery generation among this replica's CHECKPOINTs and the configuration. The
@@ -200,10 +197,9 @@ func (c *Core) resume(r Restored, first bool) {
 	if m := r.NewView; m != nil && m.View > c.view {
 		c.resumeEntry(m)
 	}
-	if c.changePower() >= c.sys.Quorum() { // its own VIEW-CHANGE is enough, and no other may ever arrive (spec V3, V6)
-		c.awaitNewView()
-		c.tryNewView()
-	}
+	// Its own VIEW-CHANGE may be a quorum, and then no other may ever arrive (spec V3, V6).
+	c.awaitNewView()
+	c.tryNewView()
 	c.advanceChain()
 }
 
