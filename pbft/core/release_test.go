@@ -210,6 +210,48 @@ func TestReleaseBlocksForOthers(t *testing.T) {
 	require.Equal(t, pulls().Serve[1:], free[0].Serve, "what came before has not left twice")
 }
 
+// Spec N6: an old block stays behind an earlier one that waits, whatever outputs and writes come between them.
+func TestReleaseKeepsBlocksInOrder(t *testing.T) {
+	r := started(false)
+	old := decided(0, 2)
+	old.Execute[0].Old = true
+	_, _ = r.Write()
+	r.Take(decided(0, 1))
+	r.Take(accepted())
+
+	require.Empty(t, r.Take(old).Execute)
+	require.Empty(t, r.Written(false))
+
+	free, _ := write(r)
+	require.Equal(t, []message.Seq{1, 2}, executes(free...))
+}
+
+// Spec N7: an empty output is not queued, unless it is a barrier, which the next write lifts.
+func TestReleaseEmptyOutputs(t *testing.T) {
+	r := started(false)
+
+	r.Take(core.Output{})
+	require.Zero(t, r.Len())
+
+	r.Take(core.Output{Barrier: true})
+	write(r)
+	require.Len(t, r.Take(core.Output{Early: make([]core.Outgoing, 1)}).Early, 1)
+}
+
+// Spec N6, X7: a block whose CC is already durable needs no further sync.
+func TestReleaseSyncsNoCleanLog(t *testing.T) {
+	r := started(true)
+	o := decided(0, 1, 2)
+	r.Take(core.Output{Persist: o.Persist, Execute: o.Execute[:1]})
+	write(r)
+
+	r.Take(core.Output{Execute: o.Execute[1:]})
+	free, sync := write(r)
+
+	require.False(t, sync)
+	require.Equal(t, []message.Seq{2}, executes(free...))
+}
+
 // shelf models a disk that keeps only what was synced. It checks rules N6 and N7 independently of Release.
 type shelf struct {
 	*testing.T
