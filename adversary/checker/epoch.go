@@ -75,6 +75,15 @@ func (c *Checker) mayFollow(l *listing) bool {
 	})
 }
 
+// Change checks that a quorum of the voters has signed a change of the current members, and that it adds and removes
+// only observers (spec G1, G2). change is the operation of the request that carries it.
+func (c *Checker) Change(change []byte) error {
+	if !c.validChange(change) {
+		return refuse("the change is malformed, does not follow from the members, or lacks the signatures of a quorum")
+	}
+	return nil
+}
+
 // validChange reports whether b is a change of the current members that a quorum of voters has signed (spec G1, G2).
 func (c *Checker) validChange(b []byte) bool {
 	r := flat{left: b}

@@ -39,8 +39,8 @@ func (h *host) startReads() {
 	if !h.w.sc.Reads {
 		return
 	}
-	h.reads = reads.Queue{}
-	h.reads.SetPoint(h.core.ReadPoint())
+	h.reads, h.owed = reads.Queue{}, owedReads{}
+	h.setReadPoint()
 	h.reads.Executed(h.app.seq)
 	if h.app.seq == 0 && !h.faulty {
 		h.w.oracle.emptyState = h.app.digest()
@@ -52,10 +52,13 @@ func (h *host) startReads() {
 // the moments at which the read point matters most. That ends with the writes, because ordered queries may cause view
 // changes, and the run would then never end.
 func (h *host) publishReadPoint(o *core.Output) {
+	if p := h.core.ReadPoint(); !p.Abstains && !h.faulty && len(h.w.sc.Changes) > 0 {
+		h.w.oracle.checkMayAnswer(h, p.Epoch)
+	}
 	if !h.w.sc.Reads {
 		return
 	}
-	h.reads.SetPoint(h.core.ReadPoint())
+	h.setReadPoint()
 	h.serveReads()
 	if slices.ContainsFunc(o.Persist, func(r core.Record) bool {
 		m, signed := r.Message.(*message.Checkpoint)
@@ -63,6 +66,11 @@ func (h *host) publishReadPoint(o *core.Output) {
 	}) && slices.ContainsFunc(h.w.clients, func(c *simClient) bool { return len(c.open) > 0 || c.needsMore() }) {
 		h.w.provokeReads()
 	}
+}
+
+func (h *host) setReadPoint() {
+	h.owed.point = h.core.ReadPoint()
+	h.reads.SetPoint(h.owed.point)
 }
 
 // onRead handles a client's READ. An older release ignores it.
@@ -81,9 +89,7 @@ func (h *host) onRead(c *simClient, m *message.Read) {
 		h.sendAnswers(c, &message.Answers{ID: m.ID, Ordered: h.app.bound.OrdersQueries(h.app.Table().Level())})
 		return
 	}
-	if !h.faulty && !m.Stale {
-		h.w.oracle.checkMayAnswer(h, m.Epoch)
-	}
+	h.owed.add(c, m)
 	h.w.Sometimes(readWaited, h.reads.Ready() == 0)
 	h.serveReads()
 }
@@ -94,7 +100,9 @@ func (h *host) serveReads() {
 	for p := h.reads.Next(); p != nil; p = h.reads.Next() {
 		c := h.w.clients[slices.IndexFunc(h.w.clients, func(c *simClient) bool { return c.key == p.Client })]
 		h.sendAnswers(c, h.app.AnswerRead(p.Client, p.Read, func() bool { return !chance(h.src, "cut", 10) }))
+		h.owed.list = slices.DeleteFunc(h.owed.list, func(x owedRead) bool { return x.Read == p.Read })
 	}
+	h.checkOwed()
 }
 
 func (h *host) sendAnswers(c *simClient, m *message.Answers) {

@@ -103,6 +103,7 @@ type operator struct {
 	keys    [2]crypto.Signer
 	src     Source
 	pending []*message.Requests // the change that was signed last, and its rival
+	last    *message.Change     // the first of these
 }
 
 // firstOperatorKey lies between the keys of clients and those of floods.
@@ -159,13 +160,24 @@ func (w *World) signChange(c *Change) {
 			}
 			change.To = append(change.To, m)
 		}
-		for _, k := range permutation(op.src, len(current.Voters))[:current.quorum()] {
-			h := w.hosts[current.Voters[k]]
-			if err := change.Sign(w.validator.Cluster(), h.id, h.signer); err != nil {
-				panic(err)
-			}
+		signers := permutation(op.src, len(current.Voters))[:current.quorum()]
+		for k, place := range signers {
+			signers[k] = current.Voters[place]
+		}
+		if w.authorize(&change, signers); i == 0 {
+			w.submitInvalid(current, &change, op.last)
+			op.last = &change
 		}
 		op.pending = append(op.pending, w.signed(key, change.Request(key.Public(), current.number)))
+	}
+}
+
+// authorize has some replicas sign a change.
+func (w *World) authorize(c *message.Change, signers []int) {
+	for _, r := range signers {
+		if err := c.Sign(w.validator.Cluster(), w.hosts[r].id, w.hosts[r].signer); err != nil {
+			panic(err)
+		}
 	}
 }
 

@@ -28,7 +28,8 @@ type simClient struct {
 	nonce      uint64          // number of the process
 	timerEvent clock.Instant   // time of the next scheduled turn, or zero
 
-	reading reading
+	reading   reading
+	following following
 
 	groups         uint64            // number of times that the client has submitted a group of operations
 	open           []*call           // outstanding calls, oldest first
@@ -67,7 +68,7 @@ func newClient(w *World, id int, s crypto.Signer, src, jitter Source) *simClient
 func (c *simClient) start() {
 	c.nonce++
 	nonce := c.nonce
-	c.ackedInSession = 0
+	c.ackedInSession, c.following = 0, newFollowing()
 	if c.rejected == 0 {
 		c.rejection = nil
 	}
@@ -227,6 +228,7 @@ func (c *simClient) onReply(from message.ReplicaID, r *message.Reply) {
 		return
 	}
 	c.reply = r
+	c.noteReply(from, r)
 	c.caller.Hear(c.index(from), &message.Replies{List: []message.Reply{*r}}, c.w.now)
 	c.recordOutcomes()
 	c.reply = nil
@@ -301,6 +303,7 @@ func (c *simClient) recordOutcome(x *call) {
 
 // emitAck emits an event for a request that a reply has completed. The opening of a session has number 0.
 func (c *simClient) emitAck(number uint64) {
+	c.checkReplied(c.reply.Request)
 	c.ackedAt = max(c.ackedAt, c.reply.Seq)
 	c.w.hashEvent(5, uint64(c.id), number, uint64(c.reply.Seq))
 	if c.w.watched() {

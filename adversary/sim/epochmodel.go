@@ -17,6 +17,8 @@ type epochModel struct {
 	number   message.Epoch
 	root     message.Point    // known once a correct replica has the certificate that begins the epoch
 	checker  *checker.Checker // likewise
+	listed   message.Digest   // of its members; likewise
+	changed  message.Seq      // the block whose change has taken effect, or 0
 	end      message.Seq      // its last block, or 0 while no change has been executed
 	next     []message.Member // the members that this change names
 	votedTop message.Seq      // highest block for which a correct replica has sent a PREPARE
@@ -40,6 +42,7 @@ func newEpochModels(w *World) (list []*epochModel) {
 		list = append(list, e)
 	}
 	list[0].root, list[0].checker = w.root, newCertChecker(w.genesis, w.verifier.Verifier)
+	list[0].listed = w.validator.Members().Digest()
 	return list
 }
 
@@ -102,14 +105,14 @@ func epochOf(m message.Message) message.Epoch {
 func (o *oracle) onChange(seq message.Seq, r *message.Request) {
 	e, interval := o.epochAt(seq), message.Seq(o.w.sc.Interval)
 	c, err := message.ParseChange(r.Op)
-	if err != nil || r.Number != uint64(e.number)+1 {
+	if err != nil || r.Number != uint64(e.number)+1 || e.checker.Change(r.Op) != nil {
 		o.w.fail("G3", fmt.Sprintf("block %d of epoch %d has a change that is not valid there", seq, e.number))
 		return
 	}
 	if o.w.Sometimes(changeIgnored, e.end > 0); e.end > 0 || o.sessions.level < message.ChangeLevel {
 		return
 	}
-	e.end, e.next = ((seq-1)/interval+2)*interval, c.To
+	e.changed, e.end, e.next = seq, ((seq-1)/interval+2)*interval, c.To
 	if top := max(e.votedTop, o.released); top > e.end {
 		o.w.fail("G5", fmt.Sprintf("epoch %d ends at block %d, but a correct replica has accepted block %d in it", e.number, e.end, top))
 	}
@@ -129,6 +132,29 @@ func (o *oracle) endBlock(seq message.Seq) {
 		s.member = o.memberAt(seq+1, s.client) >= 0
 	}
 	l.ticked = nil
+}
+
+// checkMembersCovered checks that the digest of the session table changes in a block that executes a change or ends an
+// epoch. This shows if nothing else in the block affects the table (spec G4).
+func (o *oracle) checkMembersCovered(h *host, seq message.Seq) {
+	if len(o.w.sc.Changes) == 0 {
+		return
+	}
+	e, before := o.epochAt(seq), o.tableDigest
+	if o.tableDigest = h.app.Table().Digest(); o.tableDigest == before && (seq == e.changed || seq == e.end) {
+		o.w.fail("G4", fmt.Sprintf("block %d changes the members in the session table of replica %d, but not the table's digest", seq, h.at))
+	}
+}
+
+// checkWindow returns a violation if a new PREPARE lies above the end that a change in the replica's next unexecuted
+// block would set, or "" (spec G5).
+func (e *epochModel) checkWindow(h *host, m *message.Prepare) string {
+	interval, old := message.Seq(h.w.sc.Interval), e.ledgers[h.at].prepares[m.View]
+	end := (max(h.app.seq, e.root.Seq)/interval + 2) * interval
+	if m.Seq <= max(end, m.Base) || old != nil && m.Seq <= old.Seq {
+		return ""
+	}
+	return fmt.Sprintf("has executed %d blocks and votes above block %d, at which a change in the next one would end the epoch", h.app.seq, end)
 }
 
 // memberAt returns the replica that has a key and is a member at a block, or -1.
@@ -154,7 +180,7 @@ func (o *oracle) onAdvanced(h *host) {
 		o.w.fail("I4", fmt.Sprintf("replica %d holds an invalid certificate of epoch %d: %v", h.at, old.number, err))
 	}
 	e := o.epochs[h.epoch()]
-	e.root, e.checker = cert.Stable.Point(), next
+	e.root, e.checker, e.listed = cert.Stable.Point(), next, cert.Stable.Members
 	o.received[h.at].beginEpoch(h, e)
 }
 
@@ -168,9 +194,13 @@ func (e *epochModel) checkEpoch(h *host, m message.Signed) (oracle, what string)
 		if e.votedTop = max(e.votedTop, m.Seq); m.Seq <= e.root.Seq || e.end > 0 && m.Seq > e.end {
 			return "G5", fmt.Sprintf("votes outside epoch %d, which begins after block %d and ends at block %d", e.number, e.root.Seq, e.end)
 		}
+		return "G5", e.checkWindow(h, m)
 	case *message.Checkpoint:
 		if m.Seq <= e.root.Seq {
 			return "G9", fmt.Sprintf("signs a checkpoint at or below the root of epoch %d", e.number)
+		}
+		if (m.Members != e.listed) != (m.Seq == e.end) {
+			return "G6", fmt.Sprintf("signs a checkpoint with the wrong members for epoch %d, which ends at block %d", e.number, e.end)
 		}
 	}
 	return "", ""

@@ -221,6 +221,7 @@ func (c *simClient) onEpoch(from *host, m *message.EpochStatus) {
 	}
 	if c.caller != nil {
 		c.caller.NoteEpoch(c.index(from.id), m.Epoch)
+		c.following.announced[voterIn{m.Epoch, from.id}] = true
 	}
 	if ask != nil {
 		c.ask(from, ask)
@@ -254,6 +255,7 @@ func (c *simClient) follow(history *message.Epochs) {
 		return
 	}
 	c.caller.SetMembers(history.Members(), c.w.now)
+	c.onFollowed()
 	c.followReads()
 	for _, h := range c.w.hosts[:c.w.sc.Replicas] {
 		if i := c.index(h.id); i >= 0 && h.core != nil && old.Index(h.id) < 0 {
@@ -262,6 +264,7 @@ func (c *simClient) follow(history *message.Epochs) {
 		}
 	}
 	c.turn()
+	c.checkNoneQuiet()
 }
 
 // unserved reports whether all changes have taken effect, and the client has no result from the last epoch yet.

@@ -77,6 +77,7 @@ type host struct {
 	snapshots       []*snapshot // the two newest; they survive a crash
 	execQueue       []core.Decided
 	reads           reads.Queue
+	owed            owedReads
 	executing       bool
 	fix             appFix
 	engine          engine

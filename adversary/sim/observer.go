@@ -50,6 +50,8 @@ func (h observer) Ticking(now clock.Instant) {
 func (h observer) Switched(old *core.Core) {
 	history := h.validator.Epochs()
 	h.core, h.view, h.tickAt = h.node.Core(), 0, clock.Instant{}
+	h.w.oracle.received[h.at].joining.switched = true
+	h.recall(&history.Cert(history.Epoch() - 1).Stable) // the answer to a pull may have it (spec G10)
 	h.w.Sometimes(switchedBehind, h.app.seq < history.Root().Seq)
 	h.w.Sometimes(switchedInViewChange, old.Status().Target > old.Status().View)
 	h.w.hashEvent(7, uint64(h.at), uint64(history.Epoch()))

@@ -40,6 +40,9 @@ func (x *received) checkProbes(o *oracle, h *host, out *core.Output, decided mes
 		if !ok || m.Want.Chain != (message.Digest{}) || m.From.Chain == (message.Digest{}) || m.Want.Seq == 0 || m.Want.Seq > decided {
 			continue
 		}
+		if to := out.Send[i].To; !x.epoch.votes(to) {
+			return fmt.Sprintf("probes its link to replica %d, which is an observer (G2)", to)
+		}
 		if now.Sub(r.countedAt) >= probePause || !r.probed {
 			r.countedAt, r.probes = now, 0
 		}

@@ -18,12 +18,13 @@ func (o *oracle) checkReactions(h *host, out *core.Output) {
 	for _, m := range out.Sign {
 		o.recordVotes(m)
 	}
-	before, out := x.state, x.epoch.output(out)
 	fail := func(what string) {
 		if what != "" {
 			o.w.fail("I20", fmt.Sprintf("replica %d (incarnation %d) %s", h.at, h.life, what))
 		}
 	}
+	fail(x.joining.checkOutput(o, h, out))
+	before, out := x.state, x.epoch.output(out)
 	x.recordOutput(o, h, out, fail)
 	x.checkRequired(o, h, fail)
 	fail(x.newViews.checkNewViewSigned(out))

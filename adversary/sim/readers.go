@@ -30,6 +30,8 @@ type read struct {
 	attempt *reads.Read
 	op      *caller.Op // while the query is being ordered
 	readBounds
+
+	responded map[voterIn]bool // during the attempt
 }
 
 const (
@@ -108,7 +110,7 @@ func (c *simClient) drawRead() *read {
 
 // attempt submits a read to the reader.
 func (c *simClient) attempt(x *read) {
-	x.attempt, x.op = new(x.how), nil
+	x.attempt, x.op, x.responded = new(x.how), nil, map[voterIn]bool{}
 	x.attempt.Tag = x
 	c.reading.reader.Submit(x.attempt, c.w.now)
 }
@@ -168,6 +170,9 @@ func (c *simClient) sendRead(h *host, m *message.Read) {
 
 func (c *simClient) onAnswers(from message.ReplicaID, m *message.Answers) {
 	if i := c.index(from); i >= 0 && c.reading.reader != nil {
+		for _, x := range c.reading.open {
+			x.responded[voterIn{c.epochs.Epoch(), from}] = true
+		}
 		c.reading.reader.Hear(i, m, c.w.now)
 		c.readTurn()
 	}
@@ -197,6 +202,7 @@ func (c *simClient) onAttempted(x *read) {
 		c.w.Sometimes(readAnswered, !x.how.Stale)
 		c.w.Sometimes(readStale, x.how.Stale)
 		c.w.Sometimes(readFrom, x.how.From != nil)
+		c.checkAnswered(x)
 		c.endRead(x, x.attempt.Answer(), 0)
 	case reads.Order:
 		if x.how.Stale || c.w.oracle.sessions.level == 0 {

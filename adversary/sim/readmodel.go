@@ -3,7 +3,9 @@ package sim
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -74,13 +76,42 @@ func (o *oracle) onSeen(c *simClient, place message.Seq) {
 	}
 }
 
-// checkMayAnswer checks a correct replica that takes a linearizable read instead of abstaining (spec Q2). The history
-// alone would show a violation only if a whole quorum missed the next epoch.
+// owedReads are the reads that a process has taken and not answered yet.
+type owedReads struct {
+	point core.ReadPoint // the last one that the core has published
+	list  []owedRead
+}
+
+type owedRead struct {
+	*message.Read
+	client *simClient
+	kept   bool // its client had no other read waiting, so no limit has dropped it (spec D1)
+}
+
+func (r *owedReads) add(c *simClient, m *message.Read) {
+	r.list = append(r.list, owedRead{m, c, !slices.ContainsFunc(r.list, func(x owedRead) bool { return x.client == c })})
+}
+
+// checkOwed checks that no read still waits once the replica has executed up to its present read point, which a view
+// change may have lowered (spec Q1).
+func (h *host) checkOwed() {
+	p := h.owed.point
+	h.owed.list = slices.DeleteFunc(h.owed.list, func(x owedRead) bool {
+		due := h.app.seq >= min(x.AtLeast, p.Tip) && (x.Stale || x.Epoch == p.Epoch && !p.Abstains && h.app.seq >= p.Seq)
+		if due && x.kept && !h.faulty {
+			h.w.fail("Q1", fmt.Sprintf("replica %d does not answer a read of client %d, although it has executed block %d and its read point is block %d", h.at, x.client.id, h.app.seq, p.Seq))
+		}
+		return due
+	})
+}
+
+// checkMayAnswer checks a correct replica that would take a linearizable read instead of abstaining (spec Q2). The
+// history alone would show a violation only if a whole quorum missed the next epoch.
 func (o *oracle) checkMayAnswer(h *host, epoch message.Epoch) {
 	e := o.epochs[epoch]
 	for again := range o.w.sc.again() + 1 {
 		if _, ended := e.ledgers[h.at].checkpoints[[2]uint64{uint64(e.end), again}]; ended || !e.votes(h.id) {
-			o.w.fail("Q2", fmt.Sprintf("replica %d (incarnation %d) takes a read of epoch %d, but has signed its end or has no vote in it", h.at, h.life, epoch))
+			o.w.fail("Q2", fmt.Sprintf("replica %d (incarnation %d) takes reads of epoch %d, but has signed its end or has no vote in it", h.at, h.life, epoch))
 		}
 	}
 }

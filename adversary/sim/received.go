@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"fmt"
+
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -37,6 +39,7 @@ type received struct {
 	rate              rateChecks
 	newViews          newViewChecks
 	leaving           leaving
+	joining           joining
 }
 
 // vote is a PREPARE or COMMIT.
@@ -97,6 +100,14 @@ func (o *oracle) onReceived(h *host, v message.Verified) {
 	m, current := v.Message(), v.Epoch() == o.received[h.at].epoch.number // otherwise it was held while the replica switched (G8)
 	if !v.FromClient() && o.w.hosts[v.From()].faulty {
 		o.recordVotes(m)
+	}
+	switch m := m.(type) {
+	case *message.Status:
+		o.received[h.at].joining.onStatus(o, v.From(), m)
+	case message.Signed:
+		if id, _ := m.Author(); !o.epochs[v.Epoch()].votes(id) {
+			o.w.fail("G2", fmt.Sprintf("replica %d accepts a vote of replica %d, which is no voter of epoch %d: %s", h.at, id, v.Epoch(), Describe(m)))
+		}
 	}
 	if list, ok := m.(*message.Requests); ok && current {
 		o.onRequests(h, list)

@@ -16,6 +16,7 @@ type reference struct {
 	newView       *message.NewView
 	change        *message.ViewChange
 	checkpoints   map[message.CheckpointBody]bool // CHECKPOINTs written
+	topCheckpoint message.Seq                     // the highest of them in this epoch
 	blocks        map[message.Digest]bool         // written blocks, by chain digest
 	votedView     message.View                    // highest view in which a vote was sent
 	lastPrepare   message.Prepare                 // the last one sent
@@ -53,7 +54,11 @@ func (b *reference) checkWrite(o *oracle, r *core.Record) string {
 			return fmt.Sprintf("enters view %d after it asked for view %d (V1)", b.newView.View, b.change.View)
 		}
 	case core.RecordCheckpoint:
-		b.checkpoints[r.Message.(*message.Checkpoint).CheckpointBody] = true
+		m := r.Message.(*message.Checkpoint)
+		b.checkpoints[m.CheckpointBody], b.topCheckpoint = true, max(b.topCheckpoint, m.Seq)
+		if m.Seq+2*message.Seq(o.w.sc.Interval) <= b.topCheckpoint {
+			return fmt.Sprintf("logs a CHECKPOINT for block %d, which may displace the one for block %d (R7)", m.Seq, b.topCheckpoint)
+		}
 	case core.RecordChange:
 		b.change = r.Message.(*message.ViewChange)
 		if got, want := b.change.Rank, b.rank(); got != want {
@@ -214,6 +219,7 @@ func (o *oracle) onBoot(h *host, r *core.Restored) {
 		return
 	}
 	e := o.epochs[h.epoch()]
+	o.received[h.at].joining = newJoining(r.Newcomer)
 	r = e.restored(r)
 	if b := o.references[h.at]; !r.Bootstrap && !r.State.Stopped && len(e.Voters)+len(e.Observers) > 1 {
 		b.mute, b.lastPrepare = true, message.Prepare{}

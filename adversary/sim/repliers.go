@@ -37,6 +37,7 @@ func (g *gen) replier() string {
 
 // Prefer sends a PREFER. Package caller calls it.
 func (c *simClient) Prefer(p caller.Preference) {
+	c.following.quiet[c.epochs.Members().At(p.To).ID] = p.Quiet
 	for _, h := range c.w.hosts {
 		if h.core == nil || c.index(h.id) != p.To {
 			continue

@@ -75,6 +75,7 @@ func (o *oracle) onReplies(h *host, d *core.Decided, replies []message.Reply) {
 		o.w.fail("I3", fmt.Sprintf("replica %d reports the open session %v as expired in block %d (X1)", h.at, l.list[k].id, l.seq))
 	}
 	o.endBlock(l.seq)
+	o.checkMembersCovered(h, l.seq)
 	if got := h.app.Table().Level(); got != l.level {
 		o.w.fail("F1", fmt.Sprintf("replica %d is at feature level %d after block %d, but level %d is due", h.at, got, l.seq, l.level))
 	}

@@ -169,6 +169,9 @@ func (h *host) carryOutKeeper(o *transfer.KeeperOutput) bool {
 		} else {
 			h.w.fail("C3", fmt.Sprintf("replica %d stores a certificate for a snapshot of block %d that it does not have", h.at, c.Seq))
 		}
+		if err := h.validator.SnapshotCert(c); err != nil {
+			h.w.fail("C3", fmt.Sprintf("replica %d stores an invalid certificate for the snapshot of block %d: %v", h.at, c.Seq, err))
+		}
 		h.w.Sometimes(stateCertified, true)
 		h.w.Sometimes(snapshotReplaced, s.replacing)
 		s.replacing, s.files = false, slices.DeleteFunc(s.files, func(k *stateFile) bool { return k.aside })

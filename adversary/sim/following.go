@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// following checks that a client process begins anew in each epoch: it counts no earlier reply, answer or view, and
+// lets all members reply again (spec G11, Q2, H1).
+type following struct {
+	replied   map[message.Digest]map[voterIn]bool // by request; nil in the epoch in which the process has started
+	announced map[voterIn]bool
+	quiet     map[message.ReplicaID]bool // the members whose last PREFER says no
+}
+
+func newFollowing() following {
+	return following{announced: map[voterIn]bool{}, quiet: map[message.ReplicaID]bool{}}
+}
+
+// model returns the client's epoch.
+func (c *simClient) model() *epochModel { return c.w.oracle.epochs[c.epochs.Epoch()] }
+
+// noteReply records who has replied to a request in which epoch of the client.
+func (c *simClient) noteReply(from message.ReplicaID, r *message.Reply) {
+	if f := &c.following; f.replied != nil {
+		if f.replied[r.Request] == nil {
+			f.replied[r.Request] = map[voterIn]bool{}
+		}
+		f.replied[r.Request][voterIn{c.epochs.Epoch(), from}] = true
+	}
+}
+
+// checkReplied checks that f+1 voters have replied to a completed request since the client passed to its epoch.
+func (c *simClient) checkReplied(request message.Digest) {
+	f, e := &c.following, c.model()
+	if n := e.count(f.replied[request]); f.replied != nil && n < e.weak() {
+		c.w.fail("G11", fmt.Sprintf("client %d accepts a result from only %d voters of epoch %d", c.id, n, e.number))
+	}
+	delete(f.replied, request)
+}
+
+// checkAnswered checks that a quorum has responded to a linearizable read since the client passed to its epoch.
+func (c *simClient) checkAnswered(x *read) {
+	if e := c.model(); !x.how.Stale && e.count(x.responded) < e.quorum() {
+		c.w.fail("Q2", fmt.Sprintf("client %d accepts an answer from only %d voters of epoch %d", c.id, e.count(x.responded), e.number))
+	}
+}
+
+// onFollowed checks that a client that has just passed to an epoch begins in view 0, unless f+1 voters may have
+// reported a later view of that epoch.
+func (c *simClient) onFollowed() {
+	f, e := &c.following, c.model()
+	if to := c.epochs.Members().At(c.caller.Status().Target).ID; to != e.primary(0) && e.count(f.announced) < e.weak() {
+		c.w.fail("G11", fmt.Sprintf("client %d takes replica %d for the primary of epoch %d, in which it knows of no view change", c.id, to, e.number))
+	}
+	if f.replied == nil {
+		f.replied = map[message.Digest]map[voterIn]bool{}
+	}
+}
+
+// checkNoneQuiet checks a client after its first turn in an epoch.
+func (c *simClient) checkNoneQuiet() {
+	f, e := &c.following, c.model()
+	maps.DeleteFunc(f.quiet, func(id message.ReplicaID, quiet bool) bool { return !quiet || !e.lists(int(id)) })
+	if len(f.quiet) > 0 {
+		c.w.fail("G11", fmt.Sprintf("client %d does not ask replicas %v to reply again in epoch %d (H1)", c.id, slices.Sorted(maps.Keys(f.quiet)), e.number))
+	}
+}
