@@ -3,9 +3,9 @@ package emu
 import (
 	"errors"
 	"math"
-	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/logstore"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/internal/replica/node"
@@ -27,7 +27,7 @@ func (d *Driver) boot(first bool) {
 	r := core.Assemble(d.disk, d.root)
 	d.executor = d.newExecutor()
 	for _, b := range d.logged(r.State.Low) {
-		d.must(d.executor.Apply(&b, nil, nil))
+		d.must(d.executor.Apply(&core.Decided{Block: b.Block, Parent: b.Parent, Point: logstore.PointOf(&b)}, nil, nil))
 	}
 	table, err := recovery.ForCore(d.executor.Table())
 	d.must(err)
@@ -69,19 +69,14 @@ func (d *Driver) must(err error) {
 }
 
 // logged returns the blocks in the log from genesis up to p.
-func (d *Driver) logged(p message.Point) (blocks []core.Decided) {
-	at := map[message.Digest]*core.Record{}
-	for i := range d.disk {
-		if r := &d.disk[i]; r.Kind == core.RecordBlock {
-			at[r.Parent.Extend(r.Block.Header.Digest())] = r
+func (d *Driver) logged(p message.Point) []core.RestoredBlock {
+	index := logstore.Index{}
+	for _, r := range d.disk {
+		if r.Kind == core.RecordBlock {
+			index.Add(&core.RestoredBlock{Parent: r.Parent, Block: *r.Block})
 		}
 	}
-	for p != d.root {
-		r := at[p.Chain]
-		blocks = append(blocks, core.Decided{Block: *r.Block, Parent: r.Parent, Point: p})
-		p = message.Point{Seq: p.Seq - 1, Chain: r.Parent}
-	}
-	slices.Reverse(blocks)
+	blocks, _ := index.Between(d.root, p) // the log has all blocks up to a checkpoint
 	return blocks
 }
 
@@ -206,17 +201,10 @@ func (d *Driver) remember(m message.Signed) {
 func (d *Driver) serve(list []core.Serve) {
 	for _, s := range list {
 		for i := range d.disk {
-			cert, ok := d.disk[i].Message.(*message.CheckpointCert)
-			if !ok || d.disk[i].Kind != core.RecordStable || cert.Seq != s.Last {
-				continue
+			if cert, ok := d.disk[i].Message.(*message.CheckpointCert); ok && d.disk[i].Kind == core.RecordStable && cert.Seq == s.Last {
+				d.send([]core.Outgoing{{To: s.To, Msg: core.Answer(s, d.logged(cert.Point())[s.From:], cert, math.MaxInt)}})
+				break
 			}
-			blocks := d.logged(cert.Point())[s.From:]
-			m := &message.Blocks{From: message.Point{Seq: s.From, Chain: blocks[0].Parent}, Stable: cert}
-			for i := range blocks {
-				m.Blocks = append(m.Blocks, message.BlockData{Header: blocks[i].Block.Header, Raw: blocks[i].Block.Payload.Raw})
-			}
-			d.send([]core.Outgoing{{To: s.To, Msg: m}})
-			break
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/caller"
+	"github.com/twothirds-bft/twothirds/internal/events"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -16,17 +17,17 @@ import (
 // run has decided enough blocks. As in a real client, package caller decides what to send, where and when, and which
 // results to accept. The simulator provides time, links and operations.
 type simClient struct {
-	w          *World
-	id         int
-	linkEnd    int // index among the link endpoints
-	signer     crypto.Signer
-	key        message.PublicKey
-	src        Source
-	jitter     Source          // for retry jitter; separate from src so that retries do not change the operations
-	epochs     *message.Epochs // the history of the members, which outlasts a process
-	caller     *caller.Caller  // nil before the first process
-	nonce      uint64          // number of the process
-	timerEvent clock.Instant   // time of the next scheduled turn, or zero
+	w       *World
+	id      int
+	linkEnd int // index among the link endpoints
+	signer  crypto.Signer
+	key     message.PublicKey
+	src     Source
+	jitter  Source          // for retry jitter; separate from src so that retries do not change the operations
+	epochs  *message.Epochs // the history of the members, which outlasts a process
+	caller  *caller.Caller  // nil before the first process
+	nonce   uint64          // number of the process
+	alarm   events.Alarm
 
 	reading   reading
 	following following
@@ -104,16 +105,7 @@ func (c *simClient) turn() {
 	if len(c.open) > 0 {
 		c.checkWait(c.open[0].at, c.open[0].call.Request().Number)
 	}
-	if next.IsZero() || !c.timerEvent.IsZero() && !next.Before(c.timerEvent) {
-		return
-	}
-	c.timerEvent = next
-	c.w.after(next.Sub(c.w.now), func() {
-		if c.timerEvent == next {
-			c.timerEvent = clock.Instant{}
-			c.turn()
-		}
-	})
+	c.alarm.Set(next, c.w.at, c.turn)
 }
 
 // Sign implements caller.Shell.

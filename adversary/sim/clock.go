@@ -95,13 +95,12 @@ func (h *host) now() clock.Instant {
 	return h.clock.read(h.w.now)
 }
 
-// fireTime returns the true time at which a timer fires for a deadline on the process's clock. It may return an earlier
-// time, at which the caller must set the timer again.
-func (h *host) fireTime(deadline clock.Instant) clock.Instant {
-	if h.clock == nil {
-		return deadline
+// atDeadline schedules f for the time at which the process's clock shows a deadline.
+func (h *host) atDeadline(deadline clock.Instant, f func()) {
+	if h.clock != nil {
+		deadline = h.clock.fireTime(h.w.now, deadline)
 	}
-	return h.clock.fireTime(h.w.now, deadline)
+	h.schedule(deadline, f)
 }
 
 // Wall returns the wall-clock time of a replica's machine, relative to the start of the run. It may go backwards. The

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/events"
 	"github.com/twothirds-bft/twothirds/internal/ration"
 	"github.com/twothirds-bft/twothirds/internal/reads"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
@@ -45,18 +46,18 @@ type host struct {
 	// The callbacks of the most frequent events are cached to avoid an allocation per event.
 	callbacks struct{ turn, synced, execute func() }
 
-	filter     filter
-	rations    *ration.Rations // nil unless the scenario has them
-	turns      int
-	inbox      []message.Verified
-	executed   []core.Executed
-	turning    bool
-	retiring   bool // it hands over before a graceful stop (spec V8)
-	pausedTo   clock.Instant
-	tickAt     clock.Instant // the core's deadline, on the process's clock
-	wakeAt     clock.Instant // the node's deadline, likewise
-	timerEvent clock.Instant // deadline of the earliest timer event, or zero if none is scheduled
-	view       message.View  // the view that it has entered, for the trace
+	filter   filter
+	rations  *ration.Rations // nil unless the scenario has them
+	turns    int
+	inbox    []message.Verified
+	executed []core.Executed
+	turning  bool
+	retiring bool // it hands over before a graceful stop (spec V8)
+	pausedTo clock.Instant
+	tickAt   clock.Instant // the core's deadline, on the process's clock
+	wakeAt   clock.Instant // the node's deadline, likewise
+	alarm    events.Alarm
+	view     message.View // the view that it has entered, for the trace
 
 	disk      disk
 	durable   bool // its application has durable state, or is treated so, and must not get ahead of the log (spec X7)
@@ -167,7 +168,7 @@ func (h *host) wake(d clock.Duration) {
 
 // schedule runs f at a time, unless the process has died by then.
 func (h *host) schedule(at clock.Instant, f func()) {
-	h.w.events.push(event{at: at, host: h, life: h.life, action: action{run: f}})
+	h.w.events.Push(at, event{host: h, life: h.life, action: action{run: f}})
 }
 
 // turn is one turn of the node. Its outputs are carried out as far as they need not wait for the disk.
@@ -232,23 +233,13 @@ func (h *host) handleOutput(o core.Output) {
 	}
 }
 
-// setTimer schedules the node's next turn. If an earlier timer event exists, that event schedules the next one.
+// setTimer schedules the node's next turn.
 func (h *host) setTimer(deadline clock.Instant) {
 	h.wakeAt = deadline
-	if deadline.IsZero() || !h.timerEvent.IsZero() && !deadline.Before(h.timerEvent) {
-		return
-	}
-	h.timerEvent = deadline
-	h.schedule(h.fireTime(deadline), func() {
-		if h.timerEvent != deadline {
-			return // superseded by an event for an earlier deadline
-		}
-		h.timerEvent = clock.Instant{}
-		switch {
-		case h.wakeAt.IsZero():
-		case h.now().Before(h.wakeAt):
+	h.alarm.Set(deadline, h.atDeadline, func() {
+		if h.now().Before(h.wakeAt) {
 			h.setTimer(h.wakeAt)
-		default:
+		} else if !h.wakeAt.IsZero() {
 			h.wake(0)
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/events"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
 	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -173,7 +174,7 @@ func (h *host) endProcess() {
 	h.release, h.unsynced, h.syncing, h.syncTimes = core.Release{}, nil, 0, node.SyncTimes{}
 	h.turning, h.executing, h.retiring = false, false, false
 	h.versions.until, h.preferring = 0, preferring{}
-	h.tickAt, h.wakeAt, h.timerEvent, h.pausedTo = clock.Instant{}, clock.Instant{}, clock.Instant{}, clock.Instant{}
+	h.tickAt, h.wakeAt, h.alarm, h.pausedTo = clock.Instant{}, clock.Instant{}, events.Alarm{}, clock.Instant{}
 }
 
 // reportFault counts and reports a fault of this replica.

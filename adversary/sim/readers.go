@@ -7,6 +7,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/caller"
+	"github.com/twothirds-bft/twothirds/internal/events"
 	"github.com/twothirds-bft/twothirds/internal/reads"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -16,12 +17,12 @@ import (
 
 // reading is what a client process has for reads. They are abandoned when the process ends.
 type reading struct {
-	reader     *reads.Reader // nil if the scenario has no reads
-	src        Source
-	open       []*read
-	ended      []*read // their attempt has ended, and its outcome is not handled yet
-	timerEvent clock.Instant
-	known      message.Seq // the invariants' own lower bound for what the process has seen
+	reader *reads.Reader // nil if the scenario has no reads
+	src    Source
+	open   []*read
+	ended  []*read // their attempt has ended, and its outcome is not handled yet
+	alarm  events.Alarm
+	known  message.Seq // the invariants' own lower bound for what the process has seen
 }
 
 // read is the simulator's record of a read.
@@ -148,16 +149,8 @@ func (c *simClient) readTurn() {
 	for _, x := range r.ended {
 		c.onAttempted(x)
 	}
-	if r.ended = nil; out.Next.IsZero() || !r.timerEvent.IsZero() && !out.Next.Before(r.timerEvent) {
-		return
-	}
-	r.timerEvent = out.Next
-	c.w.after(out.Next.Sub(c.w.now), func() {
-		if r.timerEvent == out.Next {
-			r.timerEvent = clock.Instant{}
-			c.readTurn()
-		}
-	})
+	r.ended = nil
+	r.alarm.Set(out.Next, c.w.at, c.readTurn)
 }
 
 func (c *simClient) sendRead(h *host, m *message.Read) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/events"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	form "github.com/twothirds-bft/twothirds/pbft/snapshot"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
@@ -19,7 +20,7 @@ type states struct {
 	stateFiles // what survives a crash
 
 	machine     *transfer.Machine // nil while the process is down, and in runs without log compaction
-	timerEvent  clock.Instant     // time of the machine's earliest scheduled turn
+	alarm       events.Alarm      // for the machine's next turn
 	fill        message.Seq       // the block up to which the machine wants filler blocks
 	writing     *snapshot         // the snapshot that is being written, or nil
 	lostFiles   bool              // snapshots were lost, so the next start may be below the stable checkpoint

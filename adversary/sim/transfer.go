@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/events"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -77,7 +78,7 @@ func (w *World) reconnect() {
 // they learn of it from a timeout or from the next link.
 func (h *host) stopTransfer() {
 	s := &h.states
-	s.machine, s.timerEvent, s.fill, s.writing, s.replacing = nil, clock.Instant{}, 0, nil, false
+	s.machine, s.alarm, s.fill, s.writing, s.replacing = nil, events.Alarm{}, 0, nil, false
 }
 
 // afterExecution tells the machine that a block was executed, and writes a snapshot if the machine asks for one.
@@ -129,25 +130,10 @@ func (h *host) runTransfer() {
 			return
 		}
 		if len(out.Sign) == 0 && out.Open == nil && out.Answer == nil {
-			h.setTransferTimer(out.Next)
+			h.states.alarm.Set(out.Next, h.atDeadline, func() { h.wake(0) })
 			return
 		}
 	}
-}
-
-// setTransferTimer schedules a turn for the machine.
-func (h *host) setTransferTimer(at clock.Instant) {
-	s := &h.states
-	if at.IsZero() || !s.timerEvent.IsZero() && !at.Before(s.timerEvent) {
-		return
-	}
-	s.timerEvent = at
-	h.schedule(h.fireTime(at), func() {
-		if s.timerEvent == at {
-			s.timerEvent = clock.Instant{}
-			h.wake(0)
-		}
-	})
 }
 
 // carryOutKeeper carries out the output of a Keeper. Like the methods below it reports whether the process is still

@@ -10,6 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
+	"github.com/twothirds-bft/twothirds/internal/events"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -20,7 +21,7 @@ import (
 type World struct {
 	sc        Scenario
 	now       clock.Instant
-	events    queue
+	events    events.Queue[event]
 	hash      uint64
 	hosts     []*host // by process; those from index sc.Replicas on are the second processes of twins
 	clients   []*simClient
@@ -159,10 +160,14 @@ func Play(sc Scenario, opts ...Option) *Result { return Run(Seed(sc.Seed), sc, o
 
 func (w *World) loop() {
 	deadline := w.sc.deadline()
-	for w.failure == nil && w.broken == nil && len(w.events.list) > 0 && !w.finished() {
-		e := w.events.pop()
-		if w.eventsNow++; e.at.After(w.now) {
-			w.now, w.eventsNow = e.at, 0
+	for w.failure == nil && w.broken == nil {
+		at, ok := w.events.Next()
+		if !ok || w.finished() {
+			return
+		}
+		e := w.events.Pop()
+		if w.eventsNow++; at.After(w.now) {
+			w.now, w.eventsNow = at, 0
 		}
 		w.steps++
 		if w.elapsed() > deadline || w.steps > eventsMax || w.eventsNow > instantMax {
@@ -180,8 +185,7 @@ func (w *World) loop() {
 			w.run(&e)
 		case h.life != e.life || h.core == nil:
 		case w.now.Before(h.pausedTo):
-			e.at = h.pausedTo
-			w.events.push(e)
+			w.events.Push(h.pausedTo, e)
 		default:
 			w.run(&e)
 		}
@@ -340,9 +344,9 @@ func (w *World) scheduleFaults() {
 
 func (w *World) after(d clock.Duration, run func()) { w.later(d, action{run: run}) }
 
-func (w *World) later(d clock.Duration, x action) {
-	w.events.push(event{at: w.now.Add(d), action: x})
-}
+func (w *World) at(t clock.Instant, run func()) { w.after(t.Sub(w.now), run) }
+
+func (w *World) later(d clock.Duration, x action) { w.events.Push(w.now.Add(d), event{action: x}) }
 
 func (w *World) elapsed() clock.Duration { return w.now.Sub(clock.At(1)) }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/caller"
+	"github.com/twothirds-bft/twothirds/internal/events"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 )
@@ -20,7 +21,7 @@ type client struct {
 	key    message.PublicKey
 	signer crypto.Signer
 	own    *caller.Caller
-	alarm  clock.Instant // when own must run next, or zero
+	alarm  events.Alarm // for the next turn of own
 
 	queue []*operation // operations waiting because Load.Outstanding is reached
 	under map[*caller.Op]*operation
@@ -72,16 +73,9 @@ func (c *client) open() {
 func (c *client) wake() { c.plan(c.w.now) }
 
 func (c *client) plan(at clock.Instant) {
-	if at.IsZero() || !c.alarm.IsZero() && !at.Before(c.alarm) {
-		return
-	}
-	c.alarm = at
-	c.w.later(at, func() {
-		if c.alarm == at {
-			c.alarm = clock.Instant{}
-			c.plan(c.own.Turn(c.w.now, c))
-			c.settle()
-		}
+	c.alarm.Set(at, c.w.later, func() {
+		c.plan(c.own.Turn(c.w.now, c))
+		c.settle()
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/events"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/internal/replica/node"
@@ -35,7 +36,7 @@ type replica struct {
 	executed []core.Executed
 	turning  bool
 	tickAt   clock.Instant // the node's next deadline
-	alarm    clock.Instant // time of the earliest timer event scheduled for it
+	alarm    events.Alarm
 
 	disk        disk
 	app         executor
@@ -97,7 +98,7 @@ func (r *replica) fail(err error) {
 func (r *replica) die() {
 	r.node = nil
 	r.inbox, r.executed, r.execQueue, r.answers, r.copies = nil, nil, nil, nil, nil
-	r.turning, r.executing, r.tickAt, r.alarm = false, false, clock.Instant{}, clock.Instant{}
+	r.turning, r.executing, r.tickAt, r.alarm = false, false, clock.Instant{}, events.Alarm{}
 	r.filter, r.preferences = verify.Filter{}, preference.Table{}
 	r.disk.die()
 	r.cpu.reset(0)
@@ -263,24 +264,13 @@ func (r *replica) carryOut(o *core.Output) {
 	}
 }
 
-// arm schedules a turn for a deadline. An event that is already scheduled also serves a later deadline.
+// arm schedules the node's next turn.
 func (r *replica) arm(deadline clock.Instant) {
 	r.tickAt = deadline
-	if deadline.IsZero() || !r.alarm.IsZero() && !deadline.Before(r.alarm) {
-		return
-	}
-	r.alarm = deadline
-	life := r.cpu.life
-	r.w.later(deadline, func() {
-		if r.cpu.life != life || r.alarm != deadline {
-			return
-		}
-		r.alarm = clock.Instant{}
-		switch {
-		case r.tickAt.IsZero():
-		case r.w.now.Before(r.tickAt):
+	r.alarm.Set(deadline, r.w.later, func() {
+		if r.w.now.Before(r.tickAt) {
 			r.arm(r.tickAt)
-		default:
+		} else if !r.tickAt.IsZero() {
 			r.wake()
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
+	"github.com/twothirds-bft/twothirds/internal/events"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -22,7 +23,7 @@ type world struct {
 	places   *regions.Places // nil without regions
 	load     *benchmarks.Load
 	now      clock.Instant
-	events   queue
+	events   events.Queue[func()]
 	rng      *rand.Rand
 	jitter   *rand.Rand // for the clients' backoff
 	genesis  message.Genesis
@@ -97,20 +98,20 @@ func (w *world) sessions() session.Config { return session.Config{Sessions: max(
 
 func (w *world) costs() *Costs { return w.cfg.Costs }
 
-func (w *world) after(d time.Duration, do func()) { w.events.push(w.now.Add(d), do) }
+func (w *world) after(d time.Duration, do func()) { w.events.Push(w.now.Add(d), do) }
 
-func (w *world) later(at clock.Instant, do func()) { w.events.push(at, do) }
+func (w *world) later(at clock.Instant, do func()) { w.events.Push(at, do) }
 
 // play processes events until the condition holds, and reports whether that happened within the limit.
 func (w *world) play(so func() bool, limit time.Duration) bool {
 	end := w.now.Add(limit)
 	for !so() {
-		if len(w.events.list) == 0 || w.events.list[0].at.After(end) {
+		at, ok := w.events.Next()
+		if !ok || at.After(end) {
 			return false
 		}
-		e := w.events.pop()
-		w.now = e.at
-		e.do()
+		w.now = at
+		w.events.Pop()()
 	}
 	return true
 }

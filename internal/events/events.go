@@ -1,0 +1,77 @@
+// Package events orders the events of a simulation in virtual time.
+package events
+
+import "github.com/twothirds-bft/twothirds/clock"
+
+// Queue holds events by their time. Those with the same time keep the order in which they were pushed. It is a heap
+// with four children per node, which has half the levels of a binary one and better locality.
+type Queue[E any] struct {
+	list  []entry[E]
+	order uint64
+}
+
+type entry[E any] struct {
+	at    clock.Instant
+	order uint64
+	event E
+}
+
+func (e *entry[E]) before(o *entry[E]) bool {
+	return e.at.Before(o.at) || e.at == o.at && e.order < o.order
+}
+
+// Next returns the time of the earliest event, or false if there is none.
+func (q *Queue[E]) Next() (clock.Instant, bool) {
+	if len(q.list) == 0 {
+		return clock.Instant{}, false
+	}
+	return q.list[0].at, true
+}
+
+// Push adds an event.
+func (q *Queue[E]) Push(at clock.Instant, event E) {
+	q.order++
+	e, i := entry[E]{at, q.order, event}, len(q.list)
+	for q.list = append(q.list, e); i > 0 && e.before(&q.list[(i-1)/4]); i = (i - 1) / 4 {
+		q.list[i] = q.list[(i-1)/4]
+	}
+	q.list[i] = e
+}
+
+// Pop removes and returns the earliest event. The queue must not be empty.
+func (q *Queue[E]) Pop() E {
+	first, last, i := q.list[0].event, len(q.list)-1, 0
+	for least := 1; least < last; least = 4*i + 1 {
+		for k := least + 1; k < min(4*i+5, last); k++ {
+			if q.list[k].before(&q.list[least]) {
+				least = k
+			}
+		}
+		if !q.list[least].before(&q.list[last]) {
+			break
+		}
+		q.list[i], i = q.list[least], least
+	}
+	q.list[i] = q.list[last]
+	q.list[last], q.list = entry[E]{}, q.list[:last]
+	return first
+}
+
+// Alarm wakes a state machine at its deadline, with few events although the deadline changes in every turn. Setting it
+// to the zero value cancels it.
+type Alarm struct{ at clock.Instant }
+
+// Set has schedule call ring at a deadline, unless that is zero or the alarm will ring no later already. After ringing
+// early, the state machine sets it again.
+func (a *Alarm) Set(at clock.Instant, schedule func(clock.Instant, func()), ring func()) {
+	if at.IsZero() || !a.at.IsZero() && !at.Before(a.at) {
+		return
+	}
+	a.at = at
+	schedule(at, func() {
+		if a.at == at { // otherwise an earlier deadline has superseded it
+			a.at = clock.Instant{}
+			ring()
+		}
+	})
+}
