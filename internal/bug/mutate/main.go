@@ -50,10 +50,12 @@ import (
 	"time"
 )
 
-// packages are the deterministic packages that implement the protocol.
+// packages are those that implement the safety rules.
 var packages = []string{
 	"pbft/core", "pbft/message", "pbft/quorum", "pbft/session", "pbft/verify", "pbft/transfer",
 	"internal/recovery", "internal/replica/node", "internal/replica/exec",
+	"storage", "storage/wal", "internal/logstore",
+	"pbft", "pbft/internal/boot", "pbft/internal/engine", "pbft/internal/statesync",
 }
 
 type options struct {
