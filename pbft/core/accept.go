@@ -49,11 +49,7 @@ func (c *Core) learnProposal(i int, parent message.Digest, h *message.Header) *n
 		return nil
 	}
 	c.dropUncovered()
-	n := c.learn(parent, h)
-	if n == nil {
-		c.drop(DropWindow)
-	}
-	return n
+	return c.learn(parent, h)
 }
 
 // isPrimary reports whether member i is the primary of the entered view. Only the primary's proposals count (spec N1).

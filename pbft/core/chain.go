@@ -170,16 +170,17 @@ func (c *Core) logBlock(n *node) {
 	})
 }
 
-// fillGap joins the base to the decided chain once the headers between them are known.
+// fillGap joins the base to the decided chain once the headers between them are known. During a gap, the base lies
+// above the decided chain.
 func (c *Core) fillGap() {
 	if !c.mode.gap {
 		return
 	}
 	blocks := c.path(c.base, c.decided.Seq)
-	if blocks == nil && c.base.Seq > c.decided.Seq {
+	if blocks == nil {
 		return
 	}
-	if blocks != nil && blocks[0].parent != c.decided.Chain {
+	if blocks[0].parent != c.decided.Chain {
 		c.closePrepares()
 		c.dropGap()
 		c.recount()

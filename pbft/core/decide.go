@@ -25,7 +25,7 @@ func (c *Core) sealPrepareCert() {
 	}
 	votes, top := c.certVotes(c.prepares.on(), c.prepares.needed, c.base.Seq, p)
 	if votes == nil {
-		return // the headers that join the votes are not known yet
+		return // p lies below low, so the headers that join the votes are gone
 	}
 	c.pc = &message.PrepareCert{
 		Epoch: c.epoch, View: c.view, Base: c.base.Seq, Seq: p.Seq, Chain: p.Chain,
@@ -187,7 +187,7 @@ func (c *Core) extendTo(p message.Point, m *message.CommitCert) bool {
 	if !c.onPath(blocks, c.tip) {
 		c.closePrepares()
 	}
-	if p.Seq <= c.top && c.isOwn(p) {
+	if c.isOwn(p) {
 		p = c.ownPoint(c.top) // the blocks above p extend it, and stay
 	}
 	c.switchChain(p)

@@ -224,14 +224,14 @@ func (c *Core) certifiedAmong(votes []vote) (best message.Point, of *vote, ok bo
 		if _, enough := c.quorumSeq(votes, alike); h.none() || !enough {
 			continue
 		}
-		known := c.nodes[h.at.Chain] != nil || c.own[h.at.Seq] == h.at.Chain
+		known := c.nodes[h.at.Chain] != nil
 		seq, enough := c.quorumSeq(votes, func(v *vote) bool {
 			return alike(v) && (v.at == h.at || known && c.extends(h.at, v.at))
 		})
 		if !enough {
 			continue
 		}
-		if d, known := c.ancestor(h.at, seq); known && (!ok || seq > best.Seq) {
+		if d, known := c.ancestor(h.at, seq); known && seq > best.Seq {
 			best, of, ok = message.Point{Seq: seq, Chain: d}, h, true
 		}
 	}
@@ -252,7 +252,7 @@ func (c *Core) certVotes(votes []vote, needed uint64, base message.Seq, p messag
 	order := buf[:0]
 	for j := range votes {
 		v := &votes[j]
-		if !v.none() && v.base == base && v.at.Seq >= p.Seq && c.extends(v.at, p) {
+		if !v.none() && v.base == base && v.at.Seq >= p.Seq {
 			order = append(order, j)
 		}
 	}
