@@ -2,20 +2,22 @@ package attack
 
 import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // gauge collects the figures that Want limits. It is a sim.Invariant that never fails.
 type gauge struct {
 	sc      sim.Scenario
-	faulty  []bool        // by process
-	healed  message.View  // highest view that a correct replica had asked for when the network healed
-	top     message.View  // highest view that a correct replica has asked for
-	entered message.View  // highest view that a correct replica has entered
-	decided []message.Seq // by process
-	hidden  int           // views entered while only one correct replica had the latest decision
-	acked   []int         // operations acknowledged, by client
-	sent    int           // messages that correct replicas sent; a Blocks message also counts its blocks
+	faulty  []bool         // by process
+	healed  message.View   // highest view that a correct replica had asked for when the network healed
+	top     message.View   // highest view that a correct replica has asked for
+	entered message.View   // highest view that a correct replica has entered
+	decided []message.Seq  // by process
+	hidden  int            // views entered while only one correct replica had the latest decision
+	acked   []int          // operations acknowledged, by client
+	slowest clock.Duration // highest latency of an operation
+	sent    int            // messages that correct replicas sent; a Blocks message also counts its blocks
 }
 
 func newGauge(sc sim.Scenario) *gauge {
@@ -37,7 +39,12 @@ func newGauge(sc sim.Scenario) *gauge {
 func (g *gauge) Name() string { return "gauge" }
 
 // AtEnd implements sim.Invariant.
-func (g *gauge) AtEnd(*sim.World) error { return nil }
+func (g *gauge) AtEnd(w *sim.World) error {
+	for _, op := range w.History() {
+		g.slowest = max(g.slowest, op.Return-op.Call)
+	}
+	return nil
+}
 
 // OnEvent implements sim.Invariant.
 func (g *gauge) OnEvent(_ *sim.World, e sim.Event) error {

@@ -1,5 +1,10 @@
 package attack
 
+import "github.com/twothirds-bft/twothirds/clock"
+
+// prompt allows no view change, and no operation that waits until it is overdue or sent again.
+var prompt = Want{Burned: none, Latency: 50 * clock.Millisecond}
+
 // load are attacks on throughput, fairness and memory by slow primaries, floods and clients.
 var load = []*Attack{
 	{
@@ -29,9 +34,9 @@ var load = []*Attack{
 		Source: "Aardvark; Prime", Oracles: []string{"I13", "I16"},
 		Worlds: []World{
 			{File: "a46-censor", Want: Want{Views: 1, Fair: 0.25, Share: 0.5}}, {File: "a46-under-load", Want: Want{Views: 1}},
-			{File: "a46-slow-suspicions", Seeds: 1, Want: Want{Views: 1, Fair: 0.2}},
+			{File: "a46-slow-suspicions", Seeds: 1, Want: Want{Views: 1, Fair: 0.2}}, {File: "a46-namesake", Want: Want{Views: 1}},
 		},
-		Weak: []string{"M26", "M27", "M79"},
+		Weak: []string{"M26", "M27", "M79", "M105"},
 	},
 	{
 		ID: "A47", Name: "requests that only some replicas accept",
@@ -41,6 +46,22 @@ var load = []*Attack{
 		Falls:  "MACs that only the primary can verify; one verdict per batch",
 		Source: "Aardvark, the big MAC attack", Oracles: []string{"I13", "I16"},
 		Worlds: []World{{File: "a47-half-valid", Want: Want{Burned: none, Share: 0.9, Traffic: 1.3}}, {File: "a47-bad-payload", Want: Want{Views: 1, Evidence: 1}}},
+	},
+	{
+		ID: "A48", Name: "floods that crowd out clients",
+		About: "An attacker competes with the clients for the request pool, the session table and the space in blocks, " +
+			"on client connections or through the Byzantine replica. The pool and the blocks are divided by source, so a " +
+			"flood mainly delays itself, and it does not depose a correct primary (spec T1, T4).",
+		Falls:  "queues that serve requests in order of arrival, or by client key",
+		Source: "Clement et al.: Aardvark, NSDI 2009; Shreedhar and Varghese: deficit round robin, SIGCOMM 1995", Oracles: []string{"I13", "I16"},
+		Worlds: []World{
+			{File: "a48-openings", Seeds: 1, Want: prompt}, {File: "a48-forwarded-first", Seeds: 1, Want: prompt},
+			{File: "a48-full-pool", Seeds: 1, Want: prompt}, {File: "a48-own-operations", Want: prompt}, {File: "a48-early", Seeds: 1, Want: prompt},
+			{File: "a48-long", Seeds: 1, Want: Want{Burned: none, Latency: 250 * clock.Millisecond}},
+			{File: "a48-overdue", Want: Want{Burned: none, Latency: 250 * clock.Millisecond}},
+			{File: "a48-full-table", Seeds: 4, Want: Want{Burned: none}}, {File: "a48-rationed", Seeds: 1, Want: Want{Burned: none}},
+		},
+		Weak: []string{"M175", "M200", "M201", "M202", "M203", "M204", "M205", "M206", "M210", "M211"},
 	},
 	{
 		ID: "A49", Name: "a storm of view changes",

@@ -1,5 +1,7 @@
 package attack
 
+import "github.com/twothirds-bft/twothirds/clock"
+
 // outside are attacks on the parts around the protocol: applications, encodings, links, clients and members.
 var outside = []*Attack{
 	{
@@ -80,10 +82,15 @@ var outside = []*Attack{
 	{
 		ID: "A73", Name: "false replies to clients",
 		About: "The replica to which clients send answers first, with a false result, a false position or the " +
-			"result of another request.",
+			"result of another request. If clients want replies from only f+1 replicas, one of those falls silent, lies or " +
+			"delays its replies, and the clients soon ask the others (spec H3).",
 		Falls:  "trusting the first reply, or combining replies to different requests",
 		Source: "Castro and Liskov, OSDI 1999, section 4.1; the designated replier", Oracles: []string{"I15"},
-		Worlds: []World{{File: "a73-false-replies", Want: Want{Burned: none, Share: 0.5}}},
-		Tests:  []string{"client.TestByzantineRepliesFirst", "client.TestTooManyByzantineReplicas", "client.TestResultsAreNotSwapped", "internal/caller.TestRepliesThatDifferAnywhereDoNotMatch"},
+		Worlds: []World{
+			{File: "a73-false-replies", Want: Want{Burned: none, Share: 0.5}}, {File: "a73-wrong-replier", Want: prompt},
+			{File: "a73-silent-replier", Want: Want{Burned: none, Latency: 150 * clock.Millisecond}}, {File: "a73-late-replier", Want: Want{Burned: none, Share: 0.6}},
+		},
+		Weak:  []string{"M290", "M291", "M292"},
+		Tests: []string{"client.TestByzantineRepliesFirst", "client.TestTooManyByzantineReplicas", "client.TestResultsAreNotSwapped", "internal/caller.TestRepliesThatDifferAnywhereDoNotMatch"},
 	},
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/clock"
 )
 
 // Want states what a run must show in addition to the invariants: that the attack took place, and that its harm was
@@ -17,11 +18,12 @@ type Want struct {
 	Epochs   uint64 // minimum number of changes of members
 	// These fields limit the harm. A failure is reported as I13 for Burned, I12 for Traffic and Checks, and I16 for the
 	// others.
-	Burned  uint64  // maximum number of views after Heal; 0 means f + c, where c is the longest run of consecutive faulty members
-	Share   float64 // minimum throughput, as a fraction of that of the same scenario without faults
-	Traffic float64 // maximum messages of correct replicas per operation, as a multiple of the same scenario without faults
-	Checks  float64 // maximum signature checks per operation, likewise
-	Fair    float64 // minimum ratio of the operations of the worst-served client to those of the best-served one
+	Burned  uint64         // maximum number of views after Heal; 0 means f + c, where c is the longest run of consecutive faulty members
+	Share   float64        // minimum throughput, as a fraction of that of the same scenario without faults
+	Traffic float64        // maximum messages of correct replicas per operation, as a multiple of the same scenario without faults
+	Checks  float64        // maximum signature checks per operation, likewise
+	Latency clock.Duration // maximum latency of an operation
+	Fair    float64        // minimum ratio of the operations of the worst-served client to those of the best-served one
 }
 
 // none in Want.Burned allows no view change.
@@ -57,6 +59,8 @@ func (w *Want) harm(r *sim.Result, g *gauge, calm func() (*sim.Result, *gauge)) 
 		return "I13", fmt.Sprintf("%d views passed after the network had healed, want at most %d", g.burned(), most)
 	case g.fairness() < w.Fair:
 		return "I16", fmt.Sprintf("operations per client are %v, want a ratio of lowest to highest of at least %.2f", g.acked, w.Fair)
+	case w.Latency > 0 && g.slowest > w.Latency:
+		return "I16", fmt.Sprintf("an operation took %v, want at most %v", g.slowest, w.Latency)
 	case w.Share == 0 && w.Traffic == 0 && w.Checks == 0:
 		return "", ""
 	}

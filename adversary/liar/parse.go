@@ -20,8 +20,7 @@ const (
 	depthMax = 8
 )
 
-// Parse returns the behaviour that text describes: a name from Behaviours, Sources, Changing or Repliers, or a
-// combination of behaviours:
+// Parse returns the behaviour that text describes: a name that Find knows, or a combination of behaviours:
 //
 //	compose(a,b,...)        passes a's messages through b, and so on
 //	when(CONDITION,a)       a while view>=2, decided<10 (also target, tip, stable), primary or backup

@@ -40,6 +40,8 @@ func Strategies() []Strategy {
 		{Name: "programs", About: "swarm, with replicas that restart with an upgraded or fixed application", Start: generated(programs), Player: differing},
 		{Name: "reads", About: "swarm, with clients that read, and with changes of members in half of the runs", Start: generated(reading), Player: differing},
 		{Name: "features", About: "swarm, with feature levels, floods of sessions, chosen repliers or changes of members", Start: generated(features), Player: differing},
+		{Name: "levels", About: "short runs with attacks on feature levels, session periods and the results in checkpoints", Start: generated(levels), Player: differing},
+		{Name: "clients", About: "swarm, with clients that collect proofs of results or follow changing primaries", Start: generated(clients), Player: differing},
 		{Name: "novelty", About: "swarm, with coverage measured by package novel", Start: novelty},
 		{Name: "twins", About: "a sample of the partitions of four replicas and one twin over 8 phases (Bano et al., OPODIS 2021)", Start: twinned(twins.Shape{})},
 		{Name: "twins-shared", About: "twins over 5 phases, with crashes, where both processes of a twin may reach the same replicas", Start: twinned(twins.Shape{Phases: 5, Shared: true, Crashes: true})},

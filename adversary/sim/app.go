@@ -29,6 +29,7 @@ type executor struct {
 
 	memory    memoryRules
 	wrongFrom message.Seq // first block affected by a bit flip, or 0
+	wrongOnce bool        // it affects only the results of that block
 	mistake   int         // 1-based index of the Mistake that has corrupted the state, or 0
 }
 

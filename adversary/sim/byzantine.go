@@ -103,14 +103,14 @@ func (h *host) forge(to message.ReplicaID, m message.Message) {
 	} else if i := int(to) - w.sc.Replicas; i < len(w.clients) {
 		switch m := m.(type) {
 		case *message.Reply:
-			h.forgeReply(w.clients[i], m)
+			h.replyTo(w.clients[i], m)
 		case *message.Answers:
 			h.forgeAnswers(w.clients[i], m)
 		case *message.EpochStatus:
 			h.forgeEpoch(w.clients[i], m)
 		case *message.Replies: // simulated clients take one reply at a time
 			for k := range m.List {
-				h.forgeReply(w.clients[i], &m.List[k])
+				h.replyTo(w.clients[i], &m.List[k])
 			}
 		}
 	}
@@ -119,10 +119,6 @@ func (h *host) forge(to message.ReplicaID, m message.Message) {
 // own reports whether all requests are signed with the replica's own key.
 func (h *host) own(r *message.Requests) bool {
 	return !slices.ContainsFunc(r.List, func(q message.Request) bool { return q.Client != h.signer.Public() })
-}
-
-func (h *host) forgeReply(c *simClient, r *message.Reply) {
-	h.w.links.send(h.at, c.linkEnd, r, action{run: func() { c.onReply(h.id, r) }})
 }
 
 // onForged records the requests that a Byzantine replica sends or proposes under its own key. A replica may also act as

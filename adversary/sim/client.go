@@ -31,6 +31,8 @@ type simClient struct {
 
 	reading   reading
 	following following
+	targets   targets
+	proofs    []*proof // those that the process still collects
 
 	groups         uint64            // number of times that the client has submitted a group of operations
 	open           []*call           // outstanding calls, oldest first
@@ -83,12 +85,14 @@ func (c *simClient) start() {
 		Ended: func(x *caller.Call) { c.ended = append(c.ended, x) },
 	}, c.w.now)
 	c.startReading()
+	c.targets, c.proofs = targets{views: make([]message.View, c.w.sc.Replicas), relinked: make([]bool, c.w.sc.Replicas)}, nil
 	for i := range c.epochs.Members().Len() {
 		c.caller.LinkUp(i, c.w.now)
 	}
 	for _, h := range c.w.hosts {
 		if h.preferring.forget(c.key); h.core != nil {
 			h.greetClient(c)
+			h.announceView(c)
 		}
 	}
 	c.caller.Open()
@@ -98,6 +102,7 @@ func (c *simClient) start() {
 // turn sends what is due.
 func (c *simClient) turn() {
 	next := c.caller.Turn(c.w.now, c)
+	c.checkTargets()
 	c.recordOutcomes()
 	if c.openingSince != nil {
 		c.checkWait(*c.openingSince, 0)
@@ -112,6 +117,8 @@ func (c *simClient) turn() {
 func (c *simClient) Sign(x *caller.Call) (message.Digest, error) {
 	r := x.Request()
 	c.chooseForm(r)
+	c.checkAwaited(r)
+	c.targets.fresh = append(c.targets.fresh, r.Number)
 	if err := c.w.validator.SignRequest(c.signer, r); err != nil {
 		panic(err)
 	}
@@ -130,6 +137,9 @@ func (c *simClient) Sign(x *caller.Call) (message.Digest, error) {
 
 // Send implements caller.Shell. A replica whose process is down has no links.
 func (c *simClient) Send(member int, m *message.Requests) bool {
+	if c.w.sc.Views {
+		c.targets.onOffered(member, m)
+	}
 	if c.w.sc.Wide {
 		if c.lastBroadcast == m {
 			return true
@@ -195,6 +205,8 @@ func (w *World) relinkClients(h *host) {
 		if c.caller != nil && !c.linked(h) && c.index(h.id) >= 0 {
 			c.caller.LinkUp(c.index(h.id), w.now)
 			c.relinkReads(c.index(h.id))
+			c.targets.relinked[h.id] = true
+			h.announceView(c)
 			c.turn()
 		}
 	}
@@ -205,6 +217,7 @@ func (w *World) unlinkClients(h *host) {
 	for _, c := range w.clients {
 		if c.caller != nil && !c.linked(h) && c.index(h.id) >= 0 {
 			c.caller.LinkDown(c.index(h.id), w.now)
+			c.targets.replaced = 0
 			c.turn()
 		}
 	}
@@ -215,13 +228,14 @@ func (c *simClient) linked(h *host) bool {
 	return slices.ContainsFunc(c.w.hosts, func(o *host) bool { return o != h && o.id == h.id && o.core != nil })
 }
 
-func (c *simClient) onReply(from message.ReplicaID, r *message.Reply) {
+func (c *simClient) onReply(from message.ReplicaID, view message.View, r *message.Reply) {
 	if c.caller == nil || c.index(from) < 0 {
 		return
 	}
 	c.reply = r
 	c.noteReply(from, r)
-	c.caller.Hear(c.index(from), &message.Replies{List: []message.Reply{*r}}, c.w.now)
+	c.onView(c.index(from), view)
+	c.caller.Hear(c.index(from), &message.Replies{View: view, List: []message.Reply{*r}}, c.w.now)
 	c.recordOutcomes()
 	c.reply = nil
 	if c.caller.Pending(c.w.now) {
@@ -284,6 +298,9 @@ func (c *simClient) recordOutcome(x *call) {
 	c.w.oracle.onAcked(x.call, results, c.reply)
 	c.w.oracle.onSeen(c, c.reply.Seq)
 	c.w.provokeReads()
+	if c.w.sc.Proofs {
+		c.certify(x.call, results[0])
+	}
 	c.acked += len(x.operations)
 	c.ackedInSession++
 	c.rejected = 0
@@ -340,7 +357,7 @@ func (c *simClient) submit(data []byte) {
 		c.w.fail("workload", fmt.Sprintf("the workload has drawn an operation of %d bytes, and the limit is %d; draw shorter ones, or raise the limit with adversary.OpBytes", len(data), most))
 		return
 	}
-	own := &caller.Op{Data: data}
+	own := &caller.Op{Data: data, Keep: c.w.sc.Proofs}
 	if err := c.caller.Submit(own); err != nil {
 		panic(err) // the client is not closed
 	}

@@ -35,7 +35,7 @@ func (h *host) executeOne() {
 
 // run executes a decided block. At a checkpoint it also begins a snapshot.
 func (h *host) run(b *core.Decided, clients exec.Clients) (e core.Executed, s *snapshot) {
-	h.flipDueBit(b.Point.Seq)
+	h.flipDueBit(b)
 	e = h.app.execute(b, clients)
 	h.highestExecuted = max(h.highestExecuted, e.Seq)
 	if h.app.AtCheckpoint() {

@@ -7,6 +7,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // Flip is a bit flip in the memory of an application. Every block that the replica executes from time At on has a wrong
@@ -16,25 +17,32 @@ import (
 type Flip struct {
 	Replica int            `toml:"replica"`
 	At      clock.Duration `toml:"at"`
+	Result  bool           `toml:"result,omitempty,omitzero"` // only the results of the next block with operations are wrong, and the state stays right (spec C9)
 }
 
-// flipDueBit injects a Flip that is due before block s is executed.
-func (h *host) flipDueBit(s message.Seq) {
+// flipDueBit injects a Flip that is due before a block is executed.
+func (h *host) flipDueBit(b *core.Decided) {
 	for i, f := range h.flips {
-		if h.w.elapsed() >= f.At {
+		if h.w.elapsed() >= f.At && (!f.Result || h.executesOperation(b)) {
 			h.flips = append(h.flips[:i:i], h.flips[i+1:]...)
 			h.diverged = true
-			h.app.wrongFrom = s
+			h.app.wrongFrom, h.app.wrongOnce = b.Point.Seq, f.Result
 			h.reportFault(stateDiffers)
 			return
 		}
 	}
 }
 
+// executesOperation reports whether the first request of a block is a new operation.
+func (h *host) executesOperation(b *core.Decided) bool {
+	list := b.Block.Payload.Requests
+	return len(list) > 0 && h.app.Table().Judge(&list[0]).Verdict == session.Execute
+}
+
 // stateDigest returns the application's digest after the last block, corrupted if a bit has flipped.
 func (x *executor) stateDigest() message.Digest {
 	d := x.digest()
-	if x.wrongFrom > 0 {
+	if x.wrongFrom > 0 && !x.wrongOnce {
 		d[0] ^= 1
 	}
 	return d
@@ -42,7 +50,7 @@ func (x *executor) stateDigest() message.Digest {
 
 // withFlip corrupts the results of the last block if a bit has flipped.
 func (x *executor) withFlip(list [][]byte) [][]byte {
-	if x.wrongFrom > 0 {
+	if x.wrongFrom > 0 && (!x.wrongOnce || x.wrongFrom == x.seq+1) {
 		for i := range list {
 			list[i] = append([]byte{1}, list[i]...)
 		}

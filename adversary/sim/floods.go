@@ -9,12 +9,19 @@ import (
 )
 
 // Flood is an attacker that connects as a client, opens sessions under made-up keys and uses them. If the scenario has
-// a Byzantine replica, that replica sends half of the requests and also replays old requests of members.
+// a Byzantine replica, that replica sends half of the requests and also replays old requests of members. With Kind set,
+// it instead sends only one kind of request, on one path.
 type Flood struct {
 	Keys  int            `toml:"keys"`  // number of keys that the attacker cycles through
 	Every clock.Duration `toml:"every"` // time between two requests
 	From  clock.Duration `toml:"from"`
 	To    clock.Duration `toml:"to"`
+
+	Kind      FloodKind `toml:"kind,omitempty,omitzero"`
+	Replicas  []int     `toml:"replicas,omitempty,omitzero"`  // the replicas that get each request
+	Bytes     int       `toml:"bytes,omitempty,omitzero"`     // size of an operation
+	Forwarded bool      `toml:"forwarded,omitempty,omitzero"` // the first Byzantine replica forwards the requests; otherwise they arrive on client connections
+	Overdue   bool      `toml:"overdue,omitempty,omitzero"`   // it reports each of them as overdue
 }
 
 // flood is a Flood in progress.
@@ -50,7 +57,10 @@ func (f *flood) run() {
 		return
 	}
 	w.after(f.Every, f.run)
-	f.sent++
+	if f.sent++; f.Kind != "" {
+		f.crowd()
+		return
+	}
 	var liar *host
 	if len(w.sc.Byzantine) > 0 && f.src.Draw("member", 2) == 1 {
 		liar = w.hosts[w.sc.Byzantine[0].Replica]

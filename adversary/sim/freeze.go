@@ -156,6 +156,6 @@ func (h *host) replaceExecutor(s *snapshot) {
 		return
 	}
 	x.outcomes, x.verdicts, x.fresh, x.lastOps, x.lastResults = old.outcomes, old.verdicts, old.fresh, old.lastOps, old.lastResults
-	x.memory, x.wrongFrom, h.app = old.memory, old.wrongFrom, x
+	x.memory, x.wrongFrom, x.wrongOnce, h.app = old.memory, old.wrongFrom, old.wrongOnce, x
 	h.closeReplaced(1)
 }

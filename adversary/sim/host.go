@@ -89,7 +89,7 @@ func (h *host) config() core.Config {
 	s := &h.w.sc
 	cfg := core.Config{
 		Self: h.id, Members: h.validator.Members(), Root: h.validator.Epochs().Root(), Unsigned: s.Unsigned,
-		Interval: message.Seq(s.Interval), Window: message.Seq(s.Window), BlockRequests: s.OpsBlock, AnswerBytes: s.Answer,
+		Interval: message.Seq(s.Interval), Window: message.Seq(s.Window), BlockRequests: s.OpsBlock, AnswerBytes: s.Answer, PoolRequests: s.Pool,
 		BlockBytes: h.w.validator.Limits().PayloadBytes, TimeoutFloor: floor, TimeoutCap: s.Cap, Again: h.fix.again,
 	}
 	if len(s.Changes) > 0 {
@@ -179,6 +179,7 @@ func (h *host) turn() {
 		if m := h.states.machine; m != nil && !v.FromClient() {
 			m.Take(v.From(), v.Message(), now)
 		}
+		h.noteSupport(v)
 		h.node.Step(now, v)
 	}
 	clear(h.inbox)

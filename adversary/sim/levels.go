@@ -32,12 +32,14 @@ type engine struct {
 	older bool          // it has no levels
 	first clock.Instant // when the replica first ran a release with levels
 	last  clock.Instant // when it last did
+	heard map[message.ReplicaID]support
 }
 
 // startEngine chooses the release of a starting process. An older release cannot read a log that raises the level, so
 // the simulated operator upgrades such a replica immediately.
 func (h *host) startEngine() {
 	e := &h.engine
+	e.heard = map[message.ReplicaID]support{}
 	if e.older && (h.app.Table().Level() > 0 || h.epoch() > 0 || slices.ContainsFunc(h.disk.records, func(r core.Record) bool { return r.Block != nil && beginsLevel(&r.Block.Header) })) {
 		e.older = false
 	}
@@ -74,7 +76,9 @@ func beginsLevel(h *message.Header) bool { return h.PayloadKind > message.Payloa
 func (h *host) signOwn(r *message.Request) error {
 	err := h.w.validator.SignRequest(h.signer, r)
 	h.w.oracle.onIssued(r, r.Digest(h.w.validator.Cluster()), nil)
-	h.w.remember(r)
+	if h.w.remember(r); !h.faulty {
+		h.w.oracle.onStatement(h, r)
+	}
 	return err
 }
 

@@ -68,6 +68,8 @@ const (
 	frozenWrittenLater  = "frozen snapshot written after further blocks"
 	requestRejected     = "request rejected by the application"
 
+	resultProven = "result certified"
+
 	epochBegun           = "next epoch"
 	changeIgnored        = "second change of an epoch ordered"
 	memberRemoved        = "removed member stopped"

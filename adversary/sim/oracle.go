@@ -25,6 +25,8 @@ type oracle struct {
 	orderedAt      map[requestKey]message.Seq        // first block that contains a request
 	numberAt       map[requestKey]message.Seq        // block in which a request number was executed
 	rejected       map[requestKey]bool               // requests that their clients have given up after a rejection
+	ownBusy        map[message.Digest]int            // operations that their own replica has rejected, and its process
+	levelLogged    bool                              // a correct replica has logged a block that begins a level
 	places         map[message.Digest]place          // where the results of unacknowledged requests are
 	operationsSeen message.Seq                       // last block whose operations were checked
 	acked          map[message.Digest]message.Seq    // acknowledged requests, and the block of each
@@ -54,7 +56,7 @@ func newOracle(w *World) *oracle {
 	o := &oracle{
 		w: w, chain: map[message.Seq]message.Digest{}, first: map[execution]*outcome{},
 		parents: map[message.Digest]parent{}, issued: map[message.Digest]bool{}, executedAt: map[message.Digest]message.Seq{},
-		numberAt: map[requestKey]message.Seq{}, rejected: map[requestKey]bool{}, places: map[message.Digest]place{},
+		numberAt: map[requestKey]message.Seq{}, rejected: map[requestKey]bool{}, ownBusy: map[message.Digest]int{}, places: map[message.Digest]place{},
 		acked: map[message.Digest]message.Seq{}, orderedAt: map[requestKey]message.Seq{},
 		sessions: newSessionModel(&w.sc), versions: versionModel{offers: map[message.SessionID]uint64{}}, epochs: newEpochModels(w), snapshots: map[execution]*snapshot{}, grace: w.sc.grace(), lostViews: newLostViews(&w.sc),
 	}
@@ -151,12 +153,14 @@ func (o *oracle) onOutput(h *host, out *core.Output) {
 		switch r.Kind {
 		case core.RecordBlock:
 			o.recordParent(r.Parent, &r.Block.Header)
+			o.onBlockLogged(h, r)
 		case core.RecordEvidence:
 			o.onEvidence(h, r.Evidence)
 		case core.RecordState:
 			if r.State.View > h.view && r.State.Epoch == h.epoch() {
 				h.view = r.State.View
 				h.markViewEntry(r.State)
+				h.announceView(o.w.clients...)
 				o.w.emit(Event{Kind: EventEnter, Replica: h.at, Epoch: h.epoch(), View: h.view, Point: r.State.Base})
 			}
 		case core.RecordChange:
@@ -169,6 +173,7 @@ func (o *oracle) onOutput(h *host, out *core.Output) {
 			}
 		}
 	}
+	o.onBusy(h, out.Busy)
 	o.checkReactions(h, out)
 }
 
@@ -233,6 +238,7 @@ func (o *oracle) onExecuted(h *host, d *core.Decided, state message.Digest, repl
 			o.w.fail("I3", fmt.Sprintf("replica %d executes a request in block %d that was already executed in block %d", h.at, d.Point.Seq, old))
 		}
 		o.executedAt[r] = d.Point.Seq
+		o.checkNotBusy(r, d.Point.Seq)
 	}
 }
 

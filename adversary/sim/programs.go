@@ -187,8 +187,8 @@ func (o *oracle) nextVersion() (version uint32) {
 	return version
 }
 
-// chainPrograms are two releases of the default application. From version 1 on, the second computes different results
-// and states.
+// chainPrograms are two releases of the default application. The second computes different results and states under
+// each of the versions 1 and 2.
 var chainPrograms = []func(int) pbft.Application{newChainApp, func(int) pbft.Application { return &chainApp2{} }}
 
 type chainApp2 struct {
@@ -197,7 +197,7 @@ type chainApp2 struct {
 }
 
 // Versions implements pbft.Versioned.
-func (a *chainApp2) Versions() (oldest, newest uint32) { return 0, 1 }
+func (a *chainApp2) Versions() (oldest, newest uint32) { return 0, 2 }
 
 // Execute implements pbft.Application.
 func (a *chainApp2) Execute(b *pbft.Block) [][]byte {

@@ -40,6 +40,10 @@ type Scenario struct {
 	// Rations has replicas rate-limit new client keys and the requests that members forward, as real ones do (spec D2).
 	Rations bool `toml:"rations,omitempty,omitzero"`
 
+	Views  bool `toml:"views,omitempty,omitzero"`  // replies name the replica's view, so that clients follow the primary
+	Proofs bool `toml:"proofs,omitempty,omitzero"` // clients have each result certified, and try to get false proofs
+	Pool   int  `toml:"pool,omitempty,omitzero"`   // capacity of each replica's request pool; 0 means the default
+
 	// Beyond allows more than f faulty replicas. Agreement may then be violated, and the run checks that the signed
 	// messages convict the replicas responsible (I17).
 	Beyond    bool   `toml:"beyond_f,omitempty,omitzero"`

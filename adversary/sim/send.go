@@ -107,7 +107,12 @@ func (h *host) sendReply(key message.PublicKey, r *message.Reply) {
 		if h.liar != nil {
 			h.liar.lie(h.w.idOf(c.linkEnd), r)
 		} else {
-			h.w.links.send(h.at, c.linkEnd, r, action{run: func() { c.onReply(h.id, r) }})
+			h.replyTo(c, r)
 		}
 	}
+}
+
+func (h *host) replyTo(c *simClient, r *message.Reply) {
+	view := h.namedView()
+	h.w.links.send(h.at, c.linkEnd, r, action{run: func() { c.onReply(h.id, view, r) }})
 }

@@ -14,12 +14,13 @@ import (
 // sessionModel is an independent model of the replicated session table: which sessions are open, and which one a new
 // session evicts (X1, X10, X11). Comparing the replicas only with each other would miss a bug that they all share.
 type sessionModel struct {
-	limit  int
-	seq    message.Seq   // last block applied
-	list   []liveSession // least recently used first
-	level  uint32
-	period uint64 // current period, counted from 1
-	ticked []int  // members that have ticked in this period
+	limit      int
+	seq        message.Seq   // last block applied
+	list       []liveSession // least recently used first
+	level      uint32
+	period     uint64         // current period, counted from 1
+	periodFrom clock.Duration // when a correct replica first executed its beginning
+	ticked     []int          // members that have ticked in this period
 }
 
 // liveSession is an open session.
@@ -106,7 +107,7 @@ func (o *oracle) onTick(r *message.Request) bool {
 	}
 	l.ticked = append(l.ticked, member)
 	if voters := slices.DeleteFunc(slices.Clone(l.ticked), func(r int) bool { return slices.Contains(e.Observers, r) }); len(voters) == e.weak() {
-		l.period, l.ticked = l.period+1, nil
+		l.period, l.periodFrom, l.ticked = l.period+1, o.w.elapsed(), nil
 	}
 	return true
 }

@@ -72,6 +72,7 @@ func (h *host) verify(p *packet) *packet {
 // as many signatures as fit in the message, so b bytes cost at most b/64 checks. It may check none if the message was
 // obsolete when the filter was last published (spec N8), so replayed messages cost nothing.
 func (o *oracle) onVerified(h *host, p *packet) {
+	o.checkForms(h, p)
 	if most := signatures(p.msg); p.checks > most {
 		o.w.fail("I12", fmt.Sprintf("replica %d checks %d signatures for a message that has only %d: %s", h.at, p.checks, most, Describe(p.msg)))
 	}

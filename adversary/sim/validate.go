@@ -30,6 +30,8 @@ func (s Scenario) validate(behaviour func(string) (*liar.Behaviour, error)) erro
 		return wrong("op_bytes", "op_bytes is %d; it must be at least %d", s.OpBytes, opBytesLeast)
 	case s.Unsigned && len(s.Byzantine) > 0:
 		return wrong("unsigned", "a Byzantine primary could forge unsigned requests; remove unsigned or byzantine (spec X6)")
+	case (s.Views || s.Proofs) && len(s.Changes) > 0:
+		return wrong("changes", "views and proofs are not simulated together with changes of members; remove one or the other")
 	case s.Cap < floor:
 		return wrong("cap", "cap is %v; it must be at least %v", s.Cap, floor)
 	case len(both) > 0 && (both[0] < 0 || both[len(both)-1] >= s.Replicas):
@@ -90,6 +92,7 @@ func (s *Scenario) validateFaults(failed []int) error {
 		c.key = fmt.Sprintf("flips[%d]", i)
 		c.process("a flipped bit", x.Replica)
 		c.times("a flipped bit", x.At, x.At)
+		c.must(!x.Result || s.Levels.First > 0, "checkpoints cover results only from feature level 1 on; set levels.first or remove result (spec C9)")
 	}
 	for i := range s.Mistakes {
 		x := &s.Mistakes[i]
@@ -179,7 +182,7 @@ func (c *checks) levels() {
 		"an older release cannot read a genesis with a feature level; remove levels.first, or remove levels.older and the upgrades")
 	for i := range c.s.Floods {
 		c.key = fmt.Sprintf("floods[%d]", i)
-		c.times("a flood", c.s.Floods[i].From, c.s.Floods[i].To)
+		c.flood(&c.s.Floods[i])
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/verify"
 )
 
 // World is one simulation run of a scenario: replicas, clients, links, disks and a virtual clock, driven by one event
@@ -29,6 +30,7 @@ type World struct {
 	links     links
 	brain     *brain           // coordinates all Byzantine replicas; nil if there are none
 	validator *message.Door    // of epoch 0, for what does not depend on the members
+	uncached  *message.Door    // the same without a signature cache; nil if validator has none either
 	verifier  countingVerifier // counts the signatures that the validator checks
 	genesis   message.Genesis
 	root      message.Point
@@ -233,6 +235,10 @@ func (w *World) build(src Source) {
 	w.root = message.Root(cluster)
 	w.verifier.Verifier = ring.Verifier()
 	w.validator = message.NewDoor(cluster, members, &w.verifier, !w.sc.Unsigned, w.genesis.Limits())
+	if w.sc.hasLevels() && len(w.sc.Byzantine) > 0 { // only these runs can abuse the cache, and it slows a run down
+		w.uncached = new(*w.validator)
+		w.validator.Remember(new(verify.Memory))
+	}
 	w.oracle = newOracle(w)
 	w.operator = operator{epochs: w.validator.Epochs(), keys: [2]crypto.Signer{ring.Signer(firstOperatorKey), ring.Signer(firstOperatorKey + 1)}, src: split(src, 41)}
 	w.links = newLinks(w, src)

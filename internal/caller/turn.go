@@ -6,7 +6,8 @@ import (
 )
 
 // Shell is the part of the driver that Turn calls. If it also has a method FetchEpoch(), Turn calls that for
-// Output.Fetch. With Config.Prefer it must have a method Prefer(Preference).
+// Output.Fetch. With Config.Prefer it must have a method Prefer(Preference), and with Op.Keep a method
+// Certify(Question).
 type Shell interface {
 	// Sign signs the request of a call and returns its digest.
 	Sign(x *Call) (message.Digest, error)
@@ -22,6 +23,9 @@ func (c *Caller) Turn(now clock.Instant, s Shell) clock.Instant {
 		out := c.Output(now)
 		for _, p := range out.Prefer {
 			s.(interface{ Prefer(Preference) }).Prefer(p)
+		}
+		for _, q := range out.Ask {
+			s.(interface{ Certify(Question) }).Certify(q)
 		}
 		c.post(out.Send, now, s)
 		if f, ok := s.(interface{ FetchEpoch() }); ok && out.Fetch {

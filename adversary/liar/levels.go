@@ -1,0 +1,98 @@
+package liar
+
+import (
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Levels lists the behaviours that attack feature levels (spec F3, F5, X12). They have an effect only if the replicas
+// support levels.
+var Levels = []Behaviour{
+	{"lapsed-level", "holds a feature level back, and then requests it with confirmations that have expired or are about to; breaks replicas that do not compare them with the block", "spec F3", newLapsedLevel},
+	{"premature", "sends and proposes requests whose feature level may not have begun; breaks replicas that check only their signatures", "spec F5", newPremature},
+	{"relabel", "forwards requests, and then copies that name the other form of signature; breaks signature caches that ignore the form", "spec X12", newRelabel},
+}
+
+// newLapsedLevel hides all statements from its core, which therefore never confirms the level. The behaviour confirms
+// it only within its own level requests, and only up to a block that is already proposed or comes next.
+func newLapsedLevel(e *Env) Sender {
+	confirmations := make([]message.Request, e.Members().Len())
+	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
+		r, ok := m.(*message.Requests)
+		if !ok || len(r.List) != 1 || !e.member(from) || e.Members().Epoch() > 0 {
+			return false
+		}
+		s, ok := r.List[0].Statement()
+		if ok && s.Kind == message.StatementConfirms {
+			confirmations[e.Members().Index(from)] = r.List[0]
+		}
+		return ok && s.Kind != message.StatementTick
+	})
+	var last message.Seq
+	return func(to message.ReplicaID, m message.Message) {
+		e.Send(to, m)
+		p, ok := m.(*message.Prepare)
+		if !ok || p.Seq <= last || p.Epoch > 0 {
+			return
+		}
+		last = p.Seq
+		until := max(uint64(p.Seq)+1-e.Draw("lapsed", 3), 1)
+		own := message.Statement{Kind: message.StatementConfirms, Level: 1, Number: until}.Request(e.Key.Public())
+		confirmations[e.Members().Index(e.Self)] = e.signedRequest(own)
+		if !slices.ContainsFunc(confirmations, func(r message.Request) bool { return r.Sig == nil }) {
+			e.Broadcast(&message.Requests{List: []message.Request{e.signedRequest(message.LevelRequest(own.Client, confirmations))}})
+		}
+	}
+}
+
+// prematureBlocks is the number of blocks for which newPremature attacks. Its requests would keep a run from ending.
+const prematureBlocks = 8
+
+// newPremature signs openings by digest. As a backup it submits them, and as primary it proposes one before each block
+// of its core.
+func newPremature(e *Env) Sender {
+	return func(to message.ReplicaID, m message.Message) {
+		opening := func(s message.Seq) []message.Request {
+			return []message.Request{e.signedRequest(message.Request{Type: message.RequestOpen, Client: e.Key.Public(), Number: uint64(s), ByDigest: true})}
+		}
+		switch m := m.(type) {
+		case *message.PrePrepare:
+			if m.Header.Seq <= prematureBlocks {
+				p := message.Payload{Requests: opening(m.Header.Seq)}
+				b := message.Body{Parent: m.Parent, Header: m.Header, Raw: message.AppendBatch(nil, p.Requests)}
+				b.Header.PayloadKind = p.Kind()
+				b.Header.SetPayload(b.Raw)
+				e.proposeTo(to, e.base(b.Header.View), b)
+			}
+		case *message.Prepare:
+			if m.Seq <= prematureBlocks && !e.Leads() {
+				e.Send(to, &message.Requests{List: opening(m.Seq)})
+			}
+		}
+		e.Send(to, m)
+	}
+}
+
+// newRelabel forwards each request of a client twice, the second time with the other form of signature. A replica that
+// takes the copy for the original would propose or accept a block that the others refuse.
+func newRelabel(e *Env) Sender {
+	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
+		if r, ok := m.(*message.Requests); ok && len(r.List) > 0 && !e.member(from) {
+			other := r.List[0]
+			other.ByDigest = !other.ByDigest
+			e.Broadcast(&message.Requests{List: r.List[:1]})
+			e.Broadcast(&message.Requests{List: []message.Request{other}})
+		}
+		return false
+	})
+	return e.Send
+}
+
+// signedRequest returns r, signed with the corrupted key.
+func (e *Env) signedRequest(r message.Request) message.Request {
+	if err := e.Door.SignRequest(e.Key, &r); err != nil {
+		panic(err)
+	}
+	return r
+}

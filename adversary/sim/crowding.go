@@ -1,0 +1,95 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// This file has the floods that compete with clients for the request pool and for the space in blocks (spec T1).
+
+// FloodKind says which requests a Flood sends.
+type FloodKind string
+
+// The kinds of floods.
+const (
+	FloodOpenings   FloodKind = "openings"   // each key opens one session after another
+	FloodOperations FloodKind = "operations" // each key opens a session and then sends operations
+	FloodEarly      FloodKind = "early"      // operations in sessions that a later block might open
+	FloodOwn        FloodKind = "own"        // like operations, but each of Replicas submits them under its own key
+)
+
+// crowd sends the next request of a flood that has a Kind.
+func (f *flood) crowd() {
+	w := f.w
+	for _, i := range f.Replicas {
+		h, signer := w.hosts[i], f.ring.Signer(firstFloodKey+int(f.sent)%f.Keys)
+		if f.Kind == FloodOwn {
+			signer = h.signer
+		}
+		r := f.crowdingRequest(signer.Public())
+		if err := w.validator.SignRequest(signer, &r); err != nil {
+			panic(err)
+		}
+		w.oracle.onIssued(&r, r.Digest(w.validator.Cluster()), nil)
+		switch m := (&message.Requests{List: []message.Request{r}, Overdue: f.Overdue}); {
+		case h.core == nil:
+		case f.Forwarded:
+			liar := w.hosts[w.sc.Byzantine[0].Replica]
+			liar.putOnLinks(h.id, &packet{from: liar.id, msg: m})
+		case f.Kind == FloodOwn:
+			h.submit(m)
+		default:
+			h.onClientRequests(r.Client, m)
+		}
+	}
+}
+
+func (f *flood) crowdingRequest(key message.PublicKey) message.Request {
+	sessions := &f.w.oracle.sessions
+	r := message.Request{Client: key, Number: f.sent, Op: make([]byte, max(f.Bytes, 1))}
+	switch f.Kind {
+	case FloodOpenings:
+		return message.Request{Type: message.RequestOpen, Client: key, Number: f.sent}
+	case FloodEarly:
+		r.Session.Seq, r.Awaited = sessions.seq+message.Seq(f.w.sc.Interval/2), r.Number
+		return r
+	}
+	i := slices.IndexFunc(sessions.list, func(s liveSession) bool { return s.client == key })
+	if i < 0 {
+		return message.Request{Type: message.RequestOpen, Client: key, Number: 1}
+	}
+	r.Session, r.Awaited = sessions.list[i].id, f.sent-min(f.sent-1, aheadMost)
+	return r
+}
+
+// flood checks the keys of a Flood that depend on its kind.
+func (c *checks) flood(f *Flood) {
+	c.times("a flood", f.From, f.To)
+	c.replicas("a flood", f.Replicas)
+	c.must(slices.Contains([]FloodKind{"", FloodOpenings, FloodOperations, FloodEarly, FloodOwn}, f.Kind),
+		"unknown kind of flood %q; use openings, operations, early or own", f.Kind)
+	c.must((f.Kind == "") == (len(f.Replicas) == 0), "a flood needs both kind and replicas, or neither")
+	c.must(f.Kind != "" || f.Bytes == 0 && !f.Forwarded, "bytes and forwarded need a kind of flood")
+	c.must(!f.Forwarded || len(c.s.Byzantine) > 0, "only a Byzantine replica forwards a flood; add one or remove forwarded")
+	c.must(f.Forwarded || !f.Overdue, "only a member can report a request as overdue; set forwarded or remove overdue")
+	c.must(f.Bytes <= new(c.s.Genesis()).Limits().OpBytes, "a flood has operations of %d bytes; raise op_bytes", f.Bytes)
+}
+
+// onBusy records the operations of its own that a replica rejects. The caller takes "busy" to mean that the operation
+// is never executed.
+func (o *oracle) onBusy(h *host, list []message.Request) {
+	for i := range list {
+		if r := &list[i]; r.Client == h.signer.Public() && r.Type == message.RequestOperation {
+			o.ownBusy[r.Digest(o.w.validator.Cluster())] = h.at
+		}
+	}
+}
+
+// checkNotBusy checks that an executed request is none that onBusy has recorded.
+func (o *oracle) checkNotBusy(request message.Digest, seq message.Seq) {
+	if at, ok := o.ownBusy[request]; ok {
+		o.w.fail("T1", fmt.Sprintf("block %d executes an operation of replica %d, which that replica has rejected as busy", seq, at))
+	}
+}

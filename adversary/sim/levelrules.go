@@ -1,0 +1,94 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// This file checks what correct replicas state about feature levels and periods, and which requests they accept.
+
+// support is a member's latest statement about the next level, as one replica has received it.
+type support struct {
+	at    clock.Instant // on the receiver's clock; zero if there is none
+	alone bool
+}
+
+// supportLasts is how long a statement counts (spec F2).
+const supportLasts = 3 * statementRepeat
+
+// noteSupport records the statements that a replica receives from their signers. A HELLO voids them.
+func (h *host) noteSupport(v message.Verified) {
+	if !h.w.sc.hasLevels() || v.FromClient() {
+		return
+	}
+	switch m := v.Message().(type) {
+	case *message.Hello:
+		delete(h.engine.heard, v.From())
+	case *message.Requests:
+		for i := range m.List {
+			if s, ok := m.List[i].Statement(); ok && s.Kind != message.StatementTick && m.List[i].Client == h.w.hosts[v.From()].signer.Public() {
+				h.engine.heard[v.From()] = support{h.now(), s.Alone}
+			}
+		}
+	}
+}
+
+// onStatement checks a request that a correct replica signs. It may confirm a level only while it hears enough support
+// (F2), and end a period only after the period has lasted (X11).
+func (o *oracle) onStatement(h *host, r *message.Request) {
+	s, ok := r.Statement()
+	switch l, sc := &o.sessions, &o.w.sc; {
+	case !ok || h.diverged: // the model does not follow the execution of a diverged replica
+	case s.Kind == message.StatementConfirms && h.epoch() == 0: // later epochs have the newest level
+		h.engine.heard[h.id] = support{h.now(), s.Alone}
+		all, alone := 0, 0
+		for _, x := range h.engine.heard { // order: sums
+			if h.now().Sub(x.at) > supportLasts {
+				continue
+			}
+			if all++; x.alone {
+				alone++
+			}
+		}
+		if all < sc.founders() && 3*alone <= 2*sc.founders() {
+			o.w.fail("F2", fmt.Sprintf("replica %d confirms level %d, although only %d members have recently stated their support", h.at, s.Level, all))
+		}
+	case s.Kind == message.StatementTick && s.Number == l.period && o.w.elapsed()-l.periodFrom < sc.Levels.Period/2: // a clock may be fast or coarse
+		o.w.fail("X11", fmt.Sprintf("replica %d ends period %d after only %v", h.at, s.Number, o.w.elapsed()-l.periodFrom))
+	}
+}
+
+// onBlockLogged checks that a block which a correct replica proposes or accepts has no expired level request (F3), and
+// no request that needs a level which no logged block begins (F5).
+func (o *oracle) onBlockLogged(h *host, r *core.Record) {
+	if r.Block.Payload == nil {
+		return
+	}
+	list, seq := r.Block.Payload.Requests, r.Block.Header.Seq
+	if !o.levelLogged && o.w.sc.Levels.First == 0 && slices.ContainsFunc(list, func(q message.Request) bool { return q.ByDigest || q.Type == message.RequestQuery }) {
+		o.w.fail("F5", fmt.Sprintf("replica %d accepts block %d, which has a request whose feature level has not begun", h.at, seq))
+	}
+	for i := range list {
+		if q := &list[i]; q.Type == message.RequestLevel {
+			if o.levelLogged = true; q.Number < uint64(seq) {
+				o.w.fail("F3", fmt.Sprintf("replica %d accepts block %d, whose level request has expired after block %d", h.at, seq, q.Number))
+			}
+		}
+	}
+}
+
+// checkForms verifies the requests that a correct replica takes from a faulty one again, without the signature cache
+// (X12).
+func (o *oracle) checkForms(h *host, p *packet) {
+	m, ok := p.msg.(*message.Requests)
+	if !ok || p.err != nil || o.w.uncached == nil || !o.w.hosts[p.from].faulty {
+		return
+	}
+	if _, err := o.w.uncached.For(h.validator.Epochs()).Verify(p.from, &message.Requests{List: slices.Clone(m.List)}); err != nil {
+		o.w.fail("X12", fmt.Sprintf("replica %d accepts a request that a replica with an empty signature cache refuses: %v", h.at, err))
+	}
+}

@@ -1,0 +1,96 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/internal/caller"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// This file simulates certified results (spec X3). A RESULT counts for the replica whose link it arrives on, so its
+// signature is left out.
+
+// proof is a statement about a result for which a client collects signatures.
+type proof struct {
+	claim   message.Result
+	session message.SessionID
+	number  uint64
+	k       *caller.Certification // nil if the claim is forged
+	signers []message.ReplicaID
+}
+
+// certify begins the proof of a call's result. The client also tries to cheat: it asks for a proof that another
+// operation under the same number had that result.
+func (c *simClient) certify(x *caller.Call, result []byte) {
+	q := x.Request()
+	p := &proof{claim: message.Result{Seq: x.Seq(), Request: x.Digest(), Value: message.ResultDigest(result)}, session: q.Session, number: q.Number}
+	p.k = c.caller.Certify(x.Ops()[0], c.w.now)
+	p.k.Tag, c.proofs = p, append(c.proofs, p)
+
+	other := message.Request{Client: c.key, Session: q.Session, Number: q.Number, Op: []byte("never submitted")}
+	forged := &proof{claim: p.claim}
+	forged.claim.Request = other.Digest(c.w.validator.Cluster())
+	for i := range c.epochs.Members().Len() {
+		c.askSigner(i, &message.Certify{Session: q.Session, Number: q.Number, Request: forged.claim.Request}, forged)
+	}
+	c.w.after(0, c.turn)
+}
+
+// Certify sends a CERTIFY. Package caller calls it.
+func (c *simClient) Certify(q caller.Question) {
+	c.askSigner(q.To, &q.Certify, c.caller.Certifying(q.Request).Tag.(*proof))
+}
+
+// askSigner asks a member to sign. A Byzantine replica signs every claim.
+func (c *simClient) askSigner(member int, q *message.Certify, p *proof) {
+	h := c.w.hosts[c.epochs.Members().At(member).ID]
+	c.w.links.send(c.linkEnd, h.at, q, action{run: func() {
+		if h.core == nil {
+			return
+		}
+		reply, refusal := h.app.Table().Certify(c.key, q)
+		signed := message.Result{Seq: reply.Seq, Request: reply.Request, Value: message.ResultDigest(reply.Result)}
+		if h.liar != nil {
+			signed, refusal = p.claim, 0
+		}
+		c.w.links.send(h.at, c.linkEnd, &signed, action{run: func() { c.onSigned(h.id, p, &signed, refusal) }})
+	}})
+}
+
+// onSigned counts a signature or a refusal. No proof of a forged claim may become complete.
+func (c *simClient) onSigned(from message.ReplicaID, p *proof, m *message.Result, refusal message.Refusal) {
+	right := refusal == 0 && m.Seq == p.claim.Seq && m.Request == p.claim.Request && m.Value == p.claim.Value
+	if right && !slices.Contains(p.signers, from) {
+		p.signers = append(p.signers, from)
+	}
+	complete := uint64(len(p.signers)) >= c.epochs.Members().Needed(message.KindResult)
+	switch {
+	case p.k == nil && complete:
+		c.w.fail("X3", fmt.Sprintf("the signatures of replicas %v prove a result for an operation that client %d never submitted", p.signers, c.id))
+	case !slices.Contains(c.proofs, p):
+		return
+	case refusal != 0:
+		c.caller.Refused(p.k, c.index(from), refusal)
+	default:
+		c.caller.Signed(p.k, c.index(from), right)
+	}
+	c.w.Sometimes(resultProven, complete)
+	c.proofs = slices.DeleteFunc(c.proofs, func(o *proof) bool {
+		over := o == p && complete || o.k.Err() != nil
+		if over {
+			c.caller.Release(o.k)
+		}
+		return over
+	})
+	c.turn()
+}
+
+// checkAwaited checks that a request lets the replicas drop no reply whose proof the client still collects.
+func (c *simClient) checkAwaited(r *message.Request) {
+	for _, p := range c.proofs {
+		if r.Session == p.session && r.Awaited > p.number {
+			c.w.fail("X3", fmt.Sprintf("client %d acknowledges request %d while it collects the proof of its result", c.id, p.number))
+		}
+	}
+}
