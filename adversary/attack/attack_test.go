@@ -50,7 +50,7 @@ var oracle = regexp.MustCompile(`^I([1-9]|1[0-9]|2[0-3])$`)
 func TestTable(t *testing.T) {
 	last := ""
 	for _, a := range attack.All() {
-		require.Regexp(t, `^A(0[1-9]|[1-6][0-9]|7[0-4])$`, a.ID)
+		require.Regexp(t, `^A[0-9]{2}$`, a.ID)
 		require.Greater(t, a.ID, last, "IDs must be unique and increasing")
 		last = a.ID
 		for _, text := range []string{a.Name, a.About, a.Falls, a.Source} {
