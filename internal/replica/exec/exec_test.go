@@ -1,8 +1,6 @@
 package exec_test
 
 import (
-	"errors"
-	"io"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,72 +10,91 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// store is a durable application without operations that can be frozen.
-type store struct {
-	applied, forgotten message.Seq
-	writes             int
-}
+// The application executes each operation once, and the observer gets the results before any client does (spec X1).
+// Neither Guard nor Versions is required.
+func TestOperationsAreExecutedOnce(t *testing.T) {
+	r := opened(t, func(cfg *exec.Config) { cfg.Guard, cfg.App.Versions = nil, nil })
+	d := r.decide(operation(alice, 1, "a"), operation(alice, 1, "x"), query(bob, 1), bundle(bob, 2, "b c"))
+	var observed [][]byte
 
-func (a *store) Applied() (message.Seq, error)  { return a.applied, nil }
-func (*store) Meta(message.Seq) ([]byte, error) { return nil, nil }
+	_, err := r.Execute(d, r, func(_ exec.Batch, results [][]byte) error {
+		require.Empty(t, r.replies)
+		observed = results
+		return nil
+	})
 
-func (a *store) Forget(through message.Seq) error {
-	a.forgotten = through
-	return nil
-}
-
-func (a *store) Freeze() (func(io.Writer) error, error) {
-	return func(io.Writer) error { a.writes++; return nil }, nil
-}
-
-// newExecutor returns an executor for which each block is a checkpoint.
-func newExecutor(t *testing.T, app *store) *exec.Executor {
-	members, err := message.NewMembers(0, []message.Member{{Key: message.PublicKey{1}, Power: 1}})
 	require.NoError(t, err)
-	x := exec.New(exec.Config{Members: members, Interval: 1, App: exec.App{
-		Value: app, Execute: func(exec.Batch) [][]byte { return nil }, Digest: func() message.Digest { return message.Digest{1} },
-	}})
-	require.NoError(t, x.AskVersions())
-	return x
+	require.Equal(t, [][]byte{[]byte("a"), []byte("ab"), []byte("abc")}, observed)
+	require.Equal(t, d.Point, r.Point())
+	require.NotPanics(t, func() {
+		for range r.app.batch.Executed {
+			break
+		}
+	})
 }
 
-// An application forgets its metas only up to a block whose state and session table are both durable (spec X7).
-func TestForgetWaitsForStateAndTable(t *testing.T) {
-	app := new(store)
-	x := newExecutor(t, app)
-	next := func(applied, saved message.Seq) []message.Seq {
-		d := core.Decided{Point: message.Point{Seq: x.Point().Seq + 1}, Block: message.Block{Payload: new(message.Payload)}}
-		_, err := x.Execute(&d, nil, nil)
-		require.NoError(t, err)
-		app.applied = applied
-		base, tables, err := x.Checkpoint(saved)
-		require.NoError(t, err)
-		require.Equal(t, app.forgotten, base)
-		return tables
+// Only a checkpoint has digests, and only the block after it gets the state before it (spec C1, X7).
+func TestDigestsBelongToCheckpoints(t *testing.T) {
+	r := start(t)
+	require.False(t, r.AtCheckpoint())
+
+	require.Equal(t, core.Executed{Seq: 1}, r.execute())
+	_, err := r.Digest()
+	require.NoError(t, err)
+	checkpoint := r.execute()
+	require.Zero(t, r.app.batch.Before)
+	require.Equal(t, core.Executed{Seq: 2, State: r.app.Digest(), Clients: r.Table().Digest()}, checkpoint)
+	r.app.broken = "Digest"
+	_, err = r.Digest()
+	require.ErrorIs(t, err, errBroken)
+	r.execute()
+	require.Equal(t, checkpoint.State, r.app.batch.Before)
+}
+
+// A block that fails has no replies and no digests, and is not the last executed block (spec X7).
+func TestFailedBlockIsNotReported(t *testing.T) {
+	for name, c := range map[string]struct {
+		execute  func(exec.Batch) [][]byte
+		observed bool
+		want     error
+	}{
+		"panic":            {execute: func(exec.Batch) [][]byte { panic(exec.Aborted{Cause: errBroken}) }, want: errBroken},
+		"too many results": {execute: func(exec.Batch) [][]byte { return [][]byte{nil} }, want: exec.ErrApplication},
+		"observer":         {execute: func(exec.Batch) [][]byte { return nil }, observed: true, want: errBroken},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := start(t, func(cfg *exec.Config) { cfg.App.Execute = c.execute })
+			r.decide()
+			checkpoint := r.decide().Point
+			r.Load(r.Table(), checkpoint)
+			observed := false
+
+			e, err := r.Execute(r.decide(opening(alice, 1)), r, func(exec.Batch, [][]byte) error { observed = true; return errBroken })
+
+			require.ErrorIs(t, err, c.want)
+			require.Equal(t, core.Executed{Seq: 2}, e)
+			require.Equal(t, checkpoint, r.Point())
+			require.Equal(t, c.observed, observed)
+			require.Empty(t, r.replies)
+		})
+	}
+}
+
+// Only a client's single operation in a recent block needs its digest, with which its result is signed (spec X3).
+func TestRequestDigestsAreKeptForSigning(t *testing.T) {
+	r := opened(t)
+	signable := operation(alice, 1, "a")
+	digests := func() (list []message.Digest) {
+		for _, o := range r.app.batch.Outcomes {
+			list = append(list, o.Reply.Request)
+		}
+		return list
 	}
 
-	require.Equal(t, []message.Seq{1}, next(1, 0))
-	require.Zero(t, app.forgotten, "no table is durable")
-	require.Equal(t, []message.Seq{1, 2}, next(2, 1))
-	require.Equal(t, []message.Seq{2, 3}, next(2, 2))
-	require.Equal(t, []message.Seq{2, 3, 4}, next(2, 3))
-	require.EqualValues(t, 2, app.forgotten, "the state after block 3 is not durable")
-}
-
-type fullDisk struct{}
-
-var errFull = errors.New("the disk is full")
-
-func (fullDisk) Write([]byte) (int, error) { return 0, errFull }
-
-// The function that Freeze returns is called although the snapshot has failed already, so that it releases its view.
-func TestFrozenStateIsReleased(t *testing.T) {
-	app := new(store)
-	rest, err := newExecutor(t, app).Snapshot(fullDisk{})
-	require.NoError(t, err)
-
-	err = rest(fullDisk{})
-
-	require.ErrorIs(t, err, errFull)
-	require.Equal(t, 1, app.writes)
+	r.execute(signable, operation(alice, 1, "duplicate"), bundle(alice, 2, "b"), operation(self, 1, "c"))
+	require.Equal(t, []message.Digest{signable.Digest(r.cfg.Cluster), {}, {}, {}}, digests())
+	old := r.decide(operation(alice, 3, "d"))
+	old.Old = true
+	require.NoError(t, r.Apply(old, nil, nil))
+	require.Equal(t, []message.Digest{{}}, digests())
 }

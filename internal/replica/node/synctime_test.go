@@ -34,3 +34,15 @@ func TestSyncTimes(t *testing.T) {
 	syncs(quick, 4*clock.Second)
 	require.Equal(t, quick, times.Typical())
 }
+
+// The longest sync of each second counts, however many quick ones surround it.
+func TestSyncTimesTakeTheLongestOfASecond(t *testing.T) {
+	times, now := SyncTimes{}, clock.At(1)
+
+	for _, took := range []clock.Duration{1, 80, 2, 1} {
+		times.Note(now, took*clock.Millisecond)
+		now = now.Add(100 * clock.Millisecond)
+	}
+
+	require.Equal(t, 80*clock.Millisecond, times.Typical())
+}
