@@ -51,10 +51,19 @@ var outside = []*Attack{
 	{
 		ID: "A63", Name: "votes during a reconfiguration",
 		About: "All voters are replaced at once while the view changes at the last block of the epoch. A Byzantine " +
-			"primary proposes above that block, goes on voting as an observer, and replays the messages of earlier epochs.",
+			"primary proposes above that block, goes on voting as an observer, and replays the messages of earlier epochs. " +
+			"A primary withholds the filler blocks, an observer claims to be mute, clients miss the switch, and replicas " +
+			"restart around it with new or damaged logs.",
 		Falls:  "changing the membership as soon as the command executes",
 		Source: "commonware, reconfigurer and outdated; INDY-2322; SmartBFT a365d32", Oracles: []string{"I1", "I13"},
-		Worlds: []World{{File: "a63-old-voters", Want: Want{Epochs: 3}}, {File: "a63-last-block", Each: eachEffect(12), Want: Want{Epochs: 3, Burned: 4}}},
+		Worlds: []World{
+			{File: "a63-old-voters", Want: Want{Epochs: 3}}, {File: "a63-last-block", Each: eachEffect(12), Want: Want{Epochs: 3, Burned: 4}},
+			{File: "a63-no-fillers", Want: Want{Epochs: 1, Views: 1}}, {File: "a63-mute-observer", Want: Want{Epochs: 2, Burned: none}},
+			{File: "a63-narrow-links", Seeds: 4, Want: Want{Epochs: 1}}, {File: "a63-absent-clients", Want: Want{Epochs: 1}},
+			{File: "a63-lost-announcements", Want: Want{Epochs: 3}}, {File: "a63-idle-switch", Want: Want{Epochs: 1, Views: 1}},
+			{File: "a63-between-checkpoints", Seeds: 6}, {File: "a63-old-checkpoints", Seeds: 4, Want: Want{Burned: 4}},
+		},
+		Weak: []string{"M224", "M225", "M231", "M232", "M237", "M239", "M247", "M261", "M262", "M306"},
 	},
 	{
 		ID: "A64", Name: "a long-range attack with old keys",

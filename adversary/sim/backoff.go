@@ -26,12 +26,14 @@ type backoff struct {
 const decreaseAfter = 10 * clock.Second
 
 // reset is called when the replica starts. The initial exponent is the number of views since the view of the highest
-// commit certificate (T3).
+// commit certificate of the epoch, or since view 0 if there is none (T3, G8).
 func (p *backoff) reset(now clock.Instant, r *core.Restored) {
 	*p = backoff{lastCheck: now, beforeChange: now, decided: r.State.Low.Seq}
-	if r.Commit != nil && r.State.View > r.Commit.View {
-		p.initialLeast = int(min(r.State.View-r.Commit.View, 64))
+	views := r.State.View
+	if r.Commit != nil {
+		views -= min(views, r.Commit.View)
 	}
+	p.initialLeast = int(min(views, 64))
 }
 
 // checkExponent returns a violation if the exponent has changed since the last check in a way that T3 forbids, or "".

@@ -146,17 +146,6 @@ func (o *oracle) checkMembersCovered(h *host, seq message.Seq) {
 	}
 }
 
-// checkWindow returns a violation if a new PREPARE lies above the end that a change in the replica's next unexecuted
-// block would set, or "" (spec G5).
-func (e *epochModel) checkWindow(h *host, m *message.Prepare) string {
-	interval, old := message.Seq(h.w.sc.Interval), e.ledgers[h.at].prepares[m.View]
-	end := (max(h.app.seq, e.root.Seq)/interval + 2) * interval
-	if m.Seq <= max(end, m.Base) || old != nil && m.Seq <= old.Seq {
-		return ""
-	}
-	return fmt.Sprintf("has executed %d blocks and votes above block %d, at which a change in the next one would end the epoch", h.app.seq, end)
-}
-
 // memberAt returns the replica that has a key and is a member at a block, or -1.
 func (o *oracle) memberAt(seq message.Seq, key message.PublicKey) int {
 	r := slices.IndexFunc(o.w.hosts, func(h *host) bool { return h.signer.Public() == key })
@@ -194,7 +183,6 @@ func (e *epochModel) checkEpoch(h *host, m message.Signed) (oracle, what string)
 		if e.votedTop = max(e.votedTop, m.Seq); m.Seq <= e.root.Seq || e.end > 0 && m.Seq > e.end {
 			return "G5", fmt.Sprintf("votes outside epoch %d, which begins after block %d and ends at block %d", e.number, e.root.Seq, e.end)
 		}
-		return "G5", e.checkWindow(h, m)
 	case *message.Checkpoint:
 		if m.Seq <= e.root.Seq {
 			return "G9", fmt.Sprintf("signs a checkpoint at or below the root of epoch %d", e.number)

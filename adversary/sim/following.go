@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -42,10 +43,20 @@ func (c *simClient) checkReplied(request message.Digest) {
 	delete(f.replied, request)
 }
 
-// checkAnswered checks that a quorum has responded to a linearizable read since the client passed to its epoch.
+// heardAnswers are the answers in one message, to whichever reads.
+type heardAnswers struct {
+	from voterIn
+	list [][]byte
+}
+
+// checkAnswered checks that a quorum has given the answer to a linearizable read since the client passed to its epoch.
 func (c *simClient) checkAnswered(x *read) {
-	if e := c.model(); !x.how.Stale && e.count(x.responded) < e.quorum() {
-		c.w.fail("Q2", fmt.Sprintf("client %d accepts an answer from only %d voters of epoch %d", c.id, e.count(x.responded), e.number))
+	gave := map[voterIn]bool{}
+	for _, m := range x.heard {
+		gave[m.from] = gave[m.from] || slices.ContainsFunc(m.list, func(a []byte) bool { return bytes.Equal(a, x.attempt.Answer()) })
+	}
+	if e := c.model(); !x.how.Stale && e.count(gave) < e.quorum() {
+		c.w.fail("Q2", fmt.Sprintf("client %d accepts an answer from only %d voters of epoch %d", c.id, e.count(gave), e.number))
 	}
 }
 

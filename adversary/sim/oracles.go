@@ -40,7 +40,7 @@ func Oracles() []Oracle {
 		{"G2", "observers and removed members sign no vote, and no replica accepts one of theirs", "when a message is sent or received"},
 		{"G3", "a block contains only changes of members that a quorum of its epoch has signed, and that add and remove only observers", "after each execution"},
 		{"G4", "the application gets the members of each block's epoch, and the digest of the session table covers them", "after each execution"},
-		{"G5", "no block is voted for or decided outside its epoch, or voted for above the end that an unexecuted change could set", "at each PREPARE and decision"},
+		{"G5", "no block is voted for or decided outside its epoch", "at each PREPARE and decision"},
 		{"G6", "all correct replicas have the history of members that the executed changes determine, and only the last checkpoint of an epoch names the next members", "when a replica learns of an epoch or sends a CHECKPOINT"},
 		{"G7", "only a removed replica stops as removed", "when it stops"},
 		{"G9", "a replica signs no checkpoint of an earlier epoch", "when a message is sent"},

@@ -25,6 +25,7 @@ func (o *oracle) checkReactions(h *host, out *core.Output) {
 	}
 	fail(x.joining.checkOutput(o, h, out))
 	before, out := x.state, x.epoch.output(out)
+	fail(x.epoch.checkWithin(h, out))
 	x.recordOutput(o, h, out, fail)
 	x.checkRequired(o, h, fail)
 	fail(x.newViews.checkNewViewSigned(out))

@@ -32,7 +32,7 @@ type read struct {
 	op      *caller.Op // while the query is being ordered
 	readBounds
 
-	responded map[voterIn]bool // during the attempt
+	heard []heardAnswers // during the attempt
 }
 
 const (
@@ -111,7 +111,7 @@ func (c *simClient) drawRead() *read {
 
 // attempt submits a read to the reader.
 func (c *simClient) attempt(x *read) {
-	x.attempt, x.op, x.responded = new(x.how), nil, map[voterIn]bool{}
+	x.attempt, x.op, x.heard = new(x.how), nil, nil
 	x.attempt.Tag = x
 	c.reading.reader.Submit(x.attempt, c.w.now)
 }
@@ -164,7 +164,7 @@ func (c *simClient) sendRead(h *host, m *message.Read) {
 func (c *simClient) onAnswers(from message.ReplicaID, m *message.Answers) {
 	if i := c.index(from); i >= 0 && c.reading.reader != nil {
 		for _, x := range c.reading.open {
-			x.responded[voterIn{c.epochs.Epoch(), from}] = true
+			x.heard = append(x.heard, heardAnswers{voterIn{c.epochs.Epoch(), from}, m.List})
 		}
 		c.reading.reader.Hear(i, m, c.w.now)
 		c.readTurn()

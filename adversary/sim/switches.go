@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -9,7 +10,7 @@ import (
 )
 
 // This file checks how a replica with a new log joins, and what a replica does when it switches to another epoch (spec
-// R6, G7, G10).
+// R6, G5, G8, G10).
 
 // joining is the state of these checks since the replica last started.
 type joining struct {
@@ -58,8 +59,11 @@ func (j *joining) checkOutput(o *oracle, h *host, out *core.Output) string {
 	if j.switched = false; !j.newLog {
 		return ""
 	}
-	first := slices.IndexFunc(out.Persist, func(r core.Record) bool { return r.Kind == core.RecordState })
-	if first < 0 {
+	var s *core.HardState
+	for i := range out.Persist {
+		s = cmp.Or(out.Persist[i].State, s)
+	}
+	if s == nil {
 		return ""
 	}
 	j.newLog = false
@@ -69,9 +73,27 @@ func (j *joining) checkOutput(o *oracle, h *host, out *core.Output) string {
 	if !slices.ContainsFunc(o.epochs, func(e *epochModel) bool { return e.count(j.answered) >= e.quorum() }) {
 		return "takes part with a new log, although no quorum has answered its pings (R6, G10)"
 	}
-	s := out.Persist[first].State
 	if e := o.epochs[s.Epoch]; s.Over && s.Tip == e.root && s.View == 0 && e.count(j.progressed) < e.weak() {
 		return fmt.Sprintf("is mute in view 0, although no f+1 voters have reported progress of epoch %d (R6, G10)", e.number)
+	}
+	return ""
+}
+
+// checkWithin returns a violation if an output of the epoch's core passes on a change of an earlier epoch (G8), or logs
+// a block above the end that a change in the replica's next unexecuted block would set (G5). Otherwise it returns "".
+func (e *epochModel) checkWithin(h *host, out *core.Output) string {
+	interval := message.Seq(h.w.sc.Interval)
+	end := (max(h.app.seq, e.root.Seq)/interval + 2) * interval
+	for i := range out.Persist {
+		if b := out.Persist[i].Block; b != nil && b.Header.Seq > end {
+			return fmt.Sprintf("takes block %d, although a change in its next unexecuted block would end the epoch at block %d (G5)", b.Header.Seq, end)
+		}
+	}
+	outdated := func(r message.Request) bool { return r.Type == message.RequestChange && r.Number <= uint64(e.number) }
+	for i := range out.Send {
+		if m, ok := out.Send[i].Msg.(*message.Requests); ok && slices.ContainsFunc(m.List, outdated) {
+			return fmt.Sprintf("forwards a change of an earlier epoch in epoch %d, for which its peers reject the whole message (G8)", e.number)
+		}
 	}
 	return ""
 }
