@@ -137,7 +137,7 @@ func (c *simClient) Sign(x *caller.Call) (message.Digest, error) {
 
 // Send implements caller.Shell. A replica whose process is down has no links.
 func (c *simClient) Send(member int, m *message.Requests) bool {
-	if c.w.sc.Views {
+	if c.w.sc.Views && len(c.w.sc.Changes) == 0 { // the model knows only the first epoch
 		c.targets.onOffered(member, m)
 	}
 	if c.w.sc.Wide {

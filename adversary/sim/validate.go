@@ -30,8 +30,8 @@ func (s Scenario) validate(behaviour func(string) (*liar.Behaviour, error)) erro
 		return wrong("op_bytes", "op_bytes is %d; it must be at least %d", s.OpBytes, opBytesLeast)
 	case s.Unsigned && len(s.Byzantine) > 0:
 		return wrong("unsigned", "a Byzantine primary could forge unsigned requests; remove unsigned or byzantine (spec X6)")
-	case (s.Views || s.Proofs) && len(s.Changes) > 0:
-		return wrong("changes", "views and proofs are not simulated together with changes of members; remove one or the other")
+	case s.Proofs && len(s.Changes) > 0:
+		return wrong("changes", "proofs are not simulated together with changes of members; remove one or the other")
 	case s.Cap < floor:
 		return wrong("cap", "cap is %v; it must be at least %v", s.Cap, floor)
 	case len(both) > 0 && (both[0] < 0 || both[len(both)-1] >= s.Replicas):
