@@ -10,7 +10,7 @@ import (
 )
 
 // following checks that a client process begins anew in each epoch: it counts no earlier reply, answer or view, and
-// lets all members reply again (spec G11, Q2, H1).
+// lets all members reply again (spec G11, Q1, Q2, H1).
 type following struct {
 	replied   map[message.Digest]map[voterIn]bool // by request; nil in the epoch in which the process has started
 	announced map[voterIn]bool
@@ -56,7 +56,7 @@ func (c *simClient) checkAnswered(x *read) {
 		gave[m.from] = gave[m.from] || slices.ContainsFunc(m.list, func(a []byte) bool { return bytes.Equal(a, x.attempt.Answer()) })
 	}
 	if e := c.model(); !x.how.Stale && e.count(gave) < e.quorum() {
-		c.w.fail("Q2", fmt.Sprintf("client %d accepts an answer from only %d voters of epoch %d", c.id, e.count(gave), e.number))
+		c.w.fail("Q1", fmt.Sprintf("client %d accepts an answer from only %d voters of epoch %d", c.id, e.count(gave), e.number))
 	}
 }
 
