@@ -118,7 +118,7 @@ func (l *Log) prepareFor(n int64) error {
 	switch end := l.end(); {
 	case end+n > l.limit && end > l.head:
 		return l.roll()
-	case len(l.buf) > 0 && int64(len(l.buf))+n > bufferBytes:
+	case int64(len(l.buf))+n > bufferBytes:
 		return l.flush()
 	}
 	return nil
@@ -227,7 +227,7 @@ func (l *Log) zeroAhead() error {
 	}
 	until := min(end+zeroBytes, l.limit)
 	l.zeroed = until
-	if err := writeAt(l.file, zeros[:until-end], end); err != nil && !isFull(err) {
+	if err := writeAt(l.file, zeros[:until-end], end); !isFull(err) {
 		return err
 	}
 	return nil
