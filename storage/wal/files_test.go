@@ -3,6 +3,7 @@ package wal
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"math/rand/v2"
 	"strings"
 	"syscall"
@@ -137,6 +138,92 @@ func TestFailedSyncInWrite(t *testing.T) {
 	require.ErrorIs(t, err, syscall.EIO)
 	require.ErrorIs(t, file.Commit(), syscall.EIO)
 	require.NoError(t, errors.Join(file.Close(), log.Close()))
+}
+
+// The periodic sync of a large file does not make up for the failed sync of its Commit (spec R3).
+func TestWriteAfterFailedCommit(t *testing.T) {
+	d := &memDisk{mem: newMemFS()}
+	log, err := Create(dirName, d.options())
+	require.NoError(t, err)
+	file, err := log.CreateFile("long")
+	require.NoError(t, err)
+	_, err = file.Write(make([]byte, fileSyncBytes))
+	require.NoError(t, err)
+	d.FailSync(syscall.EIO)
+	require.ErrorIs(t, file.Commit(), syscall.EIO)
+
+	_, err = file.Write([]byte{1})
+	require.ErrorIs(t, err, syscall.EIO)
+	require.ErrorIs(t, file.Commit(), syscall.EIO)
+	require.NoError(t, errors.Join(file.Close(), log.Close()))
+}
+
+// A file whose sync has failed stays unusable until it is really gone (spec R3).
+func TestFailedFileUntilItIsGone(t *testing.T) {
+	mem, failing := newMemFS(), op("")
+	log, err := Create(dirName, Options{FS: &hookFS{mem, func(o op, _ string) error {
+		if o == failing {
+			return syscall.EIO
+		}
+		return nil
+	}}})
+	require.NoError(t, err)
+	file, err := log.OpenWritable("a")
+	require.NoError(t, err)
+	failing = opSync
+	require.ErrorIs(t, file.Sync(), syscall.EIO)
+	require.NoError(t, file.Close())
+
+	failing = opRemove
+	require.ErrorIs(t, log.RemoveFile("a"), syscall.EIO)
+	require.ErrorIs(t, log.RenameFile("none", "a"), fs.ErrNotExist)
+	failing = ""
+	_, err = log.OpenWritable("a")
+	require.ErrorIs(t, err, syscall.EIO)
+
+	require.NoError(t, mem.Remove(log.filePath("a")))
+	require.NoError(t, log.RemoveFile("a"))
+	file, err = log.OpenWritable("a")
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(file.Close(), log.Close()))
+}
+
+// Using a closed handle is an error of the caller, and does not count as a failure of the file.
+func TestClosedHandles(t *testing.T) {
+	log, err := Create(tempDir(t), Options{SegmentBytes: smallSegment})
+	require.NoError(t, err)
+	discarded, err := log.CreateFile("a")
+	require.NoError(t, err)
+	require.NoError(t, discarded.Close())
+	_, err = discarded.Write([]byte{1})
+	require.ErrorIs(t, err, fs.ErrClosed)
+	require.NoError(t, discarded.Close())
+
+	writable, err := log.OpenWritable("a")
+	require.NoError(t, err)
+	require.NoError(t, writable.Close())
+	require.ErrorIs(t, writable.Sync(), fs.ErrClosed)
+	require.NoError(t, log.RenameFile("a", "b"))
+	require.NoError(t, log.Close())
+}
+
+// Close removes nothing after a Commit, and succeeds if the temporary file is gone already.
+func TestCloseWithNothingToRemove(t *testing.T) {
+	mem := newMemFS()
+	log, err := Create(dirName, Options{FS: &hookFS{mem, func(o op, name string) error {
+		require.False(t, o == opRemove && !strings.HasPrefix(name, "left"), "removes %q", name)
+		return nil
+	}}})
+	require.NoError(t, err)
+	require.NoError(t, replaceFile(log, "committed"))
+	left, err := log.CreateFile("left")
+	require.NoError(t, err)
+	require.NoError(t, log.Close())
+
+	log, err = Open(dirName, Options{FS: mem}) // it removes the temporary file
+	require.NoError(t, err)
+	require.NoError(t, left.Close())
+	require.NoError(t, log.Close())
 }
 
 // After a failed sync of a directory no change of a name succeeds, until Open has synced the directory.

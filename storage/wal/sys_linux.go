@@ -9,7 +9,11 @@ import (
 
 // syncData uses fdatasync, which avoids the journal entry for a new modification time.
 func syncData(f *os.File) error {
-	return os.NewSyscallError("fdatasync", uninterrupted(func() error { return unix.Fdatasync(int(f.Fd())) }))
+	fd := int(f.Fd())
+	if fd < 0 { // the system would return EBADF, which looks like a sync that has lost data
+		return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: os.ErrClosed}
+	}
+	return os.NewSyscallError("fdatasync", uninterrupted(func() error { return unix.Fdatasync(fd) }))
 }
 
 // preallocate extends the file, so that later syncs need not write its size and block allocation. Without support by
