@@ -225,6 +225,7 @@ func TestFailureAtEveryStep(t *testing.T) {
 		require.ErrorIs(t, err, errDisk)
 		require.ErrorIs(t, err, storage.ErrBroken)
 		require.ErrorIs(t, log.Write(nil), storage.ErrBroken)
+		require.ErrorIs(t, log.WriteJoined(1, nil, nil), storage.ErrBroken)
 		require.ErrorIs(t, log.Sync(), storage.ErrBroken)
 		require.ErrorIs(t, log.Truncate(1), storage.ErrBroken)
 		require.ErrorIs(t, log.Close(), storage.ErrBroken)

@@ -163,6 +163,9 @@ func TestParentDirectoryIsForbidden(t *testing.T) {
 	log, err := Create("/a/log", opts)
 	require.NoError(t, err)
 	require.NoError(t, log.Close())
+	log, err = Create("/a/log/below", opts)
+	require.NoError(t, err, "only the parent of a new directory is synced")
+	require.NoError(t, log.Close())
 	_, err = Create("/a/other", opts)
 	require.ErrorIs(t, err, fs.ErrPermission, "it might be gone after a power failure")
 }

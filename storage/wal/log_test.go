@@ -97,6 +97,9 @@ func TestOptions(t *testing.T) {
 		require.Equal(t, ok, err == nil, size)
 		if ok {
 			require.NoError(t, log.Close())
+		} else {
+			_, err = Open(dirName, opts)
+			require.Equal(t, opts.Validate(), err, size)
 		}
 	}
 }
@@ -129,6 +132,20 @@ func TestCreateIsNotOpen(t *testing.T) {
 	log, err = Create(empty, Options{SegmentBytes: smallSegment}) // a failed Open leaves nothing in the way
 	require.NoError(t, err)
 	require.NoError(t, log.Close())
+}
+
+// Create refuses a log that has been used, even if its first file has no record that it can read (spec R2).
+func TestCreateOverDamagedLog(t *testing.T) {
+	d := written(t, 40, 3)
+	for name, damaged := range map[string]dirImage{
+		"the first segment is empty":    d.with(1, func(b []byte) []byte { return b[:segmentHeaderBytes] }),
+		"the first segment is missing":  {SegmentName(2): d[SegmentName(2)]},
+		"a later segment has its name":  {SegmentName(1): d[SegmentName(2)]},
+		"the only header is unreadable": written(t, 1, 1).with(1, flip(0)),
+	} {
+		_, err := Create(dirName, Options{FS: damaged.mount(t)})
+		require.ErrorIs(t, err, storage.ErrExist, name)
+	}
 }
 
 // A large state is copied to each segment, which must still have space for entries.
