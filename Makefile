@@ -120,7 +120,7 @@ SCORE = $(SEEDED) run ./cmd/twothirds score --missing --add docs/score.json
 
 .PHONY: score-full
 score-full: ## add the missing pairs of strategy and seeded bug to docs/score.json (almost an hour)
-	-$(SCORE) --first-kill --cpu 10s --shrink 15s --strategies medley,novelty,random,logs,sweep,attacks,floods,edges,swarm,states,programs,reads,features,twins,mutate,exhaustive >/dev/null
+	-$(SCORE) --first-kill --cpu 10s --shrink 15s --strategies medley,novelty,random,logs,sweep,attacks,floods,edges,swarm,states,programs,reads,features,levels,clients,twins,mutate,exhaustive >/dev/null
 	-$(SCORE) --cpu 2s >/dev/null
 	$(SCORE) --bugs none --cpu 40s --worlds 100000 --doc docs/score.md >/dev/null
 

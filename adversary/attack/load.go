@@ -98,7 +98,7 @@ var load = []*Attack{
 	},
 	{
 		ID: "A80", Name: "floods under invented keys",
-		About: "An attacker invents a key for each request, and sends to all replicas or through the Byzantine one. " +
+		About: "An attacker sends requests under invented keys to all replicas or through the Byzantine one. " +
 			"While established clients are active, both ways are rate-limited, so the flood causes few signature " +
 			"checks. An overdue request is exempt, or a flood at the backups would depose a correct primary (spec D2).",
 		Falls:  "fair shares for each client key, when keys are free",

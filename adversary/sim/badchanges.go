@@ -23,10 +23,7 @@ func (w *World) submitInvalid(e *epochModel, valid, previous *message.Change) {
 	key := w.operator.keys[1]
 	for _, c := range append(list, &abrupt) {
 		r := c.Request(key.Public(), e.number)
-		if err := w.validator.SignRequest(key, &r); err != nil {
-			panic(err)
-		}
-		w.oracle.onIssued(&r, r.Digest(w.validator.Cluster()), nil)
+		w.issue(key, &r)
 		for _, h := range w.hosts {
 			if h.core != nil && !h.engine.older && h.epoch() == e.number {
 				h.onClientRequests(r.Client, &message.Requests{List: []message.Request{r}})

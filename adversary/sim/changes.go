@@ -181,12 +181,17 @@ func (w *World) authorize(c *message.Change, signers []int) {
 	}
 }
 
-// signed signs a request that belongs to no simulated client. Floods may replay it.
-func (w *World) signed(key crypto.Signer, r message.Request) *message.Requests {
-	if err := w.validator.SignRequest(key, &r); err != nil {
+// issue signs a request that belongs to no simulated client, and tells the invariants that it may be executed.
+func (w *World) issue(key crypto.Signer, r *message.Request) {
+	if err := w.validator.SignRequest(key, r); err != nil {
 		panic(err)
 	}
-	w.oracle.onIssued(&r, r.Digest(w.validator.Cluster()), nil)
+	w.oracle.onIssued(r, r.Digest(w.validator.Cluster()), nil)
+}
+
+// signed issues a request that floods may replay, and returns a message with it.
+func (w *World) signed(key crypto.Signer, r message.Request) *message.Requests {
+	w.issue(key, &r)
 	w.remember(&r)
 	return &message.Requests{List: []message.Request{r}}
 }

@@ -95,7 +95,8 @@ func (h *host) now() clock.Instant {
 	return h.clock.read(h.w.now)
 }
 
-// atDeadline schedules f for the time at which the process's clock shows a deadline.
+// atDeadline schedules f for the time at which the process's clock shows a deadline. If the clock changes its rate, f
+// may run early.
 func (h *host) atDeadline(deadline clock.Instant, f func()) {
 	if h.clock != nil {
 		deadline = h.clock.fireTime(h.w.now, deadline)

@@ -29,10 +29,7 @@ func (f *flood) crowd() {
 			signer = h.signer
 		}
 		r := f.crowdingRequest(signer.Public())
-		if err := w.validator.SignRequest(signer, &r); err != nil {
-			panic(err)
-		}
-		w.oracle.onIssued(&r, r.Digest(w.validator.Cluster()), nil)
+		w.issue(signer, &r)
 		switch m := (&message.Requests{List: []message.Request{r}, Overdue: f.Overdue}); {
 		case h.core == nil:
 		case f.Forwarded:

@@ -97,10 +97,7 @@ func (f *flood) request(liar *host) message.Request {
 		}
 	}
 	r.ByDigest = f.sent%3 == 0 // whether or not its feature level has begun (spec X12)
-	if err := w.validator.SignRequest(signer, &r); err != nil {
-		panic(err)
-	}
-	w.oracle.onIssued(&r, r.Digest(w.validator.Cluster()), nil)
+	w.issue(signer, &r)
 	return r
 }
 

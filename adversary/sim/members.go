@@ -105,10 +105,7 @@ func (w *World) submitMemberRequest(h *host, r *message.Request) {
 	if r.Number = m.number; r.Type != message.RequestOpen {
 		r.Awaited = r.Number
 	}
-	if err := w.validator.SignRequest(h.signer, r); err != nil {
-		panic(err)
-	}
-	w.oracle.onIssued(r, r.Digest(w.validator.Cluster()), nil)
+	w.issue(h.signer, r)
 	m.last[h.at] = memberRequest{keyOf(r), h.life}
 	h.submit(&message.Requests{List: []message.Request{*r}})
 }

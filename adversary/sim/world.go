@@ -444,9 +444,8 @@ func (w *World) describeProgress() string {
 
 func (w *World) result(sc Scenario) *Result {
 	r := &Result{
-		Checks: w.verifier.checks,
-		Hash:   w.hash, Decisions: w.oracle.decided(), Events: w.steps, Elapsed: w.elapsed(), Failure: w.failure, Broken: w.broken, Convicted: w.convicted,
-		Scenario: sc, Evidence: w.oracle.evidence, Missed: w.missed,
+		Hash: w.hash, Decisions: w.oracle.decided(), Events: w.steps, Elapsed: w.elapsed(), Failure: w.failure, Broken: w.broken, Convicted: w.convicted,
+		Scenario: sc, Evidence: w.oracle.evidence, Missed: w.missed, Checks: w.verifier.checks,
 	}
 	for _, h := range w.hosts {
 		r.Crashes += h.crashes

@@ -57,12 +57,12 @@ func (q *Queue[E]) Pop() E {
 	return first
 }
 
-// Alarm wakes a state machine at its deadline, with few events although the deadline changes in every turn. Setting it
-// to the zero value cancels it.
+// Alarm wakes a state machine whose deadline changes in every turn. It schedules an event only for a deadline that is
+// earlier than the pending one. Assigning the zero Alarm cancels the pending event.
 type Alarm struct{ at clock.Instant }
 
-// Set has schedule call ring at a deadline, unless that is zero or the alarm will ring no later already. After ringing
-// early, the state machine sets it again.
+// Set uses schedule to call ring at a deadline. It does nothing if the deadline is zero, or if the alarm is already set
+// for that time or an earlier one. So ring may run before the newest deadline, and must then set the alarm again.
 func (a *Alarm) Set(at clock.Instant, schedule func(clock.Instant, func()), ring func()) {
 	if at.IsZero() || !a.at.IsZero() && !at.Before(a.at) {
 		return
