@@ -17,29 +17,27 @@ const (
 	FloodOpenings   FloodKind = "openings"   // each key opens one session after another
 	FloodOperations FloodKind = "operations" // each key opens a session and then sends operations
 	FloodEarly      FloodKind = "early"      // operations in sessions that a later block might open
-	FloodOwn        FloodKind = "own"        // like operations, but each of Replicas submits them under its own key
+	FloodOwn        FloodKind = "own"        // like operations, but Replica submits them under its own key
 )
 
 // crowd sends the next request of a flood that has a Kind.
 func (f *flood) crowd() {
 	w := f.w
-	for _, i := range f.Replicas {
-		h, signer := w.hosts[i], f.ring.Signer(firstFloodKey+int(f.sent)%f.Keys)
-		if f.Kind == FloodOwn {
-			signer = h.signer
-		}
-		r := f.crowdingRequest(signer.Public())
-		w.issue(signer, &r)
-		switch m := (&message.Requests{List: []message.Request{r}, Overdue: f.Overdue}); {
-		case h.core == nil:
-		case f.Forwarded:
-			liar := w.hosts[w.sc.Byzantine[0].Replica]
-			liar.putOnLinks(h.id, &packet{from: liar.id, msg: m})
-		case f.Kind == FloodOwn:
-			h.submit(m)
-		default:
-			h.onClientRequests(r.Client, m)
-		}
+	h, signer := w.hosts[f.Replica], f.ring.Signer(firstFloodKey+int(f.sent)%f.Keys)
+	if f.Kind == FloodOwn {
+		signer = h.signer
+	}
+	r := f.crowdingRequest(signer.Public())
+	w.issue(signer, &r)
+	switch m := (&message.Requests{List: []message.Request{r}, Overdue: f.Overdue}); {
+	case h.core == nil:
+	case f.Forwarded:
+		liar := w.hosts[w.sc.Byzantine[0].Replica]
+		liar.putOnLinks(h.id, &packet{from: liar.id, msg: m})
+	case f.Kind == FloodOwn:
+		h.submit(m)
+	default:
+		h.onClientRequests(r.Client, m)
 	}
 }
 
@@ -64,11 +62,10 @@ func (f *flood) crowdingRequest(key message.PublicKey) message.Request {
 // flood checks the keys of a Flood that depend on its kind.
 func (c *checks) flood(f *Flood) {
 	c.times("a flood", f.From, f.To)
-	c.replicas("a flood", f.Replicas)
+	c.replicas("a flood", []int{f.Replica})
 	c.must(slices.Contains([]FloodKind{"", FloodOpenings, FloodOperations, FloodEarly, FloodOwn}, f.Kind),
 		"unknown kind of flood %q; use openings, operations, early or own", f.Kind)
-	c.must((f.Kind == "") == (len(f.Replicas) == 0), "a flood needs both kind and replicas, or neither")
-	c.must(f.Kind != "" || f.Bytes == 0 && !f.Forwarded, "bytes and forwarded need a kind of flood")
+	c.must(f.Kind != "" || f.Replica == 0 && f.Bytes == 0 && !f.Forwarded, "replica, bytes and forwarded need a kind of flood")
 	c.must(!f.Forwarded || len(c.s.Byzantine) > 0, "only a Byzantine replica forwards a flood; add one or remove forwarded")
 	c.must(f.Forwarded || !f.Overdue, "only a member can report a request as overdue; set forwarded or remove overdue")
 	c.must(f.Bytes <= new(c.s.Genesis()).Limits().OpBytes, "a flood has operations of %d bytes; raise op_bytes", f.Bytes)

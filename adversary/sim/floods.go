@@ -18,7 +18,7 @@ type Flood struct {
 	To    clock.Duration `toml:"to"`
 
 	Kind      FloodKind `toml:"kind,omitempty,omitzero"`
-	Replicas  []int     `toml:"replicas,omitempty,omitzero"`  // the replicas that get each request
+	Replica   int       `toml:"replica,omitempty,omitzero"`   // the replica that gets the requests
 	Bytes     int       `toml:"bytes,omitempty,omitzero"`     // size of an operation
 	Forwarded bool      `toml:"forwarded,omitempty,omitzero"` // the first Byzantine replica forwards the requests; otherwise they arrive on client connections
 	Overdue   bool      `toml:"overdue,omitempty,omitzero"`   // it reports each of them as overdue

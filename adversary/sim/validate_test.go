@@ -39,9 +39,9 @@ func TestValidateRefuses(t *testing.T) {
 		"fault \"dust\"":            {Disks: disk(1, "dust")},
 		"a clock has a skew of":     {Clocks: []sim.Clock{{Skew: 400_000, Drift: 200_000}}},
 		"clocks.late = 2s":          {Clocks: []sim.Clock{{Late: 2 * clock.Second}}},
-		"kind of flood \"x\"":       {Floods: []sim.Flood{{Keys: 1, Every: ms, Kind: "x", Replicas: []int{0}}}},
-		"both kind and replicas":    {Floods: []sim.Flood{{Keys: 1, Every: ms, Kind: sim.FloodEarly}}},
-		"forwards a flood":          {Floods: []sim.Flood{{Keys: 1, Every: ms, Kind: sim.FloodEarly, Replicas: []int{0}, Forwarded: true}}},
+		"kind of flood \"x\"":       {Floods: []sim.Flood{{Keys: 1, Every: ms, Kind: "x"}}},
+		"need a kind of flood":      {Floods: []sim.Flood{{Keys: 1, Every: ms, Replica: 1}}},
+		"forwards a flood":          {Floods: []sim.Flood{{Keys: 1, Every: ms, Kind: sim.FloodEarly, Forwarded: true}}},
 		"spec C9":                   {Flips: []sim.Flip{{Result: true}}},
 		"drift period":              {Clocks: []sim.Clock{{Period: 1}}},
 	} {
