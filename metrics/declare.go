@@ -136,7 +136,7 @@ var (
 	viewChangeReasons = map[core.Cause]string{
 		core.CauseUnseen: "behind", core.CauseSilent: "timeout", core.CauseSlow: "slow_primary", core.CauseAbsent: "no_new_view",
 		core.CauseProven: "byzantine_primary", core.CauseRestart: "resigned", core.CauseMute: "backup_restarted", core.CauseOthers: "requested_by_others",
-		core.CauseHandover: "handover", core.CauseBehind: "declined", core.CauseDown: "primary_down",
+		core.CauseHandover: "handover", core.CauseBehind: "declined", core.CauseDown: "primary_down", core.CausePieces: "invalid_pieces",
 	}
 )
 

@@ -245,6 +245,11 @@ var edges = []edge{
 	{"client", "internal/watch", "the shell around it"},
 	{"internal/watch", "pbft/message", "WATCH and EVENTS"},
 	{"internal/watch", "clock", "Instant, the only time that it is told"},
+	{"internal/dispersal", "pbft/message", "pieces and members"},
+	{"internal/dispersal", "pbft/wire", "pieces encode a BODY frame"},
+	{"internal/dispersal", "github.com/klauspost/reedsolomon", "the erasure code (spec P1)"},
+	{"pbft/core", "internal/dispersal", "whether dispersal saves anything (spec P2)"},
+	{"internal/replica/node", "internal/dispersal", "it collects pieces"},
 	{"internal/reads", "pbft/core", "the read point (spec Q1)"},
 	{"internal/reads", "pbft/message", "queries and answers"},
 	{"internal/reads", "clock", "Instant, the only time that it is told"},
@@ -452,7 +457,7 @@ const (
 
 var engineRooms = []string{
 	"pbft", "pbft/core", "pbft/message", "pbft/quorum", "pbft/session", "pbft/wire", "pbft/verify", "pbft/snapshot", "pbft/transfer",
-	"client", "internal/addrbook", "internal/caller", "internal/reads", "internal/watch", "internal/replica/preference", "internal/ration", "internal/signing", "cert", "fence", "agreed", "crypto", "transport", "storage", "clock",
+	"client", "internal/addrbook", "internal/caller", "internal/dispersal", "internal/reads", "internal/watch", "internal/replica/preference", "internal/ration", "internal/signing", "cert", "fence", "agreed", "crypto", "transport", "storage", "clock",
 }
 
 // protocolRooms are those below the parts of a replica.

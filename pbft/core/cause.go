@@ -26,6 +26,7 @@ const (
 	CauseHandover              // this replica resigned because it was shutting down; its peers see CauseRestart (spec V8)
 	CauseBehind                // this replica declined its turn because it was catching up; its peers see CauseRestart (spec V8)
 	CauseDown                  // the primary was known to be down or a learner when its turn came (spec V9)
+	CausePieces                // the primary dispersed a block in invalid pieces (spec P3)
 )
 
 // Left describes how a view ended for this replica.
@@ -71,6 +72,8 @@ func (c *Core) recordCause(why *message.Leave) {
 		if i := c.findMuteBackup(); i >= 0 {
 			l.Cause, l.Mute = CauseMute, c.members.At(i).ID
 		}
+	case t.invalidPieces:
+		l.Cause = CausePieces
 	case t.suspected && t.skipped, c.changingView() && c.primaryDown():
 		l.Cause = CauseDown
 	case c.changingView() && t.suspected:
@@ -161,6 +164,8 @@ func (l Left) String() string {
 		return "this replica declined its turn as primary because it is still catching up"
 	case CauseDown:
 		return p + " was skipped as primary: it is down, unreachable or a learner"
+	case CausePieces:
+		return p + " is Byzantine: it dispersed a block in invalid pieces"
 	case CauseOthers:
 		if l.Own {
 			return l.others() + " requested the view change; this replica was the primary"

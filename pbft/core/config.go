@@ -39,6 +39,10 @@ type Config struct {
 
 	Unsigned bool // clients do not sign their requests, so replicas cannot forward them (spec X6)
 
+	// NoDispersal has this replica send its blocks whole, and expect no more of another primary. It still forwards and
+	// decodes pieces (spec P2).
+	NoDispersal bool
+
 	Again uint64 // the recovery generation, increased on all members for a fix that changes past results (spec C6)
 
 	// Recall halts this replica permanently when a peer shows it one of its own votes that its log does not explain

@@ -155,6 +155,7 @@ var handlers = [message.KindCount]func(*Core, int, message.Message){
 	message.KindState:          ignore,
 	message.KindFetchEpoch:     ignore, // the driver follows epochs, because it must do so on any link
 	message.KindEpoch:          ignore,
+	message.KindPiece:          ignore, // the driver decodes pieces into bodies
 	message.KindRequests:       func(c *Core, i int, m message.Message) { c.onRequests(i, m.(*message.Requests)) },
 }
 

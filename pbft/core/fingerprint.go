@@ -189,7 +189,7 @@ func (c *Core) appendTime(e *encoder) {
 	e.num(uint64(t.backoff), uint64(t.baseBackoff), uint64(t.baseView), uint64(t.decidedIn), t.nonce, uint64(t.postponed), uint64(t.catchUpTo), uint64(t.fullTo), uint64(t.length), uint64(t.syncCost), uint64(t.extra))
 	e.num(uint64(t.oldest.block), uint64(t.calm.blocks), uint64(t.calm.slow))
 	e.key(t.oldest.request)
-	e.flag(t.suspected, t.distant)
+	e.flag(t.suspected, t.distant, t.invalidPieces)
 	e.instant(t.since, t.fullAt, t.progress, t.newView, t.repeatAt, t.statusAt, t.forwardAt, t.suspectedAt, t.entered, t.armed, t.calm.from)
 	e.instant(t.pinged[:]...)
 	r := &t.turnaround

@@ -57,6 +57,8 @@ type Outgoing struct {
 	// lost, or may still be queued on a full link. The transport should queue a copy behind other bulk data, and let it
 	// replace an older queued copy of the same kind of message (spec D2).
 	Copy bool
+	// Disperse marks the BODY of a proposal that should be sent in pieces (spec P2). Sending it whole is correct too.
+	Disperse bool
 }
 
 // Decided is a block to execute.

@@ -84,5 +84,8 @@ func (c *Core) proposeBlock(reqs []message.Request) int {
 	c.accept(n)
 	c.sendEarly(&message.PrePrepare{Parent: parent, Header: h})
 	c.sendEarly(&message.Body{Parent: parent, Header: h, Raw: p.Raw, Payload: p})
+	if c.disperses(&h) {
+		c.out.Early[len(c.out.Early)-1].Disperse = true
+	}
 	return len(p.Raw)
 }

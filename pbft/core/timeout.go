@@ -72,6 +72,8 @@ type timing struct {
 	link       linkRate
 	calm       calmPeriod
 	turnaround turnaround
+
+	invalidPieces bool // the primary of the target view has dispersed a block wrongly (spec P3)
 }
 
 // calmPeriod collects the statistics that decide whether the backoff decreases (spec T3). A period lasts for calmFor or
@@ -141,7 +143,7 @@ func (t *timing) repeatInterval() clock.Duration {
 }
 
 // suspects reports whether this replica currently suspects the primary.
-func (t *timing) suspects() bool { return t.suspected || t.turnaround.suspected }
+func (t *timing) suspects() bool { return t.suspected || t.turnaround.suspected || t.invalidPieces }
 
 // onDecided records that blocks were decided in a view.
 func (t *timing) onDecided(now clock.Instant, view message.View, blocks message.Seq) {
@@ -188,6 +190,7 @@ func (t *timing) onTarget(now clock.Instant, target message.View) {
 	t.newView, t.fullAt = clock.Instant{}, clock.Instant{}
 	t.calm = calmPeriod{from: now}
 	t.turnaround.begin(now)
+	t.invalidPieces = false
 }
 
 // watch makes o the oldest obligation, and forgets all that concerned the previous one. It leaves the timer off.

@@ -115,8 +115,9 @@ const (
 	KindConfirmation      Kind = 36
 	KindWatch             Kind = 37
 	KindEvents            Kind = 38
+	KindPiece             Kind = 39
 
-	KindCount Kind = 39 // one more than the largest
+	KindCount Kind = 40 // one more than the largest
 )
 
 var kindNames = [KindCount]string{
@@ -130,13 +131,14 @@ var kindNames = [KindCount]string{
 	KindRead: "READ", KindAnswers: "ANSWERS", KindPrefer: "PREFER",
 	KindFetchHealth: "FETCH-HEALTH", KindHealth: "HEALTH", KindFetchBackup: "FETCH-BACKUP", KindBackup: "BACKUP",
 	KindFetchConfirmation: "FETCH-CONFIRMATION", KindConfirmation: "CONFIRMATION", KindWatch: "WATCH", KindEvents: "EVENTS",
+	KindPiece: "PIECE",
 }
 
 // Bulk reports whether messages of this kind may be long, and therefore have a lower priority on a link (spec D2).
-// These are the messages with payloads, requests, replies, queries, answers, events or parts of a snapshot.
+// These are the messages with payloads, pieces, requests, replies, queries, answers, events or parts of a snapshot.
 func (k Kind) Bulk() bool {
 	switch k {
-	case KindBody, KindBlocks, KindRequests, KindReply, KindState, KindRead, KindAnswers, KindEvents:
+	case KindBody, KindPiece, KindBlocks, KindRequests, KindReply, KindState, KindRead, KindAnswers, KindEvents:
 		return true
 	}
 	return false

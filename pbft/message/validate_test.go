@@ -26,6 +26,8 @@ func eachKind(t *testing.T) (*fixture, []Message) {
 	}
 	leave := &Leave{Epoch: 7, View: 3, Suspects: []Suspect{w.suspect(1, 2), w.suspect(2, 2)}, Changes: []ViewChange{*w.viewChange(3, 3, w.rank(2, 8), Digest{})}}
 	suspect := w.suspect(0, 2)
+	pieces := []*Piece{{Epoch: 7, Seq: 1, Size: 1}, {}, {}}
+	SealPieces(pieces)
 	return w.fixture, []Message{
 		&PrePrepare{Header: header}, &Body{Header: header, Raw: raw},
 		w.prepare(0, 2, 1, w.at(5)), w.commit(0, 2, w.at(5)), &suspect, leave, w.viewChange(0, 3, w.rank(2, 8), Digest{}),
@@ -37,7 +39,7 @@ func eachKind(t *testing.T) (*fixture, []Message) {
 			Change: w.viewChange(1, 3, w.rank(2, 8), Digest{}), Checkpoint: w.checkpoint(1, body),
 		},
 		w.snapshot(0, 128, Digest{1}), &Holds{First: 1, Snapshots: []SnapshotCert{w.snapshotCert(256, 0, 1), w.snapshotCert(128, 2, 3)}},
-		&FetchState{Seq: 128}, &State{Seq: 128}, &FetchEpoch{}, &EpochStatus{},
+		&FetchState{Seq: 128}, &State{Seq: 128}, &FetchEpoch{}, &EpochStatus{}, pieces[0],
 	}
 }
 

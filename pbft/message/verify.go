@@ -180,6 +180,8 @@ func (d *Door) verify(from ReplicaID, m Message) error {
 		return d.checkHeader(&m.Header)
 	case *Body:
 		return d.checkBody(m)
+	case *Piece:
+		return d.checkPiece(m)
 	case *Leave:
 		return d.checkLeave(m)
 	case *NewView:

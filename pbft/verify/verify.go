@@ -280,6 +280,8 @@ func (f *Filter) Useful(m message.Message, members *message.Members) bool {
 		return m.Header.View >= f.View && m.Header.Seq > f.Decided
 	case *message.Body:
 		return m.Header.Seq > min(f.Held, f.Decided) // a body may arrive after its block was decided, even in a later view
+	case *message.Piece:
+		return m.View >= f.View
 	case *message.Checkpoint:
 		return m.Seq > f.Low
 	case *message.CommitCert:

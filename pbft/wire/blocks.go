@@ -52,6 +52,22 @@ func toBody(p *wirepb.Body) *message.Body {
 	return &message.Body{Parent: message.Digest(p.Parent), Header: toHeader(&p.Header), Raw: p.Raw}
 }
 
+// piece omits the data, which are the tail (see appendSchema).
+func (e *encoder) piece(m *message.Piece) *wirepb.Piece {
+	e.tail = len(m.Data)
+	return &wirepb.Piece{
+		Epoch: uint64(m.Epoch), View: uint64(m.View), Seq: uint64(m.Seq), FrameSize: m.Size, Index: m.Index,
+		Root: wirepb.Digest(m.Root), Path: e.links(m.Path),
+	}
+}
+
+func toPiece(p *wirepb.Piece) *message.Piece {
+	return &message.Piece{
+		Epoch: message.Epoch(p.Epoch), View: message.View(p.View), Seq: message.Seq(p.Seq), Size: p.FrameSize, Index: p.Index,
+		Root: message.Digest(p.Root), Path: toLinks(p.Path), Data: p.Data,
+	}
+}
+
 func (*encoder) fetch(m *message.Fetch) *wirepb.Fetch {
 	return &wirepb.Fetch{From: fromPoint(m.From), Want: fromPoint(m.Want), Bodies: m.Bodies}
 }

@@ -52,6 +52,7 @@ var formats = [message.KindCount]struct {
 	message.KindConfirmation:      {plain, checkedReader(toConfirmation), writer((*encoder).confirmation)},
 	message.KindWatch:             {plain, reader(toWatch), writer((*encoder).watch)},
 	message.KindEvents:            {plain, checkedReader(toEvents), writer((*encoder).events)},
+	message.KindPiece:             {plain, reader(toPiece), writer((*encoder).piece)},
 }
 
 // generated is a pointer to a generated struct.
@@ -122,6 +123,8 @@ func appendTail(dst []byte, m message.Message) []byte {
 	switch m := m.(type) {
 	case *message.Body:
 		return append(dst, m.Raw...)
+	case *message.Piece:
+		return append(dst, m.Data...)
 	case *message.State:
 		return append(dst, m.Data...)
 	case *message.Blocks:

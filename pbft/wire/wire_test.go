@@ -224,6 +224,8 @@ func TestRetains(t *testing.T) {
 			require.True(t, within(frame, m.Data))
 		case *message.Read:
 			require.True(t, within(frame, m.Queries[0]))
+		case *message.Piece:
+			require.True(t, within(frame, m.Data))
 		case *message.Events:
 			require.True(t, within(frame, m.List[0].Data))
 		case *message.Answers:

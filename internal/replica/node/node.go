@@ -10,12 +10,14 @@
 //	for more := true; more; {
 //		out, more, err = n.Output(now) // out goes to core.Release
 //	}
+//	work := n.Pieces(now)
 //
 // The next turn is due when there is input, and at the latest at [Node.Deadline].
 package node
 
 import (
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dispersal"
 	"github.com/twothirds-bft/twothirds/internal/replica/statements"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -73,6 +75,7 @@ type Node struct {
 	broadcast  []message.Request // statements for the next output
 	level      Level
 	reserver   reserver
+	pieces     dispersal.Table
 }
 
 // earlyMax bounds the messages that a newcomer holds. The core gets further ones at once, and drops most of them.
@@ -109,7 +112,10 @@ func (n *Node) Step(now clock.Instant, v message.Verified) {
 		n.early = append(n.early, v)
 		return
 	}
-	if m != nil && !n.hear(now, v) {
+	if p, ok := m.(*message.Piece); ok {
+		n.movePieces()
+		n.pieces.Add(v.From(), p)
+	} else if m != nil && !n.hear(now, v) {
 		n.step(now, v)
 	}
 	if len(n.early) > 0 && !n.core.Newcomer() {

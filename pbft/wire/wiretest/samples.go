@@ -126,7 +126,7 @@ func (c *counter) samples(yield func(message.Message) bool) {
 		&message.Backup{ID: 1, Code: 2, Epoch: 3, ReadPoint: 4, Abstains: true, Again: 5, More: true, Data: []byte("data")},
 		sampleFetchConfirmation(), &message.Confirmation{Step: message.Digest{1}, Obstacle: 2, Again: 3, Last: 4, Signer: 5, Sig: []byte("signature")},
 		&message.Watch{Cluster: message.Digest{1}, Epoch: 7, ID: 2, After: 3, Wait: true},
-		&message.Events{ID: 1, Seq: 2, Refusal: 3, Reason: []byte("reason"), Removed: 4, Last: 5, List: []message.Event{{Block: 6, Data: []byte("event")}}},
+		&message.Events{ID: 1, Seq: 2, Refusal: 3, Reason: []byte("reason"), Removed: 4, Last: 5, List: []message.Event{{Block: 6, Data: []byte("event")}}}, samplePiece(),
 	} {
 		if !yield(m) {
 			return
@@ -222,4 +222,8 @@ func sampleFetchConfirmation() *message.FetchConfirmation {
 		From: message.Digest{1}, To: []message.Member{{ID: 2, Key: message.PublicKey{3}, Power: 4, Address: "host:5"}},
 		Step: message.StepID{Plan: message.Digest{6}, Index: 7}, Forced: true,
 	}}
+}
+
+func samplePiece() *message.Piece {
+	return &message.Piece{Epoch: 7, View: 2, Seq: 3, Size: 4, Index: 5, Root: message.Digest{6}, Path: []message.Digest{{7}, {8}}, Data: []byte("piece")}
 }

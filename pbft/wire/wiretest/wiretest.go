@@ -141,6 +141,9 @@ var generators = map[message.Kind]func(*rapid.T) message.Message{
 	message.KindWatch: func(t *rapid.T) message.Message {
 		return &message.Watch{Cluster: digest(t), Epoch: epoch(t), ID: number(t), After: number(t), Wait: boolean(t)}
 	},
+	message.KindPiece: func(t *rapid.T) message.Message {
+		return &message.Piece{Epoch: epoch(t), View: view(t), Seq: seq(t), Size: uint32(number(t)), Index: uint32(number(t)), Root: digest(t), Path: list(t, digest), Data: anyBytes(t)}
+	},
 	message.KindEvents: func(t *rapid.T) message.Message {
 		event := func(t *rapid.T) message.Event { return message.Event{Block: seq(t), Data: anyBytes(t)} }
 		return &message.Events{ID: number(t), Seq: seq(t), Refusal: message.WatchRefusal(number(t)), Reason: append([]byte(nil), anyBytes(t)...), Removed: number(t), Last: number(t), List: list(t, event)}
