@@ -23,14 +23,16 @@ const (
 	Loss          Failure = "loss"      // random loss of frames to other replicas
 	Regions       Failure = "regions"   // frames to other replicas are delayed as between five AWS regions
 	StalledDisk   Failure = "stalled-disk"
-	ClockStep     Failure = "clock-step"    // the monotonic clock jumps ahead once
-	ClientFlood   Failure = "client-flood"  // clients with fresh keys keep connecting to all replicas; the replica itself is correct
-	MemberFlood   Failure = "member-flood"  // the replica forwards requests of invented clients
-	Replacement   Failure = "replacement"   // a new member takes the replica's place; requires a Replacing
-	NoReplies     Failure = "no-replies"    // the replica votes correctly, and sends clients no replies
-	LateReplies   Failure = "late-replies"  // the same, but it sends them after ReplyDelay
-	FalseReplies  Failure = "false-replies" // the same, but it sends false ones
-	Restart       Failure = "restart"       // a graceful shutdown and a start; only cluster.Measure supports it
+	ClockStep     Failure = "clock-step"     // the monotonic clock jumps ahead once
+	ClientFlood   Failure = "client-flood"   // clients with fresh keys keep connecting to all replicas; the replica itself is correct
+	MemberFlood   Failure = "member-flood"   // the replica forwards requests of invented clients
+	Replacement   Failure = "replacement"    // a new member takes the replica's place; requires a Replacing
+	NoReplies     Failure = "no-replies"     // the replica votes correctly, and sends clients no replies
+	LateReplies   Failure = "late-replies"   // the same, but it sends them after ReplyDelay
+	FalseReplies  Failure = "false-replies"  // the same, but it sends false ones
+	FalsePieces   Failure = "false-pieces"   // the replica votes correctly, and forwards false pieces of dispersed blocks
+	InvalidPieces Failure = "invalid-pieces" // as primary, it disperses pieces that form no code word
+	Restart       Failure = "restart"        // a graceful shutdown and a start; only cluster.Measure supports it
 )
 
 // ReplyDelay is the delay of LateReplies. It is too short for a client to ask other replicas (spec H3).
@@ -73,6 +75,8 @@ var faults = []Fault{
 	{Name: "silent-replier", About: "a backup votes, but sends no replies for the rest of the run", how: NoReplies, who: lastBackups(one), lasting: true},
 	{Name: "slow-replier", About: "a backup delays its replies by 40 ms for the rest of the run", how: LateReplies, who: lastBackups(one), lasting: true},
 	{Name: "wrong-replier", About: "a backup sends false replies for the rest of the run", how: FalseReplies, who: lastBackups(one), lasting: true},
+	{Name: "lying-relays", About: "f backups forward false pieces of blocks for the rest of the run", how: FalsePieces, who: lastBackups(Faulty.Tolerates), lasting: true},
+	{Name: "invalid-pieces", About: "the primary disperses blocks in pieces that form no code word", how: InvalidPieces, who: primary},
 	{Name: "client-flood", About: "an outsider keeps opening and using sessions with new keys (not in class C)", how: ClientFlood, who: primary, links: true},
 	{Name: "member-flood", About: "a backup floods its peers with requests of fake clients (needs --signed; not in class C)", how: MemberFlood, who: lastBackups(one)},
 	{Name: "partition", About: "the primary is cut off from the other replicas, but not from clients", how: Isolation, who: primary},

@@ -93,6 +93,8 @@ func TestSchedules(t *testing.T) {
 		"silent-replier":       {"no-replies 3 0s"},
 		"slow-replier":         {"late-replies 3 0s"},
 		"wrong-replier":        {"false-replies 3 0s"},
+		"lying-relays":         {"false-pieces 3 0s"},
+		"invalid-pieces":       {"invalid-pieces 0 0s", "heal 0 1s"},
 		"clock-step":           {"clock-step 3 0s"},
 		"clock-step-primary":   {"clock-step 0 0s"},
 	}

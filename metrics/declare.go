@@ -39,6 +39,7 @@ var (
 	stages     = replicaMetrics.add(histogram, "request_stage_duration_seconds", "Time that requests spend in a stage: propose (sampled), agree, wait or execute.", "stage")
 	pending    = replicaMetrics.add(gauge, "pending_requests", "Requests in the pool.")
 	reads      = replicaMetrics.add(counter, "reads_total", "Queries answered, by kind: linearizable, stale, ordered or local.", "kind")
+	bodies     = replicaMetrics.add(counter, "received_blocks_total", "Blocks received from other replicas, by way: whole, pieces or pulled.", "way")
 	rejections = replicaMetrics.add(counter, "rejected_requests_total", "Requests rejected, by reason: busy, application, session_expired, sessions_full or outside_window.", "reason")
 	busy       = replicaMetrics.add(gauge, "application_busy_seconds", "Time that the application has spent in its current call.")
 

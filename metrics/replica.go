@@ -100,6 +100,9 @@ func (s *replicaScrape) collectRequests() {
 	m := s.measures
 	s.out.value(operations, float64(m.Operations.Load()))
 	s.out.value(requests, float64(s.Stats.Requests))
+	s.out.value(bodies, float64(m.BodiesWhole.Load()), "whole")
+	s.out.value(bodies, float64(m.BodiesDecoded.Load()), "pieces")
+	s.out.value(bodies, float64(s.Stats.Pulled), "pulled")
 	s.out.histogram(stages, &m.Propose, "propose")
 	s.out.histogram(stages, &m.Agree, "agree")
 	s.out.histogram(stages, &m.Wait, "wait")

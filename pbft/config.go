@@ -80,6 +80,11 @@ type Config struct {
 	// for as long as you may want to go back: once a level has begun, no program without it can follow the log.
 	HoldLevel bool
 
+	// NoDispersal has this replica send every block whole while it is the primary. By default, a primary whose link is
+	// busy sends each backup only an erasure-coded piece, and the backups exchange them. Set it on all members or on
+	// none, because the others may replace such a primary as slow. The replica still forwards and decodes pieces.
+	NoDispersal bool
+
 	// Bootstrap says that Log is new and this replica starts for the first time. Without it an empty log is refused,
 	// because a replica that has lost its log must not vote under its old key (spec R2, R4).
 	Bootstrap bool
@@ -261,7 +266,7 @@ func (cfg *Config) core(door *message.Door, learner bool) core.Config {
 		Self: cfg.Self, Members: door.Members(), Epochs: door.Epochs(), Interval: cfg.Genesis.Interval, Window: message.Seq(cfg.Window),
 		BlockBytes: cfg.Genesis.Limits().PayloadBytes, BlockRequests: cfg.BlockRequests, PoolBytes: cfg.PoolBytes,
 		TimeoutFloor: lowest, TimeoutCap: highest, Sessions: cfg.Sessions, Recall: true, Again: cfg.Again,
-		Unsigned: cfg.Genesis.Unsigned, Learner: learner,
+		Unsigned: cfg.Genesis.Unsigned, Learner: learner, NoDispersal: cfg.NoDispersal,
 	}
 }
 

@@ -49,9 +49,9 @@ func (c *Config) Validate() error {
 // Limits bounds the memory that peers can make an endpoint use (spec D1). A zero field takes its default. Both frame
 // size limits must be the same throughout a cluster, because a receiver ends a link on which it gets an oversize frame.
 //
-// Even if the peer is hostile, a link holds at most three send queues of QueueBytesMax (ClientQueueBytesMax for a
-// client) and two incoming frames of FrameBytesMax (ClientFrameBytesMax). Queued data may be shared with other queues.
-// Incoming frames are allocated as their bytes arrive.
+// Even if the peer is hostile, a link holds at most four send queues of QueueBytesMax (ClientQueueBytesMax for a
+// client) and three incoming frames of FrameBytesMax (ClientFrameBytesMax). Queued data may be shared with other
+// queues. Incoming frames are allocated as their bytes arrive.
 type Limits struct {
 	// FrameBytesMax bounds a frame to or from a member. Default 4 MiB.
 	FrameBytesMax int
@@ -59,9 +59,9 @@ type Limits struct {
 	// ClientFrameBytesMax bounds a frame from a client. Default 256 KiB.
 	ClientFrameBytesMax int
 
-	// QueueBytesMax bounds each of the three queues to a member: Control, Bulk, and Bulk with Frame.Yields. A frame
-	// that does not fit is dropped. It must be at least FrameBytesMax. Default 16 MiB, or FrameBytesMax if that is
-	// larger.
+	// QueueBytesMax bounds each of the four queues to a member: Control, Bulk, and Bulk with Frame.Yields or
+	// Frame.Urgent. A frame that does not fit is dropped. It must be at least FrameBytesMax. Default 16 MiB, or
+	// FrameBytesMax if that is larger.
 	QueueBytesMax int
 
 	// ClientQueueBytesMax bounds each queue to a client, and so the size of a reply. Default 1 MiB.

@@ -41,6 +41,11 @@ type Frame struct {
 	// without, or the reverse. An endpoint may ignore this field.
 	Yields bool
 
+	// Urgent lets a Bulk frame without Yields overtake other Bulk frames, even one whose transmission has begun. Those
+	// get an eighth of the bytes while urgent frames wait (spec P5). Urgent frames keep their order, and replace only
+	// each other. An endpoint may ignore this field.
+	Urgent bool
+
 	// Provisional marks a frame that any unknown client could have obtained, such as a rejection. A client is
 	// provisional until it is sent a frame without this mark, and established from then on. At Limits.ClientsMax, only
 	// provisional clients are evicted (spec D1). An endpoint may ignore this field.

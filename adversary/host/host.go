@@ -180,5 +180,5 @@ func (l *Liar) send(to message.ReplicaID, m message.Message) {
 	if m.Kind().Bulk() {
 		class = transport.Bulk
 	}
-	l.links.Send(peer, transport.Frame{Class: class, Data: frame})
+	l.links.Send(peer, transport.Frame{Class: class, Urgent: m.Kind() == message.KindPiece, Data: frame})
 }

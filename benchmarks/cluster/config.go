@@ -42,6 +42,8 @@ type Config struct {
 	// Home has each client trust its nearest replica, or replica 0 without Regions. The client then has no protection
 	// against that replica (see client.Config.Home).
 	Home bool `json:"home,omitempty"`
+	// NoDispersal is pbft.Config.NoDispersal on all replicas.
+	NoDispersal bool `json:"no_dispersal,omitempty"`
 
 	// Regions places replicas and clients in regions, which delays their messages and can limit bandwidth.
 	Regions regions.Config `json:"regions"`
@@ -178,6 +180,9 @@ func (c *Config) name() string {
 	name := "twothirds/n=" + strconv.Itoa(c.Replicas) + "/link=" + c.Link + "/log=" + c.Log + "/signed=" + onOff(c.Signed)
 	if c.Home {
 		name += "/home=on"
+	}
+	if c.NoDispersal {
+		name += "/dispersal=off"
 	}
 	if c.Interval != IntervalDefault {
 		name += "/interval=" + strconv.Itoa(c.Interval)

@@ -131,6 +131,7 @@ func (d *deployed) harnessConfig() harness.Config {
 		Replicas: c.Replicas, Spares: d.ends() - c.Replicas, Network: d.conditions(), Congestion: on.Congestion,
 		Testnet: func(t *setup.Testnet) {
 			t.Interval, t.Unsigned, t.BlockBytes, t.Keep = uint64(c.Interval), !c.Signed, c.Block, cmp.Or(c.Keep, -1)
+			t.NoDispersal = c.NoDispersal
 		},
 		Exited: func(id int, why error) {
 			d.exit.CompareAndSwap(nil, new(fmt.Errorf("replica %d stopped: %w", id, why)))

@@ -131,6 +131,7 @@ func (b *bench) flags(cmd *cobra.Command) {
 	cli.Number(cmd, &c.Block, "block", cluster.BlockDefault, 0, math.MaxInt, fmt.Sprintf("maximum block size in bytes, up to %d", cluster.BlockMax))
 	cli.Number(cmd, &c.Interval, "interval", cluster.IntervalDefault, 0, math.MaxInt, "blocks between checkpoints; --log recent keeps two to three intervals, and a replica further behind cannot catch up")
 	f.BoolVar(&c.Home, "home", false, "clients give up their protection against the nearest replica (replica 0 without --regions), and accept its results alone")
+	f.BoolVar(&c.NoDispersal, "no-dispersal", false, "the primary sends every block whole, and never in erasure-coded pieces")
 	f.BoolVar(&c.Signed, "signed", false, "sign requests, as a default cluster does; without it the cluster tolerates crashes only")
 	f.StringVar(&c.Dir, "dir", "", "`directory` for the replicas' logs during the run (default: the temporary directory)")
 	f.TextVar((*configfile.Size)(&c.Keep), "keep", configfile.Size(0), "`size` of log that compaction retains, such as 1GiB (default: no compaction)")

@@ -50,7 +50,7 @@ func (t *benchTarget) flags(cmd *cobra.Command) {
 // benchFlagRules lists the flags that each flag excludes, and those of which it needs one.
 var benchFlagRules = []struct{ flag, excludes, needs string }{
 	{"genesis", "fault app namespaces hosts ssh agent temp-dir class replicas link log delay regions clients-at loss bandwidth " +
-		"block interval dir keep state quota procs slow home", "ops"},
+		"block interval dir keep state quota procs slow home no-dispersal", "ops"},
 	{"app", "", "ops"},
 	{"ops", "payload keys state", "app genesis"},
 	{"queries", "", "ops"},

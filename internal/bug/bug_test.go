@@ -26,6 +26,7 @@ var dirs = map[bug.Layer]string{
 	bug.Agreed: "agreed", bug.Wall: "clock", bug.TCP: "transport/tcp", bug.Queue: "transport/internal/links", bug.Fence: "fence",
 	bug.Solo: "adversary/solo", bug.Admission: "client", bug.Statements: "internal/replica/statements",
 	bug.Reads: "internal/reads", bug.Watch: "internal/watch", bug.Boot: "pbft/internal/boot", bug.Backup: "internal/backup/online",
+	bug.Dispersal: "internal/dispersal",
 }
 
 func TestTable(t *testing.T) {

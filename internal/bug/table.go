@@ -46,6 +46,7 @@ const (
 	Statements Layer = "statements" // internal/replica/statements
 	Reads      Layer = "reads"      // internal/reads
 	Watch      Layer = "watch"      // internal/watch
+	Dispersal  Layer = "dispersal"  // internal/dispersal
 )
 
 // The layers around the engine.
@@ -421,4 +422,12 @@ var all = []Bug{
 	{ID: "M529", Class: Directed, Layer: Watch, Rule: "W5", What: "a cursor in the future holds up the client's other watches"},
 	{ID: "M530", Class: Directed, Layer: Client, Rule: "H5", What: "a client with a home also trusts the target of its request"},
 	{ID: "M531", Class: Directed, Layer: Client, Rule: "H8", What: "a client keeps its home's index across a change of members"},
+	{ID: "M540", Class: Directed, Layer: Dispersal, Rule: "P3", What: "pieces with different roots are decoded together"},
+	{ID: "M541", Class: Directed, Layer: Dispersal, Rule: "P3", What: "pieces that name different sizes are decoded together"},
+	{ID: "M542", Class: Directed, Layer: Dispersal, Rule: "P3", What: "f relays can speak for the primary"},
+	{ID: "M543", Class: Directed, Layer: Dispersal, Rule: "P4", What: "a sender's pieces have no limit in bytes"},
+	{ID: "M544", Class: Directed, Layer: Dispersal, Rule: "P4", What: "pieces that overtake their NEW-VIEW are dropped"},
+	{ID: "M545", Class: Directed, Layer: Dispersal, Rule: "P3", What: "a backup that has a body does not forward its piece"},
+	{ID: "M546", Class: Directed, Layer: Dispersal, Rule: "P3", What: "a relay can send another backup's piece"},
+	{ID: "M547", Class: Directed, Layer: Dispersal, Rule: "P3", What: "a backup forwards every piece that the primary sends"},
 }

@@ -115,3 +115,59 @@ func TestAnyNeededPiecesGiveTheBody(t *testing.T) {
 		}
 	}
 }
+
+// The root covers every byte of every piece, so these vectors pin the three codes and the tree (spec P1).
+func TestGoldenRoots(t *testing.T) {
+	var got []string
+	for _, n := range []int{4, 7, 21, 22, 129, 130} {
+		got = append(got, newCluster(t, equal(n)...).pieces(body(0, 1, 10000))[0].Root.String())
+	}
+	require.Equal(t, []string{"369041bb40b04d42", "e492c6e75270fbef", "cf1f362f2dfe33de", "ec6b3266d3861e1d", "40b7e9940d80559c", "3286b159a0a4a3bd"}, got)
+}
+
+func TestBodyOfAnotherEpochIsSentWhole(t *testing.T) {
+	b := body(0, 1, 1000)
+	b.Header.Epoch--
+	require.Nil(t, Split(newCluster(t, equal(4)...).Members, b))
+}
+
+// Only what the primary has done makes a job invalid (spec P3).
+func TestInvalidPieces(t *testing.T) {
+	c := newCluster(t, equal(4)...)
+	for name, spoil := range map[string]func(*message.Piece){
+		"payload":     func(p *message.Piece) { p.Data[400]++ },
+		"kind":        func(p *message.Piece) { p.Data[0] = byte(message.KindRequests) },
+		"size":        func(p *message.Piece) { p.Size-- },
+		"another seq": func(p *message.Piece) { p.Seq++ },
+	} {
+		r, list := c.backup(1), c.pieces(body(0, 1, 1000))
+		for _, p := range list {
+			spoil(p)
+		}
+		message.SealPieces(list)
+		_, err := r.from(list, 0, 2).Decode[0].Run(c.validate)
+		require.ErrorIs(t, err, ErrInvalid, name)
+	}
+	job := c.backup(1).from(c.pieces(body(0, 1, 1000)), 0, 2).Decode[0]
+	_, err := job.Run(func(message.ReplicaID, []byte) (message.Verified, error) { return message.Verified{}, message.ErrEpoch })
+	require.Equal(t, message.ErrEpoch, err)
+}
+
+func TestValidation(t *testing.T) {
+	c := newCluster(t, equal(4)...)
+	for name, spoil := range map[string]func(*message.Piece){
+		"data":         func(p *message.Piece) { p.Data[0]++ },
+		"index":        func(p *message.Piece) { p.Index = 1 },
+		"index beyond": func(p *message.Piece) { p.Index = 4 },
+		"long path":    func(p *message.Piece) { p.Path, p.Root = append(p.Path, p.Root), p.Root.Extend(p.Root) },
+		"no size":      func(p *message.Piece) { p.Size = 0 },
+		"oversize":     func(p *message.Piece) { p.Size = 1 << 31 },
+		"seq":          func(p *message.Piece) { p.Seq = 1 << 63 },
+		"epoch":        func(p *message.Piece) { p.Epoch++ },
+	} {
+		p := c.pieces(body(0, 1, 1000))[0]
+		spoil(p)
+		_, err := c.door.Verify(0, p)
+		require.Error(t, err, name)
+	}
+}

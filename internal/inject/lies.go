@@ -22,6 +22,8 @@ var lies = map[benchmarks.Failure]func(timeout time.Duration, l *lie) liar.Behav
 	benchmarks.NoReplies:     known("no-replies"),
 	benchmarks.LateReplies:   known("late-replies(" + benchmarks.ReplyDelay.String() + ")"),
 	benchmarks.FalseReplies:  known("false-replies"),
+	benchmarks.FalsePieces:   known("lying-relays"),
+	benchmarks.InvalidPieces: known("invalid-pieces"),
 }
 
 func known(names ...string) func(time.Duration, *lie) liar.Behaviour {
@@ -83,17 +85,20 @@ func slow(d time.Duration) liar.Behaviour {
 			})
 		}
 		return func(to message.ReplicaID, m message.Message) {
-			p, vote := m.(*message.Prepare)
-			switch m.(type) {
+			proposal := false
+			switch m := m.(type) {
 			case *message.PrePrepare, *message.Body:
-				hold(to, m)
-				return
+				proposal = true
+			case *message.Piece:
+				proposal = e.Members().Primary(m.View) == e.Self
+			case *message.Prepare:
+				proposal = e.Members().Primary(m.View) == e.Self
 			}
-			if vote && e.Members().Primary(p.View) == e.Self {
+			if proposal {
 				hold(to, m)
-				return
+			} else {
+				e.Send(to, m)
 			}
-			e.Send(to, m)
 		}
 	}}
 }

@@ -27,6 +27,8 @@ type Replica struct {
 	Reads      [ReadKinds]atomic.Uint64
 	Rejections [RejectionKinds]atomic.Uint64
 
+	BodiesWhole, BodiesDecoded atomic.Uint64 // received in one frame, and in pieces
+
 	// The stages of a request: from its arrival to a block, from there to the decision, from there to the start of the
 	// block's execution, and from there to the replies.
 	Propose, Agree, Wait, Execute Histogram

@@ -13,22 +13,23 @@ import (
 
 // NodeFile is one replica's own configuration, node.toml. Paths are relative to the file.
 type NodeFile struct {
-	Genesis    configfile.Path    `toml:"genesis"`
-	Self       uint32             `toml:"self"`
-	Key        configfile.Path    `toml:"key"`
-	PublicKey  string             `toml:"public_key,omitempty" comment:"in place of key, if a program passes a signer"`
-	Log        configfile.Path    `toml:"log" comment:"directory of the log and the snapshots"`
-	Listen     configfile.Address `toml:"listen" comment:"address to listen on; empty = this replica's address among the members"`
-	Join       configfile.Address `toml:"join,omitempty" comment:"address of any member, from which a new replica learns that it has been added"`
-	Admin      configfile.Address `toml:"admin" comment:"address that serves /status, /livez, /readyz and /metrics; empty = none"`
-	Keep       configfile.Size    `toml:"keep" comment:"amount of log that compaction retains; 0 = never compact"`
-	Window     int                `toml:"window" comment:"maximum number of undecided blocks in flight; 0 = default"`
-	TimeoutMin time.Duration      `toml:"timeout_min" comment:"lower bound of the view timeout; 0s = default"`
-	Alone      bool               `toml:"upgrade_without_others,omitempty" comment:"activate the next application version or feature level once a quorum supports it"`
-	HoldLevel  bool               `toml:"hold_level,omitempty" comment:"do not agree to a higher feature level, so that the cluster can go back to an older release"`
-	Again      uint64             `toml:"again,omitzero" comment:"recovery generation; increase it on every replica when an error says so"`
-	Accept     uint64             `toml:"accept_snapshot,omitzero" comment:"block of the snapshot from which the recovery generation starts; set it when an error says so"`
-	SkipTest   bool               `toml:"skip_snapshot_test,omitempty" comment:"do not test snapshots by restoring them, which holds the state in memory twice"`
+	Genesis     configfile.Path    `toml:"genesis"`
+	Self        uint32             `toml:"self"`
+	Key         configfile.Path    `toml:"key"`
+	PublicKey   string             `toml:"public_key,omitempty" comment:"in place of key, if a program passes a signer"`
+	Log         configfile.Path    `toml:"log" comment:"directory of the log and the snapshots"`
+	Listen      configfile.Address `toml:"listen" comment:"address to listen on; empty = this replica's address among the members"`
+	Join        configfile.Address `toml:"join,omitempty" comment:"address of any member, from which a new replica learns that it has been added"`
+	Admin       configfile.Address `toml:"admin" comment:"address that serves /status, /livez, /readyz and /metrics; empty = none"`
+	Keep        configfile.Size    `toml:"keep" comment:"amount of log that compaction retains; 0 = never compact"`
+	Window      int                `toml:"window" comment:"maximum number of undecided blocks in flight; 0 = default"`
+	TimeoutMin  time.Duration      `toml:"timeout_min" comment:"lower bound of the view timeout; 0s = default"`
+	Alone       bool               `toml:"upgrade_without_others,omitempty" comment:"activate the next application version or feature level once a quorum supports it"`
+	HoldLevel   bool               `toml:"hold_level,omitempty" comment:"do not agree to a higher feature level, so that the cluster can go back to an older release"`
+	NoDispersal bool               `toml:"no_dispersal,omitempty" comment:"as the primary, send every block whole instead of in erasure-coded pieces"`
+	Again       uint64             `toml:"again,omitzero" comment:"recovery generation; increase it on every replica when an error says so"`
+	Accept      uint64             `toml:"accept_snapshot,omitzero" comment:"block of the snapshot from which the recovery generation starts; set it when an error says so"`
+	SkipTest    bool               `toml:"skip_snapshot_test,omitempty" comment:"do not test snapshots by restoring them, which holds the state in memory twice"`
 
 	LogFormat string `toml:"log_format,omitempty" comment:"text or json"`
 	LogLevel  string `toml:"log_level,omitempty" comment:"debug, info, warn or error"`

@@ -36,6 +36,8 @@ type Testnet struct {
 	// Keep is the amount of log that compaction retains. The default is 1 GiB, and a negative value turns compaction
 	// off.
 	Keep int64
+	// NoDispersal sets no_dispersal on all replicas.
+	NoDispersal bool
 	// Separate makes each directory self-contained, for a host of its own. A replica whose address is not a loopback
 	// address then listens on all interfaces, because its name may resolve to an address that its host does not have.
 	Separate bool
@@ -61,6 +63,7 @@ func (t *Testnet) Write() error {
 			return err
 		}
 		n := NodeFile{Genesis: t.GenesisPath(), Self: uint32(i), Key: "key.pem", Log: "log", Keep: configfile.Size(max(cmp.Or(t.Keep, keep), 0)), TimeoutMin: t.TimeoutMin}
+		n.NoDispersal = t.NoDispersal
 		if i < founders {
 			f.Members = append(f.Members, genesis.Member{ID: uint32(i), Key: crypto.FormatPublic(key.Public()), Power: t.power(i), Address: address})
 		} else {

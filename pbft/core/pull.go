@@ -334,6 +334,7 @@ func (c *Core) takeBlocks(m *message.Blocks) message.Point {
 		if n != nil && b.Payload != nil {
 			if c.setPayload(n, b.Payload); n.payload == b.Payload {
 				taken, kept = append(taken, n), kept+len(b.Raw)
+				c.stats.Pulled++
 			}
 		}
 		last = message.Point{Seq: b.Header.Seq, Chain: last.Chain.Extend(b.Header.Digest())}

@@ -49,6 +49,7 @@ type Stats struct {
 	ViewChanges uint64 // VIEW-CHANGEs signed
 	Views       uint64 // views entered
 	Fetches     uint64 // pulls sent
+	Pulled      uint64 // missing bodies that pulls have brought
 	Pauses      uint64 // times T5 found that this process had been paused
 	Requests    uint64 // requests executed, including duplicates
 	Drops       [DropCount]uint64

@@ -3,10 +3,10 @@
 //
 // # Authentication
 //
-// Both ends present a certificate, generated in memory at startup, that only carries their Ed25519 public key. TLS
-// proves that they hold the private key. Nothing else in a certificate is used: there is no certificate authority, and
-// validity times are ignored. The dialler accepts only the key of the member that it dials; the accepting end takes the
-// key as the peer's identity. Only TLS 1.3 with the application protocol "twothirds/1" is accepted. There are no
+// Both ends present a certificate, generated in memory at startup, that carries their Ed25519 public key. TLS proves
+// that they hold the private key. Nothing else in a certificate has any authority: there is no certificate authority,
+// and validity times are ignored. The dialler accepts only the key of the member that it dials; the accepting end takes
+// the key as the peer's identity. Only TLS 1.3 with the application protocol "twothirds/1" is accepted. There are no
 // session tickets, so each connection proves its key again. The same keys may sign the cluster's messages, because the
 // data that TLS signs begins with 64 spaces and a context string of its own (RFC 8446, section 4.4.3).
 //
@@ -26,11 +26,14 @@
 // allocated, and memory is allocated in steps as the bytes arrive: a header that announces 4 MiB costs 256 KiB from a
 // member, 16 KiB from a client.
 //
+// Urgent frames are a third class, whose headers begin with the bits 01. They are sent as such only to an end whose
+// certificate names the unit "urgent-slices". Releases up to 0.3, and links without TLS, get them as bulk frames.
+//
 // # Denial of service
 //
 // Anyone who can reach the port can cause handshakes. Unauthenticated connections are bounded in number and in time. At
 // the bound, a new connection replaces the oldest one from the address that has the most, so holding connections open
-// achieves nothing. An admitted key costs a link, its queues and two frames, all of which are bounded (see
+// achieves nothing. An admitted key costs a link, its queues and three frames, all of which are bounded (see
 // transport.Limits). Unknown clients that the engine has served can use up Limits.ClientsMax. If that matters, make
 // Config.Admit accept only known clients. The worst that a member can do to a link is to end it. The member is then
 // dialled again at intervals of up to Config.BackoffMax.

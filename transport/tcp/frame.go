@@ -11,10 +11,14 @@ import (
 // On the wire, a frame consists of one or more slices, each after a big-endian header of four bytes. The header's top
 // bit is the class. The other bits give the number of bytes of the frame that remain, and the slice holds up to
 // SliceBytes of them. So the first header of a frame announces its size, and each later header must match the
-// remainder. Slices of the two classes may alternate. A header with zero remaining bytes is a ping.
+// remainder. A header with zero remaining bytes is a ping.
+//
+// If both ends support it, the slices of urgent frames form a third class, whose headers lie between urgentBit and
+// bulkBit. Slices of different classes may alternate.
 const (
 	headerBytes = 4
 	bulkBit     = 1 << 31
+	urgentBit   = 1 << 30
 )
 
 // closeFrame returns the header that an end sends before it closes a connection for a known reason. No frame can have
@@ -44,8 +48,11 @@ func encodeSlices(pieces [][]byte, buf []byte, batch []links.Slice) ([][]byte, [
 	from := len(buf)
 	for _, s := range batch {
 		header := uint32(len(s.Frame) - s.From)
-		if s.Class == transport.Bulk {
+		switch s.Class {
+		case transport.Bulk:
 			header |= bulkBit
+		case links.Urgent:
+			header |= urgentBit
 		}
 		buf = binary.BigEndian.AppendUint32(buf, header)
 		data := s.Frame[s.From:s.To]
@@ -67,7 +74,7 @@ type frameReader struct {
 	r        io.Reader
 	max      int // size of the largest frame accepted
 	allocMax int // allocated when a frame is announced, unless recent ones of its class were larger
-	partial  [2]partial
+	partial  [3]partial
 	consumed uint64
 	header   [headerBytes]byte
 }
@@ -95,6 +102,9 @@ func (f *frameReader) next() ([]byte, error) {
 		return nil, err
 	}
 	class, left := header>>31, int(header&^bulkBit)
+	if header > urgentBit && header < bulkBit {
+		class, left = uint32(links.Urgent), left-urgentBit
+	}
 	p := &f.partial[class]
 	switch {
 	case left == 0:

@@ -31,10 +31,10 @@ func readerOf(chunks ...[]byte) *frameReader {
 func TestFramesSurviveTheWire(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		q := links.NewQueue(1<<30, 1<<20)
-		var sent, got [2][]int
+		var sent, got [3][]int
 		for i, size := range rapid.SliceOfN(rapid.SampledFrom([]int{1, 3, 500, 65_535, 65_536, 65_537, 200_000}), 1, longtest.Pick(4, 20)).Draw(t, "sizes") {
-			class := transport.Class(rapid.IntRange(0, 1).Draw(t, "class"))
-			q.Put(transport.Frame{Class: class, Data: bytes.Repeat([]byte{byte(class)<<7 | byte(i)}, size)})
+			class := transport.Class(rapid.IntRange(0, 2).Draw(t, "class"))
+			q.Put(transport.Frame{Class: min(class, transport.Bulk), Urgent: class == links.Urgent, Data: bytes.Repeat([]byte{byte(class)<<6 | byte(i)}, size)})
 			sent[class] = append(sent[class], i, size)
 		}
 		var wire []byte
@@ -52,7 +52,7 @@ func TestFramesSurviveTheWire(t *testing.T) {
 			require.NoError(t, err)
 			if data != nil {
 				require.Equal(t, bytes.Repeat(data[:1], len(data)), data)
-				got[data[0]>>7] = append(got[data[0]>>7], int(data[0]&0x7f), len(data))
+				got[data[0]>>6] = append(got[data[0]>>6], int(data[0]&0x3f), len(data))
 			}
 		}
 		require.Equal(t, sent, got)

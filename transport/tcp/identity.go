@@ -13,6 +13,7 @@ import (
 	"io"
 	"math/big"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
@@ -22,6 +23,18 @@ import (
 
 // alpn is the application protocol. A peer that does not offer it is refused.
 const alpn = "twothirds/1"
+
+// urgentUnit in a certificate's subject says that this end reads the slices of urgent frames (spec P5). A further
+// application protocol would make release 0.3 overlook a member's pass.
+const urgentUnit = "urgent-slices"
+
+// readsUrgent reports whether the other end of an authenticated connection has shown urgentUnit.
+func readsUrgent(conn net.Conn) bool {
+	secure, ok := conn.(*tls.Conn)
+	return ok && slices.ContainsFunc(secure.ConnectionState().PeerCertificates, func(c *x509.Certificate) bool {
+		return slices.Contains(c.Subject.OrganizationalUnit, urgentUnit)
+	})
+}
 
 // insecureHello is the first message on a link without TLS. It is followed by the key that the sender claims.
 const insecureHello = "twothirds/1 INSECURE"
@@ -52,7 +65,7 @@ func issueIdentity(self transport.Peer, key ed25519.PrivateKey, insecure bool) (
 	}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1),
-		Subject:      pkix.Name{CommonName: "twothirds"},
+		Subject:      pkix.Name{CommonName: "twothirds", OrganizationalUnit: []string{urgentUnit}},
 		NotBefore:    time.Unix(0, 0),
 		NotAfter:     time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC), // "never", RFC 5280
 	}

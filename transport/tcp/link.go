@@ -46,6 +46,9 @@ func (e *Endpoint) newLink(p *peer, conn net.Conn, queue *links.Queue, accepted 
 	if accepted {
 		l.out.ping = ping
 	}
+	if !readsUrgent(conn) || e.cfg.Limits.FrameBytesMax >= urgentBit {
+		queue.IgnoreUrgent()
+	}
 	queue.OnReady(l.onReady)
 	l.startPings()
 	return l

@@ -4,10 +4,10 @@
 // When the members change, it replaces the validator and the links while the log and the application keep running
 // (epochs.go).
 //
-// An Engine owns five goroutines: the loop, which alone uses the node; the syncer, which alone writes the log; the
-// server, which answers requests for blocks; the certifier, which has an external signer sign results; and the
-// announcer, which tells clients of a new view. Receive and LinkUp run in the transport's goroutines. A key that is not
-// in memory is called in short goroutines (signer.go).
+// An Engine owns six goroutines: the loop, which alone uses the node; the syncer, which alone writes the log; the
+// server, which answers requests for blocks; the decoder, which turns pieces into bodies; the certifier, which has an
+// external signer sign results; and the announcer, which tells clients of a new view. Receive and LinkUp run in the
+// transport's goroutines. A key that is not in memory is called in short goroutines (signer.go).
 package engine
 
 import (
@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dispersal"
 	"github.com/twothirds-bft/twothirds/internal/logstore"
 	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -69,6 +70,7 @@ type Engine struct {
 	backups   backups
 	signer    *signer
 	certifier *certifier
+	decoder   decoder
 	health    *health.Monitor
 	fill      atomic.Uint64 // the block up to which filler blocks are wanted, or 0
 	running   []<-chan struct{}
@@ -119,6 +121,7 @@ func New(l *life.Life, cfg Config, from core.Restored) (e *Engine, err error) {
 	e.syncer = newSyncer(l, &e.Config, cfg.Exec, core.NewRelease(cfg.Core.Self, cfg.Exec.App.IsDurable(), &from))
 	e.syncer.onEpochs, e.health = e.announce, e.syncer.health
 	e.certifier = newCertifier(l)
+	e.decoder.jobs = make(chan *dispersal.Job, jobsMax)
 	e.signer.onAttempt = func() { e.health.Signing(l.Clock.Now()) }
 	e.setDurable(cfg.Door.Epochs())
 	e.marks.Low = from.State.Low.Seq
@@ -157,7 +160,7 @@ func (e *Engine) Start() {
 	e.lastTurn.Store(e.Clock.Now().Nanos())
 	loop := e.Go("loop", e.loop)
 	e.running = append(e.running, loop, e.Go("syncer", e.syncer.run), e.Go("server", e.syncer.server.run), e.Go("announcer", e.runAnnouncer),
-		e.Go("certifier", e.runCertifier))
+		e.Go("certifier", e.runCertifier), e.Go("decoder", e.runDecoder))
 	go func() {
 		<-loop // the reason why it has ended is known by now, and the syncer ends for none of its own
 		e.syncer.end()

@@ -46,6 +46,8 @@ func (e *Engine) Receive(from transport.Peer, data []byte) {
 		if !member {
 			e.Exec.Enqueue(&core.Output{Answer: e.Peers.OnRequests(from, m.List)})
 		}
+	case *message.Body:
+		e.Measures.BodiesWhole.Add(1)
 	case *message.Hello:
 		if !e.Peers.OnHello(from, m) {
 			return
@@ -55,8 +57,13 @@ func (e *Engine) Receive(from transport.Peer, data []byte) {
 			return
 		}
 	}
+	e.deliverFrame(v, len(data))
+}
+
+// deliverFrame gives the loop a message whose frame had the given size.
+func (e *Engine) deliverFrame(v message.Verified, size int) {
 	e.deliver(v)
-	for n := len(data); n > placeBytes; n -= placeBytes {
+	for n := size; n > placeBytes; n -= placeBytes {
 		e.deliver(message.Verified{}) // a long message takes several places in the inbox
 	}
 }

@@ -3,6 +3,7 @@ package peers
 import (
 	"sync"
 
+	"github.com/twothirds-bft/twothirds/internal/dispersal"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -54,6 +55,12 @@ func (s *Set) Tell(to transport.Peer, m message.Message) {
 // repeated or fetched (spec S3). A replica that has stopped sends nothing, not even proposals that need no sync (spec
 // R3). For a message to one member, Send returns the size of the frame and whether the queue took it.
 func (s *Set) Send(o *core.Outgoing) (size int, taken bool) {
+	if o.Disperse {
+		if list := dispersal.Split(s.members.Load(), o.Msg.(*message.Body)); list != nil {
+			s.SendPieces(list)
+			return 0, false
+		}
+	}
 	f, ok := s.encode(o.Msg)
 	if !ok || s.Err() != nil {
 		return 0, false
@@ -90,6 +97,22 @@ func (s *Set) Send(o *core.Outgoing) (size int, taken bool) {
 	return 0, false
 }
 
+// SendPieces is like Send, for pieces of blocks (spec P3).
+func (s *Set) SendPieces(list []dispersal.Send) {
+	members := s.members.Load()
+	for _, x := range list {
+		f, ok := s.encode(x.Piece)
+		if !ok || s.Err() != nil {
+			return
+		}
+		for _, to := range x.To {
+			if i := members.Index(to); i >= 0 {
+				s.net.Send(members.At(i).Key, f)
+			}
+		}
+	}
+}
+
 func (s *Set) encode(m message.Message) (transport.Frame, bool) {
 	data, err := wire.Append(nil, m)
 	if err != nil {
@@ -99,7 +122,7 @@ func (s *Set) encode(m message.Message) (transport.Frame, bool) {
 }
 
 // frameOf chooses the queue and the slot of a frame. A vote replaces an older one of its kind. Bodies, blocks and
-// requests wait behind votes, and parts of snapshots behind those (spec D1, D2).
+// requests wait behind votes and pieces, and parts of snapshots behind those (spec D1, D2, P5).
 func frameOf(k message.Kind, data []byte) transport.Frame {
 	f := transport.Frame{Data: data}
 	switch k {
@@ -107,7 +130,7 @@ func frameOf(k message.Kind, data []byte) transport.Frame {
 		f.Slot = uint64(k)
 	default:
 		if k.Bulk() {
-			f.Class, f.Yields = transport.Bulk, k == message.KindState
+			f.Class, f.Yields, f.Urgent = transport.Bulk, k == message.KindState, k == message.KindPiece
 		}
 	}
 	return f

@@ -25,7 +25,7 @@ const (
 
 // Slice is the part Frame[From:To] of a frame. It has at most SliceBytes.
 type Slice struct {
-	Class    transport.Class
+	Class    transport.Class // or Urgent
 	Frame    []byte
 	From, To int
 }
@@ -33,27 +33,35 @@ type Slice struct {
 // Last reports whether the slice completes its frame.
 func (s Slice) Last() bool { return s.To == len(s.Frame) }
 
-// Queue holds the frames to be written to one peer. It has one bounded FIFO queue per class and a third for bulk frames
-// that yield. Each link has its own Queue. Any number of goroutines may call Put.
+// Queue holds the frames to be written to one peer. It has one bounded FIFO queue per class, one for urgent bulk frames
+// and one for those that yield. Each link has its own Queue. Any number of goroutines may call Put.
 //
 // Only the queue's owner may call Take and Release. The first owner is the creator. An owner that finds the queue empty
 // gives it up, and the next Put or Claim finds a new one.
 type Queue struct {
-	mu      sync.Mutex
-	fifos   [3]fifo // by class; yielding is the last
-	limit   limits
-	closed  bool
-	unowned bool
-	ready   Signal // nil after OnReady
-	onReady func(frameBytes int)
+	mu       sync.Mutex
+	fifos    [4]fifo // by class, then Urgent and yielding
+	owed     int     // urgent bytes that may be taken before the next other bulk data
+	limit    limits
+	closed   bool
+	unowned  bool
+	noUrgent bool
+	ready    Signal // nil after OnReady
+	onReady  func(frameBytes int)
 
 	shared  *backlog // nil unless the queue leads to a client
 	backlog int      // the queue's part of shared.bytes
 	since   uint64   // shared.begun when that part last became positive
 }
 
-// yielding is the index of the queue for bulk frames that yield.
-const yielding = transport.Bulk + 1
+const (
+	// Urgent is the class of the slices of urgent bulk frames, which may alternate with those of other bulk frames.
+	Urgent = transport.Bulk + 1
+	// yielding is the index of the queue for bulk frames that yield.
+	yielding = Urgent + 1
+	// urgentWeight is the number of urgent bytes for each other byte of bulk data, while both wait (spec P5).
+	urgentWeight = 7
+)
 
 type limits struct{ bytes, frames int }
 
@@ -66,11 +74,17 @@ func NewQueue(bytesMax, framesMax int) *Queue {
 // queue up with Release. OnReady must be called before the queue is shared.
 func (q *Queue) OnReady(f func(frameBytes int)) { q.ready, q.onReady = nil, f }
 
+// IgnoreUrgent makes urgent frames ordinary bulk frames, for a peer that cannot read their slices. It must be called
+// before the queue is shared.
+func (q *Queue) IgnoreUrgent() { q.noUrgent = true }
+
 // Put queues a frame, or returns the reason why it did not. It never waits for the queue to drain.
 func (q *Queue) Put(f transport.Frame) Verdict {
 	at := f.Class
 	if f.Yields && at == transport.Bulk {
 		at = yielding
+	} else if f.Urgent && at == transport.Bulk && !q.noUrgent {
+		at = Urgent
 	}
 	q.mu.Lock()
 	if q.closed {
@@ -99,13 +113,27 @@ func (q *Queue) Take(batch []Slice) []Slice {
 	defer q.mu.Unlock()
 	taken := len(batch)
 	batch = q.fifos[transport.Control].takeSlices(transport.Control, batch)
+	batch = q.takeBulk(batch)
+	q.account()
+	q.unowned = len(batch) == taken && q.onReady == nil
+	return batch
+}
+
+// takeBulk appends slices from one of the queues of bulk frames.
+func (q *Queue) takeBulk(batch []Slice) []Slice {
 	bulk := &q.fifos[transport.Bulk]
 	if last := &q.fifos[yielding]; bulk.len() == 0 || last.headTaken > 0 { // slices of two frames of a class never alternate
 		bulk = last
 	}
+	if urgent := &q.fifos[Urgent]; urgent.len() > 0 && (q.owed > 0 || bulk.len() == 0) {
+		before := urgent.bytes
+		batch = urgent.takeSlices(Urgent, batch)
+		q.owed = max(q.owed-(before-urgent.bytes), 0)
+		return batch
+	}
+	before := bulk.bytes
 	batch = bulk.takeSlices(transport.Bulk, batch)
-	q.account()
-	q.unowned = len(batch) == taken && q.onReady == nil
+	q.owed = urgentWeight * (before - bulk.bytes)
 	return batch
 }
 
@@ -113,7 +141,7 @@ func (q *Queue) Take(batch []Slice) []Slice {
 func (q *Queue) Release() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.unowned = q.fifos[0].len()+q.fifos[1].len()+q.fifos[2].len() == 0
+	q.unowned = q.fifos[0].len()+q.fifos[1].len()+q.fifos[2].len()+q.fifos[3].len() == 0
 	return q.unowned
 }
 
@@ -158,7 +186,7 @@ func (q *Queue) Close() (frames int) {
 	for i := range q.fifos {
 		frames += q.fifos[i].len()
 	}
-	q.fifos = [3]fifo{}
+	q.fifos = [4]fifo{}
 	q.closed = true
 	q.account()
 	return frames

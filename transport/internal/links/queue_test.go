@@ -231,3 +231,19 @@ func BenchmarkPutTake(b *testing.B) {
 		}
 	}
 }
+
+// Urgent frames interrupt a long bulk frame, which keeps one slice in eight (spec P5).
+func TestUrgentFramesShareWithBulk(t *testing.T) {
+	classes := func(q *links.Queue) (order string) {
+		q.Put(bulk(3 * links.SliceBytes))
+		q.Put(transport.Frame{Class: transport.Bulk, Urgent: true, Data: make([]byte, 16*links.SliceBytes)})
+		for !q.Release() {
+			order += string("cbu"[q.Take(nil)[0].Class])
+		}
+		return order
+	}
+	q := links.NewQueue(4<<20, 10)
+	require.Equal(t, "buuuuuuubuuuuuuubuu", classes(q))
+	q.IgnoreUrgent()
+	require.Equal(t, "bbbbbbbbbbbbbbbbbbb", classes(q))
+}
