@@ -69,7 +69,8 @@
 // A write takes up to 64 KiB of each class from the queues. On Unix, Send itself writes a short frame to or from a
 // client, without waiting, unless the frame is part of a burst.
 //
-// On Linux the kernel holds at most 128 KiB of unsent data, so that the order of the queues is the order on the wire.
+// On Linux the kernel takes no more data while 16 KiB are unsent, so that the order of the queues is the order on the
+// wire.
 //
 // Measured on two cores of a busy AMD EPYC 2.6 GHz, over loopback, both ends in one process, with go test -bench .
 // ./transport/tcp. CPU time is that of both ends and the runtime together:

@@ -9,8 +9,8 @@ import (
 )
 
 // unsentBytesMax bounds the unsent data in the kernel. The kernel sends data in order, so a later vote would have to
-// wait for all bulk data in it (spec D2).
-const unsentBytesMax = 128 << 10
+// wait for all bulk data in it (spec D2). All connections of a replica share its link, so each drains slowly.
+const unsentBytesMax = 16 << 10
 
 // setSocketOptions sets TCP_USER_TIMEOUT, without which a write to an unreachable peer fails only after many minutes of
 // retransmission, and bounds the unsent data.
