@@ -55,6 +55,9 @@ func disperse(t *testing.T, level uint32, tune func(*pbft.Config)) (replicas []*
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = r.Close() })
 		replicas = append(replicas, r)
+		if i == 0 {
+			time.Sleep(200 * time.Millisecond) // the first ping is answered late, which must not prevent dispersal
+		}
 	}
 	submit := func(bytes int) {
 		synctest.Wait()

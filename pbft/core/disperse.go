@@ -21,5 +21,6 @@ func (c *Core) disperses(h *message.Header) bool {
 func (c *Core) crowded() bool {
 	_, bytes := c.undecided()
 	perKB := cmp.Or(c.timing.link.perKB, assumedPerKB*clock.Duration(c.n-1))
-	return perKB*clock.Duration(bytes)/1024 > 2*c.timing.baseRTT+c.timing.floor/64
+	// Q would not do: if the load begins before it has settled, the queues of whole blocks keep it high.
+	return perKB*clock.Duration(bytes)/1024 > 2*c.shortestRoundTrip()+c.timing.floor/64
 }
