@@ -68,6 +68,9 @@ type witness struct {
 	*links
 	turn sync.Mutex           // held while the behaviour has a frame of the engine
 	due  atomic.Pointer[sent] // that frame, until it is passed on
+	// pieces has the data of the last piece for each peer, until it is passed on. Package host holds the pieces of a
+	// proposal until it has all.
+	pieces sync.Map
 }
 
 type sent struct {
@@ -80,6 +83,12 @@ func (w *witness) watch(behaviour transport.Endpoint) func(transport.Peer, trans
 	return func(to transport.Peer, f transport.Frame) bool {
 		w.turn.Lock()
 		defer w.turn.Unlock()
+		if isPiece(f.Data) {
+			if _, withheld := w.pieces.Swap(to, string(f.Data)); withheld {
+				w.effects.Add(1)
+			}
+			return behaviour.Send(to, f)
+		}
 		w.due.Store(&sent{to, f.Data})
 		ok := behaviour.Send(to, f)
 		if w.due.Swap(nil) != nil {
@@ -91,9 +100,14 @@ func (w *witness) watch(behaviour transport.Endpoint) func(transport.Peer, trans
 
 // Send implements transport.Endpoint.
 func (w *witness) Send(to transport.Peer, f transport.Frame) bool {
+	if isPiece(f.Data) && w.pieces.CompareAndDelete(to, string(f.Data)) {
+		return w.links.Send(to, f)
+	}
 	due := w.due.Load()
 	if due == nil || due.to != to || !bytes.Equal(due.data, f.Data) || !w.due.CompareAndSwap(due, nil) {
 		w.effects.Add(1)
 	}
 	return w.links.Send(to, f)
 }
+
+func isPiece(frame []byte) bool { return len(frame) > 0 && message.Kind(frame[0]) == message.KindPiece }

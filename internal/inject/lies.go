@@ -44,7 +44,7 @@ func known(names ...string) func(time.Duration, *lie) liar.Behaviour {
 // held.
 func (r *Replica) corruption(how benchmarks.Failure) corruption {
 	if how == benchmarks.MemberFlood {
-		return floodMembers
+		return r.floodMembers
 	}
 	timeout := r.cfg.TimeoutMin
 	if r.running != nil {
@@ -85,20 +85,17 @@ func slow(d time.Duration) liar.Behaviour {
 			})
 		}
 		return func(to message.ReplicaID, m message.Message) {
-			proposal := false
-			switch m := m.(type) {
+			p, vote := m.(*message.Prepare)
+			switch m.(type) {
 			case *message.PrePrepare, *message.Body:
-				proposal = true
-			case *message.Piece:
-				proposal = e.Members().Primary(m.View) == e.Self
-			case *message.Prepare:
-				proposal = e.Members().Primary(m.View) == e.Self
-			}
-			if proposal {
 				hold(to, m)
-			} else {
-				e.Send(to, m)
+				return
 			}
+			if vote && e.Members().Primary(p.View) == e.Self {
+				hold(to, m)
+				return
+			}
+			e.Send(to, m)
 		}
 	}}
 }

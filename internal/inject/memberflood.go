@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dispersal"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -24,6 +25,7 @@ const (
 // memberFlood is a faulty replica that forwards requests of invented clients. It learns their sessions from the blocks
 // that it receives, and follows the protocol otherwise.
 type memberFlood struct {
+	self     message.ReplicaID
 	door     *message.Door
 	links    *links
 	openings []message.Request
@@ -32,13 +34,14 @@ type memberFlood struct {
 	keys     map[message.PublicKey]*crypto.PrivateKey // of clients without a session yet
 	sessions []floodSession
 	next     int // index of the session that is used next
+	pieces   dispersal.Table
 }
 
 // floodMembers is the corruption of a member flood.
-func floodMembers(at *face, door *message.Door) *lie {
-	f := &memberFlood{door: door, links: at.links, keys: make(map[message.PublicKey]*crypto.PrivateKey)}
+func (r *Replica) floodMembers(at *face, door *message.Door) *lie {
+	f := &memberFlood{self: r.cfg.Self, door: door, links: at.links, keys: make(map[message.PublicKey]*crypto.PrivateKey)}
 	l := &lie{send: at.links.Send, handler: func(from transport.Peer, data []byte) {
-		f.learnSessions(data)
+		f.learnSessions(f.bodyIn(from, data))
 		at.engine(from, data)
 	}}
 	go func() {
@@ -107,11 +110,33 @@ func (f *memberFlood) send(list []message.Request) {
 	}
 }
 
-// learnSessions notes the sessions that a proposed block opens for invented keys.
-func (f *memberFlood) learnSessions(frame []byte) {
+// bodyIn returns the body that a frame contains or, as a piece, completes. Otherwise it returns nil.
+func (f *memberFlood) bodyIn(from transport.Peer, frame []byte) *message.Body {
 	m, _ := wire.Decode(frame)
-	body, ok := m.(*message.Body)
-	if !ok {
+	members := f.door.Members()
+	if p, ok := m.(*message.Piece); ok && members.IndexOfKey(from) >= 0 {
+		const blocks = 64 // kept on either side of the newest piece
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.pieces.Move(dispersal.Window{
+			Members: members, Self: members.Index(f.self), View: p.View,
+			Held: p.Seq - min(p.Seq, blocks), High: p.Seq + blocks, Ahead: p.Seq + blocks, Bytes: blocks * wire.FrameMax,
+		})
+		f.pieces.Add(members.At(members.IndexOfKey(from)).ID, p)
+		for _, j := range f.pieces.Take(func(int, message.Seq) bool { return false }).Decode {
+			_, _ = j.Run(func(_ message.ReplicaID, frame []byte) (_ message.Verified, err error) { // the engine validates it
+				m, err = wire.Decode(frame)
+				return message.Verified{}, err
+			})
+		}
+	}
+	body, _ := m.(*message.Body)
+	return body
+}
+
+// learnSessions notes the sessions that a proposed block opens for invented keys.
+func (f *memberFlood) learnSessions(body *message.Body) {
+	if body == nil {
 		return
 	}
 	p, err := message.ParseBatch(body.Raw)

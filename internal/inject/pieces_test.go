@@ -3,6 +3,8 @@ package inject
 import (
 	"context"
 	"log/slog"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,10 +13,12 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/host"
 	"github.com/twothirds-bft/twothirds/adversary/liar"
+	"github.com/twothirds-bft/twothirds/internal/dispersal"
 	"github.com/twothirds-bft/twothirds/internal/measure"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/wire"
 	memlog "github.com/twothirds-bft/twothirds/storage/memory"
 	"github.com/twothirds-bft/twothirds/transport"
 	memnet "github.com/twothirds-bft/twothirds/transport/memory"
@@ -116,5 +120,42 @@ func TestPrimaryWithInvalidPiecesIsReplaced(t *testing.T) {
 				require.GreaterOrEqual(t, blamed, 2)
 			})
 		})
+	}
+}
+
+func TestDispersalDoesNotDisarmBehaviours(t *testing.T) {
+	body := &message.Body{Header: message.Header{Seq: 1}, Raw: make([]byte, 1000)}
+	for _, drops := range []bool{false, true} {
+		door, err := newDoor(new(genesis()), nil)
+		require.NoError(t, err)
+		out, w := &sink{}, &witness{links: newLinks(nil, new(atomic.Uint64))}
+		w.Endpoint = out
+		b := liar.Behaviour{New: func(e *liar.Env) liar.Sender {
+			return func(to message.ReplicaID, m message.Message) {
+				if !drops || to != 1 || m.Kind() != message.KindBody {
+					e.Send(to, m)
+				}
+			}
+		}}
+		send := w.watch(host.New(&b, door, key(0), 0, 1).Wrap(w))
+		for _, s := range slices.Repeat(dispersal.Split(door.Members(), body), 2) {
+			frame, err := wire.Append(nil, s.Piece)
+			require.NoError(t, err)
+			send(key(byte(s.To[0])).Public(), transport.Frame{Data: frame})
+		}
+		require.Equal(t, drops, out.count(key(1).Public()) == 0)
+		require.Equal(t, 2, out.count(key(2).Public()))
+		require.Equal(t, drops, w.effects.Load() > 0)
+	}
+}
+
+func TestMemberFloodReadsPieces(t *testing.T) {
+	door, err := newDoor(new(genesis()), nil)
+	require.NoError(t, err)
+	f, body := &memberFlood{self: 3, door: door}, &message.Body{Header: message.Header{Seq: 1}, Raw: make([]byte, 1000)}
+	for i, want := range []*message.Body{nil, body} {
+		frame, err := wire.Append(nil, dispersal.Split(door.Members(), body)[i].Piece)
+		require.NoError(t, err)
+		require.Equal(t, want, f.bodyIn(key(byte(1+i)).Public(), frame))
 	}
 }
