@@ -147,16 +147,14 @@ func (c *Caller) rateForgotten(x *Call) {
 	}
 }
 
-// quietReply reports whether some voters were told to be quiet and have all just replied nevertheless, as they do in a
-// lightly loaded cluster (spec H2).
+// quietReply reports whether all voters have just replied although some were told to be quiet, as they do in a lightly
+// loaded cluster (spec H2).
 func (c *Caller) quietReply(now clock.Instant) (some bool) {
 	for _, i := range c.repliers.order {
-		if c.repliers.members[i].quiet {
-			if now.Sub(c.route.members[i].lastReply) > 2*c.flow.srtt {
-				return false
-			}
-			some = true
+		if now.Sub(c.route.members[i].lastReply) > 2*c.flow.srtt {
+			return false
 		}
+		some = some || c.repliers.members[i].quiet
 	}
 	return some
 }
