@@ -60,7 +60,7 @@ type Limits struct {
 	ClientFrameBytesMax int
 
 	// QueueBytesMax bounds each of the four queues to a member: Control, Bulk, and Bulk with Frame.Yields or
-	// Frame.Urgent. A frame that does not fit is dropped. It must be at least FrameBytesMax. Default 16 MiB, or
+	// Frame.Urgent. A frame that does not fit is dropped. It must be at least FrameBytesMax. Default 64 MiB, or
 	// FrameBytesMax if that is larger.
 	QueueBytesMax int
 
@@ -117,7 +117,7 @@ func (l Limits) Validate() error {
 func (l Limits) WithDefaults() Limits {
 	l.FrameBytesMax = cmp.Or(l.FrameBytesMax, 4<<20)
 	l.ClientFrameBytesMax = cmp.Or(l.ClientFrameBytesMax, min(256<<10, l.FrameBytesMax))
-	l.QueueBytesMax = cmp.Or(l.QueueBytesMax, max(16<<20, l.FrameBytesMax))
+	l.QueueBytesMax = cmp.Or(l.QueueBytesMax, max(64<<20, l.FrameBytesMax))
 	l.ClientQueueBytesMax = cmp.Or(l.ClientQueueBytesMax, 1<<20)
 	l.ClientBacklogBytesMax = cmp.Or(l.ClientBacklogBytesMax, max(256<<20, 4*min(l.ClientQueueBytesMax, math.MaxInt/4)))
 	l.QueueFramesMax = cmp.Or(l.QueueFramesMax, 4096)

@@ -42,8 +42,8 @@ type Frame struct {
 	Yields bool
 
 	// Urgent lets a Bulk frame without Yields overtake other Bulk frames, even one whose transmission has begun. Those
-	// get an eighth of the bytes while urgent frames wait (spec P5). Urgent frames keep their order, and replace only
-	// each other. An endpoint may ignore this field.
+	// get an eighth of the bytes while urgent frames wait, but none with Yields begins (spec P5). Urgent frames keep
+	// their order, and replace only each other. An endpoint may ignore this field.
 	Urgent bool
 
 	// Provisional marks a frame that any unknown client could have obtained, such as a rejection. A client is

@@ -30,7 +30,7 @@ func TestLimits(t *testing.T) {
 	d := transport.Limits{}.WithDefaults()
 	require.Equal(t, transport.Limits{
 		FrameBytesMax: 4 << 20, ClientFrameBytesMax: 256 << 10,
-		QueueBytesMax: 16 << 20, ClientQueueBytesMax: 1 << 20, ClientBacklogBytesMax: 256 << 20, QueueFramesMax: 4096, ClientsMax: 256,
+		QueueBytesMax: 64 << 20, ClientQueueBytesMax: 1 << 20, ClientBacklogBytesMax: 256 << 20, QueueFramesMax: 4096, ClientsMax: 256,
 	}, d)
 	require.Equal(t, d, d.WithDefaults())
 	require.NoError(t, transport.Limits{FrameBytesMax: 1 << 30}.Validate(), "other defaults follow a large frame")

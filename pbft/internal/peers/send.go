@@ -130,7 +130,8 @@ func frameOf(k message.Kind, data []byte) transport.Frame {
 		f.Slot = uint64(k)
 	default:
 		if k.Bulk() {
-			f.Class, f.Yields, f.Urgent = transport.Bulk, k == message.KindState, k == message.KindPiece
+			// Bodies are as urgent as pieces, or those of later blocks would overtake them (spec P5).
+			f.Class, f.Yields, f.Urgent = transport.Bulk, k == message.KindState, k == message.KindPiece || k == message.KindBody
 		}
 	}
 	return f

@@ -47,6 +47,7 @@ func TestQueuesOfFrames(t *testing.T) {
 		message.KindFetchState: {},
 		message.KindBlocks:     {Class: transport.Bulk},
 		message.KindState:      {Class: transport.Bulk, Yields: true},
+		message.KindBody:       {Class: transport.Bulk, Urgent: true},
 		message.KindPiece:      {Class: transport.Bulk, Urgent: true},
 	} {
 		require.Equal(t, want, frameOf(k, nil), k)

@@ -122,7 +122,8 @@ func (q *Queue) Take(batch []Slice) []Slice {
 // takeBulk appends slices from one of the queues of bulk frames.
 func (q *Queue) takeBulk(batch []Slice) []Slice {
 	bulk := &q.fifos[transport.Bulk]
-	if last := &q.fifos[yielding]; bulk.len() == 0 || last.headTaken > 0 { // slices of two frames of a class never alternate
+	// Slices of two frames of a class never alternate.
+	if last := &q.fifos[yielding]; bulk.len()+q.fifos[Urgent].len() == 0 || last.headTaken > 0 {
 		bulk = last
 	}
 	if urgent := &q.fifos[Urgent]; urgent.len() > 0 && (q.owed > 0 || bulk.len() == 0) {

@@ -232,6 +232,17 @@ func BenchmarkPutTake(b *testing.B) {
 	}
 }
 
+// A frame that yields does not begin while urgent frames wait (spec P5).
+func TestCopiesYieldToUrgentFrames(t *testing.T) {
+	q := links.NewQueue(4<<20, 10)
+	q.Put(transport.Frame{Class: transport.Bulk, Yields: true, Data: []byte("copy")})
+	q.Put(transport.Frame{Class: transport.Bulk, Urgent: true, Data: make([]byte, 16*links.SliceBytes)})
+	for range 16 {
+		require.Equal(t, links.Urgent, q.Take(nil)[0].Class)
+	}
+	require.Equal(t, transport.Bulk, q.Take(nil)[0].Class)
+}
+
 // Urgent frames interrupt a long bulk frame, which keeps one slice in eight (spec P5).
 func TestUrgentFramesShareWithBulk(t *testing.T) {
 	classes := func(q *links.Queue) (order string) {
