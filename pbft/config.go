@@ -104,7 +104,7 @@ type Config struct {
 	// load.
 	BlockRequests int
 	// PoolBytes bounds the pending requests in memory, except for one of each session, a few for each member and those
-	// in accepted blocks. The default is 64 MiB.
+	// in accepted blocks. The default is 128 MiB.
 	PoolBytes int
 	// KeepBytes turns on log compaction. The replica keeps at least the newest KeepBytes of its log, and the blocks
 	// after the older of two snapshots that f+1 replicas have certified (spec C5). The disk then holds that part of the

@@ -25,10 +25,10 @@ type Config struct {
 
 	BlockBytes    int // payload bytes in one block; default 1 MiB
 	BlockRequests int // requests in one block; default 4096
-	WindowBytes   int // undecided payload bytes that the primary may have in flight; default 16 MiB
+	WindowBytes   int // undecided payload bytes that the primary may have in flight; default 64 MiB (spec P9)
 
 	PoolRequests   int // pending requests; default 65536
-	PoolBytes      int // bytes of pending requests; default 64 MiB
+	PoolBytes      int // bytes of pending requests; default 128 MiB
 	ClientRequests int // pending requests of one client; default 1024
 	AnswerBytes    int // payload bytes in one answer to a pull; default 512 KiB
 
@@ -65,9 +65,9 @@ func (cfg Config) withDefaults() Config {
 	cfg.Window = cmp.Or(cfg.Window, min(64, cfg.Interval))
 	cfg.BlockBytes = cmp.Or(cfg.BlockBytes, 1<<20)
 	cfg.BlockRequests = cmp.Or(cfg.BlockRequests, 4096)
-	cfg.WindowBytes = cmp.Or(cfg.WindowBytes, 16<<20)
+	cfg.WindowBytes = cmp.Or(cfg.WindowBytes, 64<<20)
 	cfg.PoolRequests = cmp.Or(cfg.PoolRequests, 1<<16)
-	cfg.PoolBytes = cmp.Or(cfg.PoolBytes, 64<<20)
+	cfg.PoolBytes = cmp.Or(cfg.PoolBytes, 128<<20)
 	cfg.ClientRequests = cmp.Or(cfg.ClientRequests, 1024)
 	cfg.AnswerBytes = cmp.Or(cfg.AnswerBytes, 512<<10)
 	cfg.TimeoutFloor = cmp.Or(cfg.TimeoutFloor, 500*clock.Millisecond)

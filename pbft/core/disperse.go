@@ -11,16 +11,26 @@ import (
 // assumedPerKB is the time per KB of a link that is not measured yet: 100 Mbit/s.
 const assumedPerKB = 82 * clock.Microsecond
 
-// disperses reports whether the block that this primary has just proposed is sent in pieces (spec P2).
-func (c *Core) disperses(h *message.Header) bool {
-	return !c.cfg.NoDispersal && c.crowded() && c.hasLevel(message.PieceLevel, c.decided.Seq) &&
-		dispersal.CodeOf(c.members, c.view).Saves(int(h.PayloadSize))
+// dispersalGain returns by what factor dispersal shortens the sending of a block, or 1 if it is not in use (spec P6).
+func (c *Core) dispersalGain() int {
+	if !c.cfg.NoDispersal && c.hasLevel(message.PieceLevel, c.decided.Seq) {
+		if code := dispersal.CodeOf(c.members, c.view); code.Usable() {
+			return code.Needed
+		}
+	}
+	return 1
 }
 
-// crowded reports whether sending the undecided blocks whole takes longer than two round trips.
-func (c *Core) crowded() bool {
-	_, bytes := c.undecided()
-	perKB := cmp.Or(c.timing.link.perKB, assumedPerKB*clock.Duration(c.n-1))
+// wholeTime returns how long it is thought to take to send so many bytes to each other member.
+func (c *Core) wholeTime(bytes int) clock.Duration {
+	return cmp.Or(c.timing.link.onePerKB, assumedPerKB) * clock.Duration(bytes) / 1024 * clock.Duration(c.n-1)
+}
+
+// disperses reports whether the block that this primary has just proposed is sent in pieces. That costs a message delay
+// and half as much traffic again, so sending all pending requests whole must take longer than two round trips (spec
+// P2).
+func (c *Core) disperses(h *message.Header) bool {
 	// Q would not do: if the load begins before it has settled, the queues of whole blocks keep it high.
-	return perKB*clock.Duration(bytes)/1024 > 2*c.shortestRoundTrip()+c.timing.floor/64
+	return c.wholeTime(c.pool.bytes) > 2*c.shortestRoundTrip()+c.timing.floor/64 && c.dispersalGain() > 1 &&
+		dispersal.CodeOf(c.members, c.view).Saves(int(h.PayloadSize))
 }

@@ -211,7 +211,7 @@ func (c *Core) appendTime(e *encoder) {
 		e.flag(s.Mute)
 		e.num(uint64(p.rto.srtt), uint64(p.rto.rttvar), p.echo, uint64(p.trip))
 		e.num(uint64(p.served))
-		e.flag(p.built, p.sentNewView, p.rto.known)
+		e.flag(p.lags, p.built, p.sentNewView, p.rto.known)
 		e.instant(p.heard, p.asked, p.answered)
 	}
 	e.instant(c.mode.retiredAt)
@@ -219,7 +219,7 @@ func (c *Core) appendTime(e *encoder) {
 	for k := range c.pulls.kinds {
 		x := &c.pulls.kinds[k]
 		e.point(x.from, x.reached, x.goal)
-		e.instant(x.due)
+		e.instant(x.due, x.since)
 		e.num(uint64(x.tries), uint64(x.next))
 	}
 	for i := range c.pulls.byPeer {
@@ -227,7 +227,7 @@ func (c *Core) appendTime(e *encoder) {
 		e.flag(a.open, a.want.Bodies)
 		e.num(uint64(a.kind))
 		e.point(a.want.From, a.want.Want)
-		e.instant(a.due)
+		e.instant(a.due, a.sent)
 	}
 	e.instant(c.pulls.due)
 	e.flag(c.pulls.continues)
@@ -238,14 +238,15 @@ func (c *Core) appendTime(e *encoder) {
 func (c *Core) appendRates(e *encoder) {
 	t, l, f := &c.timing, &c.timing.link, &c.flight
 	e.num(uint64(t.baseRTT), uint64(t.credited), uint64(l.perKB), uint64(l.largest), uint64(l.step), uint64(l.asked), uint64(l.spent))
-	e.num(uint64(f.proven), uint64(f.sample), uint64(f.bytes), uint64(f.forwarded))
-	e.flag(l.wanted, l.full, l.large, l.disputed, f.throttled)
-	e.instant(t.busyTo, l.heldUp, l.next, f.sent, f.drained)
+	e.num(uint64(l.onePerKB), uint64(l.probed))
+	e.num(uint64(f.proven), uint64(f.sample), uint64(f.bytes), uint64(f.forwarded), l.decided.count, l.decided.perSecond)
+	e.flag(l.wanted, l.full, l.large, l.disputed, l.dispersed, f.throttled)
+	e.instant(t.busyTo, l.heldUp, l.decided.from, l.next, f.sent, f.drained, f.overdueAfter, f.waitingAfter)
 	for i := range c.peers {
 		p := &c.peers[i]
-		e.num(uint64(p.least), uint64(p.probes.bytes))
+		e.num(uint64(p.least), uint64(p.probes.bytes), uint64(p.pulled.took))
 		e.point(p.probes.from)
-		e.instant(p.probes.sent, p.probes.at)
+		e.instant(p.probes.sent, p.probes.at, p.pulled.at)
 		for _, d := range p.probes.perKB {
 			e.num(uint64(d))
 		}
@@ -254,12 +255,12 @@ func (c *Core) appendRates(e *encoder) {
 
 func (a *prefetch) appendTime(e *encoder) {
 	e.flag(a.active)
-	e.num(uint64(a.next), uint64(a.span), uint64(len(a.segments)))
+	e.num(uint64(a.next), uint64(a.span), uint64(a.grace), uint64(a.extra), uint64(len(a.segments)))
 	for i := range a.pulls {
 		x := &a.pulls[i]
 		e.flag(x.open)
 		e.num(uint64(x.from), uint64(x.to), uint64(x.timeouts))
-		e.instant(x.due, x.retryAt)
+		e.instant(x.due, x.retryAt, x.sent)
 	}
 	for i := range a.segments {
 		e.point(a.segments[i].blocks.From)

@@ -16,6 +16,8 @@ type flight struct {
 	forwarded int           // bytes of forwarded requests that may still be on the link
 	drained   clock.Instant // when forwarded was last reduced for the time that has passed
 	throttled bool          // requests wait to be forwarded
+
+	overdueAfter, waitingAfter clock.Instant // until then, T1 and T4 do not forward requests again (spec P8)
 }
 
 const (
@@ -97,10 +99,20 @@ func (c *Core) forwardAllowance() int {
 	return limit - f.forwarded
 }
 
+// forwardWeight returns how many times the forwarded requests of clients count. With dispersal, the flight limit fills
+// every link, and all backups may forward the same requests. Each allowance drains twice, by time and by decisions
+// (spec P7).
+func (c *Core) forwardWeight() int {
+	if c.dispersalGain() == 1 {
+		return 1
+	}
+	return 2 * (c.n - 1)
+}
+
 // noteForwarded counts bytes that were forwarded. The count is bounded, so that it is soon gone after an outage.
 func (c *Core) noteForwarded(bytes int) {
 	c.forwardAllowance()
-	c.flight.forwarded = min(c.flight.forwarded+bytes, max(2*c.flightBytes(), flightBytesCold))
+	c.flight.forwarded = min(c.flight.forwarded+bytes, max(2*c.flightBytes(), flightBytesCold)*c.forwardWeight())
 }
 
 // noteDecided accounts for a decided block: its bytes have left the links, and the primary is credited with their
@@ -108,6 +120,10 @@ func (c *Core) noteForwarded(bytes int) {
 func (c *Core) noteDecided(n *node) {
 	bytes := int(n.header.PayloadSize)
 	c.flight.forwarded = max(c.flight.forwarded-bytes, 0)
+	c.timing.link.decided.note(c.now, bytes)
+	if l := &c.timing.link; l.probed == 0 && l.step > 0 {
+		c.updateRate() // see awaitedPerKB
+	}
 	if held := c.ownBlock(min(c.held, n.point.Seq)); held != nil { // a body may arrive after its decision
 		c.timing.link.noteBlock(held)
 	}
@@ -127,8 +143,9 @@ func (c *Core) creditTransfer(transfer clock.Duration) {
 	t.turnaround.lateFor -= min(t.turnaround.lateFor, rateSlack*transfer)
 	t.busyTo = earliest(latest(t.busyTo, c.now).Add(rateSlack*transfer), c.now.Add(t.timeout()))
 	if transfer = min(transfer, c.creditMax()-t.credited); transfer > 0 && !t.progress.IsZero() {
-		t.credited += transfer
-		t.progress = latest(t.progress, earliest(t.progress.Add(rateSlack*transfer), c.now.Add(t.length)))
+		before := t.progress
+		t.progress = latest(t.progress, earliest(t.progress.Add(rateSlack*transfer), c.now.Add(t.timeout())))
+		t.credited += min(transfer, t.progress.Sub(before)) // a rate that is measured too low must not use up the credit
 	}
 }
 

@@ -1,6 +1,9 @@
 package core
 
-import "github.com/twothirds-bft/twothirds/pbft/message"
+import (
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
 
 // requestsMax and requestsBytes bound one REQUESTS message, so that it fits into a frame.
 const (
@@ -36,8 +39,14 @@ func (c *Core) flushRequests() {
 			c.flight.throttled, c.timing.link.full = true, true
 			return
 		}
-		n, size := fitMessage(p.toForward, allowance)
+		weight := c.forwardWeight()
+		n, size := fitMessage(p.toForward, allowance/weight)
 		c.send(to, &message.Requests{List: p.toForward[:n:n]})
+		for i := range n {
+			if r := &p.toForward[i]; !c.ownRequest(r) { // no other backup forwards this replica's own
+				size += r.Size() * (weight - 1)
+			}
+		}
 		c.noteForwarded(size)
 		p.toForward = p.toForward[n:]
 	}
@@ -58,25 +67,44 @@ func (p *pool) forwardable(r *message.Request) bool {
 // the only one that suspects the primary (proof.md, Lemma 10).
 func (c *Core) forwardOldest() {
 	p := &c.pool
-	if x := p.oldest(); x != nil {
-		c.noteOverdue(c.self, &x.req)
+	oldest := p.oldest()
+	if oldest == nil {
+		return
 	}
-	if c.leads() && c.now.Before(c.timing.busyTo) && c.flightBytes() < c.cfg.WindowBytes {
-		return // the primary proposes the request next, and a copy would delay that block on its full links
+	c.noteOverdue(c.self, &oldest.req)
+	if c.defersBroadcast() {
+		c.remindPrimary(oldest)
+		return
 	}
-	f := forwarding{most: c.flightBytes()}
+	f := forwarding{most: c.flightBytes() / c.forwardWeight()}
 	for e := p.byAge.Front(); e != nil; e = e.Next() {
 		x := e.Value.(*pending)
 		if (x.direct || len(f.all) == 0) && p.forwardable(&x.req) && !f.add(x, true) {
 			break
 		}
 	}
-	c.noteForwarded(f.allBytes * (c.n - 1))
+	c.flight.overdueAfter = c.noteRepeated(&f)
 	if len(f.all) > 0 {
 		c.broadcast(&message.Requests{List: f.all, Overdue: true})
 	}
 	if len(f.rest) > 0 {
 		c.sendCopy(c.primary(c.target), &message.Requests{List: f.rest})
+	}
+}
+
+// defersBroadcast reports whether overdue requests must not go to all members now. Links that blocks keep busy are a
+// reason only until the primary is suspected, and not for the obligations of an earlier view (spec P8).
+func (c *Core) defersBroadcast() bool {
+	t := &c.timing
+	return c.now.Before(c.flight.overdueAfter) || c.now.Before(t.busyTo) && !t.suspected && !c.owesFromEntry()
+}
+
+// remindPrimary sends an overdue request to the primary alone. While credit keeps the timer far away, once is enough.
+func (c *Core) remindPrimary(x *pending) {
+	t := &c.timing
+	first, last := c.now.Sub(t.since) < t.length, t.progress.Sub(c.now) <= t.length/2
+	if x.block == 0 && c.pool.forwardable(&x.req) && (first || last) {
+		c.send(c.primary(c.target), &message.Requests{List: []message.Request{x.req}, Overdue: true})
 	}
 }
 
@@ -87,7 +115,7 @@ const forwardedToAll = 64
 // go to all members, and the rest to the primary. They are not marked as copies, which may be delayed or replaced,
 // because the primary is judged by how soon it proposes them.
 func (c *Core) forwardWaiting() {
-	f := forwarding{most: c.flightBytes()}
+	f := forwarding{most: c.flightBytes() / c.forwardWeight()}
 	for e := c.pool.byAge.Front(); e != nil; e = e.Next() {
 		x := e.Value.(*pending)
 		if x.block != 0 {
@@ -99,13 +127,23 @@ func (c *Core) forwardWaiting() {
 		x.forwarded = c.now
 	}
 	c.timing.turnaround.forwarded = c.now
-	c.noteForwarded(f.allBytes*(c.n-1) + f.restBytes)
+	c.flight.waitingAfter = c.noteRepeated(&f)
 	if len(f.all) > 0 {
 		c.broadcast(&message.Requests{List: f.all})
 	}
 	if len(f.rest) > 0 {
 		c.send(c.primary(c.view), &message.Requests{List: f.rest})
 	}
+}
+
+// forwardPauseGain is the pause after requests were forwarded again, as a multiple of the time that this takes.
+const forwardPauseGain = 10
+
+// noteRepeated counts requests that were forwarded again, and returns when that may happen next. On full links, all
+// replicas repeat the same requests, so even those for the primary alone cost a link n-1 times their size (spec P8).
+func (c *Core) noteRepeated(f *forwarding) clock.Instant {
+	c.noteForwarded(f.allBytes*(c.n-1) + f.restBytes)
+	return c.now.Add(min(forwardPauseGain*c.wholeTime(f.allBytes+f.restBytes), c.timing.cap))
 }
 
 // forwarding collects requests that are forwarded once more, as many as fit into one message.

@@ -12,13 +12,17 @@ import (
 // this replica already has, so members of every release answer it too. Its time includes the verification of the
 // answer.
 type linkRate struct {
-	perKB    clock.Duration // time that a quorum needs to send 1 KB to all other members; 0 while unknown
-	largest  int            // bytes of the largest recent request
-	disputed bool           // the backup that decides the rate is much slower than another, and the difference matters
-	large    bool           // a block was decided in this turn that is enough for a probe
-	full     bool           // the flight limit has delayed something in this turn
-	heldUp   clock.Instant  // since when it has or, while the rate is unknown, bodies are missing; otherwise zero
-	wanted   bool           // that has lasted too long for a fast link, so the next large block starts a round
+	perKB     clock.Duration // time that a quorum needs to send 1 KB to all other members; 0 while unknown
+	onePerKB  clock.Duration // the same to one member
+	probed    clock.Duration // onePerKB by the probes alone
+	decided   pace           // bytes per second in this view
+	dispersed bool           // perKB is the rate with dispersal
+	largest   int            // bytes of the largest recent request
+	disputed  bool           // the backup that decides the rate is much slower than another, and the difference matters
+	large     bool           // a block was decided in this turn that is enough for a probe
+	full      bool           // the flight limit has delayed something in this turn
+	heldUp    clock.Instant  // since when it has or, while the rate is unknown, bodies are missing; otherwise zero
+	wanted    bool           // that has lasted too long for a fast link, so the next large block starts a round
 
 	step  int            // probes sent in this round; 0 between rounds
 	asked int            // the member that got the newest one
@@ -40,7 +44,8 @@ const (
 	probeBytes     = 32 << 10 // a probe asks for this much at least, if the recent blocks have it
 	probeBytesMin  = 8 << 10  // the transfer time of less would be hidden by jitter
 	probePause     = 5 * clock.Second
-	probePauseGain = 20 // the pause after a round is at least this multiple of its transfer time
+	probePauseGain = 20           // the pause after a round is at least this multiple of its transfer time
+	probePauseFull = clock.Second // on full links, the pause comes after each peer, and is at most this long
 	disputeRatio   = 4
 	probeLifetime  = 120 * clock.Second
 	perKBMax       = 100 * clock.Millisecond // to one peer, or about 80 kbit/s
@@ -110,7 +115,29 @@ func (c *Core) updateRate() {
 	if l.disputed && c.peers[primary].probes.best(c.now) > 0 {
 		perKB = min(perKB, c.quorumPerKB(append(list, primary)))
 	}
-	l.perKB = perKB * clock.Duration(c.n-1)
+	l.probed, l.onePerKB = perKB, min(cmp.Or(perKB, c.awaitedPerKB()), c.decidedPerKB())
+	gain := c.dispersalGain()
+	l.perKB, l.dispersed = l.onePerKB*clock.Duration(c.n-1)/clock.Duration(gain), gain > 1
+}
+
+// awaitedPerKB returns the time per KB that the late probes of this round have taken so far, or 0. On a narrow link,
+// the first answer may take longer than the timeout that it should have lengthened (spec T2).
+func (c *Core) awaitedPerKB() (perKB clock.Duration) {
+	for i := range c.peers {
+		p := &c.peers[i]
+		took := c.now.Sub(p.probes.sent) - p.least
+		if c.timing.link.step > 0 && !p.probes.sent.IsZero() && took >= c.timing.floor/8 && took < probePause {
+			perKB = max(perKB, took*1024/probeBytes)
+		}
+	}
+	return perKB
+}
+
+// decidedPerKB returns the longest time per KB that explains the recent decisions. A probe that takes longer has got
+// only its share of links that are full of pieces (spec P6).
+func (c *Core) decidedPerKB() clock.Duration {
+	sent := c.timing.link.decided.perSecond * uint64(c.n-1) / uint64(c.dispersalGain())
+	return 1024*clock.Second/clock.Duration(sent+1) + 1
 }
 
 // quorumPerKB returns the time per KB of the slowest among the fastest members of a list that form a quorum. If the
@@ -128,11 +155,11 @@ func (c *Core) quorumPerKB(list []int) clock.Duration {
 // sends none, and one with fast links hardly any.
 func (c *Core) measureRate() {
 	t, l := &c.timing, &c.timing.link
-	if delayed := c.delayed(); l.step == 0 && !delayed || c.now.Before(l.next) {
+	if delayed := c.delayed(); l.step == 0 && !delayed || c.now.Before(l.next) || c.prefetching() {
 		return
 	}
 	want, ok := c.probeBlocks()
-	if !ok {
+	if !ok || l.step == 0 && c.shortestRoundTrip() == 0 { // a round would skip the peers whose round trip is unknown
 		return
 	}
 	l.wanted = false
@@ -184,7 +211,10 @@ func (c *Core) probeTarget(k int) int {
 func (c *Core) probeBlocks() (message.Fetch, bool) {
 	end := c.decided.Seq
 	s, bytes := end, 0
-	enough := max(probeBytes, min(c.cfg.AnswerBytes, c.timing.link.carries(c.timing.floor/4)*(c.n-1)))
+	enough := probeBytes
+	if t := &c.timing; t.link.probed > 0 {
+		enough = max(enough, int(min(clock.Duration(c.cfg.AnswerBytes), t.floor/4/t.link.probed*1024)))
+	}
 	for ; s > c.low.Seq && end-s < answerBlocks && bytes < enough; s-- {
 		n := c.ownBlock(s)
 		if n == nil {
@@ -216,6 +246,10 @@ func (c *Core) onProbeAnswer(i int, m *message.Blocks) bool {
 		c.updateRate()
 	}
 	switch primary := c.primary(c.view); {
+	case l.step > 0 && l.asked == i && p.probes.best(c.now) > rateSlack*c.decidedPerKB():
+		if l.next, l.spent = c.now, 0; l.step%probesEach == 0 {
+			l.next = c.now.Add(min(probePauseGain*took, probePauseFull))
+		}
 	case l.step > 0 && l.asked == i:
 		l.next, l.spent = c.now, l.spent+took
 	case l.step == 0 && l.disputed && i != primary && c.peers[primary].probes.best(c.now) == 0:

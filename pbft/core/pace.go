@@ -2,7 +2,8 @@ package core
 
 import "github.com/twothirds-bft/twothirds/clock"
 
-// pace is a moving average of the rate at which requests are decided, sampled at intervals of at least paceSpan.
+// pace is a moving average of the rate at which requests or bytes are decided, sampled at intervals of at least
+// paceSpan.
 type pace struct {
 	from      clock.Instant
 	count     uint64

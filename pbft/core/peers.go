@@ -15,11 +15,13 @@ type peer struct {
 	built       bool          // one of those answers was built from memory
 	sentNewView bool          // it was sent the NEW-VIEW in this turn
 	asked       clock.Instant // when it was last asked for its NEW-VIEW
+	lags        bool          // it is catching up by pulls, and gets no pieces (spec P4)
 	rto         estimator
 	echo        uint64         // newest ping that it answered
 	trip        clock.Duration // shortest round trip that ended since the last ping, 0 if none
 	least       clock.Duration // shortest recent round trip
 	probes      probes
+	pulled      pullSample
 }
 
 // onStatus records a peer's status, answers a ping, and measures the round trip of a pong.
@@ -39,7 +41,8 @@ func (c *Core) onStatus(i int, m *message.Status) {
 	p.heard = c.now
 	p.status = *m
 	p.status.Mute = m.Mute && c.sys.Power(i) > 0 // an observer has no vote to regain (spec G2)
-	if m.Nonce != 0 && !c.isLearner() {          // a learner's round trip says nothing about a quorum's (spec T2)
+	c.noteLag(p)
+	if m.Nonce != 0 && !c.isLearner() { // a learner's round trip says nothing about a quorum's (spec T2)
 		s := c.statusMessage()
 		s.Echo = m.Nonce
 		c.send(i, s)
@@ -98,6 +101,7 @@ func (c *Core) ping() {
 	t.quorumRTT = c.quorumRTT()
 	t.baseRTT = trackMinimum(t.baseRTT, t.quorumRTT)
 	c.updateRate()
+	c.updateGrace()
 	s := c.statusMessage()
 	s.Nonce = t.nonce
 	c.broadcast(s)

@@ -15,13 +15,21 @@ func (c *Core) PieceLimits() (high, ahead message.Seq, bytes int) {
 // its window, because checkpoints do not become stable everywhere at once.
 func (c *Core) piecesTo(stable message.Seq) message.Seq { return stable + 3*c.cfg.Interval }
 
-// WantsPiece reports whether the member with index i would keep a piece of block s, as far as its status shows. A
-// member that lags further needs its link for pulls (spec P4).
+// WantsPiece reports whether the member with index i can use a piece of block s. One that lags needs its link for
+// pulls. One whose statuses have stopped gets pieces as far as it would have kept them (spec P4).
 func (c *Core) WantsPiece(i int, s message.Seq) bool {
-	if p := &c.peers[i]; !p.heard.IsZero() {
-		return s <= c.piecesTo(p.status.Stable)
+	p := &c.peers[i]
+	if p.heard.IsZero() || c.now.Sub(p.heard) <= c.timing.floor {
+		return !p.lags && s <= c.piecesTo(max(c.low.Seq, p.status.Stable))
 	}
-	return s <= c.piecesTo(c.low.Seq)
+	return s <= c.piecesTo(p.status.Stable)
+}
+
+// noteLag judges a peer's new status. Once the decisions have left its window, it gets no pieces until it is close
+// again. They would leave its pulls too little of its link to gain on the others (spec P4).
+func (c *Core) noteLag(p *peer) {
+	k, at := c.cfg.Interval, c.decided.Seq
+	p.lags = at > p.status.Decided+k/2 && (p.lags || at > p.status.Stable+2*k)
 }
 
 // InvalidPieces reports that the primary of a view has dispersed a block wrongly. Pieces are not signed, so they are no

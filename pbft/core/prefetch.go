@@ -13,25 +13,30 @@ import (
 // all backups at once, each for a different range. It only stores blocks that a certificate proves, and it backs off
 // exponentially from a member that does not answer.
 type prefetch struct {
-	active   bool        // a pull of blocks that peers have decided was sent
-	pulls    []rangePull // PullsMost slots for each member; see pullsTo
-	next     int         // the member to ask next
-	segments []segment   // answers that are not applied yet, ordered by their first seq
-	span     message.Seq // estimated number of blocks in one answer; 0 until an answer has arrived
+	active   bool           // a pull of blocks that peers have decided was sent
+	pulls    []rangePull    // PullsMost slots for each member; see pullsTo
+	next     int            // the member to ask next
+	segments []segment      // answers that are not applied yet, ordered by their first seq
+	span     message.Seq    // estimated number of blocks in one answer; 0 until an answer has arrived
+	extra    int            // pulls beyond pullsFirst that may be outstanding; negative on narrow links
+	grace    clock.Duration // added to the timeout of every pull; see updateGrace
 }
 
 // rangePull is a pull of a range of decided blocks from one member.
 type rangePull struct {
 	open     bool
-	from     message.Seq   // exclusive
-	to       message.Seq   // inclusive
+	from     message.Seq // exclusive
+	to       message.Seq // inclusive
+	sent     clock.Instant
 	due      clock.Instant // after this time, other members are asked for the range
 	retryAt  clock.Instant // after this time, a member that has timed out may be asked again
 	timeouts int           // consecutive timeouts of the member before this pull
 }
 
 // awaited reports whether the pull is unanswered and has not timed out.
-func (q *rangePull) awaited(now clock.Instant) bool { return q.open && now.Before(q.due) }
+func (a *prefetch) awaited(q *rangePull, now clock.Instant) bool {
+	return q.open && now.Before(q.due.Add(a.grace))
+}
 
 // segment is an answer with the consecutive blocks above blocks.From, up to end.
 type segment struct {
@@ -41,10 +46,12 @@ type segment struct {
 
 // Limits on pulls of decided blocks.
 const (
-	PullsMost         = 8        // outstanding pulls per member, and the number that a member answers in one turn
-	prefetchIntervals = 8        // checkpoint intervals beyond the decided chain; more would burden the peers
-	prefetchBytes     = 64 << 20 // stored payload; beyond it the highest segments are dropped
-	timeoutsMax       = 6        // the backoff from a silent member ends at 2^6 timeouts
+	PullsMost         = 8                     // outstanding pulls per member, and the number that a member answers in one turn
+	pullsFirst        = prefetchIntervals + 1 // outstanding pulls in total, until answers have arrived
+	pullsLeast        = 3                     // the same on the narrowest link
+	prefetchIntervals = 8                     // checkpoint intervals beyond the decided chain; more would burden the peers
+	prefetchBytes     = 64 << 20              // stored payload; beyond it the highest segments are dropped
+	timeoutsMax       = 6                     // the backoff from a silent member ends at 2^6 timeouts
 )
 
 // nextRange returns the next range to pull, which excludes from and includes to. The range is neither stored nor
@@ -79,7 +86,7 @@ func (a *prefetch) rangeEnd(from, interval message.Seq, now clock.Instant) messa
 		to = min(to, a.segments[k].blocks.From.Seq)
 	}
 	for i := range a.pulls {
-		if e := &a.pulls[i]; e.awaited(now) && e.from > from {
+		if e := &a.pulls[i]; a.awaited(e, now) && e.from > from {
 			to = min(to, e.from)
 		}
 	}
@@ -91,9 +98,9 @@ func (a *prefetch) rangeEnd(from, interval message.Seq, now clock.Instant) messa
 func (a *prefetch) requestedTo(at message.Seq, now clock.Instant) (to message.Seq, due clock.Instant) {
 	to = at
 	for i := range a.pulls {
-		if e := &a.pulls[i]; e.awaited(now) && e.from <= at && at < e.to {
+		if e := &a.pulls[i]; a.awaited(e, now) && e.from <= at && at < e.to {
 			to = max(to, e.to)
-			due = latest(due, e.due)
+			due = latest(due, e.due.Add(a.grace))
 		}
 	}
 	return to, due
@@ -101,7 +108,7 @@ func (a *prefetch) requestedTo(at message.Seq, now clock.Instant) (to message.Se
 
 // awaitsAnswer reports whether any pull is outstanding and has not timed out.
 func (a *prefetch) awaitsAnswer(now clock.Instant) bool {
-	return slices.ContainsFunc(a.pulls, func(e rangePull) bool { return e.awaited(now) })
+	return slices.ContainsFunc(a.pulls, func(e rangePull) bool { return a.awaited(&e, now) })
 }
 
 // pullsTo returns the pull slots of member i, oldest first.
@@ -122,15 +129,15 @@ func (a *prefetch) nextMember(has func(i int) bool, now clock.Instant) int {
 // mayAsk reports whether the member with these pulls may get another. A member that has timed out gets one at a time.
 func (a *prefetch) mayAsk(list []rangePull, now clock.Instant) bool {
 	n := countOpen(list)
-	if timedOut(list, now) {
-		return !now.Before(list[n-1].retryAt)
+	if a.timedOut(list, now) {
+		return !now.Before(list[n-1].retryAt.Add(a.grace))
 	}
 	return n < len(list)
 }
 
 // timedOut reports whether the oldest of the pulls has timed out.
-func timedOut(list []rangePull, now clock.Instant) bool {
-	return list[0].open && !now.Before(list[0].due)
+func (a *prefetch) timedOut(list []rangePull, now clock.Instant) bool {
+	return list[0].open && !a.awaited(&list[0], now)
 }
 
 // countOpen returns the number of unanswered pulls, which are at the front of the list.
@@ -146,33 +153,39 @@ func (a *prefetch) notePull(i int, from, to message.Seq, now clock.Instant, time
 	a.next = i + 1
 	list, times := a.pullsTo(i), 0
 	n := countOpen(list)
-	if timedOut(list, now) {
+	if a.timedOut(list, now) {
 		times = min(list[n-1].timeouts+1, timeoutsMax)
 	}
 	if n == len(list) {
 		n = copy(list, list[1:])
 	}
-	list[n] = rangePull{open: true, from: from, to: to, due: now.Add(timeout), retryAt: now.Add(timeout << times), timeouts: times}
+	list[n] = rangePull{open: true, from: from, to: to, sent: now, due: now.Add(timeout), retryAt: now.Add(timeout << times), timeouts: times}
 }
 
 // noteAnswer records that member i has answered a pull, even after its timeout. Members answer in order, so the earlier
-// pulls to i count as lost.
-func (a *prefetch) noteAnswer(i int, from message.Seq) {
+// pulls to i count as lost. It returns when the pull was sent, or zero if there was none.
+func (a *prefetch) noteAnswer(i int, from message.Seq) (sent clock.Instant) {
 	list := a.pullsTo(i)
 	if k := slices.IndexFunc(list, func(e rangePull) bool { return e.open && e.from == from }); k >= 0 {
+		sent = list[k].sent
 		clear(list[copy(list, list[k+1:]):])
 	}
+	return sent
 }
 
-// fits reports whether one more answer of the given size in bytes would stay within prefetchBytes.
+// adapt allows one more outstanding pull after a timely answer, and one less after any other. Answers then do not queue
+// on a narrow link, where they would delay the lowest range.
+func (a *prefetch) adapt(timely bool) {
+	a.extra = min(max(a.extra+2*btoi(timely)-1, pullsLeast-pullsFirst), len(a.pulls))
+}
+
+// fits reports whether one more pull may be outstanding, if each answer has so many bytes.
 func (a *prefetch) fits(answer int, now clock.Instant) bool {
-	bytes := a.bytes() + answer
+	count := 1
 	for i := range a.pulls {
-		if e := &a.pulls[i]; e.awaited(now) {
-			bytes += answer
-		}
+		count += btoi(a.awaited(&a.pulls[i], now))
 	}
-	return bytes <= prefetchBytes
+	return count <= pullsFirst+a.extra && a.bytes()+count*answer <= prefetchBytes
 }
 
 func (a *prefetch) bytes() (sum int) {
@@ -247,26 +260,26 @@ func (a *prefetch) segmentAbove(s message.Seq) *message.Blocks {
 // ignore a FETCH without a digest for blocks above their stable checkpoint, so such pulls time out.
 func (c *Core) catchUp() {
 	a := &c.prefetch
-	for c.decided.Seq < c.high() && !c.halted() {
-		m, was := a.segmentAbove(c.decided.Seq), c.decided
+	for c.complete() < c.high() && !c.halted() {
+		m, was := a.segmentAbove(c.complete()), c.complete()
 		if m == nil {
 			break
 		}
 		c.applyAnswer(&openPull{kind: needPeerDecided, want: message.Fetch{From: m.From}}, m)
-		if c.decided == was {
+		if c.complete() == was {
 			a.segments = slices.Delete(a.segments, 0, 1) // the segment does not extend the decided chain
 		}
 	}
-	if c.weakDecided() <= c.decided.Seq+c.cfg.Interval {
+	if !c.needsRanges() {
 		if a.active = len(a.segments) > 0 || a.awaitsAnswer(c.now); !a.active {
-			a.span = 0
+			a.span, a.extra = 0, 0
 		}
 		return
 	}
 	timeout := 2 * c.timing.repeatInterval()
 	for a.fits(max(c.cfg.AnswerBytes, c.cfg.BlockBytes), c.now) {
-		from, to := a.nextRange(c.decided.Seq, c.cfg.Interval, c.now)
-		if from == to {
+		from, to := a.nextRange(c.complete(), c.cfg.Interval, c.now)
+		if from == to || c.hasDecidedBody(from+1) && c.hasDecidedBody(to) { // the gap ends where pieces began to arrive
 			return
 		}
 		i := c.nextPrefetchPeer(from)
@@ -279,6 +292,29 @@ func (c *Core) catchUp() {
 	}
 }
 
+// complete returns the seq up to which this replica has the decided blocks with their bodies.
+func (c *Core) complete() message.Seq { return min(c.held, c.decided.Seq) }
+
+func (c *Core) hasDecidedBody(s message.Seq) bool {
+	n := c.ownBlock(s)
+	return s <= c.decided.Seq && n != nil && n.payload != nil
+}
+
+// needsRanges reports whether this replica lags enough to pull in parallel. Once that has begun, it goes on until the
+// replica is closer than its peers require for pieces (see noteLag).
+func (c *Core) needsRanges() bool {
+	near := c.cfg.Interval
+	if c.prefetch.span > 0 {
+		near /= 4
+	}
+	return c.weakDecided() > c.complete()+near
+}
+
+// prefetching reports whether ranges are being pulled. Other pulls of decided blocks would only duplicate them.
+func (c *Core) prefetching() bool {
+	return c.prefetch.active && c.prefetch.awaitsAnswer(c.now) && c.needsRanges()
+}
+
 // nextPrefetchPeer returns the member to ask for the decided blocks above from, or -1. It avoids the primary while a
 // backup has the blocks and answers in time. The primary's links carry all proposals, so every client would wait behind
 // the answers.
@@ -287,7 +323,7 @@ func (c *Core) nextPrefetchPeer(from message.Seq) int {
 	has := func(i int) bool { return i != c.self && c.peers[i].status.Decided > from }
 	spared := false
 	for i := range c.n {
-		spared = spared || i != primary && has(i) && !timedOut(a.pullsTo(i), c.now)
+		spared = spared || i != primary && has(i) && !a.timedOut(a.pullsTo(i), c.now)
 	}
 	return a.nextMember(func(i int) bool {
 		owes := &c.pulls.byPeer[i]

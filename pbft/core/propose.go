@@ -86,6 +86,7 @@ func (c *Core) proposeBlock(reqs []message.Request) int {
 	c.sendEarly(&message.Body{Parent: parent, Header: h, Raw: p.Raw, Payload: p})
 	if c.disperses(&h) {
 		c.out.Early[len(c.out.Early)-1].Disperse = true
+		c.timing.link.wanted = true // the links may be wider than this replica thinks
 	}
 	return len(p.Raw)
 }

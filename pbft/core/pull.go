@@ -24,6 +24,11 @@ const (
 	needKinds
 )
 
+// catchesUp reports whether prefetching meets this kind of need too.
+func (k needKind) catchesUp() bool {
+	return k == needDecided || k == needBodies || k == needPeerDecided || k == needProof
+}
+
 // need is a pull to send, and the members that should be able to answer it.
 type need struct {
 	want message.Fetch
@@ -44,6 +49,7 @@ type pulls struct {
 type pullState struct {
 	from    message.Point // where the missing data begins; zero if nothing is missing
 	due     clock.Instant // the first pull waits, because missing data is usually in flight
+	since   clock.Instant // when from last moved without a pull
 	tries   int           // pulls since from or reached last moved
 	next    int           // rotates over the peers, so that a silent peer costs one try
 	reached message.Point // how far answers have led toward goal; the local chain does not show this yet
@@ -55,6 +61,7 @@ type openPull struct {
 	open bool
 	kind needKind
 	want message.Fetch
+	sent clock.Instant
 	due  clock.Instant // after this time, the member may get another pull
 }
 
@@ -164,8 +171,8 @@ func (c *Core) votedAbove(i int, s message.Seq) bool {
 		i == c.primary(c.view)
 }
 
-// planPulls sets the pull timers. A need waits for one retransmission interval after it arises or its lower end moves.
-// Its upper end moves all the time and does not restart the timer.
+// planPulls sets the pull timers. A need waits for one pullInterval after it arises or its lower end moves. Its upper
+// end moves all the time and does not restart the timer.
 func (c *Core) planPulls() {
 	p := &c.pulls
 	p.due = clock.Instant{}
@@ -177,7 +184,10 @@ func (c *Core) planPulls() {
 			continue
 		}
 		if n.want.From != x.from {
-			x.from, x.due, x.tries = n.want.From, c.now.Add(c.timing.repeatInterval()), 0
+			x.from, x.due, x.tries = n.want.From, c.now.Add(c.pullInterval(n.want.From.Seq)), 0
+			if x.since.IsZero() || !p.continues {
+				x.since = c.now
+			}
 			if k == needReported || k == needBase && c.leads() {
 				x.due = c.now // the view has ended, so nothing is in flight
 			}
@@ -188,7 +198,7 @@ func (c *Core) planPulls() {
 		if p.continues && k == p.last {
 			x.due, p.continues = c.now, false
 		}
-		x.due = c.timing.shortenRepeat(c.now, x.due)
+		x.due = earliest(x.due, c.now.Add(c.pullInterval(n.want.From.Seq)))
 		if p.due.IsZero() || x.due.Before(p.due) {
 			p.due = x.due
 		}
@@ -217,12 +227,16 @@ func (c *Core) pull() {
 			x.due = due
 			continue
 		}
+		if k.catchesUp() && c.prefetching() {
+			x.due = c.now.Add(c.timing.repeatInterval())
+			continue
+		}
 		i, free := c.choosePeer(x, &n)
 		if !free.IsZero() {
 			x.due = free
 			continue
 		}
-		x.due = c.now.Add(c.timing.repeatInterval())
+		x.due = c.now.Add(c.pullInterval(n.want.From.Seq))
 		x.tries++
 		x.next++
 		if i >= 0 {
@@ -264,9 +278,9 @@ func (c *Core) sendPull(i int, k needKind, want message.Fetch) {
 	case (x.tries-1)/c.n%2 == 1 && want.Want.Chain != (message.Digest{}):
 		// The blocks above the decided chain may exist only here, so the peer may not know want.From. Only every second
 		// round starts lower, because a short answer from there may hold nothing new.
-		want.From = c.ownPoint(min(c.held, c.decided.Seq))
+		want.From = c.ownPoint(c.complete())
 	}
-	c.pulls.byPeer[i] = openPull{open: true, kind: k, want: want, due: x.due}
+	c.pulls.byPeer[i] = openPull{open: true, kind: k, want: want, sent: c.now, due: x.due}
 	if k == needPeerDecided {
 		c.prefetch.active = true
 		from := want.From.Seq
@@ -283,10 +297,16 @@ func (c *Core) onBlocks(i int, m *message.Blocks) {
 		return
 	}
 	owed := c.prefetch.pullsTo(i)[0].open
-	if _, ok := provenEnd(m); ok { // an unproven answer counts as none, so the member times out (spec N9)
-		c.prefetch.noteAnswer(i, m.From.Seq)
+	if a.open && m.From == a.want.From {
+		c.notePullTime(i, a.sent, m)
 	}
-	if owed && (!a.open || m.From != a.want.From) && c.prefetch.store(m, c.decided.Seq, c.cfg.Interval, c.cfg.AnswerBytes) {
+	if _, ok := provenEnd(m); ok { // an unproven answer counts as none, so the member times out (spec N9)
+		if sent := c.prefetch.noteAnswer(i, m.From.Seq); !sent.IsZero() {
+			c.notePullTime(i, sent, m)
+			c.prefetch.adapt(c.now.Sub(sent) <= c.timing.flightTime())
+		}
+	}
+	if owed && (!a.open || m.From != a.want.From) && c.prefetch.store(m, c.complete(), c.cfg.Interval, c.cfg.AnswerBytes) {
 		return
 	}
 	if !a.open || len(m.Blocks) == 0 {

@@ -105,8 +105,11 @@ func (t *timing) measured() clock.Duration {
 	return 4*t.quorumRTT + 2*t.syncCost + t.extra + 2*t.requestTime()
 }
 
-// requestTime is how long a quorum needs to send the largest recent request to all (spec T2).
-func (t *timing) requestTime() clock.Duration { return t.link.transfer(t.link.largest) }
+// requestTime is how long a quorum needs to send the largest recent request to all (spec T2). Its pieces are sent twice
+// in turn, by the primary and by the backups (spec P6).
+func (t *timing) requestTime() clock.Duration {
+	return t.link.transfer(t.link.largest << btoi(t.link.dispersed))
+}
 
 // trackMinimum follows the minimum of a series of round trips. The result rises slowly, because routes change.
 func trackMinimum(least, sample clock.Duration) clock.Duration {
@@ -190,6 +193,7 @@ func (t *timing) onTarget(now clock.Instant, target message.View) {
 	t.newView, t.fullAt = clock.Instant{}, clock.Instant{}
 	t.calm = calmPeriod{from: now}
 	t.turnaround.begin(now)
+	t.link.decided = pace{from: now} // a faulty primary can inflate it with a burst
 	t.invalidPieces = false
 }
 

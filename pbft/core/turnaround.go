@@ -96,14 +96,14 @@ func (t *timing) latenessMax() clock.Duration { return max(clock.Second, 2*t.tim
 func (c *Core) checkTurnaround() {
 	t := &c.timing.turnaround
 	t.checkAt = clock.Instant{}
-	if c.changingView() || c.leads() || c.pool.rotation.Len() == 0 && t.lateFor == 0 && !t.late {
+	if c.changingView() || c.leads() || c.pool.rotation.Len() == 0 && c.held >= c.top && t.lateFor == 0 && !t.late {
 		t.checked = c.now
 		return
 	}
 	t.decayBackoff(c.now)
 	bound, most := c.timing.turnaroundBound(), c.timing.latenessMax()
 	t.add(c.now, bound, most)
-	t.late = bound > 0 && c.primaryLate(bound)
+	t.late = bound > 0 && (c.primaryLate(bound) || c.bodyLate(bound))
 	switch {
 	case t.lateFor >= most && t.late && !t.suspected:
 		t.suspected, t.blamed = true, true
@@ -135,7 +135,7 @@ func (c *Core) primaryLate(bound clock.Duration) bool {
 		return false
 	}
 	if x.forwarded.Before(t.capacitySince) {
-		due := latest(x.arrived, t.capacitySince, t.forwarded).Add(bound / 2)
+		due := latest(latest(x.arrived, t.capacitySince, t.forwarded).Add(bound/2), c.flight.waitingAfter, c.timing.busyTo)
 		if c.now.Before(due) {
 			t.checkAt = due
 			return false
@@ -152,6 +152,13 @@ func (c *Core) primaryLate(bound clock.Duration) bool {
 	full := max(c.tip.Seq, c.decided.Seq) >= min(c.decided.Seq+c.cfg.Window, c.primaryHigh()-c.cfg.Interval/2)
 	passed := !t.unfilled.Before(due)
 	return c.reached(&t.afterForward, x.forwarded) && (!full || passed) && c.weakDecided() <= c.decided.Seq && c.checkCanary(x, bound)
+}
+
+// bodyLate reports whether this replica has waited for the body of an undecided proposal for longer than the bound, or
+// has had to pull bodies for that long. Only the measured rate can excuse that, so it must be known (spec T4).
+func (c *Core) bodyLate(bound clock.Duration) bool {
+	x := &c.pulls.kinds[needBodies]
+	return !x.since.IsZero() && c.now.Sub(x.since) >= bound && c.timing.link.probed > 0 && x.from.Seq >= max(c.knownDecided(), c.base.Seq)
 }
 
 // mayRefuse reports whether the primary's admission control may have rejected forwarded requests (spec T1). A correct
