@@ -55,6 +55,7 @@ func (l *workload) figures(t *testing.T) map[string]float64 {
 	var sum virtual.Spent
 	for seed := range l.seeds {
 		l.cfg.Seed = uint64(seed)
+		l.cfg.NoDispersal = true // these runs end while the primary is still finding out that its links are wide
 		s, err := virtual.Spend(t.Context(), l.cfg, l.work)
 		require.NoError(t, err)
 		require.Equal(t, uint64(s.Operations*(max(l.cfg.Replicas, 4)-l.work.Silent)), s.Executed, "all do all")

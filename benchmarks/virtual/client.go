@@ -32,7 +32,7 @@ type client struct {
 	sent    *message.Requests // the last message sent; bytes caches its frame size
 	bytes   int
 	digests map[uint64]message.Digest // request digests by number, because simulated replies omit them
-	settled uint64                    // requests below this number are complete
+	settled uint64                    // requests below this number are forgotten
 }
 
 // operation is an operation that awaits its acknowledgement.
@@ -45,6 +45,7 @@ type operation struct {
 type link struct {
 	up          bool
 	there, here clock.Instant
+	in          *flow // on the replica's incoming line
 }
 
 func newClient(w *world, i int) *client {
@@ -56,12 +57,13 @@ func newClient(w *world, i int) *client {
 	}
 	c.own = caller.New(caller.Config{
 		Key: c.key, Members: w.door.Members(), Unsigned: w.genesis.Unsigned, OpBytesMax: w.genesis.Limits().OpBytes, Prefer: true, Home: home,
+		Level:  w.genesis.Level,
 		Nonce:  func() uint64 { return 1 << 62 }, // no request has this number, so a late reply to the opening matches none
 		Jitter: func(d clock.Duration) clock.Duration { return d + clock.Duration(w.jitter.Int64N(int64(d/4)+1)) },
 		Ended:  func(x *caller.Call) { c.ended = append(c.ended, x) },
 	}, w.now)
 	for to := range c.links {
-		c.links[to].up = true
+		c.links[to] = link{up: true, in: newFlow(&w.replicas[to].in)}
 		c.own.LinkUp(to, w.now)
 	}
 	return c
@@ -147,7 +149,7 @@ func (c *client) Sign(x *caller.Call) (message.Digest, error) {
 	}
 	d := r.Digest(c.w.door.Cluster())
 	c.digests[r.Number] = d
-	for ; c.settled < r.Awaited; c.settled++ {
+	for ; c.settled+caller.WindowMax < r.Awaited; c.settled++ { // late replies still count for the choice of repliers
 		delete(c.digests, c.settled)
 	}
 	return d, nil
@@ -168,7 +170,7 @@ func (c *client) Send(to int, m *message.Requests) bool {
 	}
 	bytes := c.bytes
 	l.there = latest(l.there, c.w.now.Add(c.w.near(c, r, bytes)))
-	c.w.later(l.there, func() { r.serve(c.key, m, bytes) })
+	c.w.later(l.there, func() { l.in.put(frame{bytes: bytes, arrived: func() { r.serve(c.key, m, bytes) }}) })
 	return true
 }
 
@@ -180,7 +182,7 @@ func (c *client) Prefer(p caller.Preference) {
 	}
 	bytes := c.w.measure(&p.Prefer)
 	l.there = latest(l.there, c.w.now.Add(c.w.cfg.Near+c.w.apart(c, r, bytes)))
-	c.w.later(l.there, func() { r.prefer(c.key, &p.Prefer, bytes) })
+	c.w.later(l.there, func() { l.in.put(frame{bytes: bytes, arrived: func() { r.prefer(c.key, &p.Prefer, bytes) }}) })
 }
 
 // hear receives replies from a replica.

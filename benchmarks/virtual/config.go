@@ -24,13 +24,16 @@ type Config struct {
 	// against that replica (see client.Config.Home).
 	Home bool `json:"home,omitempty"`
 
+	// NoDispersal has the primary send every block whole.
+	NoDispersal bool `json:"no_dispersal,omitempty"`
+
 	// Regions places replicas and clients in regions. The delays between regions are added to Delay and Near.
 	Regions regions.Config `json:"regions"`
 
 	Cores     int           `json:"cores"`           // per machine; default 2
 	Delay     time.Duration `json:"delay_ns"`        // one-way delay between replicas, plus up to 10% jitter; default 100 us
 	Near      time.Duration `json:"near_ns"`         // the same between clients and replicas; default 100 us
-	Bandwidth int           `json:"bandwidth"`       // outgoing bytes per second per machine; default 1.25e9, or 1e11 in memory
+	Bandwidth int           `json:"bandwidth"`       // bytes per second into and out of a machine; default 1.25e9, or 1e11 in memory
 	Sync      time.Duration `json:"sync_ns"`         // duration of a log sync; default 210 us
 	SyncMB    time.Duration `json:"sync_mb_ns"`      // added to Sync per MB written; default 0.9 ms
 	Costs     *Costs        `json:"costs,omitempty"` // default DefaultCosts(Link)
@@ -93,7 +96,7 @@ func (c Config) withDefaults() (Config, error) {
 	case c.Block <= 64<<10 || c.Block > blockMax:
 		return c, fmt.Errorf("%w: block size of %d bytes; want more than 65536 and at most %d", ErrConfig, c.Block, blockMax)
 	case c.Regions.Bandwidth != 0:
-		return c, fmt.Errorf("%w: Regions.Bandwidth cannot be simulated; set Bandwidth, which limits only outgoing data", ErrConfig)
+		return c, fmt.Errorf("%w: Regions.Bandwidth cannot be simulated; set Bandwidth instead", ErrConfig)
 	case c.Slow < 0 || c.Slow > c.Replicas:
 		return c, fmt.Errorf("%w: %d slow replicas; want 0 to %d", ErrConfig, c.Slow, c.Replicas)
 	case c.Cores < 1 || c.Delay < 0 || c.Near < 0 || c.Bandwidth < 1 || c.Sync < 0 || c.SyncMB < 0:
@@ -131,6 +134,9 @@ func (c *Config) name() string {
 	if c.Home {
 		name += "/home=on"
 	}
+	if c.NoDispersal {
+		name += "/dispersal=off"
+	}
 	if c.Interval != intervalDefault {
 		name += fmt.Sprintf("/interval=%d", c.Interval)
 	}
@@ -161,7 +167,7 @@ func (c *Config) about() []string {
 	}
 	about := []string{
 		fmt.Sprintf("simulated in virtual time: %d machines with %d cores each, with CPU costs measured on an AMD EPYC at 2.6 GHz", c.Replicas, c.Cores),
-		fmt.Sprintf("links: %v one way between replicas, %v to clients%s, plus up to 10%% jitter; %g Mbit/s out of each machine; CPU costs of %s",
+		fmt.Sprintf("links: %v one way between replicas, %v to clients%s, plus up to 10%% jitter; %g Mbit/s into and out of each machine; CPU costs of %s",
 			c.Delay, c.Near, within, c.megabits(), c.Link),
 		log, signed,
 		fmt.Sprintf("an operation counts when f+1 replicas have sent the same result; a checkpoint every %d blocks", c.Interval),
@@ -183,7 +189,7 @@ func (c *Config) syncTime(bytes int) time.Duration {
 }
 
 func (c *Config) genesis(member func(i int) message.PublicKey) message.Genesis {
-	g := message.Genesis{Name: "benchmark", Interval: message.Seq(c.Interval), Unsigned: !c.Signed, BlockBytes: c.Block}
+	g := message.Genesis{Name: "benchmark", Interval: message.Seq(c.Interval), Unsigned: !c.Signed, BlockBytes: c.Block, Level: message.NewestLevel()}
 	for i := range c.Replicas {
 		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(i), Key: member(i), Power: 1})
 	}

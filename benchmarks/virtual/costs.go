@@ -70,3 +70,6 @@ func (c *Costs) batch(n int) time.Duration {
 	}
 	return time.Duration(n) * each
 }
+
+// coding returns the approximate CPU time of encoding or decoding a body for n replicas, without hashing.
+func coding(n, bytes int) time.Duration { return micro(2.5*float64(n)) + perByte(200+20*n, bytes) }

@@ -37,7 +37,7 @@ func (x *executor) init(r *replica) error {
 	w := r.w
 	x.Executor = exec.New(exec.Config{
 		App: exec.App{Execute: x.apply, Digest: x.state}, Cluster: w.door.Cluster(), Members: w.door.Members(), Key: r.signer.Public(),
-		Interval: message.Seq(w.cfg.Interval), Sessions: w.sessions(), FewClients: preference.FewClients,
+		Interval: message.Seq(w.cfg.Interval), Sessions: w.sessions, FewClients: preference.FewClients,
 	})
 	if w.load.Fault != "" {
 		x.snapshots = map[message.Seq]snapshot{0: {table: x.Table().Clone()}}
@@ -111,10 +111,12 @@ func (x *executor) state() (d message.Digest) {
 func (x *executor) apply(b exec.Batch) [][]byte {
 	x.results = x.results[:0]
 	for q := range b.Executed {
+		buf := make([]byte, 0, 8*q.Count())
 		for op := range q.Ops() {
 			x.ops++
 			x.sum = crc32.Update(x.sum, castagnoli, op)
-			x.results = append(x.results, binary.BigEndian.AppendUint64(nil, x.ops))
+			buf = binary.BigEndian.AppendUint64(buf, x.ops)
+			x.results = append(x.results, buf[len(buf)-8:])
 		}
 	}
 	return x.results
@@ -151,15 +153,15 @@ func (r *replica) sendReplies(blocks [][]clientReplies) {
 		}
 		r.clientFrames += len(list)
 		r.spent.ClientBytes += uint64(bytes)
-		at := r.line.depart(r.w.now, bytes, true).Add(r.w.spread(r.w.cfg.Near))
-		at = at.Add(r.spoil(list))
-		view := r.filter.View
-		for _, l := range list {
-			c := r.w.byKey[l.to]
-			here := &c.links[r.at].here
-			*here = latest(*here, at.Add(r.w.apart(c, r, message.RepliesSize(l.list))))
-			r.w.later(*here, func() { c.hear(r.at, view, l.list) })
-		}
+		delay, view := r.w.spread(r.w.cfg.Near)+r.spoil(list), r.filter.View
+		r.replies.put(frame{bytes: bytes, arrived: func() {
+			for _, l := range list {
+				c := r.w.byKey[l.to]
+				here := &c.links[r.at].here
+				*here = latest(*here, r.w.now.Add(delay+r.w.apart(c, r, message.RepliesSize(l.list))))
+				r.w.later(*here, func() { c.hear(r.at, view, l.list) })
+			}
+		}})
 	}
 }
 

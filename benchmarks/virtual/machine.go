@@ -1,10 +1,6 @@
 package virtual
 
-import (
-	"time"
-
-	"github.com/twothirds-bft/twothirds/clock"
-)
+import "time"
 
 // job does some work. It returns the CPU time that the work takes, and a function to call after that time.
 type job func() (cost time.Duration, then func())
@@ -58,30 +54,4 @@ func (p *processor) begin() {
 func (p *processor) reset(cores int) {
 	p.life++
 	p.idle, p.jobs, p.head, p.halted = cores, nil, 0, false
-}
-
-// line is a machine's outgoing link. Votes overtake block bodies, but both share the bandwidth. The model ignores that
-// a real vote may wait for one slice of a body.
-type line struct {
-	control, bulk clock.Instant // when the frames queued so far will have been sent
-	perSecond     int           // bandwidth in bytes
-}
-
-// depart queues a frame and returns the time at which it will have been sent.
-func (l *line) depart(now clock.Instant, bytes int, bulk bool) clock.Instant {
-	took := clock.Duration(int64(bytes) * int64(time.Second) / int64(l.perSecond))
-	if bulk {
-		l.bulk = latest(l.bulk, now).Add(took)
-		return l.bulk
-	}
-	l.control = latest(l.control, now).Add(took)
-	l.bulk = latest(l.bulk, now).Add(took)
-	return l.control
-}
-
-func latest(a, b clock.Instant) clock.Instant {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
 )
 
 // Clients submit 2 MB at once, and the primary needs more than a timeout to send it to three backups. Meanwhile the
@@ -22,7 +21,7 @@ func TestNarrowLinesCarryBlocks(t *testing.T) {
 		signed   bool
 	}{{50, false}, {100, false}, {100, true}} {
 		t.Run(fmt.Sprintf("%d Mbit, signed %v", c.megabits, c.signed), func(t *testing.T) {
-			cfg := virtual.Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: c.megabits * 1e6 / 8, Signed: c.signed}
+			cfg := virtual.Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: c.megabits * 1e6 / 8, Signed: c.signed, NoDispersal: true}
 			r := play(t, cfg, benchmarks.Load{Clients: 64, Outstanding: 128, Payload: 256, For: 8 * time.Second})
 			require.Zero(t, r.Views)
 			require.Greater(t, r.PerSec*3*256, 0.85*float64(cfg.Bandwidth), "operations a second: %.0f", r.PerSec)
@@ -30,16 +29,11 @@ func TestNarrowLinesCarryBlocks(t *testing.T) {
 	}
 }
 
-// Clients offer 16 MB to links that need 100 s to carry them. The backlog waits at the primary, which keeps its view
-// (spec B4, T2).
-func TestOverloadKeepsTheView(t *testing.T) {
-	longtest.Only(t)
-	for _, signed := range []bool{false, true} {
-		cfg := virtual.Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: 4e6 / 8, Signed: signed}
-		load := benchmarks.Load{Clients: 64, Outstanding: 1000, Payload: 256, For: 30 * time.Second, Drain: time.Second}
-		r, err := virtual.Run(t.Context(), cfg, load)
-		require.NoError(t, err)
-		require.Zero(t, r.Views, "signed %v", signed)
-		require.Greater(t, r.PerSec*3*256, 0.85*float64(cfg.Bandwidth), "signed %v", signed)
-	}
+// Requests wait at a primary whose link is full. Fifteen backups do not send them to each other so often that the
+// blocks are late (spec P8).
+func TestLargeRequestsKeepTheView(t *testing.T) {
+	cfg := virtual.Config{Replicas: 16, Bandwidth: 100e6 / 8, Signed: true, NoDispersal: true}
+	r := play(t, cfg, benchmarks.Load{Clients: 8, Outstanding: 1, Payload: 65536, For: 6 * time.Second})
+	require.Zero(t, r.Views)
+	require.Less(t, r.Cost.System.WireBytes, 4*15*65536*uint64(r.Done), "bytes between replicas")
 }

@@ -11,15 +11,28 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/internal/longtest"
 	"github.com/twothirds-bft/twothirds/internal/replica/node"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 )
 
 const megabit = 1e6 / 8
 
-// throttle has a replica propose one request per round trip. It still proposes overdue requests first.
-func throttle(t *testing.T, r *replica) {
+// narrowUplinks returns a cluster in which only the outgoing links are narrow, so that a burst reaches the primary at
+// once.
+func narrowUplinks(t *testing.T, cfg Config, load *benchmarks.Load) *world {
+	t.Helper()
+	w, err := newWorld(cfg, load)
+	require.NoError(t, err)
+	for _, r := range w.replicas {
+		r.in.perSecond = 10_000 * megabit
+	}
+	return w
+}
+
+// reconfigure replaces a replica that has not run yet by one with another configuration.
+func reconfigure(t *testing.T, r *replica, change func(*core.Config)) {
 	t.Helper()
 	cfg, res := r.config(), r.disk.recover(r.w.root)
-	cfg.Core.WindowBytes, cfg.Core.BlockBytes = 1, 64<<10
+	change(&cfg.Core)
 	res.Now, res.Bootstrap = r.w.now, true
 	n, err := node.New(cfg, res)
 	require.NoError(t, err)
@@ -45,11 +58,10 @@ func TestPrimaryIsJudgedByTheBackupsRate(t *testing.T) {
 					longtest.Only(t)
 				}
 				cfg := Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: c.backups * megabit, Signed: signed}
-				w, err := newWorld(cfg, &benchmarks.Load{Clients: 64, Outstanding: 128, Payload: 256, For: 12 * time.Second, Drain: time.Second})
-				require.NoError(t, err)
-				w.replicas[0].line.perSecond = c.primary * megabit
-				if c.throttles {
-					throttle(t, w.replicas[0])
+				w := narrowUplinks(t, cfg, &benchmarks.Load{Clients: 64, Outstanding: 128, Payload: 256, For: 12 * time.Second, Drain: time.Second})
+				w.replicas[0].out.perSecond = c.primary * megabit
+				if c.throttles { // it proposes one request per round trip, but still overdue requests first
+					reconfigure(t, w.replicas[0], func(cfg *core.Config) { cfg.WindowBytes, cfg.BlockBytes = 1, 64<<10 })
 				}
 				require.NoError(t, w.connect(t.Context()))
 				require.Zero(t, system{w}.View())
@@ -58,5 +70,19 @@ func TestPrimaryIsJudgedByTheBackupsRate(t *testing.T) {
 				require.Equal(t, c.views, system{w}.View())
 			})
 		}
+	}
+}
+
+// Clients offer 16 MB to links that need 100 s to carry them. The backlog waits at the primary, which keeps its view
+// (spec B4, T2).
+func TestOverloadKeepsTheView(t *testing.T) {
+	longtest.Only(t)
+	for _, cfg := range []Config{{}, {Signed: true}, {NoDispersal: true}, {Signed: true, NoDispersal: true}} {
+		cfg.Regions, cfg.Bandwidth = regions.Config{Map: "50ms", Clients: "0"}, 4*megabit
+		w := narrowUplinks(t, cfg, &benchmarks.Load{Clients: 64, Outstanding: 1000, Payload: 256, For: 30 * time.Second, Drain: time.Second})
+		r, err := w.run(t.Context())
+		require.NoError(t, err)
+		require.Zero(t, r.Views, r.System)
+		require.Greater(t, r.PerSec*3*256, 0.85*float64(cfg.Bandwidth), r.System)
 	}
 }

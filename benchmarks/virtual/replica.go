@@ -23,10 +23,11 @@ type replica struct {
 	id     message.ReplicaID
 	signer crypto.Signer
 	cpu    processor
-	line   line
-	copies []waitingCopy      // waiting for the link, oldest first
-	away   time.Duration      // extra delay to and from the other replicas
-	heard  [][2]clock.Instant // arrival time of the latest frame, by sender and traffic class
+	away   time.Duration // extra delay to and from the other replicas
+
+	in, out     line
+	connections []*connection // by receiver
+	replies     *flow         // to all clients
 
 	node     *node.Node // nil while it is down
 	door     *message.Door
@@ -43,7 +44,10 @@ type replica struct {
 	executing   bool
 	preferences preference.Table
 	spent       benchmarks.Counters
-	failing     benchmarks.Failure // the current failure of links, disk or replies, or ""
+	failing     benchmarks.Failure // the current failure of links, disk, replies or pieces, or ""
+
+	// tamper, if it is set, returns what the replica sends in place of a packet, or nil for nothing.
+	tamper func(to *replica, p *packet) *packet
 
 	turns, frames, clientFrames int // see Spent
 }
@@ -55,7 +59,7 @@ func (r *replica) config() node.Config {
 	return node.Config{
 		Core: core.Config{
 			Self: r.id, Members: r.w.door.Members(), Root: r.w.root, Interval: message.Seq(r.w.cfg.Interval), BlockBytes: r.w.door.Limits().PayloadBytes,
-			Sessions: r.w.sessions(), Unsigned: r.w.genesis.Unsigned,
+			Sessions: r.w.sessions, Unsigned: r.w.genesis.Unsigned, NoDispersal: r.w.cfg.NoDispersal,
 		},
 		Sign:        func(m message.Signed) (message.Verified, error) { return r.w.door.Sign(r.signer, r.id, m) },
 		SignRequest: func(q *message.Request) error { return r.w.door.SignRequest(r.signer, q) },
@@ -96,7 +100,11 @@ func (r *replica) fail(err error) {
 // die crashes the replica. It loses its volatile state and all unsynced writes.
 func (r *replica) die() {
 	r.node = nil
-	r.inbox, r.executed, r.execQueue, r.answers, r.copies = nil, nil, nil, nil, nil
+	r.inbox, r.executed, r.execQueue, r.answers = nil, nil, nil, nil
+	for _, c := range r.connections {
+		c.out.discard()
+	}
+	r.replies.discard()
 	r.turning, r.executing, r.timer = false, false, events.Timer{}
 	r.filter, r.preferences = verify.Filter{}, preference.Table{}
 	r.disk.die()
@@ -116,8 +124,11 @@ func (r *replica) hear(p *packet) {
 		}
 		r.verify(p)
 		r.spent.Verified += p.checks
-		if b, ok := p.msg.(*message.Body); ok {
-			cost += perByte(r.w.costs().Hash, len(b.Raw))
+		switch m := p.msg.(type) {
+		case *message.Body:
+			cost += perByte(r.w.costs().Hash, len(m.Raw))
+		case *message.Piece:
+			cost += perByte(r.w.costs().Hash, len(m.Data))
 		}
 		return cost + p.cost, func() {
 			if p.err == nil {
@@ -212,8 +223,10 @@ func (r *replica) turn() (time.Duration, func()) {
 	before := r.filter.View
 	r.filter = verify.Filter(r.node.Core().Marks())
 	entered := r.filter.View != before
-	return cost, func() {
+	work := r.node.Pieces(now)
+	return cost + r.forwarding(work.Forward), func() {
 		r.turned(outs)
+		r.workOnPieces(work)
 		if entered {
 			r.tellClients()
 		}

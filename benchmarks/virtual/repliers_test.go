@@ -16,7 +16,7 @@ var slowDisks = virtual.Config{Delay: 5 * time.Millisecond, Near: 5 * time.Milli
 // When a replier is silent, slow or wrong, the clients' p99 latency is back to normal within a second (spec H3).
 func TestFaultyReplier(t *testing.T) {
 	for _, fault := range []string{"silent-replier", "slow-replier", "wrong-replier"} {
-		load := benchmarks.Load{Clients: 100, Outstanding: 1, Payload: 16, For: 1800 * time.Millisecond, Fault: fault}
+		load := benchmarks.Load{Clients: 100, Outstanding: 1, Payload: 16, For: 2400 * time.Millisecond, Fault: fault}
 		r := play(t, slowDisks, load)
 		t.Logf("%s: p99 of %v is back after %v; the longest operation took %v", fault, r.Fault.P99Before, r.Fault.Recovery, r.Latency.Max)
 		require.Greater(t, r.Latency.Max, r.Fault.P99Before*11/10, "%s: the clients notice the fault", fault)

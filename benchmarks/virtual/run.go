@@ -30,6 +30,10 @@ func Run(ctx context.Context, cfg Config, load benchmarks.Load) (*benchmarks.Res
 	if err != nil {
 		return nil, err
 	}
+	return w.run(ctx)
+}
+
+func (w *world) run(ctx context.Context) (*benchmarks.Result, error) {
 	if err := w.connect(ctx); err != nil {
 		return nil, err
 	}
@@ -272,12 +276,12 @@ func (s system) Resume(i int) error {
 	return nil
 }
 
-// Fail implements benchmarks.Failing for failures of links, disks and replies. Other Byzantine behaviour is not
+// Fail implements benchmarks.Failing for failures of links, disks, replies and pieces. Other Byzantine behaviour is not
 // simulated.
 func (s system) Fail(i int, how benchmarks.Failure) error {
 	switch how {
 	case benchmarks.Isolation, benchmarks.Muteness, benchmarks.Loss, benchmarks.StalledDisk,
-		benchmarks.NoReplies, benchmarks.LateReplies, benchmarks.FalseReplies:
+		benchmarks.NoReplies, benchmarks.LateReplies, benchmarks.FalseReplies, benchmarks.FalsePieces, benchmarks.InvalidPieces:
 		s.w.replicas[i].failing = how
 		return nil
 	}

@@ -1,10 +1,10 @@
 package virtual
 
 import (
-	"slices"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/internal/dispersal"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -13,9 +13,10 @@ import (
 // packet is a message in flight. The simulation verifies it once and charges that cost to every receiver. A message
 // with client signatures is verified for each receiver, because each has its own cache of verified signatures.
 type packet struct {
-	from  *replica
-	msg   message.Message
-	bytes int
+	from   *replica
+	msg    message.Message
+	bytes  int
+	yields bool // it is a copy (see core.Outgoing)
 
 	done   bool // it has been verified
 	v      message.Verified
@@ -26,7 +27,7 @@ type packet struct {
 
 func (r *replica) verify(p *packet) {
 	door := r.w.door
-	if r.w.cfg.Signed && p.msg.Kind().Bulk() {
+	if r.w.cfg.Signed && p.msg.Kind().Bulk() && p.msg.Kind() != message.KindPiece {
 		door, p.done = r.door, false
 	}
 	if p.done {
@@ -67,7 +68,13 @@ func (r *replica) sending(list []core.Outgoing) (cost time.Duration) {
 	for i := range list {
 		n := 0
 		r.receivers(&list[i], func(*replica) { n++ })
-		cost += time.Duration(n) * (c.Frame + perByte(c.Wire, r.w.measure(list[i].Msg)))
+		bytes := r.w.measure(list[i].Msg)
+		if list[i].Disperse {
+			cost += coding(n+1, bytes)
+			bytes /= dispersal.CodeOf(r.w.door.Members(), r.filter.View).Needed
+			cost += perByte(c.Hash, n*bytes)
+		}
+		cost += time.Duration(n) * (c.Frame + perByte(c.Wire, bytes))
 		written = max(written, n)
 	}
 	return cost + time.Duration(written)*c.Wake
@@ -77,58 +84,38 @@ func (r *replica) sending(list []core.Outgoing) (cost time.Duration) {
 func (r *replica) send(list []core.Outgoing) {
 	for i := range list {
 		o := &list[i]
-		p := &packet{from: r, msg: o.Msg, bytes: r.w.measure(o.Msg)}
-		r.receivers(o, func(to *replica) {
-			switch {
-			case r.loses():
-			case o.Copy:
-				r.queueCopy(waitingCopy{to, p})
-			default:
-				r.transmit(to, p)
-			}
-		})
+		if o.Disperse {
+			r.disperse(o.Msg.(*message.Body))
+			continue
+		}
+		p := r.pack(o.Msg)
+		p.yields = o.Copy
+		r.receivers(o, func(to *replica) { r.transmit(to, p) })
 	}
 }
 
-// transmit sends a packet after the earlier packets of its traffic class.
+func (r *replica) pack(m message.Message) *packet {
+	return &packet{from: r, msg: m, bytes: r.w.measure(m)}
+}
+
+// transmit queues a packet in its traffic class.
 func (r *replica) transmit(to *replica, p *packet) {
-	behind, class := p.msg.Kind().Bulk(), 0
-	if behind {
-		class = 1
+	if r.tamper != nil {
+		p = r.tamper(to, p)
 	}
-	r.spent.WireBytes += uint64(p.bytes)
-	r.frames++
-	at := r.line.depart(r.w.now, p.bytes, behind).Add(r.w.between(r, to, p.bytes))
-	last := &to.heard[r.at][class]
-	*last = latest(*last, at)
-	r.w.later(*last, func() { to.hear(p) })
-}
-
-// waitingCopy is a packet that is sent only when the link is idle (see core.Outgoing).
-type waitingCopy struct {
-	to     *replica
-	packet *packet
-}
-
-func (r *replica) queueCopy(c waitingCopy) {
-	older := func(old waitingCopy) bool { return old.to == c.to && old.packet.msg.Kind() == c.packet.msg.Kind() }
-	if i := slices.IndexFunc(r.copies, older); i >= 0 {
-		r.copies[i] = c
+	if p == nil || r.loses() {
 		return
 	}
-	if r.copies = append(r.copies, c); len(r.copies) == 1 {
-		r.sendCopies()
-	}
-}
-
-// sendCopies sends each waiting copy as soon as the link is idle.
-func (r *replica) sendCopies() {
-	for ; len(r.copies) > 0; r.copies = r.copies[1:] {
-		if r.line.bulk.After(r.w.now) {
-			r.w.later(r.line.bulk, r.sendCopies)
-			return
-		}
-		r.transmit(r.copies[0].to, r.copies[0].packet)
+	r.frames++
+	switch c, x := r.connections[to.at], (frame{p.bytes, p.msg.Kind(), func() { to.hear(p) }}); {
+	case p.yields:
+		c.out.putCopy(x)
+	case x.kind == message.KindPiece, x.kind == message.KindBody:
+		c.out.add(&c.out.urgent, x)
+	case x.kind.Bulk():
+		c.out.put(x)
+	default:
+		c.sendControl(x)
 	}
 }
 

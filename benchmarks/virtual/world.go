@@ -26,6 +26,7 @@ type world struct {
 	rng      *rand.Rand
 	jitter   *rand.Rand // for the clients' backoff
 	genesis  message.Genesis
+	sessions session.Config
 	ring     *cryptotest.Ring
 	meter    meter
 	door     *message.Door
@@ -34,9 +35,10 @@ type world struct {
 	replicas []*replica
 	clients  []*client
 	byKey    map[message.PublicKey]*client
-	states   []message.Digest // the state after each block, from the first replica that executed it
-	wrong    error            // the first safety violation
-	scratch  []byte           // buffer for measure
+	states   []message.Digest         // the state after each block, from the first replica that executed it
+	wrong    error                    // the first safety violation
+	scratch  []byte                   // buffer for measure
+	decoded  map[message.Rank]*packet // recent bodies; see replica.decode
 	tape     *benchmarks.Tape
 	origin   clock.Instant // start of the warm-up
 }
@@ -59,7 +61,10 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 	if err != nil {
 		return nil, err
 	}
-	w.root = message.Root(cluster)
+	if w.sessions, err = (session.Config{Sessions: max(4096, load.Clients)}).Agreed(&w.genesis); err != nil {
+		return nil, err
+	}
+	w.root, w.decoded = message.Root(cluster), map[message.Rank]*packet{}
 	w.meter = meter{keys: w.ring.Verifier(), costs: cfg.Costs}
 	w.newDoor = func() *message.Door {
 		d := message.NewDoor(cluster, members, &w.meter, cfg.Signed, w.genesis.Limits())
@@ -68,8 +73,9 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 	}
 	w.door = w.newDoor()
 	for i := range cfg.Replicas {
-		r := &replica{w: w, at: i, id: message.ReplicaID(i), signer: w.ring.Signer(i), heard: make([][2]clock.Instant, cfg.Replicas)}
-		r.cpu, r.line.perSecond = processor{w: w, times: 1}, cfg.Bandwidth
+		r := &replica{w: w, at: i, id: message.ReplicaID(i), signer: w.ring.Signer(i)}
+		r.cpu, r.replies = processor{w: w, times: 1}, newFlow(&r.out)
+		r.in, r.out = line{w: w, perSecond: cfg.Bandwidth, incoming: true}, line{w: w, perSecond: cfg.Bandwidth}
 		if i >= cfg.Replicas-cfg.Slow {
 			r.cpu.times, r.away = slowWork, slowLine
 		}
@@ -80,6 +86,9 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 		w.replicas = append(w.replicas, r)
 	}
 	for _, r := range w.replicas {
+		for _, to := range w.replicas {
+			r.connections = append(r.connections, newConnection(r, to))
+		}
 		if err := r.boot(true); err != nil {
 			return nil, err
 		}
@@ -92,8 +101,6 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 	w.tape, err = benchmarks.NewTape(system{w}, *load)
 	return w, err
 }
-
-func (w *world) sessions() session.Config { return session.Config{Sessions: max(4096, w.load.Clients)} }
 
 func (w *world) costs() *Costs { return w.cfg.Costs }
 

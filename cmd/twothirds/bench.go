@@ -138,7 +138,7 @@ func (b *bench) flags(cmd *cobra.Command) {
 	f.TextVar((*configfile.Size)(&c.State), "state", configfile.Size(0), "`size` of the application's state, such as 1GiB; operations write throughout it (default: none)")
 	cli.Number(cmd, &c.Quota, "quota", 0, 0, math.MaxFloat64, "cores that each replica may use (--class A on Linux; needs permission to create a control group)")
 	cli.Number(cmd, &b.slow, "slow", 0, 0, virtual.ReplicasMax, "number of replicas that are 20 times slower and 100 ms further away (--class C)")
-	cli.Number(cmd, &b.megabits, "bandwidth", 0, 0, 10_000, "bandwidth of each replica in `Mbit/s`, in each direction (--class C: outgoing only, default 10000)")
+	cli.Number(cmd, &b.megabits, "bandwidth", 0, 0, 10_000, "bandwidth of each replica in `Mbit/s`, in each direction (--class C: default 10000)")
 	cli.Number(cmd, &c.Procs, "procs", 0, 0, math.MaxInt, "GOMAXPROCS of each replica (--class A)")
 	f.BoolVar(&b.asJSON, "json", false, "print the result as JSON")
 	f.BoolVar(&b.asBench, "bench", false, "print the result as a Go benchmark, for benchstat")

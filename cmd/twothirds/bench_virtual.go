@@ -19,6 +19,6 @@ func (b *bench) model(ctx context.Context) (*benchmarks.Result, error) {
 	}
 	return virtual.Run(ctx, virtual.Config{
 		Replicas: c.Replicas, Link: c.Link, Log: c.Log, Signed: c.Signed, Interval: c.Interval, Block: c.Block, Seed: b.load.Seed, Delay: c.Delay, Regions: c.Regions, Slow: b.slow,
-		Bandwidth: b.megabits * (1_000_000 / 8), Home: c.Home,
+		Bandwidth: b.megabits * (1_000_000 / 8), Home: c.Home, NoDispersal: c.NoDispersal,
 	}, b.load)
 }
