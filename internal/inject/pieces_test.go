@@ -71,7 +71,8 @@ func disperse(t *testing.T, level uint32, tune func(*pbft.Config)) (replicas []*
 		require.NoError(t, err)
 		time.Sleep(time.Second)
 	}
-	submit(1) // opens the session
+	submit(1)                    // opens the session
+	time.Sleep(15 * time.Second) // until the round trips have settled, it takes more than one block (spec P2)
 	m := measure.OfReplica(replicas[2])
 	whole := m.BodiesWhole.Load()
 	submit(60 << 10)

@@ -206,3 +206,27 @@ func TestWindowFillsLongLinks(t *testing.T) {
 	requests, _ := c.undecided()
 	require.Equal(t, 640, requests)
 }
+
+// Slow pings may mean busy processors, so it then takes a longer backlog to disperse, but not any length (spec P2).
+func TestSlowPingsDeferDispersal(t *testing.T) {
+	c, h := dispersing(t, 0, msec), &message.Header{PayloadSize: rateBlock}
+	c.pool.bytes = 40 << 10 // 240 ms
+	require.True(t, c.disperses(h))
+
+	c.timing.quorumRTT = 10 * clock.Second
+	require.False(t, c.disperses(h))
+
+	c.pool.bytes = 60 << 10
+	require.True(t, c.disperses(h))
+}
+
+// A probe that is faster than all pings so far does not make a link look infinitely wide (spec T2).
+func TestProbeFasterThanPingsIsNoSample(t *testing.T) {
+	c := rated(t, 4, 1)
+	c.peers[2].least = 2 * rateTrip
+	decideSized(c, rateBlock)
+
+	probeRound(c, 2*clock.Second, func(int, int) clock.Duration { return msec })
+
+	require.Zero(t, c.peers[2].probes.best(c.now))
+}

@@ -30,7 +30,10 @@ func (c *Core) wholeTime(bytes int) clock.Duration {
 // and half as much traffic again, so sending all pending requests whole must take longer than two round trips (spec
 // P2).
 func (c *Core) disperses(h *message.Header) bool {
-	// Q would not do: if the load begins before it has settled, the queues of whole blocks keep it high.
-	return c.wholeTime(c.pool.bytes) > 2*c.shortestRoundTrip()+c.timing.floor/64 && c.dispersalGain() > 1 &&
+	// Busy processors make links look narrow, and dispersal would only add to their work. They also delay pings. The
+	// allowance for that is bounded, because the queues of a narrow link do the same.
+	t, trip := &c.timing, c.shortestRoundTrip()
+	queueing := min(4*max(t.quorumRTT-trip, 0), t.floor/4)
+	return c.wholeTime(c.pool.bytes) > 2*trip+max(queueing, t.floor/64) && c.dispersalGain() > 1 &&
 		dispersal.CodeOf(c.members, c.view).Saves(int(h.PayloadSize))
 }

@@ -241,7 +241,8 @@ func (c *Core) onProbeAnswer(i int, m *message.Blocks) bool {
 	sent := p.probes.sent
 	took := max(c.now.Sub(sent)-p.least, 0)
 	p.probes.sent = clock.Instant{}
-	if bytes := sizeOf(m); bytes >= probeBytesMin && !t.paused(t.lateness(c.now)) {
+	// An answer that beats the shortest round trip shows only that all pings were delayed.
+	if bytes := sizeOf(m); bytes >= probeBytesMin && took > 0 && !t.paused(t.lateness(c.now)) {
 		p.probes.note(sent, took, bytes) // an answer that is withheld must not outlast the others of its round
 		c.updateRate()
 	}
