@@ -34,7 +34,7 @@ func TestBenchInVirtualTime(t *testing.T) {
 	stdout, stderr, code = program(t, append(args, "--bandwidth", "20")...)
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, "/bandwidth=20,")
-	require.Contains(t, stdout, "20 Mbit/s out of each machine")
+	require.Contains(t, stdout, "20 Mbit/s into and out of each machine")
 	stdout, stderr, code = program(t, "bench", "--bandwidth", "20", "--warm", "0", "--for", "50ms")
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, "20 Mbit/s in each direction")
