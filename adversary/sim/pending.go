@@ -173,6 +173,7 @@ func (x *received) checkForwarding(o *oracle, h *host, out *core.Output, decided
 	p := &a.forwarding
 	gap := min(now.Sub(p.lastCheck), gapMost)
 	p.lastCheck = now
+	x.rate.noteBroadcast(now, out, h.core.Members().Len()-1)
 	if h.core.Newcomer() || !x.epoch.votes(h.id) || len(a.list) == 0 || !a.list[0].admitted || a.list[0].key != p.key || target != p.view || broadcasts(out, p.key) ||
 		h.core.End() != 0 || a.released < decided || target == x.state.View && max(a.list[0].tip, x.state.Base.Seq) > decided {
 		p.overdue, p.longestTimeout, p.view = 0, 0, target
@@ -182,7 +183,7 @@ func (x *received) checkForwarding(o *oracle, h *host, out *core.Output, decided
 		return ""
 	}
 	p.longestTimeout = max(p.longestTimeout, x.repeats.longestTimeout)
-	if x.rate.sparesLinks(h, target, o.grace+p.longestTimeout) {
+	if x.rate.sparesLinks(now, o.grace+p.longestTimeout) {
 		p.overdue = 0
 	}
 	if p.overdue += gap; p.overdue <= o.grace+(1+a.turnsLost())*p.longestTimeout {

@@ -9,7 +9,7 @@ import (
 )
 
 // This file checks the measurement of link bandwidth (T2), and implements the exceptions that it makes to the checks of
-// T1. They apply only to a replica that has sent a probe, and only while it keeps deciding blocks.
+// T1. Except for the pause of P8, they apply only to a replica that has sent a probe and keeps deciding blocks.
 
 // rateChecks is the state of these checks since the replica last started.
 type rateChecks struct {
@@ -18,11 +18,14 @@ type rateChecks struct {
 	countedAt clock.Instant // beginning of the period in which probes are counted
 	decided   message.Seq   // highest decided block after the last turn
 	decidedAt clock.Instant // when decided last increased
+	pausedTo  clock.Instant // latest end of the pause after a broadcast of requests
 }
 
 // Constants of T2.
 const (
 	probePause    = 5 * clock.Second
+	assumedPerKB  = 82 * clock.Microsecond // before any probe
+	slowestPerKB  = 100 * clock.Millisecond
 	probesPerPeer = 2
 	excusedMost   = 8 // number of timeouts by which decided blocks may postpone the timer of a signed request
 )
@@ -68,8 +71,27 @@ func (r *rateChecks) excuse(now clock.Instant, usual, timeout clock.Duration) cl
 	return excusedMost * timeout
 }
 
-// sparesLinks reports whether the replica is a primary that need not forward its oldest request, because its links may
-// be full of blocks.
-func (r *rateChecks) sparesLinks(h *host, target message.View, within clock.Duration) bool {
-	return r.busy(h.now(), within) && h.leads(target)
+// noteBroadcast records the longest pause that may follow if an output broadcasts overdue requests (P8).
+func (r *rateChecks) noteBroadcast(now clock.Instant, out *core.Output, peers int) {
+	bytes, overdue, perKB := 0, false, assumedPerKB
+	for _, s := range out.Send {
+		if m, ok := s.Msg.(*message.Requests); ok && (s.Copy || s.All && m.Overdue) {
+			overdue = overdue || s.All
+			for i := range m.List {
+				bytes += m.List[i].Size() + 4
+			}
+		}
+	}
+	if r.probed {
+		perKB = slowestPerKB
+	}
+	if overdue {
+		r.pausedTo = now.Add(10 * perKB * clock.Duration(peers) * clock.Duration(bytes) / 1024)
+	}
+}
+
+// sparesLinks reports whether the replica need not broadcast its oldest request, because it has just broadcast some or
+// its links may be full of blocks (P8).
+func (r *rateChecks) sparesLinks(now clock.Instant, within clock.Duration) bool {
+	return now.Before(r.pausedTo) || r.busy(now, within)
 }
