@@ -198,6 +198,7 @@ func TestEveryFailureIsReported(t *testing.T) {
 	})
 	require.Equal(t, []string{
 		"Create: list log", // a directory that cannot be listed is created
+		"Write more than a segment: open 0000000000000001.wal", "WriteJoined: open 0000000000000002.wal", // they stay in the page cache
 		"replace a file: list files",
 		"replace a file: list log",
 		"OpenWritable: list files",

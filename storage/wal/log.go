@@ -242,6 +242,9 @@ func (l *Log) roll() error {
 	if err := l.createSegment(l.active().number+1, l.flushed); err != nil {
 		return err
 	}
+	if n := len(l.segments); n > cachedSegments {
+		l.uncache(l.segments[n-cachedSegments-1])
+	}
 	return full.Close()
 }
 

@@ -15,7 +15,7 @@ const (
 type removedFile interface {
 	File
 
-	// unseen reports whether the file has no name left and is open nowhere else, in this process or another.
+	// unshared reports whether the file has no name left and is open nowhere else, in this process or another.
 	unshared() bool
 }
 
@@ -60,5 +60,24 @@ func (l *Log) freeInSteps(f removedFile) {
 			return
 		}
 		err = f.Truncate(size)
+	}
+}
+
+// cachedSegments is the number of the newest segments that stay in the page cache, for replicas that lag a little.
+const cachedSegments = 2
+
+// cachedFile is a file of [OS] on Linux.
+type cachedFile interface{ uncache() }
+
+// uncache advises the system to free the memory that caches a durable segment. The log would otherwise displace the
+// application's data, and each write would need pages that the system must first reclaim. A failure only costs time.
+func (l *Log) uncache(s *segment) {
+	f, err := l.opts.FS.Open(fileName(l.dir, s.number, suffix))
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if f, ok := f.(cachedFile); ok {
+		f.uncache()
 	}
 }

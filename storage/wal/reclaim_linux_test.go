@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/storage"
 )
 
 // freedFS records how many bytes each truncation frees.
@@ -153,5 +155,38 @@ func TestRealFreeSpace(t *testing.T) {
 	_, err = f.WriteAt([]byte{1}, 2*free)
 	require.ErrorContains(t, err, "are kept so that the log can grow")
 	require.NoError(t, f.Close())
+	require.NoError(t, log.Close())
+}
+
+// uncachedFS records the files that leave the page cache.
+type uncachedFS struct {
+	FS
+	names []string
+}
+
+type uncachedFile struct {
+	File
+	record func()
+}
+
+func (f *uncachedFS) Open(name string) (File, error) {
+	file, err := f.FS.Open(name)
+	return uncachedFile{file, func() { f.names = append(f.names, name) }}, err
+}
+
+func (f uncachedFile) uncache() {
+	f.File.(cachedFile).uncache()
+	f.record()
+}
+
+func TestOnlyTheNewestSegmentsStayCached(t *testing.T) {
+	dir, fsys := t.TempDir(), &uncachedFS{FS: OS}
+	log, err := Create(dir, Options{FS: fsys, SegmentBytes: 1 << 16})
+	require.NoError(t, err)
+	for i := range uint64(4) {
+		require.NoError(t, log.Write([]storage.Record{{Index: i + 1, Data: make([]byte, 1<<15)}}))
+	}
+	require.Len(t, log.segments, 4)
+	require.Equal(t, []string{fileName(dir, 1, suffix), fileName(dir, 2, suffix)}, fsys.names)
 	require.NoError(t, log.Close())
 }

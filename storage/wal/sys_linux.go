@@ -26,6 +26,9 @@ func preallocate(f *os.File, offset, length int64) error {
 	return os.NewSyscallError("fallocate", err)
 }
 
+// uncache implements cachedFile.
+func (f osFile) uncache() { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }
+
 // uninterrupted repeats a system call that a signal interrupted, as package os does.
 func uninterrupted(call func() error) error {
 	for {
