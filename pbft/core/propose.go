@@ -68,7 +68,7 @@ func (c *Core) undecided() (requests, bytes int) {
 // B2). Both may be sent before the sync, and the PREPARE of this turn signs them (spec N7). It returns the size of the
 // payload.
 func (c *Core) proposeBlock(reqs []message.Request) int {
-	p, err := message.ParseBatch(message.AppendBatch(nil, reqs))
+	p, err := message.NewBatch(reqs)
 	c.assert(err == nil, "own batch does not parse")
 	h := message.Header{
 		Epoch: c.epoch, View: c.view, Seq: c.top + 1,

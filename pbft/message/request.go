@@ -169,6 +169,19 @@ func AppendBatch(b []byte, reqs []Request) []byte {
 	return b
 }
 
+// NewBatch returns the payload of a block with these requests. They are copied with their digests, so SignedDigest need
+// not hash them again.
+func NewBatch(reqs []Request) (*Payload, error) {
+	p, err := ParseBatch(AppendBatch(nil, reqs))
+	if err != nil {
+		return nil, err
+	}
+	for i := range reqs {
+		p.Requests[i].digest = reqs[i].digest
+	}
+	return p, nil
+}
+
 // ParseBatch parses a batch, which must fill raw. The requests alias raw. An empty batch is malformed, since a primary
 // proposes only pending requests (spec B4).
 func ParseBatch(raw []byte) (*Payload, error) {

@@ -57,6 +57,9 @@ func TestSignedByDigest(t *testing.T) {
 		p, err := w.payloadOf(PayloadBatch+DigestLevel, r)
 		require.NoError(t, err)
 		require.Equal(t, r, p.Requests[0], "the validator keeps the digest")
+		own, err := NewBatch([]Request{r})
+		require.NoError(t, err)
+		require.Equal(t, p, own, "so does the primary")
 		_, err = w.payloadOf(PayloadBatch, r)
 		require.ErrorIs(t, err, ErrForm)
 	}
