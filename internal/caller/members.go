@@ -78,8 +78,9 @@ func (c *Caller) viewOf(member int) message.View {
 	return 0
 }
 
-// doubtEpoch is called when a call has timed out. The announcement of a change may have been lost, so the members are
-// asked for it, at most once in each timeout (spec G11).
+// doubtEpoch is called when a broadcast has timed out. The announcement of a change may have been lost, so the members
+// are asked for it, at most once in each timeout (spec G11). A first timeout usually means load, to which the questions
+// and their answers would add 2n writes.
 func (c *Caller) doubtEpoch(now clock.Instant) {
 	if !now.Before(c.fetchAfter) {
 		c.fetchDue, c.fetchAfter = true, now.Add(c.retryTimeout(1))

@@ -93,11 +93,15 @@ func TestViewsBeginAgain(t *testing.T) {
 	require.Equal(t, 3, b.route.best, "views that arrive before the certificate are kept for it")
 }
 
-// The members are asked for a later epoch when a call times out, and only then (spec G11).
+// The members are asked for a later epoch when a broadcast times out, and only then (spec G11).
 func TestRetryAsksForTheEpoch(t *testing.T) {
 	b, _ := opened(t, config(1, 1, 1, 1))
 	require.False(t, b.Output(b.now).Fetch)
 	b.pass(b.cfg.RetryMin)
+	out := b.Output(b.now)
+	require.Equal(t, Everyone, out.Send[0].To)
+	require.False(t, out.Fetch)
+	b.pass(2 * b.cfg.RetryMin)
 	require.True(t, b.Output(b.now).Fetch)
 	require.False(t, b.Output(b.now).Fetch)
 }

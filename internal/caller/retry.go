@@ -57,7 +57,7 @@ func (c *Caller) overdue(now clock.Instant) (list []*Call) {
 		if c.failDiverged(x, now) || c.giveUpIfBlocking(x) {
 			continue
 		}
-		if x.tries++; x.transmission > 0 {
+		if x.tries++; x.transmission > 0 && x.broadcast {
 			c.doubtEpoch(now)
 		}
 		slow = slow || x.transmission > 0 && !x.uncounted
