@@ -34,11 +34,24 @@ var ours = []struct {
 }{
 	{"twothirds", cluster.Config{}},
 	{"twothirds-tcp", cluster.Config{Link: "tcp"}},
+	{"twothirds-signed-nodispersal", cluster.Config{Signed: true, NoDispersal: true}},
 	{"twothirds-signed", cluster.Config{Signed: true}},
 }
 
 // homeSuffix marks the variant of a twothirds configuration whose clients trust their nearest replica.
 const homeSuffix = "-home"
+
+// own returns the configuration of a system, if that is one of ours.
+func (o *options) own(name string) (cluster.Config, bool) {
+	name, home := strings.CutSuffix(name, homeSuffix)
+	for _, own := range ours {
+		if c := own.config; own.name == name {
+			c.Home, c.Replicas, c.Dir, c.Clients, c.Regions = home, o.replicas, o.dir, o.load.Clients, o.regions
+			return c, true
+		}
+	}
+	return cluster.Config{}, false
+}
 
 // systems returns the available systems by name, and their names in order.
 func systems() (map[string]starter, []string) {
@@ -51,9 +64,7 @@ func systems() (map[string]starter, []string) {
 	for _, own := range ours {
 		for _, suffix := range []string{"", homeSuffix} {
 			add(own.name+suffix, func(ctx context.Context, o *options) (benchmarks.System, error) {
-				c := own.config
-				c.Home = suffix == homeSuffix
-				c.Replicas, c.Dir, c.Clients, c.Regions = o.replicas, o.dir, o.load.Clients, o.regions
+				c, _ := o.own(own.name + suffix)
 				return cluster.Start(ctx, c)
 			})
 		}
@@ -61,14 +72,14 @@ func systems() (map[string]starter, []string) {
 	for _, s := range cometbft.Variants() {
 		add(s.Name, func(ctx context.Context, o *options) (benchmarks.System, error) {
 			var err error
-			if s.Places, err = o.regions.Places(o.replicas); err != nil {
+			if s.Places, err = o.places(); err != nil {
 				return nil, err
 			}
 			return cometbft.Start(ctx, s, o.replicas, o.dir)
 		})
 	}
 	add("etcd", func(ctx context.Context, o *options) (benchmarks.System, error) {
-		places, err := o.regions.Places(o.replicas)
+		places, err := o.places()
 		if err != nil {
 			return nil, err
 		}
@@ -118,7 +129,7 @@ func (o *options) args(name, dir string) []string {
 		"--batch", fmt.Sprint(l.Batch), "--warm", l.Warm.String(), "--for", l.For.String(),
 		"--reads", fmt.Sprint(l.Reads), "--keys", fmt.Sprint(l.Keys), fmt.Sprintf("--ordered-reads=%t", l.OrderedReads),
 		"--regions", o.regions.Map, "--clients-at", o.regions.Clients, "--loss", fmt.Sprint(o.regions.Loss),
-		"--bandwidth", fmt.Sprint(o.regions.Bandwidth),
+		"--bandwidth", fmt.Sprint(o.regions.Bandwidth), fmt.Sprintf("--namespaces=%t", o.namespaces),
 	}
 }
 
@@ -130,6 +141,9 @@ func alone(ctx context.Context, o *options, w io.Writer) error {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	o.dir = dir
+	if c, ok := o.own(o.alone); ok && o.namespaces {
+		return inNamespaces(ctx, c, o.load, w)
+	}
 	all, _ := systems()
 	s, err := all[o.alone](ctx, o)
 	if err != nil {

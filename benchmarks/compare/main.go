@@ -7,6 +7,7 @@
 //	go run -C benchmarks/compare . --clients 1 --outstanding 1 --out results
 //	go run -C benchmarks/compare . --regions 50ms --clients-at 0 --clients 1 --outstanding 1
 //	go run -C benchmarks/compare . --regions 50ms --bandwidth 20
+//	go run -C benchmarks/compare . --namespaces --bandwidth 100 --loads 8x128/replicas=4,8x128/replicas=7
 //	go run -C benchmarks/compare . --regions 50ms --rate 500 --fault stopped-backup --for 15s
 //	go run -C benchmarks/compare . --systems twothirds-signed,etcd --loads 1000x1,16x1,16x1/reads=1
 //	go run -C benchmarks/compare . --kvstore
@@ -15,7 +16,8 @@
 //
 // Each measurement runs in a new process that contains the replicas and the clients, so systems share no heap and leave
 // nothing behind. Two differences favour the other systems: CometBFT's clients use no network, and CometBFT and etcd
-// clients trust a single node, whereas twothirds clients wait for f+1 replies.
+// clients trust a single node, whereas twothirds clients wait for f+1 replies. With --namespaces there is a third:
+// only twothirds pays for a process per replica.
 package main
 
 import (
@@ -36,18 +38,19 @@ import (
 
 // options are the command's flags.
 type options struct {
-	systems  []string
-	replicas int
-	rounds   int
-	fault    string
-	dir      string
-	out      string
-	alone    string
-	profile  string
-	kvstore  bool
-	loads    []*options // those of each entry of --loads
-	regions  regions.Config
-	load     benchmarks.Load
+	systems    []string
+	replicas   int
+	rounds     int
+	fault      string
+	dir        string
+	out        string
+	alone      string
+	profile    string
+	kvstore    bool
+	namespaces bool
+	loads      []*options // those of each entry of --loads
+	regions    regions.Config
+	load       benchmarks.Load
 }
 
 func main() {
@@ -67,6 +70,9 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
+	if len(args) > 0 && args[0] == nodeCommand {
+		return node(ctx, args[1:])
+	}
 	o, err := parse(args)
 	if err != nil {
 		return err
@@ -91,6 +97,7 @@ func parse(args []string) (*options, error) {
 	f.StringVar(&o.regions.Clients, "clients-at", "", "region of all clients, or the number of a replica whose region they share (default: spread over the replicas)")
 	f.Float64Var(&o.regions.Loss, "loss", 0, "percentage of packets lost between regions")
 	f.Float64Var(&o.regions.Bandwidth, "bandwidth", 0, "limit each replica of every system to this many `Mbit/s` in each direction, shared by all its connections (default: no limit)")
+	f.BoolVar(&o.namespaces, "namespaces", false, "apply --bandwidth to packets between network namespaces, and give each twothirds replica a process; needs Linux and root")
 	f.StringVar(&o.dir, "dir", "", "directory for the replicas' files, on the disk to measure (default: the temporary directory)")
 	f.StringVar(&o.out, "out", "", "save each result in a new subdirectory of this directory, for 'twothirds report'")
 	f.StringVar(&o.alone, "alone", "", "measure this system once, in this process, and print the result as JSON")
@@ -131,7 +138,7 @@ func parse(args []string) (*options, error) {
 		})
 	}
 	if *home && (o.alone != "" || !o.addHomes()) {
-		return nil, errors.New("--home adds a row for each of twothirds, twothirds-tcp and twothirds-signed in --systems; with --alone, name a system such as twothirds-home instead")
+		return nil, errors.New("--home adds a row for each twothirds system in --systems; with --alone, name a system such as twothirds-home instead")
 	}
 	return o, o.validate()
 }
@@ -185,6 +192,8 @@ func (o *options) validate() error {
 		return errors.New("none of these systems supports reads; choose twothirds or etcd")
 	case o.profile != "" && o.alone == "":
 		return errors.New("--cpuprofile needs --alone")
+	case o.namespaces && (o.regions.Bandwidth == 0 || o.regions.Map+o.fault+o.profile != ""):
+		return errors.New("--namespaces needs --bandwidth, and does not support --regions, --fault or --cpuprofile")
 	case o.fault != "" && !o.silent() && !still:
 		return fmt.Errorf("unknown fault %q; want silent, silent-primary, stopped-primary or stopped-backup", o.fault)
 	case still && o.regions.Map == "":
@@ -228,7 +237,7 @@ func interleave(ctx context.Context, o *options) (err error) {
 
 // measureRound measures each system once.
 func measureRound(ctx context.Context, o *options, round int) (results []*measured, _ error) {
-	load := fmt.Sprintf("%dx%d%s", o.load.Clients, o.load.Outstanding, o.load.ReadsName())
+	load := fmt.Sprintf("%dx%d/replicas=%d%s", o.load.Clients, o.load.Outstanding, o.replicas, o.load.ReadsName())
 	if o.fault != "" {
 		load += "/fault=" + o.fault
 	}

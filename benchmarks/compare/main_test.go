@@ -19,6 +19,7 @@ func TestParse(t *testing.T) {
 		"--loads 16": `load "16"`, "--loads 1x1/reads=2": "read share 2", "--systems cometbft --reads 1": "supports reads",
 		"--kvstore --regions 5ms": "does not support --regions", "--kvstore --alone etcd": "measures one load",
 		"--kvstore --bandwidth 10": "does not support", "--bandwidth -1": "bandwidth of -1",
+		"--namespaces": "needs --bandwidth", "--namespaces --bandwidth 10 --regions 5ms": "does not support", "--namespaces --bandwidth 10 --fault silent": "does not support",
 		"--home --systems etcd": "--home adds", "--home --alone twothirds": "--home adds", "--home --kvstore": "--home adds",
 	} {
 		_, err := parse(strings.Fields(args))
@@ -101,8 +102,8 @@ func TestText(t *testing.T) {
 			lines[f[0]] = strings.Join(f, " ")
 		}
 	}
-	require.Equal(t, "etcd 2000 100% 0.35x - 1ms 2ms 0s 5.0 100 - 0.2500 - yes", lines["etcd"])
-	require.Equal(t, "twothirds 700 57% 1.00x - 1ms 2ms 0s 5.0 100 - 0.2500 - NO", lines["twothirds"])
+	require.Equal(t, "etcd 2000 100% 0.35x - 1ms 2ms 0s 5.0 100 - 0.2500 - 0 yes", lines["etcd"])
+	require.Equal(t, "twothirds 700 57% 1.00x - 1ms 2ms 0s 5.0 100 - 0.2500 - 0 NO", lines["twothirds"])
 	require.Contains(t, out.String(), "\netcd, single-process\n  about etcd\n")
 }
 

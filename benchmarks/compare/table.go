@@ -44,6 +44,7 @@ func (r *row) spread(of figure) float64 {
 func perSec(r *measured) float64 { return r.PerSec }
 func p50(r *measured) float64    { return float64(r.Latency.P50) }
 func p99(r *measured) float64    { return float64(r.Latency.P99) }
+func views(r *measured) float64  { return float64(r.Views) }
 func peak(r *measured) float64   { return float64(r.Latency.Max) }
 
 // each divides a cost by the operations that completed.
@@ -96,6 +97,9 @@ func text(w io.Writer, o *options, results []*measured) {
 	if o.regions.Bandwidth > 0 {
 		loop += fmt.Sprintf(", %g Mbit/s per replica", o.regions.Bandwidth)
 	}
+	if o.namespaces {
+		loop += " between namespaces"
+	}
 	fmt.Fprintf(w, "\n%d replicas, %s, %d clients x %d outstanding, %d B, fault %q, %v after %v, median of %d rounds\n%s\n\n",
 		o.replicas, loop, l.Clients, l.Outstanding, l.Payload, o.fault, l.For, l.Warm, len(all[0].runs), results[0].Machine)
 	table(w, all)
@@ -112,12 +116,12 @@ func text(w io.Writer, o *options, results []*measured) {
 
 func table(w io.Writer, all []*row) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	_, _ = fmt.Fprintln(t, "system\treq/s\tspread\ttwothirds/this\tsigned/this\tp50\tp99\tpeak\tCPU us/req\treq/batch\twire B/req\tsyncs/req\tsigned/req\tsafe\t")
+	_, _ = fmt.Fprintln(t, "system\treq/s\tspread\ttwothirds/this\tsigned/this\tp50\tp99\tpeak\tCPU us/req\treq/batch\twire B/req\tsyncs/req\tsigned/req\tview changes\tsafe\t")
 	for _, r := range all {
 		ratios := r.ratio(all, ours[0].name) + "\t" + r.ratio(all, ours[len(ours)-1].name)
-		_, _ = fmt.Fprintf(t, "%s\t%.0f\t%.0f%%\t%s\t%v\t%v\t%v\t%.1f\t%.0f\t%s\t%s\t%s\t%s\t\n", r.name, r.median(perSec), 100*r.spread(perSec), ratios,
+		_, _ = fmt.Fprintf(t, "%s\t%.0f\t%.0f%%\t%s\t%v\t%v\t%v\t%.1f\t%.0f\t%s\t%s\t%s\t%s\t%s\t\n", r.name, r.median(perSec), 100*r.spread(perSec), ratios,
 			latency(r.median(p50)), latency(r.median(p99)), latency(r.median(peak)), r.median(cpu), r.median(perBlock),
-			counted("%.0f", r.median(wire)), counted("%.4f", r.median(syncs)), counted("%.4f", r.median(signs)), r.safe())
+			counted("%.0f", r.median(wire)), counted("%.4f", r.median(syncs)), counted("%.4f", r.median(signs)), r.viewChanges(), r.safe())
 	}
 	_ = t.Flush()
 }
@@ -164,6 +168,14 @@ func counted(format string, x float64) string {
 		return "-"
 	}
 	return fmt.Sprintf(format, x)
+}
+
+// viewChanges returns the most changes of the leader in one run. CometBFT has a new proposer for every block.
+func (r *row) viewChanges() string {
+	if strings.HasPrefix(r.name, "cometbft") {
+		return "-"
+	}
+	return fmt.Sprint(slices.Max(r.sorted(views)))
 }
 
 // safe summarizes the safety checks of all runs, and notes lagging replicas and failed operations.

@@ -67,6 +67,9 @@ type Places struct {
 	Config
 	// Home says that each client trusts its Nearest replica, which lowers the minimum latency.
 	Home bool
+	// Namespaces has a Relay carry its connections between network namespaces, which needs Linux and root. Bandwidth
+	// then includes the headers of packets. It is meant for a Config that sets only Bandwidth.
+	Namespaces bool
 
 	label    string // the map's name
 	names    []string
@@ -249,6 +252,9 @@ func nth(list []time.Duration, n uint64) time.Duration {
 // Name returns the placement as part of a benchmark's name.
 func (p *Places) Name() string {
 	name := "/regions=" + p.label
+	if p.Namespaces {
+		name = "/place=namespaces" + name
+	}
 	if p.Clients != "" {
 		name += "/clients-at=" + p.Clients
 	}

@@ -14,7 +14,8 @@ import (
 // applies Config.Bandwidth. It listens on loopback, with one address for each pair of source and destination.
 type Relay struct {
 	places  *Places
-	carrier *network.Relay
+	carrier carrier
+	err     error // why the namespaces could not be created
 	regions []int // by end: the replicas, and then the clients of each region
 
 	mu     sync.Mutex
@@ -22,18 +23,32 @@ type Relay struct {
 	paused map[int]bool   // by replica
 }
 
+// carrier is a network.Relay or a network.Tunnel.
+type carrier interface {
+	Set(network.Conditions) error
+	Forward(listen string, from, to int, target string) (string, error)
+	Close() error
+}
+
 // way is a route from an end to a replica.
 type way struct{ from, to int }
 
-// NewRelay returns a relay without any connections.
+// NewRelay returns a relay without any connections. If it cannot create Places.Namespaces, Replica and Client fail.
 func NewRelay(p *Places) *Relay {
-	r := &Relay{places: p, carrier: network.NewRelay(), ways: make(map[way]string), paused: make(map[int]bool)}
-	r.carrier.Late = func(delay time.Duration, bytes int) time.Duration { return p.Late(delay, bytes, rand.Float64) }
+	plain := network.NewRelay()
+	r := &Relay{places: p, carrier: plain, ways: make(map[way]string), paused: make(map[int]bool)}
+	plain.Late = func(delay time.Duration, bytes int) time.Duration { return p.Late(delay, bytes, rand.Float64) }
 	for i := range p.replicas {
 		r.regions = append(r.regions, p.Replica(i))
 	}
 	for region := range p.names {
 		r.regions = append(r.regions, region)
+	}
+	if p.Namespaces {
+		var tunnel *network.Tunnel
+		if tunnel, r.err = network.NewTunnel(len(r.regions)); r.err == nil {
+			r.carrier = tunnel
+		}
 	}
 	r.apply()
 	return r
@@ -61,6 +76,9 @@ func (r *Relay) Client(i int, addrs []string) ([]string, error) {
 }
 
 func (r *Relay) open(from int, addrs []string) (list []string, err error) {
+	if r.err != nil {
+		return nil, r.err
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for to, addr := range addrs {

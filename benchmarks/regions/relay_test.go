@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/harness/network"
 )
 
 // echo starts an echo server.
@@ -131,4 +133,24 @@ func TestStandstill(t *testing.T) {
 	_, err := io.WriteString(to, "never")
 	require.NoError(t, err)
 	require.NoError(t, r.Close(), "even while a replica is paused")
+}
+
+// A relay that cannot have namespaces fails, and does not fall back to loopback.
+func TestRelayInNamespaces(t *testing.T) {
+	relay := func(replicas int) *Relay {
+		p, err := Config{Bandwidth: 10}.Places(replicas)
+		require.NoError(t, err)
+		p.Namespaces = true
+		r := NewRelay(p)
+		t.Cleanup(func() { require.NoError(t, r.Close()) })
+		return r
+	}
+	_, err := relay(127).Replica(0, nil)
+	require.ErrorContains(t, err, "254 hosts in network namespaces")
+
+	r := relay(1)
+	if r.err != nil {
+		t.Skip(r.err)
+	}
+	require.IsType(t, new(network.Tunnel), r.carrier)
 }

@@ -5,7 +5,7 @@
 //	results, err := report.Read("results")
 //	err = report.Write("report", results)
 //
-// Each chart holds results of one class, and each point is the median of all results of one load. Results that are
-// unsafe appear only in the tables. The page is one file without scripts or external resources. Each chart is also
-// written next to it as SVG and PNG.
+// Each chart holds results of one class, except that of limited links. Each point is the median of all results of one
+// load. Results that are unsafe appear only in the tables. The page is one file without scripts or external resources.
+// Each chart is also written next to it as SVG and PNG.
 package report

@@ -74,7 +74,9 @@ func (f *figure) SVG() ([]byte, error) {
 	f.draw(draw.New(c))
 	var b bytes.Buffer
 	_, err := c.WriteTo(&b)
-	return b.Bytes(), err
+	// Few systems have the font of the layout. Arial has the same widths.
+	const font = "font-family:Liberation Sans"
+	return bytes.ReplaceAll(b.Bytes(), []byte(font), []byte(font+",Arial,sans-serif")), err
 }
 
 // PNG renders the figure as PNG.

@@ -67,6 +67,12 @@ func (r *Relay) wake() {
 // Forward listens on an address such as "127.0.0.1:0" for connections from one end to another, and forwards them to
 // target, which need not be listening yet. It returns the address on which it listens.
 func (r *Relay) Forward(listen string, from, to int, target string) (string, error) {
+	return r.forward(listen, path{from, to}, func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", target)
+	})
+}
+
+func (r *Relay) forward(listen string, p path, dial func(context.Context) (net.Conn, error)) (string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.ctx.Err() != nil {
@@ -76,7 +82,6 @@ func (r *Relay) Forward(listen string, from, to int, target string) (string, err
 	if err != nil {
 		return "", err
 	}
-	dial := func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", target) }
 	r.running.Go(func() {
 		<-r.ctx.Done()
 		_ = l.Close()
@@ -84,7 +89,7 @@ func (r *Relay) Forward(listen string, from, to int, target string) (string, err
 	r.running.Go(func() {
 		for r.ctx.Err() == nil {
 			if near, err := l.Accept(); err == nil {
-				r.running.Go(func() { r.serve(near, path{from, to}, dial) })
+				r.running.Go(func() { r.serve(near, p, dial) })
 			} else {
 				sleep(r.ctx, 10*time.Millisecond) // a lack of descriptors must not cut the link permanently
 			}
