@@ -40,6 +40,7 @@ var kinds = []kind{
 	{name: "save-backup", do: saveBackup, always: true},
 	{name: "check-backup", do: checkBackup, always: true},
 	{name: "check-status", do: checkStatus, always: true},
+	{name: "check-pieces", do: checkPieces, always: true},
 
 	{name: "stop", do: each(stop), weight: 5, on: few, sequels: whileOffline},
 	{name: "start", do: start, weight: 2, always: true},

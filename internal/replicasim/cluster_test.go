@@ -46,6 +46,8 @@ type cluster struct {
 	byKey      sync.Map      // the machines
 	wake       chan struct{} // tells the operator that something has happened
 
+	promptPieces atomic.Bool // config.Relay is suspended
+
 	again       uint64      // the highest pbft.Config.Again that was deployed
 	version     uint32      // the highest version that was deployed
 	miscomputed atomic.Bool // a wrong program has executed opTricky
@@ -247,6 +249,9 @@ func (c *cluster) await(limit time.Duration, done func() bool) bool {
 		c.compareStates()
 		c.tend()
 		synctest.Wait()
+		for _, n := range c.nodes {
+			c.checkBlame(n.running())
+		}
 		waited := time.Since(began)
 		switch {
 		case c.failed():

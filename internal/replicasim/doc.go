@@ -5,6 +5,7 @@
 //	go test ./internal/replicasim -run Seeds -seeds 5000 -timeout 1h -v   # -v prints what the schedules reached
 //	go test ./internal/replicasim -run Seeds -members -seeds 500 -v       # schedules that change the members
 //	go test ./internal/replicasim -run Seeds -goals -seeds 500 -v         # a Byzantine member pursues a goal
+//	go test ./internal/replicasim -run Seeds -disperse -seeds 500 -v      # primaries send their blocks in pieces
 //	go test ./internal/replicasim -run Seeds -state -seeds 500 -v         # every application is on package state
 //	go test ./internal/replicasim -run Seeds -watch -seeds 500 -v         # clients always watch events
 //	go test ./internal/replicasim -run Restores -seeds 500 -v             # schedules that restore backups
@@ -30,6 +31,7 @@
 //     with a compacted log does not get a whole snapshot again.
 //   - At the end, a correct replica is not ready, or is still ready three seconds after it is cut off.
 //   - A replica's metrics miscount the operations that it has executed, or lack a view change that its status shows.
+//   - A correct primary is blamed for invalid pieces, or a replica of a settled cluster does not decode its blocks.
 //   - A backup that is saved beside a Byzantine member fails, takes too long, or restores to a false or older state.
 //   - A planned change of members does not complete, replicas disagree on the epochs, or a removed replica that knows a
 //     correct member does not stop.

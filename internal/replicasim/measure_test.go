@@ -15,6 +15,9 @@ func (c *cluster) checkMeasures() {
 			continue
 		}
 		c.checkViewChanges(p)
+		if p.decoded() > 0 {
+			c.reach(reachDecoded)
+		}
 		// The replica counts a block just before the application does, and it may still be executing.
 		least := p.app.operations.Load()
 		counted := measure.OfReplica(p.replica).Operations.Load()

@@ -42,6 +42,8 @@ type node struct {
 	aborts   atomic.Bool  // its application fails in the next block
 	slowness atomic.Int64 // the delay of COMMITs to it, and the time that its Execute takes
 
+	piecesSent atomic.Uint64
+
 	// The configuration of the next start.
 	program      program
 	bootstrap    bool

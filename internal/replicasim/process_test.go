@@ -160,5 +160,11 @@ type processEndpoint struct {
 }
 
 func (e processEndpoint) Send(to transport.Peer, f transport.Frame) bool {
-	return !e.p.dead.Load() && sendLate[*message.Commit](e.Endpoint, to, f, e.p.node.cluster.machine(to).slowness.Load())
+	if e.p.dead.Load() {
+		return false
+	}
+	if len(f.Data) > 0 && message.Kind(f.Data[0]) == message.KindPiece {
+		return e.sendPiece(to, f)
+	}
+	return sendLate[*message.Commit](e.Endpoint, to, f, e.p.node.cluster.machine(to).slowness.Load())
 }

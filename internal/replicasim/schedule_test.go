@@ -24,6 +24,7 @@ type config struct {
 	Every    int    `json:"every,omitempty"`    // pbft.Config.SnapshotEvery
 	Segment  int64  `json:"segment"`            // wal.Options.SegmentBytes
 	Padding  int    `json:"padding"`            // bytes added to each operation
+	Relay    int    `json:"relay,omitempty"`    // the longest delay of a piece of a block, in ms
 	Level    uint32 `json:"level,omitempty"`    // of the genesis
 	Sessions int    `json:"sessions,omitempty"` // size of the session table
 	Hold     []int  `json:"hold,omitempty"`     // replicas that begin with pbft.Config.HoldLevel

@@ -58,21 +58,24 @@ func TestSeeds(t *testing.T) {
 		}
 		count = longtest.Pick(quickSeeds, count)
 	}
-	runSeeds(t, count, *membersFlag)
+	runSeeds(t, count, &totals{changes: *membersFlag || *disperseFlag, disperse: *disperseFlag})
 }
 
 // TestChangesOfMembers runs a sample of the schedules that TestSeeds generates with -members.
-func TestChangesOfMembers(t *testing.T) { runSeeds(t, longtest.Pick[uint64](1, changeSeeds), true) }
+func TestChangesOfMembers(t *testing.T) {
+	runSeeds(t, longtest.Pick[uint64](1, changeSeeds), &totals{changes: true})
+}
 
-func runSeeds(t *testing.T, count uint64, changes bool) {
+func runSeeds(t *testing.T, count uint64, totals *totals) {
 	t.Helper()
-	totals := totals{changes: changes}
 	t.Cleanup(func() { totals.check(t) })
 	for seed := *firstFlag; seed < *firstFlag+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			s := drawStore(seed, generate(seed, changes))
-			if *goalsFlag {
+			s := drawStore(seed, generate(seed, totals.changes))
+			if totals.disperse {
+				s = drawStore(seed, generateDispersal(seed))
+			} else if *goalsFlag {
 				s = generateGoal(seed, *goalFlag)
 			}
 			r := run(t, s)
@@ -143,7 +146,7 @@ func passed(t *testing.T, s schedule, r *report) bool {
 
 // totals counts what the runs have reached.
 type totals struct {
-	changes bool
+	changes, disperse bool // which schedules are generated
 
 	mu       sync.Mutex
 	runs     int
@@ -172,7 +175,7 @@ func (s *totals) check(t *testing.T) {
 	t.Helper()
 	all := slices.Clone(milestones)
 	for _, k := range kinds {
-		if k.needs != nil && k.needs(&config{Goal: "any"}) && !*goalsFlag {
+		if k.needs != nil && k.needs(&config{Goal: "any"}) && !*goalsFlag || k.name == "check-pieces" {
 			continue
 		}
 		if s.changes || k.needs == nil || !k.needs(&config{Changes: true, Listed: true}) {
@@ -182,10 +185,13 @@ func (s *totals) check(t *testing.T) {
 	if s.changes {
 		all = append(all, changeMilestones...)
 	}
+	if s.disperse {
+		all = append(all, pieceMilestones...)
+	}
 	table := fmt.Sprintf("%d schedules, of which %d failed, reached:", s.runs, s.failures)
 	for _, what := range all {
 		table += fmt.Sprintf("\n%6d %s", s.reached[what], what)
-		if s.runs >= defaultSeeds && !*goalsFlag && !*stateFlag {
+		if s.runs >= defaultSeeds && !*goalsFlag && !*stateFlag && (!s.disperse || slices.Contains(pieceMilestones, what)) {
 			assert.Positive(t, s.reached[what], "no schedule has reached %s", what)
 		}
 	}
