@@ -24,9 +24,9 @@
 // [Handler] and OnUp. The engine relies on this for messages that are valid only on their signer's own link (spec N8).
 //
 // Frames arrive whole and unaltered or not at all, and within a class in the order of sending, except as [Frame.Yields]
-// and [Frame.Urgent] allow. A frame accepted by Send is lost only if its link goes down or a newer frame of its slot
-// supersedes it. The transport resends nothing: it calls OnUp at both ends of every new link, and the engines resend
-// their newest messages (spec S2, S3).
+// and [Frame.Urgent] allow. A frame accepted by Send is lost only if its link goes down, it becomes obsolete, or a
+// newer frame of its slot supersedes it. The transport resends nothing: it calls OnUp at both ends of every new link,
+// and the engines resend their newest messages (spec S2, S3).
 //
 // Send never blocks, and a slow peer delays no other peer (spec D1, D2). Each peer's queues are bounded in bytes and in
 // frames. A frame that does not fit is dropped and counted. A queue holds only the newest frame of each [Frame.Slot],

@@ -46,6 +46,10 @@ type Frame struct {
 	// their order, and replace only each other. An endpoint may ignore this field.
 	Urgent bool
 
+	// Obsolete, unless it is nil, is closed when the frame no longer matters. The frame is then dropped, unless its
+	// transmission has begun. An endpoint may ignore this field.
+	Obsolete <-chan struct{}
+
 	// Provisional marks a frame that any unknown client could have obtained, such as a rejection. A client is
 	// provisional until it is sent a frame without this mark, and established from then on. At Limits.ClientsMax, only
 	// provisional clients are evicted (spec D1). An endpoint may ignore this field.
@@ -57,10 +61,10 @@ type Frame struct {
 }
 
 // Handler processes a frame that a peer sent. It is called by one goroutine at a time for each peer, in the order of
-// sending within a class, also across reconnects. It may block: that delays only this peer, whose further frames wait
-// in its own bounded queue. The argument from is the authenticated key of the sender. The Handler owns data, and may
-// keep or modify it. A Handler may call Send and Links, but not Close, which waits for it. A panic in a Handler is not
-// recovered.
+// sending (see Frame for the exceptions), also across reconnects. It may block: that delays only this peer, whose
+// further frames wait in its own bounded queue. The argument from is the authenticated key of the sender. The Handler
+// owns data, and may keep or modify it. A Handler may call Send and Links, but not Close, which waits for it. A panic
+// in a Handler is not recovered.
 type Handler func(from Peer, data []byte)
 
 // Introducer conducts an introduction: a short exchange on a connection that is refused with ReasonNotAdmitted or

@@ -17,7 +17,7 @@ type Window struct {
 	Held    message.Seq  // no body up to here is needed
 	High    message.Seq  // bodies up to here are decoded
 	Ahead   message.Seq  // pieces up to here are kept, because the primary's window may move first
-	Bytes   int          // bounds the total size of the bodies of which one sender's pieces are kept
+	Bytes   int          // bounds the total size of the bodies of which one sender's pieces are kept, and see Decided
 }
 
 // Work is what a replica has to do for the pieces that it has received.
@@ -37,6 +37,7 @@ type Table struct {
 	slots   map[message.Seq]*slot
 	charged []int // by sender: what counts against Window.Bytes
 	relayed seen  // the seqs of the entered view whose piece was forwarded
+	unpaid  int   // the size of their bodies, less what decisions have paid for
 	work    Work
 }
 
@@ -72,7 +73,7 @@ func (t *Table) Move(w Window) {
 	}
 	entered := w.Members != old.Members || w.View != old.View
 	if t.window = w; entered {
-		t.code, t.encoder, t.relayed, t.work = CodeOf(w.Members, w.View), nil, seen{}, Work{}
+		t.code, t.encoder, t.relayed, t.unpaid, t.work = CodeOf(w.Members, w.View), nil, seen{}, 0, Work{}
 	}
 	if len(t.slots) == 0 {
 		return
@@ -147,10 +148,16 @@ func (t *Table) fits(from int, p *message.Piece) bool {
 // relay forwards the first piece for each seq from the primary of the entered view. Nobody depends on an observer's.
 func (t *Table) relay(from int, p *message.Piece) {
 	w := &t.window
-	if from == t.code.primary && p.View == w.View && w.Members.At(w.Self).Power > 0 && t.relayed.add(p.Seq) {
+	if from == t.code.primary && p.View == w.View && w.Members.At(w.Self).Power > 0 && t.unpaid < w.Bytes && t.relayed.add(p.Seq) {
+		t.unpaid += int(p.Size)
 		t.work.Forward = append(t.work.Forward, Send{Piece: p})
 	}
 }
+
+// Decided reports the payload bytes of a decided block. Forwarding multiplies what the primary sends, so it may be only
+// Window.Bytes ahead of the decisions. They count twice, which makes up for blocks that a replica has skipped (spec
+// P4).
+func (t *Table) Decided(bytes int) { t.unpaid = max(t.unpaid-2*bytes, 0) }
 
 // examine acts on a sender's piece in a slot. A root is known to be the primary's if it came from the primary or from a
 // weak quorum of relays, so faulty relays can neither cause a decoding nor get a correct primary blamed (spec P3).

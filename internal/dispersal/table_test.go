@@ -184,3 +184,23 @@ func FuzzRelay(f *testing.F) {
 		require.Equal(t, b, v.Message())
 	})
 }
+
+// A faulty primary has millions of old seqs under which to send pieces that are of no block (spec P4).
+func TestForwardingFollowsDecisions(t *testing.T) {
+	c := newCluster(t, equal(4)...)
+	r, s := c.backup(1), message.Seq(0)
+	r.move(func(w *Window) { w.Held, w.Bytes = 1000, 30000 })
+	forwarded := func(v message.View) (count int) {
+		for range 20 {
+			s++
+			count += len(r.from(c.pieces(body(v, s, 10000)), 0).Forward)
+		}
+		return count
+	}
+	r.Decided(1 << 20)
+	require.Equal(t, 3, forwarded(0), "earlier decisions are not saved up")
+	r.Decided(10000)
+	require.Equal(t, 2, forwarded(0))
+	r.move(func(w *Window) { w.View = 4 })
+	require.Equal(t, 3, forwarded(4), "each view begins anew")
+}

@@ -160,3 +160,45 @@ func TestMemberFloodReadsPieces(t *testing.T) {
 		require.Equal(t, want, f.bodyIn(key(byte(1+i)).Public(), frame))
 	}
 }
+
+// tap shows each frame that a replica sends to a function.
+type tap struct {
+	transport.Endpoint
+	see func(transport.Frame)
+}
+
+func (e tap) Send(to transport.Peer, f transport.Frame) bool {
+	e.see(f)
+	return e.Endpoint.Send(to, f)
+}
+
+// What a primary has had a relay queue must not delay that relay's own blocks in the next view (spec P5).
+func TestForwardedPiecesEndWithTheirView(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var piece atomic.Pointer[transport.Frame]
+		replicas, _ := disperse(t, 2, func(cfg *pbft.Config) {
+			connect := cfg.Connect
+			cfg.Connect = func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
+				e, err := connect(h, up)
+				return tap{e, func(f transport.Frame) {
+					if cfg.Self == 1 && isPiece(f.Data) {
+						piece.Store(&f)
+					}
+				}}, err
+			}
+		})
+		obsolete := func() bool {
+			select {
+			case <-piece.Load().Obsolete:
+				return true
+			case <-time.After(time.Second):
+				return false
+			}
+		}
+		require.False(t, obsolete())
+		require.NoError(t, replicas[0].Close())
+		_, err := replicas[1].Submit(t.Context(), []byte{1})
+		require.NoError(t, err)
+		require.True(t, obsolete())
+	})
+}

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/dispersal"
+	"github.com/twothirds-bft/twothirds/internal/replica/node"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -33,4 +35,28 @@ func TestInvalidPiecesCountOnlyInTheirView(t *testing.T) {
 	r.InvalidPieces(r.now, &dispersal.Job{})
 	require.True(t, r.Core().Status().Suspected)
 	require.EqualValues(t, 1, r.Core().Status().Stats.Suspects)
+}
+
+// Spec P4.
+func TestDecisionResumesForwarding(t *testing.T) {
+	small := func(cfg *node.Config, _ *core.Restored) { cfg.Core.WindowBytes, cfg.Core.BlockBytes = 500, 500 }
+	g := genesis(1, 1, 1, 1)
+	quorum := []*replica{start(t, g, 0), start(t, g, 1, small), start(t, g, 2)}
+	forwards := func(s message.Seq) bool {
+		r := quorum[1]
+		r.receive(0, dispersal.Split(r.door.Members(), &message.Body{Header: message.Header{Seq: s}, Raw: make([]byte, 2000)})[0].Piece)
+		return len(r.Pieces(r.now).Forward) > 0
+	}
+	require.True(t, forwards(3))
+	require.False(t, forwards(4))
+
+	for turn := range 3 * len(quorum) {
+		from := turn % len(quorum)
+		sent, _ := quorum[from].turn(node.Input{Fill: 1})
+		for _, m := range sent {
+			quorum[(from+1)%3].receive(message.ReplicaID(from), m)
+			quorum[(from+2)%3].receive(message.ReplicaID(from), m)
+		}
+	}
+	require.True(t, forwards(5))
 }

@@ -63,6 +63,9 @@ func (n *Node) Output(now clock.Instant) (out core.Output, more bool, err error)
 		return core.Output{Persist: out.Persist, Fault: out.Fault}, false, nil //nolint:nilerr // the driver logs the fault before it stops
 	}
 	n.noteOpenings(&out)
+	for i := range out.Execute {
+		n.pieces.Decided(int(out.Execute[i].Block.Header.PayloadSize))
+	}
 	if n.broadcast != nil {
 		out.Early = append(out.Early, core.Outgoing{All: true, Msg: &message.Requests{List: n.broadcast}})
 	}

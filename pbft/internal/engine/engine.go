@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/dispersal"
 	"github.com/twothirds-bft/twothirds/internal/logstore"
 	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -121,7 +120,7 @@ func New(l *life.Life, cfg Config, from core.Restored) (e *Engine, err error) {
 	e.syncer = newSyncer(l, &e.Config, cfg.Exec, core.NewRelease(cfg.Core.Self, cfg.Exec.App.IsDurable(), &from))
 	e.syncer.onEpochs, e.health = e.announce, e.syncer.health
 	e.certifier = newCertifier(l)
-	e.decoder.jobs = make(chan *dispersal.Job, jobsMax)
+	e.decoder.jobs = make(chan job, jobsMax)
 	e.signer.onAttempt = func() { e.health.Signing(l.Clock.Now()) }
 	e.setDurable(cfg.Door.Epochs())
 	e.marks.Low = from.State.Low.Seq

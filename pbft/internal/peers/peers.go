@@ -37,6 +37,7 @@ type Set struct {
 	connected chan struct{} // closed once net is set
 
 	votes       votes
+	newest      newestView
 	health      health
 	overload    overload
 	addresses   addresses

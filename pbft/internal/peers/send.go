@@ -97,6 +97,30 @@ func (s *Set) Send(o *core.Outgoing) (size int, taken bool) {
 	return 0, false
 }
 
+// newestView is the newest view that the replica is known to have entered.
+type newestView struct {
+	mu    sync.Mutex
+	rank  message.Rank
+	ended chan struct{}
+}
+
+// EndOfView notes that the replica has entered a view, and returns a channel that is closed when it enters a later one
+// than any so far. That makes the queued pieces obsolete, with which a faulty primary could otherwise delay the blocks
+// of its successor (spec P5).
+func (s *Set) EndOfView(e message.Epoch, v message.View) (ended <-chan struct{}) {
+	x, at := &s.newest, message.Rank{Epoch: e, View: v}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.ended != nil {
+		if at.Compare(x.rank) <= 0 {
+			return x.ended
+		}
+		close(x.ended)
+	}
+	x.rank, x.ended = at, make(chan struct{})
+	return x.ended
+}
+
 // SendPieces is like Send, for pieces of blocks (spec P3).
 func (s *Set) SendPieces(list []dispersal.Send) {
 	members := s.members.Load()
@@ -105,6 +129,7 @@ func (s *Set) SendPieces(list []dispersal.Send) {
 		if !ok || s.Err() != nil {
 			return
 		}
+		f.Obsolete = s.EndOfView(x.Piece.Epoch, x.Piece.View)
 		for _, to := range x.To {
 			if i := members.Index(to); i >= 0 {
 				s.net.Send(members.At(i).Key, f)

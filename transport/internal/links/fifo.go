@@ -15,8 +15,18 @@ type fifo struct {
 }
 
 type entry struct {
-	data []byte
-	slot uint64
+	data     []byte
+	slot     uint64
+	obsolete <-chan struct{}
+}
+
+func (e *entry) isObsolete() bool {
+	select {
+	case <-e.obsolete:
+		return true
+	default:
+		return false
+	}
 }
 
 const (
@@ -46,7 +56,7 @@ func (q *fifo) enqueue(f transport.Frame, l limits) Verdict {
 		}
 		q.slots[f.Slot] = q.tail
 	}
-	*q.at(q.tail) = entry{data: f.Data, slot: f.Slot}
+	*q.at(q.tail) = entry{data: f.Data, slot: f.Slot, obsolete: f.Obsolete}
 	q.tail++
 	q.bytes += len(f.Data)
 	return Queued
@@ -60,17 +70,27 @@ func (q *fifo) supersede(p uint64, f transport.Frame, l limits) Verdict {
 		return Full
 	}
 	q.bytes += len(f.Data) - len(old.data)
-	old.data = f.Data
+	old.data, old.obsolete = f.Data, f.Obsolete
 	return Superseded
 }
 
+// dropObsolete removes the obsolete frames at the head of the queue.
+func (q *fifo) dropObsolete() {
+	for ; q.len() > 0 && q.headTaken == 0 && q.at(q.head).isObsolete(); q.head++ {
+		head := q.at(q.head)
+		delete(q.slots, head.slot)
+		q.bytes -= len(head.data)
+		*head = entry{}
+	}
+}
+
 // takeSlices appends slices of up to SliceBytes in total to batch. Only the first frame may be split. A later frame
-// that does not fit waits for the next call.
+// that does not fit, or is obsolete, waits for the next call.
 func (q *fifo) takeSlices(class transport.Class, batch []Slice) []Slice {
 	for left := SliceBytes; q.len() > 0; {
 		head := q.at(q.head)
 		size := len(head.data) - q.headTaken
-		if size > left && left < SliceBytes {
+		if left < SliceBytes && (size > left || head.isObsolete()) {
 			break
 		}
 		if head.slot != 0 {

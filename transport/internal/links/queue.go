@@ -111,6 +111,9 @@ func (q *Queue) Put(f transport.Frame) Verdict {
 func (q *Queue) Take(batch []Slice) []Slice {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	for i := range q.fifos {
+		q.fifos[i].dropObsolete()
+	}
 	taken := len(batch)
 	batch = q.fifos[transport.Control].takeSlices(transport.Control, batch)
 	batch = q.takeBulk(batch)

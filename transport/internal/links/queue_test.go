@@ -258,3 +258,20 @@ func TestUrgentFramesShareWithBulk(t *testing.T) {
 	q.IgnoreUrgent()
 	require.Equal(t, "bbbbbbbbbbbbbbbbbbb", classes(q))
 }
+
+// Spec P5.
+func TestObsoleteFramesAreDropped(t *testing.T) {
+	q, over := links.NewQueue(4<<20, 10), make(chan struct{})
+	for _, size := range []int{links.SliceBytes + 1, 2, 1 << 20} {
+		q.Put(transport.Frame{Class: transport.Bulk, Urgent: true, Slot: uint64(size), Obsolete: over, Data: make([]byte, size)})
+	}
+	require.Len(t, q.Take(nil), 1)
+	close(over)
+	q.Put(transport.Frame{Class: transport.Bulk, Yields: true, Data: make([]byte, 3)})
+	for _, size := range []int{links.SliceBytes + 1, 3} { // a frame that has begun must end
+		batch := q.Take(nil)
+		require.Len(t, batch, 1)
+		require.Len(t, batch[0].Frame, size)
+	}
+	require.Equal(t, links.Queued, q.Put(transport.Frame{Class: transport.Bulk, Urgent: true, Slot: 2, Data: make([]byte, 4<<20)}))
+}
