@@ -107,7 +107,7 @@
 //
 // Each Sync makes one write and one fdatasync, into space that is allocated and, for small writes, zeroed ahead, so
 // that the file system need not journal metadata. Memory use is 16 bytes for each entry, one copy of each state, and
-// the records not yet written, up to about 4 MB or one larger record. Open reads the whole log. Only Linux preallocates,
-// and is told to drop a segment from its page cache once two newer ones exist. On systems without flock, other than Windows, the lock file must be removed by hand
-// after a crash.
+// the records not yet written, up to about 4 MB or one larger record. Open reads the whole log. Only Linux
+// preallocates, and is told to drop a segment from its page cache once two newer ones exist. On systems without flock,
+// other than Windows, the lock file must be removed by hand after a crash.
 package wal
