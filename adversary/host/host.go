@@ -30,8 +30,6 @@ type Liar struct {
 	links  transport.Endpoint // nil until Wrap
 	ids    map[transport.Peer]message.ReplicaID
 	peers  map[message.ReplicaID]transport.Peer
-
-	proposal proposal
 }
 
 // Behaviours see clients as ids starting at firstClient. Once there are clientsMax clients, the messages of any new
@@ -166,22 +164,13 @@ func (e *endpoint) Send(to transport.Peer, f transport.Frame) bool {
 		return e.Endpoint.Send(to, f)
 	}
 	l.follow(id, m)
-	members := l.door.Members()
-	if p, ok := m.(*message.Piece); ok && p.Epoch == members.Epoch() && members.Primary(p.View) == l.self {
-		l.disperse(id, p)
-	} else {
-		l.sender(id, m)
-	}
+	l.sender(id, m)
 	return true
 }
 
 // send sends a message for the behaviour. It bypasses the engine's send slots, in which a newer vote would replace a
 // conflicting one that must also arrive.
 func (l *Liar) send(to message.ReplicaID, m message.Message) {
-	if p := &l.proposal; m == p.body && to == p.to && !p.passed {
-		p.passed = true
-		return
-	}
 	peer, ok := l.peers[to]
 	frame, err := wire.Append(nil, m)
 	if !ok || err != nil || l.links == nil {

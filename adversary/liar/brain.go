@@ -48,7 +48,7 @@ func (b *Brain) Corrupt(e *Env, with *Behaviour) Sender {
 	draw := e.Draw
 	e.Draw = func(label string, n uint64) uint64 { return draw(label, max(n, 1)) } // n may have overflowed to 0
 	b.envs = append(b.envs, e)
-	lie := with.New(e)
+	lie := showingBodies(e, with)
 	return func(to message.ReplicaID, m message.Message) {
 		e.track(m)
 		lie(to, m)

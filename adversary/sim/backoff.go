@@ -71,7 +71,9 @@ func (p *backoff) checkSuspect(x *received, h *host, out *core.Output) string {
 		if !ok || s.View != x.state.View || s.View < p.suspected {
 			continue
 		}
-		p.suspected = s.View + 1
+		if p.suspected = s.View + 1; h.pieces.blamed[message.Rank{Epoch: s.Epoch, View: s.View}] {
+			continue // P3
+		}
 		if behind := min(before, p.weakDecided); decided == was && !executing && behind > decided {
 			return fmt.Sprintf("suspects the primary of view %d while lagging: it has decided block %d, and f+1 members have decided block %d (T1)", s.View, decided, behind)
 		}

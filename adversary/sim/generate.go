@@ -43,12 +43,33 @@ func (f *Fault) in(list []string) bool {
 	return slices.Contains(list, f.Name) || slices.Contains(list, f.Group)
 }
 
+// requests reports whether every run has a kind of fault.
+func (o *Options) requests(f *Fault) bool { return (f.in(o.Only) || f.in(o.With)) && !f.in(o.Without) }
+
+// drawSometimes adds the kinds in Sometimes to With, in one run of eight. Dispersal is drawn separately, because the
+// others would otherwise never run at the earlier feature levels.
+func (o *Options) drawSometimes(src Source) {
+	together := len(o.Sometimes) > 0 && split(src, 18).Draw("sometimes", 8) == 7
+	for _, name := range o.Sometimes {
+		on := together
+		if name == dispersing.Name {
+			on = split(src, 60).Draw("sometimes", 8) == 7
+		}
+		if on {
+			o.With = append(slices.Clip(o.With), name)
+		}
+	}
+}
+
 // behaviour draws the behaviour of a Byzantine replica.
 func (g *gen) behaviour() string {
 	if list := g.o.Behaviours; len(list) > 0 {
 		return list[g.draw("behaviour", uint64(len(list)))]
 	}
 	text := g.attackOnOrdering()
+	if g.s.Dispersal {
+		text = g.pieceLiar(text)
+	}
 	if g.s.Reads {
 		text = liar.RandomReading(g.src.Draw, text)
 	}
@@ -78,10 +99,8 @@ func (g *gen) attackOnOrdering() string {
 func Generate(src Source, o Options) Scenario {
 	g := gen{s: drawCluster(src, &o), o: &o}
 	seed := src.Draw("seed", 1<<63)
-	if len(o.Sometimes) > 0 && split(src, 18).Draw("sometimes", 8) == 7 {
-		o.With = slices.Concat(o.With, o.Sometimes)
-	}
-	if g.src = split(src, 19); (changing.in(o.Only) || changing.in(o.With)) && !changing.in(o.Without) {
+	o.drawSometimes(src)
+	if g.src = split(src, 19); o.requests(&changing) {
 		g.planChanges()
 	}
 	g.src = split(src, 20)

@@ -83,6 +83,7 @@ func present(sc *sim.Scenario) (out []string) {
 	has("reopen", sc.Reopen > 0)
 	has("wide", sc.Wide)
 	has("prefer", sc.Prefer)
+	has("dispersal", sc.Dispersal)
 	has("watch", sc.Watch > 0)
 	has("home", sc.Home)
 	has("reads", sc.Reads)

@@ -28,7 +28,7 @@ func pursue(behaviour string) func(*gen, int) {
 
 // planGoal draws one of the goals that the options ask for, if any, and adds its task.
 func (g *gen) planGoal() *goal {
-	list := slices.DeleteFunc(slices.Clone(goals), func(k goal) bool { return !k.in(g.o.With) && !k.in(g.o.Only) || k.in(g.o.Without) })
+	list := slices.DeleteFunc(slices.Clone(goals), func(k goal) bool { return !g.o.requests(&k.Fault) })
 	if len(list) == 0 {
 		return nil
 	}

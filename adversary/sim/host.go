@@ -48,6 +48,7 @@ type host struct {
 
 	filter   filter
 	rations  *ration.Rations // nil unless the scenario has them
+	pieces   pieceChecks
 	turns    int
 	inbox    []message.Verified
 	executed []core.Executed
@@ -94,6 +95,9 @@ func (h *host) config() core.Config {
 	}
 	if len(s.Changes) > 0 {
 		cfg.Epochs = h.validator.Epochs()
+	}
+	if s.Dispersal {
+		cfg.WindowBytes = cfg.BlockBytes // so that a few pieces reach their sender's limit (spec P4)
 	}
 	if h.w.tune != nil {
 		h.w.tune(&cfg)
@@ -180,6 +184,7 @@ func (h *host) turn() {
 			m.Take(v.From(), v.Message(), now)
 		}
 		h.noteSupport(v)
+		h.notePiece(v)
 		h.node.Step(now, v)
 	}
 	clear(h.inbox)
@@ -203,6 +208,7 @@ func (h *host) turn() {
 		}
 		h.handleOutput(o)
 	}
+	h.workOnPieces()
 	h.runTransfer()
 	if h.w.observe != nil {
 		h.w.observe(h.w, h.at)

@@ -154,6 +154,7 @@ var toleratedFaults = []struct {
 	{Fault{"reads", "reads", "clients also read without ordering, and Byzantine replicas attack the reads (only on request)"}, 0, (*gen).withReads},
 	{Fault{"home", "home", "each client accepts the results of one correct replica alone (only on request)"}, 0, func(g *gen) { g.s.Home = true }},
 	{Fault{"watch", "watch", "clients watch events, and Byzantine replicas lie about them (only on request)"}, 0, (*gen).withWatches},
+	{dispersing, 0, (*gen).withDispersal},
 }
 
 var changing = Fault{"members", "members", "members are added, removed and replaced, with crashes around each switch (only on request)"}

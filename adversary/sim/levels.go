@@ -106,7 +106,7 @@ func needsLevel(m message.Message) bool {
 		return slices.ContainsFunc(m.Blocks, func(b message.BlockData) bool { return beginsLevel(&b.Header) })
 	case *message.Requests:
 		return slices.ContainsFunc(m.List, func(r message.Request) bool { return r.EpochBound() })
-	case *message.EpochStatus, *message.FetchEpoch:
+	case *message.EpochStatus, *message.FetchEpoch, *message.Piece:
 		return true
 	}
 	return false

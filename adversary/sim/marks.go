@@ -88,6 +88,18 @@ const (
 	readAbstained = "replica abstained from a read"
 	readSwitched  = "read continued in the next epoch"
 
+	dispersalAsked      = "dispersal chosen by the core"
+	bodyDispersed       = "body dispersed"
+	bodyWhole           = "body not dispersed"
+	pieceForwarded      = "piece forwarded"
+	bodyDecoded         = "body decoded"
+	decodedInLaterView  = "body decoded after a view change"
+	decodedInLaterEpoch = "body decoded after a change of members"
+	decodedAfterRestart = "body decoded after a restart"
+	decodedByObserver   = "body decoded by an observer"
+	piecesInvalid       = "pieces give no valid body"
+	rootsDiffer         = "pieces have different roots"
+
 	viewEntered   = "view changed"
 	viewInherited = "view begins with blocks that are not decided"
 	viewDecided   = "view begins below what is decided"

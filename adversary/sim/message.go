@@ -22,6 +22,8 @@ func Describe(m message.Message) string {
 		return fmt.Sprintf("%v view %d %v on %v", k, m.Header.View, m.Point(), m.Parent)
 	case *message.Body:
 		return fmt.Sprintf("%v view %d seq %d, %d bytes", k, m.Header.View, m.Header.Seq, len(m.Raw))
+	case *message.Piece:
+		return fmt.Sprintf("%v %d of epoch %d view %d seq %d root %v, %d of %d bytes", k, m.Index, m.Epoch, m.View, m.Seq, m.Root, len(m.Data), m.Size)
 	case *message.Prepare:
 		return fmt.Sprintf("%v view %d base %d %v", k, m.View, m.Base, m.Point())
 	case *message.Commit:

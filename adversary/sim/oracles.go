@@ -51,6 +51,8 @@ var oracles = []Oracle{
 	{"G14", "a step that is not forced has valid confirmations, gives power only to replicas that have run with the epoch's state, and leaves a quorum of those", "when it is executed"},
 	{"G15", "no step of a cancelled plan takes effect, and no replica calls another step void", "after each block and at each answer"},
 	{"N6", "a replica executes a block only if its own COMMIT or a certificate is durable, or others decided the block long ago", "when a decision is released"},
+	{"P3", "a correct primary is never blamed for invalid pieces, and only voters forward pieces, at most one for each block", "after each turn and each decoding, in runs with dispersal"},
+	{"P4", "a replica keeps only pieces of blocks in or near its window, and a bounded number of bytes from each peer", "after each turn, in runs with dispersal"},
 	{"Q1", "a linearizable read returns a decided state that includes every write and linearizable read that completed before it began, has the answers of a quorum of its client's epoch, and waits only for the read point", "at each answer and after each turn, in runs with reads"},
 	{"Q2", "a replica takes no linearizable read of an epoch in which it has no vote, or whose end it has signed", "after each turn"},
 	{"Q3", "a client orders a query only if the read is linearizable and the feature level allows it, and then gets an answer", "at each ordered query"},

@@ -171,7 +171,7 @@ func (h *host) endProcess() {
 	h.life++
 	h.stopTransfer()
 	h.node, h.core, h.inbox, h.executed, h.execQueue = nil, nil, nil, nil, nil
-	h.filter.marks = core.Marks{}
+	h.filter.marks, h.pieces = core.Marks{}, pieceChecks{}
 	h.release, h.unsynced, h.syncing, h.syncTimes = core.Release{}, nil, 0, node.SyncTimes{}
 	h.turning, h.executing, h.retiring = false, false, false
 	h.versions.until, h.preferring = 0, preferring{}

@@ -40,6 +40,9 @@ type Scenario struct {
 	Watch int `toml:"watch,omitempty,omitzero"`
 	// Reads has clients also read, mainly right after writes, restarts, and changes of views and epochs.
 	Reads bool `toml:"reads,omitempty,omitzero"`
+	// Dispersal has primaries send most blocks in pieces from feature level 2 on, whatever the load. Without it, they
+	// send all blocks whole.
+	Dispersal bool `toml:"dispersal,omitempty,omitzero"`
 
 	// Rations has replicas rate-limit new client keys and the requests that members forward, as real ones do (spec D2).
 	Rations bool `toml:"rations,omitempty,omitzero"`

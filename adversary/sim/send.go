@@ -16,12 +16,14 @@ func (h *host) send(list []core.Outgoing) {
 			h.w.oracle.onSent(h, o)
 		}
 		p := &packet{from: h.id, msg: o.Msg}
-		if o.All {
+		switch {
+		case h.disperse(o):
+		case o.All:
 			h.broadcast(p)
-		} else if h.knows(o.To) {
+		case h.knows(o.To):
 			h.transmit(o.To, p)
 		}
-		if h.diedAfterEffect() {
+		if h.core == nil || h.diedAfterEffect() {
 			return
 		}
 	}
