@@ -86,14 +86,7 @@ func (h *host) reported() message.Seq { return h.app.seq - message.Seq(len(h.exe
 
 // weakDecidedNow returns the highest block that f+1 other voters report as decided in their last STATUS.
 func (x *received) weakDecidedNow(h *host) message.Seq {
-	var room [16]message.Seq // avoids an allocation in small clusters
-	list := room[:0]
-	for _, i := range x.epoch.Voters {
-		if i != int(h.id) {
-			list = append(list, x.statuses[i].Decided)
-		}
-	}
-	return reachedBy(list, x.epoch.weak())
+	return reachedByWeak(x.epoch.powers, int(h.id), func(r int) message.Seq { return x.statuses[r].Decided })
 }
 
 // checkTimeout returns a violation if the replica's timeout is out of range, or "". The timeout doubles with each

@@ -11,7 +11,9 @@ import (
 // without them (spec G1, G2, G3).
 func (w *World) submitInvalid(e *epochModel, valid, previous *message.Change) {
 	few := *valid
-	few.Votes = valid.Votes[1:]
+	for e.signedBy(few.Votes) >= e.quorum() {
+		few.Votes = few.Votes[1:]
+	}
 	list := []*message.Change{&few}
 	if previous != nil {
 		list = append(list, previous)

@@ -31,17 +31,6 @@ func (c *Change) lists(replica int) bool {
 	return slices.Contains(c.Voters, replica) || slices.Contains(c.Observers, replica)
 }
 
-// tolerates reports whether at most f of the voters are among the failed replicas.
-func (c *Change) tolerates(failed []int) bool {
-	n := 0
-	for _, r := range c.Voters {
-		if slices.Contains(failed, r) {
-			n++
-		}
-	}
-	return n <= (len(c.Voters)-1)/3
-}
-
 // founders returns the number of members in the genesis.
 func (s *Scenario) founders() int { return s.Replicas - s.Joiners }
 
@@ -56,7 +45,7 @@ func (s *Scenario) epochs() []Change {
 
 // overwhelmed returns the first epoch in which more than f voters are among the failed replicas, or -1.
 func (s *Scenario) overwhelmed(failed []int) int {
-	return slices.IndexFunc(s.epochs(), func(c Change) bool { return !c.tolerates(failed) })
+	return slices.IndexFunc(s.epochs(), func(c Change) bool { return !s.powers(c.Voters).tolerates(failed) })
 }
 
 // deadline returns the time by which a run must have ended. Each change may cost view changes, and two intervals of
@@ -78,6 +67,9 @@ func (s *Scenario) deadline() clock.Duration {
 // changes checks the changes of members, and that the faults stay within f in every epoch.
 func (c *checks) changes(failed []int) {
 	s, epochs := c.s, c.s.epochs()
+	c.key = "heavy"
+	c.replicas("heavy", s.Heavy)
+	c.must(len(s.Heavy) == 0 || !s.Beyond, "a scenario with beyond_f needs equal voting powers; remove heavy")
 	c.key = "joiners"
 	c.must(s.Joiners < s.Replicas, "joiners is %d, so none of the %d replicas is in the genesis; replicas includes the joiners", s.Joiners, s.Replicas)
 	for r := s.founders(); r < s.Replicas; r++ {
@@ -99,7 +91,7 @@ func (c *checks) changes(failed []int) {
 		for _, r := range epochs[i].Voters {
 			c.must(x.lists(r), "replica %d must become an observer in one change before the next removes it (spec G2)", r)
 		}
-		c.must(x.tolerates(failed), "replicas %v are faulty or permanently unavailable, more than f of the voters %v; remove a fault", failed, x.Voters)
+		c.must(s.powers(x.Voters).tolerates(failed), "replicas %v are faulty or permanently unavailable, more than f of the voters %v; remove a fault", failed, x.Voters)
 	}
 	for i, x := range s.Crashes {
 		c.key = fmt.Sprintf("crashes[%d]", i)
@@ -179,19 +171,18 @@ func (w *World) listed(c *Change, operator int) message.Change {
 	change := message.Change{From: w.operator.epochs.Members().Digest()}
 	for _, r := range set(slices.Concat(c.Voters, c.Observers)) {
 		m := message.Member{ID: message.ReplicaID(r), Key: w.hosts[r].signer.Public(), Address: fmt.Sprintf("site%d:%d", operator, r)}
-		if slices.Contains(c.Voters, r) {
-			m.Power = 1
-		}
+		m.Power = uint64(w.sc.powers(c.Voters)[r])
 		change.To = append(change.To, m)
 	}
 	return change
 }
 
 // someQuorum draws a quorum of an epoch's voters.
-func (w *World) someQuorum(e *epochModel) []int {
-	signers := permutation(w.operator.src, len(e.Voters))[:e.quorum()]
-	for k, place := range signers {
-		signers[k] = e.Voters[place]
+func (w *World) someQuorum(e *epochModel) (signers []int) {
+	for _, place := range permutation(w.operator.src, len(e.Voters)) {
+		if e.powerOf(signers) < e.quorum() {
+			signers = append(signers, e.Voters[place])
+		}
 	}
 	return signers
 }

@@ -13,6 +13,7 @@ import (
 // executed blocks, so neither depends on the engine's code.
 type epochModel struct {
 	Change
+	powers
 
 	number   message.Epoch
 	root     message.Point    // known once a correct replica has the certificate that begins the epoch
@@ -35,7 +36,8 @@ func newEpochModels(w *World) (list []*epochModel) {
 	for i, c := range w.sc.epochs() {
 		c.Voters = set(slices.Clone(c.Voters))
 		e := &epochModel{
-			Change: c, number: message.Epoch(i), prepares: votesByView{}, commits: votesByView{}, viewHistory: newViewHistory(), lostViews: map[message.View]bool{},
+			Change: c, powers: w.sc.powers(c.Voters), number: message.Epoch(i),
+			prepares: votesByView{}, commits: votesByView{}, viewHistory: newViewHistory(), lostViews: map[message.View]bool{},
 		}
 		for range w.sc.Replicas + len(w.sc.Twins) {
 			e.ledgers = append(e.ledgers, newLedger())
@@ -46,11 +48,6 @@ func newEpochModels(w *World) (list []*epochModel) {
 	list[0].listed = w.validator.Members().Digest()
 	return list
 }
-
-// quorum and weak (f+1) assume equal voting power. They do not use package quorum, because that package is under test
-// (spec M1).
-func (e *epochModel) quorum() int { return 2*len(e.Voters)/3 + 1 }
-func (e *epochModel) weak() int   { return (len(e.Voters)-1)/3 + 1 }
 
 func (e *epochModel) votes(id message.ReplicaID) bool { return slices.Contains(e.Voters, int(id)) }
 

@@ -41,14 +41,9 @@ func (x *received) answers(h *host, i int) bool {
 	return !at.IsZero() && h.now().Sub(at) <= x.handover.floor
 }
 
-// otherVoters counts the voters, except for the replica itself, for which a condition holds.
-func (x *received) otherVoters(h *host, holds func(i int) bool) (n int) {
-	for _, i := range x.epoch.Voters {
-		if i != int(h.id) && holds(i) {
-			n++
-		}
-	}
-	return n
+// otherVoters returns the power of the voters, except for the replica itself, for which a condition holds.
+func (x *received) otherVoters(h *host, holds func(i int) bool) int {
+	return x.epoch.powerIf(func(i int) bool { return i != int(h.id) && holds(i) })
 }
 
 // checkSkip returns a violation if the replica suspects a view that has not begun before a timeout has passed, or "".
@@ -70,7 +65,7 @@ func (x *received) checkSkip(h *host, out *core.Output) string {
 		case waited >= p.floor:
 		case x.answers(h, int(x.epoch.primary(s.View))):
 			return fmt.Sprintf("suspects view %d after only %v, although its primary answers pings (V9)", s.View, waited)
-		case 1+answering < x.epoch.quorum():
+		case x.epoch.powers[h.id]+answering < x.epoch.quorum():
 			return fmt.Sprintf("suspects view %d after only %v, although only %d other members answer pings (V9)", s.View, waited, answering)
 		}
 	}

@@ -425,7 +425,7 @@ func (g *gen) underLoad(r int) {
 			g.s.Clocks[i].Wall = nil
 		}
 	}
-	if !slices.Contains(g.mayFail[:g.f], 0) && len(g.s.Changes) == 0 {
+	if !slices.Contains(g.mayFail[:g.f], 0) && len(g.s.Changes)+len(g.s.Heavy) == 0 {
 		r = 0 // use the first primary instead
 	}
 	slow := [...]string{"censor", "creep", "slow-drip", "lure"}

@@ -51,8 +51,8 @@ func (o *oracle) onStatement(h *host, r *message.Request) {
 			if h.now().Sub(x.at) > supportLasts {
 				continue
 			}
-			if all++; x.alone && e.votes(id) {
-				alone++
+			if all++; x.alone {
+				alone += e.powers[id]
 			}
 		}
 		if all < len(e.Voters)+len(e.Observers) && alone < e.quorum() {

@@ -153,15 +153,13 @@ func (o *oracle) onLevel() {
 
 // awaitsLevel reports whether the next level has yet to begin although enough correct members support it (F3).
 func (w *World) awaitsLevel() bool {
-	e, all, voters := &w.oracle.epochs[w.operator.epochs.Epoch()].Change, 0, 0
+	e, all, voters := w.oracle.epochs[w.operator.epochs.Epoch()], 0, 0
 	for _, h := range w.hosts {
 		if h.hasLevels() && !h.engine.first.IsZero() && h.available() {
-			if all++; slices.Contains(e.Voters, int(h.id)) {
-				voters++
-			}
+			all, voters = all+1, voters+e.powers[h.id]
 		}
 	}
-	enough := all == len(e.Voters)+len(e.Observers) || w.sc.Levels.Alone && 3*voters > 2*len(e.Voters)
+	enough := all == len(e.Voters)+len(e.Observers) || w.sc.Levels.Alone && voters >= e.quorum()
 	return enough && w.oracle.sessions.level < w.sc.newestLevel()
 }
 

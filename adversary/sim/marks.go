@@ -97,6 +97,7 @@ const (
 	decodedInLaterEpoch = "body decoded after a change of members"
 	decodedAfterRestart = "body decoded after a restart"
 	decodedByObserver   = "body decoded by an observer"
+	decodedWithPowers   = "body decoded with unequal powers"
 	piecesInvalid       = "pieces give no valid body"
 	rootsDiffer         = "pieces have different roots"
 

@@ -15,8 +15,9 @@ func (s Scenario) Genesis() message.Genesis {
 	if g.OpBytes > opBytesMost {
 		g.BlockBytes = blockBytesMost
 	}
-	for i := range sc.founders() {
-		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(i), Key: ring.Signer(i).Public(), Power: 1})
+	powers := sc.powers(sc.epochs()[0].Voters)
+	for i := range min(sc.founders(), len(powers)) {
+		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(i), Key: ring.Signer(i).Public(), Power: uint64(powers[i])})
 	}
 	return g
 }

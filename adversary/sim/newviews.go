@@ -101,7 +101,7 @@ func (x *received) checkBaseAvailable(h *host, m *message.NewView) string {
 	n := 0
 	for i, r := range x.newViews.reports {
 		if x.changes[i] > m.View || x.changes[i] == m.View && r.View == m.Cert.View && r.Seq >= m.Cert.Seq {
-			n++
+			n += x.epoch.powers[i]
 		}
 	}
 	if n >= x.epoch.weak() {

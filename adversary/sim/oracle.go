@@ -165,6 +165,7 @@ func (o *oracle) onOutput(h *host, out *core.Output) {
 				o.w.emit(Event{Kind: EventEnter, Replica: h.at, Epoch: h.epoch(), View: h.view, Point: r.State.Base})
 			}
 		case core.RecordChange:
+			h.checkBlame()
 			o.w.emit(Event{Kind: EventLeave, Replica: h.at, View: r.Message.(*message.ViewChange).View})
 		}
 		switch r.Kind {

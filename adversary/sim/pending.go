@@ -219,11 +219,5 @@ func (a *pendingRequests) onPause(now clock.Instant) {
 
 // weakDecidedEver returns the highest block that f+1 other voters have ever reported as decided.
 func (x *received) weakDecidedEver(h *host) message.Seq {
-	var list []message.Seq
-	for _, i := range x.epoch.Voters {
-		if i != int(h.id) {
-			list = append(list, x.highestDecided[i])
-		}
-	}
-	return reachedBy(list, x.epoch.weak())
+	return reachedByWeak(x.epoch.powers, int(h.id), func(r int) message.Seq { return x.highestDecided[r] })
 }

@@ -117,13 +117,14 @@ func (h *host) decode(j *dispersal.Job) {
 	if err != nil {
 		return
 	}
-	w := h.w
+	w, e := h.w, h.w.oracle.epochs[j.Epoch]
 	w.oracle.onDecoded(j.Primary, p.msg)
 	w.Sometimes(bodyDecoded, true)
 	w.Sometimes(decodedInLaterView, j.View > 0)
 	w.Sometimes(decodedInLaterEpoch, j.Epoch > 0)
 	w.Sometimes(decodedAfterRestart, h.crashes > 0)
-	w.Sometimes(decodedByObserver, !w.oracle.epochs[j.Epoch].votes(h.id))
+	w.Sometimes(decodedByObserver, !e.votes(h.id))
+	w.Sometimes(decodedWithPowers, e.total()%len(e.Voters) > 0)
 	h.arrive(p)
 }
 
@@ -167,6 +168,15 @@ func (h *host) onInvalidPieces(why string, e message.Epoch, v message.View) {
 	w.Sometimes(why, true)
 	h.pieces.blamed[message.Rank{Epoch: e, View: v}] = true
 	h.wake(0)
+}
+
+// checkBlame checks that the core of a replica that leaves a view has suspected no other primary for its pieces (P3).
+func (h *host) checkBlame() {
+	for _, l := range h.core.Left() {
+		if l.Cause == core.CausePieces && !h.pieces.blamed[message.Rank{Epoch: h.core.Members().Epoch(), View: l.View}] {
+			h.w.fail("P3", fmt.Sprintf("replica %d suspects the primary of view %d for invalid pieces, although it has seen none", h.at, l.View))
+		}
+	}
 }
 
 // checkForwarded checks that only voters forward pieces, and one for each block (P3).

@@ -189,7 +189,7 @@ func (o *oracle) checkReadiness(e *epochModel, c *message.Change) {
 		}
 	}
 	gains := slices.ContainsFunc(missing, func(r int) bool { return !slices.Contains(e.Voters, r) })
-	if !c.Forced && (gains || 3*(len(voters)-len(missing)) <= 2*len(voters)) {
+	if p := o.w.sc.powers(voters); !c.Forced && (gains || p.total()-p.powerOf(missing) < p.quorum()) {
 		o.w.fail("G14", fmt.Sprintf("a step that is not forced makes replicas %v the voters, although %v have not run with the state of epoch %d", voters, missing, e.number))
 	}
 }

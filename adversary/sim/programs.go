@@ -172,16 +172,16 @@ func (o *oracle) nextVersion() (version uint32) {
 	if n := len(e.versions); n > 0 {
 		version = e.versions[n-1]
 	}
-	voters := o.epochAt(message.Seq(len(e.versions) + 1)).Voters
-	more, alone, n := 0, 0, len(voters)
-	for _, r := range voters {
+	epoch := o.epochAt(message.Seq(len(e.versions) + 1))
+	more, alone := 0, 0
+	for _, r := range epoch.Voters {
 		for _, x := range o.sessions.list {
 			if said := e.offers[x.id]; x.client == o.w.hosts[r].signer.Public() && said/2 > uint64(version) {
-				more, alone = more+1, alone+int(said%2)
+				more, alone = more+1, alone+int(said%2)*epoch.powers[r]
 			}
 		}
 	}
-	if more == n || 3*alone > 2*n {
+	if more == len(epoch.Voters) || alone >= epoch.quorum() {
 		version++
 	}
 	return version

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -107,7 +106,7 @@ func (x *received) checkLeave(h *host, w message.View, out *core.Output) string 
 		s := &x.suspects[i]
 		live := s.at.IsZero() || i == int(h.id) || h.now().Sub(s.at) <= timeout
 		if i != int(h.id) && x.changes[i] >= w || x.forwardedSuspects[i] >= w || live && s.next >= w {
-			n++
+			n += x.epoch.powers[i]
 		}
 	}
 	if n >= x.epoch.weak() {
@@ -118,7 +117,7 @@ func (x *received) checkLeave(h *host, w message.View, out *core.Output) string 
 
 // farBehind reports whether f+1 members have claimed more than an interval beyond what the replica had executed (V8).
 func (x *received) farBehind(h *host) bool {
-	return reachedBy(slices.Clone(x.highestDecided), x.epoch.weak()) > h.app.seq+message.Seq(h.w.sc.Interval)
+	return x.weakDecidedEver(h) > h.app.seq+message.Seq(h.w.sc.Interval)
 }
 
 // checkSuspectEntry returns a violation in a SUSPECT for a view that the replica has not entered, or "". Such a SUSPECT
@@ -127,12 +126,7 @@ func (x *received) checkSuspectEntry(m *message.Suspect) string {
 	if m.View <= x.state.View {
 		return ""
 	}
-	n := 0
-	for _, v := range x.changes {
-		if v >= m.View {
-			n++
-		}
-	}
+	n := x.epoch.powerIf(func(r int) bool { return x.changes[r] >= m.View })
 	if n >= x.epoch.quorum() {
 		return ""
 	}
@@ -142,13 +136,7 @@ func (x *received) checkSuspectEntry(m *message.Suspect) string {
 // checkFollow returns a violation if f+1 members ask for a later view and the replica does not follow, or "". Their
 // VIEW-CHANGEs do not expire (V1).
 func (x *received) checkFollow(h *host) string {
-	asked := make([]message.View, 0, 8)
-	for i, v := range x.changes {
-		if i != int(h.id) {
-			asked = append(asked, v)
-		}
-	}
-	if w := reachedBy(asked, x.epoch.weak()); w > x.target(h) {
+	if w := reachedByWeak(x.epoch.powers, int(h.id), func(r int) message.View { return x.changes[r] }); w > x.target(h) {
 		return fmt.Sprintf("stays in view %d although f+1 members ask for view %d (V1)", x.target(h), w)
 	}
 	return ""
@@ -189,7 +177,7 @@ func (x *received) checkQuorum(o *oracle, h *host, votes []vote, decided, known 
 	n, low := 0, message.Point{}
 	for i := range votes {
 		if fits(i) {
-			n++
+			n += x.epoch.powers[i]
 			if v := &votes[i]; low.Seq == 0 || v.at.Seq < low.Seq {
 				low = v.at
 			}

@@ -240,7 +240,7 @@ func (o *oracle) onBoot(h *host, r *core.Restored) {
 func (o *oracle) onStable(h *host, m *message.CheckpointCert) {
 	o.w.emit(Event{Kind: EventStable, Replica: h.at, Point: m.Point()})
 	by, mistake := o.cameTo(&m.CheckpointBody)
-	if len(by) < o.epochs[m.Epoch].weak() {
+	if e := o.epochs[m.Epoch]; e.powerOf(by) < e.weak() {
 		o.w.fail("I8", fmt.Sprintf("replica %d holds a stable checkpoint %v for a state that only %d correct replicas computed", h.at, m.Point(), len(by)))
 	}
 	if mistake > 0 && m.Again() > 0 {

@@ -76,7 +76,8 @@ type Scenario struct {
 	Levels   Levels    `toml:"levels,omitempty,omitzero"`
 	Floods   []Flood   `toml:"floods,omitempty,omitzero"`
 
-	Joiners int `toml:"joiners,omitempty,omitzero"` // this many of the last replicas are not in the genesis, and start when a change adds them
+	Heavy   []int `toml:"heavy,omitempty,omitzero"`   // replicas whose voting power is 2 instead of 1 while they are voters
+	Joiners int   `toml:"joiners,omitempty,omitzero"` // this many of the last replicas are not in the genesis, and start when a change adds them
 	// Changes are the changes of members, in order. They need feature level 1. At most f voters of each epoch may be
 	// lost or faulty.
 	Changes  []Change `toml:"changes,omitempty,omitzero"`

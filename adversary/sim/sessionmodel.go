@@ -111,7 +111,7 @@ func (o *oracle) onTick(r *message.Request) bool {
 		return false
 	}
 	l.ticked = append(l.ticked, member)
-	if voters := slices.DeleteFunc(slices.Clone(l.ticked), func(r int) bool { return slices.Contains(e.Observers, r) }); len(voters) == e.weak() {
+	if e.powerOf(l.ticked) >= e.weak() {
 		l.period, l.periodFrom, l.ticked = l.period+1, o.w.elapsed(), nil
 	}
 	return true

@@ -58,7 +58,7 @@ func (o *oracle) onOffered(h *host, m *message.Holds) {
 func (o *oracle) onCut(h *host) {
 	certified, low := 0, message.Seq(0)
 	for _, k := range h.states.certified() {
-		if len(k.cert.Votes) < o.epochs[k.cert.Epoch].weak() {
+		if e := o.epochs[k.cert.Epoch]; e.signedBy(k.cert.Votes) < e.weak() {
 			continue
 		}
 		if certified++; low == 0 {

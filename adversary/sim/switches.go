@@ -40,14 +40,9 @@ func (j *joining) onStatus(o *oracle, from message.ReplicaID, m *message.Status)
 	j.progressed[v] = j.progressed[v] || m.Entered > 0 || m.Decided > e.root.Seq
 }
 
-// count returns the number of voters that are in a set.
-func (e *epochModel) count(set map[voterIn]bool) (n int) {
-	for _, r := range e.Voters {
-		if set[voterIn{e.number, message.ReplicaID(r)}] {
-			n++
-		}
-	}
-	return n
+// count returns the power of the voters that are in a set.
+func (e *epochModel) count(set map[voterIn]bool) int {
+	return e.powerIf(func(r int) bool { return set[voterIn{e.number, message.ReplicaID(r)}] })
 }
 
 // checkOutput returns a violation if the replica does not log a switch at once, or if its first hard state comes too

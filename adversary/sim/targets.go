@@ -53,7 +53,7 @@ func (c *simClient) onView(member int, view message.View) {
 		t.views[member], t.relinked[member] = view, false
 	}
 	before := t.view
-	if t.view = reachedBy(slices.Clone(t.views), e.weak()); e.primary(t.view) != e.primary(before) {
+	if t.view = reachedByWeak(e.powers, -1, func(r int) message.View { return t.views[r] }); e.primary(t.view) != e.primary(before) {
 		t.replaced = 1 + int(e.primary(before))
 	}
 }

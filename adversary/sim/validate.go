@@ -21,8 +21,8 @@ func (s Scenario) validate(behaviour func(string) (*liar.Behaviour, error)) erro
 	s = s.withDefaults()
 	faulty, gone := s.Faulty(), s.Gone()
 	both := set(slices.Concat(faulty, gone, s.harmed(losesBlocks)))
-	first := s.epochs()[0]
-	f := (len(first.Voters) - 1) / 3
+	first := s.powers(s.epochs()[0].Voters)
+	f := first.weak() - 1
 	switch {
 	case s.Window > s.Interval:
 		return wrong("window", "window %d is larger than interval %d; reduce window or increase interval (spec B4)", s.Window, s.Interval)
@@ -41,7 +41,7 @@ func (s Scenario) validate(behaviour func(string) (*liar.Behaviour, error)) erro
 	case len(both) > 0 && (both[0] < 0 || both[len(both)-1] >= s.Replicas):
 		return wrong("", "there is no replica %d", both[len(both)-1])
 	case !first.tolerates(faulty) && !s.Beyond:
-		return wrong("", "replicas %v are faulty, more than f = %d of %d; remove a fault or set beyond_f = true", faulty, f, len(first.Voters))
+		return wrong("", "replicas %v are faulty, more than f = %d of %d; remove a fault or set beyond_f = true", faulty, f, first.total())
 	case !first.tolerates(both) && !s.Beyond:
 		return wrong("", "replicas %v are faulty or permanently unavailable, more than f = %d, so no quorum remains; remove a fault", both, f)
 	}

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -35,14 +34,14 @@ func (v votesByView) add(o *oracle, view message.View, id message.ReplicaID, at 
 	v[view] = append(list, signedVote{id, at})
 }
 
-// count returns how many replicas have voted in a view for p or for a block above it on its chain.
+// count returns the power of the replicas that have voted in a view for p or for a block above it on its chain.
 func (v votesByView) count(o *oracle, view message.View, p message.Point) (n int) {
 	var seen [2]uint64 // bit set of replicas; there are at most 100
 	for _, x := range v[view] {
 		word, bit := x.signer/64, uint64(1)<<(x.signer%64)
 		if seen[word]&bit == 0 && o.onChain(x.point, p) {
 			seen[word] |= bit
-			n++
+			n += o.epochAt(p.Seq).powers[x.signer]
 		}
 	}
 	return n
@@ -73,21 +72,12 @@ func (o *oracle) recordVotes(m message.Message) {
 	}
 }
 
-// reachedBy returns the nth highest value in a list, or 0 if the list is shorter than n. It sorts the list.
-func reachedBy[T ~uint64](list []T, n int) T {
-	if len(list) < n {
-		return 0
-	}
-	slices.Sort(list)
-	return list[len(list)-n]
-}
-
 // hasCommitQuorum reports whether a quorum has signed COMMITs in one view for p or for blocks that extend it (spec N5).
 // Every decision requires them.
 func (o *oracle) hasCommitQuorum(p message.Point) bool {
 	e := o.epochAt(p.Seq)
-	for v, list := range e.commits { // order: any view will do
-		if len(list) >= e.quorum() && e.commits.count(o, v, p) >= e.quorum() {
+	for v := range e.commits { // order: any view will do
+		if e.commits.count(o, v, p) >= e.quorum() {
 			return true
 		}
 	}
@@ -146,7 +136,7 @@ func (x *received) checkCommitSent(o *oracle, h *host) string {
 	}
 	for i := range x.prepares {
 		if v := &x.prepares[i]; v.view == s.View && v.at.Seq >= at.Seq && o.onChain(v.at, at) {
-			n++
+			n += x.epoch.powers[i]
 		}
 	}
 	if h.mayLack && !h.holds(at) {

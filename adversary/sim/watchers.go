@@ -126,7 +126,7 @@ func (c *simClient) onFetched(x *watch.Fetch) {
 			continue
 		}
 		if last = max(last, h.lastEvent); c.model().votes(h.id) && w.removedBy(h.lastEvent) <= x.After {
-			keepers++
+			keepers += c.model().powers[h.id]
 		}
 	}
 	switch {

@@ -440,4 +440,8 @@ var all = []Bug{
 	{ID: "M557", Class: Directed, Layer: Core, Rule: "N9", What: "one slow peer lengthens the timeouts of all pulls"},
 	{ID: "M558", Class: Directed, Layer: Core, Rule: "P4", What: "a lagging replica gets pieces again too early"},
 	{ID: "M559", Class: Directed, Layer: Core, Rule: "T4", What: "a primary may send its bodies slowly"},
+	{ID: "M560", Class: Directed, Layer: Dispersal, Rule: "P4", What: "pieces of decided blocks are kept"},
+	{ID: "M561", Class: Directed, Layer: Dispersal, Rule: "P4", What: "pieces far above the window are kept"},
+	{ID: "M562", Class: Directed, Layer: Dispersal, Rule: "P3", What: "an observer forwards its piece"},
+	{ID: "M563", Class: Directed, Layer: Core, Rule: "P3", What: "a primary is suspected for the pieces of its predecessor"},
 }
