@@ -16,6 +16,8 @@ func (s *Story) describeMessage(m message.Message) string {
 	case *message.Body:
 		p := message.PrePrepare{Parent: m.Parent, Header: m.Header}
 		return fmt.Sprintf("of block %s", n.of(p.Point()))
+	case *message.Piece:
+		return fmt.Sprintf("%d of block %s (view %s)", m.Index, seqName(m.Seq), seqName(message.Seq(m.View)))
 	case *message.Prepare:
 		return fmt.Sprintf("%s (view %s, base %s)", n.of(m.Point()), seqName(message.Seq(m.View)), seqName(m.Base))
 	case *message.Commit:

@@ -269,7 +269,7 @@ func (p *plotter) during(from, to clock.Duration) (top, bottom int) {
 // kindClass returns the colour class of a kind.
 func kindClass(k message.Kind) string {
 	switch k {
-	case message.KindPrePrepare, message.KindBody:
+	case message.KindPrePrepare, message.KindBody, message.KindPiece:
 		return "propose"
 	case message.KindPrepare, message.KindPrepareCert:
 		return "prepare"

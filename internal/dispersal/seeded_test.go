@@ -19,5 +19,8 @@ func TestSeededBugs(t *testing.T) {
 		"M545": "TestForwardsWhatItDoesNotNeed",
 		"M546": "TestMisplacedPiecesAreIgnored",
 		"M547": "TestForwardsAndDecodesOnce",
+		"M560": "TestEachSenderIsBounded",
+		"M561": "TestEachSenderIsBounded",
+		"M562": "TestObserverOnlyDecodes",
 	})
 }

@@ -103,6 +103,7 @@ var tests = map[string]string{
 	"M557": "TestSlowAnswersDelayPulls",
 	"M558": "TestLaggingPeerGetsNoPieces",
 	"M559": "TestLateBodiesMakeThePrimaryLate",
+	"M563": "TestInvalidPiecesEndWithTheirView",
 	"M200": "TestInventedKeysHaveOneShare",
 	"M201": "TestTurnsOverSources",
 	"M500": "TestSmallSharesKeepNoOperationOut",
