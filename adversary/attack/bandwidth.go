@@ -24,7 +24,7 @@ var bandwidth = []*Attack{
 		About: "Pieces are not signed. Byzantine relays forge them to get a correct primary blamed or to fill memory, and " +
 			"Byzantine primaries send pieces that give no block.",
 		Falls:  "blaming the primary for what f relays say; keeping every piece; keeping a primary whose blocks must all be pulled",
-		Source: "spec P3, P4", Oracles: []string{"P3", "P4"},
+		Source: "spec P3, P4", Oracles: []string{"I11", "I13"},
 		Worlds: []World{{File: "a93-relays", Want: Want{Burned: none}}, {File: "a93-primaries", Want: Want{Views: 2}}},
 		Weak:   []string{"M540", "M542", "M561", "M563"},
 	},

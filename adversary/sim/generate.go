@@ -105,9 +105,7 @@ func Generate(src Source, o Options) Scenario {
 	}
 	g.src = split(src, 20)
 	goal := g.planGoal()
-	if g.src = split(src, 61); goal == nil && o.requests(&dispersing) && chance(g.src, "heavy", 25) {
-		g.s.Heavy = g.replicas(40) // the code then depends on the primary (spec P1)
-	}
+	g.planPowers(split(src, 61), goal)
 	g.mayFail = failureOrder(split(src, 12), g.s.Replicas)
 	if i := slices.Index(g.mayFail, 0); goal != nil { // the first primary pursues it, if it may fail
 		g.mayFail[0], g.mayFail[i] = 0, g.mayFail[0]

@@ -16,6 +16,14 @@ import (
 
 var dispersing = Fault{"dispersal", "dispersal", "blocks are sent in pieces, which Byzantine primaries and relays attack (only on request)"}
 
+// planPowers gives some runs with dispersal unequal powers, so that the code depends on the primary (spec P1). The
+// tasks of goals assume equal ones.
+func (g *gen) planPowers(src Source, goal *goal) {
+	if g.src = src; goal == nil && g.o.requests(&dispersing) && chance(src, "heavy", 25) {
+		g.s.Heavy = g.replicas(40)
+	}
+}
+
 // withDispersal turns dispersal on, unless a goal keeps the cluster below its feature level.
 func (g *gen) withDispersal() {
 	g.withLevels()
