@@ -148,7 +148,7 @@ func TestEachSenderIsBounded(t *testing.T) {
 	require.Equal(t, 3*len(list[0].Data), r.Bytes())
 	require.Len(t, r.from(list, 0, 2).Decode, 1, "other senders have their own bound")
 	r.move(func(w *Window) { w.Held = 7 })
-	r.from(c.pieces(body(0, r.window.Ahead+1, 1000)), 3)
+	r.from(c.pieces(body(0, c.window(1).Ahead+1, 1000)), 3)
 	require.Equal(t, make([]int, 4), r.charged)
 	require.Empty(t, r.slots)
 }
