@@ -29,6 +29,17 @@ func TestNarrowLinesCarryBlocks(t *testing.T) {
 	}
 }
 
+// A burst needs seconds to reach the primary. The clients wait for it, and do not fill every link with copies (spec
+// X2).
+func TestBurstKeepsTheView(t *testing.T) {
+	for _, n := range []int{4, 7} {
+		cfg := virtual.Config{Replicas: n, Bandwidth: 10e6 / 8, Signed: true}
+		r := play(t, cfg, benchmarks.Load{Clients: 64, Outstanding: 8, Payload: 4096, Warm: 3 * time.Second, For: 9 * time.Second})
+		require.Zero(t, r.Views)
+		require.Greater(t, r.PerSec*4096, 0.4*float64(cfg.Bandwidth))
+	}
+}
+
 // Requests wait at a primary whose link is full. Fifteen backups do not send them to each other so often that the
 // blocks are late (spec P8).
 func TestLargeRequestsKeepTheView(t *testing.T) {

@@ -34,6 +34,8 @@ type Caller struct {
 	launches      uint64
 	numbered      int           // calls with operations that are staged, in flight or deferred, in any session
 	numberedOps   int           // operations in those calls
+	numberedBytes int           // size of those calls
+	usualBytes    int           // moving average of numberedBytes, sampled at each answer
 	usualOps      int           // slowly decaying maximum of numberedOps, sampled at each answer
 	burst         clock.Instant // since when numberedOps has been above twice usualOps; zero if it is not
 	resultBytes   int           // moving average of the size of a result
@@ -139,6 +141,7 @@ func (c *Caller) stage(now clock.Instant, most int) (list []*Call) {
 		c.session.number(x)
 		c.numbered++
 		c.numberedOps += len(x.ops)
+		c.numberedBytes += x.size
 		x.seal()
 		x.req.ByDigest = c.byDigest(x, now)
 		x.state, x.epoch = staged, c.members.Epoch()
@@ -186,7 +189,7 @@ func (c *Caller) launch(x *Call, digest message.Digest, err error, now clock.Ins
 		c.unanswered = now
 	}
 	c.inFlight.pushBack(x)
-	patience := c.initialTimeout(now)
+	patience := max(c.initialTimeout(now), c.stretch(c.retryTimeout(1)))
 	if x.probe {
 		patience += c.flow.srtt // the target must forward it to the primary, which may be far away
 	}
@@ -206,6 +209,7 @@ func (c *Caller) requeue(x *Call) {
 	x.unlink()
 	c.numbered--
 	c.numberedOps -= len(x.ops)
+	c.numberedBytes -= x.size
 	x.state, x.broadcast, x.denied, x.timedOut, x.busyReplies, x.votes = queued, false, false, false, 0, nil
 	x.askedRest = false
 	c.queue.pushFront(x)
@@ -269,6 +273,19 @@ func (c *Caller) initialTimeout(now clock.Instant) clock.Duration {
 		c.burst = now
 	}
 	return min(progressFactor*d, c.cfg.RetryMax)
+}
+
+// smallLoad is a number of bytes whose transfer adds little to the latency on any link.
+const smallLoad = 1 << 10
+
+// stretch multiplies a timeout by how many times more bytes are outstanding than when the latency was measured. They
+// may still be waiting for a narrow link, and a broadcast would then fill the links of all members (spec X2).
+func (c *Caller) stretch(d clock.Duration) clock.Duration {
+	times := clock.Duration(max(1, c.numberedBytes/max(c.usualBytes, smallLoad)))
+	if d > c.cfg.RetryMax/times {
+		return c.cfg.RetryMax
+	}
+	return d * times
 }
 
 // startsBurst reports whether a call was sent within the first round trip of a burst. A backlog that grows more slowly

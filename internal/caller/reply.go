@@ -188,6 +188,7 @@ func (c *Caller) rateTarget(x *Call, now clock.Instant) {
 
 // measure updates the round-trip time from an answer, if it is known which transmission was answered.
 func (c *Caller) measure(x *Call, prompt bool, now clock.Instant) {
+	c.usualBytes += (c.numberedBytes - c.usualBytes) / 8
 	c.usualOps = max(c.numberedOps, c.usualOps-c.usualOps/16)
 	switch {
 	case x.denied:

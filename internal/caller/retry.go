@@ -40,7 +40,7 @@ func (c *Caller) due(now clock.Instant) (list []*Call) {
 		x.unlink()
 		c.inFlight.pushBack(x)
 		c.stamp(x, now)
-		c.setTimeout(x, c.cfg.Jitter(c.retryTimeout(x.tries)))
+		c.setTimeout(x, c.cfg.Jitter(c.stretch(c.retryTimeout(x.tries))))
 	}
 	c.stats.Retransmitted += uint64(len(list))
 	slices.SortStableFunc(list, func(a, b *Call) int { return cmp.Compare(a.addressee(), b.addressee()) })

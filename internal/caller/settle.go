@@ -44,6 +44,7 @@ func (c *Caller) settle(x *Call, err error) {
 		}
 		c.numbered--
 		c.numberedOps -= len(x.ops)
+		c.numberedBytes -= x.size
 	}
 	delete(c.expired, x.digest)
 	c.leaveFlow(x)

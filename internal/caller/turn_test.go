@@ -80,6 +80,27 @@ func TestTurn(t *testing.T) {
 	require.Equal(t, "done", string(result))
 }
 
+// Timeouts grow with an unusual number of bytes, up to their bound. A steady load fails over as fast as a small one.
+func TestUnusualBytesStretchTheTimeout(t *testing.T) {
+	w := newOneThread(t)
+	w.cfg.OpBytesMax = 1 << 20
+	timeout := func(bytes int) clock.Duration {
+		o := &Op{Data: make([]byte, bytes)}
+		require.NoError(t, w.Submit(o))
+		w.turn()
+		defer w.answer("done")
+		return o.Call().due.Sub(w.now)
+	}
+
+	require.Equal(t, 4*RetryMin, timeout(4<<10))
+	require.Equal(t, RetryMax, timeout(64<<10))
+	for range 5 {
+		timeout(64 << 10)
+	}
+	require.Equal(t, RetryMin, timeout(64<<10))
+	require.Zero(t, w.numberedBytes)
+}
+
 // The backlog of a dead target does not count as a burst, so it does not delay the broadcast.
 func TestBacklogIsNoBurst(t *testing.T) {
 	w := newOneThread(t)
