@@ -2,6 +2,7 @@ package virtual
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -84,9 +85,38 @@ func withhold(r *replica, omit func(to int, s message.Seq) bool) {
 	})
 }
 
+// delay has a replica send the messages of some kinds late.
+func delay(r *replica, by time.Duration, kinds ...message.Kind) {
+	var due *packet
+	r.tamper = func(to *replica, p *packet) *packet {
+		if p == due || !slices.Contains(kinds, p.msg.Kind()) {
+			return p
+		}
+		r.w.after(by, func() { due = p; r.transmit(to, p) })
+		return nil
+	}
+}
+
+// Four replicas can pull bodies at about the rate that a primary must reach. One that makes them do so is replaced all
+// the same, whether or not it has shown a higher rate before (spec P6, T4).
+func TestPrimaryThatWithholdsPiecesIsReplaced(t *testing.T) {
+	for _, c := range []struct {
+		from  time.Duration
+		every message.Seq
+	}{{0, 1}, {0, 2}, {0, 8}, {3 * time.Second, 1}} {
+		w := saturated(t, Config{}, c.from+5*time.Second, 2*time.Second)
+		w.after(c.from, func() { withhold(w.replicas[0], func(to int, s message.Seq) bool { return to > 1 && s%c.every == 0 }) })
+
+		_, share := measured(t, w)
+
+		require.EqualValues(t, 1, system{w}.View())
+		require.Greater(t, share, 0.5)
+	}
+}
+
 // A primary that disperses badly is replaced, or is about as fast as one that sends whole blocks (spec P3, P6, T4).
 func TestFaultyPrimaryCostsNoMoreThanDispersalGains(t *testing.T) {
-	for _, n := range longtest.Pick([]int{7}, []int{4, 7}) {
+	for _, n := range longtest.Pick([]int{4}, []int{4, 7}) {
 		needed := 2 * (n / 3)
 		for name, fail := range map[string]func(*replica){
 			"invalid pieces": func(r *replica) { r.failing = benchmarks.InvalidPieces },
@@ -100,6 +130,9 @@ func TestFaultyPrimaryCostsNoMoreThanDispersalGains(t *testing.T) {
 			},
 			"too few pieces":           func(r *replica) { withhold(r, func(to int, _ message.Seq) bool { return to >= needed }) },
 			"no pieces of some blocks": func(r *replica) { withhold(r, func(_ int, s message.Seq) bool { return s%4 == 0 }) },
+			"no pieces for f backups":  func(r *replica) { withhold(r, func(to int, _ message.Seq) bool { return to > needed }) },
+			"late pieces":              func(r *replica) { delay(r, 300*time.Millisecond, message.KindPiece) },
+			"late votes":               func(r *replica) { delay(r, 400*time.Millisecond, message.KindPrepare) },
 			"slow pieces":              func(r *replica) { r.out.perSecond /= 6 },
 			"whole blocks":             nil,
 		} {
@@ -140,6 +173,12 @@ func TestFaultyBackupsCostLittle(t *testing.T) {
 		"statuses that lead":     claim(1 << 20),
 		"no answers to probes":   func(r *replica) { rewrite(r, func(int, *message.Blocks) message.Message { return nil }) },
 		"slow answers to probes": func(r *replica) { r.out.perSecond /= 10 },
+		"late pieces, pongs and answers": func(r *replica) {
+			delay(r, 450*time.Millisecond, message.KindPiece, message.KindStatus, message.KindBlocks)
+		},
+		"endless forwarding": func(r *replica) {
+			rewrite(r, func(int, *message.Piece) message.Message { return r.w.clients[0].sent })
+		},
 		"endless probes": func(r *replica) {
 			rewrite(r, func(int, *message.Prepare) message.Message {
 				return &message.Fetch{From: message.Point{Seq: max(r.filter.Decided, 4) - 3}, Bodies: true}

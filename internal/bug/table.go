@@ -444,4 +444,7 @@ var all = []Bug{
 	{ID: "M561", Class: Directed, Layer: Dispersal, Rule: "P4", What: "pieces far above the window are kept"},
 	{ID: "M562", Class: Directed, Layer: Dispersal, Rule: "P3", What: "an observer forwards its piece"},
 	{ID: "M563", Class: Directed, Layer: Core, Rule: "P3", What: "a primary is suspected for the pieces of its predecessor"},
+	{ID: "M575", Class: Directed, Layer: Core, Rule: "P6", What: "a primary that slows down lowers the rate by which it is judged"},
+	{ID: "M576", Class: Directed, Layer: Core, Rule: "P6", What: "whole blocks prove no wider a link than dispersed ones"},
+	{ID: "M577", Class: Directed, Layer: Core, Rule: "T4", What: "quick pulls hide a primary that withholds pieces"},
 }

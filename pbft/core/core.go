@@ -88,6 +88,7 @@ type node struct {
 	logged  bool             // it is in a Persist, and so durable before anything that depends on it is sent
 	covered bool             // a signature of its primary or a certificate vouches for it
 	pooled  bool             // the pool had all its requests when it was decided
+	whole   bool             // this replica has proposed it, and sent it without dispersal (spec P6)
 	votedIn message.View     // newest view in which this replica voted for it, as the base or above (spec V5)
 	// accepted is when the block became an obligation (spec T1). It is zero for a block that was inherited or pulled.
 	accepted clock.Instant

@@ -85,6 +85,52 @@ func TestDecisionsOverruleSlowProbes(t *testing.T) {
 	require.Equal(t, 15*msec, c.timing.link.perKB)
 }
 
+// A primary cannot lower the rate by which it is judged by slowing down, until its best rate has expired (spec P6).
+func TestFastestDecisionsSetTheRate(t *testing.T) {
+	c := dispersing(t, 1, 10*msec)
+	decideEvery := func(d clock.Duration) clock.Duration {
+		for range 40 {
+			c.now = c.now.Add(d)
+			decideSized(c, 128<<10)
+		}
+		return c.decidedPerKB()
+	}
+	best := decideEvery(128 * msec)
+
+	require.Equal(t, best, decideEvery(clock.Second))
+	require.Greater(t, decideEvery(probeLifetime/40), 10*best)
+}
+
+// Blocks that went out whole show that the link is wide enough for them, however slow the probes were (spec P2, P6).
+func TestWholeBlocksProveTheLink(t *testing.T) {
+	c := dispersing(t, 0, 100*clock.Microsecond)
+	addObligations(c, 1, 1, rateBlock)
+	c.propose()
+
+	for range 1000 {
+		c.now = c.now.Add(4 * msec)
+		c.noteDecided(c.ownBlock(1))
+	}
+	c.updateRate()
+
+	require.InEpsilon(t, 4*msec, c.wholeTime(rateBlock), 0.02)
+}
+
+// Shortly after a pull, a brief wait for a body is lateness, and decisions do not offset it (spec T4).
+func TestPullsMakeTheJudgementStrict(t *testing.T) {
+	for after, strict := range map[clock.Duration]bool{100 * msec: true, 600 * msec: false} {
+		c := dispersing(t, 1, msec)
+		c.timing.turnaround.lateFor, c.timing.turnaround.strictTo = msec, c.now.Add(500*msec)
+		c.pulls.kinds[needBodies].since = c.now
+		c.now = c.now.Add(after)
+
+		c.creditTransfer(msec)
+
+		require.Equal(t, strict, c.bodyLate(800*msec))
+		require.Equal(t, strict, c.timing.turnaround.lateFor > 0)
+	}
+}
+
 // requestsSent returns how many requests went to all members and to one, and forgets them.
 func requestsSent(c *Core) (all, one int) {
 	for _, o := range c.out.Send {
@@ -220,13 +266,13 @@ func TestSlowPingsDeferDispersal(t *testing.T) {
 	require.True(t, c.disperses(h))
 }
 
-// A probe that is faster than all pings so far does not make a link look infinitely wide (spec T2).
-func TestProbeFasterThanPingsIsNoSample(t *testing.T) {
+// A probe that is faster than all pings so far leaves the rate neither infinite nor unknown (spec T2).
+func TestProbeFasterThanPingsCountsInFull(t *testing.T) {
 	c := rated(t, 4, 1)
 	c.peers[2].least = 2 * rateTrip
 	decideSized(c, rateBlock)
 
 	probeRound(c, 2*clock.Second, func(int, int) clock.Duration { return msec })
 
-	require.Zero(t, c.peers[2].probes.best(c.now))
+	require.Greater(t, c.peers[2].probes.best(c.now), msec)
 }

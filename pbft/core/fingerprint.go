@@ -100,7 +100,7 @@ func (c *Core) appendChain(e *encoder) {
 func (c *Core) appendNode(e *encoder, n *node) {
 	e.point(n.point)
 	e.num(uint64(n.bytes), uint64(n.votedIn))
-	e.flag(n.payload != nil, n.invalid != nil, n.logged, n.covered)
+	e.flag(n.payload != nil, n.invalid != nil, n.logged, n.covered, n.whole)
 	e.instant(n.accepted)
 }
 
@@ -193,6 +193,7 @@ func (c *Core) appendTime(e *encoder) {
 	e.instant(t.since, t.fullAt, t.progress, t.newView, t.repeatAt, t.statusAt, t.forwardAt, t.suspectedAt, t.entered, t.armed, t.calm.from)
 	e.instant(t.pinged[:]...)
 	r := &t.turnaround
+	e.instant(r.strictTo)
 	e.num(uint64(r.lateFor), uint64(r.backoff))
 	e.flag(r.late, r.suspected, r.blamed)
 	e.instant(r.capacitySince, r.unfilled, r.forwarded, r.checked, r.changed, r.checkAt, r.canarySent)
@@ -239,9 +240,9 @@ func (c *Core) appendRates(e *encoder) {
 	t, l, f := &c.timing, &c.timing.link, &c.flight
 	e.num(uint64(t.baseRTT), uint64(t.credited), uint64(l.perKB), uint64(l.largest), uint64(l.step), uint64(l.asked), uint64(l.spent))
 	e.num(uint64(l.onePerKB), uint64(l.probed))
-	e.num(uint64(f.proven), uint64(f.sample), uint64(f.bytes), uint64(f.forwarded), l.decided.count, l.decided.perSecond)
+	e.num(uint64(f.proven), uint64(f.sample), uint64(f.bytes), uint64(f.forwarded), l.decided.pace.count, l.decided.pace.perSecond, l.decided.perSecond)
 	e.flag(l.wanted, l.full, l.large, l.disputed, l.dispersed, f.throttled)
-	e.instant(t.busyTo, l.heldUp, l.decided.from, l.next, f.sent, f.drained, f.overdueAfter, f.waitingAfter)
+	e.instant(t.busyTo, l.heldUp, l.decided.pace.from, l.decided.at, l.next, f.sent, f.drained, f.overdueAfter, f.waitingAfter)
 	for i := range c.peers {
 		p := &c.peers[i]
 		e.num(uint64(p.least), uint64(p.probes.bytes), uint64(p.pulled.took))

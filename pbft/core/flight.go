@@ -120,7 +120,11 @@ func (c *Core) noteForwarded(bytes int) {
 func (c *Core) noteDecided(n *node) {
 	bytes := int(n.header.PayloadSize)
 	c.flight.forwarded = max(c.flight.forwarded-bytes, 0)
-	c.timing.link.decided.note(c.now, bytes)
+	carried := bytes
+	if n.whole {
+		carried *= c.dispersalGain() // the link could have carried that much in pieces (spec P6)
+	}
+	c.timing.link.decided.note(c.now, carried)
 	if l := &c.timing.link; l.probed == 0 && l.step > 0 {
 		c.updateRate() // see awaitedPerKB
 	}
@@ -140,7 +144,9 @@ func (c *Core) creditTransfer(transfer clock.Duration) {
 	if transfer == 0 || c.changingView() {
 		return
 	}
-	t.turnaround.lateFor -= min(t.turnaround.lateFor, rateSlack*transfer)
+	if !c.missesPieces() {
+		t.turnaround.lateFor -= min(t.turnaround.lateFor, rateSlack*transfer)
+	}
 	t.busyTo = earliest(latest(t.busyTo, c.now).Add(rateSlack*transfer), c.now.Add(t.timeout()))
 	if transfer = min(transfer, c.creditMax()-t.credited); transfer > 0 && !t.progress.IsZero() {
 		before := t.progress

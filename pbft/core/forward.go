@@ -73,7 +73,9 @@ func (c *Core) forwardOldest() {
 	}
 	c.noteOverdue(c.self, &oldest.req)
 	if c.defersBroadcast() {
-		c.remindPrimary(oldest)
+		if oldest.block == 0 && p.forwardable(&oldest.req) {
+			c.send(c.primary(c.target), &message.Requests{List: []message.Request{oldest.req}, Overdue: true})
+		}
 		return
 	}
 	f := forwarding{most: c.flightBytes() / c.forwardWeight()}
@@ -97,15 +99,6 @@ func (c *Core) forwardOldest() {
 func (c *Core) defersBroadcast() bool {
 	t := &c.timing
 	return c.now.Before(c.flight.overdueAfter) || c.now.Before(t.busyTo) && !t.suspected && !c.owesFromEntry()
-}
-
-// remindPrimary sends an overdue request to the primary alone. While credit keeps the timer far away, once is enough.
-func (c *Core) remindPrimary(x *pending) {
-	t := &c.timing
-	first, last := c.now.Sub(t.since) < t.length, t.progress.Sub(c.now) <= t.length/2
-	if x.block == 0 && c.pool.forwardable(&x.req) && (first || last) {
-		c.send(c.primary(c.target), &message.Requests{List: []message.Request{x.req}, Overdue: true})
-	}
 }
 
 // forwardedToAll is how many requests of this replica's clients forwardWaiting sends to all members.

@@ -15,7 +15,7 @@ type linkRate struct {
 	perKB     clock.Duration // time that a quorum needs to send 1 KB to all other members; 0 while unknown
 	onePerKB  clock.Duration // the same to one member
 	probed    clock.Duration // onePerKB by the probes alone
-	decided   pace           // bytes per second in this view
+	decided   peakPace       // bytes per second in this view
 	dispersed bool           // perKB is the rate with dispersal
 	largest   int            // bytes of the largest recent request
 	disputed  bool           // the backup that decides the rate is much slower than another, and the difference matters
@@ -133,8 +133,8 @@ func (c *Core) awaitedPerKB() (perKB clock.Duration) {
 	return perKB
 }
 
-// decidedPerKB returns the longest time per KB that explains the recent decisions. A probe that takes longer has got
-// only its share of links that are full of pieces (spec P6).
+// decidedPerKB returns the longest time per KB that explains the fastest recent decisions. A probe that takes longer
+// has waited for a processor, or has got only its share of links that are full of pieces (spec P6).
 func (c *Core) decidedPerKB() clock.Duration {
 	sent := c.timing.link.decided.perSecond * uint64(c.n-1) / uint64(c.dispersalGain())
 	return 1024*clock.Second/clock.Duration(sent+1) + 1
@@ -155,7 +155,7 @@ func (c *Core) quorumPerKB(list []int) clock.Duration {
 // sends none, and one with fast links hardly any.
 func (c *Core) measureRate() {
 	t, l := &c.timing, &c.timing.link
-	if delayed := c.delayed(); l.step == 0 && !delayed || c.now.Before(l.next) || c.prefetching() {
+	if delayed := c.delayed(); l.step == 0 && !delayed || c.now.Before(l.next) {
 		return
 	}
 	want, ok := c.probeBlocks()
@@ -239,9 +239,11 @@ func (c *Core) onProbeAnswer(i int, m *message.Blocks) bool {
 		return false // it answers an earlier pull, and would look too fast
 	}
 	sent := p.probes.sent
-	took := max(c.now.Sub(sent)-p.least, 0)
+	took := c.now.Sub(sent)
+	if took > p.least { // otherwise all pings were delayed, and the round trip is unknown
+		took -= p.least
+	}
 	p.probes.sent = clock.Instant{}
-	// An answer that beats the shortest round trip shows only that all pings were delayed.
 	if bytes := sizeOf(m); bytes >= probeBytesMin && took > 0 && !t.paused(t.lateness(c.now)) {
 		p.probes.note(sent, took, bytes) // an answer that is withheld must not outlast the others of its round
 		c.updateRate()

@@ -101,7 +101,7 @@ func TestRateIsThatOfAQuorumOfBackups(t *testing.T) {
 	} {
 		c := rated(t, len(tc.perKB), tc.self)
 		decideSized(c, rateBlock)
-		c.timing.link.decided = pace{} // only the probes count
+		c.timing.link.decided = peakPace{} // only the probes count
 		probeRound(c, 90*clock.Second, func(i, _ int) clock.Duration { return tc.perKB[i] })
 		require.Equal(t, tc.want*clock.Duration(c.n-1), c.timing.link.perKB, tc.name)
 	}

@@ -84,7 +84,7 @@ func (c *Core) proposeBlock(reqs []message.Request) int {
 	c.accept(n)
 	c.sendEarly(&message.PrePrepare{Parent: parent, Header: h})
 	c.sendEarly(&message.Body{Parent: parent, Header: h, Raw: p.Raw, Payload: p})
-	if c.disperses(&h) {
+	if n.whole = !c.disperses(&h); !n.whole {
 		c.out.Early[len(c.out.Early)-1].Disperse = true
 		c.timing.link.wanted = true // the links may be wider than this replica thinks
 	}

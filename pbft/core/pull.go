@@ -49,7 +49,7 @@ type pulls struct {
 type pullState struct {
 	from    message.Point // where the missing data begins; zero if nothing is missing
 	due     clock.Instant // the first pull waits, because missing data is usually in flight
-	since   clock.Instant // when from last moved without a pull
+	since   clock.Instant // when from last moved
 	tries   int           // pulls since from or reached last moved
 	next    int           // rotates over the peers, so that a silent peer costs one try
 	reached message.Point // how far answers have led toward goal; the local chain does not show this yet
@@ -185,9 +185,7 @@ func (c *Core) planPulls() {
 		}
 		if n.want.From != x.from {
 			x.from, x.due, x.tries = n.want.From, c.now.Add(c.pullInterval(n.want.From.Seq)), 0
-			if x.since.IsZero() || !p.continues {
-				x.since = c.now
-			}
+			x.since = c.now
 			if k == needReported || k == needBase && c.leads() {
 				x.due = c.now // the view has ended, so nothing is in flight
 			}
@@ -354,6 +352,7 @@ func (c *Core) takeBlocks(m *message.Blocks) message.Point {
 		if n != nil && b.Payload != nil {
 			if c.setPayload(n, b.Payload); n.payload == b.Payload {
 				taken, kept = append(taken, n), kept+len(b.Raw)
+				c.timing.turnaround.strictTo = c.now.Add(c.timing.timeout())
 				c.stats.Pulled++
 			}
 		}

@@ -193,7 +193,7 @@ func (t *timing) onTarget(now clock.Instant, target message.View) {
 	t.newView, t.fullAt = clock.Instant{}, clock.Instant{}
 	t.calm = calmPeriod{from: now}
 	t.turnaround.begin(now)
-	t.link.decided = pace{from: now} // a faulty primary can inflate it with a burst
+	t.link.decided = peakPace{pace: pace{from: now}} // a faulty primary can inflate it with a burst
 	t.invalidPieces = false
 }
 

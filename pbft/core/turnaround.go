@@ -19,6 +19,7 @@ type turnaround struct {
 	backoff                   int            // doublings of the bound
 	changed                   clock.Instant  // when backoff last changed
 	checkAt                   clock.Instant  // when the primary may become late without any further input
+	strictTo                  clock.Instant  // a timeout after a pull last brought a body
 	canary                    requestKey     // sent as overdue to confirm that the primary is late
 	canarySent                clock.Instant  // when the canary was sent
 	afterForward, afterCanary horizon
@@ -154,11 +155,20 @@ func (c *Core) primaryLate(bound clock.Duration) bool {
 	return c.reached(&t.afterForward, x.forwarded) && (!full || passed) && c.weakDecided() <= c.decided.Seq && c.checkCanary(x, bound)
 }
 
-// bodyLate reports whether this replica has waited for the body of an undecided proposal for longer than the bound, or
-// has had to pull bodies for that long. Only the measured rate can excuse that, so it must be known (spec T4).
+// bodyLate reports whether this replica has waited for the body of an undecided proposal for longer than the bound.
+// Only the measured rate can excuse that, so it must be known (spec T4).
 func (c *Core) bodyLate(bound clock.Duration) bool {
 	x := &c.pulls.kinds[needBodies]
+	if c.missesPieces() {
+		bound /= 8 // still a round trip, for the backups to forward their pieces
+	}
 	return !x.since.IsZero() && c.now.Sub(x.since) >= bound && c.timing.link.probed > 0 && x.from.Seq >= max(c.knownDecided(), c.base.Seq)
+}
+
+// missesPieces reports whether this replica has recently had to pull a body although dispersal is in use. Pulls can be
+// fast enough to hide a primary that withholds pieces, so it is then judged more strictly (spec T4).
+func (c *Core) missesPieces() bool {
+	return c.timing.link.dispersed && c.now.Before(c.timing.turnaround.strictTo)
 }
 
 // mayRefuse reports whether the primary's admission control may have rejected forwarded requests (spec T1). A correct
