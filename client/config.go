@@ -98,8 +98,8 @@ type Config struct {
 
 	// RetryMin and RetryMax bound the timeout after which an unanswered request is sent to all replicas. The first
 	// timeout follows the measured latency, as in RFC 6298, and is extended while the chosen replica makes progress.
-	// Later ones double, and each gets a random jitter of up to a quarter. All grow in proportion while more
-	// bytes are outstanding than usual. The defaults are 250 ms and 5 s.
+	// Later ones double, and each gets a random jitter of up to a quarter. All grow in proportion while more bytes are
+	// outstanding than usual. The defaults are 250 ms and 5 s.
 	RetryMin, RetryMax clock.Duration
 
 	// Nonce is the nonce for the first session, and must be higher than any that this key has used before. Later
