@@ -169,12 +169,27 @@ func (c *Core) measureRate() {
 		silent := l.step%probesEach > 0 && !p.probes.sent.IsZero()
 		if i != c.self && p.least > 0 && !silent && c.now.Sub(p.heard) <= t.timeout() {
 			p.probes.from, p.probes.sent = want.From, c.now
-			l.step, l.asked, l.next = l.step+1, i, c.now.Add(t.timeout())
+			l.step, l.asked, l.next = l.step+1, i, c.now.Add(c.probeTimeout())
 			c.send(i, &want)
 			return
 		}
 	}
 	l.step, l.next, l.spent = 0, c.now.Add(min(max(probePause, probePauseGain*l.spent), probeLifetime/2)), 0
+}
+
+// probeTimeout returns how long a round waits for an answer. Until a weak quorum has shown that the links are slow, it
+// ignores the rate. Faulty members that are asked first could otherwise postpone the probes that outvote them (spec T2).
+func (c *Core) probeTimeout() clock.Duration {
+	t, slow := c.timing, uint64(0)
+	for i := range c.peers {
+		if disputeRatio*c.peers[i].probes.best(c.now) >= t.link.onePerKB {
+			slow += c.sys.Power(i)
+		}
+	}
+	if slow < c.sys.Weak() {
+		t.link.perKB = 0
+	}
+	return t.timeout()
 }
 
 // delayed reports whether something takes so long that a narrow link might be the cause. It runs once per turn.

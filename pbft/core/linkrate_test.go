@@ -339,3 +339,15 @@ func TestFullLinksAreRememberedForTheTurn(t *testing.T) {
 
 	require.True(t, c.timing.link.full)
 }
+
+// Two faulty members are asked first. One answers slowly, which raises the timeout to its cap, and the other is silent.
+// The round must not wait that long before it asks the members that outvote them (spec T2).
+func TestSlowAnswerDoesNotPostponeTheRound(t *testing.T) {
+	c := rated(t, 7, 1)
+	decideSized(c, rateBlock)
+	c.timing.link.decided.perSecond = 0 // only the probes count
+	const fast = clock.Microsecond
+	probeRound(c, 5*clock.Second, func(i, _ int) clock.Duration { return []clock.Duration{fast, 0, 15 * msec, 0, fast, fast, fast}[i] })
+	require.Equal(t, fast, c.timing.link.onePerKB)
+	require.Equal(t, c.timing.floor, c.timing.timeout())
+}
