@@ -78,6 +78,11 @@ func TestRetryTimeout(t *testing.T) {
 		b.flow.sample(300 * ms)
 	}
 	require.InDelta(t, 300*ms, b.retryTimeout(1), float64(5*ms), "it does not vary")
+	for range 50 {
+		b.flow.sample(260 * ms)
+		b.flow.sample(340 * ms)
+	}
+	require.Greater(t, b.retryTimeout(1), 600*ms, "a loaded cluster may take twice as long as usual")
 	b.flow.srtt = 20 * clock.Second
 	require.Equal(t, 5000*ms, b.retryTimeout(1))
 }
