@@ -178,7 +178,8 @@ func (c *Core) measureRate() {
 }
 
 // probeTimeout returns how long a round waits for an answer. Until a weak quorum has shown that the links are slow, it
-// ignores the rate. Faulty members that are asked first could otherwise postpone the probes that outvote them (spec T2).
+// ignores the rate. Faulty members that are asked first could otherwise postpone the probes that outvote them (spec
+// T2).
 func (c *Core) probeTimeout() clock.Duration {
 	t, slow := c.timing, uint64(0)
 	for i := range c.peers {
