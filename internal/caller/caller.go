@@ -265,6 +265,9 @@ func (c *Caller) backoff(d clock.Duration, tries int) clock.Duration {
 // predict the new load: a link needs several round trips to reach its full throughput.
 func (c *Caller) initialTimeout(now clock.Instant) clock.Duration {
 	d := c.retryTimeout(1)
+	if c.numberedOps == 1 { // no other answer can show that the target is only slow (spec X2)
+		d = max(d, min(c.flow.rto()+4*c.flow.rttvar, d+c.cfg.RetryMin, c.cfg.RetryMax))
+	}
 	if c.flow.srtt == 0 || c.numberedOps <= 2*max(c.usualOps, 1) {
 		c.burst = clock.Instant{}
 		return d

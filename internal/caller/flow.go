@@ -73,7 +73,7 @@ func (f *flow) repeated(tries int, first, now clock.Instant) {
 func (f *flow) sample(d clock.Duration) {
 	d, f.backoff = max(d, 1), 0
 	if f.srtt == 0 {
-		f.srtt, f.rttvar = d, d/4
+		f.srtt, f.rttvar = d, d/2
 		return
 	}
 	n := clock.Duration(max(f.inFlight/2, 1))
@@ -81,9 +81,8 @@ func (f *flow) sample(d clock.Duration) {
 	f.srtt += (d - f.srtt) / (8 * n)
 }
 
-// rto returns the retransmission timeout, or 0 before the first measurement. It allows twice the deviation of RFC 6298,
-// because requests are rarely lost, and a needless timeout costs every member a signature check and a reply (spec X2).
-func (f *flow) rto() clock.Duration { return f.srtt + 8*f.rttvar }
+// rto returns the retransmission timeout (RFC 6298), or 0 before the first measurement.
+func (f *flow) rto() clock.Duration { return f.srtt + 4*f.rttvar }
 
 // refused lowers the limit after a busy reply. The request must no longer count as in flight.
 func (f *flow) refused() { f.shrink(1) }

@@ -78,13 +78,21 @@ func TestRetryTimeout(t *testing.T) {
 		b.flow.sample(300 * ms)
 	}
 	require.InDelta(t, 300*ms, b.retryTimeout(1), float64(5*ms), "it does not vary")
-	for range 50 {
-		b.flow.sample(260 * ms)
-		b.flow.sample(340 * ms)
-	}
-	require.Greater(t, b.retryTimeout(1), 600*ms, "a loaded cluster may take twice as long as usual")
 	b.flow.srtt = 20 * clock.Second
 	require.Equal(t, 5000*ms, b.retryTimeout(1))
+}
+
+// A lone operation gets a bounded allowance for a latency that varies (spec X2).
+func TestLoneOperationWaitsLonger(t *testing.T) {
+	const ms = clock.Millisecond
+	b, _ := opened(t, config(1, 1, 1, 1))
+	for deviation, want := range map[clock.Duration]clock.Duration{0: 300 * ms, 40 * ms: 620 * ms, 100 * ms: 950 * ms} {
+		b.flow.srtt, b.flow.rttvar = 300*ms, deviation
+		require.Equal(t, want, b.initialTimeout(b.now))
+	}
+	b.submitted("second")
+	b.turn()
+	require.Equal(t, b.flow.rto(), b.initialTimeout(b.now))
 }
 
 // A client starts while its first targets are silent. Each gets only the shortest timeout, although the first answer
