@@ -222,7 +222,8 @@ func TestCloseRepairsTheNoteOfALocalSnapshot(t *testing.T) {
 	c := &compacting{newApp: newFaithful}
 	c.run(t, func(t *testing.T) {
 		c.compact(1)
-		for c.submit(0, "one"); c.reps[0].Status().Executed%c.genesis.Interval != 1; c.rest() {
+		c.submit(0, "one")
+		for c.rest(); c.reps[0].Status().Executed%c.genesis.Interval != 1; c.rest() {
 			c.submit(0, "one") // no checkpoint is to vouch for the snapshot
 		}
 		before := c.commonState()

@@ -174,6 +174,7 @@ func TestUpgradeAndBack(t *testing.T) {
 			u.to(i, second)
 		}
 		require.Equal(t, []byte{1}, u.submit(3, "op"))
+		u.rest() // a result can arrive before the status shows its block
 		seq := u.reps[3].Status().Executed
 		wrong := u.fails(0, first)
 		require.Equal(t, &pbft.VersionError{Seq: seq, Version: 1, Program: first}, wrong)
