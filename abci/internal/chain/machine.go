@@ -78,6 +78,10 @@ type View struct {
 	Ready bool
 	// MaxTxBytes bounds the sum of Size over the transactions of the next height.
 	MaxTxBytes int64
+	// TakesTurns is false on a chain of release 0.3 until its application version switches.
+	TakesTurns bool
+	// Outdated is closed once there is a newer view.
+	Outdated chan struct{}
 }
 
 // Open returns a machine with the state that the journal has saved last. It calls only Info.
@@ -119,7 +123,10 @@ func (m *Machine) View() *View { return m.view.Load() }
 
 func (m *Machine) publish() {
 	_, last := m.cfg.Journal.Range()
-	m.view.Store(&View{State: m.state, Ready: m.caughtUp && m.state.Height >= last, MaxTxBytes: m.maxTxBytes()})
+	v := &View{State: m.state, Ready: m.caughtUp && m.state.Height >= last, MaxTxBytes: m.maxTxBytes(), Outdated: make(chan struct{})}
+	if old := m.view.Swap(v); old != nil {
+		close(old.Outdated)
+	}
 }
 
 // maxTxBytes returns the smaller of the engine's limit and the application's.

@@ -14,19 +14,30 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// readyPoll is how often a call that arrives during a start looks whether the node is ready.
-const readyPoll = 20 * time.Millisecond
-
 func (n *Node) awaitReady(ctx context.Context) error {
+	err := n.await(ctx, func(v *chain.View) bool { return v.Ready })
+	if err != nil && n.ctx.Err() == nil {
+		return fmt.Errorf("%w: %w", chain.ErrNotReady, err)
+	}
+	return err
+}
+
+// AwaitHeight waits until Height and Status have reached a height.
+func (n *Node) AwaitHeight(ctx context.Context, height int64) error {
+	return n.await(ctx, func(v *chain.View) bool { return v.Height >= height })
+}
+
+func (n *Node) await(ctx context.Context, holds func(*chain.View) bool) error {
 	for n.ctx.Err() == nil {
-		if n.machine.View().Ready {
+		v := n.machine.View()
+		if holds(v) {
 			return nil
 		}
 		select {
-		case <-time.After(readyPoll):
+		case <-v.Outdated:
 		case <-n.ctx.Done():
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", chain.ErrNotReady, context.Cause(ctx))
+			return context.Cause(ctx)
 		}
 	}
 	return n.stopped()
