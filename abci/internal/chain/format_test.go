@@ -45,7 +45,7 @@ func TestFormatsAreStable(t *testing.T) {
 	r.checkpoint()
 	digest := r.Digest()
 	golden(t, "replicated.txt", fmt.Appendf(nil, "genesis %x\ndigest %x\nresults %x\n", r.cfg.Genesis.Hash, digest[:], results))
-	golden(t, "state.json", r.cfg.Journal.State())
+	golden(t, "state.json", r.savedState())
 	golden(t, "snapshot.bin", r.snapshot())
 
 	restored := newRig(t).open()
@@ -59,7 +59,7 @@ func TestFormatsAreStable(t *testing.T) {
 
 func TestStateOfALaterReleaseIsRefused(t *testing.T) {
 	r := sample(t)
-	require.NoError(t, r.cfg.Journal.SaveState(bytes.Replace(r.cfg.Journal.State(), []byte(`"Format":1`), []byte(`"Format":2`), 1)))
+	require.NoError(t, r.cfg.Journal.SaveState(bytes.Replace(r.savedState(), []byte(`"Format":1`), []byte(`"Format":2`), 1)))
 	says(t, r.tryOpen(), "written by a later release")
 }
 

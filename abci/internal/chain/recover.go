@@ -49,8 +49,10 @@ func (m *Machine) load() error {
 		return err
 	}
 	first, _ := m.cfg.Journal.Range()
-	state := m.cfg.Journal.State()
+	state, err := m.cfg.Journal.State()
 	switch {
+	case err != nil:
+		return m.contradiction("%v", err)
 	case state == nil && first == 0:
 		return nil
 	case state == nil: // Restore was interrupted

@@ -45,12 +45,12 @@ func TestWrongGenesisDoesNotEmptyTheJournal(t *testing.T) {
 
 func TestNothingIsSavedAfterAFailure(t *testing.T) {
 	r := newRig(t).open().heights("a")
-	before := r.cfg.Journal.State()
+	before := r.savedState()
 	refusal := r.restore(newRig(t).open().heights("a", "b", "c", "d").snapshot())
 	require.Error(t, refusal)
 	_, err := r.Applied()
 	require.ErrorIs(t, err, refusal)
-	require.Equal(t, before, r.cfg.Journal.State())
+	require.Equal(t, before, r.savedState())
 }
 
 func TestStopInterruptsTheReplay(t *testing.T) {

@@ -19,11 +19,8 @@ import (
 // ErrNoHeight says that the journal does not have a height.
 var ErrNoHeight = errors.New("height is not available")
 
-const (
-	stateSlot = 1
-	// bufferMax bounds the memory that is kept from one height to the next.
-	bufferMax = 4 << 20
-)
+// bufferMax bounds the memory that is kept from one height to the next.
+const bufferMax = 4 << 20
 
 // Journal is an open journal. It is safe for concurrent use.
 type Journal struct {
@@ -98,25 +95,38 @@ func (j *Journal) Range() (first, last int64) {
 // Append adds the next height. It is durable after Sync or SaveState.
 func (j *Journal) Append(h *Height) error {
 	return j.write(func(l Logs) error {
-		b, err := h.AppendTo(j.buffer[:0])
-		if err == nil && len(b) > storage.EntryBytesMax { // recovery needs no results, so they must not stop the replica
-			lean, r := *h, h.Response
-			lean.Response = &abci.ResponseFinalizeBlock{AppHash: r.AppHash, ValidatorUpdates: r.ValidatorUpdates, ConsensusParamUpdates: r.ConsensusParamUpdates}
-			h = &lean
-			b, err = h.AppendTo(b[:0])
-		}
+		entries, stored, err := j.encode(h)
 		if err != nil {
 			return err
 		}
-		if cap(b) <= bufferMax {
-			j.buffer = b
+		for _, b := range entries {
+			if err := l.Heights.Write([]storage.Record{{Index: uint64(h.Request.Height), Data: b}}); err != nil {
+				return err
+			}
 		}
-		if err := l.Heights.Write([]storage.Record{{Index: uint64(h.Request.Height), Data: b}}); err != nil {
-			return err
-		}
-		j.txs.add(h)
+		j.txs.add(stored)
 		return nil
 	})
+}
+
+// encode returns the entries of a height, and the height as they describe it. If it does not fit into one entry, the
+// first has no results, and a second has the whole response. Recovery needs no results, so it does no harm if a crash
+// loses the second entry, and that is left out if it is too large by itself.
+func (j *Journal) encode(h *Height) (entries [][]byte, stored *Height, err error) {
+	b, err := h.AppendTo(j.buffer[:0])
+	if cap(b) <= bufferMax {
+		j.buffer = b
+	}
+	if len(b) <= storage.EntryBytesMax {
+		return [][]byte{b}, h, err
+	}
+	lean, r := *h, h.Response
+	lean.Response = &abci.ResponseFinalizeBlock{AppHash: r.AppHash, ValidatorUpdates: r.ValidatorUpdates, ConsensusParamUpdates: r.ConsensusParamUpdates}
+	if b, err = lean.AppendTo(b[:0]); err != nil || r.Size() > storage.EntryBytesMax {
+		return [][]byte{b}, &lean, err
+	}
+	response, err := r.Marshal()
+	return [][]byte{b, response}, h, err
 }
 
 // Sync makes the heights durable.
@@ -136,7 +146,12 @@ func (j *Journal) Height(height int64) (*Height, error) {
 		first, last := j.Range()
 		return nil, fmt.Errorf("%w: asked for %d, and this replica has %d to %d", ErrNoHeight, height, first, last)
 	}
-	return DecodeHeight(found[0])
+	h, err := DecodeHeight(found[0])
+	if err == nil && len(found) > 1 {
+		h.Response.Reset()
+		err = h.Response.Unmarshal(found[1])
+	}
+	return h, err
 }
 
 // PutMeta stores the engine's meta of a block. It is durable after SaveState.
@@ -155,22 +170,6 @@ func (j *Journal) Meta(seq message.Seq) ([]byte, error) {
 	}
 	return found[len(found)-1], nil // a block that was executed again after a crash has several
 }
-
-// SaveState makes all heights and metas durable, and then the adapter's state.
-func (j *Journal) SaveState(state []byte) error {
-	return j.write(func(l Logs) error {
-		if err := l.Heights.Sync(); err != nil {
-			return err
-		}
-		if err := l.Blocks.Write([]storage.Record{{Slot: stateSlot, Data: state}}); err != nil {
-			return err
-		}
-		return l.Blocks.Sync()
-	})
-}
-
-// State returns what SaveState has stored last, or nil.
-func (j *Journal) State() []byte { return j.current().Blocks.State(stateSlot) }
 
 // Compact may remove the metas below a block and the heights below a height.
 func (j *Journal) Compact(block message.Seq, height int64) error {

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
@@ -48,6 +49,12 @@ func open(t *testing.T, store journal.Storage, heights ...*journal.Height) *jour
 func reopen(t *testing.T, j *journal.Journal, store journal.Storage) *journal.Journal {
 	require.NoError(t, j.Close())
 	return open(t, store)
+}
+
+func stateOf(t *testing.T, j *journal.Journal) []byte {
+	state, err := j.State()
+	require.NoError(t, err)
+	return state
 }
 
 func span(j *journal.Journal) [2]int64 {
@@ -119,7 +126,7 @@ func TestOnDiskAcrossReset(t *testing.T) {
 
 	j = reopen(t, j, dir)
 	require.Equal(t, [2]int64{7, 8}, span(j))
-	require.Equal(t, "state", string(j.State()))
+	require.Equal(t, "state", string(stateOf(t, j)))
 	meta, err := j.Meta(3)
 	require.NoError(t, err)
 	require.Equal(t, "again", string(meta))
@@ -132,7 +139,7 @@ func TestOnDiskAcrossReset(t *testing.T) {
 	for range 2 {
 		require.NoError(t, j.Reset())
 		require.Zero(t, span(j))
-		require.Nil(t, j.State())
+		require.Nil(t, stateOf(t, j))
 		require.NoError(t, j.Append(heightOf(2, "b")))
 	}
 	j = reopen(t, j, dir)
@@ -172,7 +179,7 @@ func TestCompactionOnDisk(t *testing.T) {
 	_, err := j.Height(1)
 	require.ErrorIs(t, err, journal.ErrNoHeight)
 	require.Equal(t, [2]int64{4, 0}, place(t, j, "4", 4))
-	require.Equal(t, "state", string(j.State()))
+	require.Equal(t, "state", string(stateOf(t, j)))
 }
 
 func TestDamageIsReported(t *testing.T) {
@@ -194,6 +201,33 @@ func TestDamageIsReported(t *testing.T) {
 		_, err = journal.Open(dir)
 		require.ErrorIs(t, err, storage.ErrCorrupt)
 		require.ErrorContains(t, err, string(dir))
+	}
+}
+
+func TestLargestHeightKeepsItsResults(t *testing.T) {
+	h := heightOf(1, "a", string(make([]byte, 32<<20)))
+	h.Response.TxResults[1].Data = h.Request.Txs[1]
+	stored, _, err := open(t, new(journal.Memory), h).Tx(h.TxHashes[0], 1)
+	require.NoError(t, err)
+	require.True(t, reflect.DeepEqual(h, stored))
+}
+
+func TestLargeState(t *testing.T) {
+	dir := journal.Dir(filepath.Join(t.TempDir(), "journal"))
+	file := filepath.Join(string(dir), "blocks", "files", "state")
+	j := open(t, dir)
+	for i, size := range []int{48 << 20, storage.StateBytesMax + 1, storage.StateBytesMax, storage.StateBytesMax + 1} {
+		state := bytes.Repeat([]byte{byte(i)}, size)
+		require.NoError(t, j.SaveState(state))
+		j = reopen(t, j, dir)
+		require.True(t, bytes.Equal(state, stateOf(t, j)), size)
+		_, err := os.Stat(file)
+		require.Equal(t, size > storage.StateBytesMax, err == nil)
+	}
+	for _, size := range []int64{100, 1} {
+		require.NoError(t, os.Truncate(file, size))
+		_, err := j.State()
+		require.ErrorIs(t, err, storage.ErrCorrupt)
 	}
 }
 

@@ -11,7 +11,13 @@ import (
 )
 
 // Logs are the two logs of a journal.
-type Logs struct{ Heights, Blocks storage.Log }
+type Logs struct{ Heights, Blocks Log }
+
+// Log is a log that also stores files.
+type Log interface {
+	storage.Log
+	storage.Files
+}
 
 func (l Logs) close() error { return errors.Join(l.Heights.Close(), l.Blocks.Close()) }
 
