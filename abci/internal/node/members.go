@@ -12,6 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/quorum"
 )
@@ -37,12 +38,13 @@ type follower struct {
 // replica is what the follower needs of a pbft.Replica.
 type replica interface {
 	Door() *message.Door
+	Status() pbft.Status
 	Submit(ctx context.Context, op []byte) ([]byte, error)
 }
 
 // attempt is this replica's work on one change of members.
 type attempt struct {
-	to               message.Digest // the next members
+	of               message.Digest // the change
 	signAt, submitAt time.Time      // when each is due again
 	err              error          // of the last submission
 }
@@ -125,15 +127,16 @@ func (f *follower) step(ctx context.Context, view *chain.View) error {
 	if err != nil {
 		return err
 	}
-	if f.attempt.to != next.Digest() {
-		f.attempt = attempt{to: next.Digest()}
+	unsigned := changeTo(members, next, f.replica.Status().Level.Current)
+	if digest := unsigned.Digest(door.Cluster()); f.attempt.of != digest {
+		f.attempt = attempt{of: digest}
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	if err := f.sign(ctx, door.Cluster(), members, next); err != nil {
+	if err := f.sign(ctx, door.Cluster(), members, unsigned); err != nil {
 		return fmt.Errorf("this replica cannot order its signature for the change of members: %w", err)
 	}
-	change := f.gather(door.Cluster(), members, next)
+	change := f.gather(door.Cluster(), members, unsigned)
 	var signed uint64
 	for _, v := range change.Votes {
 		signed += members.At(members.Index(v.Signer)).Power
@@ -186,13 +189,23 @@ func follow(members *message.Members, validators *chain.Validators) (*message.Me
 	return next, nil
 }
 
+// changeTo returns the change that the voters sign. Every member sees their signatures, so a faulty one could submit it
+// before a new validator runs and then fall silent, which would leave no quorum to remove it. Where the feature level
+// allows, the change is therefore a plan of one step, which needs the new voters' confirmations (spec G14).
+func changeTo(members, next *message.Members, level uint32) message.Change {
+	change := message.Change{From: members.Digest(), To: next.List()}
+	if level >= message.PlanLevel {
+		change.Step.Plan = next.Digest()
+	}
+	return change
+}
+
 // sign orders this replica's signature, if it is a voter and has not done so recently.
-func (f *follower) sign(ctx context.Context, cluster message.Digest, members, next *message.Members) error {
+func (f *follower) sign(ctx context.Context, cluster message.Digest, members *message.Members, change message.Change) error {
 	i := members.IndexOfKey(f.key.Public())
 	if i < 0 || members.At(i).Power == 0 || time.Now().Before(f.attempt.signAt) {
 		return nil
 	}
-	change := &message.Change{From: members.Digest(), To: next.List()}
 	if err := change.Sign(cluster, members.At(i).ID, f.key); err != nil {
 		return err
 	}
@@ -204,17 +217,17 @@ func (f *follower) sign(ctx context.Context, cluster message.Digest, members, ne
 }
 
 // gather returns the change with the valid signatures that this replica has seen.
-func (f *follower) gather(cluster message.Digest, members, next *message.Members) *message.Change {
+func (f *follower) gather(cluster message.Digest, members *message.Members, change message.Change) *message.Change {
 	f.mu.Lock()
 	maps.DeleteFunc(f.signatures, func(key message.PublicKey, _ []byte) bool { return members.IndexOfKey(key) < 0 })
 	signatures := maps.Clone(f.signatures)
 	f.mu.Unlock()
-	change := &message.Change{From: members.Digest(), To: next.List()}
 	for _, m := range members.List() { // sorted by id, as votes must be
-		one := message.Change{From: change.From, To: change.To, Votes: []message.CertVote{{Signer: m.ID, Sig: signatures[m.Key]}}}
+		one := change
+		one.Votes = []message.CertVote{{Signer: m.ID, Sig: signatures[m.Key]}}
 		if m.Power > 0 && one.SignedBy(cluster, m, crypto.Ed25519{}) {
 			change.Votes = append(change.Votes, one.Votes...)
 		}
 	}
-	return change
+	return &change
 }

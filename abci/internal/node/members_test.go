@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -49,6 +51,7 @@ type voter struct {
 
 	t         *testing.T
 	door      *message.Door
+	level     uint32
 	signed    int
 	submitted []*message.Change
 	orderErr  error
@@ -69,6 +72,8 @@ func newVoter(t *testing.T, self int) *voter {
 }
 
 func (v *voter) Door() *message.Door { return v.door }
+
+func (v *voter) Status() pbft.Status { return pbft.Status{Level: pbft.Level{Current: v.level}} }
 
 func (v *voter) Submit(_ context.Context, op []byte) ([]byte, error) {
 	if v.orderErr == nil {
@@ -129,6 +134,26 @@ func TestFollowerCountsOnlyValidSignatures(t *testing.T) {
 		require.NoError(t, v.difference())
 		require.Contains(t, v.lines.String(), "the voters are the application's validators")
 	})
+}
+
+// Member 3 is faulty, and its successor does not run yet. If member 3 could submit the change that the others have
+// signed, the quorum would be four of five, and its silence would stop the transaction that removes it.
+func TestFaultyVoterCannotPromoteAbsentValidator(t *testing.T) {
+	view, faulty := viewOf(t, 1, 1, 1, 1, 1), newVoter(t, 3)
+	faulty.level, faulty.signatures = message.PlanLevel, make(map[message.PublicKey][]byte)
+	for i := range 3 {
+		v := newVoter(t, i)
+		v.level = message.PlanLevel
+		require.ErrorIs(t, v.step(t.Context(), view), errPending)
+		maps.Copy(faulty.signatures, v.signatures)
+	}
+	require.ErrorIs(t, faulty.step(t.Context(), view), errPending)
+	require.Len(t, faulty.submitted, 1)
+
+	request := faulty.submitted[0].Request(key(9).Public(), faulty.door.Members().Epoch())
+	require.NoError(t, faulty.door.SignRequest(key(9), &request))
+	_, err := faulty.door.VerifyClient(request.Client, &message.Requests{List: []message.Request{request}})
+	require.ErrorContains(t, err, "needs confirmations")
 }
 
 func TestFailedChangeIsRepeatedAndLoggedOnce(t *testing.T) {
