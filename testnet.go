@@ -16,7 +16,7 @@ import (
 )
 
 // Testnet describes a new cluster, for a program that creates its files as `twothirds testnet` does. Only Addresses is
-// required.
+// required. A cluster needs four members to tolerate a fault. For development it may have a single one.
 type Testnet struct {
 	Addresses []string // the HOST:PORT of each replica
 	Admin     []string // the admin address of each replica, or none

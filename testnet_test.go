@@ -52,6 +52,7 @@ func TestTestnetRefusals(t *testing.T) {
 	four := addresses(7000, 4)
 	for name, net := range map[string]twothirds.Testnet{
 		"no addresses":        {},
+		"three members":       {Addresses: four[:3]},
 		"only spares":         {Addresses: four, Spares: 4},
 		"negative spares":     {Addresses: four, Spares: -1},
 		"too few admins":      {Addresses: four, Admin: addresses(7100, 3)},

@@ -70,7 +70,7 @@ func TestApplicationIsClosedOnce(t *testing.T) {
 		{line: "--dev=d --bootstrap --learn", says: "not both", status: ExitUsage},
 		{line: "--dev=.", says: "not a cluster of one replica", status: ExitUsage},
 		{line: "log verify d/replica0", says: "intact"},
-		{line: "--config d/replica0/node.toml", says: "cannot tolerate a fault", status: ExitUsage},
+		{line: "--config d/replica0/node.toml", says: "replica closed", closed: 1},
 		{line: "nod", says: "unknown command", status: ExitUsage},
 	} {
 		app := &closer{err: c.closing}
@@ -84,11 +84,11 @@ func TestApplicationIsClosedOnce(t *testing.T) {
 
 func TestSignerOfTheProgram(t *testing.T) {
 	t.Chdir(t.TempDir())
-	file, err := developmentCluster("d")
+	file, err := DevelopmentCluster("d", writeDevelopmentCluster)
 	require.NoError(t, err)
 	key, err := crypto.LoadKey("d/replica0/key.pem")
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(file, []byte("genesis = '../genesis.toml'\nself = 0\nlog = 'log'\n"), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte("genesis = '../genesis.toml'\nself = 0\nlog = 'log'\nallow_fewer = true\n"), 0o600))
 	status, out := runOnce(t, pbft.Config{Application: &closer{}}, nil, "--dev=d")
 	require.Equal(t, ExitUsage, status, out)
 	status, out = runOnce(t, pbft.Config{Application: &closer{}, Key: key}, nil, "--dev=d")

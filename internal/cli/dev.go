@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -19,37 +18,40 @@ const developmentHelp = `This replica is for development, and tolerates no fault
   Start over:  stop it and delete %s
 `
 
-// developmentCluster returns the node.toml of the cluster of one replica in dir. It creates dir if that does not exist.
-func developmentCluster(dir string) (string, error) {
+// DevelopmentCluster returns the node.toml of the cluster of one replica in dir. If dir does not exist, it calls create
+// with two free addresses.
+func DevelopmentCluster(dir string, create func(dir, listen, admin string) error) (string, error) {
 	if dir == "" {
 		return "", Usage(errors.New("--dev= names no directory; pass --dev or --dev=DIR"))
 	}
 	file := filepath.Join(dir, "replica0", "node.toml")
-	err := os.Mkdir(dir, 0o755)
-	if errors.Is(err, fs.ErrExist) {
+	if _, err := os.Lstat(dir); err == nil {
 		if g, _, err := setup.ReadGenesis(filepath.Join(dir, "genesis.toml")); err != nil || len(g.Members) != 1 {
 			return "", Usage(errors.Join(fmt.Errorf("%s exists and is not a cluster of one replica; name a new directory with --dev=DIR", dir), err))
 		}
 		return file, nil
 	}
-	if err != nil {
-		return "", err
+	ports, err := loopback.Listen(2)
+	if err == nil {
+		defer ports.Close()
+		err = create(dir, ports[0].Addr().String(), ports[1].Addr().String())
 	}
-	if err := writeDevelopmentCluster(dir); err != nil {
-		return "", &ExitError{ExitFailed, errors.Join(err, os.RemoveAll(dir)).Error()}
+	if err != nil {
+		return "", &ExitError{ExitFailed, err.Error()}
 	}
 	return file, nil
 }
 
-func writeDevelopmentCluster(dir string) error {
-	ports, err := loopback.Listen(2)
-	if err != nil {
+func writeDevelopmentCluster(dir, listen, admin string) error {
+	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
-	defer ports.Close()
-	address := func(i int) []configfile.Address {
-		return []configfile.Address{configfile.Address(ports[i].Addr().String())}
+	cluster := setup.Testnet{
+		Dir: dir, Listen: []configfile.Address{configfile.Address(listen)}, Admin: []configfile.Address{configfile.Address(admin)},
+		Interval: 128, Level: message.NewestLevel(),
 	}
-	cluster := setup.Testnet{Dir: dir, Listen: address(0), Admin: address(1), Interval: 128, Level: message.NewestLevel()}
-	return cluster.Write()
+	if err := cluster.Write(); err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+	return nil
 }

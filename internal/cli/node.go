@@ -99,14 +99,12 @@ func (p *Program) node(cmd *cobra.Command, o *nodeFlags) (err error) {
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer close(hangups)
 	defer signal.Stop(hangups)
-	read := setup.ReadNode
 	if cmd.Flags().Changed("dev") {
-		read = setup.ReadDevelopmentNode
-		if o.file, err = developmentCluster(o.dev); err != nil {
+		if o.file, err = DevelopmentCluster(o.dev, writeDevelopmentCluster); err != nil {
 			return err
 		}
 	}
-	n, err := read(o.file)
+	n, err := setup.ReadNode(o.file)
 	if err != nil {
 		return Usage(err)
 	}
@@ -148,7 +146,6 @@ func (p *Program) run(cmd *cobra.Command, n *setup.Node, o *nodeFlags) error {
 			return cfg, err
 		}
 		cfg.Context, cfg.Bootstrap, cfg.Learn, cfg.Logger = ctx, o.bootstrap, o.learn, cmp.Or(cfg.Logger, log)
-		cfg.AllowFewer = cfg.AllowFewer || o.dev != ""
 		if _, ok := cfg.Application.(pbft.Snapshotter); ok && n.Settings.Keep == 0 && cfg.KeepBytes == 0 {
 			cfg.SnapshotEvery = cmp.Or(cfg.SnapshotEvery, snapshotEvery)
 		}

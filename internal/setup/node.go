@@ -27,6 +27,7 @@ type NodeFile struct {
 	Alone       bool               `toml:"upgrade_without_others,omitempty" comment:"activate the next application version or feature level once a quorum supports it"`
 	HoldLevel   bool               `toml:"hold_level,omitempty" comment:"do not agree to a higher feature level, so that the cluster can go back to an older release"`
 	NoDispersal bool               `toml:"no_dispersal,omitempty" comment:"as the primary, send every block whole instead of in erasure-coded pieces"`
+	AllowFewer  bool               `toml:"allow_fewer,omitempty" comment:"for development, accept a genesis whose members tolerate no fault"`
 	Again       uint64             `toml:"again,omitzero" comment:"recovery generation; increase it on every replica when an error says so"`
 	Accept      uint64             `toml:"accept_snapshot,omitzero" comment:"block of the snapshot from which the recovery generation starts; set it when an error says so"`
 	SkipTest    bool               `toml:"skip_snapshot_test,omitempty" comment:"do not test snapshots by restoring them, which holds the state in memory twice"`
@@ -68,12 +69,7 @@ type Node struct {
 }
 
 // ReadNode reads a node.toml and the genesis and key that it names, and checks that they belong together.
-func ReadNode(path string) (*Node, error) { return readNode(path, false) }
-
-// ReadDevelopmentNode is like ReadNode, but accepts a cluster that tolerates no fault.
-func ReadDevelopmentNode(path string) (*Node, error) { return readNode(path, true) }
-
-func readNode(path string, development bool) (*Node, error) {
+func ReadNode(path string) (*Node, error) {
 	n := &Node{File: path}
 	about, err := Read(path, nodeRules, &n.Settings)
 	if about != nil && !about.Has("log") {
@@ -88,7 +84,7 @@ func readNode(path string, development bool) (*Node, error) {
 		return nil, err
 	}
 	n.Cluster, n.explicitSelf = *cluster, about.Has("self")
-	if _, members, err := n.Genesis.Cluster(); err == nil && members.Quorums().F() == 0 && !development {
+	if _, members, err := n.Genesis.Cluster(); err == nil && members.Quorums().F() == 0 && !n.Settings.AllowFewer {
 		return nil, &configfile.Error{File: genesis, What: fmt.Sprintf("these %d members cannot tolerate a fault; use at least 4 members (7 to tolerate two faults)", members.Len())}
 	}
 	if message.Seq(n.Settings.Window) > n.Genesis.Interval {

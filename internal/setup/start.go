@@ -85,7 +85,11 @@ func (n *Node) launch(cfg pbft.Config, at *stage, server *adminserver.Server) (*
 	}
 	n.register(r)
 	at.replica.Store(r)
-	cmp.Or(cfg.Logger, slog.Default()).Info("replica started", "replica", n.Settings.Self, "listen", n.Address(), "admin", n.Settings.Admin)
+	log := cmp.Or(cfg.Logger, slog.Default())
+	if members := r.Members(); members.Len() == 1 || !members.Quorums().TolerantOfFaults() {
+		log.Warn("this cluster tolerates no fault; use at least 4 replicas in production", "members", members.Len())
+	}
+	log.Info("replica started", "replica", n.Settings.Self, "listen", n.Address(), "admin", n.Settings.Admin)
 	return r, nil
 }
 
@@ -147,6 +151,7 @@ func (n *Node) start(cfg pbft.Config, at *stage) (*pbft.Replica, error) {
 		}
 	}
 	cfg.UpgradeWithoutOthers = cfg.UpgradeWithoutOthers || n.Settings.Alone
+	cfg.AllowFewer = cfg.AllowFewer || n.Settings.AllowFewer
 	cfg.HoldLevel = cfg.HoldLevel || n.Settings.HoldLevel
 	cfg.NoDispersal = cfg.NoDispersal || n.Settings.NoDispersal
 	if cfg.Again = max(cfg.Again, n.Settings.Again); cfg.Corrections == nil {

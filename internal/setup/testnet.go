@@ -63,7 +63,7 @@ func (t *Testnet) Write() error {
 			return err
 		}
 		n := NodeFile{Genesis: t.GenesisPath(), Self: uint32(i), Key: "key.pem", Log: "log", Keep: configfile.Size(max(cmp.Or(t.Keep, keep), 0)), TimeoutMin: t.TimeoutMin}
-		n.NoDispersal = t.NoDispersal
+		n.NoDispersal, n.AllowFewer = t.NoDispersal, founders == 1
 		if i < founders {
 			f.Members = append(f.Members, genesis.Member{ID: uint32(i), Key: crypto.FormatPublic(key.Public()), Power: t.power(i), Address: address})
 		} else {

@@ -13,8 +13,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// gatewayAddress is where CometBFT's clients look by default.
-const gatewayAddress = "127.0.0.1:26657"
+// clientAddress is where CometBFT's clients look by default.
+const clientAddress = "127.0.0.1:26657"
 
 const gatewayHelp = `Serve CometBFT's JSON-RPC routes, and accept an answer only when f+1 replicas agree on it.
 
@@ -55,7 +55,7 @@ func gatewayCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&cfg.Genesis, "genesis", "", "path of the cluster's genesis.toml (required)")
 	f.StringSliceVar(&replicas, "replicas", nil, "ID=HOST:PORT or ID=URL for each replica, with the address of its --rpc (required)")
-	f.StringVar(&cfg.Listen, "listen", gatewayAddress, "HOST:PORT to listen on")
+	f.StringVar(&cfg.Listen, "listen", clientAddress, "HOST:PORT to listen on")
 	f.IntVar(&cfg.Connections, "connections", 0, "maximum number of client connections (default 900)")
 	logging.Add(cmd)
 	markRequired(cmd, "genesis", "replicas")

@@ -46,7 +46,7 @@ Vote extensions, IBC, light clients and slashing cannot work. docs/abci.md lists
 Use the command twothirds for status, members, logs and backups.`,
 		SilenceUsage:      true,
 		SilenceErrors:     true,
-		PersistentPreRunE: cli.CheckPaths("config", "dir", "genesis", "out", "validator-key"),
+		PersistentPreRunE: cli.CheckPaths("config", "dev", "dir", "genesis", "out", "validator-key"),
 	}
 	root.AddCommand(demoCommand(), testnetCommand(), nodeCommand(), gatewayCommand(), keyCommand(), versionCommand())
 	return root

@@ -32,6 +32,9 @@ const nodeHelp = `Run one replica of an ABCI application until it is interrupted
 the application listens, and exits if the connection is lost. Restart the two together. The values kvstore and
 persistent_kvstore run CometBFT's example in this process; the second keeps its data in kvstore.db beside node.toml.
 
+--dev runs a chain of one validator, which tolerates no fault. It creates its files at the first start, and has
+CometBFT's defaults: --app ` + appAddress + ` and --rpc ` + clientAddress + `.
+
 The replica serves /status, /livez, /readyz and /metrics at the admin address in node.toml. SIGHUP reloads
 client_keys, client_keys_dir, backup_keys and max_clients. The flags for logging take precedence over log_format
 and log_level in node.toml.
@@ -42,9 +45,9 @@ never again. A replica that has lost its log must be replaced (docs/members.md).
 
 // nodeFlags are the flags of the command node.
 type nodeFlags struct {
-	file, app string
-	cfg       abci.Config
-	logging   cli.LogFlags
+	file, app, dev string
+	cfg            abci.Config
+	logging        cli.LogFlags
 }
 
 func nodeCommand() *cobra.Command {
@@ -54,15 +57,18 @@ func nodeCommand() *cobra.Command {
 		SuggestFor: []string{"start", "run"}, // CometBFT's names
 		Short:      "Run one replica of an ABCI application",
 		Long:       nodeHelp,
-		Example:    "  twothirds-abci node --config net/replica0/node.toml --genesis net/genesis.json --app tcp://127.0.0.1:26658 --rpc 127.0.0.1:26657",
-		Args:       cobra.NoArgs,
-		RunE:       func(cmd *cobra.Command, _ []string) error { return n.run(cmd) },
+		Example: "  twothirds-abci node --dev --app kvstore\n" +
+			"  twothirds-abci node --config net/replica0/node.toml --genesis net/genesis.json --app tcp://127.0.0.1:26658 --rpc 127.0.0.1:26657",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return n.run(cmd) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&n.file, "config", "", "path of the replica's node.toml (required)")
-	f.StringVar(&n.cfg.GenesisFile, "genesis", "", "path of CometBFT's genesis.json, which must be equal on all replicas (required)")
-	f.StringVar(&n.app, "app", "", "tcp://HOST:PORT, unix://PATH, kvstore or persistent_kvstore (required)")
-	f.StringVar(&n.cfg.RPC, "rpc", "", "HOST:PORT at which to serve CometBFT's JSON-RPC routes (default: none)")
+	f.StringVar(&n.file, "config", "", "path of the replica's node.toml (required without --dev)")
+	f.StringVar(&n.cfg.GenesisFile, "genesis", "", "path of CometBFT's genesis.json, which must be equal on all replicas (required without --dev)")
+	f.StringVar(&n.app, "app", "", "tcp://HOST:PORT, unix://PATH, kvstore or persistent_kvstore (required without --dev)")
+	f.StringVar(&n.dev, "dev", "", "for development, run a chain of one validator, whose files are created and kept in this `directory`")
+	f.Lookup("dev").NoOptDefVal = "twothirds-abci-dev"
+	f.StringVar(&n.cfg.RPC, "rpc", "", "HOST:PORT at which to serve CometBFT's JSON-RPC routes (default without --dev: none)")
 	f.IntVar(&n.cfg.RPCConnections, "rpc-connections", 0, "maximum number of connections to --rpc (default 900)")
 	f.Int64Var(&n.cfg.SnapshotInterval, "snapshot-interval", 0, "heights between the application's snapshots, equal on all replicas; log compaction needs it")
 	f.DurationVar(&n.cfg.EmptyInterval, "empty-interval", time.Second, "time after which an idle chain gets an empty height; 0 = never")
@@ -73,7 +79,13 @@ func nodeCommand() *cobra.Command {
 	f.BoolVar(&n.cfg.Engine.Bootstrap, "bootstrap", false, "create the log; only for a replica that has never run")
 	f.BoolVar(&n.cfg.Engine.Learn, "learn", false, "rejoin as a learner after losing the log; the replica never votes again")
 	n.logging.Add(cmd)
-	markRequired(cmd, "config", "genesis", "app")
+	cmd.PreRun = func(cmd *cobra.Command, _ []string) {
+		if !f.Changed("dev") {
+			markRequired(cmd, "config", "genesis", "app")
+		}
+	}
+	cmd.MarkFlagsMutuallyExclusive("dev", "config")
+	cmd.MarkFlagsMutuallyExclusive("dev", "genesis")
 	cmd.MarkFlagsMutuallyExclusive("bootstrap", "learn")
 	cmd.AddCommand(cli.ReloadCommand("twothirds-abci"))
 	return cmd
@@ -82,6 +94,11 @@ func nodeCommand() *cobra.Command {
 func (n *nodeFlags) run(cmd *cobra.Command) error {
 	if err := notNegative(cmd, "rpc-connections", "snapshot-interval", "empty-interval", "mempool-txs", "mempool-bytes"); err != nil {
 		return usage(err)
+	}
+	if cmd.Flags().Changed("dev") {
+		if err := n.develop(cmd.OutOrStdout()); err != nil {
+			return err
+		}
 	}
 	files, err := n.readFiles()
 	if err != nil {

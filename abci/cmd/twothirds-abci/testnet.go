@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -21,7 +22,7 @@ import (
 )
 
 const testnetHelp = `Generate the keys and configuration files of a new cluster on this machine, and a genesis.json whose validators
-are its members.
+are its members. A single replica is for development: it tolerates no fault, and needs no gateway.
 
 To use the validators of a chain that you have set up for CometBFT, name the priv_validator_key.json of each with
 --validator-key, and the chain's genesis.json with --genesis. The replicas get these keys in the same order, and the
@@ -56,6 +57,9 @@ func testnetCommand() *cobra.Command {
 				return err
 			}
 			t.replicas = cmp.Or(len(t.keyFiles), t.replicas)
+			if t.replicas == 1 && t.spares == 0 && !cmd.Flags().Changed("rpc-port") {
+				t.rpcPort = int(netip.MustParseAddrPort(clientAddress).Port())
+			}
 			engine, err := t.layout()
 			if err != nil {
 				return usage(err)
@@ -70,11 +74,11 @@ func testnetCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&t.out, "out", "", "directory to create; it must not exist (required)")
-	f.IntVar(&t.replicas, "replicas", 4, "number of replicas; 3f+1 replicas tolerate f faults")
+	f.IntVar(&t.replicas, "replicas", 4, "number of replicas; 3f+1 replicas tolerate f faults, and 1 is for development")
 	f.IntVar(&t.spares, "spares", 0, "number of further replicas, which are not members until 'twothirds member' adds them")
 	f.IntVar(&t.port, "port", 7600, "port of the first replica; further ones use the following ports")
 	f.IntVar(&t.adminPort, "admin-port", 7700, "admin port of the first replica; further ones use the following ports")
-	f.IntVar(&t.rpcPort, "rpc-port", 7800, "JSON-RPC port of the first replica in the commands that are printed")
+	f.IntVar(&t.rpcPort, "rpc-port", 7800, "JSON-RPC port of the first replica in the commands that are printed; a single replica defaults to 26657")
 	f.Uint64Var(&t.interval, "interval", 128, "blocks between checkpoints")
 	f.StringVar(&t.keep, "keep", "0", "amount of log that compaction retains, such as 1GiB; 0 = never compact")
 	f.StringArrayVar(&t.keyFiles, "validator-key", nil, "priv_validator_key.json of the next replica; repeat it for each (default: new keys)")
@@ -88,14 +92,15 @@ func testnetCommand() *cobra.Command {
 // layout checks the flags, and returns the cluster that they describe.
 func (t *testnetFlags) layout() (engine twothirds.Testnet, err error) {
 	keep, err := humanize.ParseBytes(t.keep)
+	tooFew := t.replicas < 4 && t.replicas != 1
 	switch {
 	case err != nil || keep > math.MaxInt64:
 		return engine, fmt.Errorf("--keep %q: expected a size such as 512MiB or 1GiB", t.keep)
-	case t.replicas < 4 && len(t.keyFiles) > 0:
+	case tooFew && len(t.keyFiles) > 0:
 		return engine, fmt.Errorf("a cluster needs at least 4 validators to tolerate a fault, but --validator-key names %d; name the others too, "+
 			"or leave out --validator-key and --genesis, and copy your chain_id and app_state into the new genesis.json", t.replicas)
-	case t.replicas < 4:
-		return engine, fmt.Errorf("%d replicas cannot tolerate a fault; use at least 4 (7 to tolerate two faults)", t.replicas)
+	case tooFew:
+		return engine, fmt.Errorf("%d replicas cannot tolerate a fault; use at least 4 (7 to tolerate two faults), or 1 for development", t.replicas)
 	case t.interval < 1 || t.interval > message.IntervalMax:
 		return engine, fmt.Errorf("--interval is %d, but must be from 1 to %d", t.interval, message.IntervalMax)
 	}
@@ -201,8 +206,12 @@ func (t *testnetFlags) printNext(w io.Writer, net testnet.Net, engine twothirds.
 		}
 		return command
 	}
-	fmt.Fprintf(w, "wrote %d replicas and genesis.json to %s\n", t.replicas, t.out)
-	fmt.Fprintln(w, "Start each replica. For your own application, replace kvstore by the address of its socket:")
+	if t.replicas == 1 {
+		fmt.Fprintf(w, "wrote 1 replica and genesis.json to %s\nIt is for development, and tolerates no fault.\nStart it. ", t.out)
+	} else {
+		fmt.Fprintf(w, "wrote %d replicas and genesis.json to %s\nStart each replica. ", t.replicas, t.out)
+	}
+	fmt.Fprintln(w, "For your own application, replace kvstore by the address of its socket:")
 	var replicas []string
 	for i := range t.replicas {
 		fmt.Fprintf(w, "  %s\n", node(i))
@@ -211,8 +220,12 @@ func (t *testnetFlags) printNext(w io.Writer, net testnet.Net, engine twothirds.
 	if engine.KeepBytes > 0 {
 		fmt.Fprintln(w, "If the application makes snapshots, set --snapshot-interval to its own interval.")
 	}
-	fmt.Fprintf(w, "Start a gateway, and commit a transaction:\n  twothirds-abci gateway --genesis %s --replicas %s\n  curl '%s/broadcast_tx_commit?tx=\"name=ada\"'\n",
-		net.EngineGenesis(), strings.Join(replicas, ","), gatewayAddress)
+	address := local(t.rpcPort)
+	if t.replicas > 1 {
+		fmt.Fprintf(w, "Start a gateway:\n  twothirds-abci gateway --genesis %s --replicas %s\n", net.EngineGenesis(), strings.Join(replicas, ","))
+		address = clientAddress
+	}
+	fmt.Fprintf(w, "Commit a transaction:\n  curl '%s/broadcast_tx_commit?tx=\"name=ada\"'\n", address)
 	for i := t.replicas; i < t.replicas+t.spares; i++ {
 		fmt.Fprintf(w, "Start a spare replica, which waits until it is added (docs/abci.md):\n  %s --bootstrap\n", node(i))
 	}
