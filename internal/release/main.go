@@ -9,22 +9,32 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-const stamp = "github.com/twothirds-bft/twothirds/internal/version"
+const (
+	module = "github.com/twothirds-bft/twothirds"
+	stamp  = module + "/internal/version"
+)
+
+// program is a command in the archives. Its package is cmd/NAME in the directory of its module.
+type program struct{ module, name string }
+
+var programs = []program{{".", "twothirds"}, {"abci", "twothirds-abci"}}
 
 // release describes what to build.
 type release struct {
 	out, version, commit string
 	time                 time.Time // of the commit, and of every file in the archives
-	shipped              []string  // the files that accompany the program
+	shipped              []string  // the files that accompany the programs
 	quick                bool
 }
 
@@ -95,17 +105,31 @@ func (r *release) describe() (err error) {
 // archive returns the name and the content of the archive for a system such as linux/amd64.
 func (r *release) archive(system string) (string, []byte, error) {
 	goos, goarch, _ := strings.Cut(system, "/")
-	top, program, extension, pack := fmt.Sprintf("twothirds-%s-%s-%s", r.version, goos, goarch), "twothirds", ".tar.gz", packTar
+	top, suffix, extension, pack := fmt.Sprintf("twothirds-%s-%s-%s", r.version, goos, goarch), "", ".tar.gz", packTar
 	if goos == "windows" {
-		program, extension, pack = "twothirds.exe", ".zip", packZip
+		suffix, extension, pack = ".exe", ".zip", packZip
 	}
-	binary, err := r.build(goos, goarch)
-	if err != nil {
-		return "", nil, err
+	env := append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch)
+	if !r.quick { // the builder's own settings must not change the programs
+		env = append(env, "CGO_ENABLED=0", "GOFLAGS=-mod=readonly", "GOWORK=off", "GOAMD64=v1", "GOARM64=v8.0", "GO386=sse2")
 	}
-	entries := []entry{{top + "/" + program, 0o755, binary}}
+	var entries []entry
+	texts := make(files)
 	for _, name := range r.shipped {
-		data, err := os.ReadFile(name)
+		texts[name] = name
+	}
+	for _, p := range programs {
+		binary, err := r.build(p, env)
+		if err == nil {
+			err = texts.addLicenses(p, env)
+		}
+		if err != nil {
+			return "", nil, fmt.Errorf("%s: %w", p.name, err)
+		}
+		entries = append(entries, entry{top + "/" + p.name + suffix, 0o755, binary})
+	}
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		data, err := os.ReadFile(texts[name])
 		if err != nil {
 			return "", nil, err
 		}
@@ -115,23 +139,29 @@ func (r *release) archive(system string) (string, []byte, error) {
 	return top + extension, archive, err
 }
 
-// build returns the program for a system.
-func (r *release) build(goos, goarch string) ([]byte, error) {
+// build returns the binary of a program.
+func (r *release) build(p program, env []string) ([]byte, error) {
 	dir, err := os.MkdirTemp("", "twothirds-release-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	path := filepath.Join(dir, "twothirds")
-	cmd := exec.Command("go", "build", "-o", path, "-buildvcs=false", "-trimpath="+strconv.FormatBool(!r.quick),
-		fmt.Sprintf("-ldflags=-s -w -X %[1]s.version=%s -X %[1]s.commit=%[3]s", stamp, r.version, r.commit), "./cmd/twothirds")
-	cmd.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch)
-	if !r.quick { // the builder's own settings must not change the program
-		cmd.Env = append(cmd.Env, "CGO_ENABLED=0", "GOFLAGS=-mod=readonly", "GOWORK=off", "GOAMD64=v1", "GOARM64=v8.0", "GO386=sse2")
-	}
-	cmd.Stderr = os.Stderr
-	if err := cmd.Run(); err != nil {
-		return nil, fmt.Errorf("go build: %w", err)
+	path := filepath.Join(dir, p.name)
+	_, err = p.runGo(env, "build", "-o", path, "-buildvcs=false", "-trimpath="+strconv.FormatBool(!r.quick),
+		fmt.Sprintf("-ldflags=-s -w -X %[1]s.version=%s -X %[1]s.commit=%[3]s", stamp, r.version, r.commit))
+	if err != nil {
+		return nil, err
 	}
 	return os.ReadFile(path)
+}
+
+// runGo runs the go command on the program's package, and returns its output.
+func (p program) runGo(env []string, args ...string) (string, error) {
+	cmd := exec.Command("go", append(args, "./cmd/"+p.name)...)
+	cmd.Dir, cmd.Env, cmd.Stderr = p.module, env, os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("go %s: %w", args[0], err)
+	}
+	return string(out), nil
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/longtest"
 )
 
-// The archive for this system matches its checksum, and its program runs the demo without Go or the checkout.
+// The archive for this system matches its checksum, and its programs run without Go or the checkout.
 func TestArchiveRunsTheDemo(t *testing.T) {
 	longtest.Only(t)
 	run := func(dir string, env []string, name string, args ...string) string {
@@ -49,9 +49,19 @@ func TestArchiveRunsTheDemo(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, committed, strconv.FormatInt(info.ModTime().Unix(), 10), "the archive must not depend on when it was built")
 	}
+	for _, pattern := range []string{"cometbft/cometbft@*/NOTICE", "syndtr/goleveldb@*/LICENSE", "golang/freetype@*/licenses/ftl.txt"} {
+		found, err := fs.Glob(os.DirFS(dir), "licenses/github.com/"+pattern)
+		require.NoError(t, err)
+		require.NotEmpty(t, found, pattern)
+	}
 	bare := []string{"PATH=" + dir, "TMPDIR=" + t.TempDir()}
 	require.Contains(t, run(dir, bare, "./twothirds", "version"), "twothirds v9.8.7 "+commit)
 	require.Contains(t, run(dir, bare, "./twothirds", "demo", "--for", "3s"), "all correct replicas have the state digest")
+	require.Contains(t, run(dir, bare, "./twothirds-abci", "version"), "twothirds-abci v9.8.7 "+commit)
+}
+
+func TestModuleWithoutLicense(t *testing.T) {
+	require.ErrorContains(t, files{}.addModule("example.com/m@v1.0.0", t.TempDir()), "found no licence")
 }
 
 // A program that was built from changed files must not claim to be the commit.

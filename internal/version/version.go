@@ -48,7 +48,7 @@ func resolve(stamped Info, build *debug.BuildInfo) Info {
 
 func recorded(build *debug.BuildInfo) Info {
 	for _, dep := range build.Deps {
-		if dep.Path == module { // the recorded commit is that of the importing program
+		if dep.Path == module && build.Main.Path != module+"/abci" { // the recorded commit is of another repository
 			return Info{Version: cmp.Or(dep.Replace, dep).Version}
 		}
 	}
