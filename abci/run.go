@@ -142,7 +142,9 @@ func (x *runner) configure() (pbft.Config, error) {
 		return pbft.Config{}, err
 	}
 	x.current.Store(n)
-	return n.Configure(x.engine)
+	cfg, err := n.Configure(x.engine)
+	cfg.Application = withMetrics(cfg.Application, n)
+	return cfg, err
 }
 
 func (x *runner) closeNode() error {

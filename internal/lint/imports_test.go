@@ -192,7 +192,7 @@ var edges = []edge{
 	{"pbft", "pbft/internal/peers", "connections"},
 	{"pbft", "pbft/internal/statesync", "snapshots"},
 
-	// Metrics. Only package metrics knows Prometheus.
+	// Metrics. The engine and the client do not know Prometheus.
 	{"internal/measure", "pbft/message", "blocks and members are what is measured"},
 	{"internal/measure", "clock", "Instant, the only time that it is told"},
 	{"pbft/internal/life", "internal/measure", "all parts share the measurements"},
@@ -295,6 +295,8 @@ var edges = []edge{
 	{"admin", "internal/statuspage", "/status"},
 	{"admin", "internal/adminserver", "rates of requests"},
 	{"internal/setup", "admin", "the routes at the admin address"},
+	{"internal/setup", "metrics", "/metrics"},
+	{"internal/setup", "github.com/prometheus/client_golang", "an application may be a collector"},
 	{"internal/setup", "internal/adminserver", "the server at the admin address"},
 	{"internal/setup", "internal/statuspage", "/status"},
 

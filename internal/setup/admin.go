@@ -7,10 +7,13 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/twothirds-bft/twothirds/admin"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/metrics"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -48,6 +51,7 @@ func ServeAdmin(file string, s adminserver.Settings, routes admin.Config, log *s
 type stage struct {
 	replica atomic.Pointer[pbft.Replica]
 	step    atomic.Pointer[step]
+	app     atomic.Pointer[pbft.Application] // that of the replica; it is stored first
 }
 
 type step struct {
@@ -66,11 +70,28 @@ func (s *stage) describe() string {
 	return fmt.Sprintf("%s (for %v)", now.what, clock.System().Now().Sub(now.since).Round(clock.Second))
 }
 
+// applicationMetrics collects the metrics of a running replica's application, if that is a prometheus.Collector.
+type applicationMetrics struct{ at *stage }
+
+// Describe leaves the collector unchecked, because the application does not exist yet.
+func (applicationMetrics) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (m applicationMetrics) Collect(out chan<- prometheus.Metric) {
+	if r := m.at.replica.Load(); r == nil || r.Err() != nil {
+		return
+	}
+	if c, ok := (*m.at.app.Load()).(prometheus.Collector); ok {
+		c.Collect(out)
+	}
+}
+
 // serveAdmin starts the replica's admin server.
 func (n *Node) serveAdmin(s *stage, log *slog.Logger) (*adminserver.Server, error) {
 	var extend []func(http.Handler) http.Handler
 	if n.Instruments != nil {
 		extend = append(extend, n.Instruments.Route)
 	}
-	return ServeAdmin(n.File, n.Settings.AdminSettings(), admin.Config{Replica: s.replica.Load, Starting: s.describe}, log, extend...)
+	routes := admin.Config{Replica: s.replica.Load, Starting: s.describe, Metrics: metrics.Handler(metrics.NewReplicaCollector(s.replica.Load), applicationMetrics{s})}
+	return ServeAdmin(n.File, n.Settings.AdminSettings(), routes, log, extend...)
 }

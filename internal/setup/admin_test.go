@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -39,6 +40,24 @@ func fetch(secure *tls.Config, url string) string {
 	defer res.Body.Close()
 	body, _ := io.ReadAll(res.Body)
 	return fmt.Sprintf("%d %s", res.StatusCode, body)
+}
+
+func TestMetricsOfTheApplication(t *testing.T) {
+	n := nodeWithPage(t)
+	url := "http://" + string(n.Settings.Admin) + "/metrics"
+	app := struct {
+		pbft.Application
+		prometheus.Collector
+	}{says(""), prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "accounts"}, func() float64 { return 7 })}
+	require.NoError(t, n.Run(t.Context(), func() (pbft.Config, error) {
+		return pbft.Config{Application: app, Logger: slog.New(slog.DiscardHandler)}, nil
+	}, func(r *pbft.Replica) {
+		assert.Contains(t, fetch(nil, url), "\naccounts 7\n")
+		assert.NoError(t, r.Close())
+		page := fetch(nil, url)
+		assert.Contains(t, page, "twothirds_stopped")
+		assert.NotContains(t, page, "accounts", "the program may have closed the application")
+	}, setup.Fields))
 }
 
 // The server of Run answers in each step of a start and across a restart, and frees its port at the end.

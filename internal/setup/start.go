@@ -84,6 +84,7 @@ func (n *Node) launch(cfg pbft.Config, at *stage, server *adminserver.Server) (*
 		n.Instruments.Started(r)
 	}
 	n.register(r)
+	at.app.Store(&cfg.Application)
 	at.replica.Store(r)
 	log := cmp.Or(cfg.Logger, slog.Default())
 	if members := r.Members(); members.Len() == 1 || !members.Quorums().TolerantOfFaults() {
