@@ -23,6 +23,14 @@ var (
 	errTooLarge  = errors.New("its reply is too large")
 )
 
+// bytesMax bounds a reply whose result has the type T.
+func bytesMax[T any]() int64 {
+	if _, ok := any((*T)(nil)).(*verbatim); ok {
+		return rpc.ReplyBytesMax + smallBytesMax
+	}
+	return replyBytesMax
+}
+
 // decode passes the result in a reply to use.
 func decode[T any](body []byte, use func(*T) error) (err error) {
 	defer func() {
@@ -30,6 +38,10 @@ func decode[T any](body []byte, use func(*T) error) (err error) {
 			err = errMalformed
 		}
 	}()
+	result := new(T)
+	if v, ok := any(result).(*verbatim); ok && v.cut(body) {
+		return use(result)
+	}
 	if err := checkShape(body); err != nil {
 		return err
 	}
@@ -40,15 +52,17 @@ func decode[T any](body []byte, use func(*T) error) (err error) {
 	if res.Error != nil {
 		return &refusal{res.Error.Code, res.Error.Data}
 	}
-	result := new(T)
 	if !bytes.HasPrefix(res.Result, []byte("{")) || cmtjson.Unmarshal(res.Result, result) != nil {
 		return errMalformed
 	}
 	return use(result)
 }
 
-// checkShape applies depthMax and valuesMax to a text. It leaves the syntax to the decoder, which checks that first.
+// checkShape applies the limits to a text. It leaves the syntax to the decoder, which checks that first.
 func checkShape(text []byte) error {
+	if len(text) > replyBytesMax {
+		return errTooLarge
+	}
 	depth, values, inString := 0, 1, false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {

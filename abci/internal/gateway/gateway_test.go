@@ -461,11 +461,6 @@ func TestEmptyListsSurvive(t *testing.T) {
 		require.Contains(t, string(text), `"aunts":[]`)
 		return err
 	}))
-	require.NoError(t, decode([]byte(`{"result":{"block":{"last_commit":{"signatures":[]}}}}`), func(res *ctypes.ResultBlock) error {
-		text, err := cmtjson.Marshal(&blockForms(*res)[0])
-		require.NotContains(t, string(text), "null")
-		return err
-	}))
 }
 
 func TestHostileReplies(t *testing.T) {
@@ -504,7 +499,7 @@ func TestHostileReplies(t *testing.T) {
 			replicas, err := newReplicas(map[message.ReplicaID]string{0: "r0"})
 			require.NoError(t, err)
 			replicas[0].http.Transport.(*http.Transport).DialContext = l.Dial
-			q := question[ctypes.ResultBlock]{method: "block", forms: blockForms}
+			q := question[ctypes.ResultBlock]{method: "block"}
 			err = q.ask(t.Context(), &gateway{ctx: t.Context()}, replicas[0], nil).err
 			require.ErrorContains(t, err, c.want, i)
 			require.Less(t, len(err.Error()), 2*quoteBytesMax)
@@ -517,9 +512,9 @@ func TestHostileReplies(t *testing.T) {
 func TestTooLarge(t *testing.T) {
 	inCluster(t, func(c *mockCluster) {
 		began := time.Now()
-		_, err := c.Query(c.request(), &abci.RequestQuery{Data: make([]byte, 600_000)})
-		require.ErrorContains(c.t, err, "a replica accepts at most 1000000")
-		_, err = c.BroadcastSync(c.request(), make([]byte, 800_000))
+		_, err := c.Query(c.request(), &abci.RequestQuery{Data: make([]byte, rpc.BodyBytesMax/2)})
+		require.ErrorContains(c.t, err, "a replica accepts at most 3200000")
+		_, err = c.BroadcastSync(c.request(), make([]byte, rpc.BodyBytesMax*3/4))
 		require.ErrorContains(c.t, err, "tx too large")
 		require.Equal(c.t, began, time.Now(), "no replica was asked")
 

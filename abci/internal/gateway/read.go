@@ -7,7 +7,6 @@ import (
 
 	abci "github.com/cometbft/cometbft/abci/types"
 	ctypes "github.com/cometbft/cometbft/rpc/core/types"
-	"github.com/cometbft/cometbft/types"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -85,38 +84,6 @@ func txForms(full ctypes.ResultTx) []ctypes.ResultTx {
 		Code: r.Code, Data: r.Data, GasWanted: r.GasWanted, GasUsed: r.GasUsed, Log: leftOut("the log, the info, the events and the codespace"),
 	}
 	return []ctypes.ResultTx{full, quiet, bare}
-}
-
-// Block implements rpc.Backend.
-func (g *gateway) Block(ctx context.Context, height int64) (*ctypes.ResultBlock, error) {
-	params := args{}
-	if height == 0 { // replicas agree on a status at less cost than on their latest blocks
-		status, err := g.Status(ctx)
-		if err != nil {
-			return nil, err
-		}
-		height = status.SyncInfo.LatestBlockHeight
-	}
-	if height > 0 {
-		params["height"] = height
-	}
-	res, err := agree(ctx, g, question[ctypes.ResultBlock]{method: "block", params: params, forms: blockForms, stable: true})
-	if err == nil {
-		g.raiseFloor(res.Block.Height)
-	}
-	return res, err
-}
-
-// blockForms allows for a replica that lacks the previous height, and so the hash of its results.
-func blockForms(full ctypes.ResultBlock) []ctypes.ResultBlock {
-	b := full.Block
-	if b == nil || b.LastCommit == nil {
-		return nil
-	}
-	b.Txs, b.Evidence.Evidence, b.LastCommit.Signatures = listed(b.Txs), listed(b.Evidence.Evidence), listed(b.LastCommit.Signatures)
-	bare := &types.Block{Header: b.Header, Data: b.Data, Evidence: b.Evidence, LastCommit: b.LastCommit}
-	bare.LastResultsHash = nil
-	return []ctypes.ResultBlock{full, {BlockID: full.BlockID, Block: bare}}
 }
 
 // Status implements rpc.Backend. The node is the gateway, whose key is zero and which has no power and no mempool.

@@ -172,8 +172,8 @@ func call[T any](ctx context.Context, r *replica, request []byte, use func(*T) e
 			return errors.New("it sends too many large replies")
 		}
 		defer func() { <-r.large }()
-		if _, err = io.CopyN(&body, res.Body, replyBytesMax+1-smallBytesMax); err == nil {
-			return fmt.Errorf("%w: it is larger than %d bytes", errTooLarge, replyBytesMax)
+		if _, err = io.CopyN(&body, res.Body, bytesMax[T]()+1-smallBytesMax); err == nil {
+			return fmt.Errorf("%w: it is larger than %d bytes", errTooLarge, bytesMax[T]())
 		}
 	}
 	if !errors.Is(err, io.EOF) {

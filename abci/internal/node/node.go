@@ -50,6 +50,7 @@ type Node struct {
 	machine  *chain.Machine
 	pool     *mempool.Pool
 	follower *follower
+	origin   origin
 	program  string        // see pbft.Config
 	asking   chan struct{} // holds a token while a query is in progress
 
@@ -76,6 +77,7 @@ func Open(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{cfg: cfg, journal: j, follower: &follower{key: cfg.Key, log: cfg.Logger}, asking: make(chan struct{}, 1)}
+	n.origin = newOrigin(cfg.Genesis, info)
 	if cfg.App.External() {
 		n.program = fmt.Sprintf("ABCI application %.100q, app version %d", info.Version, info.AppVersion)
 	}

@@ -175,7 +175,8 @@ func (h handler) call(ctx context.Context, method string, parse func(names []str
 		return nil, Errorf(codeMethod, "%.64q is not supported; the routes are %s", method, supported())
 	}
 	p := parse(r.params)
-	run, least := r.bind(p), p.height(MinHeight)
+	p.method = method
+	run, least := r.bind(p), p.number(MinHeight)
 	switch {
 	case p.err != nil:
 		return nil, Errorf(codeParams, "%v", p.err)

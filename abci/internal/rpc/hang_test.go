@@ -92,7 +92,7 @@ func TestApplicationHangs(t *testing.T) {
 	}
 	_, err = r.Status(t.Context())
 	require.NoError(t, err)
-	_, err = r.Block(t.Context(), 0)
+	_, err = r.Read(t.Context(), Read{Scope: Committed, answer: answerBlock})
 	require.NoError(t, err)
 
 	release()
@@ -101,7 +101,7 @@ func TestApplicationHangs(t *testing.T) {
 	for range readsMax {
 		r.reads <- struct{}{}
 	}
-	_, err = r.Block(ctx, 0)
+	_, err = r.Read(ctx, Read{Scope: Committed, answer: answerBlock})
 	require.ErrorContains(t, err, "the journal is busy")
 }
 

@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"github.com/cometbft/cometbft/libs/pubsub/query"
 )
 
 // params are the parameters of a call. Each method returns the zero value for one that is absent or malformed, and
@@ -19,6 +21,17 @@ type params struct {
 	get func(name string) string // returns the value as it was sent, or ""
 	uri bool
 	err error
+
+	method string
+	parsed map[string]any // if it is not nil, it gets each parameter that is read; see Read.Params
+}
+
+// keep adds a parameter to parsed.
+func keep[T any](p *params, name string, value T) T {
+	if p.parsed != nil {
+		p.parsed[name] = value
+	}
+	return value
 }
 
 // uriParams parses the query of a URI, and a form in the body.
@@ -71,21 +84,29 @@ func (p *params) require(name string) {
 	p.check(name, ok, "given")
 }
 
-// height accepts a number with or without quotes.
-func (p *params) height(name string) int64 {
+// number accepts a number with or without quotes.
+func (p *params) number(name string) int64 {
 	v, ok := p.value(name)
 	if !ok {
 		return 0
 	}
 	n, err := strconv.ParseInt(strings.Trim(v, `"`), 10, 64)
 	p.check(name, err == nil && n >= 0, "a whole number that is not negative")
+	return keep(p, name, n)
+}
+
+// positive is like number, but refuses 0.
+func (p *params) positive(name string) int64 {
+	n := p.number(name)
+	_, given := p.value(name)
+	p.check(name, !given || n > 0, "greater than 0")
 	return n
 }
 
 func (p *params) flag(name string) bool {
 	v, ok := p.value(name)
 	p.check(name, !ok || v == "true" || v == "false", "true or false")
-	return v == "true"
+	return keep(p, name, v == "true")
 }
 
 // encoding is how a JSON string holds bytes. A URI has its own two forms for all of them.
@@ -118,4 +139,51 @@ func (p *params) bytes(name string, e encoding) (b []byte) {
 	}
 	p.check(name, err == nil, e.name)
 	return b
+}
+
+func (p *params) text(name string) string { return keep(p, name, string(p.bytes(name, asText))) }
+
+func (p *params) tx() []byte {
+	p.require("tx")
+	return keep(p, "tx", p.bytes("tx", asBase64))
+}
+
+// CometBFT's limits. A longer query is refused, and a larger page is shortened.
+const (
+	queryBytesMax        = 512
+	pageDefault, pageMax = 30, 100
+)
+
+// query parses a query in CometBFT's language.
+func (p *params) query() (text string, q *query.Query) {
+	p.require("query")
+	text = p.text("query")
+	if p.check("query", len(text) <= queryBytesMax, fmt.Sprintf("at most %d bytes long", queryBytesMax)); p.err != nil {
+		return "", nil
+	}
+	q, err := query.New(text)
+	p.check("query", err == nil, fmt.Sprintf("in CometBFT's query language: %v", err))
+	return text, q
+}
+
+// page selects a part of a list.
+type page struct {
+	number int64 // from 1
+	size   int
+}
+
+func (p *params) page() page { return page{max(p.positive("page"), 1), p.pageSize("per_page")} }
+
+func (p *params) pageSize(name string) int {
+	return int(min(cmp.Or(p.number(name), pageDefault), pageMax))
+}
+
+func (p page) has(index int) bool { return int64(index/p.size) == p.number-1 }
+
+// check returns an error unless a list of a length has the page. An empty list has one.
+func (p page) check(length int) error {
+	if pages := max(length-1, 0)/p.size + 1; p.number > int64(pages) {
+		return fmt.Errorf("page should be within [1, %d] range, given %d", pages, p.number)
+	}
+	return nil
 }

@@ -26,7 +26,7 @@ type Replica struct {
 }
 
 // readsMax bounds the calls that decode a height, which may have 64 MiB of results. Further calls wait for them.
-const readsMax = 8
+const readsMax = 4
 
 // NewReplica returns the backend that listens at an address. current returns the replica's node, or nil while it has
 // none.
@@ -148,29 +148,29 @@ func (r *Replica) Info(ctx context.Context) (*ctypes.ResultABCIInfo, error) {
 }
 
 // askApplication calls ask, which returns when ctx ends even if the application hangs.
-func askApplication[T any](ctx context.Context, r *Replica, ask func(*node.Node) (*T, error)) (*T, error) {
+func askApplication[T any](ctx context.Context, r *Replica, ask func(*node.Node) (T, error)) (none T, _ error) {
 	n, err := r.node()
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	res, err := ask(n)
 	if err != nil && ctx.Err() != nil {
-		return nil, Errorf(CodeUnavailable, "%v", err)
+		return none, Errorf(CodeUnavailable, "%v", err)
 	}
 	return res, classify(err)
 }
 
 // readJournal calls read once fewer than readsMax others run.
-func readJournal[T any](ctx context.Context, r *Replica, read func(*node.Node) (*T, error)) (*T, error) {
+func readJournal[T any](ctx context.Context, r *Replica, read func(*node.Node) (T, error)) (none T, _ error) {
 	select {
 	case r.reads <- struct{}{}:
 		defer func() { <-r.reads }()
 	case <-ctx.Done():
-		return nil, Errorf(CodeUnavailable, "the journal is busy with other calls: %v", context.Cause(ctx))
+		return none, Errorf(CodeUnavailable, "the journal is busy with other calls: %v", context.Cause(ctx))
 	}
 	n, err := r.node()
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	ready := n.Status().Ready
 	res, err := read(n)
@@ -179,9 +179,9 @@ func readJournal[T any](ctx context.Context, r *Replica, read func(*node.Node) (
 	}
 	// A replica that recovers, or has closed its journal meanwhile, must not deny what it has committed before.
 	if now, _ := r.node(); !ready || now != n {
-		return nil, classify(chain.ErrNotReady)
+		return none, classify(chain.ErrNotReady)
 	}
-	return nil, err
+	return none, err
 }
 
 // Tx implements Backend. The proof leads to the data_hash of the block.
@@ -197,9 +197,5 @@ func findTx(n *node.Node, hash journal.Hash, prove bool) (*ctypes.ResultTx, erro
 	if !h.HasResults() {
 		return nil, fmt.Errorf("tx (%X) is in height %d, whose results this replica does not have; ask another replica", hash, h.Request.Height)
 	}
-	res := &ctypes.ResultTx{Hash: hash[:], Height: h.Request.Height, Index: uint32(i), TxResult: *h.Response.TxResults[i], Tx: h.Request.Txs[i]}
-	if prove {
-		res.Proof = types.ToTxs(h.Request.Txs).Proof(i)
-	}
-	return res, nil
+	return txResults(h, prove)(i), nil
 }

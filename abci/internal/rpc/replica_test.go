@@ -152,8 +152,8 @@ func TestRoutes(t *testing.T) {
 	} {
 		assert.Contains(t, c.get(uri), want)
 	}
-	_, err = client.Validators(ctx, nil, nil, nil)
-	require.ErrorContains(t, err, `"validators" is not supported`)
+	_, err = client.Commit(ctx, nil)
+	require.ErrorContains(t, err, `"commit" is not supported`)
 	require.NoError(t, stop())
 }
 

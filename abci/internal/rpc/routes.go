@@ -23,8 +23,8 @@ type Backend interface {
 	Status(ctx context.Context) (*Status, error)
 	Health(ctx context.Context) error
 	Tx(ctx context.Context, hash [sha256.Size]byte, prove bool) (*ctypes.ResultTx, error)
-	// Block returns the latest block if height is 0.
-	Block(ctx context.Context, height int64) (*ctypes.ResultBlock, error)
+	// Read returns CometBFT's result of a route, or its encoding as a json.RawMessage.
+	Read(ctx context.Context, c Read) (any, error)
 	// Height returns a height that the answers of all later calls reflect.
 	Height() int64
 }
@@ -62,7 +62,7 @@ var routes = map[string]route{
 	"broadcast_tx_sync":   broadcast(Backend.BroadcastSync),
 	"broadcast_tx_commit": broadcast(Backend.BroadcastCommit),
 	"abci_query": {[]string{"path", "data", "height", "prove"}, func(p *params) action {
-		req := &abci.RequestQuery{Path: string(p.bytes("path", asText)), Data: p.bytes("data", asHex), Height: p.height("height"), Prove: p.flag("prove")}
+		req := &abci.RequestQuery{Path: p.text("path"), Data: p.bytes("data", asHex), Height: p.number("height"), Prove: p.flag("prove")}
 		return func(ctx context.Context, b Backend) (any, error) { return b.Query(ctx, req) }
 	}},
 	"abci_info": plain(Backend.Info),
@@ -73,18 +73,24 @@ var routes = map[string]route{
 		p.check("hash", len(hash) == sha256.Size, "32 bytes: in a URI as 0x and hex digits, and in JSON as base64")
 		return func(ctx context.Context, b Backend) (any, error) { return b.Tx(ctx, [sha256.Size]byte(hash), prove) }
 	}},
-	"block": {[]string{"height"}, func(p *params) action {
-		height := p.height("height")
-		_, given := p.value("height")
-		p.check("height", !given || height > 0, "greater than 0")
-		return func(ctx context.Context, b Backend) (any, error) { return b.Block(ctx, height) }
-	}},
+	"tx_search": {[]string{"query", "prove", "page", "per_page", "order_by"}, bindSearch},
+
+	"block":               reading(Committed, always(answerBlock), "height"),
+	"block_results":       reading(Committed, always(answerResults), "height"),
+	"header":              reading(Committed, always(answerHeader), "height"),
+	"blockchain":          reading(Committed, bindBlockchain, "minHeight", "maxHeight"),
+	"validators":          reading(Upcoming, bindValidators, "height", "page", "per_page"),
+	"consensus_params":    reading(Upcoming, always(answerParams), "height"),
+	"genesis":             reading(Genesis, always(answerGenesis)),
+	"genesis_chunked":     reading(Genesis, bindChunk, "chunk"),
+	"check_tx":            reading(Check, bindCheck, "tx"),
+	"unconfirmed_txs":     reading(Mempool, bindUnconfirmed, "limit"),
+	"num_unconfirmed_txs": reading(Mempool, always(unconfirmed(0))),
 }
 
 func broadcast[T any](method func(Backend, context.Context, types.Tx) (T, error)) route {
 	return route{[]string{"tx"}, func(p *params) action {
-		p.require("tx")
-		tx := p.bytes("tx", asBase64)
+		tx := p.tx()
 		return func(ctx context.Context, b Backend) (any, error) { return method(b, ctx, tx) }
 	}}
 }

@@ -20,27 +20,31 @@ import (
 	"golang.org/x/net/netutil"
 )
 
-// The limits of a server. Those that CometBFT has too are its defaults.
+// The limits of a server.
 const (
 	// Timeout bounds the calls of one request together. A call that reaches it returns an error.
 	Timeout = 10 * time.Second
 	// IdleTimeout is how long a client may take to begin a request, to send it, and to read the reply. The server then
 	// closes the connection.
 	IdleTimeout = 10 * time.Second
-	// BodyBytesMax bounds the body of a request. A larger one gets status 413.
-	BodyBytesMax = 1_000_000
+	// BodyBytesMax bounds the body of a request. A larger one gets status 413. It allows for a transaction of 1 MiB in
+	// any encoding.
+	BodyBytesMax = 3_200_000
+	// ReplyBytesMax bounds a result, and allows for the largest block. A larger result is replaced by an error.
+	ReplyBytesMax = 64 << 20
 
-	connectionsDefault = 900     // further connections wait in the listener's backlog
-	headerBytesMax     = 1 << 20 // a larger header gets status 431; a URI may hold the largest transaction in hex
-	batchMax           = 10      // a longer batch is refused as a whole
+	connectionsDefault = 900          // further connections wait in the listener's backlog
+	headerBytesMax     = BodyBytesMax // a larger header gets status 431; a URI may hold a transaction
+	batchMax           = 10           // a longer batch is refused as a whole
 
 	// stopGrace is how long Close lets calls continue, and then how long it lets clients read their replies.
 	stopGrace = 2 * time.Second
 )
 
 var (
-	errTimeout  = fmt.Errorf("timed out after %v", Timeout)
-	errStopping = errors.New("the server is stopping")
+	errTimeout   = fmt.Errorf("timed out after %v", Timeout)
+	errReplySize = fmt.Errorf("the result is larger than %d bytes; ask for less, such as a smaller page of tx_search", ReplyBytesMax)
+	errStopping  = errors.New("the server is stopping")
 )
 
 // Listen listens at HOST:PORT, or at tcp://HOST:PORT as CometBFT's configuration has it.

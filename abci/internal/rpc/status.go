@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"sync/atomic"
@@ -40,7 +41,7 @@ func (r *Replica) Status(context.Context) (*Status, error) {
 	now := n.Status()
 	earliest, latest := summarize(n, now.Earliest, &r.earliest), summarize(n, now.Height, &r.latest)
 	s := NewStatus("twothirds", r.address, now.Self)
-	s.NodeInfo.Network, s.NodeInfo.ProtocolVersion.App = now.ChainID, now.Params.Version.App
+	s.NodeInfo.Network, s.NodeInfo.ProtocolVersion.App = now.ChainID, n.AppVersion(now.View)
 	s.ValidatorInfo.VotingPower = now.Current.Power(now.Self)
 	s.SyncInfo = ctypes.SyncInfo{
 		LatestBlockHeight: now.Height, LatestBlockHash: now.Hash, LatestAppHash: latest.appHash, LatestBlockTime: now.Time,
@@ -75,7 +76,7 @@ func summarize(n *node.Node, height int64, cache *atomic.Pointer[summary]) summa
 	if err != nil {
 		return summary{}
 	}
-	s := summary{height, h.Request.Hash, h.LastAppHash, h.Request.Time}
+	s := summary{height, h.Request.Hash, bytes.Clone(h.LastAppHash), h.Request.Time}
 	cache.Store(&s)
 	return s
 }
