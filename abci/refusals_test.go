@@ -207,10 +207,10 @@ func TestSubmitRefusesATransactionThatNoHeightHolds(t *testing.T) {
 		r = start(t, cluster, i, abci.Config{Application: types.BaseApplication{}})
 		require.NotNil(t, r.Node, r.err)
 	}
-	_, err := r.Submit(patient(t), make([]byte, 255<<10))
-	require.ErrorContains(t, err, "it takes 261124 bytes, and a height has at most 261109; raise op_bytes")
+	_, err := r.Submit(patient(t), make([]byte, 22020096))
+	require.ErrorContains(t, err, "it takes 22020101 bytes, and a height has at most")
 	require.NotErrorIs(t, err, abci.ErrUnknownOutcome)
-	result, err := r.Submit(patient(t), make([]byte, 261109-4))
+	result, err := r.Submit(patient(t), make([]byte, 1<<20))
 	require.NoError(t, err)
 	require.True(t, result.Tx.IsOK())
 }

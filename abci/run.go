@@ -17,6 +17,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 	"github.com/twothirds-bft/twothirds/abci/internal/node"
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
+	"github.com/twothirds-bft/twothirds/internal/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 )
@@ -64,8 +65,19 @@ func connect(ctx context.Context, cfg Config, log *slog.Logger) (*appconn.Conn, 
 
 // run runs the replica until ctx ends, or the replica or its node fails.
 func (x *runner) run(ctx context.Context, nodeFile string, running func(*Node)) error {
-	ctx, stop := context.WithCancelCause(ctx)
+	caller := ctx
+	ctx, stop := context.WithCancelCause(context.WithoutCancel(caller))
 	defer stop(nil)
+	leave := func() {
+		if n := x.current.Load(); n != nil {
+			n.Leave()
+		}
+		stop(context.Cause(caller))
+	}
+	if caller.Err() != nil {
+		leave()
+	}
+	defer context.AfterFunc(caller, leave)()
 	// A start that waits for the application can only be ended by closing the connection.
 	disarm := func() bool { return false }
 	defer func() { disarm() }()
@@ -128,6 +140,11 @@ func newRunner(nodeFile string, cfg Config) (*runner, error) {
 		SnapshotInterval: cfg.SnapshotInterval, EmptyInterval: cfg.emptyInterval(),
 		Mempool: mempool.Config{TxsMax: cfg.MempoolTxs, BytesMax: cfg.MempoolBytes, SkipRecheck: cfg.SkipRecheck},
 	}}
+	file, err := setup.ReadNode(nodeFile)
+	if err != nil {
+		return nil, err
+	}
+	x.adapter.Again, x.adapter.HoldVersion = max(cfg.Engine.Again, uint64(file.Settings.Again)), cfg.Engine.HoldLevel || file.Settings.HoldLevel
 	x.engine.KeepBytes = cmp.Or(x.engine.KeepBytes, files.KeepBytes)
 	return x, nil
 }
@@ -162,7 +179,8 @@ func (x *runner) explain(err error) error {
 		return fmt.Errorf("%w\nThe application's state consists of its own data and the journal %v. Delete both", err, x.adapter.Journal)
 	case errors.As(err, new(*core.DivergedError)), errors.As(err, new(*core.NondeterministicError)):
 		return fmt.Errorf("%w\nThe state covers the app hash, the transactions' results and genesis.json, whose hash here is %X. "+
-			"Compare the replicas' genesis files and the versions of their applications, and check that each has its own copy of the application", err, x.adapter.Genesis.Hash)
+			"Compare the replicas' genesis files and the versions of their applications, and check that each has its own copy of the application. "+
+			"Before you start this replica again, delete the application's data and the journal %v", err, x.adapter.Genesis.Hash, x.adapter.Journal)
 	}
 	return err
 }

@@ -130,7 +130,7 @@ func TestMistakes(t *testing.T) {
 		node + "--genesis app/genesis.json":             "an application-side mempool is not supported",
 		node + "--genesis votes.json":                   "vote_extensions_enable_height is 7",
 		node + "--genesis net/genesis.toml":             "is the engine's genesis; name CometBFT's genesis.json",
-		node + "--genesis comma.json":                   "comma.json, line 4: not a JSON object",
+		node + "--genesis comma.json":                   "comma.json, line 5: not a JSON object",
 		"node --dev=net":                                "is not a cluster of one replica",
 		"node --dev=x --genesis votes.json":             "[dev genesis] were all set",
 		"testnet --out x --replicas 0":                  "or 1 for development",

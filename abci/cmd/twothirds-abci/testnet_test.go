@@ -53,7 +53,7 @@ func TestTestnetWithValidatorKeys(t *testing.T) {
 			assert.Equal(t, powers[i], m.Power, flags)
 		}
 		if words := strings.Fields(flags); words[0] == "--genesis" {
-			assert.Equal(t, readFile(t, words[1]), readFile(t, "net/genesis.json"))
+			assert.Equal(t, "{\n  \"twothirds_turns\": true,"+readFile(t, words[1])[1:], readFile(t, "net/genesis.json"))
 		}
 		node := background(t, commands[0])
 		node.await(t, "replica started")

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/abci/internal/turns"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
@@ -26,6 +27,14 @@ const (
 func (*Machine) DescribeOp(op []byte) string {
 	if _, ok := parseSignature(op); ok {
 		return "a signature for a change of members"
+	}
+	if r, ok := turns.ParseReport(op); ok {
+		return fmt.Sprintf("a report: state %s after %d proposals, has waited %v in turn %d, claims a turn: %t", DescribeHash(r.State[:]), r.Proposals, turns.Wait(r.Steps), r.Turn, r.Claims)
+	}
+	if part, ok := turns.ParsePart(op); ok {
+		if op = part.Bytes; part.Count > 1 {
+			return fmt.Sprintf("part %d of %d of the proposal for turn %d", part.Index+1, part.Count, part.Turn)
+		}
 	}
 	p, ok := ParseProposal(op)
 	switch {

@@ -11,7 +11,9 @@ import (
 
 	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+	"github.com/twothirds-bft/twothirds/abci/internal/turns"
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // Execute implements pbft.Application. It stops the replica if the application or the journal fails.
@@ -27,13 +29,12 @@ func (m *Machine) Execute(b *pbft.Block) [][]byte {
 }
 
 func (m *Machine) execute(b *pbft.Block) ([][]byte, error) {
-	if err := m.locked(m.catchUp); err != nil {
+	if err := m.locked(func() error { return m.begin(b) }); err != nil {
 		return nil, err
 	}
 	results := make([][]byte, len(b.Ops))
 	for i, op := range b.Ops {
-		if m.clock.Tick(op) {
-			m.awaitNextSecond()
+		if m.tick(op) {
 			continue
 		}
 		if sig, ok := parseSignature(op.Data); ok {
@@ -41,7 +42,11 @@ func (m *Machine) execute(b *pbft.Block) ([][]byte, error) {
 			continue
 		}
 		err := m.locked(func() error {
-			outcome, err := m.executeProposal(op, journal.Position{Seq: b.Seq, Op: i})
+			at := journal.Position{Seq: b.Seq, Op: i}
+			if m.turns != nil {
+				return m.executeInTurns(op, at)
+			}
+			outcome, err := m.executeProposal(op.Client, bytes.Clone(op.Data), at)
 			results[i] = outcome.encode()
 			return err
 		})
@@ -53,9 +58,39 @@ func (m *Machine) execute(b *pbft.Block) ([][]byte, error) {
 		if err := m.checkRecalled(b.Seq); err != nil {
 			return err
 		}
+		if m.turns != nil && len(b.Ops) > 0 {
+			if err := m.advanceTurns(); err != nil {
+				return err
+			}
+			m.publish()
+		}
 		m.seq = b.Seq
 		return m.cfg.Journal.PutMeta(b.Seq, b.Meta(results))
 	})
+}
+
+// begin prepares the machine for the operations of a block.
+func (m *Machine) begin(b *pbft.Block) error {
+	if err := m.catchUp(); err != nil || len(b.Ops) == 0 {
+		return err
+	}
+	if m.turns == nil && b.Version >= turnsVersion {
+		m.turns = new(turns.Schedule)
+		m.cfg.Logger.Info("the validators take turns from now on", "after_height", m.state.Height)
+	}
+	if m.turns != nil {
+		m.turns.Follow(b.Ops[0].Members)
+	}
+	return nil
+}
+
+// tick reports whether an operation is a clock reading, and takes it.
+func (m *Machine) tick(op pbft.Op) bool {
+	is := m.clock.Tick(op)
+	if is {
+		m.awaitNextSecond()
+	}
+	return is
 }
 
 // locked calls f under the lock, unless an earlier call has failed.
@@ -77,12 +112,13 @@ func (m *Machine) noteSignature(op pbft.Op, sig []byte) {
 	}
 }
 
-// executeProposal decides whether an operation becomes the next height, and executes that.
-func (m *Machine) executeProposal(op pbft.Op, at journal.Position) (Outcome, error) {
-	if m.state.Current.Power(op.Client) == 0 {
+// executeProposal decides whether a proposal becomes the next height, and executes that. The application may keep its
+// bytes.
+func (m *Machine) executeProposal(proposer message.PublicKey, proposal []byte, at journal.Position) (Outcome, error) {
+	if m.state.Current.Power(proposer) == 0 {
 		return Outcome{Verdict: NotValidator}, nil
 	}
-	p, ok := ParseProposal(bytes.Clone(op.Data)) // the application may keep the transactions
+	p, ok := ParseProposal(proposal)
 	switch {
 	case !ok:
 		return Outcome{Verdict: Malformed}, nil
@@ -91,7 +127,7 @@ func (m *Machine) executeProposal(op pbft.Op, at journal.Position) (Outcome, err
 	case p.Only != 0 && p.Only != m.state.nextHeight(m.cfg.Genesis):
 		return Outcome{Verdict: Superseded}, nil
 	}
-	h := m.state.propose(m.cfg.Genesis, op.Client, p.Txs, m.clock.Now())
+	h := m.state.propose(m.cfg.Genesis, proposer, p.Txs, m.nextTime())
 	h.At = at
 	decide := m.decide
 	if _, last := m.cfg.Journal.Range(); h.Request.Height <= last {
@@ -130,7 +166,7 @@ func (m *Machine) decide(h *journal.Height) (accepted bool, err error) {
 		err := m.commit()
 		if err == nil {
 			m.state = next
-			m.publish()
+			m.publishState()
 		}
 		return err
 	}

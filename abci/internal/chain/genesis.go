@@ -3,6 +3,7 @@ package chain
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -14,7 +15,10 @@ import (
 // Genesis is the content of CometBFT's genesis file. It must not be modified.
 type Genesis struct {
 	Doc *types.GenesisDoc
-	// Hash covers all that the application is told. It does not depend on the layout of the file outside app_state.
+	// Turns says that the validators take turns from the first height on.
+	Turns bool
+	// Hash covers all that the application is told. It does not depend on the layout of the file, except on that of
+	// app_state if Turns is false.
 	Hash [sha256.Size]byte
 
 	validators *Validators // nil if InitChain has to return them
@@ -22,7 +26,8 @@ type Genesis struct {
 
 // ParseGenesis parses CometBFT's genesis file, or the variant that the Cosmos SDK writes.
 func ParseGenesis(text []byte) (*Genesis, error) {
-	text, err := fromSDK(bytes.TrimPrefix(text, []byte("\uFEFF")))
+	file := bytes.TrimPrefix(text, []byte("\uFEFF"))
+	text, err := fromSDK(file)
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +35,44 @@ func ParseGenesis(text []byte) (*Genesis, error) {
 	if err := cmtjson.Unmarshal(text, doc); err != nil {
 		return nil, fmt.Errorf("not a CometBFT genesis: %w", err)
 	}
-	return NewGenesis(doc)
+	var own struct {
+		Turns bool `json:"twothirds_turns"`
+	}
+	if json.Unmarshal(file, &own) != nil {
+		return nil, errors.New("twothirds_turns must be true or false, without quotes")
+	}
+	g, err := NewGenesis(doc)
+	if err != nil || !own.Turns {
+		return g, err
+	}
+	return g.WithTurns()
+}
+
+// SelectTurns returns a valid genesis file with the key that selects turns. It changes nothing else, and nothing if the
+// file has that key.
+func SelectTurns(text []byte) []byte {
+	var keys map[string]json.RawMessage
+	if json.Unmarshal(bytes.TrimPrefix(text, []byte("\uFEFF")), &keys) != nil || keys["twothirds_turns"] != nil {
+		return text
+	}
+	return bytes.Replace(text, []byte("{"), []byte("{\n  \"twothirds_turns\": true,"), 1)
+}
+
+// WithTurns returns the genesis of a chain that takes turns from its first height on. Its hash ignores the white space,
+// the escapes and the order of keys in app_state.
+func (g *Genesis) WithTurns() (*Genesis, error) {
+	req := g.request()
+	var state any
+	if len(req.AppStateBytes) > 0 {
+		d := json.NewDecoder(bytes.NewReader(req.AppStateBytes))
+		d.UseNumber()
+		if err := d.Decode(&state); err != nil {
+			return nil, fmt.Errorf("app_state is not JSON: %w", err)
+		}
+	}
+	req.AppStateBytes = append(marshal(state), " with turns"...)
+	with := &Genesis{Doc: g.Doc, Turns: true, validators: g.validators}
+	return with, with.hash(req)
 }
 
 // NewGenesis validates a genesis and fills in its defaults. It keeps doc.
@@ -62,12 +104,13 @@ func NewGenesis(doc *types.GenesisDoc) (*Genesis, error) {
 			return nil, err
 		}
 	}
-	request, err := g.request().Marshal()
-	if err != nil {
-		return nil, err
-	}
-	g.Hash = sha256.Sum256(append(request, doc.AppHash...))
-	return g, nil
+	return g, g.hash(g.request())
+}
+
+func (g *Genesis) hash(req *abci.RequestInitChain) error {
+	b, err := req.Marshal()
+	g.Hash = sha256.Sum256(append(b, g.Doc.AppHash...))
+	return err
 }
 
 // request returns the argument of InitChain.

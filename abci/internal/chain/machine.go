@@ -1,7 +1,7 @@
 // Package chain turns the engine's ordered operations into the heights of an ABCI application.
 //
-// Validators submit proposals as operations. Each replica executes one by calling ProcessProposal, and if the
-// application accepts it, FinalizeBlock and Commit (execute.go). The replicated state is a pure function of those
+// Validators submit proposals in their turns (turns.go). Each replica executes one by calling ProcessProposal, and if
+// the application accepts it, FinalizeBlock and Commit (execute.go). The replicated state is a pure function of those
 // heights (state.go). A journal lets the replica recover the application after a crash (recover.go), and a snapshot
 // consists of the application's own snapshot and the heights after it (snapshot.go).
 //
@@ -21,6 +21,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+	"github.com/twothirds-bft/twothirds/abci/internal/turns"
 	"github.com/twothirds-bft/twothirds/agreed"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -38,6 +39,10 @@ type Config struct {
 	Self message.PublicKey
 	// SnapshotInterval is the number of heights between the application's snapshots, or 0 if it makes none.
 	SnapshotInterval int64
+	// Again is the engine's recovery generation.
+	Again uint64
+	// HoldVersion keeps a chain of release 0.3 from switching to turns.
+	HoldVersion bool
 	// AroundCommit lets the mempool pause while a new height is committed. It must call commit and return its error.
 	AroundCommit func(h *journal.Height, commit func() error) error
 	// OnSignature gets each signature for a change of members that a voter has ordered. It has not been verified.
@@ -49,8 +54,9 @@ type Config struct {
 // Machine is the pbft.Application that drives an ABCI application. View, Prepare, Query and Info are safe for
 // concurrent use, also with the engine's calls.
 type Machine struct {
-	cfg  Config
-	view atomic.Pointer[View]
+	cfg             Config
+	generation      uint64
+	view, confirmed atomic.Pointer[View]
 
 	// mu is held from ProcessProposal to Commit, so that other calls of the application come between heights. It guards
 	// the fields below.
@@ -58,6 +64,12 @@ type Machine struct {
 	seq      message.Seq // the last block
 	state    State
 	clock    *agreed.Time
+	turns    *turns.Schedule // nil while the chain has the rules of release 0.3
+	own      Own
+	digested struct { // caches stateDigest
+		key    string
+		digest message.Digest
+	}
 	caughtUp bool  // the application has been brought to the journal's last height
 	failed   error // the application may be in the middle of a height, and is not called any more
 	retain   int64 // the application's last retain_height
@@ -68,20 +80,6 @@ type Machine struct {
 
 	pinned  atomic.Int64 // the first height that the snapshot being written needs, or 0
 	queries sync.Mutex   // lets only one query at a time compete with execution for mu
-}
-
-// View is the chain as the application has committed it. It must not be modified.
-type View struct {
-	State
-
-	// Ready says that InitChain has run and that recovery has ended.
-	Ready bool
-	// MaxTxBytes bounds the sum of Size over the transactions of the next height.
-	MaxTxBytes int64
-	// TakesTurns is false on a chain of release 0.3 until its application version switches.
-	TakesTurns bool
-	// Outdated is closed once there is a newer view.
-	Outdated chan struct{}
 }
 
 // Open returns a machine with the state that the journal has saved last. It calls only Info.
@@ -98,7 +96,20 @@ func Open(cfg Config) (*Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Machine{cfg: cfg, clock: clock}
+	cluster, _, err := cfg.Cluster.Cluster()
+	if err != nil {
+		return nil, err
+	}
+	m := &Machine{cfg: cfg, clock: clock, generation: generation(cluster, cfg.Again)}
+	if limit := cfg.Cluster.Limits().OpBytes; limit < turns.ReportBytes {
+		if m.cfg.HoldVersion = true; cfg.Genesis.Turns {
+			return nil, fmt.Errorf("op_bytes in genesis.toml is %d, but turns need at least %d; create a cluster with a larger value", limit, turns.ReportBytes)
+		}
+	}
+	if cfg.Genesis.Turns {
+		m.turns = new(turns.Schedule)
+	}
+	replace(&m.confirmed, View{})
 	m.awaitNextSecond()
 	if err := m.load(); err != nil {
 		return nil, err
@@ -118,20 +129,13 @@ func (m *Machine) Application() pbft.Application {
 // Clock returns the agreed time, which the caller must start.
 func (m *Machine) Clock() *agreed.Time { return m.clock }
 
-// View returns the chain after the last Commit.
-func (m *Machine) View() *View { return m.view.Load() }
-
-func (m *Machine) publish() {
-	_, last := m.cfg.Journal.Range()
-	v := &View{State: m.state, Ready: m.caughtUp && m.state.Height >= last, MaxTxBytes: m.maxTxBytes(), Outdated: make(chan struct{})}
-	if old := m.view.Swap(v); old != nil {
-		close(old.Outdated)
-	}
-}
-
 // maxTxBytes returns the smaller of the engine's limit and the application's.
 func (m *Machine) maxTxBytes() int64 {
-	limit := int64(m.cfg.Cluster.Limits().OpBytes - proposalOverhead)
+	capacity := m.cfg.Cluster.Limits().OpBytes
+	if m.turns != nil {
+		capacity = turns.Capacity(capacity)
+	}
+	limit := int64(capacity - proposalOverhead)
 	if block := m.state.Params.Block.MaxBytes; block > 0 { // CometBFT leaves this much for transactions
 		limit = min(limit, block-types.MaxOverheadForBlock-types.MaxHeaderBytes-types.MaxCommitBytes(len(m.state.Current.List())))
 	}
@@ -179,14 +183,18 @@ func (m *Machine) Info() (res *abci.ResponseInfo, err error) {
 }
 
 // Prepare calls PrepareProposal in the name of a validator. It returns the height that it has named, and the
-// transactions to propose. It leaves out the last of txs if the limit has fallen since the caller chose them.
+// transactions to propose. It leaves out the last of txs if the limit has fallen since the caller chose them. The error
+// is ErrNotReady if the validator's turn has ended.
 func (m *Machine) Prepare(proposer message.PublicKey, txs [][]byte) (height int64, prepared [][]byte, err error) {
 	err = m.betweenHeights(func() error {
+		if m.turns != nil && !m.turns.Holds(proposer) {
+			return ErrNotReady
+		}
 		limit := m.maxTxBytes()
 		for size := (Proposal{Txs: txs}).size(); size > limit; txs = txs[:len(txs)-1] {
 			size -= Size(txs[len(txs)-1])
 		}
-		next := m.state.propose(m.cfg.Genesis, proposer, nil, m.clock.Now()).Request
+		next := m.state.propose(m.cfg.Genesis, proposer, nil, m.nextTime()).Request
 		req := &abci.RequestPrepareProposal{
 			MaxTxBytes: limit, Txs: txs, Height: next.Height, Time: next.Time, NextValidatorsHash: next.NextValidatorsHash, ProposerAddress: next.ProposerAddress,
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// The first byte of an operation says what it is. A clock reading (package agreed) begins with neither of these.
+// The first byte of an operation says what it is. Those of packages agreed and turns begin with neither of these.
 const (
 	opProposal  = 'P'
 	opSignature = 'S'
@@ -20,7 +20,8 @@ const (
 // application use for their results.
 const TxsMax = 1 << 14
 
-// Proposal is what a validator wants to become the next height.
+// Proposal is what a validator wants to become the next height. Its encoding is an operation by the rules of release
+// 0.3, and is otherwise carried by turns.Part.
 type Proposal struct {
 	// Only, unless it is 0, is the only height that the proposal may become. Validators set it in the empty proposals
 	// of an idle chain, so that they make one height together.
@@ -78,7 +79,7 @@ func parseSignature(op []byte) (sig []byte, ok bool) {
 	return op[1:], true
 }
 
-// Verdict says what became of a proposal. It is the first byte of the operation's result.
+// Verdict says what became of a proposal. By the rules of release 0.3, it is the first byte of the operation's result.
 type Verdict byte
 
 // The verdicts.
@@ -88,7 +89,7 @@ const (
 	Malformed                       // it is no proposal
 	NotValidator                    // its sender is not a validator
 	TooLarge                        // it exceeds the consensus parameter max_bytes
-	Superseded                      // another proposal became the only height that it was for
+	Superseded                      // its turn has ended, or another proposal became the only height that it was for
 )
 
 // String implements fmt.Stringer.

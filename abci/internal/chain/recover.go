@@ -203,7 +203,7 @@ func (m *Machine) recall(h *journal.Height) (accepted bool, err error) {
 		return false, err
 	}
 	m.state = next
-	m.publish()
+	m.publishState()
 	return true, nil
 }
 

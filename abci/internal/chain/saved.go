@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/twothirds-bft/twothirds/abci/internal/turns"
 	"github.com/twothirds-bft/twothirds/agreed"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -23,6 +24,7 @@ type saved struct {
 	Seq     message.Seq `json:",omitempty"`
 	State   State
 	Clock   *agreed.Time
+	Turns   *turns.Schedule `json:",omitempty"`
 }
 
 var (
@@ -31,7 +33,11 @@ var (
 )
 
 func (m *Machine) encode(seq message.Seq) []byte {
-	b, err := json.Marshal(saved{savedFormat, m.cfg.Genesis.Hash[:], seq, m.state, m.clock})
+	return marshal(saved{savedFormat, m.cfg.Genesis.Hash[:], seq, m.state, m.clock, m.turns})
+}
+
+func marshal(v any) []byte {
+	b, err := json.Marshal(v)
 	if err != nil { // only a time after the year 9999 could cause this, and neither the genesis nor a reading has one
 		panic(err)
 	}
@@ -66,7 +72,7 @@ func (m *Machine) decode(b []byte) error {
 	if s.State.Height < 0 || s.State.Initialized() && (s.State.Next == nil || s.State.Voters == nil) {
 		return errState
 	}
-	m.seq, m.state = s.Seq, s.State
+	m.seq, m.state, m.turns = s.Seq, s.State, s.Turns
 	return nil
 }
 

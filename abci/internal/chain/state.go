@@ -97,14 +97,11 @@ func checkFounders(v *Validators, founders []message.Member) error {
 	return fmt.Errorf("the first validators are [%v], but the members in genesis.toml are [%s]; give both the same keys and powers", v, strings.Join(voters, ", "))
 }
 
-// propose returns the next height for a proposal, without a response. agreed is the agreed time.
-func (s *State) propose(g *Genesis, proposer message.PublicKey, txs [][]byte, agreed time.Time) *journal.Height {
+// propose returns the next height for a proposal, without a response.
+func (s *State) propose(g *Genesis, proposer message.PublicKey, txs [][]byte, at time.Time) *journal.Height {
 	req := &abci.RequestFinalizeBlock{
-		Height: s.nextHeight(g), Time: s.Time.Add(time.Nanosecond), Txs: txs, ProposerAddress: Address(proposer),
+		Height: s.nextHeight(g), Time: at, Txs: txs, ProposerAddress: Address(proposer),
 		DecidedLastCommit: s.Last.commit(), NextValidatorsHash: s.Next.hash,
-	}
-	if agreed.After(req.Time) {
-		req.Time = agreed
 	}
 	h := &journal.Height{Request: req, TxHashes: journal.HashAll(txs), LastHash: s.Hash, LastAppHash: s.AppHash, ValidatorsHash: s.Current.hash}
 	head := journal.AppendField(journal.AppendField(nil, g.Hash[:]), s.Hash)

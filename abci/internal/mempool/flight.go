@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
@@ -17,15 +16,9 @@ type flight struct {
 	rewritten []*Tx // PrepareProposal seems to have replaced these
 }
 
-// idle returns the time since the last height.
-func (p *Pool) idle() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return time.Since(p.committed)
-}
-
-// take begins a flight, and returns the oldest transactions that fit into a height.
-func (p *Pool) take(limit int) (txs []*Tx) {
+// take begins a flight, and returns the oldest transactions that fit into a height. They are at most limit, and exceed
+// size only by the last one.
+func (p *Pool) take(limit int, size int64) (txs []*Tx) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.refresh()
@@ -40,10 +33,10 @@ func (p *Pool) take(limit int) (txs []*Tx) {
 			continue
 		}
 		room, gas = room-chain.Size(t.bytes), gas-t.check.GasWanted
-		if len(txs) == limit || room < 0 || v.Params.Block.MaxGas >= 0 && gas < 0 {
+		if len(txs) == limit || size <= 0 || room < 0 || v.Params.Block.MaxGas >= 0 && gas < 0 {
 			break
 		}
-		txs = append(txs, t)
+		txs, size = append(txs, t), size-chain.Size(t.bytes)
 	}
 	p.flying = true
 	return txs

@@ -27,6 +27,8 @@ type Config struct {
 	// Hold returns why nothing may be proposed now, or nil. ErrNotValidator empties the mempool. Hold must not block,
 	// and must be safe for concurrent use.
 	Hold func() error
+	// Confirm waits until a quorum has confirmed a view for which holds returns true.
+	Confirm func(ctx context.Context, holds func(*chain.View) bool) error
 	// Succeeded reports whether a transaction was recently executed with success, which makes it a duplicate.
 	Succeeded func(journal.Hash) bool
 }
@@ -41,30 +43,31 @@ type Pool struct {
 	app  *appconn.Conn
 	view func() *chain.View
 
-	arrivals chan *Tx      // wait for CheckTx
-	wake     chan struct{} // tells the proposer that there are new transactions
-	size     atomic.Int64
-	life     context.Context // its cause is the error of the transactions that have no outcome when the pool ends
-	end      context.CancelCauseFunc
+	arrivals  chan *Tx      // wait for CheckTx
+	wake      chan struct{} // tells the proposer that there are new transactions
+	size      atomic.Int64
+	committed atomic.Pointer[time.Time] // when the last height was
+	life      context.Context           // its cause is the error of the transactions that have no outcome when the pool ends
+	end       context.CancelCauseFunc
 
 	// mu is held during CheckTx and Commit, because Commit resets the state against which the application checks.
-	mu        sync.Mutex
-	queue     []*Tx // in the order of arrival; may have transactions that have left
-	byHash    map[journal.Hash]*Tx
-	bytes     int
-	stale     bool      // a height was committed since the last refresh
-	committed time.Time // when the last height was
-	flying    bool      // a proposal is being prepared or ordered
-	doomed    []*Tx     // have become invalid while flying was set
+	mu     sync.Mutex
+	queue  []*Tx // in the order of arrival; may have transactions that have left
+	byHash map[journal.Hash]*Tx
+	bytes  int
+	stale  bool  // a height was committed since the last refresh
+	flying bool  // a proposal is being prepared or ordered
+	doomed []*Tx // have become invalid while flying was set
 }
 
 // New returns an empty mempool. It works once Run is called.
 func New(cfg Config, app *appconn.Conn, view func() *chain.View) *Pool {
 	cfg.TxsMax, cfg.BytesMax = cmp.Or(cfg.TxsMax, 5000), cmp.Or(cfg.BytesMax, 64<<20)
 	p := &Pool{
-		cfg: cfg, app: app, view: view, byHash: make(map[journal.Hash]*Tx), committed: time.Now(),
+		cfg: cfg, app: app, view: view, byHash: make(map[journal.Hash]*Tx),
 		arrivals: make(chan *Tx, checkBatchMax), wake: make(chan struct{}, 1),
 	}
+	p.committed.Store(new(time.Now()))
 	p.life, p.end = context.WithCancelCause(context.Background())
 	return p
 }
@@ -104,7 +107,7 @@ func (p *Pool) Add(ctx context.Context, tx []byte) (*Tx, error) {
 
 func fits(tx []byte, v *chain.View) error {
 	if chain.Size(tx) > v.MaxTxBytes {
-		return fmt.Errorf("%w: it takes %d bytes, and a height has at most %d; raise op_bytes in genesis.toml or the consensus parameter max_bytes, whichever is lower",
+		return fmt.Errorf("%w: it takes %d bytes, and a height has at most %d; raise the consensus parameter max_bytes, which counts up to 32 MiB once the validators take turns",
 			ErrTooLarge, chain.Size(tx), v.MaxTxBytes)
 	}
 	return nil
@@ -264,7 +267,8 @@ func (p *Pool) AroundCommit(h *journal.Height, commit func() error) error {
 	if err := commit(); err != nil {
 		return err
 	}
-	p.stale, p.committed = true, time.Now()
+	p.stale = true
+	p.committed.Store(new(time.Now()))
 	for i, hash := range h.TxHashes {
 		if t := p.byHash[hash]; t != nil {
 			p.finish(t, &Executed{h.Request.Height, i, h.Response.TxResults[i]}, nil)

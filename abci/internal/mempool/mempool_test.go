@@ -240,7 +240,7 @@ func TestTransactionThatNoHeightHolds(t *testing.T) {
 		require.NoError(t, r.checkErr(strings.Repeat("x", 997)))
 		_, err := r.Add(r.ctx, make([]byte, 998))
 		require.ErrorIs(t, err, ErrTooLarge)
-		require.ErrorContains(t, err, "it takes 1001 bytes, and a height has at most 1000; raise op_bytes")
+		require.ErrorContains(t, err, "it takes 1001 bytes, and a height has at most 1000; raise the consensus parameter max_bytes")
 
 		r.change(func(v *chain.View) { v.Params.Block.MaxGas = 3 })
 		require.NoError(t, r.checkErr("abc"))

@@ -6,18 +6,25 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // ErrNotValidator says that this replica may not propose.
 var ErrNotValidator = errors.New("this replica is not a validator, and replicas do not forward transactions; send them to a validator or a gateway")
 
-// Proposer turns the transactions of a mempool into proposals, with one proposal in flight.
+// Proposer turns the transactions of a mempool into proposals, one for each turn that the replica gets. On a chain that
+// takes no turns, it keeps one proposal in flight.
 type Proposer struct {
-	Pool *Pool
+	Pool    *Pool
+	Self    message.PublicKey
+	OpBytes int // the engine's limit
+	// Changed gets a signal, if it has room, when the result of Claims may have changed.
+	Changed chan<- struct{}
 	// Prepare calls PrepareProposal, as chain.Machine.Prepare does.
 	Prepare func(txs [][]byte) (height int64, prepared [][]byte, err error)
 	// Submit orders an operation, as pbft.Replica.Submit does.
@@ -26,7 +33,10 @@ type Proposer struct {
 	EmptyInterval time.Duration
 	Logger        *slog.Logger
 
-	limit    int // bounds the transactions of the next proposal; it is halved after a rejection
+	limit    int         // bounds the transactions of the next proposal; it is halved after a rejection
+	bytes    int64       // bounds their size; it is halved after a turn has expired
+	turn     uint64      // the last one for which PrepareProposal was called
+	pausing  atomic.Bool // that call has led to nothing, so the replica claims no turn for a while
 	warnedAt time.Time
 }
 
@@ -35,6 +45,8 @@ const (
 	pause = 100 * time.Millisecond
 	// offeredMax leaves room for transactions that PrepareProposal adds.
 	offeredMax = chain.TxsMax / 2
+	// bytesUnlimited is more than any height holds.
+	bytesUnlimited = 1 << 30
 	// rejectionsMax is how often a transaction is proposed alone and rejected before it is dropped.
 	rejectionsMax = 3
 	// warnEvery is the least time between two log lines about proposals that have failed.
@@ -43,27 +55,46 @@ const (
 
 // Run proposes until ctx ends, and then returns nil. It returns an error if PrepareProposal fails.
 func (x *Proposer) Run(ctx context.Context) error {
-	x.limit = offeredMax
+	x.limit, x.bytes = offeredMax, bytesUnlimited
 	tick := time.NewTicker(pause)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		progress, err := x.round(ctx)
+		v := x.Pool.view()
+		progress, err := x.round(ctx, v)
 		if err != nil {
 			return err
 		}
+		select {
+		case x.Changed <- struct{}{}:
+		default:
+		}
 		if !progress {
-			select {
-			case <-x.Pool.wake:
-			case <-tick.C:
-			case <-ctx.Done():
-			}
+			x.wait(ctx, v, tick.C)
 		}
 	}
 	return nil
 }
 
+// wait returns when another round may find work. A pause lasts at least until the replica has passed its turn.
+func (x *Proposer) wait(ctx context.Context, v *chain.View, tick <-chan time.Time) {
+	outdated := v.Outdated
+	if !v.TakesTurns {
+		outdated = nil
+	}
+	select {
+	case <-outdated:
+		return
+	case <-x.Pool.wake:
+	case <-tick:
+	case <-ctx.Done():
+	}
+	if !v.TakesTurns || v.Turns.Turn != x.turn || !v.Turns.Holds(x.Self) {
+		x.pausing.Store(false)
+	}
+}
+
 // round makes at most one proposal. It reports whether the next round should follow at once.
-func (x *Proposer) round(ctx context.Context) (progress bool, err error) {
+func (x *Proposer) round(ctx context.Context, v *chain.View) (progress bool, err error) {
 	p := x.Pool
 	if held := p.Held(); held != nil {
 		if errors.Is(held, ErrNotValidator) {
@@ -71,7 +102,10 @@ func (x *Proposer) round(ctx context.Context) (progress bool, err error) {
 		}
 		return false, nil
 	}
-	f := &flight{offered: p.take(x.limit)}
+	if v.TakesTurns && (!v.Turns.Holds(x.Self) || v.Turns.Turn == x.turn || x.pausing.Load()) {
+		return false, nil
+	}
+	f := &flight{offered: p.take(x.limit, x.bytes)}
 	defer p.land()
 	if len(f.offered) == 0 && !x.due() {
 		return false, nil
@@ -84,6 +118,13 @@ func (x *Proposer) round(ctx context.Context) (progress bool, err error) {
 		return false, err
 	}
 	p.board(f, txs)
+	var outcome chain.Outcome
+	if v.TakesTurns {
+		x.turn = v.Turns.Turn
+		defer func() {
+			x.pausing.Store(!progress && outcome.Verdict != chain.Superseded && (outcome.Verdict != chain.Accepted || len(f.offered) > 0))
+		}()
+	}
 	proposal := chain.Proposal{Txs: txs}
 	if len(f.offered) == 0 || len(txs) == 0 {
 		if !x.due() { // Prepare may have waited for another validator's height
@@ -91,17 +132,28 @@ func (x *Proposer) round(ctx context.Context) (progress bool, err error) {
 		}
 		proposal.Only = height
 	}
-	result, err := x.Submit(ctx, proposal.Encode())
-	outcome := chain.ParseOutcome(result)
+	outcome, err = x.submit(ctx, v, proposal.Encode())
 	if ctx.Err() == nil {
 		x.report(len(txs), outcome.Verdict, err)
 	}
 	return x.settle(f, outcome, err), nil
 }
 
+// submit orders a proposal and returns its outcome.
+func (x *Proposer) submit(ctx context.Context, v *chain.View, proposal []byte) (chain.Outcome, error) {
+	if v.TakesTurns {
+		return x.submitInTurn(ctx, v.Turns, proposal)
+	}
+	result, err := x.Submit(ctx, proposal)
+	if err == nil && len(result) == 0 { // turns have begun meanwhile
+		return chain.Outcome{Verdict: chain.Superseded}, nil
+	}
+	return chain.ParseOutcome(result), err
+}
+
 // due reports whether the chain needs a height even if there are no transactions.
 func (x *Proposer) due() bool {
-	return x.Pool.view().Height == 0 || x.EmptyInterval > 0 && x.Pool.idle() >= x.EmptyInterval
+	return x.Pool.view().Height == 0 || x.EmptyInterval > 0 && time.Since(*x.Pool.committed.Load()) >= x.EmptyInterval
 }
 
 // report logs a proposal that has failed.

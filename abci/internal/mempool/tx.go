@@ -7,6 +7,7 @@ import (
 
 	abci "github.com/cometbft/cometbft/abci/types"
 
+	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 )
 
@@ -60,10 +61,16 @@ func (t *Tx) Checked(ctx context.Context) (*abci.ResponseCheckTx, error) {
 	return t.check, nil
 }
 
-// Wait waits until the transaction has been committed. It returns nil and no error if CheckTx has refused it.
+// Wait waits until the transaction has been committed, and a quorum has confirmed its result. It returns nil and no
+// error if CheckTx has refused it.
 func (t *Tx) Wait(ctx context.Context) (*Executed, error) {
 	if err := t.await(ctx, t.done); err != nil {
 		return nil, err
+	}
+	if e := t.executed; e != nil {
+		if err := t.pool.confirm(ctx, func(v *chain.View) bool { return v.Height >= e.Height }); err != nil {
+			return nil, fmt.Errorf("%w: no quorum has confirmed height %d, in which this replica has executed it: %w", ErrUnknown, e.Height, err)
+		}
 	}
 	return t.executed, t.err
 }

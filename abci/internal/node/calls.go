@@ -16,10 +16,13 @@ import (
 
 func (n *Node) awaitReady(ctx context.Context) error {
 	err := n.await(ctx, func(v *chain.View) bool { return v.Ready })
-	if err != nil && n.ctx.Err() == nil {
+	switch {
+	case n.ctx.Err() != nil:
+		return n.stopped()
+	case err != nil:
 		return fmt.Errorf("%w: %w", chain.ErrNotReady, err)
 	}
-	return err
+	return nil
 }
 
 // AwaitHeight waits until Height and Status have reached a height.
@@ -27,11 +30,15 @@ func (n *Node) AwaitHeight(ctx context.Context, height int64) error {
 	return n.await(ctx, func(v *chain.View) bool { return v.Height >= height })
 }
 
+// await waits for a confirmed view for which holds returns true.
 func (n *Node) await(ctx context.Context, holds func(*chain.View) bool) error {
-	for n.ctx.Err() == nil {
-		v := n.machine.View()
-		if holds(v) {
-			return nil
+	return n.watch(ctx, n.machine.Confirmed, holds)
+}
+
+func (n *Node) watch(ctx context.Context, view func() *chain.View, holds func(*chain.View) bool) error {
+	for v := view(); !holds(v); v = view() {
+		if n.ctx.Err() != nil {
+			return n.stopped()
 		}
 		select {
 		case <-v.Outdated:
@@ -40,7 +47,7 @@ func (n *Node) await(ctx context.Context, holds func(*chain.View) bool) error {
 			return context.Cause(ctx)
 		}
 	}
-	return n.stopped()
+	return nil
 }
 
 // stopped returns the error for a call of a node that has stopped.
@@ -98,6 +105,9 @@ func ask[Res any](ctx context.Context, n *Node, query func() (*Res, error)) (*Re
 				<-n.asking
 			}()
 		case <-done:
+			if err := n.AwaitHeight(ctx, n.machine.View().Height); err != nil {
+				return nil, fmt.Errorf("no quorum has confirmed the state that the application has read: %w", err)
+			}
 			return res, err
 		case <-n.ctx.Done():
 			return nil, n.stopped()
@@ -109,7 +119,7 @@ func ask[Res any](ctx context.Context, n *Node, query func() (*Res, error)) (*Re
 
 // Height returns a committed height. The error matches journal.ErrNoHeight if the replica does not have it.
 func (n *Node) Height(height int64) (*journal.Height, error) {
-	if last := n.machine.View().Height; height > last {
+	if last := n.machine.Confirmed().Height; height > last {
 		return nil, fmt.Errorf("%w: height %d must be less than or equal to the current blockchain height %d", journal.ErrNoHeight, height, last)
 	}
 	return n.journal.Height(height)
@@ -118,7 +128,7 @@ func (n *Node) Height(height int64) (*journal.Height, error) {
 // Tx returns the committed height that contains a recent transaction, and the transaction's index in it. The error
 // matches journal.ErrNoTx if the replica does not know it.
 func (n *Node) Tx(hash journal.Hash) (*journal.Height, int, error) {
-	return n.journal.Tx(hash, n.machine.View().Height)
+	return n.journal.Tx(hash, n.machine.Confirmed().Height)
 }
 
 // Status describes a node at one moment.
@@ -138,7 +148,7 @@ type Status struct {
 // Status never waits for the application.
 func (n *Node) Status() Status {
 	first, _ := n.journal.Range()
-	view := n.machine.View()
+	view := n.machine.Confirmed()
 	return Status{
 		View: view, ChainID: n.cfg.Genesis.Doc.ChainID, Self: n.cfg.Key.Public(), Earliest: min(first, view.Height), Mempool: n.pool.Len(),
 		Behind: n.behind(), Held: n.hold(), Members: n.follower.difference(),

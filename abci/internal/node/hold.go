@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -16,7 +17,7 @@ const lagMax = 5 * time.Second
 
 // behind returns why this replica's view of the chain may be out of date, or nil.
 func (n *Node) behind() error {
-	if !n.machine.View().Ready {
+	if !n.machine.Confirmed().Ready {
 		return chain.ErrNotReady
 	}
 	now, err := n.cfg.Wall.Now()
@@ -35,13 +36,35 @@ func (n *Node) hold() error {
 	if err := n.behind(); err != nil {
 		return err
 	}
-	if n.machine.View().Current.Power(n.cfg.Key.Public()) == 0 {
+	switch v, self := n.machine.View(), n.cfg.Key.Public(); {
+	case n.leaving.Load():
+		return errors.New("it is stopping")
+	case v.Current.Power(self) == 0:
 		return mempool.ErrNotValidator
+	case v.TakesTurns && v.Turns.Voter(self) == nil:
+		return errors.New("it is a validator, but gets no turn until it is also a voter")
 	}
 	if begins := n.cfg.Genesis.Doc.GenesisTime; n.machine.Clock().Now().Before(begins) {
 		return fmt.Errorf("the chain begins at its genesis_time, %s", begins.Format(time.RFC3339))
 	}
 	return nil
+}
+
+// leaveTimeout bounds Leave, which needs a quorum.
+const leaveTimeout = 500 * time.Millisecond
+
+// Leave withdraws the replica's claim before a stop, so that the others do not wait for it.
+func (n *Node) Leave() {
+	n.leaving.Store(true)
+	ctx, cancel := context.WithTimeout(n.ctx, leaveTimeout)
+	defer cancel()
+	_ = n.watch(ctx, n.machine.View, func(v *chain.View) bool { // otherwise the turn expires
+		if !v.TakesTurns {
+			return true
+		}
+		me := v.Turns.Voter(n.cfg.Key.Public())
+		return me == nil || !me.Said.Claims
+	})
 }
 
 // holdEvery is how often logHolds looks. The hold of an ordinary start is shorter, and is not logged.

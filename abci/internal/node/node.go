@@ -1,6 +1,7 @@
 // Package node joins the parts of the adapter for one start of a replica: the machine that executes heights, the
-// mempool with its proposer, and the follower that turns validator updates into changes of members. It reads no files
-// and opens no connections, so a simulation can run it in virtual time.
+// mempool with its proposer, the reporter that claims turns and confirms heights, and the follower that turns validator
+// updates into changes of members. It reads no files and opens no connections, so a simulation can run it in virtual
+// time.
 package node
 
 import (
@@ -10,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
@@ -36,6 +38,8 @@ type Config struct {
 	Reconfigure func(ctx context.Context, r *pbft.Replica, change *message.Change) error
 
 	SnapshotInterval int64         // see chain.Config
+	Again            uint64        // see chain.Config
+	HoldVersion      bool          // see chain.Config
 	EmptyInterval    time.Duration // see mempool.Proposer
 	Mempool          mempool.Config
 	Wall             clock.Wall // the default is the system's clock, trusted even if no time service sets it
@@ -53,6 +57,7 @@ type Node struct {
 	origin   origin
 	program  string        // see pbft.Config
 	asking   chan struct{} // holds a token while a query is in progress
+	leaving  atomic.Bool
 
 	ctx     context.Context // ends when the node stops
 	stop    context.CancelCauseFunc
@@ -82,10 +87,11 @@ func Open(cfg Config) (*Node, error) {
 		n.program = fmt.Sprintf("ABCI application %.100q, app version %d", info.Version, info.AppVersion)
 	}
 	cfg.Mempool.Hold, cfg.Mempool.Succeeded = n.hold, n.journal.Succeeded
+	cfg.Mempool.Confirm = n.await
 	n.pool = mempool.New(cfg.Mempool, cfg.App, func() *chain.View { return n.machine.View() })
 	n.ctx, n.stop = context.WithCancelCause(context.Background())
 	n.machine, err = chain.Open(chain.Config{
-		App: cfg.App, Journal: j, Genesis: cfg.Genesis, Cluster: cfg.Cluster, Logger: cfg.Logger, Self: cfg.Key.Public(),
+		App: cfg.App, Journal: j, Genesis: cfg.Genesis, Cluster: cfg.Cluster, Logger: cfg.Logger, Self: cfg.Key.Public(), Again: cfg.Again, HoldVersion: cfg.HoldVersion,
 		SnapshotInterval: cfg.SnapshotInterval, AroundCommit: n.pool.AroundCommit, OnSignature: n.follower.collect, Stopped: n.ctx.Done(),
 	})
 	if err != nil {
@@ -107,9 +113,9 @@ func (n *Node) Configure(cfg pbft.Config) (pbft.Config, error) {
 // Serve recovers the application and starts the goroutines that need the replica. It returns at once.
 func (n *Node) Serve(r *pbft.Replica) {
 	n.machine.Clock().Start(r, agreed.Config{Wall: n.cfg.Wall, Logger: n.cfg.Logger})
-	self := n.cfg.Key.Public()
+	self, changed := n.cfg.Key.Public(), make(chan struct{}, 1)
 	proposer := &mempool.Proposer{
-		Pool: n.pool, Submit: r.Submit, EmptyInterval: n.cfg.EmptyInterval, Logger: n.cfg.Logger,
+		Pool: n.pool, Self: self, OpBytes: n.cfg.Cluster.Limits().OpBytes, Changed: changed, Submit: r.Submit, EmptyInterval: n.cfg.EmptyInterval, Logger: n.cfg.Logger,
 		Prepare: func(txs [][]byte) (int64, [][]byte, error) { return n.machine.Prepare(self, txs) },
 	}
 	n.workers.Go(func() {
@@ -121,11 +127,13 @@ func (n *Node) Serve(r *pbft.Replica) {
 			n.fail(err)
 		}
 	})
+	reporter := &reporter{self: self, view: n.machine.View, claims: proposer.Claims, wake: changed, submit: r.Submit, wall: n.cfg.Wall}
+	n.workers.Go(func() { reporter.run(n.ctx) })
 	n.workers.Go(func() { n.pool.Run(n.ctx) })
 	n.workers.Go(func() { logHolds(n.ctx, n.cfg.Logger, n.hold) })
 	n.follower.replica = r
 	n.follower.reconfigure = func(ctx context.Context, change *message.Change) error { return n.cfg.Reconfigure(ctx, r, change) }
-	n.workers.Go(func() { n.follower.run(n.ctx, n.machine.View, n.behind) })
+	n.workers.Go(func() { n.follower.run(n.ctx, n.machine.Confirmed, n.behind) })
 	n.workers.Go(func() {
 		select {
 		case <-n.cfg.App.Lost():

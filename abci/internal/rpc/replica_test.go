@@ -143,12 +143,11 @@ func TestRoutes(t *testing.T) {
 	c.await(t, fmt.Sprintf("/tx?hash=0x%s", async.Hash), `"tx":"Yz0z"`)
 
 	for uri, want := range map[string]string{
-		`/broadcast_tx_sync?tx="a=` + value + `"`:                 "tx already exists in cache",
-		`/broadcast_tx_sync?tx="malformed"`:                       `"code":2`,
-		"/broadcast_tx_async?tx=0x" + strings.Repeat("00", 1<<18): "tx too large",
-		"/tx?hash=0x" + strings.Repeat("00", 32):                  "not found",
-		"/block?height=99":                                        "must be less than or equal to the current blockchain height",
-		"/health?min_height=99":                                   "has not been committed",
+		`/broadcast_tx_sync?tx="a=` + value + `"`: "tx already exists in cache",
+		`/broadcast_tx_sync?tx="malformed"`:       `"code":2`,
+		"/tx?hash=0x" + strings.Repeat("00", 32):  "not found",
+		"/block?height=99":                        "must be less than or equal to the current blockchain height",
+		"/health?min_height=99":                   "has not been committed",
 	} {
 		assert.Contains(t, c.get(uri), want)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/cometbft/cometbft/types"
 
 	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -23,8 +24,8 @@ const opBytesMax = 255 << 10
 // Net is the directory of a cluster.
 type Net string
 
-// Write creates a cluster in a directory that does not exist. Unless engine says otherwise, a proposal may be as large
-// as the engine allows, and the log is not compacted.
+// Write creates a cluster in a directory that does not exist. Unless engine says otherwise, an operation may be as
+// large as the engine allows, and the log is not compacted.
 func Write(dir string, engine twothirds.Testnet) (Net, error) {
 	if err := writeEngine(dir, engine); err != nil {
 		return "", err
@@ -40,10 +41,10 @@ func Write(dir string, engine twothirds.Testnet) (Net, error) {
 	if err != nil {
 		return "", err
 	}
-	return n, os.WriteFile(n.Genesis(), append(text, '\n'), 0o644)
+	return n, os.WriteFile(n.Genesis(), chain.SelectTurns(append(text, '\n')), 0o644)
 }
 
-// WriteFor is like Write for a chain that has a genesis.json already, which it copies.
+// WriteFor is like Write for a chain that has a genesis.json already, which it copies with turns selected.
 func WriteFor(dir string, engine twothirds.Testnet, genesisFile string) (Net, error) {
 	text, err := os.ReadFile(genesisFile)
 	if err != nil {
@@ -52,7 +53,7 @@ func WriteFor(dir string, engine twothirds.Testnet, genesisFile string) (Net, er
 	if err := writeEngine(dir, engine); err != nil {
 		return "", err
 	}
-	return Net(dir), os.WriteFile(Net(dir).Genesis(), text, 0o644)
+	return Net(dir), os.WriteFile(Net(dir).Genesis(), chain.SelectTurns(text), 0o644)
 }
 
 func writeEngine(dir string, engine twothirds.Testnet) error {

@@ -1,0 +1,114 @@
+package chain
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+	"github.com/twothirds-bft/twothirds/abci/internal/turns"
+	"github.com/twothirds-bft/twothirds/agreed"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// turnsVersion is the application version from which validators take turns, if the genesis does not select them.
+const turnsVersion = 1
+
+// Versions implements pbft.Versioned.
+func (m *Machine) Versions() (oldest, newest uint32) {
+	if m.cfg.HoldVersion && !m.View().TakesTurns {
+		return 0, 0
+	}
+	return 0, turnsVersion
+}
+
+// generation returns the value for turns.Report. A cluster that is restored from a backup counts again from 0.
+func generation(cluster message.Digest, again uint64) uint64 {
+	return binary.BigEndian.Uint64(cluster[:]) + again
+}
+
+// executeInTurns executes an operation of a chain that takes turns. It has no result, because the engine would hold a
+// corrected application to the results that it has logged (spec X9).
+func (m *Machine) executeInTurns(op pbft.Op, at journal.Position) error {
+	if r, ok := turns.ParseReport(op.Data); ok {
+		if r.Clock > 0 {
+			op.Data = agreed.Reading(time.Unix(0, r.Clock))
+			m.tick(op)
+		}
+		m.turns.Report(op.Client, r, m.clock.Now())
+		return nil
+	}
+	part, ok := turns.ParsePart(op.Data)
+	if !ok {
+		return nil
+	}
+	proposal := m.turns.Part(op.Client, part, m.clock.Now())
+	if proposal == nil {
+		return nil
+	}
+	outcome, err := m.executeProposal(op.Client, proposal, at)
+	if op.Client == m.cfg.Self {
+		m.own = Own{part.Label, outcome}
+	}
+	return err
+}
+
+// Own is the last proposal that this replica has completed in its turn.
+type Own struct {
+	turns.Label
+	Outcome
+}
+
+// advanceTurns ends a block with operations.
+func (m *Machine) advanceTurns() error {
+	if m.turns.Contradicts(m.stateDigest(), m.generation) {
+		return m.diverged()
+	}
+	if now := m.clock.Now(); !now.Before(m.cfg.Genesis.Doc.GenesisTime) {
+		m.clock.Reached(m.turns.Advance(now))
+	}
+	return nil
+}
+
+// stateDigest covers the genesis and all that the application has decided. The state changes only with its hash, once
+// it is initialized.
+func (m *Machine) stateDigest() message.Digest {
+	if key := string(m.state.Hash) + string(m.state.History); m.digested.key != key || key == "" {
+		m.digested.key, m.digested.digest = key, sha256.Sum256(append(marshal(m.state), m.cfg.Genesis.Hash[:]...))
+	}
+	return m.digested.digest
+}
+
+// nextTime returns the time of the next height.
+func (m *Machine) nextTime() time.Time {
+	at := m.clock.Now()
+	if m.turns != nil {
+		if at = m.turns.Time; m.state.Height == 0 {
+			return m.state.Time
+		}
+	}
+	if at.After(m.state.Time) {
+		return at
+	}
+	return m.state.Time.Add(time.Nanosecond)
+}
+
+// DivergedError says that voters with the power f+1 have reported other states than this replica's.
+type DivergedError struct{ text string }
+
+// Error implements error.
+func (e *DivergedError) Error() string { return e.text }
+
+func (m *Machine) diverged() error {
+	what := fmt.Sprintf("at height %d, with the app hash %X. Its application has given another verdict in ProcessProposal or another result in FinalizeBlock. "+
+		"Give it the same version and settings as the others, make it deterministic, and let no two replicas share it", m.state.Height, m.state.AppHash)
+	if m.turns.Proposals == 0 && m.state.Height == 0 {
+		what = fmt.Sprintf("before the first height. Its genesis.json, whose hash is %X, or its application's response to InitChain differs. "+
+			"Give it the same file and application as the others", m.cfg.Genesis.Hash)
+	}
+	return &DivergedError{fmt.Sprintf("this replica has diverged from at least a third of the voting power %s. Then delete the application's data and the journal %v, "+
+		"move any files out of log/files, keep the rest of the log, and start both again. If all replicas have stopped, do that on each, and also set again = %d in each node.toml",
+		what, m.cfg.Journal, m.cfg.Again+1)}
+}
