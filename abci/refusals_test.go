@@ -207,8 +207,8 @@ func TestSubmitRefusesATransactionThatNoHeightHolds(t *testing.T) {
 		r = start(t, cluster, i, abci.Config{Application: types.BaseApplication{}})
 		require.NotNil(t, r.Node, r.err)
 	}
-	_, err := r.Submit(patient(t), make([]byte, 22020096))
-	require.ErrorContains(t, err, "it takes 22020101 bytes, and a height has at most")
+	_, err := r.Submit(patient(t), make([]byte, 32<<20))
+	require.ErrorContains(t, err, "it takes 33554437 bytes, and a height has at most")
 	require.NotErrorIs(t, err, abci.ErrUnknownOutcome)
 	result, err := r.Submit(patient(t), make([]byte, 1<<20))
 	require.NoError(t, err)
