@@ -84,9 +84,15 @@ func (x *runner) run(ctx context.Context, nodeFile string, running func(*Node)) 
 	err := twothirds.Run(ctx, nodeFile, func() (pbft.Config, error) {
 		disarm()
 		disarm = context.AfterFunc(ctx, x.adapter.App.Close)
-		return x.configure()
+		cfg, err := x.configure()
+		if n := x.current.Load(); err == nil {
+			disarm()
+			disarm = context.AfterFunc(ctx, func() { n.Interrupt(); x.adapter.App.Close() })
+		}
+		return cfg, err
 	}, func(r *pbft.Replica) {
 		disarm()
+		x.dialer.last = r
 		n := x.current.Load()
 		n.Serve(r)
 		go func() {
@@ -101,7 +107,7 @@ func (x *runner) run(ctx context.Context, nodeFile string, running func(*Node)) 
 	if n := x.current.Load(); n != nil && err == nil {
 		err = n.Err()
 	}
-	if errors.Is(err, appconn.ErrClosed) {
+	if errors.Is(err, appconn.ErrClosed) || errors.Is(err, chain.ErrInterrupted) {
 		return fmt.Errorf("the start of the replica was interrupted: %w", context.Cause(ctx))
 	}
 	return err
@@ -111,6 +117,7 @@ func (x *runner) run(ctx context.Context, nodeFile string, running func(*Node)) 
 type runner struct {
 	adapter node.Config
 	engine  pbft.Config
+	dialer  *dialer
 	current atomic.Pointer[node.Node]
 }
 
@@ -134,9 +141,10 @@ func newRunner(nodeFile string, cfg Config) (*runner, error) {
 		return nil, fmt.Errorf("%w: %s names no key file, so set Engine.Key", pbft.ErrConfig, nodeFile)
 	}
 	dir, log := cmp.Or(cfg.Dir, filepath.Join(files.Dir, "abci")), cmp.Or(cfg.Engine.Logger, slog.Default())
-	x := &runner{engine: cfg.Engine, adapter: node.Config{
+	d := &dialer{files: files, keyFile: filepath.Join(dir, "client.pem"), log: log}
+	x := &runner{dialer: d, engine: cfg.Engine, adapter: node.Config{
 		Journal: journal.Dir(filepath.Join(dir, "journal")), Genesis: genesis, Cluster: files.Genesis, Key: key, Logger: log,
-		Reconfigure:      (&submitter{files, filepath.Join(dir, "client.pem"), log}).reconfigure,
+		Reconfigure: d.reconfigure, Dial: d.forBackfill,
 		SnapshotInterval: cfg.SnapshotInterval, EmptyInterval: cfg.emptyInterval(),
 		Mempool: mempool.Config{TxsMax: cfg.MempoolTxs, BytesMax: cfg.MempoolBytes, SkipRecheck: cfg.SkipRecheck},
 	}}
@@ -159,6 +167,9 @@ func (x *runner) configure() (pbft.Config, error) {
 		return pbft.Config{}, err
 	}
 	x.current.Store(n)
+	if _, err := x.dialer.key(); err != nil { // operators can then allow the key before it is needed
+		return pbft.Config{}, err
+	}
 	cfg, err := n.Configure(x.engine)
 	cfg.Application = withMetrics(cfg.Application, n)
 	return cfg, err

@@ -117,21 +117,22 @@ func TestE2EApplication(t *testing.T) {
 	c.restore(3)
 	c.awaitPowers(powers)
 
-	t.Log("state transfer to a lagging application")
+	t.Log("state transfer to a lagging application, whose next heights no journal has")
 	c.stop(2)
+	stoppedBelow := max(c.height(0), c.height(1), c.height(3)) + 2
 	b.leaveBehind(0, 1, 3)
+	c.awaitEach("compacts its journal", []int{0, 1, 3}, func(id int) bool {
+		b.add(0, 1, 3)
+		s, err := c.clients[id].Status(t.Context())
+		return err == nil && s.SyncInfo.EarliestBlockHeight > stoppedBelow
+	})
 	for range 2 { // a service manager would try again
 		c.start(2)
-		c.awaitFailure(2, refusal...)
+		c.awaitFailure(2, append(refusal, "its journal has the heights")...)
 	}
 	c.restore(2)
 
 	t.Log("delayed persistence with compacted journals")
-	c.awaitEach("compacts its journal", []int{0, 1}, func(id int) bool {
-		b.add(c.members...)
-		s, err := c.clients[id].Status(t.Context())
-		return err == nil && s.SyncInfo.EarliestBlockHeight > initialHeight
-	})
 	l := startLoad(c, 20)
 	c.crash(l, crash{At: afterCommit, Victims: c.members, Times: 1})
 	for _, id := range c.members {

@@ -43,6 +43,8 @@ type Config struct {
 	Again uint64
 	// HoldVersion keeps a chain of release 0.3 from switching to turns.
 	HoldVersion bool
+	// Peers has the heights between the journal and a snapshot. Without it, Snapshotting.Query must not be called.
+	Peers Peers
 	// AroundCommit lets the mempool pause while a new height is committed. It must call commit and return its error.
 	AroundCommit func(h *journal.Height, commit func() error) error
 	// OnSignature gets each signature for a change of members that a voter has ordered. It has not been verified.

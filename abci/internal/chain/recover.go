@@ -109,10 +109,8 @@ func (m *Machine) catchUp() error {
 		m.cfg.Logger.Info("replaying heights to the application", "from", from, "to", last)
 	}
 	for height := from; height <= last; height++ {
-		select {
-		case <-m.cfg.Stopped:
+		if m.stopped() {
 			return fmt.Errorf("the replay was interrupted before height %d of %d; the next start continues it", height, last)
-		default:
 		}
 		h, err := m.cfg.Journal.Height(height)
 		if err != nil {

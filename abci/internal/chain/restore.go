@@ -9,6 +9,8 @@ import (
 	abci "github.com/cometbft/cometbft/abci/types"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/storage"
 )
 
 // UnfaithfulError says that an empty application has restored a snapshot to another state. Deleting its data again
@@ -20,33 +22,58 @@ func (e *UnfaithfulError) Error() string {
 	return "an empty application does not reach the state of the snapshot: " + e.Problem
 }
 
-// Restore implements pbft.Snapshotter. ABCI cannot replace an existing state, so the application must be empty or at
-// one of the heights in the snapshot, unless the journal has all those heights already.
+// Restore implements pbft.Snapshotter. ABCI cannot replace an existing state, so only an empty application is offered
+// its own snapshot. Any other one executes the heights that it lacks.
 func (m Snapshotting) Restore(r io.Reader) error {
 	return m.locked(func() error {
-		info, err := m.cfg.App.Info()
-		if err != nil {
-			return err
+		err := m.restore(r)
+		if err == nil {
+			err = m.save()
 		}
-		snapshot, err := m.readHead(r)
-		if err != nil {
-			return err
+		if err == nil {
+			m.publish()
+		} else if errors.Is(err, storage.ErrBroken) {
+			m.abortRestore(err)
 		}
-		if info.LastBlockHeight == 0 || !m.journalCovers(int64(snapshot.Height)) {
-			err := m.rebuild(r, snapshot, info)
-			if d, ok := errors.AsType[*DiscardError](err); ok && info.LastBlockHeight == 0 {
-				return &UnfaithfulError{d.Problem}
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if err := m.save(); err != nil {
-			return err
-		}
-		m.publish()
-		return nil
+		return err
 	})
+}
+
+// abortRestore stops the replica for a failure that is not the snapshot's fault, and does not return. If Restore
+// returned the error, the engine would set the snapshot aside (spec R7).
+func (m *Machine) abortRestore(err error) {
+	m.failed = err
+	new(pbft.Block).Abort(err)
+}
+
+func (m *Machine) restore(r io.Reader) error {
+	info, err := m.cfg.App.Info()
+	if err != nil {
+		return err
+	}
+	own, extensible := m.state, m.cfg.Peers != nil && m.state.Initialized() && m.checkApplication(info) == nil
+	snapshot, err := m.readHead(r)
+	switch _, last := m.cfg.Journal.Range(); {
+	case err != nil:
+	case info.LastBlockHeight == 0:
+		err = m.rebuild(r, snapshot, info)
+		if d, ok := errors.AsType[*DiscardError](err); ok {
+			return &UnfaithfulError{d.Problem}
+		}
+	case m.journalCovers(int64(snapshot.Height)):
+	case extensible && last < m.state.Height:
+		err = (&extension{m, own, info.LastBlockHeight}).run(r, snapshot)
+		if err != nil && !errors.Is(err, pbft.ErrDiscardState) {
+			m.abortRestore(err)
+		}
+	default:
+		err = m.rebuild(r, snapshot, info)
+	}
+	return err
+}
+
+func (m *Machine) cannotRestore(base, applied int64) string {
+	return fmt.Sprintf("this replica needs a snapshot with the heights %d to %d, which it cannot restore because the application is at height %d", base, m.state.Height, applied)
 }
 
 // journalCovers reports whether the journal has the heights from base to that of the state, and can recall any later
@@ -71,8 +98,7 @@ func (m *Machine) journalCovers(base int64) bool {
 func (m *Machine) rebuild(r io.Reader, snapshot *abci.Snapshot, info *abci.ResponseInfo) error {
 	base := int64(snapshot.Height)
 	if at := info.LastBlockHeight; at != 0 && (at < base || at > m.state.Height) {
-		return &DiscardError{Problem: fmt.Sprintf("this replica needs a snapshot with the heights %d to %d, which it cannot restore because the application is at height %d",
-			base, m.state.Height, at)}
+		return &DiscardError{Problem: m.cannotRestore(base, at)}
 	}
 	if err := m.cfg.Journal.Reset(); err != nil {
 		return err
@@ -138,9 +164,7 @@ func (m *Machine) restoreApplication(r io.Reader, snapshot *abci.Snapshot, info 
 	if empty {
 		info, err = m.applySnapshot(r, snapshot, h.Response.AppHash)
 	} else {
-		for i := uint32(0); i < snapshot.Chunks && err == nil; i++ {
-			_, err = readFrame(r)
-		}
+		err = skipChunks(r, snapshot)
 	}
 	if err == nil && (empty || info.LastBlockHeight == h.Request.Height) {
 		err = m.checkAppHash(info, h)
@@ -149,6 +173,13 @@ func (m *Machine) restoreApplication(r io.Reader, snapshot *abci.Snapshot, info 
 		return err
 	}
 	return m.cfg.Journal.Append(h)
+}
+
+func skipChunks(r io.Reader, snapshot *abci.Snapshot) (err error) {
+	for i := uint32(0); i < snapshot.Chunks && err == nil; i++ {
+		_, err = readFrame(r)
+	}
+	return err
 }
 
 // applySnapshot passes a snapshot to the application, and returns what it reports afterwards. The engine has verified

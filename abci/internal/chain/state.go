@@ -99,12 +99,22 @@ func checkFounders(v *Validators, founders []message.Member) error {
 
 // propose returns the next height for a proposal, without a response.
 func (s *State) propose(g *Genesis, proposer message.PublicKey, txs [][]byte, at time.Time) *journal.Height {
+	return s.height(g, Address(proposer), txs, at)
+}
+
+// height returns the next height with a given proposer's address and time, without a response.
+func (s *State) height(g *Genesis, proposer []byte, txs [][]byte, at time.Time) *journal.Height {
 	req := &abci.RequestFinalizeBlock{
-		Height: s.nextHeight(g), Time: at, Txs: txs, ProposerAddress: Address(proposer),
-		DecidedLastCommit: s.Last.commit(), NextValidatorsHash: s.Next.hash,
+		Height: s.nextHeight(g), Time: at, Txs: txs, ProposerAddress: proposer, DecidedLastCommit: s.Last.commit(), NextValidatorsHash: s.Next.hash,
 	}
 	h := &journal.Height{Request: req, TxHashes: journal.HashAll(txs), LastHash: s.Hash, LastAppHash: s.AppHash, ValidatorsHash: s.Current.hash}
-	head := journal.AppendField(journal.AppendField(nil, g.Hash[:]), s.Hash)
+	req.Hash = g.BlockHash(h)
+	return h
+}
+
+// BlockHash returns the hash of a height's number, time, proposer and transactions, and of the previous block hash.
+func (g *Genesis) BlockHash(h *journal.Height) []byte {
+	req, head := h.Request, journal.AppendField(journal.AppendField(nil, g.Hash[:]), h.LastHash)
 	for _, n := range []int64{req.Height, req.Time.Unix(), int64(req.Time.Nanosecond())} {
 		head = binary.BigEndian.AppendUint64(head, uint64(n))
 	}
@@ -113,8 +123,7 @@ func (s *State) propose(g *Genesis, proposer message.PublicKey, txs [][]byte, at
 	for i := range h.TxHashes {
 		sum.Write(h.TxHashes[i][:])
 	}
-	req.Hash = sum.Sum(nil)
-	return h
+	return sum.Sum(nil)
 }
 
 func (s *State) nextHeight(g *Genesis) int64 { return max(s.Height+1, g.Doc.InitialHeight) }

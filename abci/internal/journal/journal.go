@@ -171,6 +171,9 @@ func (j *Journal) Meta(seq message.Seq) ([]byte, error) {
 	return found[len(found)-1], nil // a block that was executed again after a crash has several
 }
 
+// Files returns a place for temporary files. Reset removes them, and ends the use of the result.
+func (j *Journal) Files() storage.Files { return j.current().Heights }
+
 // Compact may remove the metas below a block and the heights below a height.
 func (j *Journal) Compact(block message.Seq, height int64) error {
 	return j.write(func(l Logs) error {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
+	"github.com/twothirds-bft/twothirds/abci/internal/backfill"
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
@@ -36,6 +37,8 @@ type Config struct {
 	// Reconfigure submits a change of members that a quorum has signed, as client.Client.Reconfigure does without
 	// force.
 	Reconfigure func(ctx context.Context, r *pbft.Replica, change *message.Change) error
+	// Dial is as in backfill.Fetcher. It is required if any member compacts its log.
+	Dial func() (backfill.Client, message.PublicKey, error)
 
 	SnapshotInterval int64         // see chain.Config
 	Again            uint64        // see chain.Config
@@ -55,6 +58,7 @@ type Node struct {
 	pool     *mempool.Pool
 	follower *follower
 	origin   origin
+	peers    *peers
 	program  string        // see pbft.Config
 	asking   chan struct{} // holds a token while a query is in progress
 	leaving  atomic.Bool
@@ -90,8 +94,9 @@ func Open(cfg Config) (*Node, error) {
 	cfg.Mempool.Confirm = n.await
 	n.pool = mempool.New(cfg.Mempool, cfg.App, func() *chain.View { return n.machine.View() })
 	n.ctx, n.stop = context.WithCancelCause(context.Background())
+	n.peers = newPeers(n)
 	n.machine, err = chain.Open(chain.Config{
-		App: cfg.App, Journal: j, Genesis: cfg.Genesis, Cluster: cfg.Cluster, Logger: cfg.Logger, Self: cfg.Key.Public(), Again: cfg.Again, HoldVersion: cfg.HoldVersion,
+		App: cfg.App, Journal: j, Genesis: cfg.Genesis, Cluster: cfg.Cluster, Logger: cfg.Logger, Self: cfg.Key.Public(), Again: cfg.Again, HoldVersion: cfg.HoldVersion, Peers: n.peers,
 		SnapshotInterval: cfg.SnapshotInterval, AroundCommit: n.pool.AroundCommit, OnSignature: n.follower.collect, Stopped: n.ctx.Done(),
 	})
 	if err != nil {
@@ -112,6 +117,7 @@ func (n *Node) Configure(cfg pbft.Config) (pbft.Config, error) {
 
 // Serve recovers the application and starts the goroutines that need the replica. It returns at once.
 func (n *Node) Serve(r *pbft.Replica) {
+	n.peers.replica.Store(r)
 	n.machine.Clock().Start(r, agreed.Config{Wall: n.cfg.Wall, Logger: n.cfg.Logger})
 	self, changed := n.cfg.Key.Public(), make(chan struct{}, 1)
 	proposer := &mempool.Proposer{

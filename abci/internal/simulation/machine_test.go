@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 	"sync/atomic"
+	"testing/synctest"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
@@ -45,7 +47,7 @@ type machine struct {
 
 	// The reasons for which the operator may be told to delete data. They hold until the application is empty.
 	fetched bool // it has downloaded a snapshot, which may lie above the application
-	damaged bool // its journal was deleted, or the engine has set a snapshot aside because the disk failed in Restore
+	damaged bool // its journal was deleted
 }
 
 func (m *machine) String() string { return fmt.Sprint("replica ", m.id) }
@@ -82,32 +84,31 @@ func (m *machine) tend() {
 
 func (m *machine) start() {
 	m.recorder.Restart()
-	p := &process{machine: m, ended: make(chan struct{}), killed: make(chan struct{})}
+	p := &process{machine: m, peerHeights: m.c.heights(), ended: make(chan struct{}), killed: make(chan struct{})}
 	if m.log == nil {
 		m.log = memory.New()
 	} else if m.log, p.err = m.log.Reopen(); p.err != nil {
 		panic(p.err)
 	}
 	m.process.Store(p)
+	go p.run() // a start may wait for other machines
+	synctest.Wait()
+}
+
+func (p *process) run() {
+	defer close(p.ended)
 	if p.err = p.open(); p.err != nil {
 		if p.node != nil {
 			_ = p.node.Close() // it repeats the error
 		}
-		close(p.ended)
 		return
 	}
-	m.bootstrapped = true
+	p.bootstrapped = true
 	p.node.Serve(p.replica)
-	m.serving.Store(p)
-	go func() {
-		defer close(p.ended)
-		select {
-		case <-p.killed:
-		case <-p.node.Done():
-		}
-		m.serving.Store(nil)
-		p.err = cmp.Or(p.replica.Close(), p.node.Err(), p.node.Close())
-	}()
+	p.serving.Store(p)
+	<-p.node.Done()
+	p.serving.Store(nil)
+	p.err = cmp.Or(p.replica.Close(), p.node.Err(), p.node.Close())
 }
 
 // wall is an exact clock.
@@ -121,7 +122,7 @@ func (p *process) open() (err error) {
 	c, log := p.c, p.c.logger().With("machine", p.id)
 	p.node, err = node.Open(node.Config{
 		App: appconn.InProcess(processApp{p.recorder, p}), Journal: processJournal{p}, Genesis: c.chain, Cluster: c.genesis, Key: p.key,
-		SnapshotInterval: c.snapshotEvery, EmptyInterval: c.emptyInterval, Wall: wall{}, Logger: log,
+		SnapshotInterval: c.snapshotEvery, EmptyInterval: c.emptyInterval, Wall: wall{}, Logger: log, Dial: p.dial,
 		Reconfigure: func(ctx context.Context, r *pbft.Replica, change *message.Change) error {
 			return c.reconfigure(ctx, 100+p.id, r, change)
 		},
@@ -129,6 +130,7 @@ func (p *process) open() (err error) {
 	if err != nil {
 		return err
 	}
+	go func() { <-p.killed; p.node.Interrupt() }()
 	cfg, err := p.node.Configure(pbft.Config{
 		Genesis: c.genesis, Epochs: p.epochs, Self: message.ReplicaID(p.id), Key: p.key, Log: processLog{p.log, p, "log"}, Bootstrap: !p.bootstrapped,
 		KeepBytes: c.keep, Program: "simulation", Workers: 1, Logger: log, TimeoutMax: 2 * time.Second,
@@ -153,15 +155,18 @@ func peers(members []message.Member) map[transport.Peer]string {
 	return all
 }
 
-// reconfigure submits a change of members with a client of its own.
-func (c *cluster) reconfigure(ctx context.Context, keyNumber int, r *pbft.Replica, change *message.Change) error {
-	key := c.key(keyNumber)
-	cl, err := client.New(client.Config{
-		Genesis: c.genesis, Epochs: r.Epochs(), Key: key, Logger: c.logger(),
+func (c *cluster) newClient(key *crypto.PrivateKey, epochs []message.EpochCert, members []message.Member) (*client.Client, error) {
+	return client.New(client.Config{
+		Genesis: c.genesis, Epochs: epochs, Key: key, Logger: c.logger(),
 		Connect: func(h transport.Handler, up func(transport.Peer)) (client.Endpoint, error) {
-			return c.network.JoinClient(key.Public(), transport.Config{Members: peers(r.Members().List()), Handler: h, OnUp: up})
+			return c.network.JoinClient(key.Public(), transport.Config{Members: peers(members), Handler: h, OnUp: up})
 		},
 	})
+}
+
+// reconfigure submits a change of members with a client of its own.
+func (c *cluster) reconfigure(ctx context.Context, keyNumber int, r *pbft.Replica, change *message.Change) error {
+	cl, err := c.newClient(c.key(keyNumber), r.Epochs(), r.Members().List())
 	if err != nil {
 		return err
 	}
@@ -186,7 +191,6 @@ func (m *machine) bury(p *process) {
 	case crashed:
 		m.app.restart()
 	case p.syncFailed.Load():
-		m.damaged = m.damaged || p.replica == nil
 		m.app.restart()
 	case errors.Is(p.err, pbft.ErrBootstrapped):
 		m.bootstrapped = true
@@ -194,6 +198,8 @@ func (m *machine) bury(p *process) {
 		m.c.reach(reachFetched)
 	case told && m.app.committed().Height == 0:
 		m.c.fail("%v asks to delete an empty application: %v", m, p.err)
+	case told && strings.Contains(discard.Problem, chain.ErrNoPeer.Error()) && p.overlooked():
+		m.c.fail("%v has given up although a correct peer has the heights: %v", m, p.err)
 	case told && discard.Journal == "" && (m.fetched && m.app.committed().Height < firstNeeded(discard) || m.damaged):
 		m.c.note(m, reachDiscard)
 		m.emptyApplication()

@@ -28,6 +28,8 @@ import (
 type process struct {
 	*machine
 
+	peerHeights map[*process]int64 // at its start
+
 	node    *node.Node
 	replica *pbft.Replica
 	err     error         // why it has stopped; set before ended is closed
@@ -37,6 +39,7 @@ type process struct {
 	dead       atomic.Bool
 	syncFailed atomic.Bool
 	restoring  atomic.Bool
+	dialed     atomic.Bool // it has asked its peers for heights
 	live       atomic.Bool // ProcessProposal has been called
 	replaying  atomic.Bool // FinalizeBlock was called before that, and ProcessProposal has not been since
 
@@ -256,6 +259,8 @@ func (w watchedSnapshots) Restore(r io.Reader) error {
 	err := chain.Snapshotting{Machine: w.Machine}.Restore(r)
 	if err == nil && empty {
 		w.p.c.note(w.p.machine, reachRestoreEmpty)
+	} else if err == nil && w.p.dialed.Load() {
+		w.p.c.note(w.p.machine, reachBackfilled)
 	} else if err == nil {
 		w.p.c.note(w.p.machine, reachRestoreLagging)
 	}

@@ -59,6 +59,8 @@ const (
 	reachFetched        = "state transfer"
 	reachRestoreEmpty   = "restore into an empty application"
 	reachRestoreLagging = "restore into an application that has a state"
+	reachBackfilled     = "heights are fetched from the peers"
+	reachForged         = "a peer forges heights"
 	reachReset          = "the journal is emptied at the start"
 	reachDiscard        = "told to delete the application's data"
 	reachDiscardBoth    = "told to delete the application's data and the journal"
@@ -73,7 +75,7 @@ const (
 func milestones() []string {
 	all := []string{
 		reachAllCrash, reachSurvivor, reachBelowCommit, reachDeleted, reachPartition, reachListedLate, reachFetched, reachRestoreEmpty, reachRestoreLagging,
-		reachReset, reachDiscard, reachDiscardBoth, reachUnknown, reachDropped, reachParams, reachJoined, reachVoter, reachNoVoter,
+		reachBackfilled, reachReset, reachDiscard, reachDiscardBoth, reachUnknown, reachDropped, reachParams, reachJoined, reachVoter, reachNoVoter,
 		"recalled as " + chain.Accepted.String(), "recalled as " + chain.Rejected.String(),
 	}
 	for v := chain.Accepted; v <= chain.Superseded; v++ {
