@@ -95,6 +95,19 @@ func (g *gateway) Status(ctx context.Context) (*rpc.Status, error) {
 	return res, err
 }
 
+// AwaitHeight implements rpc.Backend. It fails if f+1 replicas confirm no status for as long as a call may take.
+func (g *gateway) AwaitHeight(ctx context.Context, height int64) error {
+	for pause := roundMin; g.Height() < height; pause = longer(pause) {
+		sleep(ctx, pause)
+		limited, cancel := context.WithTimeout(ctx, rpc.Timeout)
+		_, err := g.Status(limited)
+		if cancel(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (g *gateway) statusForms(s rpc.Status) []rpc.Status {
 	full := *rpc.NewStatus("twothirds gateway", g.address, message.PublicKey{})
 	full.NodeInfo.Network, full.NodeInfo.ProtocolVersion.App = s.NodeInfo.Network, s.NodeInfo.ProtocolVersion.App

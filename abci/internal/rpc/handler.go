@@ -7,9 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
+	"sync"
 
-	cmtjson "github.com/cometbft/cometbft/libs/json"
 	rpctypes "github.com/cometbft/cometbft/rpc/jsonrpc/types"
 )
 
@@ -48,31 +49,20 @@ type request struct {
 	Params json.RawMessage `json:"params"`
 }
 
-// Response is the reply to one call.
-type Response struct {
-	Version string             `json:"jsonrpc"`
-	ID      json.RawMessage    `json:"id"`
-	Result  json.RawMessage    `json:"result,omitempty"`
-	Error   *rpctypes.RPCError `json:"error,omitempty"`
-}
-
-func respond(id json.RawMessage, result any, err error) *Response {
-	res := &Response{Version: "2.0", ID: id}
-	if err == nil {
-		res.Result, err = cmtjson.Marshal(result)
-	}
-	if err != nil && !errors.As(err, &res.Error) {
-		res.Error = Errorf(CodeFailed, "%v", err)
-	}
-	return res
-}
+func (c request) parse(names []string) *params { return jsonParams(c.Params, names) }
 
 // uriID is the id with which CometBFT answers a call by URI.
 var uriID = json.RawMessage("-1")
 
-type handler struct{ backend Backend }
+type handler struct {
+	backend Backend
+	feed    *feed
+	log     *slog.Logger
+	life    context.Context // ends all calls and sockets
+	sockets sync.WaitGroup
+}
 
-func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	if r.Method != http.MethodGet && r.Method != http.MethodPost {
@@ -80,41 +70,46 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusMethodNotAllowed, Errorf(codeRequest, "use GET or POST"))
 		return
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, BodyBytesMax))
+	conn := r.Context().Value(connKey{}).(*conn)
+	if r.URL.Path == "/websocket" {
+		h.upgrade(w, r, conn)
+		return
+	}
+	if conn.shared.slots.short.Load() { // clients that are never idle for long must take turns too
+		w.Header().Set("Connection", "close")
+	}
+	body, err := conn.readBody(r.Body, r.ContentLength)
 	ctx, cancel := context.WithTimeoutCause(r.Context(), Timeout, errTimeout)
 	defer cancel()
 	switch body = bytes.TrimSpace(body); {
-	case errors.As(err, new(*http.MaxBytesError)):
-		refuse(w, http.StatusRequestEntityTooLarge, Errorf(codeRequest, "the request is larger than %d bytes", BodyBytesMax))
+	case errors.Is(err, errBodySize):
+		refuse(w, http.StatusRequestEntityTooLarge, err)
+	case errors.Is(err, errNoMemory):
+		refuse(w, http.StatusServiceUnavailable, err)
 	case err != nil:
-		refuse(w, http.StatusBadRequest, Errorf(codeRequest, "read the request: %v", err))
+		refuse(w, http.StatusBadRequest, err)
 	case len(r.URL.Path) > 1:
-		result, err := h.call(ctx, r.URL.Path[1:], func([]string) *params { return uriParams(r.URL.RawQuery, body) })
-		res := respond(uriID, result, err)
+		c := request{ID: uriID, Method: r.URL.Path[1:]}
+		result, err := h.call(ctx, conn, c.Method, func([]string) *params { return uriParams(r.URL.RawQuery, body) })
+		res := conn.respond(c, result, err)
 		if res.Error != nil {
 			w.WriteHeader(codes[res.Error.Code].status)
 		}
-		write(w, "", res)
+		res.write(w)
 	default:
-		h.serveBody(ctx, w, body)
+		h.serveBody(ctx, w, conn, body)
 	}
-}
-
-// write writes a prefix and a reply. It fails only if the client has gone, which also ends the request's context.
-func write(w io.Writer, prefix string, res *Response) {
-	_, _ = io.WriteString(w, prefix)
-	_ = json.NewEncoder(w).Encode(res)
 }
 
 // refuse answers a request of which no call was made.
 func refuse(w http.ResponseWriter, status int, err error) {
 	w.WriteHeader(status)
-	write(w, "", respond(nil, nil, err))
+	respond(nil, nil, err).write(w)
 }
 
 // serveBody makes the calls of a body one after the other, so that transactions keep their order. It writes each reply
 // before the next call, so that a client that does not read holds only one in memory.
-func (h handler) serveBody(ctx context.Context, w http.ResponseWriter, body []byte) {
+func (h *handler) serveBody(ctx context.Context, w http.ResponseWriter, conn *conn, body []byte) {
 	calls, err := parseCalls(body)
 	if err != nil {
 		refuse(w, http.StatusBadRequest, err)
@@ -125,13 +120,15 @@ func (h handler) serveBody(ctx context.Context, w http.ResponseWriter, body []by
 		prefix, suffix = "[", "]\n"
 	}
 	for _, c := range calls {
-		result, err := h.call(ctx, c.Method, func(names []string) *params { return jsonParams(c.Params, names) })
+		result, err := h.call(ctx, conn, c.Method, c.parse)
 		if c.ID != nil { // a notification gets no reply
-			write(w, prefix, respond(c.ID, result, err))
+			res := conn.respond(c, result, err)
+			_, _ = io.WriteString(w, prefix)
+			res.write(w)
 			prefix = ","
 		}
 	}
-	if prefix != "," {
+	if conn.awaitClient(true); prefix != "," {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
@@ -169,8 +166,12 @@ func parseCalls(body []byte) ([]request, error) {
 }
 
 // call calls a route. parse gets the names of its parameters, in their order.
-func (h handler) call(ctx context.Context, method string, parse func(names []string) *params) (any, error) {
+func (h *handler) call(ctx context.Context, conn *conn, method string, parse func(names []string) *params) (any, error) {
+	conn.beginCall()
 	r, ok := routes[method]
+	if !ok && subscriptionRoutes[method] != nil {
+		return nil, Errorf(codeMethod, "%s needs a WebSocket; connect to /websocket", method)
+	}
 	if !ok {
 		return nil, Errorf(codeMethod, "%.64q is not supported; the routes are %s", method, supported())
 	}

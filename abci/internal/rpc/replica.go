@@ -61,6 +61,15 @@ func (r *Replica) Height() int64 {
 	return 0
 }
 
+// AwaitHeight implements Backend.
+func (r *Replica) AwaitHeight(ctx context.Context, height int64) error {
+	n, err := r.node()
+	if err != nil {
+		return err
+	}
+	return classify(n.AwaitHeight(ctx, height))
+}
+
 // Health implements Backend. As in CometBFT, it says only that the replica runs.
 func (r *Replica) Health(context.Context) error {
 	_, err := r.node()

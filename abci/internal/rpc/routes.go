@@ -27,6 +27,8 @@ type Backend interface {
 	Read(ctx context.Context, c Read) (any, error)
 	// Height returns a height that the answers of all later calls reflect.
 	Height() int64
+	// AwaitHeight waits until Height has reached a height.
+	AwaitHeight(ctx context.Context, height int64) error
 }
 
 // MinHeight is a named parameter of every route, which CometBFT does not have. A server that has not reached this

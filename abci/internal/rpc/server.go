@@ -17,7 +17,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/net/netutil"
+	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 )
 
 // The limits of a server.
@@ -33,7 +33,7 @@ const (
 	// ReplyBytesMax bounds a result, and allows for the largest block. A larger result is replaced by an error.
 	ReplyBytesMax = 64 << 20
 
-	connectionsDefault = 900          // further connections wait in the listener's backlog
+	connectionsDefault = 900          // a further connection replaces a stalled one, or waits
 	headerBytesMax     = BodyBytesMax // a larger header gets status 431; a URI may hold a transaction
 	batchMax           = 10           // a longer batch is refused as a whole
 
@@ -44,6 +44,7 @@ const (
 var (
 	errTimeout   = fmt.Errorf("timed out after %v", Timeout)
 	errReplySize = fmt.Errorf("the result is larger than %d bytes; ask for less, such as a smaller page of tx_search", ReplyBytesMax)
+	errReplyLost = fmt.Errorf("%w: the server has no memory for the reply; look for it with the route tx", mempool.ErrUnknown)
 	errStopping  = errors.New("the server is stopping")
 )
 
@@ -58,10 +59,11 @@ func Listen(address string) (net.Listener, error) {
 
 // Server is a running JSON-RPC server.
 type Server struct {
-	http   http.Server
-	cancel context.CancelCauseFunc // ends all calls
-	done   chan struct{}
-	unused sync.Map // the connections that have not delivered a request yet
+	http    http.Server
+	handler *handler
+	cancel  context.CancelCauseFunc // ends all calls
+	done    chan struct{}
+	unused  sync.Map // the connections that have not delivered a request yet
 }
 
 // Serve serves a backend on at most the given number of connections, or 900 if that is 0. It returns at once, and the
@@ -69,15 +71,18 @@ type Server struct {
 func Serve(l net.Listener, b Backend, connections int, log *slog.Logger) *Server {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	s := &Server{cancel: cancel, done: make(chan struct{})}
+	connections = cmp.Or(connections, connectionsDefault)
+	s.handler = &handler{backend: b, feed: &feed{backend: b}, log: log, life: ctx}
 	s.http = http.Server{
-		Handler: handler{b}, BaseContext: func(net.Listener) context.Context { return ctx }, ConnState: s.track,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+		Handler:     s.handler, BaseContext: func(net.Listener) context.Context { return ctx }, ConnState: s.track,
 		MaxHeaderBytes: headerBytesMax, ReadTimeout: IdleTimeout, IdleTimeout: IdleTimeout, WriteTimeout: Timeout + 2*IdleTimeout,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
 	log.Info("serving JSON-RPC", "address", l.Addr().String())
 	go func() {
 		defer close(s.done)
-		if err := s.http.Serve(listener{netutil.LimitListener(l, cmp.Or(connections, connectionsDefault))}); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.http.Serve(newListener(l, connections)); !errors.Is(err, http.ErrServerClosed) {
 			log.Error("the JSON-RPC server accepts no more connections", "err", err)
 		}
 		for c := range s.unused.Range { // Shutdown would wait five seconds for them
@@ -87,8 +92,18 @@ func Serve(l net.Listener, b Backend, connections int, log *slog.Logger) *Server
 	return s
 }
 
-func (s *Server) track(c net.Conn, state http.ConnState) {
-	c.(*conn).expectHeader(state != http.StateActive)
+func (s *Server) track(raw net.Conn, state http.ConnState) {
+	c := raw.(*conn)
+	c.inHeader.Store(state == http.StateNew || state == http.StateIdle)
+	switch state {
+	case http.StateNew, http.StateIdle:
+		c.finish()
+		c.awaitClient(true)
+	case http.StateHijacked:
+		c.hijacked = true
+	case http.StateClosed:
+		c.leave()
+	}
 	if state == http.StateNew {
 		s.unused.Store(c, nil)
 	} else {
@@ -106,4 +121,6 @@ func (s *Server) Close() {
 	}
 	s.cancel(errStopping)
 	<-s.done
+	s.handler.sockets.Wait()
+	s.handler.feed.workers.Wait()
 }

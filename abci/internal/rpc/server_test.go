@@ -50,6 +50,12 @@ func (echo) BroadcastSync(ctx context.Context, tx types.Tx) (*ctypes.ResultBroad
 	}
 }
 
+// direct serves a request that has no connection.
+var direct = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	ctx := context.WithValue(r.Context(), connKey{}, &conn{shared: newListener(nil, 1)})
+	(&handler{backend: newEcho()}).ServeHTTP(w, r.WithContext(ctx))
+})
+
 func callOf(method, params string) string {
 	return fmt.Sprintf(`{"jsonrpc":"2.0","id":1,"method":%q,"params":%s}`, method, params)
 }
@@ -83,7 +89,17 @@ var requests = []struct {
 	{"GET /health", "", 503, "the replica is not running"},
 	{"POST /", callOf("broadcast_tx_commit", `[""]`), 200, `"code":-32000`},
 	{"GET /commit", "", 404, "is not supported; the routes are abci_info, abci_query, block,"},
-	{"POST /", callOf("subscribe", `["q"]`), 200, `"code":-32601`},
+	{"POST /", callOf("subscribe", `["q"]`), 200, "subscribe needs a WebSocket"},
+	{"GET /websocket", "", 400, "not using the websocket protocol"},
+	{"POST /", callOf("tx_search", `["x"]`), 200, "query must be in CometBFT's query language"},
+	{"POST /", callOf("tx_search", `["app.key=1"]`), 200, "events are not indexed"},
+	{"POST /", callOf("tx_search", `["tx.height=1 AND app.key='a'"]`), 200, "events are not indexed"},
+	{"POST /", callOf("tx_search", `["tx.height EXISTS"]`), 200, "events are not indexed"},
+	{"POST /", callOf("tx_search", `["tx.hash='AB'"]`), 200, "64 hex digits"},
+	{"POST /", callOf("tx_search", `["tx.hash='`+strings.Repeat("AB", 32)+`'"]`), 200, "the replica is not running"},
+	{"POST /", callOf("tx_search", `["tx.height=1",false,0]`), 200, "page must be greater than 0"},
+	{"POST /", callOf("tx_search", `["tx.height=1",false,1,1,"up"]`), 200, "order_by must be"},
+	{"POST /", callOf("tx_search", `["tx.height=`+strings.Repeat("0", 512)+`"]`), 200, "at most 512 bytes"},
 	{"GET /", "", 400, "the routes are abci_info"},
 	{"PUT /status", "", 405, "use GET or POST"},
 	{"POST /", "{", 400, `"id":null,"error":{"code":-32700`},
@@ -113,7 +129,7 @@ func TestRequests(t *testing.T) {
 	for _, c := range requests {
 		method, target, _ := strings.Cut(c.target, " ")
 		w := httptest.NewRecorder()
-		handler{newEcho()}.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader(c.body)))
+		direct.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader(c.body)))
 		assert.Equal(t, c.status, w.Code, "%s %.100s", c.target, c.body)
 		assert.Contains(t, w.Body.String(), c.want, "%s %.100s", c.target, c.body)
 		assert.True(t, w.Code == http.StatusNoContent || json.Valid(w.Body.Bytes()), w.Body.String())
@@ -134,7 +150,7 @@ func TestURIsAsInCometBFT(t *testing.T) {
 			"0x", "0x61", "0X6A6b", "0x6", "0xzz", "0", "12", `"12"`, "1.5", "1e3", "9223372036854775808", "true", "false", `"true"`, "True",
 		} {
 			uri, results := "/abci_query?"+name+"="+value, []string{}
-			for _, h := range []http.Handler{comet, handler{newEcho()}} {
+			for _, h := range []http.Handler{comet, direct} {
 				var res Response
 				w := httptest.NewRecorder()
 				h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, uri, nil))
@@ -187,7 +203,7 @@ func FuzzRequest(f *testing.F) {
 		synctest.Test(t, func(t *testing.T) {
 			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body))
 			r.URL.Path, r.URL.RawQuery = path, query
-			handler{newEcho()}.ServeHTTP(w, r)
+			direct.ServeHTTP(w, r)
 			require.True(t, w.Code == http.StatusNoContent || json.Valid(w.Body.Bytes()), w.Body.String())
 		})
 	})
@@ -218,19 +234,18 @@ func (p piped) send(uri, body string) string {
 	return string(text)
 }
 
-// A client that holds the only connection without using it delays the next client, but only until it times out.
+// A client that holds the only connection without using it delays the next client, but only briefly.
 func TestStalledClientsLoseTheirConnections(t *testing.T) {
 	const get = "GET /abci_query HTTP/1.1\r\nHost: x\r\n"
 	for name, c := range map[string]struct {
 		sends string
 		reads bool
-		held  time.Duration
 	}{
-		"silent":      {"", true, IdleTimeout},
-		"slow header": {get, true, IdleTimeout},
-		"slow body":   {"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n{", true, IdleTimeout},
-		"idle":        {get + "\r\n", true, IdleTimeout},
-		"never reads": {get + "\r\n", false, Timeout + 2*IdleTimeout},
+		"silent":      {"", true},
+		"slow header": {get, true},
+		"slow body":   {"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n{", true},
+		"idle":        {get + "\r\n", true},
+		"never reads": {get + "\r\n", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -244,7 +259,7 @@ func TestStalledClientsLoseTheirConnections(t *testing.T) {
 					go func() { _, _ = io.Copy(io.Discard, conn) }()
 				}
 				require.Contains(t, p.send("/abci_query", ""), "result")
-				require.InDelta(t, c.held.Seconds(), time.Since(began).Seconds(), 1)
+				require.InDelta(t, patience.Seconds(), time.Since(began).Seconds(), 0.5)
 			})
 		})
 	}
@@ -253,7 +268,7 @@ func TestStalledClientsLoseTheirConnections(t *testing.T) {
 func TestHeaderLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := servePipes(t, 0)
-		require.Contains(t, p.send("/broadcast_tx_sync?tx=0x"+strings.Repeat("61", 255<<10), ""), "got aaa")
+		require.Contains(t, p.send("/broadcast_tx_sync?tx=0x"+strings.Repeat("61", 1<<20), ""), "got aaa")
 		require.Contains(t, p.send("/broadcast_tx_sync?tx=0x"+strings.Repeat("61", headerBytesMax), ""), "431")
 		time.Sleep(time.Second) // net/http lingers before it closes such a connection
 	})
