@@ -41,8 +41,8 @@ func (p *pool) await(c *conn, n int, stop <-chan struct{}, timeout <-chan time.T
 	}
 }
 
-// seize is like await, but does not wait, for example because the memory is allocated already. It has no patience with a connection
-// that holds more than twice as much, so that large replies cannot crowd out small ones.
+// seize is like await, but does not wait, for example because the memory is allocated already. It has no patience with
+// a connection that holds more than twice as much, so that large replies cannot crowd out small ones.
 func (p *pool) seize(c *conn, n int) bool { return p.try(c, n, true) == nil }
 
 // try returns nil if it has set the share, and otherwise a channel that says when to try again.
