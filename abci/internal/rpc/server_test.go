@@ -258,6 +258,7 @@ func TestStalledClientsLoseTheirConnections(t *testing.T) {
 				if c.reads {
 					go func() { _, _ = io.Copy(io.Discard, conn) }()
 				}
+				synctest.Wait()
 				require.Contains(t, p.send("/abci_query", ""), "result")
 				require.InDelta(t, patience.Seconds(), time.Since(began).Seconds(), 0.5)
 			})

@@ -32,6 +32,7 @@ type growing struct {
 	t             *testing.T
 	tx            types.Tx
 	height, reads atomic.Int64
+	unrecovered   atomic.Int64 // old heights that appear once a call waits for the recovery
 	failure       atomic.Pointer[error]
 }
 
@@ -50,7 +51,12 @@ func withChain(t *testing.T, connections int, test func(*testing.T, *growing)) {
 }
 
 func (g *growing) Status(context.Context) (*Status, error) {
-	return &Status{SyncInfo: ctypes.SyncInfo{EarliestBlockHeight: firstHeight, LatestBlockHeight: g.height.Load()}}, nil
+	return &Status{SyncInfo: ctypes.SyncInfo{EarliestBlockHeight: firstHeight, LatestBlockHeight: g.height.Load(), CatchingUp: true}}, nil
+}
+
+func (g *growing) Info(context.Context) (*ctypes.ResultABCIInfo, error) {
+	g.height.Add(g.unrecovered.Swap(0))
+	return &ctypes.ResultABCIInfo{}, nil
 }
 
 func (g *growing) AwaitHeight(ctx context.Context, height int64) error {
@@ -210,6 +216,15 @@ func TestSubscriptionsHaveNoGaps(t *testing.T) {
 		txs.expect(g.height.Add(1))
 		go g.Server.Close()
 		require.Contains(t, txs.next(), "reason: the server is stopping")
+	})
+}
+
+func TestSubscriptionBeginsAfterRecovery(t *testing.T) {
+	withChain(t, 0, func(_ *testing.T, g *growing) {
+		g.unrecovered.Store(g.height.Swap(0))
+		p := g.subscriber(headers)
+		g.height.Store(11)
+		p.expect(11)
 	})
 }
 

@@ -86,6 +86,11 @@ func (s *socket) subscribe(ctx context.Context, c request, subs []*subscription)
 		return nil, fmt.Errorf("max_subscriptions_per_client %d reached", subscriptionsMax)
 	}
 	status, err := s.backend.Status(ctx)
+	if err == nil && status.SyncInfo.CatchingUp { // it may be recovering, and old heights are no news; Info waits for that
+		if _, err = s.backend.Info(ctx); err == nil {
+			status, err = s.backend.Status(ctx)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
