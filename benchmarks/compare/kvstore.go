@@ -40,6 +40,8 @@ var kvLoads = []string{
 	"64x256/fault=silent/systems=" + kvPair,
 	"64x512/fault=silent/systems=" + kvNoGossip,
 	"64x64/fault=silent-primary/systems=" + adapter.Name,
+	"64x256/fault=" + adapter.Flooding + "/systems=" + adapter.Name,
+	"64x256/warm=0s/for=15s/fault=" + adapter.Claiming + "/systems=" + adapter.Name, // includes the first two unused turns
 }
 
 // kvStarter returns the starter of a system that runs the kvstore.
@@ -47,7 +49,7 @@ func kvStarter(name string) starter {
 	return func(ctx context.Context, o *options) (benchmarks.System, error) {
 		return kvstore.Start(o.load.Payload, func(newApp kvstore.NewApp) (kvstore.Engine, error) {
 			if name == adapter.Name {
-				return adapter.Start(ctx, newApp, o.replicas, o.dir)
+				return adapter.Start(ctx, newApp, o.replicas, o.dir, o.fault)
 			}
 			// Without a fault, short timeouts gain nothing, and could expire while a large block is executed.
 			s := cometbft.Settings{Name: name, Tuned: true, Patient: o.fault == "", NoGossip: name == kvNoGossip, Eager: name == kvEager, NewApp: newApp}

@@ -40,7 +40,7 @@ func TestSummary(t *testing.T) {
 	require.NoError(t, err)
 	var results [][]*measured
 	for i, load := range o.loads {
-		require.Equal(t, 2*time.Second, load.load.For)
+		require.Equal(t, load.fault != adapter.Claiming, load.load.For == 2*time.Second)
 		var runs []*measured
 		for j, name := range load.systems {
 			for round := range 3 {

@@ -33,6 +33,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/benchmarks/compare/adapter"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 )
 
@@ -92,7 +93,7 @@ func parse(args []string) (*options, error) {
 	home := f.Bool("home", false, "also measure each twothirds system with clients that give up their protection against the nearest replica, and accept its results alone")
 	f.IntVar(&o.replicas, "replicas", 4, "number of replicas of each system")
 	f.IntVar(&o.rounds, "rounds", 3, "number of rounds; each round measures every system once")
-	f.StringVar(&o.fault, "fault", "", `"silent" stops one backup before the load, and "silent-primary" the primary; "stopped-primary" and "stopped-backup" pause a replica for a third of --for and need --regions`)
+	f.StringVar(&o.fault, "fault", "", `"silent" stops one backup before the load, and "silent-primary" the primary; "stopped-primary" and "stopped-backup" pause a replica for a third of --for and need --regions; with "flooding" or "claiming", a validator of twothirds-kvstore floods the log or leaves its turns unused`)
 	f.StringVar(&o.regions.Map, "regions", "", "wide-area delays, as for 'twothirds bench': a one-way delay such as 50ms, world, or a file")
 	f.StringVar(&o.regions.Clients, "clients-at", "", "region of all clients, or the number of a replica whose region they share (default: spread over the replicas)")
 	f.Float64Var(&o.regions.Loss, "loss", 0, "percentage of packets lost between regions")
@@ -194,8 +195,10 @@ func (o *options) validate() error {
 		return errors.New("--cpuprofile needs --alone")
 	case o.namespaces && (o.regions.Bandwidth == 0 || o.regions.Map+o.fault+o.profile != ""):
 		return errors.New("--namespaces needs --bandwidth, and does not support --regions, --fault or --cpuprofile")
-	case o.fault != "" && !o.silent() && !still:
-		return fmt.Errorf("unknown fault %q; want silent, silent-primary, stopped-primary or stopped-backup", o.fault)
+	case adapter.IsByzantine(o.fault) && (o.replicas < 4 || !slices.Equal(o.systems, []string{adapter.Name})):
+		return fmt.Errorf("fault %s needs --systems %s and at least 4 replicas", o.fault, adapter.Name)
+	case o.fault != "" && !o.silent() && !still && !adapter.IsByzantine(o.fault):
+		return fmt.Errorf("unknown fault %q; want silent, silent-primary, stopped-primary, stopped-backup, flooding or claiming", o.fault)
 	case still && o.regions.Map == "":
 		return fmt.Errorf("fault %s needs --regions, because a replica is paused by holding its traffic in the relay between regions", o.fault)
 	case o.replicas < 1 || o.rounds < 1:

@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/cometbft/cometbft/crypto/ed25519"
+	cmtjson "github.com/cometbft/cometbft/libs/json"
 	"github.com/cometbft/cometbft/types"
 
 	"github.com/twothirds-bft/twothirds"
@@ -27,14 +29,15 @@ import (
 // Name is the name of the system in results.
 const Name = "twothirds-kvstore"
 
-// opBytes is the largest proposal that a genesis.toml can allow.
+// opBytes is the largest operation that a genesis.toml can allow.
 const opBytes = 255 << 10
 
 // System is a cluster. Its replicas are numbered from 0.
 type System struct {
 	regions.Standstill // without a relay, so pausing is unsupported
 
-	replicas []*replica
+	replicas  []*replica
+	byzantine *replica // or nil
 }
 
 // replica is a call of abci.Run.
@@ -47,8 +50,8 @@ type replica struct {
 	err    error // is set before done is closed
 }
 
-// Start runs n replicas, with their files below dir.
-func Start(ctx context.Context, newApp kvstore.NewApp, n int, dir string) (*System, error) {
+// Start runs n replicas, with their files below dir. It ignores a fault unless IsByzantine.
+func Start(ctx context.Context, newApp kvstore.NewApp, n int, dir, fault string) (*System, error) {
 	dir = filepath.Join(dir, "cluster")
 	genesis := filepath.Join(dir, "genesis.json")
 	if err := write(dir, genesis, n); err != nil {
@@ -60,10 +63,17 @@ func Start(ctx context.Context, newApp kvstore.NewApp, n int, dir string) (*Syst
 		// The mempool has the same settings as CometBFT's.
 		cfg := abci.Config{Application: newApp(i, r.ledger.Add), GenesisFile: genesis, MempoolTxs: 200_000, MempoolBytes: 1 << 30, SkipRecheck: true}
 		cfg.Engine.Logger = slog.New(slog.DiscardHandler)
+		if i > 0 && i == n-1 && IsByzantine(fault) {
+			s.byzantine = r
+			corrupt(&cfg, fault, s.replicas[0].ledger)
+		}
 		if err := r.start(ctx, filepath.Join(dir, fmt.Sprintf("replica%d", i), "node.toml"), cfg); err != nil {
 			return nil, errors.Join(fmt.Errorf("adapter: replica %d: %w", i, err), s.Close())
 		}
 		s.replicas = append(s.replicas, r)
+	}
+	if s.byzantine != nil && fault == Flooding {
+		s.byzantine.flood(ctx)
 	}
 	return s, nil
 }
@@ -91,7 +101,11 @@ func write(dir, genesis string, n int) error {
 		key := ed25519.PubKey(m.Key[:])
 		doc.Validators = append(doc.Validators, types.GenesisValidator{Address: key.Address(), PubKey: key, Power: int64(m.Power)})
 	}
-	return doc.SaveAs(genesis)
+	text, err := cmtjson.Marshal(doc)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(genesis, append([]byte(`{"twothirds_turns":true,`), text[1:]...), 0o600)
 }
 
 // start returns once the replica runs or has failed.
@@ -139,11 +153,11 @@ func (s *System) About() []string {
 		"twothirds with the ABCI adapter; in-process clients without RPC, each trusting its own replica",
 		"encrypts: TLS between replicas",
 		"syncs: the engine's log, and the adapter's journal with each height and its results",
-		fmt.Sprintf("settings: heights of at most %d bytes; no recheck; no compaction; recent transactions are indexed in memory", opBytes),
+		fmt.Sprintf("settings: validators take turns; operations of at most %d bytes; no recheck; no compaction; recent transactions are indexed in memory", opBytes),
 	}
 }
 
-// Dial implements benchmarks.System. Clients are spread evenly over the running replicas.
+// Dial implements benchmarks.System. Clients are spread evenly over the correct replicas that run.
 func (s *System) Dial(_ context.Context, i int) (benchmarks.Caller, error) { return caller{s, i}, nil }
 
 type caller struct {
@@ -153,7 +167,7 @@ type caller struct {
 
 // Do implements benchmarks.Caller.
 func (c caller) Do(ctx context.Context, tx []byte) error {
-	up := c.system.running()
+	up := slices.DeleteFunc(c.system.running(), func(r *replica) bool { return r == c.system.byzantine })
 	if len(up) == 0 {
 		return errors.New("adapter: no replica is running")
 	}
