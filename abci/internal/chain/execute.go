@@ -124,7 +124,7 @@ func (m *Machine) executeProposal(proposer message.PublicKey, proposal []byte, a
 		return Outcome{Verdict: Malformed}, nil
 	case p.size() > m.maxTxBytes():
 		return Outcome{Verdict: TooLarge}, nil
-	case p.Only != 0 && p.Only != m.state.nextHeight(m.cfg.Genesis):
+	case m.turns == nil && p.Only != 0 && p.Only != m.state.nextHeight(m.cfg.Genesis):
 		return Outcome{Verdict: Superseded}, nil
 	}
 	h := m.state.propose(m.cfg.Genesis, proposer, p.Txs, m.nextTime())

@@ -189,7 +189,7 @@ func (m *Machine) Info() (res *abci.ResponseInfo, err error) {
 // is ErrNotReady if the validator's turn has ended.
 func (m *Machine) Prepare(proposer message.PublicKey, txs [][]byte) (height int64, prepared [][]byte, err error) {
 	err = m.betweenHeights(func() error {
-		if m.turns != nil && !m.turns.Holds(proposer) {
+		if m.turns != nil && !m.turns.Lets(proposer) {
 			return ErrNotReady
 		}
 		limit := m.maxTxBytes()

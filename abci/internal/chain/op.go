@@ -24,7 +24,7 @@ const TxsMax = 1 << 14
 // 0.3, and is otherwise carried by turns.Part.
 type Proposal struct {
 	// Only, unless it is 0, is the only height that the proposal may become. Validators set it in the empty proposals
-	// of an idle chain, so that they make one height together.
+	// of an idle chain, so that they make one height together. Turns ignore it.
 	Only int64
 	Txs  [][]byte
 }

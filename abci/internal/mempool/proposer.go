@@ -37,6 +37,7 @@ type Proposer struct {
 	bytes    int64       // bounds their size; it is halved after a turn has expired
 	turn     uint64      // the last one for which PrepareProposal was called
 	pausing  atomic.Bool // that call has led to nothing, so the replica claims no turn for a while
+	lost     atomic.Bool // that turn has not helped its transactions, so it claims the next one instead of racing
 	warnedAt time.Time
 }
 
@@ -88,7 +89,7 @@ func (x *Proposer) wait(ctx context.Context, v *chain.View, tick <-chan time.Tim
 	case <-tick:
 	case <-ctx.Done():
 	}
-	if !v.TakesTurns || v.Turns.Turn != x.turn || !v.Turns.Holds(x.Self) {
+	if !v.TakesTurns || v.Turns.Turn != x.turn || v.Turns.Open || !v.Turns.Lets(x.Self) {
 		x.pausing.Store(false)
 	}
 }
@@ -102,53 +103,63 @@ func (x *Proposer) round(ctx context.Context, v *chain.View) (progress bool, err
 		}
 		return false, nil
 	}
-	if v.TakesTurns && (!v.Turns.Holds(x.Self) || v.Turns.Turn == x.turn || x.pausing.Load()) {
-		return false, nil
+	if v.TakesTurns {
+		return false, x.roundInTurn(ctx, v.Turns)
 	}
-	f := &flight{offered: p.take(x.limit, x.bytes)}
+	end, err := x.propose(ctx, x.bytes, func(proposal []byte) (chain.Outcome, error) {
+		result, err := x.Submit(ctx, proposal)
+		if err == nil && len(result) == 0 { // turns have begun meanwhile
+			return chain.Outcome{Verdict: chain.Superseded}, nil
+		}
+		return chain.ParseOutcome(result), err
+	})
+	return end == useful, err
+}
+
+// ending says what an attempt to propose has led to.
+type ending int
+
+const (
+	idle   ending = iota // there was nothing to propose
+	useful               // the next attempt may follow at once
+	lapsed               // another proposal was faster, or the turn has ended
+	futile               // another attempt would probably end in the same way
+)
+
+// propose offers about size bytes of transactions to PrepareProposal, and submits the result.
+func (x *Proposer) propose(ctx context.Context, size int64, submit func([]byte) (chain.Outcome, error)) (ending, error) {
+	p := x.Pool
+	f := &flight{offered: p.take(x.limit, size)}
 	defer p.land()
 	if len(f.offered) == 0 && !x.due() {
-		return false, nil
+		return idle, nil
 	}
 	height, txs, err := x.Prepare(bytesOf(f.offered))
 	if errors.Is(err, chain.ErrNotReady) {
-		return false, nil
+		return lapsed, nil
 	}
 	if err != nil {
-		return false, err
+		return futile, err
 	}
 	p.board(f, txs)
-	var outcome chain.Outcome
-	if v.TakesTurns {
-		x.turn = v.Turns.Turn
-		defer func() {
-			x.pausing.Store(!progress && outcome.Verdict != chain.Superseded && (outcome.Verdict != chain.Accepted || len(f.offered) > 0))
-		}()
-	}
 	proposal := chain.Proposal{Txs: txs}
 	if len(f.offered) == 0 || len(txs) == 0 {
 		if !x.due() { // Prepare may have waited for another validator's height
-			return false, nil
+			return futile, nil
 		}
 		proposal.Only = height
 	}
-	outcome, err = x.submit(ctx, v, proposal.Encode())
+	outcome, err := submit(proposal.Encode())
 	if ctx.Err() == nil {
 		x.report(len(txs), outcome.Verdict, err)
 	}
-	return x.settle(f, outcome, err), nil
-}
-
-// submit orders a proposal and returns its outcome.
-func (x *Proposer) submit(ctx context.Context, v *chain.View, proposal []byte) (chain.Outcome, error) {
-	if v.TakesTurns {
-		return x.submitInTurn(ctx, v.Turns, proposal)
+	switch {
+	case x.settle(f, outcome, err), outcome.Verdict == chain.Accepted && len(f.offered) == 0:
+		return useful, nil
+	case outcome.Verdict == chain.Superseded:
+		return lapsed, nil
 	}
-	result, err := x.Submit(ctx, proposal)
-	if err == nil && len(result) == 0 { // turns have begun meanwhile
-		return chain.Outcome{Verdict: chain.Superseded}, nil
-	}
-	return chain.ParseOutcome(result), err
+	return futile, nil
 }
 
 // due reports whether the chain needs a height even if there are no transactions.

@@ -20,7 +20,33 @@ const (
 
 // Claims reports whether the replica wants a turn, or wants to keep the one that it has. It is safe for concurrent use.
 func (x *Proposer) Claims() bool {
-	return !x.pausing.Load() && (x.Pool.Len() > 0 || x.due()) && x.Pool.Held() == nil
+	return !x.pausing.Load() && (x.Pool.Len() > 0 || x.due()) && !x.races(x.Pool.view().Turns) && x.Pool.Held() == nil
+}
+
+// races reports whether the replica tries to get an open turn by proposing, which saves ordering a claim.
+func (x *Proposer) races(s *turns.Schedule) bool {
+	return s.Open && s.Lets(x.Self) && x.Pool.Len() > 0 && !x.lost.Load()
+}
+
+// roundInTurn makes a proposal if the replica has the turn or can get it.
+func (x *Proposer) roundInTurn(ctx context.Context, s *turns.Schedule) error {
+	if x.Pool.Len() == 0 {
+		x.lost.Store(false)
+	}
+	if !s.Lets(x.Self) || s.Turn == x.turn || x.pausing.Load() || s.Open && !x.races(s) {
+		return nil
+	}
+	size := x.bytes
+	if s.Open { // the losers' bytes are ordered in vain
+		size = bytesMin
+	}
+	end, err := x.propose(ctx, size, func(proposal []byte) (chain.Outcome, error) { return x.submitInTurn(ctx, s, proposal) })
+	if end != idle {
+		x.turn = s.Turn
+		x.lost.Store(end == lapsed || end == futile)
+		x.pausing.Store(end == futile)
+	}
+	return err
 }
 
 // submitInTurn submits the parts of a proposal, and waits until the turn has ended. The schedule then tells the
@@ -40,7 +66,7 @@ func (x *Proposer) submitInTurn(ctx context.Context, s *turns.Schedule, proposal
 		})
 	}
 	v := x.Pool.view()
-	for ; v.Turns.Turn == s.Turn && v.Turns.Holds(x.Self); v = x.Pool.view() {
+	for ; v.Turns.Turn == s.Turn && v.Turns.Lets(x.Self); v = x.Pool.view() {
 		select {
 		case <-v.Outdated:
 		case <-ctx.Done():
@@ -48,7 +74,7 @@ func (x *Proposer) submitInTurn(ctx context.Context, s *turns.Schedule, proposal
 		}
 	}
 	if v.Own.Label != label {
-		if me := v.Turns.Voter(x.Self); me != nil && me.Misses > 0 {
+		if me := v.Turns.Voter(x.Self); me != nil && me.Misses > 0 && !me.Rests.IsZero() {
 			x.bytes = max(int64(len(proposal))/2, bytesMin)
 			x.Logger.Warn("a turn of this replica has ended before its proposal was ordered; check the time that PrepareProposal takes, and the network", "turn", s.Turn, "bytes", len(proposal))
 		}

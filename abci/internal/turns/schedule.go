@@ -18,8 +18,9 @@ type Schedule struct {
 	Quorum, Weak uint64 // the engine's thresholds of power
 
 	Proposals uint64    // how many turns were used
-	Turn      uint64    // how many were granted
-	Time      time.Time // the agreed time when the last one was
+	Turn      uint64    // how many have begun
+	Time      time.Time // the agreed time when the last one began
+	Open      bool      // nobody had claimed that turn, so the first voter to propose gets it
 	Assembly  Assembly  `json:",omitzero"`
 
 	members *message.Members
@@ -45,6 +46,8 @@ const (
 	missesMax = 6
 	// StepsMax is the number of steps after which any turn expires.
 	StepsMax = patience + missesMax
+	// openFor is how far the agreed time may advance before an open turn is replaced.
+	openFor = 500 * time.Millisecond
 	// setBack is how far a clock has to be behind the agreed time to count as set back.
 	setBack = time.Minute
 )
@@ -100,10 +103,10 @@ func (s *Schedule) Voter(key message.PublicKey) *Voter {
 // Holder returns the voter that has the turn, or nil.
 func (s *Schedule) Holder() *Voter { return s.find(func(v *Voter) bool { return v.Holds }) }
 
-// Holds reports whether a key has the turn.
-func (s *Schedule) Holds(key message.PublicKey) bool {
-	v := s.Holder()
-	return v != nil && v.Key == key
+// Lets reports whether a key may propose in the current turn.
+func (s *Schedule) Lets(key message.PublicKey) bool {
+	v := s.Voter(key)
+	return v != nil && (v.Holds || s.Open && v.Rests.IsZero())
 }
 
 // Follow sets the voters. One that leaves loses its turn.
@@ -146,12 +149,15 @@ func (s *Schedule) Report(from message.PublicKey, r Report, now time.Time) {
 // Part takes a part at an agreed time. If that completes the holder's proposal, it ends the turn and returns the
 // proposal.
 func (s *Schedule) Part(from message.PublicKey, p Part, now time.Time) []byte {
-	if p.Turn != s.Turn || !s.Holds(from) {
+	if p.Turn != s.Turn || !s.Lets(from) {
 		return nil
+	}
+	v := s.Voter(from)
+	if s.Open {
+		s.grant(v)
 	}
 	proposal := s.Assembly.add(p)
 	if proposal != nil {
-		v := s.Holder()
 		s.Proposals++
 		v.Misses -= min(v.Misses, 1)
 		s.release(v, now)
@@ -179,17 +185,34 @@ func (s *Schedule) release(v *Voter, now time.Time) {
 	v.Holds, s.Assembly = false, Assembly{}
 }
 
-// Advance ends a turn that has expired and grants the next one. Call it after the operations of a block. It returns the
+// Advance ends a turn that has expired and begins the next one. Call it after the operations of a block. It returns the
 // agreed time at which it has more to do without a report, or zero.
 func (s *Schedule) Advance(now time.Time) (wake time.Time) {
+	s.expire(now)
+	next, wake := s.choose(now)
+	due := s.Holder() == nil && (next != nil || !s.Open || now.Sub(s.Time) >= openFor)
+	if due && s.find(func(v *Voter) bool { return s.Confirms(v.Said.State) }) != nil {
+		s.Turn, s.Time, s.Open = s.Turn+1, now, true
+		if next != nil {
+			s.grant(next)
+		}
+	}
+	return wake
+}
+
+// expire ends a turn for which f+1 have waited long enough.
+func (s *Schedule) expire(now time.Time) {
 	// If f+1 miss their turns, a correct voter is among them, and all get more time.
 	if v := s.Holder(); v != nil && s.reached(s.Steps) >= patience+s.reached(func(v *Voter) uint8 { return v.Misses }) {
 		v.Misses = min(v.Misses+1, missesMax)
 		v.Holds, v.Said.Claims, v.Rests, s.Assembly = false, false, now.Add(Wait(patience+v.Misses)), Assembly{}
 	}
+}
+
+// choose ends the rests that are over. It returns the claimant that is next, and when the first other claimant stops resting.
+func (s *Schedule) choose(now time.Time) (next *Voter, wake time.Time) {
 	// The agreed time stands still after clocks were set back, and rests would not end.
 	still := s.power(func(v *Voter) bool { return v.Early }) >= s.Quorum
-	var next *Voter
 	for i := range s.Voters {
 		v := &s.Voters[i]
 		if still || !v.Rests.After(now) {
@@ -201,20 +224,16 @@ func (s *Schedule) Advance(now time.Time) (wake time.Time) {
 			next = v
 		}
 	}
-	if next != nil && s.Holder() == nil && s.find(func(v *Voter) bool { return s.Confirms(v.Said.State) }) != nil {
-		s.grant(next, now)
-	}
-	return wake
+	return next, wake
 }
 
 // grant implements start-time fair queuing. A voter that claims nothing loses its debt, but earns no credit.
-func (s *Schedule) grant(v *Voter, now time.Time) {
+func (s *Schedule) grant(v *Voter) {
 	least := v.Debt
 	for i := range s.Voters {
 		s.Voters[i].Debt -= min(s.Voters[i].Debt, least)
 	}
-	v.Holds, v.Debt = true, price(v.Power, s.members)
-	s.Turn, s.Time = s.Turn+1, now
+	v.Holds, v.Debt, s.Open = true, price(v.Power, s.members), false
 }
 
 // current reports whether a voter has reported its state after the last proposal.
