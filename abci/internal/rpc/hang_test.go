@@ -112,3 +112,13 @@ func TestUnknownOutcomeIsNeverUnavailable(t *testing.T) {
 		require.Equal(t, CodeFailed, respond(nil, nil, classify(fmt.Errorf("%w: %w", mempool.ErrUnknown, reason))).Error.Code)
 	}
 }
+
+// A search never returns a part of its range as if it were all.
+func TestSearchRange(t *testing.T) {
+	t.Parallel()
+	from := source{Node: runAlone(t, abci.BaseApplication{}).current(), height: 1 << 40}
+	_, err := search{first: 1, last: searchHeightsMax + 1}.byHeight(t.Context(), from)
+	require.ErrorContains(t, err, "search at most 100 at a time")
+	_, err = search{first: from.height - searchHeightsMax + 1, last: from.height}.byHeight(t.Context(), from)
+	require.ErrorIs(t, err, journal.ErrNoHeight)
+}
