@@ -28,7 +28,9 @@ type Node struct {
 	Dir         string // the directory of node.toml, in which an application may keep its own files
 	LogDir      string // the directory of the log and the snapshots, which only the replica may write to
 
-	KeepBytes int64 // the amount of log that compaction retains, or 0 if the log is never compacted
+	KeepBytes int64  // the amount of log that compaction retains, or 0 if the log is never compacted
+	Again     uint64 // the recovery generation that the file sets
+	HoldLevel bool   // the file keeps a downgrade possible
 }
 
 // ReadNode reads a node.toml and the genesis and key files that it names, and checks that they belong together. It does
@@ -47,6 +49,6 @@ func describe(n *setup.Node) *Node {
 	return &Node{
 		Self: message.ReplicaID(n.Settings.Self), Key: n.Key, Genesis: genesis, Members: maps.Clone(n.Members), Epochs: n.Epochs.Certs(), Joining: n.Joining(),
 		Listen: n.Address(), Admin: string(n.Settings.Admin), Dir: filepath.Dir(n.File), LogDir: string(n.Settings.Log),
-		KeepBytes: int64(n.Settings.Keep), GenesisFile: n.GenesisFile,
+		KeepBytes: int64(n.Settings.Keep), GenesisFile: n.GenesisFile, Again: n.Settings.Again, HoldLevel: n.Settings.HoldLevel,
 	}
 }

@@ -34,7 +34,7 @@ type Result struct {
 	Tx     *types.ExecTxResult // nil if CheckTx has refused the transaction
 }
 
-// Submit has the application check a transaction, proposes it, and waits until this replica has committed it. The
+// Submit has the application check a transaction, proposes it, and waits until a quorum has confirmed its result. The
 // replica must be a validator. The application's own verdicts are codes in the result, and not errors.
 func (n *Node) Submit(ctx context.Context, tx []byte) (Result, error) {
 	pending, err := n.node.Broadcast(ctx, bytes.Clone(tx))

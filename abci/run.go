@@ -17,7 +17,6 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 	"github.com/twothirds-bft/twothirds/abci/internal/node"
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
-	"github.com/twothirds-bft/twothirds/internal/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 )
@@ -148,11 +147,7 @@ func newRunner(nodeFile string, cfg Config) (*runner, error) {
 		SnapshotInterval: cfg.SnapshotInterval, EmptyInterval: cfg.emptyInterval(),
 		Mempool: mempool.Config{TxsMax: cfg.MempoolTxs, BytesMax: cfg.MempoolBytes, SkipRecheck: cfg.SkipRecheck},
 	}}
-	file, err := setup.ReadNode(nodeFile)
-	if err != nil {
-		return nil, err
-	}
-	x.adapter.Again, x.adapter.HoldVersion = max(cfg.Engine.Again, uint64(file.Settings.Again)), cfg.Engine.HoldLevel || file.Settings.HoldLevel
+	x.adapter.Again, x.adapter.HoldVersion = max(cfg.Engine.Again, files.Again), cfg.Engine.HoldLevel || files.HoldLevel
 	x.engine.KeepBytes = cmp.Or(x.engine.KeepBytes, files.KeepBytes)
 	return x, nil
 }

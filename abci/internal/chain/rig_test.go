@@ -2,6 +2,7 @@ package chain_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"log/slog"
@@ -144,6 +145,10 @@ type rig struct {
 	store *journal.Memory
 	cfg   chain.Config
 	seq   message.Seq
+
+	turns   bool // the genesis selects them
+	version uint32
+	log     [][]pbft.Op
 }
 
 func newRig(t testing.TB) *rig {
@@ -168,6 +173,10 @@ func (r *rig) tryOpen() (err error) {
 	if r.cfg.Genesis, err = chain.NewGenesis(r.doc); err != nil {
 		return err
 	}
+	if r.turns {
+		r.cfg.Genesis, err = r.cfg.Genesis.WithTurns()
+		require.NoError(r.t, err)
+	}
 	r.cfg.App = appconn.InProcess(r.app)
 	r.Machine, err = chain.Open(r.cfg)
 	return err
@@ -188,8 +197,13 @@ func (r *rig) try(ops ...pbft.Op) (outcomes []chain.Outcome, err error) {
 			err = reflect.ValueOf(p).FieldByName("Cause").Interface().(error)
 		}
 	}()
-	r.seq++
-	for _, result := range r.Execute(&pbft.Block{Seq: r.seq, Ops: ops}) {
+	_, members, err := r.cfg.Cluster.Cluster()
+	require.NoError(r.t, err)
+	for i := range ops {
+		ops[i].Members = cmp.Or(ops[i].Members, members)
+	}
+	r.seq, r.log = r.seq+1, append(r.log, ops)
+	for _, result := range r.Execute(&pbft.Block{Seq: r.seq, Ops: ops, Version: r.version}) {
 		outcomes = append(outcomes, chain.ParseOutcome(result))
 	}
 	return outcomes, nil

@@ -209,7 +209,8 @@ func (s *Schedule) expire(now time.Time) {
 	}
 }
 
-// choose ends the rests that are over. It returns the claimant that is next, and when the first other claimant stops resting.
+// choose ends the rests that are over. It returns the claimant that is next, and when the first other claimant stops
+// resting.
 func (s *Schedule) choose(now time.Time) (next *Voter, wake time.Time) {
 	// The agreed time stands still after clocks were set back, and rests would not end.
 	still := s.power(func(v *Voter) bool { return v.Early }) >= s.Quorum
