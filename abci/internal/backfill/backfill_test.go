@@ -2,6 +2,7 @@ package backfill
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -124,13 +125,26 @@ func (c cluster) ReadStale(ctx context.Context, query []byte, s client.Stale) ([
 	return c[s.From[0]-1](ctx, query)
 }
 
+// misled is a client whose first peer has overstated its block, so that it accepts no other peer's answers.
+type misled struct {
+	cluster
+	first message.ReplicaID
+}
+
+func (c *misled) ReadStale(ctx context.Context, query []byte, s client.Stale) ([]byte, error) {
+	if c.first = cmp.Or(c.first, s.From[0]); c.first != s.From[0] {
+		return silent(ctx, query)
+	}
+	return c.cluster.ReadStale(ctx, query, s)
+}
+
 // fetch fetches all heights of a history, and checks them. The replica stops after an hour.
 func (c cluster) fetch(t *testing.T, j *history, files storage.Files) error {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
 	f := &Fetcher{
 		Context: ctx, Genesis: genesis, Key: key(0), Files: func() storage.Files { return files }, Logger: slog.New(slog.DiscardHandler),
-		Dial: func() (Client, message.PublicKey, error) { return c, clientKey, nil },
+		Dial: func() (Client, message.PublicKey, error) { return &misled{cluster: c}, clientKey, nil },
 	}
 	count := 0
 	for h, err := range f.Fetch(1, int64(len(j.list)), j.list[len(j.list)-1].Request.Hash) {
