@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -67,8 +68,7 @@ func (j *history) Height(height int64) (*journal.Height, error) {
 }
 
 func (j *history) server() *Server {
-	member := key(0).Public()
-	return &Server{Genesis: genesis, Journal: j, IsMember: func(k message.PublicKey) bool { return k == member }}
+	return &Server{Genesis: genesis, Journal: j, Members: sync.OnceValue(cluster{}.Members)}
 }
 
 type peer func(context.Context, []byte) ([]byte, error)
@@ -212,7 +212,8 @@ func TestLargestHeight(t *testing.T) {
 
 func TestErrorHasEachCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		err := cluster{correct(newHistory(1)), always(nil, client.ErrKeyNotAllowed), always(nil, client.ErrNoQuery)}.fetch(t, newHistory(1, 1), memory.New())
+		once := changing(correct(newHistory(1)), 1, silent) // if all refuse, nobody is asked again
+		err := cluster{once, always(nil, client.ErrKeyNotAllowed), always(nil, client.ErrNoQuery)}.fetch(t, newHistory(1, 1), memory.New())
 		require.Regexp(t, `heights 1 to 2 \(replica 1: "its journal has the heights 1 to 1"; replica 2: its client_keys.*; replica 3: it runs release 0.3`, err.Error())
 		require.ErrorContains(t, err, crypto.FormatPublic(clientKey))
 	})
@@ -265,6 +266,12 @@ func TestServerLimitsItsWork(t *testing.T) {
 			time.Sleep(20 * time.Millisecond)
 		}
 	})
+}
+
+func TestStartingServerDoesNotRefuse(t *testing.T) {
+	answer, err := (&Server{Members: func() *message.Members { return nil }}).Query(pbft.Query{})
+	require.NoError(t, err)
+	require.Equal(t, []byte{answerBusy}, answer)
 }
 
 // Whatever is accepted is the true request.

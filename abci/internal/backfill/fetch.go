@@ -86,14 +86,15 @@ type download struct {
 	members *message.Members // the newest that a client has learned of
 }
 
-// run fills the spool. It does not give up while f+1 peers are silent, because this replica may be cut off.
+// run fills the spool. It does not give up while f+1 peers are silent, because this replica may be cut off. If all have
+// refused, it gives up at once, because the snapshot becomes useless when the peers compact the blocks after it.
 func (d *download) run() error {
 	for !d.complete() && d.Context.Err() == nil && d.reuse() {
 	}
 	for share, inVain := shareMin, 0; !d.complete(); share = min(shareGrowth*share, shareMax) {
 		before := d.next
 		d.Logger.Info("fetching heights from the peers", "from", d.first, "to", d.next)
-		causes, cutOff, err := d.round(share)
+		r, err := d.round(share)
 		if err != nil {
 			return err
 		}
@@ -101,9 +102,10 @@ func (d *download) run() error {
 			inVain = 0
 			continue
 		}
-		if inVain++; cutOff {
+		causes := strings.Join(r.causes, "; ")
+		if inVain++; r.silent.HasWeak() {
 			inVain = 0
-		} else if inVain == roundsInVain {
+		} else if inVain == roundsInVain || !r.open {
 			return fmt.Errorf("%w %d to %d (%s)", chain.ErrNoPeer, d.first, d.next, causes)
 		}
 		d.Logger.Warn("no peer has delivered heights, trying again; a replica with an empty application does not need them", "causes", causes)
@@ -112,14 +114,20 @@ func (d *download) run() error {
 	return nil
 }
 
-// round asks each peer. It returns why they have stopped delivering, and whether f+1 of them were silent.
-func (d *download) round(share time.Duration) (causes string, cutOff bool, err error) {
+// report says why the peers have stopped delivering in a round.
+type report struct {
+	causes []string
+	silent *quorum.Set
+	open   bool // some peer has not given a final answer, or has not been asked
+}
+
+// round asks each peer.
+func (d *download) round(share time.Duration) (*report, error) {
 	if err := d.connected(func(*link) {}); err != nil { // to learn the members
-		return "", false, err
+		return nil, err
 	}
-	var list []string
 	members := d.members
-	silent, self := quorum.NewSet(members.Quorums()), members.IndexOfKey(d.Key.Public())
+	r, self := &report{silent: quorum.NewSet(members.Quorums())}, members.IndexOfKey(d.Key.Public())
 	for k := range members.Len() {
 		i := (self + 1 + k) % members.Len()
 		if i == self || d.complete() {
@@ -127,14 +135,15 @@ func (d *download) round(share time.Duration) (causes string, cutOff bool, err e
 		}
 		var cause error
 		if err := d.connected(func(l *link) { cause = l.fill(&d.spool, members.At(i).ID, share) }); err != nil {
-			return "", false, err
+			return nil, err
 		}
 		if errors.Is(cause, errSilent) {
-			silent.Add(i)
+			r.silent.Add(i)
 		}
-		list = append(list, fmt.Sprintf("replica %d: %v", members.At(i).ID, cause))
+		r.open = r.open || errors.Is(cause, errSilent) || errors.Is(cause, errSlow) || d.members != members
+		r.causes = append(r.causes, fmt.Sprintf("replica %d: %v", members.At(i).ID, cause))
 	}
-	return strings.Join(list, "; "), silent.HasWeak(), nil
+	return r, nil
 }
 
 // connected calls f with a new client. Peers must not share one: a client believes the block that a single peer claims

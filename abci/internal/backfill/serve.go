@@ -32,9 +32,9 @@ type Heights interface {
 // Server answers the members' requests from a journal. It holds at most one batch for each member, and is not safe for
 // concurrent use.
 type Server struct {
-	Genesis  *chain.Genesis
-	Journal  Heights
-	IsMember func(message.PublicKey) bool
+	Genesis *chain.Genesis
+	Journal Heights
+	Members func() *message.Members // returns nil while the replica starts
 
 	uploads map[message.PublicKey]*upload // by member
 	forgers map[message.PublicKey]bool    // clients with a wrong signature, so that each verification costs one a new connection
@@ -48,6 +48,9 @@ type upload struct {
 
 // Query implements pbft.Querier.
 func (s *Server) Query(q pbft.Query) ([]byte, error) {
+	if s.Members() == nil {
+		return []byte{answerBusy}, nil
+	}
 	var req request
 	if n, _ := binary.Decode(q.Data, binary.BigEndian, &req); n == 0 || n < len(q.Data) || !s.permits(&req, q.Client) {
 		return nil, errStranger
@@ -73,7 +76,7 @@ func (s *Server) Query(q pbft.Query) ([]byte, error) {
 }
 
 func (s *Server) permits(req *request, client message.PublicKey) bool {
-	if s.forgers[client] || !s.IsMember(req.Member) {
+	if s.forgers[client] || s.Members().IndexOfKey(req.Member) < 0 {
 		return false
 	}
 	if (crypto.Ed25519{}).Verify(req.Member, permit(s.Genesis, client), req.Signature[:]) {

@@ -20,9 +20,11 @@ type peers struct {
 func newPeers(n *Node) *peers {
 	p := new(peers)
 	p.Fetcher = backfill.Fetcher{Context: n.ctx, Genesis: n.cfg.Genesis, Key: n.cfg.Key, Files: n.journal.Files, Logger: n.cfg.Logger, Dial: n.cfg.Dial}
-	p.Server = backfill.Server{Genesis: n.cfg.Genesis, Journal: n.journal, IsMember: func(key message.PublicKey) bool {
-		r := p.replica.Load()
-		return r != nil && r.Members().IndexOfKey(key) >= 0
+	p.Server = backfill.Server{Genesis: n.cfg.Genesis, Journal: n.journal, Members: func() *message.Members {
+		if r := p.replica.Load(); r != nil {
+			return r.Members()
+		}
+		return nil
 	}}
 	return p
 }

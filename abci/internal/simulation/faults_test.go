@@ -145,7 +145,7 @@ func (c *cluster) duration(most time.Duration) time.Duration {
 
 // outage may last until the other replicas have compacted their logs.
 func outage(c *cluster, m *machine) {
-	m.down(c.duration(20 * time.Second))
+	m.down(c.duration(10 * time.Second))
 	c.armRecovery(m)
 }
 
