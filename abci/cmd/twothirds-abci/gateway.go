@@ -18,7 +18,7 @@ const clientAddress = "127.0.0.1:26657"
 
 const gatewayHelp = `Serve CometBFT's JSON-RPC routes, and accept an answer only when f+1 replicas agree on it.
 
-A client that asks a single replica has to trust it. The gateway sends a transaction to one validator, and confirms
+A client that asks a single replica has to trust it. The gateway sends a transaction to all validators, and confirms
 results and queries with several replicas. Clients trust the gateway, and the gateway trusts that each address leads
 to its replica. So run it beside the client, and reach the replicas over a private network or through https:// URLs.
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -20,8 +21,10 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/abci"
+	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/longtest"
 	"github.com/twothirds-bft/twothirds/internal/loopback"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -126,6 +129,100 @@ func TestCluster(t *testing.T) {
 	})
 	stopLast()
 	eventually(t, useAllRoutes)
+}
+
+// recorder has no replay protection. Every transaction fails, so that the cache of successes hides no repetition.
+type recorder struct {
+	abcitypes.BaseApplication
+
+	proposes bool
+	mu       sync.Mutex
+	executed []string
+}
+
+func (a *recorder) all() []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clone(a.executed)
+}
+
+func (a *recorder) CheckTx(_ context.Context, req *abcitypes.RequestCheckTx) (*abcitypes.ResponseCheckTx, error) {
+	if slices.Contains(a.all(), "revoke "+string(req.Tx)) {
+		return &abcitypes.ResponseCheckTx{Code: 2, Log: "revoked"}, nil
+	}
+	return &abcitypes.ResponseCheckTx{}, nil
+}
+
+func (a *recorder) PrepareProposal(_ context.Context, req *abcitypes.RequestPrepareProposal) (*abcitypes.ResponsePrepareProposal, error) {
+	return &abcitypes.ResponsePrepareProposal{Txs: slices.DeleteFunc(req.Txs, func(tx []byte) bool { return !a.proposes || string(tx) == "victim" })}, nil
+}
+
+func (a *recorder) FinalizeBlock(_ context.Context, req *abcitypes.RequestFinalizeBlock) (*abcitypes.ResponseFinalizeBlock, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	res := new(abcitypes.ResponseFinalizeBlock)
+	for _, tx := range req.Txs {
+		a.executed, res.TxResults = append(a.executed, string(tx)), append(res.TxResults, &abcitypes.ExecTxResult{Code: 1})
+	}
+	return res, nil
+}
+
+// At first all validators censor. Then three restart, one after the other, and propose. Transactions arrive throughout.
+func TestClusterExecutesOnceInOrder(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	const n = 4
+	net, addresses := newNet(t, []uint64{1, 1, 1, 1}, n+1)
+	log, ctx := slog.New(slog.NewTextHandler(t.Output(), nil)), t.Context()
+	cfg := Config{Listen: addresses[n], Genesis: net.EngineGenesis(), Replicas: make(map[message.ReplicaID]string), Logger: log}
+	var apps [n]*recorder
+	var stops [n]func()
+	start := func(i int, proposes bool) {
+		apps[i] = &recorder{proposes: proposes}
+		replica := abci.Config{Application: apps[i], GenesisFile: net.Genesis(), RPC: addresses[i]}
+		replica.Engine.Logger = log.With("replica", i)
+		stops[i] = background(t, func(ctx context.Context) error { return abci.Run(ctx, net.Node(i), replica, nil) })
+	}
+	for i := range n {
+		cfg.Replicas[message.ReplicaID(i)] = addresses[i]
+		start(i, false)
+	}
+	background(t, func(ctx context.Context) error { return Run(ctx, cfg) })
+	client, err := rpchttp.New("http://"+cfg.Listen, "/websocket")
+	require.NoError(t, err)
+	eventually(t, func(t *assert.CollectT) { // it is never executed, so it may be sent again
+		_, err := client.BroadcastTxSync(ctx, types.Tx("victim"))
+		require.ErrorContains(t, err, mempool.ErrDuplicate.Error())
+	})
+	var want []string
+	send := func(tx string) {
+		want = append(want, tx)
+		if _, err := client.BroadcastTxSync(ctx, types.Tx(tx)); err != nil {
+			require.ErrorContains(t, err, "the gateway goes on offering it") // the machine is slow
+		}
+	}
+	for i := range n {
+		if i > 0 {
+			stops[i]()
+			start(i, true)
+		}
+		for k := range 50 {
+			send(fmt.Sprint(i, k))
+		}
+	}
+	for k := range 5 { // now that all run, each validator gets turns
+		eventually(t, func(t *assert.CollectT) { require.GreaterOrEqual(t, len(apps[0].all()), len(want)) })
+		for i := range 20 {
+			send(fmt.Sprint("later", k, i))
+		}
+	}
+	send("revoke victim")
+	eventually(t, func(t *assert.CollectT) {
+		_, err := client.TxSearch(ctx, fmt.Sprintf("tx.hash='%X'", hashOf("victim")), false, nil, nil, "")
+		require.Regexp(t, "has failed after the gateway accepted it: .*revoked", err)
+		require.Contains(t, apps[0].all(), "revoke victim")
+	})
+	require.Equal(t, want, apps[0].all())
 }
 
 // The first replica is a quorum by itself, and allows one client.

@@ -1,6 +1,6 @@
 // Package gateway serves the routes of package rpc from the JSON-RPC addresses of all replicas, so that a client need
 // not trust any one of them. It passes on an answer once replicas with the voting power of f+1 have given it
-// (agree.go), and sends each transaction to one validator (broadcast.go).
+// (agree.go), and keeps each transaction in all validators' mempools until it is executed or refused (queue.go).
 //
 // The voting powers are those of the engine's members, which the gateway follows from genesis.toml through verified
 // certificates. The answers are not signed, so the gateway trusts that each URL leads to its member: it trusts the
@@ -98,6 +98,9 @@ type gateway struct {
 	// floor is a height that a correct replica has committed. Replicas below it do not vote, so a client reads its
 	// writes.
 	floor atomic.Int64
+	// turns says that f+1 replicas have reported that the chain takes turns. It is never reset.
+	turns atomic.Bool
+	queue *queue
 
 	ctx     context.Context // ends when the gateway closes
 	cancel  context.CancelFunc
@@ -105,12 +108,14 @@ type gateway struct {
 }
 
 func start(address string, replicas map[message.ReplicaID]*replica, c cluster, log *slog.Logger) *gateway {
-	g := &gateway{address: address, replicas: replicas, cluster: c, log: log}
+	g := &gateway{address: address, replicas: replicas, cluster: c, log: log, queue: newQueue()}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.unsure.Store(new(errors.New("no replica has answered at its address in genesis.toml")))
 	g.workers.Go(g.followMembers)
+	g.workers.Go(g.reviewQueue)
 	for _, r := range replicas {
 		g.workers.Go(func() { g.watch(r) })
+		g.workers.Go(func() { g.feed(r) })
 	}
 	return g
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
+	"github.com/twothirds-bft/twothirds/abci/internal/relay"
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc/rpctest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -51,6 +52,12 @@ type behavior struct {
 	key    byte
 	value  []byte                                               // replaces the answer to a query
 	take   func(tx types.Tx) (*ctypes.ResultBroadcastTx, error) // replaces the mempool
+
+	// These apply if the chain takes turns.
+	claims       *relay.Report // replaces every report
+	dislikes     string        // CheckTx refuses this transaction
+	losesReplies bool
+	starting     bool
 }
 
 type mock struct {
@@ -62,6 +69,8 @@ type mock struct {
 	offered  atomic.Int64
 	height   atomic.Int64
 	is       behavior
+
+	validator atomic.Pointer[validator] // is set if the chain takes turns
 }
 
 var (
@@ -77,7 +86,7 @@ func inCluster(t *testing.T, test func(c *mockCluster), prepare ...func(c *mockC
 		replicas, err := newReplicas(map[message.ReplicaID]string{0: "r0", 1: "r1", 2: "r2", 3: "r3"})
 		require.NoError(t, err)
 		for id := range message.ReplicaID(4) {
-			m := &mock{c: c, listener: rpctest.Listen(), is: behavior{key: byte(id + 1), log: "log", event: "event", delay: time.Millisecond}}
+			m := &mock{c: c, listener: rpctest.Listen(), is: behavior{key: byte(id + 1), log: "log", event: "event", dislikes: "invalid", delay: time.Millisecond}}
 			m.server, c.mocks = rpc.Serve(m.listener, m, 0, quiet), append(c.mocks, m)
 			t.Cleanup(m.server.Close)
 			replicas[id].http.Transport.(*http.Transport).DialContext = m.listener.Dial
@@ -197,6 +206,7 @@ func (m *mock) Status(ctx context.Context) (*rpc.Status, error) {
 	b, _ := m.wait(ctx)
 	s := rpc.NewStatus("mock", "mock", message.PublicKey{b.key})
 	s.SyncInfo.LatestBlockHeight, s.SyncInfo.EarliestBlockHeight, s.Adapter.MempoolTxs = m.Height(), int64(b.key), 5
+	s.Adapter.TakesTurns, s.SyncInfo.CatchingUp = m.validator.Load() != nil, b.starting
 	return s, nil
 }
 
@@ -253,7 +263,7 @@ func answering(res *ctypes.ResultBroadcastTx, err error) func(*behavior) {
 func TestOneFaultyReplica(t *testing.T) {
 	for name, fault := range map[string]func(c *mockCluster){
 		"none":       func(*mockCluster) {},
-		"silent":     func(c *mockCluster) { c.set(0, silent) },
+		"silent":     func(c *mockCluster) { c.set(0, silent); time.Sleep(watchEvery + callTimeout) },
 		"crashed":    func(c *mockCluster) { c.mocks[0].server.Close() },
 		"lagging":    func(c *mockCluster) { c.set(0, func(b *behavior) { b.lag = 30 * time.Second }) },
 		"forging":    func(c *mockCluster) { c.set(0, forging) },
@@ -272,7 +282,7 @@ func TestOneFaultyReplica(t *testing.T) {
 					require.Equal(c.t, abci.ExecTxResult{Data: []byte("true"), Log: "log", Events: trueEvents}, res.TxResult)
 					require.Equal(c.t, fmt.Sprint(i), c.lastTx())
 				}
-				require.Less(c.t, time.Since(began), 3*knockTimeout)
+				require.Less(c.t, time.Since(began), 1500*time.Millisecond)
 				require.NotContains(c.t, c.offers()[1:], int64(0), "the load is spread")
 				_, err := c.Tx(c.request(), digest{}, false)
 				require.EqualError(c.t, err, "not found")
@@ -349,7 +359,7 @@ func TestUnconfirmedPartsAreLeftOut(t *testing.T) {
 }
 
 // A validator takes a transaction, does not propose it, and forges its result. The gateway does not send it elsewhere,
-// because the validator might only be slow. The client's next attempt succeeds.
+// because the validator might only be slow. The client's next attempt succeeds. The chain does not take turns.
 func TestSwallowedTransaction(t *testing.T) {
 	for name, take := range map[string]func(*behavior){
 		"taken":     answering(&ctypes.ResultBroadcastTx{}, nil),
@@ -367,11 +377,11 @@ func TestSwallowedTransaction(t *testing.T) {
 					tx := c.txFor(0)
 					if commit {
 						_, err := c.BroadcastCommit(c.request(), tx)
-						require.Regexp(c.t, "the outcome of the transaction is unknown: it went to replica 0|already exists in cache, says replica 0", err)
+						require.Regexp(c.t, "the outcome of the transaction is unknown: no answer was confirmed|already exists in cache, says replica 0", err)
 					} else {
 						_, _ = c.BroadcastSync(c.request(), tx)
 					}
-					time.Sleep(rpc.Timeout + time.Second)
+					time.Sleep(rotation)
 					require.Equal(c.t, []int64{1, 0, 0, 0}, c.offers())
 					res, err := c.BroadcastCommit(c.request(), tx)
 					require.NoError(c.t, err)
@@ -380,21 +390,6 @@ func TestSwallowedTransaction(t *testing.T) {
 			})
 		}
 	}
-}
-
-// Even if all correct validators are suspended, a transaction reaches each of them in turn.
-func TestRotation(t *testing.T) {
-	inCluster(t, func(c *mockCluster) {
-		first := make(ids)
-		for range 4 {
-			for id := range message.ReplicaID(3) {
-				c.suspend(c.replicas[id])
-			}
-			first[c.candidates(types.Tx("a"))[0].id] = true
-			time.Sleep(rotation)
-		}
-		require.Len(c.t, first, 4)
-	})
 }
 
 func TestRepeatedTransactionGetsItsNewResult(t *testing.T) {

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"time"
@@ -44,7 +45,11 @@ func (g *gateway) Info(ctx context.Context) (*ctypes.ResultABCIInfo, error) {
 
 // Tx implements rpc.Backend.
 func (g *gateway) Tx(ctx context.Context, hash digest, prove bool) (*ctypes.ResultTx, error) {
-	return g.findTx(ctx, question[ctypes.ResultTx]{method: "tx", params: args{"hash": hash[:], "prove": prove}, forms: txForms})
+	res, err := g.findTx(ctx, question[ctypes.ResultTx]{method: "tx", params: args{"hash": hash[:], "prove": prove}, forms: txForms})
+	if err != nil {
+		return nil, cmp.Or(g.queue.failure(hash), err)
+	}
+	return res, nil
 }
 
 // awaitTx waits until f+1 replicas have executed a transaction above a height.

@@ -41,7 +41,6 @@ type replica struct {
 	calls    chan struct{} // holds a token for each call in flight
 	large    chan struct{} // holds a token while a large reply is handled
 	decoding chan struct{} // holds a token while a reply is decoded, so that a replica occupies at most one processor
-	auditing atomic.Bool
 
 	mu   sync.Mutex
 	last replicaState
@@ -49,12 +48,13 @@ type replica struct {
 
 // replicaState is what the gateway has seen of a replica.
 type replicaState struct {
-	key    message.PublicKey // these three are from its last status
+	key    message.PublicKey // these five are from its last status
 	height int64
 	held   bool
+	turns  bool
+	behind bool
 
-	down   error     // why it did not answer the last check, or nil
-	failed time.Time // when a transaction that it had taken was last found missing
+	down error // why it did not answer the last check, or nil
 }
 
 var errNotAsked = errors.New("it has not answered yet")

@@ -88,6 +88,7 @@ func (g *gateway) watch(r *replica) {
 func (s *replicaState) note(status *rpc.Status, id message.ReplicaID, members *message.Members) error {
 	key, _ := status.ValidatorInfo.PubKey.(ed25519.PubKey)
 	s.key, s.height, s.held = message.PublicKey{}, status.SyncInfo.LatestBlockHeight, status.Adapter.ProposalsHeld != ""
+	s.turns, s.behind = status.Adapter.TakesTurns, status.SyncInfo.CatchingUp
 	copy(s.key[:], key)
 	switch i := members.Index(id); {
 	case i < 0:

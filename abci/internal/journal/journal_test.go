@@ -261,6 +261,32 @@ func TestTxIndex(t *testing.T) {
 	require.ErrorIs(t, err, journal.ErrNoTx)
 }
 
+func lastExecution(j *journal.Journal, tx string) [2]int64 {
+	height, after := j.LastExecution(sha256.Sum256([]byte(tx)))
+	return [2]int64{height, after}
+}
+
+func TestLastExecution(t *testing.T) {
+	store, lean := new(journal.Memory), heightOf(7, "without result")
+	lean.Response.TxResults = nil
+	j := open(t, store, heightOf(5, "again", "!failed"), heightOf(6, "!again"))
+	for range 2 {
+		for tx, want := range map[string]int64{"again": 6, "failed": 5, "unknown": 0} {
+			require.Equal(t, [2]int64{want, 4}, lastExecution(j, tx), tx)
+		}
+		j = reopen(t, j, store)
+	}
+	require.NoError(t, j.Append(lean))
+	require.NoError(t, j.Append(heightOf(8)))
+	for range 2 {
+		require.Equal(t, [2]int64{0, 7}, lastExecution(j, "without result"))
+		j = reopen(t, j, store)
+	}
+	require.NoError(t, j.Reset())
+	require.NoError(t, j.Append(heightOf(20)))
+	require.Equal(t, [2]int64{0, 19}, lastExecution(j, "again"))
+}
+
 func TestSucceededCoversTheLastTenThousand(t *testing.T) {
 	store := new(journal.Memory)
 	j := open(t, store, heightOf(1, "too old", "oldest"), heightOf(2, make([]string, 9997)...), heightOf(3, "!failed", "newest"))
@@ -292,4 +318,5 @@ func TestTxIndexIsBounded(t *testing.T) {
 	require.Equal(t, [2]int64{1, 0}, place(t, j, "old", height))
 	fill(10)
 	require.Zero(t, place(t, j, "old", height))
+	require.Equal(t, [2]int64{0, 11}, lastExecution(j, "old"))
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+	"github.com/twothirds-bft/twothirds/abci/internal/relay"
 )
 
 // Config sets the limits of a mempool. The zero value selects the defaults.
@@ -44,20 +46,28 @@ type Pool struct {
 	view func() *chain.View
 
 	arrivals  chan *Tx      // wait for CheckTx
+	jobs      chan func()   // the calls of gateways
 	wake      chan struct{} // tells the proposer that there are new transactions
 	size      atomic.Int64
 	committed atomic.Pointer[time.Time] // when the last height was
 	life      context.Context           // its cause is the error of the transactions that have no outcome when the pool ends
 	end       context.CancelCauseFunc
 
+	// reserved counts the transactions that are in the mempool or wait for CheckTx. It has its own lock, so that Add
+	// does not wait for the application.
+	reserved struct {
+		sync.Mutex
+		txs, bytes int
+	}
+
 	// mu is held during CheckTx and Commit, because Commit resets the state against which the application checks.
-	mu     sync.Mutex
-	queue  []*Tx // in the order of arrival; may have transactions that have left
-	byHash map[journal.Hash]*Tx
-	bytes  int
-	stale  bool  // a height was committed since the last refresh
-	flying bool  // a proposal is being prepared or ordered
-	doomed []*Tx // have become invalid while flying was set
+	mu      sync.Mutex
+	queue   []*Tx // in the order of arrival; may have transactions that have left
+	byHash  map[journal.Hash]*Tx
+	dropped relay.Reasons
+	stale   bool  // a height was committed since the last refresh
+	flying  bool  // a proposal is being prepared or ordered
+	doomed  []*Tx // have become invalid while flying was set
 }
 
 // New returns an empty mempool. It works once Run is called.
@@ -65,7 +75,7 @@ func New(cfg Config, app *appconn.Conn, view func() *chain.View) *Pool {
 	cfg.TxsMax, cfg.BytesMax = cmp.Or(cfg.TxsMax, 5000), cmp.Or(cfg.BytesMax, 64<<20)
 	p := &Pool{
 		cfg: cfg, app: app, view: view, byHash: make(map[journal.Hash]*Tx),
-		arrivals: make(chan *Tx, checkBatchMax), wake: make(chan struct{}, 1),
+		arrivals: make(chan *Tx, checkBatchMax), jobs: make(chan func()), wake: make(chan struct{}, 1),
 	}
 	p.committed.Store(new(time.Now()))
 	p.life, p.end = context.WithCancelCause(context.Background())
@@ -83,26 +93,40 @@ func (p *Pool) Held() error {
 	return p.cfg.Hold()
 }
 
-// Add queues a transaction for CheckTx. The chain must be ready, and the caller must not modify tx afterwards.
+// Add queues a transaction for CheckTx, unless the mempool is full. The chain must be ready, and the caller must not
+// modify tx afterwards.
 func (p *Pool) Add(ctx context.Context, tx []byte) (*Tx, error) {
-	if err := fits(tx, p.view()); err != nil {
-		return nil, err
-	}
-	if len(tx) > p.cfg.BytesMax {
-		return nil, fmt.Errorf("%w: it has %d bytes, and the whole mempool holds %d; raise that limit", ErrTooLarge, len(tx), p.cfg.BytesMax)
-	}
 	if p.life.Err() != nil {
 		return nil, ErrStopped
 	}
-	t := &Tx{Hash: sha256.Sum256(tx), bytes: tx, pool: p, checked: make(chan struct{}), done: make(chan struct{})}
+	t, err := p.newTx(tx)
+	if err != nil {
+		return nil, err
+	}
 	select {
 	case p.arrivals <- t:
 		return t, nil
 	case <-p.life.Done():
 		return nil, ErrStopped
 	case <-ctx.Done():
+		p.unreserve(t)
 		return nil, fmt.Errorf("%w: %d transactions wait for CheckTx: %w", ErrFull, checkBatchMax, context.Cause(ctx))
 	}
+}
+
+// newTx reserves capacity for a transaction. That precedes CheckTx, which may advance a sequence number in the
+// application's check state, and for which broadcast_tx_async does not wait.
+func (p *Pool) newTx(tx []byte) (*Tx, error) {
+	if err := fits(tx, p.view()); err != nil {
+		return nil, err
+	}
+	if len(tx) > p.cfg.BytesMax {
+		return nil, fmt.Errorf("%w: it has %d bytes, and the whole mempool holds %d; raise that limit", ErrTooLarge, len(tx), p.cfg.BytesMax)
+	}
+	if err := p.reserve(len(tx)); err != nil {
+		return nil, err
+	}
+	return &Tx{Hash: sha256.Sum256(tx), bytes: tx, pool: p, checked: make(chan struct{}), done: make(chan struct{})}, nil
 }
 
 func fits(tx []byte, v *chain.View) error {
@@ -123,6 +147,8 @@ func (p *Pool) Run(ctx context.Context) {
 				batch = append(batch, <-p.arrivals)
 			}
 			p.admit(batch)
+		case job := <-p.jobs:
+			job()
 		case <-ctx.Done():
 		}
 	}
@@ -137,18 +163,24 @@ func (p *Pool) Close() {
 // Abandon takes the place of Close if the application hangs. All outcomes become unknown.
 func (p *Pool) Abandon(why error) { p.end(fmt.Errorf("%w: %w", ErrUnknown, why)) }
 
-// admit calls CheckTx for new transactions, and keeps those that pass. It reserves their capacity first, because a
-// successful CheckTx changes the application's check state, such as a sequence number.
 func (p *Pool) admit(batch []*Tx) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.refresh()
+	p.check(batch)
+}
+
+// check calls CheckTx for new transactions, and keeps those that pass.
+func (p *Pool) check(batch []*Tx) {
 	batch = slices.DeleteFunc(batch, func(t *Tx) bool {
-		err := p.reserve(t)
-		if err != nil {
-			t.refuse(nil, err)
+		if p.byHash[t.Hash] != nil || p.cfg.Succeeded != nil && p.cfg.Succeeded(t.Hash) {
+			p.unreserve(t)
+			t.refuse(nil, ErrDuplicate)
+			return true
 		}
-		return err != nil
+		p.byHash[t.Hash] = t
+		p.size.Add(1)
+		return false
 	})
 	gasMax := p.view().Params.Block.MaxGas
 	for i, c := range p.app.CheckTxs(bytesOf(batch), abci.CheckTxType_New) {
@@ -185,22 +217,28 @@ func bytesOf(txs []*Tx) [][]byte {
 	return all
 }
 
-func (p *Pool) reserve(t *Tx) error {
-	if p.byHash[t.Hash] != nil || p.cfg.Succeeded != nil && p.cfg.Succeeded(t.Hash) {
-		return ErrDuplicate
+func (p *Pool) reserve(bytes int) error {
+	r := &p.reserved
+	r.Lock()
+	defer r.Unlock()
+	if r.txs >= p.cfg.TxsMax || r.bytes+bytes > p.cfg.BytesMax {
+		return fmt.Errorf("%w: %d transactions (limit %d) of %d bytes (limit %d); try again later", ErrFull, r.txs, p.cfg.TxsMax, r.bytes, p.cfg.BytesMax)
 	}
-	if len(p.byHash) >= p.cfg.TxsMax || p.bytes+len(t.bytes) > p.cfg.BytesMax {
-		return fmt.Errorf("%w: %d transactions (limit %d) of %d bytes (limit %d); try again later", ErrFull, len(p.byHash), p.cfg.TxsMax, p.bytes, p.cfg.BytesMax)
-	}
-	p.byHash[t.Hash], p.bytes = t, p.bytes+len(t.bytes)
-	p.size.Add(1)
+	r.txs, r.bytes = r.txs+1, r.bytes+bytes
 	return nil
+}
+
+func (p *Pool) unreserve(t *Tx) {
+	r := &p.reserved
+	r.Lock()
+	defer r.Unlock()
+	r.txs, r.bytes = r.txs-1, r.bytes-len(t.bytes)
 }
 
 func (p *Pool) release(t *Tx) {
 	t.left = true
 	delete(p.byHash, t.Hash)
-	p.bytes -= len(t.bytes)
+	p.unreserve(t)
 	p.size.Add(-1)
 }
 
@@ -208,6 +246,9 @@ func (p *Pool) release(t *Tx) {
 func (p *Pool) finish(t *Tx, executed *Executed, err error) {
 	if !t.left {
 		p.release(t)
+		if !errors.Is(err, ErrNotValidator) { // that says nothing about the transaction
+			p.dropped.Set(t.Hash, err)
+		}
 		t.executed, t.err = executed, err
 		close(t.done)
 	}

@@ -128,9 +128,12 @@ func (r *rig) add(txs ...string) (added []*Tx) {
 	return added
 }
 
-// checkErr adds a transaction and returns the error of Checked.
+// checkErr adds a transaction and returns the error of Add or Checked.
 func (r *rig) checkErr(tx string) error {
-	_, err := r.add(tx)[0].Checked(r.ctx)
+	t, err := r.Add(r.ctx, []byte(tx))
+	if err == nil {
+		_, err = t.Checked(r.ctx)
+	}
 	return err
 }
 
@@ -232,6 +235,18 @@ func TestLimits(t *testing.T) {
 
 		_, err := r.Add(r.ctx, make([]byte, 11))
 		require.ErrorIs(t, err, ErrTooLarge, "trying again would never help")
+	})
+}
+
+// A caller that does not wait for CheckTx learns that the mempool is full.
+func TestAddReservesCapacity(t *testing.T) {
+	run(t, Config{TxsMax: 3}, func(r *rig) {
+		r.add("a", "a", "error") // the last two give their capacity back
+		r.stop()
+		for i, want := range []error{nil, nil, ErrFull} {
+			_, err := r.Add(r.t.Context(), []byte{byte(i)})
+			require.ErrorIs(r.t, err, want)
+		}
 	})
 }
 

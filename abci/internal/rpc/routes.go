@@ -49,6 +49,7 @@ type AdapterStatus struct {
 	ProposalsHeld string `json:"proposals_held"` // why the replica proposes nothing
 	VotersDiffer  string `json:"voters_differ"`  // how the engine's voters differ from the validators
 	MempoolTxs    int    `json:"mempool_txs"`
+	TakesTurns    bool   `json:"takes_turns,omitempty"`
 }
 
 // route is a method of JSON-RPC. bind reads the parameters, and its result is called only if all are valid.
@@ -63,6 +64,7 @@ var routes = map[string]route{
 	"broadcast_tx_async":  broadcast(Backend.BroadcastAsync),
 	"broadcast_tx_sync":   broadcast(Backend.BroadcastSync),
 	"broadcast_tx_commit": broadcast(Backend.BroadcastCommit),
+	RelayMethod:           {[]string{"height", "items"}, bindRelay},
 	"abci_query": {[]string{"path", "data", "height", "prove"}, func(p *params) action {
 		req := &abci.RequestQuery{Path: p.text("path"), Data: p.bytes("data", asHex), Height: p.number("height"), Prove: p.flag("prove")}
 		return func(ctx context.Context, b Backend) (any, error) { return b.Query(ctx, req) }

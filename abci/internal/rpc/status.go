@@ -48,7 +48,7 @@ func (r *Replica) Status(context.Context) (*Status, error) {
 		EarliestBlockHeight: earliest.height, EarliestBlockHash: earliest.hash, EarliestAppHash: earliest.appHash, EarliestBlockTime: earliest.time,
 		CatchingUp: now.Behind != nil,
 	}
-	s.Adapter = AdapterStatus{ProposalsHeld: text(now.Held), VotersDiffer: text(now.Members), MempoolTxs: now.Mempool}
+	s.Adapter = AdapterStatus{ProposalsHeld: text(now.Held), VotersDiffer: text(now.Members), MempoolTxs: now.Mempool, TakesTurns: now.TakesTurns}
 	return s, nil
 }
 
