@@ -11,9 +11,10 @@ import (
 
 // flight is a proposal from PrepareProposal until its outcome is known.
 type flight struct {
-	offered   []*Tx // to PrepareProposal
-	included  []*Tx // the transactions of the mempool that are in the proposal
-	rewritten []*Tx // PrepareProposal seems to have replaced these
+	offered   []*Tx          // to PrepareProposal
+	included  []*Tx          // the transactions of the mempool that are in the proposal
+	rewritten []*Tx          // PrepareProposal seems to have replaced these
+	foreign   []journal.Hash // the other transactions in the proposal
 }
 
 // take begins a flight, and returns the oldest transactions that fit into a height. They are at most limit, and exceed
@@ -60,7 +61,7 @@ func (p *Pool) board(f *flight, txs [][]byte) {
 	for i, hash := range hashes {
 		switch t := p.byHash[hash]; {
 		case seen[hash], t == nil && !offered[hash]:
-			foreign[i] = true
+			foreign[i], f.foreign = true, append(f.foreign, hash)
 		case t != nil:
 			f.included = append(f.included, t)
 		}

@@ -141,7 +141,9 @@ func (x *Proposer) propose(ctx context.Context, size int64, submit func([]byte) 
 	if err != nil {
 		return futile, err
 	}
-	p.board(f, txs)
+	if p.board(f, txs); p.dropRepeats(f) {
+		return x.propose(ctx, size, submit)
+	}
 	proposal := chain.Proposal{Txs: txs}
 	if len(f.offered) == 0 || len(txs) == 0 {
 		if !x.due() { // Prepare may have waited for another validator's height

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
@@ -49,7 +50,7 @@ func (p *Pool) relay(items []relay.Item, history History) []relay.Report {
 				r = relay.Report{State: relay.Refused, Log: why}
 			}
 		case open && time.Since(began) < relayTimeMax:
-			r = p.offer(it)
+			r = p.offer(it, history)
 			if now, known := p.find(it, history); known { // the journal does not wait for the lock
 				r = now
 			}
@@ -80,9 +81,11 @@ func (p *Pool) find(it relay.Item, history History) (r relay.Report, known bool)
 }
 
 // offer checks one item by itself, because the outcome decides whether the next may be checked.
-func (p *Pool) offer(it relay.Item) relay.Report {
+func (p *Pool) offer(it relay.Item, history History) relay.Report {
 	t, err := p.newTx(bytes.Clone(it.Tx)) // a small transaction must not keep a large call in memory
 	if err == nil {
+		since := it.Since
+		t.since = func(hash journal.Hash) bool { height, _ := history(hash); return height > since }
 		p.check([]*Tx{t})
 		err = t.err
 	}
@@ -95,4 +98,21 @@ func (p *Pool) offer(it relay.Item) relay.Report {
 		return relay.Report{State: relay.Refused, Code: t.check.Code, Codespace: t.check.Codespace, Log: t.check.Log}
 	}
 	return relay.Report{State: relay.Held}
+}
+
+// dropRepeats removes the relayed transactions that another validator has already rewritten in the same way, and
+// reports whether there were any. It can tell only if PrepareProposal has put one transaction in the place of each.
+func (p *Pool) dropRepeats(f *flight) (dropped bool) {
+	if len(f.foreign) == 0 || len(f.foreign) != len(f.rewritten) {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, t := range f.rewritten {
+		if t.since != nil && t.since(f.foreign[i]) {
+			p.finish(t, nil, fmt.Errorf("%w: PrepareProposal replaces it by the transaction %X, which has been executed", ErrUnknown, f.foreign[i]))
+			dropped = true
+		}
+	}
+	return dropped
 }

@@ -71,3 +71,18 @@ func TestRelayDuringAppend(t *testing.T) {
 		require.Equal(r.t, relay.Missing, reports[0].State)
 	})
 }
+
+// Other validators have rewritten a:b before the gateway got it, and c:d afterwards.
+func TestRelayedTransactionIsRewrittenOnce(t *testing.T) {
+	run(t, Config{}, func(r *rig) {
+		var items []relay.Item
+		for _, tx := range raw("a:b", "c:d", "e=f") {
+			items = append(items, relay.Item{Hash: sha256.Sum256(tx), Tx: tx, Since: 1})
+		}
+		executed := map[journal.Hash]int64{sha256.Sum256([]byte("a=b")): 1, sha256.Sum256([]byte("c=d")): r.commit("c=d")}
+		_, err := r.Relay(r.ctx, items, func(hash journal.Hash) (int64, int64) { return executed[hash], 0 })
+		require.NoError(t, err)
+		r.propose(script{prepare: rewrite})
+		r.proposed("a=b e=f")
+	})
+}

@@ -40,6 +40,9 @@ type Tx struct {
 	checked chan struct{} // is closed once check or err is set
 	done    chan struct{} // is closed once the transaction has left the mempool, or has not entered it
 	pool    *Pool
+	// since is set if a gateway has given the transaction to the other validators too. It reports whether any
+	// transaction with a hash has been executed since then.
+	since func(journal.Hash) bool
 
 	// These are guarded by the pool's lock until a channel publishes them.
 	check      *abci.ResponseCheckTx
