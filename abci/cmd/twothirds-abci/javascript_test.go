@@ -35,6 +35,7 @@ func awaitChain(t *testing.T, url string) {
 func TestJavaScript(t *testing.T) {
 	longtest.Only(t)
 	t.Chdir(npmtest.Install(t, "../../examples/js"))
+	npmtest.Run(t, ".", "run", "check")
 	commands, port := newNet(t, ""), freePorts(t, 5)
 	var replica string
 	for i, command := range commands[:4] {
