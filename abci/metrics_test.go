@@ -57,7 +57,7 @@ func TestMetrics(t *testing.T) {
 			net, err := testnet.Write(filepath.Join(t.TempDir(), "net"), twothirds.Testnet{Addresses: addresses[:1], Admin: addresses[1:], Powers: []uint64{10}})
 			require.NoError(t, err)
 			app := &stalling{Application: kvstore.NewInMemoryApplication(), release: t.Context().Done()}
-			r := start(t, net, 0, abci.Config{Application: app, SnapshotInterval: interval, EmptyInterval: -1})
+			r := start(t, net, 0, abci.Config{Application: app, SnapshotInterval: interval, EmptyInterval: -1, MempoolTxs: 20, MempoolBytes: 300})
 			require.NotNil(t, r.Node, r.err)
 			for _, tx := range []string{"a=1", "b=2"} {
 				_, err := r.Submit(ctx, []byte(tx))
@@ -68,7 +68,7 @@ func TestMetrics(t *testing.T) {
 				page := scrape(c, addresses[1])
 				for name, value := range map[string]int64{
 					"height": app.height.Load() - 1, "earliest_height": 1, "validators": 1, "validator_power": 10, "voters_differ": 0,
-					"mempool_transactions": 1,
+					"mempool_transactions": 1, "mempool_transactions_limit": 20, "mempool_bytes": 7, "mempool_limit_bytes": 300,
 				} {
 					require.Contains(c, page, fmt.Sprintf("\ntwothirds_abci_%s %d\n", name, value))
 				}

@@ -24,6 +24,16 @@ func (p *Pool) Contents(limit int) (c Contents) {
 	return c
 }
 
+// Usage is how much of a mempool's capacity is taken, also by transactions that wait for CheckTx.
+type Usage struct{ Txs, TxsMax, Bytes, BytesMax int }
+
+// Usage never waits for the application.
+func (p *Pool) Usage() Usage {
+	p.reserved.Lock()
+	defer p.reserved.Unlock()
+	return Usage{p.reserved.txs, p.cfg.TxsMax, p.reserved.bytes, p.cfg.BytesMax}
+}
+
 // Check calls CheckTx without adding the transaction. As in CometBFT, that may change the application's check state.
 func (p *Pool) Check(tx []byte) (*abci.ResponseCheckTx, error) {
 	if err := fits(tx, p.view()); err != nil {

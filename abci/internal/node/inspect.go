@@ -52,3 +52,6 @@ func (n *Node) CheckTx(ctx context.Context, tx []byte) (*abci.ResponseCheckTx, e
 func (n *Node) Unconfirmed(ctx context.Context, limit int) (*mempool.Contents, error) {
 	return ask(ctx, n, func() (*mempool.Contents, error) { return new(n.pool.Contents(limit)), nil })
 }
+
+// MempoolUsage never waits for the application.
+func (n *Node) MempoolUsage() mempool.Usage { return n.pool.Usage() }
