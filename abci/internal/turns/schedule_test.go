@@ -153,14 +153,14 @@ func TestOpenTurn(t *testing.T) {
 func TestUnusedTurnsBecomeRare(t *testing.T) {
 	r := newRig(t, 1, 1, 1, 1)
 	r.claim(3)
-	for _, tenths := range []time.Duration{64, 128, 256, 512, 1024, 2048, 2048} {
+	for _, tenths := range []int{64, 128, 256, 512, 1024, 2048, 2048} {
 		r.wait(255, 0)
 		r.wait(patience-1, 1, 2)
 		require.Equal(t, 3, r.holder(), "one voter cannot end a turn")
 		r.wait(patience, 1)
 		require.False(t, r.Voter(key(3)).Said.Claims, "a voter that has crashed must not get another")
 		r.claim(3)
-		rest := tenths * time.Second / 10
+		rest := time.Duration(tenths) * time.Second / 10
 		require.Equal(t, r.now.Add(rest), r.Advance(r.now))
 		r.after(rest - 1)
 		require.False(t, r.Lets(key(3)))
