@@ -35,12 +35,14 @@ var kvLoads = []string{
 	"64x16/systems=" + kvPair + "," + kvGossip,
 	"64x64/systems=" + kvPair,
 	"64x256/systems=" + kvPair,
-	"64x512/systems=" + kvNoGossip,
+	"64x512/systems=" + kvPair,
 	"64x64/fault=silent/systems=" + kvPair,
 	"64x256/fault=silent/systems=" + kvPair,
 	"64x512/fault=silent/systems=" + kvNoGossip,
 	"64x64/fault=silent-primary/systems=" + adapter.Name,
+	"64x16/fault=" + adapter.Flooding + "/systems=" + adapter.Name,
 	"64x256/fault=" + adapter.Flooding + "/systems=" + adapter.Name,
+	"64x512/fault=" + adapter.Flooding + "/systems=" + adapter.Name,
 	"64x256/warm=0s/for=15s/fault=" + adapter.Claiming + "/systems=" + adapter.Name, // includes the first two unused turns
 }
 

@@ -13,12 +13,13 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks/compare/adapter"
 )
 
-// Both engines commit the kvstore's transactions on three of four nodes.
+// Both engines commit the kvstore's transactions with three correct nodes of four.
 func TestKVStore(t *testing.T) {
-	for _, name := range []string{adapter.Name, kvNoGossip} {
-		t.Run(name, func(t *testing.T) {
+	for _, c := range [][2]string{{adapter.Name, "silent-primary"}, {kvNoGossip, "silent-primary"}, {adapter.Name, adapter.Flooding}, {adapter.Name, adapter.Claiming}} {
+		name, fault := c[0], c[1]
+		t.Run(name+" "+fault, func(t *testing.T) {
 			t.Parallel()
-			o, err := parse([]string{"--alone", name, "--fault", "silent-primary", "--clients", "3", "--outstanding", "2", "--warm", "0s", "--for", "200ms", "--dir", t.TempDir()})
+			o, err := parse([]string{"--alone", name, "--fault", fault, "--clients", "3", "--outstanding", "2", "--warm", "0s", "--for", "200ms", "--dir", t.TempDir()})
 			require.NoError(t, err)
 			o.load.Drain = 2 * time.Minute
 			var out bytes.Buffer
@@ -29,7 +30,7 @@ func TestKVStore(t *testing.T) {
 			require.Empty(t, r.Behind)
 			require.Zero(t, r.Failed, r.FirstError)
 			require.GreaterOrEqual(t, r.Acknowledged, uint64(3))
-			require.LessOrEqual(t, r.Cost.System.Executed, 3*r.Submitted, "one of four does not run")
+			require.True(t, adapter.IsByzantine(fault) || r.Cost.System.Executed <= 3*r.Submitted, "one of four does not run")
 		})
 	}
 }
@@ -55,7 +56,7 @@ func TestSummary(t *testing.T) {
 	var out bytes.Buffer
 	summary(&out, results)
 	text := strings.Join(strings.Fields(out.String()), " ")
-	require.Contains(t, text, "transactions/s 3001 (3000 to 3002) twothirds 64x256 4001 (4000 to 4002) cometbft-nogossip 64x512 0.75x")
+	require.Contains(t, text, "transactions/s 4001 (4000 to 4002) twothirds 64x512 4101 (4100 to 4102) cometbft-nogossip 64x512 0.98x")
 	require.Contains(t, text, "ms 10.00 (10.00 to 10.00) twothirds 4x16 7.00 (7.00 to 7.00) cometbft-eager 4x16 1.43x")
 	require.Contains(t, text, "silent 6001 (6000 to 6002) twothirds 64x256 silent 7001 (7000 to 7002) cometbft-nogossip 64x512 silent 0.86x")
 }
