@@ -103,3 +103,35 @@ func TestExtensionIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestExtensionAcrossTheSwitchToTurns(t *testing.T) {
+	r, source := lagging(t, "a")
+	source.version, r.version = 1, 1
+	source.begin().use("h", "i", "j", "k", "l", "m")
+	require.NoError(t, r.restore(source.snapshot()))
+	require.EqualValues(t, 13, r.Confirmed().Height)
+	r.seq = source.seq
+	require.NoError(t, r.follow(source.use("n")))
+	require.Equal(t, source.Digest(), r.Digest())
+}
+
+// The snapshot has the empty heights 3 to 5, whose events only an application that executes them can tell.
+func TestTransferredHeightsSayWhetherTheyHaveEvents(t *testing.T) {
+	after := func(heights int) *rig {
+		r := newRig(t).open()
+		for range heights {
+			r.block(proposal(0))
+		}
+		return r
+	}
+	source, extended, withoutJournal := after(5), after(1), newRig(t)
+	extended.cfg.Peers, withoutJournal.app = peer{journal: source.cfg.Journal}, after(4).app
+	for r, firstWithEvents := range map[*rig]int64{extended: 1, newRig(t): 4, withoutJournal: 5} {
+		require.NoError(t, r.open().restore(source.snapshot()))
+		for height, last := r.open().cfg.Journal.Range(); height <= last; height++ {
+			h, err := r.cfg.Journal.Height(height)
+			require.NoError(t, err)
+			require.Equal(t, height >= firstWithEvents, h.HasResults(), "height %d", height)
+		}
+	}
+}

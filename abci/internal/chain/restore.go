@@ -216,7 +216,9 @@ func (m *Machine) restoreHeight(r io.Reader, height int64, info *abci.ResponseIn
 	switch {
 	case err != nil:
 	case height > info.LastBlockHeight:
-		h.Response, err = m.replay(h)
+		var res *abci.ResponseFinalizeBlock
+		res, err = m.replay(h)
+		h.SetResponse(res)
 	case height == info.LastBlockHeight:
 		err = m.checkAppHash(info, h)
 	}

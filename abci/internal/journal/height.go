@@ -34,6 +34,8 @@ type Height struct {
 	LastHash, LastAppHash []byte // of the previous height
 	ValidatorsHash        []byte
 	ResultsHash           []byte // covers the code, the data and the gas of this height's transactions
+
+	bare bool // the response is that of Canonical, which the number of results cannot show without transactions
 }
 
 // HashAll returns the hashes of transactions.
@@ -45,9 +47,15 @@ func HashAll(txs [][]byte) []Hash {
 	return hashes
 }
 
-// HasResults reports whether the response has the results of the transactions. They are missing if they were too large
-// for the journal, or if the height came from a snapshot and the application had executed it before.
-func (h *Height) HasResults() bool { return len(h.Response.TxResults) == len(h.Request.Txs) }
+// HasResults reports whether the response has its results and events. They are missing if they were too large for the
+// journal, or if the height came from a snapshot and the application had executed it before.
+func (h *Height) HasResults() bool { return !h.bare && len(h.Response.TxResults) == len(h.Request.Txs) }
+
+// SetResponse replaces the response by a complete one.
+func (h *Height) SetResponse(res *abci.ResponseFinalizeBlock) { h.Response, h.bare = res, false }
+
+// looksBare reports whether the encoding of a height leaves open if its events are missing.
+func (h *Height) looksBare() bool { return h.At == Position{} && len(h.Request.Txs) == 0 }
 
 // Canonical returns a copy without the parts that may differ between replicas.
 func (h *Height) Canonical() *Height {
@@ -103,7 +111,7 @@ func DecodeHeight(b []byte) (*Height, error) {
 	if len(b) > 0 || h.Request.Unmarshal(request) != nil || h.Response.Unmarshal(response) != nil {
 		return nil, errMalformed
 	}
-	h.TxHashes = HashAll(h.Request.Txs)
+	h.TxHashes, h.bare = HashAll(h.Request.Txs), h.looksBare()
 	return h, nil
 }
 

@@ -111,13 +111,14 @@ func (j *Journal) Append(h *Height) error {
 
 // encode returns the entries of a height, and the height as they describe it. If it does not fit into one entry, the
 // first has no results, and a second has the whole response. Recovery needs no results, so it does no harm if a crash
-// loses the second entry, and that is left out if it is too large by itself.
+// loses the second entry, and that is left out if it is too large by itself. A height that only looks bare is stored in
+// the same way, so that the second entry shows the difference.
 func (j *Journal) encode(h *Height) (entries [][]byte, stored *Height, err error) {
 	b, err := h.AppendTo(j.buffer[:0])
 	if cap(b) <= bufferMax {
 		j.buffer = b
 	}
-	if len(b) <= storage.EntryBytesMax {
+	if len(b) <= storage.EntryBytesMax && h.bare == h.looksBare() {
 		return [][]byte{b}, h, err
 	}
 	lean, r := *h, h.Response
@@ -148,7 +149,7 @@ func (j *Journal) Height(height int64) (*Height, error) {
 	}
 	h, err := DecodeHeight(found[0])
 	if err == nil && len(found) > 1 {
-		h.Response.Reset()
+		h.SetResponse(new(abci.ResponseFinalizeBlock))
 		err = h.Response.Unmarshal(found[1])
 	}
 	return h, err

@@ -27,13 +27,9 @@ func (s source) read(ctx context.Context, height int64) (*journal.Height, error)
 func (s source) results(ctx context.Context, height int64) (*journal.Height, error) {
 	h, err := s.read(ctx, height)
 	if err == nil && !h.HasResults() {
-		return nil, errNoResults(height)
+		return nil, fmt.Errorf("this replica does not have the results of height %d; ask another replica", height)
 	}
 	return h, err
-}
-
-func errNoResults(height int64) error {
-	return fmt.Errorf("this replica does not have the results of height %d; ask another replica", height)
 }
 
 // block returns a height as a block. Its id has the hash that the application was given, which is not the Merkle root
@@ -90,9 +86,6 @@ func answerResults(ctx context.Context, s source) (any, error) {
 		return nil, err
 	}
 	r := h.Response
-	if s.height == s.status.Earliest && s.height > s.Genesis().InitialHeight && h.At == (journal.Position{}) {
-		return nil, errNoResults(s.height) // the application's snapshot has this height, so its events are missing even without transactions
-	}
 	return &ctypes.ResultBlockResults{
 		Height: s.height, TxsResults: r.TxResults, FinalizeBlockEvents: r.Events, ValidatorUpdates: r.ValidatorUpdates,
 		ConsensusParamUpdates: r.ConsensusParamUpdates, AppHash: r.AppHash,

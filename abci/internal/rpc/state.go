@@ -13,7 +13,6 @@ import (
 	"github.com/cometbft/cometbft/types"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
-	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 )
 
 func bindValidators(p *params) answer {
@@ -88,8 +87,7 @@ func answerParams(ctx context.Context, s source) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		transferred := h.At == journal.Position{} // it may lack its updates
-		if transferred || h.Response.ConsensusParamUpdates != nil || s.status.Height-height >= searchHeightsMax {
+		if !h.HasResults() || h.Response.ConsensusParamUpdates != nil || s.status.Height-height >= searchHeightsMax {
 			return nil, fmt.Errorf("the consensus parameters of height %d are not available; leave out the height to get the current ones", s.height)
 		}
 	}
