@@ -12,18 +12,19 @@ import (
 // flight is a proposal from PrepareProposal until its outcome is known.
 type flight struct {
 	offered   []*Tx          // to PrepareProposal
+	partial   bool           // the mempool had more than those
 	included  []*Tx          // the transactions of the mempool that are in the proposal
 	rewritten []*Tx          // PrepareProposal seems to have replaced these
 	foreign   []journal.Hash // the other transactions in the proposal
 }
 
-// take begins a flight, and returns the oldest transactions that fit into a height. They are at most limit, and exceed
+// take begins a flight, which offers the oldest transactions that fit into a height. They are at most limit, and exceed
 // size only by the last one.
-func (p *Pool) take(limit int, size int64) (txs []*Tx) {
+func (p *Pool) take(limit int, size int64) *flight {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.refresh()
-	v := p.view()
+	v, f := p.view(), new(flight)
 	room, gas := v.MaxTxBytes, v.Params.Block.MaxGas
 	for _, t := range p.queue {
 		if t.left {
@@ -34,13 +35,14 @@ func (p *Pool) take(limit int, size int64) (txs []*Tx) {
 			continue
 		}
 		room, gas = room-chain.Size(t.bytes), gas-t.check.GasWanted
-		if len(txs) == limit || size <= 0 || room < 0 || v.Params.Block.MaxGas >= 0 && gas < 0 {
+		if len(f.offered) == limit || size <= 0 || room < 0 || v.Params.Block.MaxGas >= 0 && gas < 0 {
+			f.partial = true
 			break
 		}
-		txs, size = append(txs, t), size-chain.Size(t.bytes)
+		f.offered, size = append(f.offered, t), size-chain.Size(t.bytes)
 	}
 	p.flying = true
-	return txs
+	return f
 }
 
 // board notes which transactions a proposal contains, and which it seems to have rewritten. ABCI does not say why
@@ -77,7 +79,7 @@ func (p *Pool) board(f *flight, txs [][]byte) {
 		}
 		f.rewritten = append(f.rewritten, t)
 	}
-	if len(f.included)+len(f.rewritten) == 0 {
+	if f.partial && len(f.included)+len(f.rewritten) == 0 {
 		p.postpone(offered)
 	}
 }

@@ -129,7 +129,7 @@ const (
 // propose offers about size bytes of transactions to PrepareProposal, and submits the result.
 func (x *Proposer) propose(ctx context.Context, size int64, submit func([]byte) (chain.Outcome, error)) (ending, error) {
 	p := x.Pool
-	f := &flight{offered: p.take(x.limit, size)}
+	f := p.take(x.limit, size)
 	defer p.land()
 	if len(f.offered) == 0 && !x.due() {
 		return idle, nil

@@ -86,3 +86,27 @@ func TestRelayedTransactionIsRewrittenOnce(t *testing.T) {
 		r.proposed("a=b e=f")
 	})
 }
+
+// Anyone can call the route, and name any height.
+func TestRelayRefusesDuplicates(t *testing.T) {
+	run(t, Config{Succeeded: func(journal.Hash) bool { return true }}, func(r *rig) {
+		reports, err := r.Relay(r.ctx, []relay.Item{{Tx: []byte("a"), Since: 1 << 60}}, func(journal.Hash) (int64, int64) { return 1, 0 })
+		require.NoError(r.t, err)
+		require.Equal(r.t, []relay.Report{{State: relay.Refused, Log: ErrDuplicate.Error()}}, reports)
+	})
+}
+
+func TestOmissionKeepsTheOrderIfAllWereOffered(t *testing.T) {
+	run(t, Config{}, func(r *rig) {
+		a := r.add("a")[0]
+		r.propose(script{prepare: func(txs []string) []string {
+			if len(txs) > 1 {
+				return txs
+			}
+			r.add("b")
+			return nil
+		}})
+		r.executed(a)
+		r.proposed("a b")
+	})
+}
