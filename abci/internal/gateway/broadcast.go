@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	abci "github.com/cometbft/cometbft/abci/types"
@@ -24,19 +23,26 @@ func (g *gateway) BroadcastAsync(ctx context.Context, tx types.Tx) (*ctypes.Resu
 
 // BroadcastSync implements rpc.Backend.
 func (g *gateway) BroadcastSync(ctx context.Context, tx types.Tx) (*ctypes.ResultBroadcastTx, error) {
+	return g.Enqueue(ctx, tx)()
+}
+
+// Enqueue lets a WebSocket go on to its next transaction while the validators check this one.
+func (g *gateway) Enqueue(ctx context.Context, tx types.Tx) func() (*ctypes.ResultBroadcastTx, error) {
 	res := &ctypes.ResultBroadcastTx{Hash: tx.Hash()}
 	e, _, err := g.submit(ctx, tx)
-	if e != nil {
-		err = e.await(ctx, e.accepted)
-	} else {
-		res.Log = "gateway: one replica says that it has taken the transaction; only the route tx confirms it"
+	return func() (*ctypes.ResultBroadcastTx, error) {
+		if e != nil {
+			err = e.await(ctx, e.accepted)
+		} else {
+			res.Log = "gateway: one replica says that it has taken the transaction; only the route tx confirms it"
+		}
+		if check, ok := errors.AsType[*checkError](err); ok {
+			res.Code, res.Codespace, res.Log = check.Code, check.Codespace, check.Log
+		} else if err != nil {
+			return nil, err
+		}
+		return res, nil
 	}
-	if check, ok := errors.AsType[*checkError](err); ok {
-		res.Code, res.Codespace, res.Log = check.Code, check.Codespace, check.Log
-	} else if err != nil {
-		return nil, err
-	}
-	return res, nil
 }
 
 // BroadcastCommit implements rpc.Backend. The result is never that of an execution below the floor, so a transaction
@@ -108,18 +114,24 @@ func (e *entry) await(ctx context.Context, event <-chan struct{}) error {
 	case <-event:
 	case <-e.done:
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %w; the gateway goes on offering it to the validators", mempool.ErrUnknown, context.Cause(ctx))
 	}
-	if closed(e.done) {
+	switch {
+	case closed(e.done):
 		return e.err
+	case closed(event):
+		return nil
 	}
-	return nil
+	return fmt.Errorf("%w: %w; the gateway goes on offering it to the validators", mempool.ErrUnknown, context.Cause(ctx))
 }
 
 // feed keeps the queue in a validator's mempool until the gateway closes. It has one call in flight, and no other
 // validator waits for it.
 func (g *gateway) feed(r *replica) {
 	for pause := roundMin; g.ctx.Err() == nil; pause = longer(pause) {
+		if !g.jury().up[r.id] {
+			sleep(g.ctx, roundMax)
+			continue
+		}
 		l := g.queue.list(r.id)
 		var again <-chan time.Time
 		if len(l.items) > 0 {
@@ -142,9 +154,6 @@ func (g *gateway) feed(r *replica) {
 }
 
 func (g *gateway) relay(r *replica, l listing) (reports []relay.Report, err error) {
-	if !slices.Contains(g.voters(g.cluster.Members()), r) {
-		return nil, errNotSent
-	}
 	ctx, cancel := context.WithTimeout(g.ctx, callTimeout)
 	defer cancel()
 	request := encode(rpc.RelayMethod, args{"height": max(l.height, g.floor.Load()), "items": relay.EncodeItems(l.items)})

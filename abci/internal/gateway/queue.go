@@ -22,6 +22,9 @@ const (
 	lifetime = 10 * time.Minute
 	// grace is how long the remaining validators have to execute a transaction that a quorum has refused.
 	grace = 2 * time.Second
+	// dispute is the age up to which an accepted transaction holds up later ones at a validator that refuses it. The
+	// others may never propose it. It allows for two unused turns, and ends before the later calls time out.
+	dispute = 8 * time.Second
 )
 
 // queue has the transactions whose outcome is open, in the order of their arrival. It is safe for concurrent use.
@@ -40,8 +43,9 @@ type queue struct {
 type entry struct {
 	item     relay.Item
 	said     verdicts
+	arrived  time.Time
 	deadline time.Time
-	doomed   bool // a quorum has refused it
+	doomed   bool // the validators have refused it
 
 	accepted chan struct{} // is closed once f+1 validators have taken it
 	done     chan struct{} // is closed when it leaves the queue
@@ -79,7 +83,7 @@ func (q *queue) add(tx []byte, since int64) (*entry, error) {
 	}
 	e := &entry{
 		item: relay.Item{Hash: hash, Tx: listed(tx), Since: max(since, q.height)}, said: make(verdicts), deadline: time.Now().Add(lifetime),
-		accepted: make(chan struct{}), done: make(chan struct{}),
+		arrived: time.Now(), accepted: make(chan struct{}), done: make(chan struct{}),
 	}
 	q.entries, q.byHash[hash], q.bytes = append(q.entries, e), e, q.bytes+len(tx)
 	close(q.grown)
@@ -95,8 +99,7 @@ type listing struct {
 	grown   <-chan struct{}
 }
 
-// list lists the queue for a validator, with the oldest transactions that it lacks. Only accepted transactions hold up
-// later ones, so invalid ones cost no round trip. No client can yet have sent a successor of any other.
+// list lists the queue for a validator, with the oldest transactions that it lacks.
 func (q *queue) list(id message.ReplicaID) listing {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -104,17 +107,28 @@ func (q *queue) list(id message.ReplicaID) listing {
 	offers, space := relay.OffersMax, offerBytesMax
 	for i, e := range q.entries {
 		it, state := e.item, e.said[id].State
-		it.Ordered = closed(e.accepted) && !e.doomed
+		it.Ordered = e.holdsUp(e.said[id])
 		wanted := state == relay.Missing || state == relay.Full
 		if wanted {
 			offers, space = offers-1, space-len(it.Tx)
 		}
 		if !wanted || offers < 0 || space < 0 {
 			it.Tx = nil
+		} else if state == relay.Missing {
+			e.said[id] = relay.Report{State: relay.Missing} // from now on the validator may have it
 		}
 		l.items[i] = it
 	}
 	return l
+}
+
+// holdsUp reports whether a validator that has made a report must take the transaction before any later one. Invalid
+// transactions hold up nothing, so they cost no round trip.
+func (e *entry) holdsUp(r relay.Report) bool {
+	if e.doomed || r.State == relay.Refused && time.Since(e.arrived) > dispute {
+		return false
+	}
+	return r.Taken() || closed(e.accepted)
 }
 
 // note records a validator's reply, and reports whether it had any news.
@@ -159,12 +173,12 @@ func (q *queue) judge(e *entry, j jury) {
 		q.remove(e, nil)
 		return
 	}
-	if e.said.quorum(j.members, relay.Full) {
+	if e.said.inState(j.members, relay.Full) >= j.members.Quorums().Quorum() {
 		q.blocked = e
 	} else if q.blocked == e {
 		q.blocked = nil
 	}
-	if !e.doomed && e.said.quorum(j.members, relay.Refused) {
+	if !e.doomed && j.refuses(e.said) {
 		e.doomed, e.deadline = true, now.Add(grace)
 	}
 	switch expired := now.After(e.deadline); {
@@ -183,6 +197,7 @@ func (q *queue) remove(e *entry, err error) {
 	}
 	delete(q.byHash, e.item.Hash)
 	q.bytes, e.err = q.bytes-len(e.item.Tx), err
+	e.item.Tx, e.said = nil, nil // a client that does not read its reply keeps the entry in memory
 	close(e.done)
 }
 

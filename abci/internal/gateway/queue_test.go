@@ -12,12 +12,14 @@ import (
 
 	ctypes "github.com/cometbft/cometbft/rpc/core/types"
 	"github.com/cometbft/cometbft/types"
+	"github.com/gorilla/websocket"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 	"github.com/twothirds-bft/twothirds/abci/internal/relay"
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
+	"github.com/twothirds-bft/twothirds/abci/internal/rpc/rpctest"
 	"github.com/twothirds-bft/twothirds/internal/longtest"
 )
 
@@ -292,5 +294,92 @@ func TestSwitchToTurns(t *testing.T) {
 		time.Sleep(2 * watchEvery)
 		c.accept("a")
 		require.Equal(c.t, 1, c.queued())
+	})
+}
+
+// Half of the validators refuse a, which the others never propose. Those then drop b, which only they have taken.
+func TestDisputedTransactionsStallNoOthers(t *testing.T) {
+	withTurns(t, 0, func(c *mockCluster) {
+		for i := range 2 {
+			c.set(i, func(b *behavior) { b.dislikes = "a" })
+		}
+		c.accept("a", "b")
+		c.execute("revoke b")
+		time.Sleep(time.Second)
+		c.accept("c")
+		c.giveTurns(0)
+		require.Equal(c.t, []string{"revoke b", "c"}, c.executed())
+		require.ErrorContains(c.t, c.lookUp("b"), "has failed")
+	})
+}
+
+func TestRefusalWhileHalfAreUnreachable(t *testing.T) {
+	withTurns(t, 0, func(c *mockCluster) {
+		for i := range 2 {
+			c.set(i, func(b *behavior) { b.losesReplies = true })
+		}
+		c.accept("a")
+		for i := range 2 {
+			c.mocks[i].server.Close()
+		}
+		time.Sleep(2 * watchEvery)
+		res, err := c.BroadcastSync(c.request(), types.Tx("invalid"))
+		require.NoError(c.t, err)
+		require.EqualValues(c.t, 2, res.Code)
+
+		c.execute("revoke a")
+		time.Sleep(2 * grace)
+		require.Equal(c.t, 1, c.queued(), "the unreachable validators may still propose a")
+	})
+}
+
+// The client does not wait for a, and the only validator that has it restarts.
+func TestOrderBeforeAcceptance(t *testing.T) {
+	withTurns(t, 0, func(c *mockCluster) {
+		for i := range 3 {
+			c.set(i, silent)
+		}
+		_, _ = c.queue.add([]byte("a"), 0)
+		time.Sleep(time.Second)
+		c.mocks[3].restart(0)
+		_, _ = c.queue.add([]byte("b"), 0)
+		c.giveTurns(3)
+		require.Equal(c.t, []string{"a", "b"}, c.executed())
+	})
+}
+
+// A socket's transactions do not wait for each other's replies, up to a limit. Any other call waits for them.
+func TestSocketPipelinesTransactions(t *testing.T) {
+	withTurns(t, 0, func(c *mockCluster) {
+		l := rpctest.Listen()
+		defer rpc.Serve(l, c.gateway, 0, quiet).Close()
+		ws, res, err := (&websocket.Dialer{NetDialContext: l.Dial}).Dial("ws://pipe/websocket", nil)
+		require.NoError(c.t, err)
+		defer res.Body.Close()
+		var txs []string
+		for i := range 100 {
+			txs = append(txs, fmt.Sprint(i))
+		}
+		go func() {
+			for _, tx := range append(txs[:100:100], "invalid") {
+				_ = ws.WriteMessage(websocket.TextMessage, encode("broadcast_tx_async", args{"tx": []byte(tx)}))
+			}
+			_ = ws.WriteMessage(websocket.TextMessage, encode("broadcast_tx_async", args{}))
+		}()
+		synctest.Wait()
+		require.InDelta(c.t, 64, c.queued(), 2)
+		time.Sleep(rpc.Timeout + time.Second) // a reply that is read late is still right
+		expect := func(want string) {
+			_, text, err := ws.ReadMessage()
+			require.NoError(c.t, err)
+			require.Contains(c.t, string(text), want)
+		}
+		for _, tx := range txs {
+			expect(fmt.Sprintf(`"hash":"%X"`, hashOf(tx)))
+		}
+		expect(`"code":2`)
+		expect("tx must be given")
+		c.giveTurns(0)
+		require.Equal(c.t, txs, c.executed())
 	})
 }

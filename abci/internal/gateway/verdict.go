@@ -10,7 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// verdicts has the last report of each validator on one transaction.
+// verdicts has the last report of each validator on one transaction. It lacks those that were never offered it.
 type verdicts map[message.ReplicaID]relay.Report
 
 // power returns the voting power of the members whose reports match.
@@ -23,9 +23,9 @@ func (v verdicts) power(members *message.Members, match func(relay.Report) bool)
 	return sum
 }
 
-// quorum reports whether a quorum has reported a state.
-func (v verdicts) quorum(members *message.Members, state relay.State) bool {
-	return v.power(members, func(r relay.Report) bool { return r.State == state }) >= members.Quorums().Quorum()
+// inState returns the voting power of the members that have reported a state.
+func (v verdicts) inState(members *message.Members, state relay.State) uint64 {
+	return v.power(members, func(r relay.Report) bool { return r.State == state })
 }
 
 // confirmed returns a report with a given state that f+1 validators have made.
@@ -85,6 +85,21 @@ func (g *gateway) jury() jury {
 		j.up[r.id] = r.state().down == nil
 	}
 	return j
+}
+
+// refuses reports whether a quorum has refused a transaction. f+1 suffice if no other validator was offered it or can
+// be, because a gateway works as long as it reaches that many.
+func (j jury) refuses(v verdicts) bool {
+	power := v.inState(j.members, relay.Refused)
+	if power >= j.members.Quorums().Quorum() {
+		return true
+	}
+	for _, r := range v {
+		if r.State != relay.Refused {
+			return false
+		}
+	}
+	return power >= j.members.Quorums().Weak() && !j.awaits(v)
 }
 
 // awaits reports whether any validator has taken a transaction, or may be about to say so.

@@ -24,8 +24,8 @@ var upgrader = websocket.Upgrader{HandshakeTimeout: IdleTimeout, Error: func(w h
 	refuse(w, status, Errorf(codeRequest, "%v", err))
 }}
 
-// socket is a WebSocket. One goroutine makes its calls one after the other, so that transactions keep their order, and
-// another writes its events.
+// socket is a WebSocket. One goroutine makes its calls one after the other, so that transactions keep their order.
+// Another writes its events, and a third the replies to pipelined calls.
 type socket struct {
 	*handler
 
@@ -37,8 +37,11 @@ type socket struct {
 	queue   chan *publication
 	backlog atomic.Int64 // the bytes in queue and in the height that is being written
 
-	calling chan struct{} // holds a token from the start of a call until its reply is written
+	calling chan struct{} // holds a token from the start of a call until its reply is written or owed
 	writing chan struct{} // holds a token while a message is written, or subscriptions is replaced
+
+	replies chan func()    // each waits for the reply to a pipelined call, and writes it
+	owed    sync.WaitGroup // counts them; Add and Wait need the token of calling
 
 	subscriptions atomic.Pointer[[]*subscription]
 }
@@ -60,6 +63,7 @@ func (h *handler) upgrade(w http.ResponseWriter, r *http.Request, c *conn) {
 	}
 	s := &socket{
 		handler: h, ws: ws, conn: c, queue: make(chan *publication, backlogHeightsMax), calling: make(chan struct{}, 1), writing: make(chan struct{}, 1),
+		replies: make(chan func(), pipelineMax),
 	}
 	s.subscriptions.Store(new([]*subscription))
 	s.ctx, s.end = context.WithCancelCause(h.life)
@@ -76,6 +80,11 @@ func (s *socket) serve() {
 		s.sayGoodbye()
 		s.conn.interrupt()
 	})
+	helpers.Go(func() {
+		for reply := range s.replies {
+			reply()
+		}
+	})
 	helpers.Go(func() { // a write may be stuck
 		<-s.ctx.Done()
 		select {
@@ -89,6 +98,7 @@ func (s *socket) serve() {
 			s.end(err)
 		}
 	}
+	close(s.replies)
 	s.feed.leave(s)
 	helpers.Wait()
 	s.conn.leave()
@@ -127,6 +137,10 @@ func (s *socket) serveMessage() (err error) {
 func (s *socket) serveCall(c request) {
 	s.calling <- struct{}{}
 	defer func() { <-s.calling }()
+	if s.pipeline(c) {
+		return
+	}
+	s.owed.Wait()
 	ctx, cancel := context.WithTimeoutCause(s.ctx, Timeout, errTimeout)
 	defer cancel()
 	if change := subscriptionRoutes[c.Method]; change != nil {
@@ -177,11 +191,12 @@ func (s *socket) deliver() {
 	}
 }
 
-// sayGoodbye waits for the reply to a call in progress, and then tells each subscription why it ends, in CometBFT's
-// words.
+// sayGoodbye waits for the replies to the calls in progress, and then tells each subscription why it ends, in
+// CometBFT's words.
 func (s *socket) sayGoodbye() {
 	s.calling <- struct{}{}
 	defer func() { <-s.calling }()
+	s.owed.Wait()
 	for _, sub := range *s.subscriptions.Load() {
 		s.send(respond(sub.id, nil, Errorf(CodeUnavailable, "subscription was canceled (reason: %v)", context.Cause(s.ctx))))
 	}

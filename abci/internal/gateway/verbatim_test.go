@@ -26,7 +26,7 @@ func (c *mockCluster) read(call rpc.Read) string {
 	return string(res.(json.RawMessage))
 }
 
-func TestRelay(t *testing.T) {
+func TestVerbatimReads(t *testing.T) {
 	inCluster(t, func(c *mockCluster) {
 		results := rpc.Read{Method: "block_results", Scope: rpc.Committed, Height: 1}
 		c.execute("a")
