@@ -110,7 +110,7 @@ func refuse(w http.ResponseWriter, status int, err error) {
 // serveBody makes the calls of a body one after the other, so that transactions keep their order. It writes each reply
 // before the next call, so that a client that does not read holds only one in memory.
 func (h *handler) serveBody(ctx context.Context, w http.ResponseWriter, conn *conn, body []byte) {
-	calls, err := parseCalls(body)
+	calls, err := conn.parseCalls(body)
 	if err != nil {
 		refuse(w, http.StatusBadRequest, err)
 		return
@@ -137,7 +137,9 @@ func (h *handler) serveBody(ctx context.Context, w http.ResponseWriter, conn *co
 
 // parseCalls parses one call or a batch. It stops at the batch's limit, because short calls take far more memory than
 // their text.
-func parseCalls(body []byte) ([]request, error) {
+func (c *conn) parseCalls(body []byte) ([]request, error) {
+	c.awaitClient(false) // on a busy server, a large body may take longer than patience
+	defer c.awaitClient(true)
 	if len(body) == 0 {
 		return nil, Errorf(codeRequest, "send a JSON-RPC request, or name a route in the URI; the routes are %s", supported())
 	}
@@ -153,11 +155,11 @@ func parseCalls(body []byte) ([]request, error) {
 		if len(calls) == batchMax {
 			return nil, Errorf(codeRequest, "a batch has at most %d calls", batchMax)
 		}
-		var c request
-		if err := d.Decode(&c); err != nil || c.Method == "" || c.ID != nil && bytes.ContainsAny(c.ID[:1], "[{tf") {
+		var r request
+		if err := d.Decode(&r); err != nil || r.Method == "" || r.ID != nil && bytes.ContainsAny(r.ID[:1], "[{tf") {
 			return nil, Errorf(codeRequest, `a call is an object such as {"jsonrpc": "2.0", "id": 1, "method": "status", "params": {}}`)
 		}
-		calls = append(calls, c)
+		calls = append(calls, r)
 	}
 	if calls == nil {
 		return nil, Errorf(codeRequest, "the batch is empty")

@@ -53,6 +53,18 @@ func TestUnfinishedRequestsAreBounded(t *testing.T) {
 	}
 }
 
+// A busy server may take more than its patience to parse a request. That is not the client's fault.
+func TestParsingIsNotWaitingForTheClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &conn{shared: newListener(nil, 1)}
+		c.awaitClient(true)
+		time.Sleep(patience)
+		_, err := c.parseCalls([]byte("{"))
+		require.Error(t, err)
+		require.Zero(t, c.waited(), "the wait for the client to read the error begins now")
+	})
+}
+
 // More clients than the server has connections or memory for are all served, also if their calls are slow.
 func TestCallsInProgressAreNotInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -121,7 +121,7 @@ func (s *socket) serveMessage() (err error) {
 	body, err := s.conn.readBody(r, -1)
 	var calls []request
 	if body = bytes.TrimSpace(body); err == nil {
-		calls, err = parseCalls(body)
+		calls, err = s.conn.parseCalls(body)
 	}
 	if err == nil && body[0] == '[' {
 		err = Errorf(codeRequest, "a message has one call; send batches by POST")
