@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/cometbft/cometbft/abci/types"
 	cmtproto "github.com/cometbft/cometbft/proto/tendermint/types"
@@ -89,6 +90,23 @@ func TestRunRefusesSettings(t *testing.T) {
 		require.Error(t, err)
 		require.Regexp(t, c.want, err.Error())
 	}
+}
+
+func TestHoldLevelAfterTheSwitch(t *testing.T) {
+	cluster := newNet(t, 1)
+	text, err := os.ReadFile(cluster.Genesis())
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(cluster.Genesis(), []byte(strings.Replace(string(text), "twothirds_turns", "unknown", 1)), 0o600))
+	r := start(t, cluster, 0, abci.Config{Application: new(types.BaseApplication)})
+	require.NotNil(t, r.Node, r.err)
+	require.Eventually(t, func() bool { // only turns allow this size
+		_, err := r.Submit(patient(t), make([]byte, 300<<10))
+		return err == nil
+	}, 2*time.Minute, 10*time.Millisecond)
+	require.NoError(t, r.stop())
+
+	held := abci.Config{Application: new(types.BaseApplication), Dir: t.TempDir(), Engine: pbft.Config{HoldLevel: true}}
+	require.ErrorContains(t, firstError(patient(t), cluster, held), "remove hold_level")
 }
 
 func TestValidate(t *testing.T) {

@@ -181,6 +181,8 @@ func (x *runner) closeNode() error {
 func (x *runner) explain(err error) error {
 	switch {
 	case errors.As(err, new(*chain.DiscardError)):
+	case x.adapter.HoldVersion && errors.As(err, new(*pbft.VersionError)):
+		return fmt.Errorf("%w\nThe chain has already switched to turns, so remove hold_level from node.toml", err)
 	case errors.Is(err, pbft.ErrDiscardState), errors.Is(err, pbft.ErrApplicationAhead):
 		return fmt.Errorf("%w\nThe application's state consists of its own data and the journal %v. Delete both", err, x.adapter.Journal)
 	case errors.As(err, new(*core.DivergedError)), errors.As(err, new(*core.NondeterministicError)):

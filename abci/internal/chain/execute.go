@@ -46,6 +46,9 @@ func (m *Machine) execute(b *pbft.Block) ([][]byte, error) {
 			if m.turns != nil {
 				return m.executeInTurns(op, at)
 			}
+			if err := m.checkNoTurns(op); err != nil {
+				return err
+			}
 			outcome, err := m.executeProposal(op.Client, bytes.Clone(op.Data), at)
 			results[i] = outcome.encode()
 			return err

@@ -67,6 +67,7 @@ type Machine struct {
 	state    State
 	clock    *agreed.Time
 	turns    *turns.Schedule // nil while the chain has the rules of release 0.3
+	stray    turns.Schedule  // collects reports while turns is nil; it is not replicated
 	own      Own
 	digested struct { // caches stateDigest
 		key    string

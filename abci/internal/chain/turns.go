@@ -55,6 +55,21 @@ func (m *Machine) executeInTurns(op pbft.Op, at journal.Position) error {
 	return err
 }
 
+// checkNoTurns examines an operation of a chain that takes no turns yet. Correct voters report only after the switch,
+// so reports of f+1 show that their genesis has selected turns.
+func (m *Machine) checkNoTurns(op pbft.Op) error {
+	r, ok := turns.ParseReport(op.Data)
+	if !ok {
+		return nil
+	}
+	m.stray.Follow(op.Members)
+	m.stray.Report(op.Client, r, m.clock.Now())
+	if m.stray.Contradicts(message.Digest{}, m.generation) {
+		return m.diverged()
+	}
+	return nil
+}
+
 // Own is the last proposal that this replica has completed in its turn.
 type Own struct {
 	turns.Label
@@ -101,14 +116,22 @@ type DivergedError struct{ text string }
 // Error implements error.
 func (e *DivergedError) Error() string { return e.text }
 
+// diverged returns the error with its cure. Snapshots need none, because a start prefers those that others vouch for.
+// They must even stay, because after compaction they may be the only copies of the state.
 func (m *Machine) diverged() error {
-	what := fmt.Sprintf("at height %d, with the app hash %X. Its application has given another verdict in ProcessProposal or another result in FinalizeBlock. "+
-		"Give it the same version and settings as the others, make it deterministic, and let no two replicas share it", m.state.Height, m.state.AppHash)
-	if m.turns.Proposals == 0 && m.state.Height == 0 {
+	var what string
+	switch {
+	case m.turns == nil:
+		what = "because its genesis.json lacks the key twothirds_turns, which theirs has. Give it the same file as the others"
+	case m.turns.Proposals == 0 && m.state.Height == 0:
 		what = fmt.Sprintf("before the first height. Its genesis.json, whose hash is %X, or its application's response to InitChain differs. "+
 			"Give it the same file and application as the others", m.cfg.Genesis.Hash)
+	default:
+		what = fmt.Sprintf("at height %d, with the app hash %X. Its application has probably given another verdict in ProcessProposal or another result in FinalizeBlock. "+
+			"Give it the same version, settings and genesis.json as the others, make it deterministic, and let no two replicas share it", m.state.Height, m.state.AppHash)
 	}
 	return &DivergedError{fmt.Sprintf("this replica has diverged from at least a third of the voting power %s. Then delete the application's data and the journal %v, "+
-		"move any files out of log/files, keep the rest of the log, and start both again. If all replicas have stopped, do that on each, and also set again = %d in each node.toml",
+		"keep the log directory as it is, and start both again. If the others set again in node.toml, use their value. "+
+		"If the chain has halted, the others may be the wrong ones, so take these steps on every replica, also on those that still run, and set again = %d in each node.toml",
 		what, m.cfg.Journal, m.cfg.Again+1)}
 }

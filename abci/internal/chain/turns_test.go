@@ -106,6 +106,7 @@ func TestDivergedReplicaStopsAtOnce(t *testing.T) {
 	}{
 		{"before the first height", func(r *rig) { r.doc.AppState = []byte(`{"a": 2}`) }},
 		{"before the first height", func(r *rig) { r.app.init.AppHash = []byte("other") }},
+		{"lacks the key twothirds_turns", func(r *rig) { r.turns = false }},
 		{"at height 1", func(r *rig) { r.app.amend = otherResult }},
 		{"at height 1", func(r *rig) {
 			r.app.amend = func(res *abci.ResponseFinalizeBlock) { res.ValidatorUpdates = []abci.ValidatorUpdate{power(1, 5)} }
@@ -113,9 +114,21 @@ func TestDivergedReplicaStopsAtOnce(t *testing.T) {
 	} {
 		r := newTurns(t)
 		c.differ(r)
-		says(t, r.open().follow(right), c.says+".*delete the application's data and the journal.*again = 1")
+		says(t, r.open().follow(right), c.says+".*delete the application's data and the journal.*keep the log directory as it is.*use their value.*also on those that still run.*again = 1")
 		require.Zero(t, r.Confirmed().Height)
 	}
+}
+
+// Neither one voter, nor a stranger, nor the reports of an earlier generation stop a chain that takes no turns.
+func TestStrayReportsAreIgnored(t *testing.T) {
+	other := newTurns(t).open().begin()
+	r, report := newRig(t).open(), other.View().Report.Encode()
+	for _, i := range []int{0, 0, 4} {
+		r.block(pbft.Op{Client: keys[i], Data: report})
+	}
+	r = newRig(t)
+	r.cfg.Again = 1
+	require.NoError(t, r.open().follow(other))
 }
 
 func TestCorrectedApplicationGetsAllProposals(t *testing.T) {
