@@ -18,6 +18,14 @@ type flight struct {
 	foreign   []journal.Hash // the other transactions in the proposal
 }
 
+// size returns the size of the transactions that were offered.
+func (f *flight) size() (sum int64) {
+	for _, t := range f.offered {
+		sum += chain.Size(t.bytes)
+	}
+	return sum
+}
+
 // take begins a flight, which offers the oldest transactions that fit into a height. They are at most limit, and exceed
 // size only by the last one.
 func (p *Pool) take(limit int, size int64) *flight {

@@ -82,7 +82,7 @@ func New(cfg Config, app *appconn.Conn, view func() *chain.View) *Pool {
 	return p
 }
 
-// Len returns the number of transactions in the mempool.
+// Len returns the number of transactions in the mempool. They have passed CheckTx, so they justify claiming a turn.
 func (p *Pool) Len() int { return int(p.size.Load()) }
 
 // Held returns why the replica proposes nothing, or nil.
@@ -179,7 +179,6 @@ func (p *Pool) check(batch []*Tx) {
 			return true
 		}
 		p.byHash[t.Hash] = t
-		p.size.Add(1)
 		return false
 	})
 	gasMax := p.view().Params.Block.MaxGas
@@ -188,6 +187,7 @@ func (p *Pool) check(batch []*Tx) {
 		if c.Err == nil && c.Response.IsOK() {
 			if c.Err = checkGas(c.Response, gasMax); c.Err == nil {
 				t.check, p.queue = c.Response, append(p.queue, t)
+				p.size.Add(1)
 				close(t.checked)
 				continue
 			}
@@ -239,13 +239,13 @@ func (p *Pool) release(t *Tx) {
 	t.left = true
 	delete(p.byHash, t.Hash)
 	p.unreserve(t)
-	p.size.Add(-1)
 }
 
 // finish removes a transaction, unless it has left already, and tells its sender why.
 func (p *Pool) finish(t *Tx, executed *Executed, err error) {
 	if !t.left {
 		p.release(t)
+		p.size.Add(-1)
 		if !errors.Is(err, ErrNotValidator) { // that says nothing about the transaction
 			p.dropped.Set(t.Hash, err)
 		}

@@ -78,6 +78,9 @@ func (r *rig) change(f func(*chain.View)) {
 
 // CheckTx wants one unit of gas for each byte.
 func (r *rig) CheckTx(_ context.Context, req *abci.RequestCheckTx) (*abci.ResponseCheckTx, error) {
+	if string(req.Tx) == "slow" {
+		time.Sleep(time.Second)
+	}
 	r.lock.Lock()
 	defer r.lock.Unlock()
 	tx := string(req.Tx)

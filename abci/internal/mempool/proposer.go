@@ -23,7 +23,7 @@ type Proposer struct {
 	Pool    *Pool
 	Self    message.PublicKey
 	OpBytes int // the engine's limit
-	// Changed gets a signal, if it has room, when the result of Claims may have changed.
+	// Changed gets a signal, if it has room, when the result of Claims or Busy may have changed.
 	Changed chan<- struct{}
 	// Prepare calls PrepareProposal, as chain.Machine.Prepare does.
 	Prepare func(txs [][]byte) (height int64, prepared [][]byte, err error)
@@ -38,6 +38,7 @@ type Proposer struct {
 	turn     uint64      // the last one for which PrepareProposal was called
 	pausing  atomic.Bool // that call has led to nothing, so the replica claims no turn for a while
 	lost     atomic.Bool // that turn has not helped its transactions, so it claims the next one instead of racing
+	busy     atomic.Bool // a round is in progress
 	warnedAt time.Time
 }
 
@@ -61,7 +62,9 @@ func (x *Proposer) Run(ctx context.Context) error {
 	defer tick.Stop()
 	for ctx.Err() == nil {
 		v := x.Pool.view()
+		x.busy.Store(true)
 		progress, err := x.round(ctx, v)
+		x.busy.Store(false)
 		if err != nil {
 			return err
 		}
@@ -106,7 +109,7 @@ func (x *Proposer) round(ctx context.Context, v *chain.View) (progress bool, err
 	if v.TakesTurns {
 		return false, x.roundInTurn(ctx, v.Turns)
 	}
-	end, err := x.propose(ctx, x.bytes, func(proposal []byte) (chain.Outcome, error) {
+	end, err := x.propose(ctx, x.bytes, func(_ *flight, proposal []byte) (chain.Outcome, error) {
 		result, err := x.Submit(ctx, proposal)
 		if err == nil && len(result) == 0 { // turns have begun meanwhile
 			return chain.Outcome{Verdict: chain.Superseded}, nil
@@ -127,7 +130,7 @@ const (
 )
 
 // propose offers about size bytes of transactions to PrepareProposal, and submits the result.
-func (x *Proposer) propose(ctx context.Context, size int64, submit func([]byte) (chain.Outcome, error)) (ending, error) {
+func (x *Proposer) propose(ctx context.Context, size int64, submit func(*flight, []byte) (chain.Outcome, error)) (ending, error) {
 	p := x.Pool
 	f := p.take(x.limit, size)
 	defer p.land()
@@ -151,7 +154,7 @@ func (x *Proposer) propose(ctx context.Context, size int64, submit func([]byte) 
 		}
 		proposal.Only = height
 	}
-	outcome, err := submit(proposal.Encode())
+	outcome, err := submit(f, proposal.Encode())
 	if ctx.Err() == nil {
 		x.report(len(txs), outcome.Verdict, err)
 	}

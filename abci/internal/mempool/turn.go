@@ -14,14 +14,20 @@ import (
 const (
 	// partsInFlight bounds the parts of a proposal that wait in the engine.
 	partsInFlight = 16
-	// bytesMin is the least size to which expired turns shrink the proposals.
-	bytesMin = 64 << 10
+	// raceBytes bounds a proposal for an open turn, because the losers' bytes are ordered in vain.
+	raceBytes = 64 << 10
+	// ample is a wait that leaves time for a proposal of twice the size.
+	ample = time.Second
 )
 
 // Claims reports whether the replica wants a turn, or wants to keep the one that it has. It is safe for concurrent use.
 func (x *Proposer) Claims() bool {
 	return !x.pausing.Load() && (x.Pool.Len() > 0 || x.due()) && !x.races(x.Pool.view().Turns) && x.Pool.Held() == nil
 }
+
+// Busy reports whether a proposal may be in flight. Once it is false during a hold, none follows until the hold ends.
+// It is safe for concurrent use.
+func (x *Proposer) Busy() bool { return x.busy.Load() }
 
 // races reports whether the replica tries to get an open turn by proposing, which saves ordering a claim.
 func (x *Proposer) races(s *turns.Schedule) bool {
@@ -37,10 +43,10 @@ func (x *Proposer) roundInTurn(ctx context.Context, s *turns.Schedule) error {
 		return nil
 	}
 	size := x.bytes
-	if s.Open { // the losers' bytes are ordered in vain
-		size = bytesMin
+	if s.Open {
+		size = min(size, raceBytes)
 	}
-	end, err := x.propose(ctx, size, func(proposal []byte) (chain.Outcome, error) { return x.submitInTurn(ctx, s, proposal) })
+	end, err := x.propose(ctx, size, func(f *flight, proposal []byte) (chain.Outcome, error) { return x.submitInTurn(ctx, s, f, proposal) })
 	if end != idle {
 		x.turn = s.Turn
 		x.lost.Store(end == lapsed || end == futile)
@@ -51,7 +57,7 @@ func (x *Proposer) roundInTurn(ctx context.Context, s *turns.Schedule) error {
 
 // submitInTurn submits the parts of a proposal, and waits until the turn has ended. The schedule then tells the
 // outcome, whatever has become of the parts.
-func (x *Proposer) submitInTurn(ctx context.Context, s *turns.Schedule, proposal []byte) (chain.Outcome, error) {
+func (x *Proposer) submitInTurn(ctx context.Context, s *turns.Schedule, f *flight, proposal []byte) (chain.Outcome, error) {
 	var senders sync.WaitGroup
 	defer senders.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -65,8 +71,9 @@ func (x *Proposer) submitInTurn(ctx context.Context, s *turns.Schedule, proposal
 			}
 		})
 	}
-	v := x.Pool.view()
+	v, waited := x.Pool.view(), time.Duration(0)
 	for ; v.Turns.Turn == s.Turn && v.Turns.Lets(x.Self); v = x.Pool.view() {
+		waited = v.Turns.Waited()
 		select {
 		case <-v.Outdated:
 		case <-ctx.Done():
@@ -74,13 +81,17 @@ func (x *Proposer) submitInTurn(ctx context.Context, s *turns.Schedule, proposal
 		}
 	}
 	if v.Own.Label != label {
-		if me := v.Turns.Voter(x.Self); me != nil && me.Misses > 0 && !me.Rests.IsZero() {
-			x.bytes = max(int64(len(proposal))/2, bytesMin)
+		if me := v.Turns.Voter(x.Self); me != nil && (me.Misses > s.Voter(x.Self).Misses || me.Misses > 0 && !me.Rests.IsZero()) {
+			x.bytes = max(f.size()/2, 1)
 			x.Logger.Warn("a turn of this replica has ended before its proposal was ordered; check the time that PrepareProposal takes, and the network", "turn", s.Turn, "bytes", len(proposal))
 		}
 		return chain.Outcome{Verdict: chain.Superseded}, nil
 	}
-	x.bytes = min(x.bytes+x.bytes/16, bytesUnlimited)
+	if size := f.size(); waited <= ample {
+		x.bytes = max(x.bytes, 2*size)
+	} else {
+		x.bytes = max(x.bytes, size+size/16+1)
+	}
 	if v.Own.Verdict != chain.Accepted { // the others may have accepted it
 		if err := x.Pool.confirm(ctx, func(c *chain.View) bool { return c.Report.Proposals > s.Proposals }); err != nil {
 			return chain.Outcome{}, &pbft.UnknownOutcomeError{Cause: err}

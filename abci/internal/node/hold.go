@@ -51,20 +51,24 @@ func (n *Node) hold() error {
 }
 
 // leaveTimeout bounds Leave, which needs a quorum.
-const leaveTimeout = 500 * time.Millisecond
+const leaveTimeout = time.Second
 
-// Leave withdraws the replica's claim before a stop, so that the others do not wait for it.
+// Leave withdraws the replica's claim before a stop, so that the others do not wait for it. It also waits for a claim
+// or a proposal that is in flight, either of which could get the replica a turn.
 func (n *Node) Leave() {
 	n.leaving.Store(true)
-	ctx, cancel := context.WithTimeout(n.ctx, leaveTimeout)
-	defer cancel()
-	_ = n.watch(ctx, n.machine.View, func(v *chain.View) bool { // otherwise the turn expires
-		if !v.TakesTurns {
-			return true
-		}
-		me := v.Turns.Voter(n.cfg.Key.Public())
-		return me == nil || !me.Said.Claims
-	})
+	if v := n.machine.View(); !v.TakesTurns || !v.Ready {
+		return
+	}
+	select {
+	case n.changed <- struct{}{}:
+	default:
+	}
+	select {
+	case <-n.left:
+	case <-time.After(leaveTimeout): // a turn may then expire
+	case <-n.ctx.Done():
+	}
 }
 
 // holdEvery is how often logHolds looks. The hold of an ordinary start is shorter, and is not logged.

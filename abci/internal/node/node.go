@@ -62,6 +62,8 @@ type Node struct {
 	program  string        // see pbft.Config
 	asking   chan struct{} // holds a token while a query is in progress
 	leaving  atomic.Bool
+	changed  chan struct{} // wakes the reporter
+	left     chan struct{} // see reporter
 
 	ctx     context.Context // ends when the node stops
 	stop    context.CancelCauseFunc
@@ -86,6 +88,7 @@ func Open(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{cfg: cfg, journal: j, follower: &follower{key: cfg.Key, log: cfg.Logger}, asking: make(chan struct{}, 1)}
+	n.changed, n.left = make(chan struct{}, 1), make(chan struct{})
 	n.origin = newOrigin(cfg.Genesis, info)
 	if cfg.App.External() {
 		n.program = fmt.Sprintf("ABCI application %.100q, app version %d", info.Version, info.AppVersion)
@@ -119,9 +122,9 @@ func (n *Node) Configure(cfg pbft.Config) (pbft.Config, error) {
 func (n *Node) Serve(r *pbft.Replica) {
 	n.peers.replica.Store(r)
 	n.machine.Clock().Start(r, agreed.Config{Wall: n.cfg.Wall, Logger: n.cfg.Logger})
-	self, changed := n.cfg.Key.Public(), make(chan struct{}, 1)
+	self := n.cfg.Key.Public()
 	proposer := &mempool.Proposer{
-		Pool: n.pool, Self: self, OpBytes: n.cfg.Cluster.Limits().OpBytes, Changed: changed, Submit: r.Submit, EmptyInterval: n.cfg.EmptyInterval, Logger: n.cfg.Logger,
+		Pool: n.pool, Self: self, OpBytes: n.cfg.Cluster.Limits().OpBytes, Changed: n.changed, Submit: r.Submit, EmptyInterval: n.cfg.EmptyInterval, Logger: n.cfg.Logger,
 		Prepare: func(txs [][]byte) (int64, [][]byte, error) { return n.machine.Prepare(self, txs) },
 	}
 	n.workers.Go(func() {
@@ -133,7 +136,10 @@ func (n *Node) Serve(r *pbft.Replica) {
 			n.fail(err)
 		}
 	})
-	reporter := &reporter{self: self, view: n.machine.View, claims: proposer.Claims, wake: changed, submit: r.Submit, wall: n.cfg.Wall}
+	reporter := &reporter{
+		self: self, view: n.machine.View, claims: proposer.Claims, wake: n.changed, submit: r.Submit, wall: n.cfg.Wall,
+		leaves: func() bool { return n.leaving.Load() && !proposer.Busy() }, left: n.left,
+	}
 	n.workers.Go(func() { reporter.run(n.ctx) })
 	n.workers.Go(func() { n.pool.Run(n.ctx) })
 	n.workers.Go(func() { logHolds(n.ctx, n.cfg.Logger, n.hold) })

@@ -16,9 +16,11 @@ type reporter struct {
 	self   message.PublicKey
 	view   func() *chain.View
 	claims func() bool
-	wake   <-chan struct{} // says that the result of claims may have changed
+	wake   <-chan struct{} // says that the result of claims or leaves may have changed
 	submit func(ctx context.Context, op []byte) ([]byte, error)
 	wall   clock.Wall
+	leaves func() bool     // reports whether the replica has made its last proposal, and claims nothing any more
+	left   chan<- struct{} // then gets signals while the voter neither holds a turn nor can get one
 
 	// The step in progress follows these steps of this turn, and ends at due.
 	turn  uint64
@@ -31,6 +33,7 @@ const reportAgain = 50 * time.Millisecond
 
 func (x *reporter) run(ctx context.Context) {
 	for ctx.Err() == nil {
+		leaves := x.leaves() // read first, so that the view has the last proposal
 		v := x.view()
 		r, news, timer := x.next(v)
 		if news {
@@ -42,7 +45,12 @@ func (x *reporter) run(ctx context.Context) {
 			}
 			timer = time.After(reportAgain)
 		}
+		var left chan<- struct{}
+		if leaves && !news {
+			left = x.left
+		}
 		select {
+		case left <- struct{}{}:
 		case <-v.Outdated:
 		case <-x.wake:
 		case <-timer:

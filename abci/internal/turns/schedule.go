@@ -173,13 +173,16 @@ func (s *Schedule) Steps(v *Voter) uint8 {
 	return v.Said.Steps
 }
 
+// Waited returns the time of the steps that f+1 have completed in the current turn.
+func (s *Schedule) Waited() time.Duration { return Wait(s.reached(s.Steps)) }
+
 // waits reports whether a voter can get the next turn.
 func waits(v *Voter) bool { return v.Said.Claims && !v.Holds && v.Rests.IsZero() }
 
 // release ends a turn that its holder has used or passed. If it has kept at least its own power waiting, it rests for
 // at least as long, so that a holder gains nothing by being just in time.
 func (s *Schedule) release(v *Voter, now time.Time) {
-	if waited := Wait(s.reached(s.Steps)); waited > 0 && s.power(waits) >= v.Power {
+	if waited := s.Waited(); waited > 0 && s.power(waits) >= v.Power {
 		v.Rests = now.Add(2 * waited)
 	}
 	v.Holds, s.Assembly = false, Assembly{}
