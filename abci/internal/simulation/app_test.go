@@ -13,6 +13,7 @@ import (
 
 	abci "github.com/cometbft/cometbft/abci/types"
 	cmtproto "github.com/cometbft/cometbft/proto/tendermint/types"
+	"github.com/cometbft/cometbft/types"
 )
 
 // The kinds of transaction. Any other kind is only recorded.
@@ -25,6 +26,14 @@ const (
 	txFickle  = "fickle"  // ProcessProposal rejects it in half of all states
 	txPower   = "power"   // the machine N gets the power M
 	txBytes   = "bytes"   // sets max_bytes to N
+	txLarge   = "large"   // needs more parts than a proposer keeps in flight
+	txStamp   = "stamp"   // PrepareProposal was called for the height N and the time M
+)
+
+// The defects by which an application diverges.
+const (
+	otherVerdict = iota + 1
+	otherResult
 )
 
 // tx is a transaction. Its ID makes it unique.
@@ -34,7 +43,13 @@ type tx struct {
 	N, M int64
 }
 
-func (t tx) bytes() []byte { return fmt.Appendf(nil, "%s %d %d %d", t.Kind, t.ID, t.N, t.M) }
+func (t tx) bytes() []byte {
+	b := fmt.Appendf(nil, "%s %d %d %d", t.Kind, t.ID, t.N, t.M)
+	if t.Kind == txLarge {
+		b = append(b, bytes.Repeat([]byte{' '}, 17*opBytes)...)
+	}
+	return b
+}
 
 func parseTx(b []byte) (t tx) {
 	_, _ = fmt.Sscan(string(b[:min(len(b), 64)]), &t.Kind, &t.ID, &t.N, &t.M) // anything else is a transaction without effect
@@ -127,20 +142,32 @@ func (a *app) CheckTx(_ context.Context, req *abci.RequestCheckTx) (*abci.Respon
 	return &abci.ResponseCheckTx{}, nil
 }
 
-// PrepareProposal is not deterministic: some replicas reverse the order.
+// PrepareProposal is not deterministic: some replicas reverse the order. It binds the proposal to its height and time.
 func (a *app) PrepareProposal(_ context.Context, req *abci.RequestPrepareProposal) (*abci.ResponsePrepareProposal, error) {
 	txs := slices.Clone(req.Txs)
 	if a.m.id%2 == 1 {
 		slices.Reverse(txs)
 	}
+	stamped := append(txs, tx{txStamp, 0, req.Height, req.Time.UnixNano()}.bytes())
+	if types.ToTxs(stamped).Validate(req.MaxTxBytes) == nil {
+		txs = stamped
+	}
 	return &abci.ResponsePrepareProposal{Txs: txs}, nil
 }
 
 func (a *app) ProcessProposal(_ context.Context, req *abci.RequestProcessProposal) (*abci.ResponseProcessProposal, error) {
+	rejects := false
 	for _, b := range req.Txs {
-		if t := parseTx(b); t.Kind == txPoison || t.Kind == txFickle && a.committed().Hash[0]%2 == 1 {
-			return &abci.ResponseProcessProposal{Status: abci.ResponseProcessProposal_REJECT}, nil
+		t := parseTx(b)
+		rejects = rejects || t.Kind == txPoison || t.Kind == txFickle && a.committed().Hash[0]%2 == 1
+		if t.Kind == txStamp && (t.N != req.Height || t.M != req.Time.UnixNano()) {
+			if a.m.c.reach(reachMoved); a.m.process.Load().adapter.View().TakesTurns {
+				a.m.c.fail("%v gets the proposal with %q at height %d and time %d", a.m, b, req.Height, req.Time.UnixNano())
+			}
 		}
+	}
+	if rejects != (a.m.defect.Load() == otherVerdict) {
+		return &abci.ResponseProcessProposal{Status: abci.ResponseProcessProposal_REJECT}, nil
 	}
 	return &abci.ResponseProcessProposal{Status: abci.ResponseProcessProposal_ACCEPT}, nil
 }
@@ -153,11 +180,14 @@ func (a *app) FinalizeBlock(_ context.Context, req *abci.RequestFinalizeBlock) (
 		return nil, err
 	}
 	hash := sha256.Sum256(append(encoded, a.state.Hash...))
-	a.m.c.agree(fmt.Sprint("the history up to height ", req.Height), hash)
+	a.m.agree(fmt.Sprint("the history up to height ", req.Height), hash)
 	next := state{req.Height, hash[:], maps.Clone(a.state.Powers), slices.Clip(a.state.Executed)}
 	res := &abci.ResponseFinalizeBlock{AppHash: a.appHash(next), Events: []abci.Event{{Type: a.m.String()}}}
 	for _, b := range req.Txs {
 		t, result := parseTx(b), &abci.ExecTxResult{Data: hash[:4], Log: time.Now().String(), Events: res.Events}
+		if a.m.defect.Load() == otherResult {
+			result.Data = nil
+		}
 		switch t.Kind {
 		case txFail:
 			result.Code = 1

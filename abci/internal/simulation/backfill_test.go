@@ -13,15 +13,12 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// forger is the machine that changes a byte of the heights that it serves.
-const forger = founders - 1
-
 // A replica falls behind the compacted logs while the validators' powers change. It asks the forger first, and it
 // crashes or its disk fails while it catches up. It must keep its application's data and all its heights.
 func TestLaggingReplicaReturns(t *testing.T) {
 	run(t, seeds(longtest.Pick[uint64](2, 4)), func(c *cluster) {
 		c.changes, c.prunes, c.keep, c.snapshotEvery, c.persistEvery = false, false, 1, 6, pick[int64](c.plan, 1, 3)
-		m, stop := c.machines[forger-1], make(chan struct{})
+		m, stop := c.machines[faulty-1], make(chan struct{})
 		defer close(stop)
 		c.workers.Go(func() { c.load(stop) })
 		c.await(settleTime, func() bool { return m.app.committed().Height > c.initialHeight+6 })
@@ -43,16 +40,10 @@ func TestLaggingReplicaReturns(t *testing.T) {
 		m.notBefore = time.Now()
 		c.settle()
 
-		if m.app != app || fault.n.Load() > 0 || !c.hasReached(reachForged) || int64(m.journal.Heights.First()) != c.initialHeight {
+		if m.app != app || fault.n.Load() > 0 || c.count(reachForged) == 0 || int64(m.journal.Heights.First()) != c.initialHeight {
 			c.fail("%v has not returned with its data, past the forger and the fault", m)
 		}
 	})
-}
-
-func (c *cluster) hasReached(what string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.reached[what]
 }
 
 func (p *process) dial() (backfill.Client, message.PublicKey, error) {
@@ -65,7 +56,7 @@ func (p *process) dial() (backfill.Client, message.PublicKey, error) {
 // overlooked reports whether a correct founder has had the heights that a process lacks ever since that began.
 func (p *process) overlooked() bool {
 	discard, _ := errors.AsType[*chain.DiscardError](p.err)
-	return slices.ContainsFunc(p.c.machines[:forger], func(m *machine) bool {
+	return slices.ContainsFunc(p.c.machines[:faulty], func(m *machine) bool {
 		peer := m.serving.Load()
 		if peer == nil || p.peerHeights[peer] < firstNeeded(discard) || peer.replica.Members().IndexOfKey(p.key.Public()) < 0 {
 			return false
@@ -89,7 +80,7 @@ func (watchedSnapshots) UnorderedQueries() {}
 
 func (w watchedSnapshots) Query(q pbft.Query) ([]byte, error) {
 	answer, err := chain.Snapshotting{Machine: w.Machine}.Query(q)
-	if w.p.id == forger && err == nil {
+	if w.p.id == faulty && err == nil {
 		w.p.c.reach(reachForged)
 		answer[w.p.c.rand(len(answer))]++
 	}

@@ -22,9 +22,16 @@ func TestBackup(t *testing.T) {
 		stop := make(chan struct{})
 		c.workers.Go(func() { c.load(stop) })
 		c.pass(3*time.Second + c.duration(5*time.Second))
+		if c.plan.IntN(2) == 0 {
+			c.finishUpgrade()
+		}
 		close(stop)
 		c.settle()
-		if err := c.restoreBackup(); err != nil {
+		c.attack = pick(c.plan, c.attack, justInTime) // the backup may then end between the parts of a proposal
+		endAttack := c.beginAttack()
+		c.pass(time.Second)
+		err := c.restoreBackup()
+		if endAttack(); err != nil {
 			c.fail("the backup: %v", err)
 			return
 		}

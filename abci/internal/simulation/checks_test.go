@@ -1,10 +1,15 @@
 package simulation
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 )
 
 // settleTime covers the minute that a change of powers may wait, and a snapshot that waits in vain for the application.
@@ -73,9 +78,71 @@ func (c *cluster) describe() string {
 		if p := m.serving.Load(); p != nil {
 			s := p.replica.Status()
 			fmt.Fprintf(&all, "%v: height %d, block %d, epoch %d, %+v\n", m, p.node.Status().Height, s.Executed, p.replica.Members().Epoch(), s.Room)
+			if v := p.adapter.View(); v.TakesTurns {
+				fmt.Fprintf(&all, "\t%d turns, %d proposals, %d transactions in the mempool\n", v.Turns.Turn, v.Turns.Proposals, p.node.Status().Mempool)
+			}
 		}
 	}
 	return all.String()
+}
+
+// checkProgress lets the attacker work for a time in which nothing else fails. Each correct validator's transactions
+// must be executed and confirmed within the bound.
+func (c *cluster) checkProgress(d time.Duration) {
+	if err := c.overdue(d); err != nil {
+		c.fail("%v\n%s", err, c.describe())
+	}
+}
+
+// bound allows for one turn of each validator. An attacker may delay its own until the timeout, which the earlier
+// misses of correct validators may have doubled.
+func (c *cluster) bound() time.Duration {
+	const prompt = 2500 * time.Millisecond
+	if c.attack != silent && c.attack != justInTime {
+		return prompt
+	}
+	var misses uint8
+	for _, v := range c.machines[0].serving.Load().adapter.View().Turns.Voters {
+		if v.Key != c.machines[faulty].key.Public() {
+			misses = max(misses, v.Misses)
+		}
+	}
+	return prompt + turnTimeout<<misses
+}
+
+// overdue sends transactions for a time, and returns an error for each that misses the bound.
+func (c *cluster) overdue(d time.Duration) error {
+	if c.failed() {
+		return nil
+	}
+	defer c.beginAttack()()
+	var clients sync.WaitGroup
+	bound, end, errs := c.bound(), time.Now().Add(d), make([]error, len(c.machines))
+	c.logf("each transaction must be executed within %v", bound)
+	for i, m := range c.machines {
+		if p := m.serving.Load(); p != nil && i != faulty {
+			clients.Go(func() {
+				for ; errs[i] == nil && time.Now().Before(end); time.Sleep(time.Duration(c.rand(1000)) * time.Millisecond) {
+					errs[i] = p.executeWithin(bound)
+				}
+			})
+		}
+	}
+	clients.Wait()
+	return errors.Join(errs...)
+}
+
+func (p *process) executeWithin(bound time.Duration) error {
+	ctx, cancel := context.WithTimeout(p.c.ctx, bound)
+	defer cancel()
+	sent, err := p.node.Broadcast(ctx, p.c.newTx(txPut, 0, 0).bytes())
+	if err == nil {
+		_, err = sent.Wait(ctx)
+	}
+	if err == nil || errors.Is(err, mempool.ErrNotValidator) {
+		return nil
+	}
+	return fmt.Errorf("%v has not executed a transaction within %v: %w", p, bound, err)
 }
 
 // checkTransactions compares what clients were told with the state of each application. That state must go beyond all

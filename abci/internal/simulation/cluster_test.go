@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
@@ -24,7 +25,7 @@ const (
 	founders = 4
 	joiner   = founders // the machine that may become a member later
 	power    = 10
-	opBytes  = 8 << 10
+	opBytes  = 1 << 10
 )
 
 // settings are what a seed chooses once.
@@ -39,6 +40,12 @@ type settings struct {
 	listDelay     time.Duration // until the application lists a snapshot
 	writeDelay    time.Duration // until the engine writes one
 	changes       bool          // the validators change
+	rules         string
+	latency       time.Duration // of each link between replicas
+	heightTime    time.Duration // that a replica takes to execute a height
+	attack        string        // or "" for none
+	attackPause   time.Duration // between the attacker's moves
+	burst         uint64        // proposals of each kind in a flood
 }
 
 // cluster is one run. One goroutine injects the faults and plays the operator.
@@ -57,11 +64,13 @@ type cluster struct {
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
 
+	attacking atomic.Bool
+
 	mu      sync.Mutex
 	chance  *rand.Rand // for all that depends on the order of goroutines
 	failure string     // the first one
 	trace   bytes.Buffer
-	reached map[string]bool
+	reached map[string]int
 	agreed  map[string][32]byte
 	txs     int
 	fates   map[int]int64 // by ID: the height at which a transaction was acknowledged, or 0 if it must never be executed
@@ -72,13 +81,18 @@ func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(c
 func newCluster(seed uint64) *cluster {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	c := &cluster{
-		seed: seed, plan: rng, chance: rand.New(rand.NewPCG(seed, 2)), reached: map[string]bool{}, agreed: map[string][32]byte{}, fates: map[int]int64{},
+		seed: seed, plan: rng, chance: rand.New(rand.NewPCG(seed, 2)), reached: map[string]int{}, agreed: map[string][32]byte{}, fates: map[int]int64{},
 		settings: settings{
 			initialHeight: pick[int64](rng, 1, 1, 6, 1000), persistEvery: pick[int64](rng, 0, 1, 1, 3, 7), snapshotEvery: pick[int64](rng, 0, 3, 6, 6, 40, 1<<40),
 			prunes: rng.IntN(3) > 0, emptyHash: rng.IntN(8) == 0, emptyInterval: pick(rng, 0, time.Second), changes: rng.IntN(3) == 0,
 			listDelay: pick(rng, 0, 300*time.Millisecond), writeDelay: pick(rng, 0, 800*time.Millisecond),
+			rules: pick(rng, fromGenesis, fromGenesis, oldRules, upgraded, forced), latency: pick(rng, 0, 0, 0, 2*time.Millisecond, 20*time.Millisecond),
+			attack: pick(rng, append(attacks, "", "")...), attackPause: 300 * time.Millisecond, burst: 4,
 		},
 		genesis: message.Genesis{Name: "simulation", Interval: pick[message.Seq](rng, 4, 8), OpBytes: opBytes, Level: message.NewestLevel()},
+	}
+	if c.latency > 0 { // a height then takes more blocks
+		c.genesis.Interval *= 2
 	}
 	if c.snapshotEvery > 0 {
 		c.keep = 1
@@ -174,7 +188,13 @@ func (c *cluster) failed() bool {
 func (c *cluster) reach(what string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.reached[what] = true
+	c.reached[what]++
+}
+
+func (c *cluster) count(what string) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.reached[what]
 }
 
 // note is like reach, and also adds to the trace.
@@ -183,8 +203,8 @@ func (c *cluster) note(m *machine, what string) {
 	c.logf("%v: %s", m, what)
 }
 
-// agree checks that all processes compute the same digest of something.
-func (c *cluster) agree(what string, digest [32]byte) {
+// agree checks that all processes compute the same digest of something. It reports whether this one is the first.
+func (c *cluster) agree(what string, digest [32]byte) bool {
 	c.mu.Lock()
 	first, known := c.agreed[what]
 	c.agreed[what] = digest
@@ -192,6 +212,7 @@ func (c *cluster) agree(what string, digest [32]byte) {
 	if known && first != digest {
 		c.fail("%s differs between replicas, or between starts of one", what)
 	}
+	return !known
 }
 
 // crash cuts the power of some machines at the same moment.

@@ -14,6 +14,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
+	"github.com/twothirds-bft/twothirds/abci/internal/turns"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -53,28 +54,30 @@ func (c *cluster) send(m *machine, t tx) {
 		defer c.mu.Unlock()
 		switch {
 		case errors.Is(err, mempool.ErrUnknown):
-			c.reached[reachUnknown] = true
+			c.reached[reachUnknown]++
 		case executed != nil:
 			c.fates[t.ID] = executed.Height
 		default:
 			c.fates[t.ID] = 0
-			c.reached[reachDropped] = c.reached[reachDropped] || errors.Is(err, mempool.ErrDropped)
+			if errors.Is(err, mempool.ErrDropped) {
+				c.reached[reachDropped]++
+			}
 		}
 	})
 }
 
-// load sends transactions until stop is closed. The last founder also misbehaves.
+// load sends transactions until stop is closed. The faulty machine also misbehaves.
 func (c *cluster) load(stop <-chan struct{}) {
 	rng := rand.New(rand.NewPCG(c.seed, 3))
 	for {
 		select {
 		case <-stop:
 			return
-		case <-time.After(time.Duration(rng.IntN(500)) * time.Millisecond):
+		case <-time.After(time.Duration(rng.IntN(500))*time.Millisecond + 40*c.latency): // each rejection takes a turn
 		}
 		for range 1 + rng.IntN(3) {
 			m := pick(rng, c.machines...)
-			kind, n := pick(rng, txPut, txPut, txPut, txPut, txPut, txPut, txFail, txRefused, txExpires, txPoison, txFickle, txFickle, txBytes), int64(0)
+			kind, n := pick(rng, txPut, txPut, txPut, txPut, txPut, txLarge, txFail, txRefused, txExpires, txPoison, txFickle, txFickle, txBytes), int64(0)
 			if p := m.serving.Load(); kind == txExpires && p != nil {
 				n = p.node.Status().Height
 			} else if kind == txBytes {
@@ -83,7 +86,7 @@ func (c *cluster) load(stop <-chan struct{}) {
 			c.send(m, c.newTx(kind, n, 0))
 		}
 		if rng.IntN(3) == 0 {
-			c.misbehave(rng, pick(rng, c.machines[founders-1], c.machines[founders-1], c.machines[joiner]))
+			c.misbehave(rng, pick(rng, c.machines[faulty], c.machines[faulty], c.machines[joiner]))
 		}
 	}
 }
@@ -103,6 +106,9 @@ func (c *cluster) misbehave(rng *rand.Rand, m *machine) {
 		chain.Proposal{Only: 2, Txs: [][]byte{unprepared}}.Encode(),
 		chain.Signature(bytes.Repeat([]byte{byte(rng.Uint32())}, message.SignatureSize)),
 	)
+	if v := p.adapter.View(); v.TakesTurns && rng.IntN(4) > 0 {
+		op = turns.Split(turns.Label{Turn: v.Turns.Turn}, op, opBytes)[0]
+	}
 	c.spawn(func(ctx context.Context) { _, _ = p.replica.Submit(ctx, op) }) // the other replicas judge it
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage/memory"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -39,8 +40,10 @@ type machine struct {
 	process atomic.Pointer[process] // nil while it is down
 	serving atomic.Pointer[process] // nil until the start has ended
 	trap    atomic.Pointer[trap]
+	defect  atomic.Int32 // of its application, or 0
 
 	member       bool
+	upgraded     bool
 	epochs       []message.EpochCert
 	bootstrapped bool
 	notBefore    time.Time // of the next start
@@ -51,6 +54,11 @@ type machine struct {
 }
 
 func (m *machine) String() string { return fmt.Sprint("replica ", m.id) }
+
+// agree is like cluster.agree, unless the machine has a defect.
+func (m *machine) agree(what string, digest [32]byte) bool {
+	return m.defect.Load() == 0 && m.c.agree(what, digest)
+}
 
 // emptyApplication deletes the application's data while the machine is down.
 func (m *machine) emptyApplication() {
@@ -120,9 +128,15 @@ func (wall) Now() (clock.Interval, error) {
 
 func (p *process) open() (err error) {
 	c, log := p.c, p.c.logger().With("machine", p.id)
+	genesis := c.chain
+	if c.rules == fromGenesis {
+		if genesis, err = genesis.WithTurns(); err != nil {
+			return err
+		}
+	}
 	p.node, err = node.Open(node.Config{
-		App: appconn.InProcess(processApp{p.recorder, p}), Journal: processJournal{p}, Genesis: c.chain, Cluster: c.genesis, Key: p.key,
-		SnapshotInterval: c.snapshotEvery, EmptyInterval: c.emptyInterval, Wall: wall{}, Logger: log, Dial: p.dial,
+		App: appconn.InProcess(processApp{p.recorder, p}), Journal: processJournal{p}, Genesis: genesis, Cluster: c.genesis, Key: p.key,
+		SnapshotInterval: c.snapshotEvery, EmptyInterval: c.emptyInterval, Wall: wall{}, Logger: log, Dial: p.dial, HoldVersion: !p.upgraded,
 		Reconfigure: func(ctx context.Context, r *pbft.Replica, change *message.Change) error {
 			return c.reconfigure(ctx, 100+p.id, r, change)
 		},
@@ -133,11 +147,11 @@ func (p *process) open() (err error) {
 	go func() { <-p.killed; p.node.Interrupt() }()
 	cfg, err := p.node.Configure(pbft.Config{
 		Genesis: c.genesis, Epochs: p.epochs, Self: message.ReplicaID(p.id), Key: p.key, Log: processLog{p.log, p, "log"}, Bootstrap: !p.bootstrapped,
-		KeepBytes: c.keep, Program: "simulation", Workers: 1, Logger: log, TimeoutMax: 2 * time.Second,
+		KeepBytes: c.keep, Program: "simulation", Workers: 1, Logger: log, TimeoutMax: 2 * time.Second, UpgradeWithoutOthers: c.rules == forced && p.upgraded,
 		AllowBackup: func(message.PublicKey) bool { return true },
 		Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 			e, err := c.network.Join(p.key.Public(), transport.Config{Members: peers(c.genesis.Members), Handler: h, OnUp: up})
-			return processEndpoint{e, p}, err
+			return newEndpoint(e, p), err
 		},
 	})
 	if err == nil {
@@ -196,6 +210,10 @@ func (m *machine) bury(p *process) {
 		m.bootstrapped = true
 	case errors.Is(p.err, pbft.ErrStateFetched):
 		m.c.reach(reachFetched)
+	case (errors.As(p.err, new(*chain.DivergedError)) || errors.As(p.err, new(*core.DivergedError))) && m.defect.Load() != 0: // a checkpoint may come first
+		m.cure()
+	case !m.upgraded && (m.c.rules == forced || m.id == joiner) && strings.Contains(fmt.Sprint(p.err), "start a program that supports version 1"):
+		m.notBefore = time.Now().Add(time.Hour) // until it is upgraded
 	case told && m.app.committed().Height == 0:
 		m.c.fail("%v asks to delete an empty application: %v", m, p.err)
 	case told && strings.Contains(discard.Problem, chain.ErrNoPeer.Error()) && p.overlooked():
@@ -210,6 +228,25 @@ func (m *machine) bury(p *process) {
 	default:
 		m.c.fail("%v has stopped without a cause: %v", m, p.err)
 	}
+}
+
+// cure does what the error of a diverged replica says.
+func (m *machine) cure() {
+	m.c.note(m, reachDiverged)
+	m.defect.Store(0)
+	m.emptyApplication()
+	log, err := m.log.Reopen()
+	if err != nil {
+		panic(err)
+	}
+	names, err := log.FileNames()
+	for _, name := range names {
+		err = errors.Join(err, log.RemoveFile(name))
+	}
+	if err = errors.Join(err, log.Close()); err != nil {
+		panic(err)
+	}
+	m.log, m.journal = log, journal.Memory{}
 }
 
 // firstNeeded returns the first height of the snapshot or the journal that an error names, or 0.

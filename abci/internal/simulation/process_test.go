@@ -31,6 +31,7 @@ type process struct {
 	peerHeights map[*process]int64 // at its start
 
 	node    *node.Node
+	adapter *chain.Machine
 	replica *pbft.Replica
 	err     error         // why it has stopped; set before ended is closed
 	ended   chan struct{} // is closed when nothing of it runs any more
@@ -75,7 +76,7 @@ const (
 // points are the places at which a trap may strike.
 var points = []string{
 	"before ProcessProposal", "after ProcessProposal", "before FinalizeBlock", "after FinalizeBlock", "before Commit", "after Commit",
-	"before heights sync", "after heights sync", "before blocks sync", "after blocks sync", "before log sync", "after log sync",
+	"before heights sync", "after heights sync", "before blocks sync", "after blocks sync", "before log sync", "after log sync", betweenParts,
 }
 
 // trap is a fault that waits for a process to reach a point or a phase for the n-th time.
@@ -185,11 +186,37 @@ func (j processJournal) Remove() error {
 // processEndpoint is the network as one process sees it.
 type processEndpoint struct {
 	*network.Endpoint
-	p *process
+	p    *process
+	wire chan func() // the frames in flight
+}
+
+func newEndpoint(e *network.Endpoint, p *process) processEndpoint {
+	wire := make(chan func(), 1<<12)
+	p.c.workers.Go(func() {
+		for {
+			select {
+			case deliver := <-wire:
+				deliver()
+			case <-p.killed:
+				return
+			}
+		}
+	})
+	return processEndpoint{e, p, wire}
 }
 
 func (e processEndpoint) Send(to transport.Peer, f transport.Frame) bool {
-	return !e.p.dead.Load() && e.Endpoint.Send(to, f)
+	send := func() bool { return !e.p.dead.Load() && e.Endpoint.Send(to, f) }
+	if e.p.c.latency == 0 {
+		return send()
+	}
+	arrives := time.Now().Add(e.p.c.latency)
+	select {
+	case e.wire <- func() { time.Sleep(time.Until(arrives)); send() }:
+		return true
+	default:
+		return false
+	}
 }
 
 // processApp is the application as one process sees it.
@@ -231,21 +258,30 @@ type watchedSnapshots struct{ watched }
 
 func watch(p *process, app pbft.Application) pbft.Application {
 	if s, ok := app.(chain.Snapshotting); ok {
-		return watchedSnapshots{watched{s.Machine, p}}
+		p.adapter = s.Machine
+		return watchedSnapshots{watched{p.adapter, p}}
 	}
-	return watched{app.(*chain.Machine), p}
+	p.adapter = app.(*chain.Machine)
+	return watched{p.adapter, p}
 }
 
 func (w watched) Execute(b *pbft.Block) [][]byte {
+	before := w.View()
 	results := w.Machine.Execute(b)
-	w.p.c.agree(fmt.Sprint("the outcome of block ", b.Seq), sha256.Sum256(fmt.Append(nil, results, w.Digest())))
+	first := w.p.agree(fmt.Sprint("the outcome of block ", b.Seq), sha256.Sum256(fmt.Append(nil, results, w.Digest())))
 	for _, result := range results {
 		if verdict := chain.ParseOutcome(result).Verdict; verdict != 0 {
-			w.p.c.reach(verdict.String())
-			if !w.p.live.Load() {
-				w.p.c.reach("recalled as " + verdict.String())
-			}
+			w.p.verdict(verdict, "")
 		}
+	}
+	if before.TakesTurns {
+		w.p.observe(b, before, w.View(), first)
+	}
+	if v := w.Confirmed(); v.Height > 0 {
+		w.p.c.agree(fmt.Sprint("the confirmed height ", v.Height), [32]byte(v.History))
+	}
+	if before.Height > 0 && !w.p.dead.Load() {
+		time.Sleep(w.p.c.heightTime * time.Duration(w.View().Height-before.Height))
 	}
 	return results
 }
@@ -256,7 +292,11 @@ func (w watchedSnapshots) Restore(r io.Reader) error {
 	w.p.restoring.Store(true)
 	defer w.p.restoring.Store(false)
 	empty := w.p.app.committed().Height == 0
-	err := chain.Snapshotting{Machine: w.Machine}.Restore(r)
+	var read bytes.Buffer
+	err := chain.Snapshotting{Machine: w.Machine}.Restore(io.TeeReader(r, &read))
+	if err == nil && hasParts(read.Bytes()) {
+		w.p.c.reach(reachRestoreParts)
+	}
 	if err == nil && empty {
 		w.p.c.note(w.p.machine, reachRestoreEmpty)
 	} else if err == nil && w.p.dialed.Load() {
@@ -280,7 +320,7 @@ func (w watchedSnapshots) Freeze() (func(io.Writer) error, error) {
 		}
 		if err == nil {
 			state, _, _ := bytes.Cut(all.Bytes(), []byte(`"State"`)) // it names the block
-			w.p.c.agree(fmt.Sprintf("the snapshot %s", state[4:]), sha256.Sum256(all.Bytes()))
+			w.p.agree(fmt.Sprintf("the snapshot %s", state[4:]), sha256.Sum256(all.Bytes()))
 		}
 		return err
 	}, err

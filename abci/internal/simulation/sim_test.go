@@ -5,8 +5,8 @@
 //	go test -C abci ./internal/simulation -run Seeds -first 7 -seeds 1 -logs
 //
 // Real replicas run in virtual time (testing/synctest), on the memory transport and memory logs. A seed chooses how the
-// application behaves, and a series of faults. A model of the operator restarts replicas and does what their errors
-// say. A run fails in these cases:
+// application behaves, whether and when the chain takes turns, how one validator attacks, and a series of faults. A
+// model of the operator restarts replicas and does what their errors say. A run fails in these cases:
 //
 //   - An acknowledged transaction is missing or at another height, a transaction is executed twice, or one is executed
 //     although its client was told that it never would be.
@@ -14,6 +14,8 @@
 //   - The calls of an application break the grammar of ABCI.
 //   - A replica stops, and the injected faults do not justify that.
 //   - After the faults, a validator commits nothing, a log is never compacted, or the voters are not the validators.
+//   - After the faults, beside an attacker, a correct validator's transaction is not executed in bounded time.
+//   - A proposal that was prepared in a turn is executed at another height or time.
 //   - A goroutine outlives its replica.
 //
 // The seed does not fix the order of goroutines, so a failure prints a trace. Use -count to repeat it.
@@ -70,13 +72,20 @@ const (
 	reachJoined         = "an observer joins"
 	reachVoter          = "an observer becomes a voter"
 	reachNoVoter        = "a voter becomes an observer"
+	reachMoved          = "a proposal loses its height or time by the old rules"
+	reachRestoreParts   = "a restored snapshot has an incomplete proposal"
+	reachDiverged       = "told that the replica has diverged"
 )
 
 func milestones() []string {
 	all := []string{
 		reachAllCrash, reachSurvivor, reachBelowCommit, reachDeleted, reachPartition, reachListedLate, reachFetched, reachRestoreEmpty, reachRestoreLagging,
 		reachBackfilled, reachReset, reachDiscard, reachDiscardBoth, reachUnknown, reachDropped, reachParams, reachJoined, reachVoter, reachNoVoter,
-		"recalled as " + chain.Accepted.String(), "recalled as " + chain.Rejected.String(),
+		fromGenesis, oldRules, upgraded, forced, reachMoved, reachRestoreParts, reachManyParts, reachVotersInTurn, reachExpired,
+		reachOutOfTurn, reachLie, reachFaultyUsed, reachFaultyLate, reachFaultyExpired, chain.Malformed.String() + inTurn, chain.TooLarge.String() + inTurn,
+	}
+	for _, v := range []string{chain.Accepted.String(), chain.Rejected.String()} {
+		all = append(all, v+inTurn, "recalled as "+v, "recalled as "+v+inTurn)
 	}
 	for v := chain.Accepted; v <= chain.Superseded; v++ {
 		all = append(all, v.String())
@@ -111,10 +120,8 @@ func TestSeeds(t *testing.T) {
 		defer mu.Unlock()
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		for what, is := range c.reached {
-			if is {
-				reached[what]++
-			}
+		for what := range c.reached {
+			reached[what]++
 		}
 	})
 }
@@ -150,7 +157,11 @@ var startPoints = []string{"before InitChain", "after InitChain"}
 func (c *cluster) suffer() {
 	stop := make(chan struct{})
 	c.workers.Go(func() { c.load(stop) })
+	endAttack := c.beginAttack()
 	for i := range 12 {
+		if i < len(c.machines) {
+			c.upgrade(c.machines[i])
+		}
 		c.pass(c.duration(3 * time.Second))
 		if c.changes && i == 1 && !c.machines[joiner].member {
 			c.workers.Go(c.addObserver)
@@ -162,6 +173,15 @@ func (c *cluster) suffer() {
 			pick(c.plan, faults...)(c, m)
 		}
 	}
+	endAttack()
+	c.finishUpgrade()
+	if c.conclude(stop); c.rules != oldRules {
+		c.checkProgress(2 * time.Second)
+	}
+}
+
+// conclude ends the faults and then the load, and checks what clients were told.
+func (c *cluster) conclude(stop chan<- struct{}) {
 	c.settle() // the last traps may still strike
 	close(stop)
 	c.mu.Lock()
