@@ -23,7 +23,7 @@ func (c *cluster) settle() {
 	}
 	sent, last := map[*machine][]int{}, time.Time{}
 	recovered := c.await(settleTime, func() bool {
-		if time.Since(last) >= time.Second {
+		if time.Since(last) >= time.Second+c.rotation() {
 			last = time.Now()
 			for _, m := range c.machines {
 				t := c.newTx(txPut, 0, 0)
@@ -112,7 +112,12 @@ func (c *cluster) bound() time.Duration {
 
 // overdue sends transactions for a time, and returns an error for each that misses the bound.
 func (c *cluster) overdue(d time.Duration) error {
-	if c.failed() {
+	hasBacklog := func(m *machine) bool { // the bound is for a transaction that fits into its validator's next proposal
+		p := m.serving.Load()
+		return m.member && (p == nil || p.node.Status().Mempool > 0)
+	}
+	if !c.await(settleTime, func() bool { return !slices.ContainsFunc(c.machines, hasBacklog) }) {
+		c.fail("the mempools do not drain:\n%s", c.describe())
 		return nil
 	}
 	defer c.beginAttack()()

@@ -66,6 +66,10 @@ func (c *cluster) send(m *machine, t tx) {
 	})
 }
 
+// rotation is about the time in which each validator gets a turn. Clients slow down by as much, because each rejection
+// takes a turn, and the mempools would otherwise grow without bound.
+func (c *cluster) rotation() time.Duration { return 50 * c.latency }
+
 // load sends transactions until stop is closed. The faulty machine also misbehaves.
 func (c *cluster) load(stop <-chan struct{}) {
 	rng := rand.New(rand.NewPCG(c.seed, 3))
@@ -73,7 +77,7 @@ func (c *cluster) load(stop <-chan struct{}) {
 		select {
 		case <-stop:
 			return
-		case <-time.After(time.Duration(rng.IntN(500))*time.Millisecond + 40*c.latency): // each rejection takes a turn
+		case <-time.After(time.Duration(rng.IntN(500))*time.Millisecond + c.rotation()):
 		}
 		for range 1 + rng.IntN(3) {
 			m := pick(rng, c.machines...)
