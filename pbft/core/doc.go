@@ -89,7 +89,7 @@
 //
 // If the driver does its duties and at most f of the voting power is faulty in each epoch, no two correct replicas
 // decide different blocks. A replica never signs two conflicting messages, even across restarts. Step never fails or
-// panics on a verified message, and the memory that a peer can make the core use is bounded (spec D1). Liveness
+// panics on a verified message, and the messages that a peer can make the core keep are limited (spec D1). Liveness
 // requires partial synchrony and a quorum of correct, running replicas (spec M3).
 //
 // # Terms
