@@ -1,7 +1,6 @@
 package core
 
 import (
-	"bytes"
 	"container/list"
 	"slices"
 
@@ -81,46 +80,18 @@ func (p *pool) oldest() *pending {
 
 // onClient handles requests that came directly from their client.
 func (c *Core) onClient(m *message.Requests) {
-	before := c.pool.bytes
 	for i := range m.List {
 		c.admit(&m.List[i], routeFromClient(&m.List[i]), true, false)
 	}
-	c.pool.detach(m.List, c.pool.bytes-before)
 	c.advanceChain()
 }
 
 // onRequests handles requests that a member forwards, or submits as a client itself.
 func (c *Core) onRequests(i int, m *message.Requests) {
-	before := c.pool.bytes
 	for k := range m.List {
 		r := &m.List[k]
 		c.admit(r, c.routeFromMember(i, r), i == c.self, k == 0 && m.Overdue && c.noteOverdue(i, r))
 	}
-	c.pool.detach(m.List, c.pool.bytes-before)
-}
-
-// detach copies requests out of their frame if the pool has kept only a small part of it. Otherwise they would keep the
-// whole frame in memory (spec D1).
-func (p *pool) detach(list []message.Request, kept int) {
-	size := 0
-	for i := range list {
-		size += list[i].Size()
-	}
-	if !wastesFrame(kept, size) {
-		return
-	}
-	for i := range list {
-		if x := p.items[keyOf(&list[i])]; x != nil {
-			x.req = cloneRequest(&x.req)
-		}
-	}
-}
-
-// cloneRequest returns a copy of a request that does not refer to the frame that it came in.
-func cloneRequest(r *message.Request) message.Request {
-	q := *r
-	q.Op, q.Sig = bytes.Clone(r.Op), bytes.Clone(r.Sig)
-	return q
 }
 
 // admit adds a request to the pool if every correct replica that has executed as many blocks would accept it (spec T1).

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 
@@ -341,8 +340,6 @@ func (c *Core) applyAnswer(a *openPull, m *message.Blocks) {
 func (c *Core) takeBlocks(m *message.Blocks) message.Point {
 	c.dropUncovered()
 	last := m.From
-	var taken []*node
-	kept, size := 0, sizeOf(m)
 	for k := range m.Blocks {
 		b := &m.Blocks[k]
 		n := c.learn(last.Chain, &b.Header)
@@ -350,20 +347,13 @@ func (c *Core) takeBlocks(m *message.Blocks) message.Point {
 			break // above the window
 		}
 		if n != nil && b.Payload != nil {
-			if c.setPayload(n, b.Payload); n.payload == b.Payload {
-				taken, kept = append(taken, n), kept+len(b.Raw)
+			c.setPayload(n, b.Payload)
+			if n.payload == b.Payload {
 				c.timing.turnaround.strictTo = c.now.Add(c.timing.timeout())
 				c.stats.Pulled++
 			}
 		}
 		last = message.Point{Seq: b.Header.Seq, Chain: last.Chain.Extend(b.Header.Digest())}
-	}
-	if wastesFrame(kept, size) {
-		for _, n := range taken {
-			p, err := message.ParseBatch(bytes.Clone(n.payload.Raw))
-			c.assert(err == nil, "a payload that was parsed does not parse")
-			n.payload = p
-		}
 	}
 	return last
 }
@@ -383,10 +373,6 @@ func truncateAnswer(m *message.Blocks, last message.Seq) *message.Blocks {
 	cut.Links = append(cut.Links, m.Links...)
 	return &cut
 }
-
-// wastesFrame reports whether so little of a frame is kept that it should be copied. A slice would keep the whole frame
-// in memory, which the limits do not account for (spec D1).
-func wastesFrame(kept, size int) bool { return kept > 0 && kept < size/4 }
 
 // trackProgress records how far an answer leads toward the goal of its pull, and reports whether that is progress. The
 // answer's links must join its last block to the goal, so a faulty peer cannot mislead this replica.

@@ -151,49 +151,6 @@ func TestPullsToAnyEnd(t *testing.T) {
 	}
 }
 
-// Spec D1: a small part of a frame is copied, so that it does not keep the frame in memory. The parts here are one
-// request among many that are dropped, and the only new block of an answer.
-func TestLittleDoesNotHoldItsFrame(t *testing.T) {
-	s := play(t, "new n=4 byz=3", "submit 0 a", "submit 0 b", "run")
-	h, frame := s.hosts[0], []byte{1, 2, 3}
-	q := s.operation("a", message.SessionID{Seq: 1}, 1)
-	q.Op = frame
-	require.NoError(t, s.door.SignRequest(s.names.signers[q.Client], &q))
-	list := []message.Request{q}
-	for n := range uint64(8) {
-		list = append(list, s.operation("b", message.SessionID{Seq: 1}, n+1)) // the session belongs to a
-	}
-	s.receive(3, 0, &message.Requests{List: list})
-	clear(frame)
-	h.turn()
-	for _, o := range h.sent {
-		if b, ok := o.Msg.(*message.Body); ok && b.Header.Seq == 3 {
-			require.Equal(t, []byte{1, 2, 3}, b.Payload.Requests[0].Op)
-			frame = nil
-		}
-	}
-	require.Nil(t, frame, "it was not proposed")
-
-	s = play(t, "new n=4 interval=8 byz=3", "mute 3->*", "mute *->3")
-	h = s.hosts[0]
-	chain := s.forgeChain("root", 0, 8, 1)
-	for _, length := range []int{7, 8} {
-		s.play(t, "byz 3 STATUS decided=1000000 to=0", "deliver 3->0", "turn 0", "sync 0", "run in=100ms")
-		answer := &message.Blocks{From: s.root}
-		frame = nil
-		for _, m := range chain[:length] {
-			raw := append([]byte(nil), m.Raw...)
-			frame = raw // of the last
-			answer.Blocks = append(answer.Blocks, message.BlockData{Header: m.Header, Raw: raw})
-		}
-		s.receive(3, 0, answer)
-	}
-	last := chain[7]
-	kept := h.core.Kept(last.Parent.Extend(last.Header.Digest()))
-	clear(frame)
-	require.Equal(t, last.Raw, kept)
-}
-
 // Spec D2, S1: a faulty peer claims to be in a later view. That does not keep a replica from asking another peer for
 // its NEW-VIEW.
 func TestEachPeerIsAskedForItsView(t *testing.T) {

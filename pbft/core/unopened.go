@@ -28,7 +28,7 @@ func (c *Core) admitUnopened(r *message.Request, via route, direct, privileged b
 	case r.Session.Seq > c.high(), !opened && !p.reserveEarly(from), opened && !privileged && !c.reserveDeferred(from):
 		c.drop(DropEarly) // the lists are separate, so unproven sessions cannot displace opened ones
 	case !opened:
-		p.early = append(p.early, earlyRequest{req: cloneRequest(r), route: via, direct: direct})
+		p.early = append(p.early, earlyRequest{req: *r, route: via, direct: direct})
 		c.drop(DropEarly)
 	default:
 		if x := c.tryAdd(r, via, direct, privileged); x != nil {

@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
@@ -69,19 +68,9 @@ func (p *Pool) rationMember(e *epoch, from message.ReplicaID, m message.Message)
 	p.wait(p.rations.FromMember(p.clock.Now(), i, rs))
 	if len(rs.List) < before {
 		p.excess.Add(uint64(before - len(rs.List)))
-		detach(rs)
+		rs.List = slices.Clone(rs.List) // the old array has space for all that were dropped
 	}
 	return len(rs.List) > 0
-}
-
-// detach copies requests out of their frame. Otherwise they would keep the whole frame in memory, and the core would
-// not account for it (spec D1).
-func detach(m *message.Requests) {
-	m.List = slices.Clone(m.List)
-	for i := range m.List {
-		r := &m.List[i]
-		r.Op, r.Sig = bytes.Clone(r.Op), bytes.Clone(r.Sig)
-	}
 }
 
 func (p *Pool) wait(d clock.Duration) {

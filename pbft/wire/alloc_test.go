@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 
@@ -107,15 +108,10 @@ func growing(field, n int) []byte {
 	return b
 }
 
-// TestPayloadIsNotCopied checks that allocations do not depend on the size of payloads and requests.
+// TestPayloadIsNotCopied checks that allocations do not depend on the size of data that fill their frame.
 func TestPayloadIsNotCopied(t *testing.T) {
 	body := &message.Body{Raw: make([]byte, 1<<20)}
 	frame, err := wire.Append(nil, body)
-	require.NoError(t, err)
-	require.Less(t, allocated(frame), uint64(allocBase))
-
-	blocks := &message.Blocks{Blocks: []message.BlockData{{Raw: make([]byte, 1<<20)}, {Raw: make([]byte, 1<<20)}}}
-	frame, err = wire.Append(nil, blocks)
 	require.NoError(t, err)
 	require.Less(t, allocated(frame), uint64(allocBase))
 
@@ -127,4 +123,41 @@ func TestPayloadIsNotCopied(t *testing.T) {
 	frame, err = wire.Append(nil, &message.Requests{List: []message.Request{request}})
 	require.NoError(t, err)
 	require.Less(t, allocated(frame), uint64(allocBase))
+}
+
+// A short request or payload keeps neither its frame nor its neighbour in memory (spec D1).
+func TestPartsKeepNoFrame(t *testing.T) {
+	long := message.Request{Number: 1, Session: message.SessionID{Seq: 1}, Op: make([]byte, 1<<10)}
+	opening := message.Request{Type: message.RequestOpen, Number: 1}
+	signed := long
+	signed.Sig = bytes.Repeat([]byte{7}, message.SignatureSize)
+	for name, sent := range map[string]message.Message{
+		"a signed request":   &message.Requests{List: []message.Request{signed, long}},
+		"an empty operation": &message.Requests{List: []message.Request{opening, long}},
+		"a payload":          &message.Blocks{Blocks: []message.BlockData{{Raw: []byte{1}}, {Raw: long.Op}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			frame, err := wire.Append(nil, sent)
+			require.NoError(t, err)
+			m, err := wire.Decode(frame)
+			require.NoError(t, err)
+			dropped := []weak.Pointer[byte]{weak.Make(&frame[0])}
+			var kept any
+			switch m := m.(type) {
+			case *message.Requests:
+				kept = m.List[0]
+				dropped = append(dropped, weak.Make(&m.List[1].Op[0]))
+			case *message.Blocks:
+				kept = m.Blocks[0]
+				dropped = append(dropped, weak.Make(&m.Blocks[1].Raw[0]))
+			}
+
+			runtime.GC()
+
+			for _, p := range dropped {
+				require.Nil(t, p.Value())
+			}
+			runtime.KeepAlive(kept)
+		})
+	}
 }

@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"bytes"
+
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire/wirepb"
 )
@@ -91,7 +93,7 @@ func (e *encoder) blocks(m *message.Blocks) *wirepb.Blocks {
 	}
 }
 
-// toBlocks splits the payloads among the blocks.
+// toBlocks gives each block a copy of its payload. Even a single one may be much shorter than the links beside it.
 func toBlocks(p *wirepb.Blocks) (*message.Blocks, error) {
 	m := &message.Blocks{
 		From: toPoint(&p.From),
@@ -108,7 +110,8 @@ func toBlocks(p *wirepb.Blocks) (*message.Blocks, error) {
 			return nil, malformed("payloads cut off")
 		}
 		if size > 0 {
-			m.Blocks[i].Raw, rest = rest[:size:size], rest[size:]
+			m.Blocks[i].Raw = bytes.Clone(rest[:size])
+			rest = rest[size:]
 		}
 	}
 	return m, nil

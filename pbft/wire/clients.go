@@ -1,7 +1,9 @@
 package wire
 
 import (
+	"bytes"
 	"math"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire/wirepb"
@@ -40,7 +42,21 @@ func readRequests(f *shape, b []byte) (message.Message, error) {
 	if p.From > math.MaxUint8 {
 		return nil, malformed("from")
 	}
+	if len(batch.Requests) > 1 {
+		for i := range batch.Requests {
+			copyOut(&batch.Requests[i])
+		}
+	}
 	return &message.Requests{List: batch.Requests, Overdue: p.Overdue, From: uint8(p.From)}, nil
+}
+
+// copyOut moves a request's operation and signature out of their frame, into one allocation.
+func copyOut(r *message.Request) {
+	own := bytes.Join([][]byte{r.Op, r.Sig}, nil)
+	r.Op = slices.Clip(own[:len(r.Op)])
+	if r.Sig != nil {
+		r.Sig = own[len(r.Op):]
+	}
 }
 
 // reply omits the list of replies, which is the tail (see appendSchema).

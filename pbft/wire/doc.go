@@ -18,11 +18,15 @@
 // The numbers and lengths of elements are checked before anything is allocated, so Decode never allocates more than
 // about eight times the frame's length (spec D1).
 //
-// # Costs
+// # Memory
 //
-// Payloads and requests are neither copied nor encoded again: they are the last bytes of their frame, and the message
-// refers to them there ([Retains]). Everything else is copied out of the frame. A vote takes about a hundred bytes, and
-// decoding it takes less than a tenth of the time of verifying its signature.
+// A slice keeps its whole frame in memory, but a replica's limits count only the requests and blocks that it keeps. So
+// Decode copies the payloads of a BLOCKS message, and the requests of a frame that has several. The caller may keep any
+// request or payload, and holds little more than its length (spec D1).
+//
+// A body, a piece, a part of a snapshot and a single request fill their frame, and refer to it ([Retains]). So do the
+// lists of queries, answers, replies and events: a caller that keeps only some elements must copy them. Everything else
+// is copied out of the frame.
 //
 // All functions are safe for concurrent use.
 package wire

@@ -81,7 +81,7 @@ func appendSchema(dst []byte, s schema, tail int) []byte {
 	return dst
 }
 
-// Decode decodes a frame. The result has the pointer type that implements [message.Message], and refers to b exactly if
+// Decode decodes a frame. The result has the pointer type that implements [message.Message], and refers to b only if
 // [Retains] says so. It fails with ErrMalformed.
 func Decode(b []byte) (message.Message, error) {
 	if len(b) == 0 || len(b) > FrameMax {
@@ -124,8 +124,8 @@ func unmarshal(b []byte, f *shape, s schema) error {
 	return nil
 }
 
-// Retains reports whether the message that Decode returns for frame refers to the frame's memory, as messages with
-// payloads or requests do. Such a frame belongs to the message; any other may be reused.
+// Retains reports whether the message that Decode returns for frame may refer to the frame's memory. Such a frame
+// belongs to the message; any other may be reused.
 func Retains(frame []byte) bool {
 	return len(frame) > 0 && message.Kind(frame[0]).Bulk()
 }

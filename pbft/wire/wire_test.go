@@ -199,8 +199,8 @@ func TestBlockHead(t *testing.T) {
 	})
 }
 
-// TestRetains checks that payloads and requests refer to the frame, and that everything else is copied: read buffers of
-// other frames are reused, and a mistake would change messages after they were verified.
+// TestRetains checks which messages refer to the frame, and that everything else is copied: read buffers of other
+// frames are reused, and a mistake would change messages after they were verified.
 func TestRetains(t *testing.T) {
 	frames := golden(t)
 	within := func(frame, part []byte) bool {
@@ -214,10 +214,7 @@ func TestRetains(t *testing.T) {
 		switch m := m.(type) {
 		case *message.Body:
 			require.True(t, within(frame, m.Raw))
-		case *message.Blocks:
-			require.True(t, within(frame, m.Blocks[0].Raw) && within(frame, m.Blocks[2].Raw))
-		case *message.Requests:
-			require.True(t, within(frame, m.List[1].Op) && within(frame, m.List[0].Sig))
+		case *message.Blocks, *message.Requests: // see TestPartsKeepNoFrame
 		case *message.Replies:
 			require.True(t, within(frame, m.List[1].Result))
 		case *message.State:
