@@ -58,6 +58,7 @@ var liveness = []*Attack{
 		Worlds: []World{
 			{File: "a59-late-requests", Want: Want{Burned: none, Share: 0.9, Traffic: 1.3}}, {File: "a59-out-of-reach", Want: Want{Burned: none}},
 			{File: "a59-known-to-one", Want: Want{Burned: none}}, {File: "a59-slow-execution", Want: Want{Burned: none}},
+			{File: "a59-silent-primary", Want: Want{Burned: none}},
 		},
 		Weak: []string{"M69", "M114"},
 	},
