@@ -1,6 +1,8 @@
 package tcp
 
 import (
+	"bytes"
+	"crypto"
 	"crypto/ed25519"
 	"net"
 	"testing"
@@ -43,4 +45,30 @@ func TestConnect(t *testing.T) {
 	for range 6 { // three links, two ends each
 		<-up
 	}
+}
+
+// A member and a client that have only signers are known to each other by the signers' public keys.
+func TestConnectSigner(t *testing.T) {
+	memberKey := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{1}, ed25519.SeedSize))
+	clientKey := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{2}, ed25519.SeedSize))
+	member := transport.Peer(memberKey.Public().(ed25519.PublicKey))
+	client := transport.Peer(clientKey.Public().(ed25519.PublicKey))
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	members := map[transport.Peer]string{member: l.Addr().String()}
+	start := func(key ed25519.PrivateKey, l net.Listener) <-chan transport.Peer {
+		up := make(chan transport.Peer, 16)
+		opaque := struct{ crypto.Signer }{key}
+		connect := ConnectSigner(opaque, members, l)
+		e, err := connect(func(transport.Peer, []byte) {}, func(p transport.Peer) { up <- p })
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, e.Close()) })
+		return up
+	}
+
+	atMember := start(memberKey, l)
+	atClient := start(clientKey, nil)
+
+	require.Equal(t, client, <-atMember)
+	require.Equal(t, member, <-atClient)
 }
