@@ -35,6 +35,7 @@ var (
 	signerFails = replicaMetrics.add(gauge, "signer_failing", "1 if a vote or a connection to a member waits because the external signer fails.")
 
 	operations = replicaMetrics.add(counter, "operations_total", "Operations that the application has executed.")
+	postponed  = replicaMetrics.add(counter, "postponed_operations_total", "Operations that did not fit into the budget of their block, and that clients must submit again.")
 	requests   = replicaMetrics.add(counter, "requests_total", "Requests in executed blocks, including duplicates. One request can hold several operations.")
 	stages     = replicaMetrics.add(histogram, "request_stage_duration_seconds", "Time that requests spend in a stage: propose (sampled), agree, wait or execute.", "stage")
 	pending    = replicaMetrics.add(gauge, "pending_requests", "Requests in the pool.")

@@ -99,6 +99,7 @@ func stopReason(err error) string {
 func (s *replicaScrape) collectRequests() {
 	m := s.measures
 	s.out.value(operations, float64(m.Operations.Load()))
+	s.out.value(postponed, float64(m.Postponed.Load()))
 	s.out.value(requests, float64(s.Stats.Requests))
 	s.out.value(bodies, float64(m.BodiesWhole.Load()), "whole")
 	s.out.value(bodies, float64(m.BodiesDecoded.Load()), "pieces")

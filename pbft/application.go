@@ -20,6 +20,7 @@ type Application interface {
 	// Execute applies the operations of one decided block in order and returns one result for each. Duplicates and
 	// operations of expired sessions have been removed. A result that is longer than the queue to a client
 	// (transport.Limits, 1 MiB by default) does not arrive. Its client is told so, and that the operation was executed.
+	// Block.Each bounds what the whole block writes and returns.
 	//
 	// The block and all that it points to are valid only during the call. The application may overwrite an operation's
 	// bytes to decode them in place, and must copy what it keeps. A result must not change after it is returned, so do

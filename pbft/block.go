@@ -16,12 +16,17 @@ type Block struct {
 	// Version says by which version of the application's rules the block is executed (Versioned). It is the same on all
 	// replicas and in each later execution of the block.
 	Version uint32
+	// Level is the cluster's feature level, which is as stable as Version. From level 3 on, the block has a Budget.
+	Level uint32
 
-	point  message.Point
-	before Digest // the state before this block, if that was a checkpoint
+	batch     exec.Batch
+	lent      *Block // the replica's own Block, of which this may be a copy; nil if a test has made it
+	unspent   []Op   // the operations as the replica has lent them, until Each is called
+	postponed []bool // by operation; nil if none is postponed
 }
 
-// Op is one operation, which is executed exactly once. Session, Number and Index identify it.
+// Op is one operation, which is executed exactly once. Session, Number and Index identify it. An operation that a
+// Budget has postponed comes again with another Number and Index.
 type Op struct {
 	Client  message.PublicKey // the key of the client that sent it
 	Session message.SessionID
@@ -34,7 +39,9 @@ type Op struct {
 
 // Meta returns what a Durable application stores together with the effects of the block: the block's place on the
 // chain, the results, and the digest of the last checkpoint.
-func (b *Block) Meta(results [][]byte) []byte { return exec.Meta(b.point, b.before, results) }
+func (b *Block) Meta(results [][]byte) []byte {
+	return exec.Meta(b.batch.Point, b.batch.Before, results, b.postponed)
+}
 
 // Abort stops the replica from within Execute, and does not return. Call it if the block cannot be executed here, for
 // instance because the application's database has failed. Replica.Err then matches both ErrApplication and err. No
@@ -78,7 +85,7 @@ func (x *blockRunner) execute(batch exec.Batch) [][]byte {
 	copied := bytes.Join(x.payloads, nil)
 	clear(x.payloads)
 	x.payloads = x.payloads[:0]
-	b := Block{Seq: batch.Point.Seq, Version: batch.Version, Ops: x.ops[:0], point: batch.Point, before: batch.Before}
+	b := Block{Seq: batch.Point.Seq, Version: batch.Version, Level: batch.Level, Ops: x.ops[:0], batch: batch}
 	for original := range batch.Executed {
 		r, index := *original, 0
 		r.Op, copied = copied[:len(r.Op)], copied[len(r.Op):]
@@ -91,5 +98,7 @@ func (x *blockRunner) execute(batch exec.Batch) [][]byte {
 		x.ops = nil
 	}
 	defer clear(b.Ops)
-	return x.app.Execute(&b)
+	b.lent, b.unspent = &b, b.Ops
+	results := x.app.Execute(&b)
+	return batch.Postpone(results, b.postponed)
 }

@@ -14,7 +14,7 @@ import (
 // ExecutedBlock is a block that this replica has executed, with the application's results. It belongs to the caller.
 type ExecutedBlock struct {
 	Seq     message.Seq
-	Ops     []Op     // the operations as clients sent them, without duplicates; empty in some blocks
+	Ops     []Op     // the operations as clients sent them, without duplicates and postponed ones; may be empty
 	Results [][]byte // Results[i] is the result of Ops[i]
 }
 

@@ -12,7 +12,7 @@ import (
 // Submit has the cluster order op, executes it, and returns the result that this replica has computed. The caller
 // trusts that result because the replica runs in its own process. Submit is safe for concurrent use, and operations
 // submitted at the same time share blocks. Once it has returned, even with an error, the caller may change op. The
-// result belongs to the caller.
+// result belongs to the caller. If a block's Budget postpones op, Submit submits it again.
 //
 // An application that calls Submit gets ErrReentrant. It may call Submit in a goroutine of its own, but must not wait
 // for the result before it returns: then both would wait until ctx ends or the replica is closed.

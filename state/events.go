@@ -57,6 +57,7 @@ func (tx *Tx) Emit(event []byte) uint64 {
 	for work := 2 * (len(event) + overhead); work > 0 && l.removed+1 < l.last && (l.last-l.removed > l.keepCount || l.bytes > l.keepBytes); {
 		l.removed++
 		size := tx.put(eventKey(l.removed), nil) - blockBytes
+		tx.spend(size+overhead, 0) // a short event may remove a long one
 		l.bytes, work = l.bytes-uint64(size), work-size-overhead
 	}
 	tx.setEventLog(l)

@@ -24,7 +24,8 @@ import (
 // of their errors, and must keep no state of their own. One Store never calls them concurrently.
 type Config struct {
 	// Apply executes an operation, which may have any bytes. If it returns an error, its writes and events are
-	// discarded. A panic stops every replica that executes the operation.
+	// discarded. A panic stops every replica that executes the operation. If the block's budget (pbft.Budget) postpones
+	// the operation, its writes and events are discarded too, and Apply gets it again in a later block.
 	Apply func(tx *Tx, op pbft.Op) ([]byte, error)
 	// Query answers a read, as pbft.Querier describes. If it is nil, every query fails.
 	Query func(v *View, q pbft.Query) ([]byte, error)

@@ -52,15 +52,10 @@ func (s *Store) Execute(b *pbft.Block) [][]byte {
 		}
 	}()
 	s.migrate(b)
-	results := make([][]byte, len(b.Ops))
-	for i, op := range b.Ops {
-		err := s.transact(b, func(tx *Tx) error {
-			value, err := s.cfg.Apply(tx, op)
-			results[i] = append([]byte{result.Succeeded}, value...)
-			return err
-		})
-		if err != nil {
-			results[i] = append([]byte{result.Failed}, err.Error()...)
+	results := b.Each(func(op pbft.Op, budget *pbft.Budget) []byte { return s.apply(b, op, budget) })
+	for i := range results {
+		if b.Postponed(i) {
+			results[i] = postponedResult
 		}
 	}
 	s.must(s.db.EndBlock(b.Seq, b.Meta(results)))
@@ -68,8 +63,34 @@ func (s *Store) Execute(b *pbft.Block) [][]byte {
 	return results
 }
 
+// errPostponed ends an operation that does not fit into the budget of its block (spec X14).
+var errPostponed = errors.New("state: the operation is postponed")
+
+// postponedResult reaches no client. It tells an application that wraps Execute that the operation has had no effect.
+var postponedResult = failure(errPostponed)
+
+func failure(err error) []byte { return append([]byte{result.Failed}, err.Error()...) }
+
+// apply executes one operation and returns its result.
+func (s *Store) apply(b *pbft.Block, op pbft.Op, budget *pbft.Budget) (encoded []byte) {
+	err := s.transact(b, budget, func(tx *Tx) error {
+		value, err := s.cfg.Apply(tx, op)
+		if err == nil {
+			tx.spend(0, 1+len(value))
+			encoded = append([]byte{result.Succeeded}, value...)
+		}
+		return err
+	})
+	if err != nil {
+		encoded = failure(err)
+		budget.Charge(0, len(encoded)) // the writes are undone, whether it fits or not
+	}
+	return encoded
+}
+
 func (s *Store) migrate(b *pbft.Block) {
-	err := s.transact(b, func(tx *Tx) error {
+	unlimited := new(pbft.Budget) // nobody could submit a migration again
+	err := s.transact(b, unlimited, func(tx *Tx) error {
 		version := binary.BigEndian.AppendUint32(nil, b.Version)
 		if bytes.Equal(tx.get(versionKey), version) {
 			return nil
@@ -85,8 +106,8 @@ func (s *Store) migrate(b *pbft.Block) {
 }
 
 // transact keeps the writes of f unless it fails. A limit or a failure of the database counts even if f recovers.
-func (s *Store) transact(b *pbft.Block, f func(*Tx) error) (err error) {
-	tx := &Tx{View: View{s}, block: b.Seq}
+func (s *Store) transact(b *pbft.Block, budget *pbft.Budget, f func(*Tx) error) (err error) {
+	tx := &Tx{View: View{s}, block: b.Seq, budget: budget}
 	defer func() {
 		if tx.store = nil; tx.exceeded != nil {
 			_, err = recover(), tx.exceeded

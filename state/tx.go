@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -89,6 +90,7 @@ type Tx struct {
 	View
 
 	block    message.Seq
+	budget   *pbft.Budget
 	written  int
 	exceeded error
 }
@@ -120,6 +122,15 @@ func (tx *Tx) put(key string, value []byte) (replaced int) {
 func (tx *Tx) charge(bytes int) {
 	tx.written += bytes + overhead
 	tx.limit("what the operation writes", tx.written, WritesMax)
+	tx.spend(bytes+overhead, 0)
+}
+
+// spend charges the block's budget, and ends the operation if that postpones it.
+func (tx *Tx) spend(written, result int) {
+	if !tx.budget.Charge(written, result) {
+		tx.exceeded = errPostponed
+		panic(tx.exceeded)
+	}
 }
 
 // limit ends the operation by a panic, because a loop might not end if its writes were ignored. The text is a result,

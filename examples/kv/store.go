@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -94,11 +95,7 @@ func (s *Store) Execute(b *pbft.Block) [][]byte {
 	if s.views.Load() == 0 {
 		s.tree.frozen = 0
 	}
-	results := make([][]byte, len(b.Ops))
-	for i := range b.Ops {
-		results[i] = s.do(b.Ops[i].Data)
-	}
-	return results
+	return b.Each(s.do)
 }
 
 // Query implements pbft.Querier. A query is an operation whose verbs are all ReadOnly, and its answer is the result
@@ -117,10 +114,15 @@ func (s *Store) Query(q pbft.Query) ([]byte, error) {
 }
 
 // do executes one operation. A malformed one changes nothing. The result does not share memory with the store.
-func (s *Store) do(op []byte) []byte {
-	commands, err := s.parser.parse(op)
+func (s *Store) do(op pbft.Op, budget *pbft.Budget) []byte {
+	commands, err := s.parser.parse(op.Data)
 	if err != nil {
 		return []byte{kindMalformed}
+	}
+	// The store cannot undo a write, so it charges first. Only GET can cost more than in proportion to its length.
+	reads := slices.ContainsFunc(commands, func(c Command) bool { return c.Verb == Get })
+	if reads && !budget.Charge(0, min(s.resultsBytes(commands), ResultBytesMax)) {
+		return nil
 	}
 	result := bytes.Clone(s.run(commands))
 	if len(s.dirty) >= dirtyMax {

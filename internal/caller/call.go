@@ -31,15 +31,15 @@ type Op struct {
 	Query bool
 
 	call      *Call
-	index     int  // index in call.ops
+	index     int  // index in call.all
 	abandoned bool // nobody waits for it any more, and it may have been sent
 }
 
 // Call returns the call that carries the operation, or nil before Submit.
 func (o *Op) Call() *Call { return o.call }
 
-// Call is one request, which either carries operations or opens a session. It belongs to its Caller until it is passed
-// to Config.Ended, and does not change afterwards.
+// Call is one request, which either carries operations or opens a session. If operations are postponed, another
+// request takes its place. It belongs to its Caller until it is passed to Config.Ended, and does not change afterwards.
 type Call struct {
 	// Tag, Waiters and Began are for use by the driver.
 	Tag     any
@@ -47,7 +47,10 @@ type Call struct {
 	Began   clock.Instant
 
 	req          message.Request
-	ops          []*Op          // nil for an opening
+	all          []*Op          // nil for an opening
+	ops          []*Op          // those of all that the request carries: the ones after earlier
+	earlier      []outcome      // of the operations that earlier requests have executed
+	age          uint64         // the order of its first postponed request, or 0
 	size         int            // bytes of a bundle of ops
 	sealed       bool           // the request has been built, so ops cannot change
 	digest       message.Digest // set at launch
@@ -107,8 +110,9 @@ func (x *Call) Ended() bool { return x.state == settled }
 // Digest returns the digest by which replicas identify the request. It is zero until the call is launched.
 func (x *Call) Digest() message.Digest { return x.digest }
 
-// Ops returns the operations in the order of the request, or nil for an opening.
-func (x *Call) Ops() []*Op { return x.ops }
+// Ops returns the operations in order, or nil for an opening. After a postponement, the request carries only the last
+// ones.
+func (x *Call) Ops() []*Op { return x.all }
 
 // fits reports whether another operation can be added to the call.
 func (x *Call) fits(o *Op, most, bytesMax int) bool {
@@ -121,6 +125,7 @@ func (x *Call) add(o *Op) {
 	}
 	o.call, o.index = x, len(x.ops)
 	x.ops = append(x.ops, o)
+	x.all = x.ops
 	x.size += 4 + len(o.Data)
 }
 
@@ -128,6 +133,7 @@ func (x *Call) add(o *Op) {
 func (x *Call) drop(o *Op) {
 	x.size -= 4 + len(o.Data)
 	x.ops = slices.Delete(x.ops, o.index, o.index+1)
+	x.all = x.ops
 	for _, after := range x.ops[o.index:] {
 		after.index--
 	}
@@ -156,8 +162,8 @@ func (x *Call) seal() {
 	}
 }
 
-// part returns the range of operations for which a reply carries results, or reports that they are too long. The range
-// is empty for any other reply. ok is false if the range is invalid.
+// part returns the range of operations for which a reply carries results, or reports that they are too long or
+// postponed. The range is empty for any other reply. ok is false if the range is invalid.
 func (x *Call) part(r *message.Reply) (from, to int, ok bool) {
 	if x.ops == nil {
 		return 0, 0, true
@@ -167,6 +173,8 @@ func (x *Call) part(r *message.Reply) (from, to int, ok bool) {
 		return first, first + n, true
 	}
 	switch {
+	case r.Code == message.ReplyPostponed:
+		return x.postponedPart(r)
 	case r.Code != message.ReplyOK:
 		return 0, 0, true
 	case !x.req.Type.Bundled():
@@ -196,6 +204,10 @@ func (x *Call) firstMissing() int {
 
 // fill stores the results in a reply, which covers the operations in [from, to).
 func (x *Call) fill(r *message.Reply, from, to int) error {
+	if r.Code == message.ReplyPostponed {
+		x.fillPostponed(r, from, to)
+		return nil
+	}
 	if r.Code != message.ReplyOK {
 		_, _, size, _ := r.Lost(x.req.Type, len(x.ops))
 		for at := from; at < to; at++ {
@@ -243,16 +255,20 @@ func (x *Call) fail(at int, err error) {
 // of the call's other operations.
 func (o *Op) Outcome() ([]byte, error) {
 	x := o.call
+	at := o.index - len(x.earlier)
+	if at < 0 {
+		return x.earlier[o.index].result, x.earlier[o.index].err
+	}
 	// Replicas forget the parts of a query request's results that they have not sent at once. The others stand, or
 	// repeating the request would never make progress (spec Q3).
-	answered := o.Query && x.results != nil && x.results[o.index] != nil
+	answered := o.Query && x.results != nil && x.results[at] != nil
 	switch {
 	case x.err != nil && !answered:
 		return nil, x.err
-	case x.failed != nil && x.failed[o.index] != nil:
-		return nil, x.failed[o.index]
+	case x.failed != nil && x.failed[at] != nil:
+		return nil, x.failed[at]
 	}
-	return x.results[o.index], nil
+	return x.results[at], nil
 }
 
 // addressee returns the member that the call is sent to, or Everyone.

@@ -212,13 +212,14 @@ func (c *Caller) requeue(x *Call) {
 	c.numberedBytes -= x.size
 	x.state, x.broadcast, x.denied, x.timedOut, x.busyReplies, x.votes = queued, false, false, false, 0, nil
 	x.askedRest = false
-	c.queue.pushFront(x)
+	c.queue.insertByAge(x)
 }
 
 // enterFlow and leaveFlow count the calls in flight.
 func (c *Caller) enterFlow(x *Call) {
 	x.inFlight, x.uncounted = true, false
 	c.flow.inFlight++
+	c.flow.draining = false
 }
 
 func (c *Caller) leaveFlow(x *Call) {

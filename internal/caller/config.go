@@ -37,6 +37,8 @@ type Config struct {
 	Jitter func(clock.Duration) clock.Duration
 	// Ended, if it is not nil, is called once for each call that has an outcome. It must not call the Caller.
 	Ended func(*Call)
+	// Postponed is like Ended, for each request whose operations from Call.Executed on are about to be submitted again.
+	Postponed func(*Call)
 }
 
 func (c Config) withDefaults() Config {
@@ -53,6 +55,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Ended == nil {
 		c.Ended = func(*Call) {}
+	}
+	if c.Postponed == nil {
+		c.Postponed = func(*Call) {}
 	}
 	return c
 }

@@ -10,11 +10,12 @@ import "github.com/twothirds-bft/twothirds/clock"
 // round before. A client at its share thus probes with one more request in every other round, and a client far below
 // its share reaches it within a few rounds. Fairness between clients is the job of the replicas.
 type flow struct {
-	limitMax int // the session's window
-	limit    int // requests that may be in flight, at least 1
-	step     int // the next increase of limit
-	answers  int // answers since limit last grew
-	inFlight int // requests that are staged or sent, and not answered or deferred
+	limitMax int  // the session's window
+	limit    int  // requests that may be in flight, at least 1
+	step     int  // the next increase of limit
+	answers  int  // answers since limit last grew
+	inFlight int  // requests that are staged or sent, and not answered or deferred
+	draining bool // limit does not grow until another request has been sent
 
 	// The round-trip time and its variation as in RFC 6298, averaged over about eight round trips (RFC 7323, appendix
 	// G).
@@ -44,7 +45,8 @@ func (f *flow) allows(now clock.Instant) bool {
 // answered records an answer, and raises the limit after a full round of them.
 func (f *flow) answered() {
 	f.refusals, f.pausedUntil = 0, clock.Instant{}
-	if f.answers++; f.answers >= f.limit {
+	f.answers++
+	if f.answers >= f.limit && !f.draining {
 		f.limit, f.step, f.answers = min(f.limit+f.step, f.limitMax), min(2*f.step, f.limitMax), 0
 	}
 }
@@ -90,6 +92,12 @@ func (f *flow) refused() { f.shrink(1) }
 // timedOut lowers the limit to the requests that are still in flight. Once those are answered, it doubles in each
 // round.
 func (f *flow) timedOut() { f.shrink(f.inFlight) }
+
+// drain lets the requests in flight end, and then starts again with one.
+func (f *flow) drain() {
+	f.limit, f.step = 1, 1
+	f.draining = true
+}
 
 func (f *flow) shrink(step int) {
 	f.limit, f.step, f.answers = max(f.inFlight, 1), max(step, 1), 0

@@ -9,7 +9,14 @@ type list struct {
 // pushBack adds a call that is in no list.
 func (l *list) pushBack(x *Call) { l.insert(l.back, x) }
 
-func (l *list) pushFront(x *Call) { l.insert(nil, x) }
+// insertByAge adds a call in front, but after the postponed calls that are older.
+func (l *list) insertByAge(x *Call) {
+	var at *Call
+	for y := l.front; y != nil && y.age != 0 && (x.age == 0 || y.age < x.age); y = y.next {
+		at = y
+	}
+	l.insert(at, x)
+}
 
 // insertOrdered adds a call before those that were launched after it.
 func (l *list) insertOrdered(x *Call) {

@@ -64,7 +64,8 @@ func (c *Caller) Count(member int, r *message.Reply, content message.Digest, now
 		x.answers = make([][]answer, len(x.ops)) // from the start, because replicas cannot send answers again (spec Q3)
 	}
 	trusted := c.trusts(member, x, r)
-	if x.answers != nil && from < to && !trusted {
+	postponed := r.Code == message.ReplyPostponed
+	if x.answers != nil && from < to && !trusted && !postponed {
 		c.countAnswers(x, member, r, now)
 		return
 	}
@@ -83,7 +84,8 @@ func (c *Caller) Count(member int, r *message.Reply, content message.Digest, now
 		c.onDenied(x, member, r.Code, now)
 		return
 	case power < q.Weak():
-		if c.checkAgreement(x, &v); x.diverged(q, from, power) {
+		c.checkAgreement(x, &v)
+		if !postponed && x.diverged(q, from, power) {
 			c.countSeparately(x, now)
 		}
 		return
@@ -116,7 +118,7 @@ func (c *Caller) accept(x *Call, r *message.Reply, v *vote, now clock.Instant) {
 	c.onResults(x, now)
 }
 
-// onResults settles a call that has all its results, or asks for the missing ones.
+// onResults settles or resubmits a call that has all its results, or asks for the missing ones.
 func (c *Caller) onResults(x *Call, now clock.Instant) {
 	if x.missing > 0 {
 		c.requestMissing(x, now)
@@ -127,6 +129,10 @@ func (c *Caller) onResults(x *Call, now clock.Instant) {
 		if x.failed == nil || x.failed[i] == nil {
 			c.stats.Done++
 		}
+	}
+	if x.Executed() < len(x.ops) {
+		c.resubmit(x)
+		return
 	}
 	c.settle(x, nil)
 }

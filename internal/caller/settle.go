@@ -12,9 +12,9 @@ import (
 // settled.
 func (c *Caller) Cancel(o *Op, reason error) ([]byte, error) {
 	x := o.call
-	alone := len(x.ops) == 1
+	alone := len(x.ops) == 1 && !o.abandoned // an unknown outcome may be resolved any number of times
 	switch {
-	case x.state == settled:
+	case x.state == settled, o.index < len(x.earlier):
 		return o.Outcome()
 	case !alone && !x.sealed:
 		x.drop(o)

@@ -23,6 +23,7 @@ var (
 // Replica holds the measurements of one run of a replica.
 type Replica struct {
 	Operations atomic.Uint64 // executed by the application
+	Postponed  atomic.Uint64 // operations that did not fit into the budget of their block
 	Sessions   atomic.Int64  // in the session table
 	Reads      [ReadKinds]atomic.Uint64
 	Rejections [RejectionKinds]atomic.Uint64

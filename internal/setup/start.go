@@ -154,6 +154,7 @@ func (n *Node) start(cfg pbft.Config, at *stage) (*pbft.Replica, error) {
 	cfg.UpgradeWithoutOthers = cfg.UpgradeWithoutOthers || n.Settings.Alone
 	cfg.AllowFewer = cfg.AllowFewer || n.Settings.AllowFewer
 	cfg.HoldLevel = cfg.HoldLevel || n.Settings.HoldLevel
+	cfg.BlockBudget = cfg.BlockBudget || n.Settings.BlockBudget
 	cfg.NoDispersal = cfg.NoDispersal || n.Settings.NoDispersal
 	if cfg.Again = max(cfg.Again, n.Settings.Again); cfg.Corrections == nil {
 		cfg.Corrections = &lateFile{fmt.Sprintf("corrections-%d.txt", cfg.Again), filepath.Dir(n.File), filepath.Dir(string(n.Settings.Log))}

@@ -9,8 +9,8 @@ import (
 
 // A bundle is one request with several operations of one client, so that the cost of a request (a place in the pool, a
 // digest, a number in the session table, a reply from each replica) is paid once for all of them. The operations are
-// executed in order, all or none. The results are returned together, in one part or, if they are large, in several
-// (spec X1).
+// executed in order, as far as the block's budget reaches. The results are returned together, in one part or, if they
+// are large, in several (spec X1, X15).
 
 // BundleMax is the largest number of operations in a bundle.
 const BundleMax = 256
@@ -101,13 +101,16 @@ func ParseBundle(b []byte) (list [][]byte, ok bool) {
 // AppendParts appends the results of a bundle in as many parts as necessary. A part has the index of its first
 // operation, the number of its results, and each result with its length before it.
 func AppendParts(b []byte, results [][]byte) []byte {
+	total := BundleSize(results)
+	parts := 1 + 2*total/partBytes // at most, because no two neighbors fit into one part
+	b = slices.Grow(b, total+8*parts)
 	for from := 0; from < len(results); {
 		size, to := 4+len(results[from]), from+1
 		for to < len(results) && size+4+len(results[to]) <= partBytes {
 			size += 4 + len(results[to])
 			to++
 		}
-		b = binary.BigEndian.AppendUint32(slices.Grow(b, 8+size), uint32(from))
+		b = binary.BigEndian.AppendUint32(b, uint32(from))
 		b = binary.BigEndian.AppendUint32(b, uint32(to-from))
 		b = appendAll(b, results[from:to])
 		from = to

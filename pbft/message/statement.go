@@ -6,7 +6,7 @@ import (
 )
 
 // NewestLevel returns the highest feature level that this engine supports (spec F1).
-func NewestLevel() uint32 { return 2 }
+func NewestLevel() uint32 { return BudgetLevel }
 
 // StatementKind says what a member states.
 type StatementKind uint8

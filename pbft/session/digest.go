@@ -85,7 +85,7 @@ func (t *Table) hashParents(row int, nodes []uint32) []uint32 {
 // hashSession hashes a session as the snapshot contains it, but with the digests of results.
 func (t *Table) hashSession(s *session) message.Digest {
 	b := append(t.scratch[:0], hashSession)
-	b = s.appendHead(b)
+	b = s.appendHead(b, t.level)
 	for _, c := range s.replies.live() {
 		if c.digest.IsZero() {
 			c.digest = sha256.Sum256(c.Result)

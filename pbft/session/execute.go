@@ -15,24 +15,25 @@ var ErrResults = errors.New("session: Execute must return exactly one result for
 //
 // It calls run once with the outcome of each request. run must execute the operations of the requests with the verdict
 // Execute, in order, by the version of the application that [Table.Version] names, and return one result for each
-// operation. It may set Reply.Request of these outcomes. It must not use the slice after it returns. Then Execute calls
-// tell with the final outcome of each request, including its reply if that is known; Outcome.Conclude makes the
-// client's reply from it.
+// operation that it has executed. It may set Reply.Request of these outcomes, and from message.BudgetLevel on also
+// Postponed and Executed. It must not use the slice after it returns. Then Execute calls tell with the final outcome of
+// each request, including its reply if that is known; Outcome.Conclude makes the client's reply from it.
 //
 // After an error the table must not be used any more: the block was applied, but its replies are missing.
 func (t *Table) Execute(seq message.Seq, reqs []message.Request, run func([]Outcome) ([][]byte, error), tell func(i int, o Outcome)) error {
 	t.nextBlock()
 	t.outcomes = slices.Grow(t.outcomes[:0], len(reqs))[:len(reqs)]
 	defer clear(t.outcomes) // keeps the slice for the next block, but not the replies
-	operations := 0
 	for i := range reqs {
-		if t.outcomes[i] = t.Apply(seq, uint32(i), &reqs[i]); t.outcomes[i].Verdict == Execute {
-			operations += reqs[i].Count()
-		}
+		t.outcomes[i] = t.Apply(seq, uint32(i), &reqs[i])
 	}
 	results, err := run(t.outcomes)
 	if err != nil {
 		return err
+	}
+	operations := 0
+	for i := range reqs {
+		operations += t.outcomes[i].operations(&reqs[i])
 	}
 	if len(results) != operations {
 		return fmt.Errorf("%w: block %d has %d operations and %d results", ErrResults, seq, operations, len(results))
@@ -41,9 +42,9 @@ func (t *Table) Execute(seq message.Seq, reqs []message.Request, run func([]Outc
 		r, o := &reqs[i], t.outcomes[i] // a copy, so that t.outcomes does not keep all results of a block in memory
 		switch {
 		case o.Verdict == Execute:
-			o.Cached, o.Reply = true, Reply{Seq: seq, Type: r.Type, Request: o.Reply.Request}
-			o.Reply.Result, results = takeResult(r, results)
-			t.Store(o.Session, r.Number, o.Reply)
+			n := o.operations(r)
+			t.complete(seq, r, &o, results[:n])
+			results = results[n:]
 		case o.Verdict == Duplicate && !o.Cached:
 			o = t.Judge(r) // a repeated request of this block, whose reply is stored by now
 		}
@@ -53,11 +54,18 @@ func (t *Table) Execute(seq message.Seq, reqs []message.Request, run func([]Outc
 	return nil
 }
 
-// takeResult returns the result of a request, encoded as in its reply, and the remaining results of the block.
-func takeResult(r *message.Request, results [][]byte) (result []byte, rest [][]byte) {
-	if r.Type == message.RequestOperation {
-		return results[0], results[1:]
+// complete adds the reply to the outcome of a request that the application has been given, and stores it.
+func (t *Table) complete(seq message.Seq, r *message.Request, o *Outcome, results [][]byte) {
+	if o.Postponed {
+		t.postpone(o.Session, r.Number, o.Executed)
 	}
-	n := r.Count()
-	return message.AppendParts(nil, results[:n]), results[n:]
+	if len(results) == 0 {
+		return
+	}
+	o.Cached = true
+	o.Reply = Reply{Seq: seq, Type: r.Type, Request: o.Reply.Request, Result: results[0]}
+	if r.Type.Bundled() {
+		o.Reply.Result = message.AppendParts(nil, results)
+	}
+	t.Store(o.Session, r.Number, o.Reply)
 }

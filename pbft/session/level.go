@@ -31,12 +31,12 @@ func (t *Table) judgeLevel(r *message.Request) Verdict {
 
 // raiseLevel begins the next level at a position of the log.
 func (t *Table) raiseLevel(at message.SessionID) {
-	if t.level++; t.level > 1 {
-		return
+	t.level++
+	if t.level == 1 {
+		t.leftZero, t.periods.began = at, at
+		t.tree = nil // its depth changes
 	}
-	t.leftZero, t.periods.began = at, at
-	t.tree = nil // its depth changes
-	for _, s := range t.slots {
+	for _, s := range t.slots { // a level may change their encoding
 		t.markDirty(s)
 	}
 }

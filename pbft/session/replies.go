@@ -101,17 +101,35 @@ type Answer struct {
 // limit alone decides what each session loses, so the order of sessions does not matter. Since an eighth is freed each
 // time, the cost of visiting all sessions is rare.
 func (t *Table) trimReplies() {
-	t.replySizes = t.replySizes[:0]
-	for _, s := range t.slots {
-		t.replySizes = append(t.replySizes, s.replies.bytes)
-	}
-	limit := fairShare(t.replySizes, t.cfg.ReplyBytes-t.cfg.ReplyBytes/8)
+	limit := t.replyLimit(0)
 	for _, s := range t.slots {
 		if freed := s.replies.dropDownTo(limit); freed > 0 {
 			t.replyBytes -= freed
 			t.markDirty(s)
 		}
 	}
+}
+
+// replyLimit returns how many bytes trimReplies would leave to a session, if a further session had extra bytes.
+func (t *Table) replyLimit(extra int) int {
+	t.replySizes = append(t.replySizes[:0], extra)
+	for _, s := range t.slots {
+		t.replySizes = append(t.replySizes, s.replies.bytes)
+	}
+	return fairShare(t.replySizes, t.cfg.ReplyBytes-t.cfg.ReplyBytes/8)
+}
+
+// ReplyRoom returns how many bytes of replies a further session could have cached without losing any (spec X14). It
+// visits all sessions.
+func (t *Table) ReplyRoom() int { return t.replyLimit(math.MaxInt) }
+
+// CachedBytes returns the bytes that the cached replies of a session count for, or 0 if it is not live.
+func (t *Table) CachedBytes(id message.SessionID) int {
+	s := t.live(id)
+	if s == nil {
+		return 0
+	}
+	return s.replies.bytes
 }
 
 // fairShare returns the largest limit such that the sum of min(h, limit) over all h in held is at most budget. It sorts

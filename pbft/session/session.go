@@ -17,6 +17,7 @@ type session struct {
 	bits    []uint64          // bit n mod Window is set if n was executed, for awaited <= n < awaited + Window
 
 	replies    replies
+	postponed  []postponement // by number
 	slot       uint32
 	dirty      bool
 	member     bool         // client is a member's key
@@ -35,6 +36,7 @@ func (s *session) reset(at message.SessionID, r *message.Request) (freed int) {
 	freed = s.replies.dropDownTo(0)
 	s.id, s.client, s.nonce, s.awaited = at, r.Client, r.Number, 1
 	clear(s.bits)
+	s.postponed = nil
 	return freed
 }
 
@@ -63,6 +65,7 @@ func (s *session) advanceWindow(awaited uint64) (freed int) {
 	if awaited <= s.awaited {
 		return 0
 	}
+	s.advancePostponed(awaited)
 	if awaited-s.awaited >= s.window() {
 		clear(s.bits)
 		s.awaited = awaited

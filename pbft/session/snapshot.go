@@ -118,7 +118,7 @@ func (t *Table) Freeze() *Frozen {
 	f := &Frozen{heads: t.appendHead(nil)}
 	f.ends, f.replies = append(f.ends, len(f.heads)), append(f.replies, nil)
 	for _, s := range t.slots {
-		f.heads = s.appendHead(f.heads)
+		f.heads = s.appendHead(f.heads, t.level)
 		f.ends, f.replies = append(f.ends, len(f.heads)), append(f.replies, slices.Clone(s.replies.live()))
 	}
 	return f
@@ -160,7 +160,7 @@ func (c Config) append(b []byte) []byte {
 	return append(b, 0)
 }
 
-func (s *session) appendHead(b []byte) []byte {
+func (s *session) appendHead(b []byte, level uint32) []byte {
 	b = appendSessionID(b, s.id)
 	b = append(b, s.client[:]...)
 	b = binary.BigEndian.AppendUint64(b, s.nonce)
@@ -168,6 +168,9 @@ func (s *session) appendHead(b []byte) []byte {
 	b = appendSessionID(b, s.used)
 	for _, word := range s.bits {
 		b = binary.BigEndian.AppendUint64(b, word)
+	}
+	if level >= message.BudgetLevel {
+		b = s.appendPostponed(b)
 	}
 	return binary.BigEndian.AppendUint32(b, uint32(len(s.replies.live())))
 }
@@ -222,7 +225,7 @@ func Restore(cfg Config, b []byte) (*Table, error) {
 		if len(reserved) > 0 && reserved[0].slot == slot {
 			s.reserved, reserved = reserved[0], reserved[1:]
 		}
-		if err := s.read(r, kept); err != nil {
+		if err := s.read(r, kept, t.level); err != nil {
 			return nil, err
 		}
 		t.slots = append(t.slots, s)
@@ -279,7 +282,7 @@ func (t *Table) readConfig(r *reader) (kept bool, err error) {
 
 // read reads a session. kept says whether the snapshot may contain replies. If the snapshot ends too early, the reader
 // returns zeros, which are invalid at the start of a session or a reply.
-func (s *session) read(r *reader, kept bool) error {
+func (s *session) read(r *reader, kept bool, level uint32) error {
 	s.id = r.sessionID()
 	copy(s.client[:], r.next(uint64(len(s.client))))
 	s.nonce = r.uint64()
@@ -287,6 +290,11 @@ func (s *session) read(r *reader, kept bool) error {
 	s.used = r.sessionID()
 	for i := range s.bits {
 		s.bits[i] = r.uint64()
+	}
+	if level >= message.BudgetLevel {
+		if err := s.readPostponed(r, kept); err != nil {
+			return err
+		}
 	}
 	count := r.uint32()
 	if !s.valid() || count > 0 && !kept {
@@ -364,5 +372,6 @@ func (t *Table) dropReplies() {
 	t.versions, t.results = versions{}, results{}
 	for _, s := range t.slots {
 		t.replyBytes -= s.replies.dropDownTo(0)
+		s.postponed = nil
 	}
 }

@@ -41,7 +41,13 @@ type Outcome struct {
 	Verdict Verdict
 	Session message.SessionID // of the operation, or the one that the opening found or created; else zero
 	Cached  bool              // Reply is known
-	Reply   Reply
+
+	// Postponed says that only the first Executed operations of the request were executed, and that Reply has only
+	// their results (spec X15).
+	Postponed bool
+	Executed  uint8
+
+	Reply Reply
 }
 
 // Table is the replicated session table. Make it with [New] or [Restore]. The package documentation says which methods
@@ -159,6 +165,9 @@ func outcome(v Verdict, s *session, r *message.Request) Outcome {
 		o.Session, o.Cached, o.Reply = s.id, true, Reply{Seq: s.id.Seq}
 	default:
 		o.Reply, o.Cached = s.reply(r.Number)
+		if i, ok := s.findPostponed(r.Number); ok {
+			o.Postponed, o.Executed = true, s.postponed[i].executed
+		}
 	}
 	return o
 }

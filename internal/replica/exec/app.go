@@ -21,7 +21,7 @@ type App struct {
 	// ClientAdmitter.
 	Value any
 
-	// Execute executes the operations of a batch, and returns one result for each.
+	// Execute executes the operations of a batch, and returns one result for each. It may call Batch.Postpone.
 	Execute func(Batch) [][]byte
 	Digest  func() message.Digest
 	// Versions is nil if the application supports only version 0.

@@ -3,6 +3,7 @@ package exec
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/internal/replica/preference"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -16,18 +17,34 @@ type Batch struct {
 	Before  message.Digest   // the state before the block if that was a checkpoint, else zero
 	Version uint32           // of the application's rules
 	Members *message.Members // of the block's epoch
+	Level   uint32           // the feature level after the block's requests
+	Cache   ReplyCache       // after the block's requests, and without their replies
 
 	Requests []message.Request
 	Outcomes []session.Outcome // one for each request, without its result
 }
 
 // Executed yields the requests that the application executes. The session table has answered the others (spec X1).
+// After Postpone, the requests lack their postponed operations.
 func (b Batch) Executed(yield func(*message.Request) bool) {
 	for i := range b.Requests {
-		if b.Outcomes[i].Verdict == session.Execute && !yield(&b.Requests[i]) {
+		r, o := &b.Requests[i], &b.Outcomes[i]
+		if o.Verdict != session.Execute || o.Postponed && o.Executed == 0 {
+			continue
+		}
+		if o.Postponed {
+			r = shortened(*r, int(o.Executed))
+		}
+		if !yield(r) {
 			return
 		}
 	}
+}
+
+// shortened returns a bundle with only its first n operations.
+func shortened(r message.Request, n int) *message.Request {
+	r.Op = message.AppendBundle(nil, slices.Collect(r.Ops())[:n])
+	return &r
 }
 
 // Operations returns the number of operations that the application executes.
@@ -38,7 +55,8 @@ func (b Batch) Operations() (n int) {
 	return n
 }
 
-// Observer gets the results of a block, one for each operation, before any client does. An error stops the execution.
+// Observer gets the results of a block, one for each executed operation, before any client does. An error stops the
+// execution.
 type Observer func(b Batch, results [][]byte) error
 
 // Execute executes the next block, and returns what the core must know of it. The replies go to clients. Both that and
@@ -58,6 +76,7 @@ func (x *Executor) Apply(d *core.Decided, clients Clients, observe Observer) err
 	}
 	run := func(outcomes []session.Outcome) ([][]byte, error) { return x.run(d, outcomes, observe) }
 	crowded := clients != nil && preference.Crowded(reqs, x.cfg.FewClients) // spec H2
+	queries := NewBudget(Batch{Point: d.Point, Requests: reqs})
 	err := x.table.Execute(seq, reqs, run, func(i int, o session.Outcome) {
 		q := &reqs[i]
 		if clients == nil || q.Client != x.cfg.Key && (d.Old || crowded && preference.Optional(&o) && !clients.Wanted(q)) {
@@ -67,9 +86,9 @@ func (x *Executor) Apply(d *core.Decided, clients Clients, observe Observer) err
 			if !clients.Connected(q.Client) { // a faulty primary can invent any number of clients (spec Q3)
 				return
 			}
-			o.Reply.Result = x.answerOrdered(q)
+			x.answerOrdered(q, &o, &queries)
 		}
-		clients.Add(q, o.Conclude(seq, q), 0)
+		tell(clients, q, &o, seq, 0)
 	})
 	if errors.Is(err, session.ErrResults) {
 		return fmt.Errorf("%w: %w", ErrApplication, err)
@@ -82,7 +101,10 @@ func (x *Executor) Apply(d *core.Decided, clients Clients, observe Observer) err
 
 // run has the application execute those requests of a block that the session table lets through.
 func (x *Executor) run(d *core.Decided, outcomes []session.Outcome, observe Observer) (results [][]byte, err error) {
-	b := Batch{Point: d.Point, Before: x.checkpoint, Version: x.table.Version(), Members: x.CurrentMembers(), Requests: d.Block.Payload.Requests, Outcomes: outcomes}
+	b := Batch{
+		Point: d.Point, Before: x.checkpoint, Version: x.table.Version(), Members: x.CurrentMembers(),
+		Level: x.table.Level(), Cache: x.replyCache(), Requests: d.Block.Payload.Requests, Outcomes: outcomes,
+	}
 	if !d.Old { // otherwise other replicas sign the results
 		x.noteDigests(b)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -13,11 +14,23 @@ import (
 
 // The methods in this file are for an application that keeps its state itself (spec X7).
 
-// Meta encodes what a durable application stores with a block. See pbft.Block.Meta.
-func Meta(point message.Point, before message.Digest, results [][]byte) []byte {
-	m := append(append(binary.BigEndian.AppendUint64(nil, uint64(point.Seq)), point.Chain[:]...), before[:]...)
+const (
+	metaHead      = 8 + 32 + 32 + 4
+	metaPostponed = math.MaxUint32 // takes the place of the length of a result
+)
+
+// Meta encodes what a durable application stores with a block. See pbft.Block.Meta and Batch.Postpone.
+func Meta(point message.Point, before message.Digest, results [][]byte, postponed []bool) []byte {
+	m := make([]byte, 0, metaHead+message.BundleSize(results))
+	m = binary.BigEndian.AppendUint64(m, uint64(point.Seq))
+	m = append(m, point.Chain[:]...)
+	m = append(m, before[:]...)
 	m = binary.BigEndian.AppendUint32(m, uint32(len(results)))
-	for _, r := range results {
+	for i, r := range results {
+		if i < len(postponed) && postponed[i] {
+			m = binary.BigEndian.AppendUint32(m, metaPostponed)
+			continue
+		}
 		m = append(binary.BigEndian.AppendUint32(m, uint32(len(r))), r...)
 	}
 	return m
@@ -25,19 +38,25 @@ func Meta(point message.Point, before message.Digest, results [][]byte) []byte {
 
 // meta is what Meta encodes.
 type meta struct {
-	point   message.Point
-	before  message.Digest // state before the block if that was a checkpoint, else zero
-	results [][]byte
+	point     message.Point
+	before    message.Digest // state before the block if that was a checkpoint, else zero
+	results   [][]byte
+	postponed []bool // by result
 }
 
 func parseMeta(b []byte) (m meta, err error) {
-	const head = 8 + 32 + 32 + 4
-	if len(b) < head {
+	if len(b) < metaHead {
 		return m, fmt.Errorf("%w: meta of %d bytes", ErrApplication, len(b))
 	}
 	m.point, m.before = message.Point{Seq: message.Seq(binary.BigEndian.Uint64(b)), Chain: message.Digest(b[8:40])}, message.Digest(b[40:72])
 	n := binary.BigEndian.Uint32(b[72:])
-	for b = b[head:]; n > 0; n-- {
+	for b = b[metaHead:]; n > 0; n-- {
+		postponed := len(b) >= 4 && binary.BigEndian.Uint32(b) == metaPostponed
+		m.postponed = append(m.postponed, postponed)
+		if postponed {
+			m.results, b = append(m.results, nil), b[4:]
+			continue
+		}
 		if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
 			return m, fmt.Errorf("%w: meta of block %d is cut short", ErrApplication, m.point.Seq)
 		}
@@ -99,7 +118,9 @@ func (x *Executor) Resume(blocks func(visit func(*core.Decided) error) error) (p
 			passed = append(passed, core.Executed{Seq: x.point.Seq, State: m.before, Clients: x.table.Digest()})
 		}
 		stored := func(outcomes []session.Outcome) ([][]byte, error) { // a crash may have come before the block was recorded
-			return m.results, x.record(Batch{Point: b.Point, Before: m.before, Requests: b.Block.Payload.Requests, Outcomes: outcomes}, m.results)
+			batch := Batch{Point: b.Point, Before: m.before, Requests: b.Block.Payload.Requests, Outcomes: outcomes}
+			results := batch.Postpone(m.results, m.postponed)
+			return results, x.record(batch, results)
 		}
 		if err := x.table.Execute(b.Point.Seq, b.Block.Payload.Requests, stored, func(int, session.Outcome) {}); err != nil {
 			return fmt.Errorf("%w: meta: %w", ErrApplication, err)

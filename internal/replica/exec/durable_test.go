@@ -59,8 +59,8 @@ func TestResumeRefusesBadMeta(t *testing.T) {
 	}
 
 	refuses(nil, exec.ErrNoMeta)
-	refuses(exec.Meta(message.Point{Seq: 3}, message.Digest{}, [][]byte{nil, nil}), exec.ErrAhead)
-	refuses(exec.Meta(point, message.Digest{}, nil), session.ErrResults)
+	refuses(exec.Meta(message.Point{Seq: 3}, message.Digest{}, [][]byte{nil, nil}, nil), exec.ErrAhead)
+	refuses(exec.Meta(point, message.Digest{}, nil, nil), session.ErrResults)
 	for n := 1; n < len(good); n++ {
 		refuses(good[:n:n], exec.ErrApplication)
 	}
@@ -136,7 +136,7 @@ func TestResumedBlocksAreRecorded(t *testing.T) {
 	var recorded []any
 	r := opened(t, func(c *exec.Config) {
 		c.Record = func(b exec.Batch, results [][]byte) error {
-			recorded = append(recorded, exec.Meta(b.Point, b.Before, results))
+			recorded = append(recorded, exec.Meta(b.Point, b.Before, results, nil))
 			return nil
 		}
 	})

@@ -57,7 +57,7 @@ func (a *ledger) Execute(b exec.Batch) (results [][]byte) {
 		}
 	}
 	b.Outcomes = slices.Clone(b.Outcomes)
-	a.batch, a.applied, a.metas[b.Point.Seq] = b, b.Point.Seq, exec.Meta(b.Point, b.Before, results)
+	a.batch, a.applied, a.metas[b.Point.Seq] = b, b.Point.Seq, exec.Meta(b.Point, b.Before, results, nil)
 	return results
 }
 

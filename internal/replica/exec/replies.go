@@ -30,8 +30,17 @@ func (x *Executor) Answer(q *message.Request, from int, clients Clients) session
 		}
 		o.Verdict = session.Refused
 	}
-	clients.Add(q, o.Conclude(0, q), from)
+	tell(clients, q, &o, 0, from)
 	return o.Verdict
+}
+
+// tell sends the replies for an outcome. A partly executed bundle gets its results and then the postponement (spec
+// X15).
+func tell(clients Clients, q *message.Request, o *session.Outcome, seq message.Seq, from int) {
+	clients.Add(q, o.Conclude(seq, q), from)
+	if o.Postponed && o.Cached {
+		clients.Add(q, o.Postponement(), 0)
+	}
 }
 
 // Busy tells clients that the core's pool is too full for their requests.
@@ -51,10 +60,16 @@ func (x *Executor) AnswerRead(client message.PublicKey, m *message.Read, more fu
 	return &message.Answers{ID: m.ID, Seq: x.point.Seq, Ordered: app.OrdersQueries(x.table.Level()), List: list}
 }
 
-// answerOrdered returns the result of a request of queries, from the state after its block (spec Q3).
-func (x *Executor) answerOrdered(r *message.Request) []byte {
+// answerOrdered adds the result to the outcome of a request of queries, from the state after its block. Once the client
+// has used up its part of the budget, its requests are answered like duplicates, and it reads again (spec Q3).
+func (x *Executor) answerOrdered(r *message.Request, o *session.Outcome, budget *Budget) {
+	if !budget.Begin(r.Client, r.Session, len(r.Op)) {
+		o.Verdict = session.Duplicate
+		return
+	}
 	own := message.Request{Op: bytes.Clone(r.Op)} // other replicas may still fetch the block
-	return reads.EvaluateOrdered(own.Queries(), x.answerer(r.Client, x.cfg.App.OrderQueries))
+	o.Reply.Result = reads.EvaluateOrdered(own.Queries(), x.answerer(r.Client, x.cfg.App.OrderQueries))
+	budget.Charge(0, len(o.Reply.Result)) // an answer that has been computed is sent even if it does not fit
 }
 
 // answerer returns the function that makes the encoded answers to a client's queries.

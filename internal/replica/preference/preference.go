@@ -35,10 +35,10 @@ func Crowded(block []message.Request, few int) bool {
 // that asked for one later might be told that it is forgotten.
 const longBytes = 4 << 10
 
-// Optional reports whether the reply to a request of a block may be left out. Openings, refusals and duplicates are
-// rare, and their clients may be in trouble, so they are always answered.
+// Optional reports whether the reply to a request of a block may be left out. Openings, refusals, duplicates and
+// postponed requests are rare, and their clients may be in trouble, so they are always answered.
 func Optional(o *session.Outcome) bool {
-	return o.Verdict == session.Query || o.Verdict == session.Execute && len(o.Reply.Result) <= longBytes
+	return o.Verdict == session.Query || o.Verdict == session.Execute && !o.Postponed && len(o.Reply.Result) <= longBytes
 }
 
 // Table holds the preferences of a replica's clients. The zero Table is empty, and a client that it does not list wants

@@ -89,8 +89,10 @@ func New(l *life.Life, cfg Config) *Executor {
 	x := &Executor{Life: l, Config: cfg, finished: make(chan []core.Executed, 16)}
 	x.Guard, x.FewClients = x.call, preference.FewClients
 	x.App.Execute = func(b exec.Batch) [][]byte {
-		x.countOutcomes(b)
-		return cfg.App.Execute(b)
+		offered := b.Operations()
+		results := cfg.App.Execute(b)
+		x.countOutcomes(b, offered)
+		return results
 	}
 	x.App.Digest = func() message.Digest {
 		d := cfg.App.Digest()

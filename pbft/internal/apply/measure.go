@@ -8,13 +8,15 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
-// countOutcomes counts the operations and the rejected requests of a block, before the application gets it. Blocks that
-// a start executes again do not count.
-func (x *Executor) countOutcomes(b exec.Batch) {
+// countOutcomes counts the operations and the rejected requests of a block, of whose operations the application was
+// offered some number. Blocks that a start executes again do not count.
+func (x *Executor) countOutcomes(b exec.Batch, offered int) {
 	if x.replies == nil {
 		return
 	}
-	x.Measures.Operations.Add(uint64(b.Operations()))
+	executed := b.Operations()
+	x.Measures.Operations.Add(uint64(executed))
+	x.Measures.Postponed.Add(uint64(offered - executed))
 	for i := range b.Outcomes {
 		x.countRejection(b.Outcomes[i].Verdict)
 	}

@@ -256,7 +256,9 @@ func (h *heir) execute(p message.Point, requests []message.Request) error {
 			return errors.Join(fmt.Errorf("the application's state after block %d is not from this backup: %w", p.Seq, exec.ErrDiscardState), err)
 		}
 	}
-	return h.skip(p, requests)
+	h.Skip(p, requests)
+	h.skipped = true
+	return h.Interrupted()
 }
 
 // forget lets the durable application forget all metas but that of its last durable block.
@@ -266,17 +268,6 @@ func (h *heir) forget() error {
 		return err
 	}
 	return h.Forget(applied - 1)
-}
-
-// skip takes only the session table through a block that the durable application has executed in an earlier start. The
-// table's verdicts do not depend on results (spec C6), so it needs none.
-func (h *heir) skip(p message.Point, requests []message.Request) error {
-	err := h.Table().Execute(p.Seq, requests, func(outcomes []session.Outcome) ([][]byte, error) {
-		return make([][]byte, exec.Batch{Requests: requests, Outcomes: outcomes}.Operations()), h.Interrupted()
-	}, func(int, session.Outcome) {})
-	h.Load(h.Table(), p)
-	h.skipped = true
-	return err
 }
 
 // check compares the state after the last block with each that the backup certifies for that block.

@@ -208,7 +208,7 @@ func (a *ledger) Forget(through message.Seq) error {
 
 func (a *ledger) execute(b exec.Batch) [][]byte {
 	results := a.tape.Append(b.Executed)
-	if a.metas = append(a.metas, exec.Meta(b.Point, b.Before, results)); b.Point.Seq == a.crash {
+	if a.metas = append(a.metas, exec.Meta(b.Point, b.Before, results, nil)); b.Point.Seq == a.crash {
 		panic("the process ends")
 	}
 	return results
@@ -246,7 +246,7 @@ func TestDatabaseOfTheOldCluster(t *testing.T) {
 		_, err := other.start(t, app, app.execute)
 		require.ErrorIs(t, err, life.ErrApplication)
 		for range lost {
-			app.metas = append(app.metas, exec.Meta(message.Point{Seq: message.Seq(len(app.metas) + 1), Chain: message.Digest{1}}, message.Digest{}, nil))
+			app.metas = append(app.metas, exec.Meta(message.Point{Seq: message.Seq(len(app.metas) + 1), Chain: message.Digest{1}}, message.Digest{}, nil, nil))
 		}
 		return app
 	}

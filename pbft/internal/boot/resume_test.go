@@ -94,7 +94,7 @@ func TestFaultOfTheApplicationRestoresNothing(t *testing.T) {
 	require.NotContains(t, d.warnings.String(), "cannot be resumed")
 
 	d.fail = nil
-	app.metas[6] = exec.Meta(message.Point{Seq: 6}, message.Digest{}, nil)
+	app.metas[6] = exec.Meta(message.Point{Seq: 6}, message.Digest{}, nil, nil)
 	_, err = d.start(app)
 	require.ErrorIs(t, err, exec.ErrAhead)
 }

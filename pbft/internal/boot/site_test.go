@@ -302,7 +302,7 @@ func (d *site) durable(seq message.Seq) *durable {
 
 func (a *durable) execute(b exec.Batch) [][]byte {
 	results := a.volatile.execute(b)
-	a.applied, a.metas[b.Point.Seq] = b.Point.Seq, exec.Meta(b.Point, b.Before, results)
+	a.applied, a.metas[b.Point.Seq] = b.Point.Seq, exec.Meta(b.Point, b.Before, results, nil)
 	return results
 }
 

@@ -43,7 +43,8 @@ type Config struct {
 	// Verifier, unless it is nil, checks the signatures of a Key that is not in memory (spec D4).
 	Verifier crypto.Verifier
 
-	HoldLevel, Alone bool // see HoldLevel and UpgradeWithoutOthers of pbft.Config
+	NewestLevel uint32 // the highest feature level that the replica agrees to
+	Alone       bool   // see pbft.Config.UpgradeWithoutOthers
 	// AllowBackup, unless it is nil, reports whether a client may download backups.
 	AllowBackup func(client message.PublicKey) bool
 	// KnownClient is node.Config.Known.
@@ -138,7 +139,7 @@ const (
 )
 
 func (e *Engine) nodeConfig() node.Config {
-	cfg := node.Config{
+	return node.Config{
 		Core: e.Core, Sign: e.Sign, Validator: e.pool.Door, Observer: observer{e},
 		SignRequest: func(q *message.Request) error { return e.Door.SignRequest(e.signer.votes, q) },
 		Advance: func(cert *message.EpochCert) error {
@@ -146,12 +147,8 @@ func (e *Engine) nodeConfig() node.Config {
 			return err
 		},
 		Known:      e.KnownClient,
-		Statements: node.Statements{Alone: e.Alone, Repeat: statementRepeat, Period: max(sessionPeriod, e.Core.TimeoutCap)},
+		Statements: node.Statements{Newest: e.NewestLevel, Alone: e.Alone, Repeat: statementRepeat, Period: max(sessionPeriod, e.Core.TimeoutCap)},
 	}
-	if !e.HoldLevel {
-		cfg.Statements.Newest = message.NewestLevel()
-	}
-	return cfg
 }
 
 // Start starts the goroutines.

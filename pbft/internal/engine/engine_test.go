@@ -38,7 +38,7 @@ func newRig(t *testing.T) (*rig, core.Restored) {
 	set := peers.New(r.Life, peers.Config{Key: r.Key.Public(), Local: own.OnReply}, members)
 	set.Connect(new(post))
 	x.Start(set.NewReplies(), own, nil)
-	r.cfg = Config{Key: r.Key, HoldLevel: true, Store: r.Store, Exec: x, Peers: set, Local: own, Origin: from.Origin}
+	r.cfg = Config{Key: r.Key, Store: r.Store, Exec: x, Peers: set, Local: own, Origin: from.Origin}
 	return r, from.Core
 }
 

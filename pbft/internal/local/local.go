@@ -40,6 +40,9 @@ type Client struct {
 	waiting map[ID]*session // the operations in flight, which may be of earlier sessions
 	idle    []chan outcome  // of operations that have ended, to be used again
 
+	submitted uint64 // counts the calls of Submit
+	line      line
+
 	opening   *opening // nil if none is in flight
 	nonces    caller.Nonces
 	reopening bool          // insist runs
@@ -59,6 +62,17 @@ type ID struct {
 	Number  uint64
 }
 
+// submission is one call of Submit.
+type submission struct {
+	op  []byte
+	age uint64 // its position among all calls
+
+	// These describe its latest request.
+	id      ID
+	awaited uint64
+	outcome chan outcome
+}
+
 type outcome struct {
 	code   message.ReplyCode
 	result []byte
@@ -76,57 +90,96 @@ func New(l *life.Life, window int, send func(context.Context, message.Request) e
 // Submit has op ordered and executed, and returns its result. It keeps op. If there is an error, unknown is zero if the
 // operation was not executed and never will be, and otherwise identifies it (spec X5).
 func (c *Client) Submit(ctx context.Context, op []byte) (result []byte, unknown ID, err error) {
-	id, awaited, ch, err := c.issue(ctx)
-	if err != nil {
-		return nil, ID{}, err
+	s := submission{op: op}
+	err = c.admit(ctx, &s)
+	if err == nil {
+		err = c.transmit(ctx, &s)
 	}
-	if err := c.send(ctx, message.Request{Session: id.Session, Number: id.Number, Awaited: awaited, Op: op}); err != nil {
+	for err == nil {
+		var o outcome
+		if o, err = c.await(ctx, &s); err != nil {
+			return nil, s.id, err
+		}
+		if o.code != message.ReplyPostponed {
+			return c.conclude(s.id, s.outcome, o)
+		}
+		err = c.resend(ctx, &s)
+	}
+	return nil, ID{}, err
+}
+
+// admit numbers a new operation, after any that have been postponed.
+func (c *Client) admit(ctx context.Context, s *submission) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.submitted++
+	s.age = c.submitted
+	if len(c.line.places) == 0 {
+		return c.number(ctx, s)
+	}
+	if len(c.line.places)+len(c.waiting) >= min(outstandingMax, c.window) {
+		return ErrOverloaded
+	}
+	defer c.leave(s.age)
+	if err := c.awaitTurn(ctx, s.age); err != nil {
+		return err
+	}
+	return c.number(ctx, s)
+}
+
+// number gives an operation its number and the channel for its outcome. It opens a session if there is none. c.mu is
+// held.
+func (c *Client) number(ctx context.Context, s *submission) (err error) {
+	for c.session == nil && err == nil {
+		err = c.open(ctx)
+	}
+	if err = cmp.Or(err, c.Err()); err != nil {
+		return err
+	}
+	if len(c.waiting) >= outstandingMax || !c.session.HasRoom() {
+		return ErrOverloaded
+	}
+	if last := len(c.idle) - 1; last >= 0 {
+		s.outcome, c.idle = c.idle[last], c.idle[:last]
+	} else {
+		s.outcome = make(chan outcome, 1)
+	}
+	s.id.Session = c.session.id
+	s.id.Number, s.awaited = c.session.Issue(s.outcome)
+	c.waiting[s.id] = c.session
+	return nil
+}
+
+// transmit gives a numbered operation to the replica.
+func (c *Client) transmit(ctx context.Context, s *submission) error {
+	err := c.send(ctx, message.Request{Session: s.id.Session, Number: s.id.Number, Awaited: s.awaited, Op: s.op})
+	if err != nil {
 		// Only the number of a request that was not sent is given up. A higher Awaited would make a sent one
 		// inadmissible, except in pools that hold it already, where it would stay an obligation of the primary (spec
 		// T1).
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.release(id)
-		return nil, ID{}, err
+		c.release(s.id)
 	}
+	return err
+}
+
+// await waits for the outcome of an operation that was sent.
+func (c *Client) await(ctx context.Context, s *submission) (o outcome, err error) {
 	select {
-	case o := <-ch:
-		return c.conclude(id, ch, o)
+	case o = <-s.outcome:
+		return o, nil
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-c.Done():
 		err = c.Err()
 	}
 	select {
-	case o := <-ch: // the outcome came at the same time
-		return c.conclude(id, ch, o)
+	case o = <-s.outcome: // the outcome came at the same time
+		return o, nil
 	default:
-		return nil, id, err
+		return o, err
 	}
-}
-
-// issue returns the number of a new operation and the channel for its outcome. It opens a session if there is none.
-func (c *Client) issue(ctx context.Context) (id ID, awaited uint64, ch chan outcome, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for c.session == nil && err == nil {
-		err = c.open(ctx)
-	}
-	if err = cmp.Or(err, c.Err()); err != nil {
-		return id, 0, nil, err
-	}
-	if len(c.waiting) >= outstandingMax || !c.session.HasRoom() {
-		return id, 0, nil, ErrOverloaded
-	}
-	if last := len(c.idle) - 1; last >= 0 {
-		ch, c.idle = c.idle[last], c.idle[:last]
-	} else {
-		ch = make(chan outcome, 1)
-	}
-	id.Session = c.session.id
-	id.Number, awaited = c.session.Issue(ch)
-	c.waiting[id] = c.session
-	return id, awaited, ch, nil
 }
 
 // release ends the wait for an operation and returns its channel, or nil if it is not in flight. c.mu is held.
@@ -138,6 +191,7 @@ func (c *Client) release(id ID) chan outcome {
 	ch := s.At(id.Number)
 	s.Release(id.Number)
 	delete(c.waiting, id)
+	c.advance()
 	return ch
 }
 

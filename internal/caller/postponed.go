@@ -1,0 +1,83 @@
+package caller
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// If a block's budget postpones the last operations of a call, the call keeps the outcomes of the others and carries
+// the postponed ones in a new request (spec X15).
+
+// errPostponed marks an operation until its call has the outcomes of all others. It is reported only if the call is
+// given up before that.
+var errPostponed = errors.New("client: the operation did not fit into the budget of its block, and was not executed; submit it again")
+
+// outcome is the result or error of an operation that an earlier request of its call has executed.
+type outcome struct {
+	result []byte
+	err    error
+}
+
+// postponedPart is part for a ReplyPostponed.
+func (x *Call) postponedPart(r *message.Reply) (from, to int, ok bool) {
+	p, ok := message.ParsePostponement(r.Result, x.req.Count())
+	if p.Forgotten {
+		return 0, len(x.ops), ok
+	}
+	return int(p.Executed), len(x.ops), ok
+}
+
+// fillPostponed is fill for a ReplyPostponed.
+func (x *Call) fillPostponed(r *message.Reply, from, to int) {
+	p, _ := message.ParsePostponement(r.Result, to) // part has checked it
+	for at := from; at < to; at++ {
+		if at < int(p.Executed) {
+			x.fail(at, ErrForgotten)
+		} else {
+			x.fail(at, errPostponed)
+		}
+	}
+}
+
+// Executed returns how many operations of the call's request precede the postponed ones.
+func (x *Call) Executed() int {
+	n := len(x.ops)
+	for n > 0 && x.failed != nil && errors.Is(x.failed[n-1], errPostponed) {
+		n--
+	}
+	return n
+}
+
+// resubmit queues the postponed operations of a call, ahead of all that were submitted later. The client first lets its
+// other requests end. The oldest operation then leads its client's part of a block, and finds no unread results in the
+// reply cache, so the client's own load cannot starve it.
+func (c *Caller) resubmit(x *Call) {
+	c.cfg.Postponed(x)
+	c.seen = max(c.seen, x.seq)
+	c.session.release(x)
+	delete(c.expired, x.digest)
+	x.sent = false
+	x.age = cmp.Or(x.age, x.order)
+	c.requeue(x)
+	x.dropExecuted()
+	c.flow.drain()
+}
+
+// dropExecuted sets the outcomes of the executed operations aside, and leaves the others in the request.
+func (x *Call) dropExecuted() {
+	n := x.Executed()
+	for i := range n {
+		x.earlier = append(x.earlier, outcome{x.results[i], x.failed[i]})
+	}
+	if n > 0 {
+		x.req.Op = message.AppendBundle(nil, slices.Collect(x.req.Ops())[n:])
+		x.size = len(x.req.Op)
+		x.ops = x.ops[n:]
+	}
+	x.results = make([][]byte, len(x.ops))
+	x.missing = len(x.ops)
+	x.failed, x.answers = nil, nil
+}
