@@ -26,6 +26,7 @@ func (c *Core) onExecuted(e Executed) {
 		c.sessions.Apply(e.Seq, uint32(i), r)
 	}
 	c.sessions.EndBlock(e.Seq)
+	c.measureBacklog(n)
 	c.noteEnd()
 	c.pool.markExecuted(n)
 	c.readmit()

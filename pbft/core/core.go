@@ -58,6 +58,7 @@ type Core struct {
 	pool        pool
 	pipeline    pipeline
 	flight      flight
+	backlog     backlog
 	sessions    *session.Table // a copy of the executor's table, as of applied
 
 	peers    []peer
@@ -92,6 +93,8 @@ type node struct {
 	votedIn message.View     // newest view in which this replica voted for it, as the base or above (spec V5)
 	// accepted is when the block became an obligation (spec T1). It is zero for a block that was inherited or pulled.
 	accepted clock.Instant
+	// dispatched is when it was handed to execution (spec B5).
+	dispatched clock.Instant
 }
 
 // New returns the core of a replica that starts from the durable state r. It returns an error that wraps ErrConfig for

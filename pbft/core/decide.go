@@ -217,6 +217,7 @@ func (c *Core) dispatch() {
 		n := c.ownBlock(c.dispatched + 1)
 		c.assert(n != nil && n.logged && n.payload != nil, "block for execution is not held")
 		c.dispatched++
+		n.dispatched = c.now
 		c.pool.markDecided(n) // its body may have come after the decision
 		c.out.Execute = append(c.out.Execute, Decided{
 			Block: message.Block{Header: n.header, Payload: n.payload}, Parent: n.parent, Point: n.point,

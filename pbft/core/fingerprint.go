@@ -101,7 +101,7 @@ func (c *Core) appendNode(e *encoder, n *node) {
 	e.point(n.point)
 	e.num(uint64(n.bytes), uint64(n.votedIn))
 	e.flag(n.payload != nil, n.invalid != nil, n.logged, n.covered, n.whole)
-	e.instant(n.accepted)
+	e.instant(n.accepted, n.dispatched)
 }
 
 func (c *Core) appendHeard(e *encoder) {
@@ -205,11 +205,12 @@ func (c *Core) appendTime(e *encoder) {
 	e.num(uint64(w.depth), uint64(w.sample), uint64(w.undecided), uint64(w.least), uint64(w.next))
 	e.instant(w.sent, w.since, w.heldSince, w.until)
 	c.appendRates(e)
+	c.backlog.appendTime(e)
 	for i := range c.peers {
 		p := &c.peers[i]
 		s := &p.status
 		e.num(uint64(s.Epoch), uint64(s.Entered), uint64(s.Target), uint64(s.Tip), uint64(s.Certified), uint64(s.Decided), uint64(s.Stable), s.Nonce, s.Echo)
-		e.flag(s.Mute)
+		e.flag(s.Mute, s.Behind)
 		e.num(uint64(p.rto.srtt), uint64(p.rto.rttvar), p.echo, uint64(p.trip))
 		e.num(uint64(p.served))
 		e.flag(p.lags, p.built, p.sentNewView, p.rto.known)
@@ -251,6 +252,14 @@ func (c *Core) appendRates(e *encoder) {
 		for _, d := range p.probes.perKB {
 			e.num(uint64(d))
 		}
+	}
+}
+
+func (b *backlog) appendTime(e *encoder) {
+	e.num(uint64(b.operations), uint64(b.limit), uint64(len(b.blocks)))
+	e.instant(b.confirmed)
+	for _, p := range b.blocks {
+		e.num(uint64(p.seq), uint64(p.operations), uint64(p.backlog))
 	}
 }
 

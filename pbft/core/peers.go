@@ -83,7 +83,7 @@ func (c *Core) askView(i int, v message.View) {
 func (c *Core) statusMessage() *message.Status {
 	return &message.Status{
 		Epoch: c.epoch, Entered: c.view, Target: c.target, Tip: c.tip.Seq, Certified: c.prepares.certified(),
-		Decided: c.decided.Seq, Stable: c.low.Seq, Mute: c.muted(),
+		Decided: c.decided.Seq, Stable: c.low.Seq, Mute: c.muted(), Behind: c.behind(),
 	}
 }
 

@@ -310,11 +310,11 @@ func (p *pool) proposeAgain(x *pending) {
 
 // take returns the batch for one block: first the overdue requests, then others round-robin over sources and their
 // clients. If overdue requests take more than half of bytesMax, the others get as many bytes again, because any member
-// can report its requests as overdue.
-func (p *pool) take(bytesMax, most int) []message.Request {
+// can report its requests as overdue. The batch also ends once those others have the given number of operations.
+func (p *pool) take(bytesMax, most, operations int) []message.Request {
 	out, size := p.takeOverdue(bytesMax, most)
 	bytesMax = max(bytesMax, min(2*size, p.cfg.BlockBytes))
-	for p.rotation.Len() > 0 && len(out) < most {
+	for p.rotation.Len() > 0 && len(out) < most && operations > 0 {
 		cl := p.nextClient()
 		x := cl.queue.Front().Value.(*pending)
 		if p.rotation.Len() > 1 && (cl.skipped+1)*quantumBytes < x.req.Size() {
@@ -326,6 +326,7 @@ func (p *pool) take(bytesMax, most int) []message.Request {
 			break
 		}
 		out = append(out, x.req)
+		operations -= workOf(&x.req)
 		p.dequeue(x)
 		p.rotateClient(cl)
 	}

@@ -5,7 +5,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// propose builds blocks from the pending requests while the limits allow it (spec B4). The batch size follows the load,
+// propose builds blocks from the pending requests while the limits allow it (spec B4, B5). The batch size follows the load,
 // and an idle cluster proposes a single request at once. A large batch never waits for an earlier block to be decided.
 func (c *Core) propose() {
 	since := c.pipeline.heldSince
@@ -15,16 +15,18 @@ func (c *Core) propose() {
 	}
 	requests, bytes := c.undecided()
 	for c.pool.rotation.Len() > 0 && bytes <= c.cfg.WindowBytes && c.windowOpen() && !c.linksFull(bytes) {
-		if c.holdBack(c.pool.live-requests, c.pool.bytes-bytes, since) {
+		operations := c.blockOperations()
+		if operations == 0 || c.holdBack(c.pool.live-requests, c.pool.bytes-bytes, since) {
 			return
 		}
-		reqs := c.withoutLapsed(c.pool.take(c.blockBytes(), c.cfg.BlockRequests))
+		reqs := c.withoutLapsed(c.pool.take(c.blockBytes(), c.cfg.BlockRequests, operations))
 		if len(reqs) == 0 {
 			continue
 		}
 		bytes += c.proposeBlock(reqs)
 		requests += len(reqs)
 		c.flight.onProposed(c.now, c.top, bytes)
+		c.backlog.onProposed(c.top, reqs)
 		since = clock.Instant{}
 	}
 }

@@ -212,19 +212,21 @@ func (c *Core) oldestWaiting() *pending {
 	return nil
 }
 
-// A correct primary drops forwarded requests that exceed a member's rate limit (spec D2), but never an overdue one. A
+// A correct primary drops forwarded requests that exceed a member's rate limit (spec D2), and holds requests while
+// it has a backlog (spec B5), but favors an overdue one. A
 // backup that forwards requests again therefore also sends a canary: its newest waiting request, marked as overdue. The
 // primary counts as late only from when a canary is late until one is proposed in time (spec T4). At most one canary is
-// undecided at a time, which leaves the member's other overdue slots to T1.
+// unexecuted at a time, which leaves the member's other overdue slots to T1, and adds little to a backlog.
 
 // checkCanary reports whether the primary is to blame for the delay of x, which has been forwarded again. It sends a
 // canary if x needs one and none is outstanding.
 func (c *Core) checkCanary(x *pending, bound clock.Duration) bool {
-	if c.cfg.Unsigned || c.ownRequest(&x.req) {
+	if c.cfg.Unsigned {
 		return true
 	}
 	t := &c.timing.turnaround
-	y := c.pool.items[t.canary]
+	y, known := c.pool.items[t.canary]
+	unexecuted := known && y == nil
 	undecided := y != nil && y.age != nil && !c.expire(y)
 	waits := undecided && y.block == 0
 	switch {
@@ -232,7 +234,7 @@ func (c *Core) checkCanary(x *pending, bound clock.Duration) bool {
 		t.canaryLate = t.canaryLate && waits
 	case waits && !t.canarySent.Before(t.capacitySince):
 		t.canaryLate = c.reached(&t.afterCanary, t.canarySent) || t.canaryLate
-	case waits || !undecided:
+	case waits || !undecided && !unexecuted:
 		if !waits { // a waiting canary is sent again, because it may occupy a slot at the primary
 			y = c.newestWaiting()
 		}

@@ -170,7 +170,7 @@ func TestHeader(t *testing.T) {
 		"another epoch":               {func(h *Header) { h.Epoch-- }, ErrEpoch},
 		"genesis":                     {func(h *Header) { h.Seq = 0 }, ErrForm},
 		"payload kind 0":              {func(h *Header) { h.PayloadKind = 0 }, ErrForm},
-		"payload kind 4":              {func(h *Header) { h.PayloadKind = 4 }, ErrForm},
+		"payload kind 5":              {func(h *Header) { h.PayloadKind = 5 }, ErrForm},
 		"hash 0":                      {func(h *Header) { h.PayloadHash = 0 }, ErrForm},
 		"hash 3":                      {func(h *Header) { h.PayloadHash = 3 }, ErrForm},
 		"payload larger than allowed": {func(h *Header) { h.PayloadSize = 1001 }, ErrForm},

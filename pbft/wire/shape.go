@@ -49,7 +49,7 @@ var (
 	leave          = &shape{fields: fields{3: suspect, 4: vote, 5: evidence}}
 )
 
-type fields = [11]*shape
+type fields = [12]*shape
 
 // check checks the fields of one message. It fails if a tag or length is not minimal or exceeds b, or if a nested
 // message is too short or occurs too often. It returns how often each field occurs.

@@ -106,7 +106,7 @@ func (*encoder) status(m *message.Status) *wirepb.Status {
 	return &wirepb.Status{
 		Epoch: uint64(m.Epoch), Entered: uint64(m.Entered), Target: uint64(m.Target), Tip: uint64(m.Tip),
 		Certified: uint64(m.Certified), Decided: uint64(m.Decided), Stable: uint64(m.Stable),
-		Nonce: m.Nonce, Echo: m.Echo, Mute: m.Mute,
+		Nonce: m.Nonce, Echo: m.Echo, Mute: m.Mute, Behind: m.Behind,
 	}
 }
 
@@ -114,7 +114,7 @@ func toStatus(p *wirepb.Status) *message.Status {
 	return &message.Status{
 		Epoch: message.Epoch(p.Epoch), Entered: message.View(p.Entered), Target: message.View(p.Target),
 		Tip: message.Seq(p.Tip), Certified: message.Seq(p.Certified), Decided: message.Seq(p.Decided),
-		Stable: message.Seq(p.Stable), Nonce: p.Nonce, Echo: p.Echo, Mute: p.Mute,
+		Stable: message.Seq(p.Stable), Nonce: p.Nonce, Echo: p.Echo, Mute: p.Mute, Behind: p.Behind,
 	}
 }
 

@@ -86,7 +86,7 @@ var generators = map[message.Kind]func(*rapid.T) message.Message{
 	message.KindStatus: func(t *rapid.T) message.Message {
 		return &message.Status{
 			Epoch: epoch(t), Entered: view(t), Target: view(t), Tip: seq(t), Certified: seq(t),
-			Decided: seq(t), Stable: seq(t), Nonce: number(t), Echo: number(t), Mute: boolean(t),
+			Decided: seq(t), Stable: seq(t), Nonce: number(t), Echo: number(t), Mute: boolean(t), Behind: boolean(t),
 		}
 	},
 	message.KindFetch: func(t *rapid.T) message.Message {
