@@ -114,7 +114,7 @@ func (e *ResultsDifferError) Unwrap() error { return ErrForgotten }
 // Once the outcome is known, it stays in memory for as long as the error does.
 type UnknownOutcomeError struct {
 	Session message.SessionID
-	Number  uint64         // of the operation in its session
+	Number  uint64         // of the operation in its session; it gets another if it is postponed (pbft.Budget)
 	Digest  message.Digest // by which replicas identify the request
 	Err     error          // why the wait ended: the context's error or one of this package's
 

@@ -34,15 +34,18 @@ func (s *store) set(key, value string) {
 
 // Execute implements pbft.Application. The operation "key=value" writes a note, and "key" reads it.
 func (s *store) Execute(b *pbft.Block) [][]byte {
-	results := make([][]byte, len(b.Ops))
-	for i, op := range b.Ops {
+	return b.Each(func(op pbft.Op, budget *pbft.Budget) []byte {
 		key, value, write := strings.Cut(string(op.Data), "=")
 		if write {
 			s.set(key, value)
+			return []byte(value)
 		}
-		results[i] = []byte(s.bucket(key).notes[key])
-	}
-	return results
+		note := s.bucket(key).notes[key]
+		if !budget.Charge(0, len(note)) {
+			return nil // the client submits it again
+		}
+		return []byte(note)
+	})
 }
 
 // Query implements pbft.Querier. The query is a key, and the answer is its note.
