@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -25,6 +26,7 @@ import (
 const (
 	End = "m"
 
+	spacerKey  = End
 	metaPrefix = "m" // and the block
 	headKey    = "p"
 	formatKey  = "v"
@@ -55,6 +57,9 @@ type DB struct {
 	pendingBytes int
 	undo         []undo
 	read         map[string][]byte // stored values that were just read, because a write often follows
+
+	gaps  gaps
+	steps int // the keys and gaps that ranges have passed, including deleted keys
 
 	streaming sync.RWMutex // read-locked while a snapshot is written
 	frozen    sync.Map     // has each open *pebble.Snapshot
@@ -156,12 +161,34 @@ const commitBytes = 2 << 20
 func (d *DB) EndBlock(seq message.Seq, meta []byte) error {
 	d.Keep()
 	d.seq = seq
-	_ = d.batch.Set(numbered(metaPrefix, uint64(seq)), meta, nil)
-	if d.pendingBytes+d.batch.Len() < commitBytes {
+	key := numbered(metaPrefix, uint64(seq))
+	if d.pendingBytes+d.batch.Len()+len(meta) < commitBytes {
+		_ = d.batch.Set(key, meta, nil)
 		return d.Err()
 	}
-	return d.do(d.commit)
+	return d.do(func() error {
+		if err := d.reserve(len(meta)); err != nil {
+			return err
+		}
+		_ = d.batch.Set(key, meta, nil)
+		return d.commit()
+	})
 }
+
+// reserve makes space in the batch for a meta and a commit. Pebble keeps the buffer of a large batch until it is
+// flushed, and would grow it by doubling, which copies a long meta again and can waste as much memory as it uses.
+func (d *DB) reserve(metaBytes int) error {
+	const framing = 1 + 2*binary.MaxVarintLen32 // the kind of a record, and two lengths
+	size := metaBytes + len(spacer) + sumBytes + overhead
+	for key, c := range d.pending.Scan {
+		size += framing + len(key) + len(c.value)
+	}
+	return d.batch.SetRepr(slices.Grow(d.batch.Repr(), size))
+}
+
+// spacer lies between the entries and the metas, and fills a block of Pebble's tables. Otherwise the last entries
+// would share their block with a meta, and each read of them would load and decompress all of it (ADR 079).
+var spacer [tableBlockBytes]byte
 
 func (d *DB) commit() error {
 	if d.batch.Empty() {
@@ -183,6 +210,7 @@ func (d *DB) commit() error {
 		}
 	}
 	d.dropPending()
+	_ = d.batch.Set([]byte(spacerKey), spacer[:], nil)
 	d.unsynced = true
 	return d.store(d.batch)
 }

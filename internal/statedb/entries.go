@@ -1,7 +1,5 @@
 package statedb
 
-import "github.com/cockroachdb/pebble/v2"
-
 // change is a write that is not committed. A nil value means that the key is absent.
 type change struct{ old, value []byte }
 
@@ -48,6 +46,9 @@ func (d *DB) Put(key string, value []byte) (replaced int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if c.value == nil && value != nil {
+		d.gaps.split(key)
+	}
 	d.undo = append(d.undo, undo{key, c, pending})
 	d.pending.Set(key, change{c.old, value})
 	d.pendingBytes += overhead + len(key) + len(c.value) + len(value)
@@ -63,7 +64,11 @@ func (d *DB) Keep() {
 // Undo takes back the writes since Keep.
 func (d *DB) Undo() {
 	for i := len(d.undo) - 1; i >= 0; i-- {
-		if u := &d.undo[i]; u.pending {
+		u := &d.undo[i]
+		if u.change.value != nil {
+			d.gaps.split(u.key)
+		}
+		if u.pending {
 			d.pending.Set(u.key, u.change)
 		} else {
 			d.pending.Delete(u.key)
@@ -76,37 +81,4 @@ func (d *DB) dropPending() {
 	d.pending.Clear()
 	d.pendingBytes = 0
 	clear(d.read)
-}
-
-// Range yields copies of the entries with from <= key < to, in order. yield may write: each step goes to the next key
-// that exists at that time, so the outcome does not depend on which entries are committed.
-func (d *DB) Range(from, to string, yield func(key string, value []byte) bool) (err error) {
-	if from >= to {
-		return nil
-	}
-	it, err := d.pebble.NewIter(&pebble.IterOptions{LowerBound: []byte(from), UpperBound: []byte(to)})
-	if err != nil {
-		return d.Fail(err)
-	}
-	defer func() { err = d.Fail(it.Close()) }()
-	for stored := it.First(); ; {
-		key, value := to, []byte(nil)
-		if stored {
-			key, value = string(it.Key()), Clone(it.Value())
-		}
-		d.pending.Ascend(from, func(written string, c change) bool {
-			if written <= key {
-				if key, value = written, nil; c.value != nil {
-					value = Clone(c.value)
-				}
-			}
-			return false
-		})
-		if d.Fail(it.Error()) != nil || key == to || value != nil && !yield(key, value) {
-			return nil
-		}
-		if from = key + "\x00"; stored && string(it.Key()) == key {
-			stored = it.Next()
-		}
-	}
 }

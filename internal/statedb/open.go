@@ -105,6 +105,9 @@ func (d *DB) prepare() error {
 	return d.install()
 }
 
+// tableBlockBytes is the size at which Pebble ends a block of a table, which is the unit in which it reads.
+const tableBlockBytes = 4 << 10
+
 // PebbleOptions returns the settings that decide the speed and the memory of a database.
 func PebbleOptions(o Options) *pebble.Options {
 	p := &pebble.Options{
@@ -116,6 +119,7 @@ func PebbleOptions(o Options) *pebble.Options {
 		L0StopWritesThreshold:       64,
 		ReadOnly:                    o.ReadOnly,
 	}
+	p.Levels[0].BlockSize = tableBlockBytes
 	p.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // each new key is looked up before it is written
 	return p
 }

@@ -174,6 +174,7 @@ func (d *DB) Restore(r io.Reader) error {
 			return errors.Join(err, d.fs.RemoveAll(d.path(newName)))
 		}
 		d.dropPending()
+		d.gaps = gaps{}
 		return cmp.Or(d.do(d.closeCurrent), d.do(d.install), d.do(d.openCurrent))
 	})
 	return cmp.Or(err, unreadable(invalid))

@@ -1,0 +1,104 @@
+package statedb
+
+import "github.com/cockroachdb/pebble/v2"
+
+// gapSteps is the number of steps to the next entry from which a new gap is worth its memory and a seek.
+const gapSteps = 8
+
+// Range yields copies of the entries with from <= key < to, in order. yield may write: each step goes to the next key
+// that exists at that time, so the outcome does not depend on which entries are committed.
+func (d *DB) Range(from, to string, yield func(key string, value []byte) bool) (err error) {
+	if from >= to {
+		return nil
+	}
+	it, err := d.pebble.NewIter(&pebble.IterOptions{LowerBound: []byte(from), UpperBound: []byte(to)})
+	if err != nil {
+		return d.Fail(err)
+	}
+	defer func() { err = d.Fail(it.Close()) }()
+	c := cursor{db: d, it: it, state: pebble.IterAtLimit}
+	for {
+		key, value := c.first(from, to)
+		if d.Err() != nil || value == nil || !yield(key, value) {
+			return nil
+		}
+		from = successor(key)
+	}
+}
+
+// successor returns the lowest key above the given one.
+func successor(key string) string { return key + "\x00" }
+
+// cursor merges the stored entries with the pending writes. It moves only forward.
+type cursor struct {
+	db      *DB
+	it      *pebble.Iterator
+	state   pebble.IterValidityState
+	limit   []byte // a buffer for the iterator's argument
+	counted int    // the steps of the iterator that DB.steps includes
+}
+
+// first returns a copy of the first entry with from <= key < to, or a nil value. It skips the known gaps on the way,
+// and extends them or adds one.
+func (c *cursor) first(from, to string) (key string, value []byte) {
+	d := c.db
+	began := d.steps
+	var skipped gap
+	for key = from; key < to && value == nil && d.Err() == nil; d.steps++ {
+		g, ok := d.gaps.next(key)
+		switch {
+		case !ok:
+			key, value = c.step(key, to)
+		case key < g.from:
+			key, value = c.step(key, min(g.from, to))
+		default:
+			skipped = g
+			key = g.to
+		}
+	}
+	known := skipped.from <= from && key <= skipped.to
+	if !known && (skipped != gap{} || d.steps-began >= gapSteps) {
+		d.gaps.add(gap{from, key})
+	}
+	return key, value
+}
+
+// step is like first, but ends after one pending deletion. With a nil value it returns the key at which to continue.
+func (c *cursor) step(from, to string) (key string, value []byte) {
+	key = to
+	c.db.pending.Ascend(from, func(written string, w change) bool {
+		key = min(written, to)
+		value = w.value
+		return false
+	})
+	switch {
+	case from < key && c.seek(from, key):
+		stored, err := c.it.ValueAndErr()
+		_ = c.db.Fail(err)
+		return string(c.it.Key()), Clone(stored)
+	case key == to:
+		return to, nil
+	case value == nil:
+		return successor(key), nil
+	}
+	return key, Clone(value)
+}
+
+// seek moves the iterator to the first stored entry with from <= key < to, and reports whether there is one. The limit
+// keeps Pebble from stepping over the deleted keys beyond to.
+func (c *cursor) seek(from, to string) bool {
+	valid := c.state == pebble.IterValid
+	c.limit = append(c.limit[:0], to...)
+	switch {
+	case c.state == pebble.IterExhausted, valid && string(c.it.Key()) >= from:
+	case valid && successor(string(c.it.Key())) == from:
+		c.state = c.it.NextWithLimit(c.limit)
+	default:
+		c.state = c.it.SeekGEWithLimit([]byte(from), c.limit)
+	}
+	steps := c.it.Stats().ForwardStepCount[pebble.InternalIterCall]
+	c.db.steps += steps - c.counted
+	c.counted = steps
+	_ = c.db.Fail(c.it.Error())
+	return c.state == pebble.IterValid && string(c.it.Key()) < to
+}
