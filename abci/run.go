@@ -189,6 +189,8 @@ func (x *runner) explain(err error) error {
 		return fmt.Errorf("%w\nThe state covers the app hash, the transactions' results and genesis.json, whose hash here is %X. "+
 			"Compare the replicas' genesis files and the versions of their applications, and check that each has its own copy of the application. "+
 			"Before you start this replica again, delete the application's data and the journal %v", err, x.adapter.Genesis.Hash, x.adapter.Journal)
+	case errors.As(err, new(*pbft.RewrittenError)):
+		return fmt.Errorf("%w\nThe storage to delete consists of the application's data and the journal %v", err, x.adapter.Journal)
 	}
 	return err
 }

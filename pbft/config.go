@@ -53,9 +53,9 @@ type Config struct {
 	// does. The context has no effect once Start has returned. The default is context.Background.
 	Context context.Context
 
-	// Program identifies the code that executes operations. Set it if a script, a plugin or a configuration decides
-	// what Execute does. If the log was written under another name, Start checks that no result since the last stable
-	// checkpoint changes, and otherwise returns a *RewrittenError (spec X9). The default is a digest of the executable.
+	// Program identifies the application's code. The log records it, and a snapshot that has failed to restore is tried
+	// again under another name. Set it if a script or a plugin is part of that code. The default is a digest of the
+	// executable.
 	Program string
 
 	// Again is the recovery generation. Increase it by one on every replica, in any order, when you deploy a fix that
@@ -68,6 +68,10 @@ type Config struct {
 	// once the replica has a snapshot of the new generation. If KeepBytes is set, the log below that block is
 	// compacted.
 	AcceptSnapshot message.Seq
+	// AcceptResults lets a replica start whose own earlier results were wrong, while those of the others were right.
+	// Set it to RewrittenError.Seq, on that replica only. If the first changed result is in this block, the new results
+	// replace the logged ones from there on (spec X9). Otherwise the setting has no effect.
+	AcceptResults message.Seq
 	// Corrections, if it is set, gets a line for each operation whose result changes after Again was increased. The
 	// Logger gets them too.
 	Corrections io.Writer

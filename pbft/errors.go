@@ -104,8 +104,8 @@ func (e *RestoreError) Error() string { return (*boot.RestoreError)(e).Error() }
 // Unwrap returns the cause.
 func (e *RestoreError) Unwrap() error { return e.Cause }
 
-// RewrittenError says that this program computes a different result than the one that clients received from the program
-// that wrote the log (spec X9).
+// RewrittenError says that a restarted replica computes a different result than the one that it has logged and sent to
+// clients (spec X9). Config.AcceptResults gives up the old results on one replica, and Config.Again on all.
 type RewrittenError struct {
 	Seq       message.Seq // of the block
 	Operation int         // the position of the operation among those that the block executed, from 1

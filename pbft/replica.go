@@ -129,13 +129,14 @@ func (r *Replica) recover() error {
 	cfg, history := &r.cfg, r.Door().Epochs()
 	from, err := boot.Run(r.exec, boot.Options{
 		Genesis: &cfg.Genesis, Accept: cfg.AcceptSnapshot, Compacts: cfg.KeepBytes > 0, Program: cfg.Program, Corrections: cfg.Corrections,
+		AcceptResults: cfg.AcceptResults,
 	})
 	if err != nil {
 		return exportStartError(err)
 	}
 	r.life.Explain = func(err error) error {
 		r.exec.ShowResults(err)
-		return from.Origin.BlameTrial(from.Origin.Explain(err))
+		return from.Origin.BlameTrial(from.Origin.Explain(exportStartError(err)))
 	}
 	if cfg.snapshots() {
 		if r.snapshots, err = statesync.New(r.exec.Files, r.store, cfg.transfer(history, r.store.Learner(), r.exec.Program()), from.Snapshots); err != nil {

@@ -177,31 +177,83 @@ func TestNoLastResultsForAFailedLog(t *testing.T) {
 	})
 }
 
-// Who executes the log with the program that wrote it is told nothing, whatever it comes to: memory may have been wrong
-// the first time (spec X9). So it is with a log that has no results, as release 0.1 wrote it.
-func TestOnlyAnotherProgramIsCompared(t *testing.T) {
-	for name, forget := range map[string]bool{"the same program": false, "a log without results": true} {
-		t.Run(name, func(t *testing.T) {
-			inBubble(t, 4, sell("1111"), func(t *testing.T, c *cluster) {
-				c.startAll()
-				require.Equal(t, "refused", string(c.submit(0, "raise")))
-				c.rest()
-				c.closeAll()
-				c.tune = func(cfg *pbft.Config) {
-					sell("2222")(cfg)
-					if !forget {
-						cfg.Program = "shop 1"
-						return
-					}
-					require.NoError(t, cfg.Log.Write([]storage.Record{{Slot: pbft.SlotProgram}}))
-				}
-				for i := range c.reps {
-					c.start(i, false)
-				}
-				require.Equal(t, "price 1", string(c.submit(0, "read")))
-			})
-		})
+// sellAlike is like sell, but all versions have one name, as if a setting or the time decided the rules.
+func sellAlike(versions string) func(*pbft.Config) {
+	return func(cfg *pbft.Config) {
+		sell(versions)(cfg)
+		cfg.Program = "shop"
 	}
+}
+
+// The same program is held to its results too. If they were wrong on one replica, that one recovers alone (spec X9).
+func TestOwnWrongResultsAreReplaced(t *testing.T) {
+	inBubble(t, 4, sellAlike("1112"), func(t *testing.T, c *cluster) {
+		c.startAll()
+		require.Equal(t, "refused", string(c.submit(0, "raise")))
+		c.submit(0, "read")
+		c.rest()
+		require.NoError(t, c.reps[3].Close())
+
+		c.tune = sellAlike("1111")
+		_, err := pbft.Start(c.config(3, false))
+		var changed *pbft.RewrittenError
+		require.ErrorAs(t, err, &changed)
+		require.ErrorContains(t, err, fmt.Sprintf("set accept_results = %d on this replica", changed.Seq))
+
+		cfg := c.config(3, false)
+		cfg.AcceptResults = changed.Seq
+		accepted, err := pbft.Start(cfg)
+		require.NoError(t, err)
+		require.NoError(t, accepted.Close())
+
+		c.start(3, false)
+		for range 20 {
+			require.Equal(t, "price 0", string(c.submit(3, "read")))
+		}
+	})
+}
+
+// A log that names no program is not compared. Release 0.1 wrote such logs, and a divergence leaves one (spec X9).
+func TestVoidResultsAreNotCompared(t *testing.T) {
+	inBubble(t, 4, sell("1111"), func(t *testing.T, c *cluster) {
+		c.startAll()
+		require.Equal(t, "refused", string(c.submit(0, "raise")))
+		c.rest()
+		c.closeAll()
+		c.tune = func(cfg *pbft.Config) {
+			sell("2222")(cfg)
+			require.NoError(t, cfg.Log.Write([]storage.Record{{Slot: pbft.SlotProgram}}))
+		}
+		for i := range c.reps {
+			c.start(i, false)
+		}
+		require.Equal(t, "price 1", string(c.submit(0, "read")))
+	})
+}
+
+// A block whose results are logged, but which a start cannot execute yet, is compared when it arrives (spec X9).
+func TestResultsAreComparedAfterTheStart(t *testing.T) {
+	inBubble(t, 4, sell("1111"), func(t *testing.T, c *cluster) {
+		c.startAll()
+		c.submit(0, "read")
+		c.rest()
+		next := c.reps[3].Status().Executed + 1
+		require.NoError(t, c.reps[3].Close())
+		c.submit(0, "raise")
+		c.tune = func(cfg *pbft.Config) {
+			sell("1111")(cfg)
+			const entryResults = 6
+			require.NoError(t, cfg.Log.Write([]storage.Record{{Index: uint64(next), Data: []byte{entryResults, 2, 'o', 'k'}}}))
+			require.NoError(t, cfg.Log.Sync())
+		}
+
+		c.start(3, false)
+		c.rest()
+
+		var changed *pbft.RewrittenError
+		require.ErrorAs(t, c.reps[3].Err(), &changed)
+		require.Equal(t, `"ok"`, changed.Told)
+	})
 }
 
 // A long result is kept as a digest, and still tells another from it (spec X9).

@@ -78,6 +78,7 @@ func (r *Replica) Done() <-chan struct{} { return r.gone }
 //   - ErrStartAgain, if a provisional snapshot was not confirmed (spec G9).
 //   - ErrDurability or ErrApplication, if the disk or the application has failed.
 //   - *VersionError, if this program is too old for the next block.
+//   - *RewrittenError, if a block that Start could not yet execute has other results than before.
 //   - *core.ForgottenError, if the log lacks a vote that this replica has signed.
 //   - *core.ForkedError, *core.DivergedError or *core.NondeterministicError, if the replicas disagree.
 func (r *Replica) Err() error { return r.life.Err() }

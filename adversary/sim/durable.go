@@ -136,7 +136,7 @@ func (h *host) resume(plan *recovery.StartPlan, r *core.Restored) message.Point 
 			}
 		}
 		return err
-	})
+	}, nil)
 	must(err)
 	x.seq, r.Passed = plan.Base, slices.DeleteFunc(passed, func(e core.Executed) bool { return e.Seq <= plan.Low })
 	h.w.Sometimes(stateResumed, true)

@@ -167,27 +167,6 @@ func (x *executor) withMistake(list [][]byte) [][]byte {
 	return list
 }
 
-// newGeneration reports whether the recovery generation has increased since the log was last executed.
-func (m *appFix) newGeneration() bool { return m.again > m.done }
-
-// executeDecided executes the decided blocks above the stable checkpoint when a new recovery generation begins. In all
-// other cases the core releases these blocks later.
-func (h *host) executeDecided(r *core.Restored) {
-	if !h.fix.newGeneration() || r.Commit == nil || r.Commit.Seq <= h.app.seq {
-		return
-	}
-	for _, b := range h.disk.indexed().Decided(h.app.seq, r.Commit.Point()) {
-		d := []core.Decided{b}
-		if !h.faulty {
-			h.w.oracle.onDecided(h, d)
-			h.w.oracle.onReleased(h, d)
-		}
-		if e, _ := h.run(&d[0], nil); e.Seq%message.Seq(h.w.sc.Interval) == 0 {
-			r.Passed = append(r.Passed, e)
-		}
-	}
-}
-
 // confirmed reports whether the replica's state at startup matches its stable checkpoint, or a new recovery generation
 // excuses the difference (spec C2, C6). Only a Mistake may cause a mismatch at a correct replica.
 func (h *host) confirmed(r *core.Restored) bool {

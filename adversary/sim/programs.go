@@ -85,10 +85,7 @@ func (h *host) restoreExecutor(r *core.Restored) bool {
 			panic(p)
 		}
 	}()
-	sound := h.followPlan(r) && h.confirmed(r)
-	if sound {
-		h.executeDecided(r)
-	}
+	sound := h.followPlan(r)
 	returned = true
 	return sound
 }

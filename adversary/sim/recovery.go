@@ -24,7 +24,8 @@ func (h *host) followPlan(r *core.Restored) bool {
 	}
 	h.app = h.newExecutor()
 	h.durable = h.durable || h.app.bound.IsDurable()
-	plan := recovery.Decide(h.describeDisk(r))
+	found := h.describeDisk(r)
+	plan := recovery.Decide(found)
 	if plan.Refusal != 0 {
 		h.w.fail("R7", fmt.Sprintf("replica %d refuses to start: %+v", h.at, plan))
 		return false
@@ -55,7 +56,28 @@ func (h *host) followPlan(r *core.Restored) bool {
 	if !h.faulty {
 		h.w.oracle.onStarted(h, &r.State)
 	}
+	if !h.confirmed(r) {
+		return false
+	}
+	if found.ReplayEnd(&plan) > max(plan.Low, h.app.seq) {
+		h.executeDecided(r)
+	}
 	return true
+}
+
+// executeDecided executes the decided blocks above the stable checkpoint, as each start of a real replica does (spec
+// X9).
+func (h *host) executeDecided(r *core.Restored) {
+	for _, b := range h.disk.indexed().Decided(h.app.seq, r.Commit.Point()) {
+		d := []core.Decided{b}
+		if !h.faulty {
+			h.w.oracle.onDecided(h, d)
+			h.w.oracle.onReleased(h, d)
+		}
+		if e, _ := h.run(&d[0], nil); e.Seq%message.Seq(h.w.sc.Interval) == 0 {
+			r.Passed = append(r.Passed, e)
+		}
+	}
 }
 
 // describeDisk returns what the replica has when it starts.

@@ -9,8 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/storage"
 )
 
-// The log has the results of each block, so that another program cannot change unnoticed what clients were told (spec
-// X9).
+// The log has the results of each block, so that a restart cannot change unnoticed what clients were told (spec X9).
 
 // Result is a result as the log has it: a length and the bytes, or for a result longer than resultBytesMax the length
 // resultBytesMax+1 and the SHA-256.
@@ -32,7 +31,8 @@ func (r Result) Equal(result []byte) bool { return bytes.Equal(r, appendResult(n
 // Value returns the result, or its SHA-256 if it was too long.
 func (r Result) Value() (b []byte, hashed bool) { return r[1:], r[0] > resultBytesMax }
 
-// PutResults queues the results of a block for the next write.
+// PutResults queues the results of a block for the next write. They replace earlier ones, and an empty list erases
+// those.
 func (s *Store) PutResults(seq message.Seq, results [][]byte) {
 	s.deferred.mu.Lock()
 	defer s.deferred.mu.Unlock()
@@ -45,9 +45,12 @@ func (s *Store) PutResults(seq message.Seq, results [][]byte) {
 	b.recs = append(b.recs, storage.Record{Index: uint64(seq), Data: slices.Clip(b.buf[from:])})
 }
 
-// Results returns the results of a block. There are none if they were lost in a crash, or release 0.1 wrote the log.
+// Results returns the results of a block. There are none if they were lost or erased, or release 0.1 wrote the log.
 func (s *Store) Results(seq message.Seq) (list []Result, err error) {
 	entries, err := s.log.Entries(uint64(seq), entryResults)
+	if IsLost(err) {
+		return nil, nil
+	}
 	if err != nil || len(entries) == 0 {
 		return nil, err
 	}

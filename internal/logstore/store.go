@@ -136,7 +136,7 @@ func (s *Store) Learner() bool { return s.owner.Learner }
 // Again returns the recovery generation in which the log was executed last (spec C6).
 func (s *Store) Again() uint64 { return s.number(slotAgain) }
 
-// Program returns the name of the program whose results the log has, or "" (spec X9).
+// Program returns the name of the program whose results the log has, or "" if they are void (spec X9).
 func (s *Store) Program() string { return string(s.log.State(slotProgram)) }
 
 // SetProgram notes whose results the log has from now on. A new recovery generation is made durable at once, because

@@ -19,7 +19,7 @@ func (s *Store) Write(batch []core.Output, members *message.Members, sync bool) 
 	recs, table := s.deferred.take()
 	recs = s.appendFirst(recs)
 	if _, diverged := errors.AsType[*core.DivergedError](batch[len(batch)-1].Fault); diverged {
-		recs = append(recs, storage.Record{Slot: slotProgram}) // its results were wrong, so another program may have others (spec X9)
+		recs = append(recs, storage.Record{Slot: slotProgram}) // its results were wrong, so the next start may have others (spec X9)
 	}
 	checkpoint := false
 	for i := range batch {

@@ -22,8 +22,8 @@ type StartPlan struct {
 	// below Base, and the stored results carry it forward.
 	Table message.Seq
 
-	// Low is the block at which the protocol's window begins. The replica executes the log from Base up to Low, if Low
-	// is higher. Low is the stable checkpoint unless the log does not lead there or the state lies beyond the log.
+	// Low is the block at which the protocol's window begins. It is the stable checkpoint unless the log does not lead
+	// there or the state lies beyond the log. The replica executes the log from Base up to Disk.ReplayEnd.
 	Low message.Seq
 	// Missing has the first blocks above Low that the log lacks below its stable checkpoint. The replica fetches them
 	// from its peers, or downloads a snapshot if the peers have compacted them.
@@ -212,6 +212,15 @@ func (d *Disk) placeWindow(p *StartPlan) {
 	default:
 		p.Low = d.Stable // the window stays, so that the replica can still give its blocks to others
 	}
+}
+
+// ReplayEnd returns the block up to which a replica executes its log before it connects. That is the last decided one
+// (spec X9), unless blocks are missing or lie beyond the window, where the core takes none.
+func (d *Disk) ReplayEnd(p *StartPlan) message.Seq {
+	if p.Low < d.Stable || d.Decided > p.Low+2*d.Interval {
+		return p.Low
+	}
+	return max(p.Low, d.Decided)
 }
 
 // sortSnapshots sets Keep and Remove. An unconfirmed snapshot is kept only if the replica starts with it: the process

@@ -111,7 +111,7 @@ func readState(r io.Reader) (state, error) {
 
 // program is the build of the application that a replica runs.
 type program struct {
-	wrong   bool
+	wrong   bool   // like a setting, it is no part of pbft.Config.Program
 	version uint32 // the newest that it supports
 }
 
@@ -145,6 +145,7 @@ type app struct {
 	live     *database
 	stored   *database
 	restored message.Seq // block of the snapshot that Restore was given
+	computed []entry     // by this instance
 }
 
 var errDatabase = errors.New("the application's database has failed")
@@ -215,6 +216,7 @@ func (a *app) Execute(b *pbft.Block) [][]byte {
 			s.note = binaryNote
 		}
 		s.add(e)
+		a.computed = append(a.computed, e)
 		a.cluster.watches.emit(e)
 		results[i] = e.bytes()
 	}

@@ -28,6 +28,7 @@ const (
 	reachAgain         = "(Again raised)"
 	reachDiscard       = "(durable state discarded)"
 	reachAccept        = "(snapshot accepted)"
+	reachNewResults    = "(changed results accepted)"
 	reachOrderedQuery  = "(ordered query)"
 	reachLoggedQuery   = "(start from a log with an ordered query)"
 	reachAuditedQuery  = "(audit of a log with an ordered query)"

@@ -21,6 +21,8 @@
 //   - An acknowledged operation is lost, is executed twice, or ends up with another result. The only exceptions are the
 //     documented ones: a fix cannot undo what lies below the oldest snapshot, and AcceptSnapshot loses what the snapshot
 //     does not restore.
+//   - A replica starts with other results than it had at a graceful stop, and neither a certificate nor the operator
+//     has allowed that.
 //   - A read fails, a linearizable read is not linearizable, or a stale or local read lacks what its caller has written
 //     or seen. An ordered query reaches Execute, or a log with one does not verify.
 //   - A watch gets a false event, skips a retained one, does not catch up, or is misled about what a restore has kept.

@@ -29,6 +29,7 @@ type node struct {
 	disk     *disk.FS
 	database *database
 	backup   *backup
+	results  loggedResults
 
 	process atomic.Pointer[process] // nil while the replica is down
 	crash   atomic.Pointer[crash]   // the one that is counting down
@@ -99,7 +100,7 @@ func (n *node) start() (*process, error) {
 	prog := n.program
 	cfg := pbft.Config{
 		Genesis: c.genesis, Self: message.ReplicaID(n.id), Key: n.signer(), Connect: p.connect, Logger: c.logger(), Workers: 1,
-		Program: fmt.Sprintf("%+v", prog), Bootstrap: n.bootstrap, Learn: n.learn, Again: n.again,
+		Program: fmt.Sprint("version ", prog.version), Bootstrap: n.bootstrap, Learn: n.learn, Again: n.again,
 		KeepBytes: c.config.Keep, SnapshotEvery: c.config.Every, HoldLevel: n.hold, UpgradeWithoutOthers: n.alone,
 		Epochs: n.certificates(), AllowBackup: func(key message.PublicKey) bool { return !c.clientKeys[key] },
 	}
@@ -120,7 +121,7 @@ func (n *node) start() (*process, error) {
 		}
 	}
 	opts := wal.Options{SegmentBytes: c.config.Segment, FS: processFS{n.disk, p}}
-	configureRecovery(&cfg, &opts, scratch, n.accept)
+	configureRecovery(&cfg, &opts, scratch, n)
 
 	log, err := wal.Open(logDir, opts)
 	if errors.Is(err, storage.ErrNotExist) && (n.bootstrap || n.learn) {
@@ -135,6 +136,7 @@ func (n *node) start() (*process, error) {
 	if n.switchCrash && n.database.state.seq > stableIn(log) {
 		c.reach(reachDurableAhead)
 	}
+	n.results.stable = stableIn(log)
 	cfg.Log, n.switchCrash = log, false
 	if p.replica, err = pbft.Start(cfg); err != nil {
 		return p, err
@@ -199,8 +201,12 @@ func (n *node) corrupt() (*host.Liar, error) {
 // stop stops the replica gracefully, if it runs. The operator starts it again unless it is held.
 func (n *node) stop() {
 	if p := n.running(); p != nil {
+		executed := p.replica.Status().Executed
 		err := p.replica.Close()
 		<-p.ended
+		if err == nil && !p.dead.Load() {
+			n.noteResults(p, executed)
+		}
 		n.bury(p, err)
 	}
 }

@@ -51,6 +51,7 @@ func (n *node) tend() bool {
 		n.bury(p, err)
 		return true
 	}
+	n.checkResults(p)
 	if n.startedAgain < n.again && !n.byzantine {
 		n.base = p.app.restored
 		n.cluster.highestBase = max(n.cluster.highestBase, p.app.restored)
@@ -157,11 +158,11 @@ func (n *node) adviseOnApplication(p *process, err error) bool {
 		return stored > 0 && (n.again > 0 || lostOrigin || n.logDamaged || n.amnesic || c.mayMangle())
 	case errors.As(err, &n.refusal):
 		return c.mayMangle()
-	case errors.As(err, &rewritten):
-		c.deployAgain(rewritten.Again)
-		return c.miscomputed.Load() || c.accepted > 0
 	case is[*core.DivergedError](err), is[*core.NondeterministicError](err):
 		return n.resolveDisagreement(p, err)
+	case errors.As(err, &rewritten):
+		n.resolveRewritten(rewritten)
+		return c.miscomputed.Load() || c.accepted > 0
 	}
 	return false
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/twothirds-bft/twothirds/pbft"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage/wal"
 )
 
@@ -20,6 +19,7 @@ func isUnconfirmedSnapshot(err error) bool { return errors.Is(err, pbft.ErrUncon
 
 func abortBlock(b *pbft.Block, err error) { b.Abort(err) }
 
-func configureRecovery(cfg *pbft.Config, opts *wal.Options, scratch func() (pbft.Application, error), accept message.Seq) {
-	cfg.Scratch, cfg.AcceptSnapshot, opts.SkipDamaged = scratch, accept, true
+func configureRecovery(cfg *pbft.Config, opts *wal.Options, scratch func() (pbft.Application, error), n *node) {
+	cfg.Scratch, cfg.AcceptSnapshot, opts.SkipDamaged = scratch, n.accept, true
+	cfg.AcceptResults = n.results.accept
 }

@@ -31,6 +31,7 @@ type NodeFile struct {
 	AllowFewer  bool               `toml:"allow_fewer,omitempty" comment:"for development, accept a genesis whose members tolerate no fault"`
 	Again       uint64             `toml:"again,omitzero" comment:"recovery generation; increase it on every replica when an error says so"`
 	Accept      uint64             `toml:"accept_snapshot,omitzero" comment:"block of the snapshot from which the recovery generation starts; set it when an error says so"`
+	NewResults  uint64             `toml:"accept_results,omitzero" comment:"block from which this replica replaces its own wrong results; set it when an error says so"`
 	SkipTest    bool               `toml:"skip_snapshot_test,omitempty" comment:"do not test snapshots by restoring them, which holds the state in memory twice"`
 
 	LogFormat string `toml:"log_format,omitempty" comment:"text or json"`

@@ -159,6 +159,7 @@ func (n *Node) start(cfg pbft.Config, at *stage) (*pbft.Replica, error) {
 	if cfg.Again = max(cfg.Again, n.Settings.Again); cfg.Corrections == nil {
 		cfg.Corrections = &lateFile{fmt.Sprintf("corrections-%d.txt", cfg.Again), filepath.Dir(n.File), filepath.Dir(string(n.Settings.Log))}
 	}
+	cfg.AcceptResults = cmp.Or(cfg.AcceptResults, message.Seq(n.Settings.NewResults))
 	if cfg.AcceptSnapshot = cmp.Or(cfg.AcceptSnapshot, message.Seq(n.Settings.Accept)); n.Settings.SkipTest {
 		cfg.Scratch = nil
 	}

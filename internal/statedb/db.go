@@ -186,8 +186,8 @@ func (d *DB) reserve(metaBytes int) error {
 	return d.batch.SetRepr(slices.Grow(d.batch.Repr(), size))
 }
 
-// spacer lies between the entries and the metas, and fills a block of Pebble's tables. Otherwise the last entries
-// would share their block with a meta, and each read of them would load and decompress all of it (ADR 079).
+// spacer lies between the entries and the metas, and fills a block of Pebble's tables. Otherwise the last entries would
+// share their block with a meta, and each read of them would load and decompress all of it (ADR 079).
 var spacer [tableBlockBytes]byte
 
 func (d *DB) commit() error {

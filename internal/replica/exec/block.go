@@ -108,13 +108,10 @@ func (x *Executor) run(d *core.Decided, outcomes []session.Outcome, observe Obse
 	if !d.Old { // otherwise other replicas sign the results
 		x.noteDigests(b)
 	}
-	if err = x.call(func() { results = x.cfg.App.Execute(b) }); err == nil {
-		err = x.record(b, results)
+	if err := x.call(func() { results = x.cfg.App.Execute(b) }); err != nil {
+		return nil, err
 	}
-	if err != nil || observe == nil || len(results) != b.Operations() {
-		return results, err // the session table refuses a wrong number of results
-	}
-	return results, observe(b, results)
+	return results, x.record(b, results, observe)
 }
 
 // noteDigests computes the digests of requests that a block is about to execute. The replies contain them, and a result

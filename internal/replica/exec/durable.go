@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -106,9 +107,9 @@ func (x *Executor) Forget(through message.Seq) error {
 }
 
 // Resume takes the session table that was loaded to where the application stands, with the results that the application
-// has stored. blocks calls visit for each block in between. Resume returns the digests of the checkpoints on the way,
-// both ends included, because they may not have been signed yet.
-func (x *Executor) Resume(blocks func(visit func(*core.Decided) error) error) (passed []core.Executed, err error) {
+// has stored. blocks calls visit for each block in between, and observe, which may be nil, gets its results. Resume
+// returns the digests of the checkpoints on the way, both ends included, because they may not have been signed yet.
+func (x *Executor) Resume(blocks func(visit func(*core.Decided) error) error, observe Observer) (passed []core.Executed, err error) {
 	err = blocks(func(b *core.Decided) error {
 		m, err := x.storedMeta(b.Point)
 		if err != nil {
@@ -117,13 +118,15 @@ func (x *Executor) Resume(blocks func(visit func(*core.Decided) error) error) (p
 		if x.AtCheckpoint() {
 			passed = append(passed, core.Executed{Seq: x.point.Seq, State: m.before, Clients: x.table.Digest()})
 		}
+		var refused error
 		stored := func(outcomes []session.Outcome) ([][]byte, error) { // a crash may have come before the block was recorded
 			batch := Batch{Point: b.Point, Before: m.before, Requests: b.Block.Payload.Requests, Outcomes: outcomes}
 			results := batch.Postpone(m.results, m.postponed)
-			return results, x.record(batch, results)
+			refused = x.record(batch, results, observe)
+			return results, refused
 		}
 		if err := x.table.Execute(b.Point.Seq, b.Block.Payload.Requests, stored, func(int, session.Outcome) {}); err != nil {
-			return fmt.Errorf("%w: meta: %w", ErrApplication, err)
+			return cmp.Or(refused, fmt.Errorf("%w: meta: %w", ErrApplication, err))
 		}
 		x.Load(x.table, b.Point)
 		return nil

@@ -21,7 +21,7 @@ func (r *replica) resume() ([]core.Executed, error) {
 			}
 		}
 		return nil
-	})
+	}, nil)
 }
 
 // Wherever a replica stops, it resumes with the same session table and checkpoints, and executes nothing (spec X7).

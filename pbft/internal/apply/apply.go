@@ -50,6 +50,9 @@ type Executor struct {
 	*exec.Executor
 	Config
 
+	// CheckResults may refuse the results of a block before they are logged. Package boot sets it.
+	CheckResults exec.Observer
+
 	// Set by Start. Until then nobody is told anything, and no snapshot is written to a file.
 	replies   Replies
 	opener    Opener

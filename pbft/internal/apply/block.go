@@ -23,10 +23,10 @@ func (x *Executor) run(d *core.Decided) (core.Executed, error) {
 		if !d.Old {
 			x.countQueries(b)
 		}
-		if len(results) > 0 && clients != nil {
-			x.Store.PutResults(b.Point.Seq, results)
+		if clients == nil {
+			return nil
 		}
-		return nil
+		return x.LogResults(b, results)
 	})
 	e := core.Executed{Seq: d.Point.Seq}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // Package boot brings an Executor to the state with which the replica starts, by the methods of exec.Executor and those
@@ -32,6 +33,20 @@ func (x *Executor) Replay(d *core.Decided, observe exec.Observer) (core.Executed
 		return e, err
 	}
 	return e, x.save(e)
+}
+
+// LogResults queues the results of a block for the log, unless CheckResults refuses them (spec X9).
+func (x *Executor) LogResults(b exec.Batch, results [][]byte) error {
+	if !slices.ContainsFunc(b.Outcomes, func(o session.Outcome) bool { return o.Verdict == session.Execute }) {
+		return nil
+	}
+	if x.CheckResults != nil {
+		if err := x.CheckResults(b, results); err != nil {
+			return err
+		}
+	}
+	x.Store.PutResults(b.Point.Seq, results)
+	return nil
 }
 
 // SaveOffer records the highest offer that this replica has ever made (spec X10).

@@ -31,6 +31,8 @@ type Options struct {
 	Compacts    bool // a retention is configured
 	Program     string
 	Corrections io.Writer
+
+	AcceptResults message.Seq
 }
 
 // Result is what the other parts of a replica begin with.
@@ -82,6 +84,7 @@ type startup struct {
 	origin   *Origin
 	disk     *survey
 	plan     recovery.StartPlan
+	results  *comparison
 	at       message.Point // the block of the plan's session table
 	res      core.Restored // for the core
 	noBackup error         // why the backup on which the cluster was founded cannot be used, or nil
@@ -167,6 +170,8 @@ func (s *startup) load() (err error) {
 	if s.at = (message.Point{Seq: s.plan.Table, Chain: at.Chain}); s.plan.Low > s.disk.Stable {
 		s.res.StartAt(at, nil)
 	}
+	s.results = s.newComparison()
+	s.CheckResults = s.results.check
 	s.origin.resumed = 0
 	switch s.plan.Source {
 	case recovery.Restore:

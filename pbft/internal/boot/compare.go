@@ -1,6 +1,7 @@
 package boot
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -15,24 +16,66 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// The log also has the results of each block. If another program executes the block again, the replica compares its
-// results with these, so that what clients were told cannot change unnoticed (spec X9).
-
-// comparison compares the results of blocks that are executed again with those in the log.
+// comparison compares the results of blocks that are executed again with those in the log, so that what clients were
+// told cannot change unnoticed (spec X9).
 type comparison struct {
 	*apply.Executor
 
-	first       *RewrittenError // the first difference, or nil
-	corrected   bool            // the recovery generation was raised, so differences are expected (spec C6)
-	corrections io.Writer       // takes a line for each of those, unless it is nil
+	logged func(message.Seq) ([]logstore.Result, error)
+
+	certified message.Seq // up to this block, a certificate decides which results are right
+	last      message.Seq // earlier processes have logged no results above this block
+
+	diverged    bool        // the logged results are known to be wrong (spec C2), or the log has none
+	corrected   bool        // the recovery generation was raised, so differences are expected (spec C6)
+	corrections io.Writer   // takes a line for each of those, unless it is nil
+	accept      message.Seq // the operator accepts the differences if they begin in this block
+	accepted    bool        // they have begun there
+
+	first *RewrittenError // the first unexpected difference, or nil
 }
 
-// compare compares the results of a block. It stops at the first difference, unless the application was corrected.
+// newComparison returns the comparison for the current plan.
+func (s *startup) newComparison() *comparison {
+	certified := max(s.plan.Low, s.disk.Stable)
+	return &comparison{
+		Executor:    s.Executor,
+		logged:      s.Store.Results,
+		certified:   certified,
+		last:        max(s.disk.Decided, certified+2*s.Interval), // execution can be ahead of the logged certificate (spec N6)
+		diverged:    s.Store.Program() == "",
+		corrected:   s.Again > s.Store.Again(),
+		corrections: s.opts.Corrections,
+		accept:      s.opts.AcceptResults,
+	}
+}
+
+// check returns a *RewrittenError if a result that no certificate covers has changed.
+func (c *comparison) check(b exec.Batch, results [][]byte) error {
+	if b.Point.Seq <= c.certified || b.Point.Seq > c.last {
+		return nil
+	}
+	if err := c.compare(b, results); err != nil {
+		return err
+	}
+	if c.first != nil {
+		return c.first
+	}
+	return nil
+}
+
+// compare reports the differences in a block, up to the first unexpected one.
 func (c *comparison) compare(b exec.Batch, results [][]byte) error {
 	if c.first != nil {
-		return nil //nolint:nilerr // judge returns that error once it is known to matter
+		return nil //nolint:nilerr // the caller returns that error once it is known to matter
 	}
-	told, err := c.Store.Results(b.Point.Seq)
+	if c.diverged && !c.corrected {
+		return nil
+	}
+	told, err := c.logged(b.Point.Seq)
+	if err != nil || len(told) == 0 {
+		return err
+	}
 	i := 0
 	for r := range b.Executed {
 		for op := range r.Ops() {
@@ -45,38 +88,69 @@ func (c *comparison) compare(b exec.Batch, results [][]byte) error {
 			i++
 		}
 	}
-	return err
+	if err != nil || c.first != nil || len(told) == len(results) {
+		return err
+	}
+	return c.report(&RewrittenError{
+		Seq: b.Point.Seq, Operation: min(len(told), len(results)) + 1, Again: c.Again + 1,
+		Asked: "postponed in only one execution", Told: fmt.Sprint(len(told), " results"), Now: fmt.Sprint(len(results)),
+	})
 }
 
 func (c *comparison) report(e *RewrittenError) error {
-	if !c.corrected {
+	attrs := []any{"block", e.Seq, "operation", e.Operation, "asked", e.Asked, "told", e.Told, "right", e.Now}
+	switch {
+	case c.corrected:
+		c.Log.Warn("the fixed application changes a result that a client has already received", attrs...)
+		if _, err := fmt.Fprintln(cmp.Or(c.corrections, io.Discard), e.difference()); err != nil {
+			return fmt.Errorf("pbft: Config.Corrections: %w", err)
+		}
+	case c.accepted, e.Seq == c.accept && e.Seq > c.certified:
+		c.accepted = true
+		c.Log.Warn("replacing a logged result, because accept_results is set", attrs...)
+	default:
 		c.first = e
-		return nil
-	}
-	c.Log.Warn("the fixed application changes a result that a client has already received", "block", e.Seq, "operation", e.Operation, "asked", e.Asked, "told", e.Told, "right", e.Now)
-	if c.corrections == nil {
-		return nil
-	}
-	if _, err := fmt.Fprintln(c.corrections, e.difference()); err != nil {
-		return fmt.Errorf("pbft: Config.Corrections: %w", err)
 	}
 	return nil
 }
 
-// judge returns the error that stops the start after a block, if there is one. err is an error of the block's
-// execution. A difference stops the start only above the last stable checkpoint, at low: up to there the certificate
-// decides which result is right, and the difference only helps to explain a state that is wrong.
-func (c *comparison) judge(seq, low message.Seq, err error) error {
-	switch {
-	case c.first == nil || seq < low:
-		return err
-	case err != nil:
-		return fmt.Errorf("%w\n%w", c.first, err)
-	case seq == low:
-		c.first = nil
-		return nil
+// explain takes the verdict on the state at the stable checkpoint. A difference up to there matters only as the
+// explanation of a wrong state.
+func (c *comparison) explain(diverged error) error {
+	first := c.first
+	c.first = nil
+	if first == nil || diverged == nil {
+		return diverged
 	}
-	return c.first
+	return fmt.Errorf("%w\n%w", first, diverged)
+}
+
+// finish deals with the logged results of the blocks that the start has not executed. If they are void, it erases them,
+// so that no later start is held to them. Otherwise the running replica goes on comparing. The start has executed the
+// blocks after base.
+func (c *comparison) finish(base message.Seq) error {
+	c.first = nil // the replay may have ended below the stable checkpoint
+	remaining := make(map[message.Seq][]logstore.Result)
+	for seq := c.certified + 1; seq <= c.last; seq++ {
+		if base < seq && seq <= c.Point().Seq {
+			continue
+		}
+		logged, err := c.Store.Results(seq)
+		switch {
+		case err != nil:
+			return err
+		case len(logged) == 0:
+		case c.diverged, c.corrected:
+			c.Store.PutResults(seq, nil)
+		default:
+			remaining[seq] = logged
+		}
+	}
+	c.logged = func(seq message.Seq) ([]logstore.Result, error) {
+		defer delete(remaining, seq)
+		return remaining[seq], nil
+	}
+	return nil
 }
 
 // describe returns a result that clients were told, as the application describes it.
@@ -88,8 +162,7 @@ func (c *comparison) describe(op []byte, told logstore.Result) string {
 	return describe.Result(c.App.Value, op, b)
 }
 
-// Executable returns the digest of this process's executable. If that cannot be read it returns "", which is taken for
-// another program than before.
+// Executable returns the digest of this process's executable, or "" if that cannot be read.
 var Executable = sync.OnceValue(func() string {
 	f, err := os.Open("/proc/self/exe") // the file of that name may have been replaced since
 	if err != nil {

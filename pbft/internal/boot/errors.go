@@ -45,9 +45,11 @@ type RewrittenError struct {
 
 // Error implements error.
 func (e *RewrittenError) Error() string {
-	return fmt.Sprintf("pbft: %s. A different program wrote this log, and this one would change past results. Start the earlier program again, "+
-		"or make this one execute old blocks by the old rules (pbft.Versioned). If the old results were wrong, start all members with this program and with again = %d "+
-		"in their configurations", e.difference(), e.Again)
+	return fmt.Sprintf("pbft: %s. The program or its settings have changed, the application is not deterministic, or the hardware has failed. "+
+		"To keep the old results, start the earlier program and settings, or a program that executes old blocks by the old rules (pbft.Versioned). "+
+		"If the other replicas are running and only this one's old results were wrong, set accept_results = %d on this replica. "+
+		"To give up the old results, fix the application and start all members with again = %d (AcceptResults and Again in a program). "+
+		"In each case, first delete the storage of a durable application, and keep the log", e.difference(), e.Seq, e.Again)
 }
 
 func (e *RewrittenError) difference() string {

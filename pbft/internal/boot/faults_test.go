@@ -23,7 +23,7 @@ func TestEachCallOfAStartFails(t *testing.T) {
 		want  message.Seq
 		write func(d *site) *durable // returns nil for a volatile application
 	}{
-		"replay":           {8, func(d *site) *durable { d.blocks(1, 10); d.stable(4, 8); d.decided(10); return nil }},
+		"replay":           {10, func(d *site) *durable { d.blocks(1, 10); d.stable(4, 8); d.decided(10); return nil }},
 		"replay unclaimed": {8, func(d *site) *durable { d.blocks(1, 8); d.stable(4); d.compacted(8); return nil }},
 		"file":             {8, func(d *site) *durable { d.compacted(8); d.certified(8, recovery.NotTried); return nil }},
 		"log":              {8, func(d *site) *durable { d.blocks(1, 8); d.stable(4, 8); d.logged(4); return nil }},

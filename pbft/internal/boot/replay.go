@@ -1,6 +1,7 @@
 package boot
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/twothirds-bft/twothirds/internal/logstore"
@@ -9,42 +10,33 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// replay executes the log from the application's state up to the stable checkpoint. The core releases the decided
-// blocks above the checkpoint later (spec X7). If another program has written the log, replay executes those too:
-// before anybody can see a result of this program, all its results must be equal to the old ones (spec X9).
+// replay executes the decided blocks that the application's state lacks, so that a changed result stops the replica
+// before it connects (spec X7, X9).
 func (s *startup) replay() error {
-	low, end := s.plan.Low, s.plan.Low
-	c := &comparison{Executor: s.Executor, corrected: s.Again > s.Store.Again(), corrections: s.opts.Corrections}
-	writer := s.Store.Program()
-	compare := c.corrected || writer != "" && writer != s.opts.Program
-	if compare && !s.Files.Trial().Pending() && low >= s.disk.Stable && s.disk.Decided <= low+2*s.Interval { // the core takes no block beyond its window
-		end = max(end, s.disk.Decided)
+	low := s.plan.Low
+	end := s.disk.ReplayEnd(&s.plan)
+	if s.Files.Trial().Pending() { // the results of a provisional state are neither compared nor logged (spec G9)
+		end = low
 	}
 	if s.Point().Seq < end {
 		s.Log.Info("replaying the log", "after", s.Point().Seq, "to", end)
 	}
 	onResults := func(b exec.Batch, results [][]byte) error {
-		if len(results) == 0 {
-			return nil
+		if b.Point.Seq <= low {
+			return s.results.compare(b, results)
 		}
-		if b.Point.Seq > low { // the log has the results that a stable checkpoint covers
-			s.Store.PutResults(b.Point.Seq, results)
-		}
-		if compare {
-			return c.compare(b, results)
-		}
-		return nil
+		return s.LogResults(b, results)
 	}
 	err := s.Store.Decided(message.Point{Seq: s.Point().Seq}, &s.res, end, func(b *core.Decided) error {
 		seq := b.Point.Seq
 		e, err := s.Replay(b, onResults)
 		if err == nil && seq == low {
-			err = exec.Diverged(e, s.Store.Certificate(low), s.Again)
+			err = s.checkStable(e)
 		}
 		if seq > low && seq%s.Interval == 0 {
 			s.res.Passed = append(s.res.Passed, e)
 		}
-		return c.judge(seq, low, err)
+		return err
 	})
 	if err != nil && !logstore.IsLost(err) && !errors.Is(err, logstore.ErrTruncated) {
 		return err
@@ -54,7 +46,15 @@ func (s *startup) replay() error {
 			return err
 		}
 	}
-	return s.Store.SetProgram(s.opts.Program, s.Again)
+	if err := s.results.finish(s.plan.Base); err != nil {
+		return err
+	}
+	return s.Store.SetProgram(cmp.Or(s.opts.Program, "unknown"), s.Again) // without a name, the results would be void
+}
+
+// checkStable compares the digests after a block with its stable checkpoint, if it has one (spec C2).
+func (s *startup) checkStable(e core.Executed) error {
+	return s.results.explain(exec.Diverged(e, s.Store.Certificate(e.Seq), s.Again))
 }
 
 // startBelow has the replica start below its stable checkpoint, after the last block that the log could give it. It

@@ -79,7 +79,7 @@ func TestRestoredCheckpointIsPassedOn(t *testing.T) {
 		d := newSite(t)
 		d.compacted(8)
 		d.blocks(9, 12)
-		d.decided(12)
+		d.decided(seq)
 		d.snapshot(seq, recovery.NotTried)
 		var want []core.Executed
 		if _, e := d.after(seq, d.volatile()); passed {

@@ -21,8 +21,15 @@ func (s *startup) resume() error {
 	if stable := s.res.Stable; s.Again > 0 && (stable == nil || stable.Again() < s.Again) {
 		s.origin.snapshot = s.plan.Base // an earlier process began this generation, and no quorum has confirmed its state
 	}
-	passed, err := s.Resume(func(visit func(*core.Decided) error) error {
+	blocks := func(visit func(*core.Decided) error) error {
 		return s.Store.Decided(message.Point{Seq: s.plan.Table}, &s.res, s.plan.Base, visit)
+	}
+	// The application may have stored the very block at which the last start was refused (spec C2, X9).
+	passed, err := s.Resume(blocks, func(b exec.Batch, results [][]byte) error {
+		if b.Point.Seq <= s.plan.Low {
+			return nil
+		}
+		return s.LogResults(b, results)
 	})
 	// Restore may have removed the metas, in a start that ended before it had saved the snapshot's session table.
 	if logstore.IsLost(err) || errors.Is(err, exec.ErrNoMeta) || errors.Is(err, exec.ErrDiscardState) && s.disk.file(s.plan.Base) != nil {
@@ -31,8 +38,14 @@ func (s *startup) resume() error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkResumed(); err != nil {
+		return err
+	}
+	if s.plan.Base == s.plan.Low && s.AtCheckpoint() {
+		return s.checkStable(passed[len(passed)-1])
+	}
 	s.res.Passed = slices.DeleteFunc(passed, func(e core.Executed) bool { return e.Seq <= s.plan.Low })
-	return s.checkResumed()
+	return nil
 }
 
 // checkResumed compares the application's state with the snapshot of the same block, if there is one. An earlier start

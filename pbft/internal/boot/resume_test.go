@@ -163,7 +163,7 @@ func TestTableWithoutOffers(t *testing.T) {
 		none := func([]session.Outcome) ([][]byte, error) { return nil, nil }
 		require.NoError(t, table.Execute(1, append(requests, d.chain[0].Block.Payload.Requests...), none, func(int, session.Outcome) {}))
 		d.blocks(1, 4)
-		d.stable(4)
+		d.decided(4)
 		d.oldTable(4, table.AppendSnapshot(nil))
 		return d
 	}

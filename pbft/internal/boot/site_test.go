@@ -35,6 +35,7 @@ type site struct {
 
 	again    uint64 // the recovery generation of the starts, and of what the test writes
 	accept   message.Seq
+	results  message.Seq // Options.AcceptResults
 	compacts bool
 	versions func() (oldest, newest uint32)
 	damaged  bool                    // the log says that it has skipped records, so a start reads the whole chain
@@ -178,7 +179,7 @@ func (d *site) start(app application) (*Result, error) {
 	l.Log = slog.New(slog.NewTextHandler(&d.warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	cfg := apply.Config{Config: d.Config(app, app.execute), Store: d.Store, Files: statesync.NewFiles(l, d.dir, nil), Again: d.again, Starting: d.ctx}
 	cfg.App.Versions = d.versions
-	return Run(apply.New(l, cfg), Options{Accept: d.accept, Compacts: d.compacts})
+	return Run(apply.New(l, cfg), Options{Accept: d.accept, AcceptResults: d.results, Compacts: d.compacts})
 }
 
 // startsAt requires a start to succeed with the state after a block.
