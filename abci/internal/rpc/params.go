@@ -118,9 +118,16 @@ type encoding struct {
 var (
 	asText   = encoding{"a string", func(s string) ([]byte, error) { return []byte(s), nil }}
 	asHex    = encoding{"a string in hex", hex.DecodeString}
-	asBase64 = encoding{"a string in base64", base64.StdEncoding.DecodeString}
+	asBase64 = encoding{"a string in base64", decodeBase64}
 	asURI    = encoding{`"text" in double quotes, or 0x and hex digits`, asText.decode}
 )
+
+// decodeBase64 returns a slice without much spare capacity. The decoder allocates space for the line breaks that it
+// skips, so a transaction that the mempool counts as a few bytes could otherwise hold a megabyte.
+func decodeBase64(s string) ([]byte, error) {
+	b, err := base64.StdEncoding.DecodeString(s)
+	return bytes.Clone(b), err
+}
 
 func (p *params) bytes(name string, e encoding) (b []byte) {
 	v, ok := p.value(name)
