@@ -44,7 +44,7 @@ func (c *Client) Read(ctx context.Context, query []byte) ([]byte, error) {
 
 // ReadAll is equivalent to concurrent calls of Read, but needs only one goroutine and is much cheaper. answers[i] and
 // errs[i] are what Read would have returned for queries[i], and errs is nil if no read failed. The reads are
-// independent, and may see different states. The answers share memory, so copy any that you keep for long.
+// independent, and may see different states.
 func (c *Client) ReadAll(ctx context.Context, queries [][]byte) (answers [][]byte, errs []error) {
 	return c.readAll(ctx, queries, &reads.Read{AtLeast: c.Seen()})
 }
@@ -82,7 +82,7 @@ func (c *Client) readOne(ctx context.Context, how *reads.Read) ([]byte, error) {
 	if errs != nil {
 		return nil, errs[0]
 	}
-	return bytes.Clone(answers[0]), nil // its frame also holds the answers to other reads
+	return answers[0], nil
 }
 
 // readAll attempts the reads until each has an answer or an error. how is the pattern of all of them.
@@ -169,9 +169,9 @@ func (c *Client) order(ctx context.Context, list []orderedRead, out *outcomes) (
 		case err != nil:
 			out.note(x.index, readError(err))
 		case x.operation:
-			out.results[x.index] = results[k]
+			out.results[x.index] = bytes.Clone(results[k]) // the results of a request share memory
 		default:
-			out.setAnswer(x.index, results[k])
+			out.setAnswer(x.index, bytes.Clone(results[k]))
 		}
 	}
 	return append(again, c.order(ctx, operations, out)...)

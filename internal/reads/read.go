@@ -52,7 +52,7 @@ type heard struct {
 // Outcome returns how the read has ended.
 func (x *Read) Outcome() Outcome { return x.outcome }
 
-// Answer returns the accepted answer, as message.AppendAnswer encodes it. It may share memory with other answers.
+// Answer returns the accepted answer, as message.AppendAnswer encodes it. It belongs to the caller.
 func (x *Read) Answer() []byte { return x.answer }
 
 // shares reports whether two reads can be sent in one message.

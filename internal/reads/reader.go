@@ -236,7 +236,9 @@ func (r *Reader) accept(x *Read, answer []byte) {
 	if !ok || seq > max(r.seen, x.AtLeast) && !t.vouches(r.reports, seq) {
 		return
 	}
-	r.seen, r.bytes, x.answer = max(r.seen, seq), r.bytes+(len(answer)-r.bytes)/4, answer
+	r.seen = max(r.seen, seq)
+	r.bytes += (len(answer) - r.bytes) / 4
+	x.answer = bytes.Clone(answer) // a faulty member may have sent it in a frame of megabytes
 	how := Answered
 	if !x.Stale {
 		if r.cfg.Operations && NeedsOperation(answer) {

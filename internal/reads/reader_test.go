@@ -323,3 +323,17 @@ func TestPolicy(t *testing.T) {
 	run(1, 0, "    ") // one timeout is enough
 	require.Equal(t, Order, f.submit(Read{}).Outcome())
 }
+
+// An accepted answer does not keep the frame of the member that sent it last.
+func TestAnswerKeepsNoFrame(t *testing.T) {
+	f := newFixture(t, 1, 1, 1, 1)
+	x := f.submit(Read{})
+	m := f.next()
+	frame := Encode([]byte("a"), nil)
+	f.round(m, "aa")
+
+	f.Hear(2, &message.Answers{ID: m.ID, List: [][]byte{frame}}, f.now)
+	clear(frame)
+
+	require.Equal(t, Encode([]byte("a"), nil), x.Answer())
+}
