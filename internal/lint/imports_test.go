@@ -29,6 +29,9 @@ var edges = []edge{
 	{"pbft/core", "pbft/message", "its nouns"},
 	{"pbft/core", "pbft/quorum", "counting votes"},
 	{"pbft/core", "pbft/session", "a pending request is an obligation by the executed table (spec T1)"},
+	{"pbft/core", "pbft/internal/memsize", "its limits count the memory of parsed blocks (spec D1)"},
+	{"pbft/internal/engine", "pbft/internal/memsize", "so do the inbox and the queue for the disk"},
+	{"pbft/internal/memsize", "pbft/message", "the requests and blocks that it measures"},
 	{"pbft/core", "clock", "Instant, the only time that it is told"},
 	{"pbft/message", "github.com/zeebo/blake3", "long payloads (spec B3)"},
 	{"pbft/transfer", "pbft/message", "its nouns"},
@@ -446,6 +449,8 @@ var testEdges = []edge{
 	{"metrics", module, "a cluster to describe"},
 	{"metrics", "internal/configfile", "the addresses of that cluster"},
 	{"internal/harness", "examples", "an application for its replicas"},
+	{"internal/liveheap", engine, "its tests run replicas and clients"},
+	{"internal/liveheap", "adversary", "Byzantine replicas"},
 	{"internal/largestate", module, "its test is a replica and a client"},
 	{"internal/largestate", engine, "the same"},
 	{"internal/largestate", "state", "the application"},
@@ -471,7 +476,7 @@ var protocolRooms = []string{
 }
 
 var otherRooms = []string{
-	"internal/harness", "internal/harness/network", "internal/largestate",
+	"internal/harness", "internal/harness/network", "internal/largestate", "internal/liveheap", "pbft/internal/memsize",
 	"metrics", "internal/measure", "httpgateway",
 	"internal/release", "internal/guidetest", "internal/npmtest",
 	"internal/bug/mutate", "internal/record", "internal/verdict", "internal/statedb", "state",

@@ -14,7 +14,7 @@ import (
 // for the time or for chance, and does no I/O, so that the same inputs give the same outputs in a process, in
 // simulation, in the explorer and in a replay of last year's trace.
 
-var pureRooms = []string{"pbft/core", "pbft/message", "pbft/quorum", "pbft/session", "pbft/transfer", "internal/caller", "internal/dispersal", "internal/reads", "internal/watch", "internal/replica"}
+var pureRooms = []string{"pbft/core", "pbft/internal/memsize", "pbft/message", "pbft/quorum", "pbft/session", "pbft/transfer", "internal/caller", "internal/dispersal", "internal/reads", "internal/watch", "internal/replica"}
 
 // impure lists imports by what they would bring in; each holds for what lies below.
 var impure = map[string]string{

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/internal/memsize"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -23,7 +24,7 @@ func TestBackupSuppliesOnlyMissingBodiesOfSignedBlocks(t *testing.T) {
 	r.receive(1, a.body)
 	r.receive(2, a.body)
 
-	require.Equal(t, len(a.body.Raw), r.core.Footprint().Bytes)
+	require.Equal(t, memsize.Message(a.body), r.core.Footprint().Bytes)
 	require.Equal(t, [core.DropCount]uint64{core.DropNotPrimary: 2}, r.progress().Stats.Drops)
 }
 

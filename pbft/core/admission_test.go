@@ -109,7 +109,7 @@ func TestRequeueSkipsWhatIsGone(t *testing.T) {
 
 	c.requeue()
 
-	require.Equal(t, []message.Request{*kept}, c.pool.toForward)
+	require.Equal(t, []requestKey{keyOf(kept)}, c.pool.toForward)
 }
 
 // Spec T1, D1: all sources are within their shares, except that of a faulty member's overdue requests, which fill the
@@ -222,4 +222,18 @@ func TestOwnReservationNeedsNoShare(t *testing.T) {
 	require.True(t, c.withinLimits(list[1], ownLink))
 	require.False(t, c.withinLimits(list[1], forwardedBy(0)))
 	require.False(t, c.withinLimits(list[0], ownLink))
+}
+
+// A faulty primary cannot protect long requests from eviction by proposing short ones with their numbers (spec D1).
+func TestShortRequestInABlockProtectsNoLongOne(t *testing.T) {
+	c := rated(t, 4, 1)
+	same := c.pool.add(operationOf(1, 1, 100), ownLink, true, c.now)
+	longer := c.pool.add(operationOf(1, 2, 101), ownLink, true, c.now)
+	proposed := []message.Request{*operationOf(1, 1, 100), *operationOf(1, 2, 100)}
+
+	c.pool.markInBlock(&node{point: message.Point{Seq: 1}, payload: &message.Payload{Requests: proposed}})
+
+	require.False(t, c.evictable(same))
+	require.True(t, c.evictable(longer))
+	require.EqualValues(t, 1, longer.block, "the timers must not blame the primary for a client that signs two")
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/pbft/internal/memsize"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -37,7 +38,7 @@ func (c *Core) cover(n *node) {
 func (c *Core) setPayload(n *node, p *message.Payload) {
 	if n.payload == nil && p != nil {
 		n.payload = p
-		c.addBytes(n, len(p.Raw))
+		c.addBytes(n, memsize.Payload(p))
 	}
 }
 

@@ -151,7 +151,7 @@ func TestForwardingGetsAShare(t *testing.T) {
 		c.flight.proven = 24 * rateBlock
 		submitSized(c, 40)
 		for i := range btoi(own) * 40 {
-			c.pool.toForward[i].Client = c.members.At(c.self).Key
+			c.pool.items[c.pool.toForward[i]].req.Client = c.members.At(c.self).Key
 		}
 
 		c.flushRequests()

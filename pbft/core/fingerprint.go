@@ -176,8 +176,8 @@ func (c *Core) appendPool(e *encoder) {
 		e.num(uint64(p.early[i].route))
 		e.flag(p.early[i].direct)
 	}
-	for i := range p.toForward {
-		e.request(&p.toForward[i])
+	for _, k := range p.toForward {
+		e.key(k)
 	}
 	e.instant(p.pace.from)
 	e.num(p.pace.count, p.pace.perSecond)

@@ -9,8 +9,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
-// Footprint measures the memory that peers and clients can make a core use (spec D1). Byte counts cover payloads and
-// requests.
+// Footprint measures the memory that peers and clients can make a core use (spec D1). Byte counts cover pending
+// requests, and payloads with their parsed requests.
 type Footprint struct {
 	Blocks     int // blocks above the stable checkpoint of which at least the header is known
 	Bytes      int // bytes of those blocks
@@ -132,7 +132,7 @@ func (f *Footprint) Within(cfg Config, n int) error {
 	}{
 		{"blocks of the own chain", f.Chain, window + 2}, // with the low mark, and a base beyond a gap
 		{"blocks that nothing covers", f.Loose, 2*window + window - 1},
-		{"bytes of such blocks", f.LooseBytes, 2*cfg.WindowBytes + frameBytes},
+		{"bytes of such blocks", f.LooseBytes, 2*cfg.WindowBytes + 4*frameBytes}, // one more frame, with its parsed requests
 		{"blocks beside the own chain", f.Stray, strayChains * window},
 		{"votes", f.Votes, 8 * n}, // two kinds, four of each (spec N8)
 		{"view changes asked for", f.Asks, 3 * n},

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/internal/memsize"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 )
@@ -56,7 +57,7 @@ func TestFootprintUnderAFloodOfBytes(t *testing.T) {
 	for i := range 20 {
 		m := s.forgeChain("root", 0, 1, i)[0]
 		s.receive(0, 1, m)
-		require.LessOrEqual(t, s.hosts[1].core.Footprint().LooseBytes, 2*200+len(m.Raw))
+		require.LessOrEqual(t, s.hosts[1].core.Footprint().LooseBytes, 2*200+memsize.Message(m))
 	}
 }
 

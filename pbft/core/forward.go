@@ -11,17 +11,22 @@ const (
 	requestsBytes = 1 << 20
 )
 
-// fitMessage returns how many requests at the front of list fit into one message of at most most bytes, and their size.
-// The first one always fits.
-func fitMessage(list []message.Request, most int) (n, size int) {
-	for n < min(len(list), requestsMax) {
-		next := size + list[n].Size() + 4
-		if next > min(most, requestsBytes) && n > 0 {
+// takeToForward removes as many requests from toForward as fit into one message of at most most bytes, and returns them
+// with their size. The first one always fits.
+func (p *pool) takeToForward(most int) (list []message.Request, size int) {
+	for ; len(p.toForward) > 0 && len(list) < requestsMax; p.toForward = p.toForward[1:] {
+		x := p.items[p.toForward[0]]
+		if x == nil {
+			continue
+		}
+		next := size + x.req.Size() + 4
+		if next > min(most, requestsBytes) && len(list) > 0 {
 			break
 		}
-		n, size = n+1, next
+		list = append(list, x.req)
+		size = next
 	}
-	return n, size
+	return list, size
 }
 
 // flushRequests forwards newly arrived requests to the primary, as far as the link's capacity allows. The rest wait for
@@ -30,8 +35,8 @@ func (c *Core) flushRequests() {
 	p := &c.pool
 	to := c.primary(c.target)
 	for len(p.toForward) > 0 && to != c.self {
-		if x := p.items[keyOf(&p.toForward[0])]; c.flight.throttled && (x == nil || x.block != 0) {
-			p.toForward = p.toForward[1:] // the primary has received it by another route
+		if x := p.items[p.toForward[0]]; x == nil || c.flight.throttled && x.block != 0 {
+			p.toForward = p.toForward[1:] // it was evicted, or the primary has received it by another route
 			continue
 		}
 		allowance := c.forwardAllowance()
@@ -40,15 +45,14 @@ func (c *Core) flushRequests() {
 			return
 		}
 		weight := c.forwardWeight()
-		n, size := fitMessage(p.toForward, allowance/weight)
-		c.send(to, &message.Requests{List: p.toForward[:n:n]})
-		for i := range n {
-			if r := &p.toForward[i]; !c.ownRequest(r) { // no other backup forwards this replica's own
+		list, size := p.takeToForward(allowance / weight)
+		c.send(to, &message.Requests{List: list})
+		for i := range list {
+			if r := &list[i]; !c.ownRequest(r) { // no other backup forwards this replica's own
 				size += r.Size() * (weight - 1)
 			}
 		}
 		c.noteForwarded(size)
-		p.toForward = p.toForward[n:]
 	}
 	p.toForward, c.flight.throttled = nil, false
 }

@@ -208,7 +208,7 @@ func TestDecidedBytesExcuseThePrimary(t *testing.T) {
 func submitSized(c *Core, count int) {
 	for i := range count {
 		r := message.Request{Type: message.RequestOperation, Client: message.PublicKey{byte(i)}, Session: message.SessionID{Seq: 1}, Number: 1, Op: make([]byte, rateBlock)}
-		c.pool.toForward = append(c.pool.toForward, r)
+		c.pool.toForward = append(c.pool.toForward, keyOf(&r))
 		c.pool.add(&r, ownLink, true, c.now)
 	}
 }
@@ -262,8 +262,8 @@ func TestForwardingFollowsTheRate(t *testing.T) {
 	}
 	require.Equal(t, []byte{0}, forwarded(0))
 	require.Empty(t, forwarded(10*msec))
-	c.pool.items[keyOf(&c.pool.toForward[0])].block = 1
-	c.pool.remove(keyOf(&c.pool.toForward[1]))
+	c.pool.items[c.pool.toForward[0]].block = 1
+	c.pool.remove(c.pool.toForward[1])
 	require.Equal(t, []byte{3}, forwarded(400*msec))
 }
 

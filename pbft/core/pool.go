@@ -35,7 +35,7 @@ type pending struct {
 	direct    bool          // it came directly from its client, so this replica forwards it
 	block     message.Seq   // the accepted block that holds it, 0 if none
 	age       *list.Element // in pool.byAge while it is an obligation
-	queued    *list.Element // in its client's queue while it is in no block
+	queued    *list.Element // in its client's queue while it is in no block, but see markInBlock
 }
 
 // pool holds the pending requests. The primary takes them round-robin over sources, and over the clients of each
@@ -44,21 +44,21 @@ type pool struct {
 	cfg       Config
 	items     map[requestKey]*pending // nil for a request that is decided and not executed
 	clients   map[message.PublicKey]*client
-	byAge     *list.List        // obligations, in order of arrival, except that a promoted one is first
-	rotation  *list.List        // sources with something to propose, in round-robin order: a *client, or the route of a group
-	groups    []group           // by route, from openings on
-	sources   int               // number of sources with pending requests
-	live      int               // number of pending requests, to which the limits apply
-	bytes     int               // their size
-	pace      pace              // the rate of decisions
-	learned   message.Seq       // the last block that learnDecided has scanned
-	overdue   []overdue         // proposed before all others
-	urgent    requestKey        // the change or level request that lasts longest; zero if there is none
-	promoted  bool              // the first obligation has passed older ones
-	deferred  []requestKey      // may be proposed, but are no obligations until decided openings are executed
-	early     []earlyRequest    // their sessions are not opened in any block that is decided here
-	searched  message.Seq       // the last block that admitOpened has scanned
-	toForward []message.Request // not yet forwarded to the primary
+	byAge     *list.List     // obligations, in order of arrival, except that a promoted one is first
+	rotation  *list.List     // sources with something to propose, in round-robin order: a *client, or the route of a group
+	groups    []group        // by route, from openings on
+	sources   int            // number of sources with pending requests
+	live      int            // number of pending requests, to which the limits apply
+	bytes     int            // their size
+	pace      pace           // the rate of decisions
+	learned   message.Seq    // the last block that learnDecided has scanned
+	overdue   []overdue      // proposed before all others
+	urgent    requestKey     // the change or level request that lasts longest; zero if there is none
+	promoted  bool           // the first obligation has passed older ones
+	deferred  []requestKey   // may be proposed, but are no obligations until decided openings are executed
+	early     []earlyRequest // their sessions are not opened in any block that is decided here
+	searched  message.Seq    // the last block that admitOpened has scanned
+	toForward []requestKey   // not yet forwarded to the primary; some may have left the pool
 
 	deferredCensus, earlyCensus *census // cached while the list is full, otherwise nil
 }
@@ -141,7 +141,7 @@ func (c *Core) tryAdd(r *message.Request, via route, direct, privileged bool) *p
 		return nil
 	}
 	if direct && p.forwardable(r) {
-		p.toForward = append(p.toForward, *r)
+		p.toForward = append(p.toForward, keyOf(r))
 	}
 	return p.add(r, via, direct, c.now)
 }
@@ -180,11 +180,17 @@ func (p *pool) dequeue(x *pending) {
 }
 
 // markInBlock records that the requests of n are in an accepted block. They are proposed again only if a view change
-// abandons the block.
+// abandons the block. A request that is longer than the block's one with the same key stays queued, so that it can be
+// evicted. The window would not bound its bytes (spec D1).
 func (p *pool) markInBlock(n *node) {
 	for i := range n.payload.Requests {
-		if x := p.items[keyOf(&n.payload.Requests[i])]; x != nil {
-			x.block = n.point.Seq
+		r := &n.payload.Requests[i]
+		x := p.items[keyOf(r)]
+		if x == nil {
+			continue
+		}
+		x.block = n.point.Seq
+		if x.req.Size() <= r.Size() {
 			p.dequeue(x)
 		}
 	}
@@ -304,7 +310,7 @@ func (p *pool) proposeAgain(x *pending) {
 		}
 	}
 	if (x.direct || len(p.toForward) == 0) && len(p.toForward) < requestsMax && p.forwardable(&x.req) {
-		p.toForward = append(p.toForward, x.req)
+		p.toForward = append(p.toForward, x.key)
 	}
 }
 

@@ -18,8 +18,14 @@ func TestPortionsFitIntoFrames(t *testing.T) {
 		return list
 	}
 	count := func(list []message.Request) int {
-		n, _ := fitMessage(list, requestsBytes)
-		return n
+		p := &rated(t, 4, 1).pool
+		for i, r := range list {
+			r.Number = uint64(i + 1)
+			p.items[keyOf(&r)] = &pending{req: r}
+			p.toForward = append(p.toForward, keyOf(&r), requestKey{}) // the second has left the pool
+		}
+		taken, _ := p.takeToForward(requestsBytes)
+		return len(taken)
 	}
 	require.Equal(t, 0, count(nil))
 	require.Equal(t, requestsMax, count(repeat(small, 5000)))

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/internal/memsize"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -50,7 +51,7 @@ const (
 	pullsFirst        = prefetchIntervals + 1 // outstanding pulls in total, until answers have arrived
 	pullsLeast        = 3                     // the same on the narrowest link
 	prefetchIntervals = 8                     // checkpoint intervals beyond the decided chain; more would burden the peers
-	prefetchBytes     = 64 << 20              // stored payload; beyond it the highest segments are dropped
+	prefetchBytes     = 64 << 20              // memory of the segments; beyond it the highest segments are dropped
 	timeoutsMax       = 6                     // the backoff from a silent member ends at 2^6 timeouts
 )
 
@@ -188,9 +189,10 @@ func (a *prefetch) fits(answer int, now clock.Instant) bool {
 	return count <= pullsFirst+a.extra && a.bytes()+count*answer <= prefetchBytes
 }
 
+// bytes returns the memory of the stored answers.
 func (a *prefetch) bytes() (sum int) {
 	for i := range a.segments {
-		sum += sizeOf(a.segments[i].blocks)
+		sum += memsize.Message(a.segments[i].blocks)
 	}
 	return sum
 }
@@ -219,11 +221,12 @@ func (a *prefetch) store(m *message.Blocks, decided, interval message.Seq, answe
 	a.segments = slices.DeleteFunc(a.segments, func(s segment) bool { return from <= s.blocks.From.Seq && s.end <= end })
 	a.segments = append(a.segments, segment{m, end})
 	slices.SortFunc(a.segments, func(s, t segment) int { return cmp.Compare(s.blocks.From.Seq, t.blocks.From.Seq) })
-	blocks := 0
+	var blocks, size int
 	for i := range a.segments {
 		blocks += len(a.segments[i].blocks.Blocks)
+		size += sizeOf(a.segments[i].blocks)
 	}
-	a.span = message.Seq(max(1, int64(answerBytes)*int64(blocks)/int64(max(a.bytes(), 1))))
+	a.span = message.Seq(max(1, int64(answerBytes)*int64(blocks)/int64(max(size, 1))))
 	for a.bytes() > prefetchBytes {
 		a.segments = slices.Delete(a.segments, len(a.segments)-1, len(a.segments))
 	}

@@ -91,7 +91,8 @@ func TestLongBlocksAhead(t *testing.T) {
 func TestBlocksAheadAreProved(t *testing.T) {
 	answer := func(from message.Seq, bytes int) *message.Blocks {
 		m := &message.Blocks{From: message.Point{Seq: from}}
-		b := message.BlockData{Header: message.Header{Seq: from + 1}, Raw: make([]byte, bytes), Payload: &message.Payload{}}
+		b := message.BlockData{Header: message.Header{Seq: from + 1}, Raw: make([]byte, bytes)}
+		b.Payload = &message.Payload{Raw: b.Raw}
 		m.Blocks = append(m.Blocks, b)
 		m.Stable = &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: from + 1, Chain: m.From.Chain.Extend(b.Header.Digest())}}
 		return m
@@ -114,4 +115,8 @@ func TestBlocksAheadAreProved(t *testing.T) {
 		flood = append(flood, answer(i, 4<<20))
 	}
 	require.Equal(t, 64<<20, core.HeldAhead(flood...))
+
+	parsed := answer(3, 5)
+	parsed.Blocks[0].Payload.Requests = make([]message.Request, 1)
+	require.Greater(t, core.HeldAhead(parsed), 100, "parsed requests count too")
 }

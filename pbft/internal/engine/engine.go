@@ -95,7 +95,7 @@ type Engine struct {
 	published Status
 }
 
-// The inbox has inboxMax places for verified messages that wait for the loop, each for placeBytes of a frame: 64 MiB in
+// The inbox has inboxMax places for verified messages that wait for the loop, each for placeBytes of memory: 64 MiB in
 // all. Readers of links wait when it is full, each with one message in hand, so that a flood delays only its sender
 // (spec D1, D2).
 const (

@@ -77,7 +77,7 @@ func (e *Engine) runDecoder() error {
 		v, err := j.Run(e.pool.Member)
 		if err == nil {
 			e.Measures.BodiesDecoded.Add(1)
-			e.deliverFrame(v, j.Size)
+			e.deliverFrame(v, memoryOf(v, j.Size))
 		} else if errors.Is(err, dispersal.ErrInvalid) {
 			if warned.Seq == 0 || warned.Epoch != j.Epoch || warned.View != j.View {
 				warned = j.Rank

@@ -7,6 +7,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/signing"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
+	"github.com/twothirds-bft/twothirds/pbft/internal/memsize"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -34,6 +35,7 @@ func (e *Engine) Receive(from transport.Peer, data []byte) {
 	if member {
 		e.greetAgain(from, v)
 	}
+	size := memoryOf(v, len(data)) // before admit shortens the list, which frees nothing
 	switch m := v.Message().(type) {
 	case *message.Requests:
 		if m.From > 0 {
@@ -57,10 +59,15 @@ func (e *Engine) Receive(from transport.Peer, data []byte) {
 			return
 		}
 	}
-	e.deliverFrame(v, len(data))
+	e.deliverFrame(v, size)
 }
 
-// deliverFrame gives the loop a message whose frame had the given size.
+// memoryOf returns about how many bytes a message from a frame of the given size holds.
+func memoryOf(v message.Verified, frameBytes int) int {
+	return max(frameBytes, memsize.Message(v.Message()))
+}
+
+// deliverFrame gives the loop a message that holds size bytes.
 func (e *Engine) deliverFrame(v message.Verified, size int) {
 	e.deliver(v)
 	for n := size; n > placeBytes; n -= placeBytes {

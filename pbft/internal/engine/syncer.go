@@ -10,6 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/health"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
+	"github.com/twothirds-bft/twothirds/pbft/internal/memsize"
 	"github.com/twothirds-bft/twothirds/pbft/internal/peers"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -38,6 +39,7 @@ type syncer struct {
 	mu      sync.Mutex
 	cond    *sync.Cond
 	release core.Release
+	held    int         // the memory of the outputs that are queued or being written
 	keep    message.Seq // the log may give up the blocks below; 0 once it has
 	ended   bool        // the loop puts nothing any more
 
@@ -48,8 +50,27 @@ type syncer struct {
 	sound      bool // it has ended, and not because the log failed or panicked
 }
 
-// queueMax bounds the outputs that wait for the disk; then the loop waits, and with it the inbox.
-const queueMax = 256
+// These bound the outputs that wait for the disk; then the loop waits, and with it the inbox (spec D1). heldMax is
+// twice the bytes that a primary may have in flight.
+const (
+	queueMax = 256
+	heldMax  = 128 << 20
+)
+
+// heldBy returns the memory of the blocks and requests in those parts of an output that always wait for the disk. The
+// core's limits do not cover them, because it may have forgotten them already.
+func heldBy(o *core.Output) int {
+	sum := memsize.Requests(o.Answer) + memsize.Requests(o.Busy)
+	for i := range o.Send {
+		sum += memsize.Message(o.Send[i].Msg)
+	}
+	for i := range o.Persist {
+		if b := o.Persist[i].Block; b != nil {
+			sum += memsize.Payload(b.Payload)
+		}
+	}
+	return sum
+}
 
 func newSyncer(l *life.Life, cfg *Config, exec executor, release core.Release) *syncer {
 	s := &syncer{Life: l, cfg: cfg, exec: exec, server: newServer(l, cfg), release: release, busy: cfg.Peers.NewReplies()}
@@ -60,16 +81,23 @@ func newSyncer(l *life.Life, cfg *Config, exec executor, release core.Release) *
 
 // put queues an output for the disk, and carries out the part of it that need not wait.
 func (s *syncer) put(o core.Output) {
+	size := heldBy(&o)
 	s.mu.Lock()
-	for s.release.Len() >= queueMax && s.Err() == nil {
+	for !s.fits(size) && s.Err() == nil {
 		s.cond.Wait()
 	}
+	s.held += size
 	now := s.release.Take(o)
 	s.exec.Enqueue(&now) // with s.mu held, because blocks are executed in order
 	s.cond.Broadcast()
 	s.mu.Unlock()
 	s.send(now.Early)
 	s.server.read(now.Serve)
+}
+
+// fits reports whether the queue takes an output that holds size bytes. s.mu is held.
+func (s *syncer) fits(size int) bool {
+	return s.release.Len() < queueMax && (s.held == 0 || s.held+size <= heldMax)
 }
 
 // end says that the loop queues nothing any more.
@@ -111,6 +139,7 @@ func (s *syncer) run() error {
 			continue
 		}
 		batch, sync := s.release.Write()
+		size := s.held // the batch is the whole queue
 		s.cond.Broadcast()
 		s.mu.Unlock()
 		if len(batch) == 0 {
@@ -125,12 +154,21 @@ func (s *syncer) run() error {
 			s.noteEpochs(batch)
 			s.written(sync)
 		}
+		s.free(size)
 		if fault := batch[len(batch)-1].Fault; fault != nil {
 			s.sound = true
 			s.cfg.Peers.Drain()
 			return fault
 		}
 	}
+}
+
+// free makes space in the queue, once outputs that held size bytes have been carried out.
+func (s *syncer) free(size int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held -= size
+	s.cond.Broadcast()
 }
 
 // persist writes outputs to the log, syncs it if that is asked for, and reports whether it was synced.

@@ -266,3 +266,40 @@ func openStore(t *testing.T, log storage.Log) *logstore.Store {
 	store.SetFirst(1)
 	return store
 }
+
+// The loop waits while the outputs for a stalled disk hold too much, however few they are (spec D1).
+func TestQueueIsBoundedInBytes(t *testing.T) {
+	requests := slices.Repeat([]message.Request{{Op: make([]byte, heldMax/1000)}}, 300)
+	syncing(t, false, func(s *syncer, log *gatedLog, _ *post) {
+		log.gate = make(chan struct{})
+		var queued atomic.Int64
+		go func() {
+			for range 10 {
+				s.put(core.Output{Persist: accepted().Persist, Barrier: true, Answer: requests})
+				queued.Add(1)
+			}
+			s.put(core.Output{Answer: slices.Repeat(requests, 4)}) // beyond the limit by itself
+			queued.Add(1)
+		}()
+		synctest.Wait()
+		stalled := queued.Load()
+
+		close(log.gate)
+		synctest.Wait()
+
+		require.EqualValues(t, 3, stalled)
+		require.EqualValues(t, 11, queued.Load())
+	})
+}
+
+func TestEveryWaitingPartOfAnOutputCounts(t *testing.T) {
+	requests := []message.Request{{Op: make([]byte, 1000)}}
+	for _, o := range []core.Output{
+		{Answer: requests},
+		{Busy: requests},
+		{Send: []core.Outgoing{{Msg: &message.Requests{List: requests}}}},
+		{Persist: []core.Record{{Block: &message.Block{Payload: &message.Payload{Raw: requests[0].Op}}}}},
+	} {
+		require.GreaterOrEqual(t, heldBy(&o), 1000)
+	}
+}
