@@ -234,7 +234,7 @@ func TestScrapeWhileTheApplicationHangs(t *testing.T) {
 		_, _ = c.client.Do(t.Context(), []byte("hang"))
 		_, _ = c.client.Do(t.Context(), []byte("panic"))
 	}()
-	c.await(map[string]float64{"application_busy_seconds{replica=1}": positive, "operations_total{replica=1}": 1, "client_waiting_operations{state=outstanding}": 1})
+	c.await(map[string]float64{"application_busy_seconds{replica=1}": positive, "operations_total{replica=1}": 0, "client_waiting_operations{state=outstanding}": 1})
 	release()
 	require.Eventually(t, func() bool { // the first replicas to stop may leave the others without a quorum
 		values := scrape(t, c.handler)

@@ -19,27 +19,30 @@ import (
 // to it again from their logs and snapshots (spec F1, F2).
 func TestLevelBeginsWhenAllAgree(t *testing.T) {
 	hold := true
-	tune := func(cfg *pbft.Config) { cfg.HoldLevel = hold && cfg.Self == 2 }
+	tune := func(cfg *pbft.Config) {
+		cfg.HoldLevel = hold && cfg.Self == 2
+		cfg.BlockBudget = true
+	}
 	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
 		c.startAll()
 		c.blocks(0, 5)
 		later(time.Minute)
 		for _, r := range c.reps {
-			require.Equal(t, pbft.Level{Supported: 2, Waits: []message.ReplicaID{2}}, r.Status().Level)
+			require.Equal(t, pbft.Level{Supported: 3, Waits: []message.ReplicaID{2}}, r.Status().Level)
 			require.EqualValues(t, 5, r.Status().Executed, "statements are not ordered")
 		}
 
 		hold = false
 		c.restart(2)
 		later(time.Minute)
-		require.EqualValues(t, 7, c.reps[0].Status().Executed)
+		require.EqualValues(t, 8, c.reps[0].Status().Executed)
 		c.blocks(0, 40)
 		hold = true
 		c.restart(2)
 		c.blocks(2, 70)
 		c.rest()
 		for _, r := range c.reps {
-			require.Equal(t, pbft.Level{Current: 2, Supported: 2}, r.Status().Level)
+			require.Equal(t, pbft.Level{Current: 3, Supported: 3}, r.Status().Level)
 			require.EqualValues(t, 64, r.Status().Stable.Seq)
 		}
 	})
@@ -53,7 +56,7 @@ func TestLevelBeginsWithoutTheOthers(t *testing.T) {
 		c.submit(1, "one")
 		require.NoError(t, c.reps[0].Close())
 		later(time.Minute)
-		require.Equal(t, message.NewestLevel(), c.reps[1].Status().Level.Current)
+		require.EqualValues(t, message.PlanLevel, c.reps[1].Status().Level.Current)
 	})
 }
 
@@ -178,7 +181,7 @@ func TestLongTimeouts(t *testing.T) {
 			}, func(t *testing.T, c *cluster) {
 				c.startAll()
 				later(10 * time.Minute)
-				require.Equal(t, message.NewestLevel(), c.reps[1].Status().Level.Current)
+				require.EqualValues(t, message.PlanLevel, c.reps[1].Status().Level.Current)
 			})
 		})
 		t.Run(fmt.Sprint("status ", floor), func(t *testing.T) {
@@ -192,4 +195,26 @@ func TestLongTimeouts(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The budget's level waits until the operators of all members ask for it, and their replicas warn until then (spec F1).
+func TestBudgetWaitsForTheOperators(t *testing.T) {
+	var logs [4]lines
+	asks := [4]bool{true, true, true, false}
+	tune := func(cfg *pbft.Config) {
+		logged(&logs)(cfg)
+		cfg.BlockBudget = asks[cfg.Self]
+	}
+	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
+		c.startAll()
+		later(time.Minute)
+		require.Equal(t, pbft.Level{Current: 2, Supported: 3, Waits: []message.ReplicaID{3}}, c.reps[0].Status().Level)
+		require.Empty(t, logs[0].about("block_budget"))
+		require.Len(t, logs[3].about("WARN.*block_budget"), 1)
+
+		asks[3] = true
+		c.restart(3)
+		later(time.Minute)
+		require.EqualValues(t, message.BudgetLevel, c.reps[0].Status().Level.Current)
+	})
 }

@@ -3,6 +3,7 @@ package core
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -18,6 +19,10 @@ type backlog struct {
 	operations int           // in those blocks
 	limit      int           // of operations
 	confirmed  clock.Instant // when a measurement last set limit
+
+	// quickest is the least time that a block with operations has taken here, in any view. Shorter blocks would not
+	// save it.
+	quickest clock.Duration
 }
 
 // proposal is a block that this replica has proposed in its view.
@@ -30,14 +35,14 @@ type proposal struct {
 const (
 	backlogCold     = 2048 // the limit without a recent measurement
 	backlogGrowth   = 4    // the limit is at most this many times a backlog that was measured
-	backlogLifetime = 4    // of a measurement, in flight times: the next operations may cost more
+	backlogLifetime = 4    // of a measurement, in units of backlogTime: the next operations may cost more
 
 	// backlogBlocks blocks are always allowed, so that one is agreed while another is executed. Each takes at most its
 	// part of the limit.
 	backlogBlocks = 2
 	// overdueBlocks decided blocks must wait for the executor before an overdue request does. Backups then have as much
 	// to execute before they judge the primary, and a faulty member cannot build a backlog from overdue requests.
-	overdueBlocks = 4
+	overdueBlocks = 8
 )
 
 // workOf returns the number of operations or queries in a request, and 1 for any other request.
@@ -47,6 +52,8 @@ func workOf(r *message.Request) int {
 	}
 	return int(binary.BigEndian.Uint32(r.Op))
 }
+
+func hasOperations(r message.Request) bool { return r.Count() > 0 }
 
 // blockOperations returns the number of operations at which the next block is full, not counting overdue requests. It
 // returns 0 if the primary must wait for execution.
@@ -68,8 +75,13 @@ func (c *Core) blockOperations() int {
 	return 0
 }
 
+// backlogTime is how long a block may take from its decision to the end of its execution.
+func (c *Core) backlogTime() clock.Duration {
+	return c.timing.flightTime() + 2*backlogBlocks*c.backlog.quickest
+}
+
 func (c *Core) backlogLapsed() bool {
-	return c.backlog.limit == 0 || c.now.Sub(c.backlog.confirmed) > backlogLifetime*c.timing.flightTime()
+	return c.backlog.limit == 0 || c.now.Sub(c.backlog.confirmed) > backlogLifetime*c.backlogTime()
 }
 
 func (b *backlog) onProposed(s message.Seq, reqs []message.Request) {
@@ -81,10 +93,14 @@ func (b *backlog) onProposed(s message.Seq, reqs []message.Request) {
 	b.blocks = append(b.blocks, proposal{seq: s, operations: operations, backlog: b.operations})
 }
 
-// measureBacklog scales the backlog behind which an executed block was proposed to the one that would have taken a
-// flight time. A block that was executed in time is no reason to lower the limit.
+// measureBacklog scales the backlog behind which an executed block was proposed to the one that would have taken
+// backlogTime. A block that was executed in time is no reason to lower the limit.
 func (c *Core) measureBacklog(n *node) {
 	b := &c.backlog
+	took := max(c.now.Sub(n.dispatched), 1)
+	if (b.quickest == 0 || took < b.quickest) && slices.ContainsFunc(n.payload.Requests, hasOperations) {
+		b.quickest = took
+	}
 	if len(b.blocks) == 0 || b.blocks[0].seq != n.point.Seq {
 		return
 	}
@@ -92,8 +108,8 @@ func (c *Core) measureBacklog(n *node) {
 	b.blocks = b.blocks[1:]
 	b.operations -= p.operations
 
-	within := c.timing.flightTime()
-	took := max(c.now.Sub(n.dispatched), within/backlogGrowth, 1)
+	within := c.backlogTime()
+	took = max(took, within/backlogGrowth)
 	limit := max(int(int64(p.backlog)*int64(within)/int64(took)), 1)
 	switch {
 	case took > within || limit >= b.limit:
@@ -103,14 +119,14 @@ func (c *Core) measureBacklog(n *node) {
 	}
 }
 
-// behind reports whether a decided block has waited for the executor for twice as long as a primary allows itself. Older
+// behind reports whether a decided block has waited for the executor for backlogTime. Older
 // releases refuse a STATUS that says so.
 func (c *Core) behind() bool {
 	waiting := c.applied + 2 // the block before it is being executed
 	if waiting > c.dispatched || c.sessions.Level() < message.BudgetLevel {
 		return false
 	}
-	return c.now.Sub(c.ownBlock(waiting).dispatched) > 2*c.timing.flightTime()
+	return c.now.Sub(c.ownBlock(waiting).dispatched) > c.backlogTime()
 }
 
 // backupsBehind reports whether no quorum keeps up with the primary's execution. Faulty members alone cannot feign

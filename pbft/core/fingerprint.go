@@ -256,7 +256,7 @@ func (c *Core) appendRates(e *encoder) {
 }
 
 func (b *backlog) appendTime(e *encoder) {
-	e.num(uint64(b.operations), uint64(b.limit), uint64(len(b.blocks)))
+	e.num(uint64(b.operations), uint64(b.limit), uint64(b.quickest), uint64(len(b.blocks)))
 	e.instant(b.confirmed)
 	for _, p := range b.blocks {
 		e.num(uint64(p.seq), uint64(p.operations), uint64(p.backlog))

@@ -30,7 +30,7 @@ func (c *Core) shortestRoundTrip() clock.Duration {
 func (c *Core) restartTimers() {
 	c.timing.onTarget(c.now, c.target)
 	c.pipeline, c.flight.sample = pipeline{since: c.now}, 0
-	c.backlog = backlog{}
+	c.backlog = backlog{quickest: c.backlog.quickest}
 	c.awaitNewView()
 }
 

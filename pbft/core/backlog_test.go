@@ -1,0 +1,103 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// flooded is a primary whose pool has more full bundles of one client than any test proposes.
+type flooded struct {
+	*Core
+	number uint64
+}
+
+func newFlooded(t *testing.T, kind message.RequestType) *flooded {
+	f := &flooded{Core: rated(t, 4, 0)}
+	f.backlog.quickest = 1
+	for range 500 {
+		f.add(kind)
+	}
+	return f
+}
+
+func (f *flooded) add(kind message.RequestType) *message.Request {
+	f.number++
+	ops := message.AppendBundle(nil, make([][]byte, message.BundleMax))
+	r := &message.Request{Type: kind, Session: message.SessionID{Seq: 1}, Number: f.number, Op: ops}
+	f.pool.add(r, ownLink, false, f.now)
+	return r
+}
+
+// order proposes and decides what the limits allow, and returns the backlog.
+func (f *flooded) order() int {
+	f.propose()
+	for s := f.decided.Seq + 1; s <= f.top; s++ {
+		n := f.ownBlock(s)
+		n.dispatched = f.now
+		f.pool.markDecided(n)
+		f.decided, f.held = n.point, s
+	}
+	return f.backlog.operations
+}
+
+// execute reports all decided blocks as executed, after some time.
+func (f *flooded) execute(after clock.Duration) {
+	f.now = f.now.Add(after)
+	for f.applied < f.decided.Seq {
+		f.applied++
+		f.measureBacklog(f.ownBlock(f.applied))
+	}
+}
+
+// The backlog of operations or queries grows while execution keeps up, shrinks when it does not, and starts anew after
+// a pause (spec B5).
+func TestBacklogFollowsExecution(t *testing.T) {
+	for _, kind := range []message.RequestType{message.RequestBundle, message.RequestQuery} {
+		f := newFlooded(t, kind)
+		require.Equal(t, 2048, f.order())
+		f.execute(msec)
+		require.Equal(t, 8192, f.order())
+		f.execute(2 * f.backlogTime())
+		require.Equal(t, 4096, f.order())
+		f.execute(msec)
+		f.execute(60 * clock.Second)
+		require.Equal(t, 2048, f.order())
+		f.execute(60 * clock.Second)
+		require.Equal(t, 2*message.BundleMax, f.order())
+	}
+}
+
+// Overdue requests pass a full backlog, but a member cannot make it grow with them (spec B5).
+func TestOverdueRequestsAddLittleBacklog(t *testing.T) {
+	f := newFlooded(t, message.RequestBundle)
+	f.order()
+	for range 20 {
+		f.noteOverdue(3, f.add(message.RequestBundle))
+		f.order()
+	}
+	require.EqualValues(t, overdueBlocks, f.top)
+}
+
+// Only a weak quorum that answers pings can hold the primary back (spec B5).
+func TestOneMemberCannotFeignABacklog(t *testing.T) {
+	f := newFlooded(t, message.RequestBundle)
+	f.peers[1].status.Behind = true
+	require.Positive(t, f.blockOperations())
+	f.peers[2].status.Behind = true
+	require.Zero(t, f.blockOperations())
+	f.execute(60 * clock.Second)
+	require.Positive(t, f.blockOperations())
+}
+
+// Below the budget's level, a STATUS has no flag that release 0.4 would refuse (spec B5, F1).
+func TestBehindWaitsForItsLevel(t *testing.T) {
+	f := newFlooded(t, message.RequestBundle)
+	f.order()
+	f.dispatched = f.top
+	f.now = f.now.Add(60 * clock.Second)
+	require.False(t, f.statusMessage().Behind)
+}

@@ -1,0 +1,53 @@
+package local
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Postponed operations wait for those in flight, and then go before new ones. One that is canceled meanwhile is known
+// not to be executed (spec X5, X15).
+func TestPostponedOperationsGoFirst(t *testing.T) {
+	run(t, 8, func(t *testing.T, b bench) {
+		submit := func(ctx context.Context, op string) {
+			go func() {
+				_, unknown, err := b.Submit(ctx, []byte(op))
+				assert.Zero(t, unknown)
+				assert.Equal(t, ctx.Err(), err)
+			}()
+			synctest.Wait()
+		}
+		reply := func(q message.Request, code message.ReplyCode) {
+			b.OnReply(&q, &message.Reply{Code: code})
+			synctest.Wait()
+		}
+		canceled, cancel := context.WithCancel(t.Context())
+		submit(canceled, "canceled")
+		b.accept(1)
+		for _, op := range []string{"first", "second", "executed"} {
+			submit(t.Context(), op)
+		}
+		sent := []message.Request{<-b.sent, <-b.sent, <-b.sent, <-b.sent}
+
+		for _, i := range []int{2, 0, 1} {
+			reply(sent[i], message.ReplyPostponed)
+		}
+		cancel()
+		submit(t.Context(), "new")
+		require.Empty(t, b.sent)
+
+		reply(sent[3], message.ReplyOK)
+		for _, op := range []string{"first", "second", "new"} {
+			q := <-b.sent
+			require.Equal(t, op, string(q.Op))
+			reply(q, message.ReplyOK)
+		}
+		require.Empty(t, b.line.places)
+	})
+}

@@ -1,0 +1,78 @@
+package state_test
+
+import (
+	"errors"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/state"
+)
+
+// Every kind of work counts toward the block's budget, and a postponed operation leaves nothing behind (spec X14).
+func TestBudgetCountsAllWork(t *testing.T) {
+	const count = 300
+	long := make([]byte, state.EventMax)
+	set := func(tx *state.Tx, key string) { tx.Set(key, long) }
+	emit := func(tx *state.Tx, _ string) { tx.Emit(long) }
+	for name, c := range map[string]struct {
+		prepare, work func(tx *state.Tx, key string)
+		result        []byte
+		err           error
+	}{
+		"results":   {result: long},
+		"errors":    {err: errors.New(string(long))},
+		"writes":    {work: set},
+		"deletions": {prepare: set, work: (*state.Tx).Delete},
+		"events":    {work: emit},
+		"removed events": {prepare: emit, work: func(tx *state.Tx, _ string) {
+			tx.KeepEvents(1, 1)
+			tx.Emit(nil)
+		}},
+		"a function that recovers": {work: func(tx *state.Tx, key string) {
+			defer func() { _ = recover() }()
+			set(tx, key)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := openStore(t, state.Config{
+				Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+					key := strconv.Itoa(op.Index)
+					if tx.Block() == 1 {
+						c.prepare(tx, key)
+						return nil, nil
+					}
+					tx.Set("done"+key, []byte{1})
+					if c.work != nil {
+						c.work(tx, key)
+					}
+					return c.result, c.err
+				},
+				Query: func(v *state.View, q pbft.Query) ([]byte, error) { return v.Get("done" + string(q.Data)), nil },
+			}, memoryDir(t))
+			b := &pbft.Block{Seq: 1, Level: message.BudgetLevel - 1}
+			for i := range count {
+				b.Ops = append(b.Ops, pbft.Op{Index: i})
+			}
+			if c.prepare != nil {
+				s.Execute(b)
+				require.False(t, b.Postponed(count-1), "the older level has no budget")
+			}
+
+			b.Seq++
+			b.Level++
+			s.Execute(b)
+
+			require.False(t, b.Postponed(250))
+			require.True(t, b.Postponed(260))
+			for i := range count {
+				done, err := s.Query(pbft.Query{Data: []byte(strconv.Itoa(i))})
+				require.NoError(t, err)
+				require.Equal(t, c.err == nil && !b.Postponed(i), done != nil)
+			}
+		})
+	}
+}
