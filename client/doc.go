@@ -127,8 +127,8 @@
 // gives each client a share, and only the wait in the client grows. Requests that time out are sent to all replicas a
 // few at a time. [Status] shows the current limit, and [Stats] counts the busy replies.
 //
-// If the budget of a block (pbft.Budget) postpones operations, the client lets its other requests end, and submits those
-// operations again under a new number before any later ones. Its callers see only the delay.
+// If the budget of a block (pbft.Budget) postpones operations, the client lets its other requests end, and submits
+// those operations again under a new number before any later ones. Its callers see only the delay.
 //
 // # Limits and cost
 //

@@ -6,8 +6,8 @@ import (
 )
 
 // Budget bounds what the operations of a block write and return (spec X14). Each operation has an allowance of 64 times
-// its length, and the block shares 32 MiB beyond that. An operation that does not fit is postponed: it has no effect and
-// no result, and its client or Replica.Submit submits it again. No operation is too large for the budget.
+// its length, and the block shares 32 MiB beyond that. An operation that does not fit is postponed: it has no effect
+// and no result, and its client or Replica.Submit submits it again. No operation is too large for the budget.
 //
 // A Budget is valid only in the function that Block.Each has passed it to. The zero Budget postpones nothing.
 type Budget struct {
@@ -30,7 +30,8 @@ func (b *Budget) Charge(written, result int) bool {
 // return many bytes, because any client can otherwise fill a block with such operations and exhaust every replica.
 //
 // Nothing is postponed below feature level 3. Nor is anything in a second call of Each, in a copy of the replica's
-// Block, or if Ops was replaced, because an operation may then have had effects that its second submission would repeat.
+// Block, or if Ops was replaced, because an operation may then have had effects that its second submission would
+// repeat.
 func (b *Block) Each(execute func(op Op, budget *Budget) []byte) [][]byte {
 	budget := &Budget{accounts: exec.NewBudget(b.batch), applies: b.takeBudget()}
 	results := make([][]byte, len(b.Ops))

@@ -142,8 +142,8 @@ func (r *Replica) State(ctx context.Context) (message.Seq, Digest, error) {
 }
 
 // Level describes the feature level of a cluster. A level is a set of rules of the engine that all replicas must begin
-// to follow at the same block. The next one begins by itself once all members run a program that supports it.
-// Level 3 also waits for Config.BlockBudget.
+// to follow at the same block. The next one begins by itself once all members run a program that supports it. Level 3
+// also waits for Config.BlockBudget.
 type Level struct {
 	Current   uint32              // as of the last executed block
 	Supported uint32              // the highest that this program supports

@@ -38,8 +38,8 @@ type Op struct {
 // Call returns the call that carries the operation, or nil before Submit.
 func (o *Op) Call() *Call { return o.call }
 
-// Call is one request, which either carries operations or opens a session. If operations are postponed, another
-// request takes its place. It belongs to its Caller until it is passed to Config.Ended, and does not change afterwards.
+// Call is one request, which either carries operations or opens a session. If operations are postponed, another request
+// takes its place. It belongs to its Caller until it is passed to Config.Ended, and does not change afterwards.
 type Call struct {
 	// Tag, Waiters and Began are for use by the driver.
 	Tag     any

@@ -119,8 +119,8 @@ func (c *Core) measureBacklog(n *node) {
 	}
 }
 
-// behind reports whether a decided block has waited for the executor for backlogTime. Older
-// releases refuse a STATUS that says so.
+// behind reports whether a decided block has waited for the executor for backlogTime. Older releases refuse a STATUS
+// that says so.
 func (c *Core) behind() bool {
 	waiting := c.applied + 2 // the block before it is being executed
 	if waiting > c.dispatched || c.sessions.Level() < message.BudgetLevel {

@@ -5,8 +5,9 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// propose builds blocks from the pending requests while the limits allow it (spec B4, B5). The batch size follows the load,
-// and an idle cluster proposes a single request at once. A large batch never waits for an earlier block to be decided.
+// propose builds blocks from the pending requests while the limits allow it (spec B4, B5). The batch size follows the
+// load, and an idle cluster proposes a single request at once. A large batch never waits for an earlier block to be
+// decided.
 func (c *Core) propose() {
 	since := c.pipeline.heldSince
 	c.pipeline.heldSince, c.pipeline.until = clock.Instant{}, clock.Instant{}

@@ -212,11 +212,11 @@ func (c *Core) oldestWaiting() *pending {
 	return nil
 }
 
-// A correct primary drops forwarded requests that exceed a member's rate limit (spec D2), and holds requests while
-// it has a backlog (spec B5), but favors an overdue one. A
-// backup that forwards requests again therefore also sends a canary: its newest waiting request, marked as overdue. The
-// primary counts as late only from when a canary is late until one is proposed in time (spec T4). At most one canary is
-// unexecuted at a time, which leaves the member's other overdue slots to T1, and adds little to a backlog.
+// A correct primary drops forwarded requests that exceed a member's rate limit (spec D2), and holds requests while it
+// has a backlog (spec B5), but favors an overdue one. A backup that forwards requests again therefore also sends a
+// canary: its newest waiting request, marked as overdue. The primary counts as late only from when a canary is late
+// until one is proposed in time (spec T4). At most one canary is unexecuted at a time, which leaves the member's other
+// overdue slots to T1, and adds little to a backlog.
 
 // checkCanary reports whether the primary is to blame for the delay of x, which has been forwarded again. It sends a
 // canary if x needs one and none is outstanding.

@@ -4,8 +4,8 @@ import "github.com/twothirds-bft/twothirds/pbft/message"
 
 // Conclude returns the reply to a request with this outcome (spec X1, X2). seq is the block that ordered the request,
 // or 0 if it was answered without being ordered. For Execute and Query, Reply must contain the result. The caller must
-// set Replica, and Request where it is zero. If the outcome is both Postponed and Cached, the client also needs
-// the reply of Postponement.
+// set Replica, and Request where it is zero. If the outcome is both Postponed and Cached, the client also needs the
+// reply of Postponement.
 func (o *Outcome) Conclude(seq message.Seq, r *message.Request) message.Reply {
 	if o.Postponed && !o.Cached {
 		return o.Postponement()

@@ -33,9 +33,9 @@
 // # Limits
 //
 // [Config] bounds sessions, numbers and bytes. It decides verdicts, so all replicas must agree on it, and it is part of
-// the digest. A session takes about 350 + Window/8 bytes of memory, and 64 more once Digest was called. Each
-// postponed request in its window takes 4 bytes, and ReplyBytes bounds the replies. If the table is full, opening a
-// session evicts the one that has been idle longest.
+// the digest. A session takes about 350 + Window/8 bytes of memory, and 64 more once Digest was called. Each postponed
+// request in its window takes 4 bytes, and ReplyBytes bounds the replies. If the table is full, opening a session
+// evicts the one that has been idle longest.
 //
 // At feature level 0 a client that can order Sessions openings with different keys can thus evict all sessions. From
 // level 1 on the sessions of members are never evicted, and others only if they were not used in the current period or
