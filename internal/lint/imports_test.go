@@ -436,6 +436,8 @@ var testEdges = []edge{
 	{"internal/replicasim", "internal/recovery", "the file in which a restored replica keeps its backup"},
 	{"internal/replicasim", "internal/backup", "the operator saves and restores backups"},
 	{"internal/replicasim", "internal/logstore/audit", "the operator verifies a log"},
+	{"internal/replicasim", "httpgateway", "operations with idempotency keys"},
+	{"internal/replicasim", "internal/replica/exec", "the size of a block's budget"},
 	{"internal/replicasim", "state", "one of the applications"},
 	{"internal/replicasim", "internal/statedb", "its files are in memory"},
 	{"internal/replicasim", "github.com/cockroachdb/pebble/v2", "a file system that loses what was not synced"},

@@ -87,6 +87,11 @@ var kinds = []kind{
 	{name: "kill-in-switch", do: inSwitch(false), needs: changes, on: some, n: 15, ms: 4000},
 	{name: "power-failure-in-switch", do: inSwitch(true), needs: changes, on: some, n: 15, ms: 4000},
 
+	{name: "burst", do: burst, needs: hasBursts},
+	{name: "lose-replies", do: loseReplies, needs: hasBursts},
+	{name: "deliver-replies", do: deliverReplies, needs: hasBursts},
+	{name: "enable-budget", do: each(enableBudget), needs: hasBursts},
+
 	{name: "get-sessions", do: getSessions, needs: pursuesGoal},
 	{name: "unseat", do: unseat, needs: pursuesGoal},
 	{name: "catch-up", do: catchUp, needs: pursuesGoal},
@@ -116,6 +121,7 @@ var (
 func hasWrongProgram(c *config) bool { return len(c.Wrong) > 0 }
 func hasSnapshots(c *config) bool    { return c.App.snapshots() }
 func hasDevices(c *config) bool      { return c.Devices }
+func hasBursts(c *config) bool       { return c.Bursts }
 func isLossy(c *config) bool         { return c.Lossy }
 func holdsLevel(c *config) bool      { return len(c.Hold) > 0 }
 func hasSmallTable(c *config) bool   { return c.Sessions > 0 }

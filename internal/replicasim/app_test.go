@@ -2,6 +2,7 @@ package replicasim
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -41,13 +42,15 @@ const (
 	opTricky = 't' // a wrong program records it as markWrong
 	opText   = 'x' // sets the note to textNote
 	opBinary = 'b' // sets the note to binaryNote, which a lossy snapshot turns into mangledNote
+	opHeavy  = 'h' // is charged for heavyBytes that it does not write, except on package state
+	opLong   = 'l' // has longBytes after the entry in its result
 
 	markWrong = 'w'
 
 	textNote, binaryNote, mangledNote = 'n', 0xff, '?'
 )
 
-// entry records one executed operation. It is also the operation's result. Its fields are exported for encoding/binary.
+// entry records one executed operation. It begins the operation's result. Its fields are exported for encoding/binary.
 type entry struct {
 	Position uint32
 	ID       uint32 // 0 for an operation of a Byzantine replica
@@ -62,6 +65,16 @@ func (e entry) bytes() []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(e.Block))
 	return append(binary.BigEndian.AppendUint32(b, e.Version), e.Mark)
 }
+
+func (e entry) result() []byte {
+	if e.Mark == opLong {
+		return append(e.bytes(), make([]byte, longBytes)...)
+	}
+	return e.bytes()
+}
+
+// notes has the note that an operation sets, by its type.
+var notes = map[byte]byte{opText: textNote, opBinary: binaryNote}
 
 // state is the replicated state: the whole history, so that the checks can see every loss or repetition, and one
 // register. A copy is not affected by later changes, because entries are only appended.
@@ -139,7 +152,8 @@ type app struct {
 
 	executing  atomic.Bool
 	aborted    atomic.Bool
-	operations atomic.Uint64 // given to Execute since the start has finished its replay
+	operations atomic.Uint64 // executed since the start has finished its replay
+	postponed  atomic.Uint64 // likewise
 
 	mu       sync.Mutex
 	live     *database
@@ -175,7 +189,12 @@ func (a *app) Digest() pbft.Digest {
 func (a *app) Execute(b *pbft.Block) [][]byte {
 	a.executing.Store(true)
 	defer a.executing.Store(false)
-	a.operations.Add(uint64(len(b.Ops)))
+	a.begin(b)
+	return a.applyAll(b)
+}
+
+// begin checks that a block is the next one, and injects the faults of its execution.
+func (a *app) begin(b *pbft.Block) {
 	if a.process != nil {
 		a.process.node.lag()
 	}
@@ -194,33 +213,48 @@ func (a *app) Execute(b *pbft.Block) [][]byte {
 		a.aborted.Store(true)
 		abortBlock(b, errDatabase)
 	}
-	results := make([][]byte, len(b.Ops))
-	for i, op := range b.Ops {
-		if told, _ := a.cluster.blockEpochs.LoadOrStore(b.Seq, op.Members.Epoch()); told != op.Members.Epoch() {
-			a.cluster.fail("epochs", "applications got block %d with the members of epochs %d and %d", b.Seq, told, op.Members.Epoch())
+}
+
+// applyAll executes the operations that fit into the block's budget.
+func (a *app) applyAll(b *pbft.Block) [][]byte {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s := &a.live.state
+	results := b.Each(func(op pbft.Op, budget *pbft.Budget) []byte {
+		e := a.entryOf(b, op, uint32(len(s.entries)))
+		result := e.result()
+		if !budget.Charge(e.written(), len(result)) {
+			return nil
 		}
-		if isQuery(op.Data) {
-			a.cluster.fail("executed query", "the application got a query as an operation of block %d", b.Seq)
-		}
-		e := entry{Position: uint32(len(s.entries)), Block: b.Seq, Version: b.Version, Mark: opPlain}
-		if a.cluster.clientKeys[op.Client] {
-			e.ID, e.Mark = binary.BigEndian.Uint32(op.Data), op.Data[4]
-		}
-		switch {
-		case e.Mark == opTricky && a.program.wrong:
-			e.Mark = markWrong
-			a.cluster.miscomputed.Store(true)
-		case e.Mark == opText:
-			s.note = textNote
-		case e.Mark == opBinary:
-			s.note = binaryNote
-		}
+		s.note = cmp.Or(notes[e.Mark], s.note)
 		s.add(e)
 		a.computed = append(a.computed, e)
+		a.operations.Add(1)
 		a.cluster.watches.emit(e)
-		results[i] = e.bytes()
-	}
+		return result
+	})
+	a.notePostponed(b)
 	return results
+}
+
+// entryOf checks an operation, and returns the entry that it adds unless it is postponed.
+func (a *app) entryOf(b *pbft.Block, op pbft.Op, position uint32) entry {
+	c := a.cluster
+	if told, _ := c.blockEpochs.LoadOrStore(b.Seq, op.Members.Epoch()); told != op.Members.Epoch() {
+		c.fail("epochs", "applications got block %d with the members of epochs %d and %d", b.Seq, told, op.Members.Epoch())
+	}
+	if isQuery(op.Data) {
+		c.fail("executed query", "the application got a query as an operation of block %d", b.Seq)
+	}
+	e := entry{Position: position, Block: b.Seq, Version: b.Version, Mark: opPlain}
+	if c.clientKeys[op.Client] || c.clients.inBurst(op) {
+		e.ID, e.Mark = binary.BigEndian.Uint32(op.Data), op.Data[4]
+	}
+	if e.Mark == opTricky && a.program.wrong {
+		e.Mark = markWrong
+		c.miscomputed.Store(true)
+	}
+	return e
 }
 
 type snapshotter struct{ *app }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -164,6 +165,7 @@ func (c *cluster) awaitConvergence() bool {
 func (c *cluster) endFaults() {
 	override(c, action{})
 	heal(c, action{})
+	deliverReplies(c, action{})
 	for _, n := range c.machines {
 		n.crash.Store(nil)
 		n.outage.Store(nil)
@@ -274,6 +276,11 @@ func (c *cluster) checkCall(n *node, call call, e entry, executed bool) {
 	right := e
 	right.Mark = call.op
 	switch {
+	case errors.Is(call.err, errUnexecuted):
+		if executed {
+			c.fail("false error", "%v has executed %+v, but its caller was told: %v", n, e, call.err)
+		}
+	case is[*pbft.UnknownOutcomeError](call.err): // Submit has no Resolve
 	case errors.Is(call.err, client.ErrSessionExpired) && c.strangers > 0 && call.idle >= 30*time.Second: // spec X11
 	case is[*client.UnknownOutcomeError](call.err):
 		if len(c.config.Byzantine) == 0 {
@@ -283,9 +290,9 @@ func (c *cluster) checkCall(n *node, call call, e entry, executed bool) {
 		c.fail("outcome", "operation %d has failed: %v", call.id, call.err)
 	case !executed:
 		c.fail("lost write", "operation %d was acknowledged, but %v has not executed it", call.id, n)
-	case call.err != nil, bytes.Equal(call.result, right.bytes()):
+	case call.err != nil, bytes.Equal(call.result, right.result()):
 	case call.op != opTricky || len(c.config.Wrong) <= c.config.f() || !bytes.Equal(call.result, wrong.bytes()):
-		c.fail("result", "operation %d has returned %x, but %v has executed it as %+v", call.id, call.result, n, e)
+		c.fail("result", "operation %d has returned %.21x, but %v has executed it as %+v", call.id, call.result, n, e)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 const (
 	clientCount      = 2
 	firstClientKey   = 1000
+	firstSpenderKey  = 1500
 	operatorKey      = 1999
 	firstStrangerKey = 2000
 
@@ -29,12 +30,16 @@ const (
 type call struct {
 	id     uint32
 	op     byte
-	crowd  bool // its client is one of the crowd, which does not read
+	crowd  bool // its client does not read, because it is one of the crowd or of a burst
 	after  int  // so many calls had returned when it was submitted
 	order  int  // it was the order-th call to return; 0 while it is outstanding
 	result []byte
 	err    error
 	idle   time.Duration // how long its client's session had gone unused when it returned, at most
+
+	// These are set only in a burst.
+	sender    message.PublicKey
+	postponed bool // at least once
 }
 
 // clients submits operations and reads, and records their outcomes. A client never gives an operation up.
@@ -58,6 +63,7 @@ func (c *cluster) connectClients() {
 		c.clients.list = append(c.clients.list, c.connect(firstClientKey+i, nil))
 		c.clients.keys = append(c.clients.keys, c.key(firstClientKey+i).Public())
 	}
+	c.connectSpenders()
 	c.startWatches()
 }
 
@@ -66,7 +72,7 @@ func (c *cluster) connect(i int, certs []message.EpochCert) *client.Client {
 	cl, err := client.New(client.Config{
 		Genesis: c.genesis, Epochs: certs, Key: clientKey{key, c}, Home: c.homeOf(i), Logger: c.logger(),
 		Connect: func(h transport.Handler, up func(transport.Peer)) (client.Endpoint, error) {
-			e, err := c.network.JoinClient(key.Public(), transport.Config{Members: c.members, Override: c.overrideOf, Handler: h, OnUp: up})
+			e, err := c.network.JoinClient(key.Public(), transport.Config{Members: c.members, Override: c.overrideOf, Handler: c.spenders.hinder(i, h), OnUp: up})
 			return clientEndpoint{e, c}, err
 		},
 	})

@@ -38,6 +38,7 @@ type cluster struct {
 	network    *memory.Network
 	nodes      []*node // the members of the newest epoch
 	clients    clients
+	spenders   spenders
 	watches    watches
 	saboteur   saboteur
 	strangers  int           // keys that floods have invented
@@ -147,6 +148,7 @@ func newCluster(cfg config, r *report, from *ancestry) *cluster {
 		// Without signatures a Byzantine primary could forge the operations of clients (spec X6).
 		genesis: message.Genesis{
 			Name: "simulation", Interval: message.Seq(cfg.Interval), Unsigned: len(cfg.Byzantine) == 0 && !cfg.Signed, Level: cfg.Level, Sessions: cfg.Sessions,
+			ReplyBytes: cfg.Replies,
 		},
 	}
 	c.clients.app = cfg.App
@@ -235,6 +237,9 @@ func (c *cluster) signal() {
 // pace is the time between two operations of a client.
 const pace = 5 * time.Millisecond
 
+// sleep lets virtual time pass for the calling goroutine.
+func sleep(d time.Duration) { time.Sleep(d) }
+
 // pause sleeps for the time of so many operations.
 func pause(operations int) { time.Sleep(time.Duration(operations) * pace) }
 
@@ -275,6 +280,7 @@ func (c *cluster) close() {
 	if slices.ContainsFunc(c.clients.list, func(cl *client.Client) bool { return cl.Status().Stats.Fallbacks > 0 }) {
 		c.reach(reachAskedRest)
 	}
+	c.closeSpenders()
 	c.clients.close()
 	for _, n := range c.machines {
 		if p := n.running(); p != nil {

@@ -9,6 +9,7 @@
 //	go test ./internal/replicasim -run Seeds -state -seeds 500 -v         # every application is on package state
 //	go test ./internal/replicasim -run Seeds -watch -seeds 500 -v         # clients always watch events
 //	go test ./internal/replicasim -run Restores -seeds 500 -v             # schedules that restore backups
+//	go test ./internal/replicasim -run Bursts -seeds 500 -v               # the budgets of blocks postpone operations
 //	go test ./internal/replicasim -run Seeds -first 77 -seeds 1 -logs -v  # one seed, with the logs of the replicas
 //	go test ./internal/replicasim -run Schedules -schedules case.jsonl -count 10
 //
@@ -23,6 +24,8 @@
 //     does not restore.
 //   - A replica starts with other results than it had at a graceful stop, and neither a certificate nor the operator
 //     has allowed that.
+//   - An operation is executed although its error rules that out, a proof does not verify, or the HTTP gateway gives
+//     two responses for one idempotency key.
 //   - A read fails, a linearizable read is not linearizable, or a stale or local read lacks what its caller has written
 //     or seen. An ordered query reaches Execute, or a log with one does not verify.
 //   - A watch gets a false event, skips a retained one, does not catch up, or is misled about what a restore has kept.

@@ -2,6 +2,7 @@ package replicasim
 
 import (
 	"slices"
+	"testing/synctest"
 
 	"github.com/twothirds-bft/twothirds/internal/measure"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -9,6 +10,7 @@ import (
 
 // checkMeasures checks the counters behind the metrics of the correct replicas.
 func (c *cluster) checkMeasures() {
+	synctest.Wait() // a replica counts a block just after its application does
 	for _, n := range c.nodes {
 		p := n.running()
 		if p == nil || n.byzantine {
@@ -18,12 +20,12 @@ func (c *cluster) checkMeasures() {
 		if p.decoded() > 0 {
 			c.reach(reachDecoded)
 		}
-		// The replica counts a block just before the application does, and it may still be executing.
-		least := p.app.operations.Load()
-		counted := measure.OfReplica(p.replica).Operations.Load()
-		caughtUp := func() bool { return p.over() || p.app.operations.Load() >= counted }
-		if counted < least || !caughtUp() && !c.await(settleTime, caughtUp) {
-			c.fail("metrics", "%v has counted %d operations, but has executed %d", n, counted, p.app.operations.Load())
+		m := measure.OfReplica(p.replica)
+		if counted, executed := m.Operations.Load(), p.app.operations.Load(); counted != executed {
+			c.fail("metrics", "%v has counted %d operations, but has executed %d", n, counted, executed)
+		}
+		if counted, postponed := m.Postponed.Load(), p.app.postponed.Load(); counted != postponed {
+			c.fail("metrics", "%v has counted %d postponed operations instead of %d", n, counted, postponed)
 		}
 	}
 }

@@ -50,6 +50,7 @@ type node struct {
 	bootstrap    bool
 	learn        bool
 	hold         bool
+	budget       bool // pbft.Config.BlockBudget
 	alone        bool // pbft.Config.UpgradeWithoutOthers
 	again        uint64
 	startedAgain uint64 // Config.Again of the last start that succeeded
@@ -74,6 +75,7 @@ func newNode(c *cluster, id int) *node {
 	n := &node{cluster: c, id: id, key: c.key(id), bootstrap: true, hold: slices.Contains(c.config.Hold, id)}
 	n.program.wrong = slices.Contains(c.config.Wrong, id)
 	n.byzantine = slices.Contains(c.config.Byzantine, id)
+	n.budget = c.config.Bursts && (id >= c.config.Replicas || c.ancestry != nil)
 	n.replaceDisk()
 	c.network.SetAddress(n.key.Public(), n.address())
 	c.byKey.Store(n.key.Public(), n)
@@ -102,7 +104,7 @@ func (n *node) start() (*process, error) {
 		Genesis: c.genesis, Self: message.ReplicaID(n.id), Key: n.signer(), Connect: p.connect, Logger: c.logger(), Workers: 1,
 		Program: fmt.Sprint("version ", prog.version), Bootstrap: n.bootstrap, Learn: n.learn, Again: n.again,
 		KeepBytes: c.config.Keep, SnapshotEvery: c.config.Every, HoldLevel: n.hold, UpgradeWithoutOthers: n.alone,
-		Epochs: n.certificates(), AllowBackup: func(key message.PublicKey) bool { return !c.clientKeys[key] },
+		BlockBudget: n.budget, Epochs: n.certificates(), AllowBackup: func(key message.PublicKey) bool { return !c.clientKeys[key] },
 	}
 	cfg.KnownClient = func(key message.PublicKey) bool { return c.config.Listed && c.clientKeys[key] }
 	p.app, cfg.Application = newApp(c, prog, p, n.database)
@@ -159,6 +161,7 @@ func (p *process) watch() {
 func (p *process) connect(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 	n, c := p.node, p.node.cluster
 	p.app.operations.Store(0) // a replica connects after its replay, and before it executes anything else
+	p.app.postponed.Store(0)
 	wrap := func(e transport.Endpoint) transport.Endpoint { return e }
 	if n.byzantine && (c.config.Goal == goalPreventBackup || c.config.Goal == goalForgeBackup) {
 		h, wrap = c.saboteur.infiltrate(n, h)

@@ -150,6 +150,11 @@ func (n *node) adviseOnApplication(p *process, err error) bool {
 		return version.Version > p.app.program.version && version.Version <= c.version
 	case errors.Is(err, pbft.ErrConfig) && n.accept > 0:
 		return n.supplyAccepted()
+	case isDiscardState(err) && strings.Contains(err.Error(), "interrupted restore"): // spec K7
+		c.reach(reachLostCache)
+		stored := n.database.state.seq
+		n.database = &database{}
+		return c.config.Bursts && c.ancestry != nil && 0 < stored && stored < c.genesis.Origin.Block
 	case isDiscardState(err):
 		c.reach(reachDiscard)
 		stored := n.database.state.seq

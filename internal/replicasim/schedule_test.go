@@ -27,6 +27,8 @@ type config struct {
 	Relay    int    `json:"relay,omitempty"`    // the longest delay of a piece of a block, in ms
 	Level    uint32 `json:"level,omitempty"`    // of the genesis
 	Sessions int    `json:"sessions,omitempty"` // size of the session table
+	Replies  int    `json:"replies,omitempty"`  // bytes of the reply cache
+	Bursts   bool   `json:"bursts,omitempty"`   // the schedule may exceed the budgets of blocks
 	Hold     []int  `json:"hold,omitempty"`     // replicas that begin with pbft.Config.HoldLevel
 	Signed   bool   `json:"signed,omitempty"`   // clients sign, as they always do if a replica is Byzantine
 	Crowd    int    `json:"crowd,omitempty"`    // further clients, which submit operations whenever the others do

@@ -75,6 +75,8 @@ func runSeeds(t *testing.T, count uint64, totals *totals) {
 			s := drawStore(seed, generate(seed, totals.changes))
 			if totals.disperse {
 				s = drawStore(seed, generateDispersal(seed))
+			} else if totals.bursts {
+				s = generateBursts(seed)
 			} else if *goalsFlag {
 				s = generateGoal(seed, *goalFlag)
 			}
@@ -146,7 +148,7 @@ func passed(t *testing.T, s schedule, r *report) bool {
 
 // totals counts what the runs have reached.
 type totals struct {
-	changes, disperse bool // which schedules are generated
+	changes, disperse, bursts bool // which schedules are generated
 
 	mu       sync.Mutex
 	runs     int
@@ -178,6 +180,9 @@ func (s *totals) check(t *testing.T) {
 		if k.needs != nil && k.needs(&config{Goal: "any"}) && !*goalsFlag || k.name == "check-pieces" {
 			continue
 		}
+		if k.needs != nil && k.needs(&config{Bursts: true}) {
+			continue
+		}
 		if s.changes || k.needs == nil || !k.needs(&config{Changes: true, Listed: true}) {
 			all = append(all, k.name)
 		}
@@ -187,6 +192,9 @@ func (s *totals) check(t *testing.T) {
 	}
 	if s.disperse {
 		all = append(all, pieceMilestones...)
+	}
+	if s.bursts {
+		all = slices.Concat(pathMilestones, burstMilestones)
 	}
 	table := fmt.Sprintf("%d schedules, of which %d failed, reached:", s.runs, s.failures)
 	for _, what := range all {

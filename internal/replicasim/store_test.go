@@ -28,9 +28,13 @@ var stateFlag = flag.Bool("state", false, "the application of every generated sc
 // of a seed's schedule as it is.
 func drawStore(seed uint64, s schedule) schedule {
 	if c := &s.config; *stateFlag || c.App == appDurableSnapshotter && !c.Lossy && seed%4 == 0 {
-		c.App, c.Lossy, c.Scratch, c.Flush, c.Phase = appStore, false, false, 0, 0
+		c.useStore()
 	}
 	return s
+}
+
+func (c *config) useStore() {
+	c.App, c.Lossy, c.Scratch, c.Flush, c.Phase = appStore, false, false, 0, 0
 }
 
 // store is the application on package state. The embedded Store has the digest, the snapshots and all that survives a
@@ -39,8 +43,8 @@ type store struct {
 	*kv.Store
 
 	model   *app
-	results [][]byte // of the model, for the rest of the current block
-	crashed func()   // leaves the files to the next process as they are at the first call
+	block   *pbft.Block // that is being executed
+	crashed func()      // leaves the files to the next process as they are at the first call
 }
 
 // openStore opens the database of a model's process.
@@ -91,17 +95,23 @@ func (p *process) closeStore() {
 	}
 }
 
-// apply adds a key, overwrites one, and emits an event that replaces an old one.
-func (s *store) apply(tx *kv.Tx, _ pbft.Op) ([]byte, error) {
-	e := s.results[0]
-	s.results = s.results[1:]
+// apply adds a key, overwrites others, and emits an event that replaces an old one. The Store must undo all that if the
+// result does not fit into the budget.
+func (s *store) apply(tx *kv.Tx, op pbft.Op) ([]byte, error) {
+	var count [4]byte
+	copy(count[:], tx.Get("count"))
+	e := s.model.entryOf(s.block, op, binary.BigEndian.Uint32(count[:]))
 	tx.KeepEvents(uint64(cmp.Or(s.model.cluster.config.Watch, 5)), 1<<20)
-	if number, position := tx.Emit(e[:eventBytes]), binary.BigEndian.Uint32(e); number != uint64(position)+1 {
-		s.model.cluster.fail("store", "the operation at position %d has emitted event %d", position, number)
+	number := tx.Emit(e.event().Data)
+	if number != uint64(e.Position)+1 {
+		s.model.cluster.fail("store", "the operation at position %d has emitted event %d", e.Position, number)
 	}
-	tx.Set("entry/"+string(e[:4]), e)
-	tx.Set("note", []byte{s.model.state().note})
-	return e, nil
+	tx.Set("entry/"+string(count[:]), e.bytes())
+	tx.Set("count", binary.BigEndian.AppendUint32(nil, e.Position+1))
+	if note, ok := notes[e.Mark]; ok {
+		tx.Set("note", []byte{note})
+	}
+	return e.result(), nil
 }
 
 // dump returns the input of readState, with block 0.
@@ -135,9 +145,20 @@ func (s *store) load() error {
 	return err
 }
 
+// Execute lets the Store decide what is postponed, and the model follow it.
 func (s *store) Execute(b *pbft.Block) [][]byte {
-	s.results = s.model.Execute(b)
-	return s.Store.Execute(b)
+	s.model.executing.Store(true)
+	defer s.model.executing.Store(false)
+	s.model.begin(b)
+	s.block = b
+	results := s.Store.Execute(b)
+	for i, want := range s.model.applyAll(b) {
+		got, _ := result.Decode(results[i], nil) // a postponed operation has none
+		if !bytes.Equal(got, want) {
+			s.model.cluster.fail("store", "operation %d of block %d has the result %.21x, and %.21x in the model", i, b.Seq, got, want)
+		}
+	}
+	return results
 }
 
 func (*store) AdmitWatcher(message.PublicKey) error { return nil }
