@@ -11,11 +11,14 @@ import (
 // K7). The table's verdicts do not depend on results. A budget may, and the block in which it would is aborted.
 func (x *Executor) Skip(p message.Point, requests []message.Request) {
 	blank := func(outcomes []session.Outcome) ([][]byte, error) {
-		return make([][]byte, Batch{Requests: requests, Outcomes: outcomes}.Operations()), nil
+		lost := Batch{Requests: requests, Outcomes: outcomes}.Operations()
+		if lost > 0 { // the new cluster's own table passes only through empty blocks, and stays in use
+			x.skipped = x.table
+		}
+		return make([][]byte, lost), nil
 	}
 	_ = x.table.Execute(p.Seq, requests, blank, func(int, session.Outcome) {}) // blank gives it no reason to fail
 	x.Load(x.table, p)
-	x.skipped = x.table
 }
 
 func (x *Executor) replyCache() ReplyCache {

@@ -195,6 +195,7 @@ type ledger struct {
 	tape  parttest.Tape
 	metas [][]byte
 	crash message.Seq
+	long  message.Seq // it charges this block for a long result
 }
 
 func (a *ledger) Digest() message.Digest               { return a.tape.Digest() }
@@ -207,6 +208,10 @@ func (a *ledger) Forget(through message.Seq) error {
 }
 
 func (a *ledger) execute(b exec.Batch) [][]byte {
+	if b.Point.Seq == a.long {
+		budget := exec.NewBudget(b)
+		budget.Charge(0, 1<<10)
+	}
 	results := a.tape.Append(b.Executed)
 	if a.metas = append(a.metas, exec.Meta(b.Point, b.Before, results, nil)); b.Point.Seq == a.crash {
 		panic("the process ends")
@@ -233,6 +238,37 @@ func TestDurableApplicationContinuesTheBackup(t *testing.T) {
 			require.Len(t, app.metas, 8)
 			require.Equal(t, "ab", string(app.tape.Data))
 		}
+	}
+}
+
+// After an interrupted restore, the session table lacks results, so it must not decide about a long one (spec K7).
+func TestLongResultAfterAnInterruptedRestore(t *testing.T) {
+	for name, tc := range map[string]struct {
+		crash, long message.Seq
+		want        error
+	}{
+		"before the first result":        {crash: 1, long: 2},
+		"after a result":                 {crash: 2, long: 4, want: exec.ErrDiscardState},
+		"after a block without a result": {crash: 3, long: 4, want: exec.ErrDiscardState},
+		"after the long result":          {crash: 2, long: 2},
+		"before the new cluster's table": {crash: 4, long: 8},
+		"with the new cluster's table":   {crash: 6, long: 8},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, app := newRestored(t), &ledger{crash: tc.crash, long: tc.long}
+			_, err := r.start(t, app, app.execute)
+			require.ErrorIs(t, err, life.ErrApplication)
+
+			_, err = r.start(t, app, app.execute)
+			require.ErrorIs(t, err, tc.want)
+
+			if err != nil { // the operator follows the advice
+				app = &ledger{long: tc.long}
+				_, err = r.start(t, app, app.execute)
+				require.NoError(t, err)
+			}
+			require.Equal(t, "ab", string(app.tape.Data))
+		})
 	}
 }
 
