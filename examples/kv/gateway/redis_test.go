@@ -45,7 +45,12 @@ func newKey(t testing.TB) *crypto.PrivateKey {
 }
 
 func newCluster(t testing.TB) *cluster {
-	c := &cluster{t: t, net: memnet.NewNetwork(), genesis: message.Genesis{Name: t.Name(), Interval: 128}}
+	return foundCluster(t, message.Genesis{Name: t.Name(), Interval: 128})
+}
+
+// foundCluster adds the members to a genesis, and starts them.
+func foundCluster(t testing.TB, g message.Genesis) *cluster {
+	c := &cluster{t: t, net: memnet.NewNetwork(), genesis: g}
 	for i := range 4 {
 		c.keys = append(c.keys, newKey(t))
 		c.genesis.Members = append(c.genesis.Members, message.Member{ID: message.ReplicaID(i), Key: c.keys[i].Public(), Power: 1})
