@@ -108,10 +108,10 @@ func (e *RestoreError) Unwrap() error { return e.Cause }
 // clients (spec X9). Config.AcceptResults gives up the old results on one replica, and Config.Again on all.
 type RewrittenError struct {
 	Seq       message.Seq // of the block
-	Operation int         // the position of the operation among those that the block executed, from 1
+	Operation int         // the position of the operation in Block.Ops, from 1
 	Asked     string      // the operation; like Told and Now, as the application describes it (Describer)
-	Told      string      // the result of the program that wrote the log
-	Now       string      // the result of this program
+	Told      string      // the result of the program that wrote the log, or "that it was postponed" (Budget)
+	Now       string      // the result of this program, or "that it is now postponed"
 	Again     uint64      // the value for Config.Again on all members if this program is right
 }
 

@@ -156,6 +156,38 @@ func (b *Budget) mayCache() bool {
 	return unread <= max(*b.room-b.returned, 0)/cacheDivisor
 }
 
+// Offered yields each operation that the application was given, and whether it was postponed.
+func (b Batch) Offered(yield func(op []byte, postponed bool) bool) {
+	for i := range b.Requests {
+		o := &b.Outcomes[i]
+		if o.Verdict != session.Execute {
+			continue
+		}
+		index := 0
+		for op := range b.Requests[i].Ops() {
+			if !yield(op, o.Postponed && index >= int(o.Executed)) {
+				return
+			}
+			index++
+		}
+	}
+}
+
+// Postponed returns the positions of the postponed operations among the offered ones.
+func (b Batch) Postponed() (positions []int) {
+	if !slices.ContainsFunc(b.Outcomes, func(o session.Outcome) bool { return o.Postponed }) {
+		return nil
+	}
+	position := 0
+	for _, postponed := range b.Offered {
+		if postponed {
+			positions = append(positions, position)
+		}
+		position++
+	}
+	return positions
+}
+
 // Postpone notes the postponed operations in the batch's outcomes, and returns the results of the others. Both lists
 // have an element for each operation, except that postponed is nil if there is none.
 func (b Batch) Postpone(results [][]byte, postponed []bool) [][]byte {

@@ -45,7 +45,7 @@ func (x *Executor) LogResults(b exec.Batch, results [][]byte) error {
 			return err
 		}
 	}
-	x.Store.PutResults(b.Point.Seq, results)
+	x.Store.PutResults(b.Point.Seq, results, b.Postponed()...)
 	return nil
 }
 

@@ -76,25 +76,47 @@ func (c *comparison) compare(b exec.Batch, results [][]byte) error {
 	if err != nil || len(told) == 0 {
 		return err
 	}
-	i := 0
-	for r := range b.Executed {
-		for op := range r.Ops() {
-			if err == nil && c.first == nil && i < len(told) && !told[i].Equal(results[i]) {
-				err = c.report(&RewrittenError{
-					Seq: b.Point.Seq, Operation: i + 1, Again: c.Again + 1,
-					Asked: describe.Op(c.App.Value, op), Told: c.describe(op, told[i]), Now: describe.Result(c.App.Value, op, results[i]),
-				})
-			}
-			i++
+	for _, e := range c.differences(b, results, told) {
+		e.Seq, e.Again = b.Point.Seq, c.Again+1
+		if err := c.report(e); err != nil || c.first != nil {
+			return err
 		}
 	}
-	if err != nil || c.first != nil || len(told) == len(results) {
-		return err
+	return nil
+}
+
+// differences lists the operations of a block whose outcomes are not the logged ones.
+func (c *comparison) differences(b exec.Batch, results [][]byte, told []logstore.Result) (list []*RewrittenError) {
+	count := 0
+	for op, postponed := range b.Offered {
+		count++
+		if count > len(told) {
+			continue
+		}
+		logged := told[count-1]
+		var now string
+		switch {
+		case postponed && logged.Postponed():
+			continue
+		case postponed:
+			now = "that it is now postponed"
+		default:
+			result := results[0]
+			results = results[1:]
+			if logged.Equal(result) {
+				continue
+			}
+			now = describe.Result(c.App.Value, op, result)
+		}
+		list = append(list, &RewrittenError{Operation: count, Asked: describe.Op(c.App.Value, op), Told: c.describe(op, logged), Now: now})
 	}
-	return c.report(&RewrittenError{
-		Seq: b.Point.Seq, Operation: min(len(told), len(results)) + 1, Again: c.Again + 1,
-		Asked: "postponed in only one execution", Told: fmt.Sprint(len(told), " results"), Now: fmt.Sprint(len(results)),
-	})
+	if count != len(told) { // the limits of sessions have changed
+		list = append(list, &RewrittenError{
+			Operation: min(len(told), count) + 1,
+			Asked:     "admitted in only one execution", Told: fmt.Sprint(len(told), " outcomes"), Now: fmt.Sprint(count),
+		})
+	}
+	return list
 }
 
 func (c *comparison) report(e *RewrittenError) error {
@@ -155,6 +177,9 @@ func (c *comparison) finish(base message.Seq) error {
 
 // describe returns a result that clients were told, as the application describes it.
 func (c *comparison) describe(op []byte, told logstore.Result) string {
+	if told.Postponed() {
+		return "that it was postponed"
+	}
 	b, hashed := told.Value()
 	if hashed {
 		return "a longer result, with the SHA-256 " + hex.EncodeToString(b)

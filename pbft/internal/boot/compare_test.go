@@ -55,7 +55,7 @@ func TestChangedStateIsRefusedAtEveryStart(t *testing.T) {
 	}
 }
 
-// An operation that was acknowledged must not be postponed when its block is executed again (spec X9).
+// An operation that was acknowledged must not be left out when its block is executed again (spec X9).
 func TestMissingResultIsRefused(t *testing.T) {
 	d := siteThatTold(t)
 	d.startsAt(7, d.volatile())

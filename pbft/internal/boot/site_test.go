@@ -33,20 +33,22 @@ type site struct {
 	dir   recovery.Files
 	ctx   context.Context //nolint:containedctx // it interrupts the starts
 
-	again    uint64 // the recovery generation of the starts, and of what the test writes
-	accept   message.Seq
-	results  message.Seq // Options.AcceptResults
-	compacts bool
-	versions func() (oldest, newest uint32)
-	damaged  bool                    // the log says that it has skipped records, so a start reads the whole chain
-	fail     func(call string) error // is called before each call of the storage or the application, unless it is nil
-	warnings strings.Builder         // of the last start
+	again       uint64 // the recovery generation of the starts, and of what the test writes
+	accept      message.Seq
+	results     message.Seq // Options.AcceptResults
+	corrections strings.Builder
+	compacts    bool
+	versions    func() (oldest, newest uint32)
+	damaged     bool                    // the log says that it has skipped records, so a start reads the whole chain
+	fail        func(call string) error // is called before each call of the storage or the application, unless it is nil
+	warnings    strings.Builder         // of the last start
 }
 
 // letters returns the state after a block.
 func letters(seq message.Seq) string { return "bcdefghijkl"[:max(seq, 1)-1] }
 
-func newSite(t *testing.T) *site {
+// newSite returns a site whose block 6 has further requests, if any are given.
+func newSite(t *testing.T, further ...message.Request) *site {
 	d := &site{Node: parttest.NewNode(t), t: t, ctx: t.Context()}
 	log := faultyLog{d.Log, d}
 	var err error
@@ -56,6 +58,12 @@ func newSite(t *testing.T) *site {
 	at, q := message.Root(d.Door.Cluster()), message.Request{Client: d.Key.Public(), Type: message.RequestOpen, Number: 1}
 	for seq := message.Seq(1); seq <= 12; seq++ {
 		requests := []message.Request{q}
+		if seq == 6 {
+			for _, r := range further {
+				r.Client, r.Session = q.Client, q.Session
+				requests = append(requests, r)
+			}
+		}
 		b := &message.Block{
 			Header:  message.Header{Seq: seq, PayloadKind: message.PayloadBatch},
 			Payload: &message.Payload{Raw: message.AppendBatch(nil, requests), Requests: requests},
@@ -179,7 +187,7 @@ func (d *site) start(app application) (*Result, error) {
 	l.Log = slog.New(slog.NewTextHandler(&d.warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	cfg := apply.Config{Config: d.Config(app, app.execute), Store: d.Store, Files: statesync.NewFiles(l, d.dir, nil), Again: d.again, Starting: d.ctx}
 	cfg.App.Versions = d.versions
-	return Run(apply.New(l, cfg), Options{Accept: d.accept, AcceptResults: d.results, Compacts: d.compacts})
+	return Run(apply.New(l, cfg), Options{Accept: d.accept, AcceptResults: d.results, Compacts: d.compacts, Corrections: &d.corrections})
 }
 
 // startsAt requires a start to succeed with the state after a block.
