@@ -1,0 +1,43 @@
+package message_test
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Logs and plans contain these bytes, or signatures on them. The hashes are those of release 0.4, and must never
+// change (spec F1).
+func TestFormatOfLevelTwo(t *testing.T) {
+	cluster := message.Digest{1}
+	step := message.Change{
+		From:   message.Digest{2},
+		To:     []message.Member{{ID: 3, Key: message.PublicKey{4}, Power: 5, Address: "host:6"}},
+		Step:   message.StepID{Plan: message.Digest{7}, Index: 8},
+		Forced: true,
+	}
+	confirmation := message.Confirmation{Step: step.Digest(cluster), Again: 9, Last: 10, Signer: 3, Sig: bytes.Repeat([]byte{11}, message.SignatureSize)}
+	request := step.ConfirmedRequest(message.PublicKey{12}, 13, []message.Confirmation{confirmation})
+	reservation := message.Reservation(message.PublicKey{4}, message.PublicKey{12}, 14)
+
+	for _, c := range []struct {
+		name  string
+		bytes []byte
+		want  string
+	}{
+		{"step", step.AppendSigned(nil, cluster), "77483f40e8506d9ca9ebe8f3b3817434440a16fa0145ac8a4cad50e76442b170"},
+		{"confirmation", confirmation.AppendSigned(nil), "4c9c1e27d9d21613699eef7c30eb8e2a19d3ce2cfe1efb92eb4a8be7e790664f"},
+		{"confirmed request", request.AppendFlat(nil), "e07055f9491ba01adc28f6ecf72ad3caecb8c0c75bd6cabdf3440e0c58b20d41"},
+		{"reservation", reservation.AppendFlat(nil), "5fc0ed3734016e89fd40aa7ff0e73c51ad777fb716b2abf843d3c79e9ad0a81d"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			sum := sha256.Sum256(c.bytes)
+			require.Equal(t, c.want, hex.EncodeToString(sum[:]))
+		})
+	}
+}
