@@ -1,5 +1,5 @@
-# Functions for the scripts that run clusters, released.cluster and released.abci. Sourcing this file changes into a
-# temporary directory. At the exit, that directory is removed and the processes in pids are killed.
+# Functions for the scripts that run clusters: released.cluster, released.state and released.abci. Sourcing this file
+# changes into a temporary directory. At the exit, that directory is removed and the processes in pids are killed.
 set -euo pipefail
 declare -A pids=()
 tmp=$(mktemp -d)
@@ -49,3 +49,40 @@ status() { curl -sf -m 5 --noproxy '*' "http://127.0.0.1:$((admin + $1))/status"
 
 # exceeds REPLICA KEY NUMBER: that value on the status page of a replica is greater than the number.
 exceeds() { [ "$(status "$1" "$2")" -gt "$3" ] 2>/dev/null; }
+
+in_epoch() { [ "$(status "$1" epoch)" = "$2" ]; }
+
+# converged REPLICA...: these replicas have executed the same blocks and have the same state.
+converged() {
+  local i state first=
+  for i; do
+    state=$(status "$i" '(executed|state)') || return 1
+    [ "${first:=$state}" = "$state" ] || return 1
+  done
+}
+
+# compacted BLOCK REPLICA...: adds blocks with the script's function advance, and reports whether the logs of these
+# replicas begin after BLOCK.
+compacted() {
+  local i
+  advance || return 1
+  for i in "${@:2}"; do exceeds "$i" first "$1" || return 1; done
+}
+
+# leave_behind REPLICA...: advances these replicas until the fourth one can only catch up by state transfer, from a
+# snapshot that they have made.
+leave_behind() { await 'the logs are compacted' compacted $(($(status "$1" executed) + 32)) "$@"; }
+
+# member VERSION ARGUMENT...: runs `twothirds member` for the cluster in the directory net.
+member() { "${program[$1]}" member "${@:2}" --genesis net/genesis.toml >member.log 2>&1; }
+
+# replace_member: has the old version replace member 3 with the spare member 4, which leads to epoch 3. The script's
+# function start must pass flags to the replica.
+replace_member() {
+  local flags=(--bootstrap)
+  start old 4
+  member old replace 3 net/replica4/key.pem "127.0.0.1:$((port + 4))" --key net --apply || fail 'replica 3 is not replaced'
+  kill "${pids[3]}" 2>/dev/null || true # It exits by itself once it learns that it has been removed.
+  wait "${pids[3]}" || true
+  unset 'pids[3]'
+}

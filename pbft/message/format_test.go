@@ -11,8 +11,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Logs and plans contain these bytes, or signatures on them. The hashes are those of release 0.4, and must never
-// change (spec F1).
+// Logs and plans contain these bytes, or signatures on them. The hashes are those of release 0.4, and must never change
+// (spec F1).
 func TestFormatOfLevelTwo(t *testing.T) {
 	cluster := message.Digest{1}
 	step := message.Change{
