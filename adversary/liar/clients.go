@@ -50,14 +50,19 @@ func newFalseReplies(e *Env) Sender {
 
 // forgeReplies returns a Sender that falsifies all replies.
 func forgeReplies(e *Env) Sender {
+	return changeReplies(e, func(r message.Reply) message.Reply { return forge(e, r) })
+}
+
+// changeReplies returns a Sender that passes each reply through change.
+func changeReplies(e *Env, change func(message.Reply) message.Reply) Sender {
 	return func(to message.ReplicaID, m message.Message) {
 		switch r := m.(type) {
 		case *message.Reply:
-			m = new(forge(e, *r))
+			m = new(change(*r))
 		case *message.Replies:
 			c := &message.Replies{}
 			for i := range r.List {
-				c.List = append(c.List, forge(e, r.List[i]))
+				c.List = append(c.List, change(r.List[i]))
 			}
 			m = c
 		}

@@ -57,6 +57,7 @@ type tactics struct {
 	undercut bool           // it confirms a level that the others do not need it for, and for as short as they accept
 	feign    bool           // its statuses claim that it has no stable checkpoint, so that its window seems full
 	canary   bool           // it orders whatever is reported as overdue, and otherwise only the oldest of the backlog
+	spend    bool           // invented clients use up the budget of each block
 }
 
 func drawTactics(e *Env) tactics {
@@ -79,6 +80,7 @@ type staller struct {
 	*Env
 
 	goal     goal
+	tactics  func(*Env) tactics
 	openings uint64
 	term     *term // nil until it has led a view
 }
@@ -102,7 +104,7 @@ type term struct {
 
 func stall(g goal) func(*Env) Sender {
 	return func(e *Env) Sender {
-		s := &staller{Env: e, goal: g}
+		s := &staller{Env: e, goal: g, tactics: drawTactics}
 		e.OnReceive(s.receive)
 		return s.send
 	}
@@ -145,7 +147,7 @@ func (s *staller) begin(epoch message.Epoch, view message.View, base *message.Pr
 	if epoch != s.Members().Epoch() || view != s.core.Entered || !s.Leads() || s.leading() {
 		return
 	}
-	t := &term{tactics: drawTactics(s.Env), epoch: epoch, view: view, omits: s.goal(s.Env), tip: s.Root(), executed: map[message.ReplicaID]message.Seq{}}
+	t := &term{tactics: s.tactics(s.Env), epoch: epoch, view: view, omits: s.goal(s.Env), tip: s.Root(), executed: map[message.ReplicaID]message.Seq{}}
 	if base != nil {
 		t.tip = base.Point()
 	}
@@ -216,11 +218,16 @@ func (s *staller) invent() message.Request {
 
 // inventedOpening returns an opening of an invented client, or of the replica itself if it cannot invent any.
 func (e *Env) inventedOpening(client int, nonce uint64) message.Request {
+	return e.inventedRequest(client, message.Request{Type: message.RequestOpen, Number: nonce})
+}
+
+// inventedRequest is like inventedOpening for any request.
+func (e *Env) inventedRequest(client int, r message.Request) message.Request {
 	key := e.Key
 	if e.Invent != nil {
 		key = e.Invent(client)
 	}
-	r := message.Request{Type: message.RequestOpen, Client: key.Public(), Number: nonce}
+	r.Client = key.Public()
 	if err := e.Door.SignRequest(key, &r); err != nil {
 		panic(err)
 	}
@@ -258,8 +265,14 @@ func (s *staller) propose() {
 		t.opening = s.invent()
 	}
 	p := message.Payload{Requests: slices.Repeat([]message.Request{t.opening}, t.copies)}
+	if t.spend {
+		p.Requests = s.spendings()
+	}
 	for size := 0; len(t.queue) > 0 && size < s.Door.Limits().PayloadBytes/2; t.queue = t.queue[1:] {
 		p.Requests, size = append(p.Requests, t.queue[0]), size+t.queue[0].Size()
+	}
+	if len(p.Requests) == 0 {
+		return
 	}
 	b := message.Body{Parent: t.tip.Chain, Raw: message.AppendBatch(nil, p.Requests)}
 	b.Header = message.Header{Epoch: t.epoch, View: t.view, Seq: t.tip.Seq + 1, PayloadKind: p.Kind()}

@@ -12,7 +12,7 @@ import (
 
 // onAdmitted checks that the default application has seen every operation of the requests that a replica admits.
 func (o *oracle) onAdmitted(h *host, m *message.Requests) {
-	for i := 0; i < len(m.List) && o.w.newApp == nil && o.w.openDir == nil; i++ {
+	for i := 0; i < len(m.List) && o.w.runsChainApp(); i++ {
 		list, _ := parseOperations(&m.List[i], o.w.validator.Limits().OpBytes)
 		if slices.ContainsFunc(list, func(op []byte) bool { return bytes.Equal(op, unwelcomeOp) }) {
 			o.w.fail("X2", fmt.Sprintf("replica %d admits a request with an operation that the application rejects", h.at))

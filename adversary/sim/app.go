@@ -15,17 +15,12 @@ import (
 // crash. It stands between the Executor and the application, where it injects faults and watches for misuse.
 type executor struct {
 	*exec.Executor
+	lastBlock
 
 	host  *host
 	app   pbft.Application
 	bound exec.App
 	seq   message.Seq // of Point; 0 before the process's first start
-
-	outcomes    []session.Outcome // of the last block
-	verdicts    []message.Reply   // the replies to its requests, without their results
-	fresh       []message.Digest  // requests that it executed for the first time
-	lastOps     []pbft.Op
-	lastResults [][]byte
 
 	memory    memoryRules
 	wrongFrom message.Seq // first block affected by a bit flip, or 0
@@ -33,10 +28,26 @@ type executor struct {
 	mistake   int         // 1-based index of the Mistake that has corrupted the state, or 0
 }
 
+// lastBlock is what the invariants need to know of an execution.
+type lastBlock struct {
+	outcomes    []session.Outcome
+	verdicts    []message.Reply  // the replies to its requests, without their results
+	fresh       []message.Digest // requests that it executed for the first time
+	given       []givenOp        // the operations that the application got
+	lastOps     []pbft.Op        // those that were not postponed
+	lastResults [][]byte         // their results
+}
+
+type givenOp struct {
+	pbft.Op
+
+	postponed bool
+}
+
 // newExecutor starts the replica's program at block 0.
 func (h *host) newExecutor() *executor {
 	w := h.w
-	sessions, err := session.Config{Sessions: w.sc.Sessions}.Agreed(&w.genesis)
+	sessions, err := session.Config{Sessions: w.sc.Sessions, ReplyBytes: w.sc.ReplyBytes}.Agreed(&w.genesis)
 	if err != nil {
 		panic(err) // the scenario has been validated
 	}
@@ -110,12 +121,21 @@ type intercepted struct{ x *executor }
 // Execute implements pbft.Application.
 func (a intercepted) Execute(b *pbft.Block) [][]byte {
 	x := a.x
-	x.lastOps = make([]pbft.Op, len(b.Ops))
+	x.given = make([]givenOp, len(b.Ops))
 	for i, op := range b.Ops {
 		op.Data = bytes.Clone(op.Data)
-		x.lastOps[i] = op
+		x.given[i].Op = op
 	}
-	return x.withMistake(x.withFlip(x.memory.execute(x.app, b, x.host.id)))
+	results := x.memory.execute(x.app, b, x.host.id)
+	x.lastOps = make([]pbft.Op, 0, len(x.given))
+	for i := range x.given {
+		op := &x.given[i]
+		op.postponed = b.Postponed(i)
+		if !op.postponed {
+			x.lastOps = append(x.lastOps, op.Op)
+		}
+	}
+	return x.withMistake(x.withFlip(results))
 }
 
 // Digest implements pbft.Application.

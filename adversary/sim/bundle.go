@@ -55,6 +55,9 @@ func (c *simClient) operation(s style, index, n int) []byte {
 			return op
 		}
 	}
+	if c.w.sc.Costly && c.src.Draw("costly", uint64(n)+3) >= uint64(n) { // a few in a bundle of any length
+		return drawCostly(c.src)
+	}
 	op := binary.BigEndian.AppendUint64([]byte{byte(c.id)}, c.groups)
 	switch {
 	case c.w.sc.Bundle <= 1:

@@ -26,16 +26,24 @@ func newChainApp(int) pbft.Application { return &chainApp{} }
 
 // Execute implements pbft.Application.
 func (a *chainApp) Execute(b *pbft.Block) [][]byte {
-	out := make([][]byte, len(b.Ops))
-	for i := range b.Ops {
-		var room [128]byte
-		a.state = sha256.Sum256(append(append(room[:0], a.state[:]...), b.Ops[i].Data...))
-		out[i] = make([]byte, min(8, len(b.Ops[i].Data))+resultSize(b.Ops[i].Data))
-		copy(out[i], a.state[:8])
-	}
 	a.seq = b.Seq
-	return out
+	return b.Each(a.apply)
 }
+
+func (a *chainApp) apply(op pbft.Op, budget *pbft.Budget) []byte {
+	c := costOf(op.Data)
+	if !budget.Charge(c.written, c.result) {
+		return nil
+	}
+	var room [128]byte
+	a.state = sha256.Sum256(append(append(room[:0], a.state[:]...), op.Data...))
+	result := make([]byte, min(8, len(op.Data))+resultSize(op.Data)+c.result)
+	copy(result, a.state[:8])
+	return result
+}
+
+// runsChainApp reports whether all replicas run the default application.
+func (w *World) runsChainApp() bool { return w.newApp == nil && w.openDir == nil }
 
 // Digest implements pbft.Application.
 func (a *chainApp) Digest() pbft.Digest { return a.state }

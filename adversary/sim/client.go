@@ -56,6 +56,9 @@ type call struct {
 	call       *caller.Call
 	operations []*Op          // entries of the history, in the order of the request
 	at         clock.Duration // when its first operation was submitted; if sessions are evicted, when it was signed
+	effects    []place        // of the operations that were executed
+	postponed  bool           // some operations were submitted again
+	withdrawn  *Op            // the operation that the client has reported as not executed, or nil
 }
 
 // retryMax is short so that clients notice quickly when the network has healed.
@@ -84,7 +87,8 @@ func (c *simClient) start() {
 		Jitter: func(d clock.Duration) clock.Duration {
 			return d + clock.Duration(c.jitter.Draw("jitter", uint64(d/4)+1))
 		},
-		Ended: func(x *caller.Call) { c.ended = append(c.ended, x) },
+		Ended:     func(x *caller.Call) { c.ended = append(c.ended, x) },
+		Postponed: c.onPostponed,
 	}, c.w.now)
 	c.startReading()
 	c.startWatching()
@@ -274,43 +278,54 @@ func (c *simClient) recordOutcomes() {
 }
 
 func (c *simClient) recordOutcome(x *call) {
-	number := x.call.Request().Number
-	results := make([][]byte, len(x.operations))
-	for i, op := range x.call.Ops() {
-		result, err := op.Outcome()
-		if errors.Is(err, caller.ErrSessionExpired) && c.w.sc.evicts() {
-			c.w.Sometimes(sessionExpired, true)
-			return
-		}
-		if errors.Is(err, caller.ErrRejected) || errors.Is(err, caller.ErrBundleRejected) {
-			c.onRejected(x.call.Request(), err)
-			return
-		}
-		if _, differ := errors.AsType[*caller.DifferError](err); differ && len(c.w.oracle.resultsOf(x.call, i)) > 1 {
-			c.w.Sometimes(resultsDiffer, true)
-			return
-		}
-		if err != nil {
-			c.w.fail("I10", fmt.Sprintf("operation %d of request %d of client %d has no result, although its session is open: %v", i, number, c.id, err))
-			return
-		}
-		results[i] = result
+	if !c.recordResults(x) {
+		return
 	}
+	number := x.call.Request().Number
 	c.emitAck(number)
 	c.checkWait(x.at, number)
-	c.w.oracle.onAcked(x.call, results, c.reply)
+	c.w.oracle.onAcked(x.call, c.reply)
 	c.w.oracle.onSeen(c, c.reply.Seq)
 	c.w.provokeReads()
 	if c.w.sc.Proofs {
-		c.certify(x.call, results[0])
+		c.certify(x.call, x.operations[0].Output)
 	}
 	c.acked += len(x.operations)
 	c.ackedInSession++
 	c.rejected = 0
 	c.w.Sometimes(bundleAcked, len(x.operations) > 1)
+}
+
+// recordResults checks the outcome of each operation of a call, and reports whether all have results.
+func (c *simClient) recordResults(x *call) bool {
 	for i, op := range x.operations {
-		op.Return, op.Output, op.Done = c.w.elapsed(), results[i], true
+		result, err := x.call.Ops()[i].Outcome()
+		_, differ := errors.AsType[*caller.DifferError](err)
+		executed := i < len(x.effects)
+		switch {
+		case err == nil:
+			c.w.oracle.checkResult(x, i, result)
+			op.Return, op.Output, op.Done = c.w.elapsed(), result, true
+		case errors.Is(err, caller.ErrForgotten) && executed && c.w.sc.ReplyBytes > 0:
+			c.w.Sometimes(resultForgotten, true)
+		case errors.Is(err, errWithdrawn) && !executed:
+			c.w.Sometimes(postponedWithdrawn, true)
+		case errors.Is(err, caller.ErrSessionExpired) && c.w.sc.evicts():
+			c.w.Sometimes(sessionExpired, true)
+			return false
+		case errors.Is(err, caller.ErrRejected) || errors.Is(err, caller.ErrBundleRejected):
+			c.onRejected(x.call.Request(), err)
+			return false
+		case differ && len(c.w.oracle.resultsOf(x, i)) > 1:
+			c.w.Sometimes(resultsDiffer, true)
+			return false
+		default:
+			c.w.fail("I10", fmt.Sprintf("operation %d of request %d of client %d (executed: %v) has no result, although its session is open: %v",
+				i, x.call.Request().Number, c.id, executed, err))
+			return false
+		}
 	}
+	return !slices.ContainsFunc(x.operations, func(op *Op) bool { return !op.Done })
 }
 
 // emitAck emits an event for a request that a reply has completed. The opening of a session has number 0.

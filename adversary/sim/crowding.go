@@ -18,6 +18,7 @@ const (
 	FloodOperations FloodKind = "operations" // each key opens a session and then sends operations
 	FloodEarly      FloodKind = "early"      // operations in sessions that a later block might open
 	FloodOwn        FloodKind = "own"        // like operations, but Replica submits them under its own key
+	FloodCostly     FloodKind = "costly"     // like operations, but in full bundles, each of which uses up the budget of its block
 )
 
 // crowd sends the next request of a flood that has a Kind.
@@ -56,6 +57,11 @@ func (f *flood) crowdingRequest(key message.PublicKey) message.Request {
 		return message.Request{Type: message.RequestOpen, Client: key, Number: 1}
 	}
 	r.Session, r.Awaited = sessions.list[i].id, f.sent-min(f.sent-1, aheadMost)
+	if f.Kind == FloodCostly {
+		fit := (f.w.validator.Limits().OpBytes - message.BundleSize(nil)) / (4 + costBytes)
+		ops := slices.Repeat([][]byte{cost{written: sharedBytes}.operation()}, min(fit, message.BundleMax))
+		r.Type, r.Op = message.RequestBundle, message.AppendBundle(nil, ops)
+	}
 	return r
 }
 
@@ -63,8 +69,8 @@ func (f *flood) crowdingRequest(key message.PublicKey) message.Request {
 func (c *checks) flood(f *Flood) {
 	c.times("a flood", f.From, f.To)
 	c.replicas("a flood", []int{f.Replica})
-	c.must(slices.Contains([]FloodKind{"", FloodOpenings, FloodOperations, FloodEarly, FloodOwn}, f.Kind),
-		"unknown kind of flood %q; use openings, operations, early or own", f.Kind)
+	c.must(slices.Contains([]FloodKind{"", FloodOpenings, FloodOperations, FloodEarly, FloodOwn, FloodCostly}, f.Kind),
+		"unknown kind of flood %q; use openings, operations, early, own or costly", f.Kind)
 	c.must(f.Kind != "" || f.Replica == 0 && f.Bytes == 0 && !f.Forwarded, "replica, bytes and forwarded need a kind of flood")
 	c.must(!f.Forwarded || len(c.s.Byzantine) > 0, "only a Byzantine replica forwards a flood; add one or remove forwarded")
 	c.must(f.Forwarded || !f.Overdue, "only a member can report a request as overdue; set forwarded or remove overdue")

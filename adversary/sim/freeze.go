@@ -155,7 +155,7 @@ func (h *host) replaceExecutor(s *snapshot) {
 		h.w.fail("app", fmt.Sprintf("replica %d: restoring the snapshot of block %d failed: %v", h.at, s.point.Seq, err))
 		return
 	}
-	x.outcomes, x.verdicts, x.fresh, x.lastOps, x.lastResults = old.outcomes, old.verdicts, old.fresh, old.lastOps, old.lastResults
+	x.lastBlock = old.lastBlock
 	x.memory, x.wrongFrom, x.wrongOnce, h.app = old.memory, old.wrongFrom, old.wrongOnce, x
 	h.closeReplaced(1)
 }

@@ -46,13 +46,16 @@ func (f *Fault) in(list []string) bool {
 // requests reports whether every run has a kind of fault.
 func (o *Options) requests(f *Fault) bool { return (f.in(o.Only) || f.in(o.With)) && !f.in(o.Without) }
 
-// drawSometimes adds the kinds in Sometimes to With, in one run of eight. Dispersal is drawn separately, because the
-// others would otherwise never run at the earlier feature levels.
+// drawSometimes adds the kinds in Sometimes to With, in one run of eight. Dispersal and the budget are drawn
+// separately, because the others would otherwise never run at the earlier feature levels.
 func (o *Options) drawSometimes(src Source) {
 	together := len(o.Sometimes) > 0 && split(src, 18).Draw("sometimes", 8) == 7
 	for _, name := range o.Sometimes {
 		on := together
-		if name == dispersing.Name {
+		switch name {
+		case budgeting.Name:
+			on = split(src, 62).Draw("sometimes", 8) == 7
+		case dispersing.Name:
 			on = split(src, 60).Draw("sometimes", 8) == 7
 		}
 		if on {
@@ -69,6 +72,9 @@ func (g *gen) behaviour() string {
 	text := g.attackOnOrdering()
 	if g.s.Dispersal {
 		text = g.pieceLiar(text)
+	}
+	if g.s.Costly {
+		text = g.budgetLiar(text)
 	}
 	if g.s.Reads {
 		text = liar.RandomReading(g.src.Draw, text)

@@ -84,6 +84,7 @@ func present(sc *sim.Scenario) (out []string) {
 	has("wide", sc.Wide)
 	has("prefer", sc.Prefer)
 	has("dispersal", sc.Dispersal)
+	has("budget", sc.Costly)
 	has("watch", sc.Watch > 0)
 	has("home", sc.Home)
 	has("reads", sc.Reads)
@@ -124,8 +125,8 @@ func TestOnlyAndWithout(t *testing.T) {
 		"upgrade": {"upgrade", "crash", "effect", "power", "step", "stop"}, "session-flood": {"session-flood", "evict"},
 		"keep-seat": {"liar", "members"}, "censor-one": {"liar"}, "hold-level": {"liar"}, "lock-out": {"liar", "evict"},
 		"starve-latecomer": {"liar", "keep", "members", "crash"}, "forge-past": {"liar", "keep", "members"},
-		"leak-plan": {"liar", "members"},
-		"swap":      {"crash", "effect", "power", "step", "stop"}, "mend": {"mistake", "crash", "effect", "power", "step", "stop"},
+		"leak-plan": {"liar", "members"}, "budget": {"budget", "bundle", "session-flood"},
+		"swap": {"crash", "effect", "power", "step", "stop"}, "mend": {"mistake", "crash", "effect", "power", "step", "stop"},
 	}
 	for _, cut := range []string{"partition", "one-way", "bridge", "star", "flap", "clog", "swizzle", "leader"} {
 		shows[cut] = []string{"cuts"}

@@ -34,8 +34,8 @@ func (w *World) App(process int) (pbft.Application, message.Seq) {
 	return x.app, x.seq
 }
 
-// Executed returns the operations and results of the last block that a process has executed. The caller must not change
-// them.
+// Executed returns the operations and results of the last block that a process has executed, without the postponed
+// ones. The caller must not change them.
 func (w *World) Executed(process int) (ops []pbft.Op, results [][]byte) {
 	x := w.hosts[process].app
 	return x.lastOps, x.lastResults

@@ -155,6 +155,7 @@ var toleratedFaults = []struct {
 	{Fault{"home", "home", "each client accepts the results of one correct replica alone (only on request)"}, 0, func(g *gen) { g.s.Home = true }},
 	{Fault{"watch", "watch", "clients watch events, and Byzantine replicas lie about them (only on request)"}, 0, (*gen).withWatches},
 	{dispersing, 0, (*gen).withDispersal},
+	{budgeting, 0, (*gen).withBudget},
 }
 
 var changing = Fault{"members", "members", "members are added, removed and replaced, with crashes around each switch (only on request)"}

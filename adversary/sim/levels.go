@@ -170,6 +170,20 @@ func (g *gen) withLevels() {
 	}
 }
 
+// supportNewestLevel lets the replicas support the newest level, unless a goal has chosen one. The cluster begins at
+// that level in the given percentage of runs.
+func (g *gen) supportNewestLevel(born uint64) {
+	g.withLevels()
+	l := &g.s.Levels
+	if l.Newest > 0 {
+		return
+	}
+	l.Newest = message.NewestLevel()
+	if len(l.Older) == 0 && (g.unsigned || chance(g.src, "born", born)) {
+		l.First = l.Newest
+	}
+}
+
 // upgrades starts the replicas on a release without levels and upgrades them. Some are downgraded, and perhaps upgraded
 // again.
 func (g *gen) upgrades() {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/internal/caller"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -40,25 +39,35 @@ func parseOperations(r *message.Request, most int) (list [][]byte, ok bool) {
 
 // checkOperations checks the first execution of a block. The application must receive each operation once, in order,
 // with the right session and request number, and no request number may have been executed before (I3). It records where
-// the results are, for checkAckedResults.
+// the results are, for resultsOf.
 func (o *oracle) checkOperations(h *host, d *core.Decided, replies []message.Reply) {
 	if d.Point.Seq <= o.operationsSeen {
 		return
 	}
 	o.operationsSeen = d.Point.Seq
-	x, given := h.app, 0
+	x, given, executed := h.app, 0, 0
 	for i := range d.Block.Payload.Requests {
-		if r := &d.Block.Payload.Requests[i]; x.executes(i) {
-			n := o.checkOperation(h, d, r, given)
-			if o.w.failure != nil || o.w.broken != nil {
-				return
-			}
-			o.places[replies[i].Request] = place{d.Point.Seq, given}
-			given += n
+		if !x.executes(i) {
+			continue
 		}
+		n := o.checkOperation(h, d, &d.Block.Payload.Requests[i], given)
+		if o.w.failure != nil || o.w.broken != nil {
+			return
+		}
+		for _, op := range x.given[given : given+n] {
+			if !op.postponed {
+				o.onEffect(replies[i].Request, op.Index, place{d.Point.Seq, executed})
+				executed++
+			}
+		}
+		given += n
 	}
-	if given != len(x.lastOps) || given != len(x.lastResults) {
-		o.w.fail("I3", fmt.Sprintf("replica %d executes %d operations in block %d, but the block has %d", h.at, len(x.lastOps), d.Point.Seq, given))
+	if given != len(x.given) || executed != len(x.lastResults) {
+		o.w.fail("I3", fmt.Sprintf("replica %d executes %d operations in block %d, but the block has %d", h.at, len(x.lastResults), d.Point.Seq, executed))
+	}
+	if o.w.sc.Costly && o.w.runsChainApp() {
+		o.checkBudget(x)
+		o.checkEffects(x)
 	}
 }
 
@@ -77,18 +86,18 @@ func (o *oracle) checkOperation(h *host, d *core.Decided, r *message.Request, at
 		return 0
 	}
 	for i, data := range list {
-		if at+i >= len(h.app.lastOps) {
+		if at+i >= len(h.app.given) {
 			break
 		}
-		if op := &h.app.lastOps[at+i]; op.Client != r.Client || op.Session != r.Session || op.Number != r.Number || op.Index != i || !bytes.Equal(op.Data, data) {
+		if op := &h.app.given[at+i]; op.Client != r.Client || op.Session != r.Session || op.Number != r.Number || op.Index != i || !bytes.Equal(op.Data, data) {
 			o.w.fail("I3", fmt.Sprintf("replica %d executes the wrong operation in block %d, at position %d of request %d", h.at, d.Point.Seq, i, r.Number))
 			return 0
 		}
 	}
-	if e := o.epochAt(d.Point.Seq); at < len(h.app.lastOps) && h.app.lastOps[at].Members.Epoch() != e.number {
+	if e := o.epochAt(d.Point.Seq); at < len(h.app.given) && h.app.given[at].Members.Epoch() != e.number {
 		o.w.fail("G4", fmt.Sprintf("replica %d executes block %d of epoch %d with the members of another epoch", h.at, d.Point.Seq, e.number))
 	}
-	if at+len(list) > len(h.app.lastOps) {
+	if at+len(list) > len(h.app.given) {
 		o.w.fail("I3", fmt.Sprintf("replica %d executes fewer operations than block %d has", h.at, d.Point.Seq))
 		return 0
 	}
@@ -127,10 +136,10 @@ type execution struct {
 	mistake int
 }
 
-// place says where the results of a request are.
+// place says where the result of an operation is.
 type place struct {
 	seq   message.Seq // of the block
-	first int         // index of the request's first result within the block
+	index int         // among the results of the block
 }
 
 // outcome is the result of executing a block.
@@ -140,24 +149,23 @@ type outcome struct {
 	results [][]byte
 }
 
-// checkAckedResults checks that the results that a client accepted are results that correct replicas computed (I10).
-func (o *oracle) checkAckedResults(x *caller.Call, results [][]byte) {
-	for i, result := range results {
-		if !slices.ContainsFunc(o.resultsOf(x, i), func(had []byte) bool { return bytes.Equal(result, had) }) {
-			o.w.fail("I10", fmt.Sprintf("the client accepted a result for operation %d of request %d that no correct replica computed", i, x.Request().Number))
-			return
-		}
+// checkResult checks that a client has accepted a result that correct replicas computed (I10).
+func (o *oracle) checkResult(x *call, operation int, result []byte) {
+	if !slices.ContainsFunc(o.resultsOf(x, operation), func(had []byte) bool { return bytes.Equal(result, had) }) {
+		o.w.fail("I10", fmt.Sprintf("the client accepted a result for operation %d of request %d that no correct replica computed", operation, x.call.Request().Number))
 	}
-	delete(o.places, x.Digest())
 }
 
-// resultsOf returns the results that correct replicas computed for an operation of a request. There is only one, unless
+// resultsOf returns the results that correct replicas computed for an operation of a call. There is at most one, unless
 // the scenario has Mistakes.
-func (o *oracle) resultsOf(x *caller.Call, operation int) (out [][]byte) {
-	at, ok := o.places[x.Digest()]
-	for mistake := 0; ok && mistake <= len(o.w.sc.Mistakes); mistake++ {
-		if e := o.first[execution{at.seq, mistake}]; e != nil && at.first+operation < len(e.results) {
-			out = append(out, e.results[at.first+operation])
+func (o *oracle) resultsOf(x *call, operation int) (out [][]byte) {
+	if operation >= len(x.effects) {
+		return nil
+	}
+	at := x.effects[operation]
+	for mistake := range len(o.w.sc.Mistakes) + 1 {
+		if e := o.first[execution{at.seq, mistake}]; e != nil && at.index < len(e.results) {
+			out = append(out, e.results[at.index])
 		}
 	}
 	return out

@@ -27,7 +27,7 @@ type oracle struct {
 	rejected       map[requestKey]bool               // requests that their clients have given up after a rejection
 	ownBusy        map[message.Digest]int            // operations that their own replica has rejected, and its process
 	levelLogged    bool                              // a correct replica has logged a block that begins a level
-	places         map[message.Digest]place          // where the results of unacknowledged requests are
+	carried        map[message.Digest]carried        // by the requests of correct clients
 	operationsSeen message.Seq                       // last block whose operations were checked
 	acked          map[message.Digest]message.Seq    // acknowledged requests, and the block of each
 	epochs         []*epochModel
@@ -57,7 +57,7 @@ func newOracle(w *World) *oracle {
 	o := &oracle{
 		w: w, chain: map[message.Seq]message.Digest{}, first: map[execution]*outcome{},
 		parents: map[message.Digest]parent{}, issued: map[message.Digest]bool{}, executedAt: map[message.Digest]message.Seq{},
-		numberAt: map[requestKey]message.Seq{}, rejected: map[requestKey]bool{}, ownBusy: map[message.Digest]int{}, places: map[message.Digest]place{},
+		numberAt: map[requestKey]message.Seq{}, rejected: map[requestKey]bool{}, ownBusy: map[message.Digest]int{}, carried: map[message.Digest]carried{},
 		acked: map[message.Digest]message.Seq{}, orderedAt: map[requestKey]message.Seq{},
 		sessions: newSessionModel(&w.sc), versions: versionModel{offers: map[message.SessionID]uint64{}}, epochs: newEpochModels(w), snapshots: map[execution]*snapshot{}, vouched: map[message.Digest]bool{}, grace: w.sc.grace(), lostViews: newLostViews(&w.sc),
 	}
@@ -81,16 +81,23 @@ func (o *oracle) decided() int {
 	return low
 }
 
-// onIssued records a request that a client has signed, and checks that it has the operations that were submitted.
+// onIssued records a request that a client has signed, and checks that it has the operations that were submitted, and
+// not executed by an earlier request.
 func (o *oracle) onIssued(r *message.Request, digest message.Digest, x *call) {
 	o.issued[digest] = true
 	if x == nil {
 		return
 	}
 	list, ok := parseOperations(r, o.w.validator.Limits().OpBytes)
-	if !ok || !slices.EqualFunc(list, x.operations, func(data []byte, op *Op) bool { return bytes.Equal(data, op.Input) }) {
-		o.w.fail("I3", fmt.Sprintf("a request does not contain the %d operations that were submitted", len(x.operations)))
+	from := 0
+	if x.postponed {
+		from = len(x.effects)
 	}
+	if !ok || !slices.EqualFunc(list, x.operations[from:], func(data []byte, op *Op) bool { return bytes.Equal(data, op.Input) }) {
+		o.w.fail("I3", fmt.Sprintf("a request does not contain the %d operations that were submitted", len(x.operations)-from))
+		return
+	}
+	o.carried[digest] = carried{x, from}
 }
 
 // recordParent records the parent of a block, from its header.
@@ -257,7 +264,7 @@ func (o *oracle) onSnapshot(h *host, s *snapshot) {
 }
 
 // onAcked checks that an acknowledged request is in the block that the reply names (I10).
-func (o *oracle) onAcked(x *caller.Call, results [][]byte, r *message.Reply) {
+func (o *oracle) onAcked(x *caller.Call, r *message.Reply) {
 	if _, ok := o.chain[r.Seq]; !ok {
 		o.w.fail("I10", fmt.Sprintf("a client accepted a reply from block %d, which no correct replica decided", r.Seq))
 	}
@@ -265,7 +272,6 @@ func (o *oracle) onAcked(x *caller.Call, results [][]byte, r *message.Reply) {
 		if o.executedAt[x.Digest()] != r.Seq {
 			o.w.fail("I10", fmt.Sprintf("a client accepted a reply from block %d, but its request was executed in block %d", r.Seq, o.executedAt[x.Digest()]))
 		}
-		o.checkAckedResults(x, results)
 	}
 	o.acked[x.Digest()] = r.Seq
 	o.ackedTop = max(o.ackedTop, r.Seq)

@@ -26,13 +26,8 @@ func (g *gen) planPowers(src Source, goal *goal) {
 
 // withDispersal turns dispersal on, unless a goal keeps the cluster below its feature level.
 func (g *gen) withDispersal() {
-	g.withLevels()
+	g.supportNewestLevel(90)
 	s := &g.s
-	if s.Levels.Newest == 0 {
-		if s.Levels.Newest = message.NewestLevel(); len(s.Levels.Older) == 0 && (g.unsigned || chance(g.src, "born", 90)) {
-			s.Levels.First = s.Levels.Newest
-		}
-	}
 	s.Dispersal = s.newestLevel() >= message.PieceLevel
 	if s.OpBytes == 0 && chance(g.src, "large", 10) { // so that the core asks for dispersal, and probes its links
 		s.OpSize = 4 << 10 << g.draw("size", 3)

@@ -203,7 +203,7 @@ func (o *oracle) checkEnd(h *host, seq message.Seq) {
 	}
 }
 
-// useNewestLevel lets the replicas of some runs support level 2, and draws the forms of their changes.
+// useNewestLevel lets the replicas of some runs support the newest level, and draws the forms of their changes.
 func (g *gen) useNewestLevel(src Source) {
 	s := &g.s
 	if !s.hasLevels() || s.Levels.Newest == 0 && chance(src, "previous", 50) {

@@ -43,6 +43,11 @@ type Scenario struct {
 	// Dispersal has primaries send most blocks in pieces from feature level 2 on, whatever the load. Without it, they
 	// send all blocks whole.
 	Dispersal bool `toml:"dispersal,omitempty,omitzero"`
+	// Costly has clients and members submit operations for which the default application charges up to 48 MiB. From
+	// feature level 3 on, blocks then postpone operations.
+	Costly bool `toml:"costly,omitempty,omitzero"`
+	// ReplyBytes is the capacity of the reply cache; 0 means the default. If it is set, clients may lose results.
+	ReplyBytes int `toml:"reply_bytes,omitempty,omitzero"`
 
 	// Rations has replicas rate-limit new client keys and the requests that members forward, as real ones do (spec D2).
 	Rations bool `toml:"rations,omitempty,omitzero"`

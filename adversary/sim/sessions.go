@@ -32,7 +32,7 @@ func (c *simClient) onOpened(x *caller.Call) {
 		return
 	}
 	c.emitAck(0)
-	c.w.oracle.onAcked(x, nil, c.reply)
+	c.w.oracle.onAcked(x, c.reply)
 	c.hasSession = true
 	c.w.after(c.think(), c.submitMore)
 	if len(c.lastSigned) == 0 {

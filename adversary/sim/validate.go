@@ -28,6 +28,8 @@ func (s Scenario) validate(behaviour func(string) (*liar.Behaviour, error)) erro
 		return wrong("window", "window %d is larger than interval %d; reduce window or increase interval (spec B4)", s.Window, s.Interval)
 	case s.Dispersal && s.newestLevel() < message.PieceLevel:
 		return wrong("dispersal", "blocks are dispersed only from feature level 2 on; set levels.period, and levels.first = 2")
+	case s.Costly && len(s.Mistakes) > 0:
+		return wrong("costly", "wrong results would change which operations are postponed; remove costly or mistakes (spec C6)")
 	case s.OpBytes != 0 && s.OpBytes < opBytesLeast:
 		return wrong("op_bytes", "op_bytes is %d; it must be at least %d", s.OpBytes, opBytesLeast)
 	case s.OpSize > new(s.Genesis()).Limits().OpBytes:

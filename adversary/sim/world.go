@@ -46,6 +46,7 @@ type World struct {
 	eventsNow int            // events at the present instant so far
 	finalSeq  message.Seq    // block that all replicas must execute before the run ends; 0 while clients have outstanding requests
 	lastScrub clock.Duration // the run does not end before this time, when the last snapshot loss is noticed
+	overtime  clock.Duration // by which postponed operations have extended the time limit
 	lengths   []uint64       // of the log up to each block, from block 1 on; only with log compaction
 	shrinking bool           // the run waits for nothing but overlong logs
 	missed    int            // largest number of blocks by which a replica lagged when it started
@@ -145,6 +146,9 @@ func Run(src Source, sc Scenario, opts ...Option) *Result {
 	for _, o := range opts {
 		o(w)
 	}
+	if sc.Costly && w.runsChainApp() && w.members.draw == nil {
+		w.members.draw = func(src Source, _ int) []byte { return drawCostly(src) }
+	}
 	if w.opBytes != 0 || w.workload != nil && w.sc.OpBytes < new(message.Genesis).Limits().OpBytes {
 		w.sc.OpBytes = w.opBytes
 	}
@@ -179,7 +183,7 @@ func (w *World) loop() {
 			w.now, w.eventsNow = at, 0
 		}
 		w.steps++
-		if w.elapsed() > deadline && !w.mayShrink() || w.steps > eventsMax || w.eventsNow > instantMax {
+		if w.elapsed() > deadline+w.overtime && !w.mayShrink() || w.steps > eventsMax || w.eventsNow > instantMax {
 			w.blameSnapshots()
 			for _, c := range w.clients {
 				c.blameRejections(rejectedSome)

@@ -30,8 +30,8 @@ func worldFlags(cmd *cobra.Command, o *sim.Options) {
 	cli.List(cmd, &o.Without, "without", nil, "never inject these faults")
 	cli.List(cmd, &o.With, "with", nil, "inject these faults in every run, in addition to the random ones")
 	cmd.PreRun = func(*cobra.Command, []string) {
-		if len(o.Only)+len(o.With) == 0 { // otherwise no run would have feature levels, epochs, queries or pieces
-			o.Sometimes = []string{"members", "reads", "dispersal"}
+		if len(o.Only)+len(o.With) == 0 { // otherwise no run would have feature levels, epochs, queries, pieces or postponements
+			o.Sometimes = []string{"members", "reads", "dispersal", "budget"}
 		}
 	}
 }

@@ -447,4 +447,13 @@ var all = []Bug{
 	{ID: "M575", Class: Directed, Layer: Core, Rule: "P6", What: "a primary that slows down lowers the rate by which it is judged"},
 	{ID: "M576", Class: Directed, Layer: Core, Rule: "P6", What: "whole blocks prove no wider a link than dispersed ones"},
 	{ID: "M577", Class: Directed, Layer: Core, Rule: "T4", What: "quick pulls hide a primary that withholds pieces"},
+	{ID: "M580", Class: Directed, Layer: Client, Rule: "X15", What: "a client believes one replica that operations were postponed"},
+	{ID: "M581", Class: Directed, Layer: Client, Rule: "X15", What: "a client submits all of a partly executed bundle again"},
+	{ID: "M582", Class: Directed, Layer: Session, Rule: "X15", What: "the record of a postponement is dropped with the replies"},
+	{ID: "M583", Class: Directed, Layer: Session, Rule: "X15", What: "snapshots lack the records of postponements"},
+	{ID: "M584", Class: Directed, Layer: Exec, Rule: "X7 X15", What: "the meta of a block does not say which operations were postponed"},
+	{ID: "M585", Class: Directed, Layer: Exec, Rule: "X14", What: "each client has all the shared bytes of a block"},
+	{ID: "M586", Class: Directed, Layer: Exec, Rule: "X14", What: "the first client of a block is always the chosen one"},
+	{ID: "M587", Class: Directed, Layer: Core, Rule: "B5", What: "a primary waits for one backup that claims to be behind"},
+	{ID: "M588", Class: Directed, Layer: Core, Rule: "B5", What: "overdue requests pass any backlog"},
 }

@@ -26,5 +26,5 @@ func TestSeededBugs(t *testing.T) {
 		"M294": "TestDifferingRepliesAskTheRest",
 		"M530": "TestOnlyTheHomeIsTrusted",
 		"M531": "TestTrustFollowsTheKey",
-	})
+	}, "M580", "M581") // adversary/sim finds these
 }

@@ -177,7 +177,8 @@ func TestSeededBugs(t *testing.T) {
 		}
 	}
 	t.Run("early change replays", testEarlyChangeReplays)
-	bugtest.Find(t, bug.Core, tests, traced...)
+	simulated := []string{"M587", "M588"} // adversary/sim finds these
+	bugtest.Find(t, bug.Core, tests, append(traced, simulated...)...)
 }
 
 // kinds returns the first words of violations.

@@ -38,5 +38,5 @@ func TestSeededBugs(t *testing.T) {
 		"M461": "TestStepContinuesItsOwnPlan",
 		"M465": "TestLevelTwoKeepsOffersAndPeriods",
 		"M501": "TestEachMemberHasItsShare",
-	}, "M46", "M62")
+	}, "M46", "M62", "M582", "M583")
 }

@@ -1,0 +1,88 @@
+package sim_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+var budgetLevel = sim.Levels{Period: clock.Second, First: message.BudgetLevel}
+
+// All invariants hold while blocks postpone operations (spec X14, X15).
+func TestPostponements(t *testing.T) {
+	marks := map[string]uint64{}
+	beside := []string{"power", "keep", "reads", "upgrade", "members", "loss", "home", "evict"}
+	for seed := range longtest.Pick(8, 32) {
+		with := []string{"budget", beside[seed%len(beside)]}
+		r := sim.RunSeed(uint64(seed), sim.Options{With: with})
+		require.Nil(t, r.Failure, "seed %d with %v", seed, with)
+		for mark, n := range r.Marks {
+			marks[mark] += min(n, r.Marks["request postponed"]) // only runs with postponements count
+		}
+	}
+	for _, mark := range []string{"bundle executed in part", "next feature level"} {
+		require.Positive(t, marks[mark], mark)
+	}
+}
+
+// forgetful loses many replies, and its cache drops most of them before their clients ask again.
+func forgetful() sim.Scenario {
+	return sim.Scenario{
+		Levels: budgetLevel, Costly: true, ReplyBytes: 512, Clients: 4, Bundle: 4, OpsBlock: 8, Decisions: 60, Burst: true,
+		Heal: 60 * clock.Second, Rules: []sim.Rule{{Do: sim.Drop, Kinds: []string{"REPLY"}, Percent: 50}},
+	}
+}
+
+// A client learns which operations were postponed even if the results of the others are forgotten (spec X15).
+func TestPostponementOutlastsResults(t *testing.T) {
+	r := sim.Play(forgetful())
+	require.Nil(t, r.Failure)
+	require.Positive(t, r.Marks["bundle executed in part, and its results forgotten"])
+	require.Positive(t, r.Marks["result forgotten"])
+}
+
+// restarting has two power failures between checkpoints, so that durable applications resume from their metas.
+func restarting() sim.Scenario {
+	return sim.Scenario{
+		Levels: budgetLevel, Costly: true, Bundle: 4, Interval: 16, Decisions: 60, Burst: true, Heal: clock.Second,
+		Crashes: []sim.Crash{{All: true, At: 40 * ms, Down: ms}, {All: true, At: 120 * ms, Down: ms}},
+	}
+}
+
+func TestPostponementOutlastsRestarts(t *testing.T) {
+	r := sim.Play(restarting())
+	require.Nil(t, r.Failure)
+	require.Positive(t, r.Marks["durable application resumed"])
+	require.Positive(t, r.Marks["bundle executed in part"])
+}
+
+func TestPostponementOutlastsStateTransfer(t *testing.T) {
+	r := sim.Play(sim.Scenario{
+		Levels: budgetLevel, Costly: true, Bundle: 4, Interval: 2, Keep: 2, Until: 160, Burst: true, Heal: clock.Second,
+		Crashes: []sim.Crash{{Replica: 3, At: 10 * ms, Down: 900 * ms}},
+	})
+	require.Nil(t, r.Failure)
+	require.Positive(t, r.Marks["state of others installed"])
+	require.Positive(t, r.Marks["bundle executed in part"])
+}
+
+// spent has a primary whose invented clients come first in every block.
+func spent() sim.Scenario {
+	return sim.Scenario{
+		Levels: sim.Levels{Period: 60 * clock.Second, First: message.BudgetLevel}, Costly: true, Limit: 5 * clock.Second,
+		Byzantine: []sim.Liar{{Replica: 0, Behaviour: "spend-budget"}},
+	}
+}
+
+// The lot lets every operation end, although the primary uses up each budget (spec X14).
+func TestSpentBudgets(t *testing.T) {
+	r := sim.Play(spent())
+	require.Nil(t, r.Failure)
+	require.Zero(t, r.Views)
+	require.Positive(t, r.Marks["request postponed"])
+}
