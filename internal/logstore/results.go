@@ -43,6 +43,9 @@ func (s *Store) PutResults(seq message.Seq, results [][]byte, postponed ...int) 
 	s.deferred.mu.Lock()
 	defer s.deferred.mu.Unlock()
 	b := &s.deferred.next
+	if cap(b.buf) > resultBufferMax {
+		b.buf = nil // if it grew further, the waiting records would keep each of its earlier copies in memory
+	}
 	from := len(b.buf)
 	b.buf = append(b.buf, entryResults)
 	for i := range len(results) + len(postponed) {

@@ -70,3 +70,20 @@ func TestDeferredRecords(t *testing.T) {
 	require.EqualValues(t, 4, s.SavedTable())
 	require.Equal(t, []message.Seq{4}, s.Tables())
 }
+
+// Results that pile up behind a slow disk do not share one growing buffer, whose old copies their records would keep.
+func TestWaitingResultsDoNotGrowOneBuffer(t *testing.T) {
+	s, err := Open(memory.New(), Config{Interval: 4, Bootstrap: true})
+	require.NoError(t, err)
+	results := make([][]byte, resultBufferMax/8)
+
+	for seq := range message.Seq(24) {
+		s.PutResults(seq+1, results)
+	}
+
+	require.Less(t, cap(s.deferred.next.buf), 2*resultBufferMax)
+	require.NoError(t, s.Flush())
+	logged, err := s.Results(1)
+	require.NoError(t, err)
+	require.Len(t, logged, len(results))
+}

@@ -223,6 +223,7 @@ func (x *Executor) execute(blocks []core.Decided) error {
 		}
 		ended := x.Clock.Now()
 		x.timeBlock(&blocks[i], began, ended)
+		blocks[i] = core.Decided{} // the window may move on before the last of them is executed (spec D1)
 		x.querying.credit = min(x.querying.credit, 0) + ended.Sub(began)
 		x.wakeWatches()
 		x.answerWaiting(i < len(blocks)-1)

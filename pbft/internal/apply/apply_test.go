@@ -1,8 +1,10 @@
 package apply
 
 import (
+	"runtime"
 	"testing"
 	"testing/synctest"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 
@@ -185,5 +187,30 @@ func TestExecutedDoesNotWaitForTheDigest(t *testing.T) {
 		}
 
 		require.EqualValues(t, parttest.Interval, x.Status().Executed)
+	})
+}
+
+// A block that is executed does not stay in memory while later ones wait (spec D1).
+func TestExecutedBlockIsReleased(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var blocks []core.Decided
+		for seq := range message.Seq(2) {
+			blocks = append(blocks, core.Decided{Point: message.Point{Seq: seq + 1}, Block: message.Block{Payload: new(message.Payload)}})
+		}
+		first := weak.Make(blocks[0].Block.Payload)
+		proceed := make(chan struct{})
+		defer close(proceed)
+		x, _ := start(t, new(parttest.Tape), func(exec.Batch) [][]byte {
+			<-proceed
+			return nil
+		})
+		x.Enqueue(&core.Output{Execute: blocks})
+		clear(blocks)
+
+		proceed <- struct{}{}
+		synctest.Wait()
+		runtime.GC()
+
+		require.Nil(t, first.Value())
 	})
 }
