@@ -452,6 +452,7 @@ var testEdges = []edge{
 	{"metrics", "internal/configfile", "the addresses of that cluster"},
 	{"internal/harness", "examples", "an application for its replicas"},
 	{"internal/liveheap", engine, "its tests run replicas and clients"},
+	{"internal/liveheap", "state", "the application of greedy clients"},
 	{"internal/liveheap", "adversary", "Byzantine replicas"},
 	{"internal/largestate", module, "its test is a replica and a client"},
 	{"internal/largestate", engine, "the same"},

@@ -32,7 +32,7 @@ const (
 	victim  message.ReplicaID = 3
 )
 
-// cluster is four replicas whose logs are in files, so that those do not count as heap.
+// cluster has replicas whose logs are in files, so that those do not count as heap.
 type cluster struct {
 	t *testing.T
 
@@ -104,10 +104,10 @@ func (c *cluster) startReplica(id message.ReplicaID, key *crypto.PrivateKey) {
 	log, err := wal.Create(c.t.TempDir(), wal.Options{SegmentBytes: 4 * mib})
 	require.NoError(c.t, err)
 	r, err := pbft.Start(pbft.Config{
-		Genesis: c.genesis, Self: id, Key: key, Bootstrap: true, Program: "test", Logger: slog.New(slog.DiscardHandler),
+		Genesis: c.genesis, Self: id, Key: key, Bootstrap: true, AllowFewer: true, Program: "test", Logger: slog.New(slog.DiscardHandler),
 		Log: gatedLog{log, atVictim(id, &c.disk)}, Application: c.application(id), PoolBytes: c.bytes("P"),
 		Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
-			cfg := transport.Config{Members: c.addresses, Handler: h, OnUp: up}
+			cfg := transport.Config{Members: c.addresses, Handler: h, OnUp: up, Limits: transport.Limits{ClientsMax: c.genesis.Sessions}}
 			if c.faulty[id] == nil {
 				return c.network.Join(key.Public(), cfg)
 			}
@@ -159,6 +159,13 @@ func (c *cluster) measure() {
 	c.peak = max(c.peak, liveHeap()-c.before)
 }
 
+// exclude leaves so many bytes out of later measurements.
+func (c *cluster) exclude(bytes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.before += float64(bytes) / mib
+}
+
 // flood calls step so many times. It lets the replicas handle each step, and measures the heap 20 times.
 func (c *cluster) flood(steps int, step func(i int)) {
 	for i := range steps {
@@ -173,6 +180,7 @@ func (c *cluster) flood(steps int, step func(i int)) {
 // requirePeak checks that the peak of the whole process lies between least and one replica's base plus the named terms.
 func (c *cluster) requirePeak(least float64, terms ...string) {
 	c.t.Helper()
+	synctest.Wait()
 	c.measure()
 	bound := c.bound(c.t, "Base") + c.bound(c.t, terms...)
 	c.t.Logf("the peak is %.0f MiB, and the bound %.0f MiB", c.peak, bound)
