@@ -218,3 +218,18 @@ func TestBudgetWaitsForTheOperators(t *testing.T) {
 		require.EqualValues(t, message.BudgetLevel, c.reps[0].Status().Level.Current)
 	})
 }
+
+// A program whose genesis has followed the library to a newer level is told which one its cluster has.
+func TestRaisedGenesisLevelIsExplained(t *testing.T) {
+	inBubble(t, 1, nil, func(t *testing.T, c *cluster) {
+		c.genesis.Level = message.PlanLevel
+		c.startAll()
+		c.closeAll()
+		c.genesis.Level = message.NewestLevel()
+
+		_, err := pbft.Start(c.config(0, false))
+
+		require.ErrorIs(t, err, pbft.ErrWrongCluster)
+		require.ErrorContains(t, err, "founded at feature level 2")
+	})
+}

@@ -94,7 +94,7 @@ func (r *Replica) open() error {
 		Cluster: cluster, Root: history.Through(0).Root(), Self: cfg.Self, Interval: cfg.Genesis.Interval, Bootstrap: cfg.Bootstrap, Learn: cfg.Learn, Logger: r.life.Log,
 	})
 	if err != nil {
-		return err
+		return boot.ExplainLevel(err, cfg.Genesis, cfg.Log)
 	}
 	cfg.Again = max(cfg.Again, r.store.Again())
 	r.meter = verify.NewMeter(&r.keys)

@@ -9,12 +9,15 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
+	memlog "github.com/twothirds-bft/twothirds/storage/memory"
 )
 
 // shop is an application in two versions: the first refuses to raise the price.
@@ -79,6 +82,25 @@ func TestToldResultsStay(t *testing.T) {
 				}
 				require.Equal(t, "price 0", string(c.submit(0, "read")))
 			})
+		})
+	}
+}
+
+// The last result of a cluster that has become idle survives a power failure (spec X9).
+func TestIdleReplicaSyncsItsResults(t *testing.T) {
+	for _, n := range []int{1, 4} {
+		inBubble(t, n, sell("1111"), func(t *testing.T, c *cluster) {
+			c.genesis.Level = message.BudgetLevel // no block follows to begin a level
+			c.startAll()
+			c.submit(0, "raise")
+			later(2 * time.Second)
+			c.logs[0].(*memlog.Log).Crash(0)
+			_ = c.reps[0].Close() // its log has failed
+
+			c.tune = sell("2222")
+			_, err := pbft.Start(c.config(0, false))
+
+			require.ErrorAs(t, err, new(*pbft.RewrittenError))
 		})
 	}
 }

@@ -63,6 +63,7 @@ type Store struct {
 
 	// Only the writing goroutine uses these.
 	fresh      bool        // the log has no hard state yet
+	unsynced   bool        // results have been written since the last sync of Write
 	savedFirst message.Seq // first, as the log has it
 }
 

@@ -17,6 +17,7 @@ import (
 // started.
 func (s *Store) Write(batch []core.Output, members *message.Members, sync bool) (synced bool, err error) {
 	recs, table := s.deferred.take()
+	s.unsynced = s.unsynced || len(recs) > 0
 	recs = s.appendFirst(recs)
 	if _, diverged := errors.AsType[*core.DivergedError](batch[len(batch)-1].Fault); diverged {
 		recs = append(recs, storage.Record{Slot: slotProgram}) // its results were wrong, so the next start may have others (spec X9)
@@ -40,11 +41,15 @@ func (s *Store) Write(batch []core.Output, members *message.Members, sync bool) 
 	if !sync && table == 0 {
 		return false, nil
 	}
+	s.unsynced = false
 	if err = durability(s.log.Sync()); err == nil && table != 0 {
 		s.savedTable.Store(uint64(table))
 	}
 	return true, err
 }
+
+// HasUnsyncedResults reports whether Write has written results and not synced them. Only its goroutine may ask.
+func (s *Store) HasUnsyncedResults() bool { return s.unsynced }
 
 // add appends a record of the core to those that are to be written. A block is written at once, after them, so that the
 // log copies its payload from where it is.

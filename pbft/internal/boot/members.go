@@ -23,6 +23,19 @@ func History(genesis *message.Genesis, certs []message.EpochCert, log storage.Lo
 	return history.Extend(crypto.Ed25519{}, stored...)
 }
 
+// ExplainLevel adds the cure to an error of opening a log, if the log's genesis differs only by a lower level. That
+// happens to a program that builds its genesis with message.NewestLevel, when it upgrades this library.
+func ExplainLevel(err error, genesis message.Genesis, log storage.Log) error {
+	for genesis.Level > 0 {
+		genesis.Level--
+		cluster, _, _ := genesis.Cluster() // the level does not make it invalid
+		if logstore.OfCluster(log, cluster) {
+			return fmt.Errorf("%w: the cluster was founded at feature level %d, so its genesis must name that level permanently", err, genesis.Level)
+		}
+	}
+	return err
+}
+
 // CheckMember checks that self and key belong to one member of some epoch. Its errors name the fields of pbft.Config.
 func CheckMember(history *message.Epochs, self message.ReplicaID, key message.PublicKey) error {
 	for epoch := range history.Epoch() + 1 {

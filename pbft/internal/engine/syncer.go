@@ -45,6 +45,7 @@ type syncer struct {
 
 	// Only the syncer's goroutine uses these.
 	times      node.SyncTimes
+	syncedAt   clock.Instant
 	busy       *peers.Replies // to requests that the pool has refused
 	compaction compaction
 	sound      bool // it has ended, and not because the log failed or panicked
@@ -171,14 +172,20 @@ func (s *syncer) free(size int) {
 	s.cond.Broadcast()
 }
 
-// persist writes outputs to the log, syncs it if that is asked for, and reports whether it was synced.
+// resultsPatience is how long after the last sync results cause one of their own. In an idle cluster, whose only
+// outputs are statuses, a crash would otherwise lose them however old they are (spec X9).
+const resultsPatience = clock.Second
+
+// persist writes outputs to the log, syncs it if that is asked for or due, and reports whether it was synced.
 func (s *syncer) persist(batch []core.Output, sync bool) (bool, error) {
 	start := s.Clock.Now()
 	s.health.Writing(start)
 	defer s.health.Writing(clock.Instant{})
-	synced, err := s.cfg.Store.Write(batch, s.cfg.Core.Members, sync)
+	due := s.cfg.Store.HasUnsyncedResults() && start.Sub(s.syncedAt) >= resultsPatience
+	synced, err := s.cfg.Store.Write(batch, s.cfg.Core.Members, sync || due)
 	if synced && err == nil {
 		now := s.Clock.Now()
+		s.syncedAt = now
 		s.times.Note(now, now.Sub(start))
 		s.Measures.Sync.Observe(now.Sub(start), 1)
 		s.typical.Store(int64(s.times.Typical()))
