@@ -90,6 +90,7 @@ var kinds = []kind{
 	{name: "burst", do: burst, needs: hasBursts},
 	{name: "lose-replies", do: loseReplies, needs: hasBursts},
 	{name: "deliver-replies", do: deliverReplies, needs: hasBursts},
+	{name: "compact", do: compact, needs: hasBursts},
 	{name: "enable-budget", do: each(enableBudget), needs: hasBursts},
 
 	{name: "get-sessions", do: getSessions, needs: pursuesGoal},

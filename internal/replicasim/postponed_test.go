@@ -94,6 +94,24 @@ func enableBudget(n *node, _ action) bool {
 	return true
 }
 
+// compact submits operations until the running replicas have compacted all blocks that they have executed so far.
+func compact(c *cluster, _ action) bool {
+	if c.config.Keep == 0 {
+		return false
+	}
+	var executed message.Seq
+	for _, n := range c.nodes {
+		if p := n.running(); p != nil {
+			executed = max(executed, p.replica.Status().Executed)
+		}
+	}
+	keeps := func(n *node) bool { return n.running() != nil && n.firstBlock() <= executed }
+	for i := 0; i < 100 && c.count(keeps) > 0; i++ {
+		load(c, action{N: c.config.Interval})
+	}
+	return c.count(keeps) == 0
+}
+
 // rollingRestart returns the actions that take a cluster to the level of budgets, under load.
 func rollingRestart(replicas int) (actions []action) {
 	for i := range replicas {
@@ -154,11 +172,11 @@ func TestPostponementsThroughTheLifeOfACluster(t *testing.T) {
 			}
 			t.Parallel()
 			burst, settle := action{Do: "burst", N: 4, Ms: 500}, action{Do: "settle"}
-			actions := slices.Concat(rollingRestart(4), []action{
-				burst, burst, burst, burst, settle,
+			actions := slices.Concat(rollingRestart(4), slices.Repeat([]action{burst}, 8), []action{
+				settle,
 				{Do: "lose-replies"}, burst, {Do: "kill", On: everyone}, settle,
-				{Do: "stop", On: []int{3}}, {Do: "lose-replies"}, burst, {Do: "load", N: 40}, {Do: "power-failure", On: everyone},
-				burst,
+				{Do: "stop", On: []int{3}}, {Do: "lose-replies"}, burst, {Do: "compact"}, {Do: "load", N: 12},
+				{Do: "power-failure", On: everyone}, burst,
 			})
 			cfg.Seed, cfg.Replicas, cfg.Interval, cfg.Segment = 1, 4, 4, 4<<10
 			cfg.Padding = 3000
@@ -170,10 +188,13 @@ func TestPostponementsThroughTheLifeOfACluster(t *testing.T) {
 
 			require.True(t, passed(t, s, r))
 			for _, what := range pathMilestones {
+				if what == reachProof && cfg.Replies <= longBytes { // replicas sign only cached results (spec X3)
+					what = reachUnproven
+				}
 				assert.Positive(t, r.reached[what], what)
 			}
-			assert.Equal(t, cfg.App.snapshots(), r.reached[reachStateTransfer] > 0)
-			assert.Equal(t, cfg.Level < message.BudgetLevel, r.reached[reachRaised] > 0)
+			assert.Equal(t, cfg.App.snapshots(), r.reached[reachStateTransfer] > 0, reachStateTransfer)
+			assert.Equal(t, cfg.Level < message.BudgetLevel, r.reached[reachRaised] > 0, reachRaised)
 		})
 	}
 }
