@@ -102,6 +102,7 @@ type replica func(message.Message) message.Message
 
 // current is a replica of this release whose application has executed the given block.
 func current(cluster *setup.Cluster, executed func() message.Seq) replica {
+	hello := older(cluster)
 	return func(m message.Message) message.Message {
 		switch m := m.(type) {
 		case *message.FetchEpoch:
@@ -109,15 +110,16 @@ func current(cluster *setup.Cluster, executed func() message.Seq) replica {
 		case *message.FetchHealth:
 			return &message.Health{Nonce: m.Nonce, Margin: 1, Decided: executed(), Executed: executed()}
 		}
-		return older(cluster)(m)
+		return hello(m)
 	}
 }
 
 // older is a replica of release 0.2, which knows only HELLO.
 func older(cluster *setup.Cluster) replica {
+	id := cluster.Epochs.Cluster() // read now, because Ask changes the cluster
 	return func(m message.Message) message.Message {
-		if h, ok := m.(*message.Hello); ok && h.Cluster != cluster.Epochs.Cluster() {
-			return &message.Hello{Cluster: cluster.Epochs.Cluster()}
+		if h, ok := m.(*message.Hello); ok && h.Cluster != id {
+			return &message.Hello{Cluster: id}
 		}
 		return nil
 	}
