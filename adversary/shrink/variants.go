@@ -6,8 +6,8 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 )
 
-// variants tries changes that do not simplify the scenario but may shorten it: other seeds, and more frequent
-// checkpoints.
+// variants tries changes that do not simplify the scenario but may shorten it: other seeds, more frequent
+// checkpoints, and earlier crashes.
 func (s *shrinker) variants() bool {
 	for k := range uint64(20) {
 		c := s.best
@@ -19,7 +19,26 @@ func (s *shrinker) variants() bool {
 		c.Interval, c.Window = k, min(c.Window, k)
 		s.shorter(c, false)
 	}
+	for i := range s.best.Crashes {
+		s.crashEarlier(i)
+	}
 	return false
+}
+
+// earlyEffects covers the writes, syncs and sends of a replica in a small cluster up to its first decisions.
+const earlyEffects = 40
+
+// crashEarlier moves a crash that follows an effect to each of the first effects of each replica. A bug may need a
+// crash at one step of one role, and the original replica may get that role only after a view change.
+func (s *shrinker) crashEarlier(i int) {
+	for effect := 1; effect < min(s.best.Crashes[i].Effect, earlyEffects); effect++ {
+		for r := range replicas(&s.best) {
+			c := clone(s.best)
+			c.Crashes[i].Replica = r
+			c.Crashes[i].Effect = effect
+			s.shorter(c, false)
+		}
+	}
 }
 
 // shorter keeps a candidate if it has fewer events or, with same, equally many.
