@@ -26,6 +26,9 @@ SEEDED := go run ./internal/bug/overlay
 # Appended to a `go test -run` command, this fails if the pattern selects no test in a package, as after a rename.
 SOME_RAN := | awk '{ print } /no tests to run/ { none = 1 } END { exit none }'
 
+# $(call any,a b c) is the pattern a|b|c.
+any = $(subst $() ,|,$(strip $1))
+
 # These targets run the long campaigns in full (see internal/longtest).
 test-long race known seeded misuse budgets cover verifier: export TWOTHIRDS_LONG := 1
 
@@ -69,9 +72,14 @@ KNOWN := TestHonestEngine|TestReplays|TestSweep
 known: ## simulate known attacks, saved failures and crash points (a part of test-long)
 	go test -run '^($(KNOWN))$$' ./adversary/attack ./adversary/sim $(SOME_RAN)
 
+# The test files that only the build with the seeded bugs contains, their packages and their tests.
+SEEDED_FILES    = $(shell git grep -l --untracked '^//go:build.*[^!]twothirds_bug' -- '*_test.go')
+SEEDED_PACKAGES = $(sort $(dir $(SEEDED_FILES:%=./%)))
+SEEDED_TESTS    = $(sort $(shell grep -hoE '^func Test[A-Za-z0-9_]+' $(SEEDED_FILES) | cut -d ' ' -f 2))
+
 .PHONY: seeded
-seeded: ## check that the simulator finds the easy seeded bugs, and raises no false alarm
-	$(SEEDED) test -run 'Seeded|Door' ./adversary/liar ./adversary/sim $(SOME_RAN)
+seeded: ## all tests that need the seeded bugs; the simulator must find the easy ones, and raise no false alarm
+	$(SEEDED) test -run '^($(call any,$(SEEDED_TESTS)))$$' $(SEEDED_PACKAGES) $(SOME_RAN)
 	$(SEEDED) run ./cmd/twothirds score --quick --class E
 	$(SEEDED) run ./cmd/twothirds score --quick --bugs none
 
