@@ -36,7 +36,8 @@ type ProcessOptions struct {
 type Process struct {
 	cmd    *exec.Cmd
 	output string
-	sent   atomic.Int32 // the last signal that asked it to end
+	sent   atomic.Int32                    // the last signal that asked it to end
+	state  atomic.Pointer[os.ProcessState] // set before the exit is reported
 	done   chan struct{}
 	leak   error // why its control group remains; set before done is closed
 }
@@ -85,6 +86,7 @@ func (p *Process) supervise(o ProcessOptions, started chan<- error) (err error) 
 	}
 	_ = p.cmd.Wait() // The result is in ProcessState.
 	_ = signalGroup(p.cmd.Process, syscall.SIGKILL)
+	p.state.Store(p.cmd.ProcessState)
 	// A process that has an exit code was not ended by SIGKILL, even if that signal was on its way.
 	sent := syscall.Signal(p.sent.Load())
 	if o.Exited != nil && (sent == 0 || sent == syscall.SIGKILL && p.cmd.ProcessState.Exited() && runtime.GOOS != "windows") {
@@ -100,14 +102,7 @@ func (p *Process) Pid() int { return p.cmd.Process.Pid }
 func (p *Process) Done() <-chan struct{} { return p.done }
 
 // State returns how the process ended, or nil while it runs.
-func (p *Process) State() *os.ProcessState {
-	select {
-	case <-p.done:
-		return p.cmd.ProcessState
-	default:
-		return nil
-	}
-}
+func (p *Process) State() *os.ProcessState { return p.state.Load() }
 
 // Signal sends a signal to the process and its children. It does nothing if the process has ended.
 func (p *Process) Signal(s syscall.Signal) error {
