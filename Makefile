@@ -11,7 +11,7 @@ FAULTS ?= crash,power,break
 ROUNDS ?= 33
 SEED   ?= 0
 
-# The systems of `make release`.
+# The systems of `make archives`.
 SYSTEMS ?= linux/amd64 linux/arm64 linux/386 darwin/arm64 openbsd/amd64 windows/amd64
 
 # Tools are built once into a directory named after the versions that tools/go.mod pins.
@@ -48,14 +48,40 @@ test: ## all tests, with a sample of each long campaign
 test-long: ## all tests, with the long campaigns in full
 	go test ./...
 
-# With -short, tests skip long cases that use only one goroutine. The race detector makes tests five times slower, so
-# these packages run a sample of each campaign. By default it also delays the exit of each process by a second, and the
-# tests of the command start dozens.
+# The race detector runs on every package of every module, except for those that match one of these patterns.
+# Pure state machines have no goroutines.
+RACE_NEVER := pbft/(core|message|quorum|session|transfer) internal/(replica/.*|caller|dispersal|reads|recovery|watch)
+# Each run of these simulations has one goroutine. The target race tests the campaigns of adversary/sim, which have more.
+RACE_NEVER += adversary/(attack|checker|emu|explore|liar|linear|novel|shrink|sim|story|twins) benchmarks/virtual
+# These count allocations, or only read and build the source.
+RACE_NEVER += benchmarks/budget internal/(bug(/.*)?|lint|release)
+
+# CI has no time for these packages under the race detector, so they run before each release.
+# Their tests are long.
+RACE_SLOW := adversary(/misuse|/score)? internal/replicasim abci/abcitest abci/internal/(acceptance|simulation)
+# They need a second build of large dependencies.
+RACE_SLOW += benchmarks/compare(/.*)? internal/heavytests(/.*)? examples/registry/follower abci/cmd/twothirds-abci
+# Its faults last for a fixed time, which is too short for slowed replicas on a busy host.
+RACE_SLOW += benchmarks/cluster
+
+# $(call race,GREP,PATTERNS) tests the packages of each module that a grep command selects. The race detector makes
+# tests five times slower, so they run with -short and a sample of each campaign. By default it also delays the exit of
+# each process by a second, and the tests of the command start dozens.
+race race-slow: export GORACE ?= atexit_sleep_ms=50
+race = status=0; for dir in $(MODULES); do \
+	all=$$(go list -C $$dir -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...) || exit; \
+	selected=$$($1 -E '/twothirds/($(call any,$2))$$' <<<"$$all"); \
+	[ -z "$$selected" ] || TWOTHIRDS_LONG= go test -C $$dir -race -short -timeout 20m $$selected || status=1; \
+done; exit $$status
+
 .PHONY: race
-race: export GORACE ?= atexit_sleep_ms=50
-race: ## the packages that have goroutines, under the race detector
-	TWOTHIRDS_LONG= go test -race -short $$(go list ./... | grep -E '$(RACY)')
+race: ## the short tests of every module under the race detector, except RACE_NEVER and RACE_SLOW
+	@$(call race,grep -v,$(RACE_NEVER) $(RACE_SLOW))
 	go test -race -run Campaign ./adversary/sim $(SOME_RAN)
+
+.PHONY: race-slow
+race-slow: ## the packages of RACE_SLOW under the race detector
+	@$(call race,grep,$(RACE_SLOW))
 
 .PHONY: adversary
 adversary: ## the targets seeds, known and seeded, and the time that they took
@@ -97,7 +123,11 @@ released: ## compatibility with each release: API, example programs, stored data
 	.ci/released
 
 .PHONY: release
-release: ## build archives and SHA256SUMS in dist/ for SYSTEMS, stamped with VERSION (git describe)
+release: race-slow ## the tests that CI has no time for, and then the target archives
+	@$(MAKE) --no-print-directory archives
+
+.PHONY: archives
+archives: ## build archives and SHA256SUMS in dist/ for SYSTEMS, stamped with VERSION (git describe)
 	go run ./internal/release -version '$(VERSION)' $(ARGS) $(SYSTEMS)
 
 .PHONY: crash
@@ -192,9 +222,6 @@ cover: ## coverage of all tests, in total and as coverage.html
 .PHONY: fmt
 fmt: $(TOOLS)/golangci-lint ## format all Go files
 	$< fmt
-
-# The packages that have goroutines.
-RACY := /twothirds(/pbft|/pbft/verify|/pbft/internal/.*|/internal/logstore|/transport(/.*)?|/storage(/.*)?|/client|/httpgateway|/clock|/agreed|/state|/internal/statedb|/crypto(/.*)?|/cmd/.*)$$
 
 # Builds a tool of tools/go.mod, such as $(TOOLS)/benchstat, and removes the tools of other versions.
 $(TOOLS)/%: tools/go.mod tools/go.sum

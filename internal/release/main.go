@@ -1,4 +1,4 @@
-// Command release builds the archives of a release and their checksum file. Run it with `make release`.
+// Command release builds the archives of a release and their checksum file. Run it with `make archives`.
 //
 // The same commit and the same Go toolchain give the same bytes on any machine.
 package main
