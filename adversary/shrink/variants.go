@@ -6,8 +6,8 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 )
 
-// variants tries changes that do not simplify the scenario but may shorten it: other seeds, more frequent
-// checkpoints, and earlier crashes.
+// variants tries changes that do not simplify the scenario but may shorten it: other seeds, more frequent checkpoints,
+// and earlier crashes.
 func (s *shrinker) variants() bool {
 	for k := range uint64(20) {
 		c := s.best
