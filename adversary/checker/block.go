@@ -77,7 +77,7 @@ func (c *Checker) validHeader(h *header) bool {
 }
 
 // newestLevel is the highest feature level that the checker knows.
-const newestLevel = 2
+const newestLevel = 3
 
 // requestFixed is the encoded size of a request without its operation and signature, in bytes.
 const requestFixed = 1 + 32 + 8 + 4 + 8 + 8 + 4 + 1

@@ -11,6 +11,11 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
+// The checker would otherwise refuse evidence about blocks of the engine's newest level (spec F4).
+func TestNewestLevelIsKnown(t *testing.T) {
+	require.EqualValues(t, message.NewestLevel(), newestLevel)
+}
+
 // Checker and engine agree on mutated level requests (spec F3, F4).
 func TestLevelBlocksAgree(t *testing.T) {
 	rng, valid := rand.New(rand.NewPCG(1, 2)), 0
