@@ -20,7 +20,8 @@ const (
 
 This catalogue adapts published attacks on BFT protocols, and bugs from their implementations, to this protocol. The
 tests run each attack as one or more simulated scenarios against the real protocol core. They check that every invariant
-holds, that the attack actually took place, and that its cost in views and throughput is bounded. Many attacks are also
+holds, that the attack actually took place, and that its cost in views and throughput is bounded in those scenarios.
+[Other attacks cost more](../SECURITY.md#known-limits). Many attacks are also
 run against an engine with a [seeded bug](score.md), where they must succeed.
 
 ` + "```sh" + `
