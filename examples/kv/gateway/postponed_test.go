@@ -5,15 +5,34 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/examples/kv"
 	"github.com/twothirds-bft/twothirds/examples/kv/gateway"
-	"github.com/twothirds-bft/twothirds/internal/measure"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
+
+// countingStore counts the operations that its Store postpones.
+type countingStore struct {
+	*kv.Store
+
+	postponed *atomic.Int64
+}
+
+func (s countingStore) Execute(b *pbft.Block) [][]byte {
+	results := s.Store.Execute(b)
+	for i := range b.Ops {
+		if b.Postponed(i) {
+			s.postponed.Add(1)
+		}
+	}
+	return results
+}
 
 // Long values fill a small reply cache, so that pipelines with GETs are postponed. Each of their commands is still
 // executed once, and in order (spec X15).
@@ -38,8 +57,7 @@ func TestPostponedPipelines(t *testing.T) {
 			})
 		}
 		users.Wait()
-		synctest.Wait()
 
-		require.Positive(t, measure.OfReplica(c.replicas[0]).Postponed.Load())
+		require.Positive(t, c.postponed.Load())
 	})
 }

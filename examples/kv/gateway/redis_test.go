@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +37,8 @@ type cluster struct {
 	replicas []*pbft.Replica
 	stores   []*kv.Store
 	client   *client.Client
+
+	postponed atomic.Int64 // operations, summed over the replicas
 }
 
 func newKey(t testing.TB) *crypto.PrivateKey {
@@ -85,7 +88,7 @@ func (c *cluster) start(i int) {
 	require.NoError(c.t, err)
 	r, err := pbft.Start(pbft.Config{
 		Genesis: c.genesis, Self: message.ReplicaID(i), Key: c.keys[i], Log: memlog.New(), Bootstrap: true,
-		Application: store, Logger: slog.New(slog.DiscardHandler),
+		Application: countingStore{store, &c.postponed}, Logger: slog.New(slog.DiscardHandler),
 		Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 			return c.net.Join(c.keys[i].Public(), transport.Config{Members: members, Handler: h, OnUp: up})
 		},
