@@ -45,7 +45,7 @@ func writeReplica(t *testing.T, seq message.Seq, entries map[string]string) (r s
 		_, err := db.Put(key, []byte(value))
 		require.NoError(t, err)
 	}
-	require.NoError(t, db.EndBlock(seq, nil))
+	require.NoError(t, db.EndBlock(seq, nil, false))
 	digest, err := db.Digest()
 	require.NoError(t, err)
 

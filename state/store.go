@@ -58,7 +58,7 @@ func (s *Store) Execute(b *pbft.Block) [][]byte {
 			results[i] = postponedResult
 		}
 	}
-	s.must(s.db.EndBlock(b.Seq, b.Meta(results)))
+	s.must(s.db.EndBlock(b.Seq, b.Meta(results), b.Level >= message.BudgetLevel))
 	whole = true
 	return results
 }

@@ -26,11 +26,13 @@ import (
 const (
 	End = "m"
 
-	spacerKey  = End
-	metaPrefix = "m" // and the block
-	headKey    = "p"
-	formatKey  = "v"
-	format     = "1"
+	spacerKey   = End
+	metaPrefix  = "m" // and the block
+	piecePrefix = "n" // and the block and the index
+	countPrefix = "o" // and the block whose meta is in pieces
+	headKey     = "p"
+	formatKey   = "v"
+	format      = "1"
 )
 
 // The limits of an entry.
@@ -157,8 +159,9 @@ func Clone(value []byte) []byte { return append(make([]byte, 0, len(value)), val
 const commitBytes = 2 << 20
 
 // EndBlock records that the writes so far lead to the state after a block. The methods that commit, which are Digest,
-// Sync, Freeze and Close, must not be called between a write and the end of its block.
-func (d *DB) EndBlock(seq message.Seq, meta []byte) error {
+// Sync, Freeze and Close, must not be called between a write and the end of its block. If split is set, a long meta is
+// stored in pieces, which release 0.4 cannot read.
+func (d *DB) EndBlock(seq message.Seq, meta []byte, split bool) error {
 	d.Keep()
 	d.seq = seq
 	key := numbered(metaPrefix, uint64(seq))
@@ -170,7 +173,11 @@ func (d *DB) EndBlock(seq message.Seq, meta []byte) error {
 		if err := d.reserve(len(meta)); err != nil {
 			return err
 		}
-		_ = d.batch.Set(key, meta, nil)
+		if split && len(meta) > pieceBytes {
+			d.setPieces(seq, meta)
+		} else {
+			_ = d.batch.Set(key, meta, nil)
+		}
 		return d.commit()
 	})
 }
@@ -179,7 +186,7 @@ func (d *DB) EndBlock(seq message.Seq, meta []byte) error {
 // flushed, and would grow it by doubling, which copies a long meta again and can waste as much memory as it uses.
 func (d *DB) reserve(metaBytes int) error {
 	const framing = 1 + 2*binary.MaxVarintLen32 // the kind of a record, and two lengths
-	size := metaBytes + len(spacer) + sumBytes + overhead
+	size := metaBytes + len(spacer) + sumBytes + overhead*(2+metaBytes/pieceBytes)
 	for key, c := range d.pending.Scan {
 		size += framing + len(key) + len(c.value)
 	}
@@ -232,25 +239,5 @@ func (d *DB) Sync() error {
 		}
 		d.unsynced = false
 		return d.pebble.LogData(nil, pebble.Sync)
-	})
-}
-
-// Meta returns the meta of a committed block, or nil.
-func (d *DB) Meta(seq message.Seq) (meta []byte, err error) {
-	err = d.do(func() error {
-		meta, err = d.stored(numbered(metaPrefix, uint64(seq)))
-		return err
-	})
-	return meta, err
-}
-
-// Forget has the next commit delete the metas up to a block. A range deletion would slow down every read.
-func (d *DB) Forget(through message.Seq) error {
-	return d.do(func() error {
-		for d.forgotten < min(through, d.seq) {
-			d.forgotten++
-			_ = d.batch.Delete(numbered(metaPrefix, uint64(d.forgotten)), nil)
-		}
-		return nil
 	})
 }

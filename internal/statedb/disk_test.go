@@ -49,7 +49,7 @@ func advanceTo(d *DB, seq message.Seq) error {
 		for key, value := range entriesAt(d.Seq() + 1) {
 			_, _ = d.Put(key, []byte(value))
 		}
-		_ = d.EndBlock(d.Seq()+1, []byte("meta"))
+		_ = d.EndBlock(d.Seq()+1, []byte("meta"), false)
 	}
 	return d.Sync()
 }

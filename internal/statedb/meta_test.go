@@ -21,7 +21,7 @@ func TestReadsLoadNoMeta(t *testing.T) {
 	}
 	for i := range 12 { // the last block of entries has a different length each time
 		f.put(job(0, i), meta[:500])
-		require.NoError(t, f.EndBlock(f.seq+1, meta))
+		require.NoError(t, f.EndBlock(f.seq+1, meta, false))
 		require.NoError(t, f.Forget(f.seq-1))
 		require.NoError(t, f.Sync())
 
@@ -36,12 +36,12 @@ func TestReadsLoadNoMeta(t *testing.T) {
 func TestMetaIsCopiedIntoOneBuffer(t *testing.T) {
 	f := newFixture(t)
 	meta := make([]byte, 512<<10) // Pebble drops a longer buffer after the commit
-	require.NoError(t, f.EndBlock(1, []byte("short")))
+	require.NoError(t, f.EndBlock(1, []byte("short"), false))
 	for f.pendingBytes < commitBytes {
 		f.put("k", make([]byte, 50<<10))
 	}
 
-	require.NoError(t, f.EndBlock(2, meta))
+	require.NoError(t, f.EndBlock(2, meta, false))
 
 	require.InDelta(t, len(meta)+50<<10, cap(f.batch.Repr()), 16<<10)
 	f.restart()
@@ -51,4 +51,36 @@ func TestMetaIsCopiedIntoOneBuffer(t *testing.T) {
 	long, err := f.Meta(2)
 	require.NoError(t, err)
 	require.Equal(t, meta, long)
+}
+
+// A long meta is stored in pieces only on request. It is read whole after a restart, and Forget leaves nothing of it.
+func TestLongMetaIsStoredInPieces(t *testing.T) {
+	f := newFixture(t)
+	meta := make([]byte, commitBytes+1)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(meta)
+	keys := func() (n int) {
+		it, err := f.pebble.NewIter(&pebble.IterOptions{LowerBound: []byte(piecePrefix), UpperBound: []byte(headKey)})
+		require.NoError(t, err)
+		defer it.Close()
+		for ok := it.First(); ok; ok = it.Next() {
+			n++
+		}
+		return n
+	}
+	require.NoError(t, f.EndBlock(1, meta, false))
+	require.Zero(t, keys())
+	require.NoError(t, f.EndBlock(2, meta[1:], true))
+	require.NoError(t, f.EndBlock(3, meta, true))
+	f.restart()
+
+	require.NoError(t, f.Forget(2))
+	require.NoError(t, f.Sync())
+
+	require.Equal(t, 9+1, keys(), "the pieces of block 3, and their number")
+	forgotten, err := f.Meta(2)
+	require.NoError(t, err)
+	require.Nil(t, forgotten)
+	kept, err := f.Meta(3)
+	require.NoError(t, err)
+	require.Equal(t, meta, kept)
 }

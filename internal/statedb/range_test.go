@@ -33,7 +33,7 @@ func (f *fixture) put(key string, value []byte) {
 }
 
 func (f *fixture) commitBlock() {
-	require.NoError(f.t, f.EndBlock(f.seq+1, nil))
+	require.NoError(f.t, f.EndBlock(f.seq+1, nil, false))
 	require.NoError(f.t, f.Sync())
 }
 
