@@ -130,15 +130,17 @@ func TestOverheadOfBlocksDoesNotShortenThem(t *testing.T) {
 	})
 }
 
-// Backups do not depose a primary that holds their own requests (spec B5, T4).
+// Backups do not depose a primary that holds their own requests, and Submit does not fail (spec B5, T4).
 func TestBacklogOfMembersCostsNoView(t *testing.T) {
 	const cost = time.Millisecond
 	inOneFleet(t, laborers(cost, cost), func(t *testing.T, f *fleet) {
+		_, err := f.admin.Do(within(t, time.Hour), nil) // shows that a short block is quick
+		require.NoError(t, err)
 		var load sync.WaitGroup
-		for i := range 1000 {
+		for i := range 2700 {
 			load.Go(func() {
-				for range 5 {
-					_, err := f.replicas[1+i%2].Submit(within(t, time.Hour), nil)
+				for range 2 {
+					_, err := f.replicas[1+i%3].Submit(within(t, time.Hour), nil)
 					assert.NoError(t, err)
 				}
 			})

@@ -11,9 +11,11 @@ func (c *Core) withinLimits(r *message.Request, via route) bool {
 		return false
 	}
 	has := p.usageOf(cl, via)
+	// Submit does not retry, so it must not fail because other clients have a backlog here (spec B5).
+	own := via == ownLink && c.ownRequest(r)
 	// These requests need no share, which a faulty primary can make small by inventing sources.
-	urgent := p.becomesUrgent(r) || r.Type == message.RequestReserve && via == ownLink && c.ownRequest(r)
-	return (urgent || !c.overShare(has)) && c.makeSpace(has, r.Size(), urgent)
+	urgent := p.becomesUrgent(r) || r.Type == message.RequestReserve && own
+	return (urgent || own || !c.overShare(has)) && c.makeSpace(has, r.Size(), urgent)
 }
 
 // overShare reports whether the pool is backlogged and a source already has its share of the backlog. The pool is

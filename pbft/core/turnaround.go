@@ -221,7 +221,7 @@ func (c *Core) oldestWaiting() *pending {
 // checkCanary reports whether the primary is to blame for the delay of x, which has been forwarded again. It sends a
 // canary if x needs one and none is outstanding.
 func (c *Core) checkCanary(x *pending, bound clock.Duration) bool {
-	if c.cfg.Unsigned {
+	if c.cfg.Unsigned || c.ownRequest(&x.req) {
 		return true
 	}
 	t := &c.timing.turnaround

@@ -9,7 +9,7 @@ import (
 // After a block's budget has postponed an operation, the client lets those in flight end, and then sends the waiting
 // ones from the oldest on. A remote client does the same, so that its own load cannot starve an operation (spec X15).
 
-// line holds the operations that wait for that. Client.mu guards it.
+// line holds the operations that wait for that, or for a blocked window. Client.mu guards it.
 type line struct {
 	places   []*place // by age
 	draining bool     // nothing is sent until no operation is in flight
@@ -50,17 +50,23 @@ func (l *line) find(age uint64) (int, bool) {
 	return slices.BinarySearchFunc(l.places, age, func(p *place, age uint64) int { return cmp.Compare(p.age, age) })
 }
 
-// advance gives the oldest operation its turn, unless the line is draining. c.mu is held.
+// advance gives the oldest operation its turn, unless the line is draining or blocked. c.mu is held.
 func (c *Client) advance() {
 	l := &c.line
 	l.draining = l.draining && len(c.waiting) > 0
-	if l.draining || len(l.places) == 0 {
+	if l.draining || len(l.places) == 0 || c.blocked() {
 		return
 	}
 	select {
 	case l.places[0].turn <- struct{}{}:
 	default:
 	}
+}
+
+// blocked reports whether the window is full only because later operations have overtaken the oldest, as they do in a
+// primary's backlog (spec B5). That is no overload. c.mu is held.
+func (c *Client) blocked() bool {
+	return c.session != nil && !c.session.HasRoom() && len(c.waiting) < min(outstandingMax, c.window)
 }
 
 // resend sends a postponed operation again. It keeps its turn until it is sent, so that no later one overtakes it.

@@ -108,13 +108,13 @@ func (c *Client) Submit(ctx context.Context, op []byte) (result []byte, unknown 
 	return nil, ID{}, err
 }
 
-// admit numbers a new operation, after any that have been postponed.
+// admit numbers a new operation, after any that wait in the line.
 func (c *Client) admit(ctx context.Context, s *submission) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.submitted++
 	s.age = c.submitted
-	if len(c.line.places) == 0 {
+	if len(c.line.places) == 0 && !c.blocked() {
 		return c.number(ctx, s)
 	}
 	if len(c.line.places)+len(c.waiting) >= min(outstandingMax, c.window) {

@@ -95,10 +95,11 @@ func TestWindow(t *testing.T) {
 		b.submit()
 		first, second := <-b.sent, <-b.sent
 		require.EqualValues(t, 1, second.Awaited)
-		b.OnReply(&second, new(message.Reply))
 		require.ErrorIs(t, <-b.submit(), ErrOverloaded)
+		b.OnReply(&second, new(message.Reply))
+		require.Empty(t, b.submit(), "it waits for the oldest")
+		require.Empty(t, b.sent)
 		b.OnReply(&first, new(message.Reply))
-		b.submit()
 		require.EqualValues(t, 3, (<-b.sent).Awaited)
 	})
 }
