@@ -58,9 +58,9 @@ RACE_NEVER += benchmarks/budget internal/(bug(/.*)?|lint|release)
 
 # CI has no time for these packages under the race detector, so they run before each release.
 # Their tests are long.
-RACE_SLOW := adversary(/misuse|/score)? internal/replicasim abci/abcitest abci/internal/(acceptance|simulation)
+RACE_SLOW := adversary(/score)? internal/replicasim abci/abcitest abci/internal/simulation
 # They need a second build of large dependencies.
-RACE_SLOW += benchmarks/compare(/.*)? internal/heavytests(/.*)? examples/registry/follower abci/cmd/twothirds-abci
+RACE_SLOW += benchmarks/compare(/.*)? internal/heavytests(/.*)? examples/registry/follower abci/(cmd/.*|internal/acceptance)
 # Its faults last for a fixed time, which is too short for slowed replicas on a busy host.
 RACE_SLOW += benchmarks/cluster
 
