@@ -132,7 +132,7 @@ func (c *Caller) countAnswer(x *Call, at, member int, r *message.Reply, result [
 }
 
 // failDiverged is called when a call times out. It fails the operations on which correct members disagree, without
-// waiting any longer for silent members, and reports whether the call has ended.
+// waiting any longer for silent members, and reports whether the call's request has ended.
 func (c *Caller) failDiverged(x *Call, now clock.Instant) bool {
 	if x.answers == nil || x.tries == 0 {
 		return false
@@ -143,10 +143,11 @@ func (c *Caller) failDiverged(x *Call, now clock.Instant) bool {
 			x.fail(at, differ(list))
 		}
 	}
-	if x.missing == 0 {
-		c.onResults(x, now)
+	if x.missing > 0 {
+		return false
 	}
-	return x.missing == 0
+	c.onResults(x, now)
+	return true
 }
 
 func differ(list []answer) error {

@@ -125,3 +125,24 @@ func TestOldestPostponedCallGoesFirst(t *testing.T) {
 	b.agree(done(oldest, ""))
 	require.Len(t, b.launched(), 2)
 }
+
+// A call that a timeout completes is not also retransmitted, for its old number is used up (spec X2, X15).
+func TestPostponementBesideResultsThatDiffer(t *testing.T) {
+	b, x := alone(t, "clock", "b")
+	b.agree(postponed(x, message.Postponement{Executed: 1}))
+	for range 2 {
+		for member, result := range []string{"one", "two", "three"} {
+			b.answer(member, part(x, 0, result))
+		}
+		b.turn()
+	}
+
+	b.pass(b.cfg.RetryMax)
+	first, again := b.turn()
+
+	require.Empty(t, again)
+	require.Equal(t, []*Call{x}, first)
+	b.agree(part(x, 0, "B"))
+	require.True(t, x.Ended())
+	requireResult(t, "B", x.Ops()[1])
+}
