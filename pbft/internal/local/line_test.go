@@ -51,3 +51,27 @@ func TestPostponedOperationsGoFirst(t *testing.T) {
 		require.Empty(t, b.line.places)
 	})
 }
+
+// An operation that is being sent again is both in the line and in flight, but takes only one place in the window.
+func TestResentOperationCountsOnce(t *testing.T) {
+	run(t, 2, func(t *testing.T, b bench) {
+		postponed := b.submit()
+		b.accept(1)
+		first := <-b.sent
+		slow := make(chan message.Request)
+		b.send = func(_ context.Context, q message.Request) error {
+			slow <- q
+			return nil
+		}
+		b.OnReply(&first, &message.Reply{Code: message.ReplyPostponed})
+		synctest.Wait()
+
+		next := b.submit()
+		b.OnReply(new(<-slow), &message.Reply{})
+
+		require.NoError(t, <-postponed)
+		require.Empty(t, next, "it was refused")
+		b.OnReply(new(<-slow), &message.Reply{})
+		require.NoError(t, <-next)
+	})
+}

@@ -117,7 +117,7 @@ func (c *Client) admit(ctx context.Context, s *submission) error {
 	if len(c.line.places) == 0 && !c.blocked() {
 		return c.number(ctx, s)
 	}
-	if len(c.line.places)+len(c.waiting) >= min(outstandingMax, c.window) {
+	if len(c.line.places) >= min(outstandingMax, c.window) {
 		return ErrOverloaded
 	}
 	defer c.leave(s.age)
