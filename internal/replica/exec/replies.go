@@ -35,10 +35,13 @@ func (x *Executor) Answer(q *message.Request, from int, clients Clients) session
 }
 
 // tell sends the replies for an outcome. A partly executed bundle gets its results and then the postponement (spec
-// X15).
+// X15). A client that has those results is not sent the last part again, which could fill its queue each time.
 func tell(clients Clients, q *message.Request, o *session.Outcome, seq message.Seq, from int) {
-	clients.Add(q, o.Conclude(seq, q), from)
-	if o.Postponed && o.Cached {
+	partial := o.Postponed && o.Cached
+	if !partial || from < int(o.Executed) {
+		clients.Add(q, o.Conclude(seq, q), from)
+	}
+	if partial {
 		clients.Add(q, o.Postponement(), 0)
 	}
 }
