@@ -105,7 +105,7 @@ func (c *Core) measureBacklog(n *node) {
 		return
 	}
 	p := b.blocks[0]
-	b.blocks = b.blocks[1:]
+	b.blocks = slices.Delete(b.blocks, 0, 1)
 	b.operations -= p.operations
 
 	within := c.backlogTime()
