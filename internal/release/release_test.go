@@ -34,7 +34,7 @@ func TestArchiveRunsTheDemo(t *testing.T) {
 		return string(out)
 	}
 	dist, top := t.TempDir(), "twothirds-v9.8.7-"+runtime.GOOS+"-"+runtime.GOARCH
-	run("../..", nil, "make", "release", "VERSION=v9.8.7", "SYSTEMS="+runtime.GOOS+"/"+runtime.GOARCH, "ARGS=-quick -out "+dist)
+	run("../..", nil, "make", "archives", "VERSION=v9.8.7", "SYSTEMS="+runtime.GOOS+"/"+runtime.GOARCH, "ARGS=-quick -out "+dist)
 	archive, err := os.ReadFile(filepath.Join(dist, top+".tar.gz"))
 	require.NoError(t, err)
 	sums, err := os.ReadFile(filepath.Join(dist, "SHA256SUMS"))
