@@ -61,7 +61,7 @@ func TestPostponedOperationsAreExecutedOnce(t *testing.T) {
 
 				require.Empty(t, errs)
 				require.True(t, slices.IsSortedFunc(bundled[:message.BundleMax], slices.Compare), "a bundle keeps its order")
-				results = append(results, bundled...)
+				results = slices.Concat(results, bundled)
 				slices.SortFunc(results, slices.Compare)
 				for i, result := range results {
 					require.Equal(t, app.resultOf(i+1), result)

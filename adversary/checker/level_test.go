@@ -13,7 +13,7 @@ import (
 
 // The checker would otherwise refuse evidence about blocks of the engine's newest level (spec F4).
 func TestNewestLevelIsKnown(t *testing.T) {
-	require.EqualValues(t, message.NewestLevel(), newestLevel)
+	require.EqualValues(t, newestLevel, message.NewestLevel())
 }
 
 // Checker and engine agree on mutated level requests (spec F3, F4).
