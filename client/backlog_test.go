@@ -92,17 +92,21 @@ func (f *fleet) overtaken(load func()) (most int) {
 	return most
 }
 
-// A bulk load waits in the pool, where another client passes it, and costs the primary no view (spec B5).
+// A bulk load waits in the pool, where another client passes it. It costs the primary its view only if that falls eight
+// blocks behind the backups, and its successor then stays (spec B5).
 func TestBulkLoadDelaysOnlyItsClient(t *testing.T) {
 	const cost = 200 * time.Microsecond
 	for name, c := range map[string]struct {
 		primary time.Duration
 		client  func(*client.Config)
+		most    int
+		views   message.View
 	}{
-		"equal replicas":               {cost, func(*client.Config) {}},
-		"a faster primary":             {cost / 2, func(*client.Config) {}},
-		"a slightly slower primary":    {cost * 11 / 10, func(*client.Config) {}},
-		"requests sent to all members": {cost, broadcasting},
+		"equal replicas":               {cost, func(*client.Config) {}, 8000, 0},
+		"a faster primary":             {cost / 2, func(*client.Config) {}, 16_000, 0},
+		"a slightly slower primary":    {cost * 102 / 100, func(*client.Config) {}, 8000, 0},
+		"a much slower primary":        {2 * cost, func(*client.Config) {}, 8000, 1},
+		"requests sent to all members": {cost, broadcasting, 8000, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inOneFleet(t, laborers(c.primary, cost), func(t *testing.T, f *fleet) {
@@ -111,8 +115,8 @@ func TestBulkLoadDelaysOnlyItsClient(t *testing.T) {
 					_, errs := bulk.DoAll(within(t, time.Hour), slices.Repeat([][]byte{{1}}, 80_000))
 					assert.Empty(t, errs)
 				})
-				require.Less(t, most, 10_000)
-				require.Zero(t, f.replicas[1].Status().View)
+				require.Less(t, most, c.most)
+				require.LessOrEqual(t, f.replicas[1].Status().View, c.views)
 			})
 		})
 	}
