@@ -147,8 +147,8 @@ func TestQueryRequestsOfFaultyMember(t *testing.T) {
 	}
 }
 
-// A restart executes the blocks above the stable checkpoint again. It evaluates none of their queries, because the
-// client has gone (spec Q3).
+// A restarted replica evaluates no queries of a client that has gone, whether it replays their block or has missed it
+// (spec Q3).
 func TestRestartSkipsQueriesOfAbsentClients(t *testing.T) {
 	var calls atomic.Int64
 	inBubble(t, 4, func(cfg *pbft.Config) {
@@ -158,15 +158,20 @@ func TestRestartSkipsQueriesOfAbsentClients(t *testing.T) {
 		c.startAll()
 		r := newRemote(t, c)
 		c.rest()
-		r.ask(0, message.Request{Type: message.RequestQuery, Session: r.open(0), Number: 1, Op: message.AppendBundle(nil, [][]byte{nil})})
+		id := r.open(0)
 		c.rest()
-		require.EqualValues(t, 4, calls.Load())
+		require.NoError(t, c.reps[2].Close())
+		r.ask(0, message.Request{Type: message.RequestQuery, Session: id, Number: 1, Op: message.AppendBundle(nil, [][]byte{nil})})
+		c.rest()
+		require.EqualValues(t, 3, calls.Load())
 		require.NoError(t, r.net.Close())
 
 		c.restart(1)
-		c.rest()
+		c.start(2, false)
+		later(5 * time.Second)
 
 		require.EqualValues(t, 2, c.reps[1].Status().Executed)
-		require.EqualValues(t, 4, calls.Load())
+		require.EqualValues(t, 2, c.reps[2].Status().Executed)
+		require.EqualValues(t, 3, calls.Load())
 	})
 }
