@@ -147,6 +147,11 @@ abci-crash: ## CometBFT's applications, tests and tools on real replicas, with K
 compare: ## benchmark beside CometBFT and etcd's raft, in turns; ARGS="--rounds 3 --for 10s" or ARGS=--kvstore
 	go run -C benchmarks/compare . $(ARGS)
 
+.PHONY: loads
+loads: SEEDS = 1..200
+loads: ## random loads on the simulated benchmark, for SEEDS (1..200); ARGS=-whole ends no run early
+	GOGC=400 go test ./benchmarks/virtual -run RandomLoads -v -count 1 -timeout 0 -loads $(SEEDS) $(ARGS) | grep -v '^=== '
+
 .PHONY: probe
 probe: ## benchmark beside a fixed baseline program, in turns; ARGS="-rounds 9 -for 5s"
 	go run ./benchmarks/probe $(ARGS)

@@ -35,29 +35,30 @@ const (
 	Restart       Failure = "restart"        // a graceful shutdown and a start; only cluster.Measure supports it
 )
 
+// burst affects the load and no replica.
+const burst Failure = "burst"
+
 // ReplyDelay is the delay of LateReplies. It is too short for a client to ask other replicas (spec H3).
 const ReplyDelay = 40 * time.Millisecond
 
-// Fault is a schedule. Some replicas fail after a third of Load.For, which leaves a period to compare with. Most
+// Fault is a schedule. By default, some replicas fail after a third of Load.For, which leaves a period to compare with. Most
 // recover after two thirds.
 type Fault struct {
 	Name, About string
 	how         Failure
 	who         func(f Faulty) []int
 	lasting     bool // the replicas do not recover
-	turns       bool // until two thirds of the run, each replica that becomes primary also fails for a while
+	turns       bool // until the fault ends, each replica that becomes primary also fails for a while
 	links       bool // the replicas themselves are correct, so that more than f may be affected
 }
 
-// Times of failure and recovery, as shares of Load.For.
-const (
-	failAt = 1.0 / 3
-	healAt = 2.0 / 3
-)
+// ends reports whether replicas recover at a time that the load sets.
+func (f *Fault) ends() bool { return f.turns || !f.lasting }
 
 var faults = []Fault{
 	{Name: "silent-backup", About: "a backup stops responding for the rest of the run", how: Silence, who: lastBackups(one), lasting: true},
 	{Name: "f-down", About: "f backups are killed and stay down", how: Crash, who: lastBackups(Faulty.Tolerates), lasting: true},
+	{Name: "primary-down", About: "the primary is killed and stays down", how: Crash, who: primary, lasting: true},
 	{Name: "killed-primary", About: "the primary is killed and restarted", how: Crash, who: primary},
 	{Name: "killed-backup", About: "a backup is killed and restarted", how: Crash, who: lastBackups(one)},
 	{Name: "wiped-backup", About: "a backup loses its disk and returns as a learner (not in class C)", how: Oblivion, who: lastBackups(one)},
@@ -80,6 +81,8 @@ var faults = []Fault{
 	{Name: "client-flood", About: "an outsider keeps opening and using sessions with new keys (not in class C)", how: ClientFlood, who: primary, links: true},
 	{Name: "member-flood", About: "a backup floods its peers with requests of fake clients (needs --signed; not in class C)", how: MemberFlood, who: lastBackups(one)},
 	{Name: "partition", About: "the primary is cut off from the other replicas, but not from clients", how: Isolation, who: primary},
+	{Name: "outage", About: "all replicas are cut off from each other, but not from clients", how: Isolation, who: everyone, links: true},
+	{Name: "burst", About: "clients send at ten times the rate (needs --rate)", how: burst, who: nobody},
 	{Name: "one-way-cut", About: "the primary's messages to the other replicas are dropped", how: Muteness, who: primary},
 	{Name: "loss", About: "1% of the frames between replicas are dropped, without TCP retransmission", how: Loss, who: everyone, links: true},
 	{Name: "five-regions", About: "links between replicas get the delays of five AWS regions (not in class C)", how: Regions, who: everyone, links: true},
@@ -116,6 +119,8 @@ func findFault(name string) *Fault {
 }
 
 func one(Faulty) int { return 1 }
+
+func nobody(Faulty) []int { return []int{} }
 
 func primary(f Faulty) []int { return []int{f.Primary()} }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,6 +72,8 @@ func TestSchedules(t *testing.T) {
 	want := map[string][]string{
 		"silent-backup":        {"pause 3 0s"},
 		"f-down":               {"kill 3 0s"},
+		"primary-down":         {"kill 0 0s"},
+		"outage":               {"isolation 0 0s", "isolation 1 0s", "isolation 2 0s", "isolation 3 0s", "heal 0 1s", "heal 1 1s", "heal 2 1s", "heal 3 1s"},
 		"killed-primary":       {"kill 0 0s", "start 0 1s"},
 		"stopped-primary":      {"pause 0 0s", "resume 0 1s"},
 		"stopped-backup":       {"pause 3 0s", "resume 3 1s"},
@@ -104,10 +107,42 @@ func TestSchedules(t *testing.T) {
 		}
 		synctest.Test(t, func(t *testing.T) {
 			f := &failing{fake: &fake{}}
-			_, err := benchmarks.Run(t.Context(), f, benchmarks.Load{Clients: 1, Outstanding: 1, For: 3 * time.Second, Fault: fault})
+			_, err := benchmarks.Run(t.Context(), f, benchmarks.Load{Clients: 1, Outstanding: 1, Rate: 100, For: 3 * time.Second, Fault: fault})
 			require.NoError(t, err)
 			require.Equal(t, want[fault], f.events, fault)
 		})
+	}
+}
+
+func TestBurstAtAChosenTime(t *testing.T) {
+	load := benchmarks.Load{Clients: 4, Outstanding: 8, Rate: 500, Warm: time.Second, For: 9 * time.Second}
+	load.Fault, load.FaultAt, load.FaultFor = "burst", 2*time.Second, time.Second
+
+	r := measure(t, &fake{}, load)
+
+	require.Equal(t, 3*time.Second, r.Fault.Begin)
+	require.Equal(t, 4*time.Second, r.Fault.End)
+	require.InEpsilon(t, 500, r.Fault.Before, 0.1)
+	require.InEpsilon(t, 5000, r.Fault.Between, 0.1)
+	require.InEpsilon(t, 500, r.Fault.After, 0.1)
+}
+
+func TestInvalidFaultTimes(t *testing.T) {
+	for _, c := range []struct {
+		fault      string
+		at, length time.Duration
+		want       string
+	}{
+		{"", time.Second, 0, "no fault is named"},
+		{"f-down", 0, time.Second, "cannot be set"},
+		{"f-down", 9 * time.Second, 0, "does not lie within"},
+		{"outage", 7 * time.Second, 0, "does not lie within"},
+		{"outage", -time.Second, 0, "does not lie within"},
+		{"outage", time.Second, math.MaxInt64, "does not lie within"},
+		{"burst", 0, 0, "needs an open loop"},
+	} {
+		load := benchmarks.Load{Clients: 1, Outstanding: 1, For: 9 * time.Second, Fault: c.fault, FaultAt: c.at, FaultFor: c.length}
+		require.ErrorContains(t, load.Validate(), c.want, "%+v", c)
 	}
 }
 

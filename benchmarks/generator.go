@@ -256,7 +256,7 @@ func (g *generator) openLoop(ctx context.Context) {
 	work := make(chan arrival)
 	defer close(work)
 	workers, index := 0, 0
-	for meant := range Arrivals(g.load.Seed, g.load.Rate, g.load.total()) {
+	for meant := range g.load.arrivals() {
 		if !g.await(ctx, meant) {
 			return
 		}

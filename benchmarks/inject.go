@@ -92,15 +92,15 @@ type step struct {
 // steps returns the actions of the schedule for a load.
 func (x *injector) steps(l *Load, rec *recorder) []step {
 	x.figures = FaultFigures{Name: x.fault.Name, Recovery: -1, RecoveryAfterEnd: -1}
-	moment := func(share float64) time.Duration { return l.Warm + time.Duration(share*float64(l.For)) }
-	steps := []step{{moment(failAt), func(now func() time.Duration) error { return x.begin(now, rec) }}}
+	begin, end := l.faultTimes()
+	steps := []step{{begin, func(now func() time.Duration) error { return x.begin(now, rec) }}}
 	if n := x.system.Replicas(); x.fault.turns {
 		for k := 1; k < n; k++ {
-			steps = append(steps, step{moment(failAt + (healAt-failAt)*float64(k)/float64(n)), x.turn})
+			steps = append(steps, step{begin + (end-begin)*time.Duration(k)/time.Duration(n), x.turn})
 		}
 	}
-	if x.fault.turns || !x.fault.lasting {
-		steps = append(steps, step{moment(healAt), func(now func() time.Duration) error {
+	if x.fault.ends() {
+		steps = append(steps, step{end, func(now func() time.Duration) error {
 			x.figures.End = now()
 			err := x.healAll()
 			if x.fault.how == Crash || x.fault.how == Oblivion {

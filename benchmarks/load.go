@@ -71,6 +71,10 @@ type Load struct {
 
 	// Fault is the name of a schedule (see FaultNames), or "".
 	Fault string `json:"fault,omitempty"`
+	// FaultAt is the time from the start of the measurement to the fault. FaultFor is its length, unless it is one that
+	// never ends. Each defaults to a third of For.
+	FaultAt  time.Duration `json:"fault_at_ns,omitempty"`
+	FaultFor time.Duration `json:"fault_for_ns,omitempty"`
 
 	// Progress, if set, is called after each interval.
 	Progress func(Interval) `json:"-"`
@@ -94,10 +98,34 @@ func (l *Load) Validate() error {
 		return fmt.Errorf("%w: rate %v; want 0 to %d", ErrLoad, l.Rate, rateMax)
 	case l.Warm < 0 || l.For <= 0 || l.Drain < 0:
 		return fmt.Errorf("%w: warm %v, for %v, drain %v; for must be positive, and the others must not be negative", ErrLoad, l.Warm, l.For, l.Drain)
-	case l.Fault != "" && findFault(l.Fault) == nil:
-		return fmt.Errorf("%w: unknown fault %q; want one of %v", ErrLoad, l.Fault, FaultNames())
 	}
-	return l.validateReads()
+	return cmp.Or(l.validateFault(), l.validateReads())
+}
+
+func (l *Load) validateFault() error {
+	f := findFault(l.Fault)
+	begin, end := l.faultTimes()
+	switch {
+	case l.Fault == "" && (l.FaultAt != 0 || l.FaultFor != 0):
+		return fmt.Errorf("%w: the times of a fault are set, but no fault is named", ErrLoad)
+	case l.Fault == "":
+		return nil
+	case f == nil:
+		return fmt.Errorf("%w: unknown fault %q; want one of %v", ErrLoad, l.Fault, FaultNames())
+	case l.FaultFor != 0 && !f.ends():
+		return fmt.Errorf("%w: the length of fault %s cannot be set", ErrLoad, l.Fault)
+	case l.FaultAt < 0 || l.FaultFor < 0 || max(l.FaultAt, l.FaultFor) >= l.For || f.ends() && end > l.total():
+		return fmt.Errorf("%w: a fault at %v for %v does not lie within the measurement of %v", ErrLoad, begin-l.Warm, end-begin, l.For)
+	case f.how == burst && l.Rate == 0:
+		return fmt.Errorf("%w: a burst needs an open loop; set a rate", ErrLoad)
+	}
+	return nil
+}
+
+// faultTimes returns when the fault begins and ends, after the start of the warm-up.
+func (l *Load) faultTimes() (begin, end time.Duration) {
+	begin = l.Warm + cmp.Or(l.FaultAt, l.For/3)
+	return begin, begin + cmp.Or(l.FaultFor, l.For/3)
 }
 
 func (l *Load) validateReads() error {
@@ -151,6 +179,25 @@ func (l *Load) drain() time.Duration {
 		return 10 * time.Second
 	}
 	return l.Drain
+}
+
+// burstFactor is how many times higher the rate is during a burst.
+const burstFactor = 10
+
+// arrivals yields the scheduled times of the load's open loop. A burst compresses a longer schedule.
+func (l *Load) arrivals() iter.Seq[time.Duration] {
+	if f := findFault(l.Fault); f == nil || f.how != burst {
+		return Arrivals(l.Seed, l.Rate, l.total())
+	}
+	begin, end := l.faultTimes()
+	return func(yield func(time.Duration) bool) {
+		for at := range Arrivals(l.Seed, l.Rate, l.total()+(burstFactor-1)*(end-begin)) {
+			compressed := min(max(at-begin, 0), burstFactor*(end-begin))
+			if !yield(at - compressed + compressed/burstFactor) {
+				return
+			}
+		}
+	}
 }
 
 // Arrivals yields the scheduled times of an open loop, from its start: those of a Poisson process with rate arrivals

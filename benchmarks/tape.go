@@ -3,6 +3,7 @@ package benchmarks
 import (
 	"context"
 	"fmt"
+	"iter"
 	"time"
 )
 
@@ -78,6 +79,9 @@ func (t *Tape) counters() Counters {
 	}
 	return c.Counters()
 }
+
+// Arrivals yields the scheduled times of an open loop, including those of a burst.
+func (t *Tape) Arrivals() iter.Seq[time.Duration] { return t.load.arrivals() }
 
 // Sent records that an operation is sent, and returns the value to pass to Done as before.
 func (t *Tape) Sent() (before uint64) {

@@ -3,14 +3,12 @@ package virtual
 import (
 	"encoding/binary"
 	"errors"
-	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/caller"
 	"github.com/twothirds-bft/twothirds/internal/events"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/wire"
 )
 
 // client is a simulated client. The real client logic (package caller) decides what to send and which replies to
@@ -23,12 +21,14 @@ type client struct {
 	own    *caller.Caller
 	alarm  events.Alarm // for the next turn of own
 
-	queue []*operation // operations waiting because Load.Outstanding is reached
-	under map[*caller.Op]*operation
+	queue []operation // operations waiting because Load.Outstanding is reached
+	under map[*caller.Op]operation
 	ended []*caller.Call
 	begun int
 
-	links   []link            // by replica
+	served clock.Instant // when it last got a result, or began to wait for one
+
+	links   []*link           // by replica
 	sent    *message.Requests // the last message sent; bytes caches its frame size
 	bytes   int
 	digests map[uint64]message.Digest // request digests by number, because simulated replies omit them
@@ -41,16 +41,9 @@ type operation struct {
 	before uint64 // the result of Tape.Sent
 }
 
-// link connects a client to a replica. It holds the arrival time of the latest frame in each direction.
-type link struct {
-	up          bool
-	there, here clock.Instant
-	in          *flow // on the replica's incoming line
-}
-
 func newClient(w *world, i int) *client {
 	s := w.ring.Signer(1000 + i)
-	c := &client{w: w, at: i, key: s.Public(), signer: s, links: make([]link, len(w.replicas)), under: make(map[*caller.Op]*operation), digests: make(map[uint64]message.Digest)}
+	c := &client{w: w, at: i, key: s.Public(), signer: s, links: make([]*link, len(w.replicas)), under: make(map[*caller.Op]operation), digests: make(map[uint64]message.Digest)}
 	var home message.PublicKey
 	if w.cfg.Home {
 		home = w.door.Members().At(w.places.Nearest(i)).Key
@@ -62,9 +55,8 @@ func newClient(w *world, i int) *client {
 		Jitter: func(d clock.Duration) clock.Duration { return d + clock.Duration(w.jitter.Int64N(int64(d/4)+1)) },
 		Ended:  func(x *caller.Call) { c.ended = append(c.ended, x) },
 	}, w.now)
-	for to := range c.links {
-		c.links[to] = link{up: true, in: newFlow(&w.replicas[to].in)}
-		c.own.LinkUp(to, w.now)
+	for _, r := range w.replicas {
+		c.connect(r)
 	}
 	return c
 }
@@ -87,7 +79,16 @@ func (c *client) plan(at clock.Instant) {
 
 // submit starts an operation that was due at meant.
 func (c *client) submit(meant clock.Instant) {
-	c.queue = append(c.queue, &operation{meant: meant, before: c.w.tape.Sent()})
+	if c.idle() {
+		c.served = meant
+	}
+	c.w.offered++
+	c.queue = append(c.queue, operation{meant: meant, before: c.w.tape.Sent()})
+	c.begin()
+}
+
+// begin passes waiting operations to the client logic, up to Load.Outstanding.
+func (c *client) begin() {
 	for len(c.queue) > 0 && len(c.under) < c.w.load.Outstanding {
 		c.begun++
 		op := &caller.Op{Data: c.data(uint64(c.begun))}
@@ -96,8 +97,8 @@ func (c *client) submit(meant clock.Instant) {
 		if err := c.own.Submit(op); err != nil {
 			panic(err) // the client and the cluster share one genesis
 		}
+		c.wake()
 	}
-	c.wake()
 }
 
 // data returns the payload of the client's operation with this number.
@@ -127,7 +128,7 @@ func (c *client) settle() {
 	}
 }
 
-func (c *client) done(o *operation, result []byte, err error) {
+func (c *client) done(o operation, result []byte, err error) {
 	if err == nil && len(result) != 8 {
 		err = errResult
 	}
@@ -135,10 +136,13 @@ func (c *client) done(o *operation, result []byte, err error) {
 		c.w.unsafe("an operation of client %d failed: %v", c.at, err)
 		return
 	}
+	c.served = c.w.now
+	c.w.delivered++
 	c.w.tape.Done(c.at, c.w.since(o.meant), c.w.since(c.w.now), o.before, binary.BigEndian.Uint64(result))
 	if c.w.load.Rate == 0 && c.w.sending() {
 		c.submit(c.w.now)
 	}
+	c.begin()
 }
 
 // Sign implements caller.Shell. It remembers the request's digest, because simulated replies may omit it.
@@ -157,32 +161,25 @@ func (c *client) Sign(x *caller.Call) (message.Digest, error) {
 
 // Send implements caller.Shell.
 func (c *client) Send(to int, m *message.Requests) bool {
-	l, r := &c.links[to], c.w.replicas[to]
+	l, r := c.links[to], c.w.replicas[to]
 	if !l.up {
 		return false
 	}
 	if c.sent != m {
-		frame, err := wire.Append(nil, m)
-		if err != nil {
-			panic(err) // a correct client's message always encodes
-		}
-		c.sent, c.bytes = m, len(frame)+frameBytes
+		c.sent, c.bytes = m, c.w.measure(m)
 	}
-	bytes := c.bytes
-	l.there = latest(l.there, c.w.now.Add(c.w.near(c, r, bytes)))
-	c.w.later(l.there, func() { l.in.put(frame{bytes: bytes, arrived: func() { r.serve(c.key, m, bytes) }}) })
+	l.send(m, c.bytes, c.w.near(c, r, c.bytes))
 	return true
 }
 
 // Prefer sends a PREFER. Package caller calls it.
 func (c *client) Prefer(p caller.Preference) {
-	l, r := &c.links[p.To], c.w.replicas[p.To]
+	l, r := c.links[p.To], c.w.replicas[p.To]
 	if !l.up {
 		return
 	}
 	bytes := c.w.measure(&p.Prefer)
-	l.there = latest(l.there, c.w.now.Add(c.w.cfg.Near+c.w.apart(c, r, bytes)))
-	c.w.later(l.there, func() { l.in.put(frame{bytes: bytes, arrived: func() { r.prefer(c.key, &p.Prefer, bytes) }}) })
+	l.send(&p.Prefer, bytes, c.w.cfg.Near+c.w.apart(c, r, bytes))
 }
 
 // hear receives replies from a replica.
@@ -197,38 +194,3 @@ func (c *client) hear(by int, view message.View, list []message.Reply) {
 
 // idle reports whether no operation is outstanding.
 func (c *client) idle() bool { return len(c.under)+len(c.queue) == 0 }
-
-// near returns a random one-way delay for a message of this size between a client and a replica.
-func (w *world) near(c *client, r *replica, bytes int) time.Duration {
-	return w.spread(w.cfg.Near) + w.apart(c, r, bytes)
-}
-
-// apart returns the part of that delay that is due to their regions.
-func (w *world) apart(c *client, r *replica, bytes int) time.Duration {
-	if w.places == nil {
-		return 0
-	}
-	return w.places.Late(w.places.Delay(w.places.Client(c.at), w.places.Replica(r.at)), bytes, w.rng.Float64)
-}
-
-// handshakes is the number of one-way delays needed to connect: one round trip for TCP and one for TLS.
-const handshakes = 4
-
-// relink tells the clients, after a network delay, that a replica's process has stopped or started.
-func (w *world) relink(r *replica, up bool) {
-	life, trips := r.cpu.life, 1
-	if up {
-		trips = handshakes
-	}
-	for _, c := range w.clients {
-		w.after(time.Duration(trips)*w.near(c, r, 0), func() {
-			if r.cpu.life != life {
-				return
-			}
-			if c.links[r.at].up = up; up {
-				c.own.LinkUp(r.at, c.w.now)
-			}
-			c.wake()
-		})
-	}
-}

@@ -151,10 +151,11 @@ type connection struct {
 	out, in       *flow
 	control, bulk clock.Instant // when the latest bytes of each class reach the receiver's line
 	window        int           // bytes that may wait there before the sender is held back
+	reader        reader
 }
 
 func newConnection(from, to *replica) *connection {
-	c := &connection{from: from, to: to}
+	c := &connection{from: from, to: to, reader: reader{w: from.w}}
 	c.out, c.in = &flow{line: &from.out, passed: c.sent}, &flow{line: &to.in, passed: c.received}
 	return c
 }

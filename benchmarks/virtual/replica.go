@@ -8,6 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/events"
+	"github.com/twothirds-bft/twothirds/internal/ration"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/internal/replica/preference"
@@ -32,6 +33,7 @@ type replica struct {
 	node     *node.Node // nil while it is down
 	door     *message.Door
 	filter   verify.Filter
+	rations  *ration.Rations
 	inbox    []message.Verified
 	executed []core.Executed
 	turning  bool
@@ -48,6 +50,8 @@ type replica struct {
 
 	// tamper, if it is set, returns what the replica sends in place of a packet, or nil for nothing.
 	tamper func(to *replica, p *packet) *packet
+	// dawdle, if it is set, returns how long the replica waits before it handles a message.
+	dawdle func(message.Verified) time.Duration
 
 	turns, frames, clientFrames int // see Spent
 }
@@ -86,7 +90,8 @@ func (r *replica) boot(first bool) (err error) {
 		return err
 	}
 	r.cpu.reset(r.w.cfg.Cores)
-	r.w.relink(r, true)
+	r.rations = ration.New(r.w.door.Members())
+	r.w.openLinks(r)
 	r.wake()
 	return nil
 }
@@ -109,82 +114,7 @@ func (r *replica) die() {
 	r.filter, r.preferences = verify.Filter{}, preference.Table{}
 	r.disk.die()
 	r.cpu.reset(0)
-	r.w.relink(r, false)
-}
-
-// hear receives a frame from another replica and passes it through the filter and the validator.
-func (r *replica) hear(p *packet) {
-	if r.node == nil || r.failing == benchmarks.Isolation {
-		return
-	}
-	cost := r.receiving(p.bytes)
-	r.cpu.put(func() (time.Duration, func()) {
-		if !r.filter.Passes(p.msg, r.w.door.Members()) {
-			return cost, nil
-		}
-		r.verify(p)
-		r.spent.Verified += p.checks
-		switch m := p.msg.(type) {
-		case *message.Body:
-			cost += perByte(r.w.costs().Hash, len(m.Raw))
-		case *message.Piece:
-			cost += perByte(r.w.costs().Hash, len(m.Data))
-		}
-		return cost + p.cost, func() {
-			if p.err == nil {
-				r.push(p.v)
-			}
-		}
-	})
-}
-
-// receiving returns the CPU time of reading a frame.
-func (r *replica) receiving(bytes int) time.Duration {
-	c := r.w.costs()
-	cost := c.Frame + perByte(c.Wire, bytes)
-	if r.cpu.waits() {
-		cost += c.Wake
-	}
-	return cost
-}
-
-// serve receives requests from a client.
-func (r *replica) serve(key message.PublicKey, m *message.Requests, bytes int) {
-	if r.node == nil {
-		return
-	}
-	r.spent.ClientBytes += uint64(bytes)
-	r.clientFrames++
-	cost := r.receiving(bytes)
-	r.cpu.put(func() (time.Duration, func()) {
-		r.w.meter.begin()
-		v, err := r.door.VerifyClient(key, m)
-		checks, checking := r.w.meter.end()
-		r.spent.Verified += checks
-		return cost + checking, func() {
-			if err == nil {
-				r.answers = append(r.answers, r.preferences.Asked(key, m.List)...)
-				r.execute()
-				r.push(v)
-			}
-		}
-	})
-}
-
-// prefer receives a client's PREFER.
-func (r *replica) prefer(key message.PublicKey, m *message.Prefer, bytes int) {
-	if r.node == nil {
-		return
-	}
-	r.spent.ClientBytes += uint64(bytes)
-	r.clientFrames++
-	cost := r.receiving(bytes)
-	r.cpu.put(func() (time.Duration, func()) { return cost, func() { r.preferences.Prefer(key, m) } })
-}
-
-func (r *replica) push(v message.Verified) {
-	r.inbox = append(r.inbox, v)
-	r.wake()
+	r.w.closeLinks(r)
 }
 
 func (r *replica) wake() {

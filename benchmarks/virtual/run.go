@@ -81,7 +81,8 @@ func (w *world) drive(ctx context.Context) error {
 		over, failed = true, err
 	})
 	if w.load.Rate > 0 {
-		w.arrive()
+		stop := w.arrive()
+		defer stop()
 	} else {
 		for _, c := range w.clients {
 			for range w.load.Outstanding {
@@ -90,8 +91,8 @@ func (w *world) drive(ctx context.Context) error {
 		}
 	}
 	w.play(func() bool { return over || w.wrong != nil || ctx.Err() != nil }, w.load.Warm+w.load.For+time.Second)
-	if failed != nil {
-		return failed
+	if failed != nil || ctx.Err() != nil {
+		return errors.Join(failed, ctx.Err())
 	}
 	drain := w.load.Drain
 	if drain == 0 {
@@ -103,14 +104,13 @@ func (w *world) drive(ctx context.Context) error {
 }
 
 // arrive runs the open loop. Each arrival schedules the next one.
-func (w *world) arrive() {
+func (w *world) arrive() (stop func()) {
 	i := 0
-	next, stop := iter.Pull(benchmarks.Arrivals(w.load.Seed, w.load.Rate, w.load.Warm+w.load.For))
+	next, stop := iter.Pull(w.tape.Arrivals())
 	var plan func()
 	plan = func() {
 		at, more := next()
 		if !more {
-			stop()
 			return
 		}
 		w.later(w.origin.Add(at), func() {
@@ -121,6 +121,7 @@ func (w *world) arrive() {
 		})
 	}
 	plan()
+	return stop
 }
 
 // sending reports whether the load still starts new operations.
@@ -145,7 +146,7 @@ func (w *world) abandon() {
 	}
 }
 
-func (w *world) abandonAll(c *client, ops []*operation) {
+func (w *world) abandonAll(c *client, ops []operation) {
 	for _, o := range ops {
 		w.tape.Abandoned(c.at, w.since(o.meant), w.since(w.now))
 	}

@@ -107,7 +107,9 @@ func (r *replica) transmit(to *replica, p *packet) {
 		return
 	}
 	r.frames++
-	switch c, x := r.connections[to.at], (frame{p.bytes, p.msg.Kind(), func() { to.hear(p) }}); {
+	c := r.connections[to.at]
+	x := frame{p.bytes, p.msg.Kind(), func() { c.reader.put(frame{arrived: func() { to.hear(p) }}) }}
+	switch {
 	case p.yields:
 		c.out.putCopy(x)
 	case x.kind == message.KindPiece, x.kind == message.KindBody:

@@ -41,6 +41,8 @@ type world struct {
 	decoded  map[message.Rank]*packet // recent bodies; see replica.decode
 	tape     *benchmarks.Tape
 	origin   clock.Instant // start of the warm-up
+
+	offered, delivered int // operations of all clients
 }
 
 func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {

@@ -92,7 +92,7 @@ accept comma-separated lists. Each combination is measured in turn and printed o
 only in their seed are summarized with their median, minimum and maximum. 'twothirds report' plots saved
 results.
 
-A --fault begins after one third of --for, and most faults end after two thirds. To measure a failover, use
+By default, a --fault begins after one third of --for, and most faults end after two thirds. To measure a failover, use
 at least --for 6s, so that the fault outlasts the timeouts. In class B without --regions, a replica is killed
 and restarted instead of paused.
 ` + faults.String() + `
@@ -124,6 +124,8 @@ func (b *bench) flags(cmd *cobra.Command) {
 	cli.Number(cmd, &l.Keys, "keys", 0, 0, math.MaxInt, fmt.Sprintf("number of keys that a load with --reads uses (default %d)", benchmarks.KeysDefault))
 	f.BoolVar(&l.OrderedReads, "ordered-reads", false, "submit the reads of --reads as ordinary operations")
 	f.StringVar(&l.Fault, "fault", "", "inject the fault with this `name` (listed above)")
+	f.DurationVar(&l.FaultAt, "fault-at", 0, "time from the start of the measurement to the fault (default: a third of --for)")
+	f.DurationVar(&l.FaultFor, "fault-for", 0, "duration of a fault that ends (default: a third of --for)")
 	f.StringVar(&c.Class, "class", "B", "how to run the replicas: A (multi-process), B (single-process) or C (simulated)")
 	f.StringVar(&c.Link, "link", "tls", "transport: tls, tcp (unencrypted) or memory (not with --class A)")
 	f.StringVar(&c.Log, "log", "wal", "log storage: wal (synced files), memory, or recent (only the newest blocks, in memory)")

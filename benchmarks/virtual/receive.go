@@ -1,0 +1,181 @@
+package virtual
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/ration"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// reader handles the frames of one connection in order. While it pauses, they wait in the socket's buffer.
+type reader struct {
+	w      *world
+	frames []frame
+	bytes  int           // of those frames
+	until  clock.Instant // the end of the pause
+	source *flow         // is held back while the buffer is full; nil for a member's connection
+}
+
+// socketBytes is what a connection accepts although nobody reads it. It is about Linux's first receive window.
+const socketBytes = 64 << 10
+
+// put takes a frame that has passed the line.
+func (d *reader) put(x frame) {
+	if len(d.frames) == 0 && !d.paused() {
+		x.arrived()
+		return
+	}
+	d.frames = append(d.frames, x)
+	d.bytes += x.bytes
+	d.pushBack()
+}
+
+func (d *reader) paused() bool { return d.w.now.Before(d.until) }
+
+// pause stops the reading of further frames for some time.
+func (d *reader) pause(length time.Duration) {
+	if length > 0 {
+		d.until = d.w.now.Add(length)
+		d.w.later(d.until, d.read)
+	}
+}
+
+func (d *reader) read() {
+	for len(d.frames) > 0 && !d.paused() {
+		x := d.frames[0]
+		d.frames = d.frames[1:]
+		d.bytes -= x.bytes
+		x.arrived()
+	}
+	d.pushBack()
+}
+
+func (d *reader) pushBack() {
+	if d.source != nil {
+		d.source.held = d.bytes >= socketBytes
+		d.source.wake()
+	}
+}
+
+// hear receives a frame from another replica and passes it through the rations, the filter and the validator.
+func (r *replica) hear(p *packet) {
+	if r.node == nil || r.failing == benchmarks.Isolation {
+		return
+	}
+	cost := r.receiving(p.bytes)
+	p = r.rationMember(p)
+	r.cpu.put(func() (time.Duration, func()) {
+		if p == nil || !r.filter.Passes(p.msg, r.w.door.Members()) {
+			return cost, nil
+		}
+		r.verify(p)
+		r.spent.Verified += p.checks
+		switch m := p.msg.(type) {
+		case *message.Body:
+			cost += perByte(r.w.costs().Hash, len(m.Raw))
+		case *message.Piece:
+			cost += perByte(r.w.costs().Hash, len(m.Data))
+		}
+		return cost + p.cost, func() {
+			if p.err == nil {
+				r.push(p.v)
+			}
+		}
+	})
+}
+
+// rationMember returns a packet without the forwarded requests that exceed its sender's rations, or nil if nothing is
+// left of it (spec D2).
+func (r *replica) rationMember(p *packet) *packet {
+	m, ok := p.msg.(*message.Requests)
+	if !ok || !r.w.cfg.Signed {
+		return p
+	}
+	kept := &message.Requests{List: slices.Clone(m.List), Overdue: m.Overdue}
+	pause := r.rations.FromMember(r.w.now, p.from.at, kept)
+	p.from.connections[r.at].reader.pause(pause)
+	if len(kept.List) == 0 {
+		return nil
+	}
+	return &packet{from: p.from, msg: kept}
+}
+
+// receiving returns the CPU time of reading a frame.
+func (r *replica) receiving(bytes int) time.Duration {
+	c := r.w.costs()
+	cost := c.Frame + perByte(c.Wire, bytes)
+	if r.cpu.waits() {
+		cost += c.Wake
+	}
+	return cost
+}
+
+// hearClient receives a frame from a client, and handles it once the client's ration allows that (spec D2).
+func (r *replica) hearClient(l *link, m message.Message, bytes int) {
+	if l.closed() {
+		return
+	}
+	r.spent.ClientBytes += uint64(bytes)
+	r.clientFrames++
+	wait := time.Duration(0)
+	if m, ok := m.(*message.Requests); ok && r.w.cfg.Signed {
+		wait = r.rations.FromClient(r.w.now, l.client.key, m.List)
+	}
+	if wait == 0 {
+		r.serve(l, m, bytes)
+		return
+	}
+	r.w.after(wait, func() { r.serve(l, m, bytes) })
+	l.reader.pause(wait)
+}
+
+// serve handles a client's message.
+func (r *replica) serve(l *link, m message.Message, bytes int) {
+	if l.closed() {
+		return
+	}
+	key := l.client.key
+	cost := r.receiving(bytes)
+	switch m := m.(type) {
+	case *message.Prefer:
+		r.cpu.put(func() (time.Duration, func()) { return cost, func() { r.preferences.Prefer(key, m) } })
+	case *message.Requests:
+		r.cpu.put(func() (time.Duration, func()) {
+			r.w.meter.begin()
+			v, err := r.door.VerifyClient(key, m)
+			checks, checking := r.w.meter.end()
+			r.spent.Verified += checks
+			return cost + checking, func() {
+				if err == nil {
+					r.rations.Saw(r.w.now, m.List)
+					r.answers = append(r.answers, r.preferences.Asked(key, m.List)...)
+					r.execute()
+					r.push(v)
+				}
+			}
+		})
+	}
+}
+
+// push gives a verified message to the protocol loop.
+func (r *replica) push(v message.Verified) {
+	if !v.FromClient() {
+		work := ration.Work(r.w.door.Members(), r.filter.View, v.From(), v.Message())
+		if len(work) > 0 {
+			r.rations.Saw(r.w.now, work)
+		}
+	}
+	if r.dawdle != nil {
+		r.w.after(r.dawdle(v), func() { r.deliver(v) })
+		return
+	}
+	r.deliver(v)
+}
+
+func (r *replica) deliver(v message.Verified) {
+	r.inbox = append(r.inbox, v)
+	r.wake()
+}
