@@ -41,11 +41,12 @@ var Behaviours = slices.Concat(independent, []Behaviour{
 	{"kaleidoscope", "picks a random behaviour for each message; breaks defences that were built against single behaviours", "", newKaleidoscope},
 }, colluding)
 
-// Directed lists the behaviours that have an effect only under a precise schedule. Scenario files name them, and
-// generated scenarios do not draw them.
+// Directed lists the behaviours that have an effect only under a precise schedule or load. Scenario files name them,
+// and generated scenarios do not draw them.
 var Directed = []Behaviour{
 	{"headers-only", "answers pulls with headers and no bodies; breaks new primaries that take headers for progress", "A44, spec V3", newHeadersOnly},
 	{"bait", "closes outstanding pulls just before a replica needs a block; breaks replicas that keep asking the only peer that seems free", "A44, spec N9", newBait},
+	{"feign-lag", "claims to fall slowly behind, and pulls what it claims to lack; breaks primaries that wait for a lagging voter without a limit", "spec B6", newFeignLag},
 }
 
 // independent lists the behaviours that need no collusion.

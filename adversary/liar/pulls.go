@@ -222,6 +222,22 @@ func newHeightLie(e *Env) Sender {
 	}
 }
 
+// newFeignLag claims three quarters of the cluster's pace, at which the primary rests for it. Its goal is to slow the
+// cluster down, or to have the primary replaced for resting (spec B6).
+func newFeignLag(e *Env) Sender {
+	return func(to message.ReplicaID, m message.Message) {
+		s, ok := m.(*message.Status)
+		if !ok {
+			e.Send(to, m)
+			return
+		}
+		c := *s
+		c.Tip = s.Decided * 3 / 4
+		e.Send(to, &c)
+		e.Send(to, &message.Fetch{From: message.Point{Seq: c.Tip}, Bodies: true})
+	}
+}
+
 // newAskAll keeps asking everyone for blocks and views, most of which do not exist. It breaks replicas that answer
 // without a limit (A44, A52).
 func newAskAll(e *Env) Sender {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -27,23 +28,36 @@ func (x *received) checkBlocksAnswer(h *host, before *core.HardState, m *message
 }
 
 // checkAnswers returns a violation if an output answers too many pulls from one peer, or "". However often a peer asks,
-// it gets at most core.PullsMost answers per turn, and at most one that is not served from the log (N9, D2).
-func checkAnswers(out *core.Output, n int) string {
-	type answers struct{ built, all int }
+// it gets at most core.PullsMost answers per turn. An answer from memory may follow only decided blocks of less than
+// answerBytes (N9, D2).
+func checkAnswers(out *core.Output, n, answerBytes int) string {
+	answerBytes = cmp.Or(answerBytes, 512<<10) // the default of core.Config
+	type answers struct{ all, bytes int }
 	var room [16]answers // avoids an allocation in small clusters
 	given := append(room[:0], make([]answers, n)...)
 	for i := range out.Send {
-		if _, ok := out.Send[i].Msg.(*message.Blocks); ok {
-			given[out.Send[i].To].built++
-			given[out.Send[i].To].all++
+		m, ok := out.Send[i].Msg.(*message.Blocks)
+		if !ok {
+			continue
+		}
+		g := &given[out.Send[i].To]
+		if g.bytes >= answerBytes {
+			return fmt.Sprintf("answers too many pulls of replica %d from memory in one turn (N9, D2)", out.Send[i].To)
+		}
+		g.all++
+		for k := range m.Blocks {
+			g.bytes += len(m.Blocks[k].Raw)
+		}
+		if m.Commit == nil {
+			g.bytes = answerBytes
 		}
 	}
 	for i := range out.Serve {
 		given[out.Serve[i].To].all++
 	}
 	for to, g := range given {
-		if g.built > 1 || g.all > core.PullsMost {
-			return fmt.Sprintf("answers %d pulls of replica %d in one turn, %d of them not from the log (N9, D2)", g.all, to, g.built)
+		if g.all > core.PullsMost {
+			return fmt.Sprintf("answers %d pulls of replica %d in one turn (N9, D2)", g.all, to)
 		}
 	}
 	return ""

@@ -15,6 +15,9 @@ func (c *Core) onPrePrepare(i int, m *message.PrePrepare) {
 // onBody handles a block with its payload from the primary, or a missing payload from any member. Votes overtake bodies
 // on every link, so a body may arrive after its block is decided or its view has ended (spec N1).
 func (c *Core) onBody(i int, m *message.Body) {
+	if c.isPrimary(i) {
+		c.notePushed(&m.Header)
+	}
 	if n := c.nodes[m.Parent.Extend(m.Header.Digest())]; n != nil && n.covered && n.payload == nil && m.Payload != nil {
 		c.setPayload(n, m.Payload)
 		c.tryNewView()

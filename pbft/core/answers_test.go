@@ -29,29 +29,33 @@ func (r *lone) answerWith(blocks []block) *message.Blocks {
 	return m
 }
 
-// lagging returns replica 3 of four once it has sent its first pulls, after some members have reported 100 decided
-// blocks. The lowest of them gets the ordinary pull, and the ranges above block 8 go to all in turn.
+// lagging returns replica 3 of four after some members have reported 100 decided blocks, one after the other. The first
+// of them gets the ordinary pull, and the ranges go to all in turn.
 func lagging(t *testing.T, ahead ...int) *lone {
 	r := newLone(t, 4, 3)
 	for _, i := range ahead {
-		r.receive(i, &message.Status{Decided: 100})
+		r.hearDecided(i, 100)
 	}
-	r.finishTurn()
-	r.tick(100 * clock.Millisecond)
-	r.finishTurn()
 	return r
 }
 
-// Spec N9: a replica prefetches only once a weak quorum is more than an interval ahead.
-func TestPrefetchNeedsAWeakQuorum(t *testing.T) {
-	r := lagging(t, 1)
-	r.receive(2, &message.Status{Decided: 8})
+// hearDecided gives the replica a member's status, and lets the pulls that it causes become due.
+func (r *lone) hearDecided(from int, decided message.Seq) {
+	r.receive(from, &message.Status{Decided: decided})
 	r.finishTurn()
-	require.Len(t, r.sentKind(message.KindFetch), 1)
+	r.tick(100 * clock.Millisecond)
+	r.finishTurn()
+}
 
-	r.receive(2, &message.Status{Decided: 100})
-	r.finishTurn()
-	require.Len(t, r.sentKind(message.KindFetch), 1+8)
+// Spec N9: a replica prefetches only once a weak quorum is more than eight blocks ahead.
+func TestPrefetchNeedsAWeakQuorum(t *testing.T) {
+	for decided, pulls := range map[message.Seq]int{8: 1, 9: 9} {
+		r := lagging(t, 1)
+
+		r.hearDecided(2, decided)
+
+		require.Len(t, r.sentKind(message.KindFetch), 1+pulls)
+	}
 }
 
 // Spec N9: prefetched blocks wait for those below them, and for the window.

@@ -58,6 +58,7 @@ type Core struct {
 	pool        pool
 	pipeline    pipeline
 	flight      flight
+	rest        rest
 	backlog     backlog
 	sessions    *session.Table // a copy of the executor's table, as of applied
 
@@ -120,6 +121,7 @@ func New(cfg Config, r Restored) (*Core, error) {
 	c.pool = newPool(cfg)
 	c.pulls.byPeer = make([]openPull, n)
 	c.prefetch.pulls = make([]rangePull, PullsMost*n)
+	c.prefetch.answerMax = cfg.AnswerBytes
 	c.timing = newTiming(cfg, n, r.Now)
 	for i := range c.peers {
 		c.peers[i].answered = r.Now

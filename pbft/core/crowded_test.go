@@ -208,21 +208,6 @@ func TestSlowAnswersDelayPulls(t *testing.T) {
 	require.Equal(t, usual, c.pullInterval(0))
 }
 
-// A peer that has fallen out of its window gets pieces again only when it is close (spec P4).
-func TestLaggingPeerGetsNoPieces(t *testing.T) {
-	c := dispersing(t, 1, msec)
-	c.low.Seq, c.decided.Seq = 384, 400
-	wants := func(stable, decided message.Seq) bool {
-		c.onStatus(2, &message.Status{Stable: stable, Decided: decided})
-		return c.WantsPiece(2, 401)
-	}
-
-	require.True(t, wants(256, 260))
-	require.False(t, wants(128, 260))
-	require.False(t, wants(256, 300))
-	require.True(t, wants(256, 340))
-}
-
 // A primary is suspected if its bodies stay away, unless the others have got them (spec T4).
 func TestLateBodiesMakeThePrimaryLate(t *testing.T) {
 	for decided, want := range []bool{true, false} {

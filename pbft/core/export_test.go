@@ -30,16 +30,16 @@ const HeldInterval = 128
 func HeldAhead(list ...*message.Blocks) int {
 	a := prefetch{active: true}
 	for _, m := range list {
-		a.store(m, 0, HeldInterval, 1000)
+		a.store(m, 0, HeldInterval)
 	}
 	return a.bytes()
 }
 
 // AskedAhead returns the ranges that such a replica pulls next if nobody answers.
 func AskedAhead(list ...*message.Blocks) (asked [][2]message.Seq) {
-	a := prefetch{active: true, pulls: make([]rangePull, 3*PullsMost)}
+	a := prefetch{active: true, answerMax: 1000, pulls: make([]rangePull, 3*PullsMost)}
 	for _, m := range list {
-		a.store(m, 0, HeldInterval, 1000)
+		a.store(m, 0, HeldInterval)
 	}
 	for i := range len(a.pulls) {
 		from, to := a.nextRange(0, HeldInterval, clock.At(1))
@@ -51,7 +51,7 @@ func AskedAhead(list ...*message.Blocks) (asked [][2]message.Seq) {
 
 // AskedInVain returns the number of pulls in each round if none of the members answers.
 func AskedInVain(members, rounds int) (asked []int) {
-	a := prefetch{active: true, pulls: make([]rangePull, members*PullsMost)}
+	a := prefetch{active: true, answerMax: 1000, pulls: make([]rangePull, members*PullsMost)}
 	for round := range rounds {
 		now, n := clock.At(int64(1+round)*int64(1000*clock.Second)), 0
 		for a.fits(1<<20, now) {

@@ -206,15 +206,17 @@ func (c *Core) appendTime(e *encoder) {
 	e.instant(w.sent, w.since, w.heldSince, w.until)
 	c.appendRates(e)
 	c.backlog.appendTime(e)
+	c.rest.appendTime(e)
 	for i := range c.peers {
 		p := &c.peers[i]
 		s := &p.status
 		e.num(uint64(s.Epoch), uint64(s.Entered), uint64(s.Target), uint64(s.Tip), uint64(s.Certified), uint64(s.Decided), uint64(s.Stable), s.Nonce, s.Echo)
 		e.flag(s.Mute, s.Behind)
 		e.num(uint64(p.rto.srtt), uint64(p.rto.rttvar), p.echo, uint64(p.trip))
-		e.num(uint64(p.served))
-		e.flag(p.lags, p.built, p.sentNewView, p.rto.known)
+		e.num(uint64(p.served), uint64(p.built))
+		e.flag(p.sentNewView, p.rto.known)
 		e.instant(p.heard, p.asked, p.answered)
+		p.lag.appendTime(e)
 	}
 	e.instant(c.mode.retiredAt)
 	e.flag(c.timing.skipped)
@@ -231,9 +233,9 @@ func (c *Core) appendTime(e *encoder) {
 		e.point(a.want.From, a.want.Want)
 		e.instant(a.due, a.sent)
 	}
-	e.instant(c.pulls.due)
+	e.instant(c.pulls.due, c.pulls.pushedAt)
 	e.flag(c.pulls.continues)
-	e.num(uint64(c.pulls.last))
+	e.num(uint64(c.pulls.last), uint64(c.pulls.pushed))
 	c.prefetch.appendTime(e)
 }
 
@@ -263,9 +265,22 @@ func (b *backlog) appendTime(e *encoder) {
 	}
 }
 
+func (r *rest) appendTime(e *encoder) {
+	e.num(uint64(r.phase), uint64(r.last), uint64(r.owed))
+	e.instant(r.until, r.counted, r.busyAt)
+}
+
+func (h *lag) appendTime(e *encoder) {
+	e.num(uint64(h.tip), uint64(h.decided), uint64(h.stable), uint64(h.closingTo), uint64(h.peerPace), uint64(h.ownPace))
+	e.flag(h.pulls)
+	e.instant(h.sampled)
+}
+
 func (a *prefetch) appendTime(e *encoder) {
 	e.flag(a.active)
-	e.num(uint64(a.next), uint64(a.span), uint64(a.grace), uint64(a.extra), uint64(len(a.segments)))
+	e.num(uint64(a.answerMax))
+	e.instant(a.helped)
+	e.num(uint64(a.next), uint64(a.block), uint64(a.grace), uint64(a.extra), uint64(len(a.segments)))
 	for i := range a.pulls {
 		x := &a.pulls[i]
 		e.flag(x.open)

@@ -12,10 +12,10 @@ type peer struct {
 	heard       clock.Instant
 	answered    clock.Instant // when its last pong arrived, or else when this core started (spec V9)
 	served      int           // pulls of this peer that were answered in this turn
-	built       bool          // one of those answers was built from memory
+	built       int           // how much of AnswerBytes the answers from memory have used up in this turn
 	sentNewView bool          // it was sent the NEW-VIEW in this turn
 	asked       clock.Instant // when it was last asked for its NEW-VIEW
-	lags        bool          // it is catching up by pulls, and gets no pieces (spec P4)
+	lag         lag
 	rto         estimator
 	echo        uint64         // newest ping that it answered
 	trip        clock.Duration // shortest round trip that ended since the last ping, 0 if none
@@ -50,7 +50,7 @@ func (c *Core) onStatus(i int, m *message.Status) {
 	if m.Entered > c.view && m.Entered >= c.target {
 		c.askView(i, m.Entered)
 	}
-	if p.status.Mute && m.Entered == c.view && m.Decided+c.cfg.Interval >= c.decided.Seq { // a backup that lags far behind could not vote yet
+	if p.status.Mute && m.Entered == c.view && m.Decided+c.cfg.Interval >= c.decided.Seq && !p.lag.pulls { // a backup that lags far behind could not vote yet
 		c.resignForMute()
 	}
 }
@@ -82,7 +82,7 @@ func (c *Core) askView(i int, v message.View) {
 
 func (c *Core) statusMessage() *message.Status {
 	return &message.Status{
-		Epoch: c.epoch, Entered: c.view, Target: c.target, Tip: c.tip.Seq, Certified: c.prepares.certified(),
+		Epoch: c.epoch, Entered: c.view, Target: c.target, Tip: c.held, Certified: c.prepares.certified(),
 		Decided: c.decided.Seq, Stable: c.low.Seq, Mute: c.muted(), Behind: c.behind(),
 	}
 }

@@ -20,16 +20,31 @@ func (c *Core) piecesTo(stable message.Seq) message.Seq { return stable + 3*c.cf
 func (c *Core) WantsPiece(i int, s message.Seq) bool {
 	p := &c.peers[i]
 	if p.heard.IsZero() || c.now.Sub(p.heard) <= c.timing.floor {
-		return !p.lags && s <= c.piecesTo(max(c.low.Seq, p.status.Stable))
+		return !p.lag.pulls && s <= c.piecesTo(max(c.low.Seq, p.status.Stable))
 	}
 	return s <= c.piecesTo(p.status.Stable)
 }
 
-// noteLag judges a peer's new status. Once the decisions have left its window, it gets no pieces until it is close
-// again. They would leave its pulls too little of its link to gain on the others (spec P4).
-func (c *Core) noteLag(p *peer) {
-	k, at := c.cfg.Interval, c.decided.Seq
-	p.lags = at > p.status.Decided+k/2 && (p.lags || at > p.status.Stable+2*k)
+// judgePieces stops or resumes the pieces for a peer that holds the bodies up to tip. A pulled body takes a third less
+// of its link than the pieces do. Once those resume, they leave so little of the link that even a short gap takes about
+// an interval to close (spec P4).
+func (c *Core) judgePieces(l *lag, tip message.Seq) {
+	switch {
+	case !l.pulls:
+		l.pulls = tip+c.toleratedLag() < l.decided && c.decided.Seq >= l.closingTo
+	case tip >= l.decided || tip+lagBlocks >= c.decided.Seq:
+		l.pulls = false
+		l.closingTo = c.decided.Seq + c.cfg.Interval
+	}
+}
+
+// toleratedLag returns by how many blocks a peer may lag and still get pieces. Release 0.4, which cannot run
+// BudgetLevel, reports the last block that it has accepted. That may be an interval below the last that it holds.
+func (c *Core) toleratedLag() message.Seq {
+	if c.sessions.Level() < message.BudgetLevel {
+		return c.cfg.Interval
+	}
+	return lagBlocks
 }
 
 // InvalidPieces reports that the primary of a view has dispersed a block wrongly. Pieces are not signed, so they are no

@@ -14,13 +14,15 @@ import (
 // all backups at once, each for a different range. It only stores blocks that a certificate proves, and it backs off
 // exponentially from a member that does not answer.
 type prefetch struct {
-	active   bool           // a pull of blocks that peers have decided was sent
-	pulls    []rangePull    // PullsMost slots for each member; see pullsTo
-	next     int            // the member to ask next
-	segments []segment      // answers that are not applied yet, ordered by their first seq
-	span     message.Seq    // estimated number of blocks in one answer; 0 until an answer has arrived
-	extra    int            // pulls beyond pullsFirst that may be outstanding; negative on narrow links
-	grace    clock.Duration // added to the timeout of every pull; see updateGrace
+	active    bool           // ranges are being pulled, or wait to be applied
+	pulls     []rangePull    // PullsMost slots for each member; see pullsTo
+	next      int            // the member to ask next
+	segments  []segment      // answers that are not applied yet, ordered by their first seq
+	block     int            // mean payload bytes of the blocks in recent answers; 0 until an answer has arrived
+	extra     int            // bytes beyond pullsFirst short answers that may be outstanding; negative on narrow links
+	answerMax int            // Config.AnswerBytes
+	helped    clock.Instant  // when an answer was last stored, or else when prefetching began
+	grace     clock.Duration // added to the timeout of every pull; see updateGrace
 }
 
 // rangePull is a pull of a range of decided blocks from one member.
@@ -50,6 +52,8 @@ const (
 	PullsMost         = 8                     // outstanding pulls per member, and the number that a member answers in one turn
 	pullsFirst        = prefetchIntervals + 1 // outstanding pulls in total, until answers have arrived
 	pullsLeast        = 3                     // the same on the narrowest link
+	answerLeast       = 64 << 10              // bytes that a pull asks for on a narrow link; with fewer, the proofs would weigh too much
+	lagBlocks         = 8                     // an ordinary pull closes a gap of up to this many blocks
 	prefetchIntervals = 8                     // checkpoint intervals beyond the decided chain; more would burden the peers
 	prefetchBytes     = 64 << 20              // memory of the segments; beyond it the highest segments are dropped
 	timeoutsMax       = 6                     // the backoff from a silent member ends at 2^6 timeouts
@@ -79,10 +83,7 @@ func (a *prefetch) nextRange(decided, interval message.Seq, now clock.Instant) (
 
 // rangeEnd returns the end of the range above from that fits into one answer and is neither stored nor requested.
 func (a *prefetch) rangeEnd(from, interval message.Seq, now clock.Instant) message.Seq {
-	to := min((from/interval+1)*interval, from+answerBlocks)
-	if a.span > 0 {
-		to = min(to, from+a.span)
-	}
+	to := min((from/interval+1)*interval, from+a.span())
 	if k := slices.IndexFunc(a.segments, func(s segment) bool { return s.blocks.From.Seq > from }); k >= 0 {
 		to = min(to, a.segments[k].blocks.From.Seq)
 	}
@@ -174,19 +175,39 @@ func (a *prefetch) noteAnswer(i int, from message.Seq) (sent clock.Instant) {
 	return sent
 }
 
-// adapt allows one more outstanding pull after a timely answer, and one less after any other. Answers then do not queue
-// on a narrow link, where they would delay the lowest range.
-func (a *prefetch) adapt(timely bool) {
-	a.extra = min(max(a.extra+2*btoi(timely)-1, pullsLeast-pullsFirst), len(a.pulls))
+// window returns how many bytes of answers may be outstanding.
+func (a *prefetch) window() int { return pullsFirst*answerLeast + a.extra }
+
+// answer returns the part of the window that one pull takes.
+func (a *prefetch) answer() int { return max(min(a.window()/pullsFirst, a.answerMax), answerLeast) }
+
+// span returns the number of blocks that one pull asks for. Until their size is known, that is one.
+func (a *prefetch) span() message.Seq {
+	if a.block == 0 {
+		return 1
+	}
+	return message.Seq(min(max(min(a.answer(), a.answerMax)/a.block, 1), answerBlocks))
 }
 
-// fits reports whether one more pull may be outstanding, if each answer has so many bytes.
+// adapt widens the window by one pull after a prompt answer, and narrows it after one that took longer than target.
+// Answers then do not queue on a narrow link, where they would time out and be requested twice.
+func (a *prefetch) adapt(took, target clock.Duration) {
+	switch {
+	case took <= target/2:
+		a.extra = min(a.extra+a.answer(), prefetchBytes)
+	case took > target:
+		a.extra = max(a.extra-a.answer(), (pullsLeast-pullsFirst)*answerLeast)
+	}
+}
+
+// fits reports whether one more pull may be outstanding, if an answer has at most so many bytes.
 func (a *prefetch) fits(answer int, now clock.Instant) bool {
 	count := 1
 	for i := range a.pulls {
 		count += btoi(a.awaited(&a.pulls[i], now))
 	}
-	return count <= pullsFirst+a.extra && a.bytes()+count*answer <= prefetchBytes
+	within := count <= pullsLeast || count*max(a.answer(), a.block) <= a.window()
+	return within && a.bytes()+count*answer <= prefetchBytes
 }
 
 // bytes returns the memory of the stored answers.
@@ -206,8 +227,8 @@ func sizeOf(m *message.Blocks) (sum int) {
 }
 
 // store keeps an answer if a certificate proves it and it has new blocks within reach, and reports whether it did. It
-// also estimates how many blocks fit into an answer of answerBytes.
-func (a *prefetch) store(m *message.Blocks, decided, interval message.Seq, answerBytes int) bool {
+// also estimates the size of blocks.
+func (a *prefetch) store(m *message.Blocks, decided, interval message.Seq) bool {
 	end, ok := provenEnd(m)
 	from := m.From.Seq
 	if !a.active || !ok || end <= decided || from >= (decided/interval+1+prefetchIntervals)*interval {
@@ -226,7 +247,7 @@ func (a *prefetch) store(m *message.Blocks, decided, interval message.Seq, answe
 		blocks += len(a.segments[i].blocks.Blocks)
 		size += sizeOf(a.segments[i].blocks)
 	}
-	a.span = message.Seq(max(1, int64(answerBytes)*int64(blocks)/int64(max(size, 1))))
+	a.block = max(size/blocks, 1)
 	for a.bytes() > prefetchBytes {
 		a.segments = slices.Delete(a.segments, len(a.segments)-1, len(a.segments))
 	}
@@ -259,8 +280,8 @@ func (a *prefetch) segmentAbove(s message.Seq) *message.Blocks {
 }
 
 // catchUp applies stored segments as far as the window allows, and pulls the following ranges (spec N9). It starts only
-// after an ordinary pull has shown that the missing blocks are not in flight. Members that run release 0.1 or 0.2
-// ignore a FETCH without a digest for blocks above their stable checkpoint, so such pulls time out.
+// after a pull has become due, so the missing blocks are not in flight. Members that run release 0.1 or 0.2 ignore a
+// FETCH without a digest for blocks above their stable checkpoint, so such pulls time out.
 func (c *Core) catchUp() {
 	a := &c.prefetch
 	for c.complete() < c.high() && !c.halted() {
@@ -275,14 +296,27 @@ func (c *Core) catchUp() {
 	}
 	if !c.needsRanges() {
 		if a.active = len(a.segments) > 0 || a.awaitsAnswer(c.now); !a.active {
-			a.span, a.extra = 0, 0
+			a.block = 0
+			a.extra = 0
 		}
 		return
 	}
-	timeout := 2 * c.timing.repeatInterval()
+	c.pullRanges()
+}
+
+// pullRanges asks for the missed blocks that are neither stored nor requested, as far as the window allows.
+func (c *Core) pullRanges() {
+	a := &c.prefetch
+	if !a.active {
+		a.active = true
+		a.helped = c.now
+	}
+	timeout := 2*c.timing.repeatInterval() + c.timing.flightTime()
+	end := c.missedTo()
 	for a.fits(max(c.cfg.AnswerBytes, c.cfg.BlockBytes), c.now) {
 		from, to := a.nextRange(c.complete(), c.cfg.Interval, c.now)
-		if from == to || c.hasDecidedBody(from+1) && c.hasDecidedBody(to) { // the gap ends where pieces began to arrive
+		to = min(to, end)
+		if from >= to || c.hasDecidedBody(from+1) && c.hasDecidedBody(to) { // the gap ends where pieces began to arrive
 			return
 		}
 		i := c.nextPrefetchPeer(from)
@@ -303,19 +337,23 @@ func (c *Core) hasDecidedBody(s message.Seq) bool {
 	return s <= c.decided.Seq && n != nil && n.payload != nil
 }
 
-// needsRanges reports whether this replica lags enough to pull in parallel. Once that has begun, it goes on until the
-// replica is closer than its peers require for pieces (see noteLag).
+// needsRanges reports whether this replica has missed enough to pull in parallel. Once that has begun, it goes on until
+// nothing is missed.
 func (c *Core) needsRanges() bool {
-	near := c.cfg.Interval
-	if c.prefetch.span > 0 {
-		near /= 4
+	if c.prefetch.block > 0 {
+		return c.missedTo() > c.complete()
 	}
-	return c.weakDecided() > c.complete()+near
+	return c.missedTo() > c.complete()+min(lagBlocks, c.cfg.Interval)
 }
 
-// prefetching reports whether ranges are being pulled. Other pulls of decided blocks would only duplicate them.
+// missedTo returns the last block that a weak quorum has decided and whose body is not in flight.
+func (c *Core) missedTo() message.Seq { return min(c.weakDecided(), c.inFlightAbove()) }
+
+// prefetching reports whether ranges are being pulled. Other pulls of blocks would only duplicate them. They resume if
+// no range arrives, because the members that have decided a block may all lack its body.
 func (c *Core) prefetching() bool {
-	return c.prefetch.active && c.prefetch.awaitsAnswer(c.now) && c.needsRanges()
+	a := &c.prefetch
+	return a.active && a.awaitsAnswer(c.now) && c.now.Sub(a.helped) < 4*c.timing.timeout()+a.grace
 }
 
 // nextPrefetchPeer returns the member to ask for the decided blocks above from, or -1. It avoids the primary while a
@@ -330,6 +368,6 @@ func (c *Core) nextPrefetchPeer(from message.Seq) int {
 	}
 	return a.nextMember(func(i int) bool {
 		owes := &c.pulls.byPeer[i]
-		return has(i) && !(spared && i == primary) && !(owes.open && owes.kind != needPeerDecided && c.now.Before(owes.due))
+		return has(i) && !(spared && i == primary) && !(owes.open && c.now.Before(owes.due))
 	}, c.now)
 }

@@ -11,7 +11,7 @@ import (
 
 // Spec N9: a range is not pulled again while its answer is awaited. After the timeout it counts as not requested.
 func TestRangeIsRequestedUntilItsTimeout(t *testing.T) {
-	a := prefetch{pulls: make([]rangePull, PullsMost)}
+	a := prefetch{block: 1, answerMax: 1000, pulls: make([]rangePull, PullsMost)}
 	a.notePull(0, 4, 6, second(1), clock.Second)
 
 	for at, want := range map[message.Seq]clock.Instant{3: {}, 4: second(2), 5: second(2), 6: {}} {
@@ -64,7 +64,7 @@ func committedRange(from, to message.Seq) *message.Blocks {
 func TestOnlyNewProvenBlocksAreStored(t *testing.T) {
 	const decided = 4
 	var a prefetch
-	store := func(m *message.Blocks) bool { return a.store(m, decided, 8, 1000) }
+	store := func(m *message.Blocks) bool { return a.store(m, decided, 8) }
 	require.False(t, store(committedRange(8, 12)), "nothing was pulled")
 
 	a.active = true
@@ -82,25 +82,25 @@ func TestOnlyNewProvenBlocksAreStored(t *testing.T) {
 	require.Len(t, a.segments, 2, "it replaces the two that it contains")
 }
 
-// Spec N9: the estimated size of an answer lasts while a pull is outstanding, and is forgotten afterwards.
+// Spec N9: the estimated size of blocks lasts while a pull is outstanding, and is forgotten afterwards.
 func TestPrefetchEndsWithItsLastPull(t *testing.T) {
 	c := rated(t, 4, 3)
 	a := &c.prefetch
-	a.active, a.span = true, 5
+	a.active, a.block = true, 5
 	a.notePull(1, 0, 5, c.now, clock.Second)
 
 	c.catchUp()
 	require.True(t, a.active)
-	require.EqualValues(t, 5, a.span)
+	require.EqualValues(t, 5, a.block)
 
 	c.now = c.now.Add(clock.Second)
 	c.catchUp()
 	require.False(t, a.active)
-	require.Zero(t, a.span)
+	require.Zero(t, a.block)
 }
 
 // Spec N9: the primary, member 0, is asked only if no backup has the blocks and answers in time. A member that owes the
-// answer to another kind of pull is not asked.
+// answer to an ordinary pull is not asked.
 func TestChoiceOfPrefetchPeer(t *testing.T) {
 	now, later := second(5), second(6)
 	for name, tc := range map[string]struct {
@@ -114,7 +114,6 @@ func TestChoiceOfPrefetchPeer(t *testing.T) {
 		"both backups are slow":      {have: []int{0, 1, 2}, timedOut: []int{1, 2}, want: 0},
 		"one owes bodies":            {have: []int{0, 1, 2}, owes: openPull{open: true, kind: needBodies, due: later}, want: 2},
 		"one owed them for too long": {have: []int{0, 1, 2}, owes: openPull{open: true, kind: needBodies, due: now}, want: 1},
-		"one owes decided blocks":    {have: []int{0, 1, 2}, owes: openPull{open: true, kind: needPeerDecided, due: later}, want: 1},
 	} {
 		c := rated(t, 4, 3)
 		for _, i := range tc.have {

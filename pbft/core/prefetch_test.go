@@ -25,8 +25,8 @@ func (s *script) pulled(i int) map[message.ReplicaID][]message.Seq {
 func TestAwayAsksAllAtOneTime(t *testing.T) {
 	s := play(t, "new n=4 interval=2", "cut 0,1,2|3", "load 0 every=10ms in=300ms", "expect 0,1,2 decided=30", "heal", "mute *->3 BLOCKS",
 		"run in=1s who=3 fetches=6")
-	require.Equal(t, map[message.ReplicaID][]message.Seq{0: {0}, 1: {2, 6, 10, 14}, 2: {4, 8, 12, 16}}, s.pulled(3),
-		"further ones while those are awaited, and none of these from the primary")
+	require.Equal(t, map[message.ReplicaID][]message.Seq{1: {0, 2, 4, 6, 8}, 2: {1, 3, 5, 7}}, s.pulled(3),
+		"single blocks until their size is known, and none from the primary")
 	s.play(t, "unmute", "run in=2s who=3 executed=30")
 }
 
@@ -35,10 +35,10 @@ func TestAwayAsksAllAtOneTime(t *testing.T) {
 func TestAwayAsksForTheNewestToo(t *testing.T) {
 	s := play(t, "new n=4 interval=8", "cut 0,1,2|3", "load 0 every=10ms in=200ms", "expect 0,1,2 decided=20! stable=16!", "heal",
 		"run in=1s who=3 executed=20")
-	require.Equal(t, map[message.ReplicaID][]message.Seq{0: {0}, 1: {8}, 2: {16}}, s.pulled(3))
+	require.Equal(t, map[message.ReplicaID][]message.Seq{1: {0, 2, 4, 6, 8}, 2: {1, 3, 5, 7, 16}}, s.pulled(3))
 
 	s = play(t, "new n=4 interval=2", "cut 0,1,2|3", "load 0 every=10ms in=300ms", "heal", "run in=1s who=3 executed=30")
-	require.EqualValues(t, 15, s.hosts[3].core.Status().Stats.Fetches, "each interval once")
+	require.EqualValues(t, 9+10, s.hosts[3].core.Status().Stats.Fetches, "nine single blocks, and then each interval once")
 }
 
 // Spec N9: a member that answers no pull is asked less and less often, and does not delay catching up.
@@ -84,7 +84,7 @@ func TestLongBlocksAhead(t *testing.T) {
 	require.Equal(t, [][2]message.Seq{{4, 9}, {9, 14}, {14, 19}}, core.AskedAhead(answer(0, 800))[:3])
 	require.Equal(t, [][2]message.Seq{{4, 14}, {14, 24}, {24, 34}}, core.AskedAhead(answer(0, 400))[:3], "more would have fitted into this one")
 	require.Equal(t, [][2]message.Seq{{0, 5}, {5, 6}, {10, 15}}, core.AskedAhead(answer(6, 800))[:3], "nothing twice")
-	require.Equal(t, [][2]message.Seq{{0, 128}, {128, 256}, {256, 384}}, core.AskedAhead()[:3])
+	require.Equal(t, [][2]message.Seq{{0, 1}, {1, 2}, {2, 3}}, core.AskedAhead()[:3], "the size of blocks is unknown")
 }
 
 // Spec N9: a replica stores only prefetched blocks that a certificate proves, and at most 64 MiB of them.

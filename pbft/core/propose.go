@@ -11,12 +11,14 @@ import (
 func (c *Core) propose() {
 	since := c.pipeline.heldSince
 	c.pipeline.heldSince, c.pipeline.until = clock.Instant{}, clock.Instant{}
+	c.planRest()
+	defer c.noteWork()
 	if !c.mayPropose() {
 		return
 	}
 	requests, bytes := c.undecided()
 	for c.pool.rotation.Len() > 0 && bytes <= c.cfg.WindowBytes && c.windowOpen() && !c.linksFull(bytes) {
-		operations := c.blockOperations()
+		operations := min(c.blockOperations(), c.restOperations())
 		if operations == 0 || c.holdBack(c.pool.live-requests, c.pool.bytes-bytes, since) {
 			return
 		}

@@ -25,7 +25,7 @@ const (
 
 // catchesUp reports whether prefetching meets this kind of need too.
 func (k needKind) catchesUp() bool {
-	return k == needDecided || k == needBodies || k == needPeerDecided || k == needProof
+	return k != needStable && k != needReported
 }
 
 // need is a pull to send, and the members that should be able to answer it.
@@ -43,6 +43,9 @@ type pulls struct {
 	due       clock.Instant
 	continues bool     // an answer has helped, so the next pull of its kind is due at once
 	last      needKind // that kind
+
+	pushed   message.Seq   // the highest large body that has arrived without a pull
+	pushedAt clock.Instant // when it did
 }
 
 type pullState struct {
@@ -85,6 +88,9 @@ func (c *Core) need(k needKind) (need, bool) {
 		}
 	case needBodies:
 		if s, end := c.firstMissingBody(); s <= end {
+			if last := c.inFlightAbove(); s < last {
+				end = min(end, last)
+			}
 			return need{message.Fetch{From: c.ownPoint(s - 1), Want: c.ownPoint(end), Bodies: true}, func(i int) bool { return c.votedAbove(i, s-1) }}, true
 		}
 	case needPeerDecided:
@@ -220,11 +226,10 @@ func (c *Core) pull() {
 		if !ok || !c.due(x.due) {
 			continue
 		}
-		if _, due := c.prefetch.requestedTo(n.want.From.Seq, c.now); k == needPeerDecided && !due.IsZero() {
-			x.due = due
-			continue
+		if k.catchesUp() && c.needsRanges() {
+			c.pullRanges()
 		}
-		if k.catchesUp() && c.prefetching() {
+		if k.catchesUp() && c.prefetching() || k == needBodies && c.arrivesUnasked(n.want.From.Seq) {
 			x.due = c.now.Add(c.timing.repeatInterval())
 			continue
 		}
@@ -278,11 +283,6 @@ func (c *Core) sendPull(i int, k needKind, want message.Fetch) {
 		want.From = c.ownPoint(c.complete())
 	}
 	c.pulls.byPeer[i] = openPull{open: true, kind: k, want: want, sent: c.now, due: x.due}
-	if k == needPeerDecided {
-		c.prefetch.active = true
-		from := want.From.Seq
-		c.prefetch.notePull(i, from, c.prefetch.rangeEnd(from, c.cfg.Interval, c.now), c.now, x.due.Sub(c.now))
-	}
 	c.send(i, &want)
 	c.stats.Fetches++
 }
@@ -300,10 +300,11 @@ func (c *Core) onBlocks(i int, m *message.Blocks) {
 	if _, ok := provenEnd(m); ok { // an unproven answer counts as none, so the member times out (spec N9)
 		if sent := c.prefetch.noteAnswer(i, m.From.Seq); !sent.IsZero() {
 			c.notePullTime(i, sent, m)
-			c.prefetch.adapt(c.now.Sub(sent) <= c.timing.flightTime())
+			c.prefetch.adapt(c.now.Sub(sent), c.timing.flightTime())
 		}
 	}
-	if owed && (!a.open || m.From != a.want.From) && c.prefetch.store(m, c.complete(), c.cfg.Interval, c.cfg.AnswerBytes) {
+	if owed && (!a.open || m.From != a.want.From) && c.prefetch.store(m, c.complete(), c.cfg.Interval) {
+		c.prefetch.helped = c.now
 		return
 	}
 	if !a.open || len(m.Blocks) == 0 {
@@ -330,6 +331,9 @@ func (c *Core) applyAnswer(a *openPull, m *message.Blocks) {
 	c.compareKept()
 	c.tryNewView()
 	c.advanceChain()
+	if a.kind == needBodies && c.held >= c.inFlightAbove() {
+		return // the gap is closed
+	}
 	if led && a.kind != needVotes || c.progressMark() != before {
 		c.pulls.continues, c.pulls.last = true, a.kind
 	}

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"math"
+
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -11,11 +13,14 @@ type pullSample struct {
 	at   clock.Instant
 }
 
-const pullSampleLifetime = 10 * clock.Second
+const (
+	pullSampleLifetime = 10 * clock.Second
+	largeBytes         = 8 << 10 // the transfer time of a smaller body or answer is hidden by jitter
+)
 
 // notePullTime records that member i has answered a pull that was sent at the given time.
 func (c *Core) notePullTime(i int, sent clock.Instant, m *message.Blocks) {
-	if p := &c.peers[i]; sizeOf(m) >= probeBytes {
+	if p := &c.peers[i]; sizeOf(m) >= largeBytes {
 		p.pulled = pullSample{max(c.now.Sub(sent)-p.least, 0), c.now}
 		c.updateGrace()
 	}
@@ -33,8 +38,8 @@ func (c *Core) updateGrace() {
 // the others have decided without this replica, that leaves time to pull before the view ends (spec N9).
 func (c *Core) pullInterval(s message.Seq) clock.Duration {
 	t, wait := &c.timing, c.prefetch.grace
-	if n := c.ownBlock(s + 1); n != nil && n.payload == nil && n.header.PayloadSize >= probeBytesMin {
-		wait = max(wait, rateSlack*c.wholeTime(int(n.header.PayloadSize)))
+	if n := c.ownBlock(s + 1); n != nil && n.payload == nil && n.header.PayloadSize >= largeBytes && s >= c.pulls.pushed {
+		wait = max(wait, t.timeout()/2)
 	}
 	if most := t.timeout() / 2; wait > most {
 		if wait = most; s < c.knownDecided() {
@@ -42,4 +47,29 @@ func (c *Core) pullInterval(s message.Seq) clock.Duration {
 		}
 	}
 	return t.repeatInterval() + wait
+}
+
+// notePushed records that a body has arrived from the primary, whole or in pieces. Small bodies do not queue for long.
+func (c *Core) notePushed(h *message.Header) {
+	if p := &c.pulls; h.Seq > p.pushed && h.Seq <= c.high() && h.PayloadSize >= largeBytes {
+		p.pushed = h.Seq
+		p.pushedAt = c.now
+	}
+}
+
+// inFlightAbove returns the seq above which bodies are taken to be in flight, or the largest seq if none are. Bodies
+// arrive in order, so while they keep coming, only those below the newest are lost. A primary can use that to keep this
+// replica behind, but only within its window (spec N9).
+func (c *Core) inFlightAbove() message.Seq {
+	p := &c.pulls
+	if p.pushed == 0 || c.now.Sub(p.pushedAt) > c.timing.timeout() || c.weakDecided() > c.high() {
+		return math.MaxUint64
+	}
+	return p.pushed
+}
+
+// arrivesUnasked reports whether the body above block s is in flight, and the others have decided without waiting for
+// it. A pull would only delay the bodies behind it, which would then be pulled too.
+func (c *Core) arrivesUnasked(s message.Seq) bool {
+	return s >= c.inFlightAbove() && s < c.knownDecided()
 }

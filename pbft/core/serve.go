@@ -4,16 +4,19 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// onFetch answers a pull with at most AnswerBytes. In one turn a peer gets at most PullsMost answers, of which at most
-// one is built from memory (spec N9, D2).
+// onFetch answers a pull with at most AnswerBytes. In one turn a peer gets at most PullsMost answers. From memory, it
+// gets one, or several ranges until they have AnswerBytes together (spec N9, D2).
 func (c *Core) onFetch(i int, m *message.Fetch) {
 	p := &c.peers[i]
 	logged := m.From.Seq < c.low.Seq
-	if p.served >= PullsMost || !logged && p.built || i == c.self {
+	if p.served >= PullsMost || !logged && p.built >= c.cfg.AnswerBytes || i == c.self {
 		c.drop(DropServed)
 		return
 	}
-	p.served, p.built = p.served+1, p.built || !logged
+	p.served++
+	if !logged && (m.From.Chain != message.Digest{} || m.Want.Chain != message.Digest{}) {
+		p.built = c.cfg.AnswerBytes
+	}
 	switch {
 	case logged:
 		last := (m.From.Seq/c.cfg.Interval + 1) * c.cfg.Interval
@@ -43,7 +46,9 @@ func (c *Core) serveDecided(i int, from message.Point, to message.Seq) {
 		blocks = blocks[:to-from.Seq]
 	}
 	list, last := c.pack(from, blocks, true)
-	c.send(i, &message.Blocks{From: from, Blocks: list, Links: c.linksBetween(last, c.cc.Point()), Commit: c.cc})
+	m := &message.Blocks{From: from, Blocks: list, Links: c.linksBetween(last, c.cc.Point()), Commit: c.cc}
+	c.peers[i].built += sizeOf(m)
+	c.send(i, m)
 }
 
 // serveChain answers with as many of the blocks that lead to m.Want as fit, and with the links that join them to it. It
@@ -98,7 +103,7 @@ func (c *Core) onFetchView(i int, m *message.FetchView) {
 // resetServed resets the limits on answers to each peer for the next turn (spec D2).
 func (c *Core) resetServed() {
 	for i := range c.peers {
-		c.peers[i].served, c.peers[i].built, c.peers[i].sentNewView = 0, false, false
+		c.peers[i].served, c.peers[i].built, c.peers[i].sentNewView = 0, 0, false
 	}
 }
 

@@ -30,6 +30,7 @@ func (c *Core) shortestRoundTrip() clock.Duration {
 func (c *Core) restartTimers() {
 	c.timing.onTarget(c.now, c.target)
 	c.pipeline, c.flight.sample = pipeline{since: c.now}, 0
+	c.rest = rest{}
 	c.backlog = backlog{quickest: c.backlog.quickest}
 	c.awaitNewView()
 }
@@ -260,7 +261,7 @@ func (c *Core) armRepeatTimer() {
 func (c *Core) deadline() clock.Instant {
 	t := &c.timing
 	first := clock.Instant{}
-	for _, d := range []clock.Instant{t.statusAt, t.forwardAt, t.progress, t.newView, t.repeatAt, t.turnaround.checkAt, c.pulls.due, c.pipeline.until} {
+	for _, d := range []clock.Instant{t.statusAt, t.forwardAt, t.progress, t.newView, t.repeatAt, t.turnaround.checkAt, c.pulls.due, c.pipeline.until, c.rest.deadline()} {
 		if !d.IsZero() && (first.IsZero() || d.Before(first)) {
 			first = d
 		}

@@ -102,7 +102,7 @@ type Status struct {
 	Epoch     Epoch
 	Entered   View
 	Target    View
-	Tip       Seq
+	Tip       Seq // all bodies up to here are held; up to release 0.4, the last accepted block
 	Certified Seq // highest prepare certificate of the current view
 	Decided   Seq
 	Stable    Seq

@@ -1,0 +1,122 @@
+package core
+
+import (
+	"math"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// rest makes a saturated primary leave a share of its time unused while a voter needs that to catch up (spec B6). It
+// counts time and not bytes, so it works whether links, processors or the application are the limit.
+//
+// Queues would hide a mere pause between proposals. A rest therefore drains the pipeline first, and then pauses.
+type rest struct {
+	phase restPhase
+	last  message.Seq   // the last block before the pause or, while refilling, before its end
+	until clock.Instant // the end of the pause
+
+	owed    clock.Duration // idle time that is due; negative if the last rest took more than its share
+	counted clock.Instant  // owed covers the time up to here
+	busyAt  clock.Instant  // from when the unfinished blocks count as work; zero if there are none
+}
+
+type restPhase uint8
+
+const (
+	working   restPhase = iota
+	draining            // the primary waits for its blocks to finish
+	pausing             // it waits for the time that it owes
+	refilling           // it proposes again, and nothing new is decided yet
+)
+
+// workPerRest is the ratio of busy to idle time. It bounds what a member gains by pretending to lag.
+const workPerRest = 7
+
+// restOperations is like blockOperations, for the limit that a rest sets. Overdue requests pass, because the backups
+// judge the primary by them (spec T1).
+func (c *Core) restOperations() int {
+	switch {
+	case c.rest.phase == working, c.rest.phase == refilling:
+		return math.MaxInt
+	case c.pool.hasOverdue():
+		return 1
+	}
+	return 0
+}
+
+// deadline returns the end of the current pause, or zero.
+func (r *rest) deadline() clock.Instant {
+	if r.phase != pausing {
+		return clock.Instant{}
+	}
+	return r.until
+}
+
+// count adds the time since the last call to the balance. Idle time pays what is owed, but cannot be saved up.
+func (r *rest) count(now clock.Instant) {
+	var busy clock.Duration
+	if !r.busyAt.IsZero() {
+		busy = max(now.Sub(latest(r.counted, r.busyAt)), 0)
+	}
+	idle := now.Sub(r.counted) - busy
+	if r.owed > 0 {
+		r.owed = max(r.owed-idle, 0)
+	}
+	r.owed += busy / workPerRest
+	r.counted = now
+}
+
+// planRest moves the primary through the phases of a rest. It runs before the proposals of each turn.
+func (c *Core) planRest() {
+	r, t := &c.rest, &c.timing
+	if !c.mayPropose() || !c.voterNeedsRest() {
+		*r = rest{owed: min(r.owed, 0)}
+		return
+	}
+	r.count(c.now)
+	if r.phase == refilling && c.decided.Seq > r.last {
+		// The links were idle while the first block travelled, and each was idle for one of its two transfers.
+		r.owed -= (c.now.Sub(r.until) + c.travelTime()) / 2
+		r.phase = working
+	}
+	if r.phase == working && r.owed >= t.floor/32 {
+		r.phase = draining
+		r.last = c.top
+	}
+	if r.phase == draining && c.finished() >= r.last {
+		r.phase = pausing
+		r.until = c.now.Add(min(r.owed, t.timeout()/4))
+	}
+	if r.phase == pausing && c.due(r.until) {
+		r.phase = refilling
+		r.last = c.top
+		r.owed = 0
+	}
+}
+
+// noteWork records whether the primary is busy until its next turn. It runs after the proposals of each turn.
+func (c *Core) noteWork() {
+	r := &c.rest
+	r.busyAt = clock.Instant{}
+	if !r.counted.IsZero() && c.finished() < c.top {
+		r.busyAt = c.acceptedAt(c.finished() + 1).Add(c.travelTime())
+	}
+}
+
+// travelTime returns the four message delays of a dispersed block, during which it occupies no link or processor.
+func (c *Core) travelTime() clock.Duration { return 2 * c.shortestRoundTrip() }
+
+// finished returns the last block that a rest does not have to wait for. If clients do not sign, nothing bounds the
+// executor's backlog, and backups would depose a primary that waited for it (spec B5).
+func (c *Core) finished() message.Seq {
+	if c.cfg.Unsigned {
+		return c.decided.Seq
+	}
+	return c.applied
+}
+
+// voterNeedsRest reports whether a rest would help some voter to catch up.
+func (c *Core) voterNeedsRest() bool {
+	return c.peerPower(func(p *peer) bool { return p.lag.needsRest() && !c.silent(p) }) > 0
+}
