@@ -85,6 +85,21 @@ func withhold(r *replica, omit func(to int, s message.Seq) bool) {
 	})
 }
 
+// insistOnPieces has a primary that tampers with its pieces disperse the blocks that its core would send whole.
+func insistOnPieces(r *replica) {
+	tamper := r.tamper
+	r.tamper = func(to *replica, p *packet) *packet {
+		body, ok := p.msg.(*message.Body)
+		if !ok {
+			return tamper(to, p)
+		}
+		if to.at == r.at+1 {
+			r.disperse(body)
+		}
+		return nil
+	}
+}
+
 // delay has a replica send the messages of some kinds late.
 func delay(r *replica, by time.Duration, kinds ...message.Kind) {
 	var due *packet
@@ -105,7 +120,10 @@ func TestPrimaryThatWithholdsPiecesIsReplaced(t *testing.T) {
 		every message.Seq
 	}{{0, 1}, {0, 2}, {0, 8}, {3 * time.Second, 1}} {
 		w := saturated(t, Config{}, c.from+5*time.Second, 2*time.Second)
-		w.after(c.from, func() { withhold(w.replicas[0], func(to int, s message.Seq) bool { return to > 1 && s%c.every == 0 }) })
+		w.after(c.from, func() {
+			withhold(w.replicas[0], func(to int, s message.Seq) bool { return to > 1 && s%c.every == 0 })
+			insistOnPieces(w.replicas[0])
+		})
 
 		_, share := measured(t, w)
 

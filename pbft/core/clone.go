@@ -26,6 +26,7 @@ func (c *Core) Clone() *Core {
 	d.changes.certs = slices.Clone(c.changes.certs)
 	d.pool = c.pool.clone()
 	d.backlog.blocks = slices.Clone(c.backlog.blocks)
+	d.delivery.blocks = slices.Clone(c.delivery.blocks)
 	d.sessions = c.sessions.Clone()
 	d.peers = slices.Clone(c.peers)
 	d.pulls.byPeer = slices.Clone(c.pulls.byPeer)

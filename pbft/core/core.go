@@ -59,6 +59,8 @@ type Core struct {
 	pipeline    pipeline
 	flight      flight
 	rest        rest
+	delivery    delivery
+	trials      trials
 	backlog     backlog
 	sessions    *session.Table // a copy of the executor's table, as of applied
 
@@ -250,6 +252,7 @@ func (c *Core) Output() Output {
 	}
 	if c.participates() {
 		c.handOver()
+		c.measureDelivery()
 		c.propose()
 		c.vote()
 		c.sendWithheld()

@@ -148,7 +148,7 @@ func requestsSent(c *Core) (all, one int) {
 func TestForwardingGetsAShare(t *testing.T) {
 	for own, want := range map[bool]int{false: 2, true: 24} {
 		c := dispersing(t, 1, msec)
-		c.flight.proven = 24 * rateBlock
+		c.timing.link.perKB = c.timing.flightTime()/(24*rateBlock/1024) + 1
 		submitSized(c, 40)
 		for i := range btoi(own) * 40 {
 			c.pool.items[c.pool.toForward[i]].req.Client = c.members.At(c.self).Key
@@ -230,25 +230,14 @@ func TestLateBodiesMakeThePrimaryLate(t *testing.T) {
 // The default limits allow the 40 MB that fill wide links between continents (spec P9).
 func TestWindowFillsLongLinks(t *testing.T) {
 	c := dispersing(t, 0, clock.Microsecond)
+	measuredAt(c, formWhole, 4*clock.Microsecond)
+	measuredAt(c, formPieces, clock.Microsecond)
 	addObligations(c, 1, 640, rateBlock)
 
 	c.propose()
 
 	requests, _ := c.undecided()
 	require.Equal(t, 640, requests)
-}
-
-// Slow pings may mean busy processors, so it then takes a longer backlog to disperse, but not any length (spec P2).
-func TestSlowPingsDeferDispersal(t *testing.T) {
-	c, h := dispersing(t, 0, msec), &message.Header{PayloadSize: rateBlock}
-	c.pool.bytes = 40 << 10 // 240 ms
-	require.True(t, c.disperses(h))
-
-	c.timing.quorumRTT = 10 * clock.Second
-	require.False(t, c.disperses(h))
-
-	c.pool.bytes = 60 << 10
-	require.True(t, c.disperses(h))
 }
 
 // A probe that is faster than all pings so far leaves the rate neither infinite nor unknown (spec T2).

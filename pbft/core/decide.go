@@ -91,7 +91,6 @@ func (c *Core) decide(p message.Point, view message.View) {
 	c.timing.onDecided(c.now, c.view, p.Seq-from.Seq)
 	c.noteProgress()
 	c.pipeline.onDecided(c.now, p.Seq)
-	c.flight.onDecided(c.now, p.Seq, &c.timing)
 	c.extendHeld()
 	if view > c.branchesDropped {
 		c.dropBranches(view)

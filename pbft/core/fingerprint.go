@@ -243,9 +243,11 @@ func (c *Core) appendRates(e *encoder) {
 	t, l, f := &c.timing, &c.timing.link, &c.flight
 	e.num(uint64(t.baseRTT), uint64(t.credited), uint64(l.perKB), uint64(l.largest), uint64(l.step), uint64(l.asked), uint64(l.spent))
 	e.num(uint64(l.onePerKB), uint64(l.probed))
-	e.num(uint64(f.proven), uint64(f.sample), uint64(f.bytes), uint64(f.forwarded), l.decided.pace.count, l.decided.pace.perSecond, l.decided.perSecond)
+	e.num(uint64(f.forwarded), l.decided.pace.count, l.decided.pace.perSecond, l.decided.perSecond)
 	e.flag(l.wanted, l.full, l.large, l.disputed, l.dispersed, f.throttled)
-	e.instant(t.busyTo, l.heldUp, l.decided.pace.from, l.decided.at, l.next, f.sent, f.drained, f.overdueAfter, f.waitingAfter)
+	e.instant(t.busyTo, l.heldUp, l.decided.pace.from, l.decided.at, l.next, f.drained, f.overdueAfter, f.waitingAfter)
+	c.delivery.appendTime(e)
+	c.trials.appendTime(e)
 	for i := range c.peers {
 		p := &c.peers[i]
 		e.num(uint64(p.least), uint64(p.probes.bytes), uint64(p.pulled.took))
@@ -254,6 +256,32 @@ func (c *Core) appendRates(e *encoder) {
 		for _, d := range p.probes.perKB {
 			e.num(uint64(d))
 		}
+	}
+}
+
+func (d *delivery) appendTime(e *encoder) {
+	e.num(uint64(d.delays[0]), uint64(d.delays[1]), uint64(d.peak), uint64(len(d.blocks)))
+	e.instant(d.lastAt, d.piecesAt)
+	for _, b := range d.blocks {
+		e.num(uint64(b.seq), uint64(b.form), uint64(b.bytes), uint64(b.inFlight))
+		e.instant(b.at)
+	}
+	for _, g := range d.gauges {
+		for _, s := range g.samples {
+			e.num(uint64(s))
+		}
+		e.flag(g.settled)
+		e.num(uint64(g.round.bytes), uint64(g.round.busy))
+		e.instant(g.round.began)
+	}
+}
+
+func (t *trials) appendTime(e *encoder) {
+	e.num(uint64(t.form), uint64(t.left), uint64(t.last), uint64(t.backlog), uint64(t.wholePerKB))
+	e.flag(t.running)
+	e.instant(t.lastAt)
+	for f := range formCount {
+		e.num(uint64(t.unused[f]), uint64(t.pause[f]))
 	}
 }
 

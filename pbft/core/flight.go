@@ -1,18 +1,10 @@
 package core
 
-import (
-	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/pbft/message"
-)
+import "github.com/twothirds-bft/twothirds/clock"
 
 // flight bounds the bytes that a replica puts on its links by the rate of those links (spec B4, T1). Frames cannot be
 // taken back from a link, so a backlog has to wait in the pool, where an overdue request can overtake it.
 type flight struct {
-	proven int           // bytes that this replica, as primary, has had decided within flightTime
-	sample message.Seq   // the seq of the block whose latency is measured, 0 if none
-	bytes  int           // undecided bytes when it was proposed, including its own
-	sent   clock.Instant // when it was proposed
-
 	forwarded int           // bytes of forwarded requests that may still be on the link
 	drained   clock.Instant // when forwarded was last reduced for the time that has passed
 	throttled bool          // requests wait to be forwarded
@@ -25,6 +17,7 @@ const (
 	coldBytesPerMilli = 2 << 10   // per millisecond of the round trip, if that gives more
 	flightBytesMin    = 16 << 10
 	flightBlocks      = 4 // the bytes in flight are divided into this many blocks at least
+	flightGrowth      = 4 // the limit is at most this multiple of the bytes that have been in flight
 )
 
 // flightTime is how long the bytes in flight may take to be decided. It exceeds twice the three message delays of a
@@ -32,11 +25,10 @@ const (
 // each of them for a sync in progress.
 func (t *timing) flightTime() clock.Duration { return t.floor/2 + 3*t.baseRTT + 4*t.syncCost }
 
-// flightBytes returns how many bytes may be undecided. A primary goes by the quorum's rate even if it is slower itself:
-// it is then replaced, and does not slow the cluster down to its own rate.
+// flightBytes returns how many bytes of forwarded requests may be on the link (spec T1).
 func (c *Core) flightBytes() int {
 	t := &c.timing
-	bytes := max(c.flight.proven, t.link.carries(t.flightTime()))
+	bytes := t.link.carries(t.flightTime())
 	if bytes == 0 {
 		return t.coldBytes()
 	}
@@ -49,42 +41,57 @@ func (t *timing) coldBytes() int {
 	return max(flightBytesCold, int(min(t.baseRTT, clock.Second)/clock.Millisecond)*coldBytesPerMilli)
 }
 
+// linkWeight returns how many times more of the primary's link a block takes in a form than in pieces.
+func (c *Core) linkWeight(f form) int64 {
+	if f == formWhole {
+		return int64(c.dispersalGain())
+	}
+	return 1
+}
+
+// flightLimit returns how many bytes may be undecided if all are sent in one form (spec B4).
+func (c *Core) flightLimit(f form) int { return min(c.measuredLimit(f), c.growthLimit(f)) }
+
+// measuredLimit returns the bytes that are delivered in the time that they may be in flight.
+func (c *Core) measuredLimit(f form) int {
+	if !c.delivery.measured() {
+		return c.growthLimit(f)
+	}
+	return max(c.delivers(f, c.timing.flightTime()+c.fixedDelay()), int(flightBytesMin/c.linkWeight(f)))
+}
+
+// growthLimit lets the bytes in flight rise only step by step, because the burst that a traffic shaper lets through
+// makes small blocks look too fast.
+func (c *Core) growthLimit(f form) int {
+	weighted := max(int64(c.timing.coldBytes()), flightGrowth*c.delivery.peak)
+	return int(min(weighted/c.linkWeight(f), 1<<29))
+}
+
 // blockBytes returns how large the next block may be. One request always fits. While nothing is measured, a load that
 // may be in flight as a whole is not divided.
-func (c *Core) blockBytes() int {
-	bytes, cold := c.flightBytes(), c.flight.proven == 0 && c.timing.link.perKB == 0
-	if bytes < c.cfg.WindowBytes && (!cold || c.pool.bytes > bytes) {
-		return min(c.cfg.BlockBytes, bytes/flightBlocks)
+func (c *Core) blockBytes(f form) int {
+	size := min(c.cfg.BlockBytes, c.growthLimit(f))
+	limit := c.measuredLimit(f)
+	if c.trials.sends(f) {
+		limit = c.delivers(f, c.timing.trialTime())
 	}
-	return c.cfg.BlockBytes
+	if limit < c.cfg.WindowBytes && (c.delivery.measured() || c.pool.bytes > limit) {
+		return min(size, limit/flightBlocks)
+	}
+	return size
 }
 
-// linksFull reports whether the undecided bytes keep the primary from proposing. Two blocks are always allowed, so that
-// the links carry one while the other is voted on.
-func (c *Core) linksFull(undecided int) bool {
-	full := undecided >= c.flightBytes() && c.top > c.decided.Seq+1
+// linksFull reports whether the undecided bytes keep the primary from proposing. Those in each form count as a share of
+// that form's limit. Two blocks are always allowed, so that the links carry one while the other is voted on.
+func (c *Core) linksFull(undecided formBytes) bool {
+	if c.top <= c.decided.Seq+1 {
+		return false
+	}
+	whole := int64(c.flightLimit(formWhole))
+	pieces := int64(c.flightLimit(formPieces))
+	full := int64(undecided[formWhole])*pieces+int64(undecided[formPieces])*whole >= whole*pieces
 	c.timing.link.full = c.timing.link.full || full
 	return full
-}
-
-// onProposed begins to measure a block if none is being measured.
-func (f *flight) onProposed(now clock.Instant, s message.Seq, undecided int) {
-	if f.sample == 0 {
-		f.sample, f.bytes, f.sent = s, undecided, now
-	}
-}
-
-// onDecided ends the measurement of a block. A block that had few bytes ahead of it is no reason to lower the limit.
-func (f *flight) onDecided(now clock.Instant, s message.Seq, t *timing) {
-	if f.sample == 0 || s < f.sample {
-		return
-	}
-	f.sample = 0
-	took, within := max(now.Sub(f.sent), 1), t.flightTime()
-	bytes := int(min(int64(f.bytes)*int64(min(within, 60*clock.Second)/clock.Microsecond)/int64(max(took/clock.Microsecond, 1)), 1<<29))
-	if took > within && f.bytes >= flightBytesMin || bytes > max(f.proven, t.coldBytes()) || f.proven > 0 && bytes > f.proven {
-		f.proven = max(bytes, 1)
-	}
 }
 
 // forwardAllowance returns how many bytes of requests may be forwarded now. What was forwarded counts until as many

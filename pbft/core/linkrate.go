@@ -79,6 +79,14 @@ func (p *probes) note(now clock.Instant, took clock.Duration, bytes int) {
 // transfer returns how long a quorum needs to send so many bytes to all other members, or 0 if that is unknown.
 func (l *linkRate) transfer(bytes int) clock.Duration { return l.perKB * clock.Duration(bytes) / 1024 }
 
+// unprobedPerKB is the time per KB of a link that no probe has measured: 100 Mbit/s.
+const unprobedPerKB = 82 * clock.Microsecond
+
+// wholeTime returns how long it is thought to take to send so many bytes to each other member.
+func (c *Core) wholeTime(bytes int) clock.Duration {
+	return cmp.Or(c.timing.link.onePerKB, unprobedPerKB) * clock.Duration(bytes) / 1024 * clock.Duration(c.n-1)
+}
+
 // carries returns how many bytes a quorum sends to all other members in a time, or 0 if that is unknown.
 func (l *linkRate) carries(d clock.Duration) int {
 	if l.perKB == 0 {

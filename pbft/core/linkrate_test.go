@@ -213,7 +213,7 @@ func submitSized(c *Core, count int) {
 	}
 }
 
-// The primary has 256 KB in flight while it knows nothing of its links, and then what the quorum's rate allows (spec
+// The primary has 256 KB in flight while it knows nothing of its links, and then what its deliveries allow (spec
 // B4).
 func TestBytesInFlightFollowTheRate(t *testing.T) {
 	for _, tc := range []struct {
@@ -221,27 +221,14 @@ func TestBytesInFlightFollowTheRate(t *testing.T) {
 		blocks, requests int
 	}{{0, 4, 4}, {6 * msec, 2, 2}, {clock.Microsecond, 3, 40}} {
 		c := rated(t, 4, 0)
-		c.timing.link.perKB = tc.perKB
+		if tc.perKB > 0 {
+			measuredAt(c, formWhole, tc.perKB)
+		}
 		submitSized(c, 40)
 		c.propose()
 		requests, _ := c.undecided()
 		require.Equal(t, []int{tc.blocks, tc.requests}, []int{int(c.top), requests}, "%v per KB", tc.perKB)
 	}
-}
-
-// Without a measurement, the limit follows how soon the primary's own blocks are decided (spec B4).
-func TestBytesInFlightFollowDecisions(t *testing.T) {
-	var f flight
-	round := func(bytes int, took clock.Duration) int {
-		f.onProposed(second(1), 1, bytes)
-		f.onDecided(second(1).Add(took), 1, &timing{floor: 800 * msec})
-		return f.proven
-	}
-	require.Zero(t, round(100, 100*msec), "a small block proves nothing")
-	require.Zero(t, round(100, clock.Second), "even if it is late")
-	require.Equal(t, 1<<20, round(256<<10, 100*msec))
-	require.Equal(t, 1<<20, round(64<<10, 300*msec), "less was in flight than allowed")
-	require.Equal(t, 512<<10, round(1<<20, 800*msec))
 }
 
 // A backup forwards requests no faster than its link carries them, and skips those that are in a block or executed by
@@ -323,9 +310,13 @@ func TestCreditHasLimits(t *testing.T) {
 func TestOnlyNarrowLinksShrinkBlocks(t *testing.T) {
 	c := rated(t, 4, 0)
 	c.cfg.WindowBytes = 2 << 20
-	for proven, want := range map[int]int{1 << 20: 256 << 10, 2 << 20: c.cfg.BlockBytes} {
-		c.flight.proven = proven
-		require.Equal(t, want, c.blockBytes())
+	c.timing.floor = 2048 * msec
+	for _, tc := range []struct {
+		perKB clock.Duration
+		bytes int
+	}{{msec, 256 << 10}, {msec / 2, c.cfg.BlockBytes}} {
+		measuredAt(c, formWhole, tc.perKB)
+		require.Equal(t, tc.bytes, c.blockBytes(formWhole))
 	}
 }
 
@@ -334,8 +325,8 @@ func TestFullLinksAreRememberedForTheTurn(t *testing.T) {
 	c := rated(t, 4, 0)
 	c.top = 2
 
-	require.True(t, c.linksFull(flightBytesCold))
-	require.False(t, c.linksFull(0))
+	require.True(t, c.linksFull(formBytes{formWhole: flightBytesCold}))
+	require.False(t, c.linksFull(formBytes{}))
 
 	require.True(t, c.timing.link.full)
 }

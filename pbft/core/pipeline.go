@@ -36,9 +36,9 @@ const (
 //
 // The size that justifies a block grows with the cluster, because the number of votes does. The votes on a block cost
 // each replica about 25 us per member, and 32 KB of requests cost about twice that.
-func (c *Core) holdBack(requests, bytes int, since clock.Instant) bool {
+func (c *Core) holdBack(requests, bytes, blockBytes int, since clock.Instant) bool {
 	w := &c.pipeline
-	small := requests < c.cfg.BlockRequests && bytes < min(smallBytes*c.n, c.blockBytes()) && !c.pool.hasOverdue()
+	small := requests < c.cfg.BlockRequests && bytes < min(smallBytes*c.n, blockBytes) && !c.pool.hasOverdue()
 	if !small || c.end != 0 || w.depth == 0 || c.top-c.decided.Seq < w.depth {
 		return false
 	}

@@ -73,6 +73,6 @@ func TestWindowOfSmallBlocks(t *testing.T) {
 		require.NoError(t, err)
 		c := &Core{n: tc.n, sys: sys, now: clock.At(1e9), cfg: Config{}.withDefaults(), top: 1}
 		c.timing.floor, c.pipeline.depth = clock.Second, 1
-		require.Equal(t, tc.waits, c.holdBack(1, tc.bytes, clock.Instant{}), "%d members, %d bytes", tc.n, tc.bytes)
+		require.Equal(t, tc.waits, c.holdBack(1, tc.bytes, c.cfg.BlockBytes, clock.Instant{}), "%d members, %d bytes", tc.n, tc.bytes)
 	}
 }

@@ -17,18 +17,23 @@ func (c *Core) propose() {
 		return
 	}
 	requests, bytes := c.undecided()
-	for c.pool.rotation.Len() > 0 && bytes <= c.cfg.WindowBytes && c.windowOpen() && !c.linksFull(bytes) {
+	for c.pool.rotation.Len() > 0 && bytes.total() <= c.cfg.WindowBytes && c.windowOpen() && !c.linksFull(bytes) {
 		operations := min(c.blockOperations(), c.restOperations())
-		if operations == 0 || c.holdBack(c.pool.live-requests, c.pool.bytes-bytes, since) {
+		waiting := c.pool.bytes - bytes.total()
+		f := c.nextForm(max(waiting, 0))
+		size := c.blockBytes(f)
+		if operations == 0 || c.trialWaits() || c.holdBack(c.pool.live-requests, waiting, size, since) {
 			return
 		}
-		reqs := c.withoutLapsed(c.pool.take(c.blockBytes(), c.cfg.BlockRequests, operations))
+		reqs := c.withoutLapsed(c.pool.take(size, c.cfg.BlockRequests, operations))
 		if len(reqs) == 0 {
 			continue
 		}
-		bytes += c.proposeBlock(reqs)
+		b := c.proposeBlock(reqs, f)
+		bytes[b.form] += b.bytes
 		requests += len(reqs)
-		c.flight.onProposed(c.now, c.top, bytes)
+		b.inFlight = int64(bytes[formWhole])*c.linkWeight(formWhole) + int64(bytes[formPieces])
+		c.delivery.blocks = append(c.delivery.blocks, b)
 		c.backlog.onProposed(c.top, reqs)
 		since = clock.Instant{}
 	}
@@ -46,7 +51,7 @@ func (c *Core) Fill(through message.Seq, filler *message.Request) {
 		c.propose()
 	}
 	for c.top < through && (c.end != 0 || c.pool.rotation.Len() == 0) && c.windowOpen() {
-		c.proposeBlock([]message.Request{*filler})
+		c.proposeBlock([]message.Request{*filler}, formWhole)
 	}
 }
 
@@ -59,20 +64,19 @@ func (c *Core) windowOpen() bool {
 }
 
 // undecided returns the number of requests and bytes in the undecided blocks.
-func (c *Core) undecided() (requests, bytes int) {
+func (c *Core) undecided() (requests int, bytes formBytes) {
 	for s := c.decided.Seq + 1; s <= c.top; s++ {
 		if n := c.ownBlock(s); n != nil {
 			requests += requestsOf(n)
-			bytes += int(n.header.PayloadSize)
+			bytes[n.form()] += int(n.header.PayloadSize)
 		}
 	}
 	return requests, bytes
 }
 
 // proposeBlock appends a block with reqs to the local chain, accepts it, and sends its header and then its body (spec
-// B2). Both may be sent before the sync, and the PREPARE of this turn signs them (spec N7). It returns the size of the
-// payload.
-func (c *Core) proposeBlock(reqs []message.Request) int {
+// B2). Both may be sent before the sync, and the PREPARE of this turn signs them (spec N7).
+func (c *Core) proposeBlock(reqs []message.Request, planned form) sentBlock {
 	p, err := message.NewBatch(reqs)
 	c.assert(err == nil, "own batch does not parse")
 	h := message.Header{
@@ -89,9 +93,9 @@ func (c *Core) proposeBlock(reqs []message.Request) int {
 	c.accept(n)
 	c.sendEarly(&message.PrePrepare{Parent: parent, Header: h})
 	c.sendEarly(&message.Body{Parent: parent, Header: h, Raw: p.Raw, Payload: p})
-	if n.whole = !c.disperses(&h); !n.whole {
+	n.whole = c.settleForm(planned, &h) == formWhole
+	if !n.whole {
 		c.out.Early[len(c.out.Early)-1].Disperse = true
-		c.timing.link.wanted = true // the links may be wider than this replica thinks
 	}
-	return len(p.Raw)
+	return sentBlock{seq: h.Seq, form: n.form(), bytes: len(p.Raw), at: c.now}
 }

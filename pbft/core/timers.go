@@ -29,8 +29,10 @@ func (c *Core) shortestRoundTrip() clock.Duration {
 // restartTimers resets the timers for a new target view (spec T3, V6).
 func (c *Core) restartTimers() {
 	c.timing.onTarget(c.now, c.target)
-	c.pipeline, c.flight.sample = pipeline{since: c.now}, 0
 	c.rest = rest{}
+	c.pipeline = pipeline{since: c.now}
+	c.delivery.restart()
+	c.trials = trials{}
 	c.backlog = backlog{quickest: c.backlog.quickest}
 	c.awaitNewView()
 }
