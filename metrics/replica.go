@@ -115,6 +115,7 @@ func (s *replicaScrape) collectRequests() {
 	for i, reason := range rejectionReasons {
 		s.out.value(rejections, float64(m.Rejections[i].Load()), reason)
 	}
+	s.out.value(throttled, float64(m.ClientPauses.Load())/1e6)
 	s.out.value(busy, s.Busy.Seconds())
 	s.out.value(sessions, float64(m.Sessions.Load()))
 	s.out.value(sessionsMax, float64(m.SessionsMax))

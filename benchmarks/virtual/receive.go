@@ -12,11 +12,12 @@ import (
 
 // reader handles the frames of one connection in order. While it pauses, they wait in the socket's buffer.
 type reader struct {
-	w      *world
-	frames []frame
-	bytes  int           // of those frames
-	until  clock.Instant // the end of the pause
-	source *flow         // is held back while the buffer is full; nil for a member's connection
+	w         *world
+	frames    []frame
+	bytes     int           // of those frames
+	until     clock.Instant // the end of the pause
+	throttled *ration.Pause // a pause whose end the throttle decides, or nil
+	source    *flow         // is held back while the buffer is full; nil for a member's connection
 }
 
 // socketBytes is what a connection accepts although nobody reads it. It is about Linux's first receive window.
@@ -33,7 +34,7 @@ func (d *reader) put(x frame) {
 	d.pushBack()
 }
 
-func (d *reader) paused() bool { return d.w.now.Before(d.until) }
+func (d *reader) paused() bool { return d.throttled != nil || d.w.now.Before(d.until) }
 
 // pause stops the reading of further frames for some time.
 func (d *reader) pause(length time.Duration) {
@@ -65,6 +66,7 @@ func (r *replica) hear(p *packet) {
 	if r.node == nil || r.failing == benchmarks.Isolation {
 		return
 	}
+	r.throttle.FromMember(p.bytes)
 	cost := r.receiving(p.bytes)
 	p = r.rationMember(p)
 	r.cpu.put(func() (time.Duration, func()) {
@@ -157,6 +159,9 @@ func (r *replica) serve(l *link, m message.Message, bytes int) {
 				}
 			}
 		})
+	}
+	if r.throttle.FromClient(bytes) {
+		r.pauseClient(l, bytes)
 	}
 }
 

@@ -34,6 +34,7 @@ type replica struct {
 	door     *message.Door
 	filter   verify.Filter
 	rations  *ration.Rations
+	throttle *ration.Throttle
 	inbox    []message.Verified
 	executed []core.Executed
 	turning  bool
@@ -52,6 +53,8 @@ type replica struct {
 	tamper func(to *replica, p *packet) *packet
 	// dawdle, if it is set, returns how long the replica waits before it handles a message.
 	dawdle func(message.Verified) time.Duration
+
+	pauses int // that the throttle has begun
 
 	turns, frames, clientFrames int // see Spent
 }
@@ -91,6 +94,7 @@ func (r *replica) boot(first bool) (err error) {
 	}
 	r.cpu.reset(r.w.cfg.Cores)
 	r.rations = ration.New(r.w.door.Members())
+	r.throttle = new(ration.Throttle)
 	r.w.openLinks(r)
 	r.wake()
 	return nil
@@ -153,12 +157,14 @@ func (r *replica) turn() (time.Duration, func()) {
 	before := r.filter.View
 	r.filter = verify.Filter(r.node.Core().Marks())
 	entered := r.filter.View != before
+	r.throttle.Observe(now, r.filter.View, r.supply)
 	work := r.node.Pieces(now)
 	return cost + r.forwarding(work.Forward), func() {
 		r.turned(outs)
 		r.workOnPieces(work)
 		if entered {
 			r.tellClients()
+			r.reviewPauses()
 		}
 	}
 }

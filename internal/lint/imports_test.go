@@ -43,6 +43,9 @@ var edges = []edge{
 	{"pbft/wire", "github.com/cosmos/gogoproto", "generated code and its runtime"},
 	{"pbft/verify", "pbft/message", "the door to the core"},
 	{"pbft/verify", "pbft/wire", "frames come in as bytes"},
+	{"pbft/verify", "pbft/internal/sleep", "a link waits for its ration"},
+	{"pbft/internal/engine", "pbft/internal/sleep", "a link waits for the throttle"},
+	{"pbft/internal/engine", "internal/ration", "how long the links of clients pause (spec D5)"},
 	{"pbft/verify", "internal/ration", "which requests wait or are dropped before they are verified (spec D2)"},
 	{"pbft/verify", "clock", "rations are rates"},
 	{"internal/replica/preference", "pbft/message", "requests and PREFER"},
@@ -490,7 +493,7 @@ var otherRooms = []string{
 	"internal/backup", "internal/backup/offline", "internal/backup/online", "internal/logstore/view",
 	".", "adversary", "cmd/twothirds", "examples", "benchmarks", "benchmarks/report", "internal/workload", "internal/bug", "internal/chaos", "internal/configfile", "internal/genesis", "internal/loopback", "internal/setup", "internal/lint",
 	"internal/confirm", "internal/logstore", "internal/longtest", "internal/plan", "internal/recovery", "internal/replicasim", "internal/replica/statements", "internal/replica/exec", "internal/replica/node",
-	"pbft/internal/parttest", "pbft/internal/goroutine", "pbft/internal/life", "pbft/internal/describe", "pbft/internal/fanout", "pbft/internal/local", "pbft/internal/peers", "pbft/internal/statesync", "pbft/internal/apply", "pbft/internal/boot", "pbft/internal/engine",
+	"pbft/internal/parttest", "pbft/internal/goroutine", "pbft/internal/sleep", "pbft/internal/life", "pbft/internal/describe", "pbft/internal/fanout", "pbft/internal/local", "pbft/internal/peers", "pbft/internal/statesync", "pbft/internal/apply", "pbft/internal/boot", "pbft/internal/engine",
 }
 
 // roomOf returns the room that a folder of ours belongs to, the longest that fits.

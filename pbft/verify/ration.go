@@ -2,10 +2,10 @@ package verify
 
 import (
 	"slices"
-	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/ration"
+	"github.com/twothirds-bft/twothirds/pbft/internal/sleep"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -73,14 +73,4 @@ func (p *Pool) rationMember(e *epoch, from message.ReplicaID, m message.Message)
 	return len(rs.List) > 0
 }
 
-func (p *Pool) wait(d clock.Duration) {
-	if d <= 0 {
-		return
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-p.done:
-	}
-}
+func (p *Pool) wait(d clock.Duration) { sleep.For(d, p.done, nil) }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/logstore"
+	"github.com/twothirds-bft/twothirds/internal/ration"
 	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
@@ -64,6 +65,7 @@ type Engine struct {
 	Config
 
 	pool      *verify.Pool
+	throttle  ration.Throttle
 	inbox     chan message.Verified
 	epochs    epochs
 	syncer    *syncer

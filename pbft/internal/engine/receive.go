@@ -14,13 +14,23 @@ import (
 )
 
 // Receive handles a frame from a link. It verifies the message in the goroutine that reads the link and then gives it
-// to the loop.
+// to the loop. Only then may a client's link pause, so the first frame on an idle link is never delayed (spec D5).
 func (e *Engine) Receive(from transport.Peer, data []byte) {
+	size := len(data)
+	id, member := e.Peers.Member(from)
+	e.handleFrame(from, id, member, data)
+	if member {
+		e.throttle.FromMember(size)
+	} else if e.throttle.FromClient(size) {
+		e.pauseClient(size)
+	}
+}
+
+func (e *Engine) handleFrame(from transport.Peer, id message.ReplicaID, member bool, data []byte) {
 	var (
 		v   message.Verified
 		err error
 	)
-	id, member := e.Peers.Member(from)
 	if member {
 		v, err = e.pool.Member(id, data)
 	} else {

@@ -37,7 +37,8 @@ func (e *Engine) publish() {
 	e.mu.Lock()
 	e.published = s
 	e.mu.Unlock()
-	e.health.Observe(e.Clock.Now(), c.Members(), &s.Core)
+	now := e.Clock.Now()
+	e.health.Observe(now, c.Members(), &s.Core)
 	if p := s.readPoint; p != e.readPoint {
 		e.readPoint = p
 		e.Exec.SetReadPoint(p)
@@ -52,6 +53,7 @@ func (e *Engine) publish() {
 			e.Snapshots.Update(func(x *transfer.Machine) { x.Refetched(first) })
 		}
 	}
+	e.throttle.Observe(now, m.View, e.supply) // before publishPrimary wakes the paused links
 	e.publishPrimary(m.Epoch, m.View)
 	if e.Peers.EnterView(m.View) {
 		e.Log.Info("view entered", "view", m.View, "primary", c.Members().Primary(m.View), "why", core.Why(s.Left))
