@@ -110,3 +110,13 @@ func TestFruitlessRangesYieldToOtherPulls(t *testing.T) {
 
 	require.False(t, c.prefetching())
 }
+
+// A replica that was cut off does not go on suspecting the primary for the bodies that it missed (spec N9, T4).
+func TestReturningReplicaAcquitsThePrimary(t *testing.T) {
+	c := rated(t, 4, 3)
+	c.timing.turnaround.suspected = true
+
+	c.pullRanges()
+
+	require.False(t, c.timing.suspects())
+}

@@ -310,6 +310,7 @@ func (c *Core) pullRanges() {
 	if !a.active {
 		a.active = true
 		a.helped = c.now
+		c.timing.turnaround.acquit()
 	}
 	timeout := 2*c.timing.repeatInterval() + c.timing.flightTime()
 	end := c.missedTo()

@@ -19,13 +19,16 @@ func (c *Core) propose() {
 	requests, bytes := c.undecided()
 	for c.pool.rotation.Len() > 0 && bytes.total() <= c.cfg.WindowBytes && c.windowOpen() && !c.linksFull(bytes) {
 		operations := min(c.blockOperations(), c.restOperations())
+		if operations == 0 {
+			return
+		}
 		waiting := c.pool.bytes - bytes.total()
 		f := c.nextForm(max(waiting, 0))
 		size := c.blockBytes(f)
-		if operations == 0 || c.trialWaits() || c.holdBack(c.pool.live-requests, waiting, size, since) {
+		if c.trialWaits() || c.holdBack(c.pool.live-requests, waiting, size, since) {
 			return
 		}
-		reqs := c.withoutLapsed(c.pool.take(size, c.cfg.BlockRequests, operations))
+		reqs := c.withoutLapsed(c.pool.take(c.rest.blockBytes(size), c.cfg.BlockRequests, operations))
 		if len(reqs) == 0 {
 			continue
 		}

@@ -31,7 +31,7 @@ const (
 )
 
 // workPerRest is the ratio of busy to idle time. It bounds what a member gains by pretending to lag.
-const workPerRest = 7
+const workPerRest = 8
 
 // restOperations is like blockOperations, for the limit that a rest sets. Overdue requests pass, because the backups
 // judge the primary by them (spec T1).
@@ -43,6 +43,15 @@ func (c *Core) restOperations() int {
 		return 1
 	}
 	return 0
+}
+
+// blockBytes halves the limit on blocks while the pipeline refills. A full block would follow the last decision by
+// almost a timeout if the members are far apart.
+func (r *rest) blockBytes(limit int) int {
+	if r.phase == refilling {
+		return limit / 2
+	}
+	return limit
 }
 
 // deadline returns the end of the current pause, or zero.
@@ -60,7 +69,7 @@ func (r *rest) count(now clock.Instant) {
 		busy = max(now.Sub(latest(r.counted, r.busyAt)), 0)
 	}
 	idle := now.Sub(r.counted) - busy
-	if r.owed > 0 {
+	if r.owed > 0 && r.phase != refilling { // planRest accounts for that phase
 		r.owed = max(r.owed-idle, 0)
 	}
 	r.owed += busy / workPerRest
@@ -80,18 +89,19 @@ func (c *Core) planRest() {
 		r.owed -= (c.now.Sub(r.until) + c.travelTime()) / 2
 		r.phase = working
 	}
-	if r.phase == working && r.owed >= t.floor/32 {
+	if r.phase == working && r.owed >= t.floor/32 && !c.trials.running { // a rest would spoil the trial (spec P2)
 		r.phase = draining
 		r.last = c.top
 	}
 	if r.phase == draining && c.finished() >= r.last {
 		r.phase = pausing
-		r.until = c.now.Add(min(r.owed, t.timeout()/4))
+		pause := max(r.owed-c.travelTime(), 0) // the links stay idle while the next block travels
+		r.until = c.now.Add(min(pause, t.timeout()/4))
 	}
 	if r.phase == pausing && c.due(r.until) {
 		r.phase = refilling
 		r.last = c.top
-		r.owed = 0
+		r.owed = min(r.owed, c.travelTime())
 	}
 }
 

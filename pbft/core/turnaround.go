@@ -59,6 +59,12 @@ func (t *turnaround) begin(now clock.Instant) {
 	*t = turnaround{checked: now, backoff: k, changed: changed}
 }
 
+// acquit forgets the primary's lateness. A replica that finds itself far behind may have measured only its own outage.
+func (t *turnaround) acquit() {
+	t.lateFor = 0
+	t.suspected = false
+}
+
 // decayBackoff halves the bound for each turnaroundFall that has passed without a change.
 func (t *turnaround) decayBackoff(now clock.Instant) {
 	for ; t.backoff > 0 && now.Sub(t.changed) >= turnaroundFall; t.backoff-- {
