@@ -94,10 +94,10 @@ func (b *batch) wait(ctx context.Context, refused *interruption) bool {
 		if x == nil || x == last {
 			continue
 		}
-		last = x
 		if !wait(ctx, &b.ops[i], refused) {
 			return false
 		}
+		last = b.ops[i].Call()
 	}
 	return true
 }

@@ -68,6 +68,7 @@ func New(cfg Config) (*Client, error) {
 
 // assemble creates a client without links and does not start its sender.
 func assemble(cfg Config) (*Client, error) {
+	retryMax := cfg.RetryMax // zero if it is the default, which stretches
 	cfg = cfg.withDefaults()
 	history, err := cfg.history()
 	if err != nil {
@@ -95,8 +96,9 @@ func assemble(cfg Config) (*Client, error) {
 	}
 	c.caller = caller.New(caller.Config{
 		Key: cfg.Key.Public(), Members: members, Unsigned: cfg.Genesis.Unsigned, Level: cfg.Genesis.Level, Bundle: bundle, Prefer: true,
-		Window: cfg.Window, OpBytesMax: cfg.OpBytesMax, FrameBytesMax: cfg.FrameBytesMax, RetryMin: cfg.RetryMin, RetryMax: cfg.RetryMax,
-		Nonce: cfg.nonce, Jitter: jitter, Ended: c.ended, External: !c.sender.prompt, Home: cfg.Home,
+		Window: cfg.Window, OpBytesMax: cfg.OpBytesMax, FrameBytesMax: cfg.FrameBytesMax, RetryMin: cfg.RetryMin, RetryMax: retryMax,
+		Nonce: cfg.nonce, Jitter: jitter, Ended: c.ended, Divided: divided, Congested: c.congested,
+		External: !c.sender.prompt, Home: cfg.Home,
 	}, c.clock.Now())
 	c.reading.reader, c.reading.watcher = c.newReader(members), c.newWatcher(members)
 	return c, nil
@@ -110,8 +112,8 @@ func jitter(d clock.Duration) clock.Duration { return d + rand.N(d/4+1) }
 // replicas have sent the same result (spec X2), or Config.Home has sent one. op must not change before Do returns.
 //
 // Any number of goroutines may call Do. Up to 256 waiting operations share one request if they fit into
-// Config.OpBytesMax. Up to Config.Window requests are in flight at a time, in no particular order, and further
-// operations wait.
+// Config.OpBytesMax. The client keeps in flight as many bytes as the cluster answers in about a second, in up to
+// Config.Window requests and in no particular order. Further operations wait.
 //
 // If ctx ends or the client is closed before the operation can have been sent, Do returns ctx.Err() or ErrClosed, and
 // the operation is never executed. If it may have been sent, or has been packed into a request with others, Do returns
@@ -146,18 +148,21 @@ func (c *Client) do(ctx context.Context, o *caller.Op) ([]byte, error) {
 		c.mu.Unlock()
 		return nil, err
 	}
-	o.Call().Waiters++
-	group, first := c.waits.join(waitKey{done(o), canceled, refused})
+	x := o.Call()
+	x.Waiters++
+	group, first := c.waits.join(waitKey{done(x), canceled, refused})
 	c.mu.Unlock()
 	c.dispatch()
 	if first {
-		wait(ctx, o, refused)
+		waitForCall(ctx, x, refused)
 		group.Done()
 	} else if group != nil {
 		group.Wait()
 	}
+	ended := waitForCall(ctx, x, refused)
+	c.leave(x, !ended)
 	result, err := c.await(ctx, o, refused)
-	c.leave(o.Call(), err != nil)
+	c.sender.calls.Add(-1)
 	return result, err
 }
 

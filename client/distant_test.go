@@ -1,7 +1,9 @@
 package client_test
 
 import (
+	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/transport"
 )
@@ -48,7 +51,7 @@ func TestDeadPrimaryIsNoStorm(t *testing.T) {
 			})
 			opened(t, c, cl)
 			c.do(func() { c.hold = true })
-			const operations = 100
+			const operations = 50 // they fit into the first window
 			var wg sync.WaitGroup
 			for range operations {
 				wg.Go(func() { do(t, cl, "op") })
@@ -112,21 +115,29 @@ func TestFarReplicas(t *testing.T) {
 	}
 }
 
-// A client next to the primary probes distant members. The extra round trip of a probe causes no retransmission, and
-// once no member has been faster, probes become too rare to affect the p99 latency.
+// A client next to the primary probes distant members. The primary gets those requests too, so they take no longer.
+// Once no member has been faster, probes become rare.
 func TestProbesOfFarMembers(t *testing.T) {
 	for _, oneWay := range longtest.Pick([]time.Duration{50 * ms}, []time.Duration{5 * ms, 50 * ms, 100 * ms, 200 * ms}) {
 		synctest.Test(t, func(t *testing.T) {
 			c := far(t, 4*oneWay, false)
 			c.do(func() { c.hop = 2 * oneWay })
 			cl := c.client(t)
-			probes := func(operations int) (slower int) {
-				for range operations {
-					if elapsed(func() { do(t, cl, "op") }) > 4*oneWay {
-						slower++
+			var atBackups atomic.Int64
+			c.do(func() {
+				for _, n := range c.nodes[1:] {
+					n.deaf = func(*message.Request) bool {
+						atBackups.Add(1)
+						return false
 					}
 				}
-				return slower
+			})
+			opened(t, c, cl)
+			probes := func(operations int) int {
+				for range operations {
+					require.Equal(t, 4*oneWay, elapsed(func() { do(t, cl, "op") }))
+				}
+				return int(atBackups.Swap(0))
 			}
 			probes(10)
 			before := cl.Status().Stats.Retransmitted
@@ -208,11 +219,8 @@ func TestSuddenLoad(t *testing.T) {
 			for range 2 {
 				c.do(func() { c.hold = true })
 				time.AfterFunc(700*ms, func() { c.release(0) })
-				var wg sync.WaitGroup
-				for range 100 {
-					wg.Go(func() { do(t, cl, "op") })
-				}
-				wg.Wait()
+				_, errs := cl.DoAll(t.Context(), slices.Repeat([][]byte{make([]byte, 100)}, 100))
+				require.Empty(t, errs)
 				require.Zero(t, cl.Status().Stats.Retransmitted, "unsigned %v", unsigned)
 				for range 50 {
 					do(t, cl, "op")

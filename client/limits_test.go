@@ -127,7 +127,7 @@ func TestBusyBackupIsLeft(t *testing.T) {
 			const direct = 5 * time.Millisecond
 			c := four(t)
 			c.do(func() {
-				c.primary, c.hop = 1, time.Millisecond
+				c.primary, c.hop = 1, 2*time.Millisecond // enough for the client to prefer the primary to a correct backup
 				for _, n := range c.nodes {
 					n.delay = direct
 				}
@@ -148,6 +148,10 @@ func TestBusyBackupIsLeft(t *testing.T) {
 			for cl.Status().Target == faulty.id {
 				do(t, cl, "op")
 				require.Less(t, time.Since(start), 20*time.Second, "busy %d times", times)
+			}
+			for cl.Status().Target != c.nodes[c.primary].id {
+				do(t, cl, "op")
+				require.Less(t, time.Since(start), 30*time.Second, "busy %d times", times)
 			}
 			const operations = 2000
 			d := elapsed(func() {

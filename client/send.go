@@ -79,6 +79,17 @@ func (c *Client) noteClosedLinks() {
 	}
 }
 
+// congested returns the members whose links have bytes that the network has not taken yet. c.mu must be held.
+func (c *Client) congested() (list []int) {
+	links, members := c.links(), c.Members()
+	for i := range members.Len() {
+		if links[members.At(i).Key].QueuedBytes > 0 {
+			list = append(list, i)
+		}
+	}
+	return list
+}
+
 // dispatch has a queued operation sent. If neither it nor the one before it found another operation in progress, no
 // other is likely to join its request, and the caller sends it. The caller must decrement sender.calls when the
 // operation has ended.

@@ -7,8 +7,12 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/caller"
 )
 
-// done returns a channel that is closed when the operation has an outcome. The operations of one call share it.
-func done(o *caller.Op) <-chan struct{} { return o.Call().Tag.(chan struct{}) }
+// done returns a channel that is closed when a call has an outcome.
+func done(x *caller.Call) <-chan struct{} { return x.Tag.(chan struct{}) }
+
+// divided prepares the call that takes over the last operations of another. Their goroutines go on waiting for the first
+// call, and look again when it has ended.
+func divided(x, rest *caller.Call) { rest.Tag, rest.Began = make(chan struct{}), x.Began }
 
 // ended wakes the goroutines that wait for a call. An opening has none.
 func (c *Client) ended(x *caller.Call) {
@@ -23,13 +27,22 @@ func (c *Client) ended(x *caller.Call) {
 
 // wait waits until an operation has an outcome, and returns false if ctx ends or the client is refused first.
 func wait(ctx context.Context, o *caller.Op, refused *interruption) bool {
+	for x := o.Call(); waitForCall(ctx, x, refused); x = o.Call() {
+		if o.Call() == x {
+			return true
+		}
+	}
+	return false
+}
+
+func waitForCall(ctx context.Context, x *caller.Call, refused *interruption) bool {
 	select {
-	case <-done(o):
+	case <-done(x):
 		return true
 	default:
 	}
 	select {
-	case <-done(o):
+	case <-done(x):
 		return true
 	case <-ctx.Done():
 	case <-refused.done:
@@ -51,7 +64,7 @@ type waitSharing struct {
 }
 
 // join returns the group of an operation that has just been queued, or nil if it waits alone. If first is true, the
-// caller must wait for the operation and then call Done.
+// caller must wait for the call and then call Done.
 func (s *waitSharing) join(key waitKey) (group *sync.WaitGroup, first bool) {
 	if key != s.last {
 		s.last, s.group = key, nil
@@ -62,12 +75,11 @@ func (s *waitSharing) join(key waitKey) (group *sync.WaitGroup, first bool) {
 	return s.group, first
 }
 
-// leave is called when Do returns. The goroutines that wait for one call wake at once, and many of them submit another
+// leave is called when Do stops waiting for the call that its operation joined. The goroutines that wait for one call wake at once, and many of them submit another
 // operation. The sender is woken only by the last, so that those operations share a request and its signature.
-func (c *Client) leave(x *caller.Call, failed bool) {
+func (c *Client) leave(x *caller.Call, interrupted bool) {
 	s := &c.sender
-	s.calls.Add(-1)
-	if failed { // the call may go on without this goroutine
+	if interrupted { // the call may go on without this goroutine
 		c.mu.Lock()
 		ended := x.Ended()
 		if !ended {

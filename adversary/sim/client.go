@@ -87,6 +87,7 @@ func (c *simClient) start() {
 		Jitter: func(d clock.Duration) clock.Duration {
 			return d + clock.Duration(c.jitter.Draw("jitter", uint64(d/4)+1))
 		},
+		Divided:   c.onDivided,
 		Ended:     func(x *caller.Call) { c.ended = append(c.ended, x) },
 		Postponed: c.onPostponed,
 	}, c.w.now)
@@ -386,6 +387,19 @@ func (c *simClient) submit(data []byte) {
 	}
 	x.operations = append(x.operations, &Op{Client: c.id, Input: bytes.Clone(data), Call: c.w.elapsed()})
 	c.w.history = append(c.w.history, x.operations[len(x.operations)-1])
+}
+
+// onDivided moves the records of the operations that a call has passed on to another.
+func (c *simClient) onDivided(first, rest *caller.Call) {
+	x := c.callOf(first)
+	if x == nil { // it has queries
+		return
+	}
+	kept := len(first.Ops())
+	y := &call{call: rest, operations: slices.Clone(x.operations[kept:]), at: x.at}
+	x.operations = x.operations[:kept]
+	rest.Tag = y
+	c.open = slices.Insert(c.open, slices.Index(c.open, x)+1, y)
 }
 
 // needsMore reports whether the run needs more decisions.

@@ -50,10 +50,11 @@ func newClient(w *world, i int) *client {
 	}
 	c.own = caller.New(caller.Config{
 		Key: c.key, Members: w.door.Members(), Unsigned: w.genesis.Unsigned, OpBytesMax: w.genesis.Limits().OpBytes, Prefer: true, Home: home,
-		Level:  w.genesis.Level,
-		Nonce:  func() uint64 { return 1 << 62 }, // no request has this number, so a late reply to the opening matches none
-		Jitter: func(d clock.Duration) clock.Duration { return d + clock.Duration(w.jitter.Int64N(int64(d/4)+1)) },
-		Ended:  func(x *caller.Call) { c.ended = append(c.ended, x) },
+		Level:     w.genesis.Level,
+		Nonce:     func() uint64 { return 1 << 62 }, // no request has this number, so a late reply to the opening matches none
+		Jitter:    func(d clock.Duration) clock.Duration { return d + clock.Duration(w.jitter.Int64N(int64(d/4)+1)) },
+		Congested: c.congested,
+		Ended:     func(x *caller.Call) { c.ended = append(c.ended, x) },
 	}, w.now)
 	for _, r := range w.replicas {
 		c.connect(r)

@@ -24,6 +24,7 @@ func (c *client) connect(r *replica) {
 	l := &link{client: c, replica: r, life: r.cpu.life, up: true, in: newFlow(&r.in)}
 	l.reader = reader{w: c.w, source: l.in}
 	c.links[r.at] = l
+	r.rations.FromClient(c.w.now, c.key, nil) // its HELLO begins the key's probation
 	c.own.LinkUp(r.at, c.w.now)
 }
 
@@ -40,6 +41,16 @@ func (l *link) send(m message.Message, bytes int, delay time.Duration) {
 			l.in.put(frame{bytes: bytes, arrived: func() { l.reader.put(x) }})
 		}
 	})
+}
+
+// congested returns the replicas for which more bytes wait than the client's kernel would have taken.
+func (c *client) congested() (list []int) {
+	for i, l := range c.links {
+		if l.in.first.bytes > socketBytes {
+			list = append(list, i)
+		}
+	}
+	return list
 }
 
 // near returns a random one-way delay for a message of this size between a client and a replica.

@@ -1,7 +1,6 @@
 package virtual
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -39,38 +38,34 @@ func reconfigure(t *testing.T, r *replica, change func(*core.Config)) {
 	r.node = n
 }
 
-// The backups judge a primary by the rate that they measure among themselves. It keeps its view if it is nearly as fast
-// as they are, and loses it if it is much slower, whether by its link or on purpose (spec T2).
-func TestPrimaryIsJudgedByTheBackupsRate(t *testing.T) {
-	for _, c := range []struct {
-		name             string
-		primary, backups int // Mbit/s
-		throttles        bool
-		views            uint64
-	}{
-		{name: "a little slower", primary: 7, backups: 10},
-		{name: "much slower", primary: 4, backups: 20, views: 1},
-		{name: "throttling", primary: 40, backups: 40, throttles: true, views: 1},
-	} {
-		for _, signed := range longtest.Pick([]bool{false}, []bool{false, true}) {
-			t.Run(fmt.Sprintf("%s, signed %v", c.name, signed), func(t *testing.T) {
-				if c.throttles {
-					longtest.Only(t)
-				}
-				cfg := Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: c.backups * megabit, Signed: signed}
-				w := narrowUplinks(t, cfg, &benchmarks.Load{Clients: 64, Outstanding: 128, Payload: 256, For: 12 * time.Second, Drain: time.Second})
-				w.replicas[0].out.perSecond = c.primary * megabit
-				if c.throttles { // it proposes one request per round trip, but still overdue requests first
-					reconfigure(t, w.replicas[0], func(cfg *core.Config) { cfg.WindowBytes, cfg.BlockBytes = 1, 64<<10 })
-				}
-				require.NoError(t, w.connect(t.Context()))
-				require.Zero(t, system{w}.View())
-				require.NoError(t, w.drive(t.Context()))
-				require.NoError(t, w.wrong)
-				require.Equal(t, c.views, system{w}.View())
-			})
+// Clients adapt to a primary whose link is narrower than the backups' links, so the cluster delivers at least what that
+// link carries (spec X2).
+func TestNarrowPrimaryFillsItsLink(t *testing.T) {
+	for primary, backups := range map[int]int{7: 10, 4: 20} {
+		for _, signed := range []bool{false, true} {
+			cfg := Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: backups * megabit, Signed: signed}
+			w := narrowUplinks(t, cfg, &benchmarks.Load{Clients: 64, Outstanding: 128, Payload: 256, Warm: 4 * time.Second, For: 8 * time.Second})
+			w.replicas[0].out.perSecond = primary * megabit
+
+			r, _ := measured(t, w)
+
+			require.Greater(t, r.PerSec*256, 0.45*float64(primary*megabit), r.System)
+			if 2*primary > backups {
+				require.Zero(t, r.Views, r.System)
+			}
 		}
 	}
+}
+
+// A primary that proposes one request in each round trip is replaced, although it takes overdue ones first (spec T4).
+func TestThrottlingPrimaryIsReplaced(t *testing.T) {
+	cfg := Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: 40 * megabit, Signed: true}
+	w := narrowUplinks(t, cfg, &benchmarks.Load{Clients: 64, Outstanding: 128, Payload: 256, For: 12 * time.Second, Drain: time.Second})
+	reconfigure(t, w.replicas[0], func(cfg *core.Config) { cfg.WindowBytes, cfg.BlockBytes = 1, 64<<10 })
+
+	measured(t, w)
+
+	require.EqualValues(t, 1, system{w}.View())
 }
 
 // Clients offer 16 MB to links that need 100 s to carry them. The backlog waits at the primary, which keeps its view

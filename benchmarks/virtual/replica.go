@@ -112,6 +112,7 @@ func (r *replica) die() {
 	r.inbox, r.executed, r.execQueue, r.answers = nil, nil, nil, nil
 	for _, c := range r.connections {
 		c.out.discard()
+		c.to.connections[r.at].out.discard()
 	}
 	r.replies.discard()
 	r.turning, r.executing, r.timer = false, false, events.Timer{}

@@ -103,7 +103,7 @@ func (r *replica) transmit(to *replica, p *packet) {
 	if r.tamper != nil {
 		p = r.tamper(to, p)
 	}
-	if p == nil || r.loses() {
+	if p == nil || to.node == nil || r.loses() {
 		return
 	}
 	r.frames++

@@ -64,11 +64,10 @@ func TestSpendErrors(t *testing.T) {
 	require.Error(t, err, "two of four are no quorum")
 }
 
-// Concurrent operations share a request, up to its size limit: here 252 operations of 256 bytes in 64 KiB. A request
-// costs one frame to the primary and one from each replica, and its fixed CPU cost is paid once.
+// Concurrent operations share a request. A request costs one frame to the primary and one from each replica, and its fixed CPU cost is paid once.
 func TestBundles(t *testing.T) {
 	work := virtual.Work{Clients: 1, Payload: 256, Operations: 504}
-	for outstanding, frames := range map[int]int{1: 5 * 504, 2: 5 * 252, 252: 5 * 2} {
+	for outstanding, frames := range map[int]int{1: 5 * 504, 2: 5 * 252, 14: 5 * 36} {
 		work.Outstanding = outstanding
 		s, err := virtual.Spend(t.Context(), virtual.Config{}, work)
 		require.NoError(t, err)
@@ -82,9 +81,17 @@ func TestBundles(t *testing.T) {
 	require.Equal(t, 4*5*(time.Millisecond+19*time.Microsecond), s.CPU)
 }
 
-// Operations that exceed one request or one frame are split over several, and all are answered in order.
+// Once the window has grown, a request has as many operations as fit: here 252 of 256 bytes in 64 KiB.
+func TestBundlesGrowWithTheWindow(t *testing.T) {
+	const full, growing = 40, 8
+	s, err := virtual.Spend(t.Context(), virtual.Config{}, virtual.Work{Clients: 1, Outstanding: full * 252, Payload: 256, Operations: 1})
+	require.NoError(t, err)
+	require.LessOrEqual(t, s.Letters, 5*(full+growing))
+}
+
+// Operations that exceed the window, one request or one frame are split over several, and all are answered in order.
 func TestBundlesAreFull(t *testing.T) {
-	for payload, requests := range map[int]int{0: 2, 256: 2, 40_000: 300} {
+	for payload, requests := range map[int]int{0: 2, 256: 6, 40_000: 300} {
 		s, err := virtual.Spend(t.Context(), virtual.Config{Log: "memory"}, virtual.Work{Clients: 1, Outstanding: 300, Payload: payload, Operations: 1})
 		require.NoError(t, err)
 		require.Equal(t, 300, s.Operations)

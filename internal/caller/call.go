@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
+	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -30,13 +31,17 @@ type Op struct {
 	// Query says that Data is a query (spec Q3). Its result is an encoded answer, or empty if it must be ordered again.
 	Query bool
 
-	call      *Call
+	call      atomic.Pointer[Call]
 	index     int  // index in call.all
 	abandoned bool // nobody waits for it any more, and it may have been sent
 }
 
-// Call returns the call that carries the operation, or nil before Submit.
-func (o *Op) Call() *Call { return o.call }
+// Call returns the call that carries the operation, or nil before Submit. It changes if a queued call is divided.
+// Unlike the other methods, it may be used concurrently with the Caller.
+func (o *Op) Call() *Call { return o.call.Load() }
+
+// size returns what the operation adds to a bundle.
+func (o *Op) size() int { return 4 + len(o.Data) }
 
 // Call is one request, which either carries operations or opens a session. If operations are postponed, another request
 // takes its place. It belongs to its Caller until it is passed to Config.Ended, and does not change afterwards.
@@ -52,6 +57,8 @@ type Call struct {
 	earlier      []outcome      // of the operations that earlier requests have executed
 	age          uint64         // the order of its first postponed request, or 0
 	size         int            // bytes of a bundle of ops
+	ahead        int            // the outstanding bytes when it was staged, including its own
+	window       int            // the limit of those bytes at that time
 	sealed       bool           // the request has been built, so ops cannot change
 	digest       message.Digest // set at launch
 	state        state
@@ -71,8 +78,9 @@ type Call struct {
 	uncounted   bool          // a broadcast got no answer, so it no longer counts against the limit
 	denied      bool          // target replied that it cannot be executed
 	broadcast   bool          // has been sent to all members
+	spared      []int         // members that the next broadcast leaves out
 	askedRest   bool          // has been sent to the members that are no repliers (spec H3)
-	timedOut    bool          // deferred because it was not answered in time
+	timedOut    bool          // was not answered in time, and has not been sent again
 	tries       int           // transmissions, except those that follow a busy reply
 	busyReplies int           // busy replies from target
 	firstSent   clock.Instant // when it was first sent to target
@@ -116,22 +124,23 @@ func (x *Call) Ops() []*Op { return x.all }
 
 // fits reports whether another operation can be added to the call.
 func (x *Call) fits(o *Op, most, bytesMax int) bool {
-	return !x.sealed && !x.keep() && x.ops[0].Query == o.Query && len(x.ops) < most && x.size+4+len(o.Data) <= bytesMax
+	return !x.sealed && !x.keep() && x.ops[0].Query == o.Query && len(x.ops) < most && x.size+o.size() <= bytesMax
 }
 
 func (x *Call) add(o *Op) {
 	if x.ops == nil {
 		x.size, x.ops = message.BundleSize(nil), x.inlineOp[:0]
 	}
-	o.call, o.index = x, len(x.ops)
+	o.call.Store(x)
+	o.index = len(x.ops)
 	x.ops = append(x.ops, o)
 	x.all = x.ops
-	x.size += 4 + len(o.Data)
+	x.size += o.size()
 }
 
 // drop removes an operation from a call that is not sealed.
 func (x *Call) drop(o *Op) {
-	x.size -= 4 + len(o.Data)
+	x.size -= o.size()
 	x.ops = slices.Delete(x.ops, o.index, o.index+1)
 	x.all = x.ops
 	for _, after := range x.ops[o.index:] {
@@ -254,7 +263,7 @@ func (x *Call) fail(at int, err error) {
 // Outcome returns the operation's result or error. Its call must have ended. The result shares memory with the results
 // of the call's other operations.
 func (o *Op) Outcome() ([]byte, error) {
-	x := o.call
+	x := o.Call()
 	at := o.index - len(x.earlier)
 	if at < 0 {
 		return x.earlier[o.index].result, x.earlier[o.index].err
@@ -292,6 +301,8 @@ type vote struct {
 	content  message.Digest
 	at       clock.Instant // when it first arrived
 }
+
+func (v vote) isOutcome() bool { return v.code != message.ReplyBusy }
 
 // record stores a member's vote and returns the voting power of all matching votes.
 func (x *Call) record(q *quorum.System, v vote) (power uint64) {

@@ -22,6 +22,8 @@ type Caller struct {
 	opener        opener
 	eager         bool // open a session before an operation needs it
 	flow          flow
+	window        window
+	copies        copies
 	distance      distance
 	queue         list                     // calls without a number
 	inFlight      list                     // in the order in which they were sent
@@ -34,10 +36,9 @@ type Caller struct {
 	launches      uint64
 	numbered      int           // calls with operations that are staged, in flight or deferred, in any session
 	numberedOps   int           // operations in those calls
-	numberedBytes int           // size of those calls
+	numberedBytes int           // weight of those calls
+	stuckBytes    int           // weight of the uncounted calls
 	usualBytes    int           // moving average of numberedBytes, sampled at each answer
-	usualOps      int           // slowly decaying maximum of numberedOps, sampled at each answer
-	burst         clock.Instant // since when numberedOps has been above twice usualOps; zero if it is not
 	resultBytes   int           // moving average of the size of a result
 	deadline      clock.Instant // the earliest timeout of a call in flight; may be too early
 	progress      clock.Instant // when a call that was sent only to its target was last answered
@@ -72,11 +73,13 @@ func New(cfg Config, now clock.Instant) *Caller {
 		cfg: cfg, members: cfg.Members,
 		route:       routeTo(cfg.Members, !cfg.Unsigned),
 		flow:        newFlow(cfg.Window),
+		window:      window{bytes: windowInitial, queueing: queueingFactor * cfg.RetryMin},
 		distance:    distance{began: now, linked: quorum.NewSet(cfg.Members.Quorums())},
 		resultBytes: awaitedBytes / message.BundleMax,
 		expired:     make(map[message.Digest]*Call),
 		reports:     make([]report, n),
 	}
+	c.route.stagger(cfg.Key)
 	c.resetRepliers()
 	return c
 }
@@ -104,7 +107,7 @@ func (c *Caller) ready(now clock.Instant) bool {
 	switch {
 	case c.session.live() && c.queue.len > 0:
 		fits := c.session.HasRoom() && c.numbered < c.cfg.Window && c.numberedOps*c.resultBytes < awaitedBytes
-		return fits && c.deferred.len == 0 && c.flow.allows(now) && !c.awaitsLevel(now)
+		return fits && c.numberedBytes-c.stuckBytes < c.window.limit(now) && c.deferred.len == 0 && c.flow.allows(now) && !c.awaitsLevel(now)
 	case !c.opens():
 		return false
 	}
@@ -136,16 +139,18 @@ func (c *Caller) stage(now clock.Instant, most int) (list []*Call) {
 			return append(list, c.open())
 		}
 		x := c.queue.front
+		c.trim(x, now)
 		x.unlink()
 		c.enterFlow(x)
 		c.session.number(x)
 		c.numbered++
 		c.numberedOps += len(x.ops)
-		c.numberedBytes += x.size
+		c.numberedBytes += x.weight()
+		x.ahead, x.window = c.numberedBytes, c.window.limit(now)
 		x.seal()
 		x.req.ByDigest = c.byDigest(x, now)
 		x.state, x.epoch = staged, c.members.Epoch()
-		x.target, x.probe = c.route.pick(now)
+		x.target, x.probe = c.route.pick(x.size, now)
 		list = append(list, x)
 		if x.probe {
 			break // keeps calls with the same target adjacent
@@ -189,11 +194,7 @@ func (c *Caller) launch(x *Call, digest message.Digest, err error, now clock.Ins
 		c.unanswered = now
 	}
 	c.inFlight.pushBack(x)
-	patience := max(c.initialTimeout(now), c.stretch(c.retryTimeout(1)))
-	if x.probe {
-		patience += c.flow.srtt // the target must forward it to the primary, which may be far away
-	}
-	c.setTimeout(x, c.cfg.Jitter(patience))
+	c.setTimeout(x, c.cfg.Jitter(c.initialTimeout()))
 	return true
 }
 
@@ -209,7 +210,7 @@ func (c *Caller) requeue(x *Call) {
 	x.unlink()
 	c.numbered--
 	c.numberedOps -= len(x.ops)
-	c.numberedBytes -= x.size
+	c.numberedBytes -= x.weight()
 	x.state, x.broadcast, x.denied, x.timedOut, x.busyReplies, x.votes = queued, false, false, false, 0, nil
 	x.askedRest = false
 	c.queue.insertByAge(x)
@@ -223,7 +224,10 @@ func (c *Caller) enterFlow(x *Call) {
 }
 
 func (c *Caller) leaveFlow(x *Call) {
-	if x.inFlight && !x.uncounted {
+	switch {
+	case x.inFlight && x.uncounted:
+		c.stuckBytes -= x.weight()
+	case x.inFlight:
 		c.flow.inFlight--
 	}
 	x.inFlight = false
@@ -242,76 +246,6 @@ func (c *Caller) find(r *message.Reply) *Call {
 		return nil
 	}
 	return x
-}
-
-// retryTimeout returns the timeout after the given number of transmissions. It starts from the measured latency (RFC
-// 6298), so that a loaded cluster does not get every request twice, and backs off exponentially.
-func (c *Caller) retryTimeout(tries int) clock.Duration {
-	d := max(c.cfg.RetryMin, min(c.flow.rto(), c.cfg.RetryMax))
-	if c.flow.srtt == 0 {
-		d = min(max(d, c.distance.firstTimeout()), c.cfg.RetryMax)
-	}
-	return c.backoff(d, tries+c.flow.backoff)
-}
-
-// backoff doubles d for each try after the first, up to Config.RetryMax.
-func (c *Caller) backoff(d clock.Duration, tries int) clock.Duration {
-	for ; tries > 1 && d < c.cfg.RetryMax; tries-- {
-		d *= 2
-	}
-	return min(d, c.cfg.RetryMax)
-}
-
-// initialTimeout returns the timeout of a new call. It is longer during a burst, because earlier latencies do not
-// predict the new load: a link needs several round trips to reach its full throughput.
-func (c *Caller) initialTimeout(now clock.Instant) clock.Duration {
-	d := c.retryTimeout(1)
-	if c.numberedOps == 1 { // no other answer can show that the target is only slow (spec X2)
-		d = max(d, min(c.flow.rto()+4*c.flow.rttvar, d+c.cfg.RetryMin, c.cfg.RetryMax))
-	}
-	if c.flow.srtt == 0 || c.numberedOps <= 2*max(c.usualOps, 1) {
-		c.burst = clock.Instant{}
-		return d
-	}
-	if c.burst.IsZero() {
-		c.burst = now
-	}
-	return min(progressFactor*d, c.cfg.RetryMax)
-}
-
-// smallLoad is a number of bytes whose transfer adds little to the latency on any link.
-const smallLoad = 1 << 10
-
-// stretch multiplies a timeout by how many times more bytes are outstanding than when the latency was measured. They
-// may still be waiting for a narrow link, and a broadcast would then fill the links of all members (spec X2).
-func (c *Caller) stretch(d clock.Duration) clock.Duration {
-	times := clock.Duration(max(1, c.numberedBytes/max(c.usualBytes, smallLoad)))
-	if d > c.cfg.RetryMax/times {
-		return c.cfg.RetryMax
-	}
-	return d * times
-}
-
-// startsBurst reports whether a call was sent within the first round trip of a burst. A backlog that grows more slowly
-// than that is caused by a dead target, and not by a burst.
-func (c *Caller) startsBurst(x *Call) bool {
-	return !c.burst.IsZero() && !c.burst.After(x.lastSent.Add(c.flow.srtt))
-}
-
-func (c *Caller) setTimeout(x *Call, d clock.Duration) {
-	x.due = x.lastSent.Add(d)
-	c.wake(x.due)
-	c.watch(x)
-	if c.targetSilent(x) {
-		c.wake(x.lastSent.Add(c.cfg.RetryMin)) // in case the target is still silent then
-	}
-}
-
-// targetSilent reports whether a call was sent only to a member that has never replied, although other members have.
-// Such a member gets the shortest timeout whatever the latency is. Otherwise a client that starts while several members
-// are down would wait longer for each one that it tries.
-func (c *Caller) targetSilent(x *Call) bool {
-	return !x.broadcast && x.target != Everyone && c.stats.Sessions > 0 && c.route.members[x.target].lastReply.IsZero()
 }
 
 // wake makes sure that timeouts are checked no later than at.
@@ -347,6 +281,7 @@ type newLink struct {
 func (c *Caller) LinkUp(member int, now clock.Instant) {
 	c.NoteOtherGenesis(member, nil)
 	c.route.members[member].linked, c.route.members[member].down = true, false
+	c.route.members[member].lostTo = c.transmissions
 	c.reports[member].relinked = true
 	c.repliers.relink(member, c.launches)
 	c.hellosDue = append(c.hellosDue, member)
@@ -431,16 +366,16 @@ func (c *Caller) retarget(list []*Call, from, to int, now clock.Instant) {
 
 // Hurry retransmits an operation now, unless it was sent within the last Config.RetryMin.
 func (c *Caller) Hurry(o *Op, now clock.Instant) {
-	x := o.call
+	x := o.Call()
 	if x.inFlight && x.state == outstanding && now.Sub(x.lastSent) >= c.cfg.RetryMin {
 		c.makeDue(x, now)
 	}
 }
 
-// makeDue makes a call time out now.
-func (c *Caller) makeDue(x *Call, now clock.Instant) {
-	x.due, x.transmission = now, 0 // as if later calls had been answered first
-	c.wake(now)
+// makeDue makes a call time out at the given time.
+func (c *Caller) makeDue(x *Call, at clock.Instant) {
+	x.due, x.transmission = at, 0 // as if later calls had been answered first
+	c.wake(at)
 }
 
 // NoteOtherGenesis records that a member has another genesis, or clears that if why is nil. If f+1 members have another

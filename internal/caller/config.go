@@ -29,16 +29,23 @@ type Config struct {
 	Bundle             int // maximum number of operations in a request; default message.BundleMax
 	OpBytesMax         int // maximum size of the operations in a request; required
 	FrameBytesMax      int
-	RetryMin, RetryMax clock.Duration // bounds of the retransmission timeout
+	RetryMin, RetryMax clock.Duration // bounds of the retransmission timeout; the default RetryMax stretches (spec X2)
 
 	// Nonce returns the lowest nonce that the next opening may use. The default returns 1.
 	Nonce func() uint64
-	// Jitter lengthens a timeout. The default leaves it unchanged.
+	// Jitter lengthens a timeout at random by up to a quarter. The default leaves it unchanged.
 	Jitter func(clock.Duration) clock.Duration
 	// Ended, if it is not nil, is called once for each call that has an outcome. It must not call the Caller.
 	Ended func(*Call)
 	// Postponed is like Ended, for each request whose operations from Call.Executed on are about to be submitted again.
 	Postponed func(*Call)
+	// Divided is like Ended, for a queued call that is too large for the window. The operations that it no longer has
+	// are about to join the new call rest.
+	Divided func(x, rest *Call)
+	// Congested, if it is not nil, returns the members whose links have unsent bytes. It must not call the Caller.
+	Congested func() []int
+
+	stretches bool // RetryMax is the default
 }
 
 func (c Config) withDefaults() Config {
@@ -46,6 +53,7 @@ func (c Config) withDefaults() Config {
 	c.Bundle = cmp.Or(c.Bundle, message.BundleMax)
 	c.FrameBytesMax = cmp.Or(c.FrameBytesMax, FrameBytesMax)
 	c.RetryMin = cmp.Or(c.RetryMin, RetryMin)
+	c.stretches = c.RetryMax == 0
 	c.RetryMax = cmp.Or(c.RetryMax, max(RetryMax, c.RetryMin))
 	if c.Nonce == nil {
 		c.Nonce = func() uint64 { return 1 }
@@ -58,6 +66,12 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Postponed == nil {
 		c.Postponed = func(*Call) {}
+	}
+	if c.Divided == nil {
+		c.Divided = func(_, _ *Call) {}
+	}
+	if c.Congested == nil {
+		c.Congested = func() []int { return nil }
 	}
 	return c
 }

@@ -18,6 +18,7 @@ func (c *Caller) LinkDown(member int, now clock.Instant) {
 	}
 	switch {
 	case member == c.route.primary: // it may have crashed, and the backups need the requests to suspect it (spec T1)
+		c.copies = copies{}
 		c.broadcastSentTo(member, now)
 	case used && c.route.forwarding:
 		c.redirect(now, sentOnlyTo(member))
@@ -31,11 +32,12 @@ func sentOnlyTo(member int) func(*Call) bool {
 	return func(x *Call) bool { return !x.broadcast && x.target == member }
 }
 
-// broadcastSentTo lets the calls that only one member has received time out now.
+// broadcastSentTo lets the calls that only one member has received time out early.
 func (c *Caller) broadcastSentTo(member int, now clock.Instant) {
+	at := now.Add(c.scatter(now))
 	for x := c.inFlight.front; x != nil; x = x.next {
 		if sentOnlyTo(member)(x) {
-			c.makeDue(x, now)
+			c.makeDue(x, sooner(at, x.due))
 		}
 	}
 }
@@ -65,6 +67,5 @@ func (r *route) avoid(i int, now clock.Instant) {
 		r.choose(r.primary, now)
 	default:
 		r.choose(r.next(i), now)
-		r.fled = true
 	}
 }

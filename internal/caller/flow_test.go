@@ -32,6 +32,7 @@ func TestFlowLimit(t *testing.T) {
 // working returns a bench with n operations in flight.
 func working(t *testing.T, n int) (*bench, []*Call) {
 	b, x := opened(t, config(1, 1, 1, 1))
+	b.usualBytes = n * x.weight()
 	calls := []*Call{x}
 	for i := range n - 1 {
 		calls = append(calls, b.submitted(fmt.Sprint(i)))
@@ -50,6 +51,7 @@ func (b *bench) answered(x *Call) {
 // bounded, because the target may be slow on purpose.
 func TestTargetAtWork(t *testing.T) {
 	b, calls := working(t, 60)
+	b.cfg.stretches = false
 	for i, x := range calls {
 		b.pass(150 * clock.Millisecond)
 		b.answered(x)

@@ -1,6 +1,8 @@
 package caller
 
 import (
+	"slices"
+
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -84,6 +86,8 @@ type Parcel struct {
 
 	epoch    message.Epoch // to whose members To refers
 	fallback bool          // if the link to To is down, try the other members
+	primary  int           // with fallback, it gets the parcel too, because it rations what backups forward (spec D2)
+	spared   []int         // members that Everyone leaves out
 	calls    []*Call
 	fresh    []*Call // the calls that were never sent before
 }
@@ -103,7 +107,7 @@ func (p *Parcel) Offer(members int, send func(member int) bool) (taker int) {
 	if p.To == Everyone {
 		taker = Nobody
 		for i := range members {
-			if send(i) {
+			if slices.Contains(p.spared, i) || send(i) {
 				taker = Everyone
 			}
 		}
@@ -111,6 +115,9 @@ func (p *Parcel) Offer(members int, send func(member int) bool) (taker int) {
 	}
 	for k := range members {
 		if i := (p.To + k) % members; send(i) {
+			if p.fallback && i != p.primary {
+				send(p.primary)
+			}
 			return i
 		}
 		if !p.fallback {
@@ -144,10 +151,14 @@ func (c *Caller) collect(now clock.Instant) []Parcel {
 func (c *Caller) address(out []Parcel, list []*Call) []Parcel {
 	for len(list) > 0 {
 		to, same := list[0].addressee(), 1
-		for same < len(list) && list[same].addressee() == to {
+		spared := list[0].spared
+		for same < len(list) && list[same].addressee() == to && slices.Equal(list[same].spared, spared) {
 			same++
 		}
-		out = c.pack(out, Parcel{To: to, fallback: true}, list[:same])
+		for _, x := range list[:same] {
+			x.spared = nil
+		}
+		out = c.pack(out, Parcel{To: to, fallback: true, primary: c.route.primary, spared: spared}, list[:same])
 		list = list[same:]
 	}
 	return out

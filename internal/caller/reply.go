@@ -183,6 +183,7 @@ func (c *Caller) rateTarget(x *Call, now clock.Instant) {
 	c.progressed(x, now)
 	switch {
 	case x.target == Everyone: // it never had a single target
+	case x.probe && x.target != c.route.primary && c.hasBacklog(x): // it may only have passed that backlog
 	case x.timedOut: // it was not sent again, so the target was only slow
 		c.route.takeBackMiss(x.target, now)
 	case !x.broadcast && x.tries == 1, prompt:
@@ -195,7 +196,7 @@ func (c *Caller) rateTarget(x *Call, now clock.Instant) {
 // measure updates the round-trip time from an answer, if it is known which transmission was answered.
 func (c *Caller) measure(x *Call, prompt bool, now clock.Instant) {
 	c.usualBytes += (c.numberedBytes - c.usualBytes) / 8
-	c.usualOps = max(c.numberedOps, c.usualOps-c.usualOps/16)
+	c.window.answered(x, now)
 	switch {
 	case x.denied:
 	case prompt:
@@ -289,5 +290,5 @@ func (c *Caller) reopenAfter(now clock.Instant) {
 		return
 	}
 	o.shorts++
-	o.after = now.Add(c.cfg.Jitter(c.backoff(c.cfg.RetryMin, o.shorts)))
+	o.after = now.Add(c.cfg.Jitter(backoff(c.cfg.RetryMin, o.shorts, c.cfg.RetryMax)))
 }

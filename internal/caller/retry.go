@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // broadcastMax is how many timed-out requests are broadcast at a time. The others are deferred until those are
@@ -24,7 +25,11 @@ func (c *Caller) due(now clock.Instant) (list []*Call) {
 		x := c.deferred.front
 		x.unlink()
 		c.enterFlow(x)
-		x.timedOut = false
+		if x.target == c.route.best && c.targetHolds(x) {
+			c.inFlight.pushBack(x) // it waits for another timeout
+			c.setTimeout(x, now.Sub(x.lastSent)+c.cfg.Jitter(c.retryTimeout(1)))
+			continue
+		}
 		if !x.broadcast {
 			if x.target != c.route.best {
 				x.firstSent, x.busyReplies = now, 0 // the new target is not charged with the old one's delay
@@ -39,6 +44,7 @@ func (c *Caller) due(now clock.Instant) (list []*Call) {
 	for _, x := range list {
 		x.unlink()
 		c.inFlight.pushBack(x)
+		x.timedOut = false
 		c.stamp(x, now)
 		c.setTimeout(x, c.cfg.Jitter(c.stretch(c.retryTimeout(x.tries))))
 	}
@@ -48,34 +54,38 @@ func (c *Caller) due(now clock.Instant) (list []*Call) {
 }
 
 // overdue returns the timed-out calls that must be broadcast (Castro and Liskov, section 4.1), and defers those beyond
-// broadcastMax. It also withholds the oldest call, unless that is the only one or later calls have been answered. If
-// the withheld call is answered without a retransmission, its target was only slow.
+// broadcastMax or the pace of copies. It also withholds the oldest call, unless that is the only one or later calls
+// have been answered. If the withheld call is answered without a retransmission, its target was only slow.
 func (c *Caller) overdue(now clock.Instant) (list []*Call) {
 	late, asked := c.late(now)
 	slow := false
 	for i, x := range late {
-		if c.failDiverged(x, now) || c.giveUpIfBlocking(x) {
+		if c.failDiverged(x, now) || c.giveUpIfBlocking(x, now) {
 			continue
 		}
-		if x.tries++; x.transmission > 0 && x.broadcast {
+		if x.transmission > 0 && x.broadcast {
 			c.doubtEpoch(now)
 		}
-		slow = slow || x.transmission > 0 && !x.uncounted
-		several := len(late) > 1 || c.flow.inFlight > 1 && x.transmission > c.lastAnswered
-		opening := x.ops == nil // never deferred, because other calls may depend on it
-		withhold := !opening && i == 0 && several && x.tries == 2 && !x.broadcast && x.transmission > 0 && !x.probe && !c.withheld.undecided()
-		if withhold {
-			c.withheld = x
+		early := c.paced(x) && now.Before(c.nextCopy(now))
+		if early && x.broadcast {
+			c.awaitCopy(x, now)
+			continue
 		}
-		if withhold || asked >= broadcastMax && !opening {
+		if !x.timedOut {
+			x.tries++
+			slow = slow || x.transmission > 0 && !x.uncounted
+		}
+		several := len(late) > 1 || c.flow.inFlight > 1 && x.transmission > c.lastAnswered
+		if i == 0 && several && c.mayWithhold(x) {
+			c.withheld = x
+			early = true
+		}
+		if early || asked >= broadcastMax && x.ops != nil { // other calls may depend on an opening
 			c.deferTimedOut(x, now)
 			continue
 		}
 		asked++
-		if x.broadcast && x.tries >= unansweredTries {
-			c.noteUnanswered(x, now)
-		}
-		x.broadcast = true
+		c.prepareBroadcast(x, now)
 		list = append(list, x)
 	}
 	if slow {
@@ -84,25 +94,55 @@ func (c *Caller) overdue(now clock.Instant) (list []*Call) {
 	return list
 }
 
-// unansweredTries is the number of transmissions after which a broadcast call no longer counts against the flow limit.
+// mayWithhold reports whether a call that has timed out can test its target.
+func (c *Caller) mayWithhold(x *Call) bool {
+	return x.ops != nil && x.tries == 2 && !x.broadcast && x.transmission > 0 && !x.probe && !c.withheld.undecided()
+}
+
+// awaitCopy keeps an unanswered broadcast from being repeated before the next copy is due. The short questions for
+// other causes of the silence go on meanwhile.
+func (c *Caller) awaitCopy(x *Call, now clock.Instant) {
+	c.scheduleRecheck(x, now)
+	if x.codePower(c.members.Quorums(), message.ReplyBusy) >= c.members.Quorums().Weak() {
+		c.uncount(x)
+	}
+	x.due = sooner(c.nextCopy(now), now.Add(c.cfg.RetryMax)) // an answer may shorten the pause
+	c.wake(x.due)
+}
+
+// unansweredTries is the number of transmissions after which a broadcast call counts as stuck.
 const unansweredTries = 3
 
-// noteUnanswered records that a broadcast of a call got no answer.
-func (c *Caller) noteUnanswered(x *Call, now clock.Instant) {
-	c.scheduleRecheck(x, now)
+// prepareBroadcast marks a call that is about to be sent to all members.
+func (c *Caller) prepareBroadcast(x *Call, now clock.Instant) {
+	if x.broadcast && x.tries >= unansweredTries {
+		c.scheduleRecheck(x, now)
+		c.uncount(x)
+	}
+	if c.paced(x) {
+		c.noteCopy(x, now)
+	}
+	x.spared = c.spare(x, now)
+	x.broadcast = true
+}
+
+// uncount takes a stuck call out of the flow limit and the window, so that it does not block the others.
+func (c *Caller) uncount(x *Call) {
 	if !x.uncounted {
-		x.uncounted = true // a stuck call must not block the others
+		x.uncounted = true
 		c.flow.inFlight--
+		c.stuckBytes += x.weight()
 	}
 }
 
-// giveUpTries is the number of transmissions after which a call may be given up. They take about 20 s.
-const giveUpTries = 8
+// giveUpAfter is how long after its launch a call may be given up, in units of Config.RetryMax.
+const giveUpAfter = 4
 
-// giveUpIfBlocking gives up a call that was broadcast many times and blocks the window, because a whole window of later
+// giveUpIfBlocking gives up a call that was broadcast repeatedly and blocks the window, because a whole window of later
 // calls was answered. The next request raises Awaited above its number, after which it cannot be executed (spec X1).
-func (c *Caller) giveUpIfBlocking(x *Call) bool {
-	if x.tries < giveUpTries || !x.broadcast || x.ops == nil || !c.blocks(x) || c.numbered == c.cfg.Window {
+func (c *Caller) giveUpIfBlocking(x *Call, now clock.Instant) bool {
+	recent := x.tries < unansweredTries || now.Sub(x.firstSent)/giveUpAfter < c.cfg.RetryMax
+	if recent || !x.broadcast || x.ops == nil || !c.blocks(x) || c.numbered == c.cfg.Window {
 		return false
 	}
 	c.settle(x, &UnknownError{ErrUnanswered})
@@ -152,12 +192,11 @@ func (c *Caller) late(now clock.Instant) (late []*Call, asked int) {
 	timeout, grace := c.retryTimeout(1), c.grace()
 	for x := c.inFlight.front; x != nil; x = x.next {
 		if !x.broadcast && !x.denied && x.transmission > c.lastAnswered {
-			most := x.lastSent.Add(min(progressFactor*timeout, c.cfg.RetryMax))
-			if x.due = later(x.due, sooner(c.progress.Add(timeout), most)); c.startsBurst(x) {
-				x.due = later(x.due, most)
-			}
+			most := x.lastSent.Add(min(progressFactor*timeout, c.timeoutMax()))
+			alive := sooner(c.progress, c.route.members[x.target].lastReply) // others may answer after it has stopped
+			x.due = later(x.due, sooner(alive.Add(timeout), most))
 		}
-		if c.targetSilent(x) {
+		if c.targetSilent(x) && !x.timedOut {
 			x.due = sooner(x.due, x.lastSent.Add(c.cfg.RetryMin))
 		}
 		switch c.checkReplies(x, grace, now); {
@@ -186,15 +225,19 @@ func sooner(a, b clock.Instant) clock.Instant {
 	return b
 }
 
-// progressFactor bounds how much a timeout is extended during a burst, or while the target makes progress.
+// progressFactor bounds how much a timeout is extended while the target makes progress.
 const progressFactor = 4
 
 // progressed records that a call was answered through its target alone. While calls are answered in the order in which
 // they were sent, each answer restarts the timeouts of the later ones (RFC 6298, rule 5.3). progressFactor bounds that,
 // because a faulty target may be slow on purpose.
 func (c *Caller) progressed(x *Call, now clock.Instant) {
-	if !x.broadcast && !x.probe {
-		c.progress, c.lastAnswered = now, max(c.lastAnswered, x.transmission)
+	if x.broadcast || x.probe {
+		return
+	}
+	c.progress = now
+	if x.lastSent == x.firstSent { // otherwise the answer may be to an earlier transmission
+		c.lastAnswered = max(c.lastAnswered, x.transmission)
 	}
 }
 

@@ -37,10 +37,9 @@ type route struct {
 	members    []routeMember
 	forwarding bool // backups forward requests
 	best       int
-	primary    int  // of the view that replies report; -1 if it is not known
-	fled       bool // best was chosen because of a miss, and not for being faster
-	probed     int  // the member that was probed last
-	count      int  // requests since the last probe
+	primary    int // of the view that replies report; -1 if it is not known
+	probed     int // the member that was probed last
+	count      int // requests since the last probe
 	probeAt    clock.Instant
 	idleProbes int            // probes since the best member changed or became slower
 	compared   clock.Duration // latency of the best member at the last probe
@@ -58,6 +57,8 @@ type routeMember struct {
 	linked    bool           // its link has come up and was not found down since
 	down      bool           // its link has closed and has not come up again (spec H4)
 	lastReply clock.Instant  // when it last sent any reply
+	congested clock.Instant  // when its link was last seen to have unsent bytes
+	lostTo    uint64         // transmissions up to this one went to an earlier link
 }
 
 func newRoute(n int, relays bool) route {
@@ -75,12 +76,18 @@ func routeTo(members *message.Members, relays bool) route {
 	return r
 }
 
+// stagger keeps clients that start together from probing the same member at the same time.
+func (r *route) stagger(key message.PublicKey) {
+	r.probed = int(key[0]) % len(r.members)
+	r.count = -int(key[1]) % copyCost
+}
+
 // pick returns the target of the next request, and whether the request is a probe. A member that has been silent since
 // the last probe is skipped: it is either faulty or none of the repliers, which include a correct member and normally
 // the primary (spec H1).
-func (r *route) pick(now clock.Instant) (target int, probe bool) {
+func (r *route) pick(bytes int, now clock.Instant) (target int, probe bool) {
 	r.count++
-	if !r.forwarding || !r.probeDue() || now.Before(r.probeAt) {
+	if !r.forwarding || !r.probeDue(bytes) || now.Before(r.probeAt) {
 		return r.best, false
 	}
 	for i := range len(r.members) - 1 {
@@ -94,13 +101,18 @@ func (r *route) pick(now clock.Instant) (target int, probe bool) {
 	return r.best, false
 }
 
-// probeDue reports whether it is time for a probe. Between distant members a probe takes 50% longer than other requests
-// and would determine the client's p99 latency. So the rate of probes halves after each round that finds no faster
+// probeDue reports whether it is time for a probe of some size. A probe crosses the primary's link twice,
+// so the rate of probes halves after each round that finds no faster
 // member.
-func (r *route) probeDue() bool {
+func (r *route) probeDue(bytes int) bool {
 	rounds := r.idleProbes / max(len(r.members)-1, 1)
 	count := r.count >> min(rounds, idleDoubling)
-	return count >= probeRequests || clock.Duration(count)*r.members[r.best].latency >= probeWaited
+	latency := r.members[r.best].latency
+	waited := probeWaited
+	if copyCost*latency > waited { // a crowd would send most of its requests twice
+		waited = max(waited, copyCost*slowTransfer(bytes))
+	}
+	return count >= probeRequests || clock.Duration(count)*latency >= waited
 }
 
 // hit records that a request that was sent only to member i was answered after d. If backups do not forward requests,
@@ -158,21 +170,16 @@ func (r *route) confirms(i int, d clock.Duration, now clock.Instant) bool {
 }
 
 func (r *route) choose(i int, now clock.Instant) {
-	r.best, r.doubted, r.idleProbes, r.fled = i, clock.Instant{}, 0, false
+	r.best, r.doubted, r.idleProbes = i, clock.Instant{}, 0
 	r.members[i].since, r.members[i].wins = now, 0
 }
 
-// replaced notes that the cluster has replaced a primary. A late answer to a request that it was given does not make it
-// the best member again, and it is not probed until it has answered something. A client that has left a member because
-// of a miss goes to the new primary, since the former one has probably caused that miss.
-func (r *route) replaced(former, primary int, now clock.Instant) {
+// follow makes a new primary the best member. A late answer to a request that the former one was given does not undo
+// that, and it is not probed until it has answered something.
+func (r *route) follow(former, primary int, now clock.Instant) {
 	r.members[former].lastReply = clock.Instant{}
-	if r.blamed == former {
-		r.blamed = -1
-	}
-	if r.best == former || r.fled {
-		r.choose(primary, now)
-	}
+	r.blamed = -1
+	r.choose(primary, now)
 }
 
 // miss records that a request that was sent only to member i had to be broadcast. Further misses of a member that was
@@ -187,7 +194,6 @@ func (r *route) miss(i int, probe bool, now clock.Instant) {
 	m.after = now.Add(probeEvery << min(m.misses, probeDoubling))
 	if i == r.best {
 		r.choose(r.next(i), now)
-		r.fled = true
 	}
 }
 

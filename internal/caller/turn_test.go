@@ -18,13 +18,17 @@ type oneThread struct {
 	asked []string
 	last  message.Request
 	ended []*Call
+	bytes [4]int // of the operations that each member was sent
 }
 
-func newOneThread(t *testing.T) *oneThread {
+func newOneThread(t *testing.T, changes ...func(*Config)) *oneThread {
 	w := &oneThread{t: t, now: clock.At(1)}
 	cfg := config(1, 1, 1, 1)
 	cfg.Unsigned = true
 	cfg.Ended = func(x *Call) { w.ended = append(w.ended, x) }
+	for _, change := range changes {
+		change(&cfg)
+	}
 	w.Caller = New(cfg, w.now)
 	w.turn()
 	require.Empty(t, w.asked)
@@ -44,6 +48,9 @@ func (w *oneThread) Sign(x *Call) (message.Digest, error) { return x.req.Digest(
 
 // Send implements Shell.
 func (w *oneThread) Send(member int, m *message.Requests) bool {
+	for i := range m.List {
+		w.bytes[member] += len(m.List[i].Op)
+	}
 	w.last = m.List[len(m.List)-1]
 	w.asked = append(w.asked, fmt.Sprintf("%d: %d", member, w.last.Number))
 	return true
@@ -71,7 +78,7 @@ func TestTurn(t *testing.T) {
 	require.Equal(t, w.now.Add(RetryMin), due)
 	w.now, w.asked = due, nil
 	require.True(t, w.turn().After(w.now))
-	require.Equal(t, []string{"0: 1", "1: 1", "2: 1", "3: 1"}, w.asked)
+	require.Equal(t, []string{"1: 1", "2: 1", "3: 1"}, w.asked, "member 0 holds it")
 	require.Empty(t, w.ended)
 	w.answer("done")
 	require.Equal(t, []*Call{o.Call()}, w.ended)
@@ -93,7 +100,7 @@ func TestUnusualBytesStretchTheTimeout(t *testing.T) {
 	}
 
 	require.Equal(t, 4*RetryMin, timeout(4<<10))
-	require.Equal(t, RetryMax, timeout(64<<10))
+	require.Equal(t, 64*RetryMin, timeout(64<<10), "the default bound stretches")
 	for range 5 {
 		timeout(64 << 10)
 	}

@@ -10,10 +10,6 @@ import (
 // noteView records the view in a member's replies (Castro and Liskov, section 4.1), and reports whether the target of
 // requests has changed. A view counts once f+1 members have reached it (spec X2).
 //
-// If backups cannot forward requests (spec X6), the target is always the primary. Otherwise it is chosen by latency,
-// but a primary that was replaced is dropped at once: if it is paused, its link still accepts requests, and each would
-// wait for a timeout.
-//
 // A member's view only rises, except on a new link, since all replicas may have been restored from a backup. Beyond
 // epoch 0 its latest view counts, because replies of the previous epoch may follow the announcement (spec G11).
 func (c *Caller) noteView(member int, view message.View, now clock.Instant) bool {
@@ -28,23 +24,11 @@ func (c *Caller) noteView(member int, view message.View, now clock.Instant) bool
 	}
 	former, primary := c.members.Index(c.members.Primary(c.view)), c.members.Index(c.members.Primary(w))
 	c.view, c.route.primary = w, primary
-	switch {
-	case !c.route.forwarding:
-		c.follow(primary, now)
-	case primary != former:
-		c.abandon(former, primary, now)
-	default:
+	if primary == former {
 		return false
 	}
+	c.follow(former, primary, now)
 	return true
-}
-
-// abandon stops waiting for a primary that was replaced, where backups forward requests. A client that has found
-// another member faster keeps it. The timeouts that lowered the flow limit were caused by the former primary, so the
-// limit is reset.
-func (c *Caller) abandon(former, primary int, now clock.Instant) {
-	c.route.replaced(former, primary, now)
-	c.redirect(now, sentOnlyTo(former))
 }
 
 // entered returns the highest view that f+1 members report to have reached.
@@ -58,17 +42,19 @@ func (c *Caller) entered() message.View {
 	return c.viewOf(order[k-1])
 }
 
-// follow makes a new primary the target. It redirects the calls that were sent only to an earlier primary, and the
+// follow makes a new primary the target. It redirects the calls that were sent only to another member, and the
 // broadcast calls to which the new one replied "busy", because backups wait for it to order them (spec T1). It resets
 // the flow limit, which reflected the earlier primary.
-func (c *Caller) follow(primary int, now clock.Instant) {
-	c.route.choose(primary, now)
+func (c *Caller) follow(former, primary int, now clock.Instant) {
+	c.route.follow(former, primary, now)
 	c.redirect(now, func(x *Call) bool { return !x.broadcast && x.target != primary || x.broadcast && x.saidBusy(primary) })
 }
 
 // redirect resets the flow limit and resends the matching calls.
 func (c *Caller) redirect(now clock.Instant, match func(*Call) bool) {
 	c.flow.renew(now)
+	c.flow.pausedUntil = now.Add(c.scatter(now))
+	c.window.stale = c.launches
 	c.resend(match)
 }
 

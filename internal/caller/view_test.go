@@ -106,18 +106,25 @@ func TestReplacedPrimaryIsLeft(t *testing.T) {
 	require.True(t, x.target == 2 && !x.broadcast)
 	for range 8 * probeRequests {
 		b.now = b.now.Add(probeEvery / probeRequests)
-		target, _ := b.route.pick(b.now)
+		target, _ := b.route.pick(0, b.now)
 		require.NotEqual(t, 0, target, "the former primary is probed although it is silent")
 	}
 }
 
-// A client that prefers a backup keeps it through a view change.
-func TestPreferredBackupIsKept(t *testing.T) {
-	b, _ := opened(t, config(1, 1, 1, 1))
+// A new primary also gets what was sent to a backup, which may forward only a ration (spec X2).
+func TestNewPrimaryGetsWhatABackupHad(t *testing.T) {
+	b, x := opened(t, config(1, 1, 1, 1))
 	b.route.choose(3, b.now)
+	y := b.submitted("through the backup")
+	b.turn()
+	require.Equal(t, 3, y.target)
+
 	b.noteView(1, 1, b.now)
 	b.noteView(2, 1, b.now)
-	require.Equal(t, 3, b.route.best)
+	_, again := b.turn()
+
+	require.Len(t, again, 2)
+	require.Equal(t, []int{1, 1, 1}, []int{x.target, y.target, b.route.best})
 }
 
 // A broadcast request to which the new primary replied "busy" is sent to it again, because the backups wait for it and

@@ -1,162 +1,147 @@
 package caller
 
 import (
-	"errors"
-	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// The window begins at the lowest unsettled number, so an answer to a higher number does not move it.
-func TestWindow(t *testing.T) {
-	cfg := config(1, 1, 1, 1)
-	cfg.Window = 4
-	b, base := opened(t, cfg)
-	for i := range 9 {
-		b.submitted(fmt.Sprint(i))
-	}
-	first, _ := b.turn()
-	require.Len(t, first, 3)
-	for i := range 2 {
-		b.answer(i, done(first[0], ""))
-		b.answer(i, done(first[2], ""))
-	}
-	first2, _ := b.turn()
-	require.Empty(t, first2)
-	for i := range 2 {
-		b.answer(i, done(base, ""))
-	}
-	first2, _ = b.turn()
-	require.Len(t, first2, 2, "numbers 5 and 6: number 3 is the base")
-	require.EqualValues(t, 3, first2[1].req.Awaited)
-	require.EqualValues(t, 6, first2[1].req.Number)
+// pipe is a cluster that serves one client's requests in order, at a fixed rate and distance.
+type pipe struct {
+	*bench
+	perSecond int
+	delay     clock.Duration
+	free      clock.Instant // when the requests so far will have been served
+	calls     []*Call
+	answers   []clock.Instant
 }
 
-// An operation that could not be signed, or was canceled before it was, releases its number.
-func TestNotLaunched(t *testing.T) {
-	b, x := opened(t, config(1, 1, 1, 1))
-	unsigned, cancelled := b.submitted("a"), b.submitted("b")
-	require.Len(t, b.stage(b.now, 8), 2)
-	broken, late := errors.New("signer out of reach"), errors.New("late")
-	_, err := b.Cancel(cancelled.ops[0], late)
-	require.Equal(t, late, err)
-	require.False(t, b.launch(unsigned, message.Digest{}, broken, b.now))
-	require.False(t, b.launch(cancelled, message.Digest{1}, nil, b.now))
-	require.Equal(t, broken, unsigned.err)
-	require.Equal(t, 1, b.numbered)
-	for i := range 2 {
-		b.answer(i, done(x, ""))
+func newPipe(t *testing.T, perSecond int) *pipe {
+	b, x := opened(t, unauthenticated(1, 1, 1, 1))
+	p := &pipe{bench: b, perSecond: perSecond, delay: 50 * clock.Millisecond}
+	b.cfg.Bundle = 256
+	b.pass(p.delay)
+	b.answered(x)
+	return p
+}
+
+// saturate keeps the client's queue full for some time, and returns the share of the rate that it has used.
+func (p *pipe) saturate(d clock.Duration) float64 {
+	served := 0
+	for end := p.now.Add(d); p.now.Before(end); {
+		for p.queue.len < 8 {
+			p.submit(make([]byte, 500))
+		}
+		first, _ := p.turn()
+		for _, x := range first {
+			p.free = later(p.free, p.now).Add(clock.Duration(x.weight()) * clock.Second / clock.Duration(p.perSecond))
+			p.calls = append(p.calls, x)
+			p.answers = append(p.answers, p.free.Add(p.delay))
+		}
+		p.now = later(p.now, p.answers[0])
+		served += p.calls[0].weight()
+		p.answered(p.calls[0])
+		p.calls, p.answers = p.calls[1:], p.answers[1:]
 	}
-	require.EqualValues(t, 4, b.session.Base)
-	last := b.submitted("c")
+	return float64(served) / d.Seconds() / float64(p.perSecond)
+}
+
+// Whatever the rate is or becomes, a client uses all of it and queues about a second of work (spec X2).
+func TestWindowFollowsTheRate(t *testing.T) {
+	p := newPipe(t, 0)
+	for _, rate := range []int{5 << 10, 500 << 10, 50 << 10, 10 << 10} {
+		p.perSecond = rate
+		p.saturate(30 * clock.Second)
+
+		require.Greater(t, p.saturate(20*clock.Second), 0.95, "%d bytes/s", rate)
+		require.Less(t, p.window.latency, 1600*clock.Millisecond, "%d bytes/s", rate)
+	}
+}
+
+// A longer route looks like a queue at first, but does not keep the window small.
+func TestWindowRecoversOnALongerRoute(t *testing.T) {
+	for _, longer := range []clock.Duration{clock.Second, 1100 * clock.Millisecond, 1500 * clock.Millisecond, 3 * clock.Second} {
+		p := newPipe(t, 100<<10)
+		p.saturate(10 * clock.Second)
+
+		p.delay += longer
+		p.saturate(90 * clock.Second)
+
+		require.Greater(t, p.saturate(60*clock.Second), 0.7, "%v longer", longer)
+	}
+}
+
+// Idle clients cannot burst together with the windows that each has earned alone.
+func TestUnusedWindowLapses(t *testing.T) {
+	p := newPipe(t, 500<<10)
+	require.Equal(t, windowInitial, p.window.limit(p.now), "a short request proves no large window")
+
+	p.saturate(5 * clock.Second)
+
+	require.Greater(t, p.window.limit(p.now), 400<<10)
+	require.Equal(t, windowInitial, p.window.limit(p.now.Add(2*windowLifetime)))
+}
+
+// The time of a view change is no queue.
+func TestViewChangeKeepsTheWindow(t *testing.T) {
+	b, x := opened(t, config(1, 1, 1, 1))
+	b.window.base = clock.Millisecond
+	b.pass(3 * clock.Second)
 	b.turn()
-	require.EqualValues(t, 4, last.req.Awaited)
-	require.EqualValues(t, 4, last.req.Number)
+
+	b.noteView(1, 1, b.now)
+	b.noteView(2, 1, b.now)
+	b.answered(x)
+
+	require.Equal(t, windowInitial, b.window.limit(b.now))
 }
 
-// The timeout starts from the measured latency and doubles with each retransmission (RFC 6298).
-func TestRetryTimeout(t *testing.T) {
-	b, x := opened(t, config(1, 1, 1, 1))
-	var pauses []clock.Duration
-	for range 8 {
-		start := b.now
-		require.False(t, b.next().IsZero())
-		b.now = b.next()
-		_, again := b.turn()
-		require.Equal(t, []*Call{x}, again)
-		pauses = append(pauses, b.now.Sub(start))
+// A queued call is divided to fit the window. Its operations keep their order, and those that wait can be withdrawn.
+func TestQueuedCallIsDivided(t *testing.T) {
+	p := newPipe(t, 0)
+	var ops []*Op
+	for i := range 40 {
+		_, o := p.submit(slices.Repeat([]byte{byte(i)}, 1000))
+		ops = append(ops, o)
 	}
-	ms := clock.Millisecond
-	require.Equal(t, []clock.Duration{250 * ms, 500 * ms, 1000 * ms, 2000 * ms, 4000 * ms, 5000 * ms, 5000 * ms, 5000 * ms}, pauses)
-	b.flow.sample(200 * ms)
-	require.Equal(t, 600*ms, b.retryTimeout(1))
+
+	first, _ := p.turn()
+	require.Len(t, first, 2)
+	require.Len(t, first[0].ops, 5)
+	_, err := p.Cancel(ops[39], ErrClosed)
+	require.Equal(t, ErrClosed, err)
+
+	sent := 0
+	for ; len(first) > 0; first, _ = p.turn() {
+		for _, x := range first {
+			for data := range x.req.Ops() {
+				require.EqualValues(t, sent, data[0])
+				require.Same(t, x, ops[sent].Call())
+				sent++
+			}
+			p.answered(x)
+		}
+	}
+	require.Equal(t, 39, sent)
+	require.Zero(t, p.numberedBytes)
+}
+
+// A request that is never answered does not occupy the window permanently.
+func TestStuckRequestLeavesTheWindow(t *testing.T) {
+	p := newPipe(t, 0)
+	stuck, _ := p.submit(make([]byte, 2*windowInitial))
+	p.turn()
+	x := p.submitted("next")
+
 	for range 100 {
-		b.flow.sample(300 * ms)
+		p.pass(clock.Second)
+		p.turn()
 	}
-	require.InDelta(t, 300*ms, b.retryTimeout(1), float64(5*ms), "it does not vary")
-	b.flow.srtt = 20 * clock.Second
-	require.Equal(t, 5000*ms, b.retryTimeout(1))
-}
 
-// A lone operation gets a bounded allowance for a latency that varies (spec X2).
-func TestLoneOperationWaitsLonger(t *testing.T) {
-	const ms = clock.Millisecond
-	b, _ := opened(t, config(1, 1, 1, 1))
-	for deviation, want := range map[clock.Duration]clock.Duration{0: 300 * ms, 40 * ms: 620 * ms, 100 * ms: 950 * ms} {
-		b.flow.srtt, b.flow.rttvar = 300*ms, deviation
-		require.Equal(t, want, b.initialTimeout(b.now))
-	}
-	b.submitted("second")
-	b.turn()
-	require.Equal(t, b.flow.rto(), b.initialTimeout(b.now))
-}
-
-// A client starts while its first targets are silent. Each gets only the shortest timeout, although the first answer
-// took long. A target that is merely distant gets the time that it needs.
-func TestFirstTargetsAreSilent(t *testing.T) {
-	for _, silent := range []bool{true, false} {
-		b := newBench(t, config(1, 1, 1, 1, 1, 1, 1))
-		b.submitted("first")
-		b.turn()
-		b.pass(RetryMin)
-		b.turn()
-		b.pass(RetryMin)
-		opening := done(b.opener.call, "")
-		opening.Session = session1()
-		for i := range 3 {
-			b.answer(2+i, opening)
-		}
-		if first, _ := b.turn(); !silent {
-			require.Zero(t, first[0].target)
-			b.answer(0, opening)
-		}
-		b.pass(RetryMin)
-		_, again := b.turn()
-		require.Equal(t, silent, len(again) > 0)
-	}
-}
-
-// Hurry retransmits an operation, at a limited rate.
-func TestHurry(t *testing.T) {
-	b, x := opened(t, config(1, 1, 1, 1))
-	for range 6 {
-		b.now = b.next()
-		b.turn()
-	}
-	for range 3 {
-		b.Hurry(x.ops[0], b.now)
-		require.False(t, b.Pending(b.now), "it was sent just now")
-		b.pass(RetryMin)
-		b.Hurry(x.ops[0], b.now)
-		_, again := b.turn()
-		require.Equal(t, []*Call{x}, again)
-	}
-}
-
-// An operation that is never answered stops counting against the flow limit, and finally gives up its number.
-func TestUnansweredOperationBlocksNothing(t *testing.T) {
-	cfg := config(1, 1, 1, 1)
-	cfg.Window = 8
-	b, x := opened(t, cfg)
-	answered := 0
-	for start := b.now; answered < 20; {
-		y := b.submitted("op")
-		for y.state != outstanding {
-			b.now = b.next()
-			b.turn()
-			require.Less(t, b.now.Sub(start), 60*clock.Second)
-		}
-		b.answered(y)
-		require.NoError(t, y.err)
-		answered++
-		require.Equal(t, answered >= 8, isSettled(x), "after %d", answered)
-	}
-	var unknown *UnknownError
-	require.ErrorAs(t, x.err, &unknown)
-	require.ErrorIs(t, x.err, ErrUnanswered)
-	require.Zero(t, b.flow.inFlight)
+	require.Equal(t, outstanding, x.state)
+	p.answered(stuck)
+	require.Zero(t, p.stuckBytes)
 }

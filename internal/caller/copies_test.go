@@ -1,0 +1,120 @@
+package caller
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/clock"
+)
+
+const long = 60_000
+
+// loaded returns a client that is used to long operations, and has just sent some.
+func loaded(t *testing.T, operations int, changes ...func(*Config)) *oneThread {
+	w := newOneThread(t, changes...)
+	w.usualBytes = operations * long
+	w.window.bytes = operations * long
+	for range operations {
+		require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
+	}
+	w.turn()
+	return w
+}
+
+// silence lets time pass without any reply.
+func (w *oneThread) silence(d clock.Duration) {
+	end := w.now.Add(d)
+	for next := w.turn(); next.Before(end); next = w.turn() {
+		w.now = next
+	}
+	w.now = end
+}
+
+// During an outage, the bytes of a client's copies grow with the logarithm of the time (spec X2).
+func TestOutageCausesFewCopies(t *testing.T) {
+	for operations, most := range map[int]int{1: 5, 4: 9, 32: 24} {
+		w := loaded(t, operations)
+
+		w.silence(60 * clock.Second)
+
+		require.LessOrEqual(t, w.bytes[1], most*long, "%d operations", operations)
+		require.GreaterOrEqual(t, w.bytes[1], 2*long, "a copy may be lost")
+	}
+}
+
+// A RetryMax that the user has set is a strict bound.
+func TestOnlyTheDefaultRetryMaxStretches(t *testing.T) {
+	w := loaded(t, 1, func(cfg *Config) { cfg.RetryMax = RetryMax })
+	for range 10 {
+		before := w.bytes[1]
+		w.silence(RetryMax)
+		require.Greater(t, w.bytes[1], before)
+	}
+}
+
+// The target gets no second copy of requests that have timed out, unless its link has been replaced.
+func TestTargetGetsNothingThatItHolds(t *testing.T) {
+	w := loaded(t, 8)
+	w.silence(RetryMin + 1)
+	require.Positive(t, w.deferred.len)
+
+	w.flow.limit = 4
+	w.turn()
+	require.Equal(t, 8*long, w.bytes[0])
+
+	w.LinkUp(0, w.now)
+	w.flow.limit = 8
+	w.turn()
+	require.Equal(t, 16*long, w.bytes[0])
+}
+
+// A member whose link has not taken the previous copy gets the next one a whole timeout after that has left. It cannot
+// keep copies from the others.
+func TestBackoffBeginsWhenTheCopyHasLeft(t *testing.T) {
+	congested := []int{2}
+	w := loaded(t, 1, func(cfg *Config) {
+		cfg.RetryMax = RetryMin
+		cfg.Congested = func() []int { return congested }
+	})
+	w.silence(5*RetryMin + 1)
+	require.Equal(t, 5*long, w.bytes[1])
+	require.Equal(t, long, w.bytes[2])
+
+	congested = nil
+	w.silence(RetryMin)
+	require.Equal(t, long, w.bytes[2])
+
+	w.silence(RetryMin)
+	require.Equal(t, 2*long, w.bytes[2])
+}
+
+// Only a client that has waited for longer than the window allows delays its requests to a new primary.
+func TestCrowdIsScatteredAfterAViewChange(t *testing.T) {
+	for waited, delay := range map[clock.Duration]clock.Duration{clock.Second: 0, 9 * clock.Second: 4 * clock.Second} {
+		w := newOneThread(t, func(cfg *Config) {
+			cfg.Jitter = func(d clock.Duration) clock.Duration { return d + d/8 }
+		})
+		require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
+		w.silence(waited)
+
+		w.noteView(1, 1, w.now)
+		w.noteView(2, 1, w.now)
+		w.silence(delay)
+		require.Equal(t, delay == 0, w.bytes[1] > 0)
+
+		w.turn()
+		require.Equal(t, [4]int{long, long}, w.bytes)
+	}
+}
+
+// The primary gets a request whose target is a backup, because it may drop what that forwards (spec D2).
+func TestPrimaryGetsEveryRequest(t *testing.T) {
+	w := newOneThread(t, func(cfg *Config) { cfg.Unsigned = false })
+	w.route.choose(2, w.now)
+
+	require.NoError(t, w.Submit(&Op{Data: []byte("operation")}))
+	w.turn()
+
+	require.Equal(t, []string{"2: 1", "0: 1"}, w.asked)
+}

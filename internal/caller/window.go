@@ -1,0 +1,98 @@
+package caller
+
+import "github.com/twothirds-bft/twothirds/clock"
+
+// window limits a client's outstanding bytes to what the cluster answers within a bounded time of queueing (spec X2).
+// Excess load then waits in the client, where it neither times out nor occupies a link.
+type window struct {
+	bytes     int
+	confirmed clock.Instant  // when an answer last set bytes
+	queueing  clock.Duration // the allowed time
+	base      clock.Duration // the latency without this client's own queue; 0 before the first answer
+	latency   clock.Duration // of the latest answer
+	stale     uint64         // calls up to this launch have waited for a view change, and say nothing about the load
+}
+
+const (
+	windowInitial  = 8 << 10
+	windowGrowth   = 4 // the window is at most this many times what was outstanding
+	windowLifetime = 10 * clock.Second
+	queueingFactor = 4 // the allowed time of queueing, in units of Config.RetryMin
+)
+
+// limit returns how many bytes may be outstanding. A large window lapses if it is not used, because other clients may
+// have taken the capacity.
+func (w *window) limit(now clock.Instant) int {
+	if now.Sub(w.confirmed) > windowLifetime+w.base {
+		return min(w.bytes, windowInitial)
+	}
+	return w.bytes
+}
+
+// bundleBytes returns the size at which a bundle ends. Two fill the window, so that one is ordered while the other is
+// answered.
+func (w *window) bundleBytes(now clock.Instant) int {
+	return max(w.limit(now)/2, smallLoad)
+}
+
+// answered scales the bytes that were outstanding at a call's launch to those that would have taken the allowed time. A
+// call that was answered in time is no reason to shrink the window.
+func (w *window) answered(x *Call, now clock.Instant) {
+	w.latency = max(now.Sub(x.firstSent), 1)
+	least := max(x.ahead, x.window) == x.weight() // the client cannot send less, so the route may have become longer
+	current := x.order > w.stale                  // false for an opening
+	if w.base == 0 || w.latency < w.base || least && current {
+		w.base = w.latency
+	}
+	if !current {
+		return
+	}
+	target := w.base + w.queueing
+	scale := min(float64(target)/float64(w.latency), windowGrowth)
+	fits := 1 + int(min(float64(x.ahead)*scale, 1<<30))
+	switch {
+	case w.latency > target: // it loses at least a quarter in each round, so that a longer route is found soon
+		w.bytes, w.confirmed = min(fits, x.window-x.window/4), now
+	case fits >= w.limit(now):
+		w.bytes, w.confirmed = fits, now
+	}
+}
+
+// excess returns by how much a latency exceeds the allowed time. That happens if a crowd of clients overloads the
+// cluster with one request each.
+func (w *window) excess(latency clock.Duration) clock.Duration { return max(latency-w.queueing, 0) }
+
+// requestHead is about what a signed request adds to its operations.
+const requestHead = 128
+
+// weight returns what a call counts against the window.
+func (x *Call) weight() int { return requestHead + x.size }
+
+// hasBacklog reports whether a call was launched behind others, and the window is holding back more.
+func (c *Caller) hasBacklog(x *Call) bool { return x.ahead > x.weight() && c.queue.len > 0 }
+
+// trim moves the operations that do not fit into a bundle from a queued call to a new one behind it.
+func (c *Caller) trim(x *Call, now clock.Instant) {
+	if x.sealed {
+		return
+	}
+	enough := c.window.bundleBytes(now)
+	kept := len(x.ops)
+	for x.size-x.ops[kept-1].size() >= enough {
+		kept--
+		x.size -= x.ops[kept].size()
+	}
+	if kept == len(x.ops) {
+		return
+	}
+	moved := x.ops[kept:]
+	x.ops = x.ops[:kept]
+	x.all = x.ops
+	rest := newCall(x.req)
+	c.cfg.Divided(x, rest)
+	for _, o := range moved {
+		rest.add(o)
+	}
+	clear(moved)
+	c.queue.insert(x, rest)
+}
