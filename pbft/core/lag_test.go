@@ -71,8 +71,23 @@ func TestLaggingPeerGetsNoPieces(t *testing.T) {
 	require.False(t, wants(380, 350))
 	require.True(t, wants(400, 380))
 	require.True(t, wants(520, 380))
-	require.True(t, wants(527, 380), "it has an interval to close the gap")
-	require.False(t, wants(528, 380))
+	require.True(t, wants(655, 380), "it has two intervals to close the gap")
+	require.False(t, wants(656, 380))
+}
+
+// On fast links, a timeout's worth of blocks would fill the peer's window before it had closed the gap (spec P4, S5).
+func TestPiecesResumeOnlyWithinAnS3Interval(t *testing.T) {
+	c := rated(t, 4, 1)
+	c.peers[2].least = msec
+	sampleTip(c, 1000, 0)
+	sampleTip(c, 1000, 0)
+
+	for range 20 {
+		c.now = c.now.Add(100 * msec)
+		c.decided.Seq += 20
+		c.onStatus(2, &message.Status{Tip: c.decided.Seq - 60})
+		require.False(t, c.WantsPiece(2, 1))
+	}
 }
 
 // Bodies above the newest one that came unasked are in flight, for a timeout and within the window (spec N9).

@@ -26,15 +26,15 @@ func (c *Core) WantsPiece(i int, s message.Seq) bool {
 }
 
 // judgePieces stops or resumes the pieces for a peer that holds the bodies up to tip. A pulled body takes a third less
-// of its link than the pieces do. Once those resume, they leave so little of the link that even a short gap takes about
-// an interval to close (spec P4).
+// of its link than the pieces do. Once those resume, they leave so little of the link that even a short gap takes up to
+// two intervals to close (spec P4).
 func (c *Core) judgePieces(l *lag, tip message.Seq) {
 	switch {
 	case !l.pulls:
 		l.pulls = tip+c.toleratedLag() < l.decided && c.decided.Seq >= l.closingTo
 	case tip >= l.decided || tip+lagBlocks >= c.decided.Seq:
 		l.pulls = false
-		l.closingTo = c.decided.Seq + c.cfg.Interval
+		l.closingTo = c.decided.Seq + 2*c.cfg.Interval
 	}
 }
 

@@ -164,14 +164,21 @@ func (a *prefetch) notePull(i int, from, to message.Seq, now clock.Instant, time
 	list[n] = rangePull{open: true, from: from, to: to, sent: now, due: now.Add(timeout), retryAt: now.Add(timeout << times), timeouts: times}
 }
 
-// noteAnswer records that member i has answered a pull, even after its timeout. Members answer in order, so the earlier
-// pulls to i count as lost. It returns when the pull was sent, or zero if there was none.
+// noteAnswer records that member i has answered a pull, even after its timeout. It returns when the pull was sent, or
+// zero if there was none.
+//
+// Members mostly answer in order, so the earlier pulls to i count as lost. Those of higher ranges do not, unless they
+// had timed out. This pull then repeats one that may only have been overtaken, and each false loss would cause more.
 func (a *prefetch) noteAnswer(i int, from message.Seq) (sent clock.Instant) {
 	list := a.pullsTo(i)
-	if k := slices.IndexFunc(list, func(e rangePull) bool { return e.open && e.from == from }); k >= 0 {
-		sent = list[k].sent
-		clear(list[copy(list, list[k+1:]):])
+	k := slices.IndexFunc(list, func(e rangePull) bool { return e.open && e.from == from })
+	if k < 0 {
+		return clock.Instant{}
 	}
+	sent = list[k].sent
+	kept := slices.DeleteFunc(list[:k], func(e rangePull) bool { return e.from < from || !a.awaited(&e, sent) })
+	kept = append(kept, list[k+1:]...)
+	clear(list[len(kept):])
 	return sent
 }
 

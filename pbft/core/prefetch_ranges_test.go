@@ -49,6 +49,38 @@ func TestAnswerEndsEarlierPulls(t *testing.T) {
 	}
 }
 
+// Spec N9: an answer that was overtaken, and has been requested again, does not make the pulls between them look lost.
+func TestOvertakenAnswerEndsNoOtherPull(t *testing.T) {
+	a := prefetch{pulls: make([]rangePull, PullsMost)}
+	for s := range message.Seq(4) {
+		a.notePull(0, s, s+1, second(1), clock.Second)
+	}
+	a.noteAnswer(0, 1)
+	a.notePull(0, 0, 1, second(1), clock.Second)
+
+	a.noteAnswer(0, 0)
+
+	require.Equal(t, 2, countOpen(a.pullsTo(0)))
+}
+
+// Spec N9: late answers narrow the window to three short pulls, and prompt ones widen it to full answers.
+func TestWindowFollowsTheAnswers(t *testing.T) {
+	a := prefetch{block: 16 << 10, answerMax: 512 << 10}
+	answer := func(took clock.Duration) {
+		for range 40 {
+			a.adapt(took, 100*msec)
+		}
+	}
+
+	answer(101 * msec)
+	answer(51 * msec)
+	require.Equal(t, pullsLeast*answerLeast, a.window())
+	require.EqualValues(t, 4, a.span())
+
+	answer(50 * msec)
+	require.EqualValues(t, 32, a.span())
+}
+
 // committedRange returns an answer with empty blocks above from, and a CC for the last one.
 func committedRange(from, to message.Seq) *message.Blocks {
 	m := &message.Blocks{From: message.Point{Seq: from}, Commit: &message.CommitCert{Seq: to}}
