@@ -79,7 +79,8 @@ func (r *rest) count(now clock.Instant) {
 // planRest moves the primary through the phases of a rest. It runs before the proposals of each turn.
 func (c *Core) planRest() {
 	r, t := &c.rest, &c.timing
-	if !c.mayPropose() || !c.voterNeedsRest() {
+	// A rest that has begun runs to its end, or a member could withdraw its claim before the cost is counted.
+	if !c.mayPropose() || r.phase == working && !c.voterNeedsRest() {
 		*r = rest{owed: min(r.owed, 0)}
 		return
 	}

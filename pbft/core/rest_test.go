@@ -33,6 +33,21 @@ func TestRestHoldsAllButOverdueRequests(t *testing.T) {
 	require.Greater(t, f.order(), 2*message.BundleMax)
 }
 
+// A member cannot cause more rests by withdrawing its claim during each (spec B6).
+func TestRestIsCountedAfterTheLagHasEnded(t *testing.T) {
+	f := helping(t)
+	f.execute(clock.Second)
+	f.order()
+	f.peers[2].lag = lag{}
+
+	for range 2 {
+		f.execute(clock.Second)
+		f.order()
+	}
+
+	require.Negative(t, f.rest.owed)
+}
+
 // A primary whose blocks only travel is not saturated, although some are always undecided (spec B6).
 func TestTravelIsNotWork(t *testing.T) {
 	f := helping(t)
