@@ -112,6 +112,10 @@ func newMadeUp(e *Env) Sender {
 			c := *b
 			c.Blocks = append([]message.BlockData(nil), b.Blocks...)
 			for i := int(e.Draw("from", uint64(len(c.Blocks)))); i < len(c.Blocks); i++ {
+				if c.From.Seq%2 == 1 {
+					c.Blocks[i].Header.View++ // it keeps a valid body, without which a range would not count
+					continue
+				}
 				c.Blocks[i] = message.BlockData{Header: c.Blocks[i].Header}
 				c.Blocks[i].Header.PayloadDigest = e.randomDigest()
 			}
