@@ -31,7 +31,7 @@ func (n *node) form() form {
 	return formPieces
 }
 
-// delivery measures how fast a primary's blocks reach a quorum, in each form (spec B6). A block is delivered once a
+// delivery measures how fast a primary's blocks reach a quorum, in each form (spec B7). A block is delivered once a
 // quorum has prepared it. The measurement thus includes whatever is slowest: the primary's link, the backups that
 // forward pieces, or the processors.
 type delivery struct {
