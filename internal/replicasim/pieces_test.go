@@ -20,7 +20,7 @@ import (
 
 var disperseFlag = flag.Bool("disperse", false, "TestSeeds generates schedules in which primaries disperse their blocks")
 
-// dispersedBytes makes one operation enough for dispersal on links whose rate is unknown (spec P2).
+// dispersedBytes is the size of operations in schedules with dispersal.
 const dispersedBytes = 33 << 10
 
 const (
@@ -59,6 +59,17 @@ func (e processEndpoint) sendPiece(to transport.Peer, f transport.Frame) bool {
 	}
 	link := rand.New(rand.NewPCG(c.config.Seed, uint64(n.id<<16+c.machine(to).id)))
 	return sendLate[*message.Piece](e.Endpoint, to, f, int64(link.IntN(c.config.Relay+1))*int64(time.Millisecond))
+}
+
+// sendWhole delays a large body as a narrow link would, so that the primary finds pieces faster (spec P2). Only the
+// slowest relays can make it prefer whole blocks.
+func (e processEndpoint) sendWhole(to transport.Peer, f transport.Frame) bool {
+	c := e.p.node.cluster
+	delay := 20 * time.Millisecond
+	if !c.promptPieces.Load() {
+		delay += time.Duration(min(2*c.config.Relay, 230)) * time.Millisecond
+	}
+	return sendLate[*message.Body](e.Endpoint, to, f, int64(delay))
 }
 
 // checkPieces submits N operations to a cluster that has settled. If a correct primary disperses them, then every

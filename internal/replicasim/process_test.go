@@ -166,5 +166,8 @@ func (e processEndpoint) Send(to transport.Peer, f transport.Frame) bool {
 	if len(f.Data) > 0 && message.Kind(f.Data[0]) == message.KindPiece {
 		return e.sendPiece(to, f)
 	}
+	if e.p.node.cluster.config.Padding == dispersedBytes && len(f.Data) > dispersedBytes && message.Kind(f.Data[0]) == message.KindBody {
+		return e.sendWhole(to, f)
+	}
 	return sendLate[*message.Commit](e.Endpoint, to, f, e.p.node.cluster.machine(to).slowness.Load())
 }

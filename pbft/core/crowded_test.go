@@ -101,7 +101,7 @@ func TestFastestDecisionsSetTheRate(t *testing.T) {
 	require.Greater(t, decideEvery(probeLifetime/40), 10*best)
 }
 
-// Blocks that went out whole show that the link is wide enough for them, however slow the probes were (spec P2, P6).
+// Blocks that went out whole show that the link is wide enough for them, however slow the probes were (spec P6).
 func TestWholeBlocksProveTheLink(t *testing.T) {
 	c := dispersing(t, 0, 100*clock.Microsecond)
 	addObligations(c, 1, 1, rateBlock)

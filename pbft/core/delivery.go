@@ -94,14 +94,6 @@ func (d *delivery) measured() bool {
 	return d.gauges[formWhole].perKB() > 0 || d.gauges[formPieces].perKB() > 0
 }
 
-// restart forgets the blocks of a view that has ended. The samples stay for the next view that this replica leads.
-func (d *delivery) restart() {
-	d.blocks = nil
-	for f := range d.gauges {
-		d.gauges[f].round = round{}
-	}
-}
-
 func bytesOf(blocks []sentBlock) (bytes formBytes) {
 	for _, b := range blocks {
 		bytes[b.form] += b.bytes
@@ -143,6 +135,14 @@ func (c *Core) fixedDelay() clock.Duration {
 	return min(c.delivery.delays[0], c.delivery.delays[1], c.timing.floor/2)
 }
 
+// noteSent begins to measure a block that was just proposed.
+func (c *Core) noteSent(n *node, undecided formBytes) {
+	c.delivery.blocks = append(c.delivery.blocks, sentBlock{
+		seq: n.point.Seq, form: n.form(), bytes: int(n.header.PayloadSize), at: c.now,
+		inFlight: int64(undecided[formWhole])*c.linkWeight(formWhole) + int64(undecided[formPieces]),
+	})
+}
+
 // measureDelivery measures the blocks that a quorum has prepared in this turn.
 func (c *Core) measureDelivery() {
 	d := &c.delivery
@@ -164,18 +164,17 @@ func (c *Core) measureDelivery() {
 		d.delays[0] = max(late-2*c.cost(f, first.bytes), 0)
 	}
 	r := &d.gauges[f].round
-	switch t := &c.trials; {
-	case t.running && t.left <= 0 && through >= t.last:
-		c.endRound(t.form, true)
-		t.running = false
-	case !t.tries(f) && r.bytes >= roundBytesMin && c.now.Sub(r.began) >= c.timing.floor/4+trip:
+	switch {
+	case c.trials.endsWith(through):
+		c.endTrial()
+	case !c.trials.tries(f) && r.bytes >= roundBytesMin && c.now.Sub(r.began) >= c.timing.floor/4+trip:
 		c.endRound(f, late > trip+c.timing.floor/64)
 	}
 }
 
-// deliver moves the oldest blocks to the round of their form. It returns that form, and how much longer than its message
-// delays the first block has taken. Blocks are prepared in order, so a whole block that may have waited for earlier
-// pieces says nothing about its own form.
+// deliver moves the oldest blocks to the round of their form. It returns that form, and how much longer than its
+// message delays the first block has taken. Blocks are prepared in order, so a whole block that may have waited for
+// earlier pieces says nothing about its own form.
 func (d *delivery) deliver(now clock.Instant, count int, trip clock.Duration) (f form, late clock.Duration) {
 	bytes := bytesOf(d.blocks[:count])
 	sent := d.blocks[0].at

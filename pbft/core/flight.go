@@ -30,15 +30,15 @@ func (c *Core) flightBytes() int {
 	t := &c.timing
 	bytes := t.link.carries(t.flightTime())
 	if bytes == 0 {
-		return t.coldBytes()
+		return t.coldBytes(flightBytesCold)
 	}
 	return max(bytes, flightBytesMin)
 }
 
 // coldBytes returns how many bytes may be in flight while nothing is measured. It grows with the round trip, as the
 // timeout does.
-func (t *timing) coldBytes() int {
-	return max(flightBytesCold, int(min(t.baseRTT, clock.Second)/clock.Millisecond)*coldBytesPerMilli)
+func (t *timing) coldBytes(least int) int {
+	return max(least, int(min(t.baseRTT, clock.Second)/clock.Millisecond)*coldBytesPerMilli)
 }
 
 // linkWeight returns how many times more of the primary's link a block takes in a form than in pieces.
@@ -63,7 +63,11 @@ func (c *Core) measuredLimit(f form) int {
 // growthLimit lets the bytes in flight rise only step by step, because the burst that a traffic shaper lets through
 // makes small blocks look too fast.
 func (c *Core) growthLimit(f form) int {
-	weighted := max(int64(c.timing.coldBytes()), flightGrowth*c.delivery.peak)
+	least := flightBytesCold
+	if c.view > 0 {
+		least /= flightGrowth // too many bytes in flight may have ended the previous view
+	}
+	weighted := max(int64(c.timing.coldBytes(least)), flightGrowth*c.delivery.peak)
 	return int(min(weighted/c.linkWeight(f), 1<<29))
 }
 
@@ -71,6 +75,9 @@ func (c *Core) growthLimit(f form) int {
 // may be in flight as a whole is not divided.
 func (c *Core) blockBytes(f form) int {
 	size := min(c.cfg.BlockBytes, c.growthLimit(f))
+	if f == formPieces && c.delivery.measured() {
+		size = min(size, c.overlapBytes())
+	}
 	limit := c.measuredLimit(f)
 	if c.trials.sends(f) {
 		limit = c.delivers(f, c.timing.trialTime())
@@ -79,6 +86,13 @@ func (c *Core) blockBytes(f form) int {
 		return min(size, limit/flightBlocks)
 	}
 	return size
+}
+
+// overlapBytes divides the pool, so that the backups forward the pieces of one block while the primary sends those of
+// the next. A block stays large enough to be worth its votes.
+func (c *Core) overlapBytes() int {
+	const bytesPerMember = 2 << 10
+	return max(c.pool.bytes/flightBlocks, c.delivers(formPieces, c.timing.floor/64), bytesPerMember*c.n)
 }
 
 // linksFull reports whether the undecided bytes keep the primary from proposing. Those in each form count as a share of

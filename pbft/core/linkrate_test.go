@@ -213,8 +213,7 @@ func submitSized(c *Core, count int) {
 	}
 }
 
-// The primary has 256 KB in flight while it knows nothing of its links, and then what its deliveries allow (spec
-// B4).
+// The primary has 256 KB in flight while it knows nothing of its links, and then what its deliveries allow (spec B4).
 func TestBytesInFlightFollowTheRate(t *testing.T) {
 	for _, tc := range []struct {
 		perKB            clock.Duration

@@ -32,11 +32,10 @@ func (c *Core) propose() {
 		if len(reqs) == 0 {
 			continue
 		}
-		b := c.proposeBlock(reqs, f)
-		bytes[b.form] += b.bytes
+		n := c.proposeBlock(reqs, f)
+		bytes[n.form()] += int(n.header.PayloadSize)
 		requests += len(reqs)
-		b.inFlight = int64(bytes[formWhole])*c.linkWeight(formWhole) + int64(bytes[formPieces])
-		c.delivery.blocks = append(c.delivery.blocks, b)
+		c.noteSent(n, bytes)
 		c.backlog.onProposed(c.top, reqs)
 		since = clock.Instant{}
 	}
@@ -79,7 +78,7 @@ func (c *Core) undecided() (requests int, bytes formBytes) {
 
 // proposeBlock appends a block with reqs to the local chain, accepts it, and sends its header and then its body (spec
 // B2). Both may be sent before the sync, and the PREPARE of this turn signs them (spec N7).
-func (c *Core) proposeBlock(reqs []message.Request, planned form) sentBlock {
+func (c *Core) proposeBlock(reqs []message.Request, planned form) *node {
 	p, err := message.NewBatch(reqs)
 	c.assert(err == nil, "own batch does not parse")
 	h := message.Header{
@@ -100,5 +99,5 @@ func (c *Core) proposeBlock(reqs []message.Request, planned form) sentBlock {
 	if !n.whole {
 		c.out.Early[len(c.out.Early)-1].Disperse = true
 	}
-	return sentBlock{seq: h.Seq, form: n.form(), bytes: len(p.Raw), at: c.now}
+	return n
 }

@@ -31,7 +31,7 @@ func (c *Core) restartTimers() {
 	c.timing.onTarget(c.now, c.target)
 	c.rest = rest{}
 	c.pipeline = pipeline{since: c.now}
-	c.delivery.restart()
+	c.delivery = delivery{}
 	c.trials = trials{}
 	c.backlog = backlog{quickest: c.backlog.quickest}
 	c.awaitNewView()
