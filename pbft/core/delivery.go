@@ -55,7 +55,7 @@ type sentBlock struct {
 // gauge is the measurement of one form.
 type gauge struct {
 	samples [8]clock.Duration // time per KB of the last rounds, the newest first; 0 before the first round
-	settled bool              // the samples are of ordinary rounds, and not of a trial
+	settled bool              // otherwise they are of a trial or a light load, and the next replaces them
 	round   round
 }
 
@@ -77,16 +77,15 @@ const (
 // perKB returns the better of the last two samples, so that one stall changes nothing. It is 0 if there is none.
 func (g *gauge) perKB() clock.Duration { return min(g.samples[0], g.samples[1]) }
 
-// note records a sample. That of a trial replaces the outdated ones, and is short, so the next sample replaces it.
-func (g *gauge) note(perKB clock.Duration, trial bool) {
-	if trial || !g.settled {
+// note records a sample.
+func (g *gauge) note(perKB clock.Duration) {
+	if !g.settled {
 		for i := range g.samples {
 			g.samples[i] = perKB
 		}
 	}
 	copy(g.samples[1:], g.samples[:])
 	g.samples[0] = perKB
-	g.settled = !trial
 }
 
 // measured reports whether either form has a sample.
@@ -211,10 +210,12 @@ func (c *Core) endRound(f form, queued bool) {
 	}
 	busy := g.round.busy + c.shortestRoundTrip()/16 // the round trip is not known more exactly
 	perKB := max(min(busy, c.timing.cap)*1024/clock.Duration(g.round.bytes), 1)
-	if !queued {
-		perKB = min(perKB, c.costPerKB(f))
+	if queued || perKB < c.costPerKB(f) {
+		g.note(perKB)
 	}
-	g.note(perKB, c.trials.tries(f))
+	if queued && !c.trials.tries(f) {
+		g.settled = true
+	}
 	g.round = round{}
 	c.trials.onRound(f, c.fasterForm())
 }

@@ -23,7 +23,8 @@ func newPrimary(t *testing.T) *Core {
 
 // measuredAt gives a primary the measurement of a long and heavy load in one form.
 func measuredAt(c *Core, f form, perKB clock.Duration) {
-	c.delivery.gauges[f].note(perKB, false)
+	c.delivery.gauges[f].note(perKB)
+	c.delivery.gauges[f].settled = true
 	c.delivery.peak = int64(c.cfg.WindowBytes)
 }
 
@@ -88,6 +89,26 @@ func TestOnlyLastingQueuesRaiseTheCost(t *testing.T) {
 	}
 }
 
+// Neither an assumption nor the burst that a traffic shaper lets through outlasts the first queue (spec B7).
+func TestFirstQueueReplacesTheCostOfALightLoad(t *testing.T) {
+	c := newPrimary(t)
+	for range 20 {
+		sendBlock(c, formWhole, roundBytesMin)
+		deliverAfter(c, 2*nearTrip)
+	}
+	require.False(t, c.delivery.measured(), "the assumed link is faster")
+	for range 20 {
+		sendBlock(c, formWhole, roundBytesMin)
+		deliverAfter(c, nearTrip)
+	}
+	require.Less(t, c.costPerKB(formWhole), msec)
+
+	sendBlock(c, formWhole, rateBlock)
+	deliverAfter(c, clock.Second)
+
+	require.Greater(t, c.bestWholePerKB(), 10*msec)
+}
+
 // A whole block that has arrived while earlier pieces were being forwarded would seem to cost nothing (spec B7).
 func TestWholeBlockBehindPiecesIsNotMeasured(t *testing.T) {
 	c := newPrimary(t)
@@ -103,7 +124,7 @@ func TestWholeBlockBehindPiecesIsNotMeasured(t *testing.T) {
 // Whole blocks get a k-th of the limit, and a fast first measurement does not release the whole pool (spec B4).
 func TestFlightLimitGrowsStepByStep(t *testing.T) {
 	c := newPrimary(t)
-	c.delivery.gauges[formPieces].note(clock.Microsecond, false)
+	c.delivery.gauges[formPieces].note(clock.Microsecond)
 	require.Equal(t, flightBytesCold, c.flightLimit(formPieces))
 	require.Equal(t, flightBytesCold/4, c.flightLimit(formWhole))
 

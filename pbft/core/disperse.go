@@ -28,10 +28,12 @@ func (c *Core) fasterForm() form {
 	return formWhole
 }
 
-// bestWholePerKB returns the lowest cost of whole blocks in their last rounds. A link limits all rounds alike, whereas
-// the pace of busy processors varies.
+// bestWholePerKB returns the cost of whole blocks in their better rounds. A link limits all rounds alike, whereas the
+// pace of busy processors varies. The very best rounds may only have collected the delayed votes of earlier ones.
 func (c *Core) bestWholePerKB() clock.Duration {
-	return cmp.Or(slices.Min(c.delivery.gauges[formWhole].samples[:]), c.costPerKB(formWhole))
+	samples := c.delivery.gauges[formWhole].samples
+	slices.Sort(samples[:])
+	return cmp.Or(samples[len(samples)/4], c.costPerKB(formWhole))
 }
 
 // nextForm returns the form of the next block, given the bytes of the requests that are in no block yet. It begins a

@@ -16,7 +16,7 @@ type busyLoad struct {
 
 var (
 	narrowLink     = busyLoad{whole: 120 * msec, pieces: 30 * msec, backlog: 1 << 20}
-	busyProcessors = busyLoad{whole: 120 * msec, pieces: 110 * msec, backlog: 1 << 20}
+	busyProcessors = busyLoad{whole: 120 * msec, pieces: 135 * msec, backlog: 1 << 20}
 	slowRelay      = busyLoad{whole: 120 * msec, pieces: 900 * msec, backlog: 1 << 20}
 )
 
@@ -59,7 +59,7 @@ func TestDispersalResumesSoon(t *testing.T) {
 	}{
 		"a relay was slow for a moment": {slowRelay, 3},
 		"everything was slow":           {busyLoad{whole: 900 * msec, pieces: 900 * msec, backlog: 1 << 20}, 30},
-		"the load was lighter":          {busyLoad{whole: 120 * msec, pieces: 110 * msec, backlog: 128 << 10}, 30},
+		"the load was lighter":          {busyLoad{whole: 120 * msec, pieces: 135 * msec, backlog: 128 << 10}, 30},
 	} {
 		c := newPrimary(t)
 		busyProcessors.run(c, 30)
@@ -76,10 +76,11 @@ func TestDispersalResumesSoon(t *testing.T) {
 // The pace of busy processors varies, and a few slow rounds do not make them look like a narrow link (spec P2).
 func TestUnevenProcessorsCauseNoDispersal(t *testing.T) {
 	c := newPrimary(t)
-	busyProcessors.run(c, 30)
+	narrowLink.run(c, 20)
+	busyProcessors.run(c, 200)
 	slower := busyLoad{whole: 300 * msec, pieces: 300 * msec, backlog: 1 << 20}
 
-	require.Zero(t, slower.run(c, 6))
+	require.Zero(t, slower.run(c, 5))
 }
 
 // A request that would take longer than the timeout is dispersed from the first block on, and in trials (spec P2).

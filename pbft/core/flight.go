@@ -30,15 +30,17 @@ func (c *Core) flightBytes() int {
 	t := &c.timing
 	bytes := t.link.carries(t.flightTime())
 	if bytes == 0 {
-		return t.coldBytes(flightBytesCold)
+		return t.coldBytes()
 	}
 	return max(bytes, flightBytesMin)
 }
 
 // coldBytes returns how many bytes may be in flight while nothing is measured. It grows with the round trip, as the
 // timeout does.
-func (t *timing) coldBytes(least int) int {
-	return max(least, int(min(t.baseRTT, clock.Second)/clock.Millisecond)*coldBytesPerMilli)
+func (t *timing) coldBytes() int { return max(flightBytesCold, t.distanceBytes()) }
+
+func (t *timing) distanceBytes() int {
+	return int(min(t.baseRTT, clock.Second)/clock.Millisecond) * coldBytesPerMilli
 }
 
 // linkWeight returns how many times more of the primary's link a block takes in a form than in pieces.
@@ -63,11 +65,11 @@ func (c *Core) measuredLimit(f form) int {
 // growthLimit lets the bytes in flight rise only step by step, because the burst that a traffic shaper lets through
 // makes small blocks look too fast.
 func (c *Core) growthLimit(f form) int {
-	least := flightBytesCold
-	if c.view > 0 {
-		least /= flightGrowth // too many bytes in flight may have ended the previous view
+	cold := c.timing.coldBytes()
+	if c.view > 0 { // too many bytes in flight may have ended the previous view
+		cold = min(cold, flightBytesCold/flightGrowth+c.timing.distanceBytes())
 	}
-	weighted := max(int64(c.timing.coldBytes(least)), flightGrowth*c.delivery.peak)
+	weighted := max(int64(cold), flightGrowth*c.delivery.peak)
 	return int(min(weighted/c.linkWeight(f), 1<<29))
 }
 

@@ -89,10 +89,9 @@ func (c *Core) chargeTrial(h *message.Header) {
 // trials cost the most.
 func (c *Core) endTrial() {
 	t := &c.trials
-	if t.form == formWhole {
-		r := &c.delivery.gauges[formWhole].round
-		r.busy -= r.busy / (flightBlocks + 1) // the time of about one more block has filled the empty pipeline
-	}
+	g := &c.delivery.gauges[t.form]
+	g.settled = false
+	g.round.busy -= g.round.busy / (flightBlocks + 1) // the time of about one more block has filled the pipeline
 	c.endRound(t.form, true)
 	t.running = false
 	if c.costPerKB(formWhole) >= 3*c.costPerKB(formPieces) {
