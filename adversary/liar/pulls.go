@@ -111,8 +111,9 @@ func newMadeUp(e *Env) Sender {
 			}
 			c := *b
 			c.Blocks = append([]message.BlockData(nil), b.Blocks...)
+			withBodies := e.Draw("bodies", 2) == 1
 			for i := int(e.Draw("from", uint64(len(c.Blocks)))); i < len(c.Blocks); i++ {
-				if c.From.Seq%2 == 1 {
+				if withBodies {
 					c.Blocks[i].Header.View++ // it keeps a valid body, without which a range would not count
 					continue
 				}

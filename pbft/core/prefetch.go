@@ -71,7 +71,7 @@ func (a *prefetch) nextRange(decided, interval message.Seq, now clock.Instant) (
 		if k < len(a.segments) && a.segments[k].blocks.From.Seq <= at {
 			next = a.segments[k].end
 		} else {
-			next, _ = a.requestedTo(at, now)
+			next = a.requestedTo(at, now)
 		}
 		if next == at {
 			return at, a.rangeEnd(at, interval, now)
@@ -95,17 +95,15 @@ func (a *prefetch) rangeEnd(from, interval message.Seq, now clock.Instant) messa
 	return to
 }
 
-// requestedTo returns the end of the outstanding pulls that include the block after at, and when they time out. If
-// there is none, it returns at and the zero instant.
-func (a *prefetch) requestedTo(at message.Seq, now clock.Instant) (to message.Seq, due clock.Instant) {
-	to = at
+// requestedTo returns the end of the outstanding pulls that include the block after at, or at if there is none.
+func (a *prefetch) requestedTo(at message.Seq, now clock.Instant) message.Seq {
+	to := at
 	for i := range a.pulls {
 		if e := &a.pulls[i]; a.awaited(e, now) && e.from <= at && at < e.to {
 			to = max(to, e.to)
-			due = latest(due, e.due.Add(a.grace))
 		}
 	}
-	return to, due
+	return to
 }
 
 // awaitsAnswer reports whether any pull is outstanding and has not timed out.

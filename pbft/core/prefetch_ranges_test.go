@@ -14,9 +14,8 @@ func TestRangeIsRequestedUntilItsTimeout(t *testing.T) {
 	a := prefetch{block: 1, answerMax: 1000, pulls: make([]rangePull, PullsMost)}
 	a.notePull(0, 4, 6, second(1), clock.Second)
 
-	for at, want := range map[message.Seq]clock.Instant{3: {}, 4: second(2), 5: second(2), 6: {}} {
-		_, due := a.requestedTo(at, second(1))
-		require.Equal(t, want, due, "the block after %d", at)
+	for at, want := range map[message.Seq]message.Seq{3: 3, 4: 6, 5: 6, 6: 6} {
+		require.Equal(t, want, a.requestedTo(at, second(1)), "the block after %d", at)
 	}
 	require.EqualValues(t, 4, a.rangeEnd(0, 8, second(1)))
 	require.EqualValues(t, 8, a.rangeEnd(0, 8, second(2)))
