@@ -38,7 +38,7 @@ var worlds = map[string]sim.Scenario{
 	},
 	// The same, but catching up takes many answers, each proven by a CC.
 	"behind": {
-		Heal: 700 * ms, Burst: true, Interval: 40, Window: 4, Answer: 300, Byzantine: liars(3),
+		Heal: 700 * ms, Burst: true, Interval: 80, Window: 4, Answer: 300, Byzantine: liars(3),
 		Cuts: []sim.Cut{{Side: []int{1}, From: 20 * ms, To: 400 * ms}},
 	},
 	"lossy": {
