@@ -62,7 +62,7 @@ func TestDispersalResumesSoon(t *testing.T) {
 		"the load was lighter":          {busyLoad{whole: 120 * msec, pieces: 135 * msec, backlog: 128 << 10}, 30},
 	} {
 		c := newPrimary(t)
-		busyProcessors.run(c, 30)
+		c.trials.pause[formPieces] = trialPauseMax
 		narrowLink.run(c, 150)
 		tc.load.run(c, tc.blocks)
 		require.Equal(t, formWhole, c.fasterForm(), name)
