@@ -41,8 +41,8 @@ const burst Failure = "burst"
 // ReplyDelay is the delay of LateReplies. It is too short for a client to ask other replicas (spec H3).
 const ReplyDelay = 40 * time.Millisecond
 
-// Fault is a schedule. By default, some replicas fail after a third of Load.For, which leaves a period to compare with. Most
-// recover after two thirds.
+// Fault is a schedule. By default, some replicas fail after a third of Load.For, which leaves a period to compare with.
+// Most recover after two thirds.
 type Fault struct {
 	Name, About string
 	how         Failure

@@ -37,7 +37,7 @@ func (c *Client) doAll(ctx context.Context, ops []caller.Op) ([][]byte, []error)
 	c.submit(&b)
 	c.kick()
 	end := c.outcome
-	if !b.wait(ctx, refused) {
+	if !c.waitForAll(ctx, ops, refused) {
 		end = c.canceller(ctx, refused)
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -86,18 +86,18 @@ func (c *Client) submit(b *batch) {
 	}
 }
 
-// wait waits until all operations have an outcome. It returns false if ctx ends or the client is refused first.
-func (b *batch) wait(ctx context.Context, refused *interruption) bool {
-	var last *caller.Call
-	for i := range b.ops {
-		x := b.ops[i].Call()
-		if x == nil || x == last {
-			continue
+// waitForAll waits until all operations have an outcome. It returns false if ctx ends or the client is refused first.
+func (c *Client) waitForAll(ctx context.Context, ops []caller.Op, refused *interruption) bool {
+	c.mu.Lock()
+	for i := range ops {
+		for x := ops[i].Call(); x != nil && !x.Ended(); x = ops[i].Call() {
+			c.mu.Unlock()
+			if !wait(ctx, x, refused) {
+				return false
+			}
+			c.mu.Lock()
 		}
-		if !wait(ctx, &b.ops[i], refused) {
-			return false
-		}
-		last = b.ops[i].Call()
 	}
+	c.mu.Unlock()
 	return true
 }

@@ -154,14 +154,14 @@ func (c *Client) do(ctx context.Context, o *caller.Op) ([]byte, error) {
 	c.mu.Unlock()
 	c.dispatch()
 	if first {
-		waitForCall(ctx, x, refused)
+		wait(ctx, x, refused)
 		group.Done()
 	} else if group != nil {
 		group.Wait()
 	}
-	ended := waitForCall(ctx, x, refused)
+	ended := wait(ctx, x, refused)
 	c.leave(x, !ended)
-	result, err := c.await(ctx, o, refused)
+	result, err := c.await(ctx, o, x, refused)
 	c.sender.calls.Add(-1)
 	return result, err
 }
@@ -200,13 +200,13 @@ func (c *Client) Resolve(ctx context.Context, e *UnknownOutcomeError) ([]byte, e
 	c.caller.Hurry(e.op, c.clock.Now())
 	c.mu.Unlock()
 	c.kick()
-	return c.await(ctx, e.op, &interruption{})
+	return c.await(ctx, e.op, e.op.Call(), &interruption{})
 }
 
-// await waits for the outcome of one operation. It copies the result of a bundled operation, which would otherwise keep
-// the other results in memory.
-func (c *Client) await(ctx context.Context, o *caller.Op, refused *interruption) (result []byte, err error) {
-	if wait(ctx, o, refused) {
+// await waits for the outcome of an operation that has joined call x. It copies the result of a bundled operation,
+// which would otherwise keep the other results in memory.
+func (c *Client) await(ctx context.Context, o *caller.Op, x *caller.Call, refused *interruption) (result []byte, err error) {
+	if c.follow(ctx, o, x, refused) {
 		result, err = c.outcome(o)
 	} else {
 		cancel := c.canceller(ctx, refused)

@@ -107,11 +107,11 @@
 // everything but the sender (spec X2). Up to f Byzantine replicas can therefore neither get a false result accepted nor
 // block the true one. With fewer than four replicas f is 0, and a single reply is trusted.
 //
-// A request goes to one replica first, ideally the primary, and to all replicas if it times out (Castro and Liskov,
-// section 4.1). The client chooses the first replica by the latency that it measures itself. It probes the others from
-// time to time, and up to eight times less often while none of them is faster. A replica that drops or delays requests
-// is replaced, and is probed with exponential backoff. [Client.Status] shows the latency of each replica, and how many
-// of its replies contradicted an accepted result.
+// A request goes to the primary first, and to all replicas if it times out (Castro and Liskov, section 4.1). If the
+// client measures a lower latency through a backup, it sends to that too. It probes the others from time to time, and
+// up to eight times less often while none of them is faster. A replica that drops or delays requests is replaced, and
+// is probed with exponential backoff. [Client.Status] shows the latency of each replica, and how many of its replies
+// contradicted an accepted result.
 //
 // Under load only f+1 replicas reply to a client, which chooses them by how fast they have been (spec H1). If one of
 // them is late or contradicts another, the client asks the rest, long before the request times out, and replaces that
@@ -122,10 +122,13 @@
 //
 // # Overload and backpressure
 //
-// A replica that is at capacity replies "busy". The client then limits its requests in flight to the number that was
-// accepted, raises the limit gradually, and queues the rest. An overloaded cluster thus keeps its full throughput and
-// gives each client a share, and only the wait in the client grows. Requests that time out are sent to all replicas a
-// few at a time. [Status] shows the current limit, and [Stats] counts the busy replies.
+// A client keeps in flight as many bytes as the cluster answers in about a second, and queues the rest. That window
+// begins at 8 KiB and grows up to fourfold in each round trip. An overloaded cluster thus keeps its throughput and
+// gives each client a share, and only the wait in the client grows. Requests that time out are sent to all replicas at
+// a pace that leaves the links to the blocks (spec X2).
+//
+// A replica whose pool is at capacity replies "busy". The client then also limits its requests in flight to the number
+// that was accepted, and raises that limit gradually. [Status] shows it, and [Stats] counts the busy replies.
 //
 // If the budget of a block (pbft.Budget) postpones operations, the client lets its other requests end, and submits
 // those operations again under a new number before any later ones. Its callers see only the delay.

@@ -3,11 +3,14 @@ package client_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
@@ -374,5 +377,34 @@ func TestOneIsNeverAdmitted(t *testing.T) {
 		for range 2 * client.WindowMax { // whose numbers would not all fit into the window
 			do(t, cl, "op")
 		}
+	})
+}
+
+// Operations that were queued together leave in several requests while the window is small. Each caller gets its own
+// result, and one that gives up in the queue is not executed.
+func TestQueuedOperationsAreDivided(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const operations = 50
+		c := far(t, 100*ms, false)
+		cl := c.client(t)
+		long := strings.Repeat("x", 1000)
+		var wg sync.WaitGroup
+		var results sync.Map
+		for i := range operations {
+			wg.Go(func() {
+				_, repeated := results.LoadOrStore(do(t, cl, fmt.Sprint(i, long)), true)
+				assert.False(t, repeated)
+			})
+		}
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), 150*ms)
+		defer cancel()
+
+		_, err := cl.Do(ctx, []byte(long))
+		wg.Wait()
+
+		require.Equal(t, context.DeadlineExceeded, err)
+		require.EqualValues(t, operations, c.executed())
+		require.Greater(t, cl.Status().Stats.Sent, uint64(4))
 	})
 }

@@ -10,8 +10,8 @@ import (
 // done returns a channel that is closed when a call has an outcome.
 func done(x *caller.Call) <-chan struct{} { return x.Tag.(chan struct{}) }
 
-// divided prepares the call that takes over the last operations of another. Their goroutines go on waiting for the first
-// call, and look again when it has ended.
+// divided prepares the call that takes over the last operations of another. Their goroutines go on waiting for the
+// first call, and look again when it has ended.
 func divided(x, rest *caller.Call) { rest.Tag, rest.Began = make(chan struct{}), x.Began }
 
 // ended wakes the goroutines that wait for a call. An opening has none.
@@ -25,17 +25,26 @@ func (c *Client) ended(x *caller.Call) {
 	}
 }
 
-// wait waits until an operation has an outcome, and returns false if ctx ends or the client is refused first.
-func wait(ctx context.Context, o *caller.Op, refused *interruption) bool {
-	for x := o.Call(); waitForCall(ctx, x, refused); x = o.Call() {
-		if o.Call() == x {
+// follow waits until an operation that has joined call x has an outcome, in that call or in a later part of it. It
+// returns false if ctx ends or the client is refused first.
+func (c *Client) follow(ctx context.Context, o *caller.Op, x *caller.Call, refused *interruption) bool {
+	for wait(ctx, x, refused) {
+		if !x.Divided() {
 			return true
 		}
+		c.mu.Lock()
+		next := o.Call()
+		c.mu.Unlock()
+		if next == x {
+			return true
+		}
+		x = next
 	}
 	return false
 }
 
-func waitForCall(ctx context.Context, x *caller.Call, refused *interruption) bool {
+// wait waits until a call has an outcome, and returns false if ctx ends or the client is refused first.
+func wait(ctx context.Context, x *caller.Call, refused *interruption) bool {
 	select {
 	case <-done(x):
 		return true
@@ -75,8 +84,9 @@ func (s *waitSharing) join(key waitKey) (group *sync.WaitGroup, first bool) {
 	return s.group, first
 }
 
-// leave is called when Do stops waiting for the call that its operation joined. The goroutines that wait for one call wake at once, and many of them submit another
-// operation. The sender is woken only by the last, so that those operations share a request and its signature.
+// leave is called when Do stops waiting for the call that its operation joined. The goroutines that wait for one call
+// wake at once, and many of them submit another operation. The sender is woken only by the last, so that those
+// operations share a request and its signature.
 func (c *Client) leave(x *caller.Call, interrupted bool) {
 	s := &c.sender
 	if interrupted { // the call may go on without this goroutine

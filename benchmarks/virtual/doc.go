@@ -2,11 +2,11 @@
 // process simulates all machines, and a given seed always produces the same figures.
 //
 // These parts are real: a replica's turn and the execution of a block (internal/replica), with the protocol core and
-// the session tables, messages and their encoding, message validation and the filter and rations before it, group commit, and the
-// order of work of package pbft (verify, step, sync, release, execute). Time is modelled. Each replica is a machine
-// with some cores, on which jobs run in the order of arrival and take the time that Costs gives. Its disk syncs one
-// batch at a time. Its link is limited in both directions: connections share it equally, and votes overtake block
-// bodies. Each connection has a delay that varies a little with the seed.
+// the session tables, messages and their encoding, message validation and the filter and rations before it, group
+// commit, and the order of work of package pbft (verify, step, sync, release, execute). Time is modelled. Each replica
+// is a machine with some cores, on which jobs run in the order of arrival and take the time that Costs gives. Its disk
+// syncs one batch at a time. Its link is limited in both directions: connections share it equally, and votes overtake
+// block bodies. Each connection has a delay that varies a little with the seed.
 //
 // The model omits contention within a machine other than for cores (garbage collection is part of the cost of a
 // request), queue overflow, votes that supersede each other in a queue, TCP's windows and losses, and caches. Clients

@@ -76,8 +76,8 @@ func drawTrial(seed uint64) *trial {
 
 func (x *trial) affordableTime() time.Duration { return seconds(affordable / x.slowdown(x.load.Rate)) }
 
-// window returns the length of a measurement. It has four fair rounds, and so many operations that those in
-// flight at its end hardly count.
+// window returns the length of a measurement. It has four fair rounds, and so many operations that those in flight at
+// its end hardly count.
 func (x *trial) window() time.Duration {
 	return max(4*x.fairRound(), seconds(300/min(x.load.Rate, x.capacity()))).Round(time.Second)
 }

@@ -64,7 +64,8 @@ func TestSpendErrors(t *testing.T) {
 	require.Error(t, err, "two of four are no quorum")
 }
 
-// Concurrent operations share a request. A request costs one frame to the primary and one from each replica, and its fixed CPU cost is paid once.
+// Concurrent operations share a request. A request costs one frame to the primary and one from each replica, and its
+// fixed CPU cost is paid once.
 func TestBundles(t *testing.T) {
 	work := virtual.Work{Clients: 1, Payload: 256, Operations: 504}
 	for outstanding, frames := range map[int]int{1: 5 * 504, 2: 5 * 252, 14: 5 * 36} {

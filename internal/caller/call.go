@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
-	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -31,14 +30,13 @@ type Op struct {
 	// Query says that Data is a query (spec Q3). Its result is an encoded answer, or empty if it must be ordered again.
 	Query bool
 
-	call      atomic.Pointer[Call]
+	call      *Call
 	index     int  // index in call.all
 	abandoned bool // nobody waits for it any more, and it may have been sent
 }
 
 // Call returns the call that carries the operation, or nil before Submit. It changes if a queued call is divided.
-// Unlike the other methods, it may be used concurrently with the Caller.
-func (o *Op) Call() *Call { return o.call.Load() }
+func (o *Op) Call() *Call { return o.call }
 
 // size returns what the operation adds to a bundle.
 func (o *Op) size() int { return 4 + len(o.Data) }
@@ -59,6 +57,7 @@ type Call struct {
 	size         int            // bytes of a bundle of ops
 	ahead        int            // the outstanding bytes when it was staged, including its own
 	window       int            // the limit of those bytes at that time
+	divided      bool           // its last operations have moved to another call
 	sealed       bool           // the request has been built, so ops cannot change
 	digest       message.Digest // set at launch
 	state        state
@@ -115,6 +114,9 @@ func (x *Call) Request() *message.Request { return &x.req }
 // Ended reports whether the call has been passed to Config.Ended.
 func (x *Call) Ended() bool { return x.state == settled }
 
+// Divided reports whether some operations that had joined the call have moved to another.
+func (x *Call) Divided() bool { return x.divided }
+
 // Digest returns the digest by which replicas identify the request. It is zero until the call is launched.
 func (x *Call) Digest() message.Digest { return x.digest }
 
@@ -131,8 +133,7 @@ func (x *Call) add(o *Op) {
 	if x.ops == nil {
 		x.size, x.ops = message.BundleSize(nil), x.inlineOp[:0]
 	}
-	o.call.Store(x)
-	o.index = len(x.ops)
+	o.call, o.index = x, len(x.ops)
 	x.ops = append(x.ops, o)
 	x.all = x.ops
 	x.size += o.size()
@@ -263,7 +264,7 @@ func (x *Call) fail(at int, err error) {
 // Outcome returns the operation's result or error. Its call must have ended. The result shares memory with the results
 // of the call's other operations.
 func (o *Op) Outcome() ([]byte, error) {
-	x := o.Call()
+	x := o.call
 	at := o.index - len(x.earlier)
 	if at < 0 {
 		return x.earlier[o.index].result, x.earlier[o.index].err

@@ -366,7 +366,7 @@ func (c *Caller) retarget(list []*Call, from, to int, now clock.Instant) {
 
 // Hurry retransmits an operation now, unless it was sent within the last Config.RetryMin.
 func (c *Caller) Hurry(o *Op, now clock.Instant) {
-	x := o.Call()
+	x := o.call
 	if x.inFlight && x.state == outstanding && now.Sub(x.lastSent) >= c.cfg.RetryMin {
 		c.makeDue(x, now)
 	}

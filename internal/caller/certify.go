@@ -53,7 +53,7 @@ var errUnsigned = errors.New("too few replicas can sign it")
 // Certify starts to ask all members to sign the result of an operation, which must have one. The driver must call
 // Release when it is done, and SetSigners if the result's block may belong to another epoch.
 func (c *Caller) Certify(o *Op, now clock.Instant) *Certification {
-	x := o.Call()
+	x := o.call
 	k := &Certification{op: o, question: message.Certify{Session: x.req.Session, Number: x.req.Number, Request: x.digest}}
 	c.SetSigners(k, c.members, now)
 	c.certifying = append(c.certifying, k)
@@ -87,7 +87,7 @@ func (c *Caller) signer(k *Certification, member int) *signer {
 func (c *Caller) Release(k *Certification) {
 	if i := slices.Index(c.certifying, k); i >= 0 {
 		c.certifying = slices.Delete(c.certifying, i, i+1)
-		c.session.release(k.op.Call())
+		c.session.release(k.op.call)
 	}
 }
 
@@ -99,7 +99,7 @@ func (c *Caller) ask(now, next clock.Instant) (list []Question, ended []*Certifi
 		case k.err != nil:
 			continue
 		case now.Before(k.due):
-		case k.pause >= c.cfg.RetryMax && c.blocks(k.op.Call()):
+		case k.pause >= c.cfg.RetryMax && c.blocks(k.op.call):
 			k.err = ErrUnanswered
 			ended = append(ended, k)
 			continue

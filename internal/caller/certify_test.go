@@ -31,21 +31,21 @@ func TestKeptNumberIsAwaited(t *testing.T) {
 	answer(first)
 	kept := b.keep("kept")
 	b.turn()
-	answer(kept.Call())
+	answer(kept.call)
 	result, err := kept.Outcome()
 	require.NoError(t, err)
 	require.Equal(t, "done", string(result))
-	require.Equal(t, message.Seq(7), kept.Call().Seq())
+	require.Equal(t, message.Seq(7), kept.call.Seq())
 
 	k := b.Certify(kept, b.now)
 	for range 3 {
-		require.False(t, b.blocks(kept.Call()))
+		require.False(t, b.blocks(kept.call))
 		x := b.submitted("later")
 		b.turn()
-		require.Equal(t, kept.Call().req.Number, x.req.Awaited)
+		require.Equal(t, kept.call.req.Number, x.req.Awaited)
 		answer(x)
 	}
-	require.True(t, b.blocks(kept.Call()))
+	require.True(t, b.blocks(kept.call))
 	x := b.submitted("later")
 	b.turn()
 	require.Equal(t, queued, x.state, "a window was given out")
@@ -69,10 +69,10 @@ func TestNumberIsReleasedWithoutResult(t *testing.T) {
 	_, err := b.Cancel(abandoned, t.Context().Err())
 	require.Error(t, err)
 	for i := range 2 {
-		b.answer(i, coded(forgotten.Call(), message.ReplyForgotten))
-		b.answer(i, done(abandoned.Call(), "done"))
+		b.answer(i, coded(forgotten.call, message.ReplyForgotten))
+		b.answer(i, done(abandoned.call, "done"))
 	}
-	require.Equal(t, settled, abandoned.Call().state)
+	require.Equal(t, settled, abandoned.call.state)
 	require.Equal(t, b.session.Next, b.session.Base)
 }
 
@@ -82,12 +82,12 @@ func TestKeptOperationTravelsAlone(t *testing.T) {
 	b.cfg.Bundle = message.BundleMax
 	before, kept, after := b.submitted("before"), b.keep("kept"), b.submitted("after")
 	also := b.submitted("also")
-	require.Len(t, kept.Call().ops, 1)
-	require.NotSame(t, before, kept.Call())
-	require.NotSame(t, after, kept.Call())
+	require.Len(t, kept.call.ops, 1)
+	require.NotSame(t, before, kept.call)
+	require.NotSame(t, after, kept.call)
 	require.Same(t, after, also)
 	b.turn()
-	require.Equal(t, message.RequestOperation, kept.Call().req.Type)
+	require.Equal(t, message.RequestOperation, kept.call.req.Type)
 	require.Equal(t, message.RequestBundle, after.req.Type)
 }
 
@@ -106,7 +106,7 @@ func certification(t *testing.T) (*bench, *Certification) {
 	kept := b.keep("kept")
 	b.turn()
 	for i := range 2 {
-		b.answer(i, done(kept.Call(), "done"))
+		b.answer(i, done(kept.call, "done"))
 	}
 	return b, b.Certify(kept, b.now)
 }

@@ -37,8 +37,9 @@ func (c *Caller) paced(x *Call) bool {
 	return x.transmission > c.lastAnswered || !x.broadcast && (x.busyReplies > 0 || c.route.members[x.target].down)
 }
 
-// nextCopy returns when the next copy may be broadcast. The cluster serves the outstanding bytes in one latency, or more
-// slowly if it had been silent for longer at the last copy. The pauses therefore grow exponentially during an outage.
+// nextCopy returns when the next copy may be broadcast. The cluster serves the outstanding bytes in one latency, or
+// more slowly if it had been silent for longer at the last copy. The pauses therefore grow exponentially during an
+// outage.
 func (c *Caller) nextCopy(now clock.Instant) clock.Instant {
 	k := &c.copies
 	if k.at == now && k.bytes < smallLoad {
@@ -66,8 +67,8 @@ func (c *Caller) noteCopy(x *Call, now clock.Instant) {
 // send the whole backlog at once, and the members could not reach the next primary. There is no delay unless requests
 // wait for longer than the window allows.
 func (c *Caller) scatter(now clock.Instant) clock.Duration {
-	wait := min(c.window.latency, c.flow.rto())
-	if c.awaits() {
+	wait := 3 * min(c.window.latency, c.flow.rto()) / 2 // new requests need the link too
+	if c.window.excess(wait) == 0 && c.awaits() {
 		wait = max(wait, now.Sub(c.unanswered))
 	}
 	span := min(c.window.excess(wait), c.timeoutMax())

@@ -1,6 +1,10 @@
 package caller
 
-import "github.com/twothirds-bft/twothirds/clock"
+import (
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/clock"
+)
 
 // LinkDown reports that the link to a member has closed, as it does when the member shuts down. The Caller stops
 // waiting for that member at once, as a target and as a replier (spec H4). Further calls before the next LinkUp have no
@@ -52,8 +56,9 @@ func (c *Caller) replaceReplier(member int) {
 	for _, i := range r.order {
 		c.tell(i, false)
 	}
+	queueing := c.window.latency > c.cfg.RetryMin // most calls are then executed after the PREFERs have arrived
 	for x := c.inFlight.front; x != nil; x = x.next {
-		if x.sent && c.watches(x) {
+		if x.sent && c.watches(x) && (!queueing || slices.ContainsFunc(x.votes, vote.isOutcome)) {
 			c.askRest(x)
 		}
 	}

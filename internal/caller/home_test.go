@@ -47,9 +47,9 @@ func TestHomeAnswersOrderedQueries(t *testing.T) {
 		require.NoError(t, b.Submit(o))
 		b.turn()
 
-		b.hear(3, done(o.Call(), string(message.AppendParts(nil, [][]byte{[]byte("answer")}))))
-		require.True(t, isSettled(o.Call()))
-		require.Equal(t, "answer", string(o.Call().results[0]))
+		b.hear(3, done(o.call, string(message.AppendParts(nil, [][]byte{[]byte("answer")}))))
+		require.True(t, isSettled(o.call))
+		require.Equal(t, "answer", string(o.call.results[0]))
 	}
 }
 

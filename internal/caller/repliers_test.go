@@ -233,7 +233,7 @@ func TestDifferingRepliesAskTheRest(t *testing.T) {
 func (w *crowd) query(faulty int, fault func(*message.Reply)) bool {
 	o := &Op{Data: []byte("query"), Query: true}
 	require.NoError(w.t, w.Submit(o))
-	x, out := o.Call(), w.Output(w.now)
+	x, out := o.call, w.Output(w.now)
 	for _, p := range out.Prefer {
 		w.table(p.To).Prefer(w.cfg.Key, &p.Prefer)
 	}

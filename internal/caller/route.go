@@ -40,6 +40,7 @@ type route struct {
 	primary    int // of the view that replies report; -1 if it is not known
 	probed     int // the member that was probed last
 	count      int // requests since the last probe
+	delay      int // percent of the requests that do not count towards the first probe
 	probeAt    clock.Instant
 	idleProbes int            // probes since the best member changed or became slower
 	compared   clock.Duration // latency of the best member at the last probe
@@ -79,7 +80,7 @@ func routeTo(members *message.Members, relays bool) route {
 // stagger keeps clients that start together from probing the same member at the same time.
 func (r *route) stagger(key message.PublicKey) {
 	r.probed = int(key[0]) % len(r.members)
-	r.count = -int(key[1]) % copyCost
+	r.delay = int(key[1]) % 30
 }
 
 // pick returns the target of the next request, and whether the request is a probe. A member that has been silent since
@@ -95,18 +96,18 @@ func (r *route) pick(bytes int, now clock.Instant) (target int, probe bool) {
 		if m := &r.members[j]; j != r.best && !m.observer && !now.Before(m.after) && !m.lastReply.IsZero() && !m.lastReply.Add(probeEvery).Before(r.probeAt) {
 			r.probed, r.count, r.probeAt = j, 0, now.Add(probeEvery)
 			r.idleProbes, r.compared = r.idleProbes+1, r.members[r.best].latency
+			r.delay = 0
 			return j, true
 		}
 	}
 	return r.best, false
 }
 
-// probeDue reports whether it is time for a probe of some size. A probe crosses the primary's link twice,
-// so the rate of probes halves after each round that finds no faster
-// member.
+// probeDue reports whether it is time for a probe of some size. A probe crosses the primary's link twice, so the rate
+// of probes halves after each round that finds no faster member.
 func (r *route) probeDue(bytes int) bool {
 	rounds := r.idleProbes / max(len(r.members)-1, 1)
-	count := r.count >> min(rounds, idleDoubling)
+	count := (r.count - r.count*r.delay/100) >> min(rounds, idleDoubling)
 	latency := r.members[r.best].latency
 	waited := probeWaited
 	if copyCost*latency > waited { // a crowd would send most of its requests twice

@@ -11,7 +11,7 @@ import (
 // is withdrawn and Cancel returns reason itself. Otherwise its outcome is unknown, and its call goes on until it is
 // settled.
 func (c *Caller) Cancel(o *Op, reason error) ([]byte, error) {
-	x := o.Call()
+	x := o.call
 	alone := len(x.ops) == 1 && !o.abandoned // an unknown outcome may be resolved any number of times
 	switch {
 	case x.state == settled, o.index < len(x.earlier):

@@ -54,7 +54,7 @@ func (b *bench) pass(d clock.Duration) { b.now = b.now.Add(d) }
 func (b *bench) submit(data []byte) (*Call, *Op) {
 	o := &Op{Data: data}
 	require.NoError(b.t, b.Submit(o))
-	return o.Call(), o
+	return o.call, o
 }
 
 // submitted submits an operation and returns its call.

@@ -11,13 +11,18 @@ const (
 // retryTimeout returns the timeout after the given number of transmissions. It starts from the measured latency (RFC
 // 6298), so that a loaded cluster does not get every request twice, and backs off exponentially.
 func (c *Caller) retryTimeout(tries int) clock.Duration {
-	// In a crowd the latency jumps, and few requests are answered without a retransmission.
-	crowded := min(crowdMargin*c.window.excess(c.window.latency), slowTransfer(c.numberedBytes-c.numbered*requestHead))
-	d := max(c.cfg.RetryMin, c.flow.rto(), crowded)
+	d := max(c.cfg.RetryMin, c.flow.rto(), c.crowdTimeout())
 	if c.flow.srtt == 0 {
 		d = max(d, c.distance.firstTimeout())
 	}
 	return backoff(d, tries+c.flow.backoff, c.timeoutMax())
+}
+
+// crowdTimeout follows the latest latency at once, if that was more than the window allows. The latency of a crowd
+// jumps, and too few requests are then answered without a retransmission for RFC 6298 to find it.
+func (c *Caller) crowdTimeout() clock.Duration {
+	operations := min(c.numberedBytes-c.numbered*requestHead, c.cfg.OpBytesMax)
+	return min(crowdMargin*c.window.excess(c.window.latency), slowTransfer(operations))
 }
 
 // backoff doubles d for each try after the first, up to a bound.
@@ -31,7 +36,8 @@ func backoff(d clock.Duration, tries int, most clock.Duration) clock.Duration {
 // timeoutMax returns the upper bound of a request's timeout. A window cannot divide a long operation, nor thin out a
 // crowd of clients, so the latency of a healthy cluster has no fixed bound (spec X2).
 func (c *Caller) timeoutMax() clock.Duration {
-	return c.retryMax(min(slowTransfer(c.numberedBytes), stretchedMax))
+	transfer := min(slowTransfer(c.numberedBytes), stretchedMax)
+	return c.retryMax(max(transfer, c.crowdTimeout()))
 }
 
 // retryMax returns Config.RetryMax, stretched to the needed time if it is the default.

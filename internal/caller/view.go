@@ -52,8 +52,12 @@ func (c *Caller) follow(former, primary int, now clock.Instant) {
 
 // redirect resets the flow limit and resends the matching calls.
 func (c *Caller) redirect(now clock.Instant, match func(*Call) bool) {
+	resume := c.flow.pausedUntil
+	if !now.Before(resume) || c.flow.refusals > 0 { // a client that is waiting for its turn keeps it
+		resume = now.Add(c.scatter(now))
+	}
 	c.flow.renew(now)
-	c.flow.pausedUntil = now.Add(c.scatter(now))
+	c.flow.pausedUntil = resume
 	c.window.stale = c.launches
 	c.resend(match)
 }

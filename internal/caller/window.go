@@ -88,6 +88,7 @@ func (c *Caller) trim(x *Call, now clock.Instant) {
 	moved := x.ops[kept:]
 	x.ops = x.ops[:kept]
 	x.all = x.ops
+	x.divided = true
 	rest := newCall(x.req)
 	c.cfg.Divided(x, rest)
 	for _, o := range moved {

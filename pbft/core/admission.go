@@ -89,6 +89,19 @@ func (c *Core) evict(x *pending) {
 	c.pool.remove(x.key)
 }
 
+// shedBacklog drops the newest requests of a former primary's clients, which send them to its successor anyway. It
+// would otherwise hold that successor to a backlog that is still waiting for the link (spec T1, X2).
+func (c *Core) shedBacklog() {
+	p := &c.pool
+	for e := p.byAge.Back(); e != p.byAge.Front() && p.bytes > flightBytesCold; {
+		x := e.Value.(*pending)
+		e = e.Prev()
+		if x.direct && c.evictable(x) {
+			p.remove(x.key)
+		}
+	}
+}
+
 // refuse counts a rejected request, and tells its client if it came directly from there.
 func (c *Core) refuse(r *message.Request, direct bool) {
 	if direct {

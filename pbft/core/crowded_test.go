@@ -144,13 +144,13 @@ func requestsSent(c *Core) (all, one int) {
 	return all, one
 }
 
-// A backup forwards a twelfth of the flight limit for clients, and all of it for itself (spec P7).
+// A backup forwards a 48th of the flight limit for clients, and all of it for itself (spec P7).
 func TestForwardingGetsAShare(t *testing.T) {
-	for own, want := range map[bool]int{false: 2, true: 24} {
+	for own, want := range map[bool]int{false: 2, true: 96} {
 		c := dispersing(t, 1, msec)
-		c.timing.link.perKB = c.timing.flightTime()/(24*rateBlock/1024) + 1
-		submitSized(c, 40)
-		for i := range btoi(own) * 40 {
+		c.timing.link.perKB = c.timing.flightTime()/(96*rateBlock/1024) + 1
+		submitSized(c, 120)
+		for i := range btoi(own) * 120 {
 			c.pool.items[c.pool.toForward[i]].req.Client = c.members.At(c.self).Key
 		}
 
@@ -161,8 +161,8 @@ func TestForwardingGetsAShare(t *testing.T) {
 	}
 }
 
-// A pause or busy links defer the broadcast of an overdue request, but the primary gets it. A censoring primary cannot
-// keep it from the others by keeping the links busy (spec P8).
+// A pause or busy links defer the broadcast of an overdue request, but the primary gets it once. A censoring primary
+// cannot keep it from the others by keeping the links busy (spec P8).
 func TestBroadcastsArePaced(t *testing.T) {
 	c := dispersing(t, 1, msec)
 	c.now = c.now.Add(msec)
@@ -173,16 +173,19 @@ func TestBroadcastsArePaced(t *testing.T) {
 		all, one := requestsSent(c)
 		return []int{all, one}
 	}
-	toAll, toPrimary := []int{1, 0}, []int{0, 1}
+	toAll, toPrimary, toNobody := []int{1, 0}, []int{0, 1}, []int{0, 0}
 
 	require.Equal(t, toAll, overdue(0))
-	require.Equal(t, toPrimary, overdue(3*clock.Second), "six copies took 384 ms")
+	require.Equal(t, toNobody, overdue(3*clock.Second), "six copies took 384 ms, and the primary has one")
 	require.Equal(t, toAll, overdue(clock.Second))
 
 	c.timing.busyTo = c.now.Add(60 * clock.Second)
+	c.requeue() // as on entering a view
 	require.Equal(t, toPrimary, overdue(4*clock.Second))
+	require.Equal(t, toNobody, overdue(clock.Second))
 	c.timing.suspected = true
 	require.Equal(t, toAll, overdue(0))
+	require.Equal(t, toPrimary, overdue(clock.Second), "the first copy may be lost")
 	c.timing.suspected, c.timing.entered = false, c.now
 	require.Equal(t, toAll, overdue(4*clock.Second), "it has outlasted a view")
 }
@@ -249,4 +252,23 @@ func TestProbeFasterThanPingsCountsInFull(t *testing.T) {
 	probeRound(c, 2*clock.Second, func(int, int) clock.Duration { return msec })
 
 	require.Greater(t, c.peers[2].probes.best(c.now), msec)
+}
+
+// A former primary keeps only the oldest requests of its clients, and those that are overdue (spec T1).
+func TestFormerPrimaryShedsItsBacklog(t *testing.T) {
+	const requests = 40
+	for self, want := range map[int]int{0: flightBytesCold / rateBlock, 2: requests} {
+		c := rated(t, 4, self)
+		addObligations(c, 1, requests, rateBlock-200)
+		each(c.pool.byAge, func(x *pending) { x.direct = true })
+		oldest := c.pool.oldest()
+		newest := c.pool.byAge.Back().Value.(*pending)
+		c.noteOverdue(3, &newest.req)
+
+		c.enter(&message.NewView{View: 1})
+
+		require.Equal(t, want, c.pool.live)
+		require.Same(t, oldest, c.pool.oldest())
+		require.Same(t, newest, c.pool.items[newest.key])
+	}
 }

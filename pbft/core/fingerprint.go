@@ -198,7 +198,7 @@ func (c *Core) appendTime(e *encoder) {
 	e.flag(r.late, r.suspected, r.blamed)
 	e.instant(r.capacitySince, r.unfilled, r.forwarded, r.checked, r.changed, r.checkAt, r.canarySent)
 	e.key(r.canary)
-	e.flag(r.canaryLate, t.fired)
+	e.flag(r.canaryLate, t.fired, t.overtaken)
 	e.num(uint64(t.excusedTo), uint64(t.oldest.fill), uint64(r.afterForward.seq), uint64(r.afterCanary.seq))
 	e.instant(r.afterForward.sent, r.afterCanary.sent)
 	w := &c.pipeline
@@ -246,6 +246,7 @@ func (c *Core) appendRates(e *encoder) {
 	e.num(uint64(f.forwarded), l.decided.pace.count, l.decided.pace.perSecond, l.decided.perSecond)
 	e.flag(l.wanted, l.full, l.large, l.disputed, l.dispersed, f.throttled)
 	e.instant(t.busyTo, l.heldUp, l.decided.pace.from, l.decided.at, l.next, f.drained, f.overdueAfter, f.waitingAfter)
+	e.key(f.reported)
 	c.delivery.appendTime(e)
 	c.trials.appendTime(e)
 	for i := range c.peers {

@@ -7,6 +7,7 @@ import "github.com/twothirds-bft/twothirds/clock"
 type flight struct {
 	forwarded int           // bytes of forwarded requests that may still be on the link
 	drained   clock.Instant // when forwarded was last reduced for the time that has passed
+	reported  requestKey    // the last overdue request in this view; a second copy would only delay the next one
 	throttled bool          // requests wait to be forwarded
 
 	overdueAfter, waitingAfter clock.Instant // until then, T1 and T4 do not forward requests again (spec P8)
@@ -123,13 +124,13 @@ func (c *Core) forwardAllowance() int {
 }
 
 // forwardWeight returns how many times the forwarded requests of clients count. With dispersal, the flight limit fills
-// every link, and all backups may forward the same requests. Each allowance drains twice, by time and by decisions
-// (spec P7).
+// every link, and all backups may forward the same requests. Each allowance drains twice, by time and by decisions.
+// Together they get a quarter, because the primary usually has these requests (spec P7).
 func (c *Core) forwardWeight() int {
 	if c.dispersalGain() == 1 {
 		return 1
 	}
-	return 2 * (c.n - 1)
+	return 8 * (c.n - 1)
 }
 
 // noteForwarded counts bytes that were forwarded. The count is bounded, so that it is soon gone after an outage.

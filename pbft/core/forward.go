@@ -76,8 +76,10 @@ func (c *Core) forwardOldest() {
 		return
 	}
 	c.noteOverdue(c.self, &oldest.req)
+	known := oldest.block != 0 || oldest.key == c.flight.reported && !c.timing.suspected
+	c.flight.reported = oldest.key
 	if c.defersBroadcast() {
-		if oldest.block == 0 && p.forwardable(&oldest.req) {
+		if !known && p.forwardable(&oldest.req) {
 			c.send(c.primary(c.target), &message.Requests{List: []message.Request{oldest.req}, Overdue: true})
 		}
 		return

@@ -287,6 +287,7 @@ func (p *pool) unlink(x *pending) {
 func (c *Core) requeue() {
 	p := &c.pool
 	p.toForward = p.toForward[:0]
+	c.flight.reported = requestKey{}
 	each(p.byAge, p.proposeAgain)
 	for _, k := range p.deferred {
 		if x := p.items[k]; x != nil {

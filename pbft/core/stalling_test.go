@@ -162,3 +162,21 @@ func TestOpeningDoesNotMeetTheUrgentRequest(t *testing.T) {
 
 	require.NotZero(t, s.hosts[1].core.Status().Stats.Suspects)
 }
+
+// Spec T3: a request that times out while blocks are decided may have been waiting for the primary's link, so the next
+// primary gets twice the time. One that follows a silent primary does not.
+func TestOvertakenRequestRaisesTheBackoff(t *testing.T) {
+	for blocks, factor := range map[int]int{0: 1, 4: 2} {
+		s := play(t, "new n=4 interval=64 byz=0")
+		s.play(t, "submit 0 first", "run in=1s")
+		before := s.hosts[2].core.Status().Timeout
+		s.play(t, "mute *->0 REQUESTS", "submit 1,2,3 omitted")
+
+		s.orderAhead(t, blocks)
+		s.play(t, "run in=1s")
+
+		after := s.hosts[2].core.Status()
+		require.EqualValues(t, 1, after.View)
+		require.EqualValues(t, factor, after.Timeout/before)
+	}
+}

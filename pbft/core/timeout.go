@@ -51,6 +51,7 @@ type timing struct {
 	fullTo    message.Seq   // the end of the window at that time
 	entered   clock.Instant // when the view was entered
 	suspected bool          // progress or newView fired, and the obligation is still unmet
+	overtaken bool          // other blocks have been decided since the obligation became the oldest
 	skipped   bool          // it fired early, because the primary was known to be down (spec V9)
 	newView   clock.Instant // V6
 	repeatAt  clock.Instant // S3
@@ -151,6 +152,7 @@ func (t *timing) suspects() bool { return t.suspected || t.turnaround.suspected 
 // onDecided records that blocks were decided in a view.
 func (t *timing) onDecided(now clock.Instant, view message.View, blocks message.Seq) {
 	t.decidedIn = max(t.decidedIn, view)
+	t.overtaken = true
 	t.calm.blocks += int(blocks)
 	if t.backoff > 0 && t.slow(now) {
 		t.calm.slow++
@@ -184,6 +186,9 @@ func (t *timing) lowerBackoff(now clock.Instant, view message.View) {
 // onTarget stops the timers of the previous view, and raises the backoff by the number of views without progress. They
 // are counted by view number, so that skipped views count too (spec T3).
 func (t *timing) onTarget(now clock.Instant, target message.View) {
+	if t.suspected && t.overtaken && t.baseView == t.decidedIn {
+		t.baseBackoff++ // the request may have been waiting for the link of a correct primary (spec T3)
+	}
 	passed := 0
 	if target > t.baseView+1 {
 		passed = int(min(target-1-t.baseView, 64))
@@ -200,6 +205,7 @@ func (t *timing) onTarget(now clock.Instant, target message.View) {
 // watch makes o the oldest obligation, and forgets all that concerned the previous one. It leaves the timer off.
 func (t *timing) watch(o obligation) {
 	t.oldest, t.progress, t.suspected, t.skipped, t.fired = o, clock.Instant{}, false, false, false
+	t.overtaken = false
 	t.postponed, t.credited, t.catchUpTo, t.excusedTo = 0, 0, 0, 0
 }
 

@@ -213,6 +213,9 @@ func (c *Core) checkBase(m *message.NewView) bool {
 // inherited blocks are certified again without a new block (spec N2, V4, V5).
 func (c *Core) enter(m *message.NewView) {
 	base := c.baseOf(m)
+	if c.primary(c.view) == c.self && c.primary(m.View) != c.self {
+		c.shedBacklog()
+	}
 	c.view, c.target, c.base, c.newView = m.View, m.View, base, m
 	c.tip, c.prepared, c.commit = base, message.Point{}, message.Point{}
 	c.reopenPrepares()
