@@ -150,7 +150,7 @@ func (c *Caller) stage(now clock.Instant, most int) (list []*Call) {
 		x.seal()
 		x.req.ByDigest = c.byDigest(x, now)
 		x.state, x.epoch = staged, c.members.Epoch()
-		x.target, x.probe = c.route.pick(x.size, now)
+		x.target, x.probe = c.route.pick(c.waitedForProbe(x), now)
 		list = append(list, x)
 		if x.probe {
 			break // keeps calls with the same target adjacent

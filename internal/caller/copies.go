@@ -63,6 +63,15 @@ func (c *Caller) noteCopy(x *Call, now clock.Instant) {
 	k.share = float64(k.bytes) / float64(max(c.numberedBytes, smallLoad))
 }
 
+// waitedForProbe returns the sum of latencies after which a call becomes a probe. Under overload all latencies are long,
+// and clients would send many of their requests twice.
+func (c *Caller) waitedForProbe(x *Call) clock.Duration {
+	if c.hasBacklog(x) || copyCost*c.window.latency > probeWaited {
+		return max(probeWaited, copyCost*slowTransfer(x.size))
+	}
+	return probeWaited
+}
+
 // scatter returns a random time by which a client delays its reaction to the loss of a primary. A crowd would otherwise
 // send the whole backlog at once, and the members could not reach the next primary. There is no delay unless requests
 // wait for longer than the window allows.

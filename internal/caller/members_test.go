@@ -58,7 +58,7 @@ func TestObserversCountForNothing(t *testing.T) {
 		for i := range b.route.members {
 			b.route.members[i].lastReply = b.now
 		}
-		target, _ := b.route.pick(0, b.now)
+		target, _ := b.route.pick(probeWaited, b.now)
 		require.Positive(t, b.members.At(target).Power)
 		b.route.miss(target, false, b.now)
 	}

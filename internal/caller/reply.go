@@ -183,6 +183,7 @@ func (c *Caller) rateTarget(x *Call, now clock.Instant) {
 	c.progressed(x, now)
 	switch {
 	case x.target == Everyone: // it never had a single target
+	case x.ops != nil && x.order <= c.window.stale: // it has waited for a view change
 	case x.probe && x.target != c.route.primary && c.hasBacklog(x): // it may only have passed that backlog
 	case x.timedOut: // it was not sent again, so the target was only slow
 		c.route.takeBackMiss(x.target, now)

@@ -59,7 +59,7 @@ type routeMember struct {
 	down      bool           // its link has closed and has not come up again (spec H4)
 	lastReply clock.Instant  // when it last sent any reply
 	congested clock.Instant  // when its link was last seen to have unsent bytes
-	lostTo    uint64         // transmissions up to this one went to an earlier link
+	lostTo    uint64         // transmissions up to this one went to an earlier link, or were meant for an earlier primary
 }
 
 func newRoute(n int, relays bool) route {
@@ -86,9 +86,9 @@ func (r *route) stagger(key message.PublicKey) {
 // pick returns the target of the next request, and whether the request is a probe. A member that has been silent since
 // the last probe is skipped: it is either faulty or none of the repliers, which include a correct member and normally
 // the primary (spec H1).
-func (r *route) pick(bytes int, now clock.Instant) (target int, probe bool) {
+func (r *route) pick(waited clock.Duration, now clock.Instant) (target int, probe bool) {
 	r.count++
-	if !r.forwarding || !r.probeDue(bytes) || now.Before(r.probeAt) {
+	if !r.forwarding || !r.probeDue(waited) || now.Before(r.probeAt) {
 		return r.best, false
 	}
 	for i := range len(r.members) - 1 {
@@ -103,17 +103,12 @@ func (r *route) pick(bytes int, now clock.Instant) (target int, probe bool) {
 	return r.best, false
 }
 
-// probeDue reports whether it is time for a probe of some size. A probe crosses the primary's link twice, so the rate
+// probeDue reports whether it is time for a probe, by the number of requests or the time waited for them. A probe crosses the primary's link twice, so the rate
 // of probes halves after each round that finds no faster member.
-func (r *route) probeDue(bytes int) bool {
+func (r *route) probeDue(waited clock.Duration) bool {
 	rounds := r.idleProbes / max(len(r.members)-1, 1)
 	count := (r.count - r.count*r.delay/100) >> min(rounds, idleDoubling)
-	latency := r.members[r.best].latency
-	waited := probeWaited
-	if copyCost*latency > waited { // a crowd would send most of its requests twice
-		waited = max(waited, copyCost*slowTransfer(bytes))
-	}
-	return count >= probeRequests || clock.Duration(count)*latency >= waited
+	return count >= probeRequests || clock.Duration(count)*r.members[r.best].latency >= waited
 }
 
 // hit records that a request that was sent only to member i was answered after d. If backups do not forward requests,

@@ -34,7 +34,7 @@ func (r *routed) send(requests int) (first []int) {
 				r.members[i].lastReply = r.now
 			}
 		}
-		i, probe := r.pick(0, r.now)
+		i, probe := r.pick(probeWaited, r.now)
 		first[i]++
 		if r.delay[i] >= retry {
 			r.miss(i, probe, r.now)

@@ -106,7 +106,7 @@ func TestReplacedPrimaryIsLeft(t *testing.T) {
 	require.True(t, x.target == 2 && !x.broadcast)
 	for range 8 * probeRequests {
 		b.now = b.now.Add(probeEvery / probeRequests)
-		target, _ := b.route.pick(0, b.now)
+		target, _ := b.route.pick(probeWaited, b.now)
 		require.NotEqual(t, 0, target, "the former primary is probed although it is silent")
 	}
 }
@@ -140,4 +140,21 @@ func TestNewPrimaryGetsRequestsItRefused(t *testing.T) {
 	_, again := b.turn()
 	require.Equal(t, []*Call{x}, again)
 	require.True(t, x.target == 2 && !x.broadcast)
+}
+
+// Requests that have waited for a view change do not drive the client from the new primary. Even if it returns to the
+// former one, it does not rely on what that had been sent.
+func TestFormerPrimaryHoldsNothing(t *testing.T) {
+	b, calls := working(t, 2)
+	b.route.members[1].latency = clock.Second
+	b.noteView(1, 1, b.now)
+	b.noteView(2, 1, b.now)
+
+	b.route.members[0].wins = winsMin
+	b.answered(calls[0])
+	require.Equal(t, 1, b.route.best)
+
+	b.route.choose(0, b.now)
+	_, again := b.turn()
+	require.Len(t, again, 1)
 }

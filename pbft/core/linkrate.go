@@ -44,8 +44,7 @@ const (
 	probeBytes     = 32 << 10 // a probe asks for this much at least, if the recent blocks have it
 	probeBytesMin  = 8 << 10  // the transfer time of less would be hidden by jitter
 	probePause     = 5 * clock.Second
-	probePauseGain = 20           // the pause after a round is at least this multiple of its transfer time
-	probePauseFull = clock.Second // on full links, the pause comes after each peer, and is at most this long
+	probePauseGain = 20 // the pause after a round is at least this multiple of its transfer time
 	disputeRatio   = 4
 	probeLifetime  = 120 * clock.Second
 	perKBMax       = 100 * clock.Millisecond // to one peer, or about 80 kbit/s
@@ -275,7 +274,7 @@ func (c *Core) onProbeAnswer(i int, m *message.Blocks) bool {
 	switch primary := c.primary(c.view); {
 	case l.step > 0 && l.asked == i && p.probes.best(c.now) > rateSlack*c.decidedPerKB():
 		if l.next, l.spent = c.now, 0; l.step%probesEach == 0 {
-			l.next = c.now.Add(min(probePauseGain*took, probePauseFull))
+			l.next = c.now.Add(min(probePauseGain*took, probePause))
 		}
 	case l.step > 0 && l.asked == i:
 		l.next, l.spent = c.now, l.spent+took
