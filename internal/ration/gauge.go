@@ -69,5 +69,5 @@ func (g *gauge) add(clientBytes, memberBytes int64, late bool) {
 
 // crowded reports whether bodies are late most of the time, while most bytes come from clients.
 func (g *gauge) crowded() bool {
-	return g.lateness > average(clock.Second/2) && g.clients > max(g.members, jointRateMin)
+	return g.lateness > average(clock.Second/2) && g.clients > max(g.members, connectionRateMin)
 }

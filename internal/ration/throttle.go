@@ -8,12 +8,15 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// These bound the clients' joint rate, in bytes per second. At jointRateMax the throttle turns off.
+// These bound the clients' rate, in bytes per second.
 const (
-	jointRateMin      = 16 << 10
-	jointRateMax      = 128 << 20
-	connectionRateMin = 1 << 10
-	memberDivisor     = 8 // the clients may always send this fraction of what the members do
+	// A connection that is read more slowly reaches the write timeout of package tcp. Its client then connects again,
+	// and sends almost as much into the new socket's buffer.
+	connectionRateMin = 16 << 10
+	// All clients together may always send the members' bytes divided by this.
+	memberDivisor = 8
+	// At this rate the throttle turns off.
+	jointRateMax = 128 << 20
 )
 
 // In each tick, the rate falls or rises by a fraction of itself. It is steady if bodies are late 5% of the time.
@@ -25,12 +28,8 @@ const (
 	stalledDivisor = 512
 )
 
-const (
-	// pauseMax bounds the pause after one frame.
-	pauseMax = 60 * clock.Second
-	// recheck is how soon a paused connection notices that the rate has risen.
-	recheck = 500 * clock.Millisecond
-)
+// recheck is how soon a paused connection notices that the rate has risen.
+const recheck = 500 * clock.Millisecond
 
 // Throttle keeps clients from crowding the members' blocks out of a backup's incoming link (spec D5). TCP divides a
 // link equally among connections, so the only way to favour the members is to read the clients more slowly.
@@ -79,7 +78,7 @@ func (t *Throttle) Begin(now clock.Instant, bytes int) Pause {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.paused++
-	longest := min(transferTime(int64(bytes), connectionRateMin), pauseMax)
+	longest := transferTime(int64(bytes), connectionRateMin)
 	return Pause{granted: t.grantedBy(now) + int64(bytes)*t.paused, deadline: now.Add(longest)}
 }
 
@@ -136,7 +135,7 @@ func (t *Throttle) nextRate(late, stalled bool) int64 {
 	case t.rate == 0:
 		return 0
 	case late:
-		least := max(jointRateMin, t.paused*connectionRateMin, int64(t.gauge.members)/memberDivisor)
+		least := max(max(t.paused, 1)*connectionRateMin, int64(t.gauge.members)/memberDivisor)
 		return max(t.rate-t.rate/fallDivisor, least)
 	case t.rate >= jointRateMax:
 		return 0

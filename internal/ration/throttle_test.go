@@ -148,11 +148,11 @@ func TestPausesAreBounded(t *testing.T) {
 	for range 1000 {
 		pauses = append(pauses, b.Begin(b.now, 1))
 	}
-	pauses = append(pauses, b.Begin(b.now, 2<<10), b.Begin(b.now, 256<<10))
+	pauses = append(pauses, b.Begin(b.now, 32<<10), b.Begin(b.now, 256<<10))
 
 	ticks := b.ticksUntilEnd(withheld, pauses...)
 
-	require.Equal(t, []int{2 * ticksPerSecond, 60 * ticksPerSecond}, ticks[1000:])
+	require.Equal(t, []int{2 * ticksPerSecond, 16 * ticksPerSecond}, ticks[1000:])
 }
 
 // If a crowd reached the longest pause together, all of its sockets would refill at once.
@@ -161,7 +161,7 @@ func TestACrowdResumesInTurn(t *testing.T) {
 	b.run(5*clock.Second, flood)
 	var pauses []Pause
 	for range 1000 {
-		pauses = append(pauses, b.Begin(b.now, 4<<10))
+		pauses = append(pauses, b.Begin(b.now, 64<<10))
 	}
 
 	ticks := b.ticksUntilEnd(flood, pauses...)
