@@ -120,3 +120,22 @@ func TestTrialEndsUnderALightLoad(t *testing.T) {
 	require.False(t, c.trials.running)
 	require.Equal(t, formWhole, c.nextForm(100))
 }
+
+// A trial that expects far too high a cost sends too little to show the pace of whole blocks (spec P2).
+func TestShortTrialIsRepeated(t *testing.T) {
+	for name, tc := range map[string]struct {
+		expected clock.Duration
+		repeated bool
+	}{"as expected": {4 * msec, false}, "much faster": {40 * msec, true}} {
+		c := newPrimary(t)
+		measuredAt(c, formPieces, msec)
+		measuredAt(c, formWhole, tc.expected)
+		c.beginTrial(formWhole, rateBlock)
+		c.delivery.gauges[formWhole].round = round{bytes: 10 << 10, busy: 50 * msec}
+
+		c.endTrial()
+		c.trials.onRound(formPieces, formPieces)
+
+		require.Equal(t, tc.repeated, c.trialDue(formWhole, rateBlock), name)
+	}
+}

@@ -44,15 +44,16 @@ func (t *trials) onRound(f, faster form) {
 	}
 }
 
-// trialDue reports whether the slower form has had its pause. Pieces are tried sooner if their last trial was under a
-// much lighter load, or at a time when whole blocks were slow too.
+// trialDue reports whether the slower form has had its pause. If whole blocks are now much faster than the last trial
+// expected, that trial was too short or fell into a stall. Pieces also get another trial under a much heavier load.
 func (c *Core) trialDue(slower form, backlog int) bool {
 	t := &c.trials
 	if t.running || t.unused[slower] == 0 {
 		return false
 	}
-	outdated := backlog/4 > t.backlog || 2*c.bestWholePerKB() < t.wholePerKB
-	return t.unused[slower] > t.pause[slower] || slower == formPieces && outdated
+	outdated := 2*c.bestWholePerKB() < t.wholePerKB
+	heavier := slower == formPieces && backlog/4 > t.backlog
+	return t.unused[slower] > t.pause[slower] || outdated || heavier
 }
 
 // trialTime is how long the blocks of one trial are expected to take.
