@@ -77,9 +77,10 @@ func drawTrial(seed uint64) *trial {
 func (x *trial) affordableTime() time.Duration { return seconds(affordable / x.slowdown(x.load.Rate)) }
 
 // window returns the length of a measurement. It has four fair rounds, and so many operations that those in flight at
-// its end hardly count.
+// its end hardly count. It lasts ten seconds if that is cheap, because narrow links decide few blocks in four.
 func (x *trial) window() time.Duration {
-	return max(4*x.fairRound(), seconds(300/min(x.load.Rate, x.capacity()))).Round(time.Second)
+	cheap := min(x.affordableTime()/3, 10*time.Second)
+	return max(4*x.fairRound(), cheap, seconds(300/min(x.load.Rate, x.capacity()))).Round(time.Second)
 }
 
 func (x *trial) config() Config {

@@ -63,8 +63,8 @@ func (c *Caller) noteCopy(x *Call, now clock.Instant) {
 	k.share = float64(k.bytes) / float64(max(c.numberedBytes, smallLoad))
 }
 
-// waitedForProbe returns the sum of latencies after which a call becomes a probe. Under overload all latencies are long,
-// and clients would send many of their requests twice.
+// waitedForProbe returns the sum of latencies after which a call becomes a probe. Under overload all latencies are
+// long, and clients would send many of their requests twice.
 func (c *Caller) waitedForProbe(x *Call) clock.Duration {
 	if c.hasBacklog(x) || copyCost*c.window.latency > probeWaited {
 		return max(probeWaited, copyCost*slowTransfer(x.size))

@@ -103,8 +103,8 @@ func (r *route) pick(waited clock.Duration, now clock.Instant) (target int, prob
 	return r.best, false
 }
 
-// probeDue reports whether it is time for a probe, by the number of requests or the time waited for them. A probe crosses the primary's link twice, so the rate
-// of probes halves after each round that finds no faster member.
+// probeDue reports whether it is time for a probe, by the number of requests or the time waited for them. A probe
+// crosses the primary's link twice, so the rate of probes halves after each round that finds no faster member.
 func (r *route) probeDue(waited clock.Duration) bool {
 	rounds := r.idleProbes / max(len(r.members)-1, 1)
 	count := (r.count - r.count*r.delay/100) >> min(rounds, idleDoubling)

@@ -118,7 +118,8 @@ func (c *Core) updateRate() {
 		}
 	}
 	perKB := c.quorumPerKB(list)
-	l.disputed = perKB > disputeRatio*fastest && perKB*probeBytes/1024 > c.timing.floor/32
+	effective := min(perKB, c.decidedPerKB()) // probes of full links always differ, and the primary has none to spare
+	l.disputed = effective > disputeRatio*fastest && effective*probeBytes/1024 > c.timing.floor/32
 	if l.disputed && c.peers[primary].probes.best(c.now) > 0 {
 		perKB = min(perKB, c.quorumPerKB(append(list, primary)))
 	}
