@@ -94,7 +94,7 @@ func (c *Core) blockBytes(f form) int {
 // overlapBytes divides the pool, so that the backups forward the pieces of one block while the primary sends those of
 // the next. A block stays large enough to be worth its votes.
 func (c *Core) overlapBytes() int {
-	const bytesPerMember = 2 << 10
+	const bytesPerMember = 5 << 10
 	return max(c.pool.bytes/flightBlocks, c.delivers(formPieces, c.timing.floor/64), bytesPerMember*c.n)
 }
 
