@@ -268,6 +268,6 @@ func (c *Caller) onBusy(x *Call, member int, now clock.Instant) {
 	c.deferCall(x)
 	c.flow.refused()
 	if c.flow.inFlight == 0 && c.flow.pausedUntil.IsZero() {
-		c.flow.pause(now.Add(c.cfg.Jitter(c.retryTimeout(c.flow.refusals + 1))))
+		c.flow.pause(now.Add(c.cfg.Jitter(backoff(c.cfg.RetryMin, c.flow.refusals+1, c.cfg.RetryMax))))
 	}
 }
