@@ -94,6 +94,13 @@ func TestOperationsOfAnUnexecutedOpening(t *testing.T) {
 
 	c.admit(operationOf(1, earlyMax+1, 0), forwardedBy(3), false, true)
 	require.Equal(t, earlyMax+1, c.pool.live)
+
+	for i := range earlyMax {
+		c.admit(operationOf(2, i+2, 0), ownLink, true, false)
+	}
+	f := c.Footprint()
+	require.Equal(t, 2*earlyMax+1, f.Early)
+	require.NoError(t, f.Within(Config{}, 4), "requests without an opening have their own limit")
 }
 
 // Spec V5, T1: a new view forwards the requests that are still pending, even if it lacks the body of its base.

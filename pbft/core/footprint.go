@@ -32,6 +32,7 @@ type Footprint struct {
 	RequestBytes int
 	Busiest      int // pending requests of the client that has the most
 	Early        int // requests that wait for their session to be opened
+	Deferred     int // those of them whose opening is decided, but not executed
 	Fresh        int // requests that wait to be forwarded
 	Sessions     int
 
@@ -44,7 +45,8 @@ func (c *Core) Footprint() Footprint {
 	f := Footprint{
 		Blocks: len(c.nodes), Chain: len(c.own), Collects: len(c.checkpoints.votes), Ahead: len(c.checkpoints.unexecuted),
 		Evidence: len(c.evidence), Requests: c.pool.live, RequestBytes: c.pool.bytes,
-		Early: len(c.pool.early) + len(c.pool.deferred), Fresh: len(c.pool.toForward), Sessions: c.sessions.Len(),
+		Early: len(c.pool.early) + len(c.pool.deferred), Deferred: len(c.pool.deferred),
+		Fresh: len(c.pool.toForward), Sessions: c.sessions.Len(),
 		Reasons: len(c.outbox.leaves), Checkpoints: len(c.outbox.checkpoints),
 		Held: c.prefetch.bytes(),
 	}
@@ -145,7 +147,8 @@ func (f *Footprint) Within(cfg Config, n int) error {
 		{"requests", f.Requests, cfg.PoolRequests + reserve + window*cfg.BlockRequests},
 		{"bytes of requests", f.RequestBytes, cfg.PoolBytes + (reserve+window)*cfg.BlockBytes},
 		{"requests of one client", f.Busiest, cfg.ClientRequests + overdue},
-		{"requests of sessions to come", f.Early, earlyMax + overdue},
+		{"requests of sessions to come", f.Early - f.Deferred, earlyMax},
+		{"requests of unexecuted openings", f.Deferred, earlyMax + overdue},
 		{"requests to pass on", f.Fresh, cfg.PoolRequests + requestsMax},
 		{"sessions", f.Sessions, 2 * (cmp.Or(cfg.Sessions.Sessions, session.DefaultSessions) + n)}, // spec X10, X13
 		{"reasons", f.Reasons, leavesMax},
