@@ -27,6 +27,9 @@ func (c *simClient) operations() [][]byte {
 		if style == filling && c.w.workload == nil && len(list) == n-1 && n > 1 {
 			op = append(op, make([]byte, max(room-4-len(op), 0))...)
 		}
+		if style == bulky && c.w.workload == nil && len(list) == 0 {
+			op = append(op, make([]byte, max(min(room/2, bulkyBytes)-len(op), 0))...)
+		}
 		if room -= 4 + len(op); room < 0 && len(list) > 0 { // one that fits into no bundle is sent alone
 			break
 		}
@@ -44,9 +47,13 @@ const (
 	filling         // the request has the maximum size
 	verbose         // the results are sent in parts
 	unwelcome       // the application rejects the last operation
+	bulky           // the first operation is long, so that the client may divide the bundle
 )
 
-var styles = [16]style{plain, plain, plain, plain, plain, plain, unwelcome, hollow, hollow, hollow, hollow, filling, filling, filling, filling, verbose}
+// bulkyBytes is enough to fill the window of a new client (spec X2).
+const bulkyBytes = 8 << 10
+
+var styles = [16]style{plain, plain, plain, plain, plain, plain, unwelcome, hollow, hollow, hollow, hollow, filling, filling, filling, bulky, verbose}
 
 // operation draws one of n operations of a request.
 func (c *simClient) operation(s style, index, n int) []byte {

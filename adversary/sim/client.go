@@ -395,6 +395,7 @@ func (c *simClient) onDivided(first, rest *caller.Call) {
 	if x == nil { // it has queries
 		return
 	}
+	c.w.Sometimes(bundleTrimmed, true)
 	kept := len(first.Ops())
 	y := &call{call: rest, operations: slices.Clone(x.operations[kept:]), at: x.at}
 	x.operations = x.operations[:kept]

@@ -41,6 +41,7 @@ const (
 	sessionExpired      = "session evicted under its client"
 	sessionReopened     = "old operations sent again in the next session"
 	bundleAcked         = "bundle acknowledged"
+	bundleTrimmed       = "queued bundle divided to fit the window"
 	resultsInParts      = "results of a bundle came in parts"
 	versionRisen        = "next version of the application"
 	programReplaced     = "program that does not play the next version replaced"
@@ -115,7 +116,7 @@ func Expected() []string {
 	return []string{
 		lostCut, lostLoss, lostRule, lostQueue, lostConnection, lostCorrupt, corruptDecoded, messageHeldBack, messageQueued,
 		replayed, replayedView, replayedLife, droppedUnverified, timerLate, tornLog, crashedProposing, powerLost, stoppedOrderly, diskWiped, logRefused, ownVoteShown, lossNoticed,
-		stateDiffers, divergedStopped, sessionExpired, sessionReopened, bundleAcked, resultsInParts,
+		stateDiffers, divergedStopped, sessionExpired, sessionReopened, bundleAcked, bundleTrimmed, resultsInParts,
 		viewEntered, viewInherited, viewDecided, viewLost, missedWindow, evidenceKept,
 		string(LostSync), string(StaleRead), string(OldImage), string(Rot), string(Misdirected), string(SyncError), string(Full), string(Slow),
 		string(LostBlocks), changeWithheld, stateResumed, frozenWrittenLater, requestRejected,
