@@ -57,6 +57,15 @@ func spend(t *testing.T, c *cluster.Cluster, clients []benchmarks.Caller, outsta
 	}
 }
 
+// warmUp spreads some load over virtual time. A primary disperses blocks until it has measured its round trips and
+// deliveries (spec B7), and operations alone take no time here.
+func warmUp(t *testing.T, c *cluster.Cluster, clients []benchmarks.Caller) {
+	for range 8 {
+		time.Sleep(250 * time.Millisecond)
+		spend(t, c, clients, 16, 2)
+	}
+}
+
 func allocated() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
@@ -78,7 +87,7 @@ var bounds = map[string]map[string]float64{
 	},
 	// Concurrent operations. Block sizes vary, and with them each operation's share of the allocations per block.
 	"many": {
-		"wire-bytes":   1_200, // 1,080, of which 920 are bodies
+		"wire-bytes":   1_000, // 880, and 1,250 if the blocks are dispersed
 		"client-bytes": 680,
 		"allocations":  50, // 38
 	},
@@ -93,6 +102,7 @@ func TestClusterBounds(t *testing.T) {
 		t.Cleanup(func() { require.NoError(t, c.Close()) })
 		clients := callers(t, c, 4)
 		require.Empty(t, above(bounds["one"], spend(t, c, clients[:1], 1, interval)), "one")
+		warmUp(t, c, clients)
 		require.Empty(t, above(bounds["many"], spend(t, c, clients, 16, 16)), "many")
 	})
 }
