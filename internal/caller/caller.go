@@ -73,7 +73,7 @@ func New(cfg Config, now clock.Instant) *Caller {
 		cfg: cfg, members: cfg.Members,
 		route:       routeTo(cfg.Members, !cfg.Unsigned),
 		flow:        newFlow(cfg.Window),
-		window:      window{bytes: windowInitial, queueing: queueingFactor * cfg.RetryMin},
+		window:      window{bytes: windowInitial, queueing: queueingFactor * min(cfg.RetryMin, stretchedMax)},
 		distance:    distance{began: now, linked: quorum.NewSet(cfg.Members.Quorums())},
 		resultBytes: awaitedBytes / message.BundleMax,
 		expired:     make(map[message.Digest]*Call),

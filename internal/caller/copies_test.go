@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 const long = 60_000
@@ -117,4 +118,92 @@ func TestPrimaryGetsEveryRequest(t *testing.T) {
 	w.turn()
 
 	require.Equal(t, []string{"2: 1", "0: 1"}, w.asked)
+}
+
+// Under overload, a long request rarely becomes a probe (spec X2).
+func TestOverloadMakesProbesRare(t *testing.T) {
+	w := loaded(t, 2)
+	x := w.inFlight.back
+	require.Equal(t, probeWaited, w.waitedForProbe(x))
+
+	w.window.latency = probeWaited / 2
+	require.Greater(t, w.waitedForProbe(x), slowTransfer(long), "a long latency")
+	require.Equal(t, probeWaited, w.waitedForProbe(&Call{size: 1}), "a short request")
+
+	w.window.latency = 1
+	require.NoError(t, w.Submit(&Op{}))
+	require.Greater(t, w.waitedForProbe(x), slowTransfer(long), "a backlog")
+}
+
+// Copies take a small share of a cluster that is slow or makes progress. Only a brief silence allows more.
+func TestPauseBetweenCopies(t *testing.T) {
+	const s = clock.Second
+	for name, tc := range map[string]struct {
+		latency, want clock.Duration
+		progress      bool
+	}{
+		"silence":      {latency: s / 2, want: s / 4},
+		"progress":     {latency: s / 2, want: 2 * s, progress: true},
+		"long latency": {latency: 2 * s, want: 8 * s},
+	} {
+		w := loaded(t, 2)
+		w.window.latency = tc.latency
+		w.noteCopy(w.inFlight.front, w.now)
+		if tc.progress {
+			w.progress = w.now.Add(1)
+		}
+
+		require.InEpsilon(t, tc.want, w.nextCopy(w.now).Sub(w.now), 0.01, name)
+	}
+}
+
+// A second view change does not send a client to the back of the crowd again. It does end a pause for a busy primary.
+func TestScatteredClientKeepsItsTurn(t *testing.T) {
+	for refusals, kept := range []bool{true, false} {
+		w := loaded(t, 1)
+		w.flow.pausedUntil = w.now.Add(clock.Second)
+		w.flow.refusals = refusals
+
+		w.noteView(1, 1, w.now)
+		w.noteView(2, 1, w.now)
+		w.turn()
+
+		require.Equal(t, kept, w.bytes[1] == 0)
+	}
+}
+
+// The delay obeys an explicit RetryMax, and the time for which a client was idle adds nothing to it.
+func TestScatterIsBounded(t *testing.T) {
+	for operations, want := range []clock.Duration{0, RetryMax} {
+		w := loaded(t, operations, func(cfg *Config) {
+			cfg.RetryMax = RetryMax
+			cfg.Jitter = func(d clock.Duration) clock.Duration { return d + d/4 }
+		})
+
+		require.Equal(t, want, w.scatter(w.now.Add(10*RetryMax)))
+	}
+}
+
+// A request that a later one has overtaken may be lost, and is repeated without a pause unless it was refused.
+func TestOvertakenRequestIsNotPaced(t *testing.T) {
+	b, calls := working(t, 2)
+	x := calls[0]
+	require.True(t, b.paced(x))
+
+	b.answered(calls[1])
+	require.False(t, b.targetHolds(x))
+	require.False(t, b.paced(x))
+
+	b.answer(x.target, coded(x, message.ReplyBusy))
+	require.True(t, b.paced(x))
+}
+
+// A request that no link has accepted spares nobody, or it would count as sent (spec X5).
+func TestUnsentRequestSparesNobody(t *testing.T) {
+	w := loaded(t, 1, func(cfg *Config) { cfg.Congested = func() []int { return []int{2} } })
+	x := w.inFlight.front
+
+	w.markUnsent([]*Call{x})
+
+	require.Empty(t, w.spare(x, w.now))
 }

@@ -70,3 +70,62 @@ func TestOnlyANeededReplierIsReplaced(t *testing.T) {
 	w.LinkDown(0, w.now)
 	require.Len(t, w.repliers.due, 1, "the other quiet member")
 }
+
+// If requests queue in the cluster, the loss of a replier repeats only those that are known to be executed (spec H4).
+func TestLostReplierRepeatsNoQueuedRequests(t *testing.T) {
+	for latency, repeated := range map[clock.Duration]bool{RetryMin: true, 2 * RetryMin: false} {
+		w := newCrowd(t, 0, 1, 1, 1, 1)
+		repliers := w.replying()
+		executed := w.submitted("executed")
+		waiting := w.submitted("waiting")
+		w.turn()
+		w.answer(repliers[0], done(executed, ""))
+		w.window.latency = latency
+
+		w.LinkDown(repliers[1], w.now)
+
+		require.True(t, executed.askedRest)
+		require.Equal(t, repeated, waiting.askedRest)
+	}
+}
+
+// An earlier copy does not delay the one that the backups need to suspect a crashed primary (spec H4).
+func TestClosedPrimaryEndsThePauseOfCopies(t *testing.T) {
+	w := loaded(t, 4)
+	w.window.latency = clock.Second
+	w.noteCopy(w.inFlight.front, w.now)
+
+	w.LinkDown(0, w.now)
+	w.turn()
+
+	require.Equal(t, long, w.bytes[2])
+}
+
+// A client that has waited for long does not broadcast at the moment at which all others lose the primary too.
+func TestCrowdIsScatteredWhenThePrimaryCloses(t *testing.T) {
+	w := newOneThread(t, func(cfg *Config) {
+		cfg.Jitter = func(d clock.Duration) clock.Duration { return d + d/8 }
+	})
+	require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
+	w.silence(9 * clock.Second)
+
+	w.LinkDown(0, w.now)
+	w.silence(4 * clock.Second)
+	require.Zero(t, w.bytes[2])
+
+	w.turn()
+	require.Equal(t, long, w.bytes[2])
+}
+
+// A primary cannot postpone a request's timeout by closing its link.
+func TestClosedPrimaryPostponesNoTimeout(t *testing.T) {
+	w := loaded(t, 1, func(cfg *Config) {
+		cfg.Jitter = func(d clock.Duration) clock.Duration { return d + d/4 }
+	})
+	x := w.inFlight.front
+	due := x.due
+
+	w.LinkDown(0, w.now.Add(9*clock.Second))
+
+	require.Equal(t, due, x.due)
+}

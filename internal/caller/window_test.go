@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // pipe is a cluster that serves one client's requests in order, at a fixed rate and distance.
@@ -144,4 +145,68 @@ func TestStuckRequestLeavesTheWindow(t *testing.T) {
 	require.Equal(t, outstanding, x.state)
 	p.answered(stuck)
 	require.Zero(t, p.stuckBytes)
+}
+
+// A RetryMin that is meant as "never" does not overflow the allowed time, which would close the window permanently.
+func TestHugeRetryMinKeepsTheWindow(t *testing.T) {
+	cfg := config(1, 1, 1, 1)
+	cfg.RetryMin = 100 * 365 * 24 * 3600 * clock.Second
+	b, x := opened(t, cfg)
+
+	b.pass(clock.Millisecond)
+	b.answered(x)
+
+	require.Equal(t, windowInitial, b.window.limit(b.now))
+}
+
+// One fast answer lets the window grow by a bounded factor.
+func TestWindowGrowsGradually(t *testing.T) {
+	p := newPipe(t, 0)
+	x, _ := p.submit(make([]byte, windowInitial))
+	p.turn()
+
+	p.pass(p.delay)
+	p.answered(x)
+
+	require.InEpsilon(t, windowGrowth*windowInitial, p.window.limit(p.now), 0.05)
+}
+
+// A call has a backlog only if others are both ahead of it and behind it.
+func TestBacklogNeedsCallsOnBothSides(t *testing.T) {
+	b, first := opened(t, config(1, 1, 1, 1))
+	second := b.submitted("second")
+	b.turn()
+	require.False(t, b.hasBacklog(second))
+
+	b.submitted("queued")
+
+	require.True(t, b.hasBacklog(second))
+	require.False(t, b.hasBacklog(first))
+}
+
+// A request that has been built keeps its operations when it is queued again, however small the window has become.
+func TestSealedCallIsNotDivided(t *testing.T) {
+	p := newPipe(t, 0)
+	x, _ := p.submit(make([]byte, smallLoad))
+	p.submit(make([]byte, smallLoad))
+	p.turn()
+	p.agree(postponed(x, message.Postponement{}))
+	require.Equal(t, queued, x.state)
+	p.window.bytes = 1
+
+	p.turn()
+
+	require.Equal(t, outstanding, x.state)
+	require.Len(t, x.ops, 2)
+}
+
+// A slow first answer does not let the client keep a long queue.
+func TestBaseLatencyFalls(t *testing.T) {
+	b, x := opened(t, config(1, 1, 1, 1))
+	b.window.base = 10 * clock.Second
+
+	b.pass(clock.Millisecond)
+	b.answered(x)
+
+	require.Equal(t, clock.Millisecond, b.window.base)
 }
