@@ -272,3 +272,30 @@ func TestFormerPrimaryShedsItsBacklog(t *testing.T) {
 		require.Same(t, newest, c.pool.items[newest.key])
 	}
 }
+
+// A primary sheds nothing if it leads the next view too, nor what members have forwarded (spec T1).
+func TestPrimaryKeepsWhatClientsWillNotResend(t *testing.T) {
+	const requests = 40
+	for view, direct := range map[message.View]bool{1: false, 4: true} {
+		c := rated(t, 4, 0)
+		addObligations(c, 1, requests, rateBlock-200)
+		each(c.pool.byAge, func(x *pending) { x.direct = direct })
+
+		c.enter(&message.NewView{View: view})
+
+		require.Equal(t, requests, c.pool.live, "view %d", view)
+	}
+}
+
+// A former primary keeps its oldest request however long that is, and has yet to report it to its successor (spec T1).
+func TestFormerPrimaryKeepsItsOldestRequest(t *testing.T) {
+	c := rated(t, 4, 0)
+	addObligations(c, 1, 2, 2*flightBytesCold)
+	each(c.pool.byAge, func(x *pending) { x.direct = true })
+	c.flight.reported = c.pool.oldest().key
+
+	c.enter(&message.NewView{View: 1})
+
+	require.Equal(t, 1, c.pool.live)
+	require.Zero(t, c.flight.reported)
+}

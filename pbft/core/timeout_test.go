@@ -119,3 +119,28 @@ func TestSlowDecisionsKeepTheBackoff(t *testing.T) {
 		require.Equal(t, want, x.backoff, "%d blocks", blocks)
 	}
 }
+
+// Spec T3: decisions raise the next backoff only if they have overtaken the obligation that timed out.
+func TestOnlyAnOvertakenSuspicionRaisesTheBackoff(t *testing.T) {
+	for name, tc := range map[string]struct {
+		suspected, met bool
+		baseView       message.View
+		want           int
+	}{
+		"overtaken":               {suspected: true, want: 1},
+		"not suspected":           {},
+		"a later obligation":      {suspected: true, met: true},
+		"blocks of a former view": {suspected: true, baseView: 1},
+	} {
+		x := timing{floor: clock.Second, cap: 20 * clock.Second, backoffMax: 4, baseView: tc.baseView}
+		x.onDecided(second(1), 0, 1)
+		if tc.met {
+			x.watch(obligation{})
+		}
+		x.suspected = tc.suspected
+
+		x.onTarget(second(2), tc.baseView+1)
+
+		require.Equal(t, tc.want, x.backoff, name)
+	}
+}
