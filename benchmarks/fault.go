@@ -35,6 +35,9 @@ const (
 	Restart       Failure = "restart"        // a graceful shutdown and a start; only cluster.Measure supports it
 )
 
+// outage names the fault that no failover can end.
+const outage = "outage"
+
 // burst affects the load and no replica.
 const burst Failure = "burst"
 
@@ -81,7 +84,7 @@ var faults = []Fault{
 	{Name: "client-flood", About: "an outsider keeps opening and using sessions with new keys (not in class C)", how: ClientFlood, who: primary, links: true},
 	{Name: "member-flood", About: "a backup floods its peers with requests of fake clients (needs --signed; not in class C)", how: MemberFlood, who: lastBackups(one)},
 	{Name: "partition", About: "the primary is cut off from the other replicas, but not from clients", how: Isolation, who: primary},
-	{Name: "outage", About: "all replicas are cut off from each other, but not from clients", how: Isolation, who: everyone, links: true},
+	{Name: outage, About: "all replicas are cut off from each other, but not from clients", how: Isolation, who: everyone, links: true},
 	{Name: "burst", About: "clients send at ten times the rate (needs --rate)", how: burst, who: nobody},
 	{Name: "one-way-cut", About: "the primary's messages to the other replicas are dropped", how: Muteness, who: primary},
 	{Name: "loss", About: "1% of the frames between replicas are dropped, without TCP retransmission", how: Loss, who: everyone, links: true},

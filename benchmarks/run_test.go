@@ -337,6 +337,13 @@ func TestOutputs(t *testing.T) {
 	var text, lines bytes.Buffer
 	r.Text(&text)
 	require.Contains(t, text.String(), "killed-primary hit replicas [0] at 3s")
+	back.Fault.Name = "outage"
+	back.Fault.Replicas = nil
+	back.Fault.Gap = time.Hour
+	text.Reset()
+	back.Text(&text)
+	require.Contains(t, text.String(), "outage began at 3s")
+	require.NotContains(t, text.String(), "failover")
 	r.GoBench(&lines)
 	last := strings.Fields(strings.Split(strings.TrimSpace(lines.String()), "\n")[4])
 	require.Equal(t, "BenchmarkFake/class=B/clients=2/outstanding=1/payload=16/rate=0/fault=killed-primary", last[0])

@@ -132,8 +132,12 @@ func (r *Result) faultText(w io.Writer) {
 	if f == nil {
 		return
 	}
-	fmt.Fprintf(w, "  fault        %s hit replicas %v at %v: longest gap %v, view changes %d\n",
-		f.Name, f.Replicas, short(f.Begin), short(f.Gap), f.Views)
+	event := "began"
+	if len(f.Replicas) > 0 {
+		event = fmt.Sprintf("hit replicas %v", f.Replicas)
+	}
+	fmt.Fprintf(w, "  fault        %s %s at %v: longest gap %v, view changes %d\n",
+		f.Name, event, short(f.Begin), short(f.Gap), f.Views)
 	fmt.Fprintf(w, "    throughput %.0f/s before", f.Before)
 	if f.End > f.Begin {
 		fmt.Fprintf(w, ", %.0f/s (%s) until the fault ended at %v", f.Between, percent(f.Kept()), short(f.End))
@@ -147,8 +151,8 @@ func (r *Result) faultText(w io.Writer) {
 		fmt.Fprintf(w, ", %s its end", recovered(f.RecoveryAfterEnd))
 	}
 	fmt.Fprintln(w)
-	if f.End > f.Begin && f.Gap >= f.End-f.Begin {
-		fmt.Fprintln(w, "    service stalled for the whole fault; increase --for to measure a failover")
+	if f.End > f.Begin && f.Gap >= f.End-f.Begin && f.Name != outage {
+		fmt.Fprintln(w, "    service stalled for the whole fault; increase --for or --fault-for to measure a failover")
 	}
 	if f.End > r.Load.total() {
 		fmt.Fprintln(w, "    the fault outlasted the load; increase --for to measure all of it")

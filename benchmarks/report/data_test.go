@@ -248,3 +248,19 @@ func TestUnknownCosts(t *testing.T) {
 	require.Empty(t, figures)
 	require.Empty(t, exponents)
 }
+
+// Faults at other times or of other lengths are not repetitions of one run.
+func TestFaultsAreGroupedByTheirTimes(t *testing.T) {
+	timed := func(at, length time.Duration) *benchmarks.Result {
+		r := measured(4, 2, 1000, killed(time.Second))
+		r.Load.FaultAt = at
+		r.Load.FaultFor = length
+		return r
+	}
+
+	rows := lossesOf(faultsOf([]*benchmarks.Result{timed(0, 0), timed(time.Second, 0), timed(0, time.Second)}))
+
+	require.Len(t, rows, 3)
+	require.Equal(t, "killed-primary after 1s", rows[1].Fault)
+	require.Equal(t, "killed-primary for 1s", rows[2].Fault)
+}

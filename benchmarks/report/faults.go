@@ -27,7 +27,7 @@ func faultsOf(results []*benchmarks.Result) []faulted {
 		c := configOf(r)
 		i := slices.IndexFunc(all, func(f faulted) bool {
 			l, o := f.load(), &r.Load
-			return f.config.is(c) && f.config.n == c.n && f.runs[0].Fault.Name == r.Fault.Name &&
+			return f.config.is(c) && f.config.n == c.n && faultLabel(f.runs[0]) == faultLabel(r) &&
 				l.Clients == o.Clients && l.Outstanding == o.Outstanding && l.Rate == o.Rate && l.For == o.For
 		})
 		if i < 0 {
@@ -40,6 +40,18 @@ func faultsOf(results []*benchmarks.Result) []faulted {
 		return cmp.Or(cmp.Compare(a.runs[0].Fault.Name, b.runs[0].Fault.Name), cmp.Compare(a.config.class, b.config.class), cmp.Compare(a.config.n, b.config.n))
 	})
 	return all
+}
+
+// faultLabel returns the name of a result's fault, and its times unless they are the defaults.
+func faultLabel(r *benchmarks.Result) string {
+	label := r.Fault.Name
+	if r.Load.FaultAt != 0 {
+		label += " after " + r.Load.FaultAt.String()
+	}
+	if r.Load.FaultFor != 0 {
+		label += " for " + r.Load.FaultFor.String()
+	}
+	return label
 }
 
 func gap(r *benchmarks.Result) float64 { return float64(r.Fault.Gap) }
@@ -57,7 +69,7 @@ func faultFigures(all []faulted) []figure {
 		f := &all[i]
 		r := f.typical()
 		c := &f.config
-		title := fmt.Sprintf("%s: %s, %s, %s, %v, %s", plain(r.Fault.Name), name, benchmarks.ClassName(c.class), replicas(c.n), c.payload, loopOf(&r.Load))
+		title := fmt.Sprintf("%s: %s, %s, %s, %v, %s", plain(faultLabel(r)), name, benchmarks.ClassName(c.class), replicas(c.n), c.payload, loopOf(&r.Load))
 		figures = append(figures, figure{
 			name:    fileName("fault", fmt.Sprint(i+1), r.Fault.Name, c.system, "class"+c.class, replicas(c.n)),
 			title:   title,
@@ -82,7 +94,7 @@ func lossesOf(all []faulted) []loss {
 		f := &all[i]
 		gaps := f.sorted(gap)
 		rows = append(rows, loss{
-			Class: f.config.class, Fault: f.runs[0].Fault.Name, Config: name, Load: loopOf(f.load()), N: f.config.n, Payload: f.config.payload, Runs: len(f.runs),
+			Class: f.config.class, Fault: faultLabel(f.runs[0]), Config: name, Load: loopOf(f.load()), N: f.config.n, Payload: f.config.payload, Runs: len(f.runs),
 			Before:   number(f.median(func(r *benchmarks.Result) float64 { return r.Fault.Before })),
 			Retained: fmt.Sprintf("%.0f %%", 100*f.median(func(r *benchmarks.Result) float64 { return r.Fault.Kept() })), Gap: duration(f.median(gap)), Worst: duration(gaps[len(gaps)-1]),
 			Lost:     duration(f.median(func(r *benchmarks.Result) float64 { return float64(r.Fault.Lost) })),
