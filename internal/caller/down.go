@@ -18,7 +18,8 @@ func (c *Caller) LinkDown(member int, now clock.Instant) {
 	c.replaceReplier(member)
 	used := c.route.best == member
 	if c.route.forwarding {
-		c.route.avoid(member, now)
+		successor := c.members.Index(c.members.Primary(c.view + 1))
+		c.route.avoid(member, successor, now)
 	}
 	switch {
 	case member == c.route.primary: // it may have crashed, and the backups need the requests to suspect it (spec T1)
@@ -65,11 +66,13 @@ func (c *Caller) replaceReplier(member int) {
 }
 
 // avoid chooses another target if member i is the best one. That is no miss, so i may be chosen again when it is back.
-func (r *route) avoid(i int, now clock.Instant) {
+func (r *route) avoid(i, successor int, now clock.Instant) {
 	switch {
 	case r.best != i:
 	case r.primary >= 0 && !r.members[r.primary].down:
 		r.choose(r.primary, now)
+	case !r.members[successor].down: // it will have the requests when its view begins
+		r.choose(successor, now)
 	default:
 		r.choose(r.next(i), now)
 	}

@@ -22,7 +22,7 @@ func (c *Caller) SetMembers(members *message.Members, now clock.Instant) {
 	c.route.choose(c.route.primary, now)
 	c.resetRepliers()
 	c.flow.renew(now)
-	c.window.stale = c.launches
+	c.window.restart(c.launches, now)
 	c.withheld, c.wrongGenesis = nil, nil
 	c.session.recheck.disowned = make([]bool, members.Len())
 	for _, l := range []*list{&c.inFlight, &c.deferred} {

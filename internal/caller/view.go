@@ -63,7 +63,7 @@ func (c *Caller) redirect(now clock.Instant, match func(*Call) bool) {
 	}
 	c.flow.renew(now)
 	c.flow.pausedUntil = resume
-	c.window.stale = c.launches
+	c.window.restart(c.launches, now)
 	c.resend(match)
 }
 

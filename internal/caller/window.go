@@ -10,7 +10,8 @@ type window struct {
 	queueing  clock.Duration // the allowed time
 	base      clock.Duration // the latency without this client's own queue; 0 before the first answer
 	latency   clock.Duration // of the latest answer
-	stale     uint64         // calls up to this launch have waited for a view change, and say nothing about the load
+	stale     uint64         // calls up to this launch have waited for a view change
+	staleTo   clock.Instant  // when that wait ended
 }
 
 const (
@@ -29,22 +30,20 @@ func (w *window) limit(now clock.Instant) int {
 	return w.bytes
 }
 
-// bundleBytes returns the size at which a bundle ends. Two fill the window, so that one is ordered while the other is
-// answered.
-func (w *window) bundleBytes(now clock.Instant) int {
-	return max(w.limit(now)/2, smallLoad)
-}
+// bundleBytes returns the size at which a bundle ends. Several fill the window, so that one is ordered while others are
+// sent or answered. A load that is not limited by the window is not divided.
+func (w *window) bundleBytes(now clock.Instant) int { return max(w.limit(now)/windowGrowth, smallLoad) }
 
 // answered scales the bytes that were outstanding at a call's launch to those that would have taken the allowed time. A
 // call that was answered in time is no reason to shrink the window.
 func (w *window) answered(x *Call, now clock.Instant) {
 	w.latency = max(now.Sub(x.firstSent), 1)
-	least := max(x.ahead, x.window) == x.weight() // the client cannot send less, so the route may have become longer
-	current := x.order > w.stale                  // false for an opening
+	least := max(x.ahead, windowGrowth*x.window) == x.weight() // it has long sent as little as it can, so the route may have become longer
+	current := x.order > w.stale                               // false for an opening
 	if w.base == 0 || w.latency < w.base || least && current {
 		w.base = w.latency
 	}
-	if !current {
+	if !current && x.firstSent.Before(w.staleTo) || x.ops == nil {
 		return
 	}
 	target := w.base + w.queueing
@@ -53,10 +52,14 @@ func (w *window) answered(x *Call, now clock.Instant) {
 	switch {
 	case w.latency > target: // it loses at least a quarter in each round, so that a longer route is found soon
 		w.bytes, w.confirmed = min(fits, x.window-x.window/4), now
+	case x.probe || x.broadcast: // it may have been ordered as overdue
 	case fits >= w.limit(now):
 		w.bytes, w.confirmed = fits, now
 	}
 }
+
+// restart ignores the latencies of the calls that have waited for another target.
+func (w *window) restart(launches uint64, now clock.Instant) { w.stale, w.staleTo = launches, now }
 
 // excess returns by how much a latency exceeds the allowed time. That happens if a crowd of clients overloads the
 // cluster with one request each.

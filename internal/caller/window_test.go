@@ -110,8 +110,8 @@ func TestQueuedCallIsDivided(t *testing.T) {
 	}
 
 	first, _ := p.turn()
-	require.Len(t, first, 2)
-	require.Len(t, first[0].ops, 5)
+	require.Len(t, first, 3)
+	require.Len(t, first[0].ops, 3)
 	_, err := p.Cancel(ops[39], ErrClosed)
 	require.Equal(t, ErrClosed, err)
 

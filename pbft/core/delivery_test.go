@@ -160,3 +160,20 @@ func TestLaterViewsBeginCautiously(t *testing.T) {
 
 	require.Equal(t, flightBytesCold/flightGrowth, c.flightLimit(formPieces))
 }
+
+// A dispersed block gets the link to itself for most of its cost, but no longer than until its delivery (spec B4).
+func TestDispersedBlocksAreSpaced(t *testing.T) {
+	c := newPrimary(t)
+	measuredAt(c, formPieces, msec)
+	sendBlock(c, formPieces, 100<<10)
+	require.True(t, c.awaitsPieces())
+	require.Equal(t, c.now.Add(75*msec), c.pipeline.until)
+
+	c.now = c.pipeline.until
+	require.False(t, c.awaitsPieces())
+
+	sendBlock(c, formPieces, 100<<10)
+	deliverAfter(c, msec)
+	deliverAfter(c, msec)
+	require.False(t, c.awaitsPieces())
+}

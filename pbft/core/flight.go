@@ -1,6 +1,9 @@
 package core
 
-import "github.com/twothirds-bft/twothirds/clock"
+import (
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
 
 // flight bounds the bytes that a replica puts on its links by the rate of those links (spec B4, T1). Frames cannot be
 // taken back from a link, so a backlog has to wait in the pool, where an overdue request can overtake it.
@@ -17,8 +20,9 @@ const (
 	flightBytesCold   = 256 << 10 // may be in flight while nothing is measured
 	coldBytesPerMilli = 2 << 10   // per millisecond of the round trip, if that gives more
 	flightBytesMin    = 16 << 10
-	flightBlocks      = 4 // the bytes in flight are divided into this many blocks at least
-	flightGrowth      = 4 // the limit is at most this multiple of the bytes that have been in flight
+	flightBlocks      = 4       // the bytes in flight are divided into this many blocks at least
+	worthVotesBytes   = 5 << 10 // per member; the votes and headers of a smaller dispersed block take over a tenth of a link
+	flightGrowth      = 4       // the limit is at most this multiple of the bytes that have been in flight
 )
 
 // flightTime is how long the bytes in flight may take to be decided. It exceeds twice the three message delays of a
@@ -78,30 +82,50 @@ func (c *Core) growthLimit(f form) int {
 // may be in flight as a whole is not divided.
 func (c *Core) blockBytes(f form) int {
 	size := min(c.cfg.BlockBytes, c.growthLimit(f))
+	least := 0
 	if f == formPieces && c.delivery.measured() {
-		size = min(size, c.overlapBytes())
+		least = worthVotesBytes * c.n
+		size = min(size, max(c.overlapBytes(), least))
 	}
 	limit := c.measuredLimit(f)
 	if c.trials.sends(f) {
 		limit = c.delivers(f, c.timing.trialTime())
 	}
 	if limit < c.cfg.WindowBytes && (c.delivery.measured() || c.pool.bytes > limit) {
-		return min(size, limit/flightBlocks)
+		return min(size, max(limit/flightBlocks, min(least, limit/2)))
 	}
 	return size
 }
 
 // overlapBytes divides the pool, so that the backups forward the pieces of one block while the primary sends those of
-// the next. A block stays large enough to be worth its votes.
+// the next.
 func (c *Core) overlapBytes() int {
-	const bytesPerMember = 5 << 10
-	return max(c.pool.bytes/flightBlocks, c.delivers(formPieces, c.timing.floor/64), bytesPerMember*c.n)
+	return max(c.pool.bytes/flightBlocks, c.delivers(formPieces, c.timing.floor/64))
+}
+
+// awaitsPieces reports whether the next block waits until most pieces of the last one have left. Blocks that share the
+// link would arrive together, so the backups would forward nothing meanwhile, and decisions would be far apart (spec
+// B4).
+func (c *Core) awaitsPieces() bool {
+	d := &c.delivery
+	if len(d.blocks) == 0 || !d.measured() {
+		return false
+	}
+	last := d.blocks[len(d.blocks)-1]
+	until := last.at.Add(c.cost(formPieces, last.bytes) * 3 / 4)
+	if last.form != formPieces || c.due(until) {
+		return false
+	}
+	c.pipeline.until = until
+	return true
 }
 
 // linksFull reports whether the undecided bytes keep the primary from proposing. Those in each form count as a share of
-// that form's limit. Two blocks are always allowed, so that the links carry one while the other is voted on.
+// that form's limit. Two blocks are always allowed, so that the links carry one while the other is voted on. Dispersed
+// blocks take another hop, so there may be three.
 func (c *Core) linksFull(undecided formBytes) bool {
-	if c.top <= c.decided.Seq+1 {
+	dispersed := undecided[formWhole] == 0
+	if c.top <= c.decided.Seq+1+message.Seq(btoi(dispersed)) {
 		return false
 	}
 	whole := int64(c.flightLimit(formWhole))
@@ -153,7 +177,7 @@ func (c *Core) noteDecided(n *node) {
 		c.updateRate() // see awaitedPerKB
 	}
 	if held := c.ownBlock(min(c.held, n.point.Seq)); held != nil { // a body may arrive after its decision
-		c.timing.link.noteBlock(held)
+		c.timing.link.noteBlock(held, worthVotesBytes*c.n*btoi(c.timing.link.dispersed))
 	}
 	c.creditTransfer(c.timing.link.transfer(bytes))
 }

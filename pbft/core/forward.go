@@ -104,7 +104,8 @@ func (c *Core) forwardOldest() {
 // reason only until the primary is suspected, and not for the obligations of an earlier view (spec P8).
 func (c *Core) defersBroadcast() bool {
 	t := &c.timing
-	return c.now.Before(c.flight.overdueAfter) || c.now.Before(t.busyTo) && !t.suspected && !c.owesFromEntry()
+	busy := c.now.Before(t.busyTo) || c.bodiesFlow()
+	return c.now.Before(c.flight.overdueAfter) || busy && !t.suspected && !c.owesFromEntry()
 }
 
 // forwardedToAll is how many requests of this replica's clients forwardWaiting sends to all members.
@@ -120,7 +121,7 @@ func (c *Core) forwardWaiting() {
 		if x.block != 0 {
 			continue
 		}
-		if c.pool.forwardable(&x.req) && !f.add(x, x.direct && len(f.all) < forwardedToAll) {
+		if c.pool.forwardable(&x.req) && !f.add(x, x.direct && len(f.all) < forwardedToAll && !c.bodiesFlow()) {
 			break
 		}
 		x.forwarded = c.now

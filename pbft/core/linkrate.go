@@ -94,10 +94,11 @@ func (l *linkRate) carries(d clock.Duration) int {
 	return int(min(min(d, 3600*clock.Second)*1024/l.perKB, 1<<29))
 }
 
-// noteBlock tracks the largest request, because a block cannot be smaller than one request.
-func (l *linkRate) noteBlock(n *node) {
+// noteBlock tracks the largest request, because a block cannot be smaller than one request. Nor is a block divided
+// below some size, so that counts too.
+func (l *linkRate) noteBlock(n *node, undivided int) {
 	l.large = n.header.PayloadSize >= probeBytesMin
-	l.largest -= l.largest / 16
+	l.largest = max(l.largest-l.largest/16, min(int(n.header.PayloadSize), undivided))
 	if n.payload == nil || int(n.header.PayloadSize) <= l.largest {
 		return
 	}
@@ -273,7 +274,7 @@ func (c *Core) onProbeAnswer(i int, m *message.Blocks) bool {
 		c.updateRate()
 	}
 	switch primary := c.primary(c.view); {
-	case l.step > 0 && l.asked == i && p.probes.best(c.now) > rateSlack*c.decidedPerKB():
+	case l.step > 0 && l.asked == i && (c.bodiesFlow() || p.probes.best(c.now) > rateSlack*c.decidedPerKB()):
 		if l.next, l.spent = c.now, 0; l.step%probesEach == 0 {
 			l.next = c.now.Add(min(probePauseGain*took, probePause))
 		}

@@ -6,8 +6,7 @@ import (
 )
 
 // propose builds blocks from the pending requests while the limits allow it (spec B4, B5). The batch size follows the
-// load, and an idle cluster proposes a single request at once. A large batch never waits for an earlier block to be
-// decided.
+// load, and an idle cluster proposes a single request at once. A large batch waits only for the links.
 func (c *Core) propose() {
 	since := c.pipeline.heldSince
 	c.pipeline.heldSince, c.pipeline.until = clock.Instant{}, clock.Instant{}
@@ -25,7 +24,7 @@ func (c *Core) propose() {
 		waiting := c.pool.bytes - bytes.total()
 		f := c.nextForm(max(waiting, 0))
 		size := c.blockBytes(f)
-		if c.trialWaits() || c.holdBack(c.pool.live-requests, waiting, size, since) {
+		if c.trialWaits() || c.awaitsPieces() || c.holdBack(c.pool.live-requests, waiting, size, since) {
 			return
 		}
 		reqs := c.withoutLapsed(c.pool.take(c.rest.blockBytes(size), c.cfg.BlockRequests, operations))

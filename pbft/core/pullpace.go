@@ -61,11 +61,15 @@ func (c *Core) notePushed(h *message.Header) {
 // arrive in order, so while they keep coming, only those below the newest are lost. A primary can use that to keep this
 // replica behind, but only within its window (spec N9).
 func (c *Core) inFlightAbove() message.Seq {
-	p := &c.pulls
-	if p.pushed == 0 || c.now.Sub(p.pushedAt) > c.timing.timeout() || c.weakDecided() > c.high() {
+	if !c.bodiesFlow() || c.weakDecided() > c.high() {
 		return math.MaxUint64
 	}
-	return p.pushed
+	return c.pulls.pushed
+}
+
+// bodiesFlow reports whether a large body has arrived unasked within a timeout.
+func (c *Core) bodiesFlow() bool {
+	return c.pulls.pushed != 0 && c.now.Sub(c.pulls.pushedAt) <= c.timing.timeout()
 }
 
 // arrivesUnasked reports whether the body above block s is in flight, and the others have decided without waiting for
