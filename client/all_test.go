@@ -28,6 +28,7 @@ func TestDoAll(t *testing.T) {
 		c := four(t)
 		cl := c.client(t)
 		opened(t, c, cl)
+		cl.DoAll(t.Context(), list(600)) // lets the window grow
 		for n, want := range map[int]int{0: 0, 1: 1, 256: 1, 600: 3} {
 			before, _ := c.received(0)
 			ops := list(n)

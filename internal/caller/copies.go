@@ -31,10 +31,20 @@ func (c *Caller) targetHolds(x *Call) bool {
 
 // paced reports whether a broadcast of a call counts as a copy. One that asks for known results does not.
 func (c *Caller) paced(x *Call) bool {
-	if x.ops == nil || slices.ContainsFunc(x.votes, vote.isOutcome) {
+	answered := c.power(func(i int) bool {
+		return slices.ContainsFunc(x.votes, func(v vote) bool { return int(v.member) == i && v.isOutcome() })
+	})
+	if x.ops == nil || answered >= c.members.Quorums().Weak() {
 		return false
 	}
 	return x.transmission > c.lastAnswered || !x.broadcast && (x.busyReplies > 0 || c.route.members[x.target].down)
+}
+
+// tooEarly reports whether a call that has timed out must wait for the next copy. Its first broadcast may be all that
+// reveals a silent primary, so that waits for a bounded time.
+func (c *Caller) tooEarly(x *Call, now clock.Instant) bool {
+	patient := x.broadcast || now.Sub(x.firstSent) < stretchedMax || c.copies.at.After(x.firstSent)
+	return patient && c.paced(x) && now.Before(c.nextCopy(now))
 }
 
 // nextCopy returns when the next copy may be broadcast. The cluster serves the outstanding bytes in one latency, or

@@ -207,3 +207,35 @@ func TestUnsentRequestSparesNobody(t *testing.T) {
 
 	require.Empty(t, w.spare(x, w.now))
 }
+
+// A member that invents results does not exempt a client's copies from their pace.
+func TestFalseResultsCauseNoCopies(t *testing.T) {
+	w := loaded(t, 32)
+
+	for range 600 {
+		w.silence(100 * clock.Millisecond)
+		for x := w.inFlight.front; x != nil; x = x.next {
+			r := done(x, "invented")
+			w.Count(3, &r, Fingerprint(&r), w.now)
+		}
+	}
+
+	require.LessOrEqual(t, w.bytes[1], 24*long)
+}
+
+// An outage looks like a crowd, but delays the search for a silent primary only for a bounded time.
+func TestOutageIsForgotten(t *testing.T) {
+	const outage = 60 * clock.Second
+	for idle, most := range map[clock.Duration]clock.Duration{0: crowdMargin * outage, 2 * outage: 2 * RetryMax} {
+		w := loaded(t, 1)
+		w.silence(outage)
+		w.answer("done")
+		w.now = w.now.Add(idle)
+		before := w.bytes[2]
+
+		require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
+		w.silence(most)
+
+		require.Greater(t, w.bytes[2], before, "after %v idle", idle)
+	}
+}

@@ -26,8 +26,8 @@ func (c *Caller) due(now clock.Instant) (list []*Call) {
 		x.unlink()
 		c.enterFlow(x)
 		if x.target == c.route.best && c.targetHolds(x) {
-			c.inFlight.pushBack(x) // it waits for another timeout
-			c.setTimeout(x, now.Sub(x.lastSent)+c.cfg.Jitter(c.retryTimeout(1)))
+			c.inFlight.pushBack(x) // it waits a little longer
+			c.setTimeout(x, now.Sub(x.lastSent)+c.cfg.Jitter(min(c.retryTimeout(1), c.cfg.RetryMax)))
 			continue
 		}
 		if !x.broadcast {
@@ -66,7 +66,7 @@ func (c *Caller) overdue(now clock.Instant) (list []*Call) {
 		if x.transmission > 0 && x.broadcast {
 			c.doubtEpoch(now)
 		}
-		early := c.paced(x) && now.Before(c.nextCopy(now))
+		early := c.tooEarly(x, now)
 		if early && x.broadcast {
 			c.awaitCopy(x, now)
 			continue

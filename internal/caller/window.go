@@ -1,12 +1,17 @@
 package caller
 
-import "github.com/twothirds-bft/twothirds/clock"
+import (
+	"cmp"
+
+	"github.com/twothirds-bft/twothirds/clock"
+)
 
 // window limits a client's outstanding bytes to what the cluster answers within a bounded time of queueing (spec X2).
 // Excess load then waits in the client, where it neither times out nor occupies a link.
 type window struct {
 	bytes     int
 	confirmed clock.Instant  // when an answer last set bytes
+	shrunk    clock.Instant  // when the last late answer came
 	queueing  clock.Duration // the allowed time
 	base      clock.Duration // the latency without this client's own queue; 0 before the first answer
 	latency   clock.Duration // of the latest answer
@@ -38,23 +43,39 @@ func (w *window) bundleBytes(now clock.Instant) int { return max(w.limit(now)/wi
 // call that was answered in time is no reason to shrink the window.
 func (w *window) answered(x *Call, now clock.Instant) {
 	w.latency = max(now.Sub(x.firstSent), 1)
-	least := max(x.ahead, windowGrowth*x.window) == x.weight() // it has long sent as little as it can, so the route may have become longer
-	current := x.order > w.stale                               // false for an opening
-	if w.base == 0 || w.latency < w.base || least && current {
-		w.base = w.latency
-	}
-	if !current && x.firstSent.Before(w.staleTo) || x.ops == nil {
+	w.base = min(cmp.Or(w.base, w.latency), w.latency)
+	if x.ops == nil || x.firstSent.Before(w.staleTo) {
 		return
 	}
+	if x.ahead == x.weight() && windowGrowth*x.window <= x.ahead && x.order > w.stale {
+		w.base = w.latency // even lone calls keep being late, so the route may have become longer
+	}
 	target := w.base + w.queueing
-	scale := min(float64(target)/float64(w.latency), windowGrowth)
+	scale := min(float64(target)/float64(w.latency), w.growth(now))
 	fits := 1 + int(min(float64(x.ahead)*scale, 1<<30))
 	switch {
 	case w.latency > target: // it loses at least a quarter in each round, so that a longer route is found soon
 		w.bytes, w.confirmed = min(fits, x.window-x.window/4), now
+		w.shrunk = now
 	case x.probe || x.broadcast: // it may have been ordered as overdue
 	case fits >= w.limit(now):
 		w.bytes, w.confirmed = fits, now
+	}
+}
+
+// growth returns the largest factor by which one answer raises the window. Soon after a late answer, it doubles in the
+// allowed time. Otherwise a few clients would take everything in a moment in which the others have all backed off.
+func (w *window) growth(now clock.Instant) float64 {
+	if w.shrunk.IsZero() || now.Sub(w.shrunk) > windowLifetime {
+		return windowGrowth
+	}
+	return 1 + float64(w.latency)/float64(w.queueing)
+}
+
+// resume forgets the latest latency if the client has been idle for longer than that. It may have been an outage.
+func (w *window) resume(idle clock.Duration) {
+	if idle > w.latency+windowLifetime {
+		w.latency = min(w.latency, w.queueing)
 	}
 }
 
