@@ -84,7 +84,8 @@ func TestBackupsThrottleAFlood(t *testing.T) {
 				return true
 			})
 			for range 16 {
-				go newRemote(t, c).floodWithGarbage()
+				flooder := newRemote(t, c)
+				go flooder.floodWithGarbage()
 			}
 			var ordered atomic.Int64 // bytes
 			for range 4 {
@@ -118,7 +119,8 @@ func TestFastLinksAreNotThrottled(t *testing.T) {
 		c.startBehind(func(_ message.ReplicaID, from transport.Peer, data []byte) bool {
 			return !crashing.Load() || from != c.keys[0].Public() || hasKind(data, message.KindPrePrepare, message.KindPrepare)
 		})
-		go newRemote(t, c).floodWithGarbage()
+		flooder := newRemote(t, c)
+		go flooder.floodWithGarbage()
 
 		for i := range 40 {
 			crashing.Store(i >= 20)
@@ -146,7 +148,8 @@ func TestThrottleDoesNotHideCensorship(t *testing.T) {
 		})
 		victim := newRemote(t, c)
 		heavy := newRemote(t, c)
-		go newRemote(t, c).floodWithGarbage()
+		flooder := newRemote(t, c)
+		go flooder.floodWithGarbage()
 		withholding.Store(true)
 		c.submit(0, strings.Repeat("x", 2000))
 		time.Sleep(2 * time.Second)

@@ -63,7 +63,12 @@ func TestBacklogCausesNoCollapse(t *testing.T) {
 // Clients do not take a primary that delays requests for an overloaded one. They have it replaced, or send through the
 // backups if it delays only what they send directly.
 func TestClientsEscapeADelayingPrimary(t *testing.T) {
-	sudden := func(at time.Duration) time.Duration { return 475 * time.Millisecond * min(at/(3*time.Second), 1) }
+	sudden := func(at time.Duration) time.Duration {
+		if at < 3*time.Second {
+			return 0
+		}
+		return 475 * time.Millisecond
+	}
 	creeping := func(at time.Duration) time.Duration { return at / 20 }
 	for name, c := range map[string]struct {
 		delay      func(at time.Duration) time.Duration

@@ -132,8 +132,8 @@ func (x *trial) watch(w *world, from time.Duration, done func(service)) {
 	var offered, delivered int
 	var longest time.Duration
 	w.later(begin, func() { offered, delivered = w.offered, w.delivered })
-	for k := range time.Duration(samples) {
-		w.later(begin.Add(x.window()*(k+1)/samples), func() {
+	for k := range samples {
+		w.later(begin.Add(x.window()*time.Duration(k+1)/samples), func() {
 			for _, c := range w.clients {
 				if !c.idle() {
 					longest = max(longest, w.now.Sub(latest(c.served, begin)))

@@ -122,7 +122,7 @@ func TestPrefetchEndsWithItsLastPull(t *testing.T) {
 
 	c.catchUp()
 	require.True(t, a.active)
-	require.EqualValues(t, 5, a.block)
+	require.Equal(t, 5, a.block)
 
 	c.now = c.now.Add(clock.Second)
 	c.catchUp()

@@ -13,8 +13,8 @@ func TestSupplyBelievesOnlyAWeakQuorum(t *testing.T) {
 	c := rated(t, 4, 3)
 
 	c.onStatus(1, &message.Status{Decided: 10_000})
-	require.Equal(t, c.Supply().Received, c.Supply().Expected)
+	require.Equal(t, c.Supply().Received, c.Supply().Expected) //nolint:testifylint // Expected is the field under test
 
 	c.onStatus(2, &message.Status{Decided: 10_000})
-	require.Equal(t, c.high(), c.Supply().Expected)
+	require.Equal(t, c.high(), c.Supply().Expected) //nolint:testifylint // Expected is the field under test
 }
