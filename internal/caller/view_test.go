@@ -76,6 +76,9 @@ func TestFastFormerPrimaryIsLeft(t *testing.T) {
 	x.target, x.broadcast = 0, false
 	b.answered(x)
 	require.Equal(t, 2, b.route.best)
+
+	b.route.hit(0, clock.Millisecond, b.now)
+	require.Equal(t, 2, b.route.best, "even if the answer counts as a sample")
 }
 
 // The client's view is the highest that a weak quorum reports, counted by voting power. It never decreases.
