@@ -164,3 +164,20 @@ func TestDeferredCallKeepsTheTimer(t *testing.T) {
 	require.Equal(t, 1, b.deferred.len)
 	require.False(t, b.next().IsZero())
 }
+
+// Under overload, a client that sends through a backup heeds the primary's backpressure. Otherwise it does not, because
+// a faulty primary could use that to close a route that works.
+func TestOverloadedPrimaryBecomesTheTarget(t *testing.T) {
+	for latency, target := range map[clock.Duration]int{100 * clock.Millisecond: 2, 2 * clock.Second: 0} {
+		b, _ := working(t, 1)
+		b.window.latency = latency
+		b.route.choose(2, b.now)
+		x := b.submitted("through the backup")
+		b.turn()
+
+		b.answer(0, coded(x, message.ReplyBusy))
+
+		require.Equal(t, target, b.route.best)
+		require.Equal(t, target == 0, b.deferred.len == 1)
+	}
+}

@@ -253,8 +253,15 @@ func (c *Caller) deferCall(x *Call) {
 // primary soon accepts the oldest call, since every client has a share of its pool. A faulty one that is always busy
 // gains a few timeouts, and is then replaced as the target like a slow one.
 func (c *Caller) onBusy(x *Call, member int, now clock.Instant) {
-	if !x.inFlight || x.broadcast || member != x.target {
+	if !x.inFlight || x.broadcast {
 		return // a broadcast call must not hold back later ones
+	}
+	if member == c.route.primary && member != x.target && c.window.excess(c.window.latency) > 0 {
+		c.route.choose(member, now) // no backup is a way around an overload, and the primary may drop what it forwards
+		x.target, x.probe = member, false
+	}
+	if member != x.target {
+		return
 	}
 	c.stats.Busy++
 	if x.probe && !x.broadcast {
