@@ -78,19 +78,20 @@ func silence(t *testing.T, kill clock.Duration, accident func(*sim.Scenario)) (l
 
 // Applications take up to half a second per block, which is longer than a timeout and varies between replicas. That
 // must not cause a view change, unless the primary holds the others up: they have executed everything, and its window
-// is full because it has not (spec T1, T4, ADR 021).
+// or its backlog is full because it has not (spec T1, T4, B5, ADR 021).
 func TestSlowApplicationsDeposeNobody(t *testing.T) {
 	const interval = 8
+	const backlog = 8 // unexecuted blocks at which even overdue requests wait
 	for seed := uint64(17); seed < longtest.Pick[uint64](18, 23); seed++ {
 		for _, clients := range []int{2, 20} {
 			sc := sim.Scenario{
 				Seed: seed, Interval: interval, ExecMax: 500 * ms, Clients: clients, Wide: clients == 2, OpsBlock: 4, Burst: true, Decisions: 60,
 				Limit: 400 * clock.Second, Reopen: int(seed%3) * 3,
 			}
-			suspects, full := make([]uint64, 4), make([]clock.Duration, 4) // when its window was last full
+			suspects, full := make([]uint64, 4), make([]clock.Duration, 4) // when its window or backlog was last full
 			r := sim.Play(sc, sim.WithObserver(func(w *sim.World, i int) {
 				s := w.Status(i)
-				if s.Decided.Seq >= s.Stable.Seq+2*interval {
+				if s.Decided.Seq >= s.Stable.Seq+2*interval || s.Decided.Seq >= s.Applied+backlog {
 					full[i] = w.Now()
 				}
 				if s.Stats.Suspects == suspects[i] {
