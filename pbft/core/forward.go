@@ -101,11 +101,13 @@ func (c *Core) forwardOldest() {
 }
 
 // defersBroadcast reports whether overdue requests must not go to all members now. Links that blocks keep busy are a
-// reason only until the primary is suspected, and not for the obligations of an earlier view (spec P8).
+// reason only until the primary is suspected or its view is left, and not for the obligations of an earlier view (spec
+// P8).
 func (c *Core) defersBroadcast() bool {
 	t := &c.timing
 	busy := c.now.Before(t.busyTo) || c.bodiesFlow()
-	return c.now.Before(c.flight.overdueAfter) || busy && !t.suspected && !c.owesFromEntry()
+	urgent := t.suspected || c.changingView() || c.owesFromEntry()
+	return c.now.Before(c.flight.overdueAfter) || busy && !urgent
 }
 
 // forwardedToAll is how many requests of this replica's clients forwardWaiting sends to all members.
