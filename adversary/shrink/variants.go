@@ -29,13 +29,16 @@ func (s *shrinker) variants() bool {
 const earlyEffects = 40
 
 // crashEarlier moves a crash that follows an effect to each of the first effects of each replica. A bug may need a
-// crash at one step of one role, and the original replica may get that role only after a view change.
+// crash at one step of one role, and the original replica may get that role only after a view change. Each crash is
+// also tried without the rules, which may have served only to delay that step until the original crash.
 func (s *shrinker) crashEarlier(i int) {
 	for effect := 1; effect < min(s.best.Crashes[i].Effect, earlyEffects); effect++ {
 		for r := range replicas(&s.best) {
 			c := clone(s.best)
 			c.Crashes[i].Replica = r
 			c.Crashes[i].Effect = effect
+			s.shorter(c, false)
+			c.Rules = nil
 			s.shorter(c, false)
 		}
 	}
