@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -43,6 +44,7 @@ func TestSubmitLetsGoOfTheBuffer(t *testing.T) {
 						}
 						return true
 					})
+					synctest.Wait() // a ledger counts an operation after it has added it to the sum
 					for i, b := range books {
 						require.Equal(t, map[string]int{"open": 1, "after": 1, "pay 5 to account 1": 1}, b.times, "replica %d", i)
 						require.Empty(t, c.reps[i].Evidence())
@@ -98,7 +100,13 @@ func TestScribblers(t *testing.T) {
 		}
 		c.load(1, 40)
 		c.heal(3)
-		c.await("the late replica", func() bool { return c.reps[3].Status().Stable.Seq >= 16 && apps[3].Digest() == apps[0].Digest() })
+		c.await("the late replica", func() bool { return c.reps[3].Status().Stable.Seq >= 16 })
+		for _, a := range apps {
+			c.await("all operations everywhere", func() bool {
+				synctest.Wait() // no application executes while it is read
+				return a.Digest() == apps[1].Digest()
+			})
+		}
 		for i, a := range apps {
 			require.Len(t, a.times, 1+20+40, "replica %d", i)
 			require.Equal(t, 1, a.times["operation 7"])

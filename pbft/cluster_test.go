@@ -49,7 +49,10 @@ func (c *counter) Execute(b *pbft.Block) [][]byte {
 
 func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
-func (c *counter) Digest() pbft.Digest { return c.digest }
+func (c *counter) Digest() pbft.Digest {
+	_, digest := c.state()
+	return digest
+}
 
 func (c *counter) state() (uint64, pbft.Digest) {
 	c.mu.Lock()
