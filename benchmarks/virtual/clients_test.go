@@ -78,7 +78,7 @@ func TestClientsEscapeADelayingPrimary(t *testing.T) {
 	}{
 		"sudden":           {sudden, false, 3 * time.Second, 1500},
 		"creeping":         {creeping, false, 30 * time.Second, 1800},
-		"sudden, direct":   {sudden, true, 3 * time.Second, 1200},
+		"sudden, direct":   {sudden, true, 18 * time.Second, 1200}, // a client may need a probe, after 10 to 15 s
 		"creeping, direct": {creeping, true, 30 * time.Second, 1200},
 	} {
 		t.Run(name, func(t *testing.T) {

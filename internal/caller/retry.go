@@ -26,8 +26,7 @@ func (c *Caller) due(now clock.Instant) (list []*Call) {
 		x.unlink()
 		c.enterFlow(x)
 		if x.target == c.route.best && c.targetHolds(x) {
-			c.inFlight.pushBack(x) // it waits a little longer
-			c.setTimeout(x, now.Sub(x.lastSent)+c.cfg.Jitter(min(c.retryTimeout(1), c.cfg.RetryMax)))
+			c.keepWaiting(x, now)
 			continue
 		}
 		if !x.broadcast {
@@ -51,6 +50,15 @@ func (c *Caller) due(now clock.Instant) (list []*Call) {
 	c.stats.Retransmitted += uint64(len(list))
 	slices.SortStableFunc(list, func(a, b *Call) int { return cmp.Compare(a.addressee(), b.addressee()) })
 	return list
+}
+
+// keepWaiting returns a deferred call to those in flight without sending it, because its target holds it. It has timed
+// out already, so it waits only for its turn to be broadcast.
+func (c *Caller) keepWaiting(x *Call, now clock.Instant) {
+	turn := max(c.nextCopy(now).Sub(now), c.cfg.RetryMin)
+	wait := min(turn, c.retryTimeout(1), c.cfg.RetryMax)
+	c.inFlight.pushBack(x)
+	c.setTimeout(x, now.Sub(x.lastSent)+c.cfg.Jitter(wait))
 }
 
 // overdue returns the timed-out calls that must be broadcast (Castro and Liskov, section 4.1), and defers those beyond
@@ -256,9 +264,9 @@ func (c *Caller) onBusy(x *Call, member int, now clock.Instant) {
 	if !x.inFlight || x.broadcast {
 		return // a broadcast call must not hold back later ones
 	}
-	if member == c.route.primary && member != x.target && c.window.excess(c.window.latency) > 0 {
+	if member == c.route.primary && member != x.target && !x.probe && c.window.excess(c.window.latency) > 0 {
 		c.route.choose(member, now) // no backup is a way around an overload, and the primary may drop what it forwards
-		x.target, x.probe = member, false
+		x.target = member
 	}
 	if member != x.target {
 		return
