@@ -46,11 +46,15 @@ func (b bottleneck) world(t *testing.T, length time.Duration) *world {
 type answers struct {
 	bodies   int
 	distinct map[message.Seq]bool
+	lost     bool // no bulk data reaches that replica
 }
 
 func watchAnswers(puller *replica) *answers {
 	a := &answers{distinct: map[message.Seq]bool{}}
 	watch := func(to *replica, p *packet) *packet {
+		if a.lost && to == puller && p.msg.Kind().Bulk() {
+			return nil
+		}
 		m, ok := p.msg.(*message.Blocks)
 		if !ok || to != puller {
 			return p
@@ -73,23 +77,40 @@ func watchAnswers(puller *replica) *answers {
 // P4).
 func TestVoterCatchesUpAtFullLoad(t *testing.T) {
 	for _, b := range bottlenecks() {
-		t.Run(b.name, func(t *testing.T) {
-			w := b.world(t, 14*b.away)
-			voter := w.replicas[3]
-			sent := watchAnswers(voter)
-			var decided, executed message.Seq
-			w.after(w.load.Warm, func() { voter.failing = benchmarks.Isolation })
-			w.after(w.load.Warm+b.away, func() { voter.failing = "" })
-			w.after(w.load.For, func() { decided = w.replicas[0].filter.Decided })
-			w.after(w.load.For+1500*time.Millisecond, func() { executed = voter.app.Point().Seq })
-
-			r, _ := measured(t, w)
-
-			require.GreaterOrEqual(t, executed, decided)
-			require.Zero(t, r.Views)
-			require.Less(t, sent.bodies, len(sent.distinct)*4/3)
-		})
+		t.Run(b.name, func(t *testing.T) { requireCatchUp(t, b, 0) })
 	}
+}
+
+// A voter may be cut off while it is pulling. On its return, it must not fill its own link with repeated answers (spec
+// D2, N9).
+func TestVoterThatWasPullingCatchesUp(t *testing.T) {
+	longtest.Only(t)
+	for _, b := range bottlenecks() {
+		t.Run(b.name, func(t *testing.T) { requireCatchUp(t, b, time.Second) })
+	}
+}
+
+// requireCatchUp has a voter lose all bulk data for the given time, and then cuts it off.
+func requireCatchUp(t *testing.T, b bottleneck, starved time.Duration) {
+	t.Helper()
+	w := b.world(t, 14*(b.away+starved))
+	voter := w.replicas[3]
+	sent := watchAnswers(voter)
+	var decided, executed message.Seq
+	w.after(w.load.Warm-starved, func() { sent.lost = true })
+	w.after(w.load.Warm, func() {
+		sent.lost = false
+		voter.failing = benchmarks.Isolation
+	})
+	w.after(w.load.Warm+b.away, func() { voter.failing = "" })
+	w.after(w.load.For, func() { decided = w.replicas[0].filter.Decided })
+	w.after(w.load.For+1500*time.Millisecond, func() { executed = voter.app.Point().Seq })
+
+	r, _ := measured(t, w)
+
+	require.GreaterOrEqual(t, executed, decided)
+	require.Zero(t, r.Views)
+	require.Less(t, sent.bodies, len(sent.distinct)*4/3)
 }
 
 // feignLag has a replica claim the pace at which the primary rests for it, and pull old blocks if it is greedy.

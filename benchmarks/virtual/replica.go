@@ -206,7 +206,7 @@ func (r *replica) carryOut(o *core.Output) {
 	r.sendReplies([][]clientReplies{busy.list})
 	for _, s := range o.Serve {
 		if m := r.disk.chain.Answer(s, 512<<10); m != nil {
-			r.send([]core.Outgoing{{To: s.To, Msg: m}})
+			r.send([]core.Outgoing{{To: s.To, Msg: m, Copy: s.Copy}})
 		}
 	}
 }

@@ -76,6 +76,7 @@ type Serve struct {
 	End    message.Seq // the last block that is wanted, or 0 for as many as fit
 	Last   message.Seq // the stable checkpoint whose certificate proves the answer
 	Bodies bool
+	Copy   bool // the answer is sent as a copy; see Outgoing
 }
 
 // RecordKind says what a Record holds.

@@ -299,6 +299,9 @@ func (c *Core) catchUp() {
 			a.segments = slices.Delete(a.segments, 0, 1) // the segment does not extend the decided chain
 		}
 	}
+	if c.cutOff() {
+		clear(a.pulls) // a later answer would otherwise seem to have taken the whole absence
+	}
 	if !c.needsRanges() {
 		if a.active = len(a.segments) > 0 || a.awaitsAnswer(c.now); !a.active {
 			a.block = 0
@@ -346,10 +349,18 @@ func (c *Core) hasDecidedBody(s message.Seq) bool {
 // needsRanges reports whether this replica has missed enough to pull in parallel. Once that has begun, it goes on until
 // nothing is missed.
 func (c *Core) needsRanges() bool {
+	tolerated := min(lagBlocks, c.cfg.Interval)
 	if c.prefetch.block > 0 {
-		return c.missedTo() > c.complete()
+		tolerated = 0
 	}
-	return c.missedTo() > c.complete()+min(lagBlocks, c.cfg.Interval)
+	return c.missedTo() > c.complete()+tolerated && !c.cutOff()
+}
+
+// cutOff reports whether no weak quorum has sent a status for a timeout. Pulls of ranges would then only time out, and
+// leave this replica backing off from all members when it returns.
+func (c *Core) cutOff() bool {
+	timeout := c.timing.timeout()
+	return c.peerPower(func(p *peer) bool { return c.now.Sub(p.heard) <= timeout }) < c.sys.Weak()
 }
 
 // missedTo returns the last block that a weak quorum has decided and whose body is not in flight.
@@ -359,7 +370,7 @@ func (c *Core) missedTo() message.Seq { return min(c.weakDecided(), c.inFlightAb
 // no range arrives, because the members that have decided a block may all lack its body.
 func (c *Core) prefetching() bool {
 	a := &c.prefetch
-	return a.active && a.awaitsAnswer(c.now) && c.now.Sub(a.helped) < 4*c.timing.timeout()+a.grace
+	return a.active && c.now.Sub(a.helped) < 4*c.timing.timeout()+a.grace
 }
 
 // nextPrefetchPeer returns the member to ask for the decided blocks above from, or -1. It avoids the primary while a

@@ -20,21 +20,29 @@ func (c *Core) onFetch(i int, m *message.Fetch) {
 	switch {
 	case logged:
 		last := (m.From.Seq/c.cfg.Interval + 1) * c.cfg.Interval
-		s := Serve{To: c.members.At(i).ID, From: m.From.Seq, Last: last, Bodies: m.Bodies}
+		s := Serve{To: c.members.At(i).ID, From: m.From.Seq, Last: last, Bodies: m.Bodies, Copy: getsCopy(m)}
 		if (m.Want.Chain == message.Digest{}) {
 			s.End = m.Want.Seq
 		}
 		c.out.Serve = append(c.out.Serve, s)
 	case m.Want.Chain == message.Digest{}:
-		c.serveDecided(i, m.From, m.Want.Seq)
+		c.serveDecided(i, m)
 	default:
 		c.serveChain(i, m)
 	}
 }
 
-// serveDecided answers with the decided blocks above from and their CC. If to is not 0, the answer ends there. from may
-// lack its digest, because a peer that lags far behind knows only seqs.
-func (c *Core) serveDecided(i int, from message.Point, to message.Seq) {
+// getsCopy reports whether the answer to a pull may replace a queued one (spec D2). A peer repeats an ordinary pull
+// without backoff, so on a full link the answers would pile up for ever. It paces its pulls of ranges itself.
+func getsCopy(m *message.Fetch) bool {
+	bySeq := m.From.Chain == message.Digest{} || m.Want.Seq != 0 && m.Want.Chain == message.Digest{}
+	return m.Bodies && !bySeq
+}
+
+// serveDecided answers with the decided blocks above pull.From and their CC. If pull.Want has a seq, the answer ends
+// there. pull.From may lack its digest, because a peer that lags far behind knows only seqs.
+func (c *Core) serveDecided(i int, pull *message.Fetch) {
+	from, to := pull.From, pull.Want.Seq
 	if (from.Chain == message.Digest{}) {
 		from = c.ownPoint(from.Seq)
 	}
@@ -48,7 +56,11 @@ func (c *Core) serveDecided(i int, from message.Point, to message.Seq) {
 	list, last := c.pack(from, blocks, true)
 	m := &message.Blocks{From: from, Blocks: list, Links: c.linksBetween(last, c.cc.Point()), Commit: c.cc}
 	c.peers[i].built += sizeOf(m)
-	c.send(i, m)
+	if getsCopy(pull) {
+		c.sendCopy(i, m)
+	} else {
+		c.send(i, m)
+	}
 }
 
 // serveChain answers with as many of the blocks that lead to m.Want as fit, and with the links that join them to it. It

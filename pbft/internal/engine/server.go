@@ -53,7 +53,8 @@ func newServer(l *life.Life, cfg *Config) *server {
 // read answers FETCHes from the log.
 func (s *server) read(list []core.Serve) {
 	for _, q := range list {
-		s.put(q.To, answer{blocks: func() (*message.Blocks, error) { return s.cfg.Store.Answer(q, answerBytes) }})
+		read := func() (*message.Blocks, error) { return s.cfg.Store.Answer(q, answerBytes) }
+		s.put(q.To, answer{read, q.Copy})
 	}
 }
 
