@@ -32,7 +32,7 @@ func TestFaults(t *testing.T) {
 		require.Empty(t, r.Behind, faults[i].Name)
 		require.Zero(t, r.Failed, "%s: %s", faults[i].Name, r.FirstError)
 		require.Equal(t, r.Submitted, r.Ordered, faults[i].Name)
-		require.NotEmpty(t, r.Fault.Replicas, faults[i].Name)
+		require.Equal(t, faults[i].Name == "burst", len(r.Fault.Replicas) == 0, "%s: only a burst affects no replica", faults[i].Name)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestBurstIsSyncedWhileVotesTravel(t *testing.T) {
 // If PREPAREs return before an early sync would finish, the COMMIT would wait for that sync and then for its own (spec
 // N7).
 func TestNearMembersSyncOnce(t *testing.T) {
-	cfg := virtual.Config{Sync: 10 * time.Millisecond}
+	cfg := virtual.Config{Sync: 10 * time.Millisecond, NoDispersal: true} // the operations stay in one block
 	r := play(t, cfg, benchmarks.Load{Clients: 1, Outstanding: 3, Payload: 64 << 10, Warm: 2 * time.Second, For: time.Second})
 	require.Less(t, r.Latency.P50, 2*cfg.Sync)
 }

@@ -78,6 +78,10 @@ func TestOverloadKeepsTheView(t *testing.T) {
 		r, err := w.run(t.Context())
 		require.NoError(t, err)
 		require.Zero(t, r.Views, r.System)
-		require.Greater(t, r.PerSec*3*256, 0.85*float64(cfg.Bandwidth), r.System)
+		bytes := 256.0
+		if cfg.Signed {
+			bytes += 64 / 4 // under this overload, a signature covers a bundle of only 1 KiB (spec X2)
+		}
+		require.Greater(t, r.PerSec*3*bytes, 0.85*float64(cfg.Bandwidth), r.System)
 	}
 }

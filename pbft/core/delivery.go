@@ -18,6 +18,9 @@ const (
 
 func (f form) other() form { return formPieces - f }
 
+// hops returns how many links a block crosses on its way to a backup.
+func (f form) hops() clock.Duration { return 1 + clock.Duration(f) }
+
 // formBytes counts the bytes of blocks by their form.
 type formBytes [formCount]int
 
@@ -160,7 +163,7 @@ func (c *Core) measureDelivery() {
 	f, late := d.deliver(c.now, count, trip)
 	if alone && trip > 0 {
 		d.delays[1] = d.delays[0]
-		d.delays[0] = max(late-2*c.cost(f, first.bytes), 0)
+		d.delays[0] = max(late-f.hops()*c.cost(f, first.bytes), 0)
 	}
 	r := &d.gauges[f].round
 	switch {

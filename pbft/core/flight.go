@@ -57,7 +57,9 @@ func (c *Core) linkWeight(f form) int64 {
 }
 
 // flightLimit returns how many bytes may be undecided if all are sent in one form (spec B4).
-func (c *Core) flightLimit(f form) int { return min(c.measuredLimit(f), c.growthLimit(f)) }
+func (c *Core) flightLimit(f form) int {
+	return c.rest.lower(min(c.measuredLimit(f), c.growthLimit(f)))
+}
 
 // measuredLimit returns the bytes that are delivered in the time that they may be in flight.
 func (c *Core) measuredLimit(f form) int {
@@ -79,11 +81,11 @@ func (c *Core) growthLimit(f form) int {
 }
 
 // blockBytes returns how large the next block may be. One request always fits. While nothing is measured, a load that
-// may be in flight as a whole is not divided.
+// may be in flight at once is divided only if it is dispersed.
 func (c *Core) blockBytes(f form) int {
 	size := min(c.cfg.BlockBytes, c.growthLimit(f))
 	least := 0
-	if f == formPieces && c.delivery.measured() {
+	if f == formPieces {
 		least = worthVotesBytes * c.n
 		size = min(size, max(c.overlapBytes(), least))
 	}

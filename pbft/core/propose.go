@@ -27,7 +27,7 @@ func (c *Core) propose() {
 		if c.trialWaits() || c.awaitsPieces() || c.holdBack(c.pool.live-requests, waiting, size, since) {
 			return
 		}
-		reqs := c.withoutLapsed(c.pool.take(c.rest.blockBytes(size), c.cfg.BlockRequests, operations))
+		reqs := c.withoutLapsed(c.pool.take(c.rest.lower(size), c.cfg.BlockRequests, operations))
 		if len(reqs) == 0 {
 			continue
 		}

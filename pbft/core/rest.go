@@ -31,7 +31,7 @@ const (
 )
 
 // workPerRest is the ratio of busy to idle time. It bounds what a member gains by pretending to lag.
-const workPerRest = 8
+const workPerRest = 10
 
 // restOperations is like blockOperations, for the limit that a rest sets. Overdue requests pass, because the backups
 // judge the primary by them (spec T1).
@@ -45,9 +45,9 @@ func (c *Core) restOperations() int {
 	return 0
 }
 
-// blockBytes halves the limit on blocks while the pipeline refills. A full block would follow the last decision by
-// almost a timeout if the members are far apart.
-func (r *rest) blockBytes(limit int) int {
+// lower halves a limit of B4 while the pipeline refills. Answers to pulls have taken the links during the pause, so a
+// full flight could outlast a timeout if the members are far apart.
+func (r *rest) lower(limit int) int {
 	if r.phase == refilling {
 		return limit / 2
 	}
