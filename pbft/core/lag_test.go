@@ -126,6 +126,60 @@ func TestFruitlessRangesYieldToOtherPulls(t *testing.T) {
 	require.False(t, c.prefetching())
 }
 
+// A silent member that is asked again does not hold up its range while the others have nothing to send (spec N9).
+func TestRetryYieldsToIdleMembers(t *testing.T) {
+	for name, tc := range map[string]struct {
+		missed   message.Seq
+		answered bool
+		from     []message.Seq // of the pulls to the other backup
+	}{
+		"others are idle":       {missed: 1, answered: true, from: []message.Seq{0}},
+		"others have more work": {missed: 2, answered: true, from: []message.Seq{1}},
+		"nobody has answered":   {missed: 1},
+	} {
+		c := rated(t, 4, 3)
+		a := &c.prefetch
+		c.pullRanges()
+		a.notePull(1, 0, 1, c.now, clock.Second)
+		c.now = c.now.Add(clock.Second)
+		a.notePull(1, 0, 1, c.now, clock.Second)
+		c.now = c.now.Add(clock.Millisecond)
+		c.onStatus(1, &message.Status{Decided: tc.missed})
+		c.onStatus(2, &message.Status{Decided: tc.missed})
+		if tc.answered {
+			a.helped = c.now
+		}
+
+		c.pullRanges()
+
+		var from []message.Seq
+		for _, e := range a.pullsTo(2) {
+			if e.open {
+				from = append(from, e.from)
+			}
+		}
+		require.Equal(t, tc.from, from, name)
+	}
+}
+
+// A member that answers after a timeout is slow no longer, and owes no second answer for that range (spec N9).
+func TestAnswerEndsTheBackoff(t *testing.T) {
+	for retried, open := range []int{0, 1} {
+		c := rated(t, 4, 3)
+		a := &c.prefetch
+		a.notePull(1, 0, 1, c.now, clock.Second)
+		c.now = c.now.Add(clock.Second)
+		a.notePull(1, message.Seq(retried), 2, c.now, clock.Second)
+		c.now = c.now.Add(clock.Millisecond)
+
+		a.noteAnswer(1, 0)
+		a.helped = c.now
+
+		require.Equal(t, open, countOpen(a.pullsTo(1)), "retry from %d", retried)
+		require.False(t, a.expireRetries(c.now), "retry from %d", retried)
+	}
+}
+
 // A replica that was cut off does not go on suspecting the primary for the bodies that it missed (spec N9, T4).
 func TestReturningReplicaAcquitsThePrimary(t *testing.T) {
 	c := rated(t, 4, 3)

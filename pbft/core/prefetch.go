@@ -33,7 +33,7 @@ type rangePull struct {
 	sent     clock.Instant
 	due      clock.Instant // after this time, other members are asked for the range
 	retryAt  clock.Instant // after this time, a member that has timed out may be asked again
-	timeouts int           // consecutive timeouts of the member before this pull
+	timeouts int           // consecutive timeouts of the member before this pull; 0 once it has answered
 }
 
 // awaited reports whether the pull is unanswered and has not timed out.
@@ -140,6 +140,22 @@ func (a *prefetch) timedOut(list []rangePull, now clock.Instant) bool {
 	return list[0].open && !a.awaited(&list[0], now)
 }
 
+// expireRetries times out the pulls to members that had timed out before, if no other pull is awaited, and reports
+// whether it did. A silent member would otherwise hold up the stored ranges for a whole timeout with each retry. A
+// retry stands if no answer has been stored since it was sent, because the others may be no faster.
+func (a *prefetch) expireRetries(now clock.Instant) (expired bool) {
+	if slices.ContainsFunc(a.pulls, func(e rangePull) bool { return e.timeouts == 0 && a.awaited(&e, now) }) {
+		return false
+	}
+	for i := range a.pulls {
+		if e := &a.pulls[i]; a.awaited(e, now) && e.sent.Before(a.helped) {
+			e.due = now.Add(-a.grace)
+			expired = true
+		}
+	}
+	return expired
+}
+
 // countOpen returns the number of unanswered pulls, which are at the front of the list.
 func countOpen(list []rangePull) int {
 	if n := slices.IndexFunc(list, func(e rangePull) bool { return !e.open }); n >= 0 {
@@ -176,6 +192,10 @@ func (a *prefetch) noteAnswer(i int, from message.Seq) (sent clock.Instant) {
 	sent = list[k].sent
 	kept := slices.DeleteFunc(list[:k], func(e rangePull) bool { return e.from < from || !a.awaited(&e, sent) })
 	kept = append(kept, list[k+1:]...)
+	kept = slices.DeleteFunc(kept, func(e rangePull) bool { return e.from == from }) // this may be the answer to a retry
+	for j := range kept {
+		kept[j].timeouts = 0
+	}
 	clear(list[len(kept):])
 	return sent
 }
@@ -312,7 +332,7 @@ func (c *Core) catchUp() {
 	c.pullRanges()
 }
 
-// pullRanges asks for the missed blocks that are neither stored nor requested, as far as the window allows.
+// pullRanges begins or continues prefetching.
 func (c *Core) pullRanges() {
 	a := &c.prefetch
 	if !a.active {
@@ -320,6 +340,15 @@ func (c *Core) pullRanges() {
 		a.helped = c.now
 		c.timing.turnaround.acquit()
 	}
+	c.fillPullWindow()
+	if a.expireRetries(c.now) {
+		c.fillPullWindow()
+	}
+}
+
+// fillPullWindow asks for the missed blocks that are neither stored nor requested, as far as the window allows.
+func (c *Core) fillPullWindow() {
+	a := &c.prefetch
 	timeout := 2*c.timing.repeatInterval() + c.timing.flightTime()
 	end := c.missedTo()
 	for a.fits(max(c.cfg.AnswerBytes, c.cfg.BlockBytes), c.now) {
