@@ -74,8 +74,14 @@ type slowed struct {
 	delay func(transport.Peer, transport.Frame) time.Duration
 
 	mu     sync.Mutex
-	queued int
+	queue  []delayedFrame
 	closed bool
+}
+
+type delayedFrame struct {
+	to    transport.Peer
+	frame transport.Frame
+	delay time.Duration
 }
 
 func (e *slowed) Send(to transport.Peer, f transport.Frame) bool {
@@ -85,15 +91,21 @@ func (e *slowed) Send(to transport.Peer, f transport.Frame) bool {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.queued++
-	time.AfterFunc(d, func() {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		if e.queued--; !e.closed {
-			e.Endpoint.Send(to, f)
-		}
-	})
+	e.queue = append(e.queue, delayedFrame{to, f, d})
+	time.AfterFunc(d, func() { e.sendOldest(d) })
 	return true
+}
+
+// sendOldest sends the oldest frame with the given delay. Timers of one instant fire in any order, but a transport
+// keeps the order of frames.
+func (e *slowed) sendOldest(delay time.Duration) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	k := slices.IndexFunc(e.queue, func(q delayedFrame) bool { return q.delay == delay })
+	if !e.closed {
+		e.Endpoint.Send(e.queue[k].to, e.queue[k].frame)
+	}
+	e.queue = slices.Delete(e.queue, k, k+1)
 }
 
 func (e *slowed) Links() []transport.Link {
@@ -101,7 +113,7 @@ func (e *slowed) Links() []transport.Link {
 	defer e.mu.Unlock()
 	links := e.Endpoint.Links()
 	for i := range links {
-		links[i].QueuedFrames += e.queued
+		links[i].QueuedFrames += len(e.queue)
 	}
 	return links
 }
