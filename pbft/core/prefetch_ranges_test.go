@@ -118,6 +118,9 @@ func TestPrefetchEndsWithItsLastPull(t *testing.T) {
 	c := rated(t, 4, 3)
 	a := &c.prefetch
 	a.active, a.block = true, 5
+	for i := range c.peers {
+		c.peers[i].heard = c.now.Add(clock.Second)
+	}
 	a.notePull(1, 0, 5, c.now, clock.Second)
 
 	c.catchUp()

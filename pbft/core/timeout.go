@@ -152,7 +152,7 @@ func (t *timing) suspects() bool { return t.suspected || t.turnaround.suspected 
 // onDecided records that blocks were decided in a view.
 func (t *timing) onDecided(now clock.Instant, view message.View, blocks message.Seq) {
 	t.decidedIn = max(t.decidedIn, view)
-	t.overtaken = true
+	t.overtaken = t.oldest != obligation{} // there is none during a view change
 	t.calm.blocks += int(blocks)
 	if t.backoff > 0 && t.slow(now) {
 		t.calm.slow++
