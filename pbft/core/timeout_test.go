@@ -123,16 +123,20 @@ func TestSlowDecisionsKeepTheBackoff(t *testing.T) {
 // Spec T3: decisions raise the next backoff only if they have overtaken the obligation that timed out.
 func TestOnlyAnOvertakenSuspicionRaisesTheBackoff(t *testing.T) {
 	for name, tc := range map[string]struct {
-		suspected, met bool
-		baseView       message.View
-		want           int
+		suspected, met, changing bool
+		baseView                 message.View
+		want                     int
 	}{
 		"overtaken":               {suspected: true, want: 1},
 		"not suspected":           {},
 		"a later obligation":      {suspected: true, met: true},
+		"during a view change":    {suspected: true, changing: true},
 		"blocks of a former view": {suspected: true, baseView: 1},
 	} {
 		x := timing{floor: clock.Second, cap: 20 * clock.Second, backoffMax: 4, baseView: tc.baseView}
+		if !tc.changing {
+			x.watch(obligation{block: 2})
+		}
 		x.onDecided(second(1), 0, 1)
 		if tc.met {
 			x.watch(obligation{})
