@@ -191,7 +191,7 @@ func (c *Caller) launch(x *Call, digest message.Digest, err error, now clock.Ins
 		x.order = c.launches
 	}
 	if !c.awaits() {
-		c.window.resume(now.Sub(c.unanswered))
+		c.window.resume(now.Sub(c.unanswered), x.size)
 		c.unanswered = now
 	}
 	c.inFlight.pushBack(x)

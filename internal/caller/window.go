@@ -73,8 +73,10 @@ func (w *window) growth(now clock.Instant) float64 {
 }
 
 // resume forgets the latest latency if the client has been idle for longer than that. It may have been an outage.
-func (w *window) resume(idle clock.Duration) {
-	if idle > w.latency+windowLifetime {
+// Before a long request the client must have been idle for longer still, because a crowd fills a link even with rare
+// ones.
+func (w *window) resume(idle clock.Duration, bytes int) {
+	if idle > w.latency+windowLifetime+2*slowTransfer(bytes) {
 		w.latency = min(w.latency, w.queueing)
 	}
 }
