@@ -123,7 +123,6 @@ func (c *Core) accept(n *node) {
 	c.tip = n.point
 	c.extendHeld()
 	c.pool.markInBlock(n)
-	c.noteUnfilled(n)
 }
 
 // branchesFit enforces the byte limit of V5. Blocks that a view change abandons stay in the log, and failing views must

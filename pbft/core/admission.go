@@ -2,7 +2,7 @@ package core
 
 import "github.com/twothirds-bft/twothirds/pbft/message"
 
-// withinLimits reports whether admission control allows a request (spec T1). It may evict other requests from a full
+// withinLimits reports whether admission control allows a request (spec T10). It may evict other requests from a full
 // pool.
 func (c *Core) withinLimits(r *message.Request, via route) bool {
 	p := &c.pool
@@ -13,14 +13,14 @@ func (c *Core) withinLimits(r *message.Request, via route) bool {
 	has := p.usageOf(cl, via)
 	// Submit does not retry, so it must not fail because other clients have a backlog here (spec B5).
 	own := via == ownLink && c.ownRequest(r)
-	// These requests need no share, which a faulty primary can make small by inventing sources.
-	urgent := p.becomesUrgent(r) || r.Type == message.RequestReserve && own
-	return (urgent || own || !c.overShare(has)) && c.makeSpace(has, r.Size(), urgent)
+	// A reservation needs no share of the pool, which a faulty primary can make small by inventing sources.
+	exempt := own && r.Type == message.RequestReserve
+	return (own || !c.overShare(has)) && c.makeSpace(has, r.Size(), exempt)
 }
 
 // overShare reports whether the pool is backlogged and a source already has its share of the backlog. The pool is
 // backlogged if it holds as many requests as can be ordered in a quarter of the timeout floor plus two round trips. One
-// request is always within a share, so other sources can delay a source but never lock it out (spec T1).
+// request is always within a share, so other sources can delay a source but never lock it out (spec T10).
 func (c *Core) overShare(has usage) bool {
 	p := &c.pool
 	if has.count == 0 || p.byAge.Len() < admittedMin {
@@ -31,21 +31,21 @@ func (c *Core) overShare(has usage) bool {
 }
 
 // makeSpace reports whether the pool can take a request of some size from a source. A full pool takes it if the source
-// has less than an equal share, or if the request is urgent. Its size does not matter, because invented clients can
+// has less than an equal share, or if the request is exempt. Its size does not matter, because invented clients can
 // make a share smaller than any request. The newest requests of sources that have their share without them are evicted,
-// and the reserve covers the rest (spec T1, D1).
-func (c *Core) makeSpace(has usage, size int, urgent bool) bool {
+// and the reserve covers the rest (spec T10, D1).
+func (c *Core) makeSpace(has usage, size int, exempt bool) bool {
 	p := &c.pool
 	if p.fits(size) {
 		return true
 	}
 	sources := p.sources + btoi(has.count == 0)
 	share := usage{count: p.cfg.PoolRequests / sources, bytes: p.cfg.PoolBytes / sources}
-	if !urgent && has.reaches(share) {
+	if !exempt && has.reaches(share) {
 		return false
 	}
 	var inBlocks usage                                                // the window bounds these, and a faulty primary could use up the reserve with them
-	for e := p.byAge.Back(); e != p.byAge.Front() && !p.fits(size); { // the progress timer runs for the oldest, so it stays
+	for e := p.byAge.Back(); e != p.byAge.Front() && !p.fits(size); { // the oldest stays, so that it can become overdue
 		x := e.Value.(*pending)
 		if e = e.Prev(); x.queued == nil {
 			inBlocks.add(usage{1, x.req.Size()}, 1)
@@ -65,7 +65,7 @@ func (u *usage) reaches(share usage) bool {
 }
 
 // poolReserve returns by how many requests a pool may exceed its limits: one for each source, the overdue ones of n
-// members, the oldest and the urgent one.
+// members, the oldest and a reservation.
 func poolReserve(n, sessions int) int {
 	sources := sessions + 2*n + 1
 	return sources + overdueMax*n + 2
@@ -75,10 +75,10 @@ func (p *pool) fits(size int) bool {
 	return p.live < p.cfg.PoolRequests && p.bytes+size <= p.cfg.PoolBytes
 }
 
-// evictable reports whether a request may be evicted. It must be in no block, and neither overdue nor urgent. It must
+// evictable reports whether a request may be evicted. It must be in no block, and not overdue. It must
 // not be this replica's own either, because the caller takes "busy" to mean that the request is never executed.
 func (c *Core) evictable(x *pending) bool {
-	return x.queued != nil && x.key != c.pool.urgent && !c.ownRequest(&x.req) && !c.pool.isOverdue(x.key)
+	return x.queued != nil && !c.ownRequest(&x.req) && !c.pool.isOverdue(x.key)
 }
 
 func (c *Core) ownRequest(r *message.Request) bool { return r.Client == c.members.At(c.self).Key }
@@ -89,11 +89,14 @@ func (c *Core) evict(x *pending) {
 	c.pool.remove(x.key)
 }
 
-// shedBacklog drops the newest requests of a former primary's clients, which send them to its successor anyway. It
-// would otherwise hold that successor to a backlog that is still waiting for the link (spec T1, X2).
+// shedBacklog drops the requests of a former primary's clients if they are many. Those clients send them to its
+// successor, whose link would otherwise carry them twice (spec T10, X2).
 func (c *Core) shedBacklog() {
 	p := &c.pool
-	for e := p.byAge.Back(); e != p.byAge.Front() && p.bytes > flightBytesCold; {
+	if p.bytes <= flightBytesCold {
+		return
+	}
+	for e := p.byAge.Back(); e != p.byAge.Front(); {
 		x := e.Value.(*pending)
 		e = e.Prev()
 		if x.direct && c.evictable(x) {

@@ -16,17 +16,18 @@ type Cause uint8
 const (
 	CauseUnseen   Cause = iota // the others were already in a later view
 	CauseResumed               // no view was left: this process started in the view that its log names
-	CauseSilent                // a request or block was not decided within the timeout (spec T1)
-	CauseSlow                  // the primary delayed requests although it had the capacity for them (spec T4)
+	CauseSilent                // nothing was decided for a timeout (spec T1)
+	CauseSlow                  // the primary did not hand over at the end of its term (spec T8)
 	CauseAbsent                // the primary sent no NEW-VIEW (spec V6)
 	CauseProven                // evidence convicted the primary (spec E1)
-	CauseRestart               // the primary resigned after a restart of its own, or of a backup unknown to this replica (spec R2)
-	CauseMute                  // the primary resigned for a backup that came back after a crash (spec R2)
+	CauseRestart               // the primary resigned before the end of its term as this replica saw it, as it does after a restart (spec R2)
+	CauseMute                  // the primary handed over while a backup was mute, which lets the term of an idle cluster run (spec R2)
 	CauseOthers                // others asked for the view change, and this replica had no suspicion (spec V1)
 	CauseHandover              // this replica resigned because it was shutting down; its peers see CauseRestart (spec V8)
 	CauseBehind                // this replica declined its turn because it was catching up; its peers see CauseRestart (spec V8)
 	CauseDown                  // the primary was known to be down or a learner when its turn came (spec V9)
 	CausePieces                // the primary dispersed a block in invalid pieces (spec P3)
+	CauseTerm                  // the primary handed over at the end of its term (spec T8)
 )
 
 // Left describes how a view ended for this replica.
@@ -35,7 +36,7 @@ type Left struct {
 	Primary message.ReplicaID
 	Own     bool // the primary was this replica
 	Cause   Cause
-	Waited  clock.Duration    // CauseSilent: how long the obligation waited; CauseAbsent: time since the previous view was left
+	Waited  clock.Duration    // CauseSilent: how long nothing was decided; CauseAbsent: time since the previous view was left
 	Block   message.Seq       // CauseSilent: the block that waited, or 0 for a request
 	Mute    message.ReplicaID // CauseMute: the backup
 	Why     *message.Leave    // the peers' messages that ended the view, or nil; read-only
@@ -60,6 +61,8 @@ func (c *Core) recordCause(why *message.Leave) {
 	}
 	l := Left{View: c.target, Primary: c.members.Primary(c.target), Why: why, at: c.now}
 	l.Own = l.Primary == c.cfg.Self
+	resigned := why != nil && len(why.Suspects) == 0 && len(why.Changes) == 1 && why.Changes[0].Signer == l.Primary
+	mute := c.findMuteBackup()
 	switch {
 	case why != nil && why.Proof != nil:
 		l.Cause = CauseProven
@@ -67,11 +70,12 @@ func (c *Core) recordCause(why *message.Leave) {
 		l.Cause = CauseHandover
 	case why == nil && c.changingView():
 		l.Cause = CauseBehind
-	case why == nil, len(why.Suspects) == 0 && len(why.Changes) == 1 && why.Changes[0].Signer == l.Primary:
+	case why == nil && c.termEnded(), resigned && c.handoverDue():
+		l.Cause = CauseTerm
+	case resigned && mute >= 0 && !c.changingView():
+		l.Cause, l.Mute = CauseMute, c.members.At(mute).ID
+	case why == nil, resigned:
 		l.Cause = CauseRestart
-		if i := c.findMuteBackup(); i >= 0 {
-			l.Cause, l.Mute = CauseMute, c.members.At(i).ID
-		}
 	case t.invalidPieces:
 		l.Cause = CausePieces
 	case t.suspected && t.skipped, c.changingView() && c.primaryDown():
@@ -79,8 +83,11 @@ func (c *Core) recordCause(why *message.Leave) {
 	case c.changingView() && t.suspected:
 		l.Cause, l.Waited = CauseAbsent, c.now.Sub(x.list[max(x.n-1, 0)].at)
 	case t.suspected:
-		l.Cause, l.Waited, l.Block = CauseSilent, c.now.Sub(t.since), t.oldest.block
-	case t.turnaround.suspected:
+		l.Cause, l.Waited = CauseSilent, c.now.Sub(t.since)
+		if t.owed == owedDecision {
+			l.Block = c.decided.Seq + 1
+		}
+	case c.term.overstayed:
 		l.Cause = CauseSlow
 	default:
 		l.Cause = CauseOthers
@@ -93,15 +100,26 @@ func (c *Core) recordCause(why *message.Leave) {
 	x.n++
 }
 
-// findMuteBackup returns a member that may have made the primary resign because it cannot send PREPAREs, or -1.
+// findMuteBackup returns a backup that cannot send PREPAREs in the entered view, or -1.
 func (c *Core) findMuteBackup() int {
-	switch {
-	case c.muted() && c.primary(c.view) != c.self:
+	primary := c.primary(c.view)
+	if c.muted() && primary != c.self {
 		return c.self
-	case c.now.Sub(c.timing.entered) < leadTimeMin/2: // too early for resignForMute, even if the primary entered the view sooner
-		return -1
 	}
-	return slices.IndexFunc(c.peers, func(p peer) bool { return p.status.Mute && p.status.Entered == c.view })
+	for i := range c.peers {
+		if s := &c.peers[i].status; s.Mute && s.Entered == c.view && i != primary {
+			return i
+		}
+	}
+	return -1
+}
+
+// countHandover counts the view that is being entered, if the previous one ended as planned.
+func (c *Core) countHandover() {
+	x := &c.stats.causes
+	if x.n > 0 && x.entered == c.stats.Views && (x.list[0].Cause == CauseTerm || x.list[0].Cause == CauseMute) {
+		c.stats.Handovers++
+	}
 }
 
 // Left explains the current view change, or the last one if none is in progress. It returns an entry for each view that
@@ -146,7 +164,9 @@ func (l Left) String() string {
 		}
 		return fmt.Sprintf("%s timed out as primary: %s waited for %v", p, what, l.Waited.Round(clock.Millisecond))
 	case CauseSlow:
-		return p + " was slow as primary: requests waited although it had the capacity for them"
+		return p + " did not hand over at the end of its term: it is faulty, has a longer term, or runs release 0.4 or older"
+	case CauseTerm:
+		return p + " handed over at the end of its term"
 	case CauseAbsent:
 		return fmt.Sprintf("%s did not begin view %d within %v", p, l.View, l.Waited.Round(clock.Millisecond))
 	case CauseProven:
@@ -155,7 +175,7 @@ func (l Left) String() string {
 		if l.Why == nil {
 			return "this replica resigned, as a primary must after a restart"
 		}
-		return p + " resigned as primary, which happens when it shuts down or lags, when it or a backup has restarted, or when its view makes no progress"
+		return p + " resigned as primary, which happens when it shuts down or lags, when it has restarted, when its term is shorter than this replica's, or when its view makes no progress"
 	case CauseMute:
 		return fmt.Sprintf("%s resigned as primary so that replica %d, which has crashed or started late, can vote fully", p, l.Mute)
 	case CauseHandover:

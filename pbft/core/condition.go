@@ -46,7 +46,7 @@ type wait struct {
 }
 
 func (c *Core) condition() (Condition, wait) {
-	switch oldest := c.awaited(); {
+	switch owed := c.awaited(); {
 	case c.halted():
 		return Stopped, wait{fault: c.mode.fault.Error()}
 	case c.mode.lostBlocks && c.changingView():
@@ -55,10 +55,11 @@ func (c *Core) condition() (Condition, wait) {
 		return AwaitsNewView, wait{power: c.changePower(), quorum: c.sys.Quorum()}
 	case c.wantCC != nil || c.mode.gap || c.held < c.top:
 		return AwaitsBlocks, wait{seq: c.held}
-	case oldest.block != 0:
-		prepared := c.power(func(i int) bool { return c.prepares.ballots[i].on.at.Seq >= oldest.block })
-		return AwaitsDecision, wait{seq: oldest.block, power: prepared, quorum: c.sys.Quorum()}
-	case oldest == obligation{}:
+	case owed == owedDecision:
+		next := c.decided.Seq + 1
+		prepared := c.power(func(i int) bool { return c.prepares.ballots[i].on.at.Seq >= next })
+		return AwaitsDecision, wait{seq: next, power: prepared, quorum: c.sys.Quorum()}
+	case owed == owedNothing:
 		return Idle, wait{}
 	case c.decided.Seq >= c.high():
 		return AwaitsCheckpoint, wait{}
@@ -69,16 +70,14 @@ func (c *Core) condition() (Condition, wait) {
 // awaited returns the obligation that the condition describes. If clients do not sign, a backup does not wait for the
 // requests of others. It cannot forward them, so the primary never gets one whose sender has given up (spec X6).
 func (c *Core) awaited() obligation {
-	oldest := c.timing.oldest
+	owed := c.timing.owed
 	switch {
-	case !c.cfg.Unsigned || oldest == obligation{} || oldest.block != 0 || c.leads():
-		return oldest
-	case max(c.tip.Seq, c.base.Seq) > max(c.decided.Seq, c.cfg.Root.Seq):
-		return obligation{block: c.decided.Seq + 1}
+	case !c.cfg.Unsigned || owed != owedProposal || c.leads():
+		return owed
 	case c.pool.clients[c.members.At(c.self).Key] != nil || c.decided.Seq < c.end || c.decided.Seq >= c.high():
-		return oldest // it waits for its own request, a filler block or a checkpoint
+		return owed // it waits for its own request, a filler block or a checkpoint
 	}
-	return obligation{}
+	return owedNothing
 }
 
 // Explain returns the text of Waiting for a status that Core.Progress has returned.

@@ -34,12 +34,13 @@ type Config struct {
 
 	TimeoutFloor clock.Duration // default 500 ms (spec T2)
 	TimeoutCap   clock.Duration // default 30 s (spec T2, M3)
+	Term         clock.Duration // time under load after which a primary hands over; default 60 times TimeoutFloor (spec T8)
 
 	Sessions session.Config // limits of the replicated session table; Replies is ignored
 
 	Unsigned bool // clients do not sign their requests, so replicas cannot forward them (spec X6)
 
-	// NoDispersal has this replica send its blocks whole, and expect no more of another primary. It still forwards and
+	// NoDispersal has this replica send its blocks whole. It still forwards and
 	// decodes pieces (spec P2).
 	NoDispersal bool
 
@@ -72,6 +73,7 @@ func (cfg Config) withDefaults() Config {
 	cfg.AnswerBytes = cmp.Or(cfg.AnswerBytes, 512<<10)
 	cfg.TimeoutFloor = cmp.Or(cfg.TimeoutFloor, 500*clock.Millisecond)
 	cfg.TimeoutCap = cmp.Or(cfg.TimeoutCap, 30*clock.Second)
+	cfg.Term = cmp.Or(cfg.Term, termFloors*cfg.TimeoutFloor)
 	cfg.Sessions.Replies = false
 	cfg.Recall = cfg.Recall && !cfg.Learner // a learner is known to have forgotten votes
 	return cfg
@@ -89,6 +91,8 @@ func (cfg Config) Validate() error {
 		return fmt.Errorf("%w: window %d above the checkpoint interval %d (spec B4)", ErrConfig, cfg.Window, cfg.Interval)
 	case cfg.TimeoutFloor > cfg.TimeoutCap || cfg.TimeoutFloor < 0:
 		return fmt.Errorf("%w: timeout floor %v above its cap %v", ErrConfig, cfg.TimeoutFloor, cfg.TimeoutCap)
+	case cfg.Term < 0:
+		return fmt.Errorf("%w: the term %v is negative", ErrConfig, cfg.Term)
 	case cfg.BlockBytes < 0 || cfg.BlockRequests < 0 || cfg.PoolRequests < 0 || cfg.PoolBytes < 0 || cfg.WindowBytes < 0:
 		return fmt.Errorf("%w: BlockBytes, BlockRequests, PoolRequests, PoolBytes and WindowBytes must not be negative", ErrConfig)
 	}

@@ -57,7 +57,9 @@ type Core struct {
 	newView     *message.NewView // the NEW-VIEW of the entered view, nil in view 0
 	pool        pool
 	pipeline    pipeline
-	flight      flight
+	forwarding  forwarding
+	reminder    reminder
+	throughput  pace // of the decided bytes
 	rest        rest
 	delivery    delivery
 	trials      trials
@@ -66,6 +68,7 @@ type Core struct {
 
 	peers    []peer
 	timing   timing
+	term     term
 	pulls    pulls
 	prefetch prefetch
 	proofs   proofs
@@ -92,7 +95,7 @@ type node struct {
 	logged  bool             // it is in a Persist, and so durable before anything that depends on it is sent
 	covered bool             // a signature of its primary or a certificate vouches for it
 	pooled  bool             // the pool had all its requests when it was decided
-	whole   bool             // this replica has proposed it, and sent it without dispersal (spec P6)
+	whole   bool             // this replica has proposed it, and sent it without dispersal (spec P2)
 	votedIn message.View     // newest view in which this replica voted for it, as the base or above (spec V5)
 	// accepted is when the block became an obligation (spec T1). It is zero for a block that was inherited or pulled.
 	accepted clock.Instant
@@ -251,6 +254,7 @@ func (c *Core) Output() Output {
 		c.catchUp()
 	}
 	if c.participates() {
+		c.checkTerm()
 		c.handOver()
 		c.measureDelivery()
 		c.propose()
@@ -263,11 +267,10 @@ func (c *Core) Output() Output {
 		c.flushRequests()
 		c.armProgressTimer()
 		c.skipDownPrimary()
-		c.checkTurnaround()
+		c.armReminder()
 		c.armRepeatTimer()
 		c.resetServed()
 		c.planPulls()
-		c.measureRate()
 	}
 	out := c.out
 	c.out = Output{}

@@ -83,13 +83,15 @@ func (c *Core) decide(p message.Point, view message.View) {
 	c.decided = p
 	for s := from.Seq + 1; s <= p.Seq; s++ {
 		if n := c.ownBlock(s); n != nil {
+			c.refundForwarded(n)
 			c.pool.markDecided(n)
 			c.pool.pace.note(c.now, requestsOf(n))
-			c.noteDecided(n)
+			c.throughput.note(c.now, int(n.header.PayloadSize))
 		}
 	}
 	c.timing.onDecided(c.now, c.view, p.Seq-from.Seq)
 	c.noteProgress()
+	c.noteLoad()
 	c.pipeline.onDecided(c.now, p.Seq)
 	c.extendHeld()
 	if view > c.branchesDropped {

@@ -38,12 +38,13 @@ func (n *node) form() form {
 // quorum has prepared it. The measurement thus includes whatever is slowest: the primary's link, the backups that
 // forward pieces, or the processors.
 type delivery struct {
-	blocks   []sentBlock       // the undelivered blocks of this view, in order
-	lastAt   clock.Instant     // when the last block was delivered
-	piecesAt clock.Instant     // the same for dispersed blocks
-	delays   [2]clock.Duration // the last two samples of fixedDelay
-	peak     int64             // the highest inFlight of a delivered block
-	gauges   [formCount]gauge
+	blocks    []sentBlock       // the undelivered blocks of this view, in order
+	lastAt    clock.Instant     // when the last block was delivered
+	piecesAt  clock.Instant     // the same for dispersed blocks
+	delays    [2]clock.Duration // the last two samples of fixedDelay
+	peak      int64             // the highest inFlight of a delivered block
+	inherited int               // the bytes that the previous view has recently decided in one flight time
+	gauges    [formCount]gauge
 }
 
 // sentBlock is a block that this replica has proposed.

@@ -9,7 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// dispersalGain returns by what factor dispersal shortens the sending of a block, or 1 if it is not in use (spec P6).
+// dispersalGain returns by what factor dispersal shortens the sending of a block, or 1 if it is not in use (spec P2).
 func (c *Core) dispersalGain() int {
 	if !c.cfg.NoDispersal && c.hasLevel(message.PieceLevel, c.decided.Seq) {
 		if code := dispersal.CodeOf(c.members, c.view); code.Usable() {

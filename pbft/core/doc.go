@@ -98,7 +98,7 @@
 // it includes a correct replica. PC and CC stand for prepare certificate and commit certificate. The local chain is the
 // chain of blocks that this replica follows, and the window is the range of two checkpoint intervals above low, its
 // stable checkpoint. A pull is a FETCH message that asks a peer for missing data. An obligation is a request or block
-// that must be decided before the progress timer fires. The file mode.go lists the roles and phases of a replica.
+// for which a replica expects another decision. The file mode.go lists the roles and phases of a replica.
 //
 // # Limits
 //

@@ -12,6 +12,7 @@ func (c *Core) Expire() {
 			*timer = c.now
 		}
 	}
+	c.timing.heldUpAt = clock.Instant{}
 	c.Tick(c.now)
 }
 

@@ -153,8 +153,6 @@ func (c *Core) appendPool(e *encoder) {
 		e.instant(x.arrived, x.forwarded)
 	}
 	each(p.byAge, func(x *pending) { e.key(x.key) })
-	e.key(p.urgent)
-	e.flag(p.promoted)
 	p.eachInRotation(func(cl *client) { e.raw(cl.key[:]) })
 	for _, k := range slices.SortedFunc(maps.Keys(p.clients), func(a, b message.PublicKey) int { return bytes.Compare(a[:], b[:]) }) {
 		cl := p.clients[k]
@@ -186,21 +184,14 @@ func (c *Core) appendPool(e *encoder) {
 
 func (c *Core) appendTime(e *encoder) {
 	t := &c.timing
-	e.num(uint64(t.backoff), uint64(t.baseBackoff), uint64(t.baseView), uint64(t.decidedIn), t.nonce, uint64(t.postponed), uint64(t.catchUpTo), uint64(t.fullTo), uint64(t.length), uint64(t.syncCost), uint64(t.extra))
-	e.num(uint64(t.oldest.block), uint64(t.calm.blocks), uint64(t.calm.slow))
-	e.key(t.oldest.request)
-	e.flag(t.suspected, t.distant, t.invalidPieces)
-	e.instant(t.since, t.fullAt, t.progress, t.newView, t.repeatAt, t.statusAt, t.forwardAt, t.suspectedAt, t.entered, t.armed, t.calm.from)
+	e.num(uint64(t.backoff), uint64(t.baseBackoff), uint64(t.baseView), uint64(t.decidedIn), t.nonce, uint64(t.postponed), uint64(t.length), uint64(t.syncCost), uint64(t.extra))
+	e.num(uint64(t.owed), uint64(t.calm.blocks), uint64(t.calm.slow))
+	e.key(t.inherited)
+	e.flag(t.suspected, t.heldUp, t.distant, t.invalidPieces)
+	e.instant(t.since, t.heldUpAt, t.progress, t.newView, t.repeatAt, t.statusAt, t.suspectedAt, t.entered, t.armed, t.calm.from)
 	e.instant(t.pinged[:]...)
-	r := &t.turnaround
-	e.instant(r.strictTo)
-	e.num(uint64(r.lateFor), uint64(r.backoff))
-	e.flag(r.late, r.suspected, r.blamed)
-	e.instant(r.capacitySince, r.unfilled, r.forwarded, r.checked, r.changed, r.checkAt, r.canarySent)
-	e.key(r.canary)
-	e.flag(r.canaryLate, t.fired, t.overtaken)
-	e.num(uint64(t.excusedTo), uint64(t.oldest.fill), uint64(r.afterForward.seq), uint64(r.afterCanary.seq))
-	e.instant(r.afterForward.sent, r.afterCanary.sent)
+	c.term.appendTime(e)
+	c.reminder.appendTime(e)
 	w := &c.pipeline
 	e.num(uint64(w.depth), uint64(w.sample), uint64(w.undecided), uint64(w.least), uint64(w.next))
 	e.instant(w.sent, w.since, w.heldSince, w.until)
@@ -240,28 +231,33 @@ func (c *Core) appendTime(e *encoder) {
 }
 
 func (c *Core) appendRates(e *encoder) {
-	t, l, f := &c.timing, &c.timing.link, &c.flight
-	e.num(uint64(t.baseRTT), uint64(t.credited), uint64(l.perKB), uint64(l.largest), uint64(l.step), uint64(l.asked), uint64(l.spent))
-	e.num(uint64(l.onePerKB), uint64(l.probed))
-	e.num(uint64(f.forwarded), l.decided.pace.count, l.decided.pace.perSecond, l.decided.perSecond)
-	e.flag(l.wanted, l.full, l.large, l.disputed, l.dispersed, f.throttled)
-	e.instant(t.busyTo, l.heldUp, l.decided.pace.from, l.decided.at, l.next, f.drained, f.overdueAfter, f.waitingAfter)
-	e.key(f.reported)
+	f := &c.forwarding
+	e.num(uint64(c.timing.baseRTT), uint64(f.charged), c.throughput.count, c.throughput.perSecond)
+	e.flag(f.throttled)
+	e.instant(f.drained, c.throughput.from)
 	c.delivery.appendTime(e)
 	c.trials.appendTime(e)
 	for i := range c.peers {
 		p := &c.peers[i]
-		e.num(uint64(p.least), uint64(p.probes.bytes), uint64(p.pulled.took))
-		e.point(p.probes.from)
-		e.instant(p.probes.sent, p.probes.at, p.pulled.at)
-		for _, d := range p.probes.perKB {
-			e.num(uint64(d))
-		}
+		e.num(uint64(p.least), uint64(p.pulled.took))
+		e.instant(p.pulled.at)
 	}
 }
 
+func (t *term) appendTime(e *encoder) {
+	e.num(uint64(t.used))
+	e.flag(t.overstayed)
+	e.instant(t.counted, t.runsTo, t.endedAt)
+}
+
+func (r *reminder) appendTime(e *encoder) {
+	e.key(r.key)
+	e.flag(r.reported)
+	e.instant(r.at, r.pausedTo)
+}
+
 func (d *delivery) appendTime(e *encoder) {
-	e.num(uint64(d.delays[0]), uint64(d.delays[1]), uint64(d.peak), uint64(len(d.blocks)))
+	e.num(uint64(d.delays[0]), uint64(d.delays[1]), uint64(d.peak), uint64(d.inherited), uint64(len(d.blocks)))
 	e.instant(d.lastAt, d.piecesAt)
 	for _, b := range d.blocks {
 		e.num(uint64(b.seq), uint64(b.form), uint64(b.bytes), uint64(b.inFlight))

@@ -5,16 +5,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// flight bounds the bytes that a replica puts on its links by the rate of those links (spec B4, T1). Frames cannot be
-// taken back from a link, so a backlog has to wait in the pool, where an overdue request can overtake it.
-type flight struct {
-	forwarded int           // bytes of forwarded requests that may still be on the link
-	drained   clock.Instant // when forwarded was last reduced for the time that has passed
-	reported  requestKey    // the last overdue request in this view; a second copy would only delay the next one
-	throttled bool          // requests wait to be forwarded
-
-	overdueAfter, waitingAfter clock.Instant // until then, T1 and T4 do not forward requests again (spec P8)
-}
+// The primary bounds the bytes that it puts on its links by their rate (spec B4). Frames cannot be taken back from a
+// link, so a backlog has to wait in the pool, where an overdue request can overtake it.
 
 const (
 	flightBytesCold   = 256 << 10 // may be in flight while nothing is measured
@@ -29,16 +21,6 @@ const (
 // decision, so that retransmissions after packet loss do not shrink the limit. A decision also waits for two syncs, and
 // each of them for a sync in progress.
 func (t *timing) flightTime() clock.Duration { return t.floor/2 + 3*t.baseRTT + 4*t.syncCost }
-
-// flightBytes returns how many bytes of forwarded requests may be on the link (spec T1).
-func (c *Core) flightBytes() int {
-	t := &c.timing
-	bytes := t.link.carries(t.flightTime())
-	if bytes == 0 {
-		return t.coldBytes()
-	}
-	return max(bytes, flightBytesMin)
-}
 
 // coldBytes returns how many bytes may be in flight while nothing is measured. It grows with the round trip, as the
 // timeout does.
@@ -76,7 +58,7 @@ func (c *Core) growthLimit(f form) int {
 	if c.view > 0 { // too many bytes in flight may have ended the previous view
 		cold = min(cold, flightBytesCold/flightGrowth+c.timing.distanceBytes())
 	}
-	weighted := max(int64(cold), flightGrowth*c.delivery.peak)
+	weighted := max(int64(cold), int64(c.delivery.inherited), flightGrowth*c.delivery.peak)
 	return int(min(weighted/c.linkWeight(f), 1<<29))
 }
 
@@ -132,90 +114,5 @@ func (c *Core) linksFull(undecided formBytes) bool {
 	}
 	whole := int64(c.flightLimit(formWhole))
 	pieces := int64(c.flightLimit(formPieces))
-	full := int64(undecided[formWhole])*pieces+int64(undecided[formPieces])*whole >= whole*pieces
-	c.timing.link.full = c.timing.link.full || full
-	return full
-}
-
-// forwardAllowance returns how many bytes of requests may be forwarded now. What was forwarded counts until as many
-// bytes are decided, or until the links have had the time to carry it.
-func (c *Core) forwardAllowance() int {
-	f, t := &c.flight, &c.timing
-	limit := c.flightBytes()
-	passed := min(c.now.Sub(f.drained), t.flightTime())
-	if gone := int(int64(limit) * int64(passed/clock.Microsecond) / int64(max(t.flightTime()/clock.Microsecond, 1))); gone > 0 {
-		f.forwarded, f.drained = max(f.forwarded-gone, 0), c.now
-	}
-	return limit - f.forwarded
-}
-
-// forwardWeight returns how many times the forwarded requests of clients count. With dispersal, the flight limit fills
-// every link, and all backups may forward the same requests. Each allowance drains twice, by time and by decisions.
-// Together they get a quarter, because the primary usually has these requests (spec P7).
-func (c *Core) forwardWeight() int {
-	if c.dispersalGain() == 1 {
-		return 1
-	}
-	return 8 * (c.n - 1)
-}
-
-// noteForwarded counts bytes that were forwarded. The count is bounded, so that it is soon gone after an outage.
-func (c *Core) noteForwarded(bytes int) {
-	c.forwardAllowance()
-	c.flight.forwarded = min(c.flight.forwarded+bytes, max(2*c.flightBytes(), flightBytesCold)*c.forwardWeight())
-}
-
-// noteDecided accounts for a decided block: its bytes have left the links, and the primary is credited with their
-// transfer time (spec T2).
-func (c *Core) noteDecided(n *node) {
-	bytes := int(n.header.PayloadSize)
-	c.flight.forwarded = max(c.flight.forwarded-bytes, 0)
-	carried := bytes
-	if n.whole {
-		carried *= c.dispersalGain() // the link could have carried that much in pieces (spec P6)
-	}
-	c.timing.link.decided.note(c.now, carried)
-	if l := &c.timing.link; l.probed == 0 && l.step > 0 {
-		c.updateRate() // see awaitedPerKB
-	}
-	if held := c.ownBlock(min(c.held, n.point.Seq)); held != nil { // a body may arrive after its decision
-		c.timing.link.noteBlock(held, worthVotesBytes*c.n*btoi(c.timing.link.dispersed))
-	}
-	c.creditTransfer(c.timing.link.transfer(bytes))
-}
-
-// rateSlack is how many times slower than the quorum's rate a primary may be.
-const rateSlack = 2
-
-// creditTransfer credits the primary with the time that a quorum would have needed to transfer a block that was just
-// decided (spec T2). The progress timer never has more than its full length left, so a primary cannot save up credit.
-func (c *Core) creditTransfer(transfer clock.Duration) {
-	t := &c.timing
-	if transfer == 0 || c.changingView() {
-		return
-	}
-	if !c.missesPieces() {
-		t.turnaround.lateFor -= min(t.turnaround.lateFor, rateSlack*transfer)
-	}
-	t.busyTo = earliest(latest(t.busyTo, c.now).Add(rateSlack*transfer), c.now.Add(t.timeout()))
-	if transfer = min(transfer, c.creditMax()-t.credited); transfer > 0 && !t.progress.IsZero() {
-		before := t.progress
-		t.progress = latest(t.progress, earliest(t.progress.Add(rateSlack*transfer), c.now.Add(t.timeout())))
-		t.credited += min(transfer, t.progress.Sub(before)) // a rate that is measured too low must not use up the credit
-	}
-}
-
-// creditMax returns the most transfer time that is credited for one obligation, which bounds censorship. A primary
-// proposes an overdue request next, so only the bytes in flight come before it. An unsigned request cannot be reported
-// as overdue (spec X6), and may have the primary's whole pool ahead of it. The blocks that end an epoch may all be
-// full.
-func (c *Core) creditMax() clock.Duration {
-	t := &c.timing
-	if t.oldest.fill != 0 {
-		return 2 * t.cap
-	}
-	if c.cfg.Unsigned {
-		return min(2*t.cap, t.link.transfer(c.cfg.PoolBytes))
-	}
-	return min(2*t.cap, 4*t.timeout())
+	return int64(undecided[formWhole])*pieces+int64(undecided[formPieces])*whole >= whole*pieces
 }

@@ -5,57 +5,22 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
+// forwarding limits the requests that a backup sends to the primary (spec T9). Frames cannot be taken back from a link,
+// so a backlog has to wait in the pool, where an overdue request can overtake it.
+type forwarding struct {
+	charged   int           // for the forwarded requests that may still be on the link
+	drained   clock.Instant // when charged was last reduced for the time that has passed
+	throttled bool          // requests wait to be forwarded
+}
+
 // requestsMax and requestsBytes bound one REQUESTS message, so that it fits into a frame.
 const (
 	requestsMax   = 1024
 	requestsBytes = 1 << 20
 )
 
-// takeToForward removes as many requests from toForward as fit into one message of at most most bytes, and returns them
-// with their size. The first one always fits.
-func (p *pool) takeToForward(most int) (list []message.Request, size int) {
-	for ; len(p.toForward) > 0 && len(list) < requestsMax; p.toForward = p.toForward[1:] {
-		x := p.items[p.toForward[0]]
-		if x == nil {
-			continue
-		}
-		next := size + x.req.Size() + 4
-		if next > min(most, requestsBytes) && len(list) > 0 {
-			break
-		}
-		list = append(list, x.req)
-		size = next
-	}
-	return list, size
-}
-
-// flushRequests forwards newly arrived requests to the primary, as far as the link's capacity allows. The rest wait for
-// a later turn (spec T1).
-func (c *Core) flushRequests() {
-	p := &c.pool
-	to := c.primary(c.target)
-	for len(p.toForward) > 0 && to != c.self {
-		if x := p.items[p.toForward[0]]; x == nil || c.flight.throttled && x.block != 0 {
-			p.toForward = p.toForward[1:] // it was evicted, or the primary has received it by another route
-			continue
-		}
-		allowance := c.forwardAllowance()
-		if allowance <= 0 {
-			c.flight.throttled, c.timing.link.full = true, true
-			return
-		}
-		weight := c.forwardWeight()
-		list, size := p.takeToForward(allowance / weight)
-		c.send(to, &message.Requests{List: list})
-		for i := range list {
-			if r := &list[i]; !c.ownRequest(r) { // no other backup forwards this replica's own
-				size += r.Size() * (weight - 1)
-			}
-		}
-		c.noteForwarded(size)
-	}
-	p.toForward, c.flight.throttled = nil, false
-}
+// copyGain is the inverse of the share of a link that copies of requests get.
+const copyGain = 8
 
 // forwardable reports whether other members accept r from this replica. If clients do not sign, they accept only this
 // replica's own requests, and refuse a message that has any other (spec X6).
@@ -63,113 +28,93 @@ func (p *pool) forwardable(r *message.Request) bool {
 	return !p.cfg.Unsigned || r.Client == p.cfg.Members.At(p.cfg.Members.Index(p.cfg.Self)).Key
 }
 
-// forwardOldest runs when half of the timeout has passed. It broadcasts the oldest requests of this replica's clients
-// and the oldest request overall, so that the others suspect the primary too (spec T1). The oldest overall is included
-// because the replica that forwarded it may have crashed, and the primary's pool may have been full.
-//
-// The overdue message is not marked as a copy. It has to arrive however full a link is, or this replica might remain
-// the only one that suspects the primary (proof.md, Lemma 10).
-func (c *Core) forwardOldest() {
+// flushRequests forwards requests to the primary, as far as the limit allows. The rest wait for a later turn.
+func (c *Core) flushRequests() {
 	p := &c.pool
-	oldest := p.oldest()
-	if oldest == nil {
-		return
-	}
-	c.noteOverdue(c.self, &oldest.req)
-	known := oldest.block != 0 || oldest.key == c.flight.reported && !c.timing.suspected
-	c.flight.reported = oldest.key
-	if c.defersBroadcast() {
-		if !known && p.forwardable(&oldest.req) {
-			c.send(c.primary(c.target), &message.Requests{List: []message.Request{oldest.req}, Overdue: true})
+	to := c.primary(c.target)
+	for len(p.toForward) > 0 && to != c.self {
+		c.drainForwarded()
+		if c.forwarding.charged >= c.timing.coldBytes() {
+			c.forwarding.throttled = true
+			return
 		}
-		return
-	}
-	f := forwarding{most: c.flightBytes() / c.forwardWeight()}
-	for e := p.byAge.Front(); e != nil; e = e.Next() {
-		x := e.Value.(*pending)
-		if (x.direct || len(f.all) == 0) && p.forwardable(&x.req) && !f.add(x, true) {
-			break
+		list := c.takeToForward()
+		if len(list) > 0 {
+			c.send(to, &message.Requests{List: list})
 		}
 	}
-	c.flight.overdueAfter = c.noteRepeated(&f)
-	if len(f.all) > 0 {
-		c.broadcast(&message.Requests{List: f.all, Overdue: true})
-	}
-	if len(f.rest) > 0 {
-		c.sendCopy(c.primary(c.target), &message.Requests{List: f.rest})
-	}
+	p.toForward = nil
+	c.forwarding.throttled = false
 }
 
-// defersBroadcast reports whether overdue requests must not go to all members now. Links that blocks keep busy are a
-// reason only until the primary is suspected or its view is left, and not for the obligations of an earlier view (spec
-// P8).
-func (c *Core) defersBroadcast() bool {
-	t := &c.timing
-	busy := c.now.Before(t.busyTo) || c.bodiesFlow()
-	urgent := t.suspected || c.changingView() || c.owesFromEntry()
-	return c.now.Before(c.flight.overdueAfter) || busy && !urgent
-}
-
-// forwardedToAll is how many requests of this replica's clients forwardWaiting sends to all members.
-const forwardedToAll = 64
-
-// forwardWaiting forwards the requests that are in no block again (spec T4). Some of those from this replica's clients
-// go to all members, and the rest to the primary. They are not marked as copies, which may be delayed or replaced,
-// because the primary is judged by how soon it proposes them.
-func (c *Core) forwardWaiting() {
-	f := forwarding{most: c.flightBytes() / c.forwardWeight()}
-	for e := c.pool.byAge.Front(); e != nil; e = e.Next() {
-		x := e.Value.(*pending)
-		if x.block != 0 {
-			continue
+// takeToForward removes the requests for one message from toForward, and charges for them.
+func (c *Core) takeToForward() (list []message.Request) {
+	p, f := &c.pool, &c.forwarding
+	limit := c.timing.coldBytes()
+	size := 0
+	for ; len(p.toForward) > 0 && len(list) < requestsMax && f.charged < limit; p.toForward = p.toForward[1:] {
+		x := p.items[p.toForward[0]]
+		if x == nil || f.throttled && x.block != 0 {
+			continue // it was evicted, or the primary has received it by another route
 		}
-		if c.pool.forwardable(&x.req) && !f.add(x, x.direct && len(f.all) < forwardedToAll && !c.bodiesFlow()) {
+		size += x.req.Size() + 4
+		if size > requestsBytes && len(list) > 0 {
 			break
 		}
+		list = append(list, x.req)
 		x.forwarded = c.now
+		f.charged += c.forwardCost(&x.req)
 	}
-	c.timing.turnaround.forwarded = c.now
-	c.flight.waitingAfter = c.noteRepeated(&f)
-	if len(f.all) > 0 {
-		c.broadcast(&message.Requests{List: f.all})
+	return list
+}
+
+// forwardCost returns what forwarding a request is charged. All backups may forward the same request of a client, and
+// the primary usually has it already.
+func (c *Core) forwardCost(r *message.Request) int {
+	if c.ownRequest(r) {
+		return r.Size()
 	}
-	if len(f.rest) > 0 {
-		c.send(c.primary(c.view), &message.Requests{List: f.rest})
+	return min(r.Size(), flightBytesCold) * copyGain * (c.n - 1)
+}
+
+// drainForwarded reduces the charge by one limit for each flight time that has passed.
+func (c *Core) drainForwarded() {
+	f, t := &c.forwarding, &c.timing
+	passed := min(c.now.Sub(f.drained), 3600*clock.Second) / clock.Microsecond
+	period := max(t.flightTime()/clock.Microsecond, 1)
+	gone := int64(t.coldBytes()) * int64(passed) / int64(period)
+	if gone > 0 {
+		f.charged = int(max(int64(f.charged)-gone, 0))
+		f.drained = c.now
 	}
 }
 
-// forwardPauseGain is the pause after requests were forwarded again, as a multiple of the time that this takes.
-const forwardPauseGain = 10
-
-// noteRepeated counts requests that were forwarded again, and returns when that may happen next. On full links, all
-// replicas repeat the same requests, so even those for the primary alone cost a link n-1 times their size (spec P8).
-func (c *Core) noteRepeated(f *forwarding) clock.Instant {
-	c.noteForwarded(f.allBytes*(c.n-1) + f.restBytes)
-	return c.now.Add(min(forwardPauseGain*c.wholeTime(f.allBytes+f.restBytes), c.timing.cap))
-}
-
-// forwarding collects requests that are forwarded once more, as many as fit into one message.
-type forwarding struct {
-	all, rest           []message.Request // for all members, and for the primary alone
-	allBytes, restBytes int
-	most                int // bytes that may be in flight
-}
-
-// toAllBytes bounds the requests that go to all members. A few are enough for them to suspect a primary that leaves
-// requests out. If they wait because links are full, more would take the place of blocks there (ADR 031).
-const toAllBytes = 64 << 10
-
-// add adds a request, and returns false if the message is full. The first request always fits. A request for the
-// primary alone is skipped if it is in a block, because the primary then has it.
-func (f *forwarding) add(x *pending, toAll bool) bool {
-	n, size := len(f.all)+len(f.rest), x.req.Size()+4
-	switch {
-	case n > 0 && (n == requestsMax || f.allBytes+f.restBytes+size > min(f.most, requestsBytes)):
-		return false
-	case toAll && (len(f.all) == 0 || f.allBytes+size <= toAllBytes):
-		f.all, f.allBytes = append(f.all, x.req), f.allBytes+size
-	case x.block == 0:
-		f.rest, f.restBytes = append(f.rest, x.req), f.restBytes+size
+// refundForwarded takes back the charge for the requests of a block that was decided soon after they were forwarded,
+// which shows that the links have room for them.
+func (c *Core) refundForwarded(n *node) {
+	f := &c.forwarding
+	if f.charged == 0 {
+		return
 	}
-	return true
+	f.charged = max(f.charged-int(n.header.PayloadSize), 0)
+	for i := range requestsOf(n) {
+		x := c.pool.items[keyOf(&n.payload.Requests[i])]
+		if x != nil && !x.forwarded.IsZero() && c.now.Sub(x.forwarded) <= c.timing.flightTime() {
+			f.charged = max(f.charged-c.forwardCost(&x.req), 0)
+		}
+	}
+}
+
+// forwardAgain queues the requests of this replica's clients that are in no block, other than the oldest. They may have
+// been lost with it, and would take half a timeout each to become overdue.
+func (p *pool) forwardAgain() {
+	if len(p.toForward) > 0 {
+		return
+	}
+	for e := p.byAge.Front().Next(); e != nil && len(p.toForward) < requestsMax; e = e.Next() {
+		x := e.Value.(*pending)
+		if x.direct && x.block == 0 && p.forwardable(&x.req) {
+			p.toForward = append(p.toForward, x.key)
+		}
+	}
 }

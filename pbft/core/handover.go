@@ -19,7 +19,7 @@ func (c *Core) Retired() bool {
 	if !c.retiring() || !c.replaceable() {
 		return true
 	}
-	if c.changingView() || c.leads() || c.owesFromEntry() {
+	if c.changingView() || c.leads() || c.decided.Seq < c.base.Seq || c.Awaits(c.timing.entered) {
 		return false
 	}
 	return c.peerPower(func(p *peer) bool { return p.status.Entered >= c.view && p.status.Decided >= c.base.Seq }) >= c.sys.Quorum()
@@ -32,17 +32,27 @@ func (c *Core) replaceable() bool {
 	return c.participates() && !c.isLearner() && c.answeringPower() >= c.sys.Quorum()
 }
 
-// handOver resigns once the blocks in flight are decided. After one retransmission interval it leaves them to the view
-// change. The repeat timer runs while they are undecided, so the core gets a turn by then (spec V8).
+// handOver resigns once the blocks in flight are decided (spec V8, T8). It leaves them to the view change after a
+// timeout, or after one retransmission interval if the process is stopping. The repeat timer runs while they are
+// undecided, so the core gets a turn by then.
 func (c *Core) handOver() {
-	switch t := &c.timing; {
-	case !c.retiring():
-	case !c.leads():
+	t := &c.timing
+	if c.retiring() && !c.leads() {
 		t.statusAt = earliest(t.statusAt, c.now.Add(max(t.quorumRTT, t.floor/64))) // Retired waits for the answers
-	case c.decided.Seq >= c.top || c.now.Sub(c.mode.retiredAt) >= t.repeatInterval():
+	}
+	if !c.leads() || !c.handingOver() {
+		return
+	}
+	until := c.term.endedAt.Add(t.timeout())
+	if c.retiring() {
+		until = c.mode.retiredAt.Add(t.repeatInterval())
+	}
+	if c.decided.Seq >= c.top || c.due(until) {
 		c.resign()
 	}
 }
+
+func (c *Core) handingOver() bool { return c.retiring() || c.termEnded() }
 
 // declines reports whether this replica should resign from the target view instead of beginning it (spec V8).
 func (c *Core) declines() bool { return c.retiring() || c.farBehind() }

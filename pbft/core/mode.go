@@ -106,8 +106,10 @@ func (c *Core) participates() bool { return !c.halted() && !c.Newcomer() }
 
 func (c *Core) mayVote() bool    { return !c.isLearner() && !c.changingView() }
 func (c *Core) mayPrepare() bool { return c.mayVote() && c.phase() == phaseNormal }
-func (c *Core) mayPropose() bool { return c.leads() && c.mayPrepare() && !c.mode.gap && !c.retiring() }
-func (c *Core) mayAccept() bool  { return !c.changingView() && c.tipOnChain() }
+func (c *Core) mayPropose() bool {
+	return c.leads() && c.mayPrepare() && !c.mode.gap && !c.handingOver()
+}
+func (c *Core) mayAccept() bool { return !c.changingView() && c.tipOnChain() }
 
 // leads reports whether this replica is the primary of the entered view and votes in it.
 func (c *Core) leads() bool { return c.mayVote() && c.primary(c.view) == c.self }

@@ -27,7 +27,7 @@ type Output struct {
 	Serve []Serve
 	// Answer holds requests whose outcome the executor already knows, and that the driver must answer.
 	Answer []message.Request
-	// Busy holds clients' requests that admission control has rejected or evicted (spec T1).
+	// Busy holds clients' requests that admission control has rejected or evicted (spec T10).
 	Busy []message.Request
 	// Evidence holds new proofs that a member is faulty (spec E1). They are also in Persist.
 	Evidence []*message.Evidence
@@ -53,7 +53,7 @@ type Outgoing struct {
 	All bool
 	To  message.ReplicaID
 	Msg message.Message
-	// Copy marks blocks or requests that this replica or another has already sent to the receiver. The original may be
+	// Copy marks blocks that this replica or another has already sent to the receiver. The original may be
 	// lost, or may still be queued on a full link. The transport should queue a copy behind other bulk data, and let it
 	// replace an older queued copy of the same kind of message (spec D2).
 	Copy bool

@@ -26,21 +26,13 @@ func (p *pace) note(now clock.Instant, decided int) {
 	p.from, p.count = now, 0
 }
 
-// peakPace is the highest value of a pace. Like a probe's sample, it expires.
-type peakPace struct {
-	pace      pace
-	perSecond uint64
-	at        clock.Instant
-}
-
-func (p *peakPace) note(now clock.Instant, decided int) {
-	if p.pace.note(now, decided); p.pace.perSecond >= p.perSecond || now.Sub(p.at) > probeLifetime {
-		p.perSecond, p.at = p.pace.perSecond, now
-	}
+// within returns how much is decided in the given time at the recent rate.
+func (p *pace) within(d clock.Duration) int {
+	return int(min(p.perSecond*uint64(d/clock.Millisecond)/1000, 1<<29))
 }
 
 // limit returns how many requests can be ordered within the given time at the recent rate. It is at least admittedMin,
-// because the rate of an idle cluster says nothing about its capacity (spec T1).
+// because the rate of an idle cluster says nothing about its capacity (spec T10).
 func (p *pace) limit(within clock.Duration) int {
-	return max(admittedMin, int(p.perSecond*uint64(within/clock.Millisecond)/1000))
+	return max(admittedMin, p.within(within))
 }

@@ -20,7 +20,6 @@ type peer struct {
 	echo        uint64         // newest ping that it answered
 	trip        clock.Duration // shortest round trip that ended since the last ping, 0 if none
 	least       clock.Duration // shortest recent round trip
-	probes      probes
 	pulled      pullSample
 }
 
@@ -50,25 +49,6 @@ func (c *Core) onStatus(i int, m *message.Status) {
 	if m.Entered > c.view && m.Entered >= c.target {
 		c.askView(i, m.Entered)
 	}
-	if p.status.Mute && m.Entered == c.view && m.Decided+c.cfg.Interval >= c.decided.Seq && !p.lag.pulls { // a backup that lags far behind could not vote yet
-		c.resignForMute()
-	}
-}
-
-// leadTimeMin is how long a primary leads before it resigns for a mute backup. A faulty backup may always claim to be
-// mute.
-const leadTimeMin = 10 * clock.Second
-
-// resignForMute resigns, so that a backup which has sent no PREPAREs since a crash can vote fully in the next view
-// (spec R2). Until then the cluster tolerates one slow replica less. The primary resigns only if there is no backoff
-// and its view has a decision. Otherwise a faulty backup that claims to be mute, and never leads a view, could make the
-// timeouts grow without end (spec T3).
-func (c *Core) resignForMute() {
-	t := &c.timing
-	if !c.leads() || c.now.Sub(t.entered) < leadTimeMin || t.backoff > 0 || t.decidedIn != c.view {
-		return
-	}
-	c.resign()
 }
 
 // askView pulls a peer's NEW-VIEW, at most once per retransmission interval.
@@ -100,7 +80,6 @@ func (c *Core) ping() {
 	}
 	t.quorumRTT = c.quorumRTT()
 	t.baseRTT = trackMinimum(t.baseRTT, t.quorumRTT)
-	c.updateRate()
 	c.updateGrace()
 	s := c.statusMessage()
 	s.Nonce = t.nonce
@@ -153,7 +132,7 @@ func (o *outbox) enter() { o.prepare, o.commit, o.leaves = nil, nil, nil }
 
 // needsRepeat reports whether there is anything to retransmit (spec S3).
 func (c *Core) needsRepeat() bool {
-	return c.top > c.decided.Seq || c.tip.Seq > c.decided.Seq || c.timing.suspects() || c.changingView() || len(c.outbox.checkpoints) > 0
+	return c.top > c.decided.Seq || c.tip.Seq > c.decided.Seq || c.suspects() || c.changingView() || len(c.outbox.checkpoints) > 0
 }
 
 // repeat retransmits the stored messages that a peer's status does not reflect, a constant number per peer (spec S3).
@@ -163,7 +142,7 @@ func (c *Core) repeat() {
 			c.repeatTo(i, &c.peers[i].status)
 		}
 	}
-	if c.timing.suspects() && c.now.Sub(c.timing.suspectedAt) >= c.timing.repeatInterval() {
+	if c.suspects() && c.now.Sub(c.timing.suspectedAt) >= c.timing.repeatInterval() {
 		c.suspect()
 	}
 }

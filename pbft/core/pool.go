@@ -31,7 +31,7 @@ type pending struct {
 	key       requestKey
 	req       message.Request
 	arrived   clock.Instant
-	forwarded clock.Instant // when it was last forwarded to the primary again (spec T4)
+	forwarded clock.Instant // when it was last forwarded to the primary (spec T9)
 	direct    bool          // it came directly from its client, so this replica forwards it
 	block     message.Seq   // the accepted block that holds it, 0 if none
 	age       *list.Element // in pool.byAge while it is an obligation
@@ -39,12 +39,12 @@ type pending struct {
 }
 
 // pool holds the pending requests. The primary takes them round-robin over sources, and over the clients of each
-// source, so that a busy source only delays itself (spec T1).
+// source, so that a busy source only delays itself (spec T10).
 type pool struct {
 	cfg       Config
 	items     map[requestKey]*pending // nil for a request that is decided and not executed
 	clients   map[message.PublicKey]*client
-	byAge     *list.List     // obligations, in order of arrival, except that a promoted one is first
+	byAge     *list.List     // obligations, in order of arrival
 	rotation  *list.List     // sources with something to propose, in round-robin order: a *client, or the route of a group
 	groups    []group        // by route, from openings on
 	sources   int            // number of sources with pending requests
@@ -53,8 +53,6 @@ type pool struct {
 	pace      pace           // the rate of decisions
 	learned   message.Seq    // the last block that learnDecided has scanned
 	overdue   []overdue      // proposed before all others
-	urgent    requestKey     // the change or level request that lasts longest; zero if there is none
-	promoted  bool           // the first obligation has passed older ones
 	deferred  []requestKey   // may be proposed, but are no obligations until decided openings are executed
 	early     []earlyRequest // their sessions are not opened in any block that is decided here
 	searched  message.Seq    // the last block that admitOpened has scanned
@@ -107,7 +105,6 @@ func (c *Core) admit(r *message.Request, via route, direct, privileged bool) {
 		if old != nil {
 			old.direct = old.direct || direct
 			p.reroute(p.clients[r.Client], via)
-			p.noteUrgent(old)
 		}
 		return
 	}
@@ -124,7 +121,6 @@ func (c *Core) admit(r *message.Request, via route, direct, privileged bool) {
 	}
 	if x := c.tryAdd(r, via, direct, privileged); x != nil {
 		x.age = p.byAge.PushBack(x)
-		p.noteUrgent(x)
 	}
 }
 
@@ -268,7 +264,8 @@ func (p *pool) remove(k requestKey) {
 func (p *pool) unlink(x *pending) {
 	p.dequeue(x)
 	if x.age != nil {
-		p.endObligation(x)
+		p.byAge.Remove(x.age)
+		x.age = nil
 	}
 	p.live--
 	p.bytes -= x.req.Size()
@@ -283,11 +280,11 @@ func (p *pool) unlink(x *pending) {
 }
 
 // requeue returns the requests of abandoned blocks to the queues after a view change, and forwards those of this
-// replica's clients to the new primary (spec V5, T1).
+// replica's clients to the new primary (spec V5, T9).
 func (c *Core) requeue() {
 	p := &c.pool
 	p.toForward = p.toForward[:0]
-	c.flight.reported = requestKey{}
+	c.reminder.reported = false
 	each(p.byAge, p.proposeAgain)
 	for _, k := range p.deferred {
 		if x := p.items[k]; x != nil {
@@ -347,6 +344,14 @@ func (c *Core) expireAll() {
 		x := e.Value.(*pending)
 		e = e.Next()
 		c.expire(x)
+	}
+}
+
+// expireOldest forgets the oldest requests while they can no longer be executed, because they are no obligations.
+func (c *Core) expireOldest() {
+	x := c.pool.oldest()
+	for x != nil && c.expire(x) {
+		x = c.pool.oldest()
 	}
 }
 

@@ -338,7 +338,6 @@ func (c *Core) pullRanges() {
 	if !a.active {
 		a.active = true
 		a.helped = c.now
-		c.timing.turnaround.acquit()
 	}
 	c.fillPullWindow()
 	if a.expireRetries(c.now) {

@@ -290,9 +290,6 @@ func (c *Core) sendPull(i int, k needKind, want message.Fetch) {
 // onBlocks handles the answer to a pull. Unsolicited answers are dropped (spec D1).
 func (c *Core) onBlocks(i int, m *message.Blocks) {
 	a := c.pulls.byPeer[i]
-	if c.onProbeAnswer(i, m) {
-		return
-	}
 	owed := c.prefetch.pullsTo(i)[0].open
 	if a.open && m.From == a.want.From {
 		c.notePullTime(i, a.sent, m)
@@ -353,7 +350,6 @@ func (c *Core) takeBlocks(m *message.Blocks) message.Point {
 		if n != nil && b.Payload != nil {
 			c.setPayload(n, b.Payload)
 			if n.payload == b.Payload {
-				c.timing.turnaround.strictTo = c.now.Add(c.timing.timeout())
 				c.stats.Pulled++
 			}
 		}

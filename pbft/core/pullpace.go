@@ -31,7 +31,7 @@ func (c *Core) notePullTime(i int, sent clock.Instant, m *message.Blocks) {
 func (c *Core) updateGrace() {
 	recent := func(i int) bool { return c.now.Sub(c.peers[i].pulled.at) <= pullSampleLifetime }
 	took, _ := quantile(c, c.sys.Weak(), recent, func(i int) clock.Duration { return c.peers[i].pulled.took }, descending)
-	c.prefetch.grace = min(rateSlack*took, c.timing.cap)
+	c.prefetch.grace = min(2*took, c.timing.cap)
 }
 
 // pullInterval returns how long the data above block s may be in flight before it is pulled, or pulled again. Unless

@@ -33,8 +33,8 @@ const (
 // workPerRest is the ratio of busy to idle time. It bounds what a member gains by pretending to lag.
 const workPerRest = 10
 
-// restOperations is like blockOperations, for the limit that a rest sets. Overdue requests pass, because the backups
-// judge the primary by them (spec T1).
+// restOperations is like blockOperations, for the limit that a rest sets. Overdue requests pass, because they have
+// waited for half a timeout already (spec T9).
 func (c *Core) restOperations() int {
 	switch {
 	case c.rest.phase == working, c.rest.phase == refilling:

@@ -7,7 +7,7 @@ import (
 )
 
 // Client keys cost nothing, so the pool divides its capacity and the space in blocks by source first and by client
-// second (spec T1). A client that sends operations on its own link is a source by itself, and so is a member's own key.
+// second (spec T10). A client that sends operations on its own link is a source by itself, and so is a member's own key.
 // Other requests belong to a group of clients that is one source. There is one group for each member that forwards, and
 // one for all openings that arrive on clients' links.
 

@@ -45,9 +45,10 @@ type Stats struct {
 	Prepares    uint64 // PREPAREs signed
 	Commits     uint64 // COMMITs signed
 	Suspects    uint64 // SUSPECTs signed
-	Slow        uint64 // times that a primary was suspected for proposing too slowly (spec T4)
+	Slow        uint64 // times that a primary was suspected for not handing over at the end of its term (spec T8)
 	ViewChanges uint64 // VIEW-CHANGEs signed
 	Views       uint64 // views entered
+	Handovers   uint64 // those of them that followed the planned end of a term (spec T8)
 	Fetches     uint64 // pulls sent
 	Pulled      uint64 // missing bodies that pulls have brought
 	Pauses      uint64 // times T5 found that this process had been paused
@@ -103,7 +104,7 @@ func (c *Core) Progress() Status {
 	s := Status{
 		Epoch: c.epoch, View: c.view, Target: c.target, Primary: c.members.Primary(c.target), Base: c.base,
 		Tip: c.tip, Certified: c.prepares.certified(), Decided: c.decided, Applied: c.applied, Stable: c.low,
-		Suspected: c.timing.suspects(), Pending: c.pool.live, Timeout: c.timing.timeout(),
+		Suspected: c.suspects(), Pending: c.pool.live, Timeout: c.timing.timeout(),
 		Backoff: c.timing.backoff, BackoffMax: c.timing.backoffMax, Margin: c.margin(), Stats: c.stats,
 		Lagging: c.weakDecided() > c.decided.Seq,
 	}

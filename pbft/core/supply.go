@@ -24,7 +24,7 @@ func (c *Core) Supply() Supply {
 		Expected: min(max(c.top, c.weakDecided()), c.high()),
 		Patience: c.timing.floor/8 + c.peers[primary].least,
 		Heard:    c.peers[primary].heard,
-		Idle:     c.timing.oldest == obligation{} && !c.changingView(),
+		Idle:     c.timing.owed == owedNothing && !c.changingView(),
 		Primary:  primary == c.self,
 	}
 }

@@ -27,8 +27,12 @@ func newChanges(n int) changes {
 	}
 }
 
-// suspect broadcasts a SUSPECT for the target view, because an obligation is unmet or the view did not start (spec V1,
-// V6). The replica continues to vote.
+// suspects reports whether this replica currently suspects the primary (spec T1, V6, T8, P3).
+func (c *Core) suspects() bool {
+	return c.timing.suspected || c.term.overstayed || c.timing.invalidPieces
+}
+
+// suspect broadcasts a SUSPECT for the target view (spec V1). The replica continues to vote.
 func (c *Core) suspect() {
 	if c.isLearner() {
 		return
@@ -89,10 +93,10 @@ func (c *Core) requestedView(i int, passedOn []message.Suspect) message.View {
 }
 
 // suspicionStands reports whether a SUSPECT still counts. A peer's counts for one timeout, and this replica's own while
-// its obligation is unmet.
+// its reason stands.
 func (c *Core) suspicionStands(i int, s *suspicion) bool {
 	if i == c.self {
-		return c.timing.suspects()
+		return c.suspects()
 	}
 	return c.now.Sub(s.arrived) <= c.timing.timeout()
 }

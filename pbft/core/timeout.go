@@ -22,16 +22,8 @@ func (e *estimator) sample(r clock.Duration) {
 
 func (e *estimator) rto() clock.Duration { return e.srtt + 4*e.rttvar }
 
-// obligation is what the progress timer waits for: the decision of an accepted block, of the blocks that the end of an
-// epoch needs next, or of a request (spec T1, G5). Only one field is set.
-type obligation struct {
-	block   message.Seq
-	fill    message.Seq // the last of those blocks
-	request requestKey
-}
-
 // timing holds a replica's timers and computes their durations (spec T2, T3, T5). The reactions to them are in
-// timers.go. A zero instant means that a timer is off.
+// timers.go and progress.go. A zero instant means that a timer is off.
 type timing struct {
 	floor, cap           clock.Duration
 	backoffMax           int
@@ -39,24 +31,20 @@ type timing struct {
 	baseView             message.View
 	decidedIn            message.View
 
-	oldest    obligation
-	since     clock.Instant  // when it became the oldest
+	owed      obligation     // as of the last turn
+	since     clock.Instant  // since when there has been an obligation and no decision; otherwise zero
 	progress  clock.Instant  // T1
 	length    clock.Duration // the timeout with which progress or newView was started
 	postponed int            // how often a pause has postponed the running timer (spec T5)
-	fired     bool           // progress has fired, and the primary is judged once this replica has reached catchUpTo
-	catchUpTo message.Seq
-	excusedTo message.Seq   // a full window excuses the primary until this block is decided; 0 before the first excuse
-	fullAt    clock.Instant // when the window was last full and waiting for a checkpoint
-	fullTo    message.Seq   // the end of the window at that time
-	entered   clock.Instant // when the view was entered
-	suspected bool          // progress or newView fired, and the obligation is still unmet
-	overtaken bool          // other blocks have been decided since the obligation became the oldest
-	skipped   bool          // it fired early, because the primary was known to be down (spec V9)
-	newView   clock.Instant // V6
-	repeatAt  clock.Instant // S3
-	statusAt  clock.Instant // S1
-	forwardAt clock.Instant // at half of the timeout, the oldest request is broadcast
+	heldUp    bool           // this replica is catching up, executing, or waiting for a checkpoint
+	heldUpAt  clock.Instant  // when it last was
+	entered   clock.Instant  // when the view was entered
+	inherited requestKey     // the oldest request at that time
+	suspected bool           // progress or newView fired, and what it waited for has not happened since
+	skipped   bool           // it fired early, because the primary was known to be down (spec V9)
+	newView   clock.Instant  // V6
+	repeatAt  clock.Instant  // S3
+	statusAt  clock.Instant  // S1
 
 	suspectedAt clock.Instant
 	armed       clock.Instant // deadline of the last Output
@@ -66,13 +54,9 @@ type timing struct {
 	syncCost    clock.Duration           // 99th percentile of the time to verify and sync, as the driver measured it
 	extra       clock.Duration           // further time that the driver asks for
 	baseRTT     clock.Duration           // least recent Q, which queues on the links do not inflate
-	credited    clock.Duration           // transfer time that was credited to the primary for the oldest obligation (spec T2)
-	busyTo      clock.Instant            // until when the transfer of the decided blocks occupies the primary's links
 	distant     bool                     // the last PREPAREs took long enough for a sync (spec N7)
 
-	link       linkRate
-	calm       calmPeriod
-	turnaround turnaround
+	calm calmPeriod
 
 	invalidPieces bool // the primary of the target view has dispersed a block wrongly (spec P3)
 }
@@ -92,24 +76,16 @@ func newTiming(cfg Config, n int, now clock.Instant) timing {
 	for d := t.floor; d < t.cap && t.backoffMax < 62; d *= 2 {
 		t.backoffMax++
 	}
-	t.calm.from, t.turnaround.checked, t.entered = now, now, now
+	t.calm.from, t.entered = now, now
 	// Replicas that start together should not ping at the same time.
 	t.statusAt = now.Add(t.floor / 8 * clock.Duration(cfg.Members.Index(cfg.Self)+1) / clock.Duration(n))
 	return t
 }
 
 // unit is the timeout before back-off (spec T2).
-func (t *timing) unit() clock.Duration { return min(max(t.measured(), t.floor), t.cap) }
-
-// measured is the unit before it is clamped.
-func (t *timing) measured() clock.Duration {
-	return 4*t.quorumRTT + 2*t.syncCost + t.extra + 2*t.requestTime()
-}
-
-// requestTime is how long a quorum needs to send the largest recent request to all (spec T2). Its pieces are sent twice
-// in turn, by the primary and by the backups (spec P6).
-func (t *timing) requestTime() clock.Duration {
-	return t.link.transfer(t.link.largest << btoi(t.link.dispersed))
+func (t *timing) unit() clock.Duration {
+	measured := 4*t.quorumRTT + 2*t.syncCost + t.extra
+	return min(max(measured, t.floor), t.cap)
 }
 
 // trackMinimum follows the minimum of a series of round trips. The result rises slowly, because routes change.
@@ -143,19 +119,18 @@ func (t *timing) timeout() clock.Duration {
 
 // repeatInterval is the retransmission interval for messages and pulls (spec S3).
 func (t *timing) repeatInterval() clock.Duration {
-	return min(max(2*t.quorumRTT+t.requestTime(), t.floor/8), t.cap)
+	return min(max(2*t.quorumRTT, t.floor/8), t.cap)
 }
-
-// suspects reports whether this replica currently suspects the primary.
-func (t *timing) suspects() bool { return t.suspected || t.turnaround.suspected || t.invalidPieces }
 
 // onDecided records that blocks were decided in a view.
 func (t *timing) onDecided(now clock.Instant, view message.View, blocks message.Seq) {
 	t.decidedIn = max(t.decidedIn, view)
-	t.overtaken = t.oldest != obligation{} // there is none during a view change
 	t.calm.blocks += int(blocks)
 	if t.backoff > 0 && t.slow(now) {
 		t.calm.slow++
+	}
+	if !t.since.IsZero() { // otherwise a suspicion concerns the NEW-VIEW, and stands
+		t.stopProgress()
 	}
 }
 
@@ -164,13 +139,13 @@ func (t *timing) rebaseBackoff(v message.View) {
 	t.baseBackoff, t.baseView = t.backoff, max(t.baseView, v)
 }
 
-// slow reports whether the oldest obligation has waited for more than a quarter of the timeout at the next lower
+// slow reports whether the progress timer has run for more than a quarter of the timeout at the next lower
 // backoff.
 func (t *timing) slow(now clock.Instant) bool {
 	return !t.since.IsZero() && now.Sub(t.since) > t.timeout()/8
 }
 
-// lowerBackoff decreases the backoff by one after a calm period in the entered view. An idle period is calm too,
+// lowerBackoff decreases the backoff by one after a calm period. An idle period is calm too,
 // because the outage or the restarts that raised the backoff are over (spec T3).
 func (t *timing) lowerBackoff(now clock.Instant, view message.View) {
 	if t.backoff == 0 || now.Sub(t.calm.from) < max(calmFor, t.timeout()) {
@@ -186,27 +161,26 @@ func (t *timing) lowerBackoff(now clock.Instant, view message.View) {
 // onTarget stops the timers of the previous view, and raises the backoff by the number of views without progress. They
 // are counted by view number, so that skipped views count too (spec T3).
 func (t *timing) onTarget(now clock.Instant, target message.View) {
-	if t.suspected && t.overtaken && t.baseView == t.decidedIn {
-		t.baseBackoff++ // the request may have been waiting for the link of a correct primary (spec T3)
-	}
 	passed := 0
 	if target > t.baseView+1 {
 		passed = int(min(target-1-t.baseView, 64))
 	}
-	t.backoff = min(t.backoffMax, t.baseBackoff+passed)
-	t.watch(obligation{})
-	t.newView, t.fullAt = clock.Instant{}, clock.Instant{}
-	t.calm = calmPeriod{from: now}
-	t.turnaround.begin(now)
-	t.link.decided = peakPace{pace: pace{from: now}} // a faulty primary can inflate it with a burst
+	backoff := min(t.backoffMax, t.baseBackoff+passed)
+	if backoff > t.backoff { // otherwise the period goes on, because it may be longer than a term
+		t.calm = calmPeriod{from: now}
+	}
+	t.backoff = backoff
+	t.stopProgress()
+	t.owed = owedNothing
+	t.newView = clock.Instant{}
 	t.invalidPieces = false
 }
 
-// watch makes o the oldest obligation, and forgets all that concerned the previous one. It leaves the timer off.
-func (t *timing) watch(o obligation) {
-	t.oldest, t.progress, t.suspected, t.skipped, t.fired = o, clock.Instant{}, false, false, false
-	t.overtaken = false
-	t.postponed, t.credited, t.catchUpTo, t.excusedTo = 0, 0, 0, 0
+// stopProgress turns the progress timer off, and ends the suspicion that a timer has raised.
+func (t *timing) stopProgress() {
+	t.since, t.progress = clock.Instant{}, clock.Instant{}
+	t.suspected, t.skipped = false, false
+	t.postponed = 0
 }
 
 // start returns when a timer that started at from fires, and records its length.
@@ -218,11 +192,10 @@ func (t *timing) start(from clock.Instant) clock.Instant {
 // shorten moves running timers forward if the timeout has decreased. Otherwise a few long round trips would delay them
 // long after the network has recovered (spec T2). An increased timeout moves no timer.
 func (t *timing) shorten(now clock.Instant) {
-	if long := now.Add(t.floor); !t.progress.After(long) && !t.newView.After(long) && !t.forwardAt.After(now.Add(t.floor/2)) {
+	if long := now.Add(t.floor); !t.progress.After(long) && !t.newView.After(long) {
 		return
 	}
 	d := t.timeout()
-	t.forwardAt = earliest(t.forwardAt, now.Add(d/2))
 	if less := t.length - d; less > 0 {
 		t.length = d
 		t.progress = earliest(t.progress, latest(now, t.progress.Add(-less)))

@@ -231,8 +231,13 @@ func (c *Core) enter(m *message.NewView) {
 	c.recount()
 	c.restartTimers()
 	c.timing.entered = c.now
+	c.timing.inherited = requestKey{}
+	if x := c.pool.oldest(); x != nil {
+		c.timing.inherited = x.key
+	}
 	c.requeue()
 	c.outbox.enter()
+	c.countHandover()
 	c.stats.Views++
 	c.followResignations()
 }

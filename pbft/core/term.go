@@ -1,0 +1,79 @@
+package core
+
+import "github.com/twothirds-bft/twothirds/clock"
+
+// term measures for how long the entered view has been under load. Every primary gets the same time, so nobody has to
+// judge how well it uses it (spec T8).
+type term struct {
+	used       clock.Duration
+	counted    clock.Instant // when used was last updated
+	runsTo     clock.Instant // without further load, the term pauses then
+	endedAt    clock.Instant // when this replica, as the primary, stopped proposing; otherwise zero
+	overstayed bool          // this replica suspects the primary for not handing over
+}
+
+const (
+	termFloors    = 60 // the default term, as a multiple of the timeout floor
+	termTimeouts  = 4  // a term has at least this many timeouts, which a view needs to make progress (proof.md, Lemma 11)
+	graceTimeouts = 2  // one for the primary's last blocks, and one for its resignation to arrive
+)
+
+func (c *Core) termLength() clock.Duration { return max(c.cfg.Term, termTimeouts*c.timing.timeout()) }
+
+func (c *Core) termGrace() clock.Duration { return graceTimeouts * c.timing.timeout() }
+
+// count adds the time for which the term has run since the last call.
+func (t *term) count(now clock.Instant) {
+	if t.runsTo.After(t.counted) {
+		t.used += earliest(now, t.runsTo).Sub(t.counted)
+	}
+	t.counted = now
+}
+
+// noteLoad lets the term run for another third of its length. Backups do not see the requests that wait at the primary,
+// so a term that paused between blocks would run more slowly for a slow primary.
+func (c *Core) noteLoad() {
+	c.term.count(c.now)
+	c.term.runsTo = c.now.Add(c.termLength() / 3)
+}
+
+// loaded reports whether there is an obligation or, at the primary, a mute voter, which only a new view helps (spec
+// R2). That needs a decision in this view, or a false claim could make an idle cluster change views without end.
+func (c *Core) loaded() bool {
+	if c.timing.owed != owedNothing {
+		return true
+	}
+	return c.leads() && c.timing.decidedIn == c.view && c.findMuteBackup() >= 0
+}
+
+// checkTerm has the primary hand over at the end of its term, and a backup suspect a primary that does not. It runs
+// once per turn, and pings cause a turn every half of the timeout floor.
+func (c *Core) checkTerm() {
+	if c.changingView() || c.primary(c.view+1) == c.primary(c.view) {
+		return
+	}
+	t := &c.term
+	t.count(c.now)
+	if c.loaded() {
+		c.noteLoad()
+	}
+	excess := t.used - c.termLength()
+	switch {
+	case c.leads():
+		if excess >= 0 && t.endedAt.IsZero() {
+			t.endedAt = c.now
+		}
+	case excess < c.termGrace() || !c.now.Before(t.runsTo):
+		t.overstayed = false
+	case !t.overstayed && !c.isLearner():
+		t.overstayed = true
+		c.stats.Slow++
+		c.suspect()
+	}
+}
+
+// termEnded reports whether this replica leads the entered view, and its term is over.
+func (c *Core) termEnded() bool { return !c.term.endedAt.IsZero() }
+
+// handoverDue reports whether a backup takes a resignation for the planned end of the term. No rule depends on it.
+func (c *Core) handoverDue() bool { return c.term.used >= c.termLength()-c.termGrace() }
