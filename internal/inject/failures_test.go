@@ -156,9 +156,11 @@ func TestFloodEnds(t *testing.T) {
 		l := new(lie)
 		_, out, _ := lying(t, lies[benchmarks.FetchFlood](0, l))
 		to := key(3).Public()
-		time.Sleep(100*time.Millisecond + 1)
+		time.Sleep(time.Nanosecond)
+		first := out.count(to) // the first round may have come before the endpoint was attached
+		time.Sleep(100 * time.Millisecond)
 		before := out.count(to)
-		require.Equal(t, 101, before)
+		require.Equal(t, 100, before-first)
 		l.over.Store(true)
 		time.Sleep(time.Second)
 		require.Equal(t, before, out.count(to))
