@@ -60,7 +60,7 @@ func (c *Core) remind() {
 // blocks are in flight or being decided, because their terms are running then.
 func (c *Core) needsWitnesses() bool {
 	t := &c.timing
-	if t.suspected || c.changingView() || c.owesFromEntry() {
+	if c.suspects() || c.changingView() || c.owesFromEntry() {
 		return true
 	}
 	return c.top <= c.decided.Seq && !t.since.IsZero() && c.now.Sub(t.since) >= t.timeout()/2
