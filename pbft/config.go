@@ -133,6 +133,11 @@ type Config struct {
 	// TimeoutMin and TimeoutMax bound the view timeout. The defaults are 500 ms and 30 s. A view change, with the
 	// transfer of a full window of blocks, must fit into TimeoutMax (spec M3).
 	TimeoutMin, TimeoutMax time.Duration
+	// Term is the time under load after which a primary hands over to the next member. It bounds how long a faulty
+	// primary can slow the cluster down or censor a client (spec T8). The default is 60 times TimeoutMin, and a term
+	// lasts at least four view timeouts. It should be equal on all replicas, because backups suspect a primary whose
+	// term is longer than theirs.
+	Term time.Duration
 	// Workers bounds the concurrent signature checks. The default is GOMAXPROCS.
 	Workers int
 	// Sessions bounds the replicated session table. Limits in Genesis apply and need not be repeated here. A limit that
@@ -241,6 +246,8 @@ func (cfg *Config) checkLimits() error {
 		return errors.New("KeepBytes needs an Application that implements Snapshotter and a Log that implements storage.Files; 0 keeps the whole log")
 	case lowest < 0 || lowest > highest:
 		return fmt.Errorf("TimeoutMin %v is not between 0 and TimeoutMax, %v; change one of them", lowest, highest)
+	case cfg.Term < 0:
+		return fmt.Errorf("a Term of %v is negative; 0 selects the default", cfg.Term)
 	}
 	return nil
 }
@@ -273,7 +280,7 @@ func (cfg *Config) core(door *message.Door, learner bool) core.Config {
 	return core.Config{
 		Self: cfg.Self, Members: door.Members(), Epochs: door.Epochs(), Interval: cfg.Genesis.Interval, Window: message.Seq(cfg.Window),
 		BlockBytes: cfg.Genesis.Limits().PayloadBytes, BlockRequests: cfg.BlockRequests, PoolBytes: cfg.PoolBytes,
-		TimeoutFloor: lowest, TimeoutCap: highest, Sessions: cfg.Sessions, Recall: true, Again: cfg.Again,
+		TimeoutFloor: lowest, TimeoutCap: highest, Term: cfg.Term, Sessions: cfg.Sessions, Recall: true, Again: cfg.Again,
 		Unsigned: cfg.Genesis.Unsigned, Learner: learner, NoDispersal: cfg.NoDispersal,
 	}
 }
