@@ -17,7 +17,9 @@ type FaultFigures struct {
 	Begin    time.Duration `json:"begin_ns"` // after the start of the warm-up
 	End      time.Duration `json:"end_ns"`   // equal to Begin if the replicas do not recover
 	Gap      time.Duration `json:"gap_ns"`   // longest time without a completed operation since Begin
-	Views    uint64        `json:"views"`    // changes of the primary since Begin
+	Views    uint64        `json:"views"`    // unplanned changes of the primary since Begin
+
+	Handovers uint64 `json:"handovers,omitempty"` // planned ones
 
 	Before    float64       `json:"before_per_s"`  // operations per second before Begin
 	Between   float64       `json:"between_per_s"` // operations per second from Begin to End
@@ -47,7 +49,7 @@ const RecoveredWithin = 1.1
 type injector struct {
 	fault     *Fault
 	system    Faulty
-	view      uint64
+	changes   changes       // before the fault
 	gapBefore time.Duration // longest time without a completed operation before the fault
 	failed    []int         // replicas that have failed and will recover
 	figures   FaultFigures
@@ -152,7 +154,7 @@ func (x *injector) follow(ctx context.Context, rec *recorder) error {
 
 func (x *injector) begin(now func() time.Duration, rec *recorder) error {
 	x.figures.Replicas = x.fault.who(x.system)
-	x.view = x.system.View()
+	x.changes = changesOf(x.system)
 	at := now() // later than the scheduled time, because the system takes time to answer
 	x.figures.Begin, x.figures.End, x.gapBefore = at, at, rec.markGap(at)
 	if !x.fault.lasting {
@@ -241,7 +243,8 @@ func (x *injector) evaluate(window []Interval, gap time.Duration) *FaultFigures 
 	if f.Begin == 0 { // interrupted before the fault
 		return nil
 	}
-	f.Gap, f.Views = gap, max(x.system.View(), x.view)-x.view
+	f.Gap = gap
+	f.Views, f.Handovers = changesOf(x.system).since(x.changes)
 	begin := slices.IndexFunc(window, func(i Interval) bool { return i.To > f.Begin })
 	end := slices.IndexFunc(window, func(i Interval) bool { return i.To > f.End })
 	if begin < 0 {

@@ -39,6 +39,7 @@ var repeatedFigures = []struct {
 	{"longest gap", nil, func(r *Result) float64 { return float64(r.Gap) }, lasting},
 	{"retransmitted", nil, (*Result).repeated, percent},
 	{"view changes", nil, func(r *Result) float64 { return r.known(float64(r.Views), "views") }, rounded},
+	{"hand-overs", hasHandovers, func(r *Result) float64 { return float64(r.Handovers) }, rounded},
 	{"gap after fault", hasFault, func(r *Result) float64 { return float64(r.Fault.Gap) }, lasting},
 	{"retained in fault", hasFault, func(r *Result) float64 { return r.Fault.Kept() }, percent},
 	{"retained after it", hasFault, func(r *Result) float64 { return r.Fault.KeptSince() }, percent},
@@ -47,9 +48,10 @@ var repeatedFigures = []struct {
 	{"unacknowledged", nil, func(r *Result) float64 { return float64(r.Submitted - r.Acknowledged) }, rounded},
 }
 
-func hasFault(r *Result) bool   { return r.Fault != nil }
-func hasReads(r *Result) bool   { return r.Reads != nil }
-func hasBusiest(r *Result) bool { return r.Cost.BusiestCPU > 0 }
+func hasHandovers(r *Result) bool { return r.Handovers > 0 }
+func hasFault(r *Result) bool     { return r.Fault != nil }
+func hasReads(r *Result) bool     { return r.Reads != nil }
+func hasBusiest(r *Result) bool   { return r.Cost.BusiestCPU > 0 }
 
 // Repeats writes the median, lowest and highest figures of several runs of one load, as text.
 func Repeats(w io.Writer, runs []*Result) {

@@ -45,7 +45,10 @@ type Result struct {
 	Failed       uint64 `json:"failed"` // returned an error; the remaining operations did not return
 	FirstError   string `json:"first_error,omitempty"`
 	Ordered      uint64 `json:"ordered"` // operations checked for linearizability; 0 if the system does not return positions
-	Views        uint64 `json:"views"`   // changes of the primary; 0 if the system is not Faulty
+	Views        uint64 `json:"views"`   // unplanned changes of the primary; 0 if the system is not Faulty
+
+	// Handovers counts the planned changes of the primary at the end of a term, in the whole run.
+	Handovers uint64 `json:"handovers,omitempty"`
 
 	Fault       *FaultFigures `json:"fault,omitempty"`
 	Intervals   []Interval    `json:"intervals"`           // of the measurement
@@ -108,8 +111,9 @@ func (r *run) result(ctx context.Context) *Result {
 		},
 		Submitted: r.rec.submitted.Load(), Acknowledged: r.rec.acknowledged.Load(), Failed: r.rec.failed.Load(),
 		Unknown: r.unknown(), OpBytes: int(r.gen.supply.bytes / max(r.gen.supply.count, 1)),
-		Interrupted: ctx.Err() != nil, Memory: r.memory, Stored: r.stored, Batch: 1, Views: max(viewOf(r.system), r.view) - r.view,
+		Interrupted: ctx.Err() != nil, Memory: r.memory, Stored: r.stored, Batch: 1,
 	}
+	res.Views, res.Handovers = changesOf(r.system).since(r.changes)
 	for _, i := range r.window {
 		res.Done += i.Done
 		res.Window += i.To - i.From

@@ -26,7 +26,7 @@ func Run(ctx context.Context, s System, load Load) (*Result, error) {
 	if load.Operation != nil {
 		load.Payload, load.Keys = 0, 0
 	}
-	r := &run{load: &load, system: s, rec: newRecorder(&load), view: viewOf(s)}
+	r := &run{load: &load, system: s, rec: newRecorder(&load), changes: changesOf(s)}
 	if load.Fault != "" {
 		var err error
 		if r.inject, err = newInjector(load.Fault, s); err != nil {
@@ -67,7 +67,7 @@ func (r *run) launch(ctx context.Context) error {
 	}
 	err := s.Launch(ctx, how)
 	if err == nil {
-		r.view = viewOf(r.system)
+		r.changes = changesOf(r.system)
 	}
 	return err
 }
@@ -99,21 +99,13 @@ type run struct {
 	gen    *generator
 	inject *injector // nil without faults
 
-	view          uint64 // of the system before the run
+	changes       changes // of the system before the run
 	started       time.Time
 	window        []Interval // intervals since the end of the warm-up
 	before, after sample
 	gap           time.Duration
 	memory        []Memory
 	stored        []Stored
-}
-
-// viewOf returns the view of a system, or 0 if it does not report one.
-func viewOf(s System) uint64 {
-	if f, ok := s.(Faulty); ok {
-		return f.View()
-	}
-	return 0
 }
 
 // drive sends operations, injects faults and takes samples until the time is over and all operations have returned.

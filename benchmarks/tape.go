@@ -19,7 +19,7 @@ func NewTape(s System, load Load) (*Tape, error) {
 	if load.Reads > 0 {
 		return nil, fmt.Errorf("%w: a simulated run does not support reads; use class A or B", ErrLoad)
 	}
-	t := &Tape{run{load: &load, system: s, rec: newRecorder(&load), view: viewOf(s), started: time.Now()}}
+	t := &Tape{run{load: &load, system: s, rec: newRecorder(&load), changes: changesOf(s), started: time.Now()}}
 	t.gen = &generator{load: &load, rec: t.rec, order: newOrder(), late: newHistogram(windowDigits)}
 	if load.Fault == "" {
 		return t, nil

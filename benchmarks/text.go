@@ -52,6 +52,9 @@ func (r *Result) Text(w io.Writer) {
 	if r.Views > 0 {
 		fmt.Fprintf(w, "  view changes %d (whole run)\n", r.Views)
 	}
+	if r.Handovers > 0 {
+		fmt.Fprintf(w, "  hand-overs   %d (whole run; planned, at the end of a term)\n", r.Handovers)
+	}
 	r.costText(w)
 	r.faultText(w)
 	if r.Interrupted {

@@ -27,6 +27,9 @@ type Config struct {
 	// NoDispersal has the primary send every block whole.
 	NoDispersal bool `json:"no_dispersal,omitempty"`
 
+	// Term is the time under load after which a primary hands over; default 30 s.
+	Term time.Duration `json:"term_ns,omitempty"`
+
 	// Regions places replicas and clients in regions. The delays between regions are added to Delay and Near.
 	Regions regions.Config `json:"regions"`
 
@@ -97,6 +100,8 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("%w: block size of %d bytes; want more than 65536 and at most %d", ErrConfig, c.Block, blockMax)
 	case c.Regions.Bandwidth != 0:
 		return c, fmt.Errorf("%w: Regions.Bandwidth cannot be simulated; set Bandwidth instead", ErrConfig)
+	case c.Term < 0:
+		return c, fmt.Errorf("%w: the term %v is negative; 0 selects the default", ErrConfig, c.Term)
 	case c.Slow < 0 || c.Slow > c.Replicas:
 		return c, fmt.Errorf("%w: %d slow replicas; want 0 to %d", ErrConfig, c.Slow, c.Replicas)
 	case c.Cores < 1 || c.Delay < 0 || c.Near < 0 || c.Bandwidth < 1 || c.Sync < 0 || c.SyncMB < 0:
@@ -136,6 +141,9 @@ func (c *Config) name() string {
 	}
 	if c.NoDispersal {
 		name += "/dispersal=off"
+	}
+	if c.Term != 0 {
+		name += "/term=" + c.Term.String()
 	}
 	if c.Interval != intervalDefault {
 		name += fmt.Sprintf("/interval=%d", c.Interval)

@@ -66,7 +66,7 @@ func (r *replica) config() node.Config {
 	return node.Config{
 		Core: core.Config{
 			Self: r.id, Members: r.w.door.Members(), Root: r.w.root, Interval: message.Seq(r.w.cfg.Interval), BlockBytes: r.w.door.Limits().PayloadBytes,
-			Sessions: r.w.sessions, Unsigned: r.w.genesis.Unsigned, NoDispersal: r.w.cfg.NoDispersal,
+			Sessions: r.w.sessions, Unsigned: r.w.genesis.Unsigned, NoDispersal: r.w.cfg.NoDispersal, Term: r.w.cfg.Term,
 		},
 		Sign:        func(m message.Signed) (message.Verified, error) { return r.w.door.Sign(r.signer, r.id, m) },
 		SignRequest: func(q *message.Request) error { return r.w.door.SignRequest(r.signer, q) },
@@ -158,6 +158,9 @@ func (r *replica) turn() (time.Duration, func()) {
 	before := r.filter.View
 	r.filter = verify.Filter(r.node.Core().Marks())
 	entered := r.filter.View != before
+	if entered {
+		r.noteHandover()
+	}
 	r.throttle.Observe(now, r.filter.View, r.supply)
 	work := r.node.Pieces(now)
 	return cost + r.forwarding(work.Forward), func() {

@@ -42,6 +42,8 @@ type world struct {
 	tape     *benchmarks.Tape
 	origin   clock.Instant // start of the warm-up
 
+	handovers handovers
+
 	offered, delivered int // operations of all clients
 }
 
@@ -56,7 +58,7 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 	}
 	w := &world{
 		cfg: cfg, places: places, load: load, now: clock.At(1), rng: rand.New(rand.NewPCG(cfg.Seed, 1)), jitter: rand.New(rand.NewPCG(cfg.Seed, 2)), //nolint:gosec // not security-sensitive
-		ring: cryptotest.NewRing(1), byKey: make(map[message.PublicKey]*client), states: make([]message.Digest, 1),
+		ring: cryptotest.NewRing(1), byKey: make(map[message.PublicKey]*client), states: make([]message.Digest, 1), handovers: handovers{},
 	}
 	w.genesis = cfg.genesis(func(i int) message.PublicKey { return w.ring.Signer(i).Public() })
 	cluster, members, err := w.genesis.Cluster()
