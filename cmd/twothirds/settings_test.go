@@ -42,7 +42,7 @@ func TestCheckPrintsEveryKey(t *testing.T) {
 	}
 	require.Subset(t, strings.Split(node+shared, "\n"), []string{
 		`listen = "127.0.0.1:7600"`, `window = 64`, `timeout_min = "500ms"`, `keep = "1GiB"`, `hold_level = false`, `log_level = "info"`,
-		`# client_keys is not set`, `op_bytes = 65536`, `sessions = 16384`,
+		`# client_keys is not set`, `op_bytes = 65536`, `sessions = 16384`, `term = "30s"`,
 	})
 
 	for command, printed := range map[string]string{"node": node, "gateway": gateway} { // the output is a valid file that means the same
@@ -50,6 +50,20 @@ func TestCheckPrintsEveryKey(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte(printed), 0o600))
 		again, _ := checked(t, command, file)
 		require.Equal(t, printed, again)
+	}
+}
+
+func TestTermSetting(t *testing.T) {
+	for lines, want := range map[string]string{
+		`timeout_min = "2s"`:               `term = "2m0s"`,
+		`term = "2s"`:                      `term = "2s"`,
+		`term = "1s"`:                      `term = "1s": must be at least 2s`,
+		"timeout_min = '3s'\nterm = '10s'": `term = "10s": must be at least 12s`,
+	} {
+		file := filepath.Join(written(t), "replica0", "node.toml")
+		edit(t, file, `timeout_min = "0s"`, lines)
+		out, errs, _ := program(t, "node", "--check", "--config", file)
+		require.Contains(t, out+errs, want)
 	}
 }
 

@@ -24,6 +24,7 @@ type NodeFile struct {
 	Keep        configfile.Size    `toml:"keep" comment:"amount of log that compaction retains; 0 = never compact"`
 	Window      int                `toml:"window" comment:"maximum number of undecided blocks in flight; 0 = default"`
 	TimeoutMin  time.Duration      `toml:"timeout_min" comment:"lower bound of the view timeout; 0s = default"`
+	Term        time.Duration      `toml:"term,omitzero" comment:"time under load after which the primary hands over; use the same value on all members"`
 	Alone       bool               `toml:"upgrade_without_others,omitempty" comment:"activate the next application version or feature level once a quorum supports it"`
 	HoldLevel   bool               `toml:"hold_level,omitempty" comment:"do not agree to a higher feature level, so that the cluster can go back to an older release"`
 	BlockBudget bool               `toml:"block_budget,omitempty" comment:"agree to feature level 3, which bounds the work of each block and needs clients newer than release 0.4"`
@@ -51,7 +52,7 @@ type NodeFile struct {
 var nodeRules = configfile.Rules{
 	"genesis": configfile.Need, "log": configfile.Need,
 	"window": configfile.Bounds(0, message.IntervalMax), "timeout_min": configfile.Bounds(0, 30*time.Second),
-	"max_clients": configfile.Bounds(1, 1<<20),
+	"max_clients": configfile.Bounds(1, 1<<20), "term": configfile.Bounds(0, 365*24*time.Hour),
 }
 
 // Node is a replica's complete configuration: its node.toml, and the genesis and key that the file names.
@@ -91,6 +92,9 @@ func ReadNode(path string) (*Node, error) {
 	}
 	if message.Seq(n.Settings.Window) > n.Genesis.Interval {
 		about.Wrong("window", "window = %d: must not exceed interval in %s, which is %d", n.Settings.Window, genesis, n.Genesis.Interval)
+	}
+	if term, least := n.Settings.Term, 4*n.Settings.timeoutMin(); term != 0 && term < least {
+		about.Wrong("term", "term = %q: must be at least %v, which is four times timeout_min; raise term or lower timeout_min", term, least)
 	}
 	n.Settings.AdminSettings().Check(about)
 	if n.Settings.Join != "" && n.Settings.Join.Host() == "" {

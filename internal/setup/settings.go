@@ -19,12 +19,15 @@ func (n *Node) Effective() NodeFile {
 	f := n.Settings
 	f.Listen = configfile.Address(n.Address())
 	f.Window = cmp.Or(f.Window, int(min(64, n.Genesis.Interval)))
-	f.TimeoutMin = cmp.Or(f.TimeoutMin, 500*time.Millisecond)
+	f.TimeoutMin = f.timeoutMin()
+	f.Term = cmp.Or(f.Term, 60*f.TimeoutMin)
 	f.MaxClients = n.Clients().Limit
 	logging := f.Logging().WithDefaults()
 	f.LogFormat, f.LogLevel = logging.Format, logging.Level
 	return f
 }
+
+func (f *NodeFile) timeoutMin() time.Duration { return cmp.Or(f.TimeoutMin, 500*time.Millisecond) }
 
 // Settings returns each key of a configuration struct in TOML syntax, including those that a file would omit. A zero
 // field that has a default tag shows that default. A key that has no value, or is listed in unknown, is a comment.

@@ -144,6 +144,7 @@ func (n *Node) Run(ctx context.Context, configure func() (pbft.Config, error), r
 func (n *Node) start(cfg pbft.Config, at *stage) (*pbft.Replica, error) {
 	cfg.Genesis, cfg.Epochs, cfg.Self, cfg.Key = n.Genesis, n.Epochs.Certs(), message.ReplicaID(n.Settings.Self), n.signer
 	cfg.Window, cfg.TimeoutMin = cmp.Or(cfg.Window, n.Settings.Window), cmp.Or(cfg.TimeoutMin, n.Settings.TimeoutMin)
+	cfg.Term = cmp.Or(cfg.Term, n.Settings.Term)
 	if cfg.KeepBytes == 0 {
 		cfg.KeepBytes = int64(n.Settings.Keep)
 		if _, ok := cfg.Application.(pbft.Snapshotter); !ok && cfg.KeepBytes > 0 && cfg.Application != nil {

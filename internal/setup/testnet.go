@@ -30,6 +30,7 @@ type Testnet struct {
 	Interval   uint64
 	Level      uint32 // feature level of the first block
 	TimeoutMin time.Duration
+	Term       time.Duration
 	OpBytes    int // 0 selects the default
 	BlockBytes int // 0 selects the default
 	Unsigned   bool
@@ -64,6 +65,7 @@ func (t *Testnet) Write() error {
 		}
 		n := NodeFile{Genesis: t.GenesisPath(), Self: uint32(i), Key: "key.pem", Log: "log", Keep: configfile.Size(max(cmp.Or(t.Keep, keep), 0)), TimeoutMin: t.TimeoutMin}
 		n.NoDispersal, n.AllowFewer = t.NoDispersal, founders == 1
+		n.Term = t.Term
 		if i < founders {
 			f.Members = append(f.Members, genesis.Member{ID: uint32(i), Key: crypto.FormatPublic(key.Public()), Power: t.power(i), Address: address})
 		} else {
