@@ -14,7 +14,7 @@ import (
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
-// pause is the time between the two rounds of questions. It is how far a replica may be behind without lagging.
+// pause is the time between two rounds of questions. It is how far a replica may be behind without lagging.
 const pause = time.Second
 
 // Observation is what was learned about one replica.
@@ -42,8 +42,8 @@ type asker struct {
 }
 
 // Ask connects to the members and judges their answers. It extends the cluster's history by the changes of members that
-// they prove. It asks a second time, after a pause, unless all are idle at the same block and healthy. Each round waits
-// at most for timeout in each epoch.
+// they prove. It asks a second time, after a pause, unless all are idle at the same block and healthy, and a third time
+// if that meets a new view change. Each round waits at most for timeout in each epoch.
 //
 // The connections are new each time, because the handshake is the only sign of life that release 0.1 gives.
 func Ask(ctx context.Context, cluster *setup.Cluster, dial setup.Dialer, timeout time.Duration) (_ *Overview, err error) {
@@ -58,16 +58,38 @@ func Ask(ctx context.Context, cluster *setup.Cluster, dial setup.Dialer, timeout
 	if first := Judge(cluster, a.seen); a.suffices(first) {
 		return first, nil
 	}
+	err = a.repeat(ctx, timeout)
+	if err == nil && a.metViewChange() {
+		err = a.repeat(ctx, timeout)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return Judge(cluster, a.seen), nil
+}
+
+// repeat runs another round after a pause.
+func (a *asker) repeat(ctx context.Context, timeout time.Duration) error {
 	for _, o := range a.seen {
 		o.Earlier = o.Health
 	}
 	if err := a.listen(ctx, pause, func() bool { return false }); err != nil {
-		return nil, err
+		return err
 	}
-	if err := a.round(ctx, timeout); err != nil {
-		return nil, err
+	return a.round(ctx, timeout)
+}
+
+// metViewChange reports whether the last round has found an unfinished view change that began after the round before. A
+// healthy cluster has one at the end of each term (spec T8).
+func (a *asker) metViewChange() bool {
+	views, began := map[message.View]bool{}, false
+	for key := range a.cluster.Members {
+		if o := a.of(key); o.Health != nil && o.Earlier != nil {
+			views[o.Health.View], views[o.Health.Target] = true, true
+			began = began || o.Health.Target != o.Earlier.Target
+		}
 	}
-	return Judge(cluster, a.seen), nil
+	return began && len(views) > 1
 }
 
 // suffices reports whether a second round would add nothing to the first.

@@ -189,3 +189,41 @@ func TestAsk(t *testing.T) {
 		})
 	}
 }
+
+// A view change that ends within a second does not make a cluster degraded (spec S4, T8).
+func TestAskDuringAHandover(t *testing.T) {
+	cluster := newCluster(t, 4)
+	before, during, after := message.Health{}, message.Health{Target: 1}, message.Health{View: 1, Target: 1}
+	type rounds []message.Health
+	playing := func(answers rounds, lead message.Seq) replica {
+		return func(m message.Message) message.Message {
+			question, ok := m.(*message.FetchHealth)
+			if !ok {
+				return nil
+			}
+			h := answers[question.Nonce-1]
+			h.Nonce, h.Margin = question.Nonce, 1
+			h.Decided = 10*message.Seq(question.Nonce) + lead
+			h.Executed = h.Decided
+			return &h
+		}
+	}
+	for name, c := range map[string]struct {
+		others, last rounds
+		verdict      Verdict
+	}{
+		"between the rounds": {rounds{before, after}, rounds{before, after}, Healthy},
+		"all are changing":   {rounds{before, during, after}, rounds{before, during, after}, Healthy},
+		"one answers early":  {rounds{before, after, after}, rounds{before, before, after}, Healthy},
+		"it does not end":    {rounds{before, during, during}, rounds{before, during, during}, Degraded},
+		"it began earlier":   {rounds{during, during}, rounds{during, during}, Degraded},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				other := playing(c.others, 0)
+				verdict, _, _ := ask(t, cluster, other, other, other, playing(c.last, 1))
+				assert.Equal(t, c.verdict, verdict)
+			})
+		})
+	}
+}
