@@ -56,6 +56,7 @@ var (
 	view        = replicaMetrics.add(gauge, "view", "The current view. Views start at 0 in each epoch.")
 	isPrimary   = replicaMetrics.add(gauge, "is_primary", "1 if the replica is the primary of the view that it is in.")
 	viewChanges = replicaMetrics.add(counter, "view_changes_total", "Views that the replica has left, by reason.", "reason")
+	handovers   = replicaMetrics.add(counter, "term_handovers_total", "Views that the replica has entered after the planned end of a term.")
 	viewTimeout = replicaMetrics.add(gauge, "view_timeout_seconds", "The current view timeout.")
 
 	epoch     = replicaMetrics.add(gauge, "epoch", "Changes of members that the replica knows of.")
@@ -140,6 +141,7 @@ var (
 		core.CauseUnseen: "behind", core.CauseSilent: "timeout", core.CauseSlow: "slow_primary", core.CauseAbsent: "no_new_view",
 		core.CauseProven: "byzantine_primary", core.CauseRestart: "resigned", core.CauseMute: "backup_restarted", core.CauseOthers: "requested_by_others",
 		core.CauseHandover: "handover", core.CauseBehind: "declined", core.CauseDown: "primary_down", core.CausePieces: "invalid_pieces",
+		core.CauseTerm: "term_ended",
 	}
 )
 

@@ -197,6 +197,22 @@ func TestCountsOfRequests(t *testing.T) {
 	c.await(map[string]float64{"rejected_requests_total{reason=application,replica=0}": positive, "rejected_requests_total{reason=session_expired,replica=0}": 0})
 }
 
+func TestHandoversAreCounted(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	c := startCluster(t, 4, pbft.Config{Application: app{}, Term: 2 * time.Second})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+
+	for scrape(t, c.handler)["view_changes_total{reason=term_ended,replica=2}"] == 0 {
+		_, err := c.client.Do(ctx, []byte("one"))
+		require.NoError(t, err)
+		<-time.After(100 * time.Millisecond) // a light load lets the term run
+	}
+
+	c.await(map[string]float64{"term_handovers_total{replica=2}": positive, "ready{replica=2}": 1})
+}
+
 func TestPrimaryStopsAndReturns(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 4, pbft.Config{Application: app{}})

@@ -129,6 +129,7 @@ func (s *replicaScrape) collectProtocol() {
 	s.out.value(view, float64(s.View))
 	s.out.flag(isPrimary, s.participates() && s.View == s.Target && s.Primary == s.Replica)
 	s.out.value(viewTimeout, s.Timeout.Seconds())
+	s.out.value(handovers, float64(s.Stats.Handovers))
 	for cause, reason := range viewChangeReasons {
 		s.out.value(viewChanges, float64(s.measures.ViewChanges[cause].Load()), reason)
 	}

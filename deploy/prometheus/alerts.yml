@@ -168,6 +168,7 @@ groups:
           runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/recovery.md#nothing-is-decided
 
       - alert: TwothirdsFrequentViewChanges
+        # Under load the primary rotates, so only the reasons that show a failure count.
         expr: sum by (job, replica_id) (increase(twothirds_view_changes_total{reason=~"timeout|slow_primary|no_new_view|requested_by_others"}[10m])) > 5
         for: 1m
         labels:
@@ -175,6 +176,16 @@ groups:
         annotations:
           summary: 'Replica {{ $labels.replica_id }} of {{ $labels.job }} keeps changing views.'
           runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#the-cluster-is-slow
+
+      - alert: TwothirdsTermExceeded
+        # One member leads only once in each round of terms, which is too rare for the rule above.
+        expr: max by (job) (increase(twothirds_view_changes_total{reason="slow_primary"}[30m])) > 3
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A primary of {{ $labels.job }} keeps exceeding its term.'
+          runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#a-primary-exceeds-its-term
 
       - alert: TwothirdsStatesDiffer
         expr: twothirds_checkpoint_disputed == 1

@@ -273,6 +273,28 @@ tests:
               summary: "Replica 0 of twothirds keeps changing views."
               runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#the-cluster-is-slow
 
+  # Two clusters rotate their primaries. One skips a member that is down, and in the other a member never hands over.
+  - interval: 3m
+    input_series:
+      - series: 'twothirds_view_changes_total{job="skipping", replica_id="0", reason="term_ended", instance="r0"}'
+        values: 0+6x10
+      - series: 'twothirds_view_changes_total{job="skipping", replica_id="0", reason="primary_down", instance="r0"}'
+        values: 0+2x10
+      - series: 'twothirds_view_changes_total{job="twothirds", replica_id="0", reason="term_ended", instance="r0"}'
+        values: 0+5x10
+      - series: 'twothirds_view_changes_total{job="twothirds", replica_id="0", reason="slow_primary", instance="r0"}'
+        values: 0+1x10
+    alert_rule_test:
+      - alertname: TwothirdsFrequentViewChanges
+        eval_time: 30m
+      - alertname: TwothirdsTermExceeded
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: "twothirds", severity: "warning"}
+            exp_annotations:
+              summary: "A primary of twothirds keeps exceeding its term."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#a-primary-exceeds-its-term
+
   # Replica 0 has lasting problems, and replica 1 has short ones.
   - interval: 1m
     input_series:

@@ -38,6 +38,7 @@ type Report struct {
 	Links     int      `json:"links"`
 	Peers     []Peer   `json:"peers"`
 	ViewWhy   string   `json:"view_why,omitempty"`
+	Handovers uint64   `json:"handovers"`
 	StateSeq  uint64   `json:"state_seq"`
 	State     string   `json:"state"`
 	Version   uint32   `json:"version,omitempty"`
@@ -173,7 +174,7 @@ func (p *Page) Report(ctx context.Context, r *pbft.Replica) Report {
 	out := Report{
 		Replica: uint32(s.Replica), View: uint64(s.View), Target: uint64(s.Target), Primary: uint32(s.Primary),
 		Decided: uint64(s.Decided.Seq), Executed: uint64(s.Executed), Stable: uint64(s.Stable.Seq), Requests: s.Stats.Requests,
-		Pending: s.Pending, Prepares: s.Stats.Prepares, Commits: s.Stats.Commits, Timeout: s.Timeout.String(),
+		Pending: s.Pending, Prepares: s.Stats.Prepares, Commits: s.Stats.Commits, Handovers: s.Stats.Handovers, Timeout: s.Timeout.String(),
 		Waiting: s.Waiting, Condition: s.Condition.String(), Margin: s.Margin, Peers: makePeers(s.Peers), ViewWhy: core.Why(s.Left), Evidence: []string{},
 		Version: s.Versions.Played, Offered: s.Versions.Offered, Learner: s.Learner, Room: makeRoom(&s.Room), Level: Level(s.Level),
 	}
