@@ -89,8 +89,8 @@ type Config struct {
 	BlockBudget bool
 
 	// NoDispersal has this replica send every block whole while it is the primary. By default, a primary whose link is
-	// busy sends each backup only an erasure-coded piece, and the backups exchange them. Set it on all members or on
-	// none, because the others may replace such a primary as slow. The replica still forwards and decodes pieces.
+	// busy sends each backup only an erasure-coded piece, and the backups exchange them. The primary rotates, so set it
+	// on all members or on none. The replica still forwards and decodes pieces.
 	NoDispersal bool
 
 	// Bootstrap says that Log is new and this replica starts for the first time. Without it an empty log is refused,

@@ -17,7 +17,7 @@ import (
 var (
 	// ErrClosed is returned after Close.
 	ErrClosed = life.ErrClosed
-	// ErrOverloaded says that admission control has rejected the operation because too much is pending (spec T1). It
+	// ErrOverloaded says that admission control has rejected the operation because too much is pending (spec T10). It
 	// was not executed and will not be.
 	ErrOverloaded = local.ErrOverloaded
 	// ErrNoQuorum says that too few members answer this replica to decide anything; see Status.Margin. Submit returns

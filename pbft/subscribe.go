@@ -66,7 +66,8 @@ type Primary struct {
 
 // Primaries yields the primary of this replica's view, at once and whenever it enters another view. A slow caller gets
 // only the newest. It ends with an error as Blocks does. A replica that is cut off goes on naming a primary that was
-// replaced, so use this as a hint and never for mutual exclusion.
+// replaced, so use this as a hint and never for mutual exclusion. Under load, the primary changes after each
+// Config.Term.
 func (r *Replica) Primaries(ctx context.Context) iter.Seq2[Primary, error] {
 	return func(yield func(Primary, error) bool) {
 		r.engine.WatchPrimary(ctx, func(p engine.Primary, err error) bool { return yield(Primary(p), err) })

@@ -83,7 +83,7 @@ func TestReadsWhileTheApplicationStalls(t *testing.T) {
 }
 
 // One client after another takes its share of a backup's full pool, while the primary orders nothing. The requests that
-// they evict still wait to be forwarded (spec D1, T1).
+// they evict still wait to be forwarded (spec D1, T9, T10).
 func TestEvictionsFromAFullPool(t *testing.T) {
 	longtest.Only(t)
 	run(t, func(_ *testing.T, c *cluster) {

@@ -44,7 +44,7 @@ const (
 )
 
 // Reading a frame costs time even if its requests are dropped. A member's link is paused if it has more than wasteRate
-// units a second dropped. That is meant to be well above what a correct member repeats (spec T4). An overdue request is
+// units a second dropped. That is meant to be well above what a correct member repeats (spec T9). An overdue request is
 // never dropped, so it counts as overdueWaste.
 const (
 	wasteRate    = 100_000
@@ -123,7 +123,7 @@ func (r *Rations) fromClient(now clock.Instant, key message.PublicKey, units int
 }
 
 // FromMember removes from m the requests that exceed the rations of the member with index i, and returns how long the
-// member's link must then pause. The member's own requests and an overdue one always stay (spec T1).
+// member's link must then pause. The member's own requests and an overdue one always stay (spec T9).
 func (r *Rations) FromMember(now clock.Instant, i int, m *message.Requests) clock.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()

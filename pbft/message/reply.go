@@ -14,7 +14,7 @@ const (
 	ReplyOK      ReplyCode = 0 // Result is the application's; for an opening Result is empty and Session is the new session
 	ReplyExpired ReplyCode = 1 // the session is unknown or evicted; none of its requests is executed from now on
 	ReplyRefused ReplyCode = 2 // an opening with an old nonce, or a number outside its window; not executed
-	ReplyBusy    ReplyCode = 3 // this replica does not accept the request now, which says nothing about its outcome (spec T1)
+	ReplyBusy    ReplyCode = 3 // this replica does not accept the request now, which says nothing about its outcome (spec T10)
 	// ReplyForgotten says that the request was executed or withdrawn, and that its result is not available.
 	ReplyForgotten ReplyCode = 4
 	// ReplyFull says that an opening was refused because the session table has no idle session to evict (spec X11).

@@ -47,7 +47,7 @@ type Request struct {
 	digest Digest // if ByDigest is set, and Sig was made or verified here
 }
 
-// Requests contains requests from a client, or from a replica that forwards them (spec T1). Each is checked separately.
+// Requests contains requests from a client, or from a replica that forwards them (spec T9). Each is checked separately.
 type Requests struct {
 	List    []Request
 	Overdue bool // from replicas only: the first request has been pending at the sender for half a timeout

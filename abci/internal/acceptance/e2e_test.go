@@ -156,7 +156,7 @@ func (c *cluster) awaitAnyHeight(id int) (height int64) {
 }
 
 // CometBFT's own end-to-end tests of an application pass. TestApp_Hash allows only five seconds for a height, so this
-// test does not run in parallel with the others, and no slow primary is replaced.
+// test does not run in parallel with the others, and no view times out.
 func TestCometBFTTests(t *testing.T) {
 	c := newE2E(t, settings{timeoutMin: 30 * time.Second}, embedded{E2E: e2eapp.DefaultConfig(""), EmptyInterval: 200 * time.Millisecond})
 	dir, tests := t.TempDir(), []string{"TestApp_InitialState", "TestApp_Hash", "TestApp_Tx"}
