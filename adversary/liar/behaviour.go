@@ -80,7 +80,7 @@ var independent = []Behaviour{
 	{"beyond", "proposes above the window, at gaps, and on chains that do not exist; breaks replicas that allocate memory by the seq of a header", "A11, A12", newBeyond},
 	{"usurp", "proposes in views that others lead; breaks replicas that do not check that a block is the primary's", "A08", newUsurp},
 	{"overfill", "as primary, fills the window up to the high watermark; breaks views that need a new block to certify inherited blocks", "A11, spec N2", newOverfill},
-	{"slow-drip", "as primary, delays each proposal until just before the timeout; breaks timers that any progress restarts", "A45, Aardvark, Prime", slowDrip(150 * clock.Millisecond)},
+	{"slow-drip", "as primary, delays each proposal until just before the timeout; breaks views that last for as long as they make progress", "A45, Aardvark, Prime", slowDrip(150 * clock.Millisecond)},
 	{"creep", "as primary, steadily increases its delays; breaks timeouts that are learnt from the primary", "A45, Prime", newCreep},
 	// View changes.
 	{"low-report", "reports the root in every VIEW-CHANGE; breaks primaries that use the first summaries to arrive", "A04", newLowReport},
@@ -120,7 +120,7 @@ var independent = []Behaviour{
 	{"thin-stable", "sends checkpoint certificates with too few or repeated signers; breaks replicas that accept f+1 signatures as stable", "A09", newThinStable},
 	{"early-checkpoint", "signs and claims checkpoints that nobody has reached; breaks replicas that move their window because of a claim", "A09, A11", newEarlyCheckpoint},
 	// Clients.
-	{"censor", "as primary, orders everything except one client's requests; breaks timers that any decision restarts", "A46", newCensor},
+	{"censor", "as primary, orders everything except one client's requests; breaks views that last for as long as they decide something", "A46", newCensor},
 	{"namesake", "as primary, orders its own operations under one client's session and numbers instead of the client's; breaks replicas that mistake them for the client's", "A46", newNamesake},
 	{"false-replies", "sends clients false results before others answer; breaks clients that take the first reply", "A73", newFalseReplies},
 	{"half-valid", "forwards requests together with invalid copies; breaks batch verification with one verdict for all", "A47, Aardvark", newHalfValid},

@@ -53,12 +53,10 @@ func newFalseBehind(e *Env) Sender {
 // spenders is the number of invented clients. One would leave half of the budget to the others.
 const spenders = 3
 
-// newSpendBudget orders every request promptly, so it stays the primary. It does not search for a block whose lot falls
+// newSpendBudget orders every request promptly, so it leads for its term. It does not search for a block whose lot falls
 // on an invented client, which X14 would not withstand.
 func newSpendBudget(e *Env) Sender {
-	s := &staller{Env: e, goal: omitNothing, tactics: func(*Env) tactics { return tactics{pause: 10 * clock.Millisecond, spend: true} }}
-	e.OnReceive(s.receive)
-	return s.send
+	return newStaller(e, omitNothing, func(*Env) tactics { return tactics{pause: 10 * clock.Millisecond, spend: true} })
 }
 
 func omitNothing(*Env) func(*message.Request) bool {

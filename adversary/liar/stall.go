@@ -7,13 +7,16 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Stalling lists the behaviours whose goal is that one task never finishes. Those that act as the primary draw their
-// tactics anew for every view that they lead (spec T1, T4, F3, G5, X13).
+// Stalling lists the behaviours whose goal is that one task never finishes, or that they lead for more than their
+// share of the time. Those that act as the primary draw their tactics anew for every view (spec T1, T8, F3, G5, X13).
 var Stalling = []Behaviour{
-	{"keep-seat", "as primary, tries to keep the members from changing, with any blocks and invented clients; breaks timers that such blocks restart", "A81", stall(keepSeat)},
-	{"censor-one", "as primary, tries to keep one request from being ordered, with any blocks and invented clients; breaks timers that such blocks restart", "A81", stall(censorOne)},
+	{"keep-seat", "as primary, tries to keep the members from changing, with any blocks and invented clients; breaks views that such blocks prolong", "A81", stall(keepSeat)},
+	{"censor-one", "as primary, tries to keep one request from being ordered, with any blocks and invented clients; breaks views that such blocks prolong", "A81", stall(censorOne)},
 	{"hold-level", "tries to keep a feature level from beginning without it, with any blocks and invented clients; breaks confirmations that fast blocks let lapse", "A81", stall(holdLevel)},
 	{"lock-out", "tries to keep clients from getting sessions, by filling a small table with invented ones; breaks tables in which members have no share of their own", "spec X13", newLockOut},
+	{"overstay", "as primary, orders everything promptly and never hands over; breaks backups that leave the end of a term to the primary", "spec T8", newOverstay},
+	{"stretch-term", "as primary, orders in rare blocks, answers pings late and never hands over; breaks terms that pause between blocks", "spec T8", newStretchTerm},
+	{"cut-terms", "claims to be mute, suspects every primary and gives requests to one replica alone; breaks primaries that resign early for a backup", "spec T8, R2", newCutTerms},
 }
 
 // goal returns the function that says which requests a primary leaves out of its view.
@@ -56,12 +59,12 @@ type tactics struct {
 	backlog  int            // openings of invented clients that it keeps pending at the backups, and orders one per block
 	undercut bool           // it confirms a level that the others do not need it for, and for as short as they accept
 	feign    bool           // its statuses claim that it has no stable checkpoint, so that its window seems full
-	canary   bool           // it orders whatever is reported as overdue, and otherwise only the oldest of the backlog
+	overdue  bool           // it orders whatever is reported as overdue, and otherwise only the oldest of the backlog
 	spend    bool           // invented clients use up the budget of each block
 }
 
 func drawTactics(e *Env) tactics {
-	t := tactics{pause: clock.Millisecond, copies: 1 << e.Draw("copies", 4), fresh: e.Draw("fresh", 3) > 0, canary: e.Draw("canary", 2) == 1}
+	t := tactics{pause: clock.Millisecond, copies: 1 << e.Draw("copies", 4), fresh: e.Draw("fresh", 3) > 0, overdue: e.Draw("overdue", 2) == 1}
 	t.feign, t.undercut = e.Draw("feign", 2) == 1, e.Draw("undercut", 2) == 1
 	if e.Draw("slow", 3) > 0 {
 		t.pause += clock.Duration(e.Draw("pause", 200)) * clock.Millisecond
@@ -103,11 +106,13 @@ type term struct {
 }
 
 func stall(g goal) func(*Env) Sender {
-	return func(e *Env) Sender {
-		s := &staller{Env: e, goal: g, tactics: drawTactics}
-		e.OnReceive(s.receive)
-		return s.send
-	}
+	return func(e *Env) Sender { return newStaller(e, g, drawTactics) }
+}
+
+func newStaller(e *Env, g goal, draw func(*Env) tactics) Sender {
+	s := &staller{Env: e, goal: g, tactics: draw}
+	e.OnReceive(s.receive)
+	return s.send
 }
 
 // send withholds the core's statements about levels and, while it leads, all that concerns blocks and views.
@@ -196,7 +201,7 @@ func (s *staller) take(r *message.Request, overdue bool) {
 	case statement, slices.ContainsFunc(t.queue, same):
 	case r.Type == message.RequestChange && r.Number != uint64(t.epoch)+1, r.Lapsed(t.tip.Seq + 1):
 	case slices.ContainsFunc(t.pending, same):
-		if overdue && t.canary {
+		if overdue && t.overdue {
 			t.queue, t.pending = append(t.queue, *r), slices.DeleteFunc(t.pending, same)
 		}
 	case !t.omits(r) && s.valid(r):

@@ -39,7 +39,7 @@ func (s *repro) small(rng *rand.Rand) sim.Scenario {
 		Name: from.Name, About: from.About, Seed: uint64(rng.IntN(1000)), Replicas: from.Replicas, Decisions: 1 << rng.IntN(3),
 		Clients: 1 + rng.IntN(2), Ahead: 1, OpsBlock: 1, Interval: from.Interval, Window: from.Window, Burst: true,
 		Beyond: from.Beyond, Byzantine: from.Byzantine, Twins: from.Twins, Lost: from.Lost,
-		Heal: round(s.failure.At+s.failure.At/10+20*clock.Millisecond, 2), Limit: from.Limit, Cap: from.Cap,
+		Heal: round(s.failure.At+s.failure.At/10+20*clock.Millisecond, 2), Limit: from.Limit, Cap: from.Cap, Term: from.Term,
 		Links: sim.Links{DelayMin: delay, DelayMax: delay, LossPercent: uint64(15 * rng.IntN(3))},
 	}
 	if s.failure.Oracle == liveness {

@@ -18,8 +18,6 @@ type backoff struct {
 	beforeChange clock.Instant // time of the last check before the exponent changed
 	initialLeast int           // minimum exponent at startup; 0 after the first check
 	suspected    message.View  // view of the last SUSPECT + 1
-	decided      message.Seq   // highest block that this replica had decided after the last turn
-	executing    bool          // it had decided blocks to execute after the last turn
 	weakDecided  message.Seq   // highest block that f+1 members had decided after the last turn
 }
 
@@ -29,7 +27,7 @@ const decreaseAfter = 10 * clock.Second
 // reset is called when the replica starts. The initial exponent is the number of views since the view of the highest
 // commit certificate of the epoch, or since view 0 if there is none (T3, G8).
 func (p *backoff) reset(now clock.Instant, r *core.Restored) {
-	*p = backoff{lastCheck: now, beforeChange: now, decided: r.State.Low.Seq}
+	*p = backoff{lastCheck: now, beforeChange: now}
 	views := r.State.View
 	if r.Commit != nil {
 		views -= min(views, r.Commit.View)
@@ -60,12 +58,10 @@ func (p *backoff) checkExponent(h *host) string {
 }
 
 // checkSuspect returns a violation if a lagging replica sends a SUSPECT for its current view, or "". A replica that has
-// decided less than f+1 other voters must catch up first (T1). A turn in which it decided or could execute a block is
-// exempt, because it may have reached the point that it fixed when its timer fired.
+// decided less than f+1 other voters must catch up first (T1), unless the primary is silent or has overstayed its term.
 func (p *backoff) checkSuspect(x *received, h *host, out *core.Output) string {
-	decided, was, before := h.core.Marks().Decided, p.decided, p.weakDecided
-	executing := p.executing
-	p.decided, p.weakDecided, p.executing = decided, x.weakDecidedNow(h), h.reported() < decided
+	decided, before := h.core.Marks().Decided, p.weakDecided
+	p.weakDecided = x.weakDecidedNow(h)
 	for _, m := range out.Sign {
 		s, ok := m.(*message.Suspect)
 		if !ok || s.View != x.state.View || s.View < p.suspected {
@@ -74,7 +70,10 @@ func (p *backoff) checkSuspect(x *received, h *host, out *core.Output) string {
 		if p.suspected = s.View + 1; h.pieces.blamed[message.Rank{Epoch: s.Epoch, View: s.View}] {
 			continue // P3
 		}
-		if behind := min(before, p.weakDecided); decided == was && !executing && behind > decided {
+		if !h.leads(s.View) && (!x.answers(h, int(x.epoch.primary(s.View))) || x.term.mayBeOverstayed(h.now())) {
+			continue
+		}
+		if behind := min(before, p.weakDecided); behind > decided {
 			return fmt.Sprintf("suspects the primary of view %d while lagging: it has decided block %d, and f+1 members have decided block %d (T1)", s.View, decided, behind)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// This file has the floods that compete with clients for the request pool and for the space in blocks (spec T1).
+// This file has the floods that compete with clients for the request pool and for the space in blocks (spec T10).
 
 // FloodKind says which requests a Flood sends.
 type FloodKind string

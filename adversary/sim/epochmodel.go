@@ -30,6 +30,7 @@ type epochModel struct {
 	commits     votesByView
 	viewHistory viewHistory
 	lostViews   map[message.View]bool
+	fullTerms   map[message.View]bool // views that have lasted for their term
 }
 
 func newEpochModels(w *World) (list []*epochModel) {
@@ -37,7 +38,7 @@ func newEpochModels(w *World) (list []*epochModel) {
 		c.Voters = set(slices.Clone(c.Voters))
 		e := &epochModel{
 			Change: c, powers: w.sc.powers(c.Voters), number: message.Epoch(i),
-			prepares: votesByView{}, commits: votesByView{}, viewHistory: newViewHistory(), lostViews: map[message.View]bool{},
+			prepares: votesByView{}, commits: votesByView{}, viewHistory: newViewHistory(), lostViews: map[message.View]bool{}, fullTerms: map[message.View]bool{},
 		}
 		for range w.sc.Replicas + len(w.sc.Twins) {
 			e.ledgers = append(e.ledgers, newLedger())
@@ -245,8 +246,8 @@ func (x *received) beginEpoch(h *host, e *epochModel) {
 	requests := x.requests
 	x.requests = pendingRequests{}
 	x.reset(h, e, &core.Restored{State: e.firstState(x.state.Low), Bootstrap: true})
-	x.requests, x.backoff.decided = requests, h.core.Marks().Decided
+	x.requests = requests
 	x.requests.list = slices.DeleteFunc(requests.list, func(r pendingRequest) bool { return r.bound })
-	x.requests.restart(h.now())
-	x.requests.mustReach, x.requests.forwarding = 0, forwarding{lastCheck: h.now()}
+	x.requests.excused = true
+	x.requests.forwarding = forwarding{lastCheck: h.now()}
 }

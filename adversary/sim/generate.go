@@ -157,9 +157,22 @@ func Generate(src Source, o Options) Scenario {
 		g.s.Limit += clock.Duration(g.s.Until) * clock.Second // the same applies to the extra blocks that trigger log compaction
 	}
 	g.s.Unsigned = g.unsigned && len(g.s.Byzantine) == 0 && g.s.Levels.First > 0
+	g.drawTerm(split(src, 70))
 	g.useNewestLevel(split(src, 45))
 	g.s.Links.InOrder, g.s.Seed = !g.reorder, seed
 	return g.s
+}
+
+// drawTerm gives most runs the shortest term, because few last for more than a few seconds. No run with a Byzantine
+// replica keeps the default, which would take long to simulate under a censoring primary.
+func (g *gen) drawTerm(src Source) {
+	kind := src.Draw("term", 8)
+	switch {
+	case kind < 6 || g.s.Load > 0:
+		g.s.Term = termTimeouts * floor
+	case kind == 6 || len(g.s.Byzantine) > 0:
+		g.s.Term = termTimeouts*floor + clock.Duration(src.Draw("longer", 1200))*clock.Millisecond
+	}
 }
 
 // losesVotes reports whether a rule keeps dropping messages after Heal.

@@ -123,6 +123,7 @@ func TestOnlyAndWithout(t *testing.T) {
 	shows := map[string][]string{
 		"slow-disk": {"slow"}, "mute": {"drop"}, "faint": {"drop"}, "slow-primary": {"liar", "crowd", "wide"}, "outage": {"drop", "lost"},
 		"upgrade": {"upgrade", "crash", "effect", "power", "step", "stop"}, "session-flood": {"session-flood", "evict"},
+		"overstay": {"liar"}, "stretch-term": {"liar"}, "cut-terms": {"liar"},
 		"keep-seat": {"liar", "members"}, "censor-one": {"liar"}, "hold-level": {"liar"}, "lock-out": {"liar", "evict"},
 		"starve-latecomer": {"liar", "keep", "members", "crash"}, "forge-past": {"liar", "keep", "members"},
 		"leak-plan": {"liar", "members"}, "budget": {"budget", "bundle", "session-flood"},

@@ -19,6 +19,9 @@ var goals = []goal{
 	{Fault{"starve-latecomer", "goals", "a Byzantine replica tries to keep a new or returning replica from catching up (only on request)"}, (*gen).planLatecomer, pursue("starve-latecomer")},
 	{Fault{"forge-past", "goals", "a Byzantine replica tries to pass off a false state with retired keys (only on request)"}, (*gen).planRetirement, pursue("forge-past")},
 	{Fault{"leak-plan", "goals", "a Byzantine member has every signed plan, and submits its steps early, late or after it was cancelled (only on request)"}, (*gen).planLeak, pursueAnyhow},
+	{Fault{"overstay", "goals", "a Byzantine primary tries to lead beyond its term (only on request)"}, (*gen).planTerms, pursue("overstay")},
+	{Fault{"stretch-term", "goals", "a Byzantine primary tries to make its term run slowly (only on request)"}, (*gen).planTerms, pursue("stretch-term")},
+	{Fault{"cut-terms", "goals", "a Byzantine replica tries to shorten the terms of correct primaries (only on request)"}, (*gen).planTerms, pursue("cut-terms")},
 }
 
 // pursue returns the function that gives a replica the named behaviour.

@@ -91,7 +91,7 @@ func (h *host) config() core.Config {
 	cfg := core.Config{
 		Self: h.id, Members: h.validator.Members(), Root: h.validator.Epochs().Root(), Unsigned: s.Unsigned,
 		Interval: message.Seq(s.Interval), Window: message.Seq(s.Window), BlockRequests: s.OpsBlock, AnswerBytes: s.Answer, PoolRequests: s.Pool,
-		BlockBytes: h.w.validator.Limits().PayloadBytes, TimeoutFloor: floor, TimeoutCap: s.Cap, Again: h.fix.again,
+		BlockBytes: h.w.validator.Limits().PayloadBytes, TimeoutFloor: floor, TimeoutCap: s.Cap, Term: s.Term, Again: h.fix.again,
 	}
 	if len(s.Changes) > 0 {
 		cfg.Epochs = h.validator.Epochs()

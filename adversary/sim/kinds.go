@@ -429,7 +429,7 @@ func (g *gen) underLoad(r int) {
 	if !slices.Contains(g.mayFail[:g.f], 0) && len(g.s.Changes)+len(g.s.Heavy) == 0 {
 		r = 0 // use the first primary instead
 	}
-	slow := [...]string{"censor", "creep", "slow-drip", "lure"}
+	slow := [...]string{"censor", "creep", "slow-drip", "lure", "overstay", "stretch-term"}
 	g.s.Byzantine = append(g.s.Byzantine, Liar{Replica: r, Behaviour: slow[g.draw("slow", uint64(len(slow)))]})
 	g.loaded = true
 }
@@ -439,7 +439,7 @@ func (g *gen) underLoad(r int) {
 func (g *gen) load() {
 	g.s.Rules = slices.DeleteFunc(g.s.Rules, isFar) // Limit is too short for distant clients
 	g.s.Decisions, g.s.Until = min(g.s.Decisions, 20), 0
-	g.s.Load, g.s.Limit = 3*clock.Second, 2500*clock.Millisecond
+	g.s.Load, g.s.Limit = 3*clock.Second, 2500*clock.Millisecond*clock.Duration(len(g.s.Faulty())) // each may lead for a term
 	g.s.Burst, g.s.Wide = false, true
 	g.s.Clients, g.s.Ahead = 4, 2
 	if g.s.hasLevels() { // a full table keeps new clients waiting for as long as its sessions are in use (spec X11)

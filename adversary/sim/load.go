@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // floor is the minimum timeout of every replica.
@@ -24,7 +25,28 @@ func (w *World) loaded() bool { return w.sc.Load > 0 && w.elapsed() < w.sc.Heal+
 // go unnoticed as long as everything is decided in the end.
 func (c *simClient) checkWait(since clock.Duration, number uint64) {
 	w := c.w
-	if wait := w.elapsed() - max(since, w.sc.Heal); w.sc.Load > 0 && wait > w.sc.Limit {
+	if wait := w.elapsed() - max(since, w.sc.Heal); w.sc.Load > 0 && wait > w.sc.Limit+w.faultyTerms.allowed {
 		w.fail("I13", fmt.Sprintf("under load, request %d of client %d has waited for %v", number, c.id, wait))
 	}
+}
+
+// faultyTerms extends the time limit of a scenario that sets no term, whose limit may be shorter than the default term.
+// A faulty primary can withhold service for that long, but only while it has blocks decided (spec T8).
+type faultyTerms struct {
+	allowed   clock.Duration
+	decidedAt clock.Duration // when the last block was decided
+}
+
+// allowForTerm is called with each block when a correct replica first releases it.
+func (w *World) allowForTerm(h *host, b *message.Header) {
+	t := &w.faultyTerms
+	gap := w.elapsed() - max(t.decidedAt, w.sc.Heal)
+	t.decidedAt = w.elapsed()
+	if w.sc.Term != 0 || gap <= 0 || !w.hosts[w.oracle.epochs[b.Epoch].primary(b.View)].faulty {
+		return
+	}
+	timeout := w.oracle.received[h.at].repeats.longestTimeout
+	view := max(w.sc.term(), termTimeouts*timeout) + (graceTimeouts+1)*timeout
+	most := view * clock.Duration(len(w.sc.Faulty())*(1+int(b.Epoch)))
+	t.allowed = max(t.allowed, min(t.allowed+gap, most))
 }

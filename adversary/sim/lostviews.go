@@ -2,12 +2,15 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// lostViews counts the views that correct primaries lose after the network has healed (I13).
+// lostViews counts the views that correct primaries lose after the network has healed (I13). A view that has lasted
+// for its term is not lost.
 //
 // That number is bounded in each epoch. Let B be the time that a view change and a transfer take. A correct primary
 // keeps its view once timeouts are at least 2B, and 2B is below the cap (spec M3, Lemma 11). One view change may
@@ -77,9 +80,12 @@ func (s *Scenario) lastFault() clock.Duration {
 
 // calm reports whether a scenario has no faults and all outstanding requests are decided within the minimum timeout.
 // Executing a block must also take less than that, because backups that have executed everything suspect a primary that
-// keeps executing for a whole timeout (T1, ADR 021).
+// keeps executing for a whole timeout (T1, ADR 021). The behaviour cut-terms is no excuse for a lost view.
 func (s *Scenario) calm() bool {
-	faults := len(s.Byzantine) + len(s.Twins) + len(s.Lost) + len(s.Pipes) + len(s.Rules) + len(s.Cuts) + len(s.Crashes) + len(s.Pauses) + len(s.Disks) + len(s.Flips) + len(s.Mistakes) + len(s.Floods) + len(s.Levels.Older) + len(s.Changes)
+	if slices.ContainsFunc(s.Byzantine, func(l Liar) bool { return l.Behaviour != "cut-terms" }) {
+		return false
+	}
+	faults := len(s.Twins) + len(s.Lost) + len(s.Pipes) + len(s.Rules) + len(s.Cuts) + len(s.Crashes) + len(s.Pauses) + len(s.Disks) + len(s.Flips) + len(s.Mistakes) + len(s.Floods) + len(s.Levels.Older) + len(s.Changes)
 	return faults == 0 && s.Heal == 0 && len(s.Clocks) == 0 && s.backlogTime() <= floor && s.ExecMax < floor
 }
 
@@ -99,7 +105,11 @@ func (s *Scenario) blockTime() clock.Duration {
 func (o *oracle) onViewLeft(h *host, old, w message.View) {
 	l, world, e := &o.lostViews, o.w, o.received[h.at].epoch
 	primary := world.hosts[e.primary(old)]
-	if l.allowed < 0 || world.elapsed() < l.countFrom || h.lost || primary.faulty || primary.lost || e.lostViews[old] {
+	if h == primary && h.endedTerm(old) {
+		e.fullTerms[old] = true
+		h.markHandover()
+	}
+	if l.allowed < 0 || e.fullTerms[old] || world.elapsed() < l.countFrom || h.lost || primary.faulty || primary.lost || e.lostViews[old] {
 		return
 	}
 	for _, x := range world.hosts {
@@ -110,6 +120,19 @@ func (o *oracle) onViewLeft(h *host, old, w message.View) {
 	e.lostViews[old] = true
 	if len(e.lostViews) > l.allowed {
 		world.fail("I13", fmt.Sprintf("replica %d leaves view %d for view %d, so correct primaries have lost %d views on a healthy network", h.at, old, w, len(e.lostViews)))
+	}
+}
+
+// endedTerm reports whether the replica has just left a view at the end of its term. checkLeave verifies that reason.
+func (h *host) endedTerm(v message.View) bool {
+	return slices.ContainsFunc(h.core.Left(), func(l core.Left) bool { return l.View == v && l.Cause == core.CauseTerm })
+}
+
+// onOverstayed notes that a view's term and grace may have passed at a backup. Unless the run is calm, that can happen
+// to a correct primary, whose timeout may be longer or whose clock may be slower.
+func (o *oracle) onOverstayed(e *epochModel, v message.View) {
+	if o.lostViews.allowed != 0 {
+		e.fullTerms[v] = true
 	}
 }
 

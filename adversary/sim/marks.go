@@ -102,6 +102,11 @@ const (
 	piecesInvalid       = "pieces give no valid body"
 	rootsDiffer         = "pieces have different roots"
 
+	termEnded         = "primary handed over after its term"
+	termEndedInFlight = "primary handed over with undecided blocks"
+	termEndedInSwitch = "primary handed over while its epoch was ending"
+	termOverstayed    = "primary suspected after its term"
+
 	viewEntered   = "view changed"
 	viewInherited = "view begins with blocks that are not decided"
 	viewDecided   = "view begins below what is decided"
@@ -117,7 +122,7 @@ func Expected() []string {
 		lostCut, lostLoss, lostRule, lostQueue, lostConnection, lostCorrupt, corruptDecoded, messageHeldBack, messageQueued,
 		replayed, replayedView, replayedLife, droppedUnverified, timerLate, tornLog, crashedProposing, powerLost, stoppedOrderly, diskWiped, logRefused, ownVoteShown, lossNoticed,
 		stateDiffers, divergedStopped, sessionExpired, sessionReopened, bundleAcked, bundleTrimmed, resultsInParts,
-		viewEntered, viewInherited, viewDecided, viewLost, missedWindow, evidenceKept,
+		viewEntered, viewInherited, viewDecided, viewLost, missedWindow, evidenceKept, termEnded, termEndedInFlight, termOverstayed,
 		string(LostSync), string(StaleRead), string(OldImage), string(Rot), string(Misdirected), string(SyncError), string(Full), string(Slow),
 		string(LostBlocks), changeWithheld, stateResumed, frozenWrittenLater, requestRejected,
 	}
@@ -143,6 +148,14 @@ func (h *host) markViewEntry(s *core.HardState) {
 	}
 	w.Sometimes(viewInherited, s.Base.Seq > decided)
 	w.Sometimes(viewDecided, s.Base.Seq < decided)
+}
+
+// markHandover counts the states in which a primary's term ends.
+func (h *host) markHandover() {
+	s := h.core.Progress()
+	h.w.Sometimes(termEnded, true)
+	h.w.Sometimes(termEndedInFlight, s.Tip.Seq > s.Decided.Seq)
+	h.w.Sometimes(termEndedInSwitch, h.core.End() != 0)
 }
 
 // Unreached returns the expected rare states that no run of the campaign has reached.

@@ -23,6 +23,7 @@ type oracle struct {
 	issued         map[message.Digest]bool           // requests that clients have signed
 	executedAt     map[message.Digest]message.Seq    // block in which a request was executed
 	orderedAt      map[requestKey]message.Seq        // first block that contains a request
+	logged         map[requestKey]bool               // requests in the log of a correct replica
 	numberAt       map[requestKey]message.Seq        // block in which a request number was executed
 	rejected       map[requestKey]bool               // requests that their clients have given up after a rejection
 	ownBusy        map[message.Digest]int            // operations that their own replica has rejected, and its process
@@ -58,7 +59,7 @@ func newOracle(w *World) *oracle {
 		w: w, chain: map[message.Seq]message.Digest{}, first: map[execution]*outcome{},
 		parents: map[message.Digest]parent{}, issued: map[message.Digest]bool{}, executedAt: map[message.Digest]message.Seq{},
 		numberAt: map[requestKey]message.Seq{}, rejected: map[requestKey]bool{}, ownBusy: map[message.Digest]int{}, carried: map[message.Digest]carried{},
-		acked: map[message.Digest]message.Seq{}, orderedAt: map[requestKey]message.Seq{},
+		acked: map[message.Digest]message.Seq{}, orderedAt: map[requestKey]message.Seq{}, logged: map[requestKey]bool{},
 		sessions: newSessionModel(&w.sc), versions: versionModel{offers: map[message.SessionID]uint64{}}, epochs: newEpochModels(w), snapshots: map[execution]*snapshot{}, vouched: map[message.Digest]bool{}, grace: w.sc.grace(), lostViews: newLostViews(&w.sc),
 	}
 	if w.sc.Beyond {

@@ -10,27 +10,15 @@ import (
 )
 
 // pendingRequests holds the undecided requests that a correct replica has received since it last started, oldest first.
-// A replica must run its progress timer for the oldest one, regardless of what else is decided (T1).
 type pendingRequests struct {
 	list           []pendingRequest
 	received       map[requestKey]bool
-	oldestSince    clock.Instant  // when the first request became the oldest, or when the timer was last restarted
+	since          clock.Instant  // when the progress timer was last started, at the latest (T1)
 	longestTimeout clock.Duration // longest timeout since then, which the timer may still be using
-	view           message.View   // the view in which it waits
-	mustReach      message.Seq    // 1 + the block that the replica must reach before it has to suspect the primary; 0 until the time is up
-	windowFull     message.Seq    // the block that it must reach if the window was full meanwhile
+	excused        bool           // the timer did not have to run after the last output
 	pauses         int            // pauses of the process that restarted the timer
 	released       message.Seq    // the replica has released all decided blocks up to this one for execution
 	forwarding     forwarding
-}
-
-// forwarding measures how long ago the oldest request was last forwarded to all replicas, which rule T1 requires.
-type forwarding struct {
-	key            requestKey
-	view           message.View // the view that the replica is in or asks for
-	lastCheck      clock.Instant
-	overdue        clock.Duration
-	longestTimeout clock.Duration // longest timeout in that period, which the timer may still be using
 }
 
 type requestKey struct {
@@ -43,11 +31,11 @@ type pendingRequest struct {
 	key      requestKey
 	admitted bool        // the replica is certain to admit it
 	bound    bool        // it is dropped at the end of the epoch
-	tip      message.Seq // tip when the request arrived; blocks up to it take precedence
+	tip      message.Seq // tip when the request arrived; a block up to it may contain the request
 }
 
 func (a *pendingRequests) reset(executed message.Seq) {
-	a.list, a.mustReach, a.oldestSince, a.released = a.list[:0], 0, clock.Instant{}, executed
+	*a = pendingRequests{list: a.list[:0], received: a.received, excused: true, released: executed}
 	clear(a.received)
 }
 
@@ -86,6 +74,7 @@ func (o *oracle) onReleased(h *host, list []core.Decided) {
 			continue
 		}
 		o.released = seq
+		o.w.allowForTerm(h, &list[i].Block.Header)
 		for k := range list[i].Block.Payload.Requests {
 			if k := keyOf(&list[i].Block.Payload.Requests[k]); o.orderedAt[k] == 0 {
 				o.orderedAt[k] = seq
@@ -94,126 +83,53 @@ func (o *oracle) onReleased(h *host, list []core.Decided) {
 	}
 }
 
-// checkProgressTimer returns a violation if the replica should have suspected a primary that leaves its oldest request
-// undecided, or "". The timer runs for its full length once, and T5 may postpone it by the same amount. The replica
-// first executes what it or f+1 members had decided when its time was up. At the end of an epoch the timer runs for the
-// remaining blocks instead (G5).
-func (x *received) checkProgressTimer(o *oracle, h *host, out *core.Output, decided message.Seq, paused bool) string {
-	a, now := &x.requests, h.now()
-	first := 0
-	// A rejected request is never ordered, and ends when its client no longer awaits it.
+// dropServed removes the oldest requests if they have ended. A rejected request is never ordered, and ends when its
+// client no longer awaits it.
+func (a *pendingRequests) dropServed(o *oracle, h *host) {
 	over := func(k requestKey) bool {
 		return a.served(o, k) || o.rejected[k] && h.core.Sessions().Executed(k.session, k.number)
 	}
+	first := 0
 	for first < len(a.list) && over(a.list[first].key) {
 		first++
 	}
-	if first > 0 {
-		a.list = slices.Delete(a.list, 0, first)
-		a.restart(now)
-	}
-	for _, m := range out.Sign {
-		if _, ok := m.(*message.Suspect); ok {
-			a.restart(now)
-		}
-	}
-	target := x.target(h)
-	if h.core.Newcomer() || !x.epoch.votes(h.id) || len(a.list) == 0 || !a.list[0].admitted || max(a.list[0].tip, x.state.Base.Seq) > decided || a.oldestSince.IsZero() ||
-		target != x.state.View || target != a.view {
-		a.restart(now)
-		a.view, a.mustReach = target, 0
+	a.list = slices.Delete(a.list, 0, first)
+}
+
+// checkProgressTimer returns a violation if the replica has an obligation and should have suspected a primary that
+// decides nothing, or "" (T1). The timer runs for its full length once, and T5 may postpone it by the same amount.
+func (x *received) checkProgressTimer(o *oracle, h *host, out *core.Output, decided message.Seq, paused bool) string {
+	a, now := &x.requests, h.now()
+	a.dropServed(o, h)
+	obliged := len(a.list) > 0 && a.list[0].admitted || x.awaitsBlock(decided) || decided < h.core.End()
+	wasExcused := a.excused
+	a.excused = !obliged || h.core.Newcomer() || !x.epoch.votes(h.id) || x.target(h) != x.state.View || x.heldUp(o, h, decided)
+	if wasExcused || a.excused || x.term.decidedAt == now || signsSuspect(out, x.state.View) {
+		a.since, a.longestTimeout, a.pauses = now, 0, 0
 		return ""
 	}
 	if paused {
 		a.onPause(now)
 		return ""
 	}
-	if x.waitsForExecution(o, h, decided) || h.core.End() != 0 {
-		a.restart(now)
-		return ""
-	}
 	a.longestTimeout = max(a.longestTimeout, x.repeats.longestTimeout)
-	if high := x.epoch.high(x.state.Low.Seq, o.w.sc.Interval); decided >= high {
-		a.windowFull = high + message.Seq(backlogPerMember*o.w.sc.Replicas)
-	}
-	waited := now.Sub(a.oldestSince)
-	if most := (2+a.turnsLost())*a.longestTimeout + o.grace; waited <= most+x.rate.excuse(now, most, a.longestTimeout) {
-		a.mustReach = 0
+	waited := now.Sub(a.since)
+	if waited <= 2*a.longestTimeout+o.grace {
 		return ""
 	}
-	if a.mustReach == 0 {
-		a.mustReach = max(x.weakDecidedEver(h), a.windowFull, decided) + 1
-	}
-	if h.reported()+1 < a.mustReach || a.released < decided {
-		return "" // the request may be in a decided block whose body is missing
-	}
-	return fmt.Sprintf("has waited %v for its oldest request, with a timeout of at most %v, but does not suspect the primary (T1)", waited, a.longestTimeout)
+	return fmt.Sprintf("has waited %v for a decision, with a timeout of at most %v, but does not suspect the primary (T1)", waited, a.longestTimeout)
 }
 
-// turnsLost returns how many timeouts the oldest request may wait for a change or level request that passes it (T1).
-func (a *pendingRequests) turnsLost() clock.Duration {
-	if slices.ContainsFunc(a.list, func(r pendingRequest) bool { return r.bound }) {
-		return 1
-	}
-	return 0
+// heldUp reports whether the replica has blocks to execute, waits for a checkpoint, or lags behind f+1 members (T1).
+func (x *received) heldUp(o *oracle, h *host, decided message.Seq) bool {
+	return h.reported() < decided || decided >= x.epoch.high(x.state.Low.Seq, o.w.sc.Interval) || x.backoff.weakDecided > decided
 }
-
-// waitsForExecution reports whether the primary waits for a checkpoint because its window is full, while this replica
-// also has blocks to execute (T1).
-func (x *received) waitsForExecution(o *oracle, h *host, decided message.Seq) bool {
-	primary := x.epoch.primary(x.state.View)
-	return h.app.seq < decided && x.epoch.high(x.statuses[primary].Stable, o.w.sc.Interval) <= decided
-}
-
-// checkForwarding returns a violation if the replica should have forwarded its oldest request to all others again, or
-// "". It must do so every half timeout, even during a view change, because the others may not have received the request
-// (T1). Within a view, older blocks take precedence.
-func (x *received) checkForwarding(o *oracle, h *host, out *core.Output, decided message.Seq) string {
-	a, now, target := &x.requests, h.now(), x.target(h)
-	p := &a.forwarding
-	gap := min(now.Sub(p.lastCheck), gapMost)
-	p.lastCheck = now
-	x.rate.noteBroadcast(now, out, h.core.Members().Len()-1)
-	if h.core.Newcomer() || !x.epoch.votes(h.id) || len(a.list) == 0 || !a.list[0].admitted || a.list[0].key != p.key || target != p.view || broadcasts(out, p.key) ||
-		h.core.End() != 0 || a.released < decided || target == x.state.View && max(a.list[0].tip, x.state.Base.Seq) > decided {
-		p.overdue, p.longestTimeout, p.view = 0, 0, target
-		if len(a.list) > 0 {
-			p.key = a.list[0].key
-		}
-		return ""
-	}
-	p.longestTimeout = max(p.longestTimeout, x.repeats.longestTimeout)
-	if x.rate.sparesLinks(now, o.grace+p.longestTimeout) {
-		p.overdue = 0
-	}
-	if p.overdue += gap; p.overdue <= o.grace+(1+a.turnsLost())*p.longestTimeout {
-		return ""
-	}
-	return fmt.Sprintf("has not forwarded its oldest request for %v (T1)", p.overdue)
-}
-
-// broadcasts reports whether an output sends a request to all others.
-func broadcasts(out *core.Output, k requestKey) bool {
-	return slices.ContainsFunc(out.Send, func(s core.Outgoing) bool {
-		m, ok := s.Msg.(*message.Requests)
-		return ok && s.All && slices.ContainsFunc(m.List, func(r message.Request) bool { return keyOf(&r) == k })
-	})
-}
-
-// restart restarts the measurement.
-func (a *pendingRequests) restart(now clock.Instant) {
-	a.oldestSince, a.longestTimeout, a.windowFull, a.pauses = now, 0, 0, 0
-}
-
-// backlogPerMember is the number of blocks per member that a primary may fill with older requests of others after its
-// window was full (T1).
-const backlogPerMember = 4
 
 // onPause restarts the measurement after a pause of the process. Up to two pauses postpone a timer (T5), and a third
 // may have ended just as the timer was set.
 func (a *pendingRequests) onPause(now clock.Instant) {
 	if a.pauses < 3 {
-		a.oldestSince, a.longestTimeout, a.mustReach, a.pauses = now, 0, 0, a.pauses+1
+		a.since, a.longestTimeout, a.pauses = now, 0, a.pauses+1
 	}
 }
 

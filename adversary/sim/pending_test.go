@@ -10,8 +10,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// A replica must suspect the primary when its oldest request times out, even if other requests are decided (T1).
-func TestOldestRequestIsWatched(t *testing.T) {
+// A replica must suspect the primary if it holds a request, is not held up, and sees no decision (T1).
+func TestProgressIsWatched(t *testing.T) {
 	w := still()
 	o, h := w.oracle, w.hosts[1]
 	x := o.received[1]
@@ -23,6 +23,7 @@ func TestOldestRequestIsWatched(t *testing.T) {
 	decided := message.Seq(0)
 	wait := func(d clock.Duration, sign ...message.Signed) string {
 		w.now = w.now.Add(d)
+		x.term.count(h.now(), decided, false)
 		return x.checkProgressTimer(o, h, &core.Output{Sign: sign}, decided, false)
 	}
 	ask := func(number uint64) requestKey {
@@ -36,34 +37,21 @@ func TestOldestRequestIsWatched(t *testing.T) {
 	ask(1)
 	later := ask(2)
 	require.Empty(t, wait(0))
-	o.orderedAt[later], decided, x.requests.released = 1, 1, 1
 	require.Empty(t, wait(most))
-	require.Contains(t, wait(1), "does not suspect the primary", "another request is decided, and that does not count")
+	o.orderedAt[later], decided, x.requests.released = 1, 1, 1
+	require.Empty(t, wait(1), "any decision restarts the timer")
+	require.Empty(t, wait(most))
+	require.Contains(t, wait(1), "does not suspect the primary")
 
 	require.Empty(t, wait(0, &message.Suspect{}))
 	require.Empty(t, wait(most))
-	for i := range x.highestDecided {
-		x.highestDecided[i] = 3
-	}
+	x.backoff.weakDecided = 3
 	require.Empty(t, wait(most), "it lags")
 	decided = 3
-	require.Empty(t, wait(0), "a block that it lacks may hold the request")
-	x.requests.released = 3
-	require.Empty(t, wait(0), "a block that it has not executed may void the request")
-	h.app.seq = 3
-	require.NotEmpty(t, wait(0))
-
-	for i := range x.highestDecided {
-		x.highestDecided[i] = 4
-	}
-	x.requests.reset(3)
-	o.orderedAt[requestKey{w.clients[0].key, message.SessionID{Seq: 1}, 3}] = 4
-	ask(3)
-	ask(4)
 	require.Empty(t, wait(0))
-	require.Empty(t, wait(2*most), "others have decided the oldest, and it has not")
-	decided, x.requests.released, h.app.seq = 4, 4, 4
-	require.Empty(t, wait(0), "the next one is the oldest from here on")
+	require.Empty(t, wait(2*most), "a block that it has not executed may void the request")
+	h.app.seq = 3
+	require.Empty(t, wait(1))
 	require.Empty(t, wait(most))
 	require.NotEmpty(t, wait(1))
 

@@ -48,7 +48,7 @@ func (o *oracle) checkReactions(h *host, out *core.Output) {
 	}
 	decided := h.core.Marks().Decided
 	o.onReleased(h, out.Execute)
-	fail(x.checkProbes(o, h, out, decided))
+	x.checkTerm(o, h, out, decided)
 	fail(x.checkAccept(o, h, decided))
 	fail(x.checkCommitSent(o, h))
 	fail(x.checkProgressTimer(o, h, out, decided, paused))
@@ -83,7 +83,7 @@ func (x *received) checkRequired(o *oracle, h *host, fail func(string)) {
 // timeoutCheckEvery is the number of turns between two checks of the timeout if the view does not change.
 const timeoutCheckEvery = 256
 
-// checkLeave returns a violation if the replica starts a view change to view w without a valid reason, or "" (V1, R2).
+// checkLeave returns a violation if the replica starts a view change to view w without a valid reason, or "" (V1).
 func (x *received) checkLeave(h *host, w message.View, out *core.Output) string {
 	last := x.epoch.primary(w - 1)
 	switch {
@@ -91,8 +91,8 @@ func (x *received) checkLeave(h *host, w message.View, out *core.Output) string 
 		return "" // R2
 	case last != h.id && x.changes[last] >= w:
 		return "" // its primary resigned
-	case last == h.id && x.mute:
-		return "" // it resigned for a mute backup (R2)
+	case last == h.id && w == x.term.view+1 && x.term.mayBeOver(h.now()):
+		return "" // T8
 	case last == h.id && (h.retiring || x.farBehind(h)):
 		return "" // V8
 	}

@@ -29,14 +29,13 @@ type received struct {
 	newVotes          bool           // votes have arrived since the last output
 	newChanges        bool           // VIEW-CHANGEs have arrived since the last output
 	newSuspects       bool           // SUSPECTs have arrived since the last output
-	mute              bool           // a member reported itself mute in this turn, even if a later STATUS revokes that
 	primaryVote       vote           // last PREPARE of the view's primary, as of the last output
 	pulledPrepare     vote           // highest PREPARE in an answer to a pull
 	nextBlock         vote           // last block that arrived while the tip was decided
 	repeats           repeats
 	requests          pendingRequests
 	backoff           backoff
-	rate              rateChecks
+	term              term
 	newViews          newViewChecks
 	leaving           leaving
 	joining           joining
@@ -78,7 +77,7 @@ func (x *received) reset(h *host, e *epochModel, r *core.Restored) {
 	clear(x.forwardedSuspects)
 	x.repeats.reset(h.now(), r)
 	x.requests.reset(h.app.seq)
-	x.rate = rateChecks{}
+	x.term = newTerm(h, r.State.View)
 	x.primaryVote, x.pulledPrepare, x.nextBlock = vote{}, vote{}, vote{}
 	x.backoff.reset(h.now(), r)
 	x.newViews = newViewChecks{reports: make([]message.Rank, len(x.changes))}
@@ -159,7 +158,7 @@ func (o *oracle) onMessage(h *host, from message.ReplicaID, msg message.Message)
 		}
 	case *message.Status:
 		if m.Epoch == x.state.Epoch {
-			x.statuses[from], x.mute = *m, x.mute || m.Mute && x.epoch.votes(from)
+			x.statuses[from] = *m
 			x.highestDecided[from] = max(x.highestDecided[from], m.Decided)
 			x.handover.contacts[from].onStatus(h.now(), m)
 		}
@@ -222,6 +221,7 @@ func (x *received) recordOutput(o *oracle, h *host, out *core.Output, fail func(
 			x.changes[h.id], x.newViews.reports[h.id], x.withholds = w, m.Rank, false
 			fail(x.checkTimeout(h))
 		case core.RecordBlock:
+			o.noteLogged(r.Block.Payload)
 			x.highestBody = max(x.highestBody, r.Block.Header.Seq)
 		case core.RecordState:
 			x.newVotes = x.newVotes || r.State.Tip != x.state.Tip
@@ -246,7 +246,6 @@ func (x *received) recordOutput(o *oracle, h *host, out *core.Output, fail func(
 // endTurn sets the arrival time of this turn's SUSPECTs to the time of the turn, as the core does.
 func (x *received) endTurn(h *host) {
 	x.primaryVote = x.prepares[x.epoch.primary(x.state.View)]
-	x.mute = false
 	if !x.newSuspects {
 		return
 	}

@@ -96,6 +96,10 @@ type Scenario struct {
 	Load    clock.Duration `toml:"load,omitempty,omitzero"`     // clients keep sending for this long after Heal
 	Limit   clock.Duration `toml:"limit,omitempty,omitzero"`    // time after Heal and Load by which everything must be decided; under Load also the maximum latency of an operation (I13); default 40 s
 	Cap     clock.Duration `toml:"cap,omitempty,omitzero"`      // upper limit of the replicas' timeouts; default 10 s
+
+	// Term is the time under load after which a primary hands over. A term lasts for at least four timeouts, or 800 ms.
+	// If it is not set, it is 12 s, and the first term of each faulty primary extends Limit while blocks are decided.
+	Term clock.Duration `toml:"term,omitempty,omitzero"`
 }
 
 // ErrScenario is wrapped by all errors about an invalid scenario.

@@ -9,7 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// This file checks that a primary with a behaviour of liar.Stalling fails to reach its goal (spec T1, F3, G5).
+// This file checks that a primary with a behaviour of liar.Stalling fails to reach its goal (spec T8, F3, G5).
 
 // planReplacement replaces the first primary in three changes, unless the scenario has changes already.
 func (g *gen) planReplacement() {
@@ -46,12 +46,23 @@ func (g *gen) planSmallTable() {
 	s.Clients, s.Sessions = 3, 1+int(g.draw("sessions", 3))
 }
 
+// planTerms keeps a light load on the cluster for three of the shortest terms.
+func (g *gen) planTerms() {
+	g.s.Load = 3 * termTimeouts * floor
+	g.s.Burst = false
+}
+
 // timeouts is a duration in units of the longest timeout that a correct replica had at each moment.
 type timeouts float64
 
-// viewTimeouts is how long one view may delay a task: the obligation that runs when the task arrives, the task's own at
-// one replica and then at the others, and the NEW-VIEW timer, each doubled for lag, credit and full windows (spec T1).
-const viewTimeouts = 8
+// These are the parts of the bound on a task, besides the terms of faulty primaries.
+const (
+	// failedTimeouts is the cost of a view that fails: the NEW-VIEW timer and the progress timer.
+	failedTimeouts = 2
+	// serveTimeouts is for the task to reach the other replicas, for a correct primary's handover, and for its successor
+	// to order the task. Each takes up to two timeouts (spec T8, T9).
+	serveTimeouts = 6
+)
 
 // stalls times the tasks that a stalling primary attacks. Time counts only after the other faults have ended.
 type stalls struct {
@@ -73,10 +84,11 @@ type heldRequest struct {
 // stallCheck is the time between two checks.
 const stallCheck = floor / 4
 
-// watchStalls starts the checks if a Byzantine replica has such a goal. They need a synchronous network.
+// watchStalls starts the checks if a Byzantine replica has such a goal, or leads under a lasting load. They need a synchronous network.
 func (w *World) watchStalls() {
 	stalling := func(l Liar) bool {
-		return slices.ContainsFunc(liar.Stalling, func(b liar.Behaviour) bool { return b.Name == l.Behaviour })
+		loaded := w.sc.Load > 0 && w.sc.Term > 0 && len(w.sc.Rules) == 0
+		return loaded || slices.ContainsFunc(liar.Stalling, func(b liar.Behaviour) bool { return b.Name == l.Behaviour })
 	}
 	if slices.ContainsFunc(w.sc.Byzantine, stalling) && !w.sc.Beyond && !slices.ContainsFunc(w.sc.Rules, losesVotes) {
 		w.stalls.requests = map[heldRequest]timeouts{}
@@ -135,7 +147,7 @@ func (w *World) checkHeldRequests(h *host) {
 		}
 		k := heldRequest{h.at, h.life, r.key}
 		if due, ok := s.requests[k]; !ok {
-			s.requests[k] = s.now + ahead + w.sc.viewsBound() + timeouts(len(w.sc.Changes))*w.sc.epochBound()
+			s.requests[k] = s.now + ahead + w.sc.viewsBound() + timeouts(len(w.sc.Changes))*(w.sc.epochBound()+w.sc.faultyBound()) // each epoch begins a term
 		} else if s.now > due {
 			w.fail("T1", fmt.Sprintf("replica %d holds request %d of session %v beyond its bound in timeouts: %s", h.at, r.key.number, r.key.session, w.describeProgress()))
 		}
@@ -144,7 +156,12 @@ func (w *World) checkHeldRequests(h *host) {
 
 // viewsBound returns how long it may take until a correct primary has served a task.
 func (s *Scenario) viewsBound() timeouts {
-	return viewTimeouts * timeouts(1+len(s.Faulty())+len(s.Gone()))
+	return s.faultyBound() + failedTimeouts*timeouts(len(s.Faulty())+len(s.Gone())) + serveTimeouts
+}
+
+// faultyBound returns how long faulty primaries can lead in a row: a term and three timeouts each (spec T8).
+func (s *Scenario) faultyBound() timeouts {
+	return timeouts(len(s.Faulty())) * (timeouts(s.term())/timeouts(floor) + graceTimeouts + 1)
 }
 
 // epochBound returns how long the two intervals that end an epoch may take: a timeout for each window of blocks, and

@@ -68,6 +68,7 @@ type World struct {
 	workload       func(src Source) []byte // nil for the default one
 	members        memberLoad
 
+	faultyTerms    faultyTerms
 	memberRequests []message.Request // requests that members have signed; recorded only if there are floods
 }
 
@@ -183,7 +184,7 @@ func (w *World) loop() {
 			w.now, w.eventsNow = at, 0
 		}
 		w.steps++
-		if w.elapsed() > deadline+w.overtime && !w.mayShrink() || w.steps > eventsMax || w.eventsNow > instantMax {
+		if w.elapsed() > deadline+w.overtime+w.faultyTerms.allowed && !w.mayShrink() || w.steps > eventsMax || w.eventsNow > instantMax {
 			w.blameSnapshots()
 			for _, c := range w.clients {
 				c.blameRejections(rejectedSome)

@@ -9,7 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/longtest"
 )
 
-// narrow is a scenario with requests that are large enough for replicas to measure their links. The primary crashes.
+// narrow is a scenario with large requests on narrow links. The primary crashes.
 func narrow(seed uint64) sim.Scenario {
 	return sim.Scenario{
 		Seed: seed, Decisions: 80, Bundle: 4, OpBytes: 48 << 10, Burst: true, Heal: 4000 * ms,
@@ -19,8 +19,8 @@ func narrow(seed uint64) sim.Scenario {
 	}
 }
 
-// All checks hold on links whose rate is measured (spec T2).
-func TestMeasuredLinks(t *testing.T) {
+// All checks hold on links that limit forwarding (spec T9).
+func TestNarrowLinks(t *testing.T) {
 	for seed := range longtest.Pick[uint64](1, 4) {
 		require.Nil(t, sim.Play(narrow(seed)).Failure, "seed %d", seed)
 	}

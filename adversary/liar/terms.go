@@ -1,0 +1,57 @@
+package liar
+
+import (
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// This file has the behaviours that attack the length of terms (spec T8).
+
+// newOverstay orders every request promptly and never resigns, so that only the term can end its view.
+func newOverstay(e *Env) Sender {
+	return newStaller(e, omitNothing, func(e *Env) tactics {
+		pause := clock.Duration(10+e.Draw("pause", 40)) * clock.Millisecond
+		return tactics{pause: pause, feign: e.Draw("feign", 2) == 1}
+	})
+}
+
+// newStretchTerm tries to make its view seem idle. It collects requests that the backups have not seen, and orders them
+// in rare blocks. It also answers pings late, because a term has at least four timeouts.
+func newStretchTerm(e *Env) Sender {
+	send := newStaller(e, omitNothing, func(e *Env) tactics {
+		return tactics{pause: clock.Duration(100+e.Draw("pause", 300)) * clock.Millisecond}
+	})
+	late := clock.Duration(e.Draw("late", 150)) * clock.Millisecond
+	return func(to message.ReplicaID, m message.Message) {
+		if s, ok := m.(*message.Status); ok && s.Echo != 0 && e.Leads() {
+			e.After(late, func() { send(to, m) })
+			return
+		}
+		send(to, m)
+	}
+}
+
+// newCutTerms tries to end the views of others early. It claims to be mute, and always suspects the primary, so that
+// one correct suspicion would do. To provoke that, it gives requests to a single replica.
+func newCutTerms(e *Env) Sender {
+	victim := e.victim()
+	var openings uint64
+	return func(to message.ReplicaID, m message.Message) {
+		s, ok := m.(*message.Status)
+		if !ok || e.Leads() {
+			e.Send(to, m)
+			return
+		}
+		claim := *s
+		claim.Mute = true
+		e.Send(to, &claim)
+		if s.Nonce == 0 {
+			return
+		}
+		e.Send(to, e.signed(&message.Suspect{Epoch: s.Epoch, View: s.Target, Decided: s.Decided}))
+		if to == victim && e.Draw("request", 4) == 0 {
+			openings++
+			e.Send(to, &message.Requests{List: []message.Request{e.inventedOpening(0, openings)}})
+		}
+	}
+}

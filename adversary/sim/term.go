@@ -1,0 +1,153 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// This file checks that a view lasts for its term, and not much longer (T8).
+
+// Constants of T8.
+const (
+	termFloors    = 60 // the default term
+	termTimeouts  = 4  // the shortest term
+	graceTimeouts = 2
+)
+
+// term bounds the time for which a replica's term has run. It is at least used, which counts only load that the replica
+// certainly has, and at most the time since entered. All instants are on the replica's clock.
+type term struct {
+	floor, least clock.Duration // the replica's shortest timeout and term
+	view         message.View
+	entered      clock.Instant
+	decided      message.Seq
+	decidedAt    clock.Instant // of the last decision, or else of the entry
+	used         clock.Duration
+	counted      clock.Instant
+	runsTo       clock.Instant
+	timeout      clock.Duration // after the previous output; 0 while used is below least
+	overAt       clock.Instant  // since when the primary must hand over, or a backup suspect it; otherwise zero
+}
+
+func newTerm(h *host, view message.View) term {
+	cfg, now := h.config(), h.now()
+	least := max(cmp.Or(cfg.Term, termFloors*cfg.TimeoutFloor), termTimeouts*cfg.TimeoutFloor)
+	return term{floor: cfg.TimeoutFloor, least: least, view: view, entered: now, decidedAt: now}
+}
+
+// term returns the length of a term at the shortest timeout.
+func (s *Scenario) term() clock.Duration {
+	return max(cmp.Or(s.Term, termFloors*floor), termTimeouts*floor)
+}
+
+func (t *term) mayBeOver(now clock.Instant) bool { return now.Sub(t.entered) >= t.least }
+
+func (t *term) mayBeOverstayed(now clock.Instant) bool {
+	return now.Sub(t.entered) >= t.least+graceTimeouts*t.floor
+}
+
+// count advances the term to the end of an output.
+func (t *term) count(now clock.Instant, decided message.Seq, obliged bool) {
+	if !t.counted.IsZero() && decided > t.decided { // a decision in the first output may precede the entry
+		t.decidedAt = now
+		obliged = true
+	}
+	t.used += max(min(now.Sub(t.counted), t.runsTo.Sub(t.counted)), 0)
+	t.counted, t.decided = now, decided
+	if obliged {
+		t.runsTo = now.Add(t.least / 3)
+	}
+}
+
+// checkTerm checks an output against both ends of the term.
+func (x *received) checkTerm(o *oracle, h *host, out *core.Output, decided message.Seq) {
+	what := x.checkEarlySuspect(o, h, out)
+	if x.term.view != x.state.View {
+		x.term = newTerm(h, x.state.View)
+	}
+	x.term.count(h.now(), decided, x.awaitsBlock(decided))
+	what = cmp.Or(what, x.checkTermEnds(o, h))
+	if what != "" {
+		o.w.fail("T8", fmt.Sprintf("replica %d (incarnation %d) %s", h.at, h.life, what))
+	}
+}
+
+// awaitsBlock reports whether an accepted or inherited block is undecided.
+func (x *received) awaitsBlock(decided message.Seq) bool {
+	return max(x.state.Tip.Seq, x.state.Base.Seq) > max(decided, x.state.Low.Seq, x.epoch.root.Seq)
+}
+
+// checkEarlySuspect returns a violation if the replica suspects a primary that makes progress within its term, or "".
+func (x *received) checkEarlySuspect(o *oracle, h *host, out *core.Output) string {
+	t, now := &x.term, h.now()
+	if !signsSuspect(out, t.view) {
+		return ""
+	}
+	switch {
+	case now.Sub(t.decidedAt) >= t.floor: // T1
+	case h.pieces.blamed[message.Rank{Epoch: x.epoch.number, View: t.view}]: // P3
+	case x.epoch.number > 0 && t.view == 0 && !x.answers(h, int(x.epoch.primary(0))): // V9
+	case t.mayBeOverstayed(now):
+		o.w.Sometimes(termOverstayed, true)
+		o.onOverstayed(x.epoch, t.view)
+	default:
+		return fmt.Sprintf("suspects the primary of view %d only %v after its last progress, and %v into a term of %v", t.view, now.Sub(t.decidedAt), now.Sub(t.entered), t.least)
+	}
+	return ""
+}
+
+func signsSuspect(out *core.Output, view message.View) bool {
+	return slices.ContainsFunc(out.Sign, func(m message.Signed) bool {
+		s, ok := m.(*message.Suspect)
+		return ok && s.View == view
+	})
+}
+
+// checkTermEnds returns a violation if the replica lets its view go on after the term, or "".
+func (x *received) checkTermEnds(o *oracle, h *host) string {
+	t, now := &x.term, h.now()
+	if t.used < t.least || x.target(h) != t.view || len(x.epoch.Voters) == 1 || !x.epoch.votes(h.id) || h.core.Newcomer() {
+		t.overAt = clock.Instant{}
+		return ""
+	}
+	before := cmp.Or(t.timeout, o.w.sc.Cap)
+	t.timeout = h.core.Progress().Timeout
+	timeout := max(before, t.timeout) // it may have fallen after the core looked at the term
+	excess := t.used - max(t.least, termTimeouts*timeout)
+	leads := x.epoch.primary(t.view) == h.id
+	if excess < 0 || !leads && (excess < graceTimeouts*timeout || !now.Before(t.runsTo)) {
+		t.overAt = clock.Instant{}
+		return ""
+	}
+	t.overAt = cmp.Or(t.overAt, now)
+	late := now.Sub(t.overAt)
+	switch {
+	case leads && late > timeout:
+		return fmt.Sprintf("still leads view %d, %v after the end of its term", t.view, late)
+	case leads:
+	case late > o.grace && x.suspects[h.id].next <= t.view:
+		return fmt.Sprintf("does not suspect the primary of view %d after %v under load, with a timeout of %v", t.view, t.used, timeout)
+	case o.outlasts(h, timeout+o.grace):
+		return fmt.Sprintf("remains in view %d on a healthy network, although its term and grace have passed at f+1 correct replicas", t.view)
+	}
+	return ""
+}
+
+// outlasts reports whether f+1 correct backups have had to suspect a replica's view for the given time, in which their
+// messages have reached that replica.
+func (o *oracle) outlasts(h *host, d clock.Duration) bool {
+	w, x := o.w, o.received[h.at]
+	if o.lostViews.allowed < 0 || w.elapsed() < o.lostViews.countFrom+d || !h.available() {
+		return false
+	}
+	return x.epoch.powerIf(func(i int) bool {
+		p, y := w.hosts[i], o.received[i]
+		same := p.available() && p.core != nil && y.epoch == x.epoch && y.term.view == x.term.view
+		return same && !p.leads(y.term.view) && !y.term.overAt.IsZero() && y.term.counted.Sub(y.term.overAt) > d && w.receivesInTime(p, h)
+	}) >= x.epoch.weak()
+}
