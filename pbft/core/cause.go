@@ -56,12 +56,15 @@ const causesMax = 4
 // recordCause records why the target view is left. It must run before the timers are reset.
 func (c *Core) recordCause(why *message.Leave) {
 	x, t := &c.stats.causes, &c.timing
+	if c.isLearner() && x.n > 0 && x.entered == c.stats.Views {
+		return // a learner stays in its view, and so also sees the messages that only follow from the first cause
+	}
 	if !c.changingView() {
 		*x = causes{entered: c.stats.Views}
 	}
 	l := Left{View: c.target, Primary: c.members.Primary(c.target), Why: why, at: c.now}
 	l.Own = l.Primary == c.cfg.Self
-	resigned := why != nil && len(why.Suspects) == 0 && len(why.Changes) == 1 && why.Changes[0].Signer == l.Primary
+	resigned := c.showsResignation(why)
 	mute := c.findMuteBackup()
 	switch {
 	case why != nil && why.Proof != nil:
@@ -98,6 +101,16 @@ func (c *Core) recordCause(why *message.Leave) {
 	}
 	x.list[x.n] = l
 	x.n++
+}
+
+// showsResignation reports whether the primary of the target view has left it of its own accord. At the end of a term
+// it may complete a weak quorum with that, because faulty members can suspect it at any time.
+func (c *Core) showsResignation(why *message.Leave) bool {
+	byPrimary := func(m message.ViewChange) bool { return m.Signer == c.members.Primary(c.target) }
+	if why == nil || !slices.ContainsFunc(why.Changes, byPrimary) {
+		return false
+	}
+	return len(why.Suspects)+len(why.Changes) == 1 || c.handoverDue() && !c.suspects()
 }
 
 // findMuteBackup returns a backup that cannot send PREPAREs in the entered view, or -1.
