@@ -28,7 +28,7 @@ func addOpening(c *Core, client byte, direct bool) *pending {
 	return c.pool.items[keyOf(r)]
 }
 
-// Spec T1: a source may exceed its share of the backlog until the whole backlog is as much as can be ordered in time.
+// Spec T10: a source may exceed its share of the backlog until the whole backlog is as much as can be ordered in time.
 func TestSharesApplyOnlyToABacklog(t *testing.T) {
 	c := rated(t, 4, 0)
 	c.pool.pace.perSecond = 16_000 // 2,000 requests in a quarter of the floor
@@ -41,7 +41,8 @@ func TestSharesApplyOnlyToABacklog(t *testing.T) {
 	require.False(t, c.overShare(usage{count: 499}))
 }
 
-// Spec T1, D1: a full pool evicts only for a source that has less than an equal share of the requests and of the bytes.
+// Spec T10, D1: a full pool evicts only for a source that has less than an equal share of the requests and of the
+// bytes.
 func TestEvictionIsForSourcesWithinTheirShare(t *testing.T) {
 	for name, tc := range map[string]struct {
 		r        *message.Request
@@ -62,7 +63,7 @@ func TestEvictionIsForSourcesWithinTheirShare(t *testing.T) {
 	}
 }
 
-// Spec T1: all clients whose requests a member forwards are one source, so new keys do not help it to fill the list of
+// Spec T10: all clients whose requests a member forwards are one source, so new keys do not help it to fill the list of
 // early requests.
 func TestForwardedEarlyRequestsAreOneSource(t *testing.T) {
 	c := rated(t, 4, 0)
@@ -77,8 +78,8 @@ func TestForwardedEarlyRequestsAreOneSource(t *testing.T) {
 	require.Equal(t, *r, c.pool.early[earlyMax-1].req)
 }
 
-// Spec T1: before a decided opening is executed, only its client's operations may be proposed. Their number is bounded,
-// but an overdue one is always admitted.
+// Spec T10: before a decided opening is executed, only its client's operations may be proposed. Their number is
+// bounded, but an overdue one is always admitted.
 func TestOperationsOfAnUnexecutedOpening(t *testing.T) {
 	c := rated(t, 4, 0)
 	decideSized(c, 0)
@@ -103,7 +104,7 @@ func TestOperationsOfAnUnexecutedOpening(t *testing.T) {
 	require.NoError(t, f.Within(Config{}, 4), "requests without an opening have their own limit")
 }
 
-// Spec V5, T1: a new view forwards the requests that are still pending, even if it lacks the body of its base.
+// Spec V5, T10: a new view forwards the requests that are still pending, even if it lacks the body of its base.
 func TestRequeueSkipsWhatIsGone(t *testing.T) {
 	c := rated(t, 4, 1)
 	gone, kept := operationOf(1, 1, 0), operationOf(1, 2, 0)
@@ -119,7 +120,7 @@ func TestRequeueSkipsWhatIsGone(t *testing.T) {
 	require.Equal(t, []requestKey{keyOf(kept)}, c.pool.toForward)
 }
 
-// Spec T1, D1: all sources are within their shares, except that of a faulty member's overdue requests, which fill the
+// Spec T10, D1: all sources are within their shares, except that of a faulty member's overdue requests, which fill the
 // pool and cannot be evicted. A new source is still admitted, but only as far as the reserve goes.
 func TestOverdueRequestsKeepNoSourceOut(t *testing.T) {
 	c := rated(t, 4, 1)
@@ -140,38 +141,7 @@ func TestOverdueRequestsKeepNoSourceOut(t *testing.T) {
 	require.False(t, c.withinLimits(operationOf(9, 1, 0), ownLink))
 }
 
-// Spec T1: a level request that becomes urgent enters a full pool although it exceeds a share. It evicts no source that
-// is within its own, because a faulty member can make such requests too.
-func TestUrgentRequestNeedsNoShare(t *testing.T) {
-	level := func(last uint64) *message.Request {
-		return &message.Request{Type: message.RequestLevel, Client: message.PublicKey{99}, Number: last, Awaited: 1, Op: make([]byte, 500)}
-	}
-	c := rated(t, 4, 1)
-	for client := range byte(32) {
-		addObligations(c, client, 1, 0)
-	}
-	c.pool.cfg.PoolBytes = c.pool.bytes + 2*operationOf(0, 1, 0).Size()
-
-	x := c.tryAdd(level(100), ownLink, true, false)
-
-	require.NotNil(t, x)
-	require.Equal(t, 33, c.pool.live)
-	c.pool.urgent = x.key
-	require.False(t, c.withinLimits(level(99), ownLink))
-	require.True(t, c.withinLimits(level(101), ownLink))
-}
-
-// Spec T1: a member that has its share of a backlog pending can still submit a level request.
-func TestUrgentRequestPassesABacklog(t *testing.T) {
-	c := rated(t, 4, 1)
-	addObligations(c, 1, admittedMin/2, 0)
-	addObligations(c, 2, admittedMin/2, 0)
-
-	require.False(t, c.withinLimits(operationOf(1, admittedMin, 0), ownLink))
-	require.True(t, c.withinLimits(&message.Request{Type: message.RequestLevel, Client: message.PublicKey{1}, Number: 9, Awaited: 1}, ownLink))
-}
-
-// Spec T1: invented clients fill the pool, so that an equal share is smaller than one long operation or than one
+// Spec T10: invented clients fill the pool, so that an equal share is smaller than one long operation or than one
 // request. Such an operation is still admitted, and no further client evicts it.
 func TestSmallSharesKeepNoOperationOut(t *testing.T) {
 	for name, limit := range map[string]func(*pool){
@@ -197,7 +167,7 @@ func TestSmallSharesKeepNoOperationOut(t *testing.T) {
 	}
 }
 
-// Spec T1: a faulty primary puts the requests with which it has filled the pool into blocks, where they cannot be
+// Spec T10: a faulty primary puts the requests with which it has filled the pool into blocks, where they cannot be
 // evicted. It then uses up the share of another source. A new source is still admitted.
 func TestAcceptedBlocksKeepNoSourceOut(t *testing.T) {
 	c := rated(t, 4, 1)
@@ -213,7 +183,7 @@ func TestAcceptedBlocksKeepNoSourceOut(t *testing.T) {
 	require.True(t, c.withinLimits(operationOf(3, 1, 0), ownLink))
 }
 
-// Spec T1, X13: a member whose own operations use up its share of the pool can still submit a reservation. That holds
+// Spec T10, X13: a member whose own operations use up its share of the pool can still submit a reservation. That holds
 // neither for a replayed one nor for those of other members.
 func TestOwnReservationNeedsNoShare(t *testing.T) {
 	c := rated(t, 4, 1)

@@ -9,7 +9,7 @@ import (
 )
 
 // On a narrow link, a member that sends large requests leaves a client with small ones a fair part of the bytes,
-// whether or not it calls them overdue (spec T1).
+// whether or not it calls them overdue (spec T10).
 func TestBlockSpaceIsSharedOnNarrowLinks(t *testing.T) {
 	for name, overdue := range map[string]bool{"overdue": true, "ordinary": false} {
 		t.Run(name, func(t *testing.T) {

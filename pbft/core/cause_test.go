@@ -32,10 +32,17 @@ func TestWhyViewsAreLeft(t *testing.T) {
 		}},
 		{"new n=4, submit 0 a, run in=1s, crash 0, restart 0, run in=100ms", map[int]string{
 			0: "this replica resigned, as a primary must after a restart",
-			1: "replica 0 resigned as primary, which happens when it shuts down or lags, when it or a backup has restarted, or when its view makes no progress",
+			1: "replica 0 resigned as primary, which happens when it shuts down or lags, when it has restarted, when its term is shorter than this replica's, or when its view makes no progress",
 		}},
-		{"new n=4, submit 0 a, run in=10s, crash 2, restart 2, run in=1s", map[int]string{
-			0: "this replica resigned as primary so that replica 2, which has crashed or started late, can vote fully",
+		{"new n=4 term=3s, load 0 every=500ms in=3500ms", map[int]string{
+			0: "this replica handed over at the end of its term",
+			2: "replica 0 handed over at the end of its term",
+		}},
+		{"new n=4 term=3s overstay=0, load 0 every=500ms in=4500ms", map[int]string{
+			1: "replica 0 did not hand over at the end of its term: it is faulty, has a longer term, or runs release 0.4 or older",
+		}},
+		{"new n=4 term=6s, submit 0 a, run in=3s, crash 2, restart 2, run in=5s", map[int]string{
+			0: "this replica handed over at the end of its term",
 			2: "replica 0 resigned as primary so that replica 2, which has crashed or started late, can vote fully",
 		}},
 		{"new n=4 byz=2,3, run, byz 2 SUSPECT, byz 3 SUSPECT, run", map[int]string{
@@ -51,8 +58,4 @@ func TestWhyViewsAreLeft(t *testing.T) {
 			require.Equal(t, want, core.Why(s.hosts[i].core.Left()), fmt.Sprint(c.story, "\nreplica ", i))
 		}
 	}
-
-	s := play(t, "new n=4 interval=16 byz=0", "run in=1s", "mute *->0 REQUESTS")
-	late(t, s, 4, "300ms")
-	require.Equal(t, "replica 0 was slow as primary: requests waited although it had the capacity for them", s.hosts[1].core.Left()[0].String())
 }

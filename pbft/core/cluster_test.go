@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -67,7 +68,8 @@ type host struct {
 	state message.Digest
 	table *session.Table
 
-	resumes bool // it starts with the state after its last decided block, as a durable application may
+	term    clock.Duration // replaces the configured term, unless it is 0
+	resumes bool           // it starts with the state after its last decided block, as a durable application may
 }
 
 // newWorld returns a new cluster whose members have the given voting powers.
@@ -136,6 +138,7 @@ func (h *host) boot(first bool) {
 	h.release = core.NewRelease(message.ReplicaID(h.id), false, &r)
 	cfg := h.w.cfg
 	cfg.Self, cfg.Again, cfg.Learner = message.ReplicaID(h.id), h.again, h.learner
+	cfg.Term = cmp.Or(h.term, cfg.Term)
 	h.configureEpochs(&cfg, &r)
 	h.core, err = core.New(cfg, r)
 	h.w.check(err)

@@ -14,7 +14,7 @@ const nearTrip = 20 * msec
 // newPrimary returns the primary of seven members, for which k is 4.
 func newPrimary(t *testing.T) *Core {
 	t.Helper()
-	c := dispersing(t, 0, msec)
+	c := dispersing(t, 0)
 	for i := range c.peers {
 		c.peers[i].least = nearTrip
 	}

@@ -75,13 +75,3 @@ func (c *Core) BlocksKnown() int { return len(c.nodes) }
 func (c *Core) QuorumRTT() (used, estimated clock.Duration) {
 	return c.timing.quorumRTT, c.quorumRTT()
 }
-
-// Probed returns the indices of the members that a round of probes is for.
-func (c *Core) Probed() (list []int) {
-	for k := range c.n + 1 {
-		if i := c.probeTarget(k); i != c.self {
-			list = append(list, i)
-		}
-	}
-	return list
-}

@@ -58,7 +58,7 @@ func TestAbsenceDoesNotCountAsPace(t *testing.T) {
 
 // A peer that lacks many bodies gets pieces again only when it is close, whatever it has decided (spec P4).
 func TestLaggingPeerGetsNoPieces(t *testing.T) {
-	c := dispersing(t, 1, msec)
+	c := dispersing(t, 1)
 	wants := func(decided, tip message.Seq) bool {
 		sampleTip(c, decided, tip)
 		return c.WantsPiece(2, 1)
@@ -178,14 +178,4 @@ func TestAnswerEndsTheBackoff(t *testing.T) {
 		require.Equal(t, open, countOpen(a.pullsTo(1)), "retry from %d", retried)
 		require.False(t, a.expireRetries(c.now), "retry from %d", retried)
 	}
-}
-
-// A replica that was cut off does not go on suspecting the primary for the bodies that it missed (spec N9, T4).
-func TestReturningReplicaAcquitsThePrimary(t *testing.T) {
-	c := rated(t, 4, 3)
-	c.timing.turnaround.suspected = true
-
-	c.pullRanges()
-
-	require.False(t, c.timing.suspects())
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 )
 
-// Spec T1: the limit on pending requests follows the recent rate of decisions, and is never below 1,024.
+// Spec T10: the limit on pending requests follows the recent rate of decisions, and is never below 1,024.
 func TestPaceLimitsWhatIsPending(t *testing.T) {
 	var p pace
 	now := clock.At(1)

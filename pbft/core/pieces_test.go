@@ -8,11 +8,11 @@ import (
 
 // The next primary is not suspected for the pieces of this one (spec P3).
 func TestInvalidPiecesEndWithTheirView(t *testing.T) {
-	c := dispersing(t, 2, msec)
+	c := dispersing(t, 2)
 	c.InvalidPieces(c.now, 0, 0)
-	require.True(t, c.timing.suspects())
+	require.True(t, c.suspects())
 
 	c.leave(1, nil)
 
-	require.False(t, c.timing.suspects())
+	require.False(t, c.suspects())
 }

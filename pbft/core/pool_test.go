@@ -18,14 +18,15 @@ func TestPortionsFitIntoFrames(t *testing.T) {
 		return list
 	}
 	count := func(list []message.Request) int {
-		p := &rated(t, 4, 1).pool
+		c := rated(t, 4, 1)
+		c.forwarding.charged = -1 << 30 // only the size of a message limits it
+		p := &c.pool
 		for i, r := range list {
 			r.Number = uint64(i + 1)
 			p.items[keyOf(&r)] = &pending{req: r}
 			p.toForward = append(p.toForward, keyOf(&r), requestKey{}) // the second has left the pool
 		}
-		taken, _ := p.takeToForward(requestsBytes)
-		return len(taken)
+		return len(c.takeToForward())
 	}
 	require.Equal(t, 0, count(nil))
 	require.Equal(t, requestsMax, count(repeat(small, 5000)))

@@ -94,7 +94,7 @@ func TestPoolIsBounded(t *testing.T) {
 	require.Equal(t, 3, s.hosts[1].core.Footprint().Requests)
 }
 
-// Spec T1, D1: requests of a session whose opening this replica has not decided wait in a list of at most 256.
+// Spec T10, D1: requests of a session whose opening this replica has not decided wait in a list of at most 256.
 func TestEarlyRequestsAreBounded(t *testing.T) {
 	s := play(t, "new n=4 interval=16", "mute 0->3", "mute 1,2->3", "submit 0 a", "run")
 	for i := range 400 {

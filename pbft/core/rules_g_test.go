@@ -49,12 +49,16 @@ func TestObserverOnlyFollows(t *testing.T) {
 	require.Empty(t, s.hosts[0].signedIn(2))
 }
 
-// A primary resigns for a voter that is mute, but not for an observer that says so (spec G2).
+// The term of an idle primary runs for a voter that is mute, but not for an observer that says so (spec G2, T8).
 func TestMuteObserverDeposesNobody(t *testing.T) {
-	for from, view := range map[int]int{3: 1, 4: 0} {
-		s := changing(t, 1, "change 0 1,1,1,1,0", "run", "submit 0 a", "run in=11s")
+	for from, view := range map[int]string{3: "1", 4: "0"} {
+		s := changing(t, 1, "change 0 1,1,1,1,0", "run", "submit 0 a", "run")
+		s.play(t, fmt.Sprintf("mute %d->0 STATUS", from))
+
 		s.receive(from, 0, &message.Status{Epoch: 1, Decided: 9, Mute: true})
-		s.play(t, "run", fmt.Sprintf("expect 0 view=%d!", view))
+		s.play(t, "run in=31s")
+
+		s.play(t, "expect 0 view="+view+"!")
 	}
 }
 
@@ -305,10 +309,4 @@ func TestWipedMemberIsHaltedInALaterEpoch(t *testing.T) {
 	s.receive(0, 3, hello)
 
 	s.play(t, "turn 3", "stops 3 forgotten")
-}
-
-// A faulty observer could answer probes slowly and so inflate the timeouts, so it gets none (spec G2, T2).
-func TestObserversAreNotProbed(t *testing.T) {
-	s := changing(t, 1, "change 0 1,1,1,1,0", "run")
-	require.Equal(t, []int{2, 3}, s.hosts[1].core.Probed())
 }

@@ -77,18 +77,39 @@ func TestRestartedBackupIsMute(t *testing.T) {
 		"expect 1 prepares=0! certified=1 commits=1!", "byz 0 VIEW-CHANGE view=1", "unmute", "run in=200ms", "expect 1,2,3 view=1 prepares=1 decided=1")
 }
 
-// Spec R2: a primary that has led for 10 s resigns for a backup that cannot send PREPAREs. Otherwise every quorum would
-// need all the other replicas for as long as the view lasts.
-func TestPrimaryResignsForMuteBackups(t *testing.T) {
-	s := play(t, "new n=4", "submit 0 a", "run in=10s", "crash 2", "restart 2", "run in=1s", "expect all view=1! decided=1", "submit 1 b", "run", "expect 2 prepares=2",
-		"crash 3", "restart 3", "run in=8s", "expect all view=1!", "run in=2s", "expect all view=2!", "stop 0", "restart 0", "run in=20s", "expect all view=2!")
-	require.Zero(t, s.hosts[1].core.Status().Stats.Suspects)
+// Spec R2, T8: the term of an idle primary runs while a backup cannot send PREPAREs. Otherwise every quorum would need
+// all the other replicas for as long as the view lasts.
+func TestTermRunsWhileAVoterIsMute(t *testing.T) {
+	s := play(t, "new n=4 term=3s")
+	s.play(t, "crash 2")
+	s.play(t, "restart 2")
+
+	s.play(t, "run in=2900ms")
+	s.play(t, "expect all view=0!")
+	s.play(t, "run in=700ms")
+	s.play(t, "expect all view=1! handovers=1! suspects=0!")
+
+	s.play(t, "submit 1 a")
+	s.play(t, "run in=5s")
+	s.play(t, "expect 2 prepares=1 view=1!")
 }
 
-// Spec R2: the primary resigns for such a backup only after the backup has caught up.
-func TestPrimaryResignsForWhoCanVote(t *testing.T) {
-	play(t, "new n=4 interval=4", "submit 0 a", "run in=10s", "crash 3", "load 0 every=100ms in=1s", "mute *->3 BLOCKS", "restart 3", "run in=5s",
-		"expect 0,1,2 view=0!", "unmute", "run in=5s", "expect all view=1!")
+// Spec R2, T8: a false claim to be mute ends no view that has decided nothing, so an idle cluster comes to rest.
+func TestMuteClaimNeedsADecision(t *testing.T) {
+	s := play(t, "new n=4 term=3s byz=3")
+	s.mute = append(s.mute, func(from, _ int, m message.Message) bool {
+		if status, ok := m.(*message.Status); ok && from == 3 {
+			status.Mute = true
+		}
+		return false
+	})
+
+	s.play(t, "run in=10s")
+	s.play(t, "expect all view=1!")
+
+	s.play(t, "submit 1 a")
+	s.play(t, "run in=10s")
+	s.play(t, "expect all view=2!")
 }
 
 // Spec T3: a faulty replica claims in every view that it cannot send PREPAREs, and never leads a view. The timeouts do
@@ -198,12 +219,15 @@ func TestMuteReplicaAcceptsAboveACheckpoint(t *testing.T) {
 		"submit 0 i", "run in=10ms", "expect 3 decided=9! tip=9!")
 }
 
-// Spec T4: such a replica also suspects a slow primary. Each request of replica 1's clients waits for 240 ms.
-func TestMuteReplicaSuspectsASlowPrimary(t *testing.T) {
-	s := play(t, "new n=4 interval=64 byz=0", "crash 1", "restart 1", "run in=1s", "mute *->0 REQUESTS")
-	for i := 0; i < 40 && s.hosts[1].core.Status().View == 0; i++ {
-		x := fmt.Sprintf("x%d", i+1)
-		s.play(t, "submit 1 "+x, "run in=240ms", "unmute", "mute *->0 REQUESTS", "submit 0 "+x, "run in=10ms")
-	}
-	s.play(t, "expect 1 view=1")
+// Spec T8: such a replica also suspects a primary that overstays its term.
+func TestMuteReplicaSuspectsAnOverstayingPrimary(t *testing.T) {
+	s := play(t, "new n=4 term=3s overstay=0")
+	s.play(t, "crash 1")
+	s.play(t, "restart 1")
+	s.play(t, "mute 3->* SUSPECT")
+	s.play(t, "mute *->3 SUSPECT")
+
+	s.play(t, "load 0 every=250ms in=4500ms")
+
+	s.play(t, "expect 1 slow=1! view=1!")
 }

@@ -1,13 +1,11 @@
 package core_test
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // Spec T2: the timeout follows the round trip to the nearest quorum. Replica 3 never answers, and has no effect on it.
@@ -118,102 +116,6 @@ func TestBackoffFallsInAnIdleCluster(t *testing.T) {
 	s = play(t, "new n=4 byz=2,3 cap=16s floor=4s", "byz 2 VIEW-CHANGE view=3", "byz 3 VIEW-CHANGE view=3", "run", "mute *->* PREPARE", "submit 0 a", "run in=15s",
 		"expect 0 view=3! suspects=0!")
 	require.Equal(t, 2, s.hosts[0].core.Status().Backoff)
-}
-
-// late runs rounds in which replicas 1 and 2 hold a request that reaches the primary only after a delay. Each request
-// is decided well within the timeout. The script lines in between run 50 ms after the request has arrived.
-func late(t *testing.T, s *script, rounds int, after string, between ...string) {
-	for range rounds {
-		s.loads++
-		x := fmt.Sprintf("x%d", s.loads)
-		s.play(t, "submit 1 "+x, "submit 2 "+x, "run in=50ms")
-		s.play(t, between...)
-		s.play(t, "run in="+after, "unmute", "mute *->0 REQUESTS", "submit 0 "+x, "run in=100ms")
-	}
-}
-
-// Spec T4: the primary is late with one request after another, although each is decided within the timeout. It is
-// suspected once its total lateness reaches the limit.
-func TestSlowPrimaryIsSuspected(t *testing.T) {
-	s := play(t, "new n=4 interval=16 byz=0", "run in=1s", "mute *->0 REQUESTS")
-	late(t, s, 3, "300ms")
-	s.play(t, "expect 1,2 suspects=0! view=0! decided=3!")
-	late(t, s, 1, "300ms")
-	s.play(t, "expect 1,2 suspects=1 view=1!", "expect 3 suspects=0! view=1!")
-	require.EqualValues(t, 1, s.hosts[1].core.Status().Stats.Slow)
-}
-
-// Spec T4: a primary that is late only occasionally is not suspected, because its lateness decays.
-func TestNowAndThenIsNotSlow(t *testing.T) {
-	s := play(t, "new n=4 interval=64 byz=0", "run in=1s", "mute *->0 REQUESTS")
-	for range 12 {
-		late(t, s, 1, "100ms")
-		s.play(t, "run in=1300ms")
-	}
-	s.play(t, "expect 1,2 suspects=0! view=0! decided=12!")
-}
-
-// Spec T4: lateness counts only while the primary appears to have capacity. It has none if it may have rejected the
-// request, or if its window is full of blocks that could not have held the request. In each case, two blocks of other
-// clients are undecided while replica 1 waits.
-func TestRoomOfTheSlowPrimary(t *testing.T) {
-	for name, c := range map[string]struct {
-		world string
-		slow  bool
-	}{
-		"room":                         {"new n=4 interval=16 byz=0", true},
-		"it may have refused it":       {"new n=4 interval=16 byz=0 requests=2", false},
-		"its window is full":           {"new n=4 interval=16 byz=0 window=2", false},
-		"of blocks that could hold it": {"new n=4 interval=16 byz=0 window=2 batch=16", true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := play(t, c.world, "run in=1s", "mute *->0 REQUESTS")
-			for range 4 {
-				late(t, s, 1, "280ms", "mute *->* COMMIT", fmt.Sprintf("submit 0 a%d", s.loads+1), "run", fmt.Sprintf("submit 0 b%d", s.loads+1))
-			}
-			require.Equal(t, c.slow, s.hosts[1].core.Status().Stats.Slow > 0)
-		})
-	}
-}
-
-// Spec T4: a waiting request of a replica's own client is forwarded to all members, so that they can suspect the
-// primary too. It is forwarded again if the primary may have rejected it.
-func TestWhatWaitsIsHandedOver(t *testing.T) {
-	s := play(t, "new n=4 interval=16 byz=0 requests=2", "run in=1s", "mute *->0 REQUESTS", "submit 1 x", "run in=10ms")
-	handed := func() (n int) {
-		for _, o := range s.hosts[1].sent {
-			if m, ok := o.Msg.(*message.Requests); ok && o.All {
-				require.False(t, m.Overdue, "it has no privilege")
-				n++
-			}
-		}
-		return n
-	}
-	require.Zero(t, handed()+s.hosts[2].core.Status().Pending)
-	s.play(t, "run in=100ms")
-	require.Equal(t, 1, handed())
-	require.Equal(t, 1, s.hosts[2].core.Status().Pending)
-	s.play(t, "mute *->* COMMIT", "submit 0 a b", "run in=50ms", "unmute", "mute *->0 REQUESTS", "run in=70ms")
-	require.Equal(t, 2, handed())
-}
-
-// Spec T4: the bound doubles with each view that ends after a suspicion of slowness, and halves each minute. A bound
-// that is measured too low therefore costs few view changes.
-func TestTurnaroundBacksOff(t *testing.T) {
-	s := play(t, "new n=4 interval=512 byz=0", "run in=1s", "mute *->0 REQUESTS")
-	late(t, s, 4, "300ms")
-	s.play(t, "expect 1,2,3 view=1!")
-	steady := func() uint64 {
-		for range 100 { // 45 ms are more than a sixteenth of 500, and less than an eighth
-			s.loads++
-			x := fmt.Sprintf("y%d", s.loads)
-			s.play(t, "unmute", "mute *->1 REQUESTS", "submit 2 "+x, "submit 3 "+x, "run in=45ms", "submit 1 "+x, "run")
-		}
-		return s.hosts[2].core.Status().Stats.Slow
-	}
-	require.EqualValues(t, 1, steady())
-	s.play(t, "run in=60s")
-	require.EqualValues(t, 2, steady())
 }
 
 // Spec T5: a pause of the process postpones the timer at most twice, and each time is counted.

@@ -32,23 +32,10 @@ func TestAbandonedBlockIsNoObligation(t *testing.T) {
 		"expect 1,2,3 view=1! tip=0!", "unmute", "run in=20s", "expect 1,2,3 view=1! decided=0!")
 }
 
-// Spec T1: the timer runs for the oldest obligation, from when it becomes the oldest. Each of two requests gets a whole
-// timeout.
-func TestTimerBelongsToTheOldest(t *testing.T) {
-	play(t, "new n=4 byz=0", "mute *->0 REQUESTS", "mute 1->2,3 REQUESTS", "submit 1 x", "run in=300ms", "submit 1 y", "submit 0 x", "run",
-		"expect 1 decided=1", "run in=450ms", "expect 1 suspects=0!", "run in=60ms", "expect 1 suspects=1!")
-}
-
-// Spec T1: newer requests do not restart the timer of the oldest one.
+// Spec T1: newer requests do not restart the timer.
 func TestNewerRequestsDoNotRestartTheTimer(t *testing.T) {
 	play(t, "new n=4 byz=0", "mute *->0 REQUESTS", "submit 1 x", "load 1 every=100ms in=400ms", "expect 1 suspects=0!",
 		"submit 1 y", "run in=110ms", "expect 1 suspects=1!")
-}
-
-// Spec T1: the primary orders other requests all the time and omits one. It is suspected after one timeout.
-func TestOtherDecisionsDoNotMeetIt(t *testing.T) {
-	play(t, "new n=4 interval=4 byz=0", "mute *->0 REQUESTS", "submit 1 x", "load 0 every=50ms in=450ms", "expect 1 suspects=0!",
-		"load 0 every=50ms in=100ms", "expect 1 suspects=1!", "expect 1 decided=8")
 }
 
 // Spec T1: decisions meet obligations, so an application that executes nothing for a long time causes no view change.
@@ -87,7 +74,7 @@ func TestSlowPrimaryHasItsOwnWindow(t *testing.T) {
 		"run in=300ms", "expect 1,2,3 view=1")
 }
 
-// Spec T4: the primary is not late while the window is full, even if this replica has pulled those blocks and not
+// Spec T1: the primary is not suspected while the window is full, even if this replica has pulled those blocks and not
 // accepted them.
 func TestPulledBlocksFillTheWindow(t *testing.T) {
 	play(t, "new n=4 interval=4", "busy all", "mute 0->3 BODY", "submit 0 a b c d e f g h", "run in=2s", "expect all decided=8!", "expect 3 tip=0!",
@@ -104,18 +91,18 @@ func TestRequestsOfAnEndedSessionAreNoObligation(t *testing.T) {
 	s.play(t, "run in=5s", "expect all suspects=0! view=0! decided=2!", "busy 1,2,3", "run in=1s", "expect all executed=2! pending=0! suspects=0!")
 }
 
-// Spec T1: a stale opening ends no session and does not excuse the primary. Otherwise a primary could censor a client
-// by ordering its old opening repeatedly.
+// Spec T1, T8: a stale opening ends no session and does not excuse the primary. Otherwise a primary could censor a
+// client by ordering its old opening repeatedly.
 func TestOldOpeningsExcuseNobody(t *testing.T) {
 	for _, filler := range []string{"b", "a"} {
-		s := play(t, "new n=4 interval=64 byz=0", "byz 0 propose on=root op=b", "byz 0 propose on=b op=a", "byz 0 PREPARE at=a", "run", "expect 1,2,3 executed=2!",
+		s := play(t, "new n=4 interval=64 byz=0 term=2s overstay=0", "byz 0 propose on=root op=b", "byz 0 propose on=b op=a", "byz 0 PREPARE at=a", "run", "expect 1,2,3 executed=2!",
 			"busy 1,2,3", "mute *->0 REQUESTS")
 		for i := 1; i < 4; i++ {
 			s.operate(i, "a", message.SessionID{Seq: 2}, 1)
 		}
 		for i, last := 0, "a"; i < 30; i++ {
 			next := filler + strings.Repeat("'", i+1)
-			s.play(t, fmt.Sprintf("byz 0 propose on=%s op=%s", last, filler), "byz 0 PREPARE at="+next, "run in=50ms")
+			s.play(t, fmt.Sprintf("byz 0 propose on=%s op=%s", last, filler), "byz 0 PREPARE at="+next, "run in=110ms")
 			last = next
 			for _, h := range s.hosts[1:] { // the backups stay one block behind
 				if len(h.run) > 1 {
@@ -128,7 +115,7 @@ func TestOldOpeningsExcuseNobody(t *testing.T) {
 	}
 }
 
-// Spec T1: only the primary's application is slow. The primary proposes operations of a session whose opening it has
+// Spec T10: only the primary's application is slow. The primary proposes operations of a session whose opening it has
 // decided but not executed, and the client's next opening too, so it keeps its view.
 func TestSlowPrimaryServesNewSessions(t *testing.T) {
 	s := play(t, "new n=4", "busy 0", "submit 0 a", "run in=1s decided=1", "expect 1,2,3 executed=1")
@@ -138,7 +125,7 @@ func TestSlowPrimaryServesNewSessions(t *testing.T) {
 	s.play(t, "run in=100ms decided=4", "run in=5s", "expect all suspects=0! view=0! decided=4!", "busy 0", "run", "expect all executed=4")
 }
 
-// Spec T1: such an operation is also proposed if it reaches the primary before the opening is decided there, or if a
+// Spec T10: such an operation is also proposed if it reaches the primary before the opening is decided there, or if a
 // view change abandons its block.
 func TestEarlyOperations(t *testing.T) {
 	s := play(t, "new n=4", "busy 0", "busy 1", "mute 2,3->0 COMMIT", "submit 0 a", "run", "expect 2 executed=1", "expect 0 decided=0!")
@@ -152,7 +139,7 @@ func TestEarlyOperations(t *testing.T) {
 	s.play(t, "run in=100ms", "expect 1 tip=2! decided=1!", "crash 0", "run in=3s who=1,2,3 decided=2", "expect 1 executed=0! pending=0! view=1!", "busy 1", "run", "expect 1 executed=2")
 }
 
-// Spec T1: a faulty replica fills the slow primary's list with requests of sessions that nobody has opened. A request
+// Spec T10: a faulty replica fills the slow primary's list with requests of sessions that nobody has opened. A request
 // whose opening is decided is still admitted.
 func TestJunkTakesNoRoomFromNewSessions(t *testing.T) {
 	s := play(t, "new n=4 byz=3", "busy 0", "submit 0 a", "run", "expect 1 executed=1", "expect 0 decided=1 executed=0!")
@@ -165,7 +152,7 @@ func TestJunkTakesNoRoomFromNewSessions(t *testing.T) {
 	s.play(t, "run", "expect 1 executed=2 view=0!")
 }
 
-// Spec T1: a client has used up its share of the primary's pool. The primary still admits four overdue requests from
+// Spec T9: a client has used up its share of the primary's pool. The primary still admits four overdue requests from
 // each member, and proposes them first.
 func TestOverdueRequestsGoFirst(t *testing.T) {
 	s := play(t, "new n=4 interval=16 requests=2", "submit 0 a", "run", "crash 3")
@@ -212,17 +199,22 @@ func TestNoObligationWithoutRoom(t *testing.T) {
 		"run in=1s decided=5")
 }
 
-// Spec T1: execution is slower than agreement, so the window is full again and again. A primary that omits one client's
-// request is still replaced. Once the window moves, the primary has one whole timeout.
+// Spec T8: execution is slower than agreement, so the window is full again and again. A primary that omits one client's
+// request is still replaced.
 func TestFullWindowsDoNotHideACensor(t *testing.T) {
-	s := play(t, "new n=4 interval=1 byz=0", "mute *->0 REQUESTS", "submit 1 x")
-	for i := range 30 {
-		s.play(t, fmt.Sprintf("submit 0 a%d b%d c%d", i+1, i+1, i+1), "busy all", "run in=30ms", "busy all", "run in=10ms")
-	}
-	s.play(t, "run", "expect 1,2,3 view=1! decided=91!")
+	s := play(t, "new n=4 interval=1 term=2s overstay=0")
+	s.play(t, "mute *->0 REQUESTS")
+	s.play(t, "submit 1 x")
 
-	play(t, "new n=4 interval=1 byz=0", "mute *->0 REQUESTS", "submit 1 x", "submit 0 a b c d e f", "busy all", "run in=5s", "expect all decided=2! suspects=0!",
-		"busy all", "run in=1ms", "crash 0", "run in=450ms", "expect 1,2,3 suspects=0!", "run in=200ms", "expect 1,2,3 suspects=1 view=1")
+	for i := range 8 {
+		s.play(t, fmt.Sprintf("submit 0 a%d b%d c%d", i+1, i+1, i+1))
+		s.play(t, "busy all")
+		s.play(t, "run in=400ms")
+		s.play(t, "busy all")
+		s.play(t, "run in=10ms")
+	}
+
+	s.play(t, "expect 1,2,3 view=1! decided=25!")
 }
 
 // Spec T1: the primary omits an operation of client a, and orders one of client b with a's session and number. That
@@ -238,15 +230,9 @@ func TestAnothersNumberMeetsNothing(t *testing.T) {
 		last = "b" + strings.Repeat("'", i+1)
 		s.play(t, "byz 0 PREPARE at="+last, "run in=190ms")
 	}
+	s.play(t, "expect 1,2,3 pending=1!")
+	s.play(t, "run in=400ms")
 	s.play(t, "expect 1,2,3 suspects=1 view=1")
-}
-
-// Spec T1: replica 1's peers always report more decided blocks than it has, and its request is not ordered. It suspects
-// the primary once it has caught up to where they were when the timer fired.
-func TestLagExcusesNobody(t *testing.T) {
-	s := play(t, "new n=4 interval=32 byz=0", "mute *->0 REQUESTS", "submit 1 x", "run in=5ms", "mute 2,3->1 COMMIT,BLOCKS", "mute 0->1 COMMIT,BLOCKS",
-		"load 0 every=50ms in=400ms", "expect 1 decided=0!", "run in=100ms", "run in=50ms", "expect 1 suspects=0!", "unmute", "mute *->0 REQUESTS")
-	s.play(t, "run in=200ms who=1 decided=8", "run in=100ms", "expect 1 suspects=1")
 }
 
 // Spec T1: the others decided the older of two requests long ago. The timer for the newer one starts only when this
@@ -257,7 +243,7 @@ func TestWhoCatchesUpJudgesFromThen(t *testing.T) {
 		"run in=1s who=1 decided=1", "run in=450ms", "expect 1 suspects=0!", "run in=60ms", "expect 1 suspects=1!")
 }
 
-// Spec T1: a request is forwarded to the primary on arrival and in each new view, and to all members after each half
+// Spec T9: a request is forwarded to the primary on arrival and in each new view, and to all members after each half
 // timeout, even during a view change.
 func TestRequestsAreForwardedAgain(t *testing.T) {
 	s := play(t, "new n=7", "crash 0", "crash 1", "submit 4 x", "run in=3s who=2,3,4,5,6 decided=1")
@@ -268,7 +254,7 @@ func TestRequestsAreForwardedAgain(t *testing.T) {
 		}
 		if o.All {
 			toAll++
-		} else if !o.Msg.(*message.Requests).Overdue { // an overdue one is the canary of T4
+		} else if !o.Msg.(*message.Requests).Overdue {
 			toPrimary[o.To]++
 		}
 	}
@@ -277,7 +263,7 @@ func TestRequestsAreForwardedAgain(t *testing.T) {
 	require.Equal(t, 1, toPrimary[2], "on entry of view 2")
 }
 
-// Spec T1, D1: a full pool rejects a client's request as busy.
+// Spec T10, D1: a full pool rejects a client's request as busy.
 func TestFullPoolIsBusy(t *testing.T) {
 	cfg := core.Config{Interval: 4, PoolRequests: 2}
 	w := newWorld(cfg, 1, 1, 1, 1)
@@ -290,7 +276,7 @@ func TestFullPoolIsBusy(t *testing.T) {
 	require.Equal(t, 2, w.hosts[1].core.Status().Pending)
 }
 
-// Spec T1: in a backlogged pool, each client is admitted up to an equal share. The first client cannot lock the others
+// Spec T10: in a backlogged pool, each client is admitted up to an equal share. The first client cannot lock the others
 // out.
 func TestRoomIsShared(t *testing.T) {
 	s := play(t, "new n=4 interval=16 requests=4096", "submit 0 a b c", "run", "mute 1->*")
@@ -307,8 +293,8 @@ func TestRoomIsShared(t *testing.T) {
 	require.Zero(t, busy("b", 2, 1, 512), "what is known needs no room")
 }
 
-// Spec T1: the primary serves clients round-robin, so one with many requests does not delay one with few. The test uses
-// operations, because a client has at most one pending opening.
+// Spec T10: the primary serves clients round-robin, so one with many requests does not delay one with few. The test
+// uses operations, because a client has at most one pending opening.
 func TestTurnsOverClients(t *testing.T) {
 	s := play(t, "new n=4 interval=16 window=1", "submit 0 a b", "run", "submit 0 z", "turn 0")
 	for i := range 5 {
@@ -320,7 +306,7 @@ func TestTurnsOverClients(t *testing.T) {
 	require.Equal(t, "b", s.names.clients[blocks[4].Block.Payload.Requests[0].Client], "a's first, then b's")
 }
 
-// Spec T1: the round-robin order is the order in which the clients arrived, so proposals are deterministic.
+// Spec T10: the round-robin order is the order in which the clients arrived, so proposals are deterministic.
 func TestTurnsGoInOrder(t *testing.T) {
 	for range 20 { // the order of a small map is sometimes the right one by chance
 		s := play(t, "new n=4 interval=16 batch=16", "submit 0 a b c d e f g h", "turn 0")
@@ -328,7 +314,7 @@ func TestTurnsGoInOrder(t *testing.T) {
 	}
 }
 
-// Spec T1: the primary sends its resignation only to replica 1 and fails. Replica 1 restarts in the middle of the view
+// Spec T9: the primary sends its resignation only to replica 1 and fails. Replica 1 restarts in the middle of the view
 // change, and a request that it receives then is still decided.
 func TestRequestsOutsideAnyView(t *testing.T) {
 	s := play(t, "new n=4", "crash 0", "restart 0", "mute 0->2,3", "mute 1->2,3", "run", "crash 0", "expect 1 target=1! view=0!", "expect 2,3 target=0!",
@@ -342,7 +328,7 @@ func TestClientOfTwoNoncesDeposesNobody(t *testing.T) {
 	play(t, "new n=4", "submit 0 a2", "submit 1,2,3 a", "run in=3s", "expect all decided=1 view=0!")
 }
 
-// Spec T1: a faulty replica forwards a request to only one backup, which passes it on to all. Otherwise that backup
+// Spec T9: a faulty replica forwards a request to only one backup, which passes it on to all. Otherwise that backup
 // would suspect every primary, and form a weak quorum with the faulty replica.
 func TestLoneRequestBecomesCommon(t *testing.T) {
 	s := play(t, "new n=4 byz=3", "mute 3->*")

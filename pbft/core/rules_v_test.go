@@ -43,13 +43,19 @@ func TestSuspectingReplicaVotesOn(t *testing.T) {
 	require.Zero(t, m.Decided)
 }
 
-// Spec V1: while its obligation is unmet, a replica signs a new SUSPECT with its current decided seq, at most once per
+// Spec V1: while its suspicion stands, a replica signs a new SUSPECT with its current decided seq, at most once per
 // retransmission interval.
 func TestSuspectIsSignedAnew(t *testing.T) {
-	s := play(t, "new n=4 interval=16", "mute 3->* REQUESTS", "submit 3 x", "run in=510ms", "submit 0 a", "run in=510ms")
+	s := play(t, "new n=4 term=3s overstay=0,1,2")
+	s.play(t, "load 0 every=250ms in=4250ms")
+	s.hosts[3].sent = nil
+
+	s.play(t, "submit 0 a")
+	s.play(t, "run in=510ms")
+
 	list := s.hosts[3].sentKind(message.KindSuspect)
-	require.EqualValues(t, 1, list[len(list)-1].(*message.Suspect).Decided)
-	require.LessOrEqual(t, len(list), 2+8, "more than one in 62.5 ms")
+	require.EqualValues(t, 18, list[len(list)-1].(*message.Suspect).Decided)
+	require.LessOrEqual(t, len(list), 1+8, "more than one in 62.5 ms")
 	require.GreaterOrEqual(t, len(list), 6)
 }
 

@@ -129,12 +129,16 @@ func (s *script) do(line string) {
 	f(s, a)
 }
 
-// new n=4 interval=4 window=4 batch=1 bytes=16777216 answer=524288 floor=500ms cap=8s byz=3 level=0 sessions=4096
+// new n=4 interval=4 window=4 batch=1 bytes=16777216 answer=524288 floor=500ms cap=8s term=30s byz=3 level=0
+// sessions=4096
+//
+// overstay=0 gives a replica a term of an hour, so that it does not hand over.
 func (s *script) makeWorld(a args) {
 	cfg := core.Config{
 		Interval: message.Seq(a.num("interval", 8)), Window: message.Seq(a.num("window", a.num("interval", 8))),
 		BlockRequests: int(a.num("batch", 1)), WindowBytes: int(a.num("bytes", 0)), AnswerBytes: int(a.num("answer", 0)),
 		ClientRequests: int(a.num("requests", 0)), TimeoutFloor: a.time("floor", 500*clock.Millisecond), TimeoutCap: a.time("cap", 8*clock.Second),
+		Term: a.time("term", 0),
 	}
 	powers := make([]uint64, a.num("n", 4))
 	for i := range powers {
@@ -144,6 +148,12 @@ func (s *script) makeWorld(a args) {
 		defer func(old []string) { s.violations = append(old, s.violations...) }(s.violations)
 	}
 	s.world = newWorldOf(message.Genesis{Level: uint32(a.num("level", 0)), Sessions: int(a.num("sessions", 0))}, cfg, powers...)
+	for _, i := range s.list(a.pairs["overstay"]) {
+		h := s.hosts[i]
+		h.term = 3600 * clock.Second
+		h.disk = nil
+		h.boot(true)
+	}
 	if liars, ok := a.pairs["byz"]; ok {
 		for _, i := range s.list(liars) {
 			s.hosts[i].corrupt = true
@@ -325,6 +335,9 @@ var figures = map[string]func(core.Status) uint64{
 	"commits":   func(s core.Status) uint64 { return s.Stats.Commits },
 	"suspects":  func(s core.Status) uint64 { return s.Stats.Suspects },
 	"fetches":   func(s core.Status) uint64 { return s.Stats.Fetches },
+	"handovers": func(s core.Status) uint64 { return s.Stats.Handovers },
+	"slow":      func(s core.Status) uint64 { return s.Stats.Slow },
+	"backoff":   func(s core.Status) uint64 { return uint64(s.Backoff) },
 	"pending":   func(s core.Status) uint64 { return uint64(s.Pending) },
 }
 
@@ -344,7 +357,7 @@ func (s *script) short(a args) string {
 				continue
 			}
 			if h.core == nil || figure(h.core.Status()) < number(least) || least != want && figure(h.core.Status()) > number(least) {
-				return h.status()
+				return fmt.Sprintf("%s; want %s=%s", h.status(), key, want)
 			}
 		}
 	}

@@ -34,7 +34,7 @@ var tests = map[string]string{
 	"M07": "TestVotesGiveWayInPlace",
 	"M10": "TestCertificateMustCoverTheAnswer",
 	"M12": "TestProposalOfABackupIsDropped",
-	"M27": "TestNewerRequestsDoNotRestartTheTimer",
+	"M27": "TestOldestRequestBecomesOverdue",
 	"M29": "TestBackoffFallsSlowly",
 	"M32": "TestRestartedBackupIsMute",
 	"M36": "TestRestartFindsWhereItWas",
@@ -57,7 +57,7 @@ var tests = map[string]string{
 	"M94": "TestCommitCertificateOvertakesNewView",
 	"M95": "TestAnswersPerTurn",
 	"M97": "TestPausesPutOffTwice",
-	"M99": "TestLagExcusesNobody",
+	"M99": "TestTimeoutCountsFromTheEndOfAHoldUp/lag",
 
 	"M104": "TestNewViewNeedsItsBlocks",
 	"M105": "TestAnothersNumberMeetsNothing",
@@ -70,7 +70,7 @@ var tests = map[string]string{
 	"M112": "TestMuteReplicasMissTheirPrimary",
 	"M113": "TestCommitsGoOnAboveACheckpoint",
 	"M114": "TestClientsOfSlowApplicationsDeposeNobody",
-	"M115": "TestSlowPrimaryHasItsOwnWindow",
+	"M115": "TestTimeoutCountsFromTheEndOfAHoldUp/window",
 
 	"M117": "TestMendersInAnyOrder",
 	"M118": "TestOneIsMended",
@@ -79,7 +79,7 @@ var tests = map[string]string{
 	"M121": "TestMendersInAnyOrder",
 
 	"M194": "TestBytesInFlightFollowTheRate",
-	"M195": "TestForwardingFollowsTheRate",
+	"M195": "TestForwardingGetsAShare",
 	"M554": "TestForwardingGetsAShare",
 	"M555": "TestBroadcastsArePaced",
 	"M557": "TestSlowAnswersDelayPulls",
@@ -126,6 +126,15 @@ var tests = map[string]string{
 	"M331": "TestLaggingReplicaDeclinesItsTurn",
 	"M332": "TestAnsweringMemberIsNotSkipped",
 	"M333": "TestSilenceOfAllSkipsNobody",
+
+	"M590": "TestOverstayingPrimaryIsReplaced",
+	"M591": "TestLoadRotatesThePrimary",
+	"M592": "TestOverstayingPrimaryIsReplaced",
+	"M593": "TestTermRunsWhileAVoterIsMute",
+	"M594": "TestLoadRotatesThePrimary",
+	"M595": "TestIdleClusterKeepsItsPrimary",
+	"M596": "TestPrimaryFinishesItsBlocks",
+	"M597": "TestLengthOfATerm",
 }
 
 // TestSeededBugs runs each trace with the seeded bugs that its header names, and requires the violation that the header

@@ -47,7 +47,7 @@ func (s *script) proposed() (clients []string) {
 	return clients
 }
 
-// Spec T1: the primary rotates over sources first and clients second. A member that forwards for many keys gets one
+// Spec T10: the primary rotates over sources first and clients second. A member that forwards for many keys gets one
 // request per round, and so do the openings of all connections together. A clone has the same order.
 func TestTurnsOverSources(t *testing.T) {
 	s := play(t, "new n=4 interval=16 batch=12 window=1", "submit 0 a", "run", "submit 0 b", "run")
@@ -63,7 +63,7 @@ func TestTurnsOverSources(t *testing.T) {
 }
 
 // A request that a faulty member forwards first does not stay behind that member's flood once its client, or a member
-// with less pending, sends it too (spec T1). The faulty member cannot take it back.
+// with less pending, sends it too (spec T10). The faulty member cannot take it back.
 func TestForwardedFirstIsNotStuck(t *testing.T) {
 	for name, again := range map[string]func(*script, message.Request){
 		"client": func(s *script, r message.Request) { s.operate(0, "a", r.Session, r.Number) },
@@ -78,7 +78,7 @@ func TestForwardedFirstIsNotStuck(t *testing.T) {
 	}
 }
 
-// A member's invented keys together get one share of what is admitted (spec T1). That also bounds how many of them are
+// A member's invented keys together get one share of what is admitted (spec T10). That also bounds how many of them are
 // older than another client's request, and so when the progress timer of that request starts.
 func TestInventedKeysHaveOneShare(t *testing.T) {
 	s := play(t, "new n=4 interval=16", "submit 0 a", "run", "mute 1->*")
@@ -91,7 +91,7 @@ func TestInventedKeysHaveOneShare(t *testing.T) {
 	require.Equal(t, 1024+512, h.core.Status().Pending, "the client gets half of the limit")
 }
 
-// Spec T1, D1: a pool that is full, by requests or by bytes, evicts for a source until that source has an equal share.
+// Spec T10, D1: a pool that is full, by requests or by bytes, evicts for a source until that source has an equal share.
 func TestFullPoolMakesRoom(t *testing.T) {
 	const size = 130 // of an opening; the operations here have one more byte
 	for name, cfg := range map[string]core.Config{"requests": {PoolRequests: 20}, "bytes": {PoolBytes: 20*size + 1}} {
@@ -118,7 +118,7 @@ func TestFullPoolMakesRoom(t *testing.T) {
 }
 
 // The oldest request, an overdue one and those of the replica itself are never evicted. A new source is admitted from
-// the reserve instead (spec T1).
+// the reserve instead (spec T10).
 func TestWhatIsNeverEvicted(t *testing.T) {
 	s := &script{world: newWorld(core.Config{Interval: 16, PoolRequests: 4}, 1, 1, 1, 1)}
 	s.play(t, "submit 0 a", "run", "mute 1->*")
@@ -149,7 +149,7 @@ func TestWhatIsNeverEvicted(t *testing.T) {
 }
 
 // Requests of sessions that are not open here yet have a small list. A member that fills it does not keep another
-// source's request out (spec T1): replica 1 lags, and holds the operation until it has executed the opening.
+// source's request out (spec T10): replica 1 lags, and holds the operation until it has executed the opening.
 func TestEarlyListIsShared(t *testing.T) {
 	s := play(t, "new n=4 interval=16", "mute *->1", "submit 0 a", "run")
 	s.forward(3, 1, s.operations("z", 9, 300)...)
@@ -158,7 +158,7 @@ func TestEarlyListIsShared(t *testing.T) {
 	s.play(t, "unmute", "run in=2s executed=2")
 }
 
-// The same holds for sessions whose opening is decided and not executed (spec T1).
+// The same holds for sessions whose opening is decided and not executed (spec T10).
 func TestAheadListIsShared(t *testing.T) {
 	s := play(t, "new n=4 interval=16 batch=2 window=1", "busy 0", "submit 0 a", "run", "submit 0 z", "run", "expect 0 decided=2! executed=0!")
 	s.forward(3, 0, s.operations("z", 2, 300)...)
@@ -167,21 +167,21 @@ func TestAheadListIsShared(t *testing.T) {
 	require.Equal(t, []string{"z", "a"}, s.proposed())
 }
 
-// Spec T4, D2: a primary drops all forwarded requests except the overdue ones, as it may under a flood. It proposes the
-// backups' canaries at once, so it is not suspected of being slow.
-func TestRationingPrimaryIsNotSlow(t *testing.T) {
+// Spec T9, D2: a primary drops all forwarded requests except the overdue ones, as it may under a flood. It proposes one
+// of those in each half timeout, so it is not suspected.
+func TestRationingPrimaryIsNotSuspected(t *testing.T) {
 	s := play(t, "new n=4 interval=256 batch=16", "run in=1s")
 	s.mute = append(s.mute, func(_, to int, m message.Message) bool {
 		rs, ok := m.(*message.Requests)
 		return ok && to == 0 && (!rs.Overdue || len(rs.List) > 1)
 	})
 	for i := range 2 {
-		s.forward(3, 1+i, s.invented(400*i, 400)...)
+		s.forward(3, 1+i, s.invented(40*i, 40)...)
 	}
 	s.play(t, "run in=1500ms", "expect all view=0! suspects=0!", "expect 1,2 pending=1", "run in=20s", "expect all view=0! suspects=0! pending=0!")
 }
 
-// A full small list is counted once, and not for each request that it refuses (spec T1, D2). Otherwise one frame of
+// A full small list is counted once, and not for each request that it refuses (spec T10, D2). Otherwise one frame of
 // repeated requests would occupy the protocol loop for longer than a timeout. Each count allocates a map.
 func TestRefusalsDoNotRecountASmallList(t *testing.T) {
 	const keys, repeats = 16, 1000

@@ -65,7 +65,7 @@ func TestHaltedReplicaStopsPrefetching(t *testing.T) {
 	require.Equal(t, pulls, r.progress().Stats.Fetches)
 }
 
-// Spec T1: the primary of the target view forwards none of its waiting requests to itself.
+// Spec T9: the primary of the target view forwards none of its waiting requests to itself.
 func TestNextPrimaryForwardsNothingToItself(t *testing.T) {
 	r := newLone(t, 4, 1)
 	for i := range 600 { // more than the 64 KB that go to all members

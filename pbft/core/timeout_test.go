@@ -59,41 +59,6 @@ func TestRunningTimersBecomeShorter(t *testing.T) {
 	require.Zero(t, x.newView, "a timer that is off stays off")
 }
 
-// Spec T4: lateness accumulates up to a limit, and decays at a tenth of the rate. One late turn adds at most one bound.
-func TestLatenessIsASum(t *testing.T) {
-	const bound, most = clock.Second, 3 * clock.Second
-	x := turnaround{checked: second(1), late: true}
-	x.add(second(2), bound, most)
-	x.add(second(10), bound, most)
-	require.Equal(t, 2*clock.Second, x.lateFor, "eight seconds in one turn count as one")
-	x.late = false
-	x.add(second(20), bound, most)
-	require.Equal(t, clock.Second, x.lateFor)
-	x.late = true
-	for s := 21; s < 30; s++ {
-		x.add(second(s), bound, most)
-	}
-	require.Equal(t, most, x.lateFor)
-}
-
-// Spec T4: the bound doubles after a view with a suspicion of slowness, and halves each minute.
-func TestTurnaroundBoundBacksOff(t *testing.T) {
-	x := timing{floor: 16 * clock.Second, cap: 60 * clock.Second}
-	require.Zero(t, x.turnaroundBound(), "round trips are not known")
-	x.quorumRTT = clock.Millisecond
-	require.Equal(t, clock.Second, x.turnaroundBound())
-	x.turnaround.blamed = true
-	x.turnaround.begin(second(1))
-	x.turnaround.begin(second(2))
-	require.Equal(t, 2*clock.Second, x.turnaroundBound())
-	x.turnaround.decayBackoff(second(60))
-	require.Equal(t, 2*clock.Second, x.turnaroundBound())
-	x.turnaround.decayBackoff(second(61))
-	require.Equal(t, clock.Second, x.turnaroundBound())
-	x.turnaround.backoff = 4
-	require.Zero(t, x.turnaroundBound(), "it reaches the timeout")
-}
-
 // Spec N7: members count as distant if both the last COMMIT and the round trips took more than 10 ms.
 func TestDistanceFollowsPrepares(t *testing.T) {
 	var tm timing
@@ -117,34 +82,5 @@ func TestSlowDecisionsKeepTheBackoff(t *testing.T) {
 		x.lowerBackoff(second(11), 1)
 
 		require.Equal(t, want, x.backoff, "%d blocks", blocks)
-	}
-}
-
-// Spec T3: decisions raise the next backoff only if they have overtaken the obligation that timed out.
-func TestOnlyAnOvertakenSuspicionRaisesTheBackoff(t *testing.T) {
-	for name, tc := range map[string]struct {
-		suspected, met, changing bool
-		baseView                 message.View
-		want                     int
-	}{
-		"overtaken":               {suspected: true, want: 1},
-		"not suspected":           {},
-		"a later obligation":      {suspected: true, met: true},
-		"during a view change":    {suspected: true, changing: true},
-		"blocks of a former view": {suspected: true, baseView: 1},
-	} {
-		x := timing{floor: clock.Second, cap: 20 * clock.Second, backoffMax: 4, baseView: tc.baseView}
-		if !tc.changing {
-			x.watch(obligation{block: 2})
-		}
-		x.onDecided(second(1), 0, 1)
-		if tc.met {
-			x.watch(obligation{})
-		}
-		x.suspected = tc.suspected
-
-		x.onTarget(second(2), tc.baseView+1)
-
-		require.Equal(t, tc.want, x.backoff, name)
 	}
 }
