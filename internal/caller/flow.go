@@ -5,7 +5,7 @@ import "github.com/twothirds-bft/twothirds/clock"
 // flow is the client's congestion control. It limits the requests in flight, so that excess load waits in the client
 // and not in an overloaded cluster.
 //
-// A replica that is at capacity replies "busy" at once (spec T1). The requests that it accepted are therefore what
+// A replica that is at capacity replies "busy" at once (spec T10). The requests that it accepted are therefore what
 // fits, and their number becomes the limit. After each round of answers the limit grows by twice as much as after the
 // round before. A client at its share thus probes with one more request in every other round, and a client far below
 // its share reaches it within a few rounds. Fairness between clients is the job of the replicas.

@@ -257,7 +257,7 @@ func (c *Caller) deferCall(x *Call) {
 }
 
 // onBusy handles a ReplyBusy by deferring the call. An immediate broadcast would give an overloaded cluster every
-// request n times, and backups would suspect the primary for requests that it had no capacity for (spec T1). A correct
+// request n times (spec X2). A correct
 // primary soon accepts the oldest call, since every client has a share of its pool. A faulty one that is always busy
 // gains a few timeouts, and is then replaced as the target like a slow one.
 func (c *Caller) onBusy(x *Call, member int, now clock.Instant) {

@@ -59,10 +59,13 @@ func (c *Caller) follow(former, primary int, now clock.Instant) {
 func (c *Caller) redirect(now clock.Instant, match func(*Call) bool) {
 	resume := c.flow.pausedUntil
 	if !now.Before(resume) || c.flow.refusals > 0 { // a client that is waiting for its turn keeps it
-		resume = now.Add(c.scatter(now))
+		resume = now.Add(c.turnIn(now))
 	}
 	c.flow.renew(now)
 	c.flow.pausedUntil = resume
+	if c.window.excess(c.window.latency/2) > 0 {
+		c.flow.drain() // one request of each client is enough to fill the new primary's link
+	}
 	c.window.restart(c.launches, now)
 	c.resend(match)
 }

@@ -81,14 +81,17 @@ func (c *Core) decideMore() {
 func (c *Core) decide(p message.Point, view message.View) {
 	from := c.decided
 	c.decided = p
+	bytes := 0
 	for s := from.Seq + 1; s <= p.Seq; s++ {
 		if n := c.ownBlock(s); n != nil {
 			c.refundForwarded(n)
 			c.pool.markDecided(n)
 			c.pool.pace.note(c.now, requestsOf(n))
-			c.throughput.note(c.now, int(n.header.PayloadSize))
+			bytes += int(n.header.PayloadSize)
 		}
 	}
+	c.throughput.note(c.now, bytes)
+	c.timing.noteBlockTime(c.now, bytes)
 	c.timing.onDecided(c.now, c.view, p.Seq-from.Seq)
 	c.noteProgress()
 	c.noteLoad()

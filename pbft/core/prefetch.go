@@ -323,7 +323,10 @@ func (c *Core) catchUp() {
 		clear(a.pulls) // a later answer would otherwise seem to have taken the whole absence
 	}
 	if !c.needsRanges() {
-		if a.active = len(a.segments) > 0 || a.awaitsAnswer(c.now); !a.active {
+		// The bodies above a whole block only seem to be in flight if this replica gets no pieces (spec P4).
+		lagging := c.complete() < c.weakDecided() && a.block > 0 && !c.cutOff()
+		a.active = len(a.segments) > 0 || a.awaitsAnswer(c.now) || lagging
+		if !a.active {
 			a.block = 0
 			a.extra = 0
 		}

@@ -54,6 +54,7 @@ type timing struct {
 	syncCost    clock.Duration           // 99th percentile of the time to verify and sync, as the driver measured it
 	extra       clock.Duration           // further time that the driver asks for
 	baseRTT     clock.Duration           // least recent Q, which queues on the links do not inflate
+	blockTime   clock.Duration           // moving average of the wait for a decision, counting that of a small block as zero
 	distant     bool                     // the last PREPAREs took long enough for a sync (spec N7)
 
 	calm calmPeriod
@@ -117,9 +118,20 @@ func (t *timing) timeout() clock.Duration {
 	return min(u, t.cap)
 }
 
-// repeatInterval is the retransmission interval for messages and pulls (spec S3).
+// repeatInterval is the retransmission interval for messages and pulls (spec S3). Votes are late but not lost while a
+// large block is in transit, and repeating them would take much of a narrow link.
 func (t *timing) repeatInterval() clock.Duration {
-	return min(max(2*t.quorumRTT, t.floor/8), t.cap)
+	transit := min(2*t.blockTime, t.floor/2)
+	return min(max(2*t.quorumRTT, transit, t.floor/8), t.cap)
+}
+
+// noteBlockTime records how long the progress timer has run for a decision of so many bytes.
+func (t *timing) noteBlockTime(now clock.Instant, bytes int) {
+	var took clock.Duration
+	if bytes >= largeBytes && !t.since.IsZero() {
+		took = now.Sub(t.since)
+	}
+	t.blockTime += (took - t.blockTime) / 4
 }
 
 // onDecided records that blocks were decided in a view.
