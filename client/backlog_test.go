@@ -134,7 +134,7 @@ func TestOverheadOfBlocksDoesNotShortenThem(t *testing.T) {
 	})
 }
 
-// Backups do not depose a primary that holds their own requests, and Submit does not fail (spec B5, T4).
+// Backups do not depose a primary that holds their own requests, and Submit does not fail (spec B5, T1).
 func TestBacklogOfMembersCostsNoView(t *testing.T) {
 	const cost = time.Millisecond
 	inOneFleet(t, laborers(cost, cost), func(t *testing.T, f *fleet) {

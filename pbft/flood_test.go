@@ -31,7 +31,7 @@ func inventOpenings(t *testing.T, door *message.Door, n int) transport.Frame {
 
 // A faulty member sends each replica its own 800 openings of invented keys, again and again for two seconds, while
 // another member submits operations. Replicas drop most of the flood unverified, all operations succeed, and the
-// primary is not suspected for the requests that it drops (spec D2, T4).
+// primary is not suspected for the requests that it drops (spec D2, T1).
 func TestMemberFlood(t *testing.T) {
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		c.genesis.Unsigned, c.genesis.Level = false, message.NewestLevel()
@@ -39,7 +39,7 @@ func TestMemberFlood(t *testing.T) {
 			c.start(i, true)
 		}
 		c.submit(0, "established")
-		time.Sleep(time.Second) // T4 needs round trips
+		time.Sleep(time.Second) // the replicas measure their round trips
 		c.submit(0, "active")
 		peer, err := c.net.Join(c.keys[3].Public(), transport.Config{Members: c.members, Handler: func(transport.Peer, []byte) {}})
 		require.NoError(t, err)

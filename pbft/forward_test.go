@@ -53,10 +53,11 @@ func TestAbandonedUnsignedRequestIsNoStall(t *testing.T) {
 	})
 }
 
-// Blocks that are pulled and requests that are forwarded again wait behind first sendings, and only the newest of them
-// (spec D2).
+// Pulled blocks wait behind first sendings, and only the newest of them. An overdue request does not wait (spec D2,
+// T9).
 func TestCopiesYield(t *testing.T) {
 	var mu sync.Mutex
+	overdue := 0
 	slots := map[message.Kind]uint64{}
 	tune := slow(func(_ message.ReplicaID, _ transport.Peer, f transport.Frame) time.Duration {
 		m, err := wire.Decode(f.Data)
@@ -65,6 +66,9 @@ func TestCopiesYield(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
+		if r, ok := m.(*message.Requests); ok && r.Overdue {
+			overdue++
+		}
 		if f.Yields {
 			slots[m.Kind()] = f.Slot
 		}
@@ -73,13 +77,13 @@ func TestCopiesYield(t *testing.T) {
 	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
 		c.startAll()
 		var wg sync.WaitGroup
-		for range 3 { // more than goes to all
+		for range 3 {
 			wg.Go(func() { c.submit(1, strings.Repeat("a", 40<<10)) })
 		}
 		wg.Wait()
 		c.rest()
-		require.Len(t, slots, 2)
+		require.Len(t, slots, 1)
 		require.NotZero(t, slots[message.KindBlocks])
-		require.NotZero(t, slots[message.KindRequests])
+		require.Positive(t, overdue)
 	})
 }

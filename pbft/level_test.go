@@ -63,7 +63,7 @@ func TestLevelBeginsWithoutTheOthers(t *testing.T) {
 // Strangers fill the session table. The established client and the members are served throughout, and a newcomer is
 // once the strangers have been idle for a period or two (spec X10, X11).
 func TestFloodEvictsNoSessionInUse(t *testing.T) {
-	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
+	inBubble(t, 4, keepPrimary, func(t *testing.T, c *cluster) {
 		c.genesis.Level, c.genesis.Sessions = 1, 4
 		c.startAll()
 		established := newRemote(t, c)

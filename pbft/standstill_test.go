@@ -23,6 +23,7 @@ func TestPeerThatReadsNothing(t *testing.T) {
 		reading := make(chan struct{}, 1) // full while replica 3 reads nothing
 		readAgain := sync.OnceFunc(func() { <-reading })
 		c.tune = func(cfg *pbft.Config) {
+			keepPrimary(cfg) // a Submit on a backup takes one more hop
 			self := cfg.Self
 			cfg.Connect = func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 				return c.net.Join(c.keys[self].Public(), transport.Config{

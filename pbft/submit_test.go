@@ -118,7 +118,7 @@ func TestSubmitCancelledBefore(t *testing.T) {
 	})
 }
 
-// The smallest pool takes one request of a session at a time, and says that it has no room for more (spec T1, D1).
+// The smallest pool takes one request of a session at a time, and says that it has no room for more (spec T10, D1).
 func TestSubmitOverloaded(t *testing.T) {
 	inBubble(t, 4, func(cfg *pbft.Config) { cfg.PoolBytes = 1 }, func(t *testing.T, c *cluster) {
 		c.startAll()

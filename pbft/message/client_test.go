@@ -56,7 +56,7 @@ func TestVerifyClient(t *testing.T) {
 	require.ErrorIs(t, err, ErrSignature, "a request to another cluster")
 }
 
-// TestForwarded (spec T1, X6): a replica may forward requests of any client if clients sign, and only its own if they
+// TestForwarded (spec T9, X6): a replica may forward requests of any client if clients sign, and only its own if they
 // do not.
 func TestForwarded(t *testing.T) {
 	w := newFixture(t, 1, 1, 1, 1)

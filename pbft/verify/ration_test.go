@@ -63,7 +63,7 @@ func TestHealthQuestionsOfNewClientsAreRationed(t *testing.T) {
 }
 
 // Forwarded requests beyond a member's ration are dropped without being verified, but an overdue one is not (spec D2,
-// T1).
+// T9).
 func TestForwardedRequestsAreRationed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(t)
