@@ -53,6 +53,7 @@ func (c *Caller) follow(former, primary int, now clock.Instant) {
 		}
 	}
 	c.redirect(now, func(x *Call) bool { return !x.broadcast && x.target != primary || x.broadcast && x.saidBusy(primary) })
+	c.window.former = c.window.latency
 }
 
 // redirect resets the flow limit and resends the matching calls.

@@ -15,6 +15,7 @@ type window struct {
 	queueing  clock.Duration // the allowed time
 	base      clock.Duration // the latency without this client's own queue; 0 before the first answer
 	latency   clock.Duration // of the latest answer
+	former    clock.Duration // the latency when the primary last changed
 	stale     uint64         // calls up to this launch have waited for a view change
 	staleTo   clock.Instant  // when that wait ended
 }

@@ -210,7 +210,7 @@ func (c *Core) appendTime(e *encoder) {
 		p.lag.appendTime(e)
 	}
 	e.instant(c.mode.retiredAt)
-	e.flag(c.timing.skipped)
+	e.flag(c.timing.skipped, c.mode.keptUp)
 	for k := range c.pulls.kinds {
 		x := &c.pulls.kinds[k]
 		e.point(x.from, x.reached, x.goal)
@@ -233,7 +233,6 @@ func (c *Core) appendTime(e *encoder) {
 func (c *Core) appendRates(e *encoder) {
 	f := &c.forwarding
 	e.num(uint64(c.timing.baseRTT), uint64(c.timing.blockTime), uint64(f.charged), c.throughput.count, c.throughput.perSecond)
-	e.flag(f.throttled)
 	e.instant(f.drained, c.throughput.from)
 	c.delivery.appendTime(e)
 	c.trials.appendTime(e)
@@ -247,7 +246,7 @@ func (c *Core) appendRates(e *encoder) {
 func (t *term) appendTime(e *encoder) {
 	e.num(uint64(t.used))
 	e.flag(t.overstayed)
-	e.instant(t.counted, t.runsTo, t.endedAt)
+	e.instant(t.counted, t.runsFrom, t.runsTo, t.endedAt)
 }
 
 func (r *reminder) appendTime(e *encoder) {

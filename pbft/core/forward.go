@@ -8,9 +8,8 @@ import (
 // forwarding limits the requests that a backup sends to the primary (spec T9). Frames cannot be taken back from a link,
 // so a backlog has to wait in the pool, where an overdue request can overtake it.
 type forwarding struct {
-	charged   int           // for the forwarded requests that may still be on the link
-	drained   clock.Instant // when charged was last reduced for the time that has passed
-	throttled bool          // requests wait to be forwarded
+	charged int           // for the forwarded requests that may still be on the link
+	drained clock.Instant // when charged was last reduced for the time that has passed
 }
 
 // requestsMax and requestsBytes bound one REQUESTS message, so that it fits into a frame.
@@ -35,7 +34,6 @@ func (c *Core) flushRequests() {
 	for len(p.toForward) > 0 && to != c.self {
 		c.drainForwarded()
 		if c.forwarding.charged >= c.timing.coldBytes() {
-			c.forwarding.throttled = true
 			return
 		}
 		list := c.takeToForward()
@@ -44,7 +42,6 @@ func (c *Core) flushRequests() {
 		}
 	}
 	p.toForward = nil
-	c.forwarding.throttled = false
 }
 
 // takeToForward removes the requests for one message from toForward, and charges for them.
@@ -54,7 +51,7 @@ func (c *Core) takeToForward() (list []message.Request) {
 	size := 0
 	for ; len(p.toForward) > 0 && len(list) < requestsMax && f.charged < limit; p.toForward = p.toForward[1:] {
 		x := p.items[p.toForward[0]]
-		if x == nil || f.throttled && x.block != 0 {
+		if x == nil || x.block != 0 {
 			continue // it was evicted, or the primary has received it by another route
 		}
 		size += x.req.Size() + 4

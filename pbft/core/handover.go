@@ -54,8 +54,16 @@ func (c *Core) handOver() {
 
 func (c *Core) handingOver() bool { return c.retiring() || c.termEnded() }
 
-// declines reports whether this replica should resign from the target view instead of beginning it (spec V8).
-func (c *Core) declines() bool { return c.retiring() || c.farBehind() }
+// declines reports whether this replica should resign from the target view instead of beginning it (spec V8). A lag
+// that the last primary may have caused is no reason, or a faulty one could cancel the terms of its successors.
+func (c *Core) declines() bool { return c.retiring() || c.farBehind() && !c.mode.keptUp }
+
+// noteKeptUp updates keptUp from the statuses of the peers.
+func (c *Core) noteKeptUp() {
+	reporting := c.peerPower(func(p *peer) bool { return !p.heard.IsZero() && !c.silent(p) })
+	informed := c.sys.Power(c.self)+reporting >= c.sys.Quorum()
+	c.mode.keptUp = informed && (c.mode.keptUp || !c.farBehind())
+}
 
 // farBehind reports whether a weak quorum has decided more than an interval beyond this replica. Silent members do not
 // count: their turns are skipped (spec V9), so the views would spin if all others declined in their favour.

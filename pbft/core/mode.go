@@ -47,6 +47,7 @@ type mode struct {
 	lostBlocks bool // the log has lost blocks below the highest PC (spec R2)
 
 	retiredAt clock.Instant // since when this primary has been handing over, or zero (spec V8)
+	keptUp    bool          // it has been level with the others in this view, and has not been cut off since (spec V8)
 
 	fault error // why the replica has halted, or nil
 }

@@ -81,6 +81,7 @@ func (c *Core) ping() {
 	t.quorumRTT = c.quorumRTT()
 	t.baseRTT = trackMinimum(t.baseRTT, t.quorumRTT)
 	c.updateGrace()
+	c.noteKeptUp()
 	s := c.statusMessage()
 	s.Nonce = t.nonce
 	c.broadcast(s)

@@ -90,10 +90,12 @@ func (c *Core) owesFromEntry() bool {
 	return c.decided.Seq < c.base.Seq || x != nil && x.key == c.timing.inherited
 }
 
-// noteProgress keeps the entered view from raising the backoff, if it has decided something and owes nothing from its
+// noteProgress keeps the entered view from raising the backoff, if it has decided something or lasted its term, and owes nothing from its
 // entry. Views that decide only other things would otherwise keep the timeout too short (spec T3).
 func (c *Core) noteProgress() {
-	if t := &c.timing; t.decidedIn == c.view && !c.owesFromEntry() {
+	t := &c.timing
+	served := t.decidedIn == c.view || c.handoverDue()
+	if served && !c.owesFromEntry() {
 		t.rebaseBackoff(c.view)
 	}
 }

@@ -7,6 +7,7 @@ import "github.com/twothirds-bft/twothirds/clock"
 type term struct {
 	used       clock.Duration
 	counted    clock.Instant // when used was last updated
+	runsFrom   clock.Instant // when the present period of load began, perhaps in an earlier view
 	runsTo     clock.Instant // without further load, the term pauses then
 	endedAt    clock.Instant // when this replica, as the primary, stopped proposing; otherwise zero
 	overstayed bool          // this replica suspects the primary for not handing over
@@ -30,11 +31,22 @@ func (t *term) count(now clock.Instant) {
 	t.counted = now
 }
 
-// noteLoad lets the term run for another third of its length. Backups do not see the requests that wait at the primary,
-// so a term that paused between blocks would run more slowly for a slow primary.
+// restart begins the term of another view. The period of load goes on.
+func (t *term) restart(now clock.Instant) {
+	*t = term{counted: now, runsFrom: t.runsFrom, runsTo: t.runsTo}
+}
+
+// noteLoad lets the term run on for as long as the load has lasted, between a third of a term and two terms. Backups do
+// not see the requests that wait at the primary, so it could otherwise stop their terms by proposing nothing.
 func (c *Core) noteLoad() {
-	c.term.count(c.now)
-	c.term.runsTo = c.now.Add(c.termLength() / 3)
+	t := &c.term
+	t.count(c.now)
+	if c.now.After(t.runsTo) {
+		t.runsFrom = c.now
+	}
+	length := c.termLength()
+	lasted := c.now.Sub(t.runsFrom)
+	t.runsTo = c.now.Add(min(max(lasted, length/3), 2*length))
 }
 
 // loaded reports whether there is an obligation or, at the primary, a mute voter, which only a new view helps (spec
@@ -75,5 +87,5 @@ func (c *Core) checkTerm() {
 // termEnded reports whether this replica leads the entered view, and its term is over.
 func (c *Core) termEnded() bool { return !c.term.endedAt.IsZero() }
 
-// handoverDue reports whether a backup takes a resignation for the planned end of the term. No rule depends on it.
+// handoverDue reports whether a backup takes a resignation for the planned end of the term.
 func (c *Core) handoverDue() bool { return c.term.used >= c.termLength()-c.termGrace() }

@@ -29,7 +29,7 @@ func (c *Core) shortestRoundTrip() clock.Duration {
 // restartTimers resets the timers for a new target view (spec T3, V6).
 func (c *Core) restartTimers() {
 	c.timing.onTarget(c.now, c.target)
-	c.term = term{}
+	c.term.restart(c.now)
 	c.rest = rest{}
 	c.pipeline = pipeline{since: c.now}
 	c.delivery = delivery{inherited: c.throughput.within(c.timing.flightTime())}

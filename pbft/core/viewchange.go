@@ -235,6 +235,7 @@ func (c *Core) enter(m *message.NewView) {
 	if x := c.pool.oldest(); x != nil {
 		c.timing.inherited = x.key
 	}
+	c.mode.keptUp = c.mode.keptUp && !c.farBehind()
 	c.requeue()
 	c.outbox.enter()
 	c.countHandover()
