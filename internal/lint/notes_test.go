@@ -67,7 +67,8 @@ var notes = []note{{
 }, {
 	title: "Slow replicas",
 	wrong: "If each step waited for all replicas, the slowest would limit throughput.",
-	does:  "Each step needs only a quorum, and a lagging replica catches up from its peers. In simulation, four replicas keep over 90% of their throughput when one is slow.",
+	does: "Each step needs only a quorum, and a lagging replica catches up from its peers. In simulation, four replicas keep over 90% of their throughput when a backup is slow. " +
+		"A slow member can limit the throughput during its own [term](operations.md#rotate-the-primary) as the primary.",
 	proofs: []proof{
 		{dir: "benchmarks/virtual", test: "TestSlowReplicas", without: "-beyond"},
 		{dir: "pbft/core", test: "TestTraces/story-10-mute-after-catching-up", without: "M83"},
@@ -92,9 +93,10 @@ var notes = []note{{
 	},
 	planned: "fault injection between real hosts",
 }, {
-	title:  "A primary that responds but does no work",
-	wrong:  "A server can pass health checks without serving requests.",
-	does:   "Heartbeats do not count as progress. If a request waits too long, the backups replace the primary. Load balancers can ask [`/readyz`](status.md), which fails on a stalled replica.",
+	title: "A primary that responds but does no work",
+	wrong: "A server can pass health checks without serving requests.",
+	does: "Heartbeats do not count as progress. If a request waits and nothing is decided for a timeout, the backups replace the primary. " +
+		"One that does only a little work leads until its term ends. Load balancers can ask [`/readyz`](status.md), which fails on a stalled replica.",
 	proofs: []proof{{dir: "pbft/core", test: "TestTraces/silent-primary", without: "M26"}},
 }, {
 	title:  "TCP acknowledgements",
