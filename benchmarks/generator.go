@@ -230,6 +230,8 @@ func (g *generator) batches(ctx context.Context, worker int, c Batching, ops [][
 			done--
 			if g.calls.Err() == nil {
 				g.rec.fail(err)
+			} else {
+				g.rec.abandoned(worker, meant, at)
 			}
 		}
 		for i := 0; g.mix != nil && len(positions) > 0; i++ {

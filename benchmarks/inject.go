@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/faulty"
 )
 
 // FaultFigures measure the effect of a fault on clients. The period before the fault begins with the end of the
@@ -53,6 +55,7 @@ type injector struct {
 	gapBefore time.Duration // longest time without a completed operation before the fault
 	failed    []int         // replicas that have failed and will recover
 	figures   FaultFigures
+	rounds    *faulty.Rounds // nil unless the fault consists of faulty members
 }
 
 func newInjector(name string, s System) (*injector, error) {
@@ -93,6 +96,9 @@ type step struct {
 
 // steps returns the actions of the schedule for a load.
 func (x *injector) steps(l *Load, rec *recorder) []step {
+	if x.rounds != nil {
+		return x.memberSteps(l, rec)
+	}
 	x.figures = FaultFigures{Name: x.fault.Name, Recovery: -1, RecoveryAfterEnd: -1}
 	begin, end := l.faultTimes()
 	steps := []step{{begin, func(now func() time.Duration) error { return x.begin(now, rec) }}}

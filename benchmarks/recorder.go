@@ -50,6 +50,7 @@ type recorder struct {
 		sync.Mutex
 		now   *hdrhistogram.Histogram // completions since the last interval
 		total *hdrhistogram.Histogram // latencies of the whole measurement
+		wait  time.Duration           // the longest latency of the whole run
 		_     [64]byte
 	}
 	submitted, acknowledged, failed atomic.Uint64 // the generator's recorder counts no reads as submitted
@@ -83,6 +84,7 @@ func (r *recorder) done(worker int, meant, at time.Duration, n int) {
 	s := &r.shard[worker%shards]
 	s.Lock()
 	defer s.Unlock()
+	s.wait = max(s.wait, at-meant)
 	record(s.now, at-meant, n)
 	if r.counts(meant, at) {
 		record(s.total, at-meant, n)
@@ -102,15 +104,26 @@ func (r *recorder) fail(err error) {
 }
 
 // abandoned records an operation that did not return. Its latency is at least the time that it has waited. Closed loops
-// always have some at the end, which are ignored.
+// always have some at the end, which the histogram leaves out.
 func (r *recorder) abandoned(worker int, meant, at time.Duration) {
-	if !r.open || !r.counts(meant, at) {
-		return
-	}
 	s := &r.shard[worker%shards]
 	s.Lock()
 	defer s.Unlock()
-	record(s.total, at-meant, 1)
+	s.wait = max(s.wait, at-meant)
+	if r.open && r.counts(meant, at) {
+		record(s.total, at-meant, 1)
+	}
+}
+
+// longestWait returns the longest latency of any operation, even of one that ended after the measurement or never.
+func (r *recorder) longestWait() (wait time.Duration) {
+	for i := range r.shard {
+		s := &r.shard[i]
+		s.Lock()
+		wait = max(wait, s.wait)
+		s.Unlock()
+	}
+	return wait
 }
 
 // markGap returns the longest time between completions so far, and starts a new measurement of it at at.

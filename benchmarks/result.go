@@ -50,12 +50,13 @@ type Result struct {
 	// Handovers counts the planned changes of the primary at the end of a term, in the whole run.
 	Handovers uint64 `json:"handovers,omitempty"`
 
-	Fault       *FaultFigures `json:"fault,omitempty"`
-	Intervals   []Interval    `json:"intervals"`           // of the measurement
-	Unsafe      string        `json:"unsafe,omitempty"`    // the safety violation that the checks found
-	Behind      string        `json:"behind,omitempty"`    // which replicas had not caught up; see ErrBehind
-	Unchecked   string        `json:"unchecked,omitempty"` // what System.Check promises but could not check
-	Interrupted bool          `json:"interrupted,omitempty"`
+	Fault       *FaultFigures  `json:"fault,omitempty"`
+	Faulty      *FaultyFigures `json:"faulty,omitempty"`
+	Intervals   []Interval     `json:"intervals"`           // of the measurement
+	Unsafe      string         `json:"unsafe,omitempty"`    // the safety violation that the checks found
+	Behind      string         `json:"behind,omitempty"`    // which replicas had not caught up; see ErrBehind
+	Unchecked   string         `json:"unchecked,omitempty"` // what System.Check promises but could not check
+	Interrupted bool           `json:"interrupted,omitempty"`
 }
 
 // judge records the outcomes of System.Check and of the linearizability check.
@@ -124,7 +125,11 @@ func (r *run) result(ctx context.Context) *Result {
 	if err := r.rec.firstErr.Load(); err != nil {
 		res.FirstError = (*err).Error()
 	}
-	if r.inject != nil {
+	switch {
+	case r.inject == nil:
+	case r.inject.rounds != nil:
+		res.Faulty = r.inject.memberFigures(r.rec)
+	default:
 		res.Fault = r.inject.evaluate(r.window, r.gap)
 		res.Gap = max(r.gap, r.inject.gapBefore)
 	}

@@ -27,11 +27,8 @@ func Run(ctx context.Context, s System, load Load) (*Result, error) {
 		load.Payload, load.Keys = 0, 0
 	}
 	r := &run{load: &load, system: s, rec: newRecorder(&load), changes: changesOf(s)}
-	if load.Fault != "" {
-		var err error
-		if r.inject, err = newInjector(load.Fault, s); err != nil {
-			return nil, err
-		}
+	if err := r.planFaults(); err != nil {
+		return nil, err
 	}
 	if err := r.launch(ctx); err != nil {
 		return nil, err

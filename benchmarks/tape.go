@@ -21,12 +21,7 @@ func NewTape(s System, load Load) (*Tape, error) {
 	}
 	t := &Tape{run{load: &load, system: s, rec: newRecorder(&load), changes: changesOf(s), started: time.Now()}}
 	t.gen = &generator{load: &load, rec: t.rec, order: newOrder(), late: newHistogram(windowDigits)}
-	if load.Fault == "" {
-		return t, nil
-	}
-	var err error
-	t.inject, err = newInjector(load.Fault, s)
-	return t, err
+	return t, t.planFaults()
 }
 
 // Plan schedules the tape's own events with at, which gets times from the start of the warm-up: the ends of intervals,

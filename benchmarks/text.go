@@ -57,6 +57,7 @@ func (r *Result) Text(w io.Writer) {
 	}
 	r.costText(w)
 	r.faultText(w)
+	r.membersText(w)
 	if r.Interrupted {
 		fmt.Fprintf(w, "  interrupted: the measurement is shorter than requested\n")
 	}

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/benchmarks/internal/keyed"
-	"github.com/twothirds-bft/twothirds/internal/inject"
+	"github.com/twothirds-bft/twothirds/internal/faulty"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -30,7 +30,7 @@ const resultSize = 12
 func (a *application) Execute(b *pbft.Block) [][]byte {
 	out, all := make([][]byte, len(b.Ops)), make([]byte, 0, resultSize*len(b.Ops))
 	for i := range b.Ops {
-		if string(b.Ops[i].Data) == inject.FloodOp {
+		if faulty.IsFlood(b.Ops[i].Data) {
 			continue
 		}
 		if keyed.Is(b.Ops[i].Data, keyed.Read) {

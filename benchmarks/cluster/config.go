@@ -25,6 +25,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/faulty"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -44,6 +45,11 @@ type Config struct {
 	Home bool `json:"home,omitempty"`
 	// NoDispersal is pbft.Config.NoDispersal on all replicas.
 	NoDispersal bool `json:"no_dispersal,omitempty"`
+	// Term is pbft.Config.Term on all replicas.
+	Term time.Duration `json:"term_ns,omitempty"`
+	// Faulty makes some members faulty during the measurement. It has the parameters that 'twothirds bench --help'
+	// lists, such as "replicas=1,direct=omit,overstay", and requires Signed. Measure does not support it.
+	Faulty string `json:"faulty,omitempty"`
 
 	// Regions places replicas and clients in regions, which delays their messages and can limit bandwidth.
 	Regions regions.Config `json:"regions"`
@@ -144,6 +150,8 @@ func (c *Config) validate() error {
 		return fmt.Errorf("%w: checkpoint interval of %d blocks; want 1 to %d", ErrConfig, c.Interval, IntervalMax)
 	case c.Block <= 64<<10 || c.Block > BlockMax:
 		return fmt.Errorf("%w: block size of %d bytes; want more than 65536 and at most %d", ErrConfig, c.Block, BlockMax)
+	case c.Term < 0:
+		return fmt.Errorf("%w: the term %v is negative; 0 selects the default", ErrConfig, c.Term)
 	case c.Keep < 0 || c.Keep > 0 && c.Log != "wal":
 		return fmt.Errorf("%w: keep of %d bytes with log %q; keep requires log wal and must not be negative", ErrConfig, c.Keep, c.Log)
 	case c.State < 0 || c.State > stateMax:
@@ -151,7 +159,8 @@ func (c *Config) validate() error {
 	case c.Quota < 0 || c.Procs < 0 || c.Clients < 1:
 		return fmt.Errorf("%w: quota %v and procs %d must not be negative, and clients %d must be positive", ErrConfig, c.Quota, c.Procs, c.Clients)
 	}
-	return nil
+	_, err := c.faulty()
+	return err
 }
 
 // folder returns the directory of a replica's log.
@@ -164,6 +173,15 @@ func (c *Config) snapshotEvery() int {
 		return 0
 	}
 	return 1024
+}
+
+// faulty returns the faulty members, of which there may be none.
+func (c *Config) faulty() (faulty.Member, error) {
+	m, err := faulty.Configured(c.Faulty, c.Replicas, c.Signed)
+	if err != nil {
+		return m, fmt.Errorf("%w: %w", ErrConfig, err)
+	}
+	return m, nil
 }
 
 // places returns the placement of replicas and clients, or nil if there is none.
@@ -183,6 +201,12 @@ func (c *Config) name() string {
 	}
 	if c.NoDispersal {
 		name += "/dispersal=off"
+	}
+	if c.Term != 0 {
+		name += "/term=" + c.Term.String()
+	}
+	if c.Faulty != "" {
+		name += "/faulty=" + faulty.Name(c.Faulty)
 	}
 	if c.Interval != IntervalDefault {
 		name += "/interval=" + strconv.Itoa(c.Interval)

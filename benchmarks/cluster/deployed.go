@@ -72,6 +72,8 @@ func newDeployed(cfg Config, on Deployment, supplied bool, abort func()) (d *dep
 		return nil, fmt.Errorf("%w: the congestion control can be set only in network namespaces", ErrConfig)
 	case d.cfg.Link != "tls" || d.cfg.Log != "wal":
 		return nil, fmt.Errorf("%w: replicas that start from files have link tls and log wal", ErrConfig)
+	case cfg.Faulty != "":
+		return nil, fmt.Errorf("%w: replicas that start from files cannot have faulty members; use class A, B or C", ErrConfig)
 	case supplied && cfg.State != 0:
 		return nil, fmt.Errorf("%w: the size of the state applies only to the built-in application", ErrConfig)
 	case supplied: // the built-in application is checked by its digest, which costs less
@@ -132,6 +134,7 @@ func (d *deployed) harnessConfig() harness.Config {
 		Testnet: func(t *setup.Testnet) {
 			t.Interval, t.Unsigned, t.BlockBytes, t.Keep = uint64(c.Interval), !c.Signed, c.Block, cmp.Or(c.Keep, -1)
 			t.NoDispersal = c.NoDispersal
+			t.Term = c.Term
 		},
 		Exited: func(id int, why error) {
 			d.exit.CompareAndSwap(nil, new(fmt.Errorf("replica %d stopped: %w", id, why)))

@@ -52,6 +52,14 @@ func (d *deployed) View() (sum uint64) {
 	return sum
 }
 
+// Handovers is like that of a Cluster.
+func (d *deployed) Handovers() (count, views uint64) {
+	for _, s := range d.statuses() {
+		count = max(count, s.Handovers)
+	}
+	return count, count
+}
+
 func (d *deployed) AtTip(i int) (bool, error) {
 	var tip uint64
 	for _, s := range d.statuses() {

@@ -27,6 +27,20 @@ func (c *Cluster) View() uint64 {
 	return r.View
 }
 
+// Handovers returns the planned hand-overs of the replica that has seen the most. Each counts as one view, because
+// replicas do not report the turns that were skipped.
+func (c *Cluster) Handovers() (count, views uint64) {
+	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
+	defer cancel()
+	for _, r := range c.reports(ctx) {
+		count = max(count, r.Handovers)
+	}
+	return count, count
+}
+
+// FaultyMembers returns Config.Faulty. benchmarks.Run makes those members faulty after the warm-up.
+func (c *Cluster) FaultyMembers() string { return c.cfg.Faulty }
+
 // newest returns the report of the highest view.
 func (c *Cluster) newest() (best report) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)

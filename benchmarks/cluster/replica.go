@@ -36,16 +36,17 @@ type spec struct {
 
 // report is a replica's progress and resource use.
 type report struct {
-	View     uint64              `json:"view"`
-	Primary  int                 `json:"primary"`
-	Links    int                 `json:"links"` // connected members
-	Seq      uint64              `json:"seq"`   // last executed block; Ops and State describe the state after it
-	Ops      uint64              `json:"ops"`
-	State    string              `json:"state"`
-	Err      string              `json:"err,omitempty"`
-	Fetched  bool                `json:"fetched,omitempty"` // it has stopped after a state transfer and must be restarted
-	Pause    time.Duration       `json:"pause_ns,omitempty"`
-	Counters benchmarks.Counters `json:"counters"`
+	View      uint64              `json:"view"`
+	Handovers uint64              `json:"handovers"` // that this process has seen
+	Primary   int                 `json:"primary"`
+	Links     int                 `json:"links"` // connected members
+	Seq       uint64              `json:"seq"`   // last executed block; Ops and State describe the state after it
+	Ops       uint64              `json:"ops"`
+	State     string              `json:"state"`
+	Err       string              `json:"err,omitempty"`
+	Fetched   bool                `json:"fetched,omitempty"` // it has stopped after a state transfer and must be restarted
+	Pause     time.Duration       `json:"pause_ns,omitempty"`
+	Counters  benchmarks.Counters `json:"counters"`
 }
 
 // replica is one replica in this process.
@@ -124,13 +125,19 @@ func (r *replica) run(addrs []string) (err error) {
 	if err != nil {
 		return err
 	}
+	faulty, err := r.Config.faulty()
+	if err != nil {
+		return err
+	}
 	others := members(&genesis, addrs)
 	delete(others, r.key.Public())
+	r.faults.Member = faulty.Includes(r.Self)
 	r.faults.Delay = r.usualDelay()
 	cfg := pbft.Config{
 		Genesis: genesis, Epochs: epochs, Self: message.ReplicaID(r.Self), Key: r.key, Log: r.log, Application: r.application(),
 		Bootstrap: !r.Again && !r.Learn, Learn: r.Learn, KeepBytes: r.Config.Keep, SnapshotEvery: r.Config.snapshotEvery(), Sessions: session.Config{Sessions: max(4096, r.Config.Clients)},
 		NoDispersal: r.Config.NoDispersal,
+		Term:        faulty.Term(r.Self, r.Config.Term),
 		Logger:      slog.New(slog.DiscardHandler),
 		Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 			r.links, err = r.connect(transport.Config{
@@ -201,6 +208,7 @@ func (r *replica) report(ctx context.Context) (report, error) {
 	if r.pbft.Members().Epoch() > 0 { // each epoch begins in view 0, and the benchmark counts changes of the primary
 		rep.View = s.Stats.Views
 	}
+	rep.Handovers = s.Stats.Handovers
 	if s.Err != nil {
 		rep.Err = s.Err.Error()
 	}

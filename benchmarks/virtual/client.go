@@ -140,7 +140,7 @@ func (c *client) done(o operation, result []byte, err error) {
 	c.served = c.w.now
 	c.w.delivered++
 	c.w.tape.Done(c.at, c.w.since(o.meant), c.w.since(c.w.now), o.before, binary.BigEndian.Uint64(result))
-	if c.w.load.Rate == 0 && c.w.sending() {
+	if c.w.load.Rate == 0 && c.w.sending() && (c.w.sampler == nil || !c.w.sampler.parks(c)) {
 		c.submit(c.w.now)
 	}
 	c.begin()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
+	"github.com/twothirds-bft/twothirds/internal/faulty"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -29,6 +30,10 @@ type Config struct {
 
 	// Term is the time under load after which a primary hands over; default 30 s.
 	Term time.Duration `json:"term_ns,omitempty"`
+
+	// Faulty makes some members faulty during the measurement. It has the parameters that 'twothirds bench --help'
+	// lists, such as "replicas=1,direct=omit,overstay", and requires Signed.
+	Faulty string `json:"faulty,omitempty"`
 
 	// Regions places replicas and clients in regions. The delays between regions are added to Delay and Near.
 	Regions regions.Config `json:"regions"`
@@ -120,6 +125,15 @@ func (c *Config) bandwidthDefault() int {
 // megabits returns the bandwidth in Mbit/s.
 func (c *Config) megabits() float64 { return float64(c.Bandwidth) * 8 / 1e6 }
 
+// faulty returns the faulty members, of which there may be none.
+func (c *Config) faulty() (faulty.Member, error) {
+	m, err := faulty.Configured(c.Faulty, c.Replicas, c.Signed)
+	if err != nil {
+		return m, fmt.Errorf("%w: %w", ErrConfig, err)
+	}
+	return m, nil
+}
+
 // places returns the placement of replicas and clients, or nil if there is none.
 func (c *Config) places() (*regions.Places, error) {
 	p, err := c.Regions.Places(c.Replicas)
@@ -144,6 +158,9 @@ func (c *Config) name() string {
 	}
 	if c.Term != 0 {
 		name += "/term=" + c.Term.String()
+	}
+	if c.Faulty != "" {
+		name += "/faulty=" + faulty.Name(c.Faulty)
 	}
 	if c.Interval != intervalDefault {
 		name += fmt.Sprintf("/interval=%d", c.Interval)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/internal/faulty"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/internal/replica/preference"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -77,7 +78,7 @@ type replyBatches struct {
 }
 
 // Connected implements exec.Clients.
-func (*replyBatches) Connected(message.PublicKey) bool { return true }
+func (l *replyBatches) Connected(key message.PublicKey) bool { return l.from.w.byKey[key] != nil }
 
 // Wanted implements exec.Clients.
 func (l *replyBatches) Wanted(q *message.Request) bool { return l.from.preferences.Wanted(q) }
@@ -85,6 +86,9 @@ func (l *replyBatches) Wanted(q *message.Request) bool { return l.from.preferenc
 // Add implements exec.Clients.
 func (l *replyBatches) Add(q *message.Request, m message.Reply, _ int) {
 	to := q.Client
+	if !l.Connected(to) {
+		return
+	}
 	m.Replica, m.Number = l.from.id, q.Number
 	i, ok := l.index[to]
 	if !ok {
@@ -113,6 +117,10 @@ func (x *executor) apply(b exec.Batch) [][]byte {
 	for q := range b.Executed {
 		buf := make([]byte, 0, 8*q.Count())
 		for op := range q.Ops() {
+			if faulty.IsFlood(op) {
+				x.results = append(x.results, nil)
+				continue
+			}
 			x.ops++
 			x.sum = crc32.Update(x.sum, castagnoli, op)
 			buf = binary.BigEndian.AppendUint64(buf, x.ops)
@@ -144,7 +152,7 @@ func (r *replica) replyCost(list []clientReplies) (cost time.Duration) {
 // regions.
 func (r *replica) sendReplies(blocks [][]clientReplies) {
 	for _, list := range blocks {
-		if len(list) == 0 || r.failing == benchmarks.NoReplies {
+		if len(list) == 0 || r.failing == benchmarks.NoReplies || r.replyDelay() == faulty.Omit {
 			continue
 		}
 		bytes := 0
@@ -177,7 +185,7 @@ func (r *replica) spoil(list []clientReplies) (delay time.Duration) {
 			}
 		}
 	}
-	return 0
+	return r.replyDelay()
 }
 
 // tellClients announces the view, with a reply that belongs to no request, to all clients (spec X2).

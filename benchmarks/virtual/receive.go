@@ -61,8 +61,17 @@ func (d *reader) pushBack() {
 	}
 }
 
-// hear receives a frame from another replica and passes it through the rations, the filter and the validator.
+// hear takes a frame from another replica.
 func (r *replica) hear(p *packet) {
+	if r.member != nil {
+		r.member.hear(p)
+		return
+	}
+	r.receive(p)
+}
+
+// receive passes a frame from another replica through the rations, the filter and the validator.
+func (r *replica) receive(p *packet) {
 	if r.node == nil || r.failing == benchmarks.Isolation {
 		return
 	}
@@ -115,8 +124,17 @@ func (r *replica) receiving(bytes int) time.Duration {
 	return cost
 }
 
-// hearClient receives a frame from a client, and handles it once the client's ration allows that (spec D2).
+// hearClient takes a frame from a client.
 func (r *replica) hearClient(l *link, m message.Message, bytes int) {
+	if q, ok := m.(*message.Requests); ok && r.member != nil {
+		r.member.take(q, true, func(q *message.Requests) { r.receiveClient(l, q, bytes) })
+		return
+	}
+	r.receiveClient(l, m, bytes)
+}
+
+// receiveClient handles a frame from a client once the client's ration allows that (spec D2).
+func (r *replica) receiveClient(l *link, m message.Message, bytes int) {
 	if l.closed() {
 		return
 	}

@@ -49,6 +49,8 @@ type replica struct {
 	spent       benchmarks.Counters
 	failing     benchmarks.Failure // the current failure of links, disk, replies or pieces, or ""
 
+	member *member // nil unless it is one of Config.Faulty
+
 	// tamper, if it is set, returns what the replica sends in place of a packet, or nil for nothing.
 	tamper func(to *replica, p *packet) *packet
 	// dawdle, if it is set, returns how long the replica waits before it handles a message.
@@ -66,7 +68,7 @@ func (r *replica) config() node.Config {
 	return node.Config{
 		Core: core.Config{
 			Self: r.id, Members: r.w.door.Members(), Root: r.w.root, Interval: message.Seq(r.w.cfg.Interval), BlockBytes: r.w.door.Limits().PayloadBytes,
-			Sessions: r.w.sessions, Unsigned: r.w.genesis.Unsigned, NoDispersal: r.w.cfg.NoDispersal, Term: r.w.cfg.Term,
+			Sessions: r.w.sessions, Unsigned: r.w.genesis.Unsigned, NoDispersal: r.w.cfg.NoDispersal, Term: r.w.faulty.Term(r.at, r.w.cfg.Term),
 		},
 		Sign:        func(m message.Signed) (message.Verified, error) { return r.w.door.Sign(r.signer, r.id, m) },
 		SignRequest: func(q *message.Request) error { return r.w.door.SignRequest(r.signer, q) },
@@ -158,7 +160,8 @@ func (r *replica) turn() (time.Duration, func()) {
 	before := r.filter.View
 	r.filter = verify.Filter(r.node.Core().Marks())
 	entered := r.filter.View != before
-	if entered {
+	if entered && !r.w.faulty.Includes(r.at) {
+		r.w.timeout = max(r.w.timeout, r.node.Core().Progress().Timeout)
 		r.noteHandover()
 	}
 	r.throttle.Observe(now, r.filter.View, r.supply)

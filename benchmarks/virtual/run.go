@@ -7,10 +7,12 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/faulty"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -84,11 +86,7 @@ func (w *world) drive(ctx context.Context) error {
 		stop := w.arrive()
 		defer stop()
 	} else {
-		for _, c := range w.clients {
-			for range w.load.Outstanding {
-				c.submit(w.now)
-			}
-		}
+		w.closeLoop()
 	}
 	w.play(func() bool { return over || w.wrong != nil || ctx.Err() != nil }, w.load.Warm+w.load.For+time.Second)
 	if failed != nil || ctx.Err() != nil {
@@ -101,6 +99,15 @@ func (w *world) drive(ctx context.Context) error {
 	w.play(w.every(100, w.answered), drain)
 	w.abandon()
 	return ctx.Err()
+}
+
+// closeLoop submits the first operations of a closed loop.
+func (w *world) closeLoop() {
+	for _, c := range w.clients {
+		for range w.load.Outstanding {
+			c.submit(w.now)
+		}
+	}
 }
 
 // arrive runs the open loop. Each arrival schedules the next one.
@@ -277,9 +284,13 @@ func (s system) Resume(i int) error {
 	return nil
 }
 
-// Fail implements benchmarks.Failing for failures of links, disks, replies and pieces. Other Byzantine behaviour is not
-// simulated.
+// Fail implements benchmarks.Failing for failures of links, disks, replies and pieces, and for Config.Faulty. Other
+// Byzantine behaviour is not simulated.
 func (s system) Fail(i int, how benchmarks.Failure) error {
+	if strings.HasPrefix(string(how), faulty.Prefix) {
+		s.w.replicas[i].corrupt()
+		return nil
+	}
 	switch how {
 	case benchmarks.Isolation, benchmarks.Muteness, benchmarks.Loss, benchmarks.StalledDisk,
 		benchmarks.NoReplies, benchmarks.LateReplies, benchmarks.FalseReplies, benchmarks.FalsePieces, benchmarks.InvalidPieces:
@@ -293,6 +304,7 @@ func (s system) Fail(i int, how benchmarks.Failure) error {
 func (s system) Heal(i int) error {
 	r := s.w.replicas[i]
 	r.failing = ""
+	r.member = nil
 	r.disk.sync()
 	return nil
 }

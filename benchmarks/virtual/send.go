@@ -98,8 +98,17 @@ func (r *replica) pack(m message.Message) *packet {
 	return &packet{from: r, msg: m, bytes: r.w.measure(m)}
 }
 
-// transmit queues a packet in its traffic class.
+// transmit sends a packet of the engine.
 func (r *replica) transmit(to *replica, p *packet) {
+	if r.member != nil {
+		r.member.transmit(to, p)
+		return
+	}
+	r.enqueue(to, p)
+}
+
+// enqueue queues a packet in its traffic class.
+func (r *replica) enqueue(to *replica, p *packet) {
 	if r.tamper != nil {
 		p = r.tamper(to, p)
 	}

@@ -61,11 +61,7 @@ func (w *world) spend(ctx context.Context, operations int, idle time.Duration) (
 	w.rest(settleTime)
 	before := w.spent()
 	w.origin = w.now
-	for _, c := range w.clients {
-		for range w.load.Outstanding {
-			c.submit(w.now)
-		}
-	}
+	w.closeLoop()
 	enough := func() bool { return w.begun() >= operations || w.wrong != nil || ctx.Err() != nil }
 	done := w.play(enough, workLimit)
 	w.load.For = w.since(w.now) // from now on, a reply starts no new operation

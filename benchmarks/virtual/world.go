@@ -11,6 +11,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
 	"github.com/twothirds-bft/twothirds/internal/events"
+	"github.com/twothirds-bft/twothirds/internal/faulty"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/pbft/verify"
@@ -43,6 +44,11 @@ type world struct {
 	origin   clock.Instant // start of the warm-up
 
 	handovers handovers
+	timeout   time.Duration // the longest with which a correct replica has entered a view
+
+	faulty          faulty.Member
+	flooded, pulled int64    // bytes of the requests that faulty members have sent, and of the answers to their pulls
+	sampler         *sampler // nil unless the run is only estimated
 
 	offered, delivered int // operations of all clients
 }
@@ -60,6 +66,9 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 		cfg: cfg, places: places, load: load, now: clock.At(1), rng: rand.New(rand.NewPCG(cfg.Seed, 1)), jitter: rand.New(rand.NewPCG(cfg.Seed, 2)), //nolint:gosec // not security-sensitive
 		ring: cryptotest.NewRing(1), byKey: make(map[message.PublicKey]*client), states: make([]message.Digest, 1), handovers: handovers{},
 	}
+	if w.faulty, err = cfg.faulty(); err != nil {
+		return nil, err
+	}
 	w.genesis = cfg.genesis(func(i int) message.PublicKey { return w.ring.Signer(i).Public() })
 	cluster, members, err := w.genesis.Cluster()
 	if err != nil {
@@ -76,6 +85,20 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 		return d
 	}
 	w.door = w.newDoor()
+	if err := w.startReplicas(); err != nil {
+		return nil, err
+	}
+	for i := range load.Clients {
+		c := newClient(w, i)
+		w.clients = append(w.clients, c)
+		w.byKey[c.key] = c
+	}
+	w.tape, err = benchmarks.NewTape(system{w}, *load)
+	return w, err
+}
+
+func (w *world) startReplicas() error {
+	cfg := &w.cfg
 	for i := range cfg.Replicas {
 		r := &replica{w: w, at: i, id: message.ReplicaID(i), signer: w.ring.Signer(i)}
 		r.cpu, r.replies = processor{w: w, times: 1}, newFlow(&r.out)
@@ -85,7 +108,7 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 		}
 		r.disk = disk{r: r}
 		if err := r.app.init(r); err != nil {
-			return nil, err
+			return err
 		}
 		w.replicas = append(w.replicas, r)
 	}
@@ -94,16 +117,10 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 			r.connections = append(r.connections, newConnection(r, to))
 		}
 		if err := r.boot(true); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	for i := range load.Clients {
-		c := newClient(w, i)
-		w.clients = append(w.clients, c)
-		w.byKey[c.key] = c
-	}
-	w.tape, err = benchmarks.NewTape(system{w}, *load)
-	return w, err
+	return nil
 }
 
 func (w *world) costs() *Costs { return w.cfg.Costs }

@@ -18,6 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
 	"github.com/twothirds-bft/twothirds/internal/cli"
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/faulty"
 )
 
 // bench is one measurement with its output options.
@@ -27,6 +28,7 @@ type bench struct {
 	target   benchTarget
 	slow     int // number of slow replicas in a simulated run
 	megabits int // Mbit/s of each replica
+	search   time.Duration
 	asJSON   bool
 	asBench  bool
 	asLine   bool // one line instead of the full text, because there are several measurements
@@ -58,7 +60,8 @@ const benchExamples = `  twothirds bench --signed --clients 8 --outstanding 256
   twothirds bench --regions world --clients-at virginia,sydney --clients 1 --outstanding 1 --signed
   twothirds bench --signed --class C --regions 50ms --bandwidth 100 --clients 64 --outstanding 128
   twothirds bench --signed --class A --quota 0.25 --fault killed-primary --for 30s --out results
-  twothirds bench --signed --class C --clients 64 --rate 5000 --fault stopped-primary --for 9s --seed 1..20`
+  twothirds bench --signed --class C --clients 64 --rate 5000 --fault stopped-primary --for 9s --seed 1..20
+  twothirds bench --signed --regions 50ms --search 1m`
 
 func benchCommand() *cobra.Command {
 	var b bench
@@ -96,6 +99,7 @@ By default, a --fault begins after one third of --for, and most faults end after
 at least --for 6s, so that the fault outlasts the timeouts. In class B without --regions, a replica is killed
 and restarted instead of paused.
 ` + faults.String() + `
+` + searchHelp + faulty.Help() + `
 After each run, bench checks that the replicas agree, that no acknowledged operation is missing or was
 executed twice and, with the built-in application, that the clients' history is linearizable. It prints
 UNSAFE if a check fails, and BEHIND if some replicas have merely not caught up. If you interrupt it, it
@@ -126,6 +130,9 @@ func (b *bench) flags(cmd *cobra.Command) {
 	f.StringVar(&l.Fault, "fault", "", "inject the fault with this `name` (listed above)")
 	f.DurationVar(&l.FaultAt, "fault-at", 0, "time from the start of the measurement to the fault (default: a third of --for)")
 	f.DurationVar(&l.FaultFor, "fault-for", 0, "duration of a fault that ends (default: a third of --for)")
+	f.StringVar(&c.Faulty, "faulty", "", "make members faulty with these `parameters` (listed above), such as replicas=1,direct=omit,overstay")
+	cli.Number(cmd, &b.search, "search", 0, 0, cli.Forever, "search for the worst --faulty in simulation, for this much real time")
+	cli.Number(cmd, &c.Term, "term", 0, 0, 1000*time.Hour, "time under load after which a primary hands over; a term has at least four timeouts (default 30s)")
 	f.StringVar(&c.Class, "class", "B", "how to run the replicas: A (multi-process), B (single-process) or C (simulated)")
 	f.StringVar(&c.Link, "link", "tls", "transport: tls, tcp (unencrypted) or memory (not with --class A)")
 	f.StringVar(&c.Log, "log", "wal", "log storage: wal (synced files), memory, or recent (only the newest blocks, in memory)")

@@ -50,7 +50,9 @@ func (t *benchTarget) flags(cmd *cobra.Command) {
 // benchFlagRules lists the flags that each flag excludes, and those of which it needs one.
 var benchFlagRules = []struct{ flag, excludes, needs string }{
 	{"genesis", "fault app namespaces hosts ssh agent temp-dir class replicas link log delay regions clients-at loss bandwidth " +
-		"block interval dir keep state quota procs slow home no-dispersal", "ops"},
+		"block interval dir keep state quota procs slow home no-dispersal term", "ops"},
+	{"search", "faulty fault app genesis namespaces hosts rate reads link slow home out bench", "signed"},
+	{"faulty", "fault app genesis namespaces hosts", "signed"},
 	{"app", "", "ops"},
 	{"ops", "payload keys state", "app genesis"},
 	{"queries", "", "ops"},
@@ -122,6 +124,9 @@ func (b *bench) resolve(cmd *cobra.Command, args []string) error {
 func (b *bench) start(cmd *cobra.Command, args []string, s *sweep) error {
 	if err := b.resolve(cmd, args); err != nil {
 		return cli.Usage(err)
+	}
+	if cmd.Flags().Changed("search") {
+		return b.runSearch(cmd, s)
 	}
 	ops, queries, err := b.target.workload.open(cmd.Context())
 	if err != nil {

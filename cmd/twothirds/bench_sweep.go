@@ -175,6 +175,9 @@ func readsOf(r *benchmarks.Result) string {
 
 // faultOf describes the effect of a fault in a few words.
 func faultOf(r *benchmarks.Result) string {
+	if f := r.Faulty; f != nil {
+		return fmt.Sprintf("  %.1f/s over %d whole rounds, longest wait %v", f.PerSec, f.Rounds, f.Wait.Round(time.Millisecond))
+	}
 	f := r.Fault
 	if f == nil {
 		return ""

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
+	"github.com/twothirds-bft/twothirds/internal/faulty"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )
@@ -61,6 +63,8 @@ func Supports(how benchmarks.Failure, signed, files bool) error {
 		return fmt.Errorf("%w: %s needs --signed, because replicas forward only signed requests", errors.ErrUnsupported, how)
 	case how == benchmarks.StalledDisk && !files:
 		return fmt.Errorf("%w: cannot inject %s into this log; disk faults need --log wal, and no Log of the program's own", errors.ErrUnsupported, how)
+	case strings.HasPrefix(string(how), faulty.Prefix):
+		return nil
 	case how == benchmarks.MemberFlood, how == benchmarks.StalledDisk, how == benchmarks.ClockStep, weathers[how] != nil, lies[how] != nil:
 		return nil
 	}
@@ -80,7 +84,17 @@ func (r *Replica) Fail(how benchmarks.Failure) error {
 		return err
 	}
 	r.effects.Store(0)
+	parameters, isMember := strings.CutPrefix(string(how), faulty.Prefix)
 	switch {
+	case isMember && !r.Member:
+		return fmt.Errorf("%w: this replica was not started as a faulty member", errors.ErrUnsupported)
+	case isMember:
+		m, err := faulty.Parse(parameters, door.Members().Len())
+		if err != nil {
+			return err
+		}
+		r.corrupt = r.actAs(&m)
+		r.face.become(r.corrupt, door)
 	case weathers[how] != nil:
 		r.weather = &weather{delay: r.Delay}
 		weathers[how](r, r.weather)

@@ -2,6 +2,7 @@ package inject
 
 import (
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/faulty"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -9,7 +10,7 @@ import (
 
 // FloodOp is the operation of both floods. The built-in application does not count it, so the checks of a run see only
 // the operations of the established clients.
-const FloodOp = "an operation of a flood, which the benchmark does not count"
+const FloodOp = faulty.FloodOp
 
 // floodSession is the session of an invented key.
 type floodSession struct {

@@ -8,6 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/faulty"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )
@@ -75,29 +76,8 @@ func (r *Replica) behave(behaviour func(*lie) liar.Behaviour) corruption {
 
 // slow returns a primary that delays each proposal, and its own vote for it, by d without reordering them.
 func slow(d time.Duration) liar.Behaviour {
-	return liar.Behaviour{Name: "slow", New: func(e *liar.Env) liar.Sender {
-		var held []func()
-		hold := func(to message.ReplicaID, m message.Message) {
-			held = append(held, func() { e.Send(to, m) })
-			e.After(d, func() { // timers may fire in any order, so always send the oldest message
-				held[0]()
-				held = held[1:]
-			})
-		}
-		return func(to message.ReplicaID, m message.Message) {
-			p, vote := m.(*message.Prepare)
-			switch m.(type) {
-			case *message.PrePrepare, *message.Body:
-				hold(to, m)
-				return
-			}
-			if vote && e.Members().Primary(p.View) == e.Self {
-				hold(to, m)
-				return
-			}
-			e.Send(to, m)
-		}
-	}}
+	m := faulty.Member{Proposals: d}
+	return m.Behaviour(faulty.Host{})
 }
 
 // flood requests the whole chain from all other replicas, a thousand times a second.

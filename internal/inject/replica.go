@@ -24,6 +24,8 @@ import (
 type Replica struct {
 	// Delay is applied to frames for members even without a fault. It may be nil, and must be set before Configure.
 	Delay Delay
+	// Member allows the failures of package faulty, at the cost of a lock for each peer. It must be set before Configure.
+	Member bool
 
 	disk    disk
 	ahead   atomic.Int64 // of the clock
@@ -71,6 +73,9 @@ func (r *Replica) Configure(cfg *pbft.Config) error {
 	}
 	connect := cfg.Connect
 	cfg.Connect = func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
+		if r.Member {
+			h = oneAtATime(h)
+		}
 		f := &face{links: newLinks(others, &r.effects), engine: h}
 		r.mu.Lock()
 		defer r.mu.Unlock()

@@ -1,0 +1,119 @@
+package virtual
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/internal/faulty"
+)
+
+// fidelity says how much of a run is simulated.
+type fidelity int
+
+const (
+	shortened fidelity = iota // the load is sampled, and only the beginning and the end of each term are simulated
+	sampled                   // the load is sampled
+	complete
+)
+
+const (
+	shortTerm   = 4 * time.Second
+	sampleEvery = 100 * time.Millisecond
+	stuckTerms  = 5 // a primary that has stayed for this many terms is assumed to stay permanently
+)
+
+// estimator approximates the figures of a run with faulty members. The cluster may have a shorter term than the one
+// that is asked for. The rest of each term is then assumed to be like its middle.
+type estimator struct {
+	w      *world
+	term   time.Duration // that is asked for
+	rounds faulty.Rounds
+
+	view    uint64
+	ticks   int           // since the view began
+	middle  faulty.Sample // when the view had settled
+	skipped faulty.Sample // the time and the operations that were not simulated
+}
+
+// estimate runs until no further round of terms would end in time.
+func (w *world) estimate(ctx context.Context, term time.Duration) (*benchmarks.FaultyFigures, error) {
+	if err := w.connect(ctx); err != nil {
+		return nil, err
+	}
+	w.origin = w.now
+	w.sampler = &sampler{w: w, period: w.cfg.burstPeriod(), began: w.now, counted: w.now}
+	w.closeLoop()
+	for _, i := range w.faulty.Replicas {
+		w.replicas[i].corrupt()
+	}
+	e := &estimator{w: w, term: term, rounds: faulty.Rounds{Replicas: w.cfg.Replicas}}
+	f := &benchmarks.FaultyFigures{Parameters: w.cfg.Faulty}
+	for over := false; !over && w.wrong == nil && ctx.Err() == nil; {
+		e.tick()
+		f.Wait = max(f.Wait, w.longestWaiting())
+		perSecond, rounds, length := e.rounds.Rate()
+		left := w.load.Warm + w.load.For - e.sample().At
+		over = left <= 0 || rounds > f.Rounds && left < length || e.ticks > stuckTerms*int(w.longestTerm()/sampleEvery)
+		f.PerSec, f.Rounds = perSecond, rounds
+	}
+	return f, cmp.Or(w.wrong, ctx.Err())
+}
+
+// tick simulates the time until the next sample.
+func (e *estimator) tick() {
+	w := e.w
+	w.after(sampleEvery, func() {}) // the clock only moves to events
+	w.rest(sampleEvery)
+	view := system{w}.View()
+	w.sampler.tick(view != e.view)
+	e.ticks++
+	const termTicks = int(shortTerm / sampleEvery)
+	switch {
+	case view != e.view:
+		e.view = view
+		e.ticks = 0
+	case e.ticks == termTicks*4/10:
+		e.middle = e.sample()
+	case e.ticks == termTicks*9/10:
+		e.skip()
+	}
+	e.rounds.Observe(e.sample())
+}
+
+func (e *estimator) sample() faulty.Sample {
+	w := e.w
+	return faulty.Sample{At: w.since(w.now) + e.skipped.At, View: e.view, Done: float64(w.delivered) + w.sampler.credit + e.skipped.Done}
+}
+
+// skip accounts for the part of the term that is not simulated. Operations that have waited for most of the view would
+// wait throughout that part too.
+func (e *estimator) skip() {
+	w, now := e.w, e.sample()
+	observed := now.At - e.middle.At
+	rest := max(e.term-w.longestTerm(), 0)
+	e.skipped.At += rest
+	e.skipped.Done += (now.Done - e.middle.Done) * rest.Seconds() / observed.Seconds()
+	for _, c := range w.clients {
+		for op, o := range c.under {
+			if w.now.Sub(o.meant) > shortTerm*3/4 {
+				o.meant = o.meant.Add(-rest)
+				c.under[op] = o
+			}
+		}
+	}
+}
+
+// longestTerm returns the length of a term with the longest timeout so far (spec T8).
+func (w *world) longestTerm() time.Duration { return max(w.cfg.term(), termTimeouts*w.timeout) }
+
+// longestWaiting returns the age of the oldest operation in flight.
+func (w *world) longestWaiting() (age time.Duration) {
+	for _, c := range w.clients {
+		for _, o := range c.under {
+			age = max(age, w.now.Sub(o.meant))
+		}
+	}
+	return age
+}

@@ -1,0 +1,131 @@
+// Package faulty describes, by parameters, members that try to slow a cluster down without being convicted. The
+// simulated benchmark searches the parameters, and real replicas run the same code.
+//
+// A faulty member has a correct engine. Its host passes incoming requests through an [Intake], and all other messages
+// through [Member.Behaviour]. It starts the engine with [Member.Term].
+package faulty
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Prefix precedes the text of a Member in a benchmarks.Failure.
+const Prefix = "faulty:"
+
+// Omit is the delay of a message that is dropped.
+const Omit time.Duration = -1
+
+// Member holds the parameters, which all faulty replicas share. A zero field means correct behaviour. The table in
+// parameters.go describes each.
+type Member struct {
+	Replicas []int // in ascending order
+
+	Direct, Forwarded, Overdue, Client time.Duration // delays of incoming requests
+
+	Proposals, Pieces, Votes, Checkpoints time.Duration // delays of outgoing messages
+	ViewChanges, NewViews                 time.Duration
+	Statuses, Blocks, Replies             time.Duration
+
+	Filler, Own, Invented int // requests per second
+	Size                  int
+
+	FloodOverdue, FloodLeading, Pulls bool
+
+	Mute, Lagging, Behind, Ahead, FullWindow, Suspect bool
+
+	Overstay bool
+	Starve   int
+}
+
+// Parse reads a text such as "replicas=1+2,direct=omit,votes=20ms,mute", for a cluster of n replicas.
+func Parse(text string, n int) (Member, error) {
+	m := Member{Replicas: []int{1}}
+	table := m.parameters()
+	var seen []string
+	for part := range strings.SplitSeq(text, ",") {
+		name, value, _ := strings.Cut(strings.TrimSpace(part), "=")
+		i := slices.IndexFunc(table, func(p parameter) bool { return p.name == name })
+		if i < 0 {
+			return m, fmt.Errorf("a faulty member has no parameter %q; 'twothirds bench --help' lists them", name)
+		}
+		if slices.Contains(seen, name) {
+			return m, fmt.Errorf("the faulty member's parameter %q is given twice", name)
+		}
+		seen = append(seen, name)
+		if err := table[i].set(value); err != nil {
+			return m, fmt.Errorf("the faulty member's parameter %q: %w", part, err)
+		}
+	}
+	return m, m.validate(n)
+}
+
+// Configured is like Parse for the text in a cluster's configuration, which is empty if all members are correct.
+func Configured(text string, n int, signed bool) (Member, error) {
+	switch {
+	case text == "":
+		return Member{}, nil
+	case !signed:
+		return Member{}, errors.New("faulty members need --signed, because a cluster without it tolerates crashes only")
+	}
+	return Parse(text, n)
+}
+
+// Name returns a text of parameters as one value in a benchmark's name.
+func Name(text string) string {
+	return strings.ReplaceAll(strings.Join(strings.Fields(text), ""), "=", ":")
+}
+
+func (m *Member) validate(n int) error {
+	switch {
+	case len(m.Replicas) > tolerated(n):
+		return fmt.Errorf("%d faulty members exceed f = %d of a cluster with %d replicas; increase --replicas", len(m.Replicas), tolerated(n), n)
+	case slices.Max(m.Replicas) >= n:
+		return fmt.Errorf("the faulty replica %d does not exist; want 0 to %d", slices.Max(m.Replicas), n-1)
+	case m.Own+m.Invented == 0 && (m.Size > 0 || m.FloodOverdue || m.FloodLeading):
+		return errors.New("size, flood-overdue and flood-leading describe a flood; set own or invented too")
+	}
+	return nil
+}
+
+func tolerated(n int) int { return (n - 1) / 3 }
+
+// String returns the text that Parse reads.
+func (m *Member) String() string {
+	var parts []string
+	for _, p := range m.parameters() {
+		if text := p.text(); text != "" {
+			parts = append(parts, text)
+		}
+	}
+	return strings.Join(parts, ",")
+}
+
+// Includes reports whether a replica is faulty.
+func (m *Member) Includes(replica int) bool { return slices.Contains(m.Replicas, replica) }
+
+// Term returns the term with which a replica's engine must start, given that of the correct replicas.
+func (m *Member) Term(replica int, usual time.Duration) time.Duration {
+	if m.Overstay && m.Includes(replica) {
+		return 1000 * time.Hour
+	}
+	return usual
+}
+
+// Consecutive returns the highest number of faulty primaries that follow each other among n replicas.
+func (m *Member) Consecutive(n int) (most int) {
+	for _, first := range m.Replicas {
+		count := 1
+		for m.Includes((first + count) % n) {
+			count++
+		}
+		most = max(most, count)
+	}
+	return most
+}
+
+// Floods reports whether the member sends requests or pulls that it has no need for.
+func (m *Member) Floods() bool { return m.Own+m.Invented > 0 || m.Pulls || m.Lagging }
