@@ -58,7 +58,7 @@ func (s *shape) capacity() float64 {
 }
 
 // fairRound returns the time in which a cluster at its capacity serves each client once: one operation, or the
-// scheduler's quantum of 1 KiB (spec T1). It is at least the second that a client's window allows (spec X2), and
+// scheduler's quantum of 1 KiB (spec T10). It is at least the second that a client's window allows (spec X2), and
 // includes the six message delays of a dispersed operation.
 func (s *shape) fairRound() time.Duration {
 	turn := max(1, 1024/s.operationBytes())

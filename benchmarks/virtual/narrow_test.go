@@ -41,7 +41,7 @@ func TestBurstKeepsTheView(t *testing.T) {
 }
 
 // Requests wait at a primary whose link is full. Fifteen backups do not send them to each other so often that the
-// blocks are late (spec P8).
+// blocks are late (spec T9).
 func TestLargeRequestsKeepTheView(t *testing.T) {
 	cfg := virtual.Config{Replicas: 16, Bandwidth: 100e6 / 8, Signed: true, NoDispersal: true}
 	r := play(t, cfg, benchmarks.Load{Clients: 8, Outstanding: 1, Payload: 65536, For: 6 * time.Second})

@@ -112,27 +112,29 @@ func delay(r *replica, by time.Duration, kinds ...message.Kind) {
 	}
 }
 
-// Four replicas can pull bodies at about the rate that a primary must reach. One that makes them do so is replaced all
-// the same, whether or not it has shown a higher rate before (spec P6, T4).
+// A primary that makes the backups pull its bodies costs only its own term (spec N9, T8).
 func TestPrimaryThatWithholdsPiecesIsReplaced(t *testing.T) {
 	for _, c := range []struct {
 		from  time.Duration
 		every message.Seq
 	}{{0, 1}, {0, 2}, {0, 8}, {3 * time.Second, 1}} {
-		w := saturated(t, Config{}, c.from+5*time.Second, 2*time.Second)
+		w := saturated(t, Config{Term: 6 * time.Second}, 8*time.Second, 2*time.Second)
 		w.after(c.from, func() {
 			withhold(w.replicas[0], func(to int, s message.Seq) bool { return to > 1 && s%c.every == 0 })
 			insistOnPieces(w.replicas[0])
 		})
 
+		var view uint64
+		w.after(w.load.Warm, func() { view = system{w}.View() })
+
 		_, share := measured(t, w)
 
-		require.EqualValues(t, 1, system{w}.View())
+		require.Positive(t, view)
 		require.Greater(t, share, 0.5)
 	}
 }
 
-// A primary that disperses badly is replaced, or is about as fast as one that sends whole blocks (spec P3, P6, T4).
+// A primary that disperses badly is replaced, or is about as fast as one that sends whole blocks (spec P3, T1).
 func TestFaultyPrimaryCostsNoMoreThanDispersalGains(t *testing.T) {
 	for _, n := range longtest.Pick([]int{4}, []int{4, 7}) {
 		needed := 2 * (n / 3)
@@ -171,8 +173,7 @@ func TestFaultyPrimaryCostsNoMoreThanDispersalGains(t *testing.T) {
 	}
 }
 
-// Whatever f backups do with pieces, statuses and probes, the primary keeps its view and goes on dispersing (spec P4,
-// P6).
+// Whatever f backups do with pieces, statuses and pulls, the primary keeps its view and goes on dispersing (spec P4).
 func TestFaultyBackupsCostLittle(t *testing.T) {
 	claim := func(seq message.Seq) func(*replica) {
 		return func(r *replica) {
@@ -184,20 +185,20 @@ func TestFaultyBackupsCostLittle(t *testing.T) {
 		}
 	}
 	for name, fail := range map[string]func(*replica){
-		"false pieces":           func(r *replica) { r.failing = benchmarks.FalsePieces },
-		"no pieces":              func(r *replica) { withhold(r, func(int, message.Seq) bool { return true }) },
-		"pieces for some":        func(r *replica) { withhold(r, func(to int, _ message.Seq) bool { return to%2 == 0 }) },
-		"statuses that lag":      claim(0),
-		"statuses that lead":     claim(1 << 20),
-		"no answers to probes":   func(r *replica) { rewrite(r, func(int, *message.Blocks) message.Message { return nil }) },
-		"slow answers to probes": func(r *replica) { r.out.perSecond /= 10 },
+		"false pieces":          func(r *replica) { r.failing = benchmarks.FalsePieces },
+		"no pieces":             func(r *replica) { withhold(r, func(int, message.Seq) bool { return true }) },
+		"pieces for some":       func(r *replica) { withhold(r, func(to int, _ message.Seq) bool { return to%2 == 0 }) },
+		"statuses that lag":     claim(0),
+		"statuses that lead":    claim(1 << 20),
+		"no answers to pulls":   func(r *replica) { rewrite(r, func(int, *message.Blocks) message.Message { return nil }) },
+		"slow answers to pulls": func(r *replica) { r.out.perSecond /= 10 },
 		"late pieces, pongs and answers": func(r *replica) {
 			delay(r, 450*time.Millisecond, message.KindPiece, message.KindStatus, message.KindBlocks)
 		},
 		"endless forwarding": func(r *replica) {
 			rewrite(r, func(int, *message.Piece) message.Message { return r.w.clients[0].sent })
 		},
-		"endless probes": func(r *replica) {
+		"endless pulls": func(r *replica) {
 			rewrite(r, func(int, *message.Prepare) message.Message {
 				return &message.Fetch{From: message.Point{Seq: max(r.filter.Decided, 4) - 3}, Bodies: true}
 			})

@@ -57,15 +57,18 @@ func TestNarrowPrimaryFillsItsLink(t *testing.T) {
 	}
 }
 
-// A primary that proposes one request in each round trip is replaced, although it takes overdue ones first (spec T4).
+// A primary that proposes one request in each round trip and never hands over is replaced after its term (spec T8).
 func TestThrottlingPrimaryIsReplaced(t *testing.T) {
-	cfg := Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: 40 * megabit, Signed: true}
+	cfg := Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: 40 * megabit, Signed: true, Term: 10 * time.Second}
 	w := narrowUplinks(t, cfg, &benchmarks.Load{Clients: 64, Outstanding: 128, Payload: 256, For: 12 * time.Second, Drain: time.Second})
-	reconfigure(t, w.replicas[0], func(cfg *core.Config) { cfg.WindowBytes, cfg.BlockBytes = 1, 64<<10 })
+	reconfigure(t, w.replicas[0], func(cfg *core.Config) {
+		cfg.WindowBytes, cfg.BlockBytes = 1, 64<<10
+		cfg.Term = time.Hour
+	})
 
-	measured(t, w)
+	r, _ := measured(t, w)
 
-	require.EqualValues(t, 1, system{w}.View())
+	require.EqualValues(t, 1, r.Views)
 }
 
 // Clients offer 16 MB to links that need 100 s to carry them. The backlog waits at the primary, which keeps its view

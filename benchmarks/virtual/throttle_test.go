@@ -45,7 +45,12 @@ func addFlooder(t *testing.T, w *world, toPrimary bool, number func(k uint64) ui
 	w.after(w.spread(2*time.Second), fill)
 }
 
-// Once the flooders' sockets are full, the view stays and the other clients are served (spec D5).
+func unplannedViews(w *world) uint64 {
+	_, planned := system{w}.Handovers()
+	return system{w}.View() - planned
+}
+
+// Once the flooders' sockets are full, views end only as planned, and the other clients are served (spec D5).
 func TestFloodLeavesRoomForBlocks(t *testing.T) {
 	const settle, window = 25, 15 // seconds
 	for name, c := range map[string]struct {
@@ -72,16 +77,16 @@ func TestFloodLeavesRoomForBlocks(t *testing.T) {
 			}
 			var view uint64
 			w.after(settle*time.Second, func() {
-				view = system{w}.View()
+				view = unplannedViews(w)
 				w.delivered = 0
 			})
 
 			require.NoError(t, w.drive(t.Context()))
 
-			t.Logf("%d operations a second in view %d", w.delivered/window, view)
+			t.Logf("%d operations a second after %d unplanned view changes", w.delivered/window, view)
 			require.NoError(t, w.wrong)
 			require.GreaterOrEqual(t, w.delivered/window, c.want)
-			require.Equal(t, view, system{w}.View())
+			require.Equal(t, view, unplannedViews(w))
 		})
 	}
 }

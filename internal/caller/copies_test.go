@@ -92,7 +92,7 @@ func TestBackoffBeginsWhenTheCopyHasLeft(t *testing.T) {
 
 // Only a client that has waited for longer than the window allows delays its requests to a new primary.
 func TestCrowdIsScatteredAfterAViewChange(t *testing.T) {
-	for waited, delay := range map[clock.Duration]clock.Duration{clock.Second: 0, 9 * clock.Second: 4 * clock.Second} {
+	for waited, delay := range map[clock.Duration]clock.Duration{clock.Second: 0, 5 * clock.Second: 2 * clock.Second} {
 		w := newOneThread(t, func(cfg *Config) {
 			cfg.Jitter = func(d clock.Duration) clock.Duration { return d + d/8 }
 		})
@@ -179,6 +179,7 @@ func TestScatterIsBounded(t *testing.T) {
 			cfg.RetryMax = RetryMax
 			cfg.Jitter = func(d clock.Duration) clock.Duration { return d + d/4 }
 		})
+		w.window.former = 10 * RetryMax
 
 		require.Equal(t, want, w.scatter(w.now.Add(10*RetryMax)))
 	}

@@ -107,10 +107,10 @@ func TestCrowdIsScatteredWhenThePrimaryCloses(t *testing.T) {
 		cfg.Jitter = func(d clock.Duration) clock.Duration { return d + d/8 }
 	})
 	require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
-	w.silence(9 * clock.Second)
+	w.silence(5 * clock.Second)
 
 	w.LinkDown(0, w.now)
-	w.silence(4 * clock.Second)
+	w.silence(2 * clock.Second)
 	require.Zero(t, w.bytes[2])
 
 	w.turn()
