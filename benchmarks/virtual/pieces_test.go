@@ -134,8 +134,8 @@ func TestPrimaryThatWithholdsPiecesIsReplaced(t *testing.T) {
 	}
 }
 
-// A primary that disperses badly is replaced, or is about as fast as one that sends whole blocks (spec P3, T1).
-func TestFaultyPrimaryCostsNoMoreThanDispersalGains(t *testing.T) {
+// A primary that disperses badly leaves nothing behind that slows its successor down (spec P3, T8).
+func TestFaultyPrimaryCostsOnlyItsTerm(t *testing.T) {
 	for _, n := range longtest.Pick([]int{4}, []int{4, 7}) {
 		needed := 2 * (n / 3)
 		for name, fail := range map[string]func(*replica){
@@ -157,17 +157,17 @@ func TestFaultyPrimaryCostsNoMoreThanDispersalGains(t *testing.T) {
 			"whole blocks":             nil,
 		} {
 			t.Run(fmt.Sprintf("%s, n=%d", name, n), func(t *testing.T) {
-				w := saturated(t, Config{Replicas: n}, 2*time.Second, 12*time.Second)
+				w := saturated(t, Config{Replicas: n, Term: 6 * time.Second}, 9*time.Second, 3*time.Second)
 				if fail == nil {
 					reconfigure(t, w.replicas[0], func(cfg *core.Config) { cfg.NoDispersal = true })
 				} else {
-					w.after(w.load.Warm, func() { fail(w.replicas[0]) })
+					w.after(2*time.Second, func() { fail(w.replicas[0]) })
 				}
 
 				r, share := measured(t, w)
 
 				require.LessOrEqual(t, r.Views, uint64(1))
-				require.Greater(t, share, 0.95/float64(n-1))
+				require.Greater(t, share, 0.45)
 			})
 		}
 	}

@@ -77,6 +77,7 @@ func TestOverloadKeepsTheView(t *testing.T) {
 	longtest.Only(t)
 	for _, cfg := range []Config{{}, {Signed: true}, {NoDispersal: true}, {Signed: true, NoDispersal: true}} {
 		cfg.Regions, cfg.Bandwidth = regions.Config{Map: "50ms", Clients: "0"}, 4*megabit
+		cfg.Term = time.Minute
 		w := narrowUplinks(t, cfg, &benchmarks.Load{Clients: 64, Outstanding: 1000, Payload: 256, For: 30 * time.Second, Drain: time.Second})
 		r, err := w.run(t.Context())
 		require.NoError(t, err)

@@ -184,10 +184,10 @@ func (c *Core) appendPool(e *encoder) {
 
 func (c *Core) appendTime(e *encoder) {
 	t := &c.timing
-	e.num(uint64(t.backoff), uint64(t.baseBackoff), uint64(t.baseView), uint64(t.decidedIn), t.nonce, uint64(t.postponed), uint64(t.length), uint64(t.syncCost), uint64(t.extra))
+	e.num(uint64(t.backoff), uint64(t.target), uint64(t.decidedIn), t.nonce, uint64(t.postponed), uint64(t.length), uint64(t.syncCost), uint64(t.extra))
 	e.num(uint64(t.owed), uint64(t.calm.blocks), uint64(t.calm.slow))
 	e.key(t.inherited)
-	e.flag(t.suspected, t.heldUp, t.distant, t.invalidPieces)
+	e.flag(t.suspected, t.succeeded, t.heldUp, t.distant, t.invalidPieces)
 	e.instant(t.since, t.heldUpAt, t.progress, t.newView, t.repeatAt, t.statusAt, t.suspectedAt, t.entered, t.armed, t.calm.from)
 	e.instant(t.pinged[:]...)
 	c.term.appendTime(e)

@@ -37,7 +37,7 @@ func (c *Core) armProgressTimer() {
 	c.noteHeldUp()
 	if !c.owesFromEntry() {
 		c.noteProgress() // the last such obligation may have ended without a decision in this turn
-		t.lowerBackoff(c.now, c.view)
+		t.lowerBackoff(c.now)
 	}
 	t.owed = c.obligation()
 	switch {
@@ -93,10 +93,13 @@ func (c *Core) owesFromEntry() bool {
 // noteProgress keeps the entered view from raising the backoff, if it has decided something or lasted its term, and owes nothing from its
 // entry. Views that decide only other things would otherwise keep the timeout too short (spec T3).
 func (c *Core) noteProgress() {
+	if c.changingView() {
+		return
+	}
 	t := &c.timing
 	served := t.decidedIn == c.view || c.handoverDue()
 	if served && !c.owesFromEntry() {
-		t.rebaseBackoff(c.view)
+		t.succeeded = true
 	}
 }
 

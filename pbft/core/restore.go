@@ -168,7 +168,8 @@ func (c *Core) restoreGeneration(r Restored) {
 // the epoch. first says that an earlier epoch has the last one.
 func (c *Core) resume(r Restored, first bool) {
 	c.timing.backoff = min(c.timing.backoffMax, int(min(c.view-min(c.view, c.timing.decidedIn), 64)))
-	c.timing.rebaseBackoff(c.view)
+	c.timing.target = c.view
+	c.timing.succeeded = true
 	c.pipeline.since, c.pool.pace.from = c.now, c.now
 	for _, m := range c.outbox.checkpoints {
 		c.onCheckpoint(c.self, m)

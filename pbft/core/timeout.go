@@ -25,11 +25,12 @@ func (e *estimator) rto() clock.Duration { return e.srtt + 4*e.rttvar }
 // timing holds a replica's timers and computes their durations (spec T2, T3, T5). The reactions to them are in
 // timers.go and progress.go. A zero instant means that a timer is off.
 type timing struct {
-	floor, cap           clock.Duration
-	backoffMax           int
-	backoff, baseBackoff int // the exponent k of T3, now and as of baseView; each later view adds one
-	baseView             message.View
-	decidedIn            message.View
+	floor, cap clock.Duration
+	backoffMax int
+	backoff    int          // the exponent k of T3
+	target     message.View // the view for which the timers run
+	succeeded  bool         // leaving that view does not raise the backoff
+	decidedIn  message.View
 
 	owed      obligation     // as of the last turn
 	since     clock.Instant  // since when there has been an obligation and no decision; otherwise zero
@@ -146,11 +147,6 @@ func (t *timing) onDecided(now clock.Instant, view message.View, blocks message.
 	}
 }
 
-// rebaseBackoff makes the current backoff the base, to which each view after v adds one.
-func (t *timing) rebaseBackoff(v message.View) {
-	t.baseBackoff, t.baseView = t.backoff, max(t.baseView, v)
-}
-
 // slow reports whether the progress timer has run for more than a quarter of the timeout at the next lower
 // backoff.
 func (t *timing) slow(now clock.Instant) bool {
@@ -159,29 +155,25 @@ func (t *timing) slow(now clock.Instant) bool {
 
 // lowerBackoff decreases the backoff by one after a calm period. An idle period is calm too,
 // because the outage or the restarts that raised the backoff are over (spec T3).
-func (t *timing) lowerBackoff(now clock.Instant, view message.View) {
+func (t *timing) lowerBackoff(now clock.Instant) {
 	if t.backoff == 0 || now.Sub(t.calm.from) < max(calmFor, t.timeout()) {
 		return
 	}
 	if t.calm.slow*100 <= t.calm.blocks && !t.slow(now) {
 		t.backoff--
-		t.rebaseBackoff(view - 1) // the current view may still end without progress
 	}
 	t.calm = calmPeriod{from: now}
 }
 
-// onTarget stops the timers of the previous view, and raises the backoff by the number of views without progress. They
-// are counted by view number, so that skipped views count too (spec T3).
+// onTarget stops the timers, and raises the backoff if it leaves a view that has not succeeded. Views that this replica
+// has missed do not count, because most of them end as planned (spec T3).
 func (t *timing) onTarget(now clock.Instant, target message.View) {
-	passed := 0
-	if target > t.baseView+1 {
-		passed = int(min(target-1-t.baseView, 64))
-	}
-	backoff := min(t.backoffMax, t.baseBackoff+passed)
-	if backoff > t.backoff { // otherwise the period goes on, because it may be longer than a term
+	if target != t.target && !t.succeeded {
+		t.backoff = min(t.backoff+1, t.backoffMax)
 		t.calm = calmPeriod{from: now}
 	}
-	t.backoff = backoff
+	t.target = target
+	t.succeeded = false
 	t.stopProgress()
 	t.owed = owedNothing
 	t.newView = clock.Instant{}

@@ -29,19 +29,20 @@ func TestTimeoutIsClamped(t *testing.T) {
 // obligation was slow.
 func TestBackoffFollowsViews(t *testing.T) {
 	x := timing{floor: clock.Second, cap: 60 * clock.Second, backoffMax: 6}
-	x.rebaseBackoff(3)
-	for target, k := range map[message.View]int{4: 0, 5: 1, 7: 3, 100: 6} {
-		y := x
-		y.onTarget(second(2), target)
-		require.Equal(t, k, y.backoff, "view %d", target)
-	}
-	x.onTarget(second(2), 6)
-	x.lowerBackoff(second(11), 6)
+	x.succeeded = true
+	x.onTarget(second(2), 1)
+	require.Zero(t, x.backoff)
+	x.onTarget(second(2), 2)
+	x.onTarget(second(2), 2)
+	require.Equal(t, 1, x.backoff, "entering the target view leaves none")
+	x.onTarget(second(2), 100)
+	require.Equal(t, 2, x.backoff, "missed views do not count")
+	x.lowerBackoff(second(11))
 	require.Equal(t, 2, x.backoff, "less than 10 s have passed")
-	x.lowerBackoff(second(12), 6)
+	x.lowerBackoff(second(12))
 	require.Equal(t, 1, x.backoff)
 	x.since = second(21)
-	x.lowerBackoff(second(22), 6)
+	x.lowerBackoff(second(22))
 	require.Equal(t, 1, x.backoff, "an obligation is the oldest for a second, and a quarter of the unit is less")
 }
 
@@ -79,7 +80,7 @@ func TestSlowDecisionsKeepTheBackoff(t *testing.T) {
 		x.onDecided(second(2), 1, blocks)
 		x.since = clock.Instant{}
 
-		x.lowerBackoff(second(11), 1)
+		x.lowerBackoff(second(11))
 
 		require.Equal(t, want, x.backoff, "%d blocks", blocks)
 	}

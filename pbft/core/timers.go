@@ -28,6 +28,9 @@ func (c *Core) shortestRoundTrip() clock.Duration {
 
 // restartTimers resets the timers for a new target view (spec T3, V6).
 func (c *Core) restartTimers() {
+	if c.farBehind() {
+		c.timing.succeeded = true // a long catch-up would otherwise double the timeout in each term
+	}
 	c.timing.onTarget(c.now, c.target)
 	c.term.restart(c.now)
 	c.rest = rest{}
