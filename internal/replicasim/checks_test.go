@@ -57,7 +57,7 @@ var changeMilestones = []string{
 var milestones = []string{
 	reachCompaction, reachStateTransfer, reachFallback, reachCrashInStart, reachFullDisk, reachByzantine, reachLearner,
 	reachViewChange, reachNewVersion, reachNewLevel, reachAgain, reachDiscard, reachAccept, reachOrderedQuery,
-	reachLoggedQuery, reachAuditedQuery, reachLocalWrite, reachAllRenumbered, reachHome, reachExpired,
+	reachLoggedQuery, reachAuditedQuery, reachLocalWrite, reachAllRenumbered, reachHome, reachExpired, reachHandover,
 }
 
 // settleTime is how long the cluster may take for each step of its recovery.
@@ -226,7 +226,7 @@ func (c *cluster) noteHealthy(n *node) {
 	n.stops = 0
 	for what, reached := range map[string]bool{
 		reachCompaction: status.Room.First > 1 && c.config.Keep > 0, reachViewChange: status.View > 0, reachNewVersion: status.Versions.Played > 0,
-		reachNewLevel: status.Level.Current > c.config.Level,
+		reachNewLevel: status.Level.Current > c.config.Level, reachHandover: status.Stats.Handovers > 0,
 	} {
 		if reached {
 			c.reach(what)

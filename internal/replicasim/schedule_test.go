@@ -25,6 +25,7 @@ type config struct {
 	Segment  int64  `json:"segment"`            // wal.Options.SegmentBytes
 	Padding  int    `json:"padding"`            // bytes added to each operation
 	Relay    int    `json:"relay,omitempty"`    // the longest delay of a piece of a block, in ms
+	Term     int    `json:"term,omitempty"`     // pbft.Config.Term, in ms
 	Level    uint32 `json:"level,omitempty"`    // of the genesis
 	Sessions int    `json:"sessions,omitempty"` // size of the session table
 	Replies  int    `json:"replies,omitempty"`  // bytes of the reply cache

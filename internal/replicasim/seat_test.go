@@ -10,8 +10,8 @@ import (
 // goalKeepSeat is also the name of the behaviour that pursues it.
 const goalKeepSeat = "keep-seat"
 
-// unseatLimit is how long the replacement of a Byzantine primary may take. That is 60 timeouts at the floor.
-const unseatLimit = 30 * time.Second
+// unseatLimit is how long the replacement of a Byzantine primary may take, in addition to the views that it leads.
+const unseatLimit = 15 * time.Second
 
 // firstInventedKey lies above all other keys.
 const firstInventedKey = 1 << 20
@@ -48,7 +48,8 @@ func unseat(c *cluster, a action) bool {
 	if !changeTo(replaceFaulty)(c, action{}) {
 		return false
 	}
-	if !c.await(unseatLimit, c.changed) {
+	limit := 2*c.config.faultyView() + unseatLimit // it leads the first view of both epochs in which it votes
+	if !c.await(limit, c.changed) {
 		c.fail("replacement in time", "a Byzantine member has kept its seat for %v:\n%s", time.Since(began), c.describe())
 	}
 	c.logf("the replacement has taken %v", time.Since(began))
