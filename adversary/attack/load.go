@@ -9,35 +9,33 @@ var prompt = Want{Burned: none, Latency: 50 * clock.Millisecond}
 var load = []*Attack{
 	{
 		ID: "A45", Name: "a primary that stays just below the timeout",
-		About: "The primary delays each proposal for as long as the timeouts allow. This is possible because each " +
-			"pending request gets a full timeout. However, replicas add up how long the primary has left requests " +
-			"waiting (spec T4), and the primary loses its view after a second or two of that. It can continue as " +
-			"long as clients send to it alone, because no other replica knows of the requests. Another primary " +
-			"delays all of its messages, by increasing amounts. Three correct primaries must not be permanently " +
-			"suspected: one has more requests than fit into its window, one gets its checkpoints late, and the " +
-			"network of the third delays proposals but not pings.",
-		Falls:  "timers that any progress resets, or that adapt to the primary",
+		About: "The primary delays each proposal for as long as the timeouts allow. It can do so until its term ends " +
+			"(spec T8). Another primary delays all of its messages, by increasing amounts. Three correct primaries " +
+			"must keep their views: one has more requests than fit into its window, one gets its checkpoints late, " +
+			"and the network of the third delays proposals but not pings.",
+		Falls:  "views that last for as long as they make progress; timeouts that adapt to the primary",
 		Source: "Clement et al.: Aardvark, NSDI 2009; Amir et al.: Prime, DSN 2008", Oracles: []string{"I16"},
 		Worlds: []World{
 			{File: "a45-slow-drip", Want: Want{Share: 0.015}}, {File: "a45-slower-than-the-timeout", Want: Want{Views: 1, Share: 0.2}},
-			{File: "a45-drag", Want: Want{Views: 1}}, {File: "a45-below-the-timeout", Want: Want{Views: 1, Burned: 1, Share: 0.9}},
-			{File: "a45-saturated", Seeds: 1, Want: Want{Burned: none}}, {File: "a45-misjudged", Seeds: 1, Want: Want{Views: 2, Burned: 6}},
+			{File: "a45-drag", Want: Want{Views: 1}}, {File: "a45-below-the-timeout", Want: Want{Views: 3, Burned: 4, Share: 0.75}},
+			{File: "a45-saturated", Seeds: 1, Want: Want{Burned: none}}, {File: "a45-misjudged", Seeds: 1, Want: Want{Burned: none}},
 			{File: "a45-own-window", Want: Want{Burned: none}},
 		},
 		Weak: []string{"M26", "M61", "M115"},
 	},
 	{
 		ID: "A46", Name: "censorship of a client",
-		About: "The primary orders everything except the requests of one client. Only the decision of the oldest " +
-			"pending request stops its timer, so the primary loses its view, however many blocks are decided " +
+		About: "The primary orders everything except the requests of one client. That client waits until the term ends " +
+			"(spec T8). If the primary does not hand over, it loses its view, however many blocks are decided " +
 			"between the suspicions of two replicas.",
-		Falls:  "timers and suspicions that any decision resets",
+		Falls:  "terms and suspicions that any decision resets",
 		Source: "Aardvark; Prime", Oracles: []string{"I13", "I16"},
 		Worlds: []World{
-			{File: "a46-censor", Want: Want{Views: 1, Fair: 0.25, Share: 0.5}}, {File: "a46-under-load", Want: Want{Views: 1}},
-			{File: "a46-slow-suspicions", Seeds: 1, Want: Want{Views: 1, Fair: 0.2}}, {File: "a46-namesake", Want: Want{Views: 1}},
+			{File: "a46-censor", Want: Want{Views: 1, Fair: 0.25, Share: 0.5, Latency: 1600 * clock.Millisecond}},
+			{File: "a46-under-load", Want: Want{Views: 1}},
+			{File: "a46-slow-suspicions", Seeds: 1, Want: Want{Views: 1}}, {File: "a46-namesake", Want: Want{Views: 1}},
 		},
-		Weak: []string{"M26", "M27", "M79", "M105"},
+		Weak: []string{"M26", "M27", "M79", "M105", "M591"},
 	},
 	{
 		ID: "A47", Name: "requests that only some replicas accept",
@@ -52,7 +50,7 @@ var load = []*Attack{
 		ID: "A48", Name: "floods that crowd out clients",
 		About: "An attacker competes with the clients for the request pool, the session table and the space in blocks, " +
 			"on client connections or through the Byzantine replica. The pool and the blocks are divided by source, so a " +
-			"flood mainly delays itself, and it does not depose a correct primary (spec T1, T4).",
+			"flood mainly delays itself, and it does not depose a correct primary (spec T10).",
 		Falls:  "queues that serve requests in order of arrival, or by client key",
 		Source: "Clement et al.: Aardvark, NSDI 2009; Shreedhar and Varghese: deficit round robin, SIGCOMM 1995", Oracles: []string{"I13", "I16"},
 		Worlds: []World{
@@ -62,7 +60,7 @@ var load = []*Attack{
 			{File: "a48-overdue", Want: Want{Burned: none, Latency: 250 * clock.Millisecond}},
 			{File: "a48-full-table", Seeds: 4, Want: Want{Burned: none}}, {File: "a48-rationed", Seeds: 1, Want: Want{Burned: none}},
 		},
-		Weak: []string{"M175", "M200", "M201", "M202", "M203", "M204", "M205", "M206", "M210", "M211"},
+		Weak: []string{"M175", "M200", "M201", "M202", "M203", "M204", "M206", "M210", "M211"},
 	},
 	{
 		ID: "A49", Name: "a storm of view changes",
@@ -114,16 +112,15 @@ var load = []*Attack{
 	{
 		ID: "A81", Name: "a primary with a goal",
 		About: "The primary omits the change that replaces it, one request, or a feature level that a quorum has " +
-			"chosen. Meanwhile it orders openings of invented clients, at any pace. Nothing that it orders restarts a " +
-			"timer, so each task finishes within a few timeouts (spec T1, F3, G5).",
+			"chosen. Meanwhile it orders openings of invented clients, at any pace. Nothing that it orders extends " +
+			"its term, so each task finishes within a term and a few timeouts (spec T8, F3, G5).",
 		Falls:  "excuses for the primary whose trigger costs it nothing",
 		Source: "a review of release 0.3", Oracles: []string{"I13"},
 		Worlds: []World{
 			{File: "a81-keep-seat", Want: Want{Epochs: 3, Burned: 3}}, {File: "a81-censor-one", Seeds: 2},
 			{File: "a81-hold-level", Seeds: 2},
 		},
-		Tests: []string{"pbft/core.TestUnexecutedOpeningsRestartNoTimer", "pbft/core.TestFillerBlocksShareATimeout"},
-		Weak:  []string{"M400", "M401"},
+		Weak: []string{"M590", "M591"},
 	},
 	{
 		ID: "A92", Name: "a signed plan in the wrong hands",
@@ -135,6 +132,19 @@ var load = []*Attack{
 		Worlds: []World{{File: "a92-leaked-plan", Want: Want{Epochs: 3}}},
 		Tests:  []string{"client.TestStepWaitsForTheNewMember", "client.TestAbandonedStepIsVoid"},
 		Weak:   []string{"M460", "M461"},
+	},
+	{
+		ID: "A94", Name: "attacks on the length of terms",
+		About: "A Byzantine member tries to lead for more than its share of the time. It ignores the end of its term, " +
+			"makes its view seem idle, or tries to end the views of others early. Each replica measures the term " +
+			"for itself, and no claim of a peer shortens or extends it.",
+		Falls:  "rotation that relies on the primary; terms that pause between blocks; resigning at one backup's request",
+		Source: "spec T8", Oracles: []string{"I13", "I20"},
+		Worlds: []World{
+			{File: "a94-overstay", Want: Want{Views: 1}}, {File: "a94-stretch-term", Want: Want{Views: 1}},
+			{File: "a94-cut-terms", Seeds: 1, Want: Want{Burned: 2, Share: 0.9}},
+		},
+		Weak: []string{"M590", "M591", "M592", "M594", "M596", "M597"},
 	},
 	{
 		ID: "A69", Name: "amplification",

@@ -60,12 +60,12 @@ func (w *World) Play(sc sim.Scenario, opts ...sim.Option) *sim.Result {
 	return r
 }
 
-// Calm returns a scenario without its faults, as the baseline for throughput and traffic.
+// Calm returns a scenario without its faults, as the baseline for throughput and traffic. It has the default term.
 func Calm(sc sim.Scenario) sim.Scenario {
 	c := sim.Scenario{
 		Name: sc.Name, Seed: sc.Seed, Replicas: sc.Replicas, Decisions: sc.Decisions, Until: sc.Until, Interval: sc.Interval,
 		Window: sc.Window, Clients: sc.Clients, Burst: sc.Burst, Wide: sc.Wide, Load: sc.Load, Ahead: sc.Ahead, OpsBlock: sc.OpsBlock, Answer: sc.Answer,
-		OpSize: sc.OpSize, TurnMax: sc.TurnMax, SyncMax: sc.SyncMax, ExecMax: sc.ExecMax, Term: sc.Term,
+		OpSize: sc.OpSize, TurnMax: sc.TurnMax, SyncMax: sc.SyncMax, ExecMax: sc.ExecMax,
 	}
 	c.Links.DelayMin, c.Links.DelayMax = sc.Links.DelayMin, sc.Links.DelayMax
 	return c

@@ -14,9 +14,9 @@ var Stalling = []Behaviour{
 	{"censor-one", "as primary, tries to keep one request from being ordered, with any blocks and invented clients; breaks views that such blocks prolong", "A81", stall(censorOne)},
 	{"hold-level", "tries to keep a feature level from beginning without it, with any blocks and invented clients; breaks confirmations that fast blocks let lapse", "A81", stall(holdLevel)},
 	{"lock-out", "tries to keep clients from getting sessions, by filling a small table with invented ones; breaks tables in which members have no share of their own", "spec X13", newLockOut},
-	{"overstay", "as primary, orders everything promptly and never hands over; breaks backups that leave the end of a term to the primary", "spec T8", newOverstay},
-	{"stretch-term", "as primary, orders in rare blocks, answers pings late and never hands over; breaks terms that pause between blocks", "spec T8", newStretchTerm},
-	{"cut-terms", "claims to be mute, suspects every primary and gives requests to one replica alone; breaks primaries that resign early for a backup", "spec T8, R2", newCutTerms},
+	{"overstay", "as primary, orders everything promptly and never hands over; breaks backups that leave the end of a term to the primary", "A94", newOverstay},
+	{"stretch-term", "as primary, orders in rare blocks, answers pings late and never hands over; breaks terms that pause between blocks", "A94", newStretchTerm},
+	{"cut-terms", "claims to be mute, suspects every primary and gives requests to one replica alone; breaks primaries that resign early for a backup", "A94", newCutTerms},
 }
 
 // goal returns the function that says which requests a primary leaves out of its view.

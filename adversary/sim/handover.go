@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -19,6 +20,7 @@ type handover struct {
 	target      message.View  // the view that the replica asked for after its last output
 	targetSince clock.Instant // the timer for that view cannot have started earlier
 	suspected   bool          // the replica has signed a SUSPECT for that view
+	keptUp      bool          // it may have been level with the others since it started or was cut off
 	owed        bool          // it was the primary when it began to stop, and the others could replace it
 }
 
@@ -38,7 +40,7 @@ func (c *contact) onStatus(now clock.Instant, m *message.Status) {
 // answers reports whether a member has answered a ping within the shortest timeout, so that it is not silent (V9).
 func (x *received) answers(h *host, i int) bool {
 	at := x.handover.contacts[i].answered
-	return !at.IsZero() && h.now().Sub(at) <= x.handover.floor
+	return !at.IsZero() && h.now().Sub(at) < x.handover.floor
 }
 
 // otherVoters returns the power of the voters, except for the replica itself, for which a condition holds.
@@ -72,17 +74,46 @@ func (x *received) checkSkip(h *host, out *core.Output) string {
 	return ""
 }
 
-// checkDeclined returns a violation if the replica begins its view although it is far behind f+1 members that answer
-// pings, or "" (V8). A STATUS of this turn does not count, because it may have arrived after the NEW-VIEW was built.
+// checkDeclined returns a violation if the replica begins its view although it has not kept up and is far behind, or ""
+// (V8).
 func (x *received) checkDeclined(h *host, m *message.NewView) string {
 	decided := h.core.Marks().Decided
-	ahead := x.otherVoters(h, func(i int) bool {
-		return x.answers(h, i) && x.handover.contacts[i].heard.Before(h.now()) && x.statuses[i].Decided > decided+message.Seq(h.w.sc.Interval)
-	})
-	if ahead < x.epoch.weak() {
+	ahead := x.farAhead(h, decided)
+	if ahead < x.epoch.weak() || x.handover.keptUp {
 		return ""
 	}
 	return fmt.Sprintf("begins view %d at block %d, although %d members are more than an interval ahead (V8)", m.View, decided, ahead)
+}
+
+// farAhead returns the power of the members that answer pings and report more than an interval beyond a block. A STATUS
+// of this turn does not count, because it may have arrived after the core looked.
+func (x *received) farAhead(h *host, decided message.Seq) int {
+	return x.otherVoters(h, func(i int) bool {
+		return x.answers(h, i) && x.handover.contacts[i].heard.Before(h.now()) && x.statuses[i].Decided > decided+message.Seq(h.w.sc.Interval)
+	})
+}
+
+// noteKeptUp records whether the replica may consider itself level with the others, which it judges at each ping and view entry (V8).
+func (x *received) noteKeptUp(h *host, out *core.Output) {
+	if !slices.ContainsFunc(out.Send, isPing) && x.state.View == x.term.view {
+		return
+	}
+	p, s := &x.handover, h.core.Progress()
+	reporting := x.otherVoters(h, func(i int) bool {
+		heard := p.contacts[i].heard
+		return !heard.IsZero() && h.now().Sub(heard) <= max(s.Timeout, x.repeats.longestTimeout)
+	})
+	switch {
+	case x.epoch.powers[h.id]+reporting < x.epoch.quorum():
+		p.keptUp = false
+	case x.farAhead(h, s.Decided.Seq) < x.epoch.weak():
+		p.keptUp = true
+	}
+}
+
+func isPing(s core.Outgoing) bool {
+	m, ok := s.Msg.(*message.Status)
+	return ok && m.Nonce != 0
 }
 
 // replaceable reports whether the other voters that answer pings form a quorum.

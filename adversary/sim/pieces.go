@@ -29,7 +29,7 @@ func (g *gen) withDispersal() {
 	g.supportNewestLevel(90)
 	s := &g.s
 	s.Dispersal = s.newestLevel() >= message.PieceLevel
-	if s.OpBytes == 0 && chance(g.src, "large", 10) { // so that the core asks for dispersal, and probes its links
+	if s.OpBytes == 0 && chance(g.src, "large", 10) { // so that the core asks for dispersal
 		s.OpSize = 4 << 10 << g.draw("size", 3)
 	}
 }

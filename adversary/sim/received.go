@@ -228,6 +228,7 @@ func (x *received) recordOutput(o *oracle, h *host, out *core.Output, fail func(
 			x.state = *r.State
 		}
 	}
+	x.noteKeptUp(h, out)
 	if x.withholds {
 		fail(x.recordWithheld(o, h, out))
 	}

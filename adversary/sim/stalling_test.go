@@ -21,8 +21,40 @@ func TestGoalsAreNotReached(t *testing.T) {
 	}
 }
 
-// Clients keep slow links full while the members change. Nobody suspects the correct primary, although each window of
-// the epoch's last blocks has only one timeout (spec G5).
+// No Byzantine replica changes the length of a term. Each run has several terms, so there are fewer of them.
+func TestTermsWithstandAttacks(t *testing.T) {
+	for goal, mark := range map[string]string{
+		"overstay":     "primary suspected after its term",
+		"stretch-term": "primary handed over after its term",
+		"cut-terms":    "primary handed over after its term",
+	} {
+		tally := sim.Campaign{From: 1, To: longtest.Pick[uint64](2, 12), Options: sim.Options{With: []string{goal}}}.Run()
+
+		require.Empty(t, tally.Failures, goal)
+		if longtest.Enabled() {
+			require.Positive(t, tally.Marks[mark], goal)
+		}
+	}
+}
+
+// A scenario that sets no term allows for the default one, but only while the faulty primary has blocks decided.
+func TestLimitAllowsForTheDefaultTerm(t *testing.T) {
+	sc := sim.Scenario{
+		Seed: 1, Clients: 6, Wide: true, Load: 2 * clock.Second, Limit: clock.Second,
+		Byzantine: []sim.Liar{{Replica: 0, Behaviour: "censor"}},
+	}
+	require.Nil(t, sim.Play(sc).Failure)
+
+	sc.Term = 12 * clock.Second
+	require.ErrorContains(t, sim.Play(sc).Failure, "under load")
+
+	sc.Term, sc.Limit = 0, 100*ms
+	sc.Byzantine[0].Behaviour = "silent"
+	require.ErrorContains(t, sim.Play(sc).Failure, "under load")
+}
+
+// Clients keep slow links full while the members change. Nobody suspects the correct primary while it orders the
+// epoch's last blocks (spec G5).
 func TestBusyPrimaryEndsItsEpoch(t *testing.T) {
 	all := []int{0, 1, 2, 3}
 	sc := sim.Scenario{

@@ -31,6 +31,7 @@ type term struct {
 	counted      clock.Instant
 	runsTo       clock.Instant
 	timeout      clock.Duration // after the previous output; 0 while used is below least
+	skipped      bool           // the replica has found the first primary of an epoch to be down
 	overAt       clock.Instant  // since when the primary must hand over, or a backup suspect it; otherwise zero
 }
 
@@ -91,7 +92,8 @@ func (x *received) checkEarlySuspect(o *oracle, h *host, out *core.Output) strin
 	switch {
 	case now.Sub(t.decidedAt) >= t.floor: // T1
 	case h.pieces.blamed[message.Rank{Epoch: x.epoch.number, View: t.view}]: // P3
-	case x.epoch.number > 0 && t.view == 0 && !x.answers(h, int(x.epoch.primary(0))): // V9
+	case x.epoch.number > 0 && t.view == 0 && t.decided <= x.epoch.root.Seq && (t.skipped || !x.answers(h, int(x.epoch.primary(0)))):
+		t.skipped = true // V9
 	case t.mayBeOverstayed(now):
 		o.w.Sometimes(termOverstayed, true)
 		o.onOverstayed(x.epoch, t.view)

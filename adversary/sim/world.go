@@ -391,8 +391,11 @@ func (w *World) finished() bool {
 			return false
 		}
 	}
-	w.shrinking = !w.awaitsWatchers(goal) && w.allInView() && w.unreplaced() == nil && w.elapsed() >= w.lastScrub
-	return w.shrinking && w.overlong() == nil
+	if w.awaitsWatchers(goal) || w.unreplaced() != nil || w.elapsed() < w.lastScrub {
+		return false
+	}
+	w.shrinking = w.sc.Keep > 0 // a term may end meanwhile
+	return w.allInView() && w.overlong() == nil
 }
 
 // hashEvent adds an event to the trace hash (FNV-1a).
