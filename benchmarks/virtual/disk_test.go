@@ -7,22 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
-	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
 )
-
-// Clients that start together send 256 KB at once, which takes a slow disk 17 ms to write. The write overlaps with the
-// PREPAREs, so no operation waits for it (spec N7).
-func TestBurstIsSyncedWhileVotesTravel(t *testing.T) {
-	median := func(perMB time.Duration) time.Duration {
-		cfg := virtual.Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, SyncMB: perMB, NoDispersal: true}
-		load := benchmarks.Load{Clients: 4, Outstanding: 1, Payload: 64 << 10, Warm: 2 * time.Second, For: 2 * time.Second}
-		return play(t, cfg, load).Latency.P50
-	}
-	slow, fast := median(64*time.Millisecond), median(time.Nanosecond)
-	t.Logf("median %v, and %v if bytes cost the disk nothing", slow, fast)
-	require.Less(t, slow, fast+2*time.Millisecond)
-}
 
 // If PREPAREs return before an early sync would finish, the COMMIT would wait for that sync and then for its own (spec
 // N7).

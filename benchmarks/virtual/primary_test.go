@@ -11,6 +11,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/longtest"
 	"github.com/twothirds-bft/twothirds/internal/replica/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 const megabit = 1e6 / 8
@@ -86,6 +87,38 @@ func TestOverloadKeepsTheView(t *testing.T) {
 		if cfg.Signed {
 			bytes += 64 / 4 // under this overload, a signature covers a bundle of only 1 KiB (spec X2)
 		}
-		require.Greater(t, r.PerSec*3*bytes, 0.85*float64(cfg.Bandwidth), r.System)
+		require.Greater(t, r.PerSec*3*bytes, 0.8*float64(cfg.Bandwidth), r.System) // the first blocks are too large, and are also pulled
 	}
+}
+
+// Clients that start together send 256 KB at once, which takes a slow disk 17 ms to write. The write overlaps with the
+// PREPAREs, so no operation waits for it (spec N7).
+func TestBurstIsSyncedWhileVotesTravel(t *testing.T) {
+	const period = 250 * time.Millisecond
+	slowest := func(perMB time.Duration) time.Duration {
+		cfg := Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, SyncMB: perMB, NoDispersal: true}
+		w, err := newWorld(cfg, &benchmarks.Load{Clients: 4, Outstanding: 1, Payload: 64 << 10, Warm: 3 * time.Second, For: 2 * time.Second})
+		require.NoError(t, err)
+		w.replicas[0].dawdle = func(v message.Verified) time.Duration { // the requests arrive together
+			if v.Message().Kind() != message.KindRequests {
+				return 0
+			}
+			return period - time.Duration(w.now.Nanos())%period
+		}
+		var longest time.Duration
+		for at := w.load.Warm; at < w.load.Warm+w.load.For; at += period {
+			w.after(at, func() {
+				for _, c := range w.clients {
+					longest = max(longest, time.Duration(c.served.Nanos())%period)
+				}
+			})
+		}
+		measured(t, w)
+		return longest
+	}
+
+	slow, fast := slowest(64*time.Millisecond), slowest(time.Nanosecond)
+
+	t.Logf("the slowest takes %v, and %v if bytes cost the disk nothing", slow, fast)
+	require.Less(t, slow, fast+2*time.Millisecond)
 }

@@ -214,7 +214,7 @@ func (c *Core) appendTime(e *encoder) {
 	for k := range c.pulls.kinds {
 		x := &c.pulls.kinds[k]
 		e.point(x.from, x.reached, x.goal)
-		e.instant(x.due, x.since)
+		e.instant(x.due)
 		e.num(uint64(x.tries), uint64(x.next))
 	}
 	for i := range c.pulls.byPeer {

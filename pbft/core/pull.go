@@ -51,7 +51,6 @@ type pulls struct {
 type pullState struct {
 	from    message.Point // where the missing data begins; zero if nothing is missing
 	due     clock.Instant // the first pull waits, because missing data is usually in flight
-	since   clock.Instant // when from last moved
 	tries   int           // pulls since from or reached last moved
 	next    int           // rotates over the peers, so that a silent peer costs one try
 	reached message.Point // how far answers have led toward goal; the local chain does not show this yet
@@ -190,7 +189,6 @@ func (c *Core) planPulls() {
 		}
 		if n.want.From != x.from {
 			x.from, x.due, x.tries = n.want.From, c.now.Add(c.pullInterval(n.want.From.Seq)), 0
-			x.since = c.now
 			if k == needReported || k == needBase && c.leads() {
 				x.due = c.now // the view has ended, so nothing is in flight
 			}
