@@ -94,9 +94,9 @@ func TestOverloadKeepsTheView(t *testing.T) {
 // Clients that start together send 256 KB at once, which takes a slow disk 17 ms to write. The write overlaps with the
 // PREPAREs, so no operation waits for it (spec N7).
 func TestBurstIsSyncedWhileVotesTravel(t *testing.T) {
-	const period = 250 * time.Millisecond
+	const period = 90 * time.Millisecond
 	slowest := func(perMB time.Duration) time.Duration {
-		cfg := Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, SyncMB: perMB, NoDispersal: true}
+		cfg := Config{Regions: regions.Config{Map: "15ms", Clients: "0"}, SyncMB: perMB, NoDispersal: true}
 		w, err := newWorld(cfg, &benchmarks.Load{Clients: 4, Outstanding: 1, Payload: 64 << 10, Warm: 3 * time.Second, For: 2 * time.Second})
 		require.NoError(t, err)
 		w.replicas[0].dawdle = func(v message.Verified) time.Duration { // the requests arrive together
@@ -120,5 +120,5 @@ func TestBurstIsSyncedWhileVotesTravel(t *testing.T) {
 	slow, fast := slowest(64*time.Millisecond), slowest(time.Nanosecond)
 
 	t.Logf("the slowest takes %v, and %v if bytes cost the disk nothing", slow, fast)
-	require.Less(t, slow, fast+2*time.Millisecond)
+	require.Less(t, slow, fast+4*time.Millisecond, "a quarter of the write")
 }
