@@ -440,4 +440,6 @@ var all = []Bug{
 	{ID: "M595", Class: Directed, Layer: Core, Rule: "T8", What: "the term runs in an idle cluster"},
 	{ID: "M596", Class: Directed, Layer: Core, Rule: "T8", What: "backups give the primary no time to hand over"},
 	{ID: "M597", Class: Directed, Layer: Core, Rule: "T8", What: "a term may be shorter than a timeout"},
+	{ID: "M598", Class: Directed, Layer: Core, Rule: "T8", What: "a new primary stops the backups' terms by proposing nothing"},
+	{ID: "M599", Class: Directed, Layer: Core, Rule: "V8 T8", What: "a primary can make its successor decline by keeping blocks from it"},
 }

@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // forceView has the faulty replicas 0 and 3 ask for a view.
@@ -49,22 +52,116 @@ func TestViewMustDecideItsBase(t *testing.T) {
 func TestInheritedRequestKeepsTheBackoff(t *testing.T) {
 	s := play(t, "new n=4 byz=0,3")
 	s.play(t, "mute *->* REQUESTS")
+	s.forceView(t, "1")
 	s.play(t, "submit 2 x")
 	s.forceView(t, "5")
 
-	s.play(t, "load 1 every=500ms in=11s")
+	s.play(t, "load 1 every=100ms in=10500ms")
 
-	s.play(t, "expect 1 backoff=3!")
-	s.play(t, "expect 2 backoff=4!")
+	s.play(t, "expect 1 backoff=0!")
+	s.play(t, "expect 2 backoff=1!")
 }
 
 // Spec T3, T8: a hand-over does not restart the calm period, so the backoff falls although terms are shorter than that.
 func TestBackoffFallsAcrossTerms(t *testing.T) {
 	s := play(t, "new n=4 byz=0,3 term=4s")
+	s.forceView(t, "1")
 	s.forceView(t, "2")
 	s.play(t, "expect all backoff=1!")
 
 	s.play(t, "load 1 every=500ms in=10500ms")
 
 	s.play(t, "expect all handovers=2! backoff=0!")
+}
+
+// backedOff returns a cluster in view 3, whose views 1 and 2 have not succeeded.
+func backedOff(t *testing.T, settings string) *script {
+	s := play(t, "new n=4 byz=0,3 "+settings)
+	for _, view := range []string{"1", "2", "3"} {
+		s.forceView(t, view)
+	}
+	s.play(t, "expect all view=3! backoff=2!")
+	return s
+}
+
+// Spec T3: the backoff grows by one for each view that is left without success, up to its bound. Missed views do not
+// count.
+func TestBackoffCountsViews(t *testing.T) {
+	s := backedOff(t, "cap=8s")
+
+	s.forceView(t, "90")
+	s.play(t, "expect 1 backoff=3!")
+
+	s.forceView(t, "91")
+	s.forceView(t, "92")
+	s.play(t, "expect 1 backoff=4!")
+	require.Equal(t, 4, s.hosts[1].core.Status().BackoffMax)
+	require.Equal(t, 8*clock.Second, s.hosts[1].core.Status().Timeout)
+}
+
+// Spec T3: the backoff decreases by one after 10 s. Decisions alone do not lower it.
+func TestBackoffFallsSlowly(t *testing.T) {
+	s := backedOff(t, "interval=64")
+
+	s.play(t, "load 3 blocks=10 every=1s in=9s")
+	s.play(t, "expect 1 backoff=2!")
+
+	s.play(t, "load 3 blocks=10 every=1s in=2s")
+	s.play(t, "expect 1 backoff=1!")
+}
+
+// Spec T3: the backoff also decreases in an idle cluster, so a later failure of the primary costs the shortest timeout.
+// A view without a decision then raises it as usual.
+func TestBackoffFallsInAnIdleCluster(t *testing.T) {
+	s := backedOff(t, "")
+
+	s.play(t, "run in=9s")
+	s.play(t, "expect 1 backoff=2!")
+	s.play(t, "run in=2s")
+	s.play(t, "expect 1 backoff=1!")
+	s.play(t, "run in=10s")
+	s.play(t, "expect 1 backoff=0!")
+
+	s.play(t, "crash 3")
+	s.play(t, "submit 0,1,2 a")
+	s.play(t, "run in=550ms")
+	s.play(t, "expect 1 view=4! backoff=1!")
+}
+
+// Spec T3: a period is not calm if the progress timer has run for long at its end.
+func TestLateObligationKeepsTheBackoff(t *testing.T) {
+	s := backedOff(t, "")
+	s.play(t, "run in=9s")
+	s.play(t, "mute *->* PREPARE")
+
+	s.play(t, "submit 1 a")
+	s.play(t, "run in=1500ms")
+
+	s.play(t, "expect 1 view=3! suspects=0! backoff=2!")
+}
+
+// Spec T3: a replica that is far behind cannot tell whether a view has succeeded, and keeps its backoff.
+func TestLaggingReplicaKeepsItsBackoff(t *testing.T) {
+	for decided, backoff := range map[message.Seq]int{8: 1, 9: 0} {
+		r := newLone(t, 4, 3)
+		r.enterWithBase(1, r.root())
+		r.receiveFromEach(&message.Status{Decided: decided}, 0, 1)
+
+		r.receiveChanges(2, nil, 0, 1)
+
+		require.Equal(t, backoff, r.progress().Backoff, "%d behind", decided)
+	}
+}
+
+// Spec T3: a late decision of the previous view is no success of a view that never begins.
+func TestLateDecisionIsNoSuccess(t *testing.T) {
+	r := newLone(t, 4, 3)
+	a := r.block(0, r.root(), "a")
+	r.commitBlocks(a)
+	r.receiveChanges(1, nil, 0, 2)
+	r.decideBlocks(a)
+
+	r.receiveChanges(2, nil, 0, 2)
+
+	require.Equal(t, 1, r.progress().Backoff)
 }

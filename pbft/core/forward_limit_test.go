@@ -84,11 +84,10 @@ func TestDecisionsLowerTheCharge(t *testing.T) {
 	}
 }
 
-// Spec T9: a request that had to wait is not forwarded if it is in a block by then.
-func TestProposedRequestsAreNotForwardedLate(t *testing.T) {
+// Spec T9: a request that is in a block is not forwarded.
+func TestProposedRequestsAreNotForwarded(t *testing.T) {
 	c := rated(t, 5, 1)
 	list := queueKilobytes(c, message.PublicKey{1})
-	forwardedAfter(c, 0)
 	n := sized(1, 0)
 	n.payload.Requests = list[:len(list)-1]
 

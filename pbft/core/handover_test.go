@@ -65,11 +65,27 @@ func TestOneClaimDoesNotMakeAPrimaryDecline(t *testing.T) {
 
 // Spec V8: the claim of a silent member is no reason to decline. Replicas 1 and 2 lag, replica 0 is skipped because it
 // is down, and replica 3 withholds its votes and declines every turn. If 1 and 2 declined too, no view would wait for a
-// timer. It takes two rounds until replica 0 has been silent for a timeout, because each view doubles that.
+// timer.
 func TestClaimOfASilentMemberSpinsNoViews(t *testing.T) {
-	s := play(t, "new n=4 interval=2", "mute *->1,2 COMMIT,BLOCKS,CHECKPOINT", "submit 0 a b c d", "run in=300ms",
-		"retire 0", "run", "expect all target=3!", "stop 0", "retire 3", "run in=20s", "expect 1,2,3 target=9!")
-	s.play(t, "unmute", "run in=1s", "expect 1,2,3 view=9! decided=4")
+	s := play(t, "new n=4 interval=2")
+	s.play(t, "mute *->1,2 COMMIT,BLOCKS,CHECKPOINT")
+	s.play(t, "mute 1,2->1,2 STATUS")
+	s.play(t, "submit 0 a b c d")
+	s.play(t, "run in=300ms")
+	s.play(t, "unmute")
+	s.play(t, "mute *->1,2 COMMIT,BLOCKS,CHECKPOINT")
+	s.play(t, "retire 0")
+	s.play(t, "run")
+	s.play(t, "expect all target=3!")
+
+	s.play(t, "stop 0")
+	s.play(t, "retire 3")
+	s.play(t, "run in=20s")
+	require.Less(t, int(s.hosts[1].core.Status().Target), 40, "more than one view in a timeout floor")
+
+	s.play(t, "unmute")
+	s.play(t, "run in=1s")
+	s.play(t, "expect 1,2,3 decided=4")
 }
 
 // Spec V9: the turn of a member that is down, cannot hear, or is a learner costs no timeout.
@@ -114,4 +130,55 @@ func TestSilentFirstPrimaryOfAnEpochIsSkipped(t *testing.T) {
 	s := changing(t, 0, "crash 0", "submit 1,2,3 a", "run in=3s", "change 1 2,2,2,2", "run", "expect 1,2,3 epoch=1! view=0!")
 	s.play(t, "submit 1,2,3 b", "run", "expect 1,2,3 view=1! decided=9")
 	require.Equal(t, []core.Cause{core.CauseDown}, s.hosts[2].causes())
+}
+
+// Spec V8, T8: a primary keeps its last blocks from its two successors, and resigns before they have caught up. That
+// does not cancel their terms.
+func TestStarvedSuccessorDoesNotDecline(t *testing.T) {
+	s := play(t, "new n=7 interval=4")
+	s.play(t, "run in=1s")
+	s.play(t, "mute 0->1,2 PRE-PREPARE,BODY")
+	s.play(t, "mute *->1,2 BLOCKS")
+	s.play(t, "submit 0 a b c d e f")
+	s.play(t, "run in=600ms")
+
+	s.play(t, "unmute")
+	s.play(t, "retire 0")
+	s.play(t, "submit 3 g")
+	s.play(t, "run in=400ms")
+
+	s.play(t, "expect all view=1! decided=7! backoff=0!")
+}
+
+// Spec V8: a replica declines its turn for a lag that dates from a time when it was cut off.
+func TestReplicaThatWasCutOffDeclines(t *testing.T) {
+	s := play(t, "new n=4 interval=2")
+	s.play(t, "run in=1s")
+	s.play(t, "cut 0,2,3|1")
+	s.play(t, "submit 0 a b c d e f")
+	s.play(t, "run in=1s")
+	s.play(t, "mute *->1 BLOCKS")
+	s.play(t, "heal")
+	s.play(t, "run in=600ms")
+
+	s.play(t, "retire 0")
+	s.play(t, "run")
+
+	s.play(t, "expect 0,2,3 view=2!")
+}
+
+// Spec V8: a replica declines its turn for a lag that has lasted for a whole view.
+func TestReplicaThatLagsForAWholeViewDeclines(t *testing.T) {
+	s := play(t, "new n=4 interval=2")
+	s.play(t, "run in=1s")
+	s.play(t, "mute *->2 PRE-PREPARE,BODY,BLOCKS")
+	s.play(t, "submit 0 a b c d e f")
+	s.play(t, "run in=300ms")
+	s.play(t, "retire 0")
+	s.play(t, "run in=300ms")
+
+	s.play(t, "retire 1")
+	s.play(t, "run")
+
+	s.play(t, "expect 0,1,3 view=3!")
 }

@@ -77,47 +77,6 @@ func TestTimersFollowShorterTimeouts(t *testing.T) {
 	}
 }
 
-// Spec T3: the backoff grows by the number of views without a decision, including those that a replica skips, up to its
-// bound.
-func TestBackoffCountsViews(t *testing.T) {
-	s := play(t, "new n=4 byz=2,3 cap=4s", "submit 0 a", "run", "byz 2 VIEW-CHANGE view=3 to=1", "byz 3 VIEW-CHANGE view=3 to=1", "run")
-	require.Equal(t, 2, s.hosts[1].core.Status().Backoff)
-	require.Equal(t, 3, s.hosts[1].core.Status().BackoffMax)
-	s.play(t, "byz 2 VIEW-CHANGE view=90 to=1", "byz 3 VIEW-CHANGE view=90 to=1", "run")
-	require.Equal(t, 3, s.hosts[1].core.Status().Backoff)
-	require.EqualValues(t, 4, s.hosts[1].core.Status().Timeout.Seconds())
-}
-
-// Spec T3: the backoff decreases by one after 10 s. Decisions alone do not lower it.
-func TestBackoffFallsSlowly(t *testing.T) {
-	s := play(t, "new n=4 interval=64 byz=2,3 cap=4s", "byz 2 VIEW-CHANGE view=3", "byz 3 VIEW-CHANGE view=3", "run", "submit 3 a", "run",
-		"expect all decided=1 view=3!")
-	require.Equal(t, 2, s.hosts[0].core.Status().Backoff)
-	s.play(t, "load 3 blocks=40 every=1s in=9s")
-	require.Equal(t, 2, s.hosts[0].core.Status().Backoff, "10 s are not over")
-	s.play(t, "load 3 blocks=40 every=1s in=2s")
-	require.Equal(t, 1, s.hosts[0].core.Status().Backoff)
-}
-
-// Spec T3: the backoff also decreases in an idle cluster, so a later failure of the primary costs the shortest timeout.
-// A view without a decision then raises it as usual. The backoff stays while an obligation is late.
-func TestBackoffFallsInAnIdleCluster(t *testing.T) {
-	s := play(t, "new n=4 byz=2,3 cap=4s", "byz 2 VIEW-CHANGE view=3", "byz 3 VIEW-CHANGE view=3", "run", "expect all view=3!")
-	require.Equal(t, 2, s.hosts[0].core.Status().Backoff)
-	s.play(t, "run in=9s")
-	require.Equal(t, 2, s.hosts[0].core.Status().Backoff)
-	s.play(t, "run in=2s")
-	require.Equal(t, 1, s.hosts[0].core.Status().Backoff)
-	s.play(t, "run in=10s")
-	require.Equal(t, 0, s.hosts[0].core.Status().Backoff)
-	s.play(t, "crash 3", "submit 0,1,2 a", "run in=550ms", "expect 0,1,2 view=4!")
-	require.Equal(t, 1, s.hosts[0].core.Status().Backoff)
-
-	s = play(t, "new n=4 byz=2,3 cap=16s floor=4s", "byz 2 VIEW-CHANGE view=3", "byz 3 VIEW-CHANGE view=3", "run", "mute *->* PREPARE", "submit 0 a", "run in=15s",
-		"expect 0 view=3! suspects=0!")
-	require.Equal(t, 2, s.hosts[0].core.Status().Backoff)
-}
-
 // Spec T5: a pause of the process postpones the timer at most twice, and each time is counted.
 func TestPausesPutOffTwice(t *testing.T) {
 	s := play(t, "new n=4", "mute *->1", "submit 1 x", "turn 1", "tick 1 +3s", "turn 1", "tick 1 +3s", "turn 1", "expect 1 suspects=0!",

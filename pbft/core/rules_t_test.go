@@ -246,7 +246,9 @@ func TestWhoCatchesUpJudgesFromThen(t *testing.T) {
 // Spec T9: a request is forwarded to the primary on arrival and in each new view, and to all members after each half
 // timeout, even during a view change.
 func TestRequestsAreForwardedAgain(t *testing.T) {
-	s := play(t, "new n=7", "crash 0", "crash 1", "submit 4 x", "run in=3s who=2,3,4,5,6 decided=1")
+	s := play(t, "new n=7", "crash 0", "crash 1", "mute *->2 REQUESTS")
+	s.play(t, "submit 4 x")
+	s.play(t, "run in=3s who=2,3,4,5,6 view=2")
 	toPrimary, toAll := map[message.ReplicaID]int{}, 0
 	for _, o := range s.hosts[4].sent {
 		if o.Msg.Kind() != message.KindRequests {

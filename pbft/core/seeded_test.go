@@ -135,6 +135,8 @@ var tests = map[string]string{
 	"M595": "TestIdleClusterKeepsItsPrimary",
 	"M596": "TestPrimaryFinishesItsBlocks",
 	"M597": "TestLengthOfATerm",
+	"M598": "TestHiddenLoadStopsNoTerm",
+	"M599": "TestStarvedSuccessorDoesNotDecline",
 }
 
 // TestSeededBugs runs each trace with the seeded bugs that its header names, and requires the violation that the header

@@ -47,7 +47,7 @@ func TestIdleClusterKeepsItsPrimary(t *testing.T) {
 	s.play(t, "expect all target=0! suspects=0!")
 }
 
-// Spec T8: each decision uses a third of a term, and idle time gives nothing back.
+// Spec T8: an isolated decision uses a third of a term, and idle time gives nothing back.
 func TestTermRunsForAThirdAfterADecision(t *testing.T) {
 	s := play(t, "new n=4 term=3s")
 	s.play(t, "load 0 every=3s in=6s")
@@ -95,7 +95,7 @@ func TestHoldUpExtendsNoTerm(t *testing.T) {
 func TestSuspicionPausesWithTheTerm(t *testing.T) {
 	s := play(t, "new n=4 term=3s overstay=0,1,2")
 	s.play(t, "load 0 every=500ms in=5s")
-	s.play(t, "run in=1s")
+	s.play(t, "run in=5s")
 	s.play(t, "expect 3 suspects=2 slow=1!")
 	s.hosts[3].sent = nil
 
@@ -244,4 +244,27 @@ func TestSuccessorGetsAWholeTerm(t *testing.T) {
 	s.play(t, "load 2 every=250ms in=2750ms")
 
 	s.play(t, "expect all target=1!")
+}
+
+// Spec T8, T3: terms run on for as long as the load has lasted, but for at most two terms. The idle views that end as
+// planned raise no backoff.
+func TestTermsRunOnAfterALastingLoad(t *testing.T) {
+	for lasted, views := range map[string]string{"1500ms": "0", "2500ms": "1", "4500ms": "2", "14500ms": "6"} {
+		s := play(t, "new n=4 term=3s")
+
+		s.play(t, "load 0 every=500ms in="+lasted)
+		s.play(t, "run in=9s")
+
+		s.play(t, "expect all view="+views+"! handovers="+views+"! backoff=0!")
+	}
+}
+
+// Spec T8: after a lasting load, a primary cannot stop the backups' terms by proposing nothing.
+func TestHiddenLoadStopsNoTerm(t *testing.T) {
+	s := play(t, "new n=4 term=3s overstay=2")
+	s.play(t, "load 0 every=500ms in=6s")
+
+	s.play(t, "run in=5s")
+
+	s.play(t, "expect all view=3! decided=12!")
 }

@@ -85,3 +85,22 @@ func TestSlowDecisionsKeepTheBackoff(t *testing.T) {
 		require.Equal(t, want, x.backoff, "%d blocks", blocks)
 	}
 }
+
+// Spec S3: the interval is twice the average wait for large blocks, up to half of the floor. Small blocks, and those that
+// nobody waited for, take it back to its minimum.
+func TestRepeatIntervalFollowsLargeBlocks(t *testing.T) {
+	x := timing{floor: 800 * msec, cap: 20 * clock.Second, since: second(1)}
+	intervalAfter := func(wait clock.Duration, bytes int) clock.Duration {
+		for range 50 {
+			x.noteBlockTime(second(1).Add(wait), bytes)
+		}
+		return x.repeatInterval().Round(msec)
+	}
+
+	require.Equal(t, 300*msec, intervalAfter(150*msec, largeBytes))
+	require.Equal(t, 400*msec, intervalAfter(700*msec, largeBytes))
+	require.Equal(t, 100*msec, intervalAfter(700*msec, largeBytes-1))
+
+	x.since = clock.Instant{}
+	require.Equal(t, 100*msec, intervalAfter(700*msec, largeBytes))
+}
