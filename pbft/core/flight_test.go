@@ -51,3 +51,20 @@ func TestWindowFillsLongLinks(t *testing.T) {
 	requests, _ := c.undecided()
 	require.Equal(t, 640, requests)
 }
+
+// A small block does not wait if it has an overdue request, or if the epoch is ending (spec B4, T9, G5).
+func TestSmallBlocksThatDoNotWait(t *testing.T) {
+	c := rated(t, 4, 0)
+	c.top = 1
+	c.pipeline.depth = 1
+	x := addOpening(c, 1, true)
+	waits := func() bool { return c.holdBack(1, 100, rateBlock, clock.Instant{}) }
+	require.True(t, waits())
+
+	c.end = 256
+	require.False(t, waits())
+
+	c.end = 0
+	c.noteOverdue(1, &x.req)
+	require.False(t, waits())
+}

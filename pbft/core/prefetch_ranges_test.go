@@ -181,3 +181,100 @@ func TestDistantCommitCertDecidesAnAnswer(t *testing.T) {
 		require.Nil(t, c.cc, "peers would refuse it")
 	}
 }
+
+// Spec N9: an unused slot is not awaited, even if the grace is longer than the clock has run.
+func TestUnusedSlotIsNotAwaited(t *testing.T) {
+	a := prefetch{grace: 2 * clock.Second, pulls: make([]rangePull, PullsMost)}
+
+	require.False(t, a.awaitsAnswer(second(1)))
+}
+
+// Spec N9: an answer ends an earlier pull of a higher range only if that had timed out. One that nobody asked for ends none.
+func TestAnswerEndsAHigherPullThatTimedOut(t *testing.T) {
+	a := prefetch{pulls: make([]rangePull, PullsMost)}
+	a.notePull(0, 8, 16, second(1), clock.Second)
+	a.notePull(0, 4, 8, second(3), clock.Second)
+	a.noteAnswer(0, 0)
+	require.Equal(t, 1, a.pulls[1].timeouts)
+
+	a.noteAnswer(0, 4)
+
+	require.Zero(t, countOpen(a.pullsTo(0)))
+}
+
+// Spec N9, D1: a block that exceeds the window is still pulled, but no answer that would exceed the buffer.
+func TestLimitsOfOnePull(t *testing.T) {
+	a := prefetch{block: 1 << 20}
+
+	require.True(t, a.fits(1<<20, second(1)))
+	require.False(t, a.fits(prefetchBytes+1, second(1)))
+}
+
+// Spec N9: a replica that hears from nobody pulls no ranges.
+func TestCutOffReplicaPullsNoRanges(t *testing.T) {
+	c := rated(t, 4, 3)
+	othersDecided(c, 100)
+	require.True(t, c.needsRanges())
+
+	c.now = c.now.Add(clock.Second)
+
+	require.False(t, c.needsRanges())
+}
+
+// Spec N9: while the missing bodies only seem to be in flight, a replica that has been getting ranges goes on
+// prefetching. So does one with a stored range.
+func TestWhenPrefetchingGoesOn(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(c *Core)
+		active bool
+	}{
+		"it lags":              {func(*Core) {}, true},
+		"it has caught up":     {func(c *Core) { othersDecided(c, 1) }, false},
+		"no range has arrived": {func(c *Core) { c.prefetch.block = 0 }, false},
+		"it is cut off":        {func(c *Core) { c.now = second(2) }, false},
+		"a range is stored": {func(c *Core) {
+			c.prefetch.store(committedRange(8, 12), 1, 128)
+			c.now = second(2)
+		}, true},
+	} {
+		c := rated(t, 4, 3)
+		decideSized(c, largeBytes)
+		c.notePushed(&c.ownBlock(1).header)
+		othersDecided(c, 20)
+		c.prefetch.active = true
+		c.prefetch.block = largeBytes
+		tc.change(c)
+
+		c.catchUp()
+
+		require.Equal(t, tc.active, c.prefetch.active, name)
+	}
+}
+
+// Spec N9: blocks 1 to 4 have been requested. The next range is left out if its first and last body are here and decided.
+func TestRangesEndWhereBodiesBegin(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(c *Core)
+		pulls  uint64
+	}{
+		"both are here":         {func(*Core) {}, 0},
+		"the first is missing":  {func(c *Core) { c.ownBlock(5).payload = nil }, 1},
+		"the last is missing":   {func(c *Core) { c.ownBlock(8).payload = nil }, 1},
+		"the last is unknown":   {func(c *Core) { delete(c.nodes, c.own[8]) }, 1},
+		"the last is undecided": {func(c *Core) { c.decided = c.ownPoint(7) }, 1},
+	} {
+		c := rated(t, 4, 3)
+		for range 8 {
+			decideSized(c, 1)
+		}
+		c.held = 0
+		othersDecided(c, 8)
+		c.prefetch.block = 1
+		c.prefetch.notePull(1, 0, 4, c.now, clock.Second)
+		tc.change(c)
+
+		c.fillPullWindow()
+
+		require.Equal(t, tc.pulls, c.stats.Fetches, name)
+	}
+}

@@ -173,15 +173,15 @@ func withLearner(t *testing.T, settings string) *script {
 	return s
 }
 
-// Spec T8, R4: a learner counts a hand-over too, whether or not a successor is skipped.
+// Spec T8, R4: a learner counts each hand-over too, whether or not a successor is skipped.
 func TestLearnerCountsHandovers(t *testing.T) {
-	for down, view := range map[string]string{"5": "1", "1": "2"} {
+	for down, view := range map[string]string{"5": "2", "1": "3"} {
 		s := withLearner(t, "")
 		s.play(t, "crash "+down)
 
-		s.play(t, "load 2 every=250ms in=3500ms")
+		s.play(t, "load 2 every=250ms in=7750ms")
 
-		s.play(t, "expect 6 handovers=1! view="+view+"!")
+		s.play(t, "expect 6 handovers=2! view="+view+"!")
 	}
 }
 

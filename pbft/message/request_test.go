@@ -203,3 +203,11 @@ func TestFormOfEpochBoundRequests(t *testing.T) {
 		require.ErrorIs(t, err, c.want, name)
 	}
 }
+
+// Requests that carry the members' signatures are valid in one epoch only (spec G8).
+func TestRequestsOfOneEpoch(t *testing.T) {
+	for _, r := range []message.Request{{Type: message.RequestLevel}, {Type: message.RequestChange}, {Type: message.RequestStep}} {
+		require.True(t, r.EpochBound(), r.Type)
+	}
+	require.False(t, new(message.Request).EpochBound())
+}

@@ -9,6 +9,8 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/recovery"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/internal/life"
+	"github.com/twothirds-bft/twothirds/pbft/internal/statesync"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
 )
@@ -85,4 +87,50 @@ func TestToolsDistrustAProvisionalSnapshot(t *testing.T) {
 	assert.Equal(t, recovery.Wrong, d.files()[0].Condition, "the next start removes it")
 
 	assert.Len(t, certs(withProvisional(t, "confirmed")), 1)
+}
+
+// A trial does not turn a shutdown, a removal or a forgotten vote into another start (spec G9).
+func TestTrialIsNotBlamedForEverything(t *testing.T) {
+	d := withProvisional(t, "downloaded")
+	from := d.startsAt(8, d.volatile())
+
+	for _, err := range []error{life.ErrClosed, core.ErrRemoved, &core.ForgottenError{}} {
+		require.ErrorIs(t, from.Origin.BlameTrial(err), err)
+	}
+}
+
+// A start from any other state must not count as the trial, which would then confirm a snapshot that nobody has checked (spec G9).
+func TestTrialMustStartFromItsSnapshot(t *testing.T) {
+	d := withProvisional(t, "downloaded")
+	d.certified(12, recovery.NotTried)
+
+	_, err := d.start(d.volatile())
+
+	require.ErrorContains(t, err, "cannot start from it")
+}
+
+// Only an application that cannot replace a void state gets a trial again, and only a start that has replaced that state
+// ends the record (spec G9).
+func TestPhaseAfterAStart(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before  statesync.Phase
+		applied message.Seq
+		restore error
+		after   statesync.Phase
+	}{
+		"another error":          {statesync.Downloaded, 4, errInjected, statesync.Tried},
+		"nothing to discard":     {statesync.Downloaded, 0, exec.ErrDiscardState, statesync.Tried},
+		"the void state remains": {statesync.Discarded, 4, exec.ErrDiscardState, statesync.Discarded},
+		"no state is void":       {statesync.Tried, 0, nil, statesync.NoTrial},
+	} {
+		d := withProvisional(t, string(tc.before))
+		d.fail = func(call string) error { return map[string]error{"Restore": tc.restore}[call] }
+
+		_, err := d.start(d.durable(tc.applied))
+
+		require.Equal(t, tc.restore != nil, err != nil, name)
+		files := statesync.NewFiles(d.Life, d.dir, nil)
+		require.NoError(t, files.LoadTrial())
+		require.Equal(t, tc.after, files.Trial().Phase, name)
+	}
 }

@@ -8,27 +8,6 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// It takes a weak quorum of slow answers to lengthen the timeouts of pulls, and only for a while (spec N9).
-func TestSlowAnswersDelayPulls(t *testing.T) {
-	c := dispersing(t, 1)
-	answer := func(i int) {
-		c.notePullTime(i, c.now.Add(-rateTrip-300*msec), &message.Blocks{Blocks: []message.BlockData{{Raw: make([]byte, rateBlock)}}})
-	}
-	usual := c.timing.repeatInterval()
-	answer(2)
-	answer(3)
-	require.Equal(t, usual, c.pullInterval(0))
-
-	answer(4)
-	require.Equal(t, usual+c.timing.timeout()/2, c.pullInterval(0), "the view may depend on this pull")
-	c.decided.Seq = 1
-	require.Equal(t, usual+600*msec, c.pullInterval(0))
-
-	c.now = c.now.Add(pullSampleLifetime + 1)
-	c.updateGrace()
-	require.Equal(t, usual, c.pullInterval(0))
-}
-
 // A former primary keeps only the oldest request of its clients, and those that are overdue (spec T10).
 func TestFormerPrimaryShedsItsBacklog(t *testing.T) {
 	const requests = 40

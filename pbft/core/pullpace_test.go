@@ -1,0 +1,126 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// It takes a weak quorum of slow answers to lengthen the timeouts of pulls, and only for a while (spec N9).
+func TestSlowAnswersDelayPulls(t *testing.T) {
+	c := dispersing(t, 1)
+	answer := func(i int) {
+		c.notePullTime(i, c.now.Add(-rateTrip-300*msec), &message.Blocks{Blocks: []message.BlockData{{Raw: make([]byte, rateBlock)}}})
+	}
+	usual := c.timing.repeatInterval()
+	answer(2)
+	answer(3)
+	require.Equal(t, usual, c.pullInterval(0))
+
+	answer(4)
+	require.Equal(t, usual+c.timing.timeout()/2, c.pullInterval(0), "the view may depend on this pull")
+	c.decided.Seq = 1
+	require.Equal(t, usual+600*msec, c.pullInterval(0))
+
+	c.now = c.now.Add(pullSampleLifetime + 1)
+	c.updateGrace()
+	require.Equal(t, usual, c.pullInterval(0))
+}
+
+// othersDecided has a weak quorum report a decided seq to replica 3.
+func othersDecided(c *Core, s message.Seq) {
+	c.onStatus(1, &message.Status{Decided: s})
+	c.onStatus(2, &message.Status{Decided: s})
+}
+
+// Spec N9: only the primary's bodies, and only those in the window, suggest that more are in flight.
+func TestWhichBodiesDeferPulls(t *testing.T) {
+	for name, tc := range map[string]struct {
+		from int
+		seq  message.Seq
+		flow bool
+	}{
+		"the primary's":    {0, 256, true},
+		"a backup's":       {1, 256, false},
+		"above the window": {0, 257, false},
+	} {
+		c := rated(t, 4, 3)
+		c.timing.floor = 2 * clock.Second // longer than the clock has run
+
+		c.onBody(tc.from, &message.Body{Header: message.Header{Seq: tc.seq, PayloadSize: largeBytes}})
+
+		require.Equal(t, tc.flow, c.bodiesFlow(), name)
+	}
+}
+
+// Spec N9: a body in flight is still pulled if the others may need this replica's vote for it.
+func TestUndecidedBodyIsNotLeftInFlight(t *testing.T) {
+	c := rated(t, 4, 3)
+	c.notePushed(&message.Header{Seq: 5, PayloadSize: largeBytes})
+	require.False(t, c.arrivesUnasked(5))
+
+	othersDecided(c, 6)
+
+	require.True(t, c.arrivesUnasked(5))
+}
+
+// Spec N9: a missing large body gets half a timeout, unless a later one has overtaken it.
+func TestGraceOfALargeBody(t *testing.T) {
+	c := rated(t, 4, 3)
+	decideSized(c, largeBytes)
+	usual := c.timing.repeatInterval()
+	require.Equal(t, usual, c.pullInterval(0))
+
+	c.ownBlock(1).payload = nil
+	require.Equal(t, usual+c.timing.timeout()/2, c.pullInterval(0))
+
+	c.notePushed(&message.Header{Seq: 2, PayloadSize: largeBytes})
+	require.Equal(t, usual, c.pullInterval(0))
+}
+
+// Spec N9: only a large answer to an open pull shows how long a peer takes.
+func TestWhichAnswersAreTimed(t *testing.T) {
+	for name, tc := range map[string]struct {
+		open  bool
+		from  message.Seq
+		bytes int
+		timed bool
+	}{
+		"a large answer":     {true, 0, largeBytes, true},
+		"a small answer":     {true, 0, largeBytes - 1, false},
+		"other blocks":       {true, 1, largeBytes, false},
+		"nothing was pulled": {false, 0, largeBytes, false},
+	} {
+		c := rated(t, 4, 3)
+		c.pulls.byPeer[1] = openPull{open: tc.open, sent: c.now}
+		m := committedRange(tc.from, tc.from+1)
+		m.Blocks[0].Raw = make([]byte, tc.bytes)
+
+		c.onBlocks(1, m)
+
+		require.Equal(t, tc.timed, !c.peers[1].pulled.at.IsZero(), name)
+	}
+}
+
+// Spec N9, D2: a pull that names a digest uses up the peer's answers of this turn, and a pull of a range does not.
+func TestOnlyRangesShareATurn(t *testing.T) {
+	named := message.Point{Chain: message.Digest{1}}
+	for name, tc := range map[string]struct {
+		pull    message.Fetch
+		dropped uint64
+	}{
+		"a range":       {},
+		"from a digest": {message.Fetch{From: named}, 1},
+		"to a digest":   {message.Fetch{Want: named}, 1},
+	} {
+		c := rated(t, 4, 3)
+
+		c.onFetch(1, &tc.pull)
+		c.onFetch(1, &tc.pull)
+
+		require.Equal(t, tc.dropped, c.stats.Drops[DropServed], name)
+	}
+}
