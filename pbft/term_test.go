@@ -7,7 +7,9 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -41,12 +43,12 @@ func withShortTerms(cfg *pbft.Config) {
 // writer is Client.Do or Replica.Submit.
 type writer func(context.Context, []byte) ([]byte, error)
 
-// patientClient returns a client whose retransmissions come too late to hide a lost request.
-func (c *cluster) patientClient() writer {
+// newClient starts a client. With a long retryMin, its retransmissions come too late to hide a lost request.
+func (c *cluster) newClient(retryMin time.Duration) writer {
 	key, err := crypto.Generate(rand.Reader)
 	require.NoError(c.t, err)
 	k, err := client.New(client.Config{
-		Genesis: c.genesis, Key: key, Logger: slog.New(slog.DiscardHandler), RetryMin: termTimeout,
+		Genesis: c.genesis, Key: key, Logger: slog.New(slog.DiscardHandler), RetryMin: retryMin,
 		Connect: func(h transport.Handler, up func(transport.Peer)) (client.Endpoint, error) {
 			return c.net.JoinClient(key.Public(), transport.Config{Members: c.members, Handler: h, OnUp: up})
 		},
@@ -86,6 +88,7 @@ func (c *cluster) writeFor(d time.Duration, writers ...writer) (latencies []time
 
 // requireOnlyHandovers checks that the primary has changed, and only at the end of a term.
 func (c *cluster) requireOnlyHandovers() {
+	synctest.Wait()
 	for i, r := range c.reps {
 		s := r.Status()
 		require.NotZero(c.t, s.View, "replica %d", i)
@@ -104,7 +107,7 @@ func TestHandoversLoseNoOperation(t *testing.T) {
 				c.startAll()
 				c.rest()
 
-				latencies := c.writeFor(5*shortTerm/2, c.patientClient(), c.reps[0].Submit, c.reps[1].Submit)
+				latencies := c.writeFor(5*shortTerm/2, c.newClient(termTimeout), c.reps[0].Submit, c.reps[1].Submit)
 
 				require.Less(t, slices.Max(latencies), termTimeout/2)
 				require.EqualValues(t, 2, c.reps[0].Status().View)
@@ -114,28 +117,38 @@ func TestHandoversLoseNoOperation(t *testing.T) {
 	}
 }
 
-// A hand-over passes over a successor that cannot lead, without waiting for a timeout (spec V8, V9).
+// starveSuccessor has short terms, and keeps all blocks from replica 1 until the returned function is called.
+func (c *cluster) starveSuccessor() (feed func()) {
+	var fed atomic.Bool
+	c.tune = func(cfg *pbft.Config) {
+		withShortTerms(cfg)
+		slow(func(_ message.ReplicaID, to transport.Peer, f transport.Frame) time.Duration {
+			if to == c.keys[1].Public() && f.Class == transport.Bulk && !fed.Load() {
+				return time.Hour
+			}
+			return 0
+		})(cfg)
+	}
+	return func() { fed.Store(true) }
+}
+
+// A hand-over passes over a successor that is down, or has returned and is far behind. It does not wait for a timeout
+// (spec V8, V9).
 func TestHandoverSkipsSuccessor(t *testing.T) {
-	for name, lost := range map[string]func(transport.Frame) bool{
-		"down":   func(transport.Frame) bool { return true },
-		"behind": func(f transport.Frame) bool { return f.Class == transport.Bulk },
-	} {
-		t.Run(name, func(t *testing.T) {
+	for _, returns := range []bool{false, true} {
+		t.Run(fmt.Sprint("returns=", returns), func(t *testing.T) {
 			inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 				c.genesis.Interval = 2
-				c.tune = func(cfg *pbft.Config) {
-					withShortTerms(cfg)
-					slow(func(_ message.ReplicaID, to transport.Peer, f transport.Frame) time.Duration {
-						if to == c.keys[1].Public() && lost(f) {
-							return time.Hour
-						}
-						return 0
-					})(cfg)
-				}
+				c.starveSuccessor()
 				c.startAll()
 				c.rest()
+				require.NoError(t, c.reps[1].Close())
+				c.blocks(0, 8)
+				if returns {
+					c.start(1, false)
+				}
 
-				latencies := c.writeFor(3*shortTerm/2, c.reps[0].Submit)
+				latencies := c.writeFor(shortTerm, c.reps[0].Submit)
 
 				require.Less(t, slices.Max(latencies), termTimeout)
 				s := c.reps[0].Status()
@@ -144,6 +157,43 @@ func TestHandoverSkipsSuccessor(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A primary cannot cancel its successor's term by keeping blocks from it, even if pulling them takes longer than a
+// timeout (spec V8, T1).
+func TestStarvedSuccessorKeepsItsTerm(t *testing.T) {
+	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
+		feed := c.starveSuccessor()
+		c.startAll()
+		c.rest()
+		time.AfterFunc(shortTerm+2*termTimeout, feed)
+
+		c.writeFor(shortTerm+termTimeout, c.reps[2].Submit)
+
+		c.requireOnlyHandovers()
+	})
+}
+
+// The terms that a replica has missed do not lengthen its timeout, so its own term ends when the others expect (spec
+// T3).
+func TestMissedTermsRaiseNoTimeout(t *testing.T) {
+	inBubble(t, 4, withShortTerms, func(t *testing.T, c *cluster) {
+		c.startAll()
+		c.rest()
+		require.NoError(t, c.reps[3].Close())
+		for c.reps[0].Status().View < 5 {
+			c.submit(0, "load")
+			c.rest()
+		}
+
+		c.start(3, false)
+		c.settle()
+		c.rest()
+
+		s := c.reps[3].Status()
+		require.GreaterOrEqual(t, s.View, message.View(5))
+		require.Equal(t, termTimeout, s.Timeout)
+	})
 }
 
 // slowCounter takes longer than a timeout for each block.
@@ -188,7 +238,7 @@ func TestSlowSignersCauseOnlyHandovers(t *testing.T) {
 		c.startAll()
 		c.rest()
 
-		c.writeFor(4*shortTerm, c.patientClient(), c.reps[0].Submit)
+		c.writeFor(4*shortTerm, c.newClient(termTimeout), c.reps[0].Submit)
 
 		c.requireOnlyHandovers()
 	})

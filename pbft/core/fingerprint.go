@@ -210,7 +210,7 @@ func (c *Core) appendTime(e *encoder) {
 		p.lag.appendTime(e)
 	}
 	e.instant(c.mode.retiredAt)
-	e.flag(c.timing.skipped, c.mode.keptUp)
+	e.flag(c.timing.skipped, c.mode.keptUp, c.mode.away)
 	for k := range c.pulls.kinds {
 		x := &c.pulls.kinds[k]
 		e.point(x.from, x.reached, x.goal)
@@ -244,7 +244,7 @@ func (c *Core) appendRates(e *encoder) {
 }
 
 func (t *term) appendTime(e *encoder) {
-	e.num(uint64(t.used))
+	e.num(uint64(t.used), uint64(t.borrowed))
 	e.flag(t.overstayed)
 	e.instant(t.counted, t.runsFrom, t.runsTo, t.endedAt)
 }

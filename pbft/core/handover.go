@@ -58,10 +58,11 @@ func (c *Core) handingOver() bool { return c.retiring() || c.termEnded() }
 // that the last primary may have caused is no reason, or a faulty one could cancel the terms of its successors.
 func (c *Core) declines() bool { return c.retiring() || c.farBehind() && !c.mode.keptUp }
 
-// noteKeptUp updates keptUp from the statuses of the peers.
+// noteKeptUp updates keptUp and away from the statuses of the peers.
 func (c *Core) noteKeptUp() {
 	reporting := c.peerPower(func(p *peer) bool { return !p.heard.IsZero() && !c.silent(p) })
 	informed := c.sys.Power(c.self)+reporting >= c.sys.Quorum()
+	c.mode.away = !informed
 	c.mode.keptUp = informed && (c.mode.keptUp || !c.farBehind())
 }
 

@@ -48,6 +48,7 @@ type mode struct {
 
 	retiredAt clock.Instant // since when this primary has been handing over, or zero (spec V8)
 	keptUp    bool          // it has been level with the others in this view, and has not been cut off since (spec V8)
+	away      bool          // it has restarted or was cut off, and no quorum had reported by its last ping (spec T3)
 
 	fault error // why the replica has halted, or nil
 }

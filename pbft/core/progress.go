@@ -54,6 +54,7 @@ func (c *Core) armProgressTimer() {
 func (c *Core) noteHeldUp() {
 	t := &c.timing
 	held := c.applied < c.decided.Seq || c.decided.Seq >= c.high() || c.weakDecided() > c.decided.Seq
+	held = held || c.voterLacksBase()
 	if held || t.heldUp {
 		t.heldUpAt = c.now
 	}

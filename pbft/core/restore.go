@@ -170,6 +170,7 @@ func (c *Core) resume(r Restored, first bool) {
 	c.timing.backoff = min(c.timing.backoffMax, int(min(c.view-min(c.view, c.timing.decidedIn), 64)))
 	c.timing.target = c.view
 	c.timing.succeeded = true
+	c.mode.away = !r.Bootstrap
 	c.pipeline.since, c.pool.pace.from = c.now, c.now
 	for _, m := range c.outbox.checkpoints {
 		c.onCheckpoint(c.self, m)

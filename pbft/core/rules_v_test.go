@@ -393,7 +393,7 @@ func TestOvertakenPrimarySignsNothing(t *testing.T) {
 	s.mute = append(s.mute, late)
 	s.play(t, "mute 0->1 VIEW-CHANGE,PC", "run in=2s who=0,1,2,3 view=1", "run in=20ms", "expect all view=1! tip=1",
 		"mute *->2 VIEW-CHANGE,NEW-VIEW,PC", "run in=5s who=0,1,2,3 target=2", "unmute", "mute *->2 VIEW-CHANGE,NEW-VIEW,LEAVE,SUSPECT,PC", "mute 2->* SUSPECT",
-		"run in=10s who=0,1,3 decided=1", "run in=2s who=2 decided=1", "expect 2 target=2! view=1!")
+		"run in=40s who=0,1,3 view=3 decided=1", "run in=2s who=2 decided=1", "expect 2 target=2! view=1!")
 	for _, from := range []int{0, 1, 3} {
 		for _, o := range s.hosts[from].sent {
 			vc, change := o.Msg.(*message.ViewChange)

@@ -6,11 +6,12 @@ import "github.com/twothirds-bft/twothirds/clock"
 // judge how well it uses it (spec T8).
 type term struct {
 	used       clock.Duration
-	counted    clock.Instant // when used was last updated
-	runsFrom   clock.Instant // when the present period of load began, perhaps in an earlier view
-	runsTo     clock.Instant // without further load, the term pauses then
-	endedAt    clock.Instant // when this replica, as the primary, stopped proposing; otherwise zero
-	overstayed bool          // this replica suspects the primary for not handing over
+	borrowed   clock.Duration // the part that was spent waiting for the NEW-VIEW (spec V6)
+	counted    clock.Instant  // when used was last updated
+	runsFrom   clock.Instant  // when the present period of load began, perhaps in an earlier view
+	runsTo     clock.Instant  // without further load, the term pauses then
+	endedAt    clock.Instant  // when this replica, as the primary, stopped proposing; otherwise zero
+	overstayed bool           // this replica suspects the primary for not handing over
 }
 
 const (
@@ -33,7 +34,7 @@ func (t *term) count(now clock.Instant) {
 
 // restart begins the term of another view. The period of load goes on.
 func (t *term) restart(now clock.Instant) {
-	*t = term{counted: now, runsFrom: t.runsFrom, runsTo: t.runsTo}
+	*t = term{used: t.borrowed, counted: now, runsFrom: t.runsFrom, runsTo: t.runsTo}
 }
 
 // noteLoad lets the term run on for as long as the load has lasted, between a third of a term and two terms. Backups do

@@ -31,6 +31,12 @@ func (c *Core) restartTimers() {
 	if c.farBehind() {
 		c.timing.succeeded = true // a long catch-up would otherwise double the timeout in each term
 	}
+	if c.mode.away && c.now.Sub(c.timing.calm.from) < c.timing.floor {
+		c.timing.succeeded = true // queued messages take a returning replica through all the views that it has missed
+	}
+	if c.target != c.timing.target {
+		c.term.borrowed = 0
+	}
 	c.timing.onTarget(c.now, c.target)
 	c.term.restart(c.now)
 	c.rest = rest{}
@@ -104,6 +110,9 @@ func (c *Core) onTimers() {
 	}
 	if c.due(t.progress) {
 		c.onProgressTimer()
+	}
+	if c.due(t.newView) && c.borrowTimeout() {
+		t.newView = t.start(c.now)
 	}
 	if c.due(t.newView) {
 		t.newView, t.suspected = clock.Instant{}, true
