@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/faulty"
 )
 
@@ -34,8 +35,18 @@ type estimator struct {
 	view    uint64
 	ticks   int           // since the view began
 	middle  faulty.Sample // when the view had settled
+	credit  float64       // of the sampler, at that time
+	clients []progress    // at that time
 	skipped faulty.Sample // the time and the operations that were not simulated
 }
+
+// progress says how many operations a client has completed, and when it completed the last.
+type progress struct {
+	done int
+	at   clock.Instant
+}
+
+func (c *client) progress() progress { return progress{done: c.begun - len(c.under), at: c.served} }
 
 // estimate runs until no further round of terms would end in time.
 func (w *world) estimate(ctx context.Context, term time.Duration) (*benchmarks.FaultyFigures, error) {
@@ -75,7 +86,7 @@ func (e *estimator) tick() {
 		e.view = view
 		e.ticks = 0
 	case e.ticks == termTicks*4/10:
-		e.middle = e.sample()
+		e.beginMiddle()
 	case e.ticks == termTicks*9/10:
 		e.skip()
 	}
@@ -87,14 +98,38 @@ func (e *estimator) sample() faulty.Sample {
 	return faulty.Sample{At: w.since(w.now) + e.skipped.At, View: e.view, Done: float64(w.delivered) + w.sampler.credit + e.skipped.Done}
 }
 
+func (e *estimator) beginMiddle() {
+	e.middle = e.sample()
+	e.credit = e.w.sampler.credit
+	e.clients = nil
+	for _, c := range e.w.clients {
+		e.clients = append(e.clients, c.progress())
+	}
+}
+
+// middleRate returns the operations per second since the view settled. If latencies are long, it measures each client
+// from one completion to another. A search would otherwise select the candidates whose counts were rounded down.
+func (e *estimator) middleRate() (rate float64) {
+	now := e.sample()
+	observed := now.At - e.middle.At
+	if e.w.sampler.credit > e.credit {
+		return (now.Done - e.middle.Done) / observed.Seconds()
+	}
+	for i, c := range e.w.clients {
+		from, to := e.clients[i], c.progress()
+		took := min(max(to.at.Sub(from.at), observed*3/4), observed*5/4)
+		rate += float64(to.done-from.done) / took.Seconds()
+	}
+	return rate
+}
+
 // skip accounts for the part of the term that is not simulated. Operations that have waited for most of the view would
 // wait throughout that part too.
 func (e *estimator) skip() {
-	w, now := e.w, e.sample()
-	observed := now.At - e.middle.At
+	w := e.w
 	rest := max(e.term-w.longestTerm(), 0)
+	e.skipped.Done += e.middleRate() * rest.Seconds()
 	e.skipped.At += rest
-	e.skipped.Done += (now.Done - e.middle.Done) * rest.Seconds() / observed.Seconds()
 	for _, c := range w.clients {
 		for op, o := range c.under {
 			if w.now.Sub(o.meant) > shortTerm*3/4 {

@@ -132,7 +132,7 @@ func (b *bench) flags(cmd *cobra.Command) {
 	f.DurationVar(&l.FaultFor, "fault-for", 0, "duration of a fault that ends (default: a third of --for)")
 	f.StringVar(&c.Faulty, "faulty", "", "make members faulty with these `parameters` (listed above), such as replicas=1,direct=omit,overstay")
 	cli.Number(cmd, &b.search, "search", 0, 0, cli.Forever, "search for the worst --faulty in simulation, for this much real time")
-	cli.Number(cmd, &c.Term, "term", 0, 0, 1000*time.Hour, "time under load after which a primary hands over; a term has at least four timeouts (default 30s)")
+	cli.Number(cmd, &c.Term, "term", 0, 0, 1000*time.Hour, "time under load after which a primary hands over, at least 2s (default 30s)")
 	f.StringVar(&c.Class, "class", "B", "how to run the replicas: A (multi-process), B (single-process) or C (simulated)")
 	f.StringVar(&c.Link, "link", "tls", "transport: tls, tcp (unencrypted) or memory (not with --class A)")
 	f.StringVar(&c.Log, "log", "wal", "log storage: wal (synced files), memory, or recent (only the newest blocks, in memory)")

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,6 +26,9 @@ const benchAppHelp = placeHelp + `
 ` + workloadHelp + `
 With --genesis, bench sends --ops to a cluster that is already running. It injects no fault and checks nothing.
 `
+
+// benchTermMin is the shortest term with the default timeouts (spec T8).
+const benchTermMin = 2 * time.Second
 
 // benchTarget holds the flags that select another application, place or cluster than those of the three classes.
 type benchTarget struct {
@@ -89,6 +93,9 @@ func (b *bench) resolve(cmd *cobra.Command, args []string) error {
 	cfg, err := t.place.config(cmd, args)
 	if err := cmp.Or(checkBenchFlags(cmd), err); err != nil {
 		return err
+	}
+	if term := b.cluster.Term; term != 0 && term < benchTermMin {
+		return fmt.Errorf("--term %v: want at least %v, which is four timeouts", term, benchTermMin)
 	}
 	p := cfg.Place
 	if b.cluster.Dir = cmp.Or(b.cluster.Dir, p.Dir); b.cluster.Class != "C" {

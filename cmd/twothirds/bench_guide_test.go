@@ -23,7 +23,7 @@ func TestBenchmarkingGuide(t *testing.T) {
 	guide := string(b)
 	t.Chdir(t.TempDir())
 
-	needsSetup := regexp.MustCompile(`--app|--genesis|--namespaces`) // see bench_app_test.go
+	needsSetup := regexp.MustCompile(`--app|--genesis|--namespaces|--search`) // see bench_app_test.go and bench_search_test.go
 	var output string
 	for line := range strings.Lines(guide) {
 		command, ok := strings.CutPrefix(line, "./twothirds ")

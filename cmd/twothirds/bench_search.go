@@ -106,7 +106,11 @@ func writeFindings(w io.Writer, found *virtual.Findings, flags string) {
 		if f == nil {
 			return
 		}
-		fmt.Fprintf(w, "\n%s: %.1f %% (%.1f/s), longest wait %.1fs (bound %.1fs)\n", title, 100*f.Share, f.PerSec, f.Wait.Seconds(), f.Bound.Seconds())
+		fmt.Fprintf(w, "\n%s: %.1f operations/s", title, f.PerSec)
+		if f != &found.FaultFree {
+			fmt.Fprintf(w, " (%.1f %%), longest wait %.1fs (bound %.1fs)", 100*f.Share, f.Wait.Seconds(), f.Bound.Seconds())
+		}
+		fmt.Fprintln(w)
 		if f.Rounds == 0 {
 			fmt.Fprintln(w, "  This is not a whole number of rounds of terms: a primary stayed, or --for is too short.")
 		}

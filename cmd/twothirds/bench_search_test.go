@@ -1,0 +1,52 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/longtest"
+)
+
+func TestSearchPrintsCommandsThatRun(t *testing.T) {
+	longtest.Only(t)
+	stdout, stderr, code := program(t, strings.Fields("bench --signed --search 1ns --regions 10ms --clients 2 --term 2s --warm 0 --for 1s")...)
+	require.Zero(t, code, stderr)
+	require.Contains(t, stdout, "tried 8 candidates")
+	_, worst, _ := strings.Cut(stdout, "Lowest throughput 1")
+	commands := regexp.MustCompile(`twothirds (bench .* --faulty (.*))`).FindAllStringSubmatch(worst, 2)
+	require.Len(t, commands, 2)
+
+	for i, class := range []string{"simulated", "multi-process"} {
+		stdout, stderr, code = program(t, strings.Fields(commands[i][1])...)
+
+		require.Zero(t, code, stderr)
+		for _, want := range []string{class, "/term=2s", "/regions=10ms", "2 clients x 1 outstanding", commands[i][2]} {
+			require.Contains(t, stdout, want)
+		}
+	}
+}
+
+func TestSearchAndFaultyRefuseWrongFlags(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--search 1s":                              "needs --signed",
+		"--signed --search 0":                      "positive duration",
+		"--signed --search 1s --class A":           "remove --class",
+		"--signed --search 1s --rate 5":            "--rate does not apply",
+		"--signed --search 1s --replicas 4,7":      "no lists",
+		"--signed --search 1s --replicas 3":        "want 4 to 100",
+		"--signed=false --faulty mute":             "need --signed",
+		"--signed --faulty mute --fault loss":      "--fault does not apply",
+		"--signed --faulty votes=soon":             "want omit, or a delay",
+		"--signed --faulty replicas=1+2 --class C": "exceed f = 1",
+		"--signed --term 1s":                       "at least 2s",
+	} {
+		_, stderr, code := program(t, strings.Fields("bench "+flags)...)
+
+		require.Equal(t, cli.ExitUsage, code, flags)
+		require.Contains(t, stderr, want, flags)
+	}
+}
