@@ -39,6 +39,8 @@ type client struct {
 type operation struct {
 	meant  clock.Instant
 	before uint64 // the result of Tape.Sent
+
+	skipped clock.Duration // how long it has waited in parts of a run that were only estimated
 }
 
 func newClient(w *world, i int) *client {

@@ -22,7 +22,7 @@ const (
 const (
 	shortTerm   = 4 * time.Second
 	sampleEvery = 100 * time.Millisecond
-	stuckTerms  = 5 // a primary that has stayed for this many terms is assumed to stay permanently
+	stuckTerms  = 3 // a primary that has stayed for this many terms is assumed to stay permanently
 )
 
 // estimator approximates the figures of a run with faulty members. The cluster may have a shorter term than the one
@@ -65,8 +65,8 @@ func (w *world) estimate(ctx context.Context, term time.Duration) (*benchmarks.F
 		e.tick()
 		f.Wait = max(f.Wait, w.longestWaiting())
 		perSecond, rounds, length := e.rounds.Rate()
-		left := w.load.Warm + w.load.For - e.sample().At
-		over = left <= 0 || rounds > f.Rounds && left < length || e.ticks > stuckTerms*int(w.longestTerm()/sampleEvery)
+		left := e.left()
+		over = left <= 0 || rounds > f.Rounds && left < length
 		f.PerSec, f.Rounds = perSecond, rounds
 	}
 	return f, cmp.Or(w.wrong, ctx.Err())
@@ -88,10 +88,15 @@ func (e *estimator) tick() {
 	case e.ticks == termTicks*4/10:
 		e.beginMiddle()
 	case e.ticks == termTicks*9/10:
-		e.skip()
+		e.skip(e.term - w.longestTerm())
+		e.beginMiddle()
+	case e.ticks > stuckTerms*int(w.longestTerm()/sampleEvery):
+		e.skip(e.left())
 	}
 	e.rounds.Observe(e.sample())
 }
+
+func (e *estimator) left() time.Duration { return e.w.load.Warm + e.w.load.For - e.sample().At }
 
 func (e *estimator) sample() faulty.Sample {
 	w := e.w
@@ -123,17 +128,17 @@ func (e *estimator) middleRate() (rate float64) {
 	return rate
 }
 
-// skip accounts for the part of the term that is not simulated. Operations that have waited for most of the view would
+// skip accounts for the part of a view that is not simulated. Operations that have waited for most of the view would
 // wait throughout that part too.
-func (e *estimator) skip() {
+func (e *estimator) skip(rest time.Duration) {
 	w := e.w
-	rest := max(e.term-w.longestTerm(), 0)
+	rest = max(min(rest, e.left()), 0)
 	e.skipped.Done += e.middleRate() * rest.Seconds()
 	e.skipped.At += rest
 	for _, c := range w.clients {
 		for op, o := range c.under {
 			if w.now.Sub(o.meant) > shortTerm*3/4 {
-				o.meant = o.meant.Add(-rest)
+				o.skipped += rest
 				c.under[op] = o
 			}
 		}
@@ -147,7 +152,7 @@ func (w *world) longestTerm() time.Duration { return max(w.cfg.term(), termTimeo
 func (w *world) longestWaiting() (age time.Duration) {
 	for _, c := range w.clients {
 		for _, o := range c.under {
-			age = max(age, w.now.Sub(o.meant))
+			age = max(age, w.now.Sub(o.meant)+o.skipped)
 		}
 	}
 	return age

@@ -73,8 +73,8 @@ func (w *world) measureFaulty(ctx context.Context) (*benchmarks.FaultyFigures, e
 	return r.Faulty, nil
 }
 
-// waitBound returns the bound on censorship, without the ordinary latency. Each of the consecutive faulty primaries
-// may take a timeout to begin its view, and a term and three timeouts to leave it.
+// waitBound returns the bound on censorship, without the ordinary latency. Each of the consecutive faulty primaries may
+// take a timeout to begin its view, and a term and three timeouts to leave it.
 func (w *world) waitBound(term time.Duration) time.Duration {
 	timeout := max(w.timeout, timeoutFloor)
 	view := timeout + max(term, termTimeouts*timeout) + 3*timeout

@@ -7,7 +7,8 @@ import (
 )
 
 // sampler makes a closed loop cheap to simulate. While operations complete quickly, clients work only in short bursts,
-// and each pause is credited with the rate at the end of the last burst. Slow periods, which have few events, are simulated in full.
+// and each pause is credited with the rate at the end of the last burst. Slow periods, which have few events, are
+// simulated in full.
 type sampler struct {
 	w      *world
 	period time.Duration // from one burst to the next

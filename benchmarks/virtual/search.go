@@ -36,9 +36,9 @@ const (
 // Search looks for the parameters of f faulty members (Config.Faulty) that leave the lowest throughput, and for those
 // that make a client wait longest. The load must be a closed loop. If load.For is 0, runs last for a round of terms.
 //
-// Search estimates candidates, and then simulates the worst as completely as its budget of real time allows. It
-// exceeds the budget only to try the first few candidates. cfg.Seed determines their sequence. progress may be nil, and
-// is called with the interim findings. If ctx ends, Search returns those. It returns an error if a run is unsafe.
+// Search estimates candidates, and then simulates the worst as completely as its budget of real time allows. It exceeds
+// the budget only to try the first few candidates. cfg.Seed determines their sequence. progress may be nil, and is
+// called with the interim findings. If ctx ends, Search returns those. It returns an error if a run is unsafe.
 func Search(ctx context.Context, cfg Config, load benchmarks.Load, budget time.Duration, progress func(*Findings)) (*Findings, error) {
 	start := time.Now()
 	s, err := newSearch(ctx, cfg, load)

@@ -26,7 +26,10 @@ func (r *Rounds) Observe(s Sample) {
 		r.first = s
 	}
 	r.last = s
-	next := r.first.View + 1 + uint64(len(r.bounds)*r.Replicas)
+	next := r.first.View + 1
+	if len(r.bounds) > 0 {
+		next = r.bounds[0].View + uint64(len(r.bounds)*r.Replicas)
+	}
 	if s.View >= next {
 		r.bounds = append(r.bounds, s)
 	}

@@ -24,7 +24,8 @@ import (
 type Replica struct {
 	// Delay is applied to frames for members even without a fault. It may be nil, and must be set before Configure.
 	Delay Delay
-	// Member allows the failures of package faulty, at the cost of a lock for each peer. It must be set before Configure.
+	// Member allows the failures of package faulty, at the cost of a lock for each peer. It must be set before
+	// Configure.
 	Member bool
 
 	disk    disk
