@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -61,4 +62,56 @@ func TestTrialSetsADeadline(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, wake)
 	}
+}
+
+// afterEpochEnd returns the validator of the epoch that follows a checkpoint.
+func afterEpochEnd(t *testing.T, n *parttest.Node, end message.CheckpointBody) *message.Door {
+	t.Helper()
+	next, err := message.NewMembers(1, n.Door.Members().List())
+	require.NoError(t, err)
+	end.Members = next.Digest()
+	vote := &message.Checkpoint{CheckpointBody: end}
+	_, err = n.Door.Sign(n.Key, 0, vote)
+	require.NoError(t, err)
+	stable := message.CheckpointCert{CheckpointBody: end, Votes: []message.CertVote{{Seq: end.Seq, Sig: vote.Sig}}}
+	history, err := n.Door.Epochs().Extend(cryptotest.NewRing(1).Verifier(), message.EpochCert{Stable: stable, Members: next.List()})
+	require.NoError(t, err)
+	return n.Door.For(history)
+}
+
+// A trial is confirmed only at the root, and only if the chain, the state and the session table all match (spec G9).
+func TestConfirmationComparesEveryDigest(t *testing.T) {
+	n := parttest.NewNode(t)
+	files := NewFiles(n.Life, recovery.Files{Files: n.Log, Door: func() *message.Door { return n.Door }}, nil)
+	right, wrong := message.Digest{1}, message.Digest{2}
+	root := message.Point{Seq: 8, Chain: right}
+	require.NoError(t, files.SetPhase(Tried))
+	require.NoError(t, files.Confirm(root, right, right), "no epoch has ended")
+	n.Door = afterEpochEnd(t, n, message.CheckpointBody{Seq: 8, Chain: right, State: right, Clients: right})
+
+	require.NoError(t, files.Confirm(message.Point{Seq: 4}, wrong, wrong))
+	require.Error(t, files.Confirm(message.Point{Seq: 8, Chain: wrong}, right, right))
+	require.Error(t, files.Confirm(root, wrong, right))
+	require.Error(t, files.Confirm(root, right, wrong))
+	require.True(t, files.Trial().Pending())
+
+	require.NoError(t, files.Confirm(root, right, right))
+	require.False(t, files.Trial().Pending())
+}
+
+// stuckFiles removes no file.
+type stuckFiles struct{ storage.Files }
+
+func (stuckFiles) RemoveFile(string) error { return storage.ErrFileName }
+
+// The record names a failed snapshot for as long as that exists, or a later start would trust it (spec G9).
+func TestSnapshotIsRemovedBeforeItsRecord(t *testing.T) {
+	n := parttest.NewNode(t)
+	files := NewFiles(n.Life, recovery.Files{Files: stuckFiles{n.Log}}, nil)
+	tried := Trial{Phase: Tried, Seq: 8}
+	require.NoError(t, files.storeTrial(tried))
+
+	require.Error(t, files.SetPhase(Discarded))
+
+	require.Equal(t, tried, files.Trial())
 }
