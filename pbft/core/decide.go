@@ -91,7 +91,7 @@ func (c *Core) decide(p message.Point, view message.View) {
 		}
 	}
 	c.throughput.note(c.now, bytes)
-	c.timing.noteBlockTime(c.now, bytes)
+	c.timing.noteBlockTime(c.now, bytes, c.top > p.Seq)
 	c.timing.onDecided(c.now, c.view, p.Seq-from.Seq)
 	c.noteProgress()
 	c.noteLoad()

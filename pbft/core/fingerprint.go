@@ -233,7 +233,7 @@ func (c *Core) appendTime(e *encoder) {
 func (c *Core) appendRates(e *encoder) {
 	f := &c.forwarding
 	e.num(uint64(c.timing.baseRTT), uint64(c.timing.blockTime), uint64(f.charged), c.throughput.count, c.throughput.perSecond)
-	e.instant(f.drained, c.throughput.from)
+	e.instant(c.timing.busyFrom, f.drained, c.throughput.from)
 	c.delivery.appendTime(e)
 	c.trials.appendTime(e)
 	for i := range c.peers {

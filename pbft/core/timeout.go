@@ -1,6 +1,8 @@
 package core
 
 import (
+	"cmp"
+
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -56,6 +58,7 @@ type timing struct {
 	extra       clock.Duration           // further time that the driver asks for
 	baseRTT     clock.Duration           // least recent Q, which queues on the links do not inflate
 	blockTime   clock.Duration           // moving average of the wait for a decision, counting that of a small block as zero
+	busyFrom    clock.Instant            // the last decision, if it left blocks in flight
 	distant     bool                     // the last PREPAREs took long enough for a sync (spec N7)
 
 	calm calmPeriod
@@ -126,11 +129,16 @@ func (t *timing) repeatInterval() clock.Duration {
 	return min(max(2*t.quorumRTT, transit, t.floor/8), t.cap)
 }
 
-// noteBlockTime records how long the progress timer has run for a decision of so many bytes.
-func (t *timing) noteBlockTime(now clock.Instant, bytes int) {
+// noteBlockTime records the wait for a decision of so many bytes, and whether more blocks are in flight. The progress
+// timer alone would leave out the time in which their bodies travel.
+func (t *timing) noteBlockTime(now clock.Instant, bytes int, more bool) {
 	var took clock.Duration
-	if bytes >= largeBytes && !t.since.IsZero() {
-		took = now.Sub(t.since)
+	if from := cmp.Or(t.busyFrom, t.since); bytes >= largeBytes && !from.IsZero() {
+		took = min(now.Sub(from), t.floor)
+	}
+	t.busyFrom = clock.Instant{}
+	if more {
+		t.busyFrom = now
 	}
 	t.blockTime += (took - t.blockTime) / 4
 }

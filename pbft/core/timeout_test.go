@@ -92,7 +92,7 @@ func TestRepeatIntervalFollowsLargeBlocks(t *testing.T) {
 	x := timing{floor: 800 * msec, cap: 20 * clock.Second, since: second(1)}
 	intervalAfter := func(wait clock.Duration, bytes int) clock.Duration {
 		for range 50 {
-			x.noteBlockTime(second(1).Add(wait), bytes)
+			x.noteBlockTime(second(1).Add(wait), bytes, false)
 		}
 		return x.repeatInterval().Round(msec)
 	}
@@ -103,4 +103,15 @@ func TestRepeatIntervalFollowsLargeBlocks(t *testing.T) {
 
 	x.since = clock.Instant{}
 	require.Equal(t, 100*msec, intervalAfter(700*msec, largeBytes))
+}
+
+// Spec S3: while blocks are in flight, the wait counts from the last decision, before the next body has arrived.
+func TestBlockTimeIncludesTheTransfer(t *testing.T) {
+	x := timing{floor: 60 * clock.Second}
+	x.noteBlockTime(second(1), largeBytes, true)
+	x.since = second(5)
+
+	x.noteBlockTime(second(5), largeBytes, false)
+
+	require.Equal(t, clock.Second, x.blockTime, "a quarter of the first sample")
 }
