@@ -10,16 +10,16 @@ var load = []*Attack{
 	{
 		ID: "A45", Name: "a primary that stays just below the timeout",
 		About: "The primary delays each proposal for as long as the timeouts allow. It can do so until its term ends " +
-			"(spec T8). Another primary delays all of its messages, by increasing amounts. Three correct primaries " +
-			"must keep their views: one has more requests than fit into its window, one gets its checkpoints late, " +
-			"and the network of the third delays proposals but not pings.",
+			"(spec T8). Another primary delays all of its messages, by increasing amounts. Four correct primaries " +
+			"must keep their views: one has more requests than fit into its window, two get their checkpoints late, " +
+			"and the network of the last delays proposals but not pings.",
 		Falls:  "views that last for as long as they make progress; timeouts that adapt to the primary",
 		Source: "Clement et al.: Aardvark, NSDI 2009; Amir et al.: Prime, DSN 2008", Oracles: []string{"I16"},
 		Worlds: []World{
 			{File: "a45-slow-drip", Want: Want{Share: 0.015}}, {File: "a45-slower-than-the-timeout", Want: Want{Views: 1, Share: 0.2}},
 			{File: "a45-drag", Want: Want{Views: 1}}, {File: "a45-below-the-timeout", Want: Want{Views: 3, Burned: 4, Share: 0.75}},
 			{File: "a45-saturated", Seeds: 1, Want: Want{Burned: none}}, {File: "a45-misjudged", Seeds: 1, Want: Want{Burned: none}},
-			{File: "a45-own-window", Want: Want{Burned: none}},
+			{File: "a45-own-window", Want: Want{Burned: none}}, {File: "a45-full-windows", Want: Want{Burned: none}},
 		},
 		Weak: []string{"M26", "M61", "M115"},
 	},

@@ -100,8 +100,9 @@ func (x *received) noteKeptUp(h *host, out *core.Output) {
 	}
 	p, s := &x.handover, h.core.Progress()
 	reporting := x.otherVoters(h, func(i int) bool {
-		heard := p.contacts[i].heard
-		return !heard.IsZero() && h.now().Sub(heard) <= max(s.Timeout, x.repeats.longestTimeout)
+		c := &p.contacts[i]
+		quiet := min(h.now().Sub(p.began), h.now().Sub(c.answered))
+		return !c.heard.IsZero() && quiet <= max(s.Timeout, x.repeats.longestTimeout)
 	})
 	switch {
 	case x.epoch.powers[h.id]+reporting < x.epoch.quorum():
