@@ -37,6 +37,11 @@ func (c *contact) onStatus(now clock.Instant, m *message.Status) {
 	}
 }
 
+// quiet returns for how long a member has answered no ping.
+func (p *handover) quiet(now clock.Instant, i int) clock.Duration {
+	return min(now.Sub(p.began), now.Sub(p.contacts[i].answered))
+}
+
 // answers reports whether a member has answered a ping within the shortest timeout, so that it is not silent (V9).
 func (x *received) answers(h *host, i int) bool {
 	at := x.handover.contacts[i].answered
@@ -62,7 +67,7 @@ func (x *received) checkSkip(h *host, out *core.Output) string {
 		}
 		p.suspected = true
 		waited, timeout := now.Sub(p.targetSince), h.core.Status().Timeout
-		answering := x.otherVoters(h, func(i int) bool { return min(now.Sub(p.began), now.Sub(p.contacts[i].answered)) <= timeout })
+		answering := x.otherVoters(h, func(i int) bool { return p.quiet(now, i) <= timeout })
 		switch {
 		case waited >= p.floor:
 		case x.answers(h, int(x.epoch.primary(s.View))):
@@ -100,9 +105,7 @@ func (x *received) noteKeptUp(h *host, out *core.Output) {
 	}
 	p, s := &x.handover, h.core.Progress()
 	reporting := x.otherVoters(h, func(i int) bool {
-		c := &p.contacts[i]
-		quiet := min(h.now().Sub(p.began), h.now().Sub(c.answered))
-		return !c.heard.IsZero() && quiet <= max(s.Timeout, x.repeats.longestTimeout)
+		return !p.contacts[i].heard.IsZero() && p.quiet(h.now(), i) <= max(s.Timeout, x.repeats.longestTimeout)
 	})
 	switch {
 	case x.epoch.powers[h.id]+reporting < x.epoch.quorum():

@@ -120,9 +120,22 @@ func (x *received) checkProgressTimer(o *oracle, h *host, out *core.Output, deci
 	return fmt.Sprintf("has waited %v for a decision, with a timeout of at most %v, but does not suspect the primary (T1)", waited, a.longestTimeout)
 }
 
-// heldUp reports whether the replica has blocks to execute, waits for a checkpoint, or lags behind f+1 members (T1).
+// heldUp reports whether the replica has blocks to execute, waits for a checkpoint or for inherited blocks, or lags
+// behind f+1 members (T1).
 func (x *received) heldUp(o *oracle, h *host, decided message.Seq) bool {
-	return h.reported() < decided || decided >= x.epoch.high(x.state.Low.Seq, o.w.sc.Interval) || x.backoff.weakDecided > decided
+	return h.reported() < decided || decided >= x.epoch.high(x.state.Low.Seq, o.w.sc.Interval) || x.backoff.weakDecided > decided || x.baseMissing(o, h)
+}
+
+// baseMissing reports whether the replica, or a voter that may not be silent, lacks inherited blocks (T1).
+func (x *received) baseMissing(o *oracle, h *host) bool {
+	base := x.state.Base.Seq
+	if base <= x.epoch.root.Seq {
+		return false
+	}
+	return h.core.Marks().Held < base || x.otherVoters(h, func(i int) bool {
+		s := &x.statuses[i]
+		return s.Tip < min(base, s.Stable+2*message.Seq(o.w.sc.Interval)) && x.handover.quiet(h.now(), i) <= x.repeats.longestTimeout
+	}) > 0
 }
 
 // onPause restarts the measurement after a pause of the process. Up to two pauses postpone a timer (T5), and a third

@@ -20,10 +20,11 @@ const (
 )
 
 // term bounds the time for which a replica's term has run. It is at least used, which counts only load that the replica
-// certainly has, and at most the time since entered. All instants are on the replica's clock.
+// certainly has, and at most borrowed plus the time since entered. All instants are on the replica's clock.
 type term struct {
 	floor, least clock.Duration // the replica's shortest timeout and term
 	view         message.View
+	borrowed     clock.Duration // the most that a late NEW-VIEW may have taken from the term (V6)
 	entered      clock.Instant
 	decided      message.Seq
 	decidedAt    clock.Instant // of the last decision, or else of the entry
@@ -46,10 +47,10 @@ func (s *Scenario) term() clock.Duration {
 	return max(cmp.Or(s.Term, termFloors*floor), termTimeouts*floor)
 }
 
-func (t *term) mayBeOver(now clock.Instant) bool { return now.Sub(t.entered) >= t.least }
+func (t *term) mayBeOver(now clock.Instant) bool { return t.borrowed+now.Sub(t.entered) >= t.least }
 
 func (t *term) mayBeOverstayed(now clock.Instant) bool {
-	return now.Sub(t.entered) >= t.least+graceTimeouts*t.floor
+	return t.borrowed+now.Sub(t.entered) >= t.least+graceTimeouts*t.floor
 }
 
 // count advances the term to the end of an output.
@@ -70,6 +71,9 @@ func (x *received) checkTerm(o *oracle, h *host, out *core.Output, decided messa
 	what := x.checkEarlySuspect(o, h, out)
 	if x.term.view != x.state.View {
 		x.term = newTerm(h, x.state.View)
+		if h.now().Sub(x.handover.targetSince) >= x.term.floor {
+			x.term.borrowed = x.term.least - termTimeouts*x.term.floor
+		}
 	}
 	x.term.count(h.now(), decided, x.awaitsBlock(decided))
 	what = cmp.Or(what, x.checkTermEnds(o, h))
