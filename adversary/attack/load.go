@@ -99,13 +99,13 @@ var load = []*Attack{
 		ID: "A80", Name: "floods under invented keys",
 		About: "An attacker sends requests under invented keys to all replicas or through the Byzantine one. " +
 			"While established clients are active, both ways are rate-limited, so the flood causes few signature " +
-			"checks. An overdue request is exempt, or a flood at the backups would depose a correct primary (spec D2).",
+			"checks. An overdue request is exempt, or a flood at the backups would starve their clients (spec D2).",
 		Falls:  "fair shares for each client key, when keys are free",
 		Source: "Douceur: The Sybil Attack, IPTPS 2002", Oracles: []string{"I12", "I13"},
 		Worlds: []World{
 			{File: "a80-new-keys", Seeds: 1, Want: Want{Burned: none, Checks: 2.5}},
 			{File: "a80-forwarded", Seeds: 1, Want: Want{Burned: none, Checks: 3.25}},
-			{File: "a80-overdue", Seeds: 1, Want: Want{Burned: none}},
+			{File: "a80-overdue", Seeds: 1, Want: Want{Burned: none, Latency: clock.Second}},
 		},
 		Weak: []string{"M207", "M208", "M209"},
 	},
