@@ -123,7 +123,8 @@ func (c *cluster) starveSuccessor() (feed func()) {
 	c.tune = func(cfg *pbft.Config) {
 		withShortTerms(cfg)
 		slow(func(_ message.ReplicaID, to transport.Peer, f transport.Frame) time.Duration {
-			if to == c.keys[1].Public() && f.Class == transport.Bulk && !fed.Load() {
+			block := f.Class == transport.Bulk || message.Kind(f.Data[0]) == message.KindPrePrepare
+			if block && to == c.keys[1].Public() && !fed.Load() {
 				return time.Hour
 			}
 			return 0
@@ -170,7 +171,10 @@ func TestStarvedSuccessorKeepsItsTerm(t *testing.T) {
 
 		c.writeFor(shortTerm+termTimeout, c.reps[2].Submit)
 
-		c.requireOnlyHandovers()
+		for _, r := range c.reps {
+			require.EqualValues(t, 1, r.Status().View)
+			require.Zero(t, r.Status().Stats.Suspects)
+		}
 	})
 }
 
@@ -227,6 +231,7 @@ func TestSlowApplicationCausesOnlyHandovers(t *testing.T) {
 func TestSlowSignersCauseOnlyHandovers(t *testing.T) {
 	tune := func(cfg *pbft.Config) {
 		withShortTerms(cfg)
+		cfg.Term = 4 * shortTerm // above four timeouts, which the signers lengthen differently at each replica
 		key := cfg.Key
 		cfg.Key = signing.Func{Key: key.Public(), Do: func(msg []byte) ([]byte, error) {
 			time.Sleep(termTimeout / 10)
@@ -238,7 +243,7 @@ func TestSlowSignersCauseOnlyHandovers(t *testing.T) {
 		c.startAll()
 		c.rest()
 
-		c.writeFor(4*shortTerm, c.newClient(termTimeout), c.reps[0].Submit)
+		c.writeFor(6*shortTerm, c.newClient(termTimeout), c.reps[0].Submit)
 
 		c.requireOnlyHandovers()
 	})
