@@ -49,12 +49,7 @@ func (r *Result) Text(w io.Writer) {
 	if s := &r.Cost.System; s.Sent > 0 {
 		fmt.Fprintf(w, "  resent       %s (%d retransmissions of %d client messages)\n", percent(r.repeated()), s.Repeated, s.Sent)
 	}
-	if r.Views > 0 {
-		fmt.Fprintf(w, "  view changes %d (whole run)\n", r.Views)
-	}
-	if r.Handovers > 0 {
-		fmt.Fprintf(w, "  hand-overs   %d (whole run; planned, at the end of a term)\n", r.Handovers)
-	}
+	r.viewsText(w)
 	r.costText(w)
 	r.faultText(w)
 	r.membersText(w)
@@ -70,6 +65,15 @@ func (r *Result) Text(w io.Writer) {
 		fmt.Fprintf(w, "  not checked: %s; %s\n", r.Unchecked, r.orderText())
 	default:
 		fmt.Fprintf(w, "  safe: the replicas agree and no acknowledged operation is missing; %s\n", r.orderText())
+	}
+}
+
+func (r *Result) viewsText(w io.Writer) {
+	if r.Views > 0 {
+		fmt.Fprintf(w, "  view changes %d (whole run)\n", r.Views)
+	}
+	if r.Handovers > 0 {
+		fmt.Fprintf(w, "  hand-overs   %d (whole run; planned, at the end of a term)\n", r.Handovers)
 	}
 }
 
