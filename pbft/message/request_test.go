@@ -206,8 +206,8 @@ func TestFormOfEpochBoundRequests(t *testing.T) {
 
 // Requests that carry the members' signatures are valid in one epoch only (spec G8).
 func TestRequestsOfOneEpoch(t *testing.T) {
-	for _, r := range []message.Request{{Type: message.RequestLevel}, {Type: message.RequestChange}, {Type: message.RequestStep}} {
+	for _, r := range []Request{{Type: RequestLevel}, {Type: RequestChange}, {Type: RequestStep}} {
 		require.True(t, r.EpochBound(), r.Type)
 	}
-	require.False(t, new(message.Request).EpochBound())
+	require.False(t, new(Request).EpochBound())
 }
