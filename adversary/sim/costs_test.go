@@ -74,6 +74,7 @@ func TestPostponementOutlastsStateTransfer(t *testing.T) {
 // spent has a primary whose invented clients come first in every block.
 func spent() sim.Scenario {
 	return sim.Scenario{
+		Term:   3600 * clock.Second, // the clients must be served under this primary
 		Levels: sim.Levels{Period: 60 * clock.Second, First: message.BudgetLevel}, Costly: true, Limit: 5 * clock.Second,
 		Byzantine: []sim.Liar{{Replica: 0, Behaviour: "spend-budget"}},
 	}
