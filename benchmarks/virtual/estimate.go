@@ -22,7 +22,7 @@ const (
 const (
 	shortTerm   = 4 * time.Second
 	sampleEvery = 100 * time.Millisecond
-	stuckTerms  = 3 // a primary that has stayed for this many terms is assumed to stay permanently
+	stuckTerms  = 5 // a primary that has stayed for this many shortened terms is assumed to stay permanently
 )
 
 // estimator approximates the figures of a run with faulty members. The cluster may have a shorter term than the one
@@ -90,7 +90,7 @@ func (e *estimator) tick() {
 	case e.ticks == termTicks*9/10:
 		e.skip(e.term - w.longestTerm())
 		e.beginMiddle()
-	case e.ticks > stuckTerms*int(w.longestTerm()/sampleEvery):
+	case e.term > w.cfg.term() && e.ticks > stuckTerms*int(w.longestTerm()/sampleEvery):
 		e.skip(e.left())
 	}
 	e.rounds.Observe(e.sample())
