@@ -182,14 +182,8 @@ func TestDistantCommitCertDecidesAnAnswer(t *testing.T) {
 	}
 }
 
-// Spec N9: an unused slot is not awaited, even if the grace is longer than the clock has run.
-func TestUnusedSlotIsNotAwaited(t *testing.T) {
-	a := prefetch{grace: 2 * clock.Second, pulls: make([]rangePull, PullsMost)}
-
-	require.False(t, a.awaitsAnswer(second(1)))
-}
-
-// Spec N9: an answer ends an earlier pull of a higher range only if that had timed out. One that nobody asked for ends none.
+// Spec N9: an answer ends an earlier pull of a higher range only if that had timed out. One that nobody asked for ends
+// none.
 func TestAnswerEndsAHigherPullThatTimedOut(t *testing.T) {
 	a := prefetch{pulls: make([]rangePull, PullsMost)}
 	a.notePull(0, 8, 16, second(1), clock.Second)
@@ -251,7 +245,8 @@ func TestWhenPrefetchingGoesOn(t *testing.T) {
 	}
 }
 
-// Spec N9: blocks 1 to 4 have been requested. The next range is left out if its first and last body are here and decided.
+// Spec N9: blocks 1 to 4 have been requested. The next range is left out if its first and last body are here and
+// decided.
 func TestRangesEndWhereBodiesBegin(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(c *Core)

@@ -10,7 +10,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// takeReports returns the requests that a replica has sent as overdue since the last call, such as "x to 0" or "x to all".
+// takeReports returns the requests that a replica has sent as overdue since the last call, such as "x to 0" or "x to
+// all".
 func (h *host) takeReports() (list []string) {
 	for _, o := range h.sent {
 		m, ok := o.Msg.(*message.Requests)

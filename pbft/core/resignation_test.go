@@ -42,8 +42,8 @@ func TestCauseOfAResignation(t *testing.T) {
 	}
 }
 
-// Spec T8, R2: a claim to be mute does not start a backup's term. A faulty member could otherwise make it to the backups
-// alone, and have them suspect an idle primary.
+// Spec T8, R2: a claim to be mute does not start a backup's term. A faulty member could otherwise make it to the
+// backups alone, and have them suspect an idle primary.
 func TestMuteClaimStartsOnlyThePrimarysTerm(t *testing.T) {
 	for self, loaded := range []bool{true, false} {
 		c := rated(t, 4, self)
@@ -79,4 +79,53 @@ func TestHaltedPrimaryFillsNothing(t *testing.T) {
 	c.Fill(1, operationOf(1, 1, 0))
 
 	require.Zero(t, c.top)
+}
+
+// Spec V6: only an answering primary that has reported a lower rank for the target view gets more time for its
+// NEW-VIEW.
+func TestWhoMayBorrowFromItsTerm(t *testing.T) {
+	lower := &message.ViewChange{View: 1}
+	higher := &message.ViewChange{View: 1, Rank: message.Rank{Seq: 5}}
+	for name, tc := range map[string]struct {
+		primary, other *message.ViewChange
+		silence        clock.Duration
+		borrows        bool
+	}{
+		"a lower rank":                 {lower, higher, 0, true},
+		"the same rank":                {higher, higher, 0, false},
+		"it is silent":                 {lower, higher, clock.Second, false},
+		"it has not reported":          {nil, higher, 0, false},
+		"its report is old":            {&message.ViewChange{}, higher, 0, false},
+		"the other is of another view": {lower, &message.ViewChange{View: 2, Rank: higher.Rank}, 0, false},
+	} {
+		c := rated(t, 4, 3)
+		c.leave(1, nil)
+		c.changes.newest[1] = tc.primary
+		c.changes.newest[2] = tc.other
+		c.now = c.now.Add(tc.silence)
+
+		require.Equal(t, tc.borrows, c.borrowTimeout(), name)
+	}
+}
+
+// Spec T8: a primary cannot overstay a view that has not begun.
+func TestNoTermDuringAViewChange(t *testing.T) {
+	c := rated(t, 4, 3)
+	c.term.runsTo = second(60)
+	c.leave(1, nil)
+	c.now = second(40)
+
+	c.checkTerm()
+
+	require.False(t, c.suspects())
+}
+
+// Spec V8: entering a view does not show that a replica which has just started is level with the others.
+func TestEntryDoesNotEndALag(t *testing.T) {
+	c := rated(t, 4, 3)
+	c.enter(&message.NewView{View: 2})
+
+	othersDecided(c, 1000)
+
+	require.True(t, c.declines())
 }

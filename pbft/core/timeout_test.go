@@ -86,8 +86,8 @@ func TestSlowDecisionsKeepTheBackoff(t *testing.T) {
 	}
 }
 
-// Spec S3: the interval is twice the average wait for large blocks, up to half of the floor. Small blocks, and those that
-// nobody waited for, take it back to its minimum.
+// Spec S3: the interval is twice the average wait for large blocks, up to half of the floor. Small blocks, and those
+// that nobody waited for, take it back to its minimum.
 func TestRepeatIntervalFollowsLargeBlocks(t *testing.T) {
 	x := timing{floor: 800 * msec, cap: 20 * clock.Second, since: second(1)}
 	intervalAfter := func(wait clock.Duration, bytes int) clock.Duration {
@@ -114,4 +114,16 @@ func TestBlockTimeIncludesTheTransfer(t *testing.T) {
 	x.noteBlockTime(second(5), largeBytes, false)
 
 	require.Equal(t, clock.Second, x.blockTime, "a quarter of the first sample")
+}
+
+// Spec T3: the backoff of a replica that has been away still grows if its views take longer than the floor.
+func TestReturningReplicaStillBacksOff(t *testing.T) {
+	c := rated(t, 4, 3)
+	c.mode.away = true
+	c.leave(1, nil)
+	c.now = c.now.Add(c.timing.floor)
+
+	c.leave(2, nil)
+
+	require.Equal(t, 1, c.timing.backoff)
 }

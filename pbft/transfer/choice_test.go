@@ -43,7 +43,8 @@ func inTurn(t *testing.T) *Fetcher {
 	return f
 }
 
-// Spec C7: a part extends a turn by a second, within the patience. It renews the turn if a correct member has the snapshot.
+// Spec C7: a part extends a turn by a second, within the patience. It renews the turn if a correct member has the
+// snapshot.
 func TestPartExtendsATurn(t *testing.T) {
 	f := inTurn(t)
 	end := f.turn.end

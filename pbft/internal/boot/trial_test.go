@@ -99,7 +99,8 @@ func TestTrialIsNotBlamedForEverything(t *testing.T) {
 	}
 }
 
-// A start from any other state must not count as the trial, which would then confirm a snapshot that nobody has checked (spec G9).
+// A start from any other state must not count as the trial, which would then confirm a snapshot that nobody has checked
+// (spec G9).
 func TestTrialMustStartFromItsSnapshot(t *testing.T) {
 	d := withProvisional(t, "downloaded")
 	d.certified(12, recovery.NotTried)
@@ -109,8 +110,8 @@ func TestTrialMustStartFromItsSnapshot(t *testing.T) {
 	require.ErrorContains(t, err, "cannot start from it")
 }
 
-// Only an application that cannot replace a void state gets a trial again, and only a start that has replaced that state
-// ends the record (spec G9).
+// Only an application that cannot replace a void state gets a trial again, and only a start that has replaced that
+// state ends the record (spec G9).
 func TestPhaseAfterAStart(t *testing.T) {
 	for name, tc := range map[string]struct {
 		before  statesync.Phase
