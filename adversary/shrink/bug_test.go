@@ -32,11 +32,13 @@ func TestSeededBugs(t *testing.T) {
 	}
 }
 
-// find returns the scenario of the first seed that fails.
+// find returns the scenario of the first seed that fails. It passes over convictions of correct replicas (I17): the
+// shrinker keeps the invariant, and a conviction needs the messages of a whole view change and of a witness.
 func find(t *testing.T) sim.Scenario {
 	for seed := uint64(1); seed <= 2000; seed++ {
 		sc := sim.Generate(sim.Seed(seed), sim.Options{})
-		if sim.Play(sc).Failure != nil {
+		f := sim.Play(sc).Failure
+		if f != nil && f.Oracle != "I17" {
 			return sc
 		}
 	}

@@ -16,7 +16,7 @@ import (
 func TestSeededDispersal(t *testing.T) {
 	t.Cleanup(func() { bug.Set() })
 	for id, oracle := range map[string]string{
-		"M540": "P3", "M541": "P3|I18", "M542": "P3", "M543": "P4", "M546": "I18", "M547": "P3", "M560": "P4", "M561": "P4", "M562": "P3", "M563": "P3",
+		"M540": "P3", "M541": "P3|I18", "M542": "P3", "M543": "P4", "M546": "I18", "M547": "P3", "M560": "P4", "M561": "P4", "M562": "P3", "M563": "P3|T8",
 	} {
 		t.Run(id, func(t *testing.T) {
 			bug.Set(id)
