@@ -53,8 +53,8 @@ func newFalseBehind(e *Env) Sender {
 // spenders is the number of invented clients. One would leave half of the budget to the others.
 const spenders = 3
 
-// newSpendBudget orders every request promptly, so it leads for its term. It does not search for a block whose lot falls
-// on an invented client, which X14 would not withstand.
+// newSpendBudget orders every request promptly, so it leads for its term. It does not search for a block whose lot
+// falls on an invented client, which X14 would not withstand.
 func newSpendBudget(e *Env) Sender {
 	return newStaller(e, omitNothing, func(*Env) tactics { return tactics{pause: 10 * clock.Millisecond, spend: true} })
 }

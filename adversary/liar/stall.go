@@ -7,8 +7,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Stalling lists the behaviours whose goal is that one task never finishes, or that they lead for more than their
-// share of the time. Those that act as the primary draw their tactics anew for every view (spec T1, T8, F3, G5, X13).
+// Stalling lists the behaviours whose goal is that one task never finishes, or that they lead for more than their share
+// of the time. Those that act as the primary draw their tactics anew for every view (spec T1, T8, F3, G5, X13).
 var Stalling = []Behaviour{
 	{"keep-seat", "as primary, tries to keep the members from changing, with any blocks and invented clients; breaks views that such blocks prolong", "A81", stall(keepSeat)},
 	{"censor-one", "as primary, tries to keep one request from being ordered, with any blocks and invented clients; breaks views that such blocks prolong", "A81", stall(censorOne)},

@@ -98,7 +98,8 @@ func (x *received) farAhead(h *host, decided message.Seq) int {
 	})
 }
 
-// noteKeptUp records whether the replica may consider itself level with the others, which it judges at each ping and view entry (V8).
+// noteKeptUp records whether the replica may consider itself level with the others, which it judges at each ping and
+// view entry (V8).
 func (x *received) noteKeptUp(h *host, out *core.Output) {
 	if !slices.ContainsFunc(out.Send, isPing) && x.state.View == x.term.view {
 		return

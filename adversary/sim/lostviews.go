@@ -9,8 +9,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// lostViews counts the views that correct primaries lose after the network has healed (I13). A view that has lasted
-// for its term is not lost.
+// lostViews counts the views that correct primaries lose after the network has healed (I13). A view that has lasted for
+// its term is not lost.
 //
 // That number is bounded in each epoch. Let B be the time that a view change and a transfer take. A correct primary
 // keeps its view once timeouts are at least 2B, and 2B is below the cap (spec M3, Lemma 11). One view change may

@@ -59,8 +59,8 @@ type timeouts float64
 const (
 	// failedTimeouts is the cost of a view that fails: the NEW-VIEW timer and the progress timer.
 	failedTimeouts = 2
-	// serveTimeouts is for the task to reach the other replicas, for a correct primary's handover, and for its successor
-	// to order the task. Each takes up to two timeouts (spec T8, T9).
+	// serveTimeouts is for the task to reach the other replicas, for a correct primary's handover, and for its
+	// successor to order the task. Each takes up to two timeouts (spec T8, T9).
 	serveTimeouts = 6
 )
 
@@ -84,7 +84,8 @@ type heldRequest struct {
 // stallCheck is the time between two checks.
 const stallCheck = floor / 4
 
-// watchStalls starts the checks if a Byzantine replica has such a goal, or leads under a lasting load. They need a synchronous network.
+// watchStalls starts the checks if a Byzantine replica has such a goal, or leads under a lasting load. They need a
+// synchronous network.
 func (w *World) watchStalls() {
 	stalling := func(l Liar) bool {
 		loaded := w.sc.Load > 0 && w.sc.Term > 0 && len(w.sc.Rules) == 0

@@ -32,8 +32,8 @@ func (c *Caller) turnIn(now clock.Instant) clock.Duration {
 	return min(c.window.excess(left), c.delayMax())
 }
 
-// delayMax bounds both delays by the latency under the primary before the last, if there was one. A faulty primary could
-// otherwise answer slowly, and so keep the clients from its successor.
+// delayMax bounds both delays by the latency under the primary before the last, if there was one. A faulty primary
+// could otherwise answer slowly, and so keep the clients from its successor.
 func (c *Caller) delayMax() clock.Duration {
 	usual := cmp.Or(c.window.former, c.window.latency)
 	if usual == 0 {

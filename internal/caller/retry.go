@@ -257,9 +257,8 @@ func (c *Caller) deferCall(x *Call) {
 }
 
 // onBusy handles a ReplyBusy by deferring the call. An immediate broadcast would give an overloaded cluster every
-// request n times (spec X2). A correct
-// primary soon accepts the oldest call, since every client has a share of its pool. A faulty one that is always busy
-// gains a few timeouts, and is then replaced as the target like a slow one.
+// request n times (spec X2). A correct primary soon accepts the oldest call, since every client has a share of its
+// pool. A faulty one that is always busy gains a few timeouts, and is then replaced as the target like a slow one.
 func (c *Caller) onBusy(x *Call, member int, now clock.Instant) {
 	if !x.inFlight || x.broadcast {
 		return // a broadcast call must not hold back later ones

@@ -75,8 +75,8 @@ func (p *pool) fits(size int) bool {
 	return p.live < p.cfg.PoolRequests && p.bytes+size <= p.cfg.PoolBytes
 }
 
-// evictable reports whether a request may be evicted. It must be in no block, and not overdue. It must
-// not be this replica's own either, because the caller takes "busy" to mean that the request is never executed.
+// evictable reports whether a request may be evicted. It must be in no block, and not overdue. It must not be this
+// replica's own either, because the caller takes "busy" to mean that the request is never executed.
 func (c *Core) evictable(x *pending) bool {
 	return x.queued != nil && !c.ownRequest(&x.req) && !c.pool.isOverdue(x.key)
 }

@@ -40,8 +40,7 @@ type Config struct {
 
 	Unsigned bool // clients do not sign their requests, so replicas cannot forward them (spec X6)
 
-	// NoDispersal has this replica send its blocks whole. It still forwards and
-	// decodes pieces (spec P2).
+	// NoDispersal has this replica send its blocks whole. It still forwards and decodes pieces (spec P2).
 	NoDispersal bool
 
 	Again uint64 // the recovery generation, increased on all members for a fix that changes past results (spec C6)

@@ -53,9 +53,9 @@ type Outgoing struct {
 	All bool
 	To  message.ReplicaID
 	Msg message.Message
-	// Copy marks blocks that this replica or another has already sent to the receiver. The original may be
-	// lost, or may still be queued on a full link. The transport should queue a copy behind other bulk data, and let it
-	// replace an older queued copy of the same kind of message (spec D2).
+	// Copy marks blocks that this replica or another has already sent to the receiver. The original may be lost, or may
+	// still be queued on a full link. The transport should queue a copy behind other bulk data, and let it replace an
+	// older queued copy of the same kind of message (spec D2).
 	Copy bool
 	// Disperse marks the BODY of a proposal that should be sent in pieces (spec P2). Sending it whole is correct too.
 	Disperse bool

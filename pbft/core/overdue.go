@@ -17,8 +17,8 @@ type overdue struct {
 }
 
 // noteOverdue marks a request as overdue, and returns false if the member has too many such requests. The primary
-// admits an overdue request regardless of limits, and proposes it first. So a correct primary serves every
-// member's oldest request, whatever else fills its pool (spec T9).
+// admits an overdue request regardless of limits, and proposes it first. So a correct primary serves every member's
+// oldest request, whatever else fills its pool (spec T9).
 func (c *Core) noteOverdue(member int, r *message.Request) bool {
 	p, k, count := &c.pool, keyOf(r), 0
 	p.overdue = slices.DeleteFunc(p.overdue, func(o overdue) bool {

@@ -31,8 +31,8 @@ const (
 )
 
 // holdBack reports whether a small batch should wait for undecided blocks. since is when it started to wait, or zero.
-// It waits for at most floor/64, and not at all if a request is overdue or a
-// filler block would take its place (spec B4, T9, G5).
+// It waits for at most floor/64, and not at all if a request is overdue or a filler block would take its place (spec
+// B4, T9, G5).
 //
 // The size that justifies a block grows with the cluster, because the number of votes does. The votes on a block cost
 // each replica about 25 us per member, and 32 KB of requests cost about twice that.

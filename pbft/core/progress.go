@@ -91,8 +91,9 @@ func (c *Core) owesFromEntry() bool {
 	return c.decided.Seq < c.base.Seq || x != nil && x.key == c.timing.inherited
 }
 
-// noteProgress keeps the entered view from raising the backoff, if it has decided something or lasted its term, and owes nothing from its
-// entry. Views that decide only other things would otherwise keep the timeout too short (spec T3).
+// noteProgress keeps the entered view from raising the backoff, if it has decided something or lasted its term, and
+// owes nothing from its entry. Views that decide only other things would otherwise keep the timeout too short (spec
+// T3).
 func (c *Core) noteProgress() {
 	if c.changingView() {
 		return

@@ -7,9 +7,9 @@ import (
 )
 
 // Client keys cost nothing, so the pool divides its capacity and the space in blocks by source first and by client
-// second (spec T10). A client that sends operations on its own link is a source by itself, and so is a member's own key.
-// Other requests belong to a group of clients that is one source. There is one group for each member that forwards, and
-// one for all openings that arrive on clients' links.
+// second (spec T10). A client that sends operations on its own link is a source by itself, and so is a member's own
+// key. Other requests belong to a group of clients that is one source. There is one group for each member that
+// forwards, and one for all openings that arrive on clients' links.
 
 // route says how a request arrived: ownLink, openings, or forwardedBy a member. Every route other than ownLink names a
 // group.

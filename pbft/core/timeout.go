@@ -155,14 +155,13 @@ func (t *timing) onDecided(now clock.Instant, view message.View, blocks message.
 	}
 }
 
-// slow reports whether the progress timer has run for more than a quarter of the timeout at the next lower
-// backoff.
+// slow reports whether the progress timer has run for more than a quarter of the timeout at the next lower backoff.
 func (t *timing) slow(now clock.Instant) bool {
 	return !t.since.IsZero() && now.Sub(t.since) > t.timeout()/8
 }
 
-// lowerBackoff decreases the backoff by one after a calm period. An idle period is calm too,
-// because the outage or the restarts that raised the backoff are over (spec T3).
+// lowerBackoff decreases the backoff by one after a calm period. An idle period is calm too, because the outage or the
+// restarts that raised the backoff are over (spec T3).
 func (t *timing) lowerBackoff(now clock.Instant) {
 	if t.backoff == 0 || now.Sub(t.calm.from) < max(calmFor, t.timeout()) {
 		return
