@@ -32,6 +32,7 @@ type pendingRequest struct {
 	admitted bool        // the replica is certain to admit it
 	bound    bool        // it is dropped at the end of the epoch
 	tip      message.Seq // tip when the request arrived; a block up to it may contain the request
+	size     int
 }
 
 func (a *pendingRequests) reset(executed message.Seq) {
@@ -54,7 +55,7 @@ func (o *oracle) onRequests(h *host, m *message.Requests) {
 		}
 		x.requests.received[k] = true
 		sure := (r.Type == message.RequestOpen || r.Session.Seq <= h.app.seq) && r.MinLevel() <= h.app.Table().Level() && o.w.isClient(r.Client)
-		x.requests.list = append(x.requests.list, pendingRequest{k, sure && lasting, r.EpochBound(), x.state.Tip.Seq})
+		x.requests.list = append(x.requests.list, pendingRequest{k, sure && lasting, r.EpochBound(), x.state.Tip.Seq, r.Size()})
 	}
 }
 
@@ -80,6 +81,23 @@ func (o *oracle) onReleased(h *host, list []core.Decided) {
 				o.orderedAt[k] = seq
 			}
 		}
+	}
+}
+
+// shedBytes is the size of the pool above which a former primary drops its clients' requests (T10).
+const shedBytes = 256 << 10
+
+// onSucceeded is called when a primary enters a later view. It may no longer hold the requests of a large pool.
+func (a *pendingRequests) onSucceeded() {
+	size := 0
+	for i := range a.list {
+		size += a.list[i].size
+	}
+	if size <= shedBytes {
+		return
+	}
+	for i := range a.list {
+		a.list[i].admitted = false
 	}
 }
 

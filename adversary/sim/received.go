@@ -225,6 +225,9 @@ func (x *received) recordOutput(o *oracle, h *host, out *core.Output, fail func(
 			x.highestBody = max(x.highestBody, r.Block.Header.Seq)
 		case core.RecordState:
 			x.newVotes = x.newVotes || r.State.Tip != x.state.Tip
+			if r.State.View > x.state.View && h.leads(x.state.View) {
+				x.requests.onSucceeded()
+			}
 			x.state = *r.State
 		}
 	}
