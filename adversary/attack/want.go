@@ -11,7 +11,7 @@ import (
 // limited. The zero value limits only the number of views.
 type Want struct {
 	// These fields check that the attack took place. A failure is reported with the oracle "bite".
-	Views    uint64 // minimum number of views entered
+	Views    uint64 // minimum number of views entered, other than by the hand-over of a correct primary
 	Evidence int    // minimum number of proofs of misbehaviour found
 	Hidden   int    // minimum number of views entered while only one correct replica had the latest decision
 	States   uint64 // minimum number of completed state transfers
@@ -56,9 +56,10 @@ func (w *Want) harm(r *sim.Result, g *gauge, calm func() (*sim.Result, *gauge)) 
 	case none:
 		most = 0
 	}
+	burned := unplanned(g.burned(), r)
 	switch {
-	case g.burned() > most:
-		return "I13", fmt.Sprintf("%d views passed after the network had healed, want at most %d", g.burned(), most)
+	case burned > most:
+		return "I13", fmt.Sprintf("%d views passed after the network had healed, want at most %d", burned, most)
 	case g.fairness() < w.Fair:
 		return "I16", fmt.Sprintf("operations per client are %v, want a ratio of lowest to highest of at least %.2f", g.acked, w.Fair)
 	case w.Latency > 0 && g.latency > w.Latency:
@@ -84,9 +85,10 @@ func (w *Want) harm(r *sim.Result, g *gauge, calm func() (*sim.Result, *gauge)) 
 
 // tookPlace returns the first sign of the attack that is missing, or "".
 func (w *Want) tookPlace(r *sim.Result, g *gauge) (oracle, what string) {
+	views := unplanned(r.Views, r)
 	switch {
-	case r.Views < w.Views:
-		return Bite, fmt.Sprintf("%d views were entered, want at least %d", r.Views, w.Views)
+	case views < w.Views:
+		return Bite, fmt.Sprintf("%d views were entered without a correct primary's hand-over, want at least %d", views, w.Views)
 	case r.Evidence < w.Evidence:
 		return Bite, fmt.Sprintf("%d proofs of misbehaviour were found, want at least %d", r.Evidence, w.Evidence)
 	case r.Marks["state of others installed"] < w.States:
@@ -97,6 +99,11 @@ func (w *Want) tookPlace(r *sim.Result, g *gauge) (oracle, what string) {
 		return Bite, fmt.Sprintf("%d views were entered while only one replica knew the latest decision, want at least %d", g.hidden, w.Hidden)
 	}
 	return "", ""
+}
+
+// unplanned deducts the hand-overs of correct primaries from a number of views.
+func unplanned(views uint64, r *sim.Result) uint64 {
+	return views - min(views, uint64(r.Marks["primary handed over after its term"]))
 }
 
 // rate returns client operations per virtual second.

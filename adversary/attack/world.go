@@ -65,7 +65,7 @@ func Calm(sc sim.Scenario) sim.Scenario {
 	c := sim.Scenario{
 		Name: sc.Name, Seed: sc.Seed, Replicas: sc.Replicas, Decisions: sc.Decisions, Until: sc.Until, Interval: sc.Interval,
 		Window: sc.Window, Clients: sc.Clients, Burst: sc.Burst, Wide: sc.Wide, Load: sc.Load, Ahead: sc.Ahead, OpsBlock: sc.OpsBlock, Answer: sc.Answer,
-		OpSize: sc.OpSize, TurnMax: sc.TurnMax, SyncMax: sc.SyncMax, ExecMax: sc.ExecMax,
+		OpSize: sc.OpSize, TurnMax: sc.TurnMax, SyncMax: sc.SyncMax, ExecMax: sc.ExecMax, Term: sc.Term,
 	}
 	c.Links.DelayMin, c.Links.DelayMax = sc.Links.DelayMin, sc.Links.DelayMax
 	return c

@@ -31,22 +31,23 @@ func (c *simClient) checkWait(since clock.Duration, number uint64) {
 }
 
 // faultyTerms extends the time limit of a scenario that sets no term, whose limit may be shorter than the default term.
-// A faulty primary can withhold service for that long, but only while it has blocks decided (spec T8).
+// A faulty primary can withhold service for that long, but only while it has blocks decided or the timers wait for
+// inherited blocks (spec T1, V6, T8).
 type faultyTerms struct {
 	allowed   clock.Duration
-	decidedAt clock.Duration // when the last block was decided
+	excusedAt clock.Duration // when a primary last had such an excuse
 }
 
-// allowForTerm is called with each block when a correct replica first releases it.
-func (w *World) allowForTerm(h *host, b *message.Header) {
+// allowForTerm is called with each block when a correct replica first releases it, and in each turn of such a wait.
+func (w *World) allowForTerm(h *host, e message.Epoch, v message.View) {
 	t := &w.faultyTerms
-	gap := w.elapsed() - max(t.decidedAt, w.sc.Heal)
-	t.decidedAt = w.elapsed()
-	if w.sc.Term != 0 || gap <= 0 || !w.hosts[w.oracle.epochs[b.Epoch].primary(b.View)].faulty {
+	gap := w.elapsed() - max(t.excusedAt, w.sc.Heal)
+	t.excusedAt = w.elapsed()
+	if w.sc.Term != 0 || gap <= 0 || !w.hosts[w.oracle.epochs[e].primary(v)].faulty {
 		return
 	}
 	timeout := w.oracle.received[h.at].repeats.longestTimeout
 	view := max(w.sc.term(), termTimeouts*timeout) + (graceTimeouts+1)*timeout
-	most := view * clock.Duration(len(w.sc.Faulty())*(1+int(b.Epoch)))
+	most := view * clock.Duration(len(w.sc.Faulty())*(1+int(e)))
 	t.allowed = max(t.allowed, min(t.allowed+gap, most))
 }

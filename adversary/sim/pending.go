@@ -75,7 +75,7 @@ func (o *oracle) onReleased(h *host, list []core.Decided) {
 			continue
 		}
 		o.released = seq
-		o.w.allowForTerm(h, &list[i].Block.Header)
+		o.w.allowForTerm(h, list[i].Block.Header.Epoch, list[i].Block.Header.View)
 		for k := range list[i].Block.Payload.Requests {
 			if k := keyOf(&list[i].Block.Payload.Requests[k]); o.orderedAt[k] == 0 {
 				o.orderedAt[k] = seq
@@ -119,6 +119,7 @@ func (a *pendingRequests) dropServed(o *oracle, h *host) {
 func (x *received) checkProgressTimer(o *oracle, h *host, out *core.Output, decided message.Seq, paused bool) string {
 	a, now := &x.requests, h.now()
 	a.dropServed(o, h)
+	x.allowForBase(o, h)
 	obliged := len(a.list) > 0 && a.list[0].admitted || x.awaitsBlock(decided) || decided < h.core.End()
 	wasExcused := a.excused
 	a.excused = !obliged || h.core.Newcomer() || !x.epoch.votes(h.id) || x.target(h) != x.state.View || x.heldUp(o, h, decided)
@@ -136,6 +137,19 @@ func (x *received) checkProgressTimer(o *oracle, h *host, out *core.Output, deci
 		return ""
 	}
 	return fmt.Sprintf("has waited %v for a decision, with a timeout of at most %v, but does not suspect the primary (T1)", waited, a.longestTimeout)
+}
+
+// allowForBase extends the time limit while a faulty primary that answers pings may claim to be waiting for inherited
+// blocks (T1, V6).
+func (x *received) allowForBase(o *oracle, h *host) {
+	target := x.target(h)
+	primary := int(x.epoch.primary(target))
+	if o.w.sc.Term != 0 || !o.w.hosts[primary].faulty || !x.answers(h, primary) {
+		return
+	}
+	if target != x.state.View || x.baseMissing(o, h) {
+		o.w.allowForTerm(h, h.core.Marks().Epoch, target)
+	}
 }
 
 // heldUp reports whether the replica has blocks to execute, waits for a checkpoint or for inherited blocks, or lags

@@ -4,15 +4,17 @@ import "github.com/twothirds-bft/twothirds/clock"
 
 // The methods in this file exist for model checkers, like Clone and Fingerprint. A running replica never calls them.
 
-// Expire makes the running progress or NEW-VIEW timer (spec T1, V6) due at once, and calls Tick without advancing the
-// clock. It lets a model checker treat a timeout as a choice.
+// Expire fires the running progress or NEW-VIEW timer (spec T1, V6) at once, whatever would defer it, and calls Tick
+// without advancing the clock. It lets a model checker treat a timeout as a choice.
 func (c *Core) Expire() {
-	for _, timer := range []*clock.Instant{&c.timing.progress, &c.timing.newView} {
-		if !timer.IsZero() {
-			*timer = c.now
+	t := &c.timing
+	for _, timer := range []*clock.Instant{&t.progress, &t.newView} {
+		if !timer.IsZero() && !c.halted() {
+			*timer = clock.Instant{}
+			t.suspected = true
+			c.suspect()
 		}
 	}
-	c.timing.heldUpAt = clock.Instant{}
 	c.Tick(c.now)
 }
 

@@ -150,7 +150,7 @@ func (c *Core) appendPool(e *encoder) {
 		e.request(&x.req)
 		e.num(uint64(x.block))
 		e.flag(x.direct, x.age != nil, x.queued != nil)
-		e.instant(x.arrived, x.forwarded)
+		e.instant(x.arrived)
 	}
 	each(p.byAge, func(x *pending) { e.key(x.key) })
 	p.eachInRotation(func(cl *client) { e.raw(cl.key[:]) })
@@ -234,6 +234,11 @@ func (c *Core) appendRates(e *encoder) {
 	f := &c.forwarding
 	e.num(uint64(c.timing.baseRTT), uint64(c.timing.blockTime), uint64(f.charged), c.throughput.count, c.throughput.perSecond)
 	e.instant(c.timing.busyFrom, f.drained, c.throughput.from)
+	for _, k := range slices.SortedFunc(maps.Keys(c.pool.items), compareKeys) {
+		if x := c.pool.items[k]; x != nil {
+			e.instant(x.forwarded)
+		}
+	}
 	c.delivery.appendTime(e)
 	c.trials.appendTime(e)
 	for i := range c.peers {
