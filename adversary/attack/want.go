@@ -103,7 +103,7 @@ func (w *Want) tookPlace(r *sim.Result, g *gauge) (oracle, what string) {
 
 // unplanned deducts the hand-overs of correct primaries from a number of views.
 func unplanned(views uint64, r *sim.Result) uint64 {
-	return views - min(views, uint64(r.Marks["primary handed over after its term"]))
+	return views - min(views, r.Marks["primary handed over after its term"])
 }
 
 // rate returns client operations per virtual second.
