@@ -17,7 +17,7 @@ var load = []*Attack{
 		Source: "Clement et al.: Aardvark, NSDI 2009; Amir et al.: Prime, DSN 2008", Oracles: []string{"I16"},
 		Worlds: []World{
 			{File: "a45-slow-drip", Want: Want{Share: 0.015}}, {File: "a45-slower-than-the-timeout", Want: Want{Views: 1, Share: 0.2}},
-			{File: "a45-drag", Want: Want{Views: 1}}, {File: "a45-below-the-timeout", Want: Want{Views: 1, Burned: 1, Share: 0.75}},
+			{File: "a45-drag", Want: Want{Views: 1}}, {File: "a45-below-the-timeout", Want: Want{Views: 1, Burned: 4, Share: 0.75}},
 			{File: "a45-saturated", Seeds: 1, Want: Want{Burned: none}}, {File: "a45-misjudged", Seeds: 1, Want: Want{Burned: none}},
 			{File: "a45-own-window", Want: Want{Burned: none}}, {File: "a45-full-windows", Want: Want{Burned: none}},
 		},
@@ -142,7 +142,7 @@ var load = []*Attack{
 		Source: "spec T8", Oracles: []string{"I13", "I20"},
 		Worlds: []World{
 			{File: "a94-overstay", Want: Want{Views: 1}}, {File: "a94-stretch-term", Want: Want{Views: 1}},
-			{File: "a94-cut-terms", Seeds: 1, Want: Want{Burned: none, Share: 0.9}},
+			{File: "a94-cut-terms", Seeds: 1, Want: Want{Burned: 2, Share: 0.9}},
 		},
 		Weak: []string{"M590", "M591", "M592", "M594", "M596", "M597"},
 	},

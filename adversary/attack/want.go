@@ -56,10 +56,9 @@ func (w *Want) harm(r *sim.Result, g *gauge, calm func() (*sim.Result, *gauge)) 
 	case none:
 		most = 0
 	}
-	burned := unplanned(g.burned(), r)
 	switch {
-	case burned > most:
-		return "I13", fmt.Sprintf("%d views passed after the network had healed, want at most %d", burned, most)
+	case g.burned() > most:
+		return "I13", fmt.Sprintf("%d views passed after the network had healed, want at most %d", g.burned(), most)
 	case g.fairness() < w.Fair:
 		return "I16", fmt.Sprintf("operations per client are %v, want a ratio of lowest to highest of at least %.2f", g.acked, w.Fair)
 	case w.Latency > 0 && g.latency > w.Latency:

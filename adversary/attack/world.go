@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/clock"
 )
 
 // World is a scenario file of the catalogue, together with the conditions that its runs must meet.
@@ -65,7 +66,8 @@ func Calm(sc sim.Scenario) sim.Scenario {
 	c := sim.Scenario{
 		Name: sc.Name, Seed: sc.Seed, Replicas: sc.Replicas, Decisions: sc.Decisions, Until: sc.Until, Interval: sc.Interval,
 		Window: sc.Window, Clients: sc.Clients, Burst: sc.Burst, Wide: sc.Wide, Load: sc.Load, Ahead: sc.Ahead, OpsBlock: sc.OpsBlock, Answer: sc.Answer,
-		OpSize: sc.OpSize, TurnMax: sc.TurnMax, SyncMax: sc.SyncMax, ExecMax: sc.ExecMax, Term: sc.Term,
+		OpSize: sc.OpSize, TurnMax: sc.TurnMax, SyncMax: sc.SyncMax, ExecMax: sc.ExecMax,
+		Term: 600 * clock.Second, // no hand-over counts against a run without faults
 	}
 	c.Links.DelayMin, c.Links.DelayMax = sc.Links.DelayMin, sc.Links.DelayMax
 	return c

@@ -56,7 +56,7 @@ var falls = []struct{ behaviour, world, bug string }{
 	{"fork", "calm", "M13"},
 	{"bury", "views", "M16"},
 	{"deny", "crash", "M30"},
-	{"hidden-lock", "next", "M06"},
+	{"hidden-lock", "views", "M06"},
 	{"late-half", "views", "M31"},
 	{"late-new-view", "calm", "M22"},
 	{"false-state", "lag", "M42"},
