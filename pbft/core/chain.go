@@ -64,19 +64,28 @@ func (c *Core) forgetIf(match func(*node) bool) {
 	}
 }
 
-// path returns the blocks above the seq floor up to p, oldest first, or nil if one of them is unknown. A block counts
-// only at the seq that its header names (spec N1).
-func (c *Core) path(p message.Point, floor message.Seq) (blocks []*node) {
+// path returns the blocks above the seq floor up to p, oldest first, or nil if one of them is unknown.
+func (c *Core) path(p message.Point, floor message.Seq) []*node {
+	blocks, below := c.knownSuffix(p, floor)
+	if below.Seq > floor {
+		return nil
+	}
+	return blocks
+}
+
+// knownSuffix walks down from p to the seq floor or to an unknown block. It returns the blocks on the way, oldest
+// first, and the point at which it stopped. A block counts only at the seq that its header names (spec N1).
+func (c *Core) knownSuffix(p message.Point, floor message.Seq) (blocks []*node, below message.Point) {
 	for p.Seq > floor {
 		n := c.nodes[p.Chain]
 		if n == nil || n.point.Seq != p.Seq {
-			return nil
+			break
 		}
 		blocks = append(blocks, n)
 		p = message.Point{Seq: p.Seq - 1, Chain: n.parent}
 	}
 	slices.Reverse(blocks)
-	return blocks
+	return blocks, p
 }
 
 // between returns the blocks that lead from one point to a higher one. It returns nil if one of them is unknown, or if

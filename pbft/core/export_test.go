@@ -43,7 +43,7 @@ func AskedAhead(list ...*message.Blocks) (asked [][2]message.Seq) {
 	}
 	for i := range len(a.pulls) {
 		from, to := a.nextRange(0, HeldInterval, clock.At(1))
-		a.notePull(i%3, from, to, clock.At(1), clock.Second)
+		a.notePull(i%3, from, message.Point{Seq: to}, clock.At(1), clock.Second)
 		asked = append(asked, [2]message.Seq{from, to})
 	}
 	return asked
@@ -60,7 +60,7 @@ func AskedInVain(members, rounds int) (asked []int) {
 			if from == to || i < 0 {
 				break
 			}
-			a.notePull(i, from, to, now, clock.Second)
+			a.notePull(i, from, message.Point{Seq: to}, now, clock.Second)
 			n++
 		}
 		asked = append(asked, n)

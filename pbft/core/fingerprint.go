@@ -313,7 +313,8 @@ func (a *prefetch) appendTime(e *encoder) {
 	for i := range a.pulls {
 		x := &a.pulls[i]
 		e.flag(x.open)
-		e.num(uint64(x.from), uint64(x.to), uint64(x.timeouts))
+		e.num(uint64(x.from), uint64(x.timeouts))
+		e.point(message.Point{Seq: x.to, Chain: x.chain})
 		e.instant(x.due, x.retryAt, x.sent)
 	}
 	for i := range a.segments {

@@ -118,7 +118,7 @@ func TestBodiesInFlightAreNotMissed(t *testing.T) {
 func TestFruitlessRangesYieldToOtherPulls(t *testing.T) {
 	c := rated(t, 4, 3)
 	c.pullRanges()
-	c.prefetch.notePull(1, 0, 1, c.now, 60*clock.Second)
+	c.prefetch.notePull(1, 0, message.Point{Seq: 1}, c.now, 60*clock.Second)
 	require.True(t, c.prefetching())
 
 	c.now = c.now.Add(4 * c.timing.timeout())
@@ -140,9 +140,9 @@ func TestRetryYieldsToIdleMembers(t *testing.T) {
 		c := rated(t, 4, 3)
 		a := &c.prefetch
 		c.pullRanges()
-		a.notePull(1, 0, 1, c.now, clock.Second)
+		a.notePull(1, 0, message.Point{Seq: 1}, c.now, clock.Second)
 		c.now = c.now.Add(clock.Second)
-		a.notePull(1, 0, 1, c.now, clock.Second)
+		a.notePull(1, 0, message.Point{Seq: 1}, c.now, clock.Second)
 		c.now = c.now.Add(clock.Millisecond)
 		c.onStatus(1, &message.Status{Decided: tc.missed})
 		c.onStatus(2, &message.Status{Decided: tc.missed})
@@ -167,9 +167,9 @@ func TestAnswerEndsTheBackoff(t *testing.T) {
 	for retried, open := range []int{0, 1} {
 		c := rated(t, 4, 3)
 		a := &c.prefetch
-		a.notePull(1, 0, 1, c.now, clock.Second)
+		a.notePull(1, 0, message.Point{Seq: 1}, c.now, clock.Second)
 		c.now = c.now.Add(clock.Second)
-		a.notePull(1, message.Seq(retried), 2, c.now, clock.Second)
+		a.notePull(1, message.Seq(retried), message.Point{Seq: 2}, c.now, clock.Second)
 		c.now = c.now.Add(clock.Millisecond)
 
 		a.noteAnswer(1, 0)

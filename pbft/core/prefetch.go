@@ -25,16 +25,19 @@ type prefetch struct {
 	grace     clock.Duration // added to the timeout of every pull; see updateGrace
 }
 
-// rangePull is a pull of a range of decided blocks from one member.
+// rangePull is a pull of a range of decided or inherited blocks from one member.
 type rangePull struct {
 	open     bool
-	from     message.Seq // exclusive
-	to       message.Seq // inclusive
+	from     message.Seq    // exclusive
+	to       message.Seq    // inclusive
+	chain    message.Digest // at to, if the blocks are inherited
 	sent     clock.Instant
 	due      clock.Instant // after this time, other members are asked for the range
 	retryAt  clock.Instant // after this time, a member that has timed out may be asked again
 	timeouts int           // consecutive timeouts of the member before this pull; 0 once it has answered
 }
+
+func (q *rangePull) inherited() bool { return q.chain != message.Digest{} }
 
 // awaited reports whether the pull is unanswered and has not timed out.
 func (a *prefetch) awaited(q *rangePull, now clock.Instant) bool {
@@ -165,7 +168,7 @@ func countOpen(list []rangePull) int {
 }
 
 // notePull records a pull that was sent to member i and times out after timeout.
-func (a *prefetch) notePull(i int, from, to message.Seq, now clock.Instant, timeout clock.Duration) {
+func (a *prefetch) notePull(i int, from message.Seq, to message.Point, now clock.Instant, timeout clock.Duration) {
 	a.next = i + 1
 	list, times := a.pullsTo(i), 0
 	n := countOpen(list)
@@ -175,7 +178,10 @@ func (a *prefetch) notePull(i int, from, to message.Seq, now clock.Instant, time
 	if n == len(list) {
 		n = copy(list, list[1:])
 	}
-	list[n] = rangePull{open: true, from: from, to: to, sent: now, due: now.Add(timeout), retryAt: now.Add(timeout << times), timeouts: times}
+	list[n] = rangePull{
+		open: true, from: from, to: to.Seq, chain: to.Chain,
+		sent: now, due: now.Add(timeout), retryAt: now.Add(timeout << times), timeouts: times,
+	}
 }
 
 // noteAnswer records that member i has answered a pull, even after its timeout. It returns when the pull was sent, or
@@ -282,16 +288,21 @@ func (a *prefetch) store(m *message.Blocks, decided, interval message.Seq) bool 
 // provenEnd returns the last seq of an answer, and whether the answer has all bodies and a certificate that covers
 // them.
 func provenEnd(m *message.Blocks) (message.Seq, bool) {
+	if len(m.Blocks) == 0 || slices.ContainsFunc(m.Blocks, func(b message.BlockData) bool { return b.Payload == nil }) {
+		return 0, false
+	}
+	top := topOf(m)
+	return m.Blocks[len(m.Blocks)-1].Header.Seq, m.Stable != nil && m.Stable.Point() == top || m.Commit != nil && m.Commit.Point() == top
+}
+
+// topOf returns the point to which the blocks and links of an answer lead.
+func topOf(m *message.Blocks) message.Point {
 	at := m.From
 	for k := range m.Blocks {
-		b := &m.Blocks[k]
-		if b.Payload == nil {
-			return 0, false
-		}
-		at = message.Point{Seq: b.Header.Seq, Chain: at.Chain.Extend(b.Header.Digest())}
+		h := &m.Blocks[k].Header
+		at = message.Point{Seq: h.Seq, Chain: at.Chain.Extend(h.Digest())}
 	}
-	top := message.Point{Seq: at.Seq + message.Seq(len(m.Links)), Chain: message.Fold(at.Chain, m.Links)}
-	return at.Seq, len(m.Blocks) > 0 && (m.Stable != nil && m.Stable.Point() == top || m.Commit != nil && m.Commit.Point() == top)
+	return message.Point{Seq: at.Seq + message.Seq(len(m.Links)), Chain: message.Fold(at.Chain, m.Links)}
 }
 
 // segmentAbove returns the stored answer that includes the block after s, or nil. It drops the segments that end at or
@@ -351,9 +362,8 @@ func (c *Core) pullRanges() {
 // fillPullWindow asks for the missed blocks that are neither stored nor requested, as far as the window allows.
 func (c *Core) fillPullWindow() {
 	a := &c.prefetch
-	timeout := 2*c.timing.repeatInterval() + c.timing.flightTime()
 	end := c.missedTo()
-	for a.fits(max(c.cfg.AnswerBytes, c.cfg.BlockBytes), c.now) {
+	for c.rangeFits() {
 		from, to := a.nextRange(c.complete(), c.cfg.Interval, c.now)
 		to = min(to, end)
 		if from >= to || c.hasDecidedBody(from+1) && c.hasDecidedBody(to) { // the gap ends where pieces began to arrive
@@ -363,11 +373,33 @@ func (c *Core) fillPullWindow() {
 		if i < 0 {
 			return
 		}
-		a.notePull(i, from, to, c.now, timeout)
-		c.send(i, &message.Fetch{From: message.Point{Seq: from}, Want: message.Point{Seq: to}, Bodies: true})
-		c.stats.Fetches++
+		c.sendRangePull(i, &message.Fetch{From: message.Point{Seq: from}, Want: message.Point{Seq: to}, Bodies: true})
 	}
 }
+
+func (c *Core) rangeFits() bool {
+	return c.prefetch.fits(max(c.cfg.AnswerBytes, c.cfg.BlockBytes), c.now)
+}
+
+func (c *Core) sendRangePull(i int, m *message.Fetch) {
+	timeout := 2*c.timing.repeatInterval() + c.timing.flightTime()
+	c.prefetch.notePull(i, m.From.Seq, m.Want, c.now, timeout)
+	c.send(i, m)
+	c.stats.Fetches++
+}
+
+// noteRangeAnswer measures the time of a valid answer, if member i was asked for that range.
+func (c *Core) noteRangeAnswer(i int, m *message.Blocks) {
+	sent := c.prefetch.noteAnswer(i, m.From.Seq)
+	if sent.IsZero() {
+		return
+	}
+	c.notePullTime(i, sent, m)
+	c.prefetch.adapt(c.now.Sub(sent), c.timing.flightTime())
+}
+
+// ordinaryGap returns the number of missing blocks up to which no ranges are pulled.
+func (c *Core) ordinaryGap() message.Seq { return min(lagBlocks, c.cfg.Interval) }
 
 // complete returns the seq up to which this replica has the decided blocks with their bodies.
 func (c *Core) complete() message.Seq { return min(c.held, c.decided.Seq) }
@@ -380,7 +412,7 @@ func (c *Core) hasDecidedBody(s message.Seq) bool {
 // needsRanges reports whether this replica has missed enough to pull in parallel. Once that has begun, it goes on until
 // nothing is missed.
 func (c *Core) needsRanges() bool {
-	tolerated := min(lagBlocks, c.cfg.Interval)
+	tolerated := c.ordinaryGap()
 	if c.prefetch.block > 0 {
 		tolerated = 0
 	}

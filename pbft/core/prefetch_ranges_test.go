@@ -12,7 +12,7 @@ import (
 // Spec N9: a range is not pulled again while its answer is awaited. After the timeout it counts as not requested.
 func TestRangeIsRequestedUntilItsTimeout(t *testing.T) {
 	a := prefetch{block: 1, answerMax: 1000, pulls: make([]rangePull, PullsMost)}
-	a.notePull(0, 4, 6, second(1), clock.Second)
+	a.notePull(0, 4, message.Point{Seq: 6}, second(1), clock.Second)
 
 	for at, want := range map[message.Seq]message.Seq{3: 3, 4: 6, 5: 6, 6: 6} {
 		require.Equal(t, want, a.requestedTo(at, second(1)), "the block after %d", at)
@@ -27,7 +27,7 @@ func TestSlowMemberIsAskedWithBackoff(t *testing.T) {
 	var asked []int
 	for s := 1; s <= 20; s++ {
 		if a.mayAsk(a.pullsTo(0), second(s)) {
-			a.notePull(0, 0, 8, second(s), clock.Second)
+			a.notePull(0, 0, message.Point{Seq: 8}, second(s), clock.Second)
 			asked = append(asked, s)
 		}
 	}
@@ -39,7 +39,7 @@ func TestAnswerEndsEarlierPulls(t *testing.T) {
 	for from, open := range map[message.Seq]int{0: 3, 8: 2, 16: 1, 24: 0, 32: 3} {
 		a := prefetch{pulls: make([]rangePull, PullsMost)}
 		for s := message.Seq(8); s <= 24; s += 8 {
-			a.notePull(0, s, s+8, second(1), clock.Second)
+			a.notePull(0, s, message.Point{Seq: s + 8}, second(1), clock.Second)
 		}
 
 		a.noteAnswer(0, from)
@@ -52,10 +52,10 @@ func TestAnswerEndsEarlierPulls(t *testing.T) {
 func TestOvertakenAnswerEndsNoOtherPull(t *testing.T) {
 	a := prefetch{pulls: make([]rangePull, PullsMost)}
 	for s := range message.Seq(4) {
-		a.notePull(0, s, s+1, second(1), clock.Second)
+		a.notePull(0, s, message.Point{Seq: s + 1}, second(1), clock.Second)
 	}
 	a.noteAnswer(0, 1)
-	a.notePull(0, 0, 1, second(1), clock.Second)
+	a.notePull(0, 0, message.Point{Seq: 1}, second(1), clock.Second)
 
 	a.noteAnswer(0, 0)
 
@@ -121,7 +121,7 @@ func TestPrefetchEndsWithItsLastPull(t *testing.T) {
 	for i := range c.peers {
 		c.peers[i].heard = c.now.Add(clock.Second)
 	}
-	a.notePull(1, 0, 5, c.now, clock.Second)
+	a.notePull(1, 0, message.Point{Seq: 5}, c.now, clock.Second)
 
 	c.catchUp()
 	require.True(t, a.active)
@@ -154,7 +154,7 @@ func TestChoiceOfPrefetchPeer(t *testing.T) {
 			c.onStatus(i, &message.Status{Decided: 1000})
 		}
 		for _, i := range tc.timedOut {
-			c.prefetch.notePull(i, 0, 128, c.now, clock.Second)
+			c.prefetch.notePull(i, 0, message.Point{Seq: 128}, c.now, clock.Second)
 		}
 		c.now, c.prefetch.next, c.pulls.byPeer[1] = now, 0, tc.owes
 
@@ -186,8 +186,8 @@ func TestDistantCommitCertDecidesAnAnswer(t *testing.T) {
 // none.
 func TestAnswerEndsAHigherPullThatTimedOut(t *testing.T) {
 	a := prefetch{pulls: make([]rangePull, PullsMost)}
-	a.notePull(0, 8, 16, second(1), clock.Second)
-	a.notePull(0, 4, 8, second(3), clock.Second)
+	a.notePull(0, 8, message.Point{Seq: 16}, second(1), clock.Second)
+	a.notePull(0, 4, message.Point{Seq: 8}, second(3), clock.Second)
 	a.noteAnswer(0, 0)
 	require.Equal(t, 1, a.pulls[1].timeouts)
 
@@ -265,7 +265,7 @@ func TestRangesEndWhereBodiesBegin(t *testing.T) {
 		c.held = 0
 		othersDecided(c, 8)
 		c.prefetch.block = 1
-		c.prefetch.notePull(1, 0, 4, c.now, clock.Second)
+		c.prefetch.notePull(1, 0, message.Point{Seq: 4}, c.now, clock.Second)
 		tc.change(c)
 
 		c.fillPullWindow()

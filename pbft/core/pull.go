@@ -28,6 +28,12 @@ func (k needKind) catchesUp() bool {
 	return k != needStable && k != needReported
 }
 
+// prefetchMeets reports whether a pull of kind k would only duplicate the ranges that are being pulled.
+func (c *Core) prefetchMeets(k needKind) bool {
+	inherited := slices.ContainsFunc(c.prefetch.pulls, func(q rangePull) bool { return q.inherited() && c.prefetch.awaited(&q, c.now) })
+	return c.prefetching() && (k.catchesUp() || k == needReported && inherited)
+}
+
 // need is a pull to send, and the members that should be able to answer it.
 type need struct {
 	want message.Fetch
@@ -227,7 +233,8 @@ func (c *Core) pull() {
 		if k.catchesUp() && c.needsRanges() {
 			c.pullRanges()
 		}
-		if k.catchesUp() && c.prefetching() || k == needBodies && c.arrivesUnasked(n.want.From.Seq) {
+		c.pullInherited()
+		if c.prefetchMeets(k) || k == needBodies && c.arrivesUnasked(n.want.From.Seq) {
 			x.due = c.now.Add(c.timing.repeatInterval())
 			continue
 		}
@@ -287,16 +294,16 @@ func (c *Core) sendPull(i int, k needKind, want message.Fetch) {
 
 // onBlocks handles the answer to a pull. Unsolicited answers are dropped (spec D1).
 func (c *Core) onBlocks(i int, m *message.Blocks) {
+	if c.takeInherited(i, m) {
+		return
+	}
 	a := c.pulls.byPeer[i]
 	owed := c.prefetch.pullsTo(i)[0].open
 	if a.open && m.From == a.want.From {
 		c.notePullTime(i, a.sent, m)
 	}
 	if _, ok := provenEnd(m); ok { // an unproven answer counts as none, so the member times out (spec N9)
-		if sent := c.prefetch.noteAnswer(i, m.From.Seq); !sent.IsZero() {
-			c.notePullTime(i, sent, m)
-			c.prefetch.adapt(c.now.Sub(sent), c.timing.flightTime())
-		}
+		c.noteRangeAnswer(i, m)
 	}
 	if owed && (!a.open || m.From != a.want.From) && c.prefetch.store(m, c.complete(), c.cfg.Interval) {
 		c.prefetch.helped = c.now
@@ -390,10 +397,7 @@ func (c *Core) trackProgress(a *openPull, m *message.Blocks, last message.Point)
 	}
 	x.reached, x.goal, x.tries = last, w, 0
 	if a.kind != needVotes { // a single vote may be a faulty member's, and vouches for nothing
-		for _, n := range c.path(last, m.From.Seq) {
-			c.cover(n)
-			n.votedIn = max(n.votedIn, c.view) // the vote at the base covers it, so V5 keeps it
-		}
+		c.keepInherited(c.path(last, m.From.Seq))
 	}
 	return true
 }

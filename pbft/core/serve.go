@@ -14,7 +14,7 @@ func (c *Core) onFetch(i int, m *message.Fetch) {
 		return
 	}
 	p.served++
-	if !logged && (m.From.Chain != message.Digest{} || m.Want.Chain != message.Digest{}) {
+	if !logged && (m.From.Chain != message.Digest{}) {
 		p.built = c.cfg.AnswerBytes
 	}
 	switch {
@@ -27,6 +27,8 @@ func (c *Core) onFetch(i int, m *message.Fetch) {
 		c.out.Serve = append(c.out.Serve, s)
 	case m.Want.Chain == message.Digest{}:
 		c.serveDecided(i, m)
+	case m.From.Chain == message.Digest{}:
+		c.serveRange(i, m)
 	default:
 		c.serveChain(i, m)
 	}
@@ -61,6 +63,19 @@ func (c *Core) serveDecided(i int, pull *message.Fetch) {
 	} else {
 		c.send(i, m)
 	}
+}
+
+// serveRange answers with the blocks above a seq that lead to m.Want, which need not be decided.
+func (c *Core) serveRange(i int, m *message.Fetch) {
+	blocks := c.path(m.Want, m.From.Seq)
+	if blocks == nil {
+		return
+	}
+	from := message.Point{Seq: m.From.Seq, Chain: blocks[0].parent}
+	list, last := c.pack(from, blocks, m.Bodies)
+	a := &message.Blocks{From: from, Blocks: list, Links: c.linksBetween(last, m.Want)}
+	c.peers[i].built += sizeOf(a)
+	c.send(i, a)
 }
 
 // serveChain answers with as many of the blocks that lead to m.Want as fit, and with the links that join them to it. It

@@ -1,0 +1,99 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// A view may inherit a window of undecided blocks that were withheld from this replica. Ordinary pulls would spend most
+// of the term on round trips, so it pulls ranges of them in parallel, within the window of prefetching. No certificate
+// of a decision exists yet, so it first pulls the headers, which name the end of each range (spec N9).
+
+// inheritedEnd returns the last block that the next decision needs: the base, or a PC for this replica's NEW-VIEW.
+func (c *Core) inheritedEnd() message.Point {
+	if pc, _ := c.unavailableCert(); pc != nil {
+		return pc.Point()
+	}
+	return c.base
+}
+
+// pullInherited asks for the inherited blocks that are neither here nor requested, as far as the window allows.
+func (c *Core) pullInherited() {
+	a := &c.prefetch
+	end := c.inheritedEnd()
+	decided := c.knownDecided()
+	if end.Seq <= decided+c.ordinaryGap() || end.Seq > c.high() {
+		return
+	}
+	blocks, below := c.knownSuffix(end, decided)
+	for c.rangeFits() {
+		want, ok := c.nextInheritedRange(blocks, below, decided)
+		if !ok {
+			return
+		}
+		i := a.nextMember(func(i int) bool { return i != c.self && c.peers[i].status.Tip >= want.Want.Seq }, c.now)
+		if i < 0 {
+			return
+		}
+		c.sendRangePull(i, &want)
+	}
+}
+
+// nextInheritedRange returns the pull for the highest headers that are missing below some blocks, or else for the
+// lowest missing bodies.
+func (c *Core) nextInheritedRange(blocks []*node, below message.Point, decided message.Seq) (message.Fetch, bool) {
+	a := &c.prefetch
+	requested := func(s message.Seq) bool { return a.requestedTo(s-1, c.now) >= s }
+	if below.Seq > decided {
+		from := below.Seq - min(below.Seq-decided, answerBlocks)
+		return message.Fetch{From: message.Point{Seq: from}, Want: below}, !requested(below.Seq)
+	}
+	wanted := func(n *node) bool { return n.payload == nil && !requested(n.point.Seq) }
+	k := slices.IndexFunc(blocks, wanted)
+	if k < 0 {
+		return message.Fetch{}, false
+	}
+	first := blocks[k]
+	want := message.Fetch{From: message.Point{Seq: first.point.Seq - 1}, Want: first.point, Bodies: true}
+	size := int(first.header.PayloadSize)
+	a.block = size
+	for _, n := range blocks[k+1:] {
+		size += int(n.header.PayloadSize)
+		if size > a.answer() || !wanted(n) {
+			break
+		}
+		want.Want = n.point
+	}
+	return want, true
+}
+
+// takeInherited applies the answer to a pull of inherited blocks, and reports whether m is one. Its blocks and links
+// must lead to the requested block.
+func (c *Core) takeInherited(i int, m *message.Blocks) bool {
+	a := &c.prefetch
+	asked := func(q rangePull) bool {
+		return q.inherited() && q.from == m.From.Seq && topOf(m) == message.Point{Seq: q.to, Chain: q.chain}
+	}
+	if len(m.Blocks) == 0 || !slices.ContainsFunc(a.pullsTo(i), asked) {
+		return false
+	}
+	c.noteRangeAnswer(i, m)
+	pulled := c.stats.Pulled
+	c.applyAnswer(&openPull{kind: needBodies}, m)
+	blocks, _ := c.knownSuffix(topOf(m), m.From.Seq)
+	c.keepInherited(blocks)
+	if c.stats.Pulled > pulled {
+		a.helped = c.now
+	}
+	c.pullInherited()
+	return true
+}
+
+// keepInherited protects pulled blocks that lead to a certified one from being dropped (spec D1, V5).
+func (c *Core) keepInherited(blocks []*node) {
+	for _, n := range blocks {
+		c.cover(n)
+		n.votedIn = max(n.votedIn, c.view) // the vote at the base covers it
+	}
+}
