@@ -123,6 +123,7 @@ func (x *received) checkProgressTimer(o *oracle, h *host, out *core.Output, deci
 	obliged := len(a.list) > 0 && a.list[0].admitted || x.awaitsBlock(decided) || decided < h.core.End()
 	wasExcused := a.excused
 	a.excused = !obliged || h.core.Newcomer() || !x.epoch.votes(h.id) || x.target(h) != x.state.View || x.heldUp(o, h, decided)
+	a.excused = a.excused || now.Before(x.term.warmTo)
 	if wasExcused || a.excused || x.term.decidedAt == now || signsSuspect(out, x.state.View) {
 		a.since, a.longestTimeout, a.pauses = now, 0, 0
 		return ""

@@ -26,6 +26,7 @@ type term struct {
 	view         message.View
 	borrowed     clock.Duration // the most that a late NEW-VIEW may have taken from the term (V6)
 	entered      clock.Instant
+	warmTo       clock.Instant // the latest end of the warm-up after an earlier term (T1)
 	decided      message.Seq
 	decidedAt    clock.Instant // of the last decision, or else of the entry
 	used         clock.Duration
@@ -53,6 +54,15 @@ func (t *term) mayBeOverstayed(now clock.Instant) bool {
 	return t.borrowed+now.Sub(t.entered) >= t.least+graceTimeouts*t.floor
 }
 
+// warmUpEnd returns until when the next primary may be warming up. A hand-over is due within two timeouts of the end of
+// a term, so not in its first half.
+func (t *term) warmUpEnd(now clock.Instant) clock.Instant {
+	if t.borrowed+now.Sub(t.entered) < t.least/2 {
+		return t.warmTo
+	}
+	return now.Add(min(t.least, termFloors*t.floor) / 6)
+}
+
 // count advances the term to the end of an output.
 func (t *term) count(now clock.Instant, decided message.Seq, obliged bool) {
 	if !t.counted.IsZero() && decided > t.decided { // a decision in the first output may precede the entry
@@ -70,7 +80,9 @@ func (t *term) count(now clock.Instant, decided message.Seq, obliged bool) {
 func (x *received) checkTerm(o *oracle, h *host, out *core.Output, decided message.Seq) {
 	what := x.checkEarlySuspect(o, h, out)
 	if x.term.view != x.state.View {
+		warmTo := x.term.warmUpEnd(h.now())
 		x.term = newTerm(h, x.state.View)
+		x.term.warmTo = warmTo
 		if h.now().Sub(x.handover.targetSince) >= x.term.floor {
 			x.term.borrowed = x.term.least - termTimeouts*x.term.floor
 		}

@@ -188,7 +188,7 @@ func (c *Core) appendTime(e *encoder) {
 	e.num(uint64(t.owed), uint64(t.calm.blocks), uint64(t.calm.slow))
 	e.key(t.inherited)
 	e.flag(t.suspected, t.succeeded, t.heldUp, t.distant, t.invalidPieces)
-	e.instant(t.since, t.heldUpAt, t.progress, t.newView, t.repeatAt, t.statusAt, t.suspectedAt, t.entered, t.armed, t.calm.from)
+	e.instant(t.since, t.heldUpTo, t.progress, t.newView, t.repeatAt, t.statusAt, t.suspectedAt, t.entered, t.armed, t.calm.from)
 	e.instant(t.pinged[:]...)
 	c.term.appendTime(e)
 	c.reminder.appendTime(e)

@@ -56,7 +56,7 @@ func (c *Core) noteHeldUp() {
 	held := c.applied < c.decided.Seq || c.decided.Seq >= c.high() || c.weakDecided() > c.decided.Seq
 	held = held || c.voterLacksBase()
 	if held || t.heldUp {
-		t.heldUpAt = c.now
+		t.heldUpTo = latest(t.heldUpTo, c.now)
 	}
 	t.heldUp = held
 }
@@ -65,11 +65,11 @@ func (c *Core) noteHeldUp() {
 // held up (spec T1).
 func (c *Core) onProgressTimer() {
 	t := &c.timing
-	until := t.start(t.heldUpAt)
+	until := t.start(t.heldUpTo)
 	if p := c.primary(c.view); p != c.self {
 		until = earliest(until, t.start(c.peers[p].answered))
 	}
-	if !t.heldUpAt.IsZero() && c.now.Before(until) {
+	if !t.heldUpTo.IsZero() && c.now.Before(until) {
 		t.progress = until
 		return
 	}

@@ -85,6 +85,14 @@ func (c *Core) checkTerm() {
 	}
 }
 
+// allowWarmUp holds up the progress timer for a while if a term has just ended. The clients' backlog may fill the next
+// primary's link, and each further view change would have them send it again (spec T1).
+func (c *Core) allowWarmUp() {
+	if c.handoverDue() {
+		c.timing.heldUpTo = c.now.Add(min(c.cfg.Term, termFloors*c.timing.floor) / 6)
+	}
+}
+
 // termEnded reports whether this replica leads the entered view, and its term is over.
 func (c *Core) termEnded() bool { return !c.term.endedAt.IsZero() }
 

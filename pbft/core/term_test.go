@@ -268,3 +268,34 @@ func TestHiddenLoadStopsNoTerm(t *testing.T) {
 
 	s.play(t, "expect all view=3! decided=12!")
 }
+
+// Spec T1: after a term, a successor that answers pings gets a sixth of a term beyond the timeout, but at most ten floors.
+func TestSuccessorMayWarmUp(t *testing.T) {
+	for term, almost := range map[string]string{"12s": "2200ms", "60s": "5200ms"} {
+		s := play(t, "new n=4 term="+term)
+		s.play(t, "load 0 every=3s in="+term)
+		s.play(t, "run in=250ms")
+		s.play(t, "mute *->1 REQUESTS")
+		s.play(t, "submit 2,3 x")
+
+		s.play(t, "run in="+almost)
+		s.play(t, "expect all view=1! suspects=0!")
+
+		s.play(t, "run in=500ms")
+		s.play(t, "expect all view=2!")
+	}
+}
+
+// Spec T1: a successor that crashes while it warms up costs only a timeout.
+func TestSilentSuccessorGetsNoWarmUp(t *testing.T) {
+	s := play(t, "new n=4 term=12s")
+	s.play(t, "load 0 every=3s in=12s")
+	s.play(t, "run in=250ms")
+	s.play(t, "expect all view=1!")
+
+	s.play(t, "crash 1 keep=all")
+	s.play(t, "submit 2,3 x")
+	s.play(t, "run in=600ms")
+
+	s.play(t, "expect 0,2,3 view=2!")
+}

@@ -40,7 +40,7 @@ type timing struct {
 	length    clock.Duration // the timeout with which progress or newView was started
 	postponed int            // how often a pause has postponed the running timer (spec T5)
 	heldUp    bool           // this replica is catching up, executing, or waiting for a checkpoint
-	heldUpAt  clock.Instant  // when it last was
+	heldUpTo  clock.Instant  // until when it last was, or will be during a warm-up
 	entered   clock.Instant  // when the view was entered
 	inherited requestKey     // the oldest request at that time
 	suspected bool           // progress or newView fired, and what it waited for has not happened since

@@ -38,6 +38,7 @@ func (c *Core) restartTimers() {
 		c.term.borrowed = 0
 	}
 	c.timing.onTarget(c.now, c.target)
+	c.allowWarmUp()
 	c.term.restart(c.now)
 	c.rest = rest{}
 	c.pipeline = pipeline{since: c.now}
