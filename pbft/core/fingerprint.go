@@ -313,6 +313,7 @@ func (a *prefetch) appendTime(e *encoder) {
 	for i := range a.pulls {
 		x := &a.pulls[i]
 		e.flag(x.open)
+		e.flag(x.headers)
 		e.num(uint64(x.from), uint64(x.timeouts))
 		e.point(message.Point{Seq: x.to, Chain: x.chain})
 		e.instant(x.due, x.retryAt, x.sent)

@@ -9,6 +9,8 @@ import (
 // A view may inherit a window of undecided blocks that were withheld from this replica. Ordinary pulls would spend most
 // of the term on round trips, so it pulls ranges of them in parallel, within the window of prefetching. No certificate
 // of a decision exists yet, so it first pulls the headers, which name the end of each range (spec N9).
+//
+// Ordinary pulls go on meanwhile, because members that run release 0.4 ignore a pull of such a range.
 
 // inheritedEnd returns the last block that the next decision needs: the base, or a PC for this replica's NEW-VIEW.
 func (c *Core) inheritedEnd() message.Point {
@@ -68,24 +70,26 @@ func (c *Core) nextInheritedRange(blocks []*node, below message.Point, decided m
 	return want, true
 }
 
-// takeInherited applies the answer to a pull of inherited blocks, and reports whether m is one. Its blocks and links
-// must lead to the requested block.
-func (c *Core) takeInherited(i int, m *message.Blocks) bool {
-	a := &c.prefetch
-	asked := func(q rangePull) bool {
-		return q.inherited() && q.from == m.From.Seq && topOf(m) == message.Point{Seq: q.to, Chain: q.chain}
+// answeredBy reports whether m answers this pull of inherited blocks. Its blocks and links must lead to the requested
+// block. Headers do not answer a pull of bodies, so their sender times out. Bodies do not answer a pull of headers,
+// because they belong to an ordinary pull, which would otherwise never advance.
+func (q *rangePull) answeredBy(m *message.Blocks) bool {
+	if !q.inherited() || q.from != m.From.Seq || len(m.Blocks) == 0 {
+		return false
 	}
-	if len(m.Blocks) == 0 || !slices.ContainsFunc(a.pullsTo(i), asked) {
+	headers := m.Blocks[0].Payload == nil
+	return headers == q.headers && topOf(m) == message.Point{Seq: q.to, Chain: q.chain}
+}
+
+// takeInherited applies the answer to a pull of inherited blocks, and reports whether m is one.
+func (c *Core) takeInherited(i int, m *message.Blocks) bool {
+	if !slices.ContainsFunc(c.prefetch.pullsTo(i), func(q rangePull) bool { return q.answeredBy(m) }) {
 		return false
 	}
 	c.noteRangeAnswer(i, m)
-	pulled := c.stats.Pulled
 	c.applyAnswer(&openPull{kind: needBodies}, m)
 	blocks, _ := c.knownSuffix(topOf(m), m.From.Seq)
 	c.keepInherited(blocks)
-	if c.stats.Pulled > pulled {
-		a.helped = c.now
-	}
 	c.pullInherited()
 	return true
 }

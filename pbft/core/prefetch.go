@@ -31,6 +31,7 @@ type rangePull struct {
 	from     message.Seq    // exclusive
 	to       message.Seq    // inclusive
 	chain    message.Digest // at to, if the blocks are inherited
+	headers  bool           // no bodies were requested
 	sent     clock.Instant
 	due      clock.Instant // after this time, other members are asked for the range
 	retryAt  clock.Instant // after this time, a member that has timed out may be asked again
@@ -167,8 +168,8 @@ func countOpen(list []rangePull) int {
 	return len(list)
 }
 
-// notePull records a pull that was sent to member i and times out after timeout.
-func (a *prefetch) notePull(i int, from message.Seq, to message.Point, now clock.Instant, timeout clock.Duration) {
+// notePull records a pull that was sent to member i and times out after timeout, and returns the record.
+func (a *prefetch) notePull(i int, from message.Seq, to message.Point, now clock.Instant, timeout clock.Duration) *rangePull {
 	a.next = i + 1
 	list, times := a.pullsTo(i), 0
 	n := countOpen(list)
@@ -182,6 +183,7 @@ func (a *prefetch) notePull(i int, from message.Seq, to message.Point, now clock
 		open: true, from: from, to: to.Seq, chain: to.Chain,
 		sent: now, due: now.Add(timeout), retryAt: now.Add(timeout << times), timeouts: times,
 	}
+	return &list[n]
 }
 
 // noteAnswer records that member i has answered a pull, even after its timeout. It returns when the pull was sent, or
@@ -383,7 +385,8 @@ func (c *Core) rangeFits() bool {
 
 func (c *Core) sendRangePull(i int, m *message.Fetch) {
 	timeout := 2*c.timing.repeatInterval() + c.timing.flightTime()
-	c.prefetch.notePull(i, m.From.Seq, m.Want, c.now, timeout)
+	q := c.prefetch.notePull(i, m.From.Seq, m.Want, c.now, timeout)
+	q.headers = !m.Bodies
 	c.send(i, m)
 	c.stats.Fetches++
 }

@@ -28,12 +28,6 @@ func (k needKind) catchesUp() bool {
 	return k != needStable && k != needReported
 }
 
-// prefetchMeets reports whether a pull of kind k would only duplicate the ranges that are being pulled.
-func (c *Core) prefetchMeets(k needKind) bool {
-	inherited := slices.ContainsFunc(c.prefetch.pulls, func(q rangePull) bool { return q.inherited() && c.prefetch.awaited(&q, c.now) })
-	return c.prefetching() && (k.catchesUp() || k == needReported && inherited)
-}
-
 // need is a pull to send, and the members that should be able to answer it.
 type need struct {
 	want message.Fetch
@@ -234,7 +228,7 @@ func (c *Core) pull() {
 			c.pullRanges()
 		}
 		c.pullInherited()
-		if c.prefetchMeets(k) || k == needBodies && c.arrivesUnasked(n.want.From.Seq) {
+		if k.catchesUp() && c.prefetching() || k == needBodies && c.arrivesUnasked(n.want.From.Seq) {
 			x.due = c.now.Add(c.timing.repeatInterval())
 			continue
 		}

@@ -105,7 +105,7 @@ func TestWhichAnswersAreTimed(t *testing.T) {
 	}
 }
 
-// Spec N9, D2: a pull that names a digest uses up the peer's answers of this turn, and a pull of a range does not.
+// Spec N9, D2: a pull from a digest uses up the peer's answers of this turn, and a pull of a range does not.
 func TestOnlyRangesShareATurn(t *testing.T) {
 	named := message.Point{Chain: message.Digest{1}}
 	for name, tc := range map[string]struct {
@@ -114,7 +114,7 @@ func TestOnlyRangesShareATurn(t *testing.T) {
 	}{
 		"a range":       {},
 		"from a digest": {message.Fetch{From: named}, 1},
-		"to a digest":   {message.Fetch{Want: named}, 1},
+		"to a digest":   {message.Fetch{Want: named}, 0},
 	} {
 		c := rated(t, 4, 3)
 

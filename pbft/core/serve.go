@@ -27,8 +27,6 @@ func (c *Core) onFetch(i int, m *message.Fetch) {
 		c.out.Serve = append(c.out.Serve, s)
 	case m.Want.Chain == message.Digest{}:
 		c.serveDecided(i, m)
-	case m.From.Chain == message.Digest{}:
-		c.serveRange(i, m)
 	default:
 		c.serveChain(i, m)
 	}
@@ -65,32 +63,30 @@ func (c *Core) serveDecided(i int, pull *message.Fetch) {
 	}
 }
 
-// serveRange answers with the blocks above a seq that lead to m.Want, which need not be decided.
-func (c *Core) serveRange(i int, m *message.Fetch) {
-	blocks := c.path(m.Want, m.From.Seq)
+// serveChain answers with as many of the blocks that lead to m.Want as fit, and with the links that join them to it. It
+// adds the primary's newest PREPARE of the entered view. In the pull of a range, m.From lacks its digest.
+func (c *Core) serveChain(i int, m *message.Fetch) {
+	from := m.From
+	isRange := from.Chain == message.Digest{}
+	if isRange {
+		_, below := c.knownSuffix(m.Want, from.Seq)
+		from.Chain = below.Chain
+	}
+	blocks := c.between(from, m.Want)
 	if blocks == nil {
 		return
 	}
-	from := message.Point{Seq: m.From.Seq, Chain: blocks[0].parent}
 	list, last := c.pack(from, blocks, m.Bodies)
 	a := &message.Blocks{From: from, Blocks: list, Links: c.linksBetween(last, m.Want)}
-	c.peers[i].built += sizeOf(a)
-	c.send(i, a)
-}
-
-// serveChain answers with as many of the blocks that lead to m.Want as fit, and with the links that join them to it. It
-// adds the primary's newest PREPARE of the entered view.
-func (c *Core) serveChain(i int, m *message.Fetch) {
-	blocks := c.between(m.From, m.Want)
-	if blocks == nil {
-		return
-	}
-	list, last := c.pack(m.From, blocks, m.Bodies)
-	a := &message.Blocks{From: m.From, Blocks: list, Links: c.linksBetween(last, m.Want)}
 	if v := &c.prepares.ballots[c.primary(c.view)].on; !v.none() {
 		a.Prepare = c.voteMessage(&c.prepares, c.members.Primary(c.view), *v).(*message.Prepare)
 	}
-	c.sendCopy(i, a)
+	c.peers[i].built += sizeOf(a)
+	if isRange {
+		c.send(i, a)
+	} else {
+		c.sendCopy(i, a)
+	}
 }
 
 // pack returns as many blocks as fit into an answer, at least one, and the point of the last. If the first body is
