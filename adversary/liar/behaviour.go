@@ -47,6 +47,7 @@ var Directed = []Behaviour{
 	{"headers-only", "answers pulls with headers and no bodies; breaks new primaries that take headers for progress", "A44, spec V3", newHeadersOnly},
 	{"bait", "closes outstanding pulls just before a replica needs a block; breaks replicas that keep asking the only peer that seems free", "A44, spec N9", newBait},
 	{"feign-lag", "claims to fall slowly behind, and pulls what it claims to lack; breaks primaries that wait for a lagging voter without a limit", "spec B6", newFeignLag},
+	{"bequeath", "as primary, keeps undecided blocks from one victim, resigns and stops voting; breaks views that time out while a voter pulls inherited blocks", "spec N9, T1", newBequeath},
 }
 
 // independent lists the behaviours that need no collusion.

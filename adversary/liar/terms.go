@@ -55,3 +55,34 @@ func newCutTerms(e *Env) Sender {
 		}
 	}
 }
+
+// newBequeath tries to make the next view spend its term on pulls. It keeps its blocks from a victim and sends no
+// COMMITs, so that they stay undecided, and resigns when they are many. It does not vote as a backup, so the next view
+// needs the victim. It claims the blocks, but answers pulls with headers only.
+func newBequeath(e *Env) Sender {
+	const (
+		enough = 12                    // blocks; more than ordinary pulls fetch (spec N9)
+		settle = 3 * clock.Millisecond // lets the other backups build their PCs
+	)
+	victim := e.victim()
+	send := newHeadersOnly(e)
+	return func(to message.ReplicaID, m message.Message) {
+		switch m := m.(type) {
+		case *message.CommitCert:
+		case *message.Commit:
+			if e.Leads() && m.Seq >= e.base(m.View)+enough {
+				e.After(settle, func() { send(to, new(e.emptyReport(m.View+1))) })
+			}
+		case *message.PrePrepare, *message.Body:
+			if to != victim {
+				send(to, m)
+			}
+		case *message.Prepare:
+			if to != victim && e.Leads() {
+				send(to, m)
+			}
+		default:
+			send(to, m)
+		}
+	}
+}

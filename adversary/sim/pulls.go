@@ -28,8 +28,8 @@ func (x *received) checkBlocksAnswer(h *host, before *core.HardState, m *message
 }
 
 // checkAnswers returns a violation if an output answers too many pulls from one peer, or "". However often a peer asks,
-// it gets at most core.PullsMost answers per turn. An answer from memory may follow only decided blocks of less than
-// answerBytes (N9, D2).
+// it gets at most core.PullsMost answers per turn. An answer from memory may follow only decided blocks or inherited
+// ranges of less than answerBytes (N9, D2).
 func checkAnswers(out *core.Output, n, answerBytes int) string {
 	answerBytes = cmp.Or(answerBytes, 512<<10) // the default of core.Config
 	type answers struct{ all, bytes int }
@@ -48,7 +48,7 @@ func checkAnswers(out *core.Output, n, answerBytes int) string {
 		for k := range m.Blocks {
 			g.bytes += len(m.Blocks[k].Raw)
 		}
-		if m.Commit == nil {
+		if m.Commit == nil && out.Send[i].Copy { // a range is no copy
 			g.bytes = answerBytes
 		}
 	}
