@@ -158,3 +158,67 @@ func TestUnreadableFileIsNotLost(t *testing.T) {
 
 	require.ErrorIs(t, denying(fileName(notePrefix, 8)).RepairNote(8), fs.ErrPermission)
 }
+
+// An unfinished download explains a missing snapshot, but not a damaged one.
+func TestDownloadExcusesNoDamage(t *testing.T) {
+	f, _ := withSnapshot(t)
+	require.NoError(t, f.WriteCert(&message.SnapshotCert{Seq: 8, Root: message.Digest{1}}))
+	cert, err := snapshot.ReadFile(f, fileName(certPrefix, 8))
+	require.NoError(t, err)
+	require.NoError(t, snapshot.WriteFile(f, FetchingName, cert))
+	require.ErrorIs(t, surveyOne(t, f, nil).Problem, snapshot.ErrDamaged)
+
+	require.NoError(t, snapshot.Remove(f, 8))
+	require.ErrorIs(t, surveyOne(t, f, nil).Problem, ErrInterrupted)
+}
+
+func TestMalformedCertReplacesNone(t *testing.T) {
+	f, m := withSnapshot(t)
+	require.NoError(t, f.WriteCert(&message.SnapshotCert{Seq: 8, Root: m.Root()}))
+
+	err := f.WriteCert(&message.SnapshotCert{Seq: 8, Votes: []message.CertVote{{Sig: []byte("short")}}})
+
+	require.Error(t, err)
+	require.True(t, surveyOne(t, f, nil).Certified)
+}
+
+func TestMalformedCertIsNotVerified(t *testing.T) {
+	f := Files{Door: func() *message.Door { panic("there is nothing to verify") }}
+
+	_, err := f.ParseCert([]byte("damage"))
+
+	require.ErrorIs(t, err, snapshot.ErrDamaged)
+}
+
+// Spec G9: as in package statesync, no part of a damaged record of a trial counts.
+func TestDamagedTrialCondemnsNoSnapshot(t *testing.T) {
+	f, m := withSnapshot(t)
+	require.NoError(t, f.WriteNote(m, NotTried))
+	require.NoError(t, snapshot.WriteFile(f, "provisional", []byte(`{"block":8,"phase":"tried","block":"x"}`)))
+
+	require.Equal(t, Whole, surveyOne(t, f, nil).Condition)
+}
+
+// corruptFiles has lost the content of one file.
+type corruptFiles struct {
+	storage.Files
+
+	name string
+}
+
+func (f corruptFiles) OpenFile(name string) (storage.File, error) {
+	if name == f.name {
+		return nil, storage.ErrCorrupt
+	}
+	return f.Files.OpenFile(name)
+}
+
+// Spec R7: a certified snapshot does not need its note.
+func TestCorruptNoteCostsNoSnapshot(t *testing.T) {
+	f, m := withSnapshot(t)
+	require.NoError(t, f.WriteCert(&message.SnapshotCert{Seq: 8, Root: m.Root()}))
+
+	f.Files = corruptFiles{f.Files, fileName(notePrefix, 8)}
+
+	require.Equal(t, Whole, surveyOne(t, f, nil).Condition)
+}

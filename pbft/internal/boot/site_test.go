@@ -1,6 +1,7 @@
 package boot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -42,6 +43,8 @@ type site struct {
 	damaged     bool                    // the log says that it has skipped records, so a start reads the whole chain
 	fail        func(call string) error // is called before each call of the storage or the application, unless it is nil
 	warnings    strings.Builder         // of the last start
+	level       slog.Level              // the lowest that warnings takes
+	last        uint64                  // the log says that its entries end here, unless it is 0
 }
 
 // letters returns the state after a block.
@@ -49,7 +52,7 @@ func letters(seq message.Seq) string { return "bcdefghijkl"[:max(seq, 1)-1] }
 
 // newSite returns a site whose block 6 has further requests, if any are given.
 func newSite(t *testing.T, further ...message.Request) *site {
-	d := &site{Node: parttest.NewNode(t), t: t, ctx: t.Context()}
+	d := &site{Node: parttest.NewNode(t), t: t, ctx: t.Context(), level: slog.LevelWarn}
 	log := faultyLog{d.Log, d}
 	var err error
 	d.Store, err = logstore.Open(log, logstore.Config{Cluster: d.Door.Cluster(), Interval: parttest.Interval, Bootstrap: true, Logger: d.Life.Log})
@@ -181,13 +184,17 @@ func (d *site) files() []recovery.File {
 	return list
 }
 
-func (d *site) start(app application) (*Result, error) {
+func (d *site) executor(app application) *apply.Executor {
 	l := parttest.NewLife(d.t)
 	d.warnings.Reset()
-	l.Log = slog.New(slog.NewTextHandler(&d.warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	l.Log = slog.New(slog.NewTextHandler(&d.warnings, &slog.HandlerOptions{Level: d.level}))
 	cfg := apply.Config{Config: d.Config(app, app.execute), Store: d.Store, Files: statesync.NewFiles(l, d.dir, nil), Again: d.again, Starting: d.ctx}
 	cfg.App.Versions = d.versions
-	return Run(apply.New(l, cfg), Options{Accept: d.accept, AcceptResults: d.results, Compacts: d.compacts, Corrections: &d.corrections})
+	return apply.New(l, cfg)
+}
+
+func (d *site) start(app application) (*Result, error) {
+	return Run(d.executor(app), Options{Accept: d.accept, AcceptResults: d.results, Compacts: d.compacts, Corrections: &d.corrections})
 }
 
 // startsAt requires a start to succeed with the state after a block.
@@ -235,6 +242,8 @@ type faultyLog struct {
 }
 
 func (l faultyLog) Sync() error { return errors.Join(l.site.call("Sync"), l.Log.Sync()) }
+
+func (l faultyLog) Last() uint64 { return cmp.Or(l.site.last, l.Log.Last()) }
 
 func (l faultyLog) Entries(index uint64, prefix ...byte) ([][]byte, error) {
 	return attempt(l.site, "Entries", func() ([][]byte, error) { return l.Log.Entries(index, prefix...) })

@@ -135,3 +135,23 @@ func TestPhaseAfterAStart(t *testing.T) {
 		require.Equal(t, tc.after, files.Trial().Phase, name)
 	}
 }
+
+// A start that restores nothing is no trial, even if it begins at the block that the record names (spec G9).
+func TestTrialMustRestore(t *testing.T) {
+	d := newSite(t)
+	require.NoError(t, snapshot.WriteFile(d.dir, "provisional", []byte(`{"block":0,"phase":"downloaded"}`)))
+
+	_, err := d.start(d.volatile())
+
+	require.ErrorContains(t, err, "cannot start from it")
+}
+
+// A replica that lacks the accepted snapshot refuses to start, even if its application's state is void (spec C6, G9).
+func TestVoidStateOverridesNoRefusal(t *testing.T) {
+	d := withProvisional(t, "tried")
+	d.again, d.accept = 1, 12
+
+	_, err := d.start(d.durable(8))
+
+	require.ErrorIs(t, err, life.ErrConfig)
+}

@@ -2,6 +2,8 @@ package engine
 
 import (
 	"context"
+	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -118,4 +120,17 @@ func (k *slowKey) Sign(msg []byte) ([]byte, error) {
 		<-k.gate
 	}
 	return k.Signer.Sign(msg)
+}
+
+// Operators are not warned of the limit of a history that has just begun (spec G6).
+func TestShortHistoryCausesNoWarning(t *testing.T) {
+	n := parttest.NewNode(t)
+	var warnings strings.Builder
+	n.Life.Log = slog.New(slog.NewTextHandler(&warnings, nil))
+	e := &Engine{Life: n.Life}
+
+	e.setDurable(n.Door.Epochs())
+
+	require.Positive(t, e.Measures.ChangesLeft.Load())
+	require.Empty(t, warnings.String())
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -302,4 +303,36 @@ func TestEveryWaitingPartOfAnOutputCounts(t *testing.T) {
 	} {
 		require.GreaterOrEqual(t, heldBy(&o), 1000)
 	}
+}
+
+// The loop also waits if many outputs are queued, however small they are (spec D1).
+func TestQueueIsBoundedInOutputs(t *testing.T) {
+	s := idleSyncer(t, false, memory.New(), new(post))
+	for range queueMax - 1 {
+		s.put(accepted())
+	}
+	require.True(t, s.fits(0))
+
+	s.put(accepted())
+
+	require.False(t, s.fits(0))
+}
+
+// Results cause a sync of their own, but only once the last one is old (spec X9).
+func TestResultsAreSyncedAfterAWhile(t *testing.T) {
+	syncing(t, false, func(s *syncer, log *gatedLog, _ *post) {
+		syncsAfter := func(o core.Output) int64 {
+			s.put(o)
+			synctest.Wait()
+			return log.syncs.Load()
+		}
+		require.EqualValues(t, 1, syncsAfter(committed(0, 1)))
+
+		s.cfg.Store.PutResults(1, [][]byte{[]byte("result")})
+		require.EqualValues(t, 1, syncsAfter(accepted()), "the results are written")
+		require.EqualValues(t, 1, syncsAfter(accepted()), "the last sync is recent")
+
+		time.Sleep(resultsPatience)
+		require.EqualValues(t, 2, syncsAfter(accepted()))
+	})
 }

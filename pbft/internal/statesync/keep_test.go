@@ -1,6 +1,7 @@
 package statesync
 
 import (
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
@@ -43,4 +44,59 @@ func TestSnapshotsSetAsideAreRemoved(t *testing.T) {
 	require.Equal(t, []message.Seq{8, 12}, left)
 	require.Nil(t, e.served)
 	require.Empty(t, warnings.String())
+}
+
+// compactingHost counts compactions.
+type compactingHost struct {
+	Host
+
+	calls int
+}
+
+func (h *compactingHost) Compact(message.Seq) { h.calls++ }
+
+// readyToCompact returns a service with certified snapshots of blocks 4 and 8, whose log is longer than it need be.
+func readyToCompact(t *testing.T, test Test) (*Service, *compactingHost) {
+	n := parttest.NewNode(t)
+	var kept []transfer.Own
+	for _, seq := range []message.Seq{4, 8} {
+		m, err := snapshot.NewWriter(n.Log, snapshot.Manifest{Point: message.Point{Seq: seq}}).Commit()
+		require.NoError(t, err)
+		kept = append(kept, transfer.Own{Seq: seq, Root: m.Root(), Cert: &message.SnapshotCert{Seq: seq, Root: m.Root()}})
+	}
+	cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: n.Door.Members(), Interval: parttest.Interval, KeepBytes: 1}}
+	e, err := New(NewFiles(n.Life, recovery.Files{Files: n.Log}, test), n.Store, cfg, Start{})
+	require.NoError(t, err)
+	e.machine = transfer.NewMachine(cfg, kept, []transfer.Mark{{Seq: 8}, {Seq: 12, Bytes: 100}}, 1)
+	e.machine.Stable(12)
+	host := new(compactingHost)
+	e.host = host
+	return e, host
+}
+
+// The older of two certified snapshots stays, in case the newer one is damaged (spec C5).
+func TestOlderCertifiedSnapshotStays(t *testing.T) {
+	e, _ := readyToCompact(t, nil)
+	e.certified = 8
+
+	e.removeObsolete()
+
+	left, err := e.files.Dir.List()
+	require.NoError(t, err)
+	require.Equal(t, []message.Seq{4, 8}, left)
+}
+
+func TestUntestedCompactionWarnsOnce(t *testing.T) {
+	passes := func(io.Reader) (message.Digest, error) { return message.Digest{}, nil }
+	for want, test := range map[int]Test{0: passes, 1: nil} {
+		e, host := readyToCompact(t, test)
+		var warnings strings.Builder
+		e.Log = slog.New(slog.NewTextHandler(&warnings, nil))
+
+		e.removeObsolete()
+		e.removeObsolete()
+
+		require.Equal(t, 2, host.calls)
+		require.Equal(t, want, strings.Count(warnings.String(), "without testing"))
+	}
 }

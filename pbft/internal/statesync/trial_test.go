@@ -1,6 +1,7 @@
 package statesync
 
 import (
+	"io/fs"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
+	"github.com/twothirds-bft/twothirds/pbft/transfer"
 	"github.com/twothirds-bft/twothirds/storage"
 )
 
@@ -114,4 +116,71 @@ func TestSnapshotIsRemovedBeforeItsRecord(t *testing.T) {
 	require.Error(t, files.SetPhase(Discarded))
 
 	require.Equal(t, tried, files.Trial())
+}
+
+// unreadableFiles opens no file.
+type unreadableFiles struct {
+	storage.Files
+
+	err error
+}
+
+func (f unreadableFiles) OpenFile(string) (storage.File, error) { return nil, f.err }
+
+// A record whose content is lost counts as missing, but one that may be readable later does not (spec G9).
+func TestUnreadableTrial(t *testing.T) {
+	for cause, want := range map[error]error{storage.ErrCorrupt: nil, fs.ErrPermission: fs.ErrPermission} {
+		files := NewFiles(parttest.NewLife(t), recovery.Files{Files: unreadableFiles{err: cause}}, nil)
+
+		require.ErrorIs(t, files.LoadTrial(), want)
+	}
+}
+
+// downloadingIn returns a service in the given epoch that downloads a snapshot of block 8, which epoch 0 has certified.
+// It can remove no file.
+func downloadingIn(t *testing.T, epoch message.Epoch) *Service {
+	t.Helper()
+	var list []message.Member
+	for id := range message.ReplicaID(4) {
+		list = append(list, message.Member{ID: id, Key: message.PublicKey{byte(id)}, Power: 1})
+	}
+	members, err := message.NewMembers(epoch, list)
+	require.NoError(t, err)
+	cfg := transfer.KeeperConfig{Members: members, Interval: parttest.Interval, Root: 100 * message.Seq(epoch)}
+	m := transfer.NewMachine(transfer.Config{KeeperConfig: cfg}, nil, nil, 1)
+	m.Stable(0)
+	now := clock.At(1)
+	for _, id := range []message.ReplicaID{1, 2} {
+		m.Linked(id)
+		m.Take(id, &message.Status{Stable: 16}, now)
+		m.Take(id, &message.Holds{First: 8, Snapshots: []message.SnapshotCert{{Seq: 8}}}, now)
+	}
+	for turns := 0; len(m.Output(now).Ask) == 0; turns++ {
+		require.Less(t, turns, 100, "no download begins")
+		now = now.Add(time.Second)
+	}
+	n := parttest.NewNode(t)
+	return &Service{Life: n.Life, machine: m, members: members, files: NewFiles(n.Life, recovery.Files{Files: stuckFiles{n.Log}}, nil)}
+}
+
+// Only the snapshot of a past epoch gets a trial (spec G9).
+func TestWhichDownloadsAreRecorded(t *testing.T) {
+	for epoch, want := range map[message.Epoch]Phase{0: NoTrial, 1: Downloaded} {
+		e := downloadingIn(t, epoch)
+
+		require.NoError(t, e.markProvisional(8))
+
+		require.Equal(t, want, e.files.Trial().Phase)
+	}
+}
+
+// A new record does not replace that of a snapshot which still exists, or the replica would vouch for it (spec G9).
+func TestRecordOutlastsItsSnapshot(t *testing.T) {
+	e := downloadingIn(t, 1)
+	old := Trial{Phase: Confirmed, Seq: 4}
+	require.NoError(t, e.files.storeTrial(old))
+
+	require.Error(t, e.markProvisional(8))
+
+	require.Equal(t, old, e.files.Trial())
 }
