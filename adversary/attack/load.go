@@ -143,8 +143,11 @@ var load = []*Attack{
 		Worlds: []World{
 			{File: "a94-overstay", Want: Want{Views: 1}}, {File: "a94-stretch-term", Want: Want{Views: 1}},
 			{File: "a94-cut-terms", Seeds: 1, Want: Want{Burned: 2, Share: 0.9}},
+			{File: "a94-hidden-load", Want: Want{Views: 1, Burned: none}},
+			{File: "a94-mute-voter", Want: Want{Burned: none}},
+			{File: "a94-starved-successor", Want: Want{Burned: 1}},
 		},
-		Weak: []string{"M590", "M591", "M592", "M594", "M596", "M597"},
+		Weak: []string{"M590", "M591", "M592", "M593", "M594", "M596", "M597", "M598", "M599"},
 	},
 	{
 		ID: "A69", Name: "amplification",
