@@ -173,9 +173,10 @@ SCORE = $(SEEDED) run ./cmd/twothirds score --missing --add docs/score.json
 .PHONY: score-full
 score-full: ## search for each seeded bug that docs/score.json does not list as found, with growing budgets
 	-$(SCORE) --first-kill --cpu 500ms --strategies medley,logs,levels,clients,features >/dev/null
-	-$(SCORE) --first-kill --cpu 10s --strategies attacks >/dev/null
+	-$(SCORE) --first-kill --cpu 1s --strategies watches,homes,plans,dispersal,budgets >/dev/null
+	-$(SCORE) --first-kill --cpu 30s --strategies attacks >/dev/null
 	-$(SCORE) --first-kill --cpu 1s --strategies features,random,states,programs,reads,levels,clients,floods,edges,sweep,twins,exhaustive >/dev/null
-	-$(SCORE) --first-kill --cpu 30s --strategies reads,features,states,levels,medley >/dev/null
+	-$(SCORE) --first-kill --cpu 30s --strategies goals,dispersal,budgets,reads,features,states,levels,medley >/dev/null
 	$(SCORE) --bugs none --cpu 5s --worlds 100000 --doc docs/score.md >/dev/null
 
 .PHONY: mutate

@@ -102,6 +102,45 @@ func features(src sim.Source, o sim.Options) sim.Scenario {
 	return sim.Generate(src, o)
 }
 
+// homes generates scenarios in which each client trusts one replica, and either reads or sees the members change.
+func homes(src sim.Source, o sim.Options) sim.Scenario {
+	o.With = []string{"home", "prefer", oneOf(src, "reads", "members")}
+	return sim.Generate(src, o)
+}
+
+// watches generates scenarios in which clients watch events.
+func watches(src sim.Source, o sim.Options) sim.Scenario {
+	o.With = []string{"watch"}
+	return sim.Generate(src, o)
+}
+
+// plans generates scenarios in which a Byzantine member submits the steps of signed plans at the wrong time.
+func plans(src sim.Source, o sim.Options) sim.Scenario {
+	o.With = []string{"leak-plan"}
+	return sim.Generate(src, o)
+}
+
+// dispersal generates attacks on pieces. In a quarter of them the members change, so that there are observers.
+func dispersal(src sim.Source, o sim.Options) sim.Scenario {
+	o.Only, o.Decisions = []string{"dispersal", "liar"}, 8
+	if src.Draw("members", 4) == 0 {
+		o.With = []string{"members"}
+	}
+	return sim.Generate(src, o)
+}
+
+// goals generates scenarios whose only fault is a Byzantine replica that pursues one goal.
+func goals(src sim.Source, o sim.Options) sim.Scenario {
+	goal := oneOf(src, "keep-seat", "censor-one", "hold-level", "lock-out", "starve-latecomer", "forge-past", "overstay", "stretch-term", "cut-terms")
+	o.Only = []string{goal}
+	return sim.Generate(src, o)
+}
+
+// oneOf draws one of these kinds of faults.
+func oneOf(src sim.Source, faults ...string) string {
+	return faults[src.Draw("fault", uint64(len(faults)))]
+}
+
 // mutated generates Byzantine replicas that mutate messages without knowing their meaning.
 func mutated(src sim.Source, o sim.Options) sim.Scenario {
 	o.Behaviours = []string{"mutate", "mutate-deep"}

@@ -14,6 +14,7 @@ func TestStrategiesMakeWorlds(t *testing.T) {
 	for name, scenario := range map[string]func(sim.Source, sim.Options) sim.Scenario{
 		"random": random, "medley": medley, "mutate": mutated, "edges": edges, "states": states,
 		"programs": programs, "reads": reading, "levels": levels, "clients": clients,
+		"homes": homes, "watches": watches, "plans": plans, "dispersal": dispersal, "budgets": budgets, "goals": goals,
 	} {
 		for seed := range longtest.Pick[uint64](100, 1000) {
 			s := scenario(sim.Seed(seed), sim.Options{})
