@@ -50,7 +50,9 @@ func TestMuteClaimStartsOnlyThePrimarysTerm(t *testing.T) {
 
 		c.onStatus(3, &message.Status{Mute: true})
 
-		require.Equal(t, loaded, c.loaded(), "replica %d", self)
+		c.runForMuteVoter()
+
+		require.Equal(t, loaded, c.term.runsTo.After(c.now), "replica %d", self)
 	}
 }
 

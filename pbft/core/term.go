@@ -50,13 +50,15 @@ func (c *Core) noteLoad() {
 	t.runsTo = c.now.Add(min(max(lasted, length/3), 2*length))
 }
 
-// loaded reports whether there is an obligation or, at the primary, a mute voter, which only a new view helps (spec
-// R2). That needs a decision in this view, or a false claim could make an idle cluster change views without end.
-func (c *Core) loaded() bool {
-	if c.timing.owed != owedNothing {
-		return true
+// runForMuteVoter keeps the primary's term running until its next turn if a voter is mute, which only a new view helps
+// (spec R2). That needs a decision in this view, or a false claim could make an idle cluster change views without end.
+// The backups do not count this time, so it is no period of load, which would run on in the next view.
+func (c *Core) runForMuteVoter() {
+	t := &c.term
+	next := c.now.Add(c.timing.floor)
+	if t.runsTo.Before(next) && c.leads() && c.timing.decidedIn == c.view && c.findMuteBackup() >= 0 {
+		t.runsFrom, t.runsTo = c.now, next
 	}
-	return c.leads() && c.timing.decidedIn == c.view && c.findMuteBackup() >= 0
 }
 
 // checkTerm has the primary hand over at the end of its term, and a backup suspect a primary that does not. It runs
@@ -67,9 +69,10 @@ func (c *Core) checkTerm() {
 	}
 	t := &c.term
 	t.count(c.now)
-	if c.loaded() {
+	if c.timing.owed != owedNothing {
 		c.noteLoad()
 	}
+	c.runForMuteVoter()
 	excess := t.used - c.termLength()
 	switch {
 	case c.leads():

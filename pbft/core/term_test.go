@@ -269,7 +269,8 @@ func TestHiddenLoadStopsNoTerm(t *testing.T) {
 	s.play(t, "expect all view=3! decided=12!")
 }
 
-// Spec T1: after a term, a successor that answers pings gets a sixth of a term beyond the timeout, but at most ten floors.
+// Spec T1: after a term, a successor that answers pings gets a sixth of a term beyond the timeout, but at most ten
+// floors.
 func TestSuccessorMayWarmUp(t *testing.T) {
 	for term, almost := range map[string]string{"12s": "2200ms", "60s": "5200ms"} {
 		s := play(t, "new n=4 term="+term)
@@ -298,4 +299,21 @@ func TestSilentSuccessorGetsNoWarmUp(t *testing.T) {
 	s.play(t, "run in=600ms")
 
 	s.play(t, "expect 0,2,3 view=2!")
+}
+
+// Spec T8, R2: only the primary counts the time for a mute voter. It must not carry that into an idle view, where it
+// alone would find the term exceeded.
+func TestMuteVoterUsesNoLaterTerm(t *testing.T) {
+	s := play(t, "new n=4 term=12s")
+	s.play(t, "submit 0 a")
+	s.play(t, "run")
+	s.play(t, "crash 2 keep=all")
+	s.play(t, "restart 2")
+	s.play(t, "run in=30s")
+	s.play(t, "expect all view=1!")
+
+	s.play(t, "submit 1 b")
+	s.play(t, "run in=10s")
+
+	s.play(t, "expect all view=1! slow=0!")
 }
