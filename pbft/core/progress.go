@@ -69,7 +69,7 @@ func (c *Core) onProgressTimer() {
 	if p := c.primary(c.view); p != c.self {
 		until = earliest(until, t.start(c.peers[p].answered))
 	}
-	if !t.heldUpTo.IsZero() && c.now.Before(until) {
+	if c.now.Before(until) {
 		t.progress = until
 		return
 	}

@@ -131,3 +131,34 @@ func TestEntryDoesNotEndALag(t *testing.T) {
 
 	require.True(t, c.declines())
 }
+
+// Spec T8: a claim to be mute does not cut short the time for which the primary's term runs on after load. Its backups
+// would otherwise find the term exceeded.
+func TestMuteClaimKeepsThePeriodOfLoad(t *testing.T) {
+	c := rated(t, 4, 0)
+	c.noteLoad()
+	before := c.term
+	c.onStatus(3, &message.Status{Mute: true})
+
+	c.runForMuteVoter()
+
+	require.Equal(t, before, c.term)
+}
+
+// Spec T1: a replica that pulls inherited blocks is held up, although all its peers have them. Its timeout counts from
+// the turn in which they are complete.
+func TestPullingTheBaseHoldsUpTheTimer(t *testing.T) {
+	c := rated(t, 4, 3)
+	c.base.Seq = 2
+	for i := range 3 {
+		c.peers[i].status.Tip = 2
+	}
+
+	c.noteHeldUp()
+	require.Equal(t, c.now, c.timing.heldUpTo)
+
+	c.now = c.now.Add(c.timing.floor)
+	c.held = 2
+	c.noteHeldUp()
+	require.Equal(t, c.now, c.timing.heldUpTo)
+}
