@@ -32,24 +32,27 @@ func (c *Core) replaceable() bool {
 	return c.participates() && !c.isLearner() && c.answeringPower() >= c.sys.Quorum()
 }
 
-// handOver resigns once the blocks in flight are decided (spec V8, T8). It leaves them to the view change after a
-// timeout, or after one retransmission interval if the process is stopping. The repeat timer runs while they are
-// undecided, so the core gets a turn by then.
+// handOver resigns once the blocks in flight are decided, or when the time for them is over (spec V8, T8).
 func (c *Core) handOver() {
 	t := &c.timing
 	if c.retiring() && !c.leads() {
 		t.statusAt = earliest(t.statusAt, c.now.Add(max(t.quorumRTT, t.floor/64))) // Retired waits for the answers
 	}
-	if !c.leads() || !c.handingOver() {
-		return
-	}
-	until := c.term.endedAt.Add(t.timeout())
-	if c.retiring() {
-		until = c.mode.retiredAt.Add(t.repeatInterval())
-	}
-	if c.decided.Seq >= c.top || c.due(until) {
+	at := c.resignsAt()
+	if !at.IsZero() && (c.decided.Seq >= c.top || c.due(at)) {
 		c.resign()
 	}
+}
+
+// resignsAt returns when a primary that is handing over leaves its undecided blocks to the view change, or zero.
+func (c *Core) resignsAt() clock.Instant {
+	switch {
+	case !c.handingOver() || !c.leads():
+		return clock.Instant{}
+	case c.retiring():
+		return c.mode.retiredAt.Add(c.timing.repeatInterval())
+	}
+	return c.term.endedAt.Add(c.timing.timeout())
 }
 
 func (c *Core) handingOver() bool { return c.retiring() || c.termEnded() }

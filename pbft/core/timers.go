@@ -145,7 +145,7 @@ func (c *Core) armRepeatTimer() {
 func (c *Core) deadline() clock.Instant {
 	t := &c.timing
 	first := clock.Instant{}
-	for _, d := range []clock.Instant{t.statusAt, c.reminder.at, t.progress, t.newView, t.repeatAt, c.pulls.due, c.pipeline.until, c.rest.deadline()} {
+	for _, d := range []clock.Instant{t.statusAt, c.reminder.at, t.progress, t.newView, t.repeatAt, c.pulls.due, c.pipeline.until, c.rest.deadline(), c.resignsAt()} {
 		if !d.IsZero() && (first.IsZero() || d.Before(first)) {
 			first = d
 		}
