@@ -102,7 +102,8 @@ func TestSlowApplicationsDeposeNobody(t *testing.T) {
 				require.LessOrEqual(t, w.Now()-full[s.View%4], s.Timeout, "seed %d, %d clients: the primary had room", seed, clients)
 			}))
 			require.Nil(t, r.Failure)
-			require.LessOrEqual(t, int(r.Views), 1, "seed %d, %d clients", seed, clients)
+			unplanned := int(r.Views) - int(r.Marks["primary handed over after its term"])
+			require.LessOrEqual(t, unplanned, 1, "seed %d, %d clients", seed, clients)
 		}
 	}
 }
