@@ -18,6 +18,8 @@ type Block struct {
 	Version uint32
 	// Level is the cluster's feature level, which is as stable as Version. From level 3 on, the block has a Budget.
 	Level uint32
+	// InitialData is what the founders have given the application in the genesis. It is the same in every block.
+	InitialData string
 
 	batch     exec.Batch
 	lent      *Block // the replica's own Block, of which this may be a copy; nil if a test has made it

@@ -59,7 +59,7 @@ func (c Config) Open(dir string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Store{cfg: c, db: db}, nil
+	return newStore(c, db), nil
 }
 
 // Opener returns the argument for twothirds.Main. To set other fields of pbft.Config, write a function that calls

@@ -1,0 +1,19 @@
+// Package extension lets the replica and the test tools call methods of state.Store that are no part of its API. Unlike
+// a type assertion, that also works for an application that embeds the Store.
+package extension
+
+// Point gives an extension to the type that embeds it. It has no exported fields or methods.
+type Point struct{ value any }
+
+// New returns a Point whose extension has the methods of value.
+func New(value any) Point { return Point{value} }
+
+func (p Point) extension() any { return p.value }
+
+// As returns the extension of an application, if it has one that implements T. Each caller declares its own interface.
+func As[T any](application any) (methods T, ok bool) {
+	if p, extended := application.(interface{ extension() any }); extended {
+		methods, ok = p.extension().(T)
+	}
+	return methods, ok
+}
