@@ -87,7 +87,7 @@ func (x *blockRunner) execute(batch exec.Batch) [][]byte {
 	copied := bytes.Join(x.payloads, nil)
 	clear(x.payloads)
 	x.payloads = x.payloads[:0]
-	b := Block{Seq: batch.Point.Seq, Version: batch.Version, Level: batch.Level, Ops: x.ops[:0], batch: batch}
+	b := Block{Seq: batch.Point.Seq, Version: batch.Version, Level: batch.Level, InitialData: batch.InitialData, Ops: x.ops[:0], batch: batch}
 	for original := range batch.Executed {
 		r, index := *original, 0
 		r.Op, copied = copied[:len(r.Op)], copied[len(r.Op):]

@@ -111,6 +111,7 @@ func (r *Replica) open() error {
 	r.exec = apply.New(r.life, apply.Config{
 		Config: exec.Config{
 			App: app, Record: record, Cluster: cluster, Members: founders, Key: cfg.Key.Public(), Interval: cfg.Genesis.Interval, Sessions: cfg.Sessions, Alone: cfg.UpgradeWithoutOthers,
+			InitialData: cfg.Genesis.InitialData,
 		},
 		Store: r.store, Files: files, SnapshotEvery: message.Seq(cfg.SnapshotEvery), Again: cfg.Again, Starting: cfg.Context,
 	})

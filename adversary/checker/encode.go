@@ -19,6 +19,7 @@ const (
 	domainChange       byte = 71
 	domainStep         byte = 74
 	domainConfirmation byte = 75
+	domainInitialData  byte = 76
 
 	domainRequestDigest byte = 72
 )

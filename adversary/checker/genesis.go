@@ -24,6 +24,7 @@ type Genesis struct {
 	ReplyBytes    int
 	Members       []Member
 	Level         uint32 // feature level of the first block
+	InitialData   string // for the application
 }
 
 // Member is one replica.
@@ -91,7 +92,12 @@ func (g *Genesis) cluster() Digest {
 	if g.Level != 0 {
 		id = append(id, encode(uint64(g.Level))...)
 	}
-	return hash(id)
+	plain := hash(id)
+	if g.InitialData == "" {
+		return plain
+	}
+	full := hash(encode(prefix, version, domainInitialData, plain, g.InitialData))
+	return Digest(append(full[:28], plain[28:]...))
 }
 
 // quorum reports whether power is more than two thirds of the total (spec M1). The total is at most 2^53, so the

@@ -49,7 +49,7 @@ type Block struct {
 
 // Bounds of the records that stay in memory. Epoch certificates never exceed 3 MiB (spec G6).
 const (
-	genesisBytesMax = 512 << 10
+	genesisBytesMax = 512<<10 + 6*message.InitialDataMax
 	epochBytesMax   = 4 << 20
 )
 

@@ -495,7 +495,7 @@ var otherRooms = []string{
 	"internal/bug/mutate", "internal/record", "internal/verdict", "internal/statedb", "state",
 	"admin", "internal/adminserver", "internal/statuspage", "pbft/internal/health",
 	"internal/logstore/audit", "internal/inject", "internal/faulty", "internal/forward",
-	"internal/version", "internal/events", "internal/extension",
+	"internal/refusals", "internal/version", "internal/events", "internal/extension",
 	"internal/overview", "internal/cli",
 	"internal/backup", "internal/backup/offline", "internal/backup/online", "internal/logstore/view",
 	".", "adversary", "cmd/twothirds", "examples", "benchmarks", "benchmarks/report", "internal/workload", "internal/bug", "internal/chaos", "internal/configfile", "internal/genesis", "internal/loopback", "internal/setup", "internal/lint",

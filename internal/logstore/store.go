@@ -90,7 +90,7 @@ func Open(log storage.Log, cfg Config) (*Store, error) {
 		return nil, ErrNotBootstrapped
 	case cfg.Bootstrap && s.fresh && !learner: // an earlier start may have had a wrong genesis
 	case !voter && !learner:
-		return nil, ErrWrongCluster
+		return nil, wrongCluster(stored, cfg.Cluster)
 	case cfg.Bootstrap:
 		return nil, ErrBootstrapped
 	}
@@ -218,4 +218,23 @@ func (s *Store) number(slot uint8) uint64 {
 		return binary.BigEndian.Uint64(b)
 	}
 	return 0
+}
+
+// ErrInitialData is an ErrWrongCluster in which only the initial data of the genesis differs.
+var ErrInitialData error = otherInitialData{}
+
+type otherInitialData struct{}
+
+func (otherInitialData) Unwrap() error { return ErrWrongCluster }
+func (otherInitialData) Error() string {
+	return "pbft: the log was created with other initial data than the genesis has now; restore the founders' initial data, which cannot change"
+}
+
+// wrongCluster returns the error for a log whose stored owner is not this replica.
+func wrongCluster(stored []byte, cluster message.Digest) error {
+	owner, err := readOwner(stored)
+	if err == nil && message.OtherInitialData(owner.Cluster, cluster) {
+		return ErrInitialData
+	}
+	return ErrWrongCluster
 }

@@ -28,6 +28,8 @@ const (
 
 	domainStep         = 74
 	domainConfirmation = 75
+
+	domainInitialData = 76
 )
 
 func appendDomain(b []byte, domain byte) []byte {
@@ -136,6 +138,10 @@ type Genesis struct {
 	Level uint32
 	// Origin is nil unless the cluster was founded on a backup of another one (spec K5).
 	Origin *Origin `json:",omitempty"`
+	// InitialData is for the application, which gets it with every block, and may hold its administrators' keys, for
+	// example. It is UTF-8 text of at most InitialDataMax bytes, without carriage returns. Every client has the genesis,
+	// so it is no place for secrets.
+	InitialData string `json:",omitempty"`
 }
 
 // Limits returns the limits that the cluster agrees on.
@@ -164,7 +170,7 @@ func (g *Genesis) checkLimits() error {
 	case l.OpBytes+oneRequestBytes > l.PayloadBytes:
 		return fmt.Errorf("an operation of %d bytes does not fit into a block of %d bytes together with its overhead of %d bytes", l.OpBytes, l.PayloadBytes, oneRequestBytes)
 	}
-	return nil
+	return CheckInitialData(g.InitialData)
 }
 
 // Cluster returns the cluster id and the members, or an error if the genesis is invalid.
@@ -198,7 +204,7 @@ func (g *Genesis) Cluster() (Digest, *Members, error) {
 			return Digest{}, nil, err
 		}
 	}
-	return sha256.Sum256(b), m, nil
+	return withInitialData(sha256.Sum256(b), g.InitialData), m, nil
 }
 
 // Signed is a message that carries its signer's signature.

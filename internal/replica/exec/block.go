@@ -20,6 +20,8 @@ type Batch struct {
 	Level   uint32           // the feature level after the block's requests
 	Cache   ReplyCache       // after the block's requests, and without their replies
 
+	InitialData string // of the genesis
+
 	Requests []message.Request
 	Outcomes []session.Outcome // one for each request, without its result
 }
@@ -102,7 +104,7 @@ func (x *Executor) Apply(d *core.Decided, clients Clients, observe Observer) err
 // run has the application execute those requests of a block that the session table lets through.
 func (x *Executor) run(d *core.Decided, outcomes []session.Outcome, observe Observer) (results [][]byte, err error) {
 	b := Batch{
-		Point: d.Point, Before: x.checkpoint, Version: x.table.Version(), Members: x.CurrentMembers(),
+		Point: d.Point, Before: x.checkpoint, Version: x.table.Version(), Members: x.CurrentMembers(), InitialData: x.cfg.InitialData,
 		Level: x.table.Level(), Cache: x.replyCache(), Requests: d.Block.Payload.Requests, Outcomes: outcomes,
 	}
 	if !d.Old { // otherwise other replicas sign the results

@@ -28,6 +28,8 @@ type Config struct {
 	Members *message.Members  // the founders
 	Key     message.PublicKey // of this replica
 
+	InitialData string // of the genesis
+
 	Interval   message.Seq // blocks between checkpoints
 	Sessions   session.Config
 	FewClients int  // see preference.Crowded

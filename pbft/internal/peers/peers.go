@@ -87,6 +87,8 @@ func (s *Set) OnHello(from transport.Peer, m *message.Hello) bool {
 	case m.Cluster == s.cfg.Cluster && member:
 		s.Report(id, nil)
 		return true
+	case member && message.OtherInitialData(m.Cluster, s.cfg.Cluster):
+		s.Report(id, fmt.Errorf("has a different genesis, with other initial data: cluster %v here, %v there; give all members the same initial_data", s.cfg.Cluster, m.Cluster))
 	case member:
 		s.Report(id, fmt.Errorf("has a different genesis: cluster %v here, %v there", s.cfg.Cluster, m.Cluster))
 	case m.Cluster != s.cfg.Cluster && s.AwaitConnect():
