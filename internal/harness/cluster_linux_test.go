@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"crypto/rand"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -44,10 +45,10 @@ func TestClusterUnderFaults(t *testing.T) {
 			}
 		}
 		require.NoError(t, c.SetNetwork(cut))
-		require.Greater(t, write(t, c, 0, 1, 2), before)
-		isolated, err := c.Status(ctx, 3)
+		require.NotEqual(t, before, write(t, c, 0, 1, 2))
+		isolated, err := c.Settle(ctx, []int{3})
 		require.NoError(t, err)
-		require.Equal(t, before, isolated.Requests)
+		require.Equal(t, before, isolated[0].State)
 		require.NoError(t, c.SetNetwork(network.Conditions{}))
 
 		require.NoError(t, crash(c, 3))
@@ -69,20 +70,21 @@ func TestClusterUnderFaults(t *testing.T) {
 	})
 }
 
-// write has an operation executed by some replicas, and returns the number of requests that the last has executed.
-func write(t *testing.T, c *Cluster, ids ...int) uint64 {
+// write has some replicas execute an operation that changes their state, and returns its digest. The count of requests
+// would not do: it lags behind the execution, and includes the members' own.
+func write(t *testing.T, c *Cluster, ids ...int) string {
 	t.Helper()
 	ctx, cancel := bound(t.Context())
 	defer cancel()
 	caller, err := twothirds.Dial(c.Genesis(), client.Config{Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	defer caller.Close()
-	op, _ := kv.Append(nil, kv.Set, []byte("k"), []byte("v"))
+	op, _ := kv.Append(nil, kv.Set, []byte("k"), []byte(rand.Text()))
 	_, err = caller.Do(ctx, op)
 	require.NoError(t, err)
 	reports, err := c.Settle(ctx, ids)
 	require.NoError(t, err)
-	return reports[len(ids)-1].Requests
+	return reports[0].State
 }
 
 func TestOnlyCurrentDigestsSettle(t *testing.T) {
