@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/readings"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -76,12 +77,12 @@ func TestSmallerQuorumEndsDeadline(t *testing.T) {
 	now.sayIn(seven, 0, noon)
 	now.sayIn(seven, 1, noon)
 	require.False(t, now.Reached(noon))
-	require.False(t, now.due(message.PublicKey{1}, seven, nanos(noon), nanos(noon)))
-	require.True(t, now.due(message.PublicKey{1}, listed(t, 3, "1111000"), nanos(noon), nanos(noon)))
+	require.False(t, now.due(message.PublicKey{1}, seven, readings.Nanos(noon), readings.Nanos(noon)))
+	require.True(t, now.due(message.PublicKey{1}, listed(t, 3, "1111000"), readings.Nanos(noon), readings.Nanos(noon)))
 
 	require.False(t, now.Tick(pbft.Op{Data: []byte("bid"), Members: listed(t, 3, "1111000")}))
 	require.True(t, now.Reached(noon))
-	require.False(t, now.due(message.PublicKey{1}, listed(t, 4, "1111000"), nanos(noon), nanos(noon)), "no deadline is awaited")
+	require.False(t, now.due(message.PublicKey{1}, listed(t, 4, "1111000"), readings.Nanos(noon), readings.Nanos(noon)), "no deadline is awaited")
 }
 
 // A Time that is restored before every operation, into a new instance or into one of a later epoch, has the same states

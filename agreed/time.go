@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/readings"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/quorum"
@@ -27,7 +27,7 @@ type Time struct {
 	newest  *quorum.Votes    // reading of each member, in nanoseconds since 1970; 0 if there is none
 	now     uint64           // in the same unit
 	awaited uint64           // the earliest time for which Reached returned false, or never
-	trouble error            // the problem with this member's clock; not part of the state
+	teller  *readings.Teller // nil before Start; not part of the state
 }
 
 // never is later than all readings.
@@ -44,7 +44,7 @@ func New(genesis message.Genesis) (*Time, error) {
 	if err != nil {
 		return nil, fmt.Errorf("agreed: %w", err)
 	}
-	t := &Time{founders: members, restored: genesis.Origin != nil, awaited: never, trouble: errSilent}
+	t := &Time{founders: members, restored: genesis.Origin != nil, awaited: never}
 	t.reset(members)
 	return t, nil
 }
@@ -127,7 +127,7 @@ func (t *Time) advance() {
 // passed, so that Execute is called again (spec T7). Execute must then call Reached again for its next deadline. Times
 // after the year 2261 are never reached.
 func (t *Time) Reached(at time.Time) bool {
-	ns := nanos(at)
+	ns := readings.Nanos(at)
 	t.lock()
 	defer t.mu.Unlock()
 	if ns <= t.now {
@@ -143,7 +143,7 @@ func (t *Time) Reached(at time.Time) bool {
 func (t *Time) Now() time.Time {
 	t.lock()
 	defer t.mu.Unlock()
-	return fromNanos(t.now)
+	return readings.Time(t.now)
 }
 
 // due reports whether a voter among members, whose clock is between earliest and latest, should submit a reading. It
@@ -183,12 +183,12 @@ type state struct {
 func (t *Time) MarshalJSON() ([]byte, error) {
 	t.lock()
 	defer t.mu.Unlock()
-	s := state{Now: fromNanos(t.now)}
+	s := state{Now: readings.Time(t.now)}
 	for i := range t.members.Len() {
-		s.Readings = append(s.Readings, fromNanos(t.newest.Value(i)))
+		s.Readings = append(s.Readings, readings.Time(t.newest.Value(i)))
 	}
 	if t.awaited != never {
-		s.Awaited = fromNanos(t.awaited)
+		s.Awaited = readings.Time(t.awaited)
 	}
 	if t.members.Epoch() > 0 || t.restored && t.members.Digest() != t.founders.Digest() {
 		s.Members = t.members.AppendFlat(nil)
@@ -219,11 +219,11 @@ func (t *Time) UnmarshalJSON(b []byte) error {
 	defer t.mu.Unlock()
 	t.reset(members)
 	for i, r := range s.Readings {
-		t.newest.Set(i, nanos(r))
+		t.newest.Set(i, readings.Nanos(r))
 	}
-	t.now, t.awaited = nanos(s.Now), never
+	t.now, t.awaited = readings.Nanos(s.Now), never
 	if !s.Awaited.IsZero() {
-		t.awaited = nanos(s.Awaited)
+		t.awaited = readings.Nanos(s.Awaited)
 	}
 	return nil
 }
@@ -233,7 +233,7 @@ const form = "agreed.Time is at least 2006-01-02T15:04:05.000000000Z"
 
 // Reading returns the operation by which a member reports that the time is at least at. Start submits these operations.
 // Use Reading in tests, with a member's key in pbft.Op.Client.
-func Reading(at time.Time) []byte { return fromNanos(nanos(at)).AppendFormat(nil, form) }
+func Reading(at time.Time) []byte { return readings.Time(readings.Nanos(at)).AppendFormat(nil, form) }
 
 // IsReading reports whether op has the format of a reading. An application that implements pbft.Admitter or
 // pbft.ClientAdmitter must admit such operations.
@@ -253,19 +253,5 @@ func parse(op []byte) (ns uint64, ok bool) {
 		}
 	}
 	at, err := time.Parse(form, string(op))
-	return nanos(at), err == nil
+	return readings.Nanos(at), err == nil
 }
-
-// nanos returns the nanoseconds from 1970 to at, clamped to the range of readings.
-func nanos(at time.Time) uint64 {
-	switch s := at.Unix(); {
-	case s < 0:
-		return 0
-	case s >= math.MaxInt64/int64(clock.Second):
-		return math.MaxInt64
-	default:
-		return uint64(at.UnixNano())
-	}
-}
-
-func fromNanos(ns uint64) time.Time { return time.Unix(0, int64(ns)).UTC() }

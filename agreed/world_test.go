@@ -13,6 +13,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/readings"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -63,7 +64,7 @@ type end struct {
 const (
 	second  = int64(clock.Second)
 	hour    = 3600 * second
-	step    = int64(every)
+	step    = int64(readings.Every)
 	latest  = 10 * step     // an operation takes to be ordered
 	lag     = 3 * step      // and then to be executed
 	slack   = 6 * second    // two errors of a second, two operations and a few steps

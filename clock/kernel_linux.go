@@ -23,7 +23,7 @@ func judge(state int, t *unix.Timex, err error) (time.Duration, error) {
 	switch {
 	case err != nil:
 		return 0, unknownTime(fmt.Sprintf("the kernel's clock status cannot be read (adjtimex: %v): allow that system call "+
-			"(under systemd, replace ProtectClock=yes with CapabilityBoundingSet=~CAP_SYS_TIME), or set clock.SystemWall.Vouched", err))
+			"(under systemd, replace ProtectClock=yes with CapabilityBoundingSet=~CAP_SYS_TIME), or set trust_clock (clock.SystemWall.Vouched)", err))
 	case t.Maxerror < 0 || t.Maxerror >= kernelErrorMax:
 		return 0, ErrUnsynchronized
 	case t.Status&unix.STA_UNSYNC != 0: // the kernel starts at kernelErrorMax, so a service has lowered the error

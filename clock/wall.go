@@ -39,7 +39,7 @@ type SystemWall struct {
 
 // ErrUnsynchronized means that the wall clock is not known to be synchronized. Test for it with errors.Is, because
 // SystemWall wraps it in a more specific error if it knows the cause.
-var ErrUnsynchronized = errors.New("clock: the time is unknown, because this machine's wall clock is not synchronized: run chrony (with rtcsync) or another NTP service, or set clock.SystemWall.Vouched if the host keeps the clock")
+var ErrUnsynchronized = errors.New("clock: the time is unknown, because this machine's wall clock is not synchronized: run chrony (with rtcsync) or another NTP service, or set trust_clock in node.toml (clock.SystemWall.Vouched) if the host keeps the clock")
 
 // unknownTime is an ErrUnsynchronized with its own cause and advice.
 type unknownTime string

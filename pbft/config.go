@@ -156,6 +156,9 @@ type Config struct {
 	// system's, by which the replica sleeps. The clocks of different replicas need not agree. A wrong clock may cause
 	// needless view changes, and never affects safety (spec T6).
 	Clock clock.Clock
+	// Wall is the time of day that this member reports if an application on package state uses the time (docs/time.md).
+	// The default is clock.SystemWall{}.
+	Wall clock.Wall
 }
 
 // ErrConfig reports an invalid configuration. It is wrapped with the reason.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/internal/logstore"
+	"github.com/twothirds-bft/twothirds/internal/readings"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
@@ -40,6 +41,7 @@ type Replica struct {
 	snapshots *statesync.Service // nil unless the application makes snapshots and the log keeps files
 	exec      *apply.Executor
 	engine    *engine.Engine
+	teller    *readings.Teller
 
 	followers fanout.Set[ExecutedBlock] // the readers of Results
 
@@ -114,7 +116,9 @@ func (r *Replica) open() error {
 			InitialData: cfg.Genesis.InitialData,
 		},
 		Store: r.store, Files: files, SnapshotEvery: message.Seq(cfg.SnapshotEvery), Again: cfg.Again, Starting: cfg.Context,
+		OnTime: func() { go r.teller.Run() },
 	})
+	r.teller = r.newTeller()
 	r.local = local.New(r.life, int(r.exec.Sessions.Window), func(ctx context.Context, q message.Request) error { return r.engine.Submit(ctx, q) })
 	r.peers = peers.New(r.life, peers.Config{Cluster: cluster, Self: cfg.Self, Key: cfg.Key.Public(), Unsigned: cfg.Genesis.Unsigned, Local: r.local.OnReply}, history.Members())
 	return nil
@@ -138,6 +142,9 @@ func (r *Replica) recover() error {
 	r.life.Explain = func(err error) error {
 		r.exec.ShowResults(err)
 		return from.Origin.BlameTrial(from.Origin.Explain(exportStartError(err)))
+	}
+	if err := r.exec.TryMigrations(); err != nil {
+		return from.Origin.BlameTrial(err)
 	}
 	if cfg.snapshots() {
 		if r.snapshots, err = statesync.New(r.exec.Files, r.store, cfg.transfer(history, r.store.Learner(), r.exec.Program()), from.Snapshots); err != nil {

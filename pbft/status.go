@@ -33,6 +33,7 @@ type Status struct {
 	Versions Versions      // of the application
 	Level    Level         // of the engine
 	Learner  string        // if this replica never votes (Config.Learn): what that means, in words
+	Wall     error         // the problem with Config.Wall, once the application uses it
 	Room     Room          // the disk usage of log and snapshots
 
 	// State is the application's digest after block StateSeq: that of the newest checkpoint, or of the newest call of
@@ -50,7 +51,7 @@ func (r *Replica) Status() Status {
 	s := Status{
 		Status: e.Core, Left: e.Left, Level: Level(e.Level), Frames: e.Frames, SyncP99: e.SyncTime, Learner: r.engine.Learner(),
 		Executed: x.Executed, Busy: x.Busy, State: x.State.Digest, StateSeq: x.State.Seq, Versions: Versions(x.Versions),
-		Replica: r.cfg.Self, Checked: r.meter.Checked(), Links: links, Err: r.Err(),
+		Replica: r.cfg.Self, Checked: r.meter.Checked(), Links: links, Err: r.Err(), Wall: r.teller.Trouble(),
 		Room: Room{
 			First: r.store.First(), Log: r.store.Size(), Pause: x.SnapshotPause, Snapshots: snapshots.Bytes,
 			Floor: snapshots.Floor, Differ: snapshots.Differ, Unrestorable: snapshots.Unrestorable, Fetching: (*Fetching)(snapshots.Download),
@@ -130,6 +131,7 @@ type Versions struct {
 	Played  uint32              // the version by which the last block was executed
 	Offered uint32              // the newest version that this replica's program supports
 	Waits   []message.ReplicaID // if Offered is above Played: the members that have not offered more than Played
+	Problem string              // why an application on package state cannot migrate to Offered; empty if it can
 }
 
 // State returns the application's digest and the block after which it was computed. It waits for the block that is

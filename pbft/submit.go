@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/twothirds-bft/twothirds/internal/readings"
 	"github.com/twothirds-bft/twothirds/pbft/internal/local"
 )
 
@@ -28,6 +29,9 @@ func (r *Replica) Submit(ctx context.Context, op []byte) ([]byte, error) {
 		return nil, ErrReentrant
 	}
 	own := bytes.Clone(op) // the pool, blocks and the log may hold it for longer than the caller waits
+	if _, ok := readings.Parse(own); ok {
+		return nil, errReading
+	}
 	if a, ok := r.cfg.Application.(Admitter); ok {
 		if err := a.Admit(own); err != nil {
 			return nil, err

@@ -91,7 +91,7 @@ func describe(key string, value, other []byte, full bool) string {
 		_, _ = binary.Decode(value, binary.BigEndian, &l)
 		return fmt.Sprintf("retained events: %d to %d, %d bytes (limits: %d events, %d bytes)", l[0]+1, l[1], l[2], l[3], l[4])
 	}
-	return fmt.Sprintf("unknown entry %+q = %s", key, excerpt(value, other, full))
+	return cmp.Or(describeBookkeeping(key, value), fmt.Sprintf("unknown entry %+q = %s", key, excerpt(value, other, full)))
 }
 
 // excerpt quotes a value. Of a long one, it quotes the part around the first byte in which the other differs.

@@ -52,7 +52,7 @@ func (tx *Tx) Emit(event []byte) uint64 {
 	tx.charge(len(event))
 	l := tx.eventLog()
 	l.last, l.bytes = l.last+1, l.bytes+uint64(len(event))
-	tx.put(eventKey(l.last), append(binary.BigEndian.AppendUint64(make([]byte, 0, blockBytes+len(event)), uint64(tx.block)), event...))
+	tx.put(eventKey(l.last), append(binary.BigEndian.AppendUint64(make([]byte, 0, blockBytes+len(event)), uint64(tx.block.Seq)), event...))
 	// The work is in proportion to the new event, so that a lowered retention does not remove all others at once.
 	for work := 2 * (len(event) + overhead); work > 0 && l.removed+1 < l.last && (l.last-l.removed > l.keepCount || l.bytes > l.keepBytes); {
 		l.removed++

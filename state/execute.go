@@ -1,11 +1,10 @@
 package state
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
+	"github.com/twothirds-bft/twothirds/internal/readings"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state/result"
@@ -22,8 +21,10 @@ func (s *Store) Execute(b *pbft.Block) [][]byte {
 			_ = s.db.Fail(fmt.Errorf("block %d was not completed", b.Seq))
 		}
 	}()
-	s.migrate(b)
-	results := b.Each(func(op pbft.Op, budget *pbft.Budget) []byte { return s.apply(b, op, budget) })
+	x := &execution{View: View{store: s}, block: b}
+	x.migrate()
+	results := b.Each(x.apply)
+	x.passTime()
 	for i := range results {
 		if b.Postponed(i) {
 			results[i] = postponedResult
@@ -42,10 +43,25 @@ var postponedResult = failure(errPostponed)
 
 func failure(err error) []byte { return append([]byte{result.Failed}, err.Error()...) }
 
+// execution is the state of one block while it is executed.
+type execution struct {
+	View
+
+	block   *pbft.Block
+	written int64 // by the finished transactions, as WritesMax counts
+
+	readings map[message.PublicKey]readings.Reading // the last one of each member
+	members  *message.Members                       // set together with readings
+}
+
 // apply executes one operation and returns its result.
-func (s *Store) apply(b *pbft.Block, op pbft.Op, budget *pbft.Budget) (encoded []byte) {
-	err := s.transact(b, budget, func(tx *Tx) error {
-		value, err := s.cfg.Apply(tx, op)
+func (x *execution) apply(op pbft.Op, budget *pbft.Budget) (encoded []byte) {
+	if x.takeReading(op) {
+		return []byte{result.Succeeded}
+	}
+	tx := x.begin(budget)
+	err := tx.run(func() error {
+		value, err := x.store.cfg.Apply(tx, op)
 		if err == nil {
 			tx.spend(0, 1+len(value))
 			encoded = append([]byte{result.Succeeded}, value...)
@@ -54,39 +70,53 @@ func (s *Store) apply(b *pbft.Block, op pbft.Op, budget *pbft.Budget) (encoded [
 	})
 	if err != nil {
 		encoded = failure(err)
-		budget.Charge(0, len(encoded)) // the writes are undone, whether it fits or not
+		if !budget.Charge(0, len(encoded)) { // the operation comes again, so it keeps nothing
+			x.db().UndoTo(tx.began)
+			return encoded
+		}
+		x.db().UndoTo(tx.kept)
 	}
+	x.finish(tx)
 	return encoded
 }
 
-func (s *Store) migrate(b *pbft.Block) {
-	unlimited := new(pbft.Budget) // nobody could submit a migration again
-	err := s.transact(b, unlimited, func(tx *Tx) error {
-		version := binary.BigEndian.AppendUint32(nil, b.Version)
-		if bytes.Equal(tx.get(versionKey), version) {
-			return nil
-		}
-		if tx.put(versionKey, version); s.cfg.Migrate == nil {
-			return nil
-		}
-		return s.cfg.Migrate(tx)
-	})
-	if err != nil {
-		b.Abort(fmt.Errorf("migrate the state to version %d: %w", b.Version, err))
-	}
+func (x *execution) begin(budget *pbft.Budget) *Tx {
+	mark := x.db().Mark()
+	return &Tx{View: View{store: x.store}, block: x.block, budget: budget, began: mark, kept: mark}
 }
 
-// transact keeps the writes of f unless it fails. A limit or a failure of the database counts even if f recovers.
-func (s *Store) transact(b *pbft.Block, budget *pbft.Budget, f func(*Tx) error) (err error) {
-	tx := &Tx{View: View{s}, block: b.Seq, budget: budget}
+// finish makes a transaction's remaining writes permanent. Even one that has failed gets fresh readings, because it may
+// have failed for lack of them.
+func (x *execution) finish(tx *Tx) {
+	x.db().Keep()
+	x.written += int64(tx.written)
+	x.usedTime = x.usedTime || tx.usedTime
+}
+
+// run calls the application's function, after which the Tx is invalid. A limit or a failure of the database counts even
+// if that function recovers.
+func (tx *Tx) run(f func() error) (err error) {
+	s := tx.store
 	defer func() {
-		if tx.store = nil; tx.exceeded != nil {
+		tx.store = nil
+		if tx.exceeded != nil {
 			_, err = recover(), tx.exceeded
 		}
-		if s.must(s.db.Err()); err != nil {
-			s.db.Undo()
-		}
-		s.db.Keep()
+		s.must(s.db.Err())
 	}()
-	return f(tx)
+	return f()
+}
+
+// OnFailure sets who is told of the errors of Config.Expire and Config.Migrate, which no client gets. The subject is the
+// name of the deadline, or the version.
+func (s extended) OnFailure(report func(function, subject string, err error)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.onFailure = report
+}
+
+func (s *Store) reportFailure(function, subject string, err error) {
+	if s.onFailure != nil {
+		s.onFailure(function, subject, err)
+	}
 }

@@ -21,6 +21,8 @@ type Store struct {
 
 	mu sync.Mutex // Close may be called while the application's function is stuck
 	db *statedb.DB
+
+	onFailure func(function, subject string, err error)
 }
 
 type extensionPoint = extension.Point
@@ -64,7 +66,7 @@ func (s *Store) view(f func(*View)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.must(s.db.Err())
-	v := &View{s}
+	v := &View{store: s}
 	defer func() {
 		v.store = nil
 		s.must(s.db.Err())

@@ -16,23 +16,19 @@ const (
 	ValueMax = 1 << 20
 	EventMax = message.EventMax // 64 KiB
 	// WritesMax bounds the writes of one operation. A call of Set or Delete counts with its key, the old value, the new
-	// value and 128 bytes. An event counts with its length and 128 bytes.
+	// value and 128 bytes. An event counts with its length and 128 bytes. Setting or removing a deadline counts with
+	// twice its name and 256 bytes.
 	WritesMax = 16 << 20
 
 	overhead = 128
 )
 
-// The keys in the database (docs/format.md).
-const (
-	versionKey  = "a"
-	eventsKey   = "b"
-	eventPrefix = "e" // and the number
-	userPrefix  = "k" // and the application's key
-)
-
 // View reads the state. It is valid only until the function that received it returns, and only in that goroutine. Keys
 // may have any bytes, and are ordered by them. All values that it returns belong to the caller.
-type View struct{ store *Store }
+type View struct {
+	store    *Store
+	usedTime bool
+}
 
 func (v *View) db() *statedb.DB {
 	if v.store == nil {
@@ -89,14 +85,30 @@ func (v *View) Version() uint32 {
 type Tx struct {
 	View
 
-	block    message.Seq
+	block    *pbft.Block
 	budget   *pbft.Budget
 	written  int
 	exceeded error
+
+	began, kept int // marks of the database, at the beginning and at the last call of Keep
 }
 
 // Block returns the number of the operation's block. The primary decides how fast it rises, so it is no clock.
-func (tx *Tx) Block() message.Seq { return tx.block }
+func (tx *Tx) Block() message.Seq { return tx.block.Seq }
+
+// InitialData returns what the founders have given the application in the genesis, such as its administrators' keys.
+func (tx *Tx) InitialData() []byte { return []byte(tx.block.InitialData) }
+
+// Keep keeps the writes, events and deadlines so far, even if the function then returns an error or exceeds a limit.
+// Call it once a signature is verified and its nonce is recorded, so that a refusal is final: nobody can submit the
+// same bytes again when they would succeed.
+//
+// An operation that the block's budget postpones keeps nothing, because it comes again. Nor does a failed migration.
+func (tx *Tx) Keep() {
+	if tx.exceeded == nil {
+		tx.kept = tx.db().Mark()
+	}
+}
 
 // Set gives a key a value, which may be empty.
 func (tx *Tx) Set(key string, value []byte) {
@@ -113,9 +125,9 @@ func (tx *Tx) write(key string, value []byte) {
 	tx.charge(len(key) + replaced + len(value))
 }
 
-func (tx *Tx) put(key string, value []byte) (replaced int) {
-	replaced, err := tx.db().Put(key, value)
-	tx.store.must(err)
+func (v *View) put(key string, value []byte) (replaced int) {
+	replaced, err := v.db().Put(key, value)
+	v.store.must(err)
 	return replaced
 }
 
@@ -128,18 +140,22 @@ func (tx *Tx) charge(bytes int) {
 // spend charges the block's budget, and ends the operation if that postpones it.
 func (tx *Tx) spend(written, result int) {
 	if !tx.budget.Charge(written, result) {
-		tx.exceeded = errPostponed
-		panic(tx.exceeded)
+		tx.end(errPostponed)
 	}
 }
 
-// limit ends the operation by a panic, because a loop might not end if its writes were ignored. The text is a result,
-// so it must never change.
+// limit ends the operation if it exceeds this limit, or has recovered from an earlier one. The text is a result, so it
+// must never change.
 func (tx *Tx) limit(what string, size, most int) {
-	if size > most && tx.exceeded == nil {
-		tx.exceeded = fmt.Errorf("state: %s exceeds %d bytes", what, most)
+	if size > most || tx.exceeded != nil {
+		tx.end(fmt.Errorf("state: %s exceeds %d bytes", what, most))
 	}
-	if tx.exceeded != nil {
-		panic(tx.exceeded)
+}
+
+// end fails the operation with its first such error. It panics, because a loop might not end if its writes were ignored.
+func (tx *Tx) end(err error) {
+	if tx.exceeded == nil {
+		tx.exceeded = err
 	}
+	panic(tx.exceeded)
 }

@@ -96,7 +96,6 @@ func TestEachVersionMigratesOnce(t *testing.T) {
 		require.NoError(t, s.do(func(*state.Tx) {}))
 	}
 	require.Equal(t, [][2]uint64{{1, 0}, {3, 1}}, migrated)
-	require.Panics(t, func() { s.Execute(&pbft.Block{Seq: 5, Version: 2}) })
 }
 
 func TestPanicStoresNoPartOfItsBlock(t *testing.T) {

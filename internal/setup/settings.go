@@ -27,6 +27,16 @@ func (n *Node) Effective() NodeFile {
 	return f
 }
 
+// trustsClock reports whether the clock needs no synchronization. Members that all run on this machine share it.
+func (n *Node) trustsClock() bool {
+	for _, address := range n.Members {
+		if !configfile.Address(address).Loopback() {
+			return n.Settings.TrustClock
+		}
+	}
+	return true
+}
+
 func (f *NodeFile) timeoutMin() time.Duration { return cmp.Or(f.TimeoutMin, 500*time.Millisecond) }
 
 // Settings returns each key of a configuration struct in TOML syntax, including those that a file would omit. A zero

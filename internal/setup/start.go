@@ -13,6 +13,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/configfile"
 	"github.com/twothirds-bft/twothirds/internal/record"
@@ -156,6 +157,9 @@ func (n *Node) start(cfg pbft.Config, at *stage) (*pbft.Replica, error) {
 	cfg.AllowFewer = cfg.AllowFewer || n.Settings.AllowFewer
 	cfg.HoldLevel = cfg.HoldLevel || n.Settings.HoldLevel
 	cfg.BlockBudget = cfg.BlockBudget || n.Settings.BlockBudget
+	if cfg.Wall == nil {
+		cfg.Wall = clock.SystemWall{Vouched: n.trustsClock()}
+	}
 	cfg.NoDispersal = cfg.NoDispersal || n.Settings.NoDispersal
 	if cfg.Again = max(cfg.Again, n.Settings.Again); cfg.Corrections == nil {
 		cfg.Corrections = &lateFile{fmt.Sprintf("corrections-%d.txt", cfg.Again), filepath.Dir(n.File), filepath.Dir(string(n.Settings.Log))}

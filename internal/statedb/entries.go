@@ -55,15 +55,18 @@ func (d *DB) Put(key string, value []byte) (replaced int, err error) {
 	return len(c.value), nil
 }
 
-// Keep puts the writes so far beyond the reach of Undo.
+// Keep puts the writes so far beyond the reach of UndoTo.
 func (d *DB) Keep() {
 	clear(d.undo)
 	d.undo = d.undo[:0]
 }
 
-// Undo takes back the writes since Keep.
-func (d *DB) Undo() {
-	for i := len(d.undo) - 1; i >= 0; i-- {
+// Mark returns the number of writes since Keep.
+func (d *DB) Mark() int { return len(d.undo) }
+
+// UndoTo takes back the writes after a Mark.
+func (d *DB) UndoTo(mark int) {
+	for i := len(d.undo) - 1; i >= mark; i-- {
 		u := &d.undo[i]
 		if u.change.value != nil {
 			d.gaps.split(u.key)
@@ -74,7 +77,8 @@ func (d *DB) Undo() {
 			d.pending.Delete(u.key)
 		}
 	}
-	d.Keep()
+	clear(d.undo[mark:])
+	d.undo = d.undo[:mark]
 }
 
 func (d *DB) dropPending() {

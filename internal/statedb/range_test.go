@@ -91,7 +91,7 @@ func TestDeletedKeysArePassedOnce(t *testing.T) {
 		"undone write": func(f *fixture, i int) {
 			f.put(job(0, 617*i%keys), []byte{})
 			f.page("k", End, 1)
-			f.Undo()
+			f.UndoTo(0)
 		},
 	}
 	for place, settle := range places {
@@ -217,7 +217,7 @@ func (m *modeled) transact() {
 	}
 	m.checkRepeated()
 	if m.IntN(3) == 0 {
-		m.Undo()
+		m.UndoTo(0)
 		m.entries = m.kept
 	}
 	m.Keep()

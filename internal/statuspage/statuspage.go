@@ -43,6 +43,8 @@ type Report struct {
 	State     string   `json:"state"`
 	Version   uint32   `json:"version,omitempty"`
 	Offered   uint32   `json:"offered,omitempty"`
+	Migration string   `json:"migration_problem,omitempty"`
+	Clock     string   `json:"clock_problem,omitempty"`
 	WaitsFor  []uint32 `json:"waits_for,omitempty"`
 	Level     Level    `json:"level"`
 	Learner   string   `json:"learner,omitempty"`
@@ -179,6 +181,10 @@ func (p *Page) Report(ctx context.Context, r *pbft.Replica) Report {
 		Version: s.Versions.Played, Offered: s.Versions.Offered, Learner: s.Learner, Room: makeRoom(&s.Room), Level: Level(s.Level),
 	}
 	out.setMembers(r.Members())
+	out.Migration = s.Versions.Problem
+	if s.Wall != nil {
+		out.Clock = s.Wall.Error()
+	}
 	for _, id := range s.Versions.Waits {
 		out.WaitsFor = append(out.WaitsFor, uint32(id))
 	}

@@ -13,7 +13,8 @@ const (
 	Failed    = '-'
 )
 
-// Error is the text of the error with which an operation has failed. The operation was ordered and has had no effect.
+// Error is the text of the error with which an operation has failed. The operation was ordered and has had no effect,
+// unless the application has kept a part of it, such as the record of its nonce.
 // An application and its clients can share constants of this type, and compare them with errors.Is.
 type Error string
 

@@ -47,6 +47,7 @@ type Executor struct {
 	skipped    *session.Table // a table that Skip has left without results
 
 	program  session.Program // the versions that the application supports
+	offered  uint32          // the newest of them that TryVersions has not ruled out
 	withdraw bool            // the replica has yet to open a session in order to withdraw an earlier offer
 }
 

@@ -3,6 +3,7 @@ package exec
 import (
 	"fmt"
 
+	"github.com/twothirds-bft/twothirds/internal/extension"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
@@ -19,7 +20,27 @@ func (x *Executor) AskVersions() error {
 	if p.Oldest > p.Newest {
 		return fmt.Errorf("%w: Versions returns %d and %d: the oldest version must come first", ErrApplication, p.Oldest, p.Newest)
 	}
+	x.offered = p.Newest
 	return x.table.Follow(x.cfg.Members, nil)
+}
+
+// TryVersions limits the offer to the versions to which an application on package state can migrate (spec X17). problem
+// says why that application cannot reach its newest version, and is empty if it can.
+func (x *Executor) TryVersions() (problem string, err error) {
+	store, ok := extension.As[interface {
+		TryVersions(initialData string) (newest uint32, why error)
+	}](x.cfg.App.Value)
+	if !ok || x.program.Newest == 0 {
+		return "", nil
+	}
+	err = x.call(func() {
+		x.offered = x.program.Newest
+		if newest, why := store.TryVersions(x.cfg.InitialData); why != nil {
+			x.offered = min(x.offered, newest)
+			problem = fmt.Sprintf("%.1000s", why)
+		}
+	})
+	return problem, err
 }
 
 // Program returns the versions that the application supports.
@@ -30,7 +51,7 @@ func (x *Executor) CheckVersion() error { return x.table.Playable(x.program, x.p
 
 // Offer returns what this replica offers.
 func (x *Executor) Offer() session.Offer {
-	return session.Offer{Newest: x.program.Newest, Alone: x.cfg.Alone}
+	return session.Offer{Newest: x.offered, Alone: x.cfg.Alone}
 }
 
 // Offered takes the highest offer that this replica has ever made, as session.Offer.Awaited encodes it. If the replica

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/internal/logstore"
+	"github.com/twothirds-bft/twothirds/internal/readings"
 	"github.com/twothirds-bft/twothirds/internal/reads"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/internal/replica/preference"
@@ -29,6 +30,9 @@ type Config struct {
 	Files         *statesync.Files // nil if the log keeps no files
 	SnapshotEvery message.Seq      // for snapshots in the log; 0 means never
 	Again         uint64           // the recovery generation
+
+	// OnTime is called once, when the application first has an Agenda. It must not wait.
+	OnTime func()
 
 	// Starting interrupts the calls of App before Start.
 	Starting context.Context
@@ -60,21 +64,23 @@ type Executor struct {
 	ended     <-chan struct{}
 
 	// Only the executing goroutine uses these.
-	restored message.Seq   // the block of the snapshot from which the replica started, or 0
-	sound    bool          // the goroutine has ended between two blocks
-	logged   []message.Seq // the blocks after which the log has a snapshot
-	querying querying
-	shared   *State // the digest that the waiting calls of State share, or nil
-	failed   error  // the panic of the application, which is not called again afterwards
+	restored  message.Seq   // the block of the snapshot from which the replica started, or 0
+	sound     bool          // the goroutine has ended between two blocks
+	logged    []message.Seq // the blocks after which the log has a snapshot
+	querying  querying
+	migration migrationTrial
+	shared    *State // the digest that the waiting calls of State share, or nil
+	failed    error  // the panic of the application, which is not called again afterwards
 
 	finished      chan []core.Executed
-	callSince     atomic.Int64             // when the current call of the application began, 0 if there is none
-	callAfter     atomic.Uint64            // the last block that was executed before that call
-	warnedOf      atomic.Int64             // the value of callSince for which a warning was logged
-	lastState     atomic.Pointer[State]    // the last digest that was computed
-	versions      atomic.Pointer[Versions] // as of the last block
-	level         atomic.Uint32            // the feature level after the last block
-	snapshotPause atomic.Int64             // the longest time that execution has waited for a snapshot
+	callSince     atomic.Int64                    // when the current call of the application began, 0 if there is none
+	callAfter     atomic.Uint64                   // the last block that was executed before that call
+	warnedOf      atomic.Int64                    // the value of callSince for which a warning was logged
+	lastState     atomic.Pointer[State]           // the last digest that was computed
+	versions      atomic.Pointer[Versions]        // as of the last block
+	agenda        atomic.Pointer[readings.Agenda] // likewise
+	level         atomic.Uint32                   // the feature level after the last block
+	snapshotPause atomic.Int64                    // the longest time that execution has waited for a snapshot
 
 	mu        sync.Mutex // is never held while the application is called
 	cond      *sync.Cond
@@ -116,6 +122,7 @@ func New(l *life.Life, cfg Config) *Executor {
 func (x *Executor) Start(replies Replies, opener Opener, snapshots *statesync.Service) {
 	x.replies, x.opener, x.snapshots, x.Starting = untilStopped{replies, x.Life}, opener, snapshots, context.Background()
 	x.noteVersions()
+	x.logFailures()
 	x.ended = x.Go("executor", x.loop)
 }
 
@@ -154,6 +161,9 @@ func (x *Executor) idle() bool {
 
 // loop is the executor's goroutine.
 func (x *Executor) loop() error {
+	if err := x.publishAgenda(); err != nil {
+		return err
+	}
 	for {
 		x.mu.Lock()
 		for x.idle() && x.Err() == nil {

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -37,7 +38,14 @@ func (x *Executor) run(d *core.Decided) (core.Executed, error) {
 	if level != table.Level() {
 		x.Log.Info("feature level has begun", "feature_level", table.Level(), "block", e.Seq)
 	}
-	if opened || version != table.Version() || level != table.Level() || members != x.CurrentMembers() {
+	offer := x.Offer()
+	if version != table.Version() || x.retryDue() {
+		err = x.TryMigrations()
+	}
+	if err = cmp.Or(err, x.publishAgenda()); err != nil {
+		return e, err
+	}
+	if opened || offer != x.Offer() || version != table.Version() || level != table.Level() || members != x.CurrentMembers() {
 		x.noteVersions()
 	}
 	if x.AtCheckpoint() {

@@ -49,9 +49,9 @@ func (x *Executor) LogResults(b exec.Batch, results [][]byte) error {
 	return nil
 }
 
-// SaveOffer records the highest offer that this replica has ever made (spec X10).
+// SaveOffer records the highest offer that this replica has made, or may make after a trial (spec X10).
 func (x *Executor) SaveOffer() error {
-	highest, err := x.Store.RaiseOffer(x.Offer().Awaited())
+	highest, err := x.Store.RaiseOffer(session.Offer{Newest: x.Program().Newest, Alone: x.Alone}.Awaited())
 	x.Offered(highest)
 	return err
 }

@@ -3,6 +3,7 @@ package apply
 import (
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -10,6 +11,7 @@ import (
 type Versions struct {
 	Played, Offered uint32
 	Waits           []message.ReplicaID
+	Problem         string
 }
 
 // Opener opens sessions under this replica's key, because an opening carries the replica's offer. See local.Client.
@@ -18,17 +20,43 @@ type Opener interface {
 	Reopen(force bool)
 }
 
+// migrationTrial is the outcome of the last trial of the application's migrations (spec X17).
+type migrationTrial struct {
+	problem string
+	retryAt clock.Instant
+}
+
+// trialPause is how many times its own duration a failed trial waits, so that trials take 1% of the time at most.
+const trialPause = 100
+
+// TryMigrations decides which version the replica offers. Other packages may call it only before Start.
+func (x *Executor) TryMigrations() error {
+	offer, began := x.Offer(), x.Clock.Now()
+	problem, err := x.TryVersions()
+	if problem != "" && (x.migration.problem == "" || offer != x.Offer()) {
+		x.Log.Error("the application cannot migrate to its newest version", "problem", problem)
+	}
+	ended := x.Clock.Now()
+	x.migration = migrationTrial{problem, ended.Add(trialPause * ended.Sub(began))}
+	return err
+}
+
+// retryDue reports whether a failed trial should be repeated, because the state may allow the migration by now.
+func (x *Executor) retryDue() bool {
+	return x.Offer().Newest < x.Program().Newest && !x.Clock.Now().Before(x.migration.retryAt)
+}
+
 // noteVersions is called after the start, and after each block that may have changed the offers or the version. If the
 // session table has another offer of this replica than its current one, and that matters, it opens a session.
 func (x *Executor) noteVersions() {
-	v := &Versions{Played: x.Table().Version(), Offered: x.Offer().Newest}
+	v := &Versions{Played: x.Table().Version(), Offered: x.Program().Newest, Problem: x.migration.problem}
 	for i, members := 0, x.CurrentMembers(); i < members.Len(); i++ {
 		if m := members.At(i); m.Power > 0 && v.Offered > v.Played && x.Table().Offer(m.Key).Newest <= v.Played {
 			v.Waits = append(v.Waits, m.ID)
 		}
 	}
 	if old := x.versions.Swap(v); old != nil && (old.Played != v.Played || !slices.Equal(old.Waits, v.Waits)) {
-		x.Log.Info("application version status changed", "active", v.Played, "offered", v.Offered, "waiting_for", v.Waits)
+		x.Log.Info("application version status changed", "active", v.Played, "offered", x.Offer().Newest, "waiting_for", v.Waits)
 	}
 	x.opener.SetOffer(x.Table().Awaited(x.Offer()))
 	if x.MustOffer() {

@@ -10,10 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
-	"runtime"
 	"runtime/debug"
-	"strings"
 	"sync"
 	"time"
 
@@ -152,18 +149,6 @@ func Guard(name string, run func() error, end func(error)) {
 	// Databases map their files into memory. A fault there then stops this replica instead of the whole process.
 	debug.SetPanicOnFault(true)
 	err = run()
-}
-
-// PanicSite returns the file and line of the panic that its caller, a deferred function, has recovered.
-func PanicSite() string {
-	pcs := make([]uintptr, 32)
-	frames := runtime.CallersFrames(pcs[:runtime.Callers(3, pcs)]) // without Callers, this function and its caller
-	for {
-		f, more := frames.Next()
-		if !more || !strings.HasPrefix(f.Function, "runtime.") {
-			return fmt.Sprintf("%s:%d", filepath.Base(f.File), f.Line)
-		}
-	}
 }
 
 // Patience bounds how long a replica that stops waits for the application.

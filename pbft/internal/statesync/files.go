@@ -160,7 +160,7 @@ func (w *unhurried) Write(b []byte) (int, error) {
 func (s *Files) finish(w *snapshot.Writer, rest func(io.Writer) error) (m *snapshot.Manifest, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: panic while its snapshot was written: %v (%s)", life.ErrApplication, p, life.PanicSite())
+			err = fmt.Errorf("%w: panic while its snapshot was written: %v (%s)", life.ErrApplication, p, exec.PanicSite())
 			s.stop(err)
 		}
 		err = errors.Join(err, w.Close())

@@ -87,7 +87,7 @@ func (s *Files) test(seq message.Seq) error {
 func (s *Files) compareDigest(f *File) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: panic while snapshot %d was tested: %v (%s)", life.ErrApplication, f.Point.Seq, p, life.PanicSite())
+			err = fmt.Errorf("%w: panic while snapshot %d was tested: %v (%s)", life.ErrApplication, f.Point.Seq, p, exec.PanicSite())
 		}
 	}()
 	switch got, err := s.digestOf(io.TeeReader(f.App, s.unhurried(io.Discard))); {

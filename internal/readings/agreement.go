@@ -1,0 +1,124 @@
+package readings
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/quorum"
+)
+
+// Marks are what the readings have shown so far. None of them ever decreases.
+type Marks struct {
+	Now      uint64      // the agreed time, which has certainly passed
+	Start    uint64      // a time that had certainly not passed when block Answered was decided
+	Answered message.Seq // the last block after which a quorum has read its clocks
+	Asked    message.Seq // the last block that has used the time
+}
+
+// Agreement is the replicated state from which the time follows (spec X16).
+type Agreement struct {
+	Marks
+
+	newest []entry // of each voter that has submitted one
+}
+
+type entry struct {
+	Key message.PublicKey
+	Reading
+}
+
+// Bytes encodes the agreement (docs/format.md).
+func (a *Agreement) Bytes() []byte {
+	b, _ := binary.Append(nil, binary.BigEndian, &a.Marks) // all fields have a fixed size
+	b, _ = binary.Append(b, binary.BigEndian, a.newest)
+	return b
+}
+
+// DecodeMarks is like Decode, but skips the readings.
+func DecodeMarks(b []byte) (m Marks) {
+	_, _ = binary.Decode(b, binary.BigEndian, &m)
+	return m
+}
+
+// Decode is the inverse of Bytes. It ignores an incomplete part, so nil gives the agreement of a new store.
+func Decode(b []byte) Agreement {
+	rest := b[min(len(b), binary.Size(Marks{})):]
+	a := Agreement{Marks: DecodeMarks(b), newest: make([]entry, len(rest)/binary.Size(entry{}))}
+	_, _ = binary.Decode(rest, binary.BigEndian, a.newest)
+	return a
+}
+
+// Of returns the newest reading of a member, which is zero if there is none.
+func (a *Agreement) Of(key message.PublicKey) Reading {
+	for _, e := range a.newest {
+		if e.Key == key {
+			return e.Reading
+		}
+	}
+	return Reading{}
+}
+
+// Take replaces the readings of some members, forgets those of all who do not vote, and advances the marks.
+func (a *Agreement) Take(members *message.Members, fresh map[message.PublicKey]Reading) {
+	system := members.Quorums()
+	now := quorum.NewVotes(system, system.Weak())
+	start := quorum.NewVotes(system, system.Weak())
+	answered := quorum.NewVotes(system, system.Quorum())
+	var newest []entry
+	for i, m := range members.List() {
+		r, ok := fresh[m.Key]
+		if !ok {
+			r = a.Of(m.Key)
+		}
+		if m.Power == 0 || r == (Reading{}) {
+			continue
+		}
+		newest = append(newest, entry{m.Key, r})
+		now.Record(i, r.Earliest)
+		start.Record(i, r.Latest)
+		answered.Record(i, uint64(r.Block))
+	}
+	a.newest = newest
+	a.Now = max(a.Now, now.Point())
+	a.Start = max(a.Start, start.Point())
+	a.Answered = max(a.Answered, message.Seq(answered.Point()))
+}
+
+// None is the value in an Agenda of a queue that is empty.
+const None = math.MaxUint64
+
+// Agenda says what a store waits for after a block. It does not change, so any goroutine may use it.
+type Agenda struct {
+	Agreement
+
+	Block     message.Seq
+	Deadline  uint64 // the earliest one
+	Unstarted uint64 // the block that has set the oldest duration that has not started
+}
+
+// Due returns the reading that a voter should submit, or nil. now is nil if its clock is not synchronized (spec X16).
+func (a *Agenda) Due(key message.PublicKey, members *message.Members, now *Reading) []byte {
+	said := a.Of(key)
+	if now == nil {
+		if a.needsBlock(members) {
+			return said.Op()
+		}
+		return nil
+	}
+	asked := said.Block < a.Asked
+	passed := said.Earliest < a.Deadline && a.Deadline <= now.Earliest
+	untrue := said.Earliest > now.Latest || said.Block > a.Block
+	if asked || passed || untrue || a.needsBlock(members) {
+		return Reading{now.Earliest, now.Latest, a.Block}.Op()
+	}
+	return nil
+}
+
+// needsBlock reports whether any reading would let the store continue. That is so if the last block's allowance has
+// run out, or if the members have changed and the present readings suffice among them.
+func (a *Agenda) needsBlock(members *message.Members) bool {
+	next := a.Agreement
+	next.Take(members, nil)
+	return a.Deadline <= min(next.Now, Latest) || a.Unstarted != None && a.Unstarted <= uint64(next.Answered)
+}

@@ -1,0 +1,53 @@
+package apply
+
+import (
+	"fmt"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/extension"
+	"github.com/twothirds-bft/twothirds/internal/readings"
+)
+
+// timekeeper is the extension of an application on package state.
+type timekeeper interface {
+	Agenda() *readings.Agenda
+	OnFailure(report func(function, subject string, err error))
+}
+
+// Agenda returns what the application waits for after the last block, or nil if it does not use the time (spec X16).
+func (x *Executor) Agenda() *readings.Agenda { return x.agenda.Load() }
+
+// publishAgenda is called before the first block and after each one.
+func (x *Executor) publishAgenda() error {
+	store, ok := extension.As[timekeeper](x.App.Value)
+	if !ok || x.Files.Trial().Pending() {
+		return nil
+	}
+	var agenda *readings.Agenda
+	if err := x.call(func() { agenda = store.Agenda() }); err != nil || agenda == nil {
+		return err
+	}
+	if x.agenda.Swap(agenda) == nil {
+		x.OnTime()
+	}
+	return nil
+}
+
+// logFailures logs the errors of deadlines and migrations, which reach no client. Any number of deadlines may fail at
+// once, so each function gets one line in a second.
+func (x *Executor) logFailures() {
+	store, ok := extension.As[timekeeper](x.App.Value)
+	if !ok {
+		return
+	}
+	quietUntil := make(map[string]clock.Instant)
+	failures := 0
+	store.OnFailure(func(function, subject string, err error) {
+		failures++
+		if now := x.Clock.Now(); !now.Before(quietUntil[function]) {
+			quietUntil[function] = now.Add(clock.Second)
+			x.Log.Error("a function of the application has failed, and its writes are discarded", "function", function,
+				"for", fmt.Sprintf("%.200s", subject), "block", x.Point().Seq+1, "err", fmt.Sprintf("%.1000s", err), "failures", failures)
+		}
+	})
+}

@@ -1,0 +1,39 @@
+package pbft
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twothirds-bft/twothirds/internal/readings"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// errReading keeps a program that passes its users' operations to Submit from letting them set the time.
+var errReading = errors.New("pbft: the operation has the form of a clock reading, which only the replica itself may submit")
+
+// newTeller returns what submits this member's readings once an application on package state uses the time (spec X16).
+func (r *Replica) newTeller() *readings.Teller {
+	return &readings.Teller{
+		Replica: r, Self: r.cfg.Self, Wall: r.cfg.Wall, Logger: r.life.Log,
+		Source: func() readings.Source { return agendaSource{r.exec.Agenda(), r.Members()} },
+		Submit: func(reading []byte) error {
+			_, _, _ = r.local.Submit(context.Background(), reading) // a reading that fails is still due
+			return nil
+		},
+	}
+}
+
+// agendaSource is the readings.Source of an application on package state.
+type agendaSource struct {
+	*readings.Agenda
+
+	members *message.Members
+}
+
+func (s agendaSource) Reported() map[message.ReplicaID]uint64 {
+	all := make(map[message.ReplicaID]uint64, s.members.Len())
+	for _, m := range s.members.List() {
+		all[m.ID] = s.Of(m.Key).Earliest
+	}
+	return all
+}

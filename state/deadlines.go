@@ -1,0 +1,102 @@
+package state
+
+import (
+	"errors"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/readings"
+)
+
+// deadline is an entry in one of two queues. It waits in the first for the readings with which its duration starts, and
+// in the second for the agreed time.
+type deadline struct {
+	queue    string // unstartedPrefix or scheduledPrefix
+	awaits   uint64 // a block or a time, respectively
+	serial   uint64 // orders the deadlines that await the same
+	duration uint64
+	name     string
+}
+
+func (d deadline) key() string { return d.queue + string(numbers(d.awaits, d.serial)) }
+
+func parseDeadline(key string, value []byte) deadline {
+	position := []byte(key[1:])
+	return deadline{
+		queue: key[:1], awaits: numberAt(position, 0), serial: numberAt(position, 1),
+		duration: numberAt(value, 0), name: string(value[min(numberBytes, len(value)):]),
+	}
+}
+
+// SetDeadline has Config.Expire called with a name once the agreed time has reached at. It replaces a deadline of the
+// same name. Names have the limit of keys, but are separate from them.
+//
+// A time before [View.Now] counts as Now. So the zero Time means "after all that are due already", with which a long
+// job continues in steps. For a duration, use [Tx.SetDeadlineAfter].
+func (tx *Tx) SetDeadline(name string, at time.Time) {
+	tx.setDeadline(deadline{name: name, queue: scheduledPrefix, awaits: max(readings.Nanos(at), tx.marks().Now)})
+}
+
+// SetDeadlineAfter is like SetDeadline for a time that is at least d after this operation was committed. The duration
+// counts from readings that the members take afterwards, however old [View.Now] is. A negative one counts as 0.
+func (tx *Tx) SetDeadlineAfter(name string, d time.Duration) {
+	tx.setDeadline(deadline{name: name, queue: unstartedPrefix, awaits: uint64(tx.block.Seq), duration: uint64(max(d, 0))})
+}
+
+// errNoExpire is a result, so its text must never change.
+var errNoExpire = errors.New("state: a deadline needs Config.Expire")
+
+func (tx *Tx) setDeadline(d deadline) {
+	d.serial = numberAt(tx.get(serialKey), 0) + 1
+	if tx.store.cfg.Expire == nil {
+		tx.end(errNoExpire)
+	}
+	tx.usedTime = true
+	tx.put(serialKey, numbers(d.serial))
+	tx.enqueue(d)
+}
+
+// enqueue replaces the deadline that has the name of d.
+func (tx *Tx) enqueue(d deadline) {
+	tx.CancelDeadline(d.name)
+	key := d.key()
+	tx.put(deadlinePrefix+d.name, []byte(key))
+	tx.put(key, append(numbers(d.duration), d.name...))
+	tx.chargeDeadline(d.name)
+}
+
+// CancelDeadline removes a deadline if it exists.
+func (tx *Tx) CancelDeadline(name string) {
+	tx.limit("the name of a deadline", len(name), KeyMax)
+	if key := tx.get(deadlinePrefix + name); key != nil {
+		tx.put(string(key), nil)
+		tx.put(deadlinePrefix+name, nil)
+		tx.chargeDeadline(name)
+	}
+}
+
+// chargeDeadline charges for two entries, each of which has the name.
+func (tx *Tx) chargeDeadline(name string) { tx.charge(2*len(name) + overhead) }
+
+// Deadline reports whether a deadline is set, and returns its time. After SetDeadlineAfter, that is the zero Time until
+// the members' readings have arrived.
+func (v *View) Deadline(name string) (at time.Time, ok bool) {
+	key := v.get(deadlinePrefix + name)
+	if len(key) == 0 {
+		return time.Time{}, false
+	}
+	if d := parseDeadline(string(key), nil); d.queue == scheduledPrefix {
+		at = readings.Time(d.awaits)
+	}
+	return at, true
+}
+
+// firstDeadline returns the head of a queue. That of an empty queue awaits readings.None.
+func (v *View) firstDeadline(queue string) deadline {
+	first := deadline{awaits: readings.None}
+	err := v.db().Range(queue, queue+string(numbers(readings.None)), func(key string, value []byte) bool {
+		first = parseDeadline(key, value)
+		return false
+	})
+	v.store.must(err)
+	return first
+}

@@ -1,0 +1,68 @@
+package state
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/readings"
+)
+
+// The keys in the database (docs/format.md).
+const (
+	versionKey      = "a"
+	eventsKey       = "b"
+	timeKey         = "c"
+	deadlinePrefix  = "d" // and the name
+	eventPrefix     = "e" // and the number
+	scheduledPrefix = "f" // and the time and the serial number
+	unstartedPrefix = "g" // and the block and the serial number
+	serialKey       = "h"
+	failedKey       = "i"
+	userPrefix      = "k" // and the application's key
+)
+
+// numberBytes is the length of a number in a key or value.
+const numberBytes = 8
+
+// numbers encodes numbers so that they sort as bytes.
+func numbers(list ...uint64) []byte {
+	b := make([]byte, 0, numberBytes*len(list))
+	for _, n := range list {
+		b = binary.BigEndian.AppendUint64(b, n)
+	}
+	return b
+}
+
+// numberAt returns the number with an index from the output of numbers, or 0 if there is none.
+func numberAt(b []byte, index int) uint64 {
+	if len(b) < numberBytes*(index+1) {
+		return 0
+	}
+	return binary.BigEndian.Uint64(b[numberBytes*index:])
+}
+
+// describeBookkeeping returns an entry about the time, a deadline or a failed migration in printable ASCII, or "" if it
+// is none of these. The entry may have any form.
+func describeBookkeeping(key string, value []byte) string {
+	format := func(ns uint64) string { return readings.Time(ns).Format(time.RFC3339Nano) }
+	switch {
+	case key == timeKey:
+		m := readings.DecodeMarks(value)
+		return fmt.Sprintf("agreed time %s (last used by block %d)", format(m.Now), m.Asked)
+	case key == serialKey:
+		return fmt.Sprint("deadlines set so far: ", numberAt(value, 0))
+	case key == failedKey:
+		return fmt.Sprintf("failed migration to version %d in block %d", numberAt(value, 0), numberAt(value, 1))
+	case strings.HasPrefix(key, deadlinePrefix):
+		return fmt.Sprintf("deadline %+q is queued as %x", key[len(deadlinePrefix):], value)
+	case strings.HasPrefix(key, scheduledPrefix):
+		d := parseDeadline(key, value)
+		return fmt.Sprintf("deadline %+q (number %d) at %s", d.name, d.serial, format(d.awaits))
+	case strings.HasPrefix(key, unstartedPrefix):
+		d := parseDeadline(key, value)
+		return fmt.Sprintf("deadline %+q (number %d) %v after block %d", d.name, d.serial, time.Duration(d.duration), d.awaits)
+	}
+	return ""
+}

@@ -1,0 +1,124 @@
+package state
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/readings"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Now returns the agreed time in UTC, which has certainly passed and never decreases. It can be far behind: the members
+// read their clocks only when a deadline is due, and after a transaction has called Now or set a deadline. It is the
+// beginning of 1970 until then. So do not add a duration to it, but use [Tx.SetDeadlineAfter].
+//
+// The first such transaction adds the time to the state, and so a deployed application needs a new version for it.
+func (v *View) Now() time.Time {
+	v.usedTime = true
+	return readings.Time(v.marks().Now)
+}
+
+func (v *View) marks() readings.Marks { return readings.DecodeMarks(v.get(timeKey)) }
+
+// takeReading reports whether an operation is a member's reading, and keeps it for the end of the block. A store that
+// has never used the time knows no readings, so that its results stay those of release 0.4.
+func (x *execution) takeReading(op pbft.Op) bool {
+	r, ok := readings.Parse(op.Data)
+	if !ok || op.Members == nil || op.Members.IndexOfKey(op.Client) < 0 || x.get(timeKey) == nil {
+		return false
+	}
+	if x.readings == nil {
+		x.readings = make(map[message.PublicKey]readings.Reading)
+	}
+	x.readings[op.Client] = r
+	x.members = op.Members
+	return true
+}
+
+// Each queue of deadlines may write stepBytes in a block. So that it keeps up with any load, it may also write as much
+// as the block's operations have, up to WritesMax. These numbers decide outcomes, and must never change (spec X16).
+const stepBytes = 256 << 10
+
+// passTime ends a block. It counts the readings, starts the durations that they allow, and runs what is due.
+func (x *execution) passTime() {
+	stored := x.get(timeKey)
+	if stored == nil && !x.usedTime {
+		return
+	}
+	a := readings.Decode(stored)
+	if x.readings != nil {
+		a.Take(x.members, x.readings)
+		x.put(timeKey, a.Bytes())
+	}
+	allowance := stepBytes + min(x.written, WritesMax)
+	x.drain(unstartedPrefix, uint64(a.Answered), allowance, func(tx *Tx, d deadline) {
+		at := min(a.Start, readings.Latest-d.duration) + d.duration
+		tx.enqueue(deadline{name: d.name, queue: scheduledPrefix, awaits: max(at, a.Now), serial: d.serial})
+	})
+	x.drain(scheduledPrefix, a.Now, allowance, x.expire)
+	if x.usedTime {
+		a.Asked = x.block.Seq
+		x.put(timeKey, a.Bytes())
+	}
+}
+
+// drain gives each deadline of a queue that awaits no more than reached a transaction of its own, until these have
+// written the allowance. step must remove the deadline from the queue.
+func (x *execution) drain(queue string, reached uint64, allowance int64, step func(*Tx, deadline)) {
+	for end := x.written + allowance; x.written < end; {
+		d := x.firstDeadline(queue)
+		if d.awaits > min(reached, readings.Latest) {
+			return
+		}
+		tx := x.begin(new(pbft.Budget)) // nobody could submit a deadline again
+		step(tx, d)
+		x.finish(tx)
+	}
+}
+
+// expire runs a deadline, which is used up even if the application fails.
+func (x *execution) expire(tx *Tx, d deadline) {
+	if x.store.cfg.Expire == nil {
+		x.block.Abort(fmt.Errorf("the deadline %.64q is due, but state.Config.Expire is nil; run the program that has set it", d.name))
+	}
+	tx.CancelDeadline(d.name)
+	tx.Keep()
+	err := tx.run(func() error { return x.store.cfg.Expire(tx, d.name) })
+	if err != nil {
+		x.db().UndoTo(tx.kept)
+		x.store.reportFailure("Expire", d.name, err)
+	}
+}
+
+// Agenda returns what the store waits for, or nil if it has never used the time.
+func (s extended) Agenda() (agenda *readings.Agenda) {
+	s.view(func(v *View) {
+		if stored := v.get(timeKey); stored != nil {
+			agenda = &readings.Agenda{
+				Agreement: readings.Decode(stored), Block: s.db.Seq(),
+				Deadline: v.firstDeadline(scheduledPrefix).awaits, Unstarted: v.firstDeadline(unstartedPrefix).awaits,
+			}
+		}
+	})
+	return agenda
+}
+
+// KeepsTime reports whether the store has ever used the time.
+func (s extended) KeepsTime() bool { return s.Agenda() != nil }
+
+// ReadingDue returns the reading that a voter with a synchronized clock should submit, or nil.
+func (s extended) ReadingDue(key message.PublicKey, members *message.Members, earliest, latest uint64) []byte {
+	if a := s.Agenda(); a != nil {
+		return a.Due(key, members, &readings.Reading{Earliest: earliest, Latest: latest})
+	}
+	return nil
+}
+
+// NextDeadline returns the earliest deadline whose time is known.
+func (s extended) NextDeadline() (time.Time, bool) {
+	if a := s.Agenda(); a != nil && a.Deadline != readings.None {
+		return readings.Time(a.Deadline), true
+	}
+	return time.Time{}, false
+}
