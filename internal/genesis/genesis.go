@@ -30,6 +30,8 @@ type File struct {
 	SessionWindow uint64 `toml:"session_window,omitzero" default:"1024" comment:"maximum number of operations in flight per session"`
 	ReplyBytes    int    `toml:"reply_bytes,omitzero" default:"67108864" comment:"size of the cache of results for retransmitted requests"`
 
+	InitialData string `toml:"initial_data,omitempty" comment:"for the application; it cannot change"`
+
 	Members []Member `toml:"member"`
 	Origin  *Origin  `toml:"origin"`
 }
@@ -76,6 +78,10 @@ func Read(path string, more configfile.Rules, check func(message.Genesis, []Memb
 	g := message.Genesis{
 		Name: f.Name, Interval: message.Seq(f.Interval), Unsigned: f.Unsigned, OpBytes: f.OpBytes, BlockBytes: f.BlockBytes,
 		Sessions: f.Sessions, SessionWindow: f.SessionWindow, ReplyBytes: f.ReplyBytes, Level: f.Level, Origin: f.Origin.parse(about),
+		InitialData: f.InitialData,
+	}
+	if err := message.CheckInitialData(g.InitialData); err != nil {
+		about.Wrong("initial_data", "initial_data: %v", err)
 	}
 	if check != nil {
 		check(g, f.Members, about)

@@ -4,7 +4,7 @@ import { check, type Rule } from "./rules.js";
 
 export const magic = utf8ToBytes("twothirds");
 
-const domains = { checkpoint: 9, result: 25, request: 66, members: 67, genesis: 69 };
+const domains = { checkpoint: 9, result: 25, request: 66, members: 67, genesis: 69, initialData: 76 };
 
 export function domain(name: keyof typeof domains): Uint8Array {
   return Uint8Array.of(...magic, 1, domains[name]);

@@ -44,6 +44,7 @@ const genesisFile = table({
   sessions: integer,
   session_window: integer,
   reply_bytes: integer,
+  initial_data: string,
   member: array(member),
   origin: (value, path) => (value === undefined ? undefined : originTable(value, path)),
 });
@@ -74,6 +75,11 @@ export function readGenesis(toml: string): Genesis {
     parts.push(origin.cluster, origin.backup, origin.nonce, founding(origin.founder).digest(0), u64(origin.block));
   }
 
+  const id = sha256(concatBytes(...parts));
+  if (g.initial_data) {
+    id.set(sha256(concatBytes(domain("initialData"), id, utf8ToBytes(g.initial_data))).subarray(0, 28));
+  }
+
   const rootBlock = origin ? (origin.block / g.interval + 1n) * g.interval : 0n;
-  return { id: sha256(concatBytes(...parts)), name: g.name, unsigned: g.unsigned, members, rootBlock };
+  return { id, name: g.name, unsigned: g.unsigned, members, rootBlock };
 }

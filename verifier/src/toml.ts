@@ -5,7 +5,8 @@ type Decoder<T> = (value: unknown, path: string) => T;
 
 export function parseToml<T>(text: string, decode: Decoder<T>): T {
   if (typeof text !== "string") throw new Error("pass the text of the file as a string");
-  return decode(parse(text.replace(/^\uFEFF/, ""), { integersAsBigInt: true }), "");
+  // A string of several lines must not depend on the line endings of the file.
+  return decode(parse(text.replace(/^\uFEFF/, "").replaceAll("\r\n", "\n"), { integersAsBigInt: true }), "");
 }
 
 export const string: Decoder<string> = (value = "", path) => {
