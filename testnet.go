@@ -30,6 +30,8 @@ type Testnet struct {
 	Interval  message.Seq // blocks between checkpoints; the default is 128
 	OpBytes   int         // the largest operation; the default is 64 KiB
 	KeepBytes int64       // the log that compaction retains; the default is 1 GiB, and -1 turns compaction off
+
+	InitialData string // for the application; see message.Genesis
 }
 
 // Write creates dir, which must not exist, with a genesis.toml and the directories replica0, replica1 and so on. Each
@@ -41,9 +43,12 @@ func (t Testnet) Write(dir string) error {
 	if len(t.Keys) > len(t.Addresses) || slices.Contains(t.Keys, nil) || len(t.Powers) > len(t.Addresses)-t.Spares {
 		return fmt.Errorf("%w: a testnet takes at most one key for each replica and one power for each member, and no key may be nil", pbft.ErrConfig)
 	}
+	if err := message.CheckInitialData(t.InitialData); err != nil {
+		return fmt.Errorf("%w: %w", pbft.ErrConfig, err)
+	}
 	cluster := setup.Testnet{
 		Dir: dir, Spares: t.Spares, Keys: t.Keys, Powers: t.Powers, Interval: uint64(cmp.Or(t.Interval, 128)), Level: message.NewestLevel(),
-		OpBytes: t.OpBytes, Keep: t.KeepBytes,
+		OpBytes: t.OpBytes, Keep: t.KeepBytes, InitialData: t.InitialData,
 	}
 	for i, address := range t.Addresses {
 		if _, err := configfile.ParseAddress(address); err != nil { // a spare's is in no file

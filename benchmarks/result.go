@@ -57,6 +57,19 @@ type Result struct {
 	Behind      string         `json:"behind,omitempty"`    // which replicas had not caught up; see ErrBehind
 	Unchecked   string         `json:"unchecked,omitempty"` // what System.Check promises but could not check
 	Interrupted bool           `json:"interrupted,omitempty"`
+
+	// Work is nil unless the benchmark has started replicas of an application on package state.
+	Work *Work `json:"work,omitempty"`
+}
+
+// Work counts the results of an application on package state in the whole run, including the warm-up. A refused
+// operation is acknowledged like any other, so it is part of the throughput and the latencies.
+type Work struct {
+	Succeeded       int64  `json:"succeeded"`
+	Refused         int64  `json:"refused"`
+	DigestUnchanged bool   `json:"digest_unchanged,omitempty"`
+	Summary         string `json:"summary"`           // a sentence with the share of refusals and the most frequent ones
+	Warning         string `json:"warning,omitempty"` // set if nothing succeeded, or if the digest never changed
 }
 
 // judge records the outcomes of System.Check and of the linearizability check.

@@ -56,6 +56,7 @@ func (r *Result) Text(w io.Writer) {
 	if r.Interrupted {
 		fmt.Fprintf(w, "  interrupted: the measurement is shorter than requested\n")
 	}
+	r.workText(w)
 	switch {
 	case r.Unsafe != "":
 		fmt.Fprintf(w, "UNSAFE: %s\n", r.Unsafe)
@@ -65,6 +66,16 @@ func (r *Result) Text(w io.Writer) {
 		fmt.Fprintf(w, "  not checked: %s; %s\n", r.Unchecked, r.orderText())
 	default:
 		fmt.Fprintf(w, "  safe: the replicas agree and no acknowledged operation is missing; %s\n", r.orderText())
+	}
+}
+
+func (r *Result) workText(w io.Writer) {
+	if r.Work == nil {
+		return
+	}
+	fmt.Fprintf(w, "  refusals (whole run): %s\n", r.Work.Summary)
+	if r.Work.Warning != "" {
+		fmt.Fprintln(w, r.Work.Warning)
 	}
 }
 

@@ -41,6 +41,7 @@ type deployed struct {
 	injected  []func() (effects uint64, err error) // the failures that the harness does not verify
 	stopFlood func()
 	unchecked []string
+	work      *benchmarks.Work
 	views     map[uint64]uint64 // the highest view of each epoch
 
 	mu     sync.Mutex
@@ -129,7 +130,7 @@ func (d *deployed) harnessConfig() harness.Config {
 	c, on := &d.cfg, &d.on
 	cfg := harness.Config{
 		Place:   harness.Place{Namespaces: on.Namespaces, Hosts: on.Hosts, SSH: on.SSH, Agent: on.Agent, Dir: d.dir},
-		Program: on.Program, Args: on.Args, Env: []string{d.remote.Env()}, Quota: c.Quota,
+		Program: on.Program, Args: on.Args, Env: []string{d.remote.Env()}, Quota: c.Quota, InitialData: on.InitialData,
 		Replicas: c.Replicas, Spares: d.ends() - c.Replicas, Network: d.conditions(), Congestion: on.Congestion,
 		Testnet: func(t *setup.Testnet) {
 			t.Interval, t.Unsigned, t.BlockBytes, t.Keep = uint64(c.Interval), !c.Signed, c.Block, cmp.Or(c.Keep, -1)

@@ -165,6 +165,9 @@ func (d *deployed) Check(ctx context.Context, acknowledged, submitted uint64) er
 	}
 	summary, err := d.judge.Check()
 	d.unchecked = summary.Unchecked
+	if w := summary.Work; w != nil {
+		d.work = &benchmarks.Work{Succeeded: w.Succeeded, Refused: w.Refused, DigestUnchanged: w.Unchanged, Summary: w.String(), Warning: w.Warning()}
+	}
 	return cmp.Or(err, behind)
 }
 

@@ -19,6 +19,8 @@ type Deployment struct {
 	// Args replaces the command line "node --config {config}". In it, {config} is a replica's node.toml, {dir} its
 	// directory and {id} its id.
 	Args []string
+	// InitialData is given to the application in the genesis; see message.Genesis.
+	InitialData string
 
 	Namespaces bool   // each replica has a network namespace; requires Linux and root
 	Congestion string // the TCP congestion control in those namespaces, such as "bbr"; default: the machine's
@@ -45,6 +47,9 @@ func Measure(ctx context.Context, cfg Config, on Deployment, load benchmarks.Loa
 	r, err := benchmarks.Run(running, d, load)
 	if why := d.stopped(); r == nil && why != nil {
 		err = why
+	}
+	if r != nil {
+		r.Work = d.work
 	}
 	if err == nil && !r.Interrupted {
 		err = d.tookEffect()

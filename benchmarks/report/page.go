@@ -25,7 +25,8 @@ type content struct {
 	CSS       template.CSS
 	Summary   string
 	Unsafe    []row
-	Unchecked bool // some run was not fully checked
+	NoWork    []row // runs in which nothing succeeded or changed
+	Unchecked bool  // some run was not fully checked
 	Shares    []share
 	Model     string
 	Sections  []shown
@@ -94,6 +95,9 @@ func (r *report) html(w io.Writer) error {
 		row.Machine = m + 1
 		c.Rows = append(c.Rows, row)
 		c.Unchecked = c.Unchecked || x.Unchecked != ""
+		if x.Work != nil && x.Work.Warning != "" {
+			c.NoWork = append(c.NoWork, row)
+		}
 		if x.Unsafe != "" {
 			c.Unsafe = append(c.Unsafe, row)
 		}
@@ -162,6 +166,9 @@ func rowOf(nth int, r *benchmarks.Result) row {
 	}
 	if r.Behind != "" {
 		x.Note += " " + r.Behind
+	}
+	if r.Work != nil {
+		x.Note += " " + strings.TrimSpace(r.Work.Warning+" "+r.Work.Summary)
 	}
 	if r.Failed > 0 {
 		x.Note += fmt.Sprintf(" %d operations failed; first error: %s", r.Failed, r.FirstError)

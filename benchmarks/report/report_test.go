@@ -222,3 +222,14 @@ func TestPageOfExtremes(t *testing.T) {
 		require.NotRegexp(t, `NaN|[+-]?Inf\b`, b.String())
 	}
 }
+
+func TestPageWarnsOfARunWithoutWork(t *testing.T) {
+	r, dir := measured(4, 1, 1000), t.TempDir()
+	r.Work = &benchmarks.Work{Warning: "NO WORK.", Summary: "<refused>"}
+
+	require.NoError(t, Write(dir, []*benchmarks.Result{r}))
+
+	page, err := os.ReadFile(filepath.Join(dir, PageFile))
+	require.NoError(t, err)
+	require.Regexp(t, `<p class="bad">Result 1.*NO WORK. &lt;refused&gt;`, string(page))
+}

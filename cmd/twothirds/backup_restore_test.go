@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -162,9 +163,9 @@ func clusterOf(t *testing.T, dir string) message.Digest {
 }
 
 // emptyBackup writes a cluster and a backup of it into a new current directory.
-func emptyBackup(t *testing.T) {
+func emptyBackup(t *testing.T, flags ...string) {
 	t.Chdir(t.TempDir())
-	says(t, 0, "testnet --out net")
+	says(t, 0, "testnet --out net "+strings.Join(flags, " "))
 	g, _, err := setup.ReadGenesis("net/genesis.toml")
 	require.NoError(t, err)
 	var file bytes.Buffer

@@ -58,6 +58,7 @@ var benchFlagRules = []struct{ flag, excludes, needs string }{
 	{"search", "faulty fault app genesis namespaces hosts rate reads link slow home out bench", "signed"},
 	{"faulty", "fault app genesis namespaces hosts", "signed"},
 	{"app", "", "ops"},
+	{"initial-data", "", "app"},
 	{"ops", "payload keys state", "app genesis"},
 	{"queries", "", "ops"},
 	{"queries", "", "reads"},
@@ -123,6 +124,7 @@ func (b *bench) resolve(cmd *cobra.Command, args []string) error {
 	}
 	t.deployment = &cluster.Deployment{
 		Program: cfg.Program, Args: cfg.Args, Namespaces: p.Namespaces, Congestion: t.congestion, Hosts: p.Hosts, SSH: p.SSH, Agent: p.Agent,
+		InitialData: cfg.InitialData,
 	}
 	return err
 }
@@ -135,7 +137,7 @@ func (b *bench) start(cmd *cobra.Command, args []string, s *sweep) error {
 	if cmd.Flags().Changed("search") {
 		return b.runSearch(cmd, s)
 	}
-	ops, queries, err := b.target.workload.open(cmd.Context())
+	ops, queries, err := b.target.workload.open(cmd)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -144,6 +145,9 @@ func line(w io.Writer, r *benchmarks.Result) error {
 		safe = "BEHIND"
 	case r.Unchecked != "":
 		safe = "not checked: " + r.Unchecked
+	}
+	if r.Work != nil {
+		safe += "\n  " + strings.TrimSpace(r.Work.Warning+" "+r.Work.Summary)
 	}
 	cpu := "unknown"
 	if us := r.PerOp(r.Cost.CPU().Seconds()*1e6, "cpu_ns", "own_cpu_ns"); !math.IsNaN(us) {

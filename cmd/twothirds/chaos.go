@@ -53,7 +53,7 @@ func chaosCommand() *cobra.Command {
 	o.place.flags(cmd)
 	o.workload.flags(cmd)
 	f := cmd.Flags()
-	f.StringSliceVar(&o.faults, "faults", nil, "`kinds` of faults, separated by commas (default: all that are possible)")
+	cli.Words(cmd, &o.faults, "faults", "`kinds` of faults, separated by commas (default: all that are possible)")
 	f.Uint64Var(&o.cfg.Seed, "seed", 0, "seed of the schedule; 0 chooses one at random")
 	f.StringVar(&o.html, "html", "chaos.html", "`file` for the report")
 	f.BoolVar(&o.defaults, "default-settings", false, "use the settings of 'twothirds testnet', and not those that provoke snapshots and view changes")
@@ -84,6 +84,8 @@ func (o *chaosFlags) configure(cmd *cobra.Command, args []string) (err error) {
 	switch files := args[:len(args)-len(cfg.Cluster.Args)]; {
 	case o.place.app != "" && o.workload.ops == "":
 		return errors.New("--app needs --ops, which names the operations of that application")
+	case o.place.app == "" && o.place.initialData != "":
+		return errors.New("--initial-data needs --app")
 	case len(files) > 1:
 		return errors.New("expected at most one scenario; put the arguments of the replicas after --")
 	case len(files) == 1:
@@ -105,7 +107,7 @@ func (o *chaosFlags) run(cmd *cobra.Command, args []string) error {
 	if err := o.configure(cmd, args); err != nil {
 		return err
 	}
-	ops, queries, err := o.workload.open(cmd.Context())
+	ops, queries, err := o.workload.open(cmd)
 	if err != nil {
 		return err
 	}
@@ -157,7 +159,11 @@ func (o *chaosFlags) report(r *chaos.Result) error {
 	for _, fact := range append(r.Facts(), [2]string{"report", o.html}) {
 		fmt.Fprintf(out, "%-16s %s\n", fact[0], fact[1])
 	}
-	if fmt.Fprintf(out, "\n%s.\n", r.Verdict()); r.Failure != nil {
+	if r.Diff != "" {
+		fmt.Fprintf(out, "\n%s\n", r.Diff)
+	}
+	fmt.Fprintf(out, "\n%s.\n", r.Verdict())
+	if r.Failure != nil {
 		fmt.Fprintf(out, "To repeat the faults, run this with the same environment variables:\n  %s\n", command)
 	}
 	return writeTo(o.html, func(w io.Writer) error { return r.WriteHTML(w, command) })

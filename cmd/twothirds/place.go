@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/twothirds-bft/twothirds/internal/cli"
 	"github.com/twothirds-bft/twothirds/internal/harness"
 )
 
@@ -18,20 +19,22 @@ directory and {id} its id. The replicas run on loopback, in --namespaces, or on 
 
 // placeFlags say which program the replicas run, and where.
 type placeFlags struct {
-	place    harness.Place
-	app, ssh string
+	place       harness.Place
+	app, ssh    string
+	initialData string
 }
 
 func (p *placeFlags) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&p.app, "app", "", "`program` of the replicas, or the directory of its Go main package (default: the built-in application)")
 	cmd.Flags().BoolVar(&p.place.Namespaces, "namespaces", false, "run each replica in a network namespace; needs Linux and root")
+	cli.InitialData(cmd, &p.initialData, "the cluster of --app")
 	p.hostFlags(cmd)
 }
 
 // hostFlags declares the flags that clean has too.
 func (p *placeFlags) hostFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringSliceVar(&p.place.Hosts, "hosts", nil, "ssh `destinations` of the replicas, each [USER@]HOST or [USER@]HOST=ADDRESS")
+	cli.Words(cmd, &p.place.Hosts, "hosts", "ssh `destinations` of the replicas, each [USER@]HOST or [USER@]HOST=ADDRESS")
 	f.StringVar(&p.ssh, "ssh", "", "ssh `command` with its options, in which quotes group words (default: ssh)")
 	f.StringVar(&p.place.Agent, "agent", "", "twothirds `binary` of this version for the hosts' platform (default: this program)")
 	f.StringVar(&p.place.Dir, "temp-dir", "", "`directory` on each host for the files of runs (default: its temporary directory)")
@@ -44,7 +47,7 @@ func (p *placeFlags) given() bool {
 
 // config returns the Place, Program and Args of a cluster. args are the command's arguments.
 func (p *placeFlags) config(cmd *cobra.Command, args []string) (cfg harness.Config, err error) {
-	cfg = harness.Config{Place: p.place, Program: p.app}
+	cfg = harness.Config{Place: p.place, Program: p.app, InitialData: p.initialData}
 	if at := cmd.ArgsLenAtDash(); at >= 0 {
 		cfg.Args = args[at:]
 	}

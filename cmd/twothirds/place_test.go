@@ -3,6 +3,7 @@ package main
 import (
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 )
 
@@ -13,4 +14,13 @@ func TestSplitWords(t *testing.T) {
 
 	_, err = splitWords(`ssh -F it's`)
 	require.ErrorContains(t, err, "not closed")
+}
+
+func TestHostsOnLinesAndWithSpaces(t *testing.T) {
+	for _, list := range []string{"a,b,c", "a, b, c", "a b\tc", "a\nb\nc\n", "\ufeffa,\r\nb\r\n\r\nc\r"} {
+		for _, cmd := range []*cobra.Command{chaosCommand(), cleanCommand(), testnetCommand()} {
+			require.NoError(t, cmd.ParseFlags([]string{"--hosts", list}))
+			require.Equal(t, "[a,b,c]", cmd.Flag("hosts").Value.String(), "%s --hosts %q", cmd.Name(), list)
+		}
+	}
 }

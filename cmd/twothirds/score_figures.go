@@ -38,7 +38,7 @@ results of 'twothirds simulate'.`,
 	}
 	cmd.Flags().DurationVar(&f.budget, "for", 2*time.Minute, "total CPU time for the speed measurements")
 	cmd.Flags().StringVar(&f.results, "results", "docs/score.json", "results file written by 'score --add'")
-	cmd.Flags().StringSliceVar(&f.hunts, "hunts", nil, "results files of 'simulate --out', from which the table counts false alarms")
+	cli.List(cmd, &f.hunts, "hunts", nil, "results files of 'simulate --out', from which the table counts false alarms")
 	cmd.Flags().StringVar(&f.ci, "ci", "not measured", "duration of 'make adversary', copied into the table")
 	cmd.Flags().StringVar(&f.doc, "doc", "", "Markdown file in which to write the table, between its 'figures: begin' and 'figures: end' markers")
 	return cmd

@@ -33,6 +33,7 @@ type testnetConfig struct {
 	redisPort    int
 	interval     uint64
 	level        uint64
+	initialData  string
 	timeout      time.Duration  // timeout_min of the replicas
 	redisTimeout time.Duration  // timeout of the gateway; 0 = default
 	restore      *setup.Restore // nil unless the cluster is founded on a backup
@@ -73,6 +74,7 @@ your own application:  ./myapp --config %[2]s/replica0/node.toml; see docs/appli
 		},
 	}
 	c.declare(cmd)
+	cli.InitialData(cmd, &c.initialData, "the cluster")
 	_ = cmd.MarkFlagRequired("out")
 	return cmd
 }
@@ -84,7 +86,7 @@ func (c *testnetConfig) declare(cmd *cobra.Command) {
 	cli.Number(cmd, &c.spares, "spares", 0, 0, portMax, "number of further replicas, which are not members until 'twothirds member' adds them")
 	f.StringVar(&c.out, "out", "", "directory to create; it must not exist (required)")
 	f.StringVar(&c.host, "host", "127.0.0.1", "host in every replica's address")
-	cli.List(cmd, &c.hosts, "hosts", nil, "name or IP address of each replica's own host; each directory is then self-contained")
+	cli.Words(cmd, &c.hosts, "hosts", "name or IP address of each replica's own host; each directory is then self-contained")
 	cli.Number(cmd, &c.port, "port", 7600, 1, portMax, "port of the first replica on a host; further ones use the following ports")
 	cli.Number(cmd, &c.adminPort, "admin-port", 7700, 1, portMax, "admin port of the first replica on a host; further ones use the following ports")
 	cli.Number(cmd, &c.redisPort, "redis-port", 7379, 1, portMax, "port of the gateway")
@@ -112,6 +114,7 @@ func (c *testnetConfig) layout() (*setup.Testnet, error) {
 		return nil, &cli.ExitError{Code: cli.ExitUsage, Text: fmt.Sprintf("%d replicas cannot tolerate a fault; use at least 4 (7 to tolerate two faults)", c.replicas)}
 	}
 	t := &setup.Testnet{Dir: c.out, Spares: c.spares, Interval: c.interval, Level: uint32(c.level), TimeoutMin: c.timeout, Separate: len(c.hosts) > 0, Restore: c.restore}
+	t.InitialData = c.initialData
 	if err := c.place(t); err != nil {
 		return nil, err
 	}

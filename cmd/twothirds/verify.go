@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/configfile"
 )
 
 // proofBytesMax is the size beyond which an input is refused. It is far above that of any proof, even in base64.
@@ -30,9 +32,12 @@ func verifyCommand() *cobra.Command {
 		Short: "Verify a certified result offline, and print what it proves",
 		Long: `Verify a certified result offline, and print what it proves.
 
-FILE holds the proof, as bytes or in base64. If FILE is -, the command reads standard input. You need not trust
-the source of the proof, but you must trust that of genesis.toml. The genesis suffices even if the members have
-changed. If an epochs.toml is beside it, proofs that contradict its changes of members are refused too.
+FILE holds the proof, as bytes, in base64, or in a JSON response of the HTTP gateway. If FILE is -, the command
+reads standard input.
+
+You need not trust the source of the proof, but you must trust that of genesis.toml. The genesis suffices even
+if the members have changed. If an epochs.toml is beside it, proofs that contradict its changes of members are
+refused too.
 
 A valid proof may be about anyone's operation. Pass the one that you expect, or read the one that is printed.
 
@@ -89,12 +94,43 @@ func readProof(members *cert.Members, r io.Reader) (*cert.Proof, error) {
 	if len(b) > proofBytesMax {
 		return nil, fmt.Errorf("%w: it is longer than %d MiB", cert.ErrMalformed, proofBytesMax>>20)
 	}
-	if decoded, err := base64.StdEncoding.AppendDecode(nil, bytes.TrimSpace(b)); err == nil {
-		b = decoded
-	} else if json.Valid(b) {
-		return nil, fmt.Errorf("%w: it is JSON; extract the proof, as with 'jq -r .proof'", cert.ErrMalformed)
+	if text, err := configfile.Text(b); err == nil { // a Windows shell saves text as UTF-16
+		text = strings.TrimSpace(text)
+		if strings.HasPrefix(text, "{") {
+			return verifyResponse(members, text)
+		}
+		if decoded, err := base64.StdEncoding.DecodeString(text); err == nil {
+			b = decoded
+		}
 	}
 	return cert.Verify(members, b)
+}
+
+// verifyResponse verifies the proof in a response of the HTTP gateway. A reader would also believe the result beside
+// the proof, so that must be the proven one.
+func verifyResponse(members *cert.Members, text string) (*cert.Proof, error) {
+	var r struct {
+		Text       *string `json:"text"`
+		Base64     []byte  `json:"base64"`
+		Proof      []byte  `json:"proof"`
+		ProofError string  `json:"proof_error"`
+	}
+	switch err := json.Unmarshal([]byte(text), &r); {
+	case err != nil:
+		return nil, fmt.Errorf("%w: it is not a response of the HTTP gateway: %w", cert.ErrMalformed, err)
+	case len(r.Proof) == 0 && r.ProofError != "":
+		return nil, fmt.Errorf("%w: the response has no proof, but the error %.200q", cert.ErrMalformed, r.ProofError)
+	case len(r.Proof) == 0:
+		return nil, fmt.Errorf("%w: the response has no proof; submit operations with ?proof=true", cert.ErrMalformed)
+	}
+	proof, err := cert.Verify(members, r.Proof)
+	if err != nil {
+		return nil, err
+	}
+	if r.Text != nil && *r.Text != string(proof.Result()) || r.Base64 != nil && !bytes.Equal(r.Base64, proof.Result()) {
+		return nil, fmt.Errorf("it proves the result %.200q, but the response states another", proof.Result())
+	}
+	return proof, nil
 }
 
 func (c *verifyConfig) print(w io.Writer, members *cert.Members, p *cert.Proof) error {

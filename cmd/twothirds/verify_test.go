@@ -108,7 +108,16 @@ func TestVerifyRefusesInvalidProofs(t *testing.T) {
 		require.Contains(t, verifyReceipt(t, 1), why)
 	}
 	require.NoError(t, os.WriteFile("receipt.proof", []byte(`{"proof": ""}`), 0o600))
-	require.Contains(t, verifyReceipt(t, 1), "jq -r .proof")
+	require.Contains(t, verifyReceipt(t, 1), "?proof=true")
 	require.NoError(t, os.Truncate("receipt.proof", proofBytesMax+1))
 	require.Contains(t, verifyReceipt(t, 1), "longer than")
+}
+
+func TestVerifyReadsTheGatewaysResponse(t *testing.T) {
+	proof := base64.StdEncoding.EncodeToString(readProofVectors(t).write(t, "epoch 3"))
+	for result, status := range map[string]int{`"text": "33"`: 0, `"base64": "MzM="`: 0, `"text": "34"`: 1, `"text": ""`: 1, `"base64": ""`: 1} {
+		response := fmt.Appendf(nil, "\ufeff{%s, \"proof\": %q}\r\n", result, proof)
+		require.NoError(t, os.WriteFile("receipt.proof", response, 0o600))
+		require.Contains(t, verifyReceipt(t, status), `"33"`)
+	}
 }

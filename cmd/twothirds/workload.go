@@ -1,8 +1,6 @@
 package main
 
 import (
-	"context"
-
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/internal/cli"
@@ -11,7 +9,7 @@ import (
 
 const workloadHelp = `--ops and --queries name a file with one operation or query per line. 'exec:COMMAND' reads the output of a
 shell command instead, which may be endless. After the last line, the input begins again. For binary data,
-encode each line and pass --encoding hex or base64.
+encode each line and pass --encoding hex or base64. The input has no comments: only empty lines are skipped.
 `
 
 // workloadFlags say where the operations and queries of a user's application come from.
@@ -25,14 +23,14 @@ func (w *workloadFlags) flags(cmd *cobra.Command) {
 }
 
 // open returns the sources, which the caller must close. A source whose flag is not set is nil.
-func (w *workloadFlags) open(ctx context.Context) (ops, queries *workload.Source, err error) {
+func (w *workloadFlags) open(cmd *cobra.Command) (ops, queries *workload.Source, err error) {
 	if w.ops != "" {
-		if ops, err = workload.Open(ctx, w.ops, w.encoding); err != nil {
+		if ops, err = workload.Open(cmd.Context(), w.ops, w.encoding, cmd.ErrOrStderr()); err != nil {
 			return nil, nil, &cli.ExitError{Code: cli.ExitUsage, Text: "--ops: " + err.Error()}
 		}
 	}
 	if w.queries != "" {
-		if queries, err = workload.Open(ctx, w.queries, w.encoding); err != nil {
+		if queries, err = workload.Open(cmd.Context(), w.queries, w.encoding, cmd.ErrOrStderr()); err != nil {
 			ops.Close()
 			return nil, nil, &cli.ExitError{Code: cli.ExitUsage, Text: "--queries: " + err.Error()}
 		}

@@ -45,6 +45,7 @@ type Result struct {
 	Failure     error // the first violation, or what kept the run from going on
 	Interrupted bool
 	Kept        string // where the data is, after a failure
+	Diff        string // what `state diff` prints, if replicas on package state have diverged
 
 	Seed    uint64
 	Faults  []Kind
@@ -101,7 +102,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err != nil {
 		r.fail(err)
 	}
-	r.finish(context.Cause(ctx))
+	r.finish(ctx)
 	return &r.result, cmp.Or(r.result.Failure, ctx.Err())
 }
 
@@ -128,6 +129,7 @@ func (r *runner) open() (err error) {
 	if !slices.ContainsFunc(r.result.Faults, func(k Kind) bool { return k == Amnesia || k == Members || k == Liar }) {
 		c.Spares = 0
 	}
+	c.VaryLocale = true
 	r.alsoExited = c.Exited
 	c.Env, c.Exited = append(slices.Clone(c.Env), record.Env+"="+recordFile), r.exited
 	r.seats, r.replicas = upTo(c.Replicas), make([]replica, c.Replicas+c.Spares)
@@ -175,9 +177,9 @@ func (r *runner) choose() (err error) {
 	return nil
 }
 
-// finish ends the load and the cluster, and completes the result. interrupt is the cause of the caller's context.
-func (r *runner) finish(interrupt error) {
-	out := &r.result
+// finish ends the load and the cluster, and completes the result. ctx is the caller's.
+func (r *runner) finish(ctx context.Context) {
+	out, interrupt := &r.result, context.Cause(ctx)
 	out.Failure = context.Cause(r.ctx)
 	r.fail(nil)
 	r.pacer.running.Wait()
@@ -196,6 +198,7 @@ func (r *runner) finish(interrupt error) {
 	if m.failed > 0 {
 		r.skipped(fmt.Sprintf("why %d operations failed; the last error was: %v", m.failed, m.failure))
 	}
+	r.explainDivergence(ctx)
 	r.meter.advance(out.Took)
 	out.Seconds, out.Unchecked = r.meter.seconds, slices.Concat(out.Unchecked, r.load.Unchecked, r.unchecked)
 	for _, a := range r.active {

@@ -85,6 +85,7 @@ func TestCorrectApplicationPasses(t *testing.T) {
 	require.Equal(t, []int{1, 1, 1 + 2*2 + 4 + 4, 5}, []int{r.Transfers, r.Comparisons, r.Verified, len(r.Logs)})
 	require.Greater(t, r.Compared, r.Blocks)
 	require.Empty(t, r.Unchecked)
+	require.Nil(t, r.Work, "the application is not on package state")
 	require.Equal(t, "Passed: no violation was found", r.Verdict())
 	left, err := os.ReadDir(cfg.Cluster.Place.Dir)
 	require.NoError(t, err)

@@ -36,6 +36,8 @@ func (r *Result) Verdict() string {
 		return fmt.Sprintf("FAILED in round %d", r.Rounds)
 	case r.Interrupted:
 		return "Interrupted before the final checks"
+	case r.Work.Warning() != "":
+		return r.Work.Warning() + " No violation was found"
 	case r.Incomplete:
 		return "Passed in part: the digests agree, but the acknowledged operations were not checked"
 	}
@@ -66,6 +68,9 @@ func (r *Result) Facts() [][2]string {
 		{"state transfers", fmt.Sprintf("%d forced", r.Transfers)},
 		{"equal states", fmt.Sprintf("%d comparisons", r.Comparisons)},
 		{"log verify", fmt.Sprintf("%d directories accepted", r.Verified)},
+	}
+	if r.Work != nil {
+		facts = append(facts, [2]string{"refusals", r.Work.String()})
 	}
 	if len(unused) > 0 {
 		facts = append(facts, [2]string{"not reached", Join(unused)})

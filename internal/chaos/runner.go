@@ -219,9 +219,15 @@ func (r *runner) compare() error {
 	return err
 }
 
+// hasSubcommands reports whether the program is known to have those of twothirds.Main.
+func (r *runner) hasSubcommands() bool {
+	args := r.cfg.Cluster.Args
+	return len(args) == 0 || args[0] == "node"
+}
+
 // verify runs `log verify` on the data of replicas that are down.
 func (r *runner) verify(ids []int) error {
-	if args := r.cfg.Cluster.Args; len(args) > 0 && args[0] != "node" {
+	if !r.hasSubcommands() {
 		r.skipped("the replicas' files, because the program may have no 'log verify'")
 		return nil
 	}

@@ -84,7 +84,7 @@ func TestApplicationIsClosedOnce(t *testing.T) {
 
 func TestSignerOfTheProgram(t *testing.T) {
 	t.Chdir(t.TempDir())
-	file, err := DevelopmentCluster("d", writeDevelopmentCluster)
+	file, err := DevelopmentCluster("d", new(nodeFlags).writeDevelopmentCluster)
 	require.NoError(t, err)
 	key, err := crypto.LoadKey("d/replica0/key.pem")
 	require.NoError(t, err)
@@ -183,4 +183,27 @@ func TestFailedApplicationCannotPreventTheExit(t *testing.T) {
 		_, err := (&application{current: app}).reopen(errors.Join(pbft.ErrStateFetched, pbft.ErrApplication))
 		require.ErrorContains(t, err, "did not return")
 	})
+}
+
+func TestDevelopmentClusterKeepsItsInitialData(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("a", []byte("alice"), 0o600))
+	require.NoError(t, os.WriteFile("b", []byte("bob"), 0o600))
+	for _, step := range [][2]string{
+		{"--dev --initial-data a", "for development"},
+		{"--dev", "for development"},
+		{"--dev --initial-data b", "founded with other initial data"},
+		{"--config twothirds-dev/replica0/node.toml --initial-data a", "needs --dev"},
+	} {
+		_, output := runOnce(t, pbft.Config{Application: new(closer)}, nil, step[0])
+		require.Contains(t, output, step[1], step[0])
+	}
+}
+
+func TestProgramKeepsItsOwnInitialDataFlag(t *testing.T) {
+	var own flag.FlagSet
+	value := own.String("initial-data", "", "")
+
+	require.NoError(t, new(Program).Command("app", &own).ParseFlags([]string{"--initial-data", "mine"}))
+	require.Equal(t, "mine", *value)
 }

@@ -42,13 +42,13 @@ func DevelopmentCluster(dir string, create func(dir, listen, admin string) error
 	return file, nil
 }
 
-func writeDevelopmentCluster(dir, listen, admin string) error {
+func (o *nodeFlags) writeDevelopmentCluster(dir, listen, admin string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
 	cluster := setup.Testnet{
 		Dir: dir, Listen: []configfile.Address{configfile.Address(listen)}, Admin: []configfile.Address{configfile.Address(admin)},
-		Interval: 128, Level: message.NewestLevel(),
+		Interval: 128, Level: message.NewestLevel(), InitialData: o.initialData,
 	}
 	if err := cluster.Write(); err != nil {
 		return errors.Join(err, os.RemoveAll(dir))

@@ -88,8 +88,9 @@ func (o *one[T]) Type() string { return typeName[T]() }
 
 // many is a flag with a list of values.
 type many[T Value] struct {
-	p   *[]T
-	set bool
+	words bool // white space separates values too
+	p     *[]T
+	set   bool
 }
 
 // List declares a flag with several values, separated by commas or given in repeated flags.
@@ -98,8 +99,16 @@ func List[T Value](cmd *cobra.Command, p *[]T, name string, normal []T, usage st
 	cmd.Flags().Var(&many[T]{p: p}, name, usage)
 }
 
+// Words is like List for values that have no spaces, such as hosts, so spaces and line breaks separate them too.
+func Words(cmd *cobra.Command, p *[]string, name, usage string) {
+	cmd.Flags().Var(&many[string]{p: p, words: true}, name, usage)
+}
+
 func (m *many[T]) Set(s string) error {
 	var all []T
+	if m.words {
+		s = strings.Join(strings.Fields(strings.TrimPrefix(s, "\ufeff")), ",")
+	}
 	for part := range strings.SplitSeq(s, ",") {
 		v, err := ParseValue[T](part)
 		if err != nil {

@@ -49,6 +49,7 @@ changes of members.`
 // nodeFlags are the flags of the command that runs a replica.
 type nodeFlags struct {
 	file, appDir, dev       string
+	initialData             string
 	bootstrap, learn, check bool
 	logging                 LogFlags
 	adjust                  []func(*setup.Node) error // what the hooks have returned
@@ -79,6 +80,9 @@ func (p *Program) replicaCommand(name, file string) *cobra.Command {
 	if !p.Builtin {
 		f.StringVar(&o.appDir, "app-dir", "", "directory of the application's state (default: the log's path with .app appended)")
 	}
+	if !p.Builtin && !p.ownInitialData {
+		InitialData(cmd, &o.initialData, "--dev")
+	}
 	f.BoolVar(&o.bootstrap, "bootstrap", false, "create the log; only for a replica that has never run")
 	f.BoolVar(&o.learn, "learn", false, "rejoin as a learner after losing the log; the replica never votes again")
 	f.BoolVar(&o.check, "check", false, CheckUsage)
@@ -100,13 +104,18 @@ func (p *Program) node(cmd *cobra.Command, o *nodeFlags) (err error) {
 	defer close(hangups)
 	defer signal.Stop(hangups)
 	if cmd.Flags().Changed("dev") {
-		if o.file, err = DevelopmentCluster(o.dev, writeDevelopmentCluster); err != nil {
+		if o.file, err = DevelopmentCluster(o.dev, o.writeDevelopmentCluster); err != nil {
 			return err
 		}
+	} else if o.initialData != "" {
+		return Usage(errors.New("--initial-data needs --dev; other clusters have it in their genesis, from 'twothirds testnet --initial-data'"))
 	}
 	n, err := setup.ReadNode(o.file)
 	if err != nil {
 		return Usage(err)
+	}
+	if o.initialData != "" && o.initialData != n.Genesis.InitialData {
+		return Usage(fmt.Errorf("the cluster in %s was founded with other initial data; delete that directory to start over, or omit --initial-data", o.dev))
 	}
 	for _, adjust := range o.adjust {
 		if err := adjust(n); err != nil {

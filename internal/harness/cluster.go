@@ -67,6 +67,9 @@ func (c *Cluster) launch(id int, args []string) launch {
 	l := launch{Args: args, Env: c.cfg.Env, Quota: c.cfg.Quota}
 	if id >= 0 && id < len(c.hosts) {
 		l.Program = c.hosts[id].program
+		if c.cfg.VaryLocale {
+			l.Env = append(localeEnv(id), l.Env...)
+		}
 	}
 	return l
 }

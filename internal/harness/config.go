@@ -65,6 +65,9 @@ type Config struct {
 	// its host that disk faults do not touch. The default Args are node --config {config}.
 	Args, Env []string
 
+	VaryLocale  bool   // the replicas have different time zones and locales
+	InitialData string // of the genesis
+
 	// The Spares follow the Replicas, and wait for Replace. In the network, the clients' end follows both.
 	Replicas, Spares int
 

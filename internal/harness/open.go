@@ -128,7 +128,7 @@ func (c *Cluster) build(ctx context.Context) error {
 
 // write writes the files of all replicas on this machine.
 func (c *Cluster) write(context.Context) error {
-	t := setup.Testnet{Dir: c.space.dir, Spares: c.cfg.Spares, Separate: true, Interval: 128, Level: message.NewestLevel()}
+	t := setup.Testnet{Dir: c.space.dir, Spares: c.cfg.Spares, Separate: true, Interval: 128, Level: message.NewestLevel(), InitialData: c.cfg.InitialData}
 	for _, h := range c.hosts {
 		t.Listen = append(t.Listen, configfile.Address(h.Public))
 		t.Bind = append(t.Bind, configfile.Address(h.Listen))
@@ -142,6 +142,9 @@ func (c *Cluster) write(context.Context) error {
 	}
 	for id := range c.hosts {
 		key, err := setup.LoadKey(filepath.Join(c.space.home(id), "key.pem"), "")
+		if err == nil && c.cfg.VaryLocale {
+			err = writeZone(c.space.home(id), id)
+		}
 		if err != nil {
 			return err
 		}

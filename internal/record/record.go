@@ -14,11 +14,15 @@ import (
 	"os"
 	"sync"
 
+	"github.com/twothirds-bft/twothirds/internal/extension"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 )
 
 // Env is the environment variable that names the file. Without it a replica keeps no record.
 const Env = "TWOTHIRDS_RECORD"
+
+// Enabled reports whether this process keeps a record, which means that a harness has started it.
+func Enabled() bool { return os.Getenv(Env) != "" }
 
 // Block is one execution of a block. Chain and Before are the first bytes of digests.
 type Block struct {
@@ -47,15 +51,20 @@ var file = sync.OnceValues(func() (*os.File, error) {
 })
 
 // Attach returns the pbft.Config.Context with which a replica keeps the record. That is ctx if Env is not set.
-func Attach(ctx context.Context) (context.Context, error) {
-	if os.Getenv(Env) == "" {
+func Attach(ctx context.Context, app Application) (context.Context, error) {
+	if !Enabled() {
 		return ctx, nil
 	}
 	f, err := file()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", Env, err)
 	}
-	return context.WithValue(ctx, exec.RecordKey{}, observer(f)), nil
+	observe := observer(f)
+	if _, onState := extension.As[any](app); onState {
+		observe = markChange(f, app, observe)
+		err = writeMark(f, OnState)
+	}
+	return context.WithValue(ctx, exec.RecordKey{}, observe), err
 }
 
 func observer(w io.Writer) exec.Observer {

@@ -132,6 +132,9 @@ func (x *fetcher) handle(from transport.Peer, m message.Message) {
 		if m.Cluster != history.Cluster() {
 			wrong = fmt.Sprintf("belongs to cluster %v, but %s is of cluster %v", m.Cluster.Hex(), x.cluster.GenesisFile, history.Cluster().Hex())
 		}
+		if message.OtherInitialData(m.Cluster, history.Cluster()) {
+			wrong += ", which has other initial data; copy initial_data from a member's genesis"
+		}
 	case *message.EpochStatus:
 		if ask, err := x.cluster.Follow(m); err != nil {
 			wrong = "sent a certificate that is not valid for " + x.cluster.GenesisFile

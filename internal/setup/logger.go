@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/record"
 )
 
 // Logging holds the settings log_format and log_level. An empty value selects the default.
@@ -49,6 +50,9 @@ func (l Logging) Logger() *slog.Logger { return l.LoggerTo(os.Stderr) }
 // LoggerTo returns a logger that writes to w.
 func (l Logging) LoggerTo(w io.Writer) *slog.Logger {
 	options := &slog.HandlerOptions{Level: logLevels[l.WithDefaults().Level]}
+	if record.Enabled() { // chaos gives each replica another time zone, and their logs must be comparable
+		options.ReplaceAttr = inUTC
+	}
 	if l.JSON() {
 		return slog.New(slog.NewJSONHandler(w, options))
 	}
@@ -65,4 +69,11 @@ func (n *Node) logger(chosen *slog.Logger) *slog.Logger {
 		return chosen
 	}
 	return n.Settings.Logging().Logger()
+}
+
+func inUTC(_ []string, a slog.Attr) slog.Attr {
+	if a.Value.Kind() == slog.KindTime {
+		a.Value = slog.TimeValue(a.Value.Time().UTC())
+	}
+	return a
 }

@@ -26,7 +26,7 @@ type Restore struct {
 	Open func(logDir string) io.Reader
 }
 
-// inherit gives the genesis of a testnet the old cluster's limits. r may be nil.
+// inherit gives the genesis of a testnet the old cluster's limits and initial data. r may be nil.
 func (r *Restore) inherit(f *genesis.File) {
 	if r == nil {
 		return
@@ -34,6 +34,7 @@ func (r *Restore) inherit(f *genesis.File) {
 	old := &r.Genesis
 	f.Unsigned, f.OpBytes, f.BlockBytes = old.Unsigned, old.OpBytes, old.BlockBytes
 	f.Sessions, f.SessionWindow, f.ReplyBytes = old.Sessions, old.SessionWindow, old.ReplyBytes
+	f.InitialData = old.InitialData
 }
 
 // newOrigin returns the origin of a cluster that has never existed, even if the backup and all keys are used again.
@@ -84,6 +85,9 @@ func ReadTarget(nodeFile string, old message.Digest, join bool) (*Target, error)
 // It writes no identity into the log, so the first start needs Bootstrap or Learn. It cannot know whether the replica
 // has voted in the new cluster with a disk that is lost (spec R4).
 func (r *Restore) Replica(t *Target) (*message.Genesis, error) {
+	if t.genesis.InitialData != r.Genesis.InitialData {
+		return nil, &configfile.Error{File: t.genesisFile, What: "the initial data differs from that of the cluster that was backed up; set initial_data exactly as in the old genesis"}
+	}
 	g, had := t.genesis, t.genesis.Origin != nil
 	if g.Origin = r.newOrigin(); had {
 		g.Origin.Nonce = t.genesis.Origin.Nonce

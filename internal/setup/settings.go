@@ -11,6 +11,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/record"
 )
 
 // Effective returns the content of node.toml with the values that the replica uses in place of omitted ones. A key
@@ -31,7 +32,7 @@ func (n *Node) Effective() NodeFile {
 func (n *Node) trustsClock() bool {
 	for _, address := range n.Members {
 		if !configfile.Address(address).Loopback() {
-			return n.Settings.TrustClock
+			return n.Settings.TrustClock || record.Enabled() // a harness cannot set the key, which older programs refuse
 		}
 	}
 	return true

@@ -16,6 +16,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/logstore"
 	"github.com/twothirds-bft/twothirds/internal/record"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -169,7 +170,7 @@ func (n *Node) start(cfg pbft.Config, at *stage) (*pbft.Replica, error) {
 		cfg.Scratch = nil
 	}
 	var err error
-	if cfg.Context, err = record.Attach(cmp.Or(cfg.Context, context.Background())); err != nil {
+	if cfg.Context, err = record.Attach(cmp.Or(cfg.Context, context.Background()), cfg.Application); err != nil {
 		return nil, err
 	}
 	if n.Instruments != nil {
@@ -274,6 +275,9 @@ func (n *Node) explain(err error, bootstrap bool, names OptionNames) error {
 		hint = "Another process has the log open. Check whether this replica is already running."
 	case errors.Is(err, pbft.ErrWrongCluster):
 		hint = "Check genesis and self in " + n.File + "."
+		if errors.Is(err, logstore.ErrInitialData) {
+			hint = "Compare initial_data in " + n.GenesisFile + " with that of the other members."
+		}
 		if !bootstrap {
 			hint += " If the genesis was changed before this replica ever ran, start it once with " + names.First + "."
 		}

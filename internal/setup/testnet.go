@@ -34,6 +34,8 @@ type Testnet struct {
 	OpBytes    int // 0 selects the default
 	BlockBytes int // 0 selects the default
 	Unsigned   bool
+	// InitialData is for the application. A restored cluster has that of the backup instead.
+	InitialData string
 	// Keep is the amount of log that compaction retains. The default is 1 GiB, and a negative value turns compaction
 	// off.
 	Keep int64
@@ -56,6 +58,7 @@ const sessions = 1 << 14
 // the replica's identity. A spare replica gets no log.
 func (t *Testnet) Write() error {
 	f := genesis.File{Name: filepath.Base(t.Dir), Interval: t.Interval, Level: t.Level, Sessions: sessions, OpBytes: t.OpBytes, BlockBytes: t.BlockBytes, Unsigned: t.Unsigned}
+	f.InitialData = t.InitialData
 	t.Restore.inherit(&f)
 	founders := len(t.Listen) - t.Spares
 	for i, address := range t.Listen {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/internal/record"
+	"github.com/twothirds-bft/twothirds/internal/refusals"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -46,6 +47,9 @@ type Judge struct {
 	last      uint64 // the highest block
 	summary   Summary
 	violation error // the first
+
+	results          refusals.Counter // that the clients were told
+	onState, changed bool             // a record has the line record.OnState, or record.Changed
 }
 
 type (
@@ -80,6 +84,8 @@ type Summary struct {
 	Acknowledged int      // operations whose client got a result
 	Incomplete   bool     // the records lack blocks, so those results were not checked
 	Unchecked    []string // what could not be checked, and why
+
+	Work *refusals.Summary // nil unless the application is on package state
 }
 
 // New returns a Judge for a cluster that has not executed anything.
@@ -98,15 +104,16 @@ func (j *Judge) Client(key message.PublicKey) (told func(op, result []byte, err 
 	defer j.mu.Unlock()
 	j.clients[id] = true
 	return func(op, result []byte, err error) {
-		j.told(outcome{operation{id, record.Hash(op)}, record.Hash(result)}, err)
+		j.told(outcome{operation{id, record.Hash(op)}, record.Hash(result)}, result, err)
 	}
 }
 
-func (j *Judge) told(o outcome, err error) {
+func (j *Judge) told(o outcome, result []byte, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if err == nil {
 		j.summary.Acknowledged++
+		j.results.Add(result)
 		j.count(o, -1)
 		return
 	}
@@ -147,14 +154,31 @@ func (j *Judge) Read(replica int, from func(offset int64) ([]byte, error)) error
 		data = append(c.rest, data...)
 		end := bytes.LastIndexByte(data, '\n') + 1
 		for line := range bytes.Lines(data[:end]) {
-			if b, ok := record.Parse(line); ok && j.violation == nil {
-				j.mu.Lock()
-				j.violation = j.add(int32(replica), &b)
-				j.mu.Unlock()
-			}
+			j.addLine(replica, line)
 		}
 		c.rest = bytes.Clone(data[end:])
 	}
+}
+
+func (j *Judge) addLine(replica int, line []byte) {
+	b, isBlock := record.Parse(line)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	switch {
+	case string(line) == record.OnState:
+		j.onState = true
+	case string(line) == record.Changed:
+		j.changed = true
+	case isBlock && j.violation == nil:
+		j.violation = j.add(int32(replica), &b)
+	}
+}
+
+// OnState reports whether the records so far are those of an application on package state.
+func (j *Judge) OnState() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.onState
 }
 
 // add compares an execution with the first one of its block.
@@ -211,6 +235,9 @@ func (j *Judge) Check() (Summary, error) {
 	defer j.mu.Unlock()
 	s := j.summary
 	s.Blocks = len(j.blocks)
+	if j.onState {
+		s.Work = j.results.Summary(j.changed)
+	}
 	var all doubt
 	for _, d := range j.doubts {
 		all.may, all.must = all.may+d.may, all.must+d.must

@@ -34,12 +34,15 @@ type Source struct {
 	err    error // why lines is closed
 	stop   context.CancelFunc
 	ready  func() // called for each line, and at the end
+
+	warnings io.Writer
+	warned   map[string]bool
 }
 
 // Open opens a file, or runs "exec:COMMAND" in the shell, and waits for the first line. The encoding of the lines is
-// "text", "hex" or "base64".
-func Open(ctx context.Context, name, encoding string) (*Source, error) {
-	s := &Source{name: name, decode: decoders[encoding], lines: make(chan []byte, ahead)}
+// "text", "hex" or "base64". Lines that are probably not meant to be sent are reported to warnings, until Close.
+func Open(ctx context.Context, name, encoding string, warnings io.Writer) (*Source, error) {
+	s := &Source{name: name, decode: decoders[encoding], lines: make(chan []byte, ahead), warnings: warnings, warned: map[string]bool{}}
 	if s.decode == nil {
 		return nil, fmt.Errorf("unknown encoding %q; want text, hex or base64", encoding)
 	}
@@ -162,11 +165,15 @@ func (s *Source) scan(ctx context.Context, r io.ReadCloser, each func([]byte)) e
 	lines.Buffer(make([]byte, 64<<10), lineMax)
 	n := 1
 	for ; lines.Scan(); n++ {
-		line, err := s.decode(bytes.TrimLeft(lines.Bytes(), "\ufeff")) // concatenated files have several byte-order marks
+		text := bytes.TrimLeft(lines.Bytes(), "\ufeff") // concatenated files have several byte-order marks
+		line, err := s.decode(text)
 		if err != nil {
 			return fmt.Errorf("line %d: %w", n, err)
 		}
 		if len(line) > 0 {
+			if bytes.Equal(line, text) { // base64 may begin with slashes
+				s.warn(n, line)
+			}
 			each(line)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // take returns the first five lines of an input, or those before an error.
 func take(t *testing.T, name, encoding string) (lines []string, err error) {
-	s, err := Open(t.Context(), name, encoding)
+	s, err := Open(t.Context(), name, encoding, t.Output())
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func TestFiles(t *testing.T) {
 			require.ErrorContains(t, err, c.err)
 		}
 	}
-	_, err := Open(t.Context(), "missing", "text")
+	_, err := Open(t.Context(), "missing", "text", t.Output())
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
@@ -67,9 +67,25 @@ func TestPrograms(t *testing.T) {
 	require.ErrorContains(t, err, "exit status 3")
 	require.Equal(t, []string{"a"}, lines)
 
-	silent, err := Open(t.Context(), "exec:echo a; exec sleep 600", "text")
+	silent, err := Open(t.Context(), "exec:echo a; exec sleep 600", "text", t.Output())
 	require.NoError(t, err)
 	silent.Close()
 	_, err = silent.Next(t.Context())
 	require.Error(t, err)
+}
+
+func TestCommentsAreSentWithOneWarning(t *testing.T) {
+	path := t.TempDir() + "/ops"
+	require.NoError(t, os.WriteFile(path, []byte("add #1\n\n # one\n \t\n// two\n"), 0o600))
+	var warnings strings.Builder
+	s, err := Open(t.Context(), path, "text", &warnings)
+	require.NoError(t, err)
+	defer s.Close()
+
+	for _, want := range []string{"add #1", " # one", " \t", "// two", "add #1"} {
+		line, err := s.Next(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, want, string(line))
+	}
+	require.Regexp(t, "^.*line 3 looks like a comment.*\n.*line 4 has only white space.*\n$", warnings.String())
 }

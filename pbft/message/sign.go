@@ -139,8 +139,8 @@ type Genesis struct {
 	// Origin is nil unless the cluster was founded on a backup of another one (spec K5).
 	Origin *Origin `json:",omitempty"`
 	// InitialData is for the application, which gets it with every block, and may hold its administrators' keys, for
-	// example. It is UTF-8 text of at most InitialDataMax bytes, without carriage returns. Every client has the genesis,
-	// so it is no place for secrets.
+	// example. It is UTF-8 text of at most InitialDataMax bytes, without carriage returns. Every client has the
+	// genesis, so it is no place for secrets.
 	InitialData string `json:",omitempty"`
 }
 

@@ -54,7 +54,7 @@ func gatewayCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&cfg.Genesis, "genesis", "", "path of the cluster's genesis.toml (required)")
-	f.StringSliceVar(&replicas, "replicas", nil, "ID=HOST:PORT or ID=URL for each replica, with the address of its --rpc (required)")
+	cli.Words(cmd, &replicas, "replicas", "ID=HOST:PORT or ID=URL for each replica, with the address of its --rpc (required)")
 	f.StringVar(&cfg.Listen, "listen", clientAddress, "HOST:PORT to listen on")
 	f.IntVar(&cfg.Connections, "connections", 0, "maximum number of client connections (default 900)")
 	logging.Add(cmd)

@@ -86,6 +86,9 @@ func (s *startup) inherit() error {
 		}
 		return errReplan
 	}
+	if old.Genesis.InitialData != g.InitialData {
+		return fmt.Errorf("%w: the genesis has other initial data than the backup on which the cluster was founded; copy it from the old genesis", life.ErrConfig)
+	}
 	if s.App.IsDurable() && s.Store.Fresh() { // the next start must not take a part of this state for one of an earlier generation
 		if err := s.Store.SetProgram(s.opts.Program, s.Again); err != nil {
 			return err
