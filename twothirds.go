@@ -20,6 +20,7 @@
 //	twothirds      start a replica or a client from configuration files
 //	state          an ordered key-value state on disk, with transactions and events
 //	state/result   decode the results of such an application in its clients
+//	state/statetest  test the rules of such an application in memory
 //	pbft           the Application interface, and a running replica
 //	client         submit operations, and read without ordering
 //	pbft/message   the genesis, members and requests, as pbft and client use them

@@ -15,6 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/solo"
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -24,6 +25,8 @@ const (
 	soloRounds = 4
 	soloBlocks = 50 // in each round
 	soloTime   = 2 * time.Second
+
+	storeBlocks = 12 // on the disk, for a state.Store whose rules have passed in memory
 )
 
 // closeApp closes an application that implements io.Closer. The error is ignored, as in the simulator.
@@ -44,7 +47,7 @@ func (c *config) sample(sc Scenario, f func(pbft.Application)) (err error) {
 		defer os.RemoveAll(dir)
 	}
 	var app pbft.Application
-	if p := catch(func() { app, err = c.app(sc.Genesis(), dir) }); p != nil {
+	if p := catch(func() { app, err = c.open(sc, dir) }); p != nil {
 		return fmt.Errorf("panic: %v", p)
 	}
 	if err != nil {
@@ -61,8 +64,8 @@ func (c *config) sample(sc Scenario, f func(pbft.Application)) (err error) {
 
 // tester returns a tester for the application of a scenario's cluster.
 func (c *config) tester(t testing.TB, sc Scenario) *solo.Tester {
-	open := func(dir string) (pbft.Application, error) { return c.app(sc.Genesis(), dir) }
-	x := &solo.Tester{Test: t, Open: open, InDir: c.inDir, ShrinkFor: c.shrink}
+	open := func(dir string) (pbft.Application, error) { return c.open(sc, dir) }
+	x := &solo.Tester{Test: t, Open: open, InDir: c.inDir, ShrinkFor: c.shrink, InitialData: c.initialData}
 	if c.watcher != nil {
 		x.Context, x.OnCall = c.watcher.ctx, c.watcher.Progress
 	}
@@ -96,7 +99,7 @@ func catch(f func()) (panicked any) {
 
 // tryApplication tests the application without a cluster: first with the workload, then in child processes that are
 // killed, and then with arbitrary bytes in its operations and queries. Every call uses the same operations.
-func (c *config) tryApplication(x *solo.Tester, queries bool, site child.Site) *solo.Fault {
+func (c *config) tryApplication(x *solo.Tester, app pbft.Application, queries bool, site child.Site) *solo.Fault {
 	draw := func(src Source, n uint64) [][]solo.Op {
 		if queries {
 			return c.withQueries(c.draw(src, n), src)
@@ -104,21 +107,32 @@ func (c *config) tryApplication(x *solo.Tester, queries bool, site child.Site) *
 		return c.draw(src, n)
 	}
 	rounds := uint64(soloRounds)
-	if c.inDir { // a round opens a database hundreds of times
+	first, begin := x, storeprobe.InMemory(app)
+	if c.inDir || begin != nil { // a round opens a database hundreds of times
 		rounds = 1
 	}
+	if begin != nil { // only in memory can the clock jump
+		first = c.tester(x.Test, c.soloCluster())
+		first.InDir = false
+		first.Open = func(string) (pbft.Application, error) { return begin(), nil }
+	}
 	for seed := range rounds {
-		if f := x.Find(draw(sim.Seed(seed+1), soloBlocks), soloTime/soloRounds); f != nil {
+		if f := first.Find(draw(sim.Seed(seed+1), soloBlocks), soloTime/soloRounds); f != nil {
+			return f
+		}
+	}
+	if begin != nil {
+		if f := x.Find(draw(sim.Seed(2), storeBlocks), soloTime/soloRounds); f != nil {
 			return f
 		}
 	}
 	forKills := func(round uint64) [][]solo.Op { return draw(sim.Seed(round+2), solo.KillBlocks) }
-	if f := x.Kill(forKills, site.Run, testing.Short()); f != nil {
+	if f := x.Kill(forKills, site.Run, testing.Short() || begin != nil); f != nil {
 		return f
 	}
 	for seed := range rounds {
 		src := sim.Seed(seed + 1)
-		if f := x.Find(withArbitraryBytes(draw(src, soloBlocks), src), soloTime/soloRounds); f != nil {
+		if f := first.Find(withArbitraryBytes(draw(src, soloBlocks), src), soloTime/soloRounds); f != nil {
 			f.Text += arbitraryBytesNote
 			return f
 		}
@@ -128,13 +142,13 @@ func (c *config) tryApplication(x *solo.Tester, queries bool, site child.Site) *
 
 // checkApplication fails the test if the application has a bug that shows without a cluster. Otherwise it logs what was
 // tested and what was not.
-func (c *config) checkApplication(t *testing.T, queries bool, site child.Site) {
+func (c *config) checkApplication(t *testing.T, app pbft.Application, queries bool, site child.Site) {
 	t.Helper()
 	var f *solo.Fault
 	var tested, untested []string
 	c.mustWatch(t, func() {
 		x := c.tester(t, c.soloCluster())
-		if f = c.tryApplication(x, queries, site); f == nil {
+		if f = c.tryApplication(x, app, queries, site); f == nil {
 			tested, untested = x.Summary()
 		}
 	})

@@ -14,6 +14,8 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/shrink"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/solo"
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // seedVariable is the environment variable that makes Check run only one seed.
@@ -89,6 +91,10 @@ func (f *Finding) Shrink() *Finding {
 // For a bug in the application, the report lists the steps that reproduce it. For a bug in the protocol, it shows the
 // timeline of the smallest failing scenario found.
 //
+// Unless the test is parallel, step 1 briefly changes the time zone and the locale of the process. For an application
+// on package state, Check also logs the share of refusals, and warns if nothing succeeds or the digest never changes.
+// Package state/statetest tests the rules of such an application faster and more thoroughly.
+//
 // If a call of the application or the workload does not return for 90 seconds, Check fails and shows its stack.
 //
 // With TWOTHIRDS_SEED=n in the environment, Check runs only the simulation of seed n. With TWOTHIRDS_STORY=1, the
@@ -100,6 +106,9 @@ func Check(t *testing.T, opts ...Option) {
 
 func (c *config) check(t *testing.T) {
 	t.Helper()
+	if err := message.CheckInitialData(c.initialData); err != nil {
+		t.Fatal(err)
+	}
 	site := child.Here(t)
 	if child.Running() {
 		if dir, ok := site.Job(); ok {
@@ -109,7 +118,11 @@ func (c *config) check(t *testing.T) {
 	}
 	if app := c.tryConstructor(t); os.Getenv(seedVariable) == "" {
 		if app != nil {
-			c.checkApplication(t, c.answersQueries(t, app), site)
+			c.checkApplication(t, app, c.answersQueries(t, app), site)
+		}
+		if storeprobe.Of(app) != nil {
+			warn := c.reportWork(t)
+			defer warn()
 		}
 		c.replayKept(t)
 	}

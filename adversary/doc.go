@@ -32,8 +32,6 @@ import (
 type (
 	// Scenario describes a simulation run as plain data: the cluster, the load and the faults.
 	Scenario = sim.Scenario
-	// World is one simulation run, as an Invariant sees it.
-	World = sim.World
 	// Event is one event in a simulation run.
 	Event = sim.Event
 	// Invariant is a property to check in addition to the built-in ones.
@@ -49,6 +47,19 @@ type (
 	// Sender receives the messages that the replica's honest core would send.
 	Sender = liar.Sender
 )
+
+// World is one simulation run, as an [Invariant] sees it. A process is the number in Event.Replica. These methods are
+// the most useful, and go doc github.com/twothirds-bft/twothirds/adversary/sim.World lists all:
+//
+//	App(process int) (pbft.Application, message.Seq)  its application, and the last block that it has executed
+//	Executed(process int) ([]pbft.Op, [][]byte)       the operations and results of that block
+//	Correct(process int) bool                         false for a faulty process, which invariants should skip
+//	Up(process int) bool                              whether it is running
+//	Processes() int                                   the number of processes
+//	History() []*sim.Op                               all operations, as their clients saw them
+//	Members() *message.Members                        the members of the newest epoch
+//	Now() clock.Duration                              the virtual time since the start of the run
+type World = sim.World
 
 // The most useful kinds of Event. Package sim defines the others.
 const (

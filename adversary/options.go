@@ -29,6 +29,8 @@ type config struct {
 	queryWork  func(Source) []byte      // nil: operations serve as queries
 	own        bool                     // a scenario can only be replayed with the test's code
 
+	initialData string
+
 	watcher *watcher // nil until watch is called
 	dirs    sync.Map // that ForDir's function has been given
 }
@@ -38,7 +40,9 @@ type opener func(g message.Genesis, dir string) (pbft.Application, error)
 
 // must returns an instance for a simulated replica. The simulator reports the panic if there is none.
 func (open opener) must(w *sim.World, dir string) pbft.Application {
-	app, err := open(w.Scenario().Genesis(), dir)
+	g := w.Scenario().Genesis()
+	g.InitialData = w.InitialData()
+	app, err := open(g, dir)
 	if err != nil {
 		panic(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/shrink"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/solo"
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -24,9 +25,11 @@ import (
 // and digests, also after one has restored a snapshot of the other. It then runs [Check] on clusters whose replicas
 // restart with the new program at random times, one after the other or all at once. Some replicas also roll back. The
 // [Workload] should include the operations that the new version adds.
+//
+// If a constructor returns a *state.Store, Upgrade calls it once and then uses stores in memory with the same rules.
 func Upgrade(t *testing.T, begin, next func() pbft.Application, opts ...Option) {
 	t.Helper()
-	r := releases{begin, next}
+	r := releases{inMemory(begin), inMemory(next)}
 	c := newConfig(append(opts[:len(opts):len(opts)], r.option()))
 	if os.Getenv(seedVariable) == "" && !child.Running() {
 		var err error
@@ -57,6 +60,7 @@ func (r releases) option() Option {
 type step struct {
 	version uint32
 	change  bool // before the block, the second replica switches programs through a snapshot
+	pause   bool // in place of the operation, the members read their clocks at the next deadline
 	op      solo.Op
 }
 
@@ -78,15 +82,16 @@ func (r releases) compare(c *config) error {
 		for i, ops := range blocks {
 			version := uint32(uint64(i) * (uint64(was.Newest) + 1) / uint64(len(blocks)))
 			for k, op := range ops {
-				steps = append(steps, step{version, snapshots && k == 0 && seed > 0 && i%(4*int(seed)) == 1, op})
+				steps = append(steps, step{version: version, change: snapshots && k == 0 && seed > 0 && i%(4*int(seed)) == 1, op: op})
 			}
 		}
+		steps = withPauses(old, steps)
 		differs := func(steps []step) bool {
 			c.watcher.Progress()
-			return r.play(steps, is.Oldest) != nil
+			return r.play(steps, is.Oldest, c.initialData) != nil
 		}
 		if differs(steps) {
-			if err := r.play(shrink.Reduce(steps, differs), is.Oldest); err != nil {
+			if err := r.play(shrink.Reduce(steps, differs), is.Oldest, c.initialData); err != nil {
 				return err
 			}
 			return errors.New("the two programs differed once, but not when the same steps were replayed; test each with Check to find the nondeterminism")
@@ -97,7 +102,7 @@ func (r releases) compare(c *config) error {
 
 // play executes the same steps on two replicas, one with the old program and one that switches programs. It returns an
 // error that describes their first difference, or nil. oldest is the oldest version that the new program supports.
-func (r releases) play(steps []step, oldest uint32) error {
+func (r releases) play(steps []step, oldest uint32, initialData string) error {
 	programs := [2]func() pbft.Application{r.old, r.next}
 	names := [2]string{"the old program", "the new program"}
 	at := 0 // which program the second replica runs
@@ -109,6 +114,7 @@ func (r releases) play(steps []step, oldest uint32) error {
 	other := programs[at]()
 	defer func() { closeApp(other) }()
 	var log strings.Builder
+	now := storeprobe.Start
 	for i, s := range steps {
 		if s.change && (at == 1 || s.version >= oldest && (i == 0 || steps[i-1].version >= oldest)) {
 			at = 1 - at
@@ -119,22 +125,33 @@ func (r releases) play(steps []step, oldest uint32) error {
 			}
 			fmt.Fprintf(&log, "     %s restores a snapshot of the other one\n", names[at])
 		}
-		a, b := one.Execute(s.block(i)), other.Execute(s.block(i))
-		if len(a) != 1 || len(b) != 1 {
-			return fmt.Errorf("for one operation, Execute returns %d results in the old program and %d in %s; it must return exactly one", len(a), len(b), names[at])
+		blocks := [2]*pbft.Block{s.block(i, initialData), s.block(i, initialData)}
+		if s.pause {
+			now = storeprobe.ToDeadline(storeprobe.Of(one), now)
+			for _, b := range blocks {
+				b.Ops = storeprobe.Readings(storeprobe.Of(one), s.op.Members, now)
+			}
 		}
-		fmt.Fprintf(&log, "%3d. version %d: %s -> %s", i+1, s.version, pbft.DescribeOp(other, s.op.Data), pbft.DescribeResult(one, s.op.Data, a[0]))
+		a, b := one.Execute(blocks[0]), other.Execute(blocks[1])
+		switch {
+		case s.pause:
+			fmt.Fprintf(&log, "%3d. version %d: the members read their clocks at %v", i+1, s.version, now)
+		case len(a) != 1 || len(b) != 1:
+			return fmt.Errorf("for one operation, Execute returns %d results in the old program and %d in %s; it must return exactly one", len(a), len(b), names[at])
+		default:
+			fmt.Fprintf(&log, "%3d. version %d: %s -> %s", i+1, s.version, pbft.DescribeOp(other, s.op.Data), pbft.DescribeResult(one, s.op.Data, a[0]))
+		}
 		what := "a different digest"
 		switch {
-		case !bytes.Equal(a[0], b[0]):
+		case !s.pause && !bytes.Equal(a[0], b[0]):
 			what = "a different result"
 			fmt.Fprintf(&log, ", but with %s: %s", names[at], pbft.DescribeResult(other, s.op.Data, b[0]))
 		case one.Digest() == other.Digest():
 			log.WriteByte('\n')
 			continue
 		}
-		return fmt.Errorf("the new program gives %s than the old one in a block of version %d, which both support\n\nsteps to reproduce\n%s",
-			what, s.version, strings.TrimRight(log.String(), "\n"))
+		return fmt.Errorf("the new program gives %s than the old one in a block of version %d, which both support\n\nsteps to reproduce\n%s%s",
+			what, s.version, strings.TrimRight(log.String(), "\n"), storeDifferences(one, other))
 	}
 	return nil
 }
@@ -150,7 +167,7 @@ func handOver(from, to pbft.Application) error {
 }
 
 // block returns the step as the block with index i.
-func (s *step) block(i int) *pbft.Block {
+func (s *step) block(i int, initialData string) *pbft.Block {
 	client := s.op.Client + 1
 	op := pbft.Op{
 		Client: message.PublicKey{byte(client)}, Session: message.SessionID{Seq: message.Seq(client)}, Number: uint64(i + 1),
@@ -159,5 +176,5 @@ func (s *step) block(i int) *pbft.Block {
 	if s.op.Member != (message.PublicKey{}) {
 		op.Client, op.Session.Pos = s.op.Member, 1
 	}
-	return &pbft.Block{Seq: message.Seq(i + 1), Version: s.version, Ops: []pbft.Op{op}}
+	return &pbft.Block{Seq: message.Seq(i + 1), Version: s.version, Ops: []pbft.Op{op}, InitialData: initialData}
 }

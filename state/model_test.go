@@ -233,7 +233,12 @@ func TestStoreMatchesAMap(t *testing.T) {
 
 func TestUnderTheAdversary(t *testing.T) {
 	longtest.Only(t)
-	adversary.Check(t, adversary.ForDir(interpreter.Open), adversary.Workload(func(src adversary.Source) (program []byte) {
+	// Check trusts the database of a plain Store, and would test it only briefly.
+	embedded := func(dir string) (pbft.Application, error) {
+		s, err := interpreter.Open(dir)
+		return struct{ *state.Store }{s}, err
+	}
+	adversary.Check(t, adversary.ForDir(embedded), adversary.Workload(func(src adversary.Source) (program []byte) {
 		for range 9 {
 			program = append(program, byte(src.Draw("byte", 256)))
 		}

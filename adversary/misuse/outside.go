@@ -54,7 +54,7 @@ var outside = []Fault{
 			host, _ := os.Hostname()
 			return &machine{table: t, do: func(op []byte) []byte { return fmt.Append(nil, t.do(op), host, os.Getpid(), started) }}
 		}},
-	{Name: "uses the local time zone", Miss: "all replicas share one time zone", New: func() pbft.Application {
+	{Name: "uses the local time zone", New: func() pbft.Application {
 		t := table{}
 		return &machine{table: t, do: func(op []byte) []byte {
 			until := time.Unix(int64(len(op)), 0) // without UTC()

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -126,6 +127,7 @@ func (a intercepted) Execute(b *pbft.Block) [][]byte {
 		op.Data = bytes.Clone(op.Data)
 		x.given[i].Op = op
 	}
+	storeprobe.OnFailedMigration(x.app, b.Abort)
 	results := x.memory.execute(x.app, b, x.host.id)
 	x.lastOps = make([]pbft.Op, 0, len(x.given))
 	for i := range x.given {

@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -51,6 +52,7 @@ type memberLoad struct {
 	src    Source
 	number uint64 // of the last request of any member
 	last   map[int]memberRequest
+	clock  time.Time // that the members read for an application on package state
 }
 
 // memberRequest is the last request that a member has submitted.
@@ -60,10 +62,12 @@ type memberRequest struct {
 }
 
 // submitMemberRequests is called whenever a client submits a request, so that the members' load follows that of the
-// clients. Members without a session open one, and one member that has a session submits an operation.
+// clients. Members without a session open one, and one member that has a session submits an operation. Members also
+// submit the readings that a store needs.
 func (w *World) submitMemberRequests() {
 	m := &w.members
-	if m.draw == nil || w.sc.Sessions > 0 {
+	timed := slices.ContainsFunc(w.hosts, func(h *host) bool { return h.timedStore() != nil })
+	if m.draw == nil && !timed || w.sc.Sessions > 0 {
 		return
 	}
 	if m.last == nil {
@@ -83,7 +87,10 @@ func (w *World) submitMemberRequests() {
 		if _, ordered := w.oracle.orderedAt[last.key]; sent && !ordered && last.life == h.life && last.key.session == r.Session {
 			continue // still in flight
 		}
-		if r.Type == message.RequestOpen || i == turn && w.drawMemberOperation(i, &r) {
+		if r.Type != message.RequestOpen {
+			r.Op = h.dueReading()
+		}
+		if r.Type == message.RequestOpen || r.Op != nil || i == turn && m.draw != nil && w.drawMemberOperation(i, &r) {
 			w.submitMemberRequest(h, &r)
 		}
 	}

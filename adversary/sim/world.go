@@ -59,9 +59,10 @@ type World struct {
 	tune           func(*core.Config)
 	newApp         func(replica int) pbft.Application // nil for the default application, and with openDir
 	openDir        func(replica int, dir string) pbft.Application
-	ownsOperations bool                    // see WithoutOverwriting
-	offers         uint64                  // how many offers of versions were made
-	opBytes        int                     // see WithOpBytes
+	ownsOperations bool   // see WithoutOverwriting
+	offers         uint64 // how many offers of versions were made
+	opBytes        int    // see WithOpBytes
+	initialData    string
 	programs       *programs               // nil if all replicas run the same release of the application
 	mistaken       bool                    // a Mistake has taken effect
 	fixes          []Crash                 // restarts that deploy the fix, timed from that moment
@@ -238,6 +239,7 @@ func (w *World) atEnd() {
 func (w *World) build(src Source) {
 	ring := cryptotest.NewRing(1)
 	w.genesis, w.members.src = w.sc.Genesis(), split(src, 40)
+	w.genesis.InitialData = w.initialData
 	cluster, members, err := w.genesis.Cluster()
 	if err != nil {
 		panic(err)

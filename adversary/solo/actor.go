@@ -124,6 +124,7 @@ func (a *actor) execute(seq message.Seq, ops []step, lends bool) [][]byte {
 // only on the number of the block, so that an instance which has restored a snapshot stores the same Block.Meta.
 func (a *actor) batch(ops []step) exec.Batch {
 	b := exec.Batch{Point: message.Point{Seq: a.seq, Chain: sha256.Sum256(fmt.Append(nil, a.seq))}}
+	b.InitialData = a.tester.InitialData
 	for i := range ops {
 		op := &ops[i].op
 		key, id := op.sender()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -105,11 +106,12 @@ type image struct {
 	digest   pbft.Digest
 	snapshot []byte
 	events   events
+	entries  map[string][]byte
 }
 
 func (p *play) imageOf(a *actor) image {
 	p.at = a
-	return image{a.digest(), a.snapshot(), a.events(0)}
+	return image{a.digest(), a.snapshot(), a.events(0), entriesOf(a.app)}
 }
 
 // checkState checks that the second replica has the state after a block.
@@ -124,6 +126,9 @@ func (p *play) checkState(o occasion, want image, seq message.Seq) {
 		list = append(list, value{"snapshot", [2]string{a, b}})
 	}
 	list = append(list, want.events.compare(got.events)...)
+	if keys := compareEntries(storeprobe.Of(p.two.app), want.entries, got.entries); keys != nil {
+		list = keys
+	}
 	switch {
 	case len(list) > 0 && seq == 0:
 		o.fail(list, "the %s is not that of the initial state", list[0].path)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -34,6 +35,9 @@ type report struct {
 	*difference
 	Wording
 	strings.Builder
+
+	functions []string // of a state.Config, which are implicated
+	onlyRules bool     // the user has written none of the methods
 }
 
 func newFault(d *difference) *Fault {
@@ -65,6 +69,7 @@ func newFault(d *difference) *Fault {
 		f.What = strings.Replace(r.Summary, "$", strings.Join(r.Methods, " or "), 1) + ": " + d.symptom()
 	}
 	r.adapt(f)
+	r.nameRules(f)
 	r.writeLocations()
 	r.writeSteps()
 	r.writeStory()
@@ -85,6 +90,9 @@ func (r *report) contract() string {
 	if a, ok := r.describer.(Adapter); ok {
 		_, contract := a.Adapted()
 		return contract
+	}
+	if r.onlyRules {
+		return "go doc github.com/twothirds-bft/twothirds/state.Config"
 	}
 	const doc = "go doc github.com/twothirds-bft/twothirds/pbft."
 	if r.what == emitted || slices.Contains(eventMethods, r.method) || r.cause == Watched {
@@ -180,9 +188,16 @@ func (r *report) writeLocations() {
 	if r.what == emitted && r.cause != Watched {
 		methods = append(slices.Clone(methods), "EventRange", "Event")
 	}
+	if r.onlyRules {
+		methods = nil
+	}
 	width := 8
 	for _, name := range methods {
 		width = max(width, len(name))
+	}
+	for _, name := range r.functions {
+		at := storeprobe.Locate(storeprobe.Of(r.describer).Function(name))
+		lines = append(lines, fmt.Sprintf("%-*s   %s", width, name, at))
 	}
 	for _, name := range methods {
 		at := methodLocation(reflect.TypeOf(subject(r.describer)), name)
@@ -244,7 +259,7 @@ func (r *report) writeValues() {
 			list[0].path = "digest"
 		}
 	}
-	if r.opaque && len(r.values) == 0 && r.what != snapshots && !r.onlyDigests() {
+	if r.opaque && r.functions == nil && len(r.values) == 0 && r.what != snapshots && !r.onlyDigests() {
 		note = "The contents of a database and the variables of a closure cannot be shown. Implement pbft.StateDescriber to see them here."
 	}
 	if len(list) == 0 && (note == "" || r.cause != Restored) {
@@ -266,9 +281,7 @@ func (r *report) writeValues() {
 
 // contrast writes a label and the values of the two replicas, one below the other.
 func (r *report) contrast(label, one, two string) {
-	width := max(len(r.Sides[0]), len(r.Sides[1])) + 1
-	fmt.Fprintf(r, "%s   %-*s %s\n", label, width, r.Sides[0]+":", one)
-	fmt.Fprintf(r, "%*s   %-*s %s\n", len([]rune(label)), "", width, r.Sides[1]+":", two)
+	r.WriteString(storeprobe.Contrast(label, r.Sides, [2]string{one, two}))
 }
 
 // named returns an operation as it appears within a sentence.
@@ -401,19 +414,7 @@ func (r *report) writeStep(i int, label string) {
 }
 
 // wrap writes an indented paragraph in lines of at most 100 columns.
-func (r *report) wrap(text string) {
-	line := ""
-	for word := range strings.FieldsSeq(text) {
-		if line != "" && len(indent)+len(line)+1+len(word) > 100 {
-			r.WriteString(indent + line + "\n")
-			line = ""
-		}
-		line = strings.TrimPrefix(line+" "+word, " ")
-	}
-	if line != "" {
-		r.WriteString(indent + line + "\n")
-	}
-}
+func (r *report) wrap(text string) { r.WriteString(storeprobe.Paragraph(indent, text)) }
 
 // reordered reports whether the results or answers that differ have the same bytes in a different order.
 func (d *difference) reordered() bool {

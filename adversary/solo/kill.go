@@ -93,7 +93,7 @@ func (s *search) withoutKill(script []step) *difference {
 			}
 		}
 	}
-	return nil
+	return s.bySecond(script)
 }
 
 // reached returns the last block of a replica, which may not exist.

@@ -1,7 +1,6 @@
 package solo
 
 import (
-	"fmt"
 	"go/build"
 	"os"
 	"path/filepath"
@@ -9,6 +8,7 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -28,13 +28,7 @@ func (l location) String() string {
 	if l.file == "" {
 		return ""
 	}
-	name := l.file
-	if dir, err := os.Getwd(); err == nil {
-		if short, err := filepath.Rel(dir, l.file); err == nil && len(short) < len(l.file) {
-			name = short
-		}
-	}
-	return fmt.Sprintf("%s:%d", name, l.line)
+	return storeprobe.Position(l.file, l.line)
 }
 
 // source returns the text of the line, or "" if the file cannot be read.

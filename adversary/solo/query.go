@@ -15,6 +15,9 @@ var queryTrials = []trial{
 	{cause: Chance, tries: 12, change: withDamagedQueries},
 	{cause: Queried, change: func(blocks [][]Op) [][]Op { return askOne(blocks, 3) }},
 	{cause: Time, needs: hasClock, before: (*play).waitADay},
+	{cause: era, needs: storeHasClock, move: (*play).changeEra},
+	{cause: zone, needs: ownsProcess, move: (*play).changeZone},
+	{cause: environment, needs: ownsProcess, move: (*play).changeEnvironment},
 	{cause: Asked, after: (*play).callDigest},
 	{cause: Saved, needs: has[pbft.Snapshotter], after: (*play).callSnapshot},
 	{cause: Admitted, needs: admits, before: (*play).callAdmit},
@@ -143,6 +146,8 @@ var answerAdvice = map[Cause]string{
 func (r *report) blameQuery() {
 	if advice, ok := answerAdvice[r.cause]; ok {
 		r.Methods, r.Advice = []string{"Query"}, advice
+	} else if r.trial.move != nil {
+		r.Methods = []string{"Query"}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -23,6 +24,7 @@ type search struct {
 	sample     pbft.Application // a closed instance that shows the application's type; nil if the constructor fails
 	until      time.Time
 	background bool // the application has goroutines that outlive its calls
+	alone      bool // the application runs on a simulated clock, and no other test is running
 }
 
 func (x *Tester) newSearch(limit time.Duration) *search {
@@ -50,9 +52,15 @@ func Find(test testing.TB, begin func() pbft.Application, blocks [][]Op, limit t
 // limit has passed.
 func (x *Tester) Find(blocks [][]Op, limit time.Duration) *Fault {
 	s := x.newSearch(limit)
-	s.background = x.lasting(blocks)
-	if t, ok := x.Test.(*testing.T); ok && !s.background && !x.waits(blocks) {
+	x.searches++
+	scripted := has[storeprobe.Scripted](s) // a probe would hide what its first run leaves in package variables
+	s.background = !scripted && x.lasting(blocks)
+	if t, ok := x.Test.(*testing.T); ok && !s.background && (scripted || !x.waits(blocks)) {
 		s.t = t
+		s.onSimulatedClock(func(bubble *testing.T) { s.alone = bubble != nil && runsAlone(bubble) })
+	}
+	if scripted {
+		return s.screen(blocks)
 	}
 	f := s.find(trials, withoutQueries(blocks))
 	if f == nil && has[pbft.Querier](s) && slices.ContainsFunc(slices.Concat(blocks...), func(op Op) bool { return op.Query }) {
@@ -96,6 +104,9 @@ func (s *search) diagnose(d *difference) *difference {
 			d = control
 		}
 	}
+	if s.t == nil && d.cause != second && (d.what != nothing || d.methods != nil) && s.play(&trials[0], d.script) == nil {
+		d = cmp.Or(s.bySecond(d.script), d)
+	}
 	s.until = time.Now().Add(s.ShrinkFor)
 	d, times := s.reduce(d)
 	unfinished, left := s.late(), time.Until(s.until)
@@ -105,7 +116,7 @@ func (s *search) diagnose(d *difference) *difference {
 		if d.cause == Queried && d.what != answer { // a Query that changes the state may do so at random
 			script = slices.DeleteFunc(slices.Clone(script), func(s step) bool { return s.op.Query })
 		}
-		if control := s.try(&trials[0], script, controls); control != nil && (d.what != nothing || d.sameKind(control)) {
+		if control := s.control(d, script); control != nil && (d.what != nothing || d.sameKind(control)) {
 			// The replicas also differ under equal conditions, so single runs may have kept steps that are not needed.
 			s.until = time.Now().Add(left)
 			d, _ = s.reduce(control)
@@ -120,6 +131,20 @@ func (s *search) diagnose(d *difference) *difference {
 		d.restored.causes = s.findCauses(d)
 	}
 	return d
+}
+
+// control runs a script under equal conditions, and returns the first difference.
+func (s *search) control(d *difference, script []step) *difference {
+	if d.cause != second {
+		return s.try(&trials[0], script, controls)
+	}
+	for i := 0; i < 3 && !s.late(); i++ {
+		began := time.Now().Unix()
+		if control := s.try(&trials[0], script, 1); control != nil && time.Now().Unix() == began {
+			return control
+		}
+	}
+	return nil
 }
 
 // reduce returns the same kind of difference with as few steps as possible, and how many runs it takes to be reasonably
@@ -156,6 +181,9 @@ func (s *search) reduce(first *difference) (last *difference, times int) {
 			reduce(last.script, fails)
 		}
 	}
+	if app, ok := s.sample.(storeprobe.Scripted); ok && times == 0 {
+		reduceByVariants(app, last.script, fails)
+	}
 	fails(fromOneClient(last.script))
 	return last, times
 }
@@ -176,6 +204,9 @@ func (s *search) confirm(d *difference, times int) *difference {
 
 // report words a difference. A new instance describes the operations.
 func (s *search) report(d *difference) (f *Fault) {
+	if f = scriptedFault(d); f != nil {
+		return f
+	}
 	if !s.probe(func(a *actor) { d.describer = a.app; f = newFault(d) }) {
 		d.describer = nil
 		f = newFault(d)
@@ -208,7 +239,7 @@ func (s *search) play(x *trial, script []step) *difference {
 	if x.cause == Frozen || x.cause == Abandoned { // these need a timer that fires while Execute waits for a lock
 		run()
 	} else {
-		s.onSimulatedClock(run)
+		s.onSimulatedClock(func(*testing.T) { run() })
 	}
 	if !ended { // the simulated clock has detected a deadlock
 		p.broke(misuse{what: p.at.doing + " never returns", rule: "It waits for something that no goroutine will do."})
@@ -219,6 +250,9 @@ func (s *search) play(x *trial, script []step) *difference {
 		}
 		if (d.cause == Written || d.cause == Damaged) && d.what != snapshots {
 			d.cause = Chance // these trials treat both replicas alike
+		}
+		if p.two != nil {
+			d.apps = [2]pbft.Application{p.one.app, p.two.app}
 		}
 		d.restarted = p.two != nil && p.two.restarted && d.method != "Close"
 	}
@@ -243,6 +277,9 @@ func (p *play) conduct(run func(), steps int) {
 	for _, in := range p.instances {
 		p.called("Close")
 		guard(in.close, p.broke)
+	}
+	for _, undo := range p.undo {
+		undo()
 	}
 	p.removeDirs()
 }
@@ -274,7 +311,7 @@ func guard(f func(), failed func(why any)) {
 
 // explain records how the two states differ, and which part of a state shares memory with an operation or a result.
 func (p *play) explain(steps int) {
-	if p.two == nil {
+	if p.two == nil || is[storeprobe.Scripted](p.two.app) {
 		return
 	}
 	d, memory := p.found, p.two.lent
@@ -354,19 +391,20 @@ func (p *play) broke(why any) {
 }
 
 // onSimulatedClock runs f in a synctest bubble if that is possible. There, time passes only while all goroutines sleep.
-func (s *search) onSimulatedClock(f func()) {
+// f gets the test of the bubble, or nil.
+func (s *search) onSimulatedClock(f func(*testing.T)) {
 	if s.t == nil {
-		f()
+		f(nil)
 		return
 	}
 	ran := false
 	defer func() {
 		if p := recover(); p != nil && !ran { // for example, because the caller is in a bubble already
 			s.t = nil
-			f()
+			f(nil)
 		}
 	}()
-	synctest.Test(s.t, func(*testing.T) { ran = true; f() })
+	synctest.Test(s.t, func(t *testing.T) { ran = true; f(t) })
 }
 
 // lasting reports whether an application starts goroutines that keep running after it has executed operations.

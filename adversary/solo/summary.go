@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -37,6 +38,9 @@ func (x *Tester) Summary() (tested, untested []string) {
 	if app == nil {
 		return nil, nil
 	}
+	if is[storeprobe.Scripted](app) {
+		return nil, x.hostGaps()
+	}
 	var names []string
 	for _, o := range optional {
 		if reflect.TypeOf(app).Implements(o.iface) && o.counted != nil {
@@ -57,6 +61,17 @@ func (x *Tester) Summary() (tested, untested []string) {
 	return tested, append(nearMisses(reflect.TypeOf(app)), x.gaps(app)...)
 }
 
+// hostGaps lists the conditions that could not be varied for a storeprobe.Scripted.
+func (x *Tester) hostGaps() []string {
+	switch {
+	case x.tally.get(string(era)) == 0:
+		return []string{"another clock, time zone, environment and number of processors, because the test runs in a synctest bubble or is no *testing.T"}
+	case x.tally.get(string(zone)) == 0:
+		return []string{"another time zone, environment and number of processors, because the test calls t.Parallel"}
+	}
+	return nil
+}
+
 // gaps lists the parts of an application's contract that were not tested.
 func (x *Tester) gaps(app pbft.Application) (list []string) {
 	n, durable := x.tally.get, is[pbft.Durable](app)
@@ -70,7 +85,7 @@ func (x *Tester) gaps(app pbft.Application) (list []string) {
 		{!durable && x.InDir, "crashes, because the application is not a pbft.Durable"},
 		{n(refusals) > 0 && n(replacements) == 0, "Restore over a state, because it always returned pbft.ErrDiscardState"},
 		{is[pbft.Freezer](app) && n(lateWriters) == 0, "Freeze's writer after further blocks, because Execute waits for it"},
-		{n(string(Time)) == 0, "a jump of the clock, because the application has background goroutines or waits for others; to test it, also check a variant that keeps its state in memory"},
+		{n(string(Time)) == 0 && storeprobe.InMemory(app) == nil, "a jump of the clock, because the application has background goroutines or waits for others; to test it, also check a variant that keeps its state in memory"},
 		{is[pbft.UnorderedQuerier](app), "equal answers, because the application is a pbft.UnorderedQuerier"},
 	} {
 		if gap.applies {

@@ -27,10 +27,13 @@ type Tester struct {
 	OnCall func()
 	// Context has the profiler labels that the application's goroutines keep. It may be nil.
 	Context context.Context
+	// InitialData is passed to the application as pbft.Block.InitialData.
+	InitialData string
 
-	dirs    []string // that have not been removed yet
-	overdue int      // consecutive blocks that have waited for the writer of a snapshot
-	tally   tally
+	dirs     []string // that have not been removed yet
+	overdue  int      // consecutive blocks that have waited for the writer of a snapshot
+	searches int      // calls of Find, each of which takes another zone
+	tally    tally
 }
 
 // tally counts the calls of each method, the trials of each cause, and the events below.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -48,6 +49,7 @@ type trial struct {
 	change func([][]Op) [][]Op
 	before func(*play, []step)
 	after  func(*play, []step)
+	move   func(*play) // changes the host, after the first replica has executed all blocks
 
 	inspect bool     // collect evidence that is too expensive for the search
 	carried []string // fields that keep their values across a restart
@@ -58,9 +60,13 @@ func (x *trial) actsBefore() bool { return x.before != nil && x.after == nil }
 
 var trials = []trial{
 	{cause: Chance, tries: 12},
+	{cause: second, needs: embedsStore, move: (*play).awaitSecond},
 	{cause: Written, tries: 12, needs: has[pbft.Snapshotter], after: func(p *play, _ []step) { p.compareSnapshots() }},
 	{cause: Watched, needs: has[pbft.EventSource], after: (*play).watch},
 	{cause: Time, needs: hasClock, before: (*play).waitADay},
+	{cause: era, needs: storeHasClock, move: (*play).changeEra},
+	{cause: zone, needs: ownsProcess, move: (*play).changeZone},
+	{cause: environment, needs: ownsProcess, move: (*play).changeEnvironment},
 	{cause: Asked, after: (*play).callDigest},
 	{cause: Saved, needs: has[pbft.Snapshotter], after: (*play).callSnapshot},
 	{cause: Admitted, needs: admits, before: (*play).callAdmit},
@@ -115,6 +121,8 @@ type play struct {
 	results   [2][][]byte // of each replica, by step
 	early     []outcome   // of the first replica, if it executes all blocks before the second one begins
 	view      *view       // its state after those blocks
+	started   uint64      // goroutines that began during those blocks
+	undo      []func()    // restore the host
 	restored  *restoredState
 	found     *difference
 }
@@ -159,7 +167,8 @@ type difference struct {
 	restarted bool           // the second replica has been restarted
 	restored  *restoredState // after the last restart, if the run was inspected
 
-	describer pbft.Application // an instance for DescribeOp and DescribeResult; nil if the constructor fails
+	apps      [2]pbft.Application // the replicas, which are closed
+	describer pbft.Application    // an instance for DescribeOp and DescribeResult; nil if the constructor fails
 }
 
 // sameKind reports whether other is the same failure as d, possibly after other steps. other may be nil.
@@ -210,8 +219,11 @@ func (p *play) run(script []step) {
 		}
 	}
 	blocks := split(script)
-	if p.cause == Time {
+	if p.cause == Time || p.move != nil {
 		p.goAhead(blocks)
+	}
+	if p.move != nil {
+		p.move(p)
 	}
 	for n, ops := range blocks {
 		if p.block, p.end = n, p.done+len(ops); ops[0].op.Query {
@@ -261,6 +273,7 @@ func (p *play) execute(ops []step) {
 	if p.cause != Watched && p.cause != Shared {
 		p.compareEvents(p.events.last) // only the new ones, because watch checks that the others do not change
 	}
+	p.checkViolation()
 	if p.after != nil && treated(ops) && p.found == nil {
 		p.pending, p.at = false, p.two
 		p.after(p, ops)
@@ -271,13 +284,17 @@ func (p *play) execute(ops []step) {
 func (p *play) goAhead(blocks [][]step) {
 	p.at = p.one
 	var last uint64
+	before := goroutines()
 	for _, ops := range blocks {
 		p.end += len(ops)
 		results := p.one.perform(ops)
 		o := outcome{results, p.one.digest(), p.one.events(last)}
 		p.early, last = append(p.early, o), o.events.last
 	}
-	p.view = viewOf(p.one.app)
+	p.started = goroutines() - before
+	if !is[storeprobe.Scripted](p.one.app) {
+		p.view = viewOf(p.one.app)
+	}
 }
 
 func treated(ops []step) bool {

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -39,16 +40,22 @@ type view struct {
 	description string // from DescribeState
 	parts       *parts
 	adapted     bool // the description is an adapter's, and the parts are its program's
+
+	store   storeprobe.Store // nil unless the application is on package state
+	entries map[string][]byte
 }
 
 func viewOf(a pbft.Application) *view {
 	_, adapted := a.(Adapter)
-	return &view{pbft.DescribeState(a), newParts(a), adapted}
+	return &view{pbft.DescribeState(a), newParts(a), adapted, storeprobe.Of(a), entriesOf(a)}
 }
 
 // compareValues returns the differences between two states: lines of their descriptions if those differ, and otherwise
 // fields, elements and entries. For an adapter it returns both.
 func compareValues(one, two *view) (list []value) {
+	if list = compareEntries(one.store, one.entries, two.entries); list != nil && one.description == two.description {
+		return list
+	}
 	if one.description != two.description {
 		if list = compareLines(one.description, two.description); !one.adapted {
 			return list
@@ -146,7 +153,9 @@ func newParts(a pbft.Application, lent ...[]byte) *parts {
 	p := &parts{
 		known: map[string]bool{}, text: map[string]string{}, shape: map[string]string{}, above: map[unsafe.Pointer]bool{}, lent: lent,
 	}
-	p.add(rootName(a), reflect.ValueOf(subject(a)), 0)
+	if storeprobe.InMemory(a) == nil { // the fields of a plain store are not the user's
+		p.add(rootName(a), reflect.ValueOf(subject(a)), 0)
+	}
 	return p
 }
 

@@ -76,6 +76,7 @@ type victim struct {
 // the job, and members become Op.Members.
 func (x *Tester) Serve(dir string, members *message.Members) {
 	v := &victim{}
+	setZone(otherZones[0]) // TZ has no effect on a host without a database of zones
 	guard(func() {
 		b, err := os.ReadFile(filepath.Join(dir, jobFile))
 		if err == nil {

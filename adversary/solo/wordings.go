@@ -22,6 +22,27 @@ var wordings = map[Cause]Wording{
 		[]string{"Execute"}, "$ depends on the clock", [2]string{"at once", "a day later"}, "advance the clock of one replica by a day",
 		"Replicas execute a block at different times, and again after a restart. Do not use time.Now or timers. Take the time from package github.com/twothirds-bft/twothirds/agreed.",
 	},
+	era: {[]string{"Execute"}, "$ depends on the host's clock", [2]string{"in the year 2000", "in the year 2201"}, "", useAgreedTime},
+	second: {
+		[]string{"Execute"}, "$ depends on the clock", [2]string{"at once", "a second later"}, "",
+		"Replicas execute a block at different times, and again after a restart. Do not use time.Now or timers. Take the time from package github.com/twothirds-bft/twothirds/agreed.",
+	},
+	zone: {
+		[]string{"Execute"}, "$ depends on the host's time zone", [2]string{"in this zone", "in another zone"}, "",
+		"time.Unix and Time.Local return a time in the host's zone. Call UTC before you format or encode a time, or take its date or hour.",
+	},
+	environment: {
+		[]string{"Execute"}, "$ depends on an environment variable", [2]string{"this environment", "another environment"}, "",
+		"Each replica has its own environment and locale. Do not call os.Getenv. Put settings into the initial data of the genesis, or change them by an operation.",
+	},
+	processors: {
+		[]string{"Execute"}, "$ depends on the scheduling of goroutines", [2]string{"one replica", "with another GOMAXPROCS"}, "",
+		"Hosts differ in their number of processors. Do not start goroutines, or combine their results in a fixed order.",
+	},
+	everything: {
+		[]string{"Execute"}, "$ keeps state outside the transaction, or is not deterministic", [2]string{"the first replica", "the second"}, "",
+		"The second replica executed the same steps after the first, and no single condition explains the difference. That is typical of a cache, a set or a flag in a package variable or a closure. Keep all state in the transaction. Otherwise look for goroutines and random numbers.",
+	},
 	Asked: {
 		[]string{"Digest"}, "$ changes the state", [2]string{"Digest not called", "Digest called"}, "call Digest on one replica",
 		"Replicas call Digest at different times, so it must not change anything that affects later results or digests.",

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -79,7 +80,7 @@ func (s *Story) describeUnsigned(m message.Message) string {
 		if len(m.Result) == 0 {
 			return "from block " + seqName(m.Seq)
 		}
-		return fmt.Sprintf("%x from block %s", m.Result, seqName(m.Seq))
+		return fmt.Sprintf("%s from block %s", readable(m.Result), seqName(m.Seq))
 	}
 	return ""
 }
@@ -164,9 +165,18 @@ func requests(m *message.Requests) string {
 	return strings.Join(what, "; ")
 }
 
+// readable returns values as quoted text, or in hexadecimal if they are not text.
+func readable(values ...[]byte) string {
+	var list []string
+	for _, value := range values {
+		list = append(list, strings.TrimPrefix(pbft.DescribeOp(nil, value), "0x"))
+	}
+	return strings.Join(list, " ")
+}
+
 // read describes a READ. The low bits of its id suffice to match it with its answers.
 func read(m *message.Read) string {
-	text := fmt.Sprintf("%d of %x", uint16(m.ID), m.Queries)
+	text := fmt.Sprintf("%d of [%s]", uint16(m.ID), readable(m.Queries...))
 	if m.Stale {
 		text += ", stale"
 	}
@@ -180,7 +190,7 @@ func answers(m *message.Answers) string {
 	if len(m.List) == 0 {
 		return fmt.Sprintf("to %d: abstains", uint16(m.ID))
 	}
-	return fmt.Sprintf("to %d: %x from block %s", uint16(m.ID), m.List, seqName(m.Seq))
+	return fmt.Sprintf("to %d: [%s] from block %s", uint16(m.ID), readable(m.List...), seqName(m.Seq))
 }
 
 func watch(m *message.Watch) string {

@@ -3,17 +3,16 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/adversary"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/examples/registry/deed"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
-	"github.com/twothirds-bft/twothirds/pbft"
-	"github.com/twothirds-bft/twothirds/state/result"
+	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/statetest"
 )
 
 func must[T any](v T, err error) T {
@@ -23,10 +22,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-var keys = []*crypto.PrivateKey{
-	must(crypto.Generate(bytes.NewReader(bytes.Repeat([]byte{1}, 32)))),
-	must(crypto.Generate(bytes.NewReader(bytes.Repeat([]byte{2}, 32)))),
-}
+var keys = []*crypto.PrivateKey{statetest.Key("acme"), statetest.Key("globex")}
 
 func public(i int) string { return crypto.FormatPublic(keys[i].Public()) }
 
@@ -34,57 +30,59 @@ func signed(asset string, revision, from, to int) []byte {
 	return must(deed.Deed{Asset: asset, Revision: uint64(revision), Owner: keys[to].Public()}.Sign(keys[from]))
 }
 
-func ask(app any, query string) string {
-	return string(must(app.(pbft.Querier).Query(pbft.Query{Data: []byte(query)})))
+// drawDeed draws a registration or a transfer, which is sometimes not the owner's or has a wrong revision.
+func drawDeed(d *statetest.Draw, v *state.View) []byte {
+	next := deed.Deed{Asset: d.OneOf("crane", "truck", "barge"), Owner: keys[d.Int(2)].Public()}
+	owner := next.Owner
+	if old, err := deed.Parse(string(v.Get("asset/" + next.Asset))); err == nil {
+		owner, next.Revision = old.Owner, old.Revision+1
+	}
+	signer := slices.IndexFunc(keys, func(k *crypto.PrivateKey) bool { return k.Public() == owner })
+	switch mistake := d.Int(8); {
+	case mistake == 0 || signer < 0:
+		signer = (signer + 1) % 2
+		d.MustFail("the signer does not own the asset")
+	case mistake == 1:
+		next.Revision++
+		d.MustFail("the revision is not the next one")
+	}
+	text := d.Damage([]byte(next.String()))
+	signature := must(keys[signer].Sign(fmt.Appendf(nil, "%s %s", deed.Realm, text)))
+	return fmt.Appendf(nil, "%s %x", text, d.Signature(signature))
 }
 
-// drawDeed draws from so few operations that valid, replayed and forged ones all occur.
-func drawDeed(src adversary.Source) []byte {
-	return signed(fmt.Sprint(src.Draw("asset", 2)), int(src.Draw("revision", 3)), int(src.Draw("from", 2)), int(src.Draw("to", 2)))
-}
-
-func drawQuery(src adversary.Source) []byte {
-	return []byte([]string{"asset 0", "owned " + public(0), "events 2", "totals"}[src.Draw("query", 4)])
+func drawQuery(d *statetest.Draw, _ *state.View) []byte {
+	return []byte(d.OneOf("asset crane", "owned "+public(0), "events 2", "totals"))
 }
 
 // oneOwner is the invariant that the index lists each asset exactly once, under its owner.
-type oneOwner struct{}
-
-func (oneOwner) Name() string                 { return "one owner" }
-func (oneOwner) AtEnd(*adversary.World) error { return nil }
-
-func (oneOwner) OnEvent(w *adversary.World, e adversary.Event) error {
-	if e.Kind != adversary.Executed || !w.Correct(e.Replica) {
-		return nil
+func oneOwner(v *state.View) error {
+	var want, listed []string
+	for _, stored := range v.Prefix("asset/") {
+		fields := strings.Fields(string(stored))
+		want = append(want, "owned/"+fields[2]+"/"+fields[0])
 	}
-	app, _ := w.App(e.Replica)
-	for i := range keys {
-		var owns []string
-		for _, asset := range []string{"0", "1"} {
-			if strings.HasSuffix(ask(app, "asset "+asset), public(i)) {
-				owns = append(owns, asset)
-			}
-		}
-		if listed := ask(app, "owned "+public(i)); listed != strings.Join(owns, "\n") {
-			return fmt.Errorf("organization %d owns %q, but the index lists %q", i, owns, listed)
-		}
+	for key := range v.Prefix("owned/") {
+		listed = append(listed, key)
+	}
+	slices.Sort(want)
+	if !slices.Equal(want, listed) {
+		return fmt.Errorf("the index has %q, and should have %q", listed, want)
 	}
 	return nil
 }
 
 func TestRegistry(t *testing.T) {
-	longtest.Only(t)
-	adversary.Check(t, adversary.ForDir(rules.Open), adversary.Workload(drawDeed), adversary.QueryWorkload(drawQuery),
-		adversary.Holds(func() []adversary.Invariant { return []adversary.Invariant{oneOwner{}} }), adversary.Worlds(4))
+	statetest.Check(t, rules, statetest.Test{Workload: drawDeed, Queries: drawQuery, Invariant: oneOwner})
 }
 
-// open returns an empty registry, and a function that executes an operation in a block of its own.
-func open(t *testing.T) (pbft.Application, func(op []byte) error) {
-	store, block := must(rules.Open(t.TempDir())), pbft.Block{}
-	t.Cleanup(func() { require.NoError(t, store.Close()) })
-	return store, func(op []byte) error {
-		block.Seq, block.Ops = block.Seq+1, []pbft.Op{{Data: op}}
-		_, err := result.Decode(store.Execute(&block)[0], nil)
+func ask(s *statetest.Store, query string) string { return must(s.Query([]byte(query))) }
+
+// open returns an empty registry, and a function that returns the error of an operation.
+func open(t *testing.T) (*statetest.Store, func(op []byte) error) {
+	s := statetest.Open(t, rules)
+	return s, func(op []byte) error {
+		_, err := s.Apply(op)
 		return err
 	}
 }

@@ -18,7 +18,7 @@ import (
 var forApplications = []string{
 	".", "pbft", "client", "pbft/message", "adversary", "cert", "fence", "agreed", "clock", "crypto",
 	"transport", "transport/tcp", "storage", "storage/wal",
-	"metrics", "admin", "httpgateway", "state", "state/result",
+	"metrics", "admin", "httpgateway", "state", "state/result", "state/statetest",
 }
 
 // checkAudience returns the public packages whose comment disagrees with forApplications.

@@ -51,6 +51,7 @@ type DB struct {
 	failure atomic.Pointer[error]
 
 	pebble *pebble.DB
+	memory *memory // replaces pebble and batch in a test
 	head
 	batch    *pebble.Batch // the metas that the next commit stores and deletes
 	unsynced bool          // a commit may not be durable
@@ -142,6 +143,9 @@ func scanPart(r pebble.Reader, from []byte, visit func(key, value []byte) error)
 
 // stored returns a copy of the value that Pebble has, or nil.
 func (d *DB) stored(key []byte) ([]byte, error) {
+	if d.memory != nil {
+		return nil, nil
+	}
 	value, closer, err := d.pebble.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, nil
@@ -164,6 +168,10 @@ const commitBytes = 2 << 20
 func (d *DB) EndBlock(seq message.Seq, meta []byte, split bool) error {
 	d.Keep()
 	d.seq = seq
+	if d.memory != nil {
+		d.memory.metas[seq] = meta
+		return d.Err()
+	}
 	key := numbered(metaPrefix, uint64(seq))
 	if d.pendingBytes+d.batch.Len()+len(meta) < commitBytes {
 		_ = d.batch.Set(key, meta, nil)
@@ -198,6 +206,10 @@ func (d *DB) reserve(metaBytes int) error {
 var spacer [tableBlockBytes]byte
 
 func (d *DB) commit() error {
+	if d.memory != nil {
+		d.hashMemory()
+		return nil
+	}
 	if d.batch.Empty() {
 		return nil
 	}

@@ -122,6 +122,10 @@ func (f *diskFile) Write(p []byte) (int, error) {
 	return len(p), f.disk.write(func() error { _, err := f.File.Write(p); return err })
 }
 
+// Preallocate does nothing. Pebble would reserve 9 MB for the log of even an empty state, and keep them after Close.
+// That would only speed up syncs, of which a replica needs one per checkpoint.
+func (f *diskFile) Preallocate(_, _ int64) error { return nil }
+
 func (f *diskFile) Sync() error     { return f.disk.write(f.File.Sync) }
 func (f *diskFile) SyncData() error { return f.disk.write(f.File.SyncData) }
 

@@ -71,6 +71,9 @@ func (d *DB) joinPieces(seq message.Seq) ([]byte, error) {
 
 // Meta returns the meta of a committed block, or nil.
 func (d *DB) Meta(seq message.Seq) (meta []byte, err error) {
+	if d.memory != nil {
+		return d.memory.metas[seq], d.Err()
+	}
 	err = d.do(func() error {
 		meta, err = d.stored(numbered(metaPrefix, uint64(seq)))
 		if meta == nil && err == nil {
@@ -83,6 +86,10 @@ func (d *DB) Meta(seq message.Seq) (meta []byte, err error) {
 
 // Forget has the next commit delete the metas up to a block. A range deletion would slow down every read.
 func (d *DB) Forget(through message.Seq) error {
+	if d.memory != nil {
+		d.forgetInMemory(through)
+		return d.Err()
+	}
 	return d.do(func() error {
 		first, last := d.forgotten+1, min(through, d.seq)
 		if first > last {

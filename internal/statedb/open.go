@@ -34,6 +34,9 @@ var Mounts sync.Map
 // Open opens the state in a directory, or creates an empty one. Unless it is read-only, it calls Check, because Pebble
 // does not notice if its manifest is cut short, a log file is gone, or another program has changed entries.
 func Open(dir string, o Options) (d *DB, err error) {
+	if dir == InMemory {
+		return openMemory(), nil
+	}
 	d = &DB{fs: vfs.Default, dir: dir, options: o, read: make(map[string][]byte)}
 	if mounted, ok := Mounts.Load(dir); ok {
 		d.fs = mounted.(vfs.FS)

@@ -11,12 +11,14 @@ func (d *DB) Range(from, to string, yield func(key string, value []byte) bool) (
 	if from >= to {
 		return nil
 	}
-	it, err := d.pebble.NewIter(&pebble.IterOptions{LowerBound: []byte(from), UpperBound: []byte(to)})
-	if err != nil {
-		return d.Fail(err)
+	c := cursor{db: d, state: pebble.IterAtLimit}
+	if d.memory == nil {
+		c.it, err = d.pebble.NewIter(&pebble.IterOptions{LowerBound: []byte(from), UpperBound: []byte(to)})
+		if err != nil {
+			return d.Fail(err)
+		}
+		defer func() { err = d.Fail(c.it.Close()) }()
 	}
-	defer func() { err = d.Fail(it.Close()) }()
-	c := cursor{db: d, it: it, state: pebble.IterAtLimit}
 	for {
 		key, value := c.first(from, to)
 		if d.Err() != nil || value == nil || !yield(key, value) {
@@ -32,7 +34,7 @@ func successor(key string) string { return key + "\x00" }
 // cursor merges the stored entries with the pending writes. It moves only forward.
 type cursor struct {
 	db      *DB
-	it      *pebble.Iterator
+	it      *pebble.Iterator // nil in memory
 	state   pebble.IterValidityState
 	limit   []byte // a buffer for the iterator's argument
 	counted int    // the steps of the iterator that DB.steps includes
@@ -72,7 +74,7 @@ func (c *cursor) step(from, to string) (key string, value []byte) {
 		return false
 	})
 	switch {
-	case from < key && c.seek(from, key):
+	case from < key && c.it != nil && c.seek(from, key):
 		stored, err := c.it.ValueAndErr()
 		_ = c.db.Fail(err)
 		return string(c.it.Key()), Clone(stored)

@@ -36,6 +36,9 @@ func (d *DB) Freeze() (func(io.Writer) error, error) {
 	if err != nil {
 		return nil, err
 	}
+	if d.memory != nil {
+		return d.freezeMemory(&Summary{d.seq, digest}), nil
+	}
 	frozen, summary := d.pebble.NewSnapshot(), &Summary{d.seq, digest}
 	d.frozen.Store(frozen, nil)
 	d.newest.Store(summary)
@@ -46,11 +49,12 @@ func (d *DB) Freeze() (func(io.Writer) error, error) {
 			return fs.ErrClosed
 		}
 		defer frozen.Close()
-		return d.writeSnapshot(w, frozen, summary)
+		entries := func(visit func(key, value []byte) error) error { return scan(frozen, visit) }
+		return d.writeSnapshot(w, entries, summary)
 	}, nil
 }
 
-func (d *DB) writeSnapshot(to io.Writer, from pebble.Reader, summary *Summary) error {
+func (d *DB) writeSnapshot(to io.Writer, entries func(visit func(key, value []byte) error) error, summary *Summary) error {
 	w := bufio.NewWriterSize(to, bufferBytes) // it repeats its first error
 	field := func(b []byte) error {
 		_, _ = w.Write(binary.AppendUvarint(w.AvailableBuffer(), uint64(len(b))))
@@ -58,7 +62,7 @@ func (d *DB) writeSnapshot(to io.Writer, from pebble.Reader, summary *Summary) e
 		return err
 	}
 	_, _ = w.WriteString(snapshotMagic)
-	if err := scan(from, func(key, value []byte) error { return cmp.Or(field(key), field(value)) }); err != nil {
+	if err := entries(func(key, value []byte) error { return cmp.Or(field(key), field(value)) }); err != nil {
 		if _, refused := w.Write(nil); refused == nil {
 			return d.Fail(err)
 		}
@@ -157,6 +161,9 @@ func (d *DB) Walk(visit func(key, value []byte) error) error {
 
 // Restore replaces the state by a snapshot. If the snapshot is at fault, the state stays and Err remains nil.
 func (d *DB) Restore(r io.Reader) error {
+	if d.memory != nil {
+		return d.restoreMemory(r)
+	}
 	var invalid error
 	fill := func(h *head, b *pebble.Batch) error {
 		var s Summary

@@ -17,11 +17,13 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 )
 
 // The environment variables that tell a child where to stop and what to do there.
 const (
-	siteVariable = "TWOTHIRDS_CHILD_SITE"
+	siteVariable = storeprobe.ChildVariable
 	jobVariable  = "TWOTHIRDS_CHILD_JOB"
 )
 
@@ -66,7 +68,7 @@ func Pattern(t *testing.T) string {
 }
 
 // Running reports whether this process is a child. A child should skip all work on the way to its site.
-func Running() bool { return os.Getenv(siteVariable) != "" }
+func Running() bool { return storeprobe.InChild() }
 
 // Job returns the directory that was passed to Run, if this process is a child that was started for the site.
 func (s Site) Job() (dir string, ok bool) {
@@ -92,11 +94,23 @@ func (s Site) Run(job string) (output []byte, err error) {
 	cmd := exec.CommandContext(ctx, exe, append(args, withoutTestFlags(os.Args[1:])...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = startDir, out, out
 	cmd.Env = append(os.Environ(), siteVariable+"="+s.id, jobVariable+"="+job, "TMPDIR="+job, "TMP="+job, "GOTMPDIR="+job)
+	for name, value := range OtherLocale() {
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 	_ = cmd.Wait() // on Windows, the exit status does not tell a kill from a failure
 	return os.ReadFile(out.Name())
+}
+
+// OtherLocale returns environment variables for a time zone and a locale that this process does not have.
+func OtherLocale() map[string]string {
+	locale := "tr_TR.UTF-8"
+	if os.Getenv("LANG") == locale {
+		locale = "de_DE.UTF-8"
+	}
+	return map[string]string{"TZ": "Pacific/Chatham", "LANG": locale, "LANGUAGE": locale, "LC_ALL": locale}
 }
 
 // withoutTestFlags removes the flags of package testing, with which a child would repeat its test or overwrite the

@@ -1,0 +1,100 @@
+package solo
+
+import (
+	"maps"
+	"os"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/adversary/internal/child"
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+)
+
+// The trials in this file move the second replica to another host. They change the whole process, so the first replica
+// executes all blocks before, and they do not run in parallel tests.
+const (
+	era         Cause = "era"         // one replica's clock is far in the past, and the other's far in the future
+	second      Cause = "second"      // one replica executes in the next second of the real clock
+	zone        Cause = "zone"        // one replica has another time zone
+	environment Cause = "environment" // one replica has other environment variables
+	processors  Cause = "processors"  // one replica has another number of processors
+	everything  Cause = "everything"  // the era, the zone, the environment and the processors all differ
+)
+
+// otherZones lie on both sides of UTC, so that at any instant one of them has another date.
+var otherZones = [...]*time.Location{time.FixedZone("+1345", (13*60+45)*60), time.FixedZone("-1130", -(11*60+30)*60)}
+
+// setZone replaces time.Local, and returns the old value. Any goroutine that calls time.Now reads this pointer, and can
+// use either value.
+//
+//go:norace
+//go:noinline
+func setZone(to *time.Location) (old *time.Location) {
+	old, time.Local = time.Local, to //nolint:reassign // a running process has no other way to change its zone
+	return old
+}
+
+// runsAlone reports whether no other test can be running. Setenv panics if that is not so. It also forbids a later call
+// of Parallel, so t must be the test of a bubble and not the user's.
+func runsAlone(t *testing.T) (alone bool) {
+	defer func() { alone = recover() == nil }()
+	t.Setenv("TWOTHIRDS_ALONE", "1")
+	return true
+}
+
+func ownsProcess(s *search) bool { return s.alone }
+
+func (p *play) changeEra() {
+	const offset = 40*24*time.Hour + 13*time.Hour + 17*time.Minute + 19123456789*time.Nanosecond // changes every field
+	time.Sleep(time.Until(storeprobe.End.AddDate(21, 0, 0)) + offset)
+}
+
+func (p *play) awaitSecond() {
+	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
+}
+
+func (p *play) changeZone() {
+	old := setZone(otherZones[p.searches%len(otherZones)])
+	p.undo = append(p.undo, func() { setZone(old) })
+}
+
+func (p *play) changeEnvironment() {
+	variables := child.OtherLocale()
+	if s, ok := p.two.app.(storeprobe.Scripted); ok {
+		maps.Copy(variables, s.Variables())
+	}
+	_ = time.Local.String() // the process must read TZ before that changes
+	for name, value := range variables {
+		old, set := os.LookupEnv(name)
+		_ = os.Setenv(name, value) // the names are valid
+		p.undo = append(p.undo, func() {
+			_ = os.Unsetenv(name)
+			if set {
+				_ = os.Setenv(name, old)
+			}
+		})
+	}
+}
+
+func (p *play) changeProcessors() {
+	other := runtime.GOMAXPROCS(0) + 3
+	if p.searches%2 == 0 && runtime.GOMAXPROCS(0) > 1 {
+		other = 1
+	}
+	old := runtime.GOMAXPROCS(other)
+	p.undo = append(p.undo, func() { runtime.GOMAXPROCS(old) })
+}
+
+// bySecond returns a difference between plain executions in different seconds of the real clock, or nil. Without a
+// simulated clock, an application that stores whole seconds fails in whichever trial a second happens to end.
+func (s *search) bySecond(script []step) *difference {
+	if s.t != nil || !s.InDir && !s.background {
+		return nil
+	}
+	d := s.play(&trial{cause: second, move: (*play).awaitSecond}, script)
+	if d == nil || d.what == nothing {
+		return nil
+	}
+	return d
+}

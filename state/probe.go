@@ -1,0 +1,90 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/pbft"
+)
+
+// This file has the methods for packages adversary and statetest.
+
+var _ storeprobe.Store = extended{}
+
+// Database returns the store's database.
+func (s extended) Database() *statedb.DB { return s.db }
+
+// Read lends f a View.
+func (s extended) Read(f func(*View)) { s.view(f) }
+
+// Function implements storeprobe.Store.
+func (s extended) Function(name string) any {
+	c := &s.cfg
+	return map[string]any{"Apply": c.Apply, "Query": c.Query, "AdmitWatcher": c.AdmitWatcher, "Migrate": c.Migrate, "Expire": c.Expire}[name]
+}
+
+// InMemory implements storeprobe.Store.
+func (s extended) InMemory(app any) func() pbft.Application {
+	if _, plain := app.(*Store); !plain {
+		return nil
+	}
+	return func() pbft.Application {
+		empty, err := s.cfg.Open(statedb.InMemory)
+		s.must(err)
+		return empty
+	}
+}
+
+// Entries implements storeprobe.Store.
+func (s extended) Entries() map[string][]byte {
+	entries := make(map[string][]byte)
+	s.view(func(*View) {
+		s.must(s.db.Range(versionKey, statedb.End, func(key string, value []byte) bool {
+			entries[key] = value
+			return true
+		}))
+	})
+	return entries
+}
+
+// Differences implements storeprobe.Store. It leaves out the store's bookkeeping, unless nothing else differs.
+func (extended) Differences(one, two map[string][]byte) []storeprobe.Difference {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(one)), maps.Keys(two))
+	slices.Sort(keys)
+	var own, effects, bookkeeping []storeprobe.Difference
+	for _, key := range slices.Compact(keys) {
+		values := [2][]byte{one[key], two[key]}
+		if (values[0] == nil) == (values[1] == nil) && bytes.Equal(values[0], values[1]) {
+			continue
+		}
+		switch key[:1] {
+		case userPrefix:
+			own = append(own, difference(fmt.Sprintf("key %+q", key[1:]), key, values))
+		case eventPrefix:
+			effects = append(effects, difference("event", key, values))
+		case scheduledPrefix, unstartedPrefix:
+			effects = append(effects, difference("deadline", key, values))
+		default:
+			bookkeeping = append(bookkeeping, difference("store", key, values))
+		}
+	}
+	if len(own)+len(effects) == 0 {
+		return bookkeeping
+	}
+	return append(own, effects...)
+}
+
+func difference(name, key string, values [2][]byte) storeprobe.Difference {
+	d := storeprobe.Difference{Name: name, Sides: [2]string{"missing", "missing"}}
+	for i, value := range values {
+		if value != nil {
+			d.Sides[i] = strings.TrimPrefix(describe(key, value, values[1-i], false), name+" = ")
+		}
+	}
+	return d
+}

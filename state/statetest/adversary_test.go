@@ -1,0 +1,131 @@
+package statetest_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/adversary"
+	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/state"
+)
+
+// These tests of package adversary are here because that package's own tests must not need Pebble.
+
+var verbs = adversary.Workload(func(src adversary.Source) []byte { return fmt.Append(nil, src.Draw("name", 5)) })
+
+// timers sets a deadline of a month for each new name.
+func timers(expire func(*state.Tx, string) error) state.Config {
+	return state.Config{Expire: expire, Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+		if string(tx.InitialData()) != "open" {
+			return nil, errors.New("closed")
+		}
+		if _, set := tx.Deadline(string(op.Data)); !set {
+			tx.SetDeadlineAfter(string(op.Data), 30*24*time.Hour)
+		}
+		return nil, nil
+	}}
+}
+
+func inMemory(rules state.Config) func() pbft.Application {
+	return func() pbft.Application {
+		store, _ := rules.Open(statedb.InMemory) // the rules are valid
+		return store
+	}
+}
+
+func TestDeadlinesFireInSimulatedClusters(t *testing.T) {
+	var fired atomic.Int64
+	counting := timers(func(*state.Tx, string) error {
+		fired.Add(1)
+		return nil
+	})
+
+	found := adversary.Search(adversary.ForApp(inMemory(counting)), verbs, adversary.InitialData("open"), adversary.Worlds(6))
+
+	require.Nil(t, found)
+	require.Positive(t, fired.Load())
+}
+
+func storing(value func() any) state.Config {
+	return state.Config{Apply: func(tx *state.Tx, _ pbft.Op) ([]byte, error) {
+		tx.Set("stamp", fmt.Append(nil, value()))
+		return nil, nil
+	}}
+}
+
+func writing(value string) func() pbft.Application {
+	return inMemory(timers(func(tx *state.Tx, _ string) error {
+		tx.Set("outcome", []byte(value))
+		return nil
+	}))
+}
+
+func TestReportsOfTheAdversary(t *testing.T) {
+	seconds := storing(func() any { return time.Now().Unix() })
+	for name, c := range map[string]struct {
+		run  func(*testing.T)
+		want string
+	}{
+		"seconds": {
+			func(t *testing.T) { adversary.Check(t, adversary.ForDir(seconds.Open), verbs) },
+			`Apply depends on the clock.*Apply +\S*adversary_test.go:\d+.*key "stamp".*SetDeadlineAfter`,
+		},
+		"embedded": {
+			func(t *testing.T) {
+				longtest.Only(t)
+				adversary.Check(t, verbs, adversary.ShrinkFor(time.Second), adversary.ForDir(func(dir string) (pbft.Application, error) {
+					store, err := seconds.Open(dir)
+					return struct{ *state.Store }{store}, err
+				}))
+			},
+			`Execute depends on the clock.*key "stamp"|SKIP`,
+		},
+		"locale": {
+			func(t *testing.T) {
+				adversary.Check(t, adversary.ForDir(storing(func() any { return os.Getenv("LANG") }).Open), verbs)
+			},
+			`Apply depends on an environment variable`,
+		},
+		"upgrade": {
+			func(t *testing.T) {
+				adversary.Upgrade(t, writing("a"), writing("b"), verbs, adversary.InitialData("open"))
+			},
+			`different digest.*Expire +\S*adversary_test.go.*key "outcome" +old: "a"`,
+		},
+		"migration": {
+			func(t *testing.T) {
+				next := timers(nil)
+				next.NewestVersion = 1
+				next.Migrate = func(tx *state.Tx) error { return []error{nil, errors.New("too old")}[tx.Version()] }
+				adversary.Upgrade(t, inMemory(timers(nil)), inMemory(next), verbs)
+			},
+			`migration to version 1 fails: too old.*FAIL`,
+		},
+		"refusals": {
+			func(t *testing.T) { adversary.Check(t, adversary.ForApp(writing("a")), verbs, adversary.Worlds(1)) },
+			`100.0%.*"closed".*NO WORK WAS DONE.*PASS`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if os.Getenv("STATETEST_INNER") != "" {
+				c.run(t)
+				return
+			}
+			inner := exec.Command(os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+			inner.Env = append(os.Environ(), "STATETEST_INNER=1")
+
+			output, _ := inner.CombinedOutput() // most of them fail on purpose
+
+			require.Regexp(t, "(?s)"+c.want, string(output))
+		})
+	}
+}

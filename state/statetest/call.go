@@ -1,0 +1,147 @@
+package statetest
+
+import (
+	"bytes"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/result"
+)
+
+// The first bytes of keys in the database (docs/format.md).
+const (
+	userKeys     = "k"
+	deadlineKeys = "d"
+	workKeys     = "keh"  // the application's keys, the events, and the count of deadlines that were set
+	effectKeys   = "kefg" // the application's keys, the events, and the two queues of deadlines
+)
+
+// call is one call of the application's functions, or a step of the test between such calls.
+type call struct {
+	function string // the field of state.Config, or ""
+	text     string // for the report
+	name     string // of the deadline
+	result   []byte // as package result decodes it; nil if the call has not returned
+
+	clock         time.Time
+	seq           message.Seq
+	version       uint32
+	number        uint64
+	before, after statedb.Image // only if the replica is logging
+}
+
+func encode(value []byte, err error) []byte {
+	if err != nil {
+		return append([]byte{result.Failed}, err.Error()...)
+	}
+	return append([]byte{result.Succeeded}, value...)
+}
+
+func (c *call) succeeded() bool { return len(c.result) > 0 && c.result[0] == result.Succeeded }
+
+// hasEffect reports whether the call has changed a key, an event or a deadline.
+func (c *call) hasEffect() bool { return differ(c.before, c.after, effectKeys) }
+
+// changes yields the entries that differ and whose keys begin with one of the bytes in kinds. "" stands for all.
+func changes(a, b statedb.Image, kinds string) iter.Seq2[string, [2][]byte] {
+	return func(yield func(string, [2][]byte) bool) {
+		for key, values := range a.Changes(b) {
+			if (kinds == "" || strings.Contains(kinds, key[:1])) && !yield(key, values) {
+				return
+			}
+		}
+	}
+}
+
+func differ(a, b statedb.Image, kinds string) bool {
+	for range changes(a, b, kinds) {
+		return true
+	}
+	return false
+}
+
+// note records that a call begins.
+func (r *replica) note(function, text string) *call {
+	c := &call{function: function, text: text, clock: r.clock, seq: r.seq, version: r.version, number: r.number}
+	r.running = c
+	if r.logging {
+		c.before = r.image()
+		c.after = c.before
+		r.log = append(r.log, c)
+	}
+	return c
+}
+
+// returned records the state after a call, if that has succeeded.
+func (r *replica) returned(c *call, err error) error {
+	if err != nil {
+		return err
+	}
+	c.result = encode(nil, nil)
+	if r.logging {
+		c.before = r.last // the store has removed the deadline, or set the version, before the call
+		c.after = r.image()
+		r.last = c.after
+	}
+	return nil
+}
+
+// endRefusal records what a refused operation has kept, if a deadline follows it in its block. The store has already
+// removed that deadline.
+func (r *replica) endRefusal(deadline string) {
+	c := r.running
+	if !r.logging || c == nil || c.function != "Apply" || c.result != nil {
+		return
+	}
+	c.after = r.image()
+	if queued := c.before.Get(deadlineKeys + deadline); queued != nil {
+		c.after = c.after.With(deadlineKeys+deadline, c.before).With(string(queued), c.before)
+	}
+	r.last = c.after
+}
+
+// observed returns the rules with functions that record their calls.
+func (r *replica) observed(rules state.Config) state.Config {
+	wrapped := rules
+	wrapped.Apply = func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+		value, err := rules.Apply(tx, op)
+		return value, r.returned(r.running, err)
+	}
+	wrapped.Migrate = func(tx *state.Tx) error {
+		c := r.note("Migrate", fmt.Sprintf("version %d begins", tx.Version()))
+		if rules.Migrate == nil {
+			return r.returned(c, nil)
+		}
+		return r.returned(c, rules.Migrate(tx))
+	}
+	if rules.Expire != nil {
+		wrapped.Expire = func(tx *state.Tx, name string) error {
+			r.endRefusal(name)
+			c := r.note("Expire", fmt.Sprintf("the deadline %q expires at %s", name, formatTime(r.clock)))
+			c.name = name
+			r.expiries++
+			if r.expiries > r.expiriesMax {
+				return errEndless
+			}
+			return r.returned(c, rules.Expire(tx, name))
+		}
+	}
+	return wrapped
+}
+
+// firstDifference returns the index of the first call that differs in two logs, or the length of the shorter one.
+func firstDifference(one, two []*call) int {
+	for i := range min(len(one), len(two)) {
+		a, b := one[i], two[i]
+		if a.text != b.text || !bytes.Equal(a.result, b.result) || differ(a.after, b.after, "") {
+			return i
+		}
+	}
+	return min(len(one), len(two))
+}

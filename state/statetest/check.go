@@ -1,0 +1,169 @@
+package statetest
+
+import (
+	"cmp"
+	"testing"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/adversary/solo"
+	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/state"
+)
+
+// Test says how [Check] and [Upgrade] exercise the rules. Only Workload is required. The functions are called in every
+// version, and must depend only on their arguments. They must return errors, and not call the methods of testing.T.
+type Test struct {
+	// Workload returns the next operation for a state, or nil for none. Read nonces and ids from v, and keep no
+	// counters: the test starts many states, and draws operations again when it removes earlier ones. Use few users and
+	// names, so that operations meet.
+	Workload func(d *Draw, v *state.View) []byte
+	// Queries is like Workload for queries. If it is nil, operations serve as queries.
+	Queries func(d *Draw, v *state.View) []byte
+	// Invariant returns an error if a state is wrong. It is called after each operation, deadline and migration, so
+	// also between two deadlines that are due together, and between the steps of a migration.
+	Invariant func(v *state.View) error
+	// Transition is like Invariant, and also gets the state before. The versions of the two differ for a migration. It
+	// is not called for the initial state.
+	Transition func(before, after *state.View) error
+
+	// InitialData is the genesis's initial data.
+	InitialData string
+	// Runs is the number of runs, each of which begins with an empty state. The default is 40.
+	Runs int
+	// Steps is the number of operations and pauses in each run. The default is 80.
+	Steps int
+
+	// RefusalsNotFinal permits a signed operation to be refused and to succeed later.
+	RefusalsNotFinal bool
+	// LazyDeadlines permits an operation to delete a key and to leave its deadline, which then expires without effect.
+	LazyDeadlines bool
+	// SmallState permits a Migrate that would exceed state.WritesMax on a large state.
+	SmallState bool
+}
+
+// Check fails the test with a report of the first mistake that it finds in the rules. Each run mixes the workload's
+// operations and queries with damaged copies, replays, pauses and restarts, and passes through all versions. A second
+// replica repeats it with another clock, time zone, environment and number of processors. The steps are the same each
+// time.
+//
+// Check also fails if no operation succeeds, or if none changes the state. It logs the share of refusals and what it
+// has not tested. It changes the zone and the environment of the whole process, and leaves that out in a parallel test.
+// The functions run in a bubble of testing/synctest, so they must not use goroutines that were started outside.
+func Check(t testing.TB, rules state.Config, test Test) {
+	t.Helper()
+	c := &checker{Test: test, rules: rules}
+	c.run(t)
+}
+
+// Upgrade is like [Check] for the release next, on states that the release old has begun. In the versions that both
+// support, they must have the same results, answers, keys, events and deadlines. Only queries that old refuses may
+// differ. The workload should draw the new operations in the old versions too.
+func Upgrade(t testing.TB, old, next state.Config, test Test) {
+	t.Helper()
+	validate(t, old, test.InitialData)
+	if next.OldestVersion > old.NewestVersion || next.NewestVersion < old.NewestVersion {
+		t.Fatalf("the new release supports versions %d to %d; it must also support version %d, which the cluster uses while any member runs the old one",
+			next.OldestVersion, next.NewestVersion, old.NewestVersion)
+	}
+	c := &checker{Test: test, rules: next, old: &old}
+	c.run(t)
+}
+
+// checker is one call of Check or Upgrade.
+type checker struct {
+	Test
+	tally
+
+	rules   state.Config
+	old     *state.Config // nil in Check
+	readers [2]*replica   // lend views of images
+	empty   statedb.Image
+
+	variables []string // that the rules may read from the environment
+	current   int      // the number of the run
+	drawn     map[drawing]*input
+	counted   *machine // the first one that has executed an operation in this run
+	reported  int      // the length of the last report, in steps
+}
+
+const (
+	defaultRuns  = 40
+	defaultSteps = 80
+
+	reduceFor     = 10 * time.Second
+	failuresTried = 3 // reduction finds a local minimum, so the shortest of several failures is reported
+	shortEnough   = 4 // steps
+)
+
+// first returns the rules with which a run begins.
+func (c *checker) first() *state.Config { return cmp.Or(c.old, &c.rules) }
+
+func (c *checker) run(t testing.TB) {
+	t.Helper()
+	if storeprobe.InChild() { // the process is on its way to a later call of adversary.Check
+		return
+	}
+	validate(t, c.rules, c.InitialData)
+	if c.Workload == nil || c.Runs < 0 || c.Steps < 0 {
+		t.Fatal("statetest: Test.Workload must be set, and Test.Runs and Test.Steps must not be negative")
+	}
+	c.prepare()
+	tester := &solo.Tester{Test: t, Open: c.open, ShrinkFor: reduceFor}
+	if wrapper, ok := t.(interface{ Unwrap() *testing.T }); ok { // only a *testing.T can start a simulated clock
+		tester.Test = wrapper.Unwrap()
+	}
+	if f := c.search(tester); f != nil {
+		t.Fatalf("%s\n\n%s", f.What, f.Text)
+	}
+	work := c.results.Summary(c.changed)
+	if warning := work.Warning(); warning != "" {
+		t.Fatalf("%s\n%v\n\nwhere to look\n%s%s", warning, work, c.locate("Workload"), c.locate("Apply"))
+	}
+	_, c.gaps = tester.Summary()
+	if report := c.checkGrowth(); report != "" {
+		t.Fatal(report)
+	}
+	t.Log(c.summary(work))
+}
+
+func (c *checker) prepare() {
+	c.Runs = cmp.Or(c.Runs, defaultRuns)
+	c.Steps = cmp.Or(c.Steps, defaultSteps)
+	for i := range c.readers {
+		c.readers[i] = newReplica(c.rules, c.InitialData, expiriesInCheck)
+	}
+	c.empty = c.readers[0].image()
+	c.variables = variablesOf(c.rules)
+	c.tally = tally{calls: make(map[string]int), succeeded: make(map[uint32]bool), migrations: make(map[uint32]*migration)}
+	c.traceless = make(map[string]bool)
+}
+
+func (c *checker) open(string) (pbft.Application, error) {
+	m := &machine{checker: c, main: newReplica(*c.first(), c.InitialData, expiriesInCheck)}
+	m.main.logging = true
+	return m, nil
+}
+
+// search returns the fault with the fewest steps among the first ones of the same cause, or nil.
+func (c *checker) search(tester *solo.Tester) (best *solo.Fault) {
+	fewest, failures := 0, 0
+	for c.current = range c.Runs {
+		c.drawn, c.counted = make(map[drawing]*input), nil
+		f := tester.Find(c.script(c.current), reduceFor)
+		if f == nil {
+			c.countCalls()
+			continue
+		}
+		if best == nil || c.reported < fewest && f.Cause == best.Cause {
+			best, fewest = f, c.reported
+		}
+		failures++
+		// After nondeterminism, package variables may have spoilt the later runs.
+		if best.Cause != solo.Misuse || fewest <= shortEnough || failures == failuresTried {
+			break
+		}
+	}
+	return best
+}

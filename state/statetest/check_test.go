@@ -1,0 +1,166 @@
+package statetest_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"regexp"
+	"runtime"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/statetest"
+)
+
+// recorder takes the failure of a test.
+type recorder struct {
+	*testing.T
+	report string
+}
+
+func (r *recorder) Fatalf(format string, args ...any) { r.Fatal(fmt.Sprintf(format, args...)) }
+
+func (r *recorder) Fatal(args ...any) {
+	r.report = fmt.Sprint(args...)
+	runtime.Goexit()
+}
+
+// Unwrap gives the check a test for its simulated clock.
+func (r *recorder) Unwrap() *testing.T { return r.T }
+
+// failure returns the text with which f fails, or "".
+func failure(t *testing.T, f func(testing.TB)) string {
+	r := &recorder{T: t}
+	var done sync.WaitGroup
+	done.Go(func() { f(r) })
+	done.Wait()
+	t.Log(r.report)
+	return r.report
+}
+
+var operationLine = regexp.MustCompile(`(?m)^ *\d+\. "`)
+
+func TestMistakesAreFound(t *testing.T) {
+	for _, c := range []struct {
+		mistake    string
+		operations int // at most, in the report
+		want       string
+	}{
+		{"signature", 3, `^Apply .* (wrong signature|altered after)`},
+		{"early Keep", 2, `nonce/.*Tx.Keep\s+only\s+after`},
+		{"nonce", 2, `^Apply executes a signed operation twice.*service_test.go:\d+`},
+		{"no Keep", 4, `^Apply refuses a signed operation, and later.*Tx.Keep`},
+		{"owner", 3, `^Apply succeeds although \w+ does not own`},
+		{"overflow", 2, `^Invariant fails after Apply.*deposit \d{19}`},
+		{"panic", 1, `^Apply panics.*panic +\S*service_test.go:\d+ +\S+deposit`},
+		{"block as id", 3, `^Invariant fails after Apply.*in the same block`},
+		{"Now().Add", 3, `^Apply computes the deadline .*SetDeadlineAfter`},
+		{"no cancel", 3, `^Expire fails for the deadline "hold/1".*CancelDeadline`},
+		{"no cancel, ignored", 3, `^Apply deletes the key "hold/1" but does not cancel`},
+		{"endless", 2, `^deadlines do not end`},
+		{"future", 1, `^Apply depends on the host's clock: the key "late"`},
+		{"past", 1, `^Apply depends on the host's clock: the key "early"`},
+		{"zone", 1, `^Apply depends on the host's time zone.*1969-12-31`},
+		{"environment", 1, `^Apply depends on an environment variable: the key "fee"`},
+		{"processors", 1, `^Apply depends on the scheduling`},
+		{"random", 1, `^Apply is not deterministic: the result`},
+		{"map order", 3, `^Query is not deterministic`},
+		{"cache", 2, `^Apply .*package\s+variable`},
+		{"migration fails", 2, `^Migrate fails for version 1: unknown key`},
+		{"migration copies", 1, `^Invariant fails after Migrate`},
+		{"migration grows", 0, `^Migrate fails for version 1 on a large state`},
+	} {
+		t.Run(c.mistake, func(t *testing.T) {
+			short := test
+			short.Runs = 12
+
+			report := failure(t, func(t testing.TB) { statetest.Check(t, release(1, c.mistake), short) })
+
+			require.Regexp(t, "(?s)"+c.want, report)
+			require.LessOrEqual(t, len(operationLine.FindAllString(report, -1)), c.operations)
+		})
+	}
+}
+
+func TestChangedRulesAreFound(t *testing.T) {
+	for mistake, want := range map[string]string{
+		"no event":  `(?s)^the new release changes Expire in version 0.*hold/1 expired`,
+		"uses time": `(?s)^the new release changes Apply in version 0.*agreed time`,
+	} {
+		report := failure(t, func(t testing.TB) { statetest.Upgrade(t, oldRules, release(1, mistake), test) })
+
+		require.Regexp(t, want, report)
+	}
+}
+
+func TestReleaseThatDropsAVersion(t *testing.T) {
+	next := release(2, "no event")
+	next.OldestVersion = 1
+
+	require.Contains(t, failure(t, func(t testing.TB) { statetest.Upgrade(t, rules, next, test) }), "changes Expire in version 1")
+	require.Contains(t, failure(t, func(t testing.TB) { statetest.Upgrade(t, oldRules, next, test) }), "must also support version 0")
+}
+
+func TestChecksCanBeWaived(t *testing.T) {
+	lenient := test
+	lenient.Runs, lenient.RefusalsNotFinal, lenient.LazyDeadlines, lenient.SmallState = 4, true, true, true
+	for _, mistake := range []string{"no Keep", "no cancel, ignored", "migration grows"} {
+		statetest.Check(t, release(1, mistake), lenient)
+	}
+}
+
+func TestNoPassWithoutWork(t *testing.T) {
+	for want, err := range map[string]error{`(?s)no operation succeeded.*100.0%.*"closed"`: errors.New("closed"), "never changed": nil} {
+		idle := state.Config{Apply: func(tx *state.Tx, _ pbft.Op) ([]byte, error) { return []byte(tx.Now().String()), err }}
+		one := statetest.Test{Runs: 1, Workload: func(*statetest.Draw, *state.View) []byte { return []byte("x") }}
+
+		require.Regexp(t, want, failure(t, func(t testing.TB) { statetest.Check(t, idle, one) }))
+	}
+}
+
+func TestTransitionAndExpect(t *testing.T) {
+	strict := test
+	strict.Transition = func(before, after *state.View) error {
+		if before.Version() < after.Version() && !bytes.Equal(before.Get("old/bob"), after.Get("old/bob")) {
+			return errors.New("moved")
+		}
+		return nil
+	}
+	hopeful := test
+	hopeful.Workload = func(d *statetest.Draw, v *state.View) []byte {
+		d.Expect(func(_ *state.View, _ string, err error) error { return err })
+		return workload(d, v)
+	}
+
+	require.Contains(t, failure(t, func(t testing.TB) { statetest.Check(t, rules, strict) }), "Transition fails after Migrate: moved")
+	require.Contains(t, failure(t, func(t testing.TB) { statetest.Check(t, rules, hopeful) }), "Expect fails after Apply")
+}
+
+func TestParallelTestKeepsItsZone(t *testing.T) {
+	t.Parallel()
+	statetest.Check(t, release(1, "zone"), statetest.Test{Workload: workload, Runs: 2, SmallState: true})
+}
+
+func TestInitialDataAndClients(t *testing.T) {
+	echo := state.Config{
+		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) { return append(tx.InitialData(), op.Client[:]...), nil },
+		Migrate: func(tx *state.Tx) error {
+			if len(tx.InitialData()) == 0 {
+				return errors.New("no administrator")
+			}
+			return nil
+		},
+	}
+	bob := statetest.Key("bob").Public()
+
+	got, err := statetest.Open(t, echo, "admin").ApplyAs(bob, nil)
+
+	require.NoError(t, err)
+	require.Equal(t, "admin"+string(bob[:]), got)
+	require.Contains(t, failure(t, func(t testing.TB) { statetest.Open(t, echo) }), "no administrator")
+	require.Contains(t, failure(t, func(t testing.TB) { statetest.Check(t, echo, test) }), "Migrate fails for version 0")
+}

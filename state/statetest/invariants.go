@@ -1,0 +1,116 @@
+package statetest
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/result"
+)
+
+// read lends f a View of an image. Two views can be lent at once, with the indexes 0 and 1.
+func (c *checker) read(index int, image statedb.Image, f func(*state.View)) {
+	c.readers[index].Database().Load(image, 0)
+	c.readers[index].Read(f)
+}
+
+// checkCall checks the state after a call.
+func (m *machine) checkCall(c *call) {
+	if c.function == "" || c.function == "Query" {
+		return
+	}
+	m.read(0, c.after, func(after *state.View) {
+		if m.Invariant != nil {
+			m.require(c, "Invariant", func() error { return m.Invariant(after) })
+		}
+		if m.Transition != nil && c != m.main.log[0] {
+			m.read(1, c.before, func(before *state.View) {
+				m.require(c, "Transition", func() error { return m.Transition(before, after) })
+			})
+		}
+	})
+	if c.function == "Expire" && !m.LazyDeadlines {
+		m.checkCancelled(c)
+	}
+}
+
+// require fails if a function of the test returns an error.
+func (m *machine) require(c *call, name string, check func() error) {
+	m.calling = name
+	if err := check(); err != nil {
+		fail(c, brokenInvariant, "%s fails after %s: %v", name, c.function, err)
+	}
+	m.calling = ""
+}
+
+func (m *machine) checkExpectations(in *input, c *call) {
+	if !in.intact() {
+		return
+	}
+	if in.mustFail != "" && c.succeeded() {
+		fail(c, missingRefusal, "%s succeeds although %s", c.function, in.mustFail)
+	}
+	value, err := result.Decode(c.result, nil)
+	for _, check := range in.expected {
+		m.read(0, c.after, func(after *state.View) {
+			m.require(c, "Expect", func() error { return check(after, string(value), err) })
+		})
+	}
+}
+
+// deadlineIn returns the time of a deadline in an image, or the zero Time, and the agreed time.
+func (m *machine) deadlineIn(image statedb.Image, name string) (at, now time.Time) {
+	m.read(0, image, func(v *state.View) {
+		at, _ = v.Deadline(name)
+		now = v.Now()
+	})
+	return at, now
+}
+
+// checkDeadlines looks for a deadline that has passed when it is set, because it counts from an old agreed time. The
+// user may also have asked for a time in the past, so the operation is repeated with a fresh agreed time.
+func (m *machine) checkDeadlines(s *submission) {
+	c := s.call
+	for key := range changes(c.before, c.after, deadlineKeys) {
+		name := key[1:]
+		at, now := m.deadlineIn(c.after, name)
+		if !at.After(now) || at.After(c.clock) {
+			continue
+		}
+		r := m.main.rewound(c)
+		r.refresh()
+		r.seq = c.seq - 1 // the name may depend on the block
+		fresh, _ := m.deadlineIn(r.apply(s.client, s.data, "").after, name)
+		if fresh.After(c.clock) {
+			fail(c, staleDeadline, "Apply computes the deadline %q from View.Now, which is still %s, so it expires at once and not after %v",
+				name, formatTime(now), fresh.Sub(c.clock))
+		}
+	}
+}
+
+// checkCancelled looks for a deadline that has outlived its subject: it does nothing, and an operation has deleted a
+// key that was created together with it.
+func (m *machine) checkCancelled(expiry *call) {
+	if differ(expiry.before, expiry.after, workKeys) {
+		return
+	}
+	deleted := make(map[string]bool)
+	for _, c := range slices.Backward(m.main.log[:m.checked]) {
+		if c.function != "Apply" {
+			continue
+		}
+		written := maps.Collect(changes(c.before, c.after, userKeys+deadlineKeys))
+		_, sets := written[deadlineKeys+expiry.name]
+		for _, key := range slices.Sorted(maps.Keys(written)) {
+			if sets && deleted[key] && written[key][0] == nil {
+				fail(expiry, uncancelled, "Apply deletes the key %q but does not cancel its deadline %q, which expires without any effect", key[1:], expiry.name)
+			}
+			deleted[key] = deleted[key] || key[:1] == userKeys && written[key][1] == nil
+		}
+		if sets {
+			return
+		}
+	}
+}

@@ -1,0 +1,238 @@
+package statetest
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/state"
+)
+
+const (
+	expiriesInCheck = 500 // so many deadlines at one instant count as an endless loop
+	stopsMax        = 12  // a pause ends after so many instants with deadlines, which may be periodic
+
+	rushedOperations = 3 // run between the steps of a migration, each of which takes a block
+)
+
+// machine is the application that package solo tests. Its operations are steps, and after a violation it ignores them.
+type machine struct {
+	*checker
+
+	main   *replica
+	shadow *replica // runs the old release beside main, in the versions that both support
+
+	ends      []ending // of each step
+	sent      []*submission
+	refused   []*submission // authenticated ones that have left no trace, and may succeed later
+	rushed    int           // operations that still come before the next readings
+	checked   int           // calls in the log of main
+	calling   string        // the function of Test that is running, or ""
+	violation *violation
+	digest    pbft.Digest
+}
+
+// ending is how far a step has got.
+type ending struct {
+	calls int
+	state statedb.Image
+}
+
+var _ storeprobe.Scripted = (*machine)(nil)
+
+// Execute implements pbft.Application. The result has the results of all calls that the step has caused.
+func (m *machine) Execute(b *pbft.Block) [][]byte {
+	from := len(m.main.log)
+	if m.violation == nil {
+		m.perform(decodeStep(b.Ops[0].Data))
+	}
+	if m.main.Database().Err() == nil { // a panic leaves the store without a digest
+		m.digest = m.main.store.Digest()
+	}
+	m.ends = append(m.ends, ending{len(m.main.log), m.main.image()})
+	out := []byte(m.Violation())
+	for _, c := range m.main.log[from:] {
+		out = append(out, c.result...)
+	}
+	return [][]byte{out}
+}
+
+// Digest implements pbft.Application.
+func (m *machine) Digest() pbft.Digest { return m.digest }
+
+// Violation implements storeprobe.Scripted.
+func (m *machine) Violation() string {
+	if m.violation == nil {
+		return ""
+	}
+	return m.violation.advice + m.violation.site
+}
+
+func (m *machine) perform(s step) {
+	defer func() {
+		if p := recover(); p != nil {
+			m.violation = m.explain(p)
+		}
+	}()
+	if m.main.seq == 0 { // this is not in the constructor, because the conditions change after that
+		m.startShadow()
+		m.act(func(r *replica) { r.begin(m.first().OldestVersion) })
+		m.act((*replica).settle)
+	}
+	switch {
+	case s.has(asQuery):
+		m.ask(s)
+	case s.kind == passTime:
+		m.pause(s.source())
+	case s.kind == restart:
+		m.act(func(r *replica) {
+			r.settle()
+			r.note("", "the replica restarts from a snapshot")
+			r.restart(r.rules)
+		})
+	case s.kind == nextVersion:
+		m.nextVersion()
+	case s.kind == replayed:
+		m.replay(s)
+	default:
+		m.submit(s, m.draw(s, m.main, m.digest))
+	}
+	m.retryRefused()
+}
+
+// act does the same with each release, and checks the calls that this causes.
+func (m *machine) act(do func(*replica)) {
+	do(m.main)
+	if m.shadow != nil && m.main.failure == nil {
+		do(m.shadow)
+		m.compareReleases()
+	}
+	for ; m.checked < len(m.main.log); m.checked++ {
+		c := m.main.log[m.checked]
+		if v := m.main.failure; v != nil && v.at == c {
+			panic(v)
+		}
+		m.checkCall(c)
+	}
+}
+
+// drawing identifies all that a workload may depend on.
+type drawing struct {
+	step  step
+	state pbft.Digest
+	clock int64
+}
+
+// draw turns a step into an input for a replica with the given digest. Equal states get the same input, so that a
+// workload with random signatures does not make the rules seem nondeterministic.
+func (m *machine) draw(s step, r *replica, digest pbft.Digest) *input {
+	key := drawing{s, digest, r.clock.UnixNano()}
+	if in := m.drawn[key]; in != nil {
+		return in
+	}
+	name, workload := "Workload", m.Workload
+	if s.has(asQuery) && m.Queries != nil {
+		name, workload = "Queries", m.Queries
+	}
+	in := &input{client: defaultClient()}
+	m.calling = name
+	r.Read(func(v *state.View) {
+		in.data = bytes.Clone(workload(&Draw{step: s, choices: sim.Seed(s.seed), view: v, now: r.clock, out: in}, v))
+	})
+	m.calling = ""
+	if in.data != nil && (s.kind == altered || s.kind == damaged && !in.damaged) {
+		in.original = in.data
+		in.data = s.damage(in.data)
+	}
+	m.drawn[key] = in
+	return in
+}
+
+func (m *machine) ask(s step) {
+	in := m.draw(s, m.main, m.digest)
+	if in.data == nil {
+		return
+	}
+	text := "query " + in.String()
+	var answered *call
+	m.act(func(r *replica) {
+		c := r.query(in.client, in.data, text)
+		if r == m.main {
+			answered = c
+		} else if !c.succeeded() { // a release may add queries without a new version
+			c.result = answered.result
+		}
+	})
+	if m.Queries != nil {
+		m.checkExpectations(in, answered)
+	}
+}
+
+func (m *machine) pause(src sim.Source) {
+	m.rushed = 0
+	m.act((*replica).settle)
+	now := m.main.clock
+	until := now.Add(choose(src, pauses))
+	if until.Equal(now) {
+		until = storeprobe.ToDeadline(m.main, now)
+	}
+	if until.Equal(now) || until.After(storeprobe.End) {
+		return
+	}
+	delay := choose(src, []time.Duration{0, 1500 * time.Millisecond})
+	busy := src.Draw("", 2) == 0
+	m.act(func(r *replica) {
+		c := r.note("", "time passes")
+		r.idle(until, delay, stopsMax)
+		c.text = fmt.Sprintf("%v pass, until %s", r.clock.Sub(now), formatTime(r.clock))
+		if busy {
+			r.refresh()
+		} else {
+			c.text += ", in an idle cluster"
+		}
+	})
+}
+
+func (m *machine) nextVersion() {
+	m.act((*replica).settle)
+	version := m.main.version + 1
+	if m.old != nil && version > m.old.NewestVersion {
+		m.shadow = nil
+	}
+	m.act(func(r *replica) { r.begin(version) })
+	m.rushed = rushedOperations
+	m.startShadow()
+}
+
+// startShadow gives main the new release as soon as that supports its version. The old one continues as the shadow.
+func (m *machine) startShadow() {
+	if m.old == nil || m.shadow != nil {
+		return
+	}
+	version := max(m.main.version, m.old.OldestVersion)
+	if version < m.rules.OldestVersion || version > m.old.NewestVersion {
+		return
+	}
+	m.shadow = new(*m.main)
+	m.shadow.log = slices.Clone(m.main.log)
+	m.shadow.restart(*m.old)
+	m.main.restart(m.rules)
+}
+
+// compareReleases checks the calls that are not checked yet, and the state after them.
+func (m *machine) compareReleases() {
+	sides := [2]side{
+		{"old release", m.shadow.log, m.shadow.image()},
+		{"new release", m.main.log, m.main.image()},
+	}
+	if v := m.contrast(sides, m.checked); v != nil {
+		v.what = fmt.Sprintf("the new release changes %s in version %d, which the old release also runs: %s", v.function(), m.main.version, v.what)
+		v.advice = changedRule
+		panic(v)
+	}
+}

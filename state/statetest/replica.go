@@ -1,0 +1,208 @@
+package statetest
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/extension"
+	"github.com/twothirds-bft/twothirds/internal/readings"
+	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/state"
+)
+
+// internals has the methods of a state.Store that are no part of its API.
+type internals interface {
+	storeprobe.Store
+	Database() *statedb.DB
+	Read(func(*state.View))
+	TryVersions(initialData string) (newest uint32, why error)
+}
+
+// replica is a store in memory, with the blocks and clock readings that a cluster would give it.
+type replica struct {
+	internals
+
+	store       *state.Store
+	rules       state.Config
+	initialData string
+	expiriesMax int // at one instant
+
+	clock    time.Time
+	seq      message.Seq
+	version  uint32
+	number   uint64 // of the last request
+	open     bool   // the next operation joins the block of the last one
+	expiries int    // since the last operation or change of the clock
+
+	logging bool
+	log     []*call
+	running *call         // that has begun last
+	last    statedb.Image // the state after the last call, or at the beginning of the block
+	failure *violation    // the first one
+}
+
+var members = sync.OnceValue(func() *message.Members {
+	var list []message.Member
+	for id := range message.ReplicaID(4) {
+		list = append(list, message.Member{ID: id, Key: Key(fmt.Sprint("member ", id)).Public(), Power: 1})
+	}
+	m, err := message.NewMembers(0, list)
+	must(err)
+	return m
+})
+
+// must is for errors that only a bug in the library can cause.
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func newReplica(rules state.Config, initialData string, expiriesMax int) *replica {
+	r := &replica{initialData: initialData, expiriesMax: expiriesMax, clock: storeprobe.Start}
+	r.start(rules)
+	return r
+}
+
+// start gives the replica an empty store.
+func (r *replica) start(rules state.Config) {
+	store, err := r.observed(rules).Open(statedb.InMemory)
+	must(err)
+	r.store, r.rules = store, rules
+	r.internals, _ = extension.As[internals](store)
+	r.OnFailure(r.failed)
+}
+
+// restart moves the state to a new store through a snapshot.
+func (r *replica) restart(rules state.Config) {
+	var snapshot bytes.Buffer
+	must(r.store.Snapshot(&snapshot))
+	r.start(rules)
+	must(r.store.Restore(&snapshot))
+}
+
+// rewound returns another replica that is as this one was before a call, for an experiment.
+func (r *replica) rewound(c *call) *replica {
+	other := newReplica(r.rules, r.initialData, r.expiriesMax)
+	other.clock, other.seq, other.version, other.number = c.clock, c.seq-1, c.version, c.number-1
+	other.logging = true
+	other.Database().Load(c.before, other.seq)
+	return other
+}
+
+func (r *replica) image() statedb.Image { return r.Database().Image() }
+
+var errEndless = errors.New("the test has stopped the deadlines")
+
+// failed receives the errors that no client gets.
+func (r *replica) failed(function, subject string, err error) {
+	v := &violation{what: fmt.Sprintf("Expire fails for the deadline %q: %v", subject, err), advice: expireFails}
+	if function == "Migrate" {
+		v = &violation{what: fmt.Sprintf("Migrate fails for version %s: %v", subject, err), advice: migrateFails}
+	}
+	v.at = r.running
+	if errors.Is(err, errEndless) {
+		v.what = fmt.Sprintf("deadlines do not end: %d have run at one instant, and the next is %q", r.expiriesMax, subject)
+		v.advice = endlessDeadlines
+	}
+	r.running.result = encode(nil, err)
+	r.running.after = r.running.before
+	r.failure = cmp.Or(r.failure, v)
+}
+
+func (r *replica) execute(ops []pbft.Op) [][]byte {
+	if r.logging {
+		r.last = r.image()
+	}
+	return r.store.Execute(&pbft.Block{Seq: r.seq, Ops: ops, Version: r.version, InitialData: r.initialData})
+}
+
+// block executes a new block that has no operations of clients.
+func (r *replica) block(readings []pbft.Op) {
+	r.seq++
+	r.open = false
+	r.execute(readings)
+}
+
+// begin executes the first block of a version.
+func (r *replica) begin(version uint32) {
+	defer func() {
+		if r.seq == 1 && r.running.function == "Migrate" && r.running.result == nil { // the store aborts if the first migration fails
+			r.failed("Migrate", fmt.Sprint(version), fmt.Errorf("%v", recover()))
+		}
+	}()
+	r.settle()
+	r.version = version
+	r.block(nil)
+}
+
+// apply executes an operation. Until settle is called, further ones see the same Tx.Block and no new readings.
+func (r *replica) apply(client message.PublicKey, data []byte, text string) *call {
+	if !r.open {
+		r.seq++
+	}
+	r.open, r.expiries = true, 0
+	r.number++
+	c := r.note("Apply", text)
+	session := message.SessionID{Seq: message.Seq(binary.BigEndian.Uint32(client[:])) + 1}
+	op := pbft.Op{Client: client, Session: session, Number: r.number, Data: bytes.Clone(data), Members: members()}
+	c.result = r.execute([]pbft.Op{op})[0]
+	if r.logging && !c.succeeded() && r.running == c {
+		c.after = r.image()
+	}
+	return c
+}
+
+// query answers a query.
+func (r *replica) query(client message.PublicKey, data []byte, text string) *call {
+	c := r.note("Query", text)
+	c.result = encode(r.store.Query(pbft.Query{Client: client, Data: bytes.Clone(data)}))
+	return c
+}
+
+// settle submits the readings that the members owe, until no deadline is due.
+func (r *replica) settle() {
+	r.open = false
+	for r.failure == nil {
+		due := storeprobe.Readings(r, members(), r.clock)
+		if len(due) == 0 {
+			return
+		}
+		r.block(due)
+	}
+}
+
+// idle moves the clock. It stops for each deadline, with a delay, and ends early after the given number of stops.
+func (r *replica) idle(until time.Time, delay time.Duration, stops int) {
+	r.settle()
+	for ; stops > 0 && r.clock.Before(until) && r.failure == nil; stops-- {
+		r.clock, r.expiries = until, 0
+		if at, ok := r.NextDeadline(); ok && at.Add(delay).Before(until) {
+			r.clock = at.Add(delay)
+		}
+		r.settle()
+	}
+}
+
+// refresh brings the agreed time up to the clock.
+func (r *replica) refresh() {
+	if !r.KeepsTime() {
+		return
+	}
+	now := readings.Nanos(r.clock)
+	reading := readings.Reading{Earliest: now, Latest: now, Block: r.seq}
+	var ops []pbft.Op
+	for _, m := range members().List() {
+		ops = append(ops, pbft.Op{Client: m.Key, Data: reading.Op(), Members: members()})
+	}
+	r.block(ops)
+	r.settle()
+}

@@ -1,0 +1,141 @@
+package statetest
+
+import (
+	"bytes"
+	"math"
+	"slices"
+)
+
+// submission is an operation that a run has executed.
+type submission struct {
+	*input
+	step step
+	call *call
+}
+
+// submit executes an operation and checks it.
+func (m *machine) submit(s step, in *input) {
+	if in.data == nil {
+		return
+	}
+	text := in.String()
+	i := slices.IndexFunc(m.sent, func(old *submission) bool { return bytes.Equal(old.data, in.data) })
+	if i >= 0 && (in.signed || s.kind == replayed) {
+		text += " (the same bytes again)"
+	}
+	now := &submission{input: in, step: s}
+	m.act(func(r *replica) {
+		if c := r.apply(in.client, in.data, text); r == m.main {
+			now.call = c
+		}
+	})
+	if in.signed {
+		m.checkSignature(now)
+	}
+	if i >= 0 && in.signed {
+		m.checkReplay(m.sent[i], now)
+	}
+	if s.kind != replayed {
+		m.checkExpectations(in, now.call)
+	}
+	m.checkDeadlines(now)
+	m.count(now)
+	switch {
+	case i < 0:
+		m.sent = append(m.sent, now)
+		if m.shouldBeFinal(now) {
+			m.refused = append(m.refused, now)
+		}
+	case now.call.hasEffect():
+		m.sent[i].call = now.call
+	}
+	switch {
+	case m.rushed > 0:
+		m.rushed--
+		m.act(func(r *replica) { r.open = false })
+	case !s.has(sharesBlock):
+		m.act((*replica).settle)
+	}
+}
+
+// replay submits the bytes of an earlier operation again. It often takes a recent one, whose nonce is the likeliest to
+// be accepted, or a refused one.
+func (m *machine) replay(s step) {
+	src := s.source()
+	recent := choose(src, []int{1, 3, math.MaxInt})
+	onlyRefused := src.Draw("", 3) == 0
+	var best *submission
+	for _, old := range slices.Backward(m.sent) {
+		if recent == 0 || old.forged || old.original != nil || onlyRefused && (old.call.succeeded() || old.damaged) {
+			continue
+		}
+		recent--
+		if best == nil || rank(s.seed, old.step.seed) > rank(s.seed, best.step.seed) {
+			best = old
+		}
+	}
+	if best != nil {
+		m.submit(s, best.input)
+	}
+}
+
+// checkSignature checks that only the signer can cause an effect.
+func (m *machine) checkSignature(s *submission) {
+	c := s.call
+	switch {
+	case s.forged && c.succeeded():
+		fail(c, acceptsForgery, "Apply accepts an operation with a wrong signature")
+	case s.forged && c.hasEffect():
+		fail(c, keepsForgery, "Apply keeps writes of an operation with a wrong signature")
+	case s.original != nil && c.succeeded() && c.hasEffect():
+		// Another spelling of the same operation does no harm.
+		if meant := m.main.rewound(c).apply(s.client, s.original, ""); differ(meant.after, c.after, userKeys) {
+			fail(c, acceptsAlteration, "Apply accepts an operation that was altered after it was signed")
+		}
+	}
+}
+
+// checkReplay checks that the first execution of a signed operation was final.
+func (m *machine) checkReplay(first, again *submission) {
+	switch {
+	case !again.call.hasEffect():
+	case first.call.succeeded() || first.call.hasEffect():
+		fail(again.call, acceptsReplay, "Apply executes a signed operation twice")
+	case again.call.succeeded() && m.shouldBeFinal(first):
+		fail(again.call, refusalReturns, "Apply refuses a signed operation, and later executes the same bytes")
+	}
+}
+
+// shouldBeFinal reports whether an operation was refused without a trace, although its signature was accepted.
+func (m *machine) shouldBeFinal(s *submission) bool {
+	if m.RefusalsNotFinal || !s.signed || !s.intact() || s.mustFail != "" || s.call.succeeded() || s.call.hasEffect() {
+		return false
+	}
+	refusal := string(s.call.result[1:])
+	if _, known := m.traceless[refusal]; !known {
+		m.traceless[refusal] = m.authenticated(s)
+	}
+	return m.traceless[refusal]
+}
+
+// retryRefused submits such an operation again as soon as it would succeed. Random replays would often miss the moment,
+// because the signer's next operation uses the nonce.
+func (m *machine) retryRefused() {
+	const recent = 3
+	m.refused = m.refused[max(len(m.refused)-recent, 0):]
+	for _, s := range m.refused {
+		r := m.main
+		now := &call{clock: r.clock, seq: r.seq + 1, version: r.version, number: r.number + 1, before: r.image()}
+		if c := r.rewound(now).apply(s.client, s.data, ""); c.succeeded() && c.hasEffect() {
+			m.submit(step{kind: replayed}, s.input)
+		}
+	}
+}
+
+// authenticated reports whether an operation was refused after its signature was accepted. That is so if it would have
+// had another result with a wrong signature.
+func (m *machine) authenticated(s *submission) bool {
+	r := m.main.rewound(s.call)
+	forgery := m.draw(step{kind: forged, seed: s.step.seed}, r, r.store.Digest())
+	return !bytes.Equal(r.apply(s.client, forgery.data, "").result, s.call.result)
+}

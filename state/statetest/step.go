@@ -1,0 +1,116 @@
+package statetest
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/adversary/solo"
+)
+
+// step is a recipe, and not an operation. The workload turns it into one when it is executed, from the state at that
+// time. So the nonces and signatures stay valid when reduction removes earlier steps.
+type step struct {
+	kind  kind
+	flags flag
+	limit byte // unless it is 0, damage inserts the number limits[limit-1]
+	seed  uint64
+}
+
+type kind byte
+
+const (
+	plain   kind = iota // an operation as the workload means it
+	damaged             // Draw.Damage changes its payload
+	forged              // Draw.Signature changes its signature
+	altered             // its final bytes are changed
+	replayed
+	passTime
+	restart
+	nextVersion
+)
+
+type flag byte
+
+const (
+	asQuery        flag = 1 << iota // Test.Queries draws the step
+	sharesBlock                     // the next operation is in the same block
+	emptySignature                  // for forged
+)
+
+func (s step) has(f flag) bool { return s.flags&f != 0 }
+
+// source returns the test's own choices for the step, which are independent of the workload's.
+func (s step) source() sim.Source { return sim.Seed(^s.seed) }
+
+func (s step) encode() []byte {
+	return binary.BigEndian.AppendUint64([]byte{byte(s.kind), byte(s.flags), s.limit}, s.seed)
+}
+
+func decodeStep(b []byte) step {
+	return step{kind(b[0]), flag(b[1]), b[2], binary.BigEndian.Uint64(b[3:])}
+}
+
+// Variants implements storeprobe.Scripted. Another seed gives an operation other users and amounts.
+func (*checker) Variants(encoded []byte) [][]byte {
+	const seeds = 12
+	s := decodeStep(encoded)
+	if s.kind > altered {
+		return [][]byte{encoded}
+	}
+	variants := [][]byte{step{flags: s.flags & asQuery, seed: s.seed}.encode()}
+	src := s.source()
+	for range seeds {
+		s.seed = src.Draw("", math.MaxUint64)
+		variants = append(variants, s.encode())
+	}
+	return variants
+}
+
+// mixes has the weights of the kinds, which the runs use in turn. The first has no bad input, so that a report shows
+// none unless it is needed. In the last, little time passes, so that deadlines pile up.
+var mixes = [...][nextVersion]int{
+	{plain: 40, replayed: 6, passTime: 6, restart: 1},
+	{plain: 26, damaged: 12, forged: 4, altered: 4, replayed: 4, passTime: 4},
+	{plain: 24, damaged: 24, replayed: 2, passTime: 3},
+	{plain: 34, damaged: 12, forged: 2, altered: 3, replayed: 6, passTime: 1},
+}
+
+// overflowMix is the mix whose runs insert one large number again and again, because a sum may need several to
+// overflow.
+const overflowMix = 2
+
+// script returns the steps of a run, each as a block for package solo.
+func (c *checker) script(run int) (blocks [][]solo.Op) {
+	src := sim.Seed(uint64(run) + 1)
+	var limit byte
+	if run%len(mixes) == overflowMix {
+		limit = byte(1 + run/len(mixes)%len(limits))
+	}
+	add := func(at int, k kind, flags flag) {
+		s := step{k, flags, limit, src.Draw("", math.MaxUint64)}
+		blocks = slices.Insert(blocks, at, []solo.Op{{Data: s.encode()}})
+	}
+	var kinds []kind
+	for k, weight := range mixes[run%len(mixes)] {
+		kinds = append(kinds, slices.Repeat([]kind{kind(k)}, weight)...)
+	}
+	for range c.Steps {
+		add(len(blocks), choose(src, kinds), choose(src, []flag{0, 0, sharesBlock, emptySignature}))
+		if c.rules.Query != nil && src.Draw("", 3) == 0 {
+			add(len(blocks), choose(src, []kind{plain, plain, plain, damaged}), asQuery)
+		}
+	}
+	for range c.rules.NewestVersion - c.first().OldestVersion {
+		add(int(src.Draw("", uint64(len(blocks)))), nextVersion, 0)
+	}
+	add(len(blocks), passTime, 0)
+	return blocks
+}
+
+const day = 24 * time.Hour
+
+// pauses are the durations of passTime. 0 means until the next deadline, however far that is.
+var pauses = []time.Duration{0, 0, 0, 0, time.Second, time.Minute, 7 * time.Minute, time.Hour, 25 * time.Hour, 40 * day, 400 * day}

@@ -1,0 +1,93 @@
+package statetest
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/internal/refusals"
+)
+
+// tally is the work that the runs have done, counted on one replica.
+type tally struct {
+	results    refusals.Counter // of the operations as the workload has meant them
+	changed    bool             // one of them has changed the state
+	succeeded  map[uint32]bool  // by version
+	hostile    int              // damaged, forged and replayed operations
+	signed     bool             // the workload calls Draw.Signature
+	damages    bool             // it calls Draw.Damage
+	answered   bool
+	calls      map[string]int // by function
+	migrations map[uint32]*migration
+	traceless  map[string]bool // the refusals that change nothing, and whether they follow the signature check
+	gaps       []string
+}
+
+func (m *machine) count(s *submission) {
+	m.counted = cmp.Or(m.counted, m)
+	if m.counted != m {
+		return
+	}
+	m.signed = m.signed || s.signed
+	m.damages = m.damages || s.payload != nil
+	if !s.intact() || s.step.kind == replayed {
+		m.hostile++
+		return
+	}
+	m.results.Add(s.call.result)
+	m.changed = m.changed || s.call.hasEffect()
+	if s.call.succeeded() {
+		m.succeeded[s.call.version] = true
+	}
+}
+
+// countCalls ends a run that has passed.
+func (c *checker) countCalls() {
+	if c.counted == nil {
+		return
+	}
+	for _, call := range c.counted.main.log[1:] {
+		c.calls[call.function]++
+		c.answered = c.answered || call.function == "Query" && call.succeeded()
+		if call.function == "Migrate" && call.version > c.rules.OldestVersion {
+			c.noteMigration(call)
+		}
+	}
+}
+
+// summary says what a test that has passed has done, and what not.
+func (c *checker) summary(work *refusals.Summary) string {
+	gaps := c.gaps
+	for i := range uint64(c.rules.NewestVersion-c.first().OldestVersion) + 1 {
+		if version := c.first().OldestVersion + uint32(i); !c.succeeded[version] {
+			gaps = append(gaps, fmt.Sprintf("VERSION %d, because no operation succeeded in it", version))
+		}
+	}
+	for _, refusal := range slices.Sorted(maps.Keys(c.traceless)) {
+		if c.traceless[refusal] {
+			gaps = append(gaps, fmt.Sprintf("whether the refusal %q is final; it follows the signature check and keeps no nonce, so Tx.Keep may be missing", refusal))
+			break
+		}
+	}
+	for _, gap := range []struct {
+		applies bool
+		text    string
+	}{
+		{c.Invariant == nil && c.Transition == nil, "whether the states are right; set Test.Invariant"},
+		{c.rules.Query != nil && !c.answered, "answers, because no query succeeded; draw valid ones in Test.Queries"},
+		{c.rules.Expire != nil && c.calls["Expire"] == 0, "Expire, because no deadline became due; draw operations that set one"},
+		{!c.signed, "forgeries and replays of signed operations; if users sign, call Draw.Signature"},
+		{c.signed && !c.damages, "bad input behind the signature check; call Draw.Damage before you sign"},
+		{c.old == nil && c.rules.NewestVersion > 0, "whether old versions still have the rules of the last release; call Upgrade"},
+		{c.rules.AdmitWatcher != nil, "AdmitWatcher, which adversary.Check calls"},
+		{true, "what is fixed when a process starts, such as flags and the host name; large states; clusters"},
+	} {
+		if gap.applies {
+			gaps = append(gaps, gap.text)
+		}
+	}
+	return fmt.Sprintf("%d runs passed, with %d queries, %d deadlines, %d migrations, and %d further operations that were damaged, forged or replayed.\n%v\nnot tested: %s",
+		c.Runs, c.calls["Query"], c.calls["Expire"], c.calls["Migrate"], c.hostile, work, strings.Join(gaps, "\nnot tested: "))
+}
