@@ -136,7 +136,7 @@ crash: ## real replicas under load through ROUNDS (33) of FAULTS (crash,power,br
 
 .PHONY: large-state
 large-state: ## the life of a cluster with more state than memory; needs root and 30 GB; ARGS="-state 800 -memory 384"
-	MALLOC_ARENA_MAX=1 go test ./internal/largestate -v -count 1 -timeout 0 -state 800 -rounds 3 -scatter $(ARGS)
+	MALLOC_ARENA_MAX=1 go test ./internal/largestate -run Life -v -count 1 -timeout 0 -state 800 -rounds 3 -scatter $(ARGS)
 
 .PHONY: abci-crash
 abci-crash: KILLS = 50

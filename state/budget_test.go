@@ -76,3 +76,28 @@ func TestBudgetCountsAllWork(t *testing.T) {
 		})
 	}
 }
+
+// A refusal keeps what precedes Keep, unless its writes or its text postpone the operation.
+func TestPostponedOperationKeepsNothing(t *testing.T) {
+	long := make([]byte, state.ValueMax)
+	for _, c := range []struct{ value, text []byte }{{value: long}, {text: long}} {
+		s := openStore(t, state.Config{Query: interpreter.Query, Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+			tx.Set("nonce", op.Data)
+			tx.Keep()
+			tx.Set("nonce", c.value)
+			return nil, errors.New(string(c.text))
+		}}, memoryDir(t))
+		b := &pbft.Block{Seq: 1, Level: message.BudgetLevel}
+		for i := range byte(20) {
+			b.Ops = append(b.Ops, pbft.Op{Data: []byte{i}})
+		}
+
+		s.Execute(b)
+
+		nonce, err := s.Query(pbft.Query{Data: []byte("nonce")})
+		require.NoError(t, err)
+		require.Len(t, nonce, 1)
+		require.False(t, b.Postponed(int(nonce[0])))
+		require.True(t, b.Postponed(int(nonce[0])+1))
+	}
+}

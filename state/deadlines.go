@@ -2,6 +2,7 @@ package state
 
 import (
 	"errors"
+	"iter"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/readings"
@@ -31,7 +32,7 @@ func parseDeadline(key string, value []byte) deadline {
 // same name. Names have the limit of keys, but are separate from them.
 //
 // A time before [View.Now] counts as Now. So the zero Time means "after all that are due already", with which a long
-// job continues in steps. For a duration, use [Tx.SetDeadlineAfter].
+// job continues in steps, one in each block. For a duration, use [Tx.SetDeadlineAfter].
 func (tx *Tx) SetDeadline(name string, at time.Time) {
 	tx.setDeadline(deadline{name: name, queue: scheduledPrefix, awaits: max(readings.Nanos(at), tx.marks().Now)})
 }
@@ -46,7 +47,7 @@ func (tx *Tx) SetDeadlineAfter(name string, d time.Duration) {
 var errNoExpire = errors.New("state: a deadline needs Config.Expire")
 
 func (tx *Tx) setDeadline(d deadline) {
-	d.serial = numberAt(tx.get(serialKey), 0) + 1
+	d.serial = tx.lastSerial() + 1
 	if tx.store.cfg.Expire == nil {
 		tx.end(errNoExpire)
 	}
@@ -54,6 +55,8 @@ func (tx *Tx) setDeadline(d deadline) {
 	tx.put(serialKey, numbers(d.serial))
 	tx.enqueue(d)
 }
+
+func (v *View) lastSerial() uint64 { return numberAt(v.get(serialKey), 0) }
 
 // enqueue replaces the deadline that has the name of d.
 func (tx *Tx) enqueue(d deadline) {
@@ -90,13 +93,18 @@ func (v *View) Deadline(name string) (at time.Time, ok bool) {
 	return at, true
 }
 
-// firstDeadline returns the head of a queue. That of an empty queue awaits readings.None.
-func (v *View) firstDeadline(queue string) deadline {
-	first := deadline{awaits: readings.None}
-	err := v.db().Range(queue, queue+string(numbers(readings.None)), func(key string, value []byte) bool {
-		first = parseDeadline(key, value)
-		return false
-	})
-	v.store.must(err)
-	return first
+// queue yields the deadlines of a queue in order. The loop's body may write, as that of Range may.
+func (v *View) queue(prefix string) iter.Seq[deadline] {
+	return func(yield func(deadline) bool) {
+		end := prefix + string(numbers(readings.None))
+		v.store.must(v.db().Range(prefix, end, func(key string, value []byte) bool { return yield(parseDeadline(key, value)) }))
+	}
+}
+
+// awaited returns what the head of a queue awaits, or readings.None.
+func (v *View) awaited(queue string) uint64 {
+	for d := range v.queue(queue) {
+		return d.awaits
+	}
+	return readings.None
 }

@@ -107,8 +107,8 @@ func (tx *Tx) run(f func() error) (err error) {
 	return f()
 }
 
-// OnFailure sets who is told of the errors of Config.Expire and Config.Migrate, which no client gets. The subject is the
-// name of the deadline, or the version.
+// OnFailure sets who is told of the errors of Config.Expire and Config.Migrate, which no client gets. The subject is
+// the name of the deadline, or the version.
 func (s extended) OnFailure(report func(function, subject string, err error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -4,11 +4,12 @@
 //	func main() { twothirds.Main(state.Opener(state.Config{Apply: apply, Query: query})) }
 //
 // The package provides the digest, snapshots that do not pause execution, durability and closing. The state may be
-// larger than memory. Transactions can read an agreed time and set deadlines. A program that imports the package and calls twothirds.Main also has the subcommand state.
+// larger than memory. Transactions can read an agreed time and set deadlines. A program that imports the package and
+// calls twothirds.Main also has the subcommand state.
 //
-// An error of the application's function is a result: the operation has no effect beyond [Tx.Keep], and its client gets the text.
-// Clients decode results with package state/result. An error of the database never reaches that function, and stops the
-// replica.
+// An error of the application's function is a result: the operation has no effect beyond [Tx.Keep], and its client gets
+// the text. Clients decode results with package state/result. An error of the database never reaches that function, and
+// stops the replica.
 package state
 
 import (
@@ -24,8 +25,9 @@ import (
 // of their errors, and must keep no state of their own. One Store never calls them concurrently.
 type Config struct {
 	// Apply executes an operation, which may have any bytes. If it returns an error, its writes and events are
-	// discarded, except for those before Tx.Keep. A panic stops every replica that executes the operation. If the block's budget (pbft.Budget) postpones
-	// the operation, its writes and events are discarded too, and Apply gets it again in a later block.
+	// discarded, except for those before Tx.Keep. A panic stops every replica that executes the operation. If the
+	// block's budget (pbft.Budget) postpones the operation, its writes and events are discarded too, and Apply gets it
+	// again in a later block.
 	Apply func(tx *Tx, op pbft.Op) ([]byte, error)
 	// Query answers a read, as pbft.Querier describes. If it is nil, every query fails.
 	Query func(v *View, q pbft.Query) ([]byte, error)
@@ -36,9 +38,9 @@ type Config struct {
 	// logged and its writes are discarded, and the deadline does not come again. Only deadlines need it.
 	Expire func(tx *Tx, name string) error
 	// Migrate is called at the beginning of block 1, where it can write the initial state, and of the first block of
-	// each later version. It has the limits of an operation. A replica also calls it and discards the writes, and offers
-	// a version only if that succeeds. If it still fails or panics, the old version goes on serving. In block 1 there is
-	// none, so every replica stops.
+	// each later version. It has the limits of an operation. A replica also calls it and discards the writes, and
+	// offers a version only if that succeeds. If it still fails or panics, the old version goes on serving. In block 1
+	// there is none, so every replica stops.
 	Migrate func(tx *Tx) error
 
 	// OldestVersion and NewestVersion are the versions of the rules that the functions support (pbft.Versioned).

@@ -64,11 +64,13 @@ func (x *execution) passTime() {
 }
 
 // drain gives each deadline of a queue that awaits no more than reached a transaction of its own, until these have
-// written the allowance. step must remove the deadline from the queue.
+// written the allowance. step must remove the deadline from the queue. One that a step sets waits for the next block,
+// so that a job which only reads cannot hold up the operations.
 func (x *execution) drain(queue string, reached uint64, allowance int64, step func(*Tx, deadline)) {
-	for end := x.written + allowance; x.written < end; {
-		d := x.firstDeadline(queue)
-		if d.awaits > min(reached, readings.Latest) {
+	last := x.lastSerial()
+	end := x.written + allowance
+	for d := range x.queue(queue) {
+		if d.awaits > reached || d.serial > last || x.written >= end {
 			return
 		}
 		tx := x.begin(new(pbft.Budget)) // nobody could submit a deadline again
@@ -97,7 +99,7 @@ func (s extended) Agenda() (agenda *readings.Agenda) {
 		if stored := v.get(timeKey); stored != nil {
 			agenda = &readings.Agenda{
 				Agreement: readings.Decode(stored), Block: s.db.Seq(),
-				Deadline: v.firstDeadline(scheduledPrefix).awaits, Unstarted: v.firstDeadline(unstartedPrefix).awaits,
+				Deadline: v.awaited(scheduledPrefix), Unstarted: v.awaited(unstartedPrefix),
 			}
 		}
 	})

@@ -152,7 +152,8 @@ func (tx *Tx) limit(what string, size, most int) {
 	}
 }
 
-// end fails the operation with its first such error. It panics, because a loop might not end if its writes were ignored.
+// end fails the operation with its first such error. It panics, because a loop might not end if its writes were
+// ignored.
 func (tx *Tx) end(err error) {
 	if tx.exceeded == nil {
 		tx.exceeded = err

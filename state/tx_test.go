@@ -2,7 +2,6 @@ package state_test
 
 import (
 	"errors"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -87,9 +86,7 @@ func TestEventsAreRetainedAsConfigured(t *testing.T) {
 func TestEachVersionMigratesOnce(t *testing.T) {
 	var migrated [][2]uint64
 	s := newScripted(t, state.Config{NewestVersion: 2, Migrate: func(tx *state.Tx) error {
-		if migrated = append(migrated, [2]uint64{uint64(tx.Block()), uint64(tx.Version())}); tx.Version() == 2 {
-			return io.EOF
-		}
+		migrated = append(migrated, [2]uint64{uint64(tx.Block()), uint64(tx.Version())})
 		return nil
 	}})
 	for _, s.block.Version = range []uint32{0, 0, 1, 1} {

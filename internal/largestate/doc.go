@@ -1,3 +1,4 @@
-// Package largestate has only a test, which takes a cluster on package state through its life with more state than
-// memory, and reports what each step costs. Run it with make large-state.
+// Package largestate has only tests, which run clusters on package state as real processes, and report what each step
+// costs. One takes a cluster through its life with more state than memory; run it with make large-state. The others run
+// many deadlines at one instant, and migrate many keys under load.
 package largestate

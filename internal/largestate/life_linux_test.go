@@ -39,13 +39,19 @@ func TestMain(m *testing.M) {
 	if len(os.Args) < 2 || os.Args[1] != "node" {
 		os.Exit(m.Run())
 	}
-	twothirds.Main(state.Opener(state.Config{
+	rules := state.Config{
 		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
 			tx.Set(string(op.Data[:keyBytes]), op.Data[keyBytes:])
 			return nil, nil
 		},
 		Query: func(v *state.View, q pbft.Query) ([]byte, error) { return v.Get(string(q.Data)), nil },
-	}))
+	}
+	twothirds.Main(func(dir string) (pbft.Config, error) {
+		if *jobVersion >= 0 {
+			rules = jobRules()
+		}
+		return state.Opener(rules)(dir)
+	})
 }
 
 func entries() int { return int(*stateMiB << 20 / entryBytes) }

@@ -468,6 +468,7 @@ var testEdges = []edge{
 	{"internal/replicasim", "internal/logstore/audit", "the operator verifies a log"},
 	{"internal/replicasim", "httpgateway", "operations with idempotency keys"},
 	{"internal/replicasim", "internal/replica/exec", "the size of a block's budget"},
+	{"internal/replicasim", "internal/readings", "the model skips clock readings"},
 	{"internal/replicasim", "state", "one of the applications"},
 	{"internal/replicasim", "internal/statedb", "its files are in memory"},
 	{"internal/replicasim", "github.com/cockroachdb/pebble/v2", "a file system that loses what was not synced"},

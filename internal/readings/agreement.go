@@ -115,10 +115,10 @@ func (a *Agenda) Due(key message.PublicKey, members *message.Members, now *Readi
 	return nil
 }
 
-// needsBlock reports whether any reading would let the store continue. That is so if the last block's allowance has
-// run out, or if the members have changed and the present readings suffice among them.
+// needsBlock reports whether any reading would let the store continue. That is so if the last block's allowance has run
+// out, or if the members have changed and the present readings suffice among them.
 func (a *Agenda) needsBlock(members *message.Members) bool {
 	next := a.Agreement
 	next.Take(members, nil)
-	return a.Deadline <= min(next.Now, Latest) || a.Unstarted != None && a.Unstarted <= uint64(next.Answered)
+	return a.Deadline != None && a.Deadline <= next.Now || a.Unstarted != None && a.Unstarted <= uint64(next.Answered)
 }

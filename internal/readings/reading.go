@@ -1,5 +1,5 @@
-// Package readings derives a time that all replicas agree on from the readings of the members' clocks (spec T7, X16).
-// A [Teller] submits a member's readings, for packages agreed and state. The rest serves package state, which stores an
+// Package readings derives a time that all replicas agree on from the readings of the members' clocks (spec T7, X16). A
+// [Teller] submits a member's readings, for packages agreed and state. The rest serves package state, which stores an
 // [Agreement].
 package readings
 

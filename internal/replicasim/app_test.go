@@ -221,6 +221,10 @@ func (a *app) applyAll(b *pbft.Block) [][]byte {
 	defer a.mu.Unlock()
 	s := &a.live.state
 	results := b.Each(func(op pbft.Op, budget *pbft.Budget) []byte {
+		if isReading(op) {
+			a.operations.Add(1)
+			return nil
+		}
 		e := a.entryOf(b, op, uint32(len(s.entries)))
 		result := e.result()
 		if !budget.Charge(e.written(), len(result)) {

@@ -31,6 +31,8 @@
 //   - A watch gets a false event, skips a retained one, does not catch up, or is misled about what a restore has kept.
 //   - An application on package state, whose Pebble files crash with the log, loses a block that it has reported as
 //     durable, or differs from a model in memory.
+//   - A deadline runs early, twice, after it was canceled, or never, although a Byzantine member reports false times. A
+//     failed migration leaves a write behind.
 //   - A replica that has just started claims blocks that its log lacks.
 //   - After the faults have ended, the cluster does not answer, the replicas do not reach the same state, or a replica
 //     with a compacted log does not get a whole snapshot again.

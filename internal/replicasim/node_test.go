@@ -107,6 +107,7 @@ func (n *node) start() (*process, error) {
 		BlockBudget: n.budget, Epochs: n.certificates(), AllowBackup: func(key message.PublicKey) bool { return !c.clientKeys[key] },
 	}
 	cfg.Term = c.config.term()
+	cfg.Wall = n.wall()
 	cfg.KnownClient = func(key message.PublicKey) bool { return c.config.Listed && c.clientKeys[key] }
 	p.app, cfg.Application = newApp(c, prog, p, n.database)
 	if c.config.App == appStore {

@@ -131,6 +131,7 @@ func generateBursts(seed uint64) schedule {
 	c.Hold, c.Sessions, c.Crowd = nil, 0, 0
 	if c.App == appDurableSnapshotter && g.percent(50) {
 		c.useStore()
+		c.Holds = true
 	}
 
 	s.actions = slices.DeleteFunc(s.actions, func(a action) bool { return a.Do == "flood" || a.Do == "hold-level" })

@@ -41,6 +41,7 @@ type config struct {
 	Restores []int  `json:"restores,omitempty"` // the cluster is restored from a backup before the actions at these positions
 
 	App     appKind `json:"app"`
+	Holds   bool    `json:"holds,omitempty"`   // on package state, operations set deadlines, and migrations may fail
 	Flush   int     `json:"flush,omitempty"`   // a durable application flushes after every this many blocks
 	Phase   int     `json:"phase,omitempty"`   // the remainder of the blocks after which it flushes
 	Lossy   bool    `json:"lossy,omitempty"`   // snapshots replace bytes that are not UTF-8

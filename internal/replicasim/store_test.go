@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -29,6 +30,7 @@ var stateFlag = flag.Bool("state", false, "the application of every generated sc
 func drawStore(seed uint64, s schedule) schedule {
 	if c := &s.config; *stateFlag || c.App == appDurableSnapshotter && !c.Lossy && seed%4 == 0 {
 		c.useStore()
+		c.Holds = seed%3 != 0
 	}
 	return s
 }
@@ -44,6 +46,7 @@ type store struct {
 
 	model   *app
 	block   *pbft.Block // that is being executed
+	holding atomic.Bool // some hold has not expired
 	crashed func()      // leaves the files to the next process as they are at the first call
 }
 
@@ -67,8 +70,9 @@ func openStore(model *app) (*store, error) {
 	dir := fmt.Sprintf("/state-%p", p.node)
 	statedb.Mounts.Store(dir, files)
 	defer statedb.Mounts.Delete(dir)
+	rules := kv.Config{Apply: s.apply, Query: dump, Expire: s.expire, Migrate: s.migrate, NewestVersion: model.program.version, CacheBytes: 1 << 20}
 	var err error
-	if s.Store, err = (kv.Config{Apply: s.apply, Query: dump, NewestVersion: model.program.version, CacheBytes: 1 << 20}).Open(dir); err != nil {
+	if s.Store, err = rules.Open(dir); err != nil {
 		return nil, err
 	}
 	return s, s.load()
@@ -111,11 +115,15 @@ func (s *store) apply(tx *kv.Tx, op pbft.Op) ([]byte, error) {
 	if note, ok := notes[e.Mark]; ok {
 		tx.Set("note", []byte{note})
 	}
+	s.hold(tx, e)
 	return e.result(), nil
 }
 
-// dump returns the input of readState, with block 0.
-func dump(v *kv.View, _ pbft.Query) ([]byte, error) {
+// dump returns the input of readState, with block 0. The query holdPrefix returns the first hold instead.
+func dump(v *kv.View, q pbft.Query) ([]byte, error) {
+	if string(q.Data) == holdPrefix {
+		return firstHold(v), nil
+	}
 	var head [9]byte
 	copy(head[8:], v.Get("note"))
 	b := head[:]
@@ -135,6 +143,7 @@ func (s *store) read() (state, error) {
 
 // load gives the model the state of the Store.
 func (s *store) load() error {
+	s.noteHolds()
 	loaded, err := s.read()
 	if err == nil {
 		loaded.seq, err = s.Applied()
@@ -152,6 +161,7 @@ func (s *store) Execute(b *pbft.Block) [][]byte {
 	s.model.begin(b)
 	s.block = b
 	results := s.Store.Execute(b)
+	s.noteHolds()
 	for i, want := range s.model.applyAll(b) {
 		got, _ := result.Decode(results[i], nil) // a postponed operation has none
 		if !bytes.Equal(got, want) {
@@ -220,14 +230,14 @@ func TestStoreThroughTheLifeOfACluster(t *testing.T) {
 	load := action{Do: "load", N: 8}
 	s := schedule{config{
 		Seed: 1, Replicas: 4, Interval: 2, Keep: 1 << 10, Segment: 4 << 10, Padding: 1000, App: appStore,
-		Level: message.NewestLevel(), Changes: true, Restores: []int{9}, Watch: 5,
+		Level: message.NewestLevel(), Changes: true, Restores: []int{9}, Watch: 5, Holds: true,
 	}, []action{
 		load, {Do: "power-failure", On: []int{0, 1, 2, 3}}, load, {Do: "discard-database", On: []int{1}}, load,
 		{Do: "replace", On: []int{2}}, {Do: "await-change"}, {Do: "kill", On: []int{0}, N: 20}, load, {Do: "read", N: 4},
 	}}
 	r := run(t, s)
 	require.True(t, passed(t, s, r))
-	for _, what := range []string{"power-failure", "discard-database", reachStateTransfer, reachRestoreEpochs, reachRestoreState} {
+	for _, what := range []string{"power-failure", "discard-database", reachStateTransfer, reachRestoreEpochs, reachRestoreState, reachDeadline} {
 		require.Positive(t, r.reached[what], what)
 	}
 }

@@ -14,8 +14,8 @@ const (
 )
 
 // Error is the text of the error with which an operation has failed. The operation was ordered and has had no effect,
-// unless the application has kept a part of it, such as the record of its nonce.
-// An application and its clients can share constants of this type, and compare them with errors.Is.
+// unless the application has kept a part of it, such as the record of its nonce. An application and its clients can
+// share constants of this type, and compare them with errors.Is.
 type Error string
 
 func (e Error) Error() string { return string(e) }
