@@ -20,11 +20,13 @@ func migrate(tx *state.Tx) error {
 	return nil
 }
 
-// indexSeats indexes the next 2,000 seats by their buyers.
+var seatsPerStep = 2000 // part of the rules; only tests may lower it
+
+// indexSeats indexes the next seats by their buyers.
 func indexSeats(tx *state.Tx) {
 	count := 0
 	for key, status := range tx.Range(string(tx.Get("index-from")), "seat0") { // "0" follows "/"
-		if count == 2000 {
+		if count == seatsPerStep {
 			tx.Set("index-from", []byte(key))
 			tx.SetDeadline("index", time.Time{})
 			return
