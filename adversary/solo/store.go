@@ -55,11 +55,22 @@ func (s *search) screen(blocks [][]Op) *Fault {
 		if x.needs != nil && !x.needs(s) {
 			continue
 		}
-		if single := s.try(x, d.script, x.tries); single != nil && single.what != nothing {
+		single := s.try(x, d.script, x.tries)
+		if single != nil && single.what != nothing && (x.tries > 0 || s.always(x, single.script)) {
 			return s.report(s.diagnose(single))
 		}
 	}
 	return s.report(s.diagnose(d))
+}
+
+// always reports whether a trial fails in each of several runs. A rare failure can show in any trial.
+func (s *search) always(x *trial, script []step) bool {
+	for range 8 {
+		if s.play(x, script) == nil {
+			return false
+		}
+	}
+	return true
 }
 
 // concurrentFrom is the number of goroutines that suggests that the application has started them.

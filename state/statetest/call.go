@@ -17,6 +17,7 @@ import (
 // The first bytes of keys in the database (docs/format.md).
 const (
 	userKeys     = "k"
+	timeKey      = "c"
 	deadlineKeys = "d"
 	workKeys     = "keh"  // the application's keys, the events, and the count of deadlines that were set
 	effectKeys   = "kefg" // the application's keys, the events, and the two queues of deadlines

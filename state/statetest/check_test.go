@@ -58,7 +58,7 @@ func TestMistakesAreFound(t *testing.T) {
 		{"overflow", 2, `^Invariant fails after Apply.*deposit \d{19}`},
 		{"panic", 1, `^Apply panics.*panic +\S*service_test.go:\d+ +\S+deposit`},
 		{"block as id", 3, `^Invariant fails after Apply.*in the same block`},
-		{"Now().Add", 3, `^Apply computes the deadline .*SetDeadlineAfter`},
+		{"Now().Add", 2, `^Apply computes the deadline .*SetDeadlineAfter`},
 		{"no cancel", 3, `^Expire fails for the deadline "hold/1".*CancelDeadline`},
 		{"no cancel, ignored", 3, `^Apply deletes the key "hold/1" but does not cancel`},
 		{"endless", 2, `^deadlines do not end`},
@@ -71,6 +71,8 @@ func TestMistakesAreFound(t *testing.T) {
 		{"map order", 3, `^Query is not deterministic`},
 		{"cache", 2, `^Apply .*package\s+variable`},
 		{"migration fails", 2, `^Migrate fails for version 1: unknown key`},
+		{"migration adds to Now", 0, `^Migrate computes the deadline`},
+		{"goroutines", 80, `key "order".*goroutines`},
 		{"migration copies", 1, `^Invariant fails after Migrate`},
 		{"migration grows", 0, `^Migrate fails for version 1 on a large state`},
 	} {

@@ -70,9 +70,8 @@ func (m *machine) deadlineIn(image statedb.Image, name string) (at, now time.Tim
 }
 
 // checkDeadlines looks for a deadline that has passed when it is set, because it counts from an old agreed time. The
-// user may also have asked for a time in the past, so the operation is repeated with a fresh agreed time.
-func (m *machine) checkDeadlines(s *submission) {
-	c := s.call
+// user may also have asked for a time in the past, so the call is repeated with a fresh agreed time.
+func (m *machine) checkDeadlines(c *call, repeat func(*replica) *call) {
 	for key := range changes(c.before, c.after, deadlineKeys) {
 		name := key[1:]
 		at, now := m.deadlineIn(c.after, name)
@@ -80,12 +79,15 @@ func (m *machine) checkDeadlines(s *submission) {
 			continue
 		}
 		r := m.main.rewound(c)
+		if !r.KeepsTime() { // this call was the first to use the time
+			r.Database().Load(c.before.With(timeKey, m.main.image()), r.seq)
+		}
 		r.refresh()
 		r.seq = c.seq - 1 // the name may depend on the block
-		fresh, _ := m.deadlineIn(r.apply(s.client, s.data, "").after, name)
+		fresh, _ := m.deadlineIn(repeat(r).after, name)
 		if fresh.After(c.clock) {
-			fail(c, staleDeadline, "Apply computes the deadline %q from View.Now, which is still %s, so it expires at once and not after %v",
-				name, formatTime(now), fresh.Sub(c.clock))
+			fail(c, staleDeadline, "%s computes the deadline %q from View.Now, which is still %s, so it expires at once and not after %v",
+				c.function, name, formatTime(now), fresh.Sub(c.clock))
 		}
 	}
 }

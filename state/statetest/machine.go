@@ -204,7 +204,14 @@ func (m *machine) nextVersion() {
 	if m.old != nil && version > m.old.NewestVersion {
 		m.shadow = nil
 	}
-	m.act(func(r *replica) { r.begin(version) })
+	migrate := func(r *replica) *call {
+		first := len(r.log)
+		r.begin(version)
+		return r.log[first]
+	}
+	first := len(m.main.log)
+	m.act(func(r *replica) { migrate(r) })
+	m.checkDeadlines(m.main.log[first], migrate)
 	m.rushed = rushedOperations
 	m.startShadow()
 }

@@ -92,9 +92,10 @@ func (r *replica) restart(rules state.Config) {
 // rewound returns another replica that is as this one was before a call, for an experiment.
 func (r *replica) rewound(c *call) *replica {
 	other := newReplica(r.rules, r.initialData, r.expiriesMax)
-	other.clock, other.seq, other.version, other.number = c.clock, c.seq-1, c.version, c.number-1
+	other.clock, other.seq, other.number = c.clock, c.seq-1, c.number-1
 	other.logging = true
 	other.Database().Load(c.before, other.seq)
+	other.Read(func(v *state.View) { other.version = v.Version() })
 	return other
 }
 

@@ -108,6 +108,12 @@ func (s *service) deposit(tx *state.Tx, user string, amount uint64) error {
 		return fmt.Errorf("incident %d", rand.Int())
 	case "processors":
 		tx.Set("workers", fmt.Append(nil, runtime.GOMAXPROCS(0)))
+	case "goroutines":
+		order := make(chan byte, 3)
+		for i := range byte(3) {
+			go func() { order <- i }()
+		}
+		tx.Set("order", []byte{<-order, <-order, <-order})
 	case "uses time":
 		tx.Now()
 	}
@@ -174,6 +180,10 @@ func (s *service) migrate(tx *state.Tx) error {
 	}
 	if s.mistake == "migration fails" && tx.Get("holds") != nil {
 		return errors.New("unknown key")
+	}
+	if s.mistake == "migration adds to Now" {
+		tx.SetDeadline("migration", tx.Now().Add(time.Hour))
+		return nil
 	}
 	for key, value := range tx.Prefix("old/") {
 		tx.Set("new/"+key[len("old/"):], value)

@@ -38,7 +38,7 @@ func (m *machine) submit(s step, in *input) {
 	if s.kind != replayed {
 		m.checkExpectations(in, now.call)
 	}
-	m.checkDeadlines(now)
+	m.checkDeadlines(now.call, func(r *replica) *call { return r.apply(in.client, in.data, "") })
 	m.count(now)
 	switch {
 	case i < 0:
@@ -125,7 +125,7 @@ func (m *machine) retryRefused() {
 	m.refused = m.refused[max(len(m.refused)-recent, 0):]
 	for _, s := range m.refused {
 		r := m.main
-		now := &call{clock: r.clock, seq: r.seq + 1, version: r.version, number: r.number + 1, before: r.image()}
+		now := &call{clock: r.clock, seq: r.seq + 1, number: r.number + 1, before: r.image()}
 		if c := r.rewound(now).apply(s.client, s.data, ""); c.succeeded() && c.hasEffect() {
 			m.submit(step{kind: replayed}, s.input)
 		}
