@@ -16,12 +16,18 @@ import (
 type Cursor struct {
 	Cluster message.Digest // the cluster id; zero stands for the cluster of the client that uses the cursor
 	Event   uint64         // events are numbered from 1
+	// Generation is the cluster's recovery generation (pbft.Config.Again). It counts only if Cluster is set.
+	Generation uint64
 }
 
-// String returns the cluster id in hexadecimal, a colon and the number. It returns only the number if the id is zero.
+// String returns the cluster id in hexadecimal, a colon and the number. It returns only the number if the id is zero. A
+// generation above 0 follows the id after a dot.
 func (c Cursor) String() string {
 	if c.Cluster.IsZero() {
 		return strconv.FormatUint(c.Event, 10)
+	}
+	if c.Generation > 0 {
+		return fmt.Sprintf("%x.%d:%d", c.Cluster[:], c.Generation, c.Event)
 	}
 	return fmt.Sprintf("%x:%d", c.Cluster[:], c.Event)
 }
@@ -35,12 +41,17 @@ func (c *Cursor) UnmarshalText(text []byte) error {
 	if !named {
 		id, number = "", id
 	}
+	id, again, recovered := strings.Cut(id, ".")
+	if !recovered {
+		again = "0"
+	}
+	generation, badGeneration := strconv.ParseUint(again, 10, 64)
 	cluster, badID := hex.DecodeString(id)
 	event, badNumber := strconv.ParseUint(number, 10, 64)
-	if badID != nil || badNumber != nil || named && len(cluster) != len(c.Cluster) {
-		return fmt.Errorf("client: %.100q is not a cursor; write NUMBER or CLUSTER:NUMBER, with a cluster id of 64 hexadecimal digits", text)
+	if badID != nil || badGeneration != nil || badNumber != nil || named && len(cluster) != len(c.Cluster) {
+		return fmt.Errorf("client: %.100q is not a cursor; write NUMBER, CLUSTER:NUMBER or CLUSTER.GENERATION:NUMBER, with a cluster id of 64 hexadecimal digits", text)
 	}
-	*c = Cursor{Event: event}
+	*c = Cursor{Event: event, Generation: generation}
 	copy(c.Cluster[:], cluster)
 	return nil
 }
@@ -48,6 +59,11 @@ func (c *Cursor) UnmarshalText(text []byte) error {
 // ErrOtherCluster means that a cursor belongs to another cluster, and that the client cannot tell which events the two
 // have in common.
 var ErrOtherCluster = errors.New("client: the cursor belongs to another cluster")
+
+// ErrWithdrawn means that the cluster has executed its log again with a fixed application (pbft.Config.Again) since a
+// cursor was made. Any event up to the cursor may have changed or disappeared.
+var ErrWithdrawn = errors.New("client: the cluster has withdrawn its events, because its recovery generation (again) was increased; " +
+	"discard what was derived from them, and watch from the first event or read the state anew")
 
 // ExpiredError means that the event after a cursor is older than the application's retention.
 type ExpiredError struct {
@@ -72,14 +88,21 @@ func (e *RestoredError) Error() string {
 	return fmt.Sprintf("client: the cluster was restored from a backup; discard the events after %d, and watch from %v", e.Common.Event, e.Common)
 }
 
-func (c *Client) cursor(event uint64) Cursor { return Cursor{c.validator.Cluster(), event} }
+func (c *Client) cursor(generation, event uint64) Cursor {
+	return Cursor{Cluster: c.validator.Cluster(), Event: event, Generation: generation}
+}
+
+// fetchAfter returns the fetch of the events that continue a cursor.
+func fetchAfter(c Cursor) *watch.Fetch {
+	return &watch.Fetch{After: c.Event, Pinned: !c.Cluster.IsZero(), Again: c.Generation}
+}
 
 // LastEvent returns a cursor from which to watch new events. It is after the events of all blocks up to Seen, and
 // before those of any operation that is submitted later. It needs answers from all replicas but f, and fails like
 // Watch.
 func (c *Client) LastEvent(ctx context.Context) (Cursor, error) {
-	r, err := c.surveyEvents(ctx)
-	return c.cursor(r.Last), err
+	r, err := c.surveyEvents(ctx, Cursor{})
+	return c.cursor(r.Generation, r.Last), err
 }
 
 // CheckCursor returns the error with which Watch would begin, or nil. It does not wait for a new event, but needs
@@ -88,15 +111,18 @@ func (c *Client) CheckCursor(ctx context.Context, after Cursor) error {
 	if err := c.checkCluster(ctx, after); err != nil {
 		return err
 	}
-	r, err := c.surveyEvents(ctx)
+	r, err := c.surveyEvents(ctx, after)
 	if err == nil && after.Event < r.Removed {
-		_, err = c.fetch(ctx, &watch.Fetch{After: after.Event})
+		_, err = c.fetch(ctx, fetchAfter(after))
 	}
 	return err
 }
 
-func (c *Client) surveyEvents(ctx context.Context) (watch.Result, error) {
-	return c.fetch(ctx, &watch.Fetch{Survey: true})
+// surveyEvents asks which events exist in the generation of a cursor.
+func (c *Client) surveyEvents(ctx context.Context, of Cursor) (watch.Result, error) {
+	x := fetchAfter(of)
+	x.Survey = true
+	return c.fetch(ctx, x)
 }
 
 // checkCluster returns an error unless a cursor belongs to this cluster.
@@ -112,17 +138,17 @@ func (c *Client) checkCluster(ctx context.Context, after Cursor) error {
 	if err != nil {
 		return err
 	}
-	return &RestoredError{c.cursor(common)}
+	return &RestoredError{c.cursor(0, common)}
 }
 
 // lastInherited returns the last event up to a limit that a block of the backup has emitted, or 0. It searches among
 // confirmed events, so no faulty replica can move the boundary (spec W2).
 func (c *Client) lastInherited(ctx context.Context, limit uint64) (found uint64, _ error) {
-	r, err := c.surveyEvents(ctx)
+	r, err := c.surveyEvents(ctx, c.cursor(0, 0)) // a later generation may have changed the backup's events (spec W6)
 	low, high := r.Removed, min(limit, r.Last)
 	for err == nil && low < high {
 		middle := low + (high-low)/2
-		switch r, err = c.fetch(ctx, &watch.Fetch{After: middle}); {
+		switch r, err = c.fetch(ctx, fetchAfter(c.cursor(0, middle))); {
 		case r.Outcome == watch.Expired:
 			low, found, err = r.Removed, 0, nil
 		case err == nil && r.Events[0].Block <= c.cfg.Genesis.Origin.Block:

@@ -42,7 +42,7 @@ func commonEvent(t *testing.T, truth, lie restoredHistory, cursor uint64) uint64
 	require.ErrorIs(t, c.CheckCursor(t.Context(), Cursor{Cluster: message.Digest{2}}), ErrOtherCluster)
 
 	ended := make(chan error, 1)
-	go func() { ended <- c.CheckCursor(t.Context(), Cursor{g.Origin.Cluster, cursor}) }()
+	go func() { ended <- c.CheckCursor(t.Context(), Cursor{Cluster: g.Origin.Cluster, Event: cursor}) }()
 	for step, rounds := 0, 0; len(ended) == 0; rounds++ {
 		require.Less(t, rounds, 50)
 		c.mu.Lock()

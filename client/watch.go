@@ -40,25 +40,25 @@ type Event struct {
 // so a slow loop delays nobody. Watch waits through failures of replicas and follows changes of members. Concurrent
 // watches of one client share messages.
 //
-// The sequence ends after one error: an *ExpiredError, a *RestoredError, ErrOtherCluster, ErrWatchDenied, ErrNoEvents,
-// ErrClosed or the error of ctx. It also fails as Do does if the replicas refuse this client's connections, and if
-// their application cannot read an event or is not deterministic.
+// The sequence ends after one error: an *ExpiredError, a *RestoredError, ErrWithdrawn, ErrOtherCluster, ErrWatchDenied,
+// ErrNoEvents, ErrClosed or the error of ctx. It also fails as Do does if the replicas refuse this client's
+// connections, and if their application cannot read an event or is not deterministic.
 func (c *Client) Watch(ctx context.Context, after Cursor) iter.Seq2[[]Event, error] {
 	return func(yield func([]Event, error) bool) {
 		if err := c.checkCluster(ctx, after); err != nil {
 			yield(nil, err)
 			return
 		}
-		for number := after.Event; ; {
-			r, err := c.fetch(ctx, &watch.Fetch{After: number})
+		for at := after; ; {
+			r, err := c.fetch(ctx, fetchAfter(at))
 			if err != nil {
 				yield(nil, err)
 				return
 			}
 			batch := make([]Event, len(r.Events))
 			for i, e := range r.Events {
-				number++
-				batch[i] = Event{c.cursor(number), e.Block, bytes.Clone(e.Data)}
+				at = c.cursor(r.Generation, at.Event+1)
+				batch[i] = Event{at, e.Block, bytes.Clone(e.Data)}
 			}
 			if !yield(batch, nil) {
 				return
@@ -104,7 +104,9 @@ func (c *Client) watchError(r *watch.Result) error {
 	case watch.Confirmed:
 		return nil
 	case watch.Expired:
-		return &ExpiredError{c.cursor(r.Removed)}
+		return &ExpiredError{c.cursor(r.Generation, r.Removed)}
+	case watch.Withdrawn:
+		return ErrWithdrawn
 	case watch.Unsupported:
 		return ErrNoEvents
 	case watch.Denied:

@@ -217,13 +217,13 @@ func TestLongEvents(t *testing.T) {
 }
 
 func TestCursorText(t *testing.T) {
-	for _, want := range []client.Cursor{{}, {Event: 7}, {Cluster: message.Digest{31: 1}, Event: 1<<64 - 1}} {
+	for _, want := range []client.Cursor{{}, {Event: 7}, {Cluster: message.Digest{31: 1}, Event: 1<<64 - 1}, {Cluster: message.Digest{1}, Generation: 2}} {
 		got := client.Cursor{Cluster: message.Digest{9}}
 		require.NoError(t, got.UnmarshalText([]byte(want.String())))
 		require.Equal(t, want, got)
 	}
 	id := strings.Repeat("ab", 32)
-	for _, bad := range []string{"", ":1", "-1", "1 ", "ab:1", id, id + ":", id + "ab:1", id + ":1:2", "18446744073709551616"} {
+	for _, bad := range []string{"", ":1", "-1", "1 ", "ab:1", id, id + ":", id + "ab:1", id + ":1:2", id + ".:1", id + ".1.1:1", ".1:1", "1.1", "18446744073709551616"} {
 		require.ErrorContains(t, new(client.Cursor).UnmarshalText([]byte(bad)), "is not a cursor")
 	}
 }

@@ -96,6 +96,7 @@ func TestLastingErrorsStopAnEventSource(t *testing.T) {
 	}{
 		{&client.ExpiredError{Oldest: cursor(7)}, cursorExpired, new(cursor(7))},
 		{&client.RestoredError{Common: cursor(3)}, cursorRestored, new(cursor(3))},
+		{client.ErrWithdrawn, withdrawn, nil},
 		{client.ErrOtherCluster, cursorForeign, nil},
 		{client.ErrWatchDenied, forbidden, nil},
 		{client.ErrNoEvents, unsupported, nil},

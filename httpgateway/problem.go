@@ -36,6 +36,7 @@ var (
 	tooSlow        = kind("too-slow", http.StatusRequestTimeout, "The request has arrived too slowly", "")
 	cursorExpired  = kind("cursor-expired", http.StatusGone, "The cursor is older than the retention", "")
 	cursorRestored = kind("cluster-restored", http.StatusGone, "The cluster was restored from a backup", "")
+	withdrawn      = kind("events-withdrawn", http.StatusGone, "A fix of the application has withdrawn the events", "")
 	cursorForeign  = kind("other-cluster", http.StatusGone, "The cursor belongs to another cluster", "")
 	tooLarge       = kind("too-large", http.StatusRequestEntityTooLarge, "The body is too large", "")
 	keyReused      = kind("key-reused", http.StatusUnprocessableEntity, "The idempotency key belongs to another request", "")
@@ -96,6 +97,8 @@ func explain(err error) *problem {
 	case errors.As(err, &restored):
 		p = cursorRestored
 		p.Cursor = &restored.Common
+	case errors.Is(err, client.ErrWithdrawn):
+		p = withdrawn
 	case errors.Is(err, client.ErrOtherCluster):
 		p = cursorForeign
 	}

@@ -21,10 +21,11 @@ type Block struct {
 	// InitialData is what the founders have given the application in the genesis. It is the same in every block.
 	InitialData string
 
-	batch     exec.Batch
-	lent      *Block // the replica's own Block, of which this may be a copy; nil if a test has made it
-	unspent   []Op   // the operations as the replica has lent them, until Each is called
-	postponed []bool // by operation; nil if none is postponed
+	batch      exec.Batch
+	lent       *Block          // the replica's own Block, of which this may be a copy; nil if a test has made it
+	unspent    []Op            // the operations as the replica has lent them, until Each is called
+	postponed  []bool          // by operation; nil if none is postponed
+	unfinished *exec.Operation // at which a panic has ended Each
 }
 
 // Op is one operation, which is executed exactly once. Session, Number and Index identify it. An operation that a
@@ -55,7 +56,8 @@ func init() { exec.Bind = func(app any) exec.App { return bind(app.(Application)
 
 // bind returns an application as package exec calls it.
 func bind(app Application) exec.App {
-	a := exec.App{Value: app, Execute: (&blockRunner{app: app}).execute, Digest: app.Digest}
+	runner := &blockRunner{app: app}
+	a := exec.App{Value: app, Execute: runner.execute, Unfinished: func() *exec.Operation { return runner.unfinished }, Digest: app.Digest}
 	if v, ok := app.(Versioned); ok {
 		a.Versions = v.Versions
 	}
@@ -73,6 +75,8 @@ type blockRunner struct {
 	app      Application
 	ops      []Op     // memory that is used again for each block
 	payloads [][]byte // likewise
+
+	unfinished *exec.Operation // of the last block
 }
 
 // opsKeptMax bounds the memory that is kept from one block to the next. A block of empty operations can have very many.
@@ -100,6 +104,7 @@ func (x *blockRunner) execute(batch exec.Batch) [][]byte {
 		x.ops = nil
 	}
 	defer clear(b.Ops)
+	defer func() { x.unfinished = b.unfinished }()
 	b.lent, b.unspent = &b, b.Ops
 	results := x.app.Execute(&b)
 	return batch.Postpone(results, b.postponed)

@@ -35,6 +35,13 @@ func (b *Budget) Charge(written, result int) bool {
 func (b *Block) Each(execute func(op Op, budget *Budget) []byte) [][]byte {
 	budget := &Budget{accounts: exec.NewBudget(b.batch), applies: b.takeBudget()}
 	results := make([][]byte, len(b.Ops))
+	finished := 0
+	defer func() {
+		if finished < len(b.Ops) && b.lent != nil {
+			op := &b.Ops[finished]
+			b.lent.unfinished = &exec.Operation{Position: finished + 1, Client: op.Client, Data: op.Data}
+		}
+	}()
 	for i := range b.Ops {
 		op := &b.Ops[i]
 		if !b.Postponed(i) && budget.accounts.Begin(op.Client, op.Session, len(op.Data)) {
@@ -44,6 +51,7 @@ func (b *Block) Each(execute func(op Op, budget *Budget) []byte) [][]byte {
 			results[i] = nil
 			b.postpone(i)
 		}
+		finished++
 	}
 	return results
 }

@@ -60,7 +60,8 @@ type Config struct {
 
 	// Again is the recovery generation. Increase it by one on every replica, in any order, when you deploy a fix that
 	// changes past results and an error tells you to. The replicas then execute their logs again and agree on the new
-	// state (spec C6). It never decreases. Discard the state of a Durable application first.
+	// state (spec C6). It never decreases. Discard the state of a Durable application first, unless it is on package
+	// state, which rebuilds itself. Watches from earlier cursors fail with client.ErrWithdrawn.
 	Again uint64
 	// AcceptSnapshot names the block of the snapshot with which the generation Again begins, whatever state that
 	// snapshot restores to. Set it to the same block on every replica, and increase Again, when a RestoreError tells

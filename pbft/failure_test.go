@@ -119,7 +119,7 @@ func TestApplicationFails(t *testing.T) {
 		name, says string
 		app        *rogue
 	}{
-		{"panic", "panic after block 4: no such account", &rogue{
+		{"panic", "panic in block 5: no such account", &rogue{
 			from: 5, execute: func(*pbft.Block, [][]byte) [][]byte { panic("no such account") },
 		}},
 		{"too few results", "block 5 has 1 operations and 0 results", &rogue{

@@ -35,7 +35,7 @@ func TestPanicIsAnErrorOfOneLine(t *testing.T) {
 		fail.Store(true)
 		c.submit(1, "wrong")
 		<-c.reps[0].Done()
-		require.Regexp(t, `panic after block \d+: assignment to entry in nil map \(panic_test\.go:\d+\)$`, c.reps[0].Err().Error())
+		require.Regexp(t, `panic in block \d+: assignment to entry in nil map \(panic_test\.go:\d+\)\. Fix the application and restart.*$`, c.reps[0].Err().Error())
 		require.Equal(t, c.reps[0].Err(), c.reps[0].Close())
 		require.Equal(t, 1, strings.Count(lines.String(), "runtime/debug.Stack"))
 	})

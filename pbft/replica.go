@@ -141,7 +141,8 @@ func (r *Replica) recover() error {
 	}
 	r.life.Explain = func(err error) error {
 		r.exec.ShowResults(err)
-		return from.Origin.BlameTrial(from.Origin.Explain(exportStartError(err)))
+		err = from.Origin.BlameTrial(from.Origin.Explain(exportStartError(err)))
+		return boot.NameStorage(cfg.Application, err)
 	}
 	if err := r.exec.TryMigrations(); err != nil {
 		return from.Origin.BlameTrial(err)

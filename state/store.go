@@ -14,6 +14,9 @@ import (
 
 // Store is the pbft.Application of a Config. The replica calls its methods. Embed it to add others, such as that of
 // pbft.ClientAdmitter.
+//
+// After pbft.Config.Again has risen, the starting replica has the Store begin anew from the empty state, and calls
+// Applied once more. A type that embeds the Store must not rely on what it has read from it before that.
 type Store struct {
 	extensionPoint
 
@@ -23,6 +26,7 @@ type Store struct {
 	db *statedb.DB
 
 	onFailure func(function, subject string, err error)
+	expiring  *string // the deadline for which Config.Expire was called and has not returned
 }
 
 type extensionPoint = extension.Point

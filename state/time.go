@@ -86,7 +86,9 @@ func (x *execution) expire(tx *Tx, d deadline) {
 	}
 	tx.CancelDeadline(d.name)
 	tx.Keep()
+	x.store.expiring = &d.name
 	err := tx.run(func() error { return x.store.cfg.Expire(tx, d.name) })
+	x.store.expiring = nil
 	if err != nil {
 		x.db().UndoTo(tx.kept)
 		x.store.reportFailure("Expire", d.name, err)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/reads"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -19,6 +20,7 @@ var eventLies = []Behaviour{
 	{"false-expiry", "claims to have removed the next event; breaks watchers that believe one replica's retention", "spec W3", newFalseExpiry},
 	{"deny-events", "refuses every watcher; breaks watchers that give up at the first refusal", "spec W3", newDenyEvents},
 	{"false-last", "understates or overstates its last event; breaks watchers that believe one replica's range", "spec W3", newFalseLast},
+	{"false-generation", "misstates or omits its recovery generation; breaks watchers that believe one replica's generation", "spec W6", newFalseGeneration},
 }
 
 // withEvents returns a Sender that passes the core's EVENTS to f, and sends all other messages unchanged.
@@ -77,6 +79,18 @@ func newDenyEvents(e *Env) Sender {
 func newFalseLast(e *Env) Sender {
 	return withEvents(e, func(to message.ReplicaID, m message.Events) {
 		e.Send(to, &message.Events{ID: m.ID, Seq: m.Seq + 1<<20, Last: e.anyNumber(m.Last)})
+	})
+}
+
+func newFalseGeneration(e *Env) Sender {
+	return withEvents(e, func(to message.ReplicaID, m message.Events) {
+		own, stated := reads.GenerationOf(&m)
+		m.Reason = nil
+		if stated && e.Draw("omit", 4) > 0 {
+			lies := []uint64{0, own.Again + 1, e.anyNumber(own.Again)}
+			m.Reason = reads.Generation{Again: lies[e.Draw("generation", 3)], Legacy: e.Draw("legacy", 2) == 0}.Encode()
+		}
+		e.Send(to, &m)
 	})
 }
 

@@ -58,7 +58,7 @@ func (h *host) onWatch(c *simClient, m *message.Watch) {
 
 // serveWatch answers a WATCH or parks it.
 func (h *host) serveWatch(c *simClient, p *reads.Pending, more func() bool) {
-	switch m, err := h.app.AnswerWatch(p.Client, p.Watch, more); {
+	switch m, err := h.app.AnswerWatch(p.Client, p.Watch, reads.Generation{Again: h.fix.again}, more); {
 	case err != nil:
 		h.w.fail("W1", fmt.Sprintf("replica %d cannot %v", h.at, err))
 	case m == nil:

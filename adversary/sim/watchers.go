@@ -37,7 +37,8 @@ type watching struct {
 	watcher *watch.Watcher // of the current process; nil if the scenario has no watches
 	src     Source
 	alarm   events.Alarm
-	cursors [watchCount]uint64 // they outlast a process
+	cursors [watchCount]uint64  // they outlast a process
+	pinned  [watchCount]*uint64 // the generation of each cursor, or nil
 }
 
 // withWatches has clients watch, often with a retention that is shorter than the events of one block.
@@ -81,6 +82,9 @@ func (c *simClient) fetchEvents(i int) {
 	}
 	later(func(watcher *watch.Watcher) {
 		x := &watch.Fetch{After: s.cursors[i], Tag: i}
+		if again := s.pinned[i]; again != nil {
+			x.Pinned, x.Again = true, *again
+		}
 		if i == fickleWatch && chance(s.src, "survey", 50) {
 			x.Survey, x.AtLeast = true, c.ackedAt
 		}
@@ -129,7 +133,9 @@ func (c *simClient) onFetched(x *watch.Fetch) {
 			keepers += c.model().powers[h.id]
 		}
 	}
+	c.checkGeneration(x)
 	switch {
+	case x.Outcome == watch.Withdrawn: // the simulated events are the same in each generation
 	case x.Outcome == watch.Confirmed && !x.Survey:
 		w.Sometimes(watchSwitched, c.epochs.Epoch() > 0)
 		for _, e := range x.Events {
@@ -153,6 +159,18 @@ func (c *simClient) onFetched(x *watch.Fetch) {
 	}
 	w.hashEvent(9, uint64(c.id), uint64(i), *cursor)
 	c.fetchEvents(i)
+}
+
+// checkGeneration checks that no faulty replica has chosen or ended the generation of a watch, and notes it (spec W6).
+func (c *simClient) checkGeneration(x *watch.Fetch) {
+	reached, pinned := x.Generation, new(x.Generation)
+	if x.Outcome == watch.Withdrawn {
+		reached, pinned = x.Again+1, nil
+	}
+	if !slices.ContainsFunc(c.w.hosts, func(h *host) bool { return !h.faulty && h.fix.again >= reached }) {
+		c.w.fail("W6", fmt.Sprintf("client %d believes in recovery generation %d, which no correct replica has reached", c.id, reached))
+	}
+	c.watching.pinned[x.Tag.(int)] = pinned
 }
 
 // awaitsWatchers reports whether a watch lacks events up to a block. It need not get them while a replica runs a

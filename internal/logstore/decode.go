@@ -83,7 +83,7 @@ var slotNames = map[uint8]string{
 	slotCheckpoint: "own checkpoint", slotCheckpoint + 1: "own checkpoint", slotChange: "own view change", slotNewView: "new view",
 	slotStable: "stable checkpoint", slotTables: "places of session tables", slotLeave: "reason to leave a view",
 	slotForgotten: "forgotten vote", slotMute: "newcomer", slotProgram: "program", slotAgain: "times that the application was mended",
-	slotFirst: "first block", slotEpochs: "epoch certificates",
+	slotFirst: "first block", slotEpochs: "epoch certificates", slotRaised: "generation of cursors",
 }
 
 func decodeSlot(slot uint8, b []byte) (l Record, err error) {
@@ -101,7 +101,7 @@ func decodeSlot(slot uint8, b []byte) (l Record, err error) {
 		for ; len(b) >= 8; b = b[8:] {
 			l.Note += fmt.Sprintf(" %d", binary.BigEndian.Uint64(b))
 		}
-	case slotMute, slotAgain, slotFirst:
+	case slotMute, slotAgain, slotRaised, slotFirst:
 		if len(b) != 8 {
 			break
 		}

@@ -29,6 +29,7 @@ const (
 	slotFirst       = 16 // the block from which on the log has all blocks, unless that is block 1
 	slotOffer       = 17 // the highest version offer that this replica may have signed
 	slotEpochs      = 18 // the certificates of all epochs that have ended (spec G6)
+	slotRaised      = 19 // like slotAgain, but releases up to 0.4 do not write it (spec W6)
 	slotEvidence    = 32 // and above: one for each culprit and kind
 	evidenceKinds   = 7
 	evidenceSlots   = 256 - slotEvidence

@@ -137,6 +137,9 @@ func (s *Store) Learner() bool { return s.owner.Learner }
 // Again returns the recovery generation in which the log was executed last (spec C6).
 func (s *Store) Again() uint64 { return s.number(slotAgain) }
 
+// AgainIsLegacy reports whether the log entered its generation under a release whose cursors had none (spec W6).
+func (s *Store) AgainIsLegacy() bool { return s.number(slotRaised) < s.Again() }
+
 // Program returns the name of the program whose results the log has, or "" if they are void (spec X9).
 func (s *Store) Program() string { return string(s.log.State(slotProgram)) }
 
@@ -144,6 +147,9 @@ func (s *Store) Program() string { return string(s.log.State(slotProgram)) }
 // snapshots and the state of a durable application belong to it from here on (spec C6).
 func (s *Store) SetProgram(name string, again uint64) error {
 	raised := again > s.Again()
+	if raised {
+		s.deferred.put(numberRecord(slotRaised, again))
+	}
 	if raised || name != s.Program() {
 		s.deferred.put(storage.Record{Slot: slotProgram, Data: []byte(name)}, numberRecord(slotAgain, again))
 	}

@@ -30,6 +30,15 @@ func (s *Store) SaveTable(seq message.Seq, table *session.Table) error {
 	return s.save(append(tableRecords(seq, table), tablesRecord([]message.Seq{seq}))...)
 }
 
+// StageTable is like SaveTable, but writes nothing before the next Flush. If table is nil, none counts from then on.
+func (s *Store) StageTable(seq message.Seq, table *session.Table) {
+	s.deferred.put(tablesRecord(nil)) // first, because a crash may cut short a table that replaces one of the same block
+	if table != nil {
+		s.deferred.put(append(tableRecords(seq, table), tablesRecord([]message.Seq{seq}))...)
+		s.savedTable.Store(uint64(seq))
+	}
+}
+
 // KeepTables makes durable which of the session tables in the log count.
 func (s *Store) KeepTables(tables []message.Seq) error {
 	if n := len(tables); n > 0 {

@@ -155,6 +155,11 @@ func (n *node) adviseOnApplication(p *process, err error) bool {
 		stored := n.database.state.seq
 		n.database = &database{}
 		return c.config.Bursts && c.ancestry != nil && 0 < stored && stored < c.genesis.Origin.Block
+	case isDiscardState(err) && c.config.App == appStore && strings.Contains(err.Error(), "Config.Again was increased"):
+		return false // it must rebuild itself
+	case isDiscardState(err) && strings.Contains(err.Error(), "cannot be rebuilt"):
+		n.database = &database{}
+		return n.logDamaged || n.snapshotsDamaged || n.amnesic || n.byzantine
 	case isDiscardState(err):
 		c.reach(reachDiscard)
 		stored := n.database.state.seq
@@ -197,6 +202,7 @@ func (n *node) needsFix() bool { return n.program.wrong || n.again < n.cluster.f
 func (n *node) deployFix() {
 	c := n.cluster
 	c.again = c.fixAgain()
+	c.watches.again.Store(c.again)
 	raised, wasWrong := n.again < c.again, n.program.wrong
 	n.program.wrong, n.again = false, c.again
 	n.stop()

@@ -25,6 +25,8 @@ import (
 
 var stateFlag = flag.Bool("state", false, "the application of every generated schedule is on package state, except with -goals")
 
+const reachRebuild = "(store rebuilt for a new generation)"
+
 // drawStore moves a quarter of the durable applications with faithful snapshots onto package state. It leaves the rest
 // of a seed's schedule as it is.
 func drawStore(seed uint64, s schedule) schedule {
@@ -48,6 +50,8 @@ type store struct {
 	block   *pbft.Block // that is being executed
 	holding atomic.Bool // some hold has not expired
 	crashed func()      // leaves the files to the next process as they are at the first call
+
+	mayRebuild bool // no start has succeeded yet in its recovery generation
 }
 
 // openStore opens the database of a model's process.
@@ -56,7 +60,7 @@ func openStore(model *app) (*store, error) {
 	if db.files == nil {
 		db.files = vfs.NewCrashableMem()
 	}
-	s := &store{model: model, crashed: sync.OnceFunc(func() {
+	s := &store{model: model, mayRebuild: p.node.startedAgain < p.again, crashed: sync.OnceFunc(func() {
 		c := p.node.struck.Load()
 		db.crash(c != nil && c.power, model.cluster.config.Seed)
 	})}
@@ -146,7 +150,8 @@ func (s *store) load() error {
 	s.noteHolds()
 	loaded, err := s.read()
 	if err == nil {
-		loaded.seq, err = s.Applied()
+		loaded.seq, err = s.Store.Applied()
+		s.checkDurable(loaded.seq)
 	}
 	s.model.mu.Lock()
 	defer s.model.mu.Unlock()
@@ -180,13 +185,23 @@ func (s *store) Query(q pbft.Query) ([]byte, error) {
 	return s.model.Query(q)
 }
 
-// Applied checks that no durable block is lost. The replica would hide that by executing it again.
+// Applied lets the model follow a rebuild.
 func (s *store) Applied() (message.Seq, error) {
 	seq, err := s.Store.Applied()
-	if before := s.promise(seq); seq < before {
+	if p := s.model.process; s.block == nil && s.mayRebuild && seq != s.model.state().seq { // it has switched databases
+		p.node.cluster.reach(reachRebuild)
+		s.promise(0)
+		return seq, cmp.Or(err, s.load())
+	}
+	s.checkDurable(seq)
+	return seq, err
+}
+
+// checkDurable checks that no durable block is lost. The replica would hide that by executing it again.
+func (s *store) checkDurable(seq message.Seq) {
+	if before := s.promise(seq); seq < before && (s.block != nil || !s.mayRebuild) {
 		s.model.cluster.fail("durability", "the state of %v is at block %d, but block %d was durable", s.model.process.node, seq, before)
 	}
-	return seq, err
 }
 
 // promise records the block that must survive a crash, and returns the one before. A dead process promises nothing.
@@ -240,4 +255,19 @@ func TestStoreThroughTheLifeOfACluster(t *testing.T) {
 	for _, what := range []string{"power-failure", "discard-database", reachStateTransfer, reachRestoreEpochs, reachRestoreState, reachDeadline} {
 		require.Positive(t, r.reached[what], what)
 	}
+}
+
+// The stores rebuild themselves and the watches begin anew, beside a member that lies about its generation (spec C6,
+// W6).
+func TestStoreThroughAFix(t *testing.T) {
+	load, all := action{Do: "load", N: 8}, []int{0, 1, 2, 3}
+	s := schedule{config{
+		Seed: 1, Replicas: 4, Interval: 4, Segment: 4 << 10, App: appStore, Wrong: all, Watch: 100,
+		Level: message.NewestLevel(), Byzantine: []int{1}, Behaviour: "false-generation",
+	}, []action{load, {Do: "tricky"}, load, {Do: "fix", On: all}, {Do: "power-failure", On: all}, load}}
+	r := run(t, s)
+	require.True(t, passed(t, s, r))
+	require.GreaterOrEqual(t, r.reached[reachRebuild], 3)
+	require.Equal(t, 2*clientCount, r.reached[reachLostEvents])
+	require.Zero(t, r.reached[reachDiscard])
 }

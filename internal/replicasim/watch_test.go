@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,8 +20,9 @@ var watchFlag = flag.Bool("watch", false, "clients watch events in every generat
 
 // Milestones of the schedules with watches.
 const (
-	reachExpired   = "(expired cursor)"
-	reachInherited = "(cursor that continues after a restore)"
+	reachExpired    = "(expired cursor)"
+	reachLostEvents = "(withdrawn cursor)"
+	reachInherited  = "(cursor that continues after a restore)"
 )
 
 // eventBytes is the part of an entry that makes its event. No wrong program changes it.
@@ -52,6 +54,7 @@ type watches struct {
 	mu      sync.Mutex
 	cursors [2 * clientCount]client.Cursor
 	events  []message.Event // as the first replica has emitted each
+	again   atomic.Uint64   // the highest generation that was deployed
 }
 
 func (w *watches) emit(e entry) {
@@ -96,6 +99,9 @@ func (c *cluster) advance(cursor *client.Cursor, events []client.Event, err erro
 		if n := cursor.Event; e.Cursor.Event != n+1 || n >= uint64(len(w.events)) || !reflect.DeepEqual(w.events[n], message.Event{Block: e.Block, Data: e.Data}) {
 			c.fail("event", "a watch after event %d has got %+v", n, e)
 		}
+		if e.Cursor.Generation > w.again.Load() || !cursor.Cluster.IsZero() && e.Cursor.Generation != cursor.Generation {
+			c.fail("generation", "a watch has passed from %v to %v", *cursor, e.Cursor)
+		}
 		*cursor = e.Cursor
 	}
 	removed := c.config.removedBy(len(w.events))
@@ -106,6 +112,9 @@ func (c *cluster) advance(cursor *client.Cursor, events []client.Event, err erro
 	case expired != nil && cursor.Event < expired.Oldest.Event && expired.Oldest.Event <= removed:
 		c.reach(reachExpired)
 		*cursor = expired.Oldest
+	case errors.Is(err, client.ErrWithdrawn) && (cursor.Generation < w.again.Load() || c.ancestry != nil && w.again.Load() > 0):
+		c.reach(reachLostEvents)
+		*cursor = client.Cursor{}
 	case restored != nil, errors.Is(err, client.ErrOtherCluster):
 		want := min(cursor.Event, uint64(len(w.upTo(c.genesis.Origin.Block))))
 		if *cursor = (client.Cursor{}); restored != nil {

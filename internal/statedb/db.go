@@ -46,6 +46,7 @@ const (
 type DB struct {
 	fs      vfs.FS
 	dir     string
+	name    string // of the open database in dir: currentName, except during a rebuild
 	options Options
 	lock    io.Closer
 	failure atomic.Pointer[error]

@@ -37,7 +37,7 @@ func Open(dir string, o Options) (d *DB, err error) {
 	if dir == InMemory {
 		return openMemory(), nil
 	}
-	d = &DB{fs: vfs.Default, dir: dir, options: o, read: make(map[string][]byte)}
+	d = &DB{fs: vfs.Default, dir: dir, name: currentName, options: o, read: make(map[string][]byte)}
 	if mounted, ok := Mounts.Load(dir); ok {
 		d.fs = mounted.(vfs.FS)
 	}
@@ -102,10 +102,10 @@ func (d *DB) prepare() error {
 	if err != nil || found {
 		return err
 	}
-	if err := cmp.Or(d.syncParents(), d.build(func(*head, *pebble.Batch) error { return nil })); err != nil {
+	if err := cmp.Or(d.syncParents(), d.buildEmpty()); err != nil {
 		return err
 	}
-	return d.install()
+	return d.install(newName)
 }
 
 // tableBlockBytes is the size at which Pebble ends a block of a table, which is the unit in which it reads.
@@ -140,7 +140,7 @@ func (d *DB) pebbleOptions() *pebble.Options {
 func (d *DB) openCurrent() (err error) {
 	o := d.pebbleOptions()
 	o.ErrorIfNotExists = true
-	if d.pebble, err = pebble.Open(d.path(currentName), o); err != nil {
+	if d.pebble, err = pebble.Open(d.path(d.name), o); err != nil {
 		return err
 	}
 	d.batch = d.pebble.NewBatch()
@@ -164,18 +164,28 @@ func (d *DB) build(fill func(*head, *pebble.Batch) error) error {
 	return d.Fail(errors.Join(err, db.Close()))
 }
 
-// install replaces the current database, which is closed, by the new one. A crash between the two renames leaves the
+func (d *DB) buildEmpty() error { return d.build(func(*head, *pebble.Batch) error { return nil }) }
+
+// install replaces the current database, which is closed, by the named one. A crash between the two renames leaves the
 // empty state, and the replica then restores the snapshot again.
-func (d *DB) install() error {
-	if d.exists(currentName) {
-		if err := d.fs.Rename(d.path(currentName), d.path(oldName)); err != nil {
+func (d *DB) install(name string) error {
+	if d.exists(d.name) {
+		// Without the sync, a power failure could bring the old database back and lose a rebuilt one.
+		if err := cmp.Or(d.fs.Rename(d.path(d.name), d.path(oldName)), d.syncDir(d.dir)); err != nil {
 			return err
 		}
 	}
-	if err := cmp.Or(disk{d.fs, d}.Rename(d.path(newName), d.path(currentName)), d.Err(), d.syncDir(d.dir)); err != nil {
+	if err := cmp.Or(disk{d.fs, d}.Rename(d.path(name), d.path(d.name)), d.Err(), d.syncDir(d.dir)); err != nil {
 		return err
 	}
 	return d.fs.RemoveAll(d.path(oldName))
+}
+
+// switchTo closes the open database, renames another one, and opens that.
+func (d *DB) switchTo(from, to string) error {
+	d.dropPending()
+	d.gaps, d.name = gaps{}, to
+	return cmp.Or(d.do(d.closeCurrent), d.do(func() error { return d.install(from) }), d.do(d.openCurrent))
 }
 
 // closeCurrent waits for the snapshots that are being written, and cancels those that have not begun.

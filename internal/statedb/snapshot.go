@@ -180,9 +180,7 @@ func (d *DB) Restore(r io.Reader) error {
 		if err := d.build(fill); err != nil || invalid != nil {
 			return errors.Join(err, d.fs.RemoveAll(d.path(newName)))
 		}
-		d.dropPending()
-		d.gaps = gaps{}
-		return cmp.Or(d.do(d.closeCurrent), d.do(d.install), d.do(d.openCurrent))
+		return d.switchTo(newName, d.name)
 	})
 	return cmp.Or(err, unreadable(invalid))
 }

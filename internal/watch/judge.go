@@ -17,6 +17,7 @@ const (
 	Unsupported                // the application has no events
 	Denied                     // Reason is set if f+1 members give the same
 	Failed                     // the members cannot read the next event, or their events differ
+	Withdrawn                  // the members are in a later recovery generation
 )
 
 // Result is what the members' answers show.
@@ -26,6 +27,7 @@ type Result struct {
 	// A correct member has removed the event Removed, and one has emitted the event Last.
 	Removed, Last uint64
 	Reason        []byte
+	Generation    uint64 // to which the events and their numbers belong
 }
 
 func lastOf(m *message.Events) uint64    { return m.Last }
@@ -60,11 +62,11 @@ func (w *Watcher) vouched(counts func(*voter) bool, number func(*message.Events)
 
 // agreed returns an event that follows after, and that f+1 members have sent or may still send. It returns nil if there
 // is none.
-func (w *Watcher) agreed(after uint64, maySend func(*voter) bool) *message.Event {
+func (w *Watcher) agreed(generation, after uint64, maySend func(*voter) bool) *message.Event {
 	for i := range w.voters {
 		e := w.voters[i].event(after)
 		same := func(v *voter) bool {
-			if other := v.event(after); other != nil {
+			if other := v.event(after); other != nil && v.matches(generation) {
 				return other.Block == e.Block && bytes.Equal(other.Data, e.Data)
 			}
 			return maySend(v)
@@ -77,23 +79,34 @@ func (w *Watcher) agreed(after uint64, maySend func(*voter) bool) *message.Event
 }
 
 // confirmed returns the event that follows after if f+1 members have sent it, or else nil (spec W2).
-func (w *Watcher) confirmed(after uint64) *message.Event {
-	return w.agreed(after, func(*voter) bool { return false })
+func (w *Watcher) confirmed(generation, after uint64) *message.Event {
+	return w.agreed(generation, after, func(*voter) bool { return false })
 }
 
 // judge returns the confirmed events of a fetch. It gives up only if the next event cannot be confirmed, whatever the
 // silent and the lagging members will say (spec W3).
 func (w *Watcher) judge(x *Fetch) (r Result) {
-	for e := w.confirmed(x.After); e != nil; e = w.confirmed(x.After + uint64(len(r.Events))) {
+	generation := w.wanted(x)
+	for e := w.confirmed(generation, x.After); e != nil; e = w.confirmed(generation, x.After+uint64(len(r.Events))) {
 		r.Outcome, r.Events = Confirmed, append(r.Events, *e)
 	}
-	expired := func(v *voter) bool { return v.serves() && v.answer.Removed > x.After }
-	maySend := func(v *voter) bool { return v.event(x.After) == nil && (!v.fresh(x) || v.serves() && !expired(v)) }
+	expired := func(v *voter) bool { return v.serves() && v.matches(generation) && v.answer.Removed > x.After }
+	maySend := func(v *voter) bool {
+		if !v.matches(generation) {
+			return !v.withdraws(x)
+		}
+		return v.event(x.After) == nil && (!v.fresh(x) || v.serves() && !expired(v))
+	}
 	switch {
-	case r.Outcome == Confirmed || w.weak(maySend) || w.agreed(x.After, maySend) != nil:
+	case r.Outcome == Confirmed:
+		r.Generation = w.stamp(generation)
 		return r
+	case w.weak(maySend) || w.agreed(generation, x.After, maySend) != nil:
+		return r
+	case w.weak(func(v *voter) bool { return v.withdraws(x) }):
+		return Result{Outcome: Withdrawn}
 	case w.weak(expired):
-		return Result{Outcome: Expired, Removed: w.vouched(expired, removedOf)}
+		return Result{Outcome: Expired, Removed: w.vouched(expired, removedOf), Generation: w.stamp(generation)}
 	}
 	return w.refusal(x)
 }
@@ -101,14 +114,15 @@ func (w *Watcher) judge(x *Fetch) (r Result) {
 // survey returns which events exist, once all members but f have sent their range. With fewer, a faulty member could
 // lower the last event (spec W3).
 func (w *Watcher) survey(x *Fetch) Result {
-	counts := func(v *voter) bool { return v.fresh(x) && v.serves() }
+	generation := w.stamp(w.wanted(x))
+	counts := func(v *voter) bool { return v.fresh(x) && v.serves() && v.matches(generation) }
 	switch {
 	case w.most(func(v *voter) bool { return v.fresh(x) && !v.serves() }):
 		return w.refusal(x)
 	case w.most(counts):
-		return Result{Outcome: Confirmed, Removed: w.vouched(counts, removedOf), Last: w.vouched(counts, lastOf)}
+		return Result{Outcome: Confirmed, Removed: w.vouched(counts, removedOf), Last: w.vouched(counts, lastOf), Generation: generation}
 	}
-	return Result{}
+	return w.withdrawal(x)
 }
 
 // refusal returns why a fetch cannot succeed, as far as f+1 members agree on that.

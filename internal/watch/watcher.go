@@ -1,8 +1,9 @@
-// Package watch has the decisions of a client that follows an application's events (spec W2, W3, W5). It is a pure
+// Package watch has the decisions of a client that follows an application's events (spec W2, W3, W5, W6). It is a pure
 // state machine, which the client and the simulator share.
 package watch
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -26,6 +27,8 @@ type Config struct {
 // Fetch is one wait for events. The driver sets the fields before Result, and then calls Watcher.Submit.
 type Fetch struct {
 	After   uint64      // the events after this one are wanted
+	Pinned  bool        // only the events of one recovery generation are wanted
+	Again   uint64      // that generation
 	Survey  bool        // ask only which events exist
 	AtLeast message.Seq // refusals, and the answers to a survey, count only from states that include this block
 	Tag     any         // for use by the driver
@@ -121,10 +124,11 @@ func (w *Watcher) Cancel(x *Fetch) {
 	}
 }
 
-// LinkUp records that the link to a member has come up. Messages on earlier links are lost.
+// LinkUp records that the link to a member has come up. Messages on earlier links are lost, and the member may have
+// restarted with other events.
 func (w *Watcher) LinkUp(member int) {
 	if v := w.voter(member); v != nil {
-		v.asked = nil
+		v.asked, v.answer = nil, nil
 	}
 }
 
@@ -158,6 +162,10 @@ type Send struct {
 // Output ends the fetches that the answers settle, and returns what to ask next.
 func (w *Watcher) Output(now clock.Instant) (out Output) {
 	w.end(&w.surveys, w.survey)
+	w.end(&w.fetches, w.withdrawal)
+	for _, x := range w.fetches {
+		w.pin(x)
+	}
 	for w.choose(now); w.current != nil && w.settle(); {
 		w.choose(now)
 	}
@@ -190,16 +198,38 @@ func (w *Watcher) restartTicks(now clock.Instant) {
 	w.delay, w.tick = w.cfg.Timeout, now.Add(w.cfg.Timeout)
 }
 
+// The prospects of a fetch, the best first.
+const (
+	available = iota // f+1 members claim to have its next event
+	awaited
+	stranded // too few members are in its generation
+)
+
+func (w *Watcher) prospect(x *Fetch) int {
+	generation := w.wanted(x)
+	switch {
+	case w.weak(func(v *voter) bool { return v.serves() && v.matches(generation) && v.answer.Last > x.After }):
+		return available
+	case w.weak(func(v *voter) bool { return v.matches(generation) }):
+		return awaited
+	}
+	return stranded
+}
+
 // choose sets the current fetch: the oldest one whose events exist, or else the one whose events will exist first. A
 // cursor in the future therefore holds up no other.
 func (w *Watcher) choose(now clock.Instant) {
 	if len(w.fetches) == 0 {
 		return
 	}
-	next, last := w.current, w.vouched((*voter).serves, lastOf)
+	next := cmp.Or(w.current, w.fetches[0])
+	best := w.prospect(next)
 	for _, x := range w.fetches {
-		if next == nil || next.After >= last && x.After < next.After {
-			next = x
+		if best == available {
+			break
+		}
+		if p := w.prospect(x); p < best || p == best && x.After < next.After {
+			next, best = x, p
 		}
 	}
 	if next == w.current {
@@ -216,13 +246,17 @@ func (w *Watcher) settle() bool {
 	if result.Outcome == Open {
 		return false
 	}
+	generation := w.wanted(w.current)
 	w.current = nil
 	w.end(&w.fetches, func(x *Fetch) Result {
+		if w.wanted(x) != generation || result.Outcome == Withdrawn && !x.Pinned {
+			return Result{}
+		}
 		if x.After == after && x.AtLeast <= atLeast {
 			return result
 		}
 		if x.After >= after && x.After-after < uint64(len(result.Events)) {
-			return Result{Outcome: Confirmed, Events: result.Events[x.After-after:]}
+			return Result{Outcome: Confirmed, Events: result.Events[x.After-after:], Generation: result.Generation}
 		}
 		return Result{}
 	})

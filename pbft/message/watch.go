@@ -30,7 +30,7 @@ type Events struct {
 	ID      uint64
 	Seq     Seq // the last block that the replica had executed
 	Refusal WatchRefusal
-	Reason  []byte // the text of the application's error, if the replica refuses
+	Reason  []byte // the text of the application's error if the replica refuses, and otherwise its generation (spec W6)
 
 	Removed, Last uint64  // the replica has the events after Removed, up to and including Last
 	List          []Event // the first ones after Watch.After; empty if the replica lacks the next one

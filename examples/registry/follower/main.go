@@ -70,6 +70,9 @@ type watcher interface {
 func followEvents(ctx context.Context, c watcher, m *mirror, acceptGaps bool) error {
 	for {
 		err := copyEvents(ctx, c, m)
+		if errors.Is(err, client.ErrWithdrawn) { // the cluster may no longer retain all events, so the operator decides
+			return fmt.Errorf("%w: start the follower with a new --db, and compare the two databases to see what has changed", err)
+		}
 		if restored, ok := errors.AsType[*client.RestoredError](err); ok {
 			slog.Warn("the cluster was restored; moving later events to the table undone", "after", restored.Common.Event)
 			err = m.rewind(restored.Common)

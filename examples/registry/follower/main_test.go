@@ -106,3 +106,13 @@ func TestExpiredCursor(t *testing.T) {
 	require.ErrorIs(t, followEvents(t.Context(), cluster, m, true), io.EOF)
 	require.Equal(t, "1a 5e", rows(t, m, "events"))
 }
+
+func TestWithdrawnEvents(t *testing.T) {
+	m, _ := newMirror(t)
+	cluster := script{
+		at(0, 0): {assets: []string{"a"}},
+		at(0, 1): {err: client.ErrWithdrawn},
+	}
+	require.ErrorContains(t, followEvents(t.Context(), cluster, m, true), "a new --db")
+	require.Equal(t, "1a", rows(t, m, "events"))
+}

@@ -23,7 +23,9 @@ type App struct {
 
 	// Execute executes the operations of a batch, and returns one result for each. It may call Batch.Postpone.
 	Execute func(Batch) [][]byte
-	Digest  func() message.Digest
+	// Unfinished returns the operation at which a panic has ended Execute, or nil if that is unknown. It is optional.
+	Unfinished func() *Operation
+	Digest     func() message.Digest
 	// Versions is nil if the application supports only version 0.
 	Versions func() (oldest, newest uint32)
 	// Query is nil if the application answers no queries. OrderQueries says that it answers ordered ones too.
@@ -31,6 +33,13 @@ type App struct {
 	OrderQueries bool
 	// Events is nil if the application has none.
 	Events EventSource
+}
+
+// Operation is one of the operations of a block.
+type Operation struct {
+	Position int // from 1
+	Client   message.PublicKey
+	Data     []byte
 }
 
 // Bind returns the App for a pbft.Application. Package pbft sets it, because only that can construct a pbft.Block.

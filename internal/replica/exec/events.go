@@ -20,7 +20,7 @@ const eventsTogether = 64
 
 // AnswerWatch answers a WATCH from the state after the last block, for as long as more allows. It returns nil if the
 // WATCH must wait for an event (spec W1). The driver logs an error, and sends the answer all the same.
-func (x *Executor) AnswerWatch(client message.PublicKey, m *message.Watch, more func() bool) (*message.Events, error) {
+func (x *Executor) AnswerWatch(client message.PublicKey, m *message.Watch, generation reads.Generation, more func() bool) (*message.Events, error) {
 	answer := &message.Events{ID: m.ID, Seq: x.point.Seq}
 	source := x.cfg.App.Events
 	if source == nil {
@@ -37,15 +37,18 @@ func (x *Executor) AnswerWatch(client message.PublicKey, m *message.Watch, more 
 	}
 	if err != nil && len(answer.List) == 0 {
 		answer.Refusal = message.WatchFailed // without a reason, which may name local files
-	} else if m.Wait && answer.Last <= m.After {
+		return answer, err
+	}
+	if m.Wait && answer.Last <= m.After {
 		return nil, nil
 	}
+	answer.Reason = generation.Encode()
 	return answer, err
 }
 
 // readEvents returns copies of the first events in a range. With an error, it returns those that it could read.
 func readEvents(source EventSource, after, last uint64, more func() bool) (list []message.Event, _ error) {
-	for size := 0; after < last; after++ {
+	for size := reads.GenerationBytes; after < last; after++ {
 		event, err := source.Event(after + 1)
 		if err != nil {
 			return list, fmt.Errorf("read event %d: %w", after+1, err)

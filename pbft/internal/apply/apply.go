@@ -58,15 +58,17 @@ type Executor struct {
 	CheckResults exec.Observer
 
 	// Set by Start. Until then nobody is told anything, and no snapshot is written to a file.
-	replies   Replies
-	opener    Opener
-	snapshots *statesync.Service
-	ended     <-chan struct{}
+	replies    Replies
+	opener     Opener
+	snapshots  *statesync.Service
+	ended      <-chan struct{}
+	generation reads.Generation
 
 	// Only the executing goroutine uses these.
 	restored  message.Seq   // the block of the snapshot from which the replica started, or 0
 	sound     bool          // the goroutine has ended between two blocks
 	logged    []message.Seq // the blocks after which the log has a snapshot
+	executing message.Seq   // the block for which Execute was called and has not returned, or 0
 	querying  querying
 	migration migrationTrial
 	shared    *State // the digest that the waiting calls of State share, or nil
@@ -99,7 +101,9 @@ func New(l *life.Life, cfg Config) *Executor {
 	x.Guard, x.FewClients = x.call, preference.FewClients
 	x.App.Execute = func(b exec.Batch) [][]byte {
 		offered := b.Operations()
+		x.executing = b.Point.Seq
 		results := cfg.App.Execute(b)
+		x.executing = 0
 		x.countOutcomes(b, offered)
 		return results
 	}
@@ -121,6 +125,7 @@ func New(l *life.Life, cfg Config) *Executor {
 // Start starts the goroutine. snapshots is nil if no snapshots are written to files.
 func (x *Executor) Start(replies Replies, opener Opener, snapshots *statesync.Service) {
 	x.replies, x.opener, x.snapshots, x.Starting = untilStopped{replies, x.Life}, opener, snapshots, context.Background()
+	x.generation = reads.Generation{Again: x.Again, Legacy: x.Store.AgainIsLegacy()}
 	x.noteVersions()
 	x.logFailures()
 	x.ended = x.Go("executor", x.loop)

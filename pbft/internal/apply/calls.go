@@ -77,7 +77,7 @@ func (x *Executor) call(f func()) (err error) {
 			x.failed = err
 			x.Stop(err)
 		default:
-			err = fmt.Errorf("%w: panic after block %d: %v (%s)", life.ErrApplication, x.callAfter.Load(), p, exec.PanicSite())
+			err = x.panicError(p, exec.PanicSite())
 			x.failed = err
 			x.Stop(err) // first, for a logger may close the replica
 			x.Log.Error("the application panicked", "panic", p, "stack", string(debug.Stack()))

@@ -23,7 +23,7 @@ func (x *Executor) serveWatch(p *reads.Pending, more func() bool) {
 	}
 	m := &message.Events{ID: p.Watch.ID, Seq: x.Point().Seq, Refusal: message.WatchFailed} // stays after a panic
 	x.readEvents(func() (err error) {
-		m, err = x.AnswerWatch(p.Client, p.Watch, func() bool { return more() && mayKeepTurn() })
+		m, err = x.AnswerWatch(p.Client, p.Watch, x.generation, func() bool { return more() && mayKeepTurn() })
 		return err
 	})
 	if m == nil {

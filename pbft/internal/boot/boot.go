@@ -70,7 +70,7 @@ func Run(x *apply.Executor, opts Options) (*Result, error) {
 		}
 	}
 	if err != nil {
-		return nil, err
+		return nil, NameStorage(x.App.Value, err)
 	}
 	return &Result{Core: s.res, Snapshots: s.snapshots(), Origin: s.origin}, nil
 }
@@ -88,6 +88,7 @@ type startup struct {
 	at       message.Point // the block of the plan's session table
 	res      core.Restored // for the core
 	noBackup error         // why the backup on which the cluster was founded cannot be used, or nil
+	outdated message.Seq   // the block of the state that a rebuild has set aside, or 0
 }
 
 var errReplan = errors.New("pbft: the disk differs from the survey")
@@ -106,6 +107,9 @@ func (s *startup) run() error {
 	if err := s.loadTrial(); err != nil {
 		return err
 	}
+	if err := s.settleRebuild(); err != nil {
+		return err
+	}
 	if s.disk, err = newSurvey(s.Executor, &log, s.opts.Accept); err != nil {
 		return err
 	}
@@ -113,6 +117,9 @@ func (s *startup) run() error {
 		return err
 	}
 	if err := s.findBackup(); err != nil {
+		return err
+	}
+	if err := s.beginRebuild(); err != nil {
 		return err
 	}
 	for err = errReplan; errors.Is(err, errReplan); {
@@ -127,10 +134,13 @@ func (s *startup) run() error {
 		err = s.replay()
 	}
 	if err == nil {
+		err = s.settleRebuild()
+	}
+	if err == nil {
 		err = s.compactAccepted()
 	}
 	if err != nil {
-		return s.origin.Explain(err)
+		return s.explainRebuild(s.origin.Explain(err))
 	}
 	s.Publish()
 	s.origin.compared = s.plan.Table

@@ -89,7 +89,7 @@ func (s *startup) inherit() error {
 	if old.Genesis.InitialData != g.InitialData {
 		return fmt.Errorf("%w: the genesis has other initial data than the backup on which the cluster was founded; copy it from the old genesis", life.ErrConfig)
 	}
-	if s.App.IsDurable() && s.Store.Fresh() { // the next start must not take a part of this state for one of an earlier generation
+	if s.App.IsDurable() && s.Store.Fresh() && !s.rebuilding() { // the next start must not take a part of this state for one of an earlier generation
 		if err := s.Store.SetProgram(s.opts.Program, s.Again); err != nil {
 			return err
 		}
@@ -101,8 +101,7 @@ func (s *startup) inherit() error {
 	}
 	state, err := s.Digest()
 	if err == nil && s.App.IsDurable() {
-		s.disk.tables = []message.Seq{s.plan.Table}
-		err = s.Store.SaveTable(s.plan.Table, s.Table())
+		err = s.saveTable(s.plan.Table)
 	}
 	if err == nil {
 		s.Log.Info("the backup has been executed", "root", s.plan.Base, "state", state)
@@ -283,6 +282,9 @@ func (h *heir) check() (err error) {
 	return err
 }
 
+// errOtherResults marks the error about a backup that leads to other results.
+var errOtherResults = errors.New("its results or the limits of sessions")
+
 // compare compares the application and the session table with the digests that the old cluster certified.
 func (h *heir) compare(certified, table message.Digest) error {
 	seq := h.Point().Seq
@@ -294,10 +296,10 @@ func (h *heir) compare(certified, table message.Digest) error {
 		h.Log.Warn("the backup leads to another state than in the old cluster, which again allows", "block", seq, "certified", certified, "computed", state)
 		return nil
 	case state == certified:
-		return fmt.Errorf("%w: its results or the limits of sessions up to block %d differ from the old cluster's. "+
+		return fmt.Errorf("%w: %w up to block %d differ from the old cluster's. "+
 			"Give the new cluster the old one's sessions, session_window and reply_bytes, start the program that the old cluster ran, "+
 			"and first delete what a durable application has stored. If this program is meant to change past results, set again = 1 on every replica",
-			life.ErrApplication, seq)
+			life.ErrApplication, errOtherResults, seq)
 	}
 	return fmt.Errorf("%w: its state after block %d is %v, and the old cluster certified %v. Start the program that the old cluster ran, "+
 		"with the same limits of sessions. If this program is meant to change past results, set again = 1 on every replica",

@@ -41,6 +41,9 @@ func (s *startup) replay() error {
 	if err != nil && !logstore.IsLost(err) && !errors.Is(err, logstore.ErrTruncated) {
 		return err
 	}
+	if err := s.checkRebuilt(); err != nil {
+		return err
+	}
 	if s.Point().Seq < s.res.State.Low.Seq {
 		if err := s.startBelow(err); err != nil {
 			return err

@@ -75,6 +75,5 @@ func (s *startup) adopt() error {
 	if err := s.CheckRestored(); err != nil {
 		return err
 	}
-	s.disk.tables = []message.Seq{seq}
-	return s.Store.SaveTable(seq, s.Table())
+	return s.saveTable(seq)
 }

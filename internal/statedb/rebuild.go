@@ -1,0 +1,59 @@
+package statedb
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
+// rebuildPrefix and a recovery generation name a database that is built for that generation. The old one stays where
+// every release finds it, and the replica's log decides which of the two counts (spec C6).
+const rebuildPrefix = "db.again-"
+
+func rebuildName(again uint64) string { return fmt.Sprint(rebuildPrefix, again) }
+
+// Dir returns the directory that Open was given.
+func (d *DB) Dir() string { return d.dir }
+
+// BeginRebuild continues with an empty database for a new generation. The next Open returns to the present one. The
+// caller must have called SettleRebuild.
+func (d *DB) BeginRebuild(again uint64) error {
+	return cmp.Or(d.Sync(), d.do(d.buildEmpty), d.switchTo(newName, rebuildName(again)))
+}
+
+// SettleRebuild takes the generation that is durable in the log. A database that was rebuilt for it replaces the old
+// one, and any other rebuilt one is removed.
+func (d *DB) SettleRebuild(logged uint64) error {
+	return d.do(func() error {
+		names, err := d.fs.List(d.dir)
+		for i := 0; i < len(names) && err == nil; i++ {
+			switch name := names[i]; {
+			case name == rebuildName(logged):
+				err = d.finishRebuild(name)
+			case strings.HasPrefix(name, rebuildPrefix):
+				err = d.abandonRebuild(name)
+			}
+		}
+		return err
+	})
+}
+
+func (d *DB) finishRebuild(name string) error {
+	leftByCrash := d.name != name
+	err := cmp.Or(d.Sync(), d.switchTo(name, currentName))
+	if err == nil && leftByCrash { // Open has checked the old one
+		return d.Check()
+	}
+	return err
+}
+
+func (d *DB) abandonRebuild(name string) error {
+	if d.name == name { // the replica is started a second time with this DB
+		d.dropPending()
+		d.gaps, d.name = gaps{}, currentName
+		if err := cmp.Or(d.do(d.closeCurrent), d.do(d.openCurrent)); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(d.fs.RemoveAll(d.path(name)), d.syncDir(d.dir))
+}

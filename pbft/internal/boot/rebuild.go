@@ -1,0 +1,108 @@
+package boot
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twothirds-bft/twothirds/internal/extension"
+	"github.com/twothirds-bft/twothirds/internal/recovery"
+	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/internal/life"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// In a new recovery generation, package state builds its state anew beside the old one. Until the generation is logged,
+// the start changes nothing that the old state needs, so the operator can go back (spec C6).
+
+// rebuilder is the extension of state.Store.
+type rebuilder interface {
+	Directory() string
+	BeginRebuild(again uint64) error
+	SettleRebuild(logged uint64) error
+}
+
+// rebuilding reports whether the application has a new state that does not count yet.
+func (s *startup) rebuilding() bool { return s.outdated > 0 && s.Store.Again() < s.Again }
+
+// settleRebuild has the application keep only the state that belongs to the log's generation.
+func (s *startup) settleRebuild() error {
+	if app, ok := extension.As[rebuilder](s.App.Value); ok {
+		if err := app.SettleRebuild(s.Store.Again()); err != nil {
+			return fmt.Errorf("%w: %w", life.ErrApplication, err)
+		}
+	}
+	return nil
+}
+
+// beginRebuild sets a state of an earlier generation aside, if the application can do that.
+func (s *startup) beginRebuild() error {
+	app, ok := extension.As[rebuilder](s.App.Value)
+	if !ok || recovery.Decide(s.disk.Disk).Refusal != recovery.Outdated {
+		return nil
+	}
+	s.outdated = s.disk.App.Applied
+	s.Log.Info("rebuilding the state for a new recovery generation", "again", s.Again, "dir", app.Directory())
+	if err := app.BeginRebuild(s.Again); err != nil {
+		return fmt.Errorf("%w: %w", life.ErrApplication, err)
+	}
+	s.Store.StageTable(0, nil)
+	return s.disk.findApplication()
+}
+
+// checkRebuilt makes the new state durable, or returns an error if it cannot replace the old one. The peers may be in
+// the same position, and the old states would then be the last copies.
+func (s *startup) checkRebuilt() error {
+	if !s.rebuilding() {
+		return nil
+	}
+	if reached := s.Point().Seq; reached < min(s.outdated, s.disk.Stable) {
+		return fmt.Errorf("pbft: the state cannot be rebuilt, because the log lacks block %d and no usable snapshot covers it. "+
+			"Copy the files of a peer's certified snapshot to this replica. If the other replicas already run with again = %d, "+
+			"it can instead download their state in place of its own: %w", reached+1, s.Again, exec.ErrDiscardState)
+	}
+	_, err := s.Applied()
+	return err
+}
+
+// explainRebuild adds the way back to an error that has ended a rebuild.
+func (s *startup) explainRebuild(err error) error {
+	if !s.rebuilding() || errors.Is(err, ErrStartAgain) {
+		return err
+	}
+	return fmt.Errorf("%w. The old database is unchanged. The next start repeats the rebuild, unless you go back to the earlier program and again = %d",
+		err, s.Store.Again())
+}
+
+// KeepTables is apply.Executor.KeepTables, but leaves the log alone during a rebuild.
+func (s *startup) KeepTables(tables []message.Seq) error {
+	if s.rebuilding() {
+		s.SetTables(tables)
+		return nil
+	}
+	return s.Executor.KeepTables(tables)
+}
+
+// saveTable makes the current session table the one from which a durable application resumes.
+func (s *startup) saveTable(seq message.Seq) error {
+	s.disk.tables = []message.Seq{seq}
+	if s.rebuilding() {
+		s.Store.StageTable(seq, s.Table())
+		return nil
+	}
+	return s.Store.SaveTable(seq, s.Table())
+}
+
+// NameStorage adds the application's directory, if that is known, to an error that may ask for its deletion.
+func NameStorage(application any, err error) error {
+	app, ok := extension.As[rebuilder](application)
+	if !ok || !asksForDeletion(err) {
+		return err
+	}
+	return fmt.Errorf("%w. To discard the application's state, delete the directory %s", err, app.Directory())
+}
+
+func asksForDeletion(err error) bool {
+	return errors.Is(err, exec.ErrDiscardState) || errors.Is(err, exec.ErrAhead) || errors.Is(err, errOtherResults) ||
+		errors.As(err, new(*RestoreError)) || errors.As(err, new(*RewrittenError)) || errors.As(err, new(*core.DivergedError))
+}
