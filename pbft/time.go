@@ -3,6 +3,7 @@ package pbft
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/twothirds-bft/twothirds/internal/readings"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -16,11 +17,17 @@ func (r *Replica) newTeller() *readings.Teller {
 	return &readings.Teller{
 		Replica: r, Self: r.cfg.Self, Wall: r.cfg.Wall, Logger: r.life.Log,
 		Source: func() readings.Source { return agendaSource{r.exec.Agenda(), r.Members()} },
-		Submit: func(reading []byte) error {
-			_, _, _ = r.local.Submit(context.Background(), reading) // a reading that fails is still due
-			return nil
-		},
+		Submit: r.submitReading,
 	}
+}
+
+// submitReading returns an error only if the next attempt would fail too.
+func (r *Replica) submitReading(reading []byte) error {
+	if most := r.Door().Limits().OpBytes; len(reading) > most {
+		return fmt.Errorf("%w: no deadline runs, because a clock reading exceeds the genesis's op_bytes of %d", ErrTooLarge, most)
+	}
+	_, _, _ = r.local.Submit(context.Background(), reading) // a reading that fails is still due
+	return nil
 }
 
 // agendaSource is the readings.Source of an application on package state.

@@ -53,14 +53,14 @@ func (tx *Tx) setDeadline(d deadline) {
 	}
 	tx.usedTime = true
 	tx.put(serialKey, numbers(d.serial))
+	tx.CancelDeadline(d.name)
 	tx.enqueue(d)
 }
 
 func (v *View) lastSerial() uint64 { return numberAt(v.get(serialKey), 0) }
 
-// enqueue replaces the deadline that has the name of d.
+// enqueue adds a deadline whose name is in neither queue.
 func (tx *Tx) enqueue(d deadline) {
-	tx.CancelDeadline(d.name)
 	key := d.key()
 	tx.put(deadlinePrefix+d.name, []byte(key))
 	tx.put(key, append(numbers(d.duration), d.name...))

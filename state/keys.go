@@ -50,7 +50,7 @@ func describeBookkeeping(key string, value []byte) string {
 	switch {
 	case key == timeKey:
 		m := readings.DecodeMarks(value)
-		return fmt.Sprintf("agreed time %s (last used by block %d)", format(m.Now), m.Asked)
+		return fmt.Sprintf("agreed time %s (read after block %d)", format(m.Now), m.Answered)
 	case key == serialKey:
 		return fmt.Sprint("deadlines set so far: ", numberAt(value, 0))
 	case key == failedKey:

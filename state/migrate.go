@@ -5,9 +5,14 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/panics"
+	"github.com/twothirds-bft/twothirds/internal/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
+
+// ErrPastFailure is what Config.Migrate returns in place of a migration that has failed in a cluster, because a later
+// release must repeat that failure. Trials and tests accept it, and go on to the next version.
+var ErrPastFailure = storeprobe.ErrPastFailure
 
 // TargetVersion returns the version that the members have agreed on. It is above [View.Version] only after a migration
 // has failed. That migration runs again when the next version begins, and can then use TargetVersion to act otherwise
@@ -65,56 +70,27 @@ func (x *execution) advance() (version uint32, err error) {
 }
 
 // migrateTo runs one migration. If that fails or panics, it has no effect at all.
-func (x *execution) migrateTo(version uint32) (err error) {
+func (x *execution) migrateTo(version uint32) error {
 	tx := x.begin(new(pbft.Budget)) // nobody could submit a migration again
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("panic: %v (%s)", p, exec.PanicSite())
-		}
-		x.store.must(x.db().Err())
-		if err != nil {
-			x.db().UndoTo(tx.began)
-			return
-		}
-		x.usedTime = x.usedTime || tx.usedTime
-	}()
 	tx.put(versionKey, binary.BigEndian.AppendUint32(nil, version))
 	if x.store.cfg.Migrate == nil {
 		return nil
 	}
-	return tx.run(func() error { return x.store.cfg.Migrate(tx) })
-}
-
-// TryVersions runs the migrations to the versions that have not begun, and discards their writes. It returns the newest
-// version that the replica may offer, and why the state cannot reach Config.NewestVersion (spec X17).
-func (s extended) TryVersions(initialData string) (newest uint32, why error) {
-	s.view(func(v *View) {
-		defer s.db.UndoTo(0)
-		x := &execution{View: *v, block: &pbft.Block{Seq: s.db.Seq(), InitialData: initialData}}
-		newest, why = x.tryVersions()
-	})
-	return newest, why
-}
-
-func (x *execution) tryVersions() (newest uint32, why error) {
-	cfg := &x.store.cfg
-	next := uint64(x.target()) + 1
-	switch initialized := x.get(versionKey) != nil; {
-	case cfg.Migrate == nil, !initialized && cfg.OldestVersion > 0: // the latter must first fetch a snapshot
-		return cfg.NewestVersion, nil
-	case !initialized:
-		next = 0
+	if err := x.attempt(tx, x.store.cfg.Migrate); err != nil {
+		x.db().UndoTo(tx.began)
+		return err
 	}
-	for ; next <= uint64(cfg.NewestVersion); next++ {
-		x.block.Seq++
-		x.block.Version = uint32(next)
-		if version, err := x.advance(); err != nil {
-			return uint32(max(next, 1) - 1), fmt.Errorf("version %d is not offered, because a trial has failed: %w", next, migrationError(version, err))
+	x.usedTime = x.usedTime || tx.usedTime
+	return nil
+}
+
+// attempt is like Tx.run, but returns a panic of the application as an error.
+func (x *execution) attempt(tx *Tx, f func(*Tx) error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v (%s)", p, panics.Site())
 		}
-	}
-	if failed := x.get(failedKey); failed != nil {
-		why = fmt.Errorf("version %d is still serving, because its migration has failed in block %d; correct it in version %d",
-			x.Version(), numberAt(failed, 1), next)
-	}
-	return cfg.NewestVersion, why
+		x.store.must(x.db().Err())
+	}()
+	return tx.run(func() error { return f(tx) })
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -101,4 +102,38 @@ func TestFirstMigrationMustSucceed(t *testing.T) {
 	require.PanicsWithError(t, "block 1 was aborted: migrate the state to version 0: got keys", func() {
 		s.Execute(&pbft.Block{Seq: 1, InitialData: "keys"})
 	})
+}
+
+func TestTrialIncludesTheFirstStep(t *testing.T) {
+	s := newScripted(t, state.Config{
+		NewestVersion: 1,
+		Expire:        func(*state.Tx, string) error { panic("a bug") },
+		Migrate: func(tx *state.Tx) error {
+			if tx.Version() == 1 {
+				tx.SetDeadline("job", time.Time{})
+			}
+			return nil
+		},
+	})
+
+	newest, err := s.tryVersions()
+
+	require.ErrorContains(t, err, `deadline "job": panic: a bug (migrate_test.go:`)
+	require.Zero(t, newest)
+}
+
+// A release that repeats one cluster's failure must also work in other clusters.
+func TestTrialPassesOverAPastFailure(t *testing.T) {
+	for supported, offered := range map[uint32]uint32{1: 0, 2: 2} {
+		s := newScripted(t, state.Config{NewestVersion: supported, Migrate: func(tx *state.Tx) error {
+			if tx.TargetVersion() == 1 {
+				return state.ErrPastFailure
+			}
+			return nil
+		}})
+
+		newest, _ := s.tryVersions()
+
+		require.Equal(t, offered, newest)
+	}
 }

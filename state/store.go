@@ -13,7 +13,7 @@ import (
 )
 
 // Store is the pbft.Application of a Config. The replica calls its methods. Embed it to add others, such as that of
-// pbft.ClientAdmitter.
+// pbft.ClientAdmitter. A wrapper that does not embed the *Store itself gets no agreed time and no trials of migrations.
 //
 // After pbft.Config.Again has risen, the starting replica has the Store begin anew from the empty state, and calls
 // Applied once more. A type that embeds the Store must not rely on what it has read from it before that.
@@ -25,6 +25,7 @@ type Store struct {
 	mu sync.Mutex // Close may be called while the application's function is stuck
 	db *statedb.DB
 
+	asked     message.Seq // the last block that has used the time; no part of the state, so that Now only reads
 	onFailure func(function, subject string, err error)
 	expiring  *string // the deadline for which Config.Expire was called and has not returned
 }

@@ -36,7 +36,7 @@ func (x *execution) takeReading(op pbft.Op) bool {
 	return true
 }
 
-// Each queue of deadlines may write stepBytes in a block. So that it keeps up with any load, it may also write as much
+// Each queue of deadlines may write stepBytes in a block. So that it keeps up with the load, it may also write as much
 // as the block's operations have, up to WritesMax. These numbers decide outcomes, and must never change (spec X16).
 const stepBytes = 256 << 10
 
@@ -49,17 +49,19 @@ func (x *execution) passTime() {
 	a := readings.Decode(stored)
 	if x.readings != nil {
 		a.Take(x.members, x.readings)
+	}
+	if x.readings != nil || stored == nil {
 		x.put(timeKey, a.Bytes())
 	}
 	allowance := stepBytes + min(x.written, WritesMax)
 	x.drain(unstartedPrefix, uint64(a.Answered), allowance, func(tx *Tx, d deadline) {
 		at := min(a.Start, readings.Latest-d.duration) + d.duration
+		tx.put(d.key(), nil) // not charged, so that starting a duration costs no more than setting it has earned
 		tx.enqueue(deadline{name: d.name, queue: scheduledPrefix, awaits: max(at, a.Now), serial: d.serial})
 	})
 	x.drain(scheduledPrefix, a.Now, allowance, x.expire)
 	if x.usedTime {
-		a.Asked = x.block.Seq
-		x.put(timeKey, a.Bytes())
+		x.store.asked = x.block.Seq
 	}
 }
 
@@ -100,7 +102,7 @@ func (s extended) Agenda() (agenda *readings.Agenda) {
 	s.view(func(v *View) {
 		if stored := v.get(timeKey); stored != nil {
 			agenda = &readings.Agenda{
-				Agreement: readings.Decode(stored), Block: s.db.Seq(),
+				Agreement: readings.Decode(stored), Block: s.db.Seq(), Asked: min(s.asked, s.db.Seq()),
 				Deadline: v.awaited(scheduledPrefix), Unstarted: v.awaited(unstartedPrefix),
 			}
 		}

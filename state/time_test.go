@@ -162,13 +162,13 @@ func TestDeadlinesRunOnceAndInOrder(t *testing.T) {
 		tx.SetDeadline("refused", soon)
 		tx.SetDeadline(strings.Repeat("n", state.KeyMax+1), soon)
 	}))
-	s.pass(0)
 	var snapshot bytes.Buffer
 	require.NoError(t, s.Snapshot(&snapshot))
 
 	restored := newTimed(t)
 	require.NoError(t, restored.Restore(&snapshot))
 	restored.block.Seq = s.block.Seq
+	restored.pass(0)
 	restored.pass(time.Hour)
 
 	require.Equal(t, []string{"negative", "z", "a", "moved"}, restored.expired)
@@ -308,4 +308,32 @@ func TestTimeNeverGoesBack(t *testing.T) {
 	s.submit(0, readings.Reading{Earliest: 1}.Op())
 
 	s.must(func(tx *state.Tx) { require.Equal(t, s.now.Add(-time.Second), tx.Now()) })
+}
+
+func TestDurationsKeepUpWithAGreedyClient(t *testing.T) {
+	s := newTimed(t)
+	for round := range 3 {
+		s.must(func(tx *state.Tx) {
+			for i := range 200 {
+				tx.SetDeadlineAfter(fmt.Sprintf("%d/%04000d", round, i), time.Hour)
+			}
+		})
+		require.GreaterOrEqual(t, agendaOf(s.Store).Unstarted, uint64(s.block.Seq))
+		for _, member := range []int{1, 2, 3} {
+			s.submit(member, s.due(member))
+		}
+	}
+}
+
+// A release that only logs the time must not diverge.
+func TestFurtherCallsOfNowChangeNothing(t *testing.T) {
+	s := newTimed(t)
+	s.must(func(tx *state.Tx) { tx.Now() })
+	s.pass(0)
+	before := s.Digest()
+
+	s.must(func(tx *state.Tx) { tx.Now() })
+
+	require.Equal(t, before, s.Digest())
+	require.NotNil(t, s.due(1))
 }

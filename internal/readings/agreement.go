@@ -13,7 +13,6 @@ type Marks struct {
 	Now      uint64      // the agreed time, which has certainly passed
 	Start    uint64      // a time that had certainly not passed when block Answered was decided
 	Answered message.Seq // the last block after which a quorum has read its clocks
-	Asked    message.Seq // the last block that has used the time
 }
 
 // Agreement is the replicated state from which the time follows (spec X16).
@@ -93,8 +92,9 @@ type Agenda struct {
 	Agreement
 
 	Block     message.Seq
-	Deadline  uint64 // the earliest one
-	Unstarted uint64 // the block that has set the oldest duration that has not started
+	Asked     message.Seq // the last block that has used the time in this process
+	Deadline  uint64      // the earliest one
+	Unstarted uint64      // the block that has set the oldest duration that has not started
 }
 
 // Due returns the reading that a voter should submit, or nil. now is nil if its clock is not synchronized (spec X16).
@@ -106,7 +106,7 @@ func (a *Agenda) Due(key message.PublicKey, members *message.Members, now *Readi
 		}
 		return nil
 	}
-	asked := said.Block < a.Asked
+	asked := said.Block < a.Asked || a.Unstarted != None && uint64(said.Block) < a.Unstarted
 	passed := said.Earliest < a.Deadline && a.Deadline <= now.Earliest
 	untrue := said.Earliest > now.Latest || said.Block > a.Block
 	if asked || passed || untrue || a.needsBlock(members) {

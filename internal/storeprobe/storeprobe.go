@@ -3,6 +3,7 @@
 package storeprobe
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -44,6 +45,9 @@ func InMemory(app any) func() pbft.Application {
 	return nil
 }
 
+// ErrPastFailure is state.ErrPastFailure.
+var ErrPastFailure = errors.New("state: this migration repeats a failure of an earlier release")
+
 // OnFailedMigration has failed called if an application is on package state and its Migrate fails. A replica would keep
 // the old version, but a test must not pass.
 func OnFailedMigration(app any, failed func(error)) {
@@ -52,7 +56,7 @@ func OnFailedMigration(app any, failed func(error)) {
 		return
 	}
 	s.OnFailure(func(function, version string, err error) {
-		if function == "Migrate" {
+		if function == "Migrate" && !errors.Is(err, ErrPastFailure) {
 			failed(fmt.Errorf("the migration to version %s fails: %w (%s)", version, err, Locate(s.Function(function))))
 		}
 	})

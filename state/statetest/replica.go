@@ -116,7 +116,9 @@ func (r *replica) failed(function, subject string, err error) {
 	}
 	r.running.result = encode(nil, err)
 	r.running.after = r.running.before
-	r.failure = cmp.Or(r.failure, v)
+	if !errors.Is(err, state.ErrPastFailure) {
+		r.failure = cmp.Or(r.failure, v)
+	}
 }
 
 func (r *replica) execute(ops []pbft.Op) [][]byte {

@@ -225,6 +225,9 @@ func (x *Executor) execute(blocks []core.Decided) error {
 		}
 		began := x.Clock.Now()
 		e, err := x.run(&blocks[i])
+		if err == nil {
+			err = x.publishAgenda()
+		}
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
@@ -40,10 +39,9 @@ func (x *Executor) run(d *core.Decided) (core.Executed, error) {
 	}
 	offer := x.Offer()
 	if version != table.Version() || x.retryDue() {
-		err = x.TryMigrations()
-	}
-	if err = cmp.Or(err, x.publishAgenda()); err != nil {
-		return e, err
+		if err := x.TryMigrations(); err != nil {
+			return e, err
+		}
 	}
 	if opened || offer != x.Offer() || version != table.Version() || level != table.Level() || members != x.CurrentMembers() {
 		x.noteVersions()

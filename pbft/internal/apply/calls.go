@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/panics"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 )
@@ -77,7 +78,7 @@ func (x *Executor) call(f func()) (err error) {
 			x.failed = err
 			x.Stop(err)
 		default:
-			err = x.panicError(p, exec.PanicSite())
+			err = x.panicError(p, panics.Site())
 			x.failed = err
 			x.Stop(err) // first, for a logger may close the replica
 			x.Log.Error("the application panicked", "panic", p, "stack", string(debug.Stack()))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/panics"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
@@ -160,7 +161,7 @@ func (w *unhurried) Write(b []byte) (int, error) {
 func (s *Files) finish(w *snapshot.Writer, rest func(io.Writer) error) (m *snapshot.Manifest, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: panic while its snapshot was written: %v (%s)", life.ErrApplication, p, exec.PanicSite())
+			err = fmt.Errorf("%w: panic while its snapshot was written: %v (%s)", life.ErrApplication, p, panics.Site())
 			s.stop(err)
 		}
 		err = errors.Join(err, w.Close())

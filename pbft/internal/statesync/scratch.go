@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/internal/panics"
 	"github.com/twothirds-bft/twothirds/internal/recovery"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
@@ -87,7 +88,7 @@ func (s *Files) test(seq message.Seq) error {
 func (s *Files) compareDigest(f *File) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: panic while snapshot %d was tested: %v (%s)", life.ErrApplication, f.Point.Seq, p, exec.PanicSite())
+			err = fmt.Errorf("%w: panic while snapshot %d was tested: %v (%s)", life.ErrApplication, f.Point.Seq, p, panics.Site())
 		}
 	}()
 	switch got, err := s.digestOf(io.TeeReader(f.App, s.unhurried(io.Discard))); {

@@ -1,4 +1,5 @@
-package exec
+// Package panics locates a panic of the application, for an error message.
+package panics
 
 import (
 	"fmt"
@@ -7,8 +8,8 @@ import (
 	"strings"
 )
 
-// PanicSite returns the file and line of the panic that its caller, a deferred function, has recovered.
-func PanicSite() string {
+// Site returns the file and line of the panic that its caller, a deferred function, has recovered.
+func Site() string {
 	pcs := make([]uintptr, 32)
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(3, pcs)]) // without Callers, this function and its caller
 	for {

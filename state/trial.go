@@ -1,0 +1,79 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twothirds-bft/twothirds/pbft"
+)
+
+// TryVersions runs the migrations to the versions that have not begun, and discards their writes. It returns the newest
+// version that the replica may offer, and why the state cannot reach Config.NewestVersion (spec X17).
+func (s extended) TryVersions(initialData string) (newest uint32, why error) {
+	s.view(func(v *View) {
+		defer s.db.UndoTo(0)
+		x := &execution{View: *v, block: &pbft.Block{Seq: s.db.Seq(), InitialData: initialData}}
+		newest, why = x.tryVersions()
+	})
+	return newest, why
+}
+
+func (x *execution) tryVersions() (newest uint32, why error) {
+	cfg := &x.store.cfg
+	newest = x.target()
+	next := uint64(newest) + 1
+	switch initialized := x.get(versionKey) != nil; {
+	case cfg.Migrate == nil, !initialized && cfg.OldestVersion > 0: // the latter must first fetch a snapshot
+		return cfg.NewestVersion, nil
+	case !initialized:
+		next = 0
+	}
+	for ; next <= uint64(cfg.NewestVersion); next++ {
+		x.block.Seq++
+		x.block.Version = uint32(next)
+		switch err := x.tryVersion(); {
+		case err == nil:
+			newest = x.block.Version
+		case !errors.Is(err, ErrPastFailure) || x.block.Version == cfg.NewestVersion:
+			return newest, fmt.Errorf("version %d is not offered, because a trial has failed: %w", next, err)
+		}
+	}
+	if failed := x.get(failedKey); failed != nil {
+		why = fmt.Errorf("version %d is still serving, because its migration has failed in block %d; correct it in version %d",
+			x.Version(), numberAt(failed, 1), next)
+	}
+	return cfg.NewestVersion, why
+}
+
+// tryVersion tries the first block of a version.
+func (x *execution) tryVersion() error {
+	older := x.lastSerial()
+	version, err := x.advance()
+	if err == nil {
+		err = x.tryFirstSteps(older)
+	}
+	if err != nil {
+		return migrationError(version, err)
+	}
+	return nil
+}
+
+// tryFirstSteps runs the deadlines after a serial number that are due at once, with which a long migration continues.
+func (x *execution) tryFirstSteps(older uint64) error {
+	now, last, written := x.marks().Now, x.lastSerial(), 0
+	for d := range x.queue(scheduledPrefix) {
+		if d.awaits > now || d.serial > last || written >= stepBytes {
+			break
+		}
+		if d.serial <= older {
+			continue
+		}
+		tx := x.begin(new(pbft.Budget))
+		tx.CancelDeadline(d.name)
+		if err := x.attempt(tx, func(tx *Tx) error { return x.store.cfg.Expire(tx, d.name) }); err != nil {
+			return fmt.Errorf("deadline %.64q: %w", d.name, err)
+		}
+		written += tx.written
+	}
+	return nil
+}
