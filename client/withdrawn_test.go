@@ -3,6 +3,7 @@ package client_test
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -24,6 +25,7 @@ func (f *fleet) restartIn(again uint64, records ...storage.Record) {
 		f.start(i)
 	}
 	time.Sleep(time.Minute)
+	synctest.Wait()
 }
 
 func (f *fleet) lastEvent() client.Cursor {
