@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/statetest"
@@ -77,6 +78,9 @@ func TestMistakesAreFound(t *testing.T) {
 		{"migration grows", 0, `^Migrate fails for version 1 on a large state`},
 	} {
 		t.Run(c.mistake, func(t *testing.T) {
+			if c.operations != 1 { // longer reductions
+				longtest.Only(t)
+			}
 			short := test
 			short.Runs = 12
 
