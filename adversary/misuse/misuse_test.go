@@ -37,6 +37,7 @@ var summaries = map[string]string{
 	"returns a map's entries in iteration order":            "Execute is not deterministic",
 	"stops at the first matching entry of a map":            "Execute is not deterministic",
 	"adds floating-point numbers in map iteration order":    "Execute is not deterministic",
+	"uses the local time zone":                              "Execute depends on the host's time zone",
 	"draws a random number":                                 "Execute is not deterministic",
 	"seeds a hash with maphash.MakeSeed":                    "Execute is not deterministic",
 	"includes a memory address in its digest":               "Execute or Digest is not deterministic",

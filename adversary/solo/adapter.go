@@ -59,6 +59,14 @@ func (d *difference) wordingOf(cause Cause) (w Wording, adapted bool) {
 		if w := a.Wording(cause); w.Summary != "" {
 			return w, true
 		}
+		if cause == second || cause == zone || cause == environment { // adapters do not know these causes
+			w = wordings[cause]
+			w.Methods = a.Wording(Chance).Methods
+			if cause == second {
+				w.Advice = a.Wording(Time).Advice
+			}
+			return w, true
+		}
 	}
 	return wordings[cause], false
 }

@@ -92,8 +92,6 @@ var edges = []edge{
 	{"state", "internal/extension", "methods that are no part of its API"},
 	{"state", "internal/statedb", "its entries"},
 	{"state", "internal/storeprobe", "what the test tools ask of a store"},
-	{"state", "adversary", "the search and the reduction, for statetest"},
-	{"state", "internal/refusals", "the share of refusals, for statetest"},
 	{"adversary", "internal/storeprobe", "stores, without Pebble"},
 	{"adversary", "internal/refusals", "the share of refusals"},
 	{"internal/storeprobe", engine, "a store is an application"},
@@ -436,6 +434,8 @@ var edges = []edge{
 var testEdges = []edge{
 	{"state", "github.com/cockroachdb/pebble/v2", "a file system in memory, and the peer of its benchmark"},
 	{"state", "benchmarks", "processor time"},
+	{"state", "adversary", "the search and the reduction, for statetest"},
+	{"state", "internal/refusals", "the share of refusals, for statetest"},
 	{"state", module, "the replicas and clients of a benchmark"},
 	{"state", "github.com/zeebo/blake3", "the digest as the manual defines it"},
 	{"internal/chaos", "state", "the application in onstate"},
