@@ -5,7 +5,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
@@ -30,19 +29,6 @@ func (c *config) open(sc Scenario, dir string) (pbft.Application, error) {
 	g := sc.Genesis()
 	g.InitialData = c.initialData
 	return c.app(g, dir)
-}
-
-// inMemory returns a constructor of stores in memory if begin returns a plain state.Store, and otherwise begin.
-func inMemory(begin func() pbft.Application) func() pbft.Application {
-	choose := sync.OnceValue(func() func() pbft.Application {
-		app := begin()
-		defer closeApp(app)
-		if fast := storeprobe.InMemory(app); fast != nil {
-			return fast
-		}
-		return begin
-	})
-	return func() pbft.Application { return choose()() }
 }
 
 // reportWork logs how many of the workload's operations a store refuses. Its warning follows the test's other output.

@@ -26,10 +26,10 @@ import (
 // restart with the new program at random times, one after the other or all at once. Some replicas also roll back. The
 // [Workload] should include the operations that the new version adds.
 //
-// If a constructor returns a *state.Store, Upgrade calls it once and then uses stores in memory with the same rules.
+// Upgrade opens many instances. For rules on package state, statetest.Upgrade is much faster.
 func Upgrade(t *testing.T, begin, next func() pbft.Application, opts ...Option) {
 	t.Helper()
-	r := releases{inMemory(begin), inMemory(next)}
+	r := releases{begin, next}
 	c := newConfig(append(opts[:len(opts):len(opts)], r.option()))
 	if os.Getenv(seedVariable) == "" && !child.Running() {
 		var err error

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -25,13 +26,19 @@ const (
 // otherZones lie on both sides of UTC, so that at any instant one of them has another date.
 var otherZones = [...]*time.Location{time.FixedZone("+1345", (13*60+45)*60), time.FixedZone("-1130", -(11*60+30)*60)}
 
-// setZone replaces time.Local, and returns the old value. Any goroutine that calls time.Now reads this pointer, and can
+// hostZone is time.Local before the package under test is initialized.
+var hostZone = time.Local
+
+// setZone replaces time.Local, unless the program has fixed it, and returns the old value. Any goroutine that calls time.Now reads this pointer, and can
 // use either value.
 //
 //go:norace
 //go:noinline
 func setZone(to *time.Location) (old *time.Location) {
-	old, time.Local = time.Local, to //nolint:reassign // a running process has no other way to change its zone
+	old = time.Local
+	if old == hostZone && old != time.UTC || slices.Contains(otherZones[:], old) {
+		time.Local = to
+	}
 	return old
 }
 

@@ -15,7 +15,7 @@ import (
 // reason (spec R2, R4, R6).
 func TestOpen(t *testing.T) {
 	own := newOwner(message.Digest{1}, 2)
-	learner, foreign := own, newOwner(message.Digest{9}, 2)
+	learner, foreign := own, newOwner(message.Digest{31: 9}, 2)
 	learner.Learner = true
 	owner := func(o Owner) storage.Record { return storage.Record{Slot: slotOwner, Data: o.encode()} }
 	state := storage.Record{Slot: slotState, Data: appendState(nil, new(core.HardState))}

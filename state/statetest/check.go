@@ -24,9 +24,9 @@ type Test struct {
 	// Invariant returns an error if a state is wrong. It is called after each operation, deadline and migration, so
 	// also between two deadlines that are due together, and between the steps of a migration.
 	Invariant func(v *state.View) error
-	// Transition is like Invariant, and also gets the state before. The versions of the two differ for a migration. It
-	// is not called for the initial state.
-	Transition func(before, after *state.View) error
+	// Transition is like Invariant, and also gets the state before, and the function that has run: "Apply", "Expire" or
+	// "Migrate". It is not called for the initial state.
+	Transition func(function string, before, after *state.View) error
 
 	// InitialData is the genesis's initial data.
 	InitialData string

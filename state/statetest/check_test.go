@@ -130,8 +130,8 @@ func TestNoPassWithoutWork(t *testing.T) {
 
 func TestTransitionAndExpect(t *testing.T) {
 	strict := test
-	strict.Transition = func(before, after *state.View) error {
-		if before.Version() < after.Version() && !bytes.Equal(before.Get("old/bob"), after.Get("old/bob")) {
+	strict.Transition = func(function string, before, after *state.View) error {
+		if function == "Migrate" && !bytes.Equal(before.Get("old/bob"), after.Get("old/bob")) {
 			return errors.New("moved")
 		}
 		return nil

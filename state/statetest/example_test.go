@@ -83,7 +83,7 @@ func TestUpgrade(t *testing.T) { statetest.Upgrade(t, oldRules, rules, test) }
 
 // This is the body of a test function for locks that expire after a minute.
 func Example() {
-	var t *testing.T // the function's argument
+	t := new(testing.T) // stands for the function's argument
 
 	locks := state.Config{
 		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {

@@ -27,7 +27,7 @@ func (m *machine) checkCall(c *call) {
 		}
 		if m.Transition != nil && c != m.main.log[0] {
 			m.read(1, c.before, func(before *state.View) {
-				m.require(c, "Transition", func() error { return m.Transition(before, after) })
+				m.require(c, "Transition", func() error { return m.Transition(c.function, before, after) })
 			})
 		}
 	})

@@ -3,6 +3,7 @@ package statetest
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -17,7 +18,8 @@ const (
 	expiriesInCheck = 500 // so many deadlines at one instant count as an endless loop
 	stopsMax        = 12  // a pause ends after so many instants with deadlines, which may be periodic
 
-	rushedOperations = 3 // run between the steps of a migration, each of which takes a block
+	drawsMax         = 12 // for a step that insists
+	rushedOperations = 6  // run between the steps of a migration, each of which takes a block
 )
 
 // machine is the application that package solo tests. Its operations are steps, and after a violation it ignores them.
@@ -100,9 +102,24 @@ func (m *machine) perform(s step) {
 	case s.kind == replayed:
 		m.replay(s)
 	default:
+		s = m.insist(s)
 		m.submit(s, m.draw(s, m.main, m.digest))
 	}
 	m.retryRefused()
+}
+
+// insist gives a step with that flag a seed whose operation is not refused, if it finds one.
+func (m *machine) insist(s step) step {
+	src := s.source()
+	for draws := 1; s.has(insists) && draws < drawsMax && m.wouldRefuse(m.draw(s, m.main, m.digest)); draws++ {
+		s.seed = src.Draw("", math.MaxUint64)
+	}
+	return s
+}
+
+func (m *machine) wouldRefuse(in *input) bool {
+	defer func() { _ = recover() }() // the real call reports a panic
+	return in.data == nil || !m.main.preview(in).succeeded()
 }
 
 // act does the same with each release, and checks the calls that this causes.

@@ -99,6 +99,12 @@ func (r *replica) rewound(c *call) *replica {
 	return other
 }
 
+// preview executes an operation on a copy of the replica.
+func (r *replica) preview(in *input) *call {
+	next := &call{clock: r.clock, seq: r.seq + 1, version: r.version, number: r.number + 1, before: r.image()}
+	return r.rewound(next).apply(in.client, in.data, "")
+}
+
 func (r *replica) image() statedb.Image { return r.Database().Image() }
 
 var errEndless = errors.New("the test has stopped the deadlines")

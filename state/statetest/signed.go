@@ -124,9 +124,7 @@ func (m *machine) retryRefused() {
 	const recent = 3
 	m.refused = m.refused[max(len(m.refused)-recent, 0):]
 	for _, s := range m.refused {
-		r := m.main
-		now := &call{clock: r.clock, seq: r.seq + 1, number: r.number + 1, before: r.image()}
-		if c := r.rewound(now).apply(s.client, s.data, ""); c.succeeded() && c.hasEffect() {
+		if c := m.main.preview(s.input); c.succeeded() && c.hasEffect() {
 			m.submit(step{kind: replayed}, s.input)
 		}
 	}

@@ -38,6 +38,7 @@ const (
 	asQuery        flag = 1 << iota // Test.Queries draws the step
 	sharesBlock                     // the next operation is in the same block
 	emptySignature                  // for forged
+	insists                         // the operation is drawn again while it would be refused
 )
 
 func (s step) has(f flag) bool { return s.flags&f != 0 }
@@ -60,7 +61,7 @@ func (*checker) Variants(encoded []byte) [][]byte {
 	if s.kind > altered {
 		return [][]byte{encoded}
 	}
-	variants := [][]byte{step{flags: s.flags & asQuery, seed: s.seed}.encode()}
+	variants := [][]byte{step{flags: s.flags & (asQuery | insists), seed: s.seed}.encode()}
 	src := s.source()
 	for range seeds {
 		s.seed = src.Draw("", math.MaxUint64)
@@ -104,7 +105,12 @@ func (c *checker) script(run int) (blocks [][]solo.Op) {
 		}
 	}
 	for range c.rules.NewestVersion - c.first().OldestVersion {
-		add(int(src.Draw("", uint64(len(blocks)))), nextVersion, 0)
+		// A migration needs entries to convert, and operations that succeed between its steps.
+		at := int(src.Draw("", uint64(len(blocks))))
+		for range 2 * rushedOperations {
+			add(at, plain, insists)
+		}
+		add(at+rushedOperations, nextVersion, 0)
 	}
 	add(len(blocks), passTime, 0)
 	return blocks
