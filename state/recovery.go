@@ -1,16 +1,35 @@
 package state
 
+import "github.com/twothirds-bft/twothirds/internal/extension"
+
 // The replica uses these methods to rebuild the state after a fix (spec C6), and to explain failures.
 
 // Directory returns the directory of the state.
 func (s extended) Directory() string { return s.db.Dir() }
 
+// MayRebuild reports whether the database may be replaced underneath an application. A type that embeds the Store may
+// have a cache, storage or a snapshot format of its own, so not even its Restore can be used to reset it.
+func (s extended) MayRebuild(application any) bool {
+	_, follows := application.(extension.RebuildFollower)
+	return follows || application == s.Store
+}
+
 // BeginRebuild is statedb.DB.BeginRebuild.
-func (s extended) BeginRebuild(again uint64) error {
+func (s extended) BeginRebuild() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.db.BeginRebuild(again)
+	return s.db.BeginRebuild()
 }
+
+// SealRebuild is statedb.DB.SealRebuild.
+func (s extended) SealRebuild(again uint64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.db.SealRebuild(again)
+}
+
+// HasSealed is statedb.DB.HasSealed.
+func (s extended) HasSealed(again uint64) bool { return s.db.HasSealed(again) }
 
 // SettleRebuild is statedb.DB.SettleRebuild.
 func (s extended) SettleRebuild(logged uint64) error {

@@ -44,8 +44,10 @@ func counting(step int, fatal string) state.Config {
 type single struct {
 	t       *testing.T
 	dir     string
+	files   vfs.FS
 	key     *crypto.PrivateKey
 	keep    int64
+	embeds  bool // the application is a type that embeds the store
 	log     *logs.Log
 	store   *state.Store
 	replica *pbft.Replica
@@ -55,8 +57,8 @@ func withSingle(t *testing.T, test func(*testing.T, *single)) {
 	synctest.Test(t, func(t *testing.T) {
 		key, err := crypto.Generate(rand.Reader)
 		require.NoError(t, err)
-		s := &single{t: t, key: key, dir: "/" + t.Name(), log: logs.New()}
-		statedb.Mounts.Store(s.dir, vfs.NewMem())
+		s := &single{t: t, key: key, dir: "/" + t.Name(), files: vfs.NewMem(), log: logs.New()}
+		statedb.Mounts.Store(s.dir, s.files)
 		defer statedb.Mounts.Delete(s.dir)
 		defer s.stop()
 		test(t, s)
@@ -80,10 +82,14 @@ func (s *single) restart(rules state.Config, again uint64) (err error) {
 	s.stop()
 	s.store, err = rules.Open(s.dir)
 	require.NoError(s.t, err)
+	var app pbft.Application = s.store
+	if s.embeds {
+		app = struct{ *state.Store }{s.store}
+	}
 	key := s.key
 	s.replica, err = pbft.Start(pbft.Config{
 		Genesis:    message.Genesis{Name: "test", Interval: 4, Level: message.NewestLevel(), Members: []message.Member{{Key: key.Public(), Power: 1}}},
-		AllowFewer: true, Key: key, Log: s.log, Bootstrap: s.log.Last() == 0, Application: s.store, Again: again, KeepBytes: s.keep, Logger: slog.New(slog.DiscardHandler),
+		AllowFewer: true, Key: key, Log: s.log, Bootstrap: s.log.Last() == 0, Application: app, Again: again, KeepBytes: s.keep, Logger: slog.New(slog.DiscardHandler),
 		Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 			return memory.NewNetwork().Join(key.Public(), transport.Config{Members: map[transport.Peer]string{key.Public(): "self"}, Handler: h, OnUp: up})
 		},
@@ -98,6 +104,11 @@ func (s *single) submit(op string) error {
 	time.Sleep(time.Second)
 	return errors.Join(err, s.replica.Err())
 }
+
+// compacting is a number of operations after which two snapshots are certified, so that a log can be compacted. Until
+// the schedule has backed off (spec C3), each snapshot displaces the last, and the second certificate may need block
+// 48.
+const compacting = 65
 
 // countTo starts the replica and brings the sum to n. The last operation is "last".
 func (s *single) countTo(n int) {
@@ -120,16 +131,16 @@ func TestRebuild(t *testing.T) {
 	for _, keep := range []int64{0, 1} {
 		withSingle(t, func(t *testing.T, s *single) {
 			s.keep = keep
-			s.countTo(41)
+			s.countTo(compacting)
 			require.ErrorContains(t, s.restart(counting(2, "last"), 1), "go back to the earlier program and again = 0")
 			require.NoError(t, s.restart(counting(1, "last"), 0), "it must resume without executing anything")
-			require.Equal(t, 41, s.sum())
+			require.Equal(t, compacting, s.sum())
 
 			require.Error(t, s.restart(counting(3, "last"), 1))
 			require.NoError(t, s.restart(counting(2, ""), 1))
 			rebuilt := s.sum()
-			require.Greater(t, rebuilt, 41)
-			require.Equal(t, keep == 0, rebuilt == 82, "a fix does not reach below the oldest snapshot")
+			require.Greater(t, rebuilt, compacting)
+			require.Equal(t, keep == 0, rebuilt == 2*compacting, "a fix does not reach below the oldest snapshot")
 
 			require.NoError(t, s.restart(counting(2, "last"), 1), "it must not rebuild a second time")
 			require.NoError(t, s.submit("next"))
@@ -152,10 +163,40 @@ func TestRebuildWhoseGenerationIsNotLogged(t *testing.T) {
 	})
 }
 
+// A type that embeds the Store may have cached the old state, so it never runs on a database that was replaced.
+func TestNoRebuildOfEmbeddedStore(t *testing.T) {
+	withSingle(t, func(t *testing.T, s *single) {
+		s.embeds = true
+		s.countTo(13)
+		require.ErrorContains(t, s.restart(counting(2, ""), 1), "delete the directory "+s.dir)
+		require.Equal(t, 13, s.sum())
+
+		s.embeds = false
+		require.NoError(t, s.restart(counting(2, ""), 1))
+		s.stop()
+		require.NoError(t, s.files.Rename(s.dir+"/db", s.dir+"/db.again-1")) // as after a crash before the last step
+		s.embeds = true
+		require.ErrorContains(t, s.restart(counting(2, ""), 1), "restart the program")
+		require.NoError(t, s.restart(counting(2, ""), 1))
+		require.Equal(t, 26, s.sum())
+	})
+}
+
+func TestFailedRebuildFreesDisk(t *testing.T) {
+	withSingle(t, func(t *testing.T, s *single) {
+		s.countTo(13)
+		require.Error(t, s.restart(counting(2, "last"), 1))
+		s.stop()
+		names, err := s.files.List(s.dir)
+		require.NoError(t, err)
+		require.ElementsMatch(t, []string{"db", "LOCK"}, names)
+	})
+}
+
 func TestImpossibleRebuild(t *testing.T) {
 	withSingle(t, func(t *testing.T, s *single) {
 		s.keep = 1
-		s.countTo(41)
+		s.countTo(compacting)
 		s.stop()
 		names, err := s.log.FileNames()
 		require.NoError(t, err)
@@ -167,7 +208,7 @@ func TestImpossibleRebuild(t *testing.T) {
 		require.ErrorContains(t, err, "cannot be rebuilt")
 		require.ErrorContains(t, err, s.dir)
 		require.NoError(t, s.restart(counting(1, ""), 0))
-		require.Equal(t, 41, s.sum())
+		require.Equal(t, compacting, s.sum())
 	})
 }
 

@@ -15,8 +15,8 @@ import (
 // Store is the pbft.Application of a Config. The replica calls its methods. Embed it to add others, such as that of
 // pbft.ClientAdmitter. A wrapper that does not embed the *Store itself gets no agreed time and no trials of migrations.
 //
-// After pbft.Config.Again has risen, the starting replica has the Store begin anew from the empty state, and calls
-// Applied once more. A type that embeds the Store must not rely on what it has read from it before that.
+// After pbft.Config.Again has risen, the replica rebuilds the state if its application is the *Store itself. With a
+// type that embeds it, the replica refuses to start until the directory is deleted.
 type Store struct {
 	extensionPoint
 

@@ -17,3 +17,7 @@ func As[T any](application any) (methods T, ok bool) {
 	}
 	return methods, ok
 }
+
+// RebuildFollower marks a simulated application that embeds the Store, and notices in Applied that its database has
+// been replaced. The parameter keeps other modules from implementing it.
+type RebuildFollower interface{ FollowsRebuilds(Point) }

@@ -475,6 +475,7 @@ var testEdges = []edge{
 	{"internal/replicasim", "internal/replica/exec", "the size of a block's budget"},
 	{"internal/replicasim", "internal/readings", "the model skips clock readings"},
 	{"internal/replicasim", "state", "one of the applications"},
+	{"internal/replicasim", "internal/extension", "its store is rebuilt although it is embedded"},
 	{"internal/replicasim", "internal/statedb", "its files are in memory"},
 	{"internal/replicasim", "github.com/cockroachdb/pebble/v2", "a file system that loses what was not synced"},
 	{"internal/replicasim", "adversary", "faulty disks and Byzantine replicas"},

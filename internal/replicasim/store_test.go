@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/extension"
 	"github.com/twothirds-bft/twothirds/internal/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -184,6 +185,8 @@ func (s *store) Query(q pbft.Query) ([]byte, error) {
 	}
 	return s.model.Query(q)
 }
+
+func (*store) FollowsRebuilds(extension.Point) {}
 
 // Applied lets the model follow a rebuild.
 func (s *store) Applied() (message.Seq, error) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -98,7 +99,7 @@ func (d *DB) prepare() error {
 	if err := d.Fail(d.syncDir(d.dir)); err != nil { // a process may have been killed in install
 		return err
 	}
-	err := errors.Join(d.fs.RemoveAll(d.path(newName)), d.fs.RemoveAll(d.path(oldName)))
+	err := errors.Join(d.removeUnfinished(), d.fs.RemoveAll(d.path(oldName)))
 	if err != nil || found {
 		return err
 	}
@@ -106,6 +107,11 @@ func (d *DB) prepare() error {
 		return err
 	}
 	return d.install(newName)
+}
+
+// removeUnfinished frees the space of the databases that were being built, which may have filled the disk.
+func (d *DB) removeUnfinished() error {
+	return errors.Join(d.fs.RemoveAll(d.path(newName)), d.fs.RemoveAll(d.path(unsealedName)))
 }
 
 // tableBlockBytes is the size at which Pebble ends a block of a table, which is the unit in which it reads.
@@ -212,7 +218,11 @@ func (d *DB) Close() (err error) {
 		err = cmp.Or(d.Sync(), d.do(d.closeCurrent))
 	}
 	d.failure.CompareAndSwap(nil, new(fmt.Errorf("state in %s: %w", d.dir, fs.ErrClosed)))
-	err = errors.Join(err, d.closeCurrent(), d.lock.Close())
+	err = errors.Join(err, d.closeCurrent())
+	if strings.HasPrefix(d.name, rebuildPrefix) {
+		err = errors.Join(err, d.removeUnfinished())
+	}
+	err = errors.Join(err, d.lock.Close())
 	d.lock = nil
 	return err
 }

@@ -2,6 +2,7 @@ package statedb
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -10,6 +11,9 @@ import (
 // every release finds it, and the replica's log decides which of the two counts (spec C6).
 const rebuildPrefix = "db.again-"
 
+// unsealedName is a rebuilt database whose generation cannot be in the log yet, so that Open and Close may remove it.
+const unsealedName = rebuildPrefix + "new"
+
 func rebuildName(again uint64) string { return fmt.Sprint(rebuildPrefix, again) }
 
 // Dir returns the directory that Open was given.
@@ -17,9 +21,21 @@ func (d *DB) Dir() string { return d.dir }
 
 // BeginRebuild continues with an empty database for a new generation. The next Open returns to the present one. The
 // caller must have called SettleRebuild.
-func (d *DB) BeginRebuild(again uint64) error {
-	return cmp.Or(d.Sync(), d.do(d.buildEmpty), d.switchTo(newName, rebuildName(again)))
+func (d *DB) BeginRebuild() error {
+	return cmp.Or(d.Sync(), d.do(d.buildEmpty), d.switchTo(newName, unsealedName))
 }
+
+// SealRebuild makes the new database outlast this process. If it succeeds, the caller may log the generation.
+func (d *DB) SealRebuild(again uint64) error {
+	err := cmp.Or(d.Sync(), d.switchTo(unsealedName, rebuildName(again)))
+	if err != nil {
+		return errors.Join(err, d.closeCurrent(), d.fs.RemoveAll(d.path(rebuildName(again))))
+	}
+	return nil
+}
+
+// HasSealed reports whether a database that was rebuilt for a generation awaits SettleRebuild.
+func (d *DB) HasSealed(again uint64) bool { return d.exists(rebuildName(again)) }
 
 // SettleRebuild takes the generation that is durable in the log. A database that was rebuilt for it replaces the old
 // one, and any other rebuilt one is removed.

@@ -3,7 +3,6 @@
 package watch
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -48,7 +47,7 @@ type Watcher struct {
 	voters []voter
 	nextID uint64
 
-	fetches, surveys []*Fetch // oldest first
+	fetches, surveys []*Fetch // those that have waited longest first
 	current          *Fetch   // the one of fetches that the members are asked for
 
 	delay   clock.Duration // between the last two ticks
@@ -166,6 +165,7 @@ func (w *Watcher) Output(now clock.Instant) (out Output) {
 	for _, x := range w.fetches {
 		w.pin(x)
 	}
+	w.passTurn(now)
 	for w.choose(now); w.current != nil && w.settle(); {
 		w.choose(now)
 	}
@@ -198,48 +198,6 @@ func (w *Watcher) restartTicks(now clock.Instant) {
 	w.delay, w.tick = w.cfg.Timeout, now.Add(w.cfg.Timeout)
 }
 
-// The prospects of a fetch, the best first.
-const (
-	available = iota // f+1 members claim to have its next event
-	awaited
-	stranded // too few members are in its generation
-)
-
-func (w *Watcher) prospect(x *Fetch) int {
-	generation := w.wanted(x)
-	switch {
-	case w.weak(func(v *voter) bool { return v.serves() && v.matches(generation) && v.answer.Last > x.After }):
-		return available
-	case w.weak(func(v *voter) bool { return v.matches(generation) }):
-		return awaited
-	}
-	return stranded
-}
-
-// choose sets the current fetch: the oldest one whose events exist, or else the one whose events will exist first. A
-// cursor in the future therefore holds up no other.
-func (w *Watcher) choose(now clock.Instant) {
-	if len(w.fetches) == 0 {
-		return
-	}
-	next := cmp.Or(w.current, w.fetches[0])
-	best := w.prospect(next)
-	for _, x := range w.fetches {
-		if best == available {
-			break
-		}
-		if p := w.prospect(x); p < best || p == best && x.After < next.After {
-			next, best = x, p
-		}
-	}
-	if next == w.current {
-		return
-	}
-	if w.current, next.since = next, w.nextID; len(w.surveys) == 0 {
-		w.restartTicks(now)
-	}
-}
-
 // settle ends the current fetch if it has an outcome, together with the others that have the same.
 func (w *Watcher) settle() bool {
 	after, atLeast, result := w.current.After, w.current.AtLeast, w.judge(w.current)
@@ -268,6 +226,9 @@ func (w *Watcher) end(list *[]*Fetch, f func(*Fetch) Result) {
 	*list = slices.DeleteFunc(*list, func(x *Fetch) bool {
 		if x.Result = f(x); x.Outcome == Open {
 			return false
+		}
+		if x == w.current {
+			w.current = nil
 		}
 		w.cfg.Ended(x)
 		return true

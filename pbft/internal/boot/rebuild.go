@@ -18,7 +18,10 @@ import (
 // rebuilder is the extension of state.Store.
 type rebuilder interface {
 	Directory() string
-	BeginRebuild(again uint64) error
+	MayRebuild(application any) bool
+	BeginRebuild() error
+	SealRebuild(again uint64) error
+	HasSealed(again uint64) bool
 	SettleRebuild(logged uint64) error
 }
 
@@ -27,10 +30,16 @@ func (s *startup) rebuilding() bool { return s.outdated > 0 && s.Store.Again() <
 
 // settleRebuild has the application keep only the state that belongs to the log's generation.
 func (s *startup) settleRebuild() error {
-	if app, ok := extension.As[rebuilder](s.App.Value); ok {
-		if err := app.SettleRebuild(s.Store.Again()); err != nil {
-			return fmt.Errorf("%w: %w", life.ErrApplication, err)
-		}
+	app, ok := extension.As[rebuilder](s.App.Value)
+	if !ok {
+		return nil
+	}
+	stale := !app.MayRebuild(s.App.Value) && app.HasSealed(s.Store.Again()) // the program was changed after a crash
+	if err := app.SettleRebuild(s.Store.Again()); err != nil {
+		return fmt.Errorf("%w: %w", life.ErrApplication, err)
+	}
+	if stale {
+		return fmt.Errorf("%w: a rebuilt database has replaced the one that it has opened; restart the program", life.ErrApplication)
 	}
 	return nil
 }
@@ -38,12 +47,12 @@ func (s *startup) settleRebuild() error {
 // beginRebuild sets a state of an earlier generation aside, if the application can do that.
 func (s *startup) beginRebuild() error {
 	app, ok := extension.As[rebuilder](s.App.Value)
-	if !ok || recovery.Decide(s.disk.Disk).Refusal != recovery.Outdated {
+	if !ok || !app.MayRebuild(s.App.Value) || recovery.Decide(s.disk.Disk).Refusal != recovery.Outdated {
 		return nil
 	}
 	s.outdated = s.disk.App.Applied
 	s.Log.Info("rebuilding the state for a new recovery generation", "again", s.Again, "dir", app.Directory())
-	if err := app.BeginRebuild(s.Again); err != nil {
+	if err := app.BeginRebuild(); err != nil {
 		return fmt.Errorf("%w: %w", life.ErrApplication, err)
 	}
 	s.Store.StageTable(0, nil)
@@ -63,6 +72,16 @@ func (s *startup) checkRebuilt() error {
 	}
 	_, err := s.Applied()
 	return err
+}
+
+// sealRebuild is the last step before the generation is logged. After an earlier failure, the new state is removed.
+func (s *startup) sealRebuild() error {
+	if app, ok := extension.As[rebuilder](s.App.Value); ok && s.rebuilding() {
+		if err := app.SealRebuild(s.Again); err != nil {
+			return fmt.Errorf("%w: %w", life.ErrApplication, err)
+		}
+	}
+	return nil
 }
 
 // explainRebuild adds the way back to an error that has ended a rebuild.

@@ -52,6 +52,9 @@ func (s *startup) replay() error {
 	if err := s.results.finish(s.plan.Base); err != nil {
 		return err
 	}
+	if err := s.sealRebuild(); err != nil {
+		return err
+	}
 	return s.Store.SetProgram(cmp.Or(s.opts.Program, "unknown"), s.Again) // without a name, the results would be void
 }
 
