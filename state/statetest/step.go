@@ -111,6 +111,9 @@ func (c *checker) script(run int) (blocks [][]solo.Op) {
 			add(at, plain, insists)
 		}
 		add(at+rushedOperations, nextVersion, 0)
+		if run%3 == 0 { // the agreed time may be old when the version begins
+			add(at+rushedOperations, passTime, 0)
+		}
 	}
 	add(len(blocks), passTime, 0)
 	return blocks
