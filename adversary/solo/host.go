@@ -29,8 +29,8 @@ var otherZones = [...]*time.Location{time.FixedZone("+1345", (13*60+45)*60), tim
 // hostZone is time.Local before the package under test is initialized.
 var hostZone = time.Local
 
-// setZone replaces time.Local, unless the program has fixed it, and returns the old value. Any goroutine that calls time.Now reads this pointer, and can
-// use either value.
+// setZone replaces time.Local, unless the program has fixed it, and returns the old value. Any goroutine that calls
+// time.Now reads this pointer, and can use either value.
 //
 //go:norace
 //go:noinline

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -52,10 +53,25 @@ func workload(d *statetest.Draw, v *state.View) []byte {
 
 func queries(d *statetest.Draw, _ *state.View) []byte {
 	user := crypto.FormatPublic(alice.Public())
-	return []byte(d.OneOf("seat 1", "nonce "+user, "customer "+user))
+	if d.Int(2) == 0 {
+		return []byte(d.OneOf("seat 1", "nonce "+user))
+	}
+	d.Expect(func(v *state.View, answer string, _ error) error { // also between the steps of the migration
+		for key, status := range v.Prefix("seat/") {
+			if answer == "no" && string(status) == "sold to "+user {
+				return fmt.Errorf("alice has bought %s", key)
+			}
+		}
+		return nil
+	})
+	return []byte("customer " + user)
 }
 
 func invariant(v *state.View) error {
+	_, continues := v.Deadline("index")
+	if v.Version() >= 1 && !indexed(v) && !continues {
+		return errors.New("the migration has stopped before its end")
+	}
 	for key, status := range v.Prefix("seat/") {
 		_, expires := v.Deadline(key)
 		if expires != strings.HasPrefix(string(status), "held") {

@@ -26,8 +26,8 @@ func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {
 	if len(fields) != 4 {
 		return nil, errMalformed
 	}
-	nonce, command := fields[2], fields[3]
-	key, keyErr := crypto.ParsePublic(fields[0])
+	user, nonce, command := fields[0], fields[2], fields[3]
+	key, keyErr := crypto.ParsePublic(user) // accepts only one spelling of each key
 	signature, signatureErr := hex.DecodeString(fields[1])
 	if keyErr != nil || signatureErr != nil {
 		return nil, errMalformed
@@ -35,7 +35,6 @@ func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {
 	if !(crypto.Ed25519{}).Verify(key, []byte(realm+nonce+" "+command), signature) {
 		return nil, errSignature
 	}
-	user := crypto.FormatPublic(key) // one spelling for each key
 	next := nextNonce(&tx.View, user)
 	if nonce != strconv.FormatUint(next, 10) {
 		return nil, errNonce

@@ -42,7 +42,7 @@ func (c *Counter) Add(result []byte) {
 		if len(result) > 1+textMax {
 			text += "..."
 		}
-		c.add(kind{shape: shapeOf(text), first: text, count: 1})
+		c.add(kind{shape: Shape(text), first: text, count: 1})
 	default:
 		c.foreign = true
 	}
@@ -82,8 +82,8 @@ func (c *Counter) sorted() []*kind {
 	})
 }
 
-// shapeOf replaces each word that has a digit.
-func shapeOf(text string) string {
+// Shape replaces each word that has a digit.
+func Shape(text string) string {
 	words := strings.Split(text, " ")
 	for i, word := range words {
 		if strings.ContainsAny(word, "0123456789") {

@@ -18,12 +18,31 @@ const InMemory = "\x00memory"
 type memory struct {
 	hashed Image // the entries that DB.hash covers
 	metas  map[message.Seq][]byte
+
+	scanned     int // see TakeScanned
+	lastScanned string
 }
 
 func openMemory() *DB {
 	d := &DB{dir: "memory", read: make(map[string][]byte), head: head{hash: newLattice()}}
 	d.memory = &memory{hashed: d.Image(), metas: make(map[message.Seq][]byte)}
 	return d
+}
+
+// counting returns a function that notes each entry of a range before it calls yield.
+func (m *memory) counting(yield func(string, []byte) bool) func(string, []byte) bool {
+	return func(key string, value []byte) bool {
+		m.scanned++
+		m.lastScanned = key
+		return yield(key, value)
+	}
+}
+
+// TakeScanned returns how many entries the ranges of a database in memory have yielded since the last call, and the key
+// of the last one.
+func (d *DB) TakeScanned() (entries int, lastKey string) {
+	entries, d.memory.scanned = d.memory.scanned, 0
+	return entries, d.memory.lastScanned
 }
 
 // Image is an immutable copy of the entries of a database in memory.

@@ -18,6 +18,8 @@ func (d *DB) Range(from, to string, yield func(key string, value []byte) bool) (
 			return d.Fail(err)
 		}
 		defer func() { err = d.Fail(c.it.Close()) }()
+	} else {
+		yield = d.memory.counting(yield)
 	}
 	for {
 		key, value := c.first(from, to)

@@ -39,7 +39,8 @@ type Test struct {
 	RefusalsNotFinal bool
 	// LazyDeadlines permits an operation to delete a key and to leave its deadline, which then expires without effect.
 	LazyDeadlines bool
-	// SmallState permits a Migrate that would exceed state.WritesMax on a large state.
+	// SmallState permits a Migrate that would exceed state.WritesMax on a large state, and a Query that would read all
+	// of a large range.
 	SmallState bool
 }
 
@@ -122,7 +123,7 @@ func (c *checker) run(t testing.TB) {
 		t.Fatalf("%s\n%v\n\nwhere to look\n%s%s", warning, work, c.locate("Workload"), c.locate("Apply"))
 	}
 	_, c.gaps = tester.Summary()
-	if report := c.checkGrowth(); report != "" {
+	if report := cmp.Or(c.checkGrowth(), c.checkScans()); report != "" {
 		t.Fatal(report)
 	}
 	t.Log(c.summary(work))
@@ -137,6 +138,8 @@ func (c *checker) prepare() {
 	c.empty = c.readers[0].image()
 	c.variables = variablesOf(c.rules)
 	c.tally = tally{calls: make(map[string]int), succeeded: make(map[uint32]bool), migrations: make(map[uint32]*migration)}
+	c.scans = make(map[string]*scan)
+	c.replayRefusals = make(map[string]bool)
 	c.traceless = make(map[string]bool)
 }
 

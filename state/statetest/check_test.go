@@ -70,6 +70,8 @@ func TestMistakesAreFound(t *testing.T) {
 		{"processors", 1, `^Apply depends on the scheduling`},
 		{"random", 1, `^Apply is not deterministic: the result`},
 		{"map order", 3, `^Query is not deterministic`},
+		{"all keys", 0, `^Query has no bound.*keys like "hold/`},
+		{"all events", 0, `^Query has no bound.*20000 events`},
 		{"cache", 2, `^Apply .*package\s+variable`},
 		{"migration fails", 2, `^Migrate fails for version 1: unknown key`},
 		{"migration adds to Now", 0, `^Migrate computes the deadline`},
@@ -169,4 +171,23 @@ func TestInitialDataAndClients(t *testing.T) {
 	require.Equal(t, "admin"+string(bob[:]), got)
 	require.Contains(t, failure(t, func(t testing.TB) { statetest.Open(t, echo) }), "no administrator")
 	require.Contains(t, failure(t, func(t testing.TB) { statetest.Check(t, echo, test) }), "Migrate fails for version 0")
+}
+
+// Only a future nonce excuses a refusal that is not final, even if the workload expects each refusal.
+func TestExpectedRefusalsMustBeFinal(t *testing.T) {
+	careful := statetest.Test{Runs: 4, Workload: func(d *statetest.Draw, v *state.View) []byte {
+		user, ahead := d.OneOf("alice", "bob"), d.Int(2)
+		if ahead > 0 {
+			d.MustFail("it comes too early")
+		}
+		action := d.OneOf("deposit 1", "hold 1", "hold 1")
+		if action == "hold 1" && number(v.Get(balanceKey(v, user))) == 0 {
+			d.MustFail("there is no money")
+		}
+		payload := fmt.Appendf(nil, "%s %d %s", user, number(v.Get("nonce/"+user))+uint64(ahead), action)
+		return fmt.Appendf(nil, "%s %x", payload, d.Signature(mac(payload)))
+	}}
+
+	statetest.Check(t, oldRules, careful)
+	require.Contains(t, failure(t, func(t testing.TB) { statetest.Check(t, release(0, "no Keep"), careful) }), "later executes the same bytes")
 }

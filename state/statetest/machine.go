@@ -90,7 +90,7 @@ func (m *machine) perform(s step) {
 	case s.has(asQuery):
 		m.ask(s)
 	case s.kind == passTime:
-		m.pause(s.source())
+		m.pause(s)
 	case s.kind == restart:
 		m.act(func(r *replica) {
 			r.settle()
@@ -181,20 +181,28 @@ func (m *machine) ask(s step) {
 		c := r.query(in.client, in.data, text)
 		if r == m.main {
 			answered = c
+			if entries, lastKey := r.Database().TakeScanned(); entries > 0 {
+				m.noteScan(in, c, entries, lastKey)
+			}
 		} else if !c.succeeded() { // a release may add queries without a new version
 			c.result = answered.result
 		}
 	})
 	if m.Queries != nil {
+		m.expectsAnswers = m.expectsAnswers || in.expected != nil
 		m.checkExpectations(in, answered)
 	}
 }
 
-func (m *machine) pause(src sim.Source) {
+func (m *machine) pause(s step) {
+	src := s.source()
 	m.rushed = 0
 	m.act((*replica).settle)
 	now := m.main.clock
 	until := now.Add(choose(src, pauses))
+	if s.has(longIdle) {
+		until = now.Add(slices.Max(pauses))
+	}
 	if until.Equal(now) {
 		until = storeprobe.ToDeadline(m.main, now)
 	}
@@ -202,7 +210,7 @@ func (m *machine) pause(src sim.Source) {
 		return
 	}
 	delay := choose(src, []time.Duration{0, 1500 * time.Millisecond})
-	busy := src.Draw("", 2) == 0
+	busy := src.Draw("", 2) == 0 && !s.has(longIdle)
 	m.act(func(r *replica) {
 		c := r.note("", "time passes")
 		r.idle(until, delay, stopsMax)

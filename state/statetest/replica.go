@@ -173,6 +173,7 @@ func (r *replica) apply(client message.PublicKey, data []byte, text string) *cal
 // query answers a query.
 func (r *replica) query(client message.PublicKey, data []byte, text string) *call {
 	c := r.note("Query", text)
+	r.Database().TakeScanned()
 	c.result = encode(r.store.Query(pbft.Query{Client: client, Data: bytes.Clone(data)}))
 	return c
 }

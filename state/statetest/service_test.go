@@ -202,5 +202,11 @@ func (s *service) query(v *state.View, q pbft.Query) ([]byte, error) {
 	if s.mistake == "map order" {
 		return fmt.Append(nil, slices.Collect(maps.Keys(maps.Collect(v.Prefix("nonce/"))))), nil
 	}
+	if s.mistake == "all keys" {
+		return fmt.Append(nil, len(maps.Collect(v.Prefix("hold/")))), nil
+	}
+	if s.mistake == "all events" {
+		return fmt.Append(nil, len(maps.Collect(v.Events(0)))), nil
+	}
 	return v.Get(balanceKey(v, string(q.Data))), nil
 }

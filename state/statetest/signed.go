@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math"
 	"slices"
+
+	"github.com/twothirds-bft/twothirds/internal/refusals"
 )
 
 // submission is an operation that a run has executed.
@@ -99,16 +101,29 @@ func (m *machine) checkSignature(s *submission) {
 func (m *machine) checkReplay(first, again *submission) {
 	switch {
 	case !again.call.hasEffect():
+		if first.call.succeeded() {
+			m.replayRefusals[again.call.shape()] = true
+		}
 	case first.call.succeeded() || first.call.hasEffect():
 		fail(again.call, acceptsReplay, "Apply executes a signed operation twice")
-	case again.call.succeeded() && m.shouldBeFinal(first):
+	case again.call.succeeded() && m.shouldBeFinal(first) && !m.cameEarly(first):
 		fail(again.call, refusalReturns, "Apply refuses a signed operation, and later executes the same bytes")
 	}
 }
 
+// cameEarly reports whether the workload has drawn a future nonce on purpose for an operation that has now succeeded.
+// Its refusal then speaks of the nonce, or is the same as that of a replay.
+func (m *machine) cameEarly(s *submission) bool {
+	said := bytes.ToLower(slices.Concat(s.call.result, []byte(s.mustFail)))
+	return s.mustFail != "" && (bytes.Contains(said, []byte("nonce")) || m.main.preview(s.input).shape() == s.call.shape())
+}
+
+// shape returns the text of a result without its numbers.
+func (c *call) shape() string { return refusals.Shape(string(c.result[1:])) }
+
 // shouldBeFinal reports whether an operation was refused without a trace, although its signature was accepted.
 func (m *machine) shouldBeFinal(s *submission) bool {
-	if m.RefusalsNotFinal || !s.signed || !s.intact() || s.mustFail != "" || s.call.succeeded() || s.call.hasEffect() {
+	if m.RefusalsNotFinal || !s.signed || !s.intact() || s.call.succeeded() || s.call.hasEffect() {
 		return false
 	}
 	refusal := string(s.call.result[1:])

@@ -39,6 +39,7 @@ const (
 	sharesBlock                     // the next operation is in the same block
 	emptySignature                  // for forged
 	insists                         // the operation is drawn again while it would be refused
+	longIdle                        // for passTime: the agreed time becomes very old
 )
 
 func (s step) has(f flag) bool { return s.flags&f != 0 }
@@ -62,6 +63,9 @@ func (*checker) Variants(encoded []byte) [][]byte {
 		return [][]byte{encoded}
 	}
 	variants := [][]byte{step{flags: s.flags & (asQuery | insists), seed: s.seed}.encode()}
+	for i := 0; i < len(limits) && s.kind == damaged; i++ {
+		variants = append(variants, step{s.kind, s.flags, byte(i + 1), s.seed}.encode())
+	}
 	src := s.source()
 	for range seeds {
 		s.seed = src.Draw("", math.MaxUint64)
@@ -105,14 +109,17 @@ func (c *checker) script(run int) (blocks [][]solo.Op) {
 		}
 	}
 	for range c.rules.NewestVersion - c.first().OldestVersion {
-		// A migration needs entries to convert, and operations that succeed between its steps.
+		// A migration needs entries to convert, and queries and successful operations between its steps.
 		at := int(src.Draw("", uint64(len(blocks))))
 		for range 2 * rushedOperations {
 			add(at, plain, insists)
 		}
+		for i := 0; i < rushedOperations && c.rules.Query != nil; i++ {
+			add(at+rushedOperations, plain, asQuery)
+		}
 		add(at+rushedOperations, nextVersion, 0)
-		if run%3 == 0 { // the agreed time may be old when the version begins
-			add(at+rushedOperations, passTime, 0)
+		if run%5 == 4 { // the agreed time may be old when the version begins
+			add(at+rushedOperations, passTime, longIdle)
 		}
 	}
 	add(len(blocks), passTime, 0)

@@ -12,17 +12,20 @@ import (
 
 // tally is the work that the runs have done, counted on one replica.
 type tally struct {
-	results    refusals.Counter // of the operations as the workload has meant them
-	changed    bool             // one of them has changed the state
-	succeeded  map[uint32]bool  // by version
-	hostile    int              // damaged, forged and replayed operations
-	signed     bool             // the workload calls Draw.Signature
-	damages    bool             // it calls Draw.Damage
-	answered   bool
-	calls      map[string]int // by function
-	migrations map[uint32]*migration
-	traceless  map[string]bool // the refusals that change nothing, and whether they follow the signature check
-	gaps       []string
+	results        refusals.Counter // of the operations as the workload has meant them
+	changed        bool             // one of them has changed the state
+	succeeded      map[uint32]bool  // by version
+	hostile        int              // damaged, forged and replayed operations
+	signed         bool             // the workload calls Draw.Signature
+	damages        bool             // it calls Draw.Damage
+	answered       bool
+	expectsAnswers bool // Test.Queries calls Draw.Expect
+	scans          map[string]*scan
+	replayRefusals map[string]bool // the shapes of the results of replays
+	calls          map[string]int  // by function
+	migrations     map[uint32]*migration
+	traceless      map[string]bool // the refusals that change nothing, and whether they follow the signature check
+	gaps           []string
 }
 
 func (m *machine) count(s *submission) {
@@ -66,7 +69,7 @@ func (c *checker) summary(work *refusals.Summary) string {
 		}
 	}
 	for _, refusal := range slices.Sorted(maps.Keys(c.traceless)) {
-		if c.traceless[refusal] {
+		if c.traceless[refusal] && !c.replayRefusals[refusals.Shape(refusal)] {
 			gaps = append(gaps, fmt.Sprintf("whether the refusal %q is final; it follows the signature check and keeps no nonce, so Tx.Keep may be missing", refusal))
 			break
 		}
@@ -77,6 +80,7 @@ func (c *checker) summary(work *refusals.Summary) string {
 	}{
 		{c.Invariant == nil && c.Transition == nil, "whether the states are right; set Test.Invariant"},
 		{c.rules.Query != nil && !c.answered, "answers, because no query succeeded; draw valid ones in Test.Queries"},
+		{c.answered && !c.expectsAnswers, "whether answers are right; call Draw.Expect in Test.Queries"},
 		{c.rules.Expire != nil && c.calls["Expire"] == 0, "Expire, because no deadline became due; draw operations that set one"},
 		{!c.signed, "forgeries and replays of signed operations; if users sign, call Draw.Signature"},
 		{c.signed && !c.damages, "bad input behind the signature check; call Draw.Damage before you sign"},

@@ -32,21 +32,22 @@ func (v *violation) function() string { return cmp.Or(v.at.function, "Expire") }
 
 // The advice for each rule.
 const (
-	brokenInvariant   = "The check held before the last step. Compare the writes of that step with what it should do. If the step should not have happened, look at the earlier ones: a deadline that expires wrongly lacks a Tx.CancelDeadline. If a step has an extreme number, look for an overflow or a missing range check."
+	brokenInvariant   = "The check held before the last step. Compare the writes of that step with what it should do. If the step should not have happened, look at the earlier ones: a deadline that expires wrongly lacks a Tx.CancelDeadline, and an operation between the steps of a migration may have treated an entry in the wrong form. If a step has an extreme number, look for an overflow or a missing range check."
 	missingRefusal    = "The workload has called Draw.MustFail for the last step. Add the check that refuses it."
 	acceptsForgery    = "Anybody can send such an operation. Verify the signature of every kind of operation before you act on it, and return an error if it is wrong or empty."
 	keepsForgery      = "Anybody can send such an operation, and use up another user's nonce. Verify the signature of every kind of operation, and call Tx.Keep only after that."
 	acceptsAlteration = "A gateway can alter an operation. Verify the signature, and let it cover every field that Apply uses, including the nonce."
 	acceptsReplay     = "Anybody who has seen a signed operation can send it again. Accept only the signer's next nonce, store that it is used, and call Tx.Keep only after both. Never delete or reset a nonce, also not in Migrate."
-	refusalReturns    = "An error discards the record of the nonce too, so anybody can submit a refused operation again. Verify the signature, store the nonce, and then call Tx.Keep before anything else can fail. If the workload draws a future nonce on purpose, call Draw.MustFail for it. If refusals need not be final, set Test.RefusalsNotFinal."
+	refusalReturns    = "An error discards the record of the nonce too, so anybody can submit a refused operation again. Verify the signature, store the nonce, and then call Tx.Keep before anything else can fail. If the workload draws a future nonce on purpose, call Draw.MustFail for it, with the word nonce in the reason. If refusals need not be final, set Test.RefusalsNotFinal."
 	staleDeadline     = "The agreed time does not move in an idle cluster. Use Tx.SetDeadlineAfter for a duration, and not Now().Add."
 	uncancelled       = "Call Tx.CancelDeadline with the same name where Apply deletes the key. Otherwise the deadline stays in the state, and may hit a later use of its name. If Expire ignores such deadlines on purpose, set Test.LazyDeadlines."
 	expireFails       = "No client gets this error. The writes are discarded, and the deadline does not run again. If an earlier operation has removed what the deadline is for, it must call Tx.CancelDeadline with the same name. Otherwise make Expire handle this state."
 	endlessDeadlines  = "Expire sets a deadline that is due at once, again and again, so the cluster would never be idle. A job in steps must store its progress and end. A periodic one needs Tx.SetDeadlineAfter."
 	migrateFails      = "A cluster would not begin this version. Migrate must accept every state that the earlier version can reach. It also runs on the empty state in block 1, where it may need the initial data."
 	migrationGrows    = "Migrate has the limits of one operation, so a cluster with a large state could never begin this version. Migrate a bounded number of keys, and continue in a deadline (docs/application.md). If the state cannot grow that large, set Test.SmallState."
+	scanGrows         = "Execution waits for a query, so any client could stall the replicas. End the loop after one page of entries. If this range cannot grow that large, set Test.SmallState."
 	changedRule       = "Both releases run side by side during an upgrade, and the new one executes old blocks again. Keep the results, error texts, writes, events and deadlines of old versions exactly. Put each change, each new operation and the first use of the time behind a test of View.Version."
-	rulesPanic        = "Clients can send any bytes, and a panic in Apply or Expire stops every replica. Validate the input and the stored values before you use them, and return an error."
+	rulesPanic        = "Clients can send any bytes, and a panic in Apply or Expire stops every replica. Validate the input and the stored values before you use them, and return an error. If Expire misses a key, the step that has deleted it must also call Tx.CancelDeadline."
 	testPanics        = "This function belongs to the test. It must handle every state that the rules can reach, including the empty one and those of all versions. If the state is invalid, look at the writes of the last step. Draw.Damage and Draw.Signature may return bytes of any length."
 )
 
