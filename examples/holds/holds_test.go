@@ -87,10 +87,11 @@ func invariant(v *state.View) error {
 
 var test = statetest.Test{Workload: workload, Queries: queries, Invariant: invariant, InitialData: crypto.FormatPublic(admin.Public())}
 
+func init() { seatsPerStep = 1 } // so that operations run between the steps of the migration
+
 func TestRules(t *testing.T) { statetest.Check(t, rules, test) }
 
 func TestUpgrade(t *testing.T) {
-	seatsPerStep = 1 // so that operations run between the steps
 	released := rules
 	released.NewestVersion = 0
 	statetest.Upgrade(t, released, rules, test)

@@ -25,6 +25,15 @@ type migration struct {
 	fewest, most int // keys, events and deadlines that it has changed
 }
 
+// withFirstSteps joins the migration that begins a log with the deadlines of its block, as a replica's trial does.
+func withFirstSteps(log []*call) *call {
+	joined := *log[0]
+	for i := 1; i < len(log) && log[i].function == "Expire" && log[i].seq == joined.seq; i++ {
+		joined.after = log[i].after
+	}
+	return &joined
+}
+
 func (c *checker) noteMigration(call *call) {
 	n := len(maps.Collect(changes(call.before, call.after, effectKeys)))
 	g := c.migrations[call.version]
@@ -50,7 +59,7 @@ func (c *checker) checkGrowth() (report string) {
 		if err != nil && strings.Contains(err.Error(), fmt.Sprintf("exceeds %d bytes", state.WritesMax)) {
 			what := fmt.Sprintf("Migrate fails for version %d on a large state: %v", version, err)
 			seen := fmt.Sprintf("It changed between %d and %d entries in the runs, and failed after the test had added %d copies of keys.", g.fewest, g.most, keys)
-			return what + "\n\nwhere to look\n" + c.locate("Migrate") + storeprobe.Paragraph(indent, seen) +
+			return what + "\n\nwhere to look\n" + c.locate("Migrate") + c.locate("Expire") + storeprobe.Paragraph(indent, seen) +
 				"\nwhat to do\n" + storeprobe.Paragraph(indent, migrationGrows)
 		}
 		c.gaps = append(c.gaps, fmt.Sprintf("Migrate for version %d on a real large state; it changed between %d and %d entries, and fails if that grows beyond state.WritesMax", version, g.fewest, g.most))

@@ -216,6 +216,9 @@ func (in *input) String() string {
 	case in.payload != nil:
 		text = quote(in.payload)
 	}
+	if name := in.signer(); name != "" {
+		text += " by " + name
+	}
 	if in.forged {
 		text += " (with a wrong or empty signature)"
 	}
@@ -223,6 +226,19 @@ func (in *input) String() string {
 		text += fmt.Sprintf(" from client %x...", in.client[:4])
 	}
 	return text
+}
+
+// signer returns the name of a Key that the input has outside its payload, or "".
+func (in *input) signer() string {
+	if in.payload == nil {
+		return ""
+	}
+	for _, word := range longHex.FindAllString(strings.Replace(string(in.data), string(in.payload), " ", 1), -1) {
+		if name, ok := keyNames.Load(word); ok {
+			return name.(string)
+		}
+	}
+	return ""
 }
 
 // quote allows more text than pbft.DescribeOp, because a report abbreviates the keys and signatures in it.
@@ -240,7 +256,14 @@ func quote(data []byte) string {
 
 var longHex = regexp.MustCompile(`\b([0-9a-f]{8})[0-9a-f]{32,}`)
 
-// abbreviate shortens the public keys, hashes and signatures in a text.
-func abbreviate(text string) string { return longHex.ReplaceAllString(text, "$1...") }
+// abbreviate shortens the public keys, hashes and signatures in a text. It names the results of Key.
+func abbreviate(text string) string {
+	return longHex.ReplaceAllStringFunc(text, func(word string) string {
+		if name, ok := keyNames.Load(word); ok {
+			return fmt.Sprintf("<%s>", name)
+		}
+		return word[:8] + "..."
+	})
+}
 
 func formatTime(t time.Time) string { return t.Format(time.RFC3339Nano) }

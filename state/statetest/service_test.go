@@ -181,6 +181,11 @@ func (s *service) migrate(tx *state.Tx) error {
 	if s.mistake == "migration fails" && tx.Get("holds") != nil {
 		return errors.New("unknown key")
 	}
+	if s.mistake == "step grows" && tx.Get("begun") == nil {
+		tx.Set("begun", nil)
+		tx.SetDeadline("migration", time.Time{})
+		return nil
+	}
 	if s.mistake == "migration adds to Now" {
 		tx.SetDeadline("migration", tx.Now().Add(time.Hour))
 		return nil
@@ -190,7 +195,7 @@ func (s *service) migrate(tx *state.Tx) error {
 		if s.mistake != "migration copies" {
 			tx.Delete(key)
 		}
-		if s.mistake != "migration grows" {
+		if !strings.HasSuffix(s.mistake, " grows") {
 			tx.SetDeadline("migration", time.Time{})
 			break
 		}

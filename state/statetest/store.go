@@ -75,12 +75,16 @@ func Key(name string) *crypto.PrivateKey {
 	seed := sha256.Sum256([]byte("statetest " + name))
 	key, err := crypto.Generate(bytes.NewReader(seed[:]))
 	must(err)
+	keyNames.Store(crypto.FormatPublic(key.Public()), name)
 	keys.Store(name, key)
 	return key
 }
 
 // keys has the results of Key, which workloads call for each operation.
 var keys sync.Map
+
+// keyNames has the names of those keys, by their public keys in hexadecimal.
+var keyNames sync.Map
 
 func defaultClient() message.PublicKey { return Key("client").Public() }
 

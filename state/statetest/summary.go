@@ -51,11 +51,12 @@ func (c *checker) countCalls() {
 	if c.counted == nil {
 		return
 	}
-	for _, call := range c.counted.main.log[1:] {
+	log := c.counted.main.log[1:]
+	for i, call := range log {
 		c.calls[call.function]++
 		c.answered = c.answered || call.function == "Query" && call.succeeded()
 		if call.function == "Migrate" && call.version > c.rules.OldestVersion {
-			c.noteMigration(call)
+			c.noteMigration(withFirstSteps(log[i:]))
 		}
 	}
 }
