@@ -77,7 +77,7 @@ func TestMistakesAreFound(t *testing.T) {
 		{"migration adds to Now", 0, `^Migrate computes the deadline`},
 		{"goroutines", 80, `key "order".*goroutines`},
 		{"migration copies", 1, `^Invariant fails after Migrate`},
-		{"step grows", 0, `^Migrate fails for version 1 on a large state.*Expire`},
+		{"step grows", 0, `^Expire fails for version 1 on a large state: deadline "migration"`},
 		{"migration grows", 0, `^Migrate fails for version 1 on a large state`},
 	} {
 		t.Run(c.mistake, func(t *testing.T) {

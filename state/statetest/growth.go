@@ -57,10 +57,14 @@ func (c *checker) checkGrowth() (report string) {
 		}
 		keys, err := c.migrateGrown(g)
 		if err != nil && strings.Contains(err.Error(), fmt.Sprintf("exceeds %d bytes", state.WritesMax)) {
-			what := fmt.Sprintf("Migrate fails for version %d on a large state: %v", version, err)
+			function, advice := "Migrate", migrationGrows
+			if errors.Unwrap(err) != nil { // it names a deadline
+				function, advice = "Expire", stepGrows
+			}
+			what := fmt.Sprintf("%s fails for version %d on a large state: %v", function, version, err)
 			seen := fmt.Sprintf("It changed between %d and %d entries in the runs, and failed after the test had added %d copies of keys.", g.fewest, g.most, keys)
-			return what + "\n\nwhere to look\n" + c.locate("Migrate") + c.locate("Expire") + storeprobe.Paragraph(indent, seen) +
-				"\nwhat to do\n" + storeprobe.Paragraph(indent, migrationGrows)
+			return what + "\n\nwhere to look\n" + c.locate(function) + storeprobe.Paragraph(indent, seen) +
+				"\nwhat to do\n" + storeprobe.Paragraph(indent, advice)
 		}
 		c.gaps = append(c.gaps, fmt.Sprintf("Migrate for version %d on a real large state; it changed between %d and %d entries, and fails if that grows beyond state.WritesMax", version, g.fewest, g.most))
 	}
@@ -94,8 +98,8 @@ func (c *checker) migrateGrown(g *migration) (added int, err error) {
 	r.start(rules)
 	r.Database().Load(grown, r.seq)
 	_, err = r.TryVersions(c.InitialData)
-	for errors.Unwrap(err) != nil {
-		err = errors.Unwrap(err)
+	if err != nil { // the two outer errors only name the version
+		err = errors.Unwrap(errors.Unwrap(err))
 	}
 	return added, err
 }

@@ -53,9 +53,20 @@ func (m *machine) checkExpectations(in *input, c *call) {
 		fail(c, missingRefusal, "%s succeeds although %s", c.function, in.mustFail)
 	}
 	value, err := result.Decode(c.result, nil)
+	drawnBy, advice := "Workload", wrongResult
+	if c.function == "Query" {
+		drawnBy, advice = "Queries", wrongAnswer
+	}
+	if c.version < m.rules.NewestVersion {
+		advice += ungatedRule
+	}
 	for _, check := range in.expected {
 		m.read(0, c.after, func(after *state.View) {
-			m.require(c, "Expect", func() error { return check(after, string(value), err) })
+			m.calling = drawnBy
+			if wrong := check(after, string(value), err); wrong != nil {
+				fail(c, advice, "Expect fails after %s in version %d: %v", c.function, c.version, wrong)
+			}
+			m.calling = ""
 		})
 	}
 }

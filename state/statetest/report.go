@@ -125,7 +125,7 @@ func more(indent string, values int) string {
 func (c *checker) locate(name string) string {
 	function := map[string]any{
 		"Apply": c.rules.Apply, "Query": c.rules.Query, "Migrate": c.rules.Migrate, "Expire": c.rules.Expire,
-		"Workload": c.Workload, "Expect": c.Workload, "Queries": c.Queries, "Invariant": c.Invariant, "Transition": c.Transition,
+		"Workload": c.Workload, "Queries": c.Queries, "Invariant": c.Invariant, "Transition": c.Transition,
 	}[name]
 	if function == nil {
 		return ""
@@ -254,7 +254,7 @@ func quote(data []byte) string {
 	return strconv.Quote(text)
 }
 
-var longHex = regexp.MustCompile(`\b([0-9a-f]{8})[0-9a-f]{32,}`)
+var longHex = regexp.MustCompile(`\b[0-9a-f]{40,}`)
 
 // abbreviate shortens the public keys, hashes and signatures in a text. It names the results of Key.
 func abbreviate(text string) string {

@@ -33,6 +33,9 @@ func (v *violation) function() string { return cmp.Or(v.at.function, "Expire") }
 // The advice for each rule.
 const (
 	brokenInvariant   = "The check held before the last step. Compare the writes of that step with what it should do. If the step should not have happened, look at the earlier ones: a deadline that expires wrongly lacks a Tx.CancelDeadline, and an operation between the steps of a migration may have treated an entry in the wrong form. If a step has an extreme number, look for an overflow or a missing range check."
+	wrongResult       = "Compare the result and the writes of the last step with what Draw.Expect requires."
+	wrongAnswer       = "Compare the answer with the keys that the earlier steps have written. Between the steps of a migration, a query must handle entries in both forms."
+	ungatedRule       = " This is not the newest version, so a new rule may lack a test of View.Version."
 	missingRefusal    = "The workload has called Draw.MustFail for the last step. Add the check that refuses it."
 	acceptsForgery    = "Anybody can send such an operation. Verify the signature of every kind of operation before you act on it, and return an error if it is wrong or empty."
 	keepsForgery      = "Anybody can send such an operation, and use up another user's nonce. Verify the signature of every kind of operation, and call Tx.Keep only after that."
@@ -44,7 +47,8 @@ const (
 	expireFails       = "No client gets this error. The writes are discarded, and the deadline does not run again. If an earlier operation has removed what the deadline is for, it must call Tx.CancelDeadline with the same name. Otherwise make Expire handle this state."
 	endlessDeadlines  = "Expire sets a deadline that is due at once, again and again, so the cluster would never be idle. A job in steps must store its progress and end. A periodic one needs Tx.SetDeadlineAfter."
 	migrateFails      = "A cluster would not begin this version. Migrate must accept every state that the earlier version can reach. It also runs on the empty state in block 1, where it may need the initial data."
-	migrationGrows    = "Migrate and each of its steps in Expire have the limits of one operation, so a cluster with a large state could never begin this version. Migrate a bounded number of keys, and continue in a deadline (docs/application.md). If the state cannot grow that large, set Test.SmallState."
+	migrationGrows    = "Migrate has the limits of one operation, so a cluster with a large state could never begin this version. Migrate a bounded number of keys, and continue in a deadline (docs/application.md). If the state cannot grow that large, set Test.SmallState."
+	stepGrows         = "This step of the migration has no bound. Count the entries, stop after a fixed number, and set the deadline again. If the state cannot grow that large, set Test.SmallState."
 	scanGrows         = "Execution waits for a query, so any client could stall the replicas. End the loop after one page of entries. If this range cannot grow that large, set Test.SmallState."
 	changedRule       = "Both releases run side by side during an upgrade, and the new one executes old blocks again. Keep the results, error texts, writes, events and deadlines of old versions exactly. Put each change, each new operation and the first use of the time behind a test of View.Version."
 	rulesPanic        = "Clients can send any bytes, and a panic in Apply or Expire stops every replica. Validate the input and the stored values before you use them, and return an error. If Expire misses a key, the step that has deleted it must also call Tx.CancelDeadline."
