@@ -33,7 +33,7 @@ func TestMemoryEqualsPebble(t *testing.T) {
 				require.NoError(t, d.Restore(bytes.NewReader(seen.Bytes())))
 			}
 			require.NoError(t, d.Range("k1", "k3", func(key string, value []byte) bool {
-				fmt.Fprint(&seen, key, value)
+				fmt.Fprintf(&seen, "%q %q", key, value)
 				return true
 			}))
 			histories[i] = append(histories[i], seen.String())
