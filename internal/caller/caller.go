@@ -135,6 +135,9 @@ func (c *Caller) stage(now clock.Instant, most int) (list []*Call) {
 	list = c.staged[:0]
 	defer func() { c.staged = list }()
 	for len(list) < most && c.ready(now) {
+		if c.session.idle(now) {
+			c.expire(c.session.id, now)
+		}
 		if !c.session.live() {
 			return append(list, c.open())
 		}

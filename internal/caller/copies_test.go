@@ -232,6 +232,7 @@ func TestOutageIsForgotten(t *testing.T) {
 		w.silence(outage)
 		w.answer("done")
 		w.now = w.now.Add(idle)
+		w.session.used = w.now // so that the operation, and not an opening, meets the silence
 		before := w.bytes[2]
 
 		require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))

@@ -37,7 +37,7 @@ func TestLevelIsLearned(t *testing.T) {
 	b.NoteLevel(0, 7)
 	b.NoteLevel(1, 0)
 	require.Equal(t, plain, b.form(300))
-	b.pass(levelRepeat)
+	b.passInUse(levelRepeat)
 	require.Equal(t, asks, b.form(300))
 	b.NoteLevel(1, 1)
 	require.EqualValues(t, 1, b.Level())
@@ -87,7 +87,7 @@ func TestLongRequestAwaitsLevel(t *testing.T) {
 	b.submit(long)
 	require.Equal(t, "whole", step())
 
-	b.pass(levelRepeat)
+	b.passInUse(levelRepeat)
 	b.submit(long)
 	require.Equal(t, "asks", step())
 	for member, level := range []uint32{1, 0, 0, 0} {

@@ -107,6 +107,7 @@ func (c *Caller) accept(x *Call, r *message.Reply, v *vote, now clock.Instant) {
 		}
 		return
 	}
+	c.session.used = now
 	missing := x.missing
 	if err := x.fill(r, from, to); err != nil {
 		c.settle(x, &UnknownError{fmt.Errorf("%w: %w", ErrReply, err)})

@@ -11,6 +11,7 @@ type session struct {
 
 	id      message.SessionID // zero while there is none
 	opened  clock.Instant
+	used    clock.Instant // when its opening or an operation last got a result
 	recheck recheck
 }
 
@@ -26,10 +27,19 @@ func (c *Caller) begin(id message.SessionID, k recheck, now clock.Instant) {
 	}
 	o.nonces.Accepted()
 	c.stats.Sessions++
-	c.session = session{Numbers: NewNumbers[*Call](first, c.cfg.Window), id: id, opened: now, recheck: k}
+	c.session = session{Numbers: NewNumbers[*Call](first, c.cfg.Window), id: id, opened: now, used: now, recheck: k}
 }
 
 func (s *session) live() bool { return s.id.Seq != 0 }
+
+// sessionIdle is the time without a result after which a session is replaced. The cluster keeps it for at least 30
+// seconds, and the difference allows for the delays of that result and of the next request (spec X11).
+const sessionIdle = 20 * clock.Second
+
+// idle reports whether the session may have been evicted, and can be replaced without losing a reply.
+func (s *session) idle(now clock.Instant) bool {
+	return s.live() && s.Base == s.Next && now.Sub(s.used) >= sessionIdle
+}
 
 // number gives a request its session and number.
 func (s *session) number(x *Call) {

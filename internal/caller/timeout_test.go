@@ -148,6 +148,10 @@ func TestUnansweredOperationBlocksNothing(t *testing.T) {
 		for y.state != outstanding {
 			b.now = b.next()
 			b.turn()
+			if b.opener.call != nil { // the session has been idle while its window was blocked
+				b.openSession(message.SessionID{Seq: 9})
+				b.turn()
+			}
 			require.Less(t, b.now.Sub(start), 60*clock.Second)
 		}
 		b.answered(y)

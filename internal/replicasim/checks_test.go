@@ -284,7 +284,7 @@ func (c *cluster) checkCall(n *node, call call, e entry, executed bool) {
 			c.fail("false error", "%v has executed %+v, but its caller was told: %v", n, e, call.err)
 		}
 	case is[*pbft.UnknownOutcomeError](call.err): // Submit has no Resolve
-	case errors.Is(call.err, client.ErrSessionExpired) && c.strangers > 0 && call.idle >= 30*time.Second: // spec X11
+	case errors.Is(call.err, client.ErrSessionExpired) && c.strangers > 0 && call.idle >= 30*time.Second && call.delay >= 10*time.Second: // spec X11
 	case is[*client.UnknownOutcomeError](call.err):
 		if len(c.config.Byzantine) == 0 {
 			c.fail("outcome", "operation %d has failed: %v", call.id, call.err)

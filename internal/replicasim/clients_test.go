@@ -36,6 +36,7 @@ type call struct {
 	result []byte
 	err    error
 	idle   time.Duration // how long its client's session had gone unused when it returned, at most
+	delay  time.Duration // its latency and that of the previous result; the client allows for 10 s
 
 	// These are set only in a burst.
 	sender    message.PublicKey
@@ -52,10 +53,11 @@ type clients struct {
 	crowded atomic.Bool  // the sessions of removed members or of invented clients may fill the table
 
 	mu       sync.Mutex
-	calls    []call                 // by id, from 1
-	reads    []read                 // likewise
-	returned int                    // calls and reads
-	used     [clientCount]time.Time // when each client last submitted an operation that succeeded
+	calls    []call                     // by id, from 1
+	reads    []read                     // likewise
+	returned int                        // calls and reads
+	used     [clientCount]time.Time     // when each client last submitted an operation that succeeded
+	latency  [clientCount]time.Duration // of that operation
 }
 
 func (c *cluster) connectClients() {
@@ -158,7 +160,10 @@ func (cs *clients) do(cl *client.Client, op byte, padding int) {
 	defer cs.mu.Unlock()
 	cs.returned++
 	call := &cs.calls[id-1]
-	if call.idle = time.Since(cs.used[id%clientCount]); err == nil && cl == nil {
+	call.idle = time.Since(cs.used[id%clientCount])
+	call.delay = time.Since(began) + cs.latency[id%clientCount]
+	if err == nil && cl == nil {
+		cs.latency[id%clientCount] = time.Since(began)
 		cs.used[id%clientCount] = began
 	}
 	call.order = cs.returned

@@ -1,0 +1,52 @@
+package caller
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+func (b *bench) execute(x *Call) {
+	reply := done(x, "result")
+	b.answer(0, reply)
+	b.answer(1, reply)
+	require.True(b.t, isSettled(x))
+}
+
+// An operation that is sent in an evicted session has an unknown outcome (spec X11).
+func TestIdleSessionIsReplacedBeforeItIsUsed(t *testing.T) {
+	b, first := opened(t, config(1, 1, 1, 1))
+	b.execute(first)
+	b.pass(sessionIdle)
+	sent, _ := b.turn()
+	require.Empty(t, sent, "an idle client sends nothing")
+
+	x := b.submitted("op")
+	sent, _ = b.turn()
+	require.Equal(t, []*Call{b.opener.call}, sent)
+
+	b.pass(10 * sessionIdle) // even a session that was opened slowly is used
+	b.openSession(message.SessionID{Seq: 9})
+	sent, _ = b.turn()
+	require.Equal(t, []*Call{x}, sent)
+}
+
+func TestSessionInUseIsKept(t *testing.T) {
+	b, x := opened(t, config(1, 1, 1, 1))
+	for range 5 {
+		b.execute(x)
+		b.pass(sessionIdle - clock.Second)
+		x = b.submitted("op")
+		b.turn()
+		require.Equal(t, session1(), x.req.Session)
+	}
+
+	// A primary that delays one operation must not make the client end that operation's session.
+	b.pass(10 * sessionIdle)
+	b.submitted("beside the delayed one")
+	b.stage(b.now, 1)
+	require.Equal(t, session1(), b.session.id)
+}
