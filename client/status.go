@@ -61,6 +61,10 @@ type ReplicaStatus struct {
 	Disagreed uint64
 }
 
+// Cluster returns the id of the cluster. A restore from a backup founds a cluster with another id, so store it with any
+// results that you keep.
+func (c *Client) Cluster() message.Digest { return c.validator.Cluster() }
+
 // Status returns the current state and counters of the client.
 func (c *Client) Status() Status {
 	links := c.links()

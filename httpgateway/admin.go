@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -16,11 +17,13 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// adminRoutes returns the health checks and the metrics.
+// adminRoutes returns the health checks and the metrics. The key store has no check, because a load balancer would then
+// send repeats to another gateway, which would execute them again.
 func (g *Gateway) adminRoutes() http.Handler {
 	c := g.cfg.Client
+	collectors := append(slices.Clone(g.cfg.Collectors), metrics.NewClientCollector(c), metrics.NewHTTPGatewayCollector(g.stats))
 	return admin.New(admin.Config{
-		Metrics: metrics.Handler(metrics.NewClientCollector(c), metrics.NewHTTPGatewayCollector(g.stats)),
+		Metrics: metrics.Handler(collectors...),
 		Ready: []admin.Check{
 			{Name: "shutdown", Run: adminserver.Running(g.running)},
 			{Name: "accepted", Run: func(context.Context) error { return c.Status().Refusal }},
@@ -73,7 +76,7 @@ func (c *counts) add(to *map[string]uint64, name string) {
 func (g *Gateway) stats() metrics.HTTPGatewayStats {
 	s := metrics.HTTPGatewayStats{
 		Connections: int(g.counts.connections.Load()), Calls: len(g.calls), Streams: len(g.streams),
-		KeyBytes: g.keys.size(), KeyBytesMax: g.keys.limit,
+		KeyBytes: g.keys.size.Load(), KeyBytesMax: g.keys.limit, KeyFailures: g.keys.health.counts(),
 	}
 	g.counts.mu.Lock()
 	defer g.counts.mu.Unlock()

@@ -13,22 +13,29 @@ import (
 // admit waits until one more call may be in flight. Unless it fails, the call must end with leave.
 func (x *exchange) admit(ctx context.Context) *problem {
 	g := x.g
+	if !g.callShares.take(x.caller, ctx.Done()) {
+		return x.overShare("calls")
+	}
 	select {
 	case g.calls <- struct{}{}:
 		if g.running.Err() == nil && x.release() {
 			return nil
 		}
-		g.leave()
+		<-g.calls
 	case <-ctx.Done():
 	case <-g.running.Done():
 	}
+	g.callShares.release(x.caller)
 	if g.running.Err() != nil {
 		return shuttingDown
 	}
 	return busy.with("%d calls are waiting for the cluster; try again later", cap(g.calls))
 }
 
-func (g *Gateway) leave() { <-g.calls }
+func (g *Gateway) leave(caller string) {
+	g.callShares.release(caller)
+	<-g.calls
+}
 
 func (x *exchange) query() *problem {
 	ctx, cancel := context.WithTimeout(x.r.Context(), x.g.cfg.Timeout)
@@ -37,7 +44,7 @@ func (x *exchange) query() *problem {
 		return p
 	}
 	answer, err := x.g.cluster.Read(ctx, x.body)
-	x.g.leave()
+	x.g.leave(x.caller)
 	switch {
 	case errors.Is(err, client.ErrForgotten): // it was ordered, and the answers differ
 		return queryFailed.with("%v", err)
@@ -49,9 +56,10 @@ func (x *exchange) query() *problem {
 
 // operation is what a caller wants executed.
 type operation struct {
-	data  []byte
-	prove bool
-	key   *reservation // nil without an Idempotency-Key
+	data   []byte
+	prove  bool
+	caller string
+	key    *reservation // nil without an Idempotency-Key
 }
 
 // keySyntax matches an Idempotency-Key, with or without quotes.
@@ -60,7 +68,7 @@ var keySyntax = regexp.MustCompile(`^"?([ !#-~]{1,255})"?$`)
 func (x *exchange) operation() *problem {
 	ctx, cancel := context.WithTimeout(x.r.Context(), x.g.cfg.Timeout)
 	defer cancel()
-	op := operation{data: x.body, prove: x.params.Get("proof") == "true"}
+	op := operation{data: x.body, caller: x.caller, prove: x.params.Get("proof") == "true"}
 	if x.params.Has("proof") && !op.prove && x.params.Get("proof") != "false" {
 		return badRequest.with("write proof=true or proof=false")
 	}
@@ -69,10 +77,14 @@ func (x *exchange) operation() *problem {
 		if match == nil || len(keys) > 1 {
 			return badRequest.with("send one Idempotency-Key of 1 to 255 printable ASCII characters, such as a UUID")
 		}
-		op.key = &reservation{key: sha256.Sum256([]byte(match[1])), request: sha256.Sum256(fmt.Appendf(nil, "%t %s", op.prove, op.data))}
+		op.key = &reservation{
+			key:     sha256.Sum256([]byte(match[1])),
+			request: sha256.Sum256(fmt.Appendf(nil, "%t %s", op.prove, op.data)),
+			caller:  x.storedCaller(),
+		}
 		earlier, err := x.g.keys.reserve(ctx, op.key)
 		if err != nil {
-			return x.g.keyProblem(err)
+			return x.keyProblem(err)
 		}
 		if earlier != nil {
 			x.w.Header().Set("Idempotent-Replayed", "true")
@@ -85,8 +97,8 @@ func (x *exchange) operation() *problem {
 	}
 	if err := x.g.keys.begin(op.key); err != nil {
 		x.g.keys.release(op.key)
-		x.g.leave()
-		return x.g.keyProblem(err)
+		x.g.leave(x.caller)
+		return x.keyProblem(err)
 	}
 	// A caller that has disconnected will ask for the outcome again.
 	deadline, _ := ctx.Deadline()
@@ -110,6 +122,9 @@ func (g *Gateway) execute(ctx context.Context, op operation) response {
 		}
 		g.settle(op, late, err)
 	}()
+	if op.key != nil {
+		return response{Problem: inFlight(err.Error())}
+	}
 	return response{Problem: explain(err)}
 }
 
@@ -130,26 +145,25 @@ func (g *Gateway) submit(ctx context.Context, op operation) (response, error) {
 
 // settle stores the outcome of an operation and ends its call.
 func (g *Gateway) settle(op operation, r response, err error) response {
-	defer g.leave()
+	defer g.leave(op.caller)
 	defer g.keys.release(op.key)
 	if err != nil {
 		r = response{Problem: explain(err)}
 	}
-	if err := g.keys.finish(op.key, r); err != nil {
-		g.cfg.Logger.Error("cannot store a response; its idempotency key will report an unknown outcome", "err", err)
-	}
+	g.keys.finish(op.key, r)
 	return r
 }
 
-func (g *Gateway) keyProblem(err error) *problem {
+func (x *exchange) keyProblem(err error) *problem {
 	switch {
 	case errors.Is(err, errKeyReused):
 		return keyReused.with("%v", err)
+	case errors.Is(err, errKeyShare):
+		return x.overShare("space for idempotency keys").lasting()
 	case errors.Is(err, errKeysFull):
-		return storeFailed.with("%v", err)
-	case g.running.Err() != nil:
+		return storeFailed.with("%v", err).lasting()
+	case x.g.running.Err() != nil:
 		return shuttingDown
 	}
-	g.cfg.Logger.Error("cannot use the store of idempotency keys", "dir", g.cfg.Dir, "err", err)
-	return storeFailed.with("the gateway's log has the cause")
+	return storeFailed.with("the gateway's log has the cause").lasting()
 }

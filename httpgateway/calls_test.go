@@ -131,7 +131,7 @@ func TestKeysSurviveACrash(t *testing.T) {
 func TestKeysLastTheirTime(t *testing.T) {
 	simulate(t, Config{KeyTTL: time.Hour, KeyBytesMax: 1}, func(t *testing.T, r *rig) {
 		r.keyed("old", "a").gets("a")
-		size := r.g.keys.size()
+		size := r.g.keys.size.Load()
 		time.Sleep(30 * time.Minute)
 		r.stop()
 		time.Sleep(1000 * time.Hour)
@@ -144,7 +144,7 @@ func TestKeysLastTheirTime(t *testing.T) {
 
 		time.Sleep(2 * time.Minute)
 		r.keyed("new", "b").gets("b")
-		require.Equal(t, size, r.g.keys.size())
+		require.Equal(t, size, r.g.keys.size.Load())
 	})
 }
 
@@ -188,5 +188,15 @@ func TestShutdownAnswersCallsInFlight(t *testing.T) {
 		r = start(t, Config{Dir: r.g.cfg.Dir}, nil)
 		r.keyed("k", "slow").gets("slow")
 		r.keyed("queued", "a").gets("a")
+	})
+}
+
+func TestEncodedBodyIsRefused(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		r.send(operations, "a", "Content-Encoding: gzip").fails(encoded)
+		r.send(operations, "a", "Content-Encoding: identity", "Content-Encoding: br").fails(encoded)
+		r.send(queries, "a", "Content-Encoding: identity, deflate").fails(encoded)
+		require.Zero(t, r.submitted.Load())
+		r.send(operations, "a", "Content-Encoding: Identity").gets("a")
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"sync"
 	"time"
 
@@ -33,7 +32,7 @@ func (x *exchange) events() *problem {
 	s := &stream{exchange: x, end: cancel}
 	p := s.run(ctx)
 	// An EventSource gives up at any status but 200. That is right for a lost cursor, and wrong for a passing outage.
-	if p != nil && p.Status == http.StatusServiceUnavailable && x.r.Header.Get("Accept") == streamMedia {
+	if p != nil && p.temporary() && x.r.Header.Get("Accept") == streamMedia {
 		s.report(p)
 		return nil
 	}
@@ -45,6 +44,10 @@ func (s *stream) run(ctx context.Context) *problem {
 	if s.g.running.Err() != nil {
 		return shuttingDown
 	}
+	if !s.g.streamShares.take(s.caller, nil) {
+		return s.overShare("streams")
+	}
+	defer s.g.streamShares.release(s.caller)
 	select {
 	case s.g.streams <- struct{}{}:
 		defer func() { <-s.g.streams }()

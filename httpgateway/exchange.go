@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,7 @@ type exchange struct {
 	place, buffer claim
 	refusing      atomic.Bool // an eviction lets the short response finish
 
+	caller string // empty if it has no limits of its own
 	params url.Values
 	body   []byte
 	unread bool // the caller has more of the body to send
@@ -89,9 +91,18 @@ func (x *exchange) suspendWrites() { _ = x.control.SetWriteDeadline(time.Time{})
 
 var slowBody = tooSlow.with("send the body within %v, or sooner while the gateway is crowded", patience)
 
+// plainCoding matches a Content-Encoding that leaves the body as it is. Some clients name their character set there.
+var plainCoding = regexp.MustCompile(`(?i)^(identity|utf-?8)?$`)
+
 func (x *exchange) readBody() *problem {
 	if !x.unread {
 		return nil
+	}
+	for _, coding := range x.r.Header.Values("Content-Encoding") {
+		if !plainCoding.MatchString(coding) {
+			x.w.Header().Set("Accept-Encoding", "identity")
+			return encoded.with("the application would get the encoded bytes; send the body without Content-Encoding")
+		}
 	}
 	limit, size := int64(x.g.cfg.BodyBytesMax), x.r.ContentLength
 	if size > limit {
@@ -139,8 +150,8 @@ func (x *exchange) refuse(p *problem) {
 	if x.body = nil; !x.hold(0) || x.unread {
 		h.Set("Connection", "close")
 	}
-	if p.Status == http.StatusServiceUnavailable {
-		h.Set("Retry-After", "1")
+	if p.temporary() {
+		h.Set("Retry-After", strconv.Itoa(max(p.pause, 1)))
 	}
 	h.Set("Content-Type", problemMedia)
 	h.Set("Content-Length", strconv.Itoa(len(line)))

@@ -21,10 +21,14 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // Config describes a gateway. Client and Dir are required.
@@ -56,12 +60,22 @@ type Config struct {
 	// StreamsMax limits the streams of events. Further ones are refused. The default is 256.
 	StreamsMax int
 
-	// Logger receives failures of the key store. The default is slog.Default.
+	// Logger receives the problems that need the operator. The default is slog.Default.
 	Logger *slog.Logger
+	// Collectors are added to /metrics. New panics if they conflict with the gateway's own.
+	Collectors []prometheus.Collector
+
+	// CallerPercent is the share of CallsMax, of StreamsMax and of KeyBytesMax that one caller may use. The default is
+	// 100. A lower value requires Caller.
+	CallerPercent int
+	// Caller names the caller of an authorized request. It is called concurrently. A name must stay the same across
+	// restarts, and must not be secret, because it is logged. The empty name has no limits of its own.
+	Caller func(*http.Request) string
 }
 
 // cluster is the part of a client.Client that serves requests.
 type cluster interface {
+	Cluster() message.Digest
 	Do(context.Context, []byte) ([]byte, error)
 	DoCertified(context.Context, []byte) (*cert.Proof, error)
 	Resolve(context.Context, *client.UnknownOutcomeError) ([]byte, error)
@@ -83,9 +97,13 @@ type Gateway struct {
 	waiting, buffered budget        // connections, and bytes
 	calls, streams    chan struct{} // semaphores
 
-	running context.Context
-	stop    context.CancelFunc
-	drained sync.Once
+	callShares, streamShares *shares
+	overShareLogged          atomic.Pointer[time.Time]
+
+	running     context.Context
+	stop        context.CancelFunc
+	drained     sync.Once
+	maintaining sync.WaitGroup
 }
 
 // New opens the key store and returns a gateway, which the caller must close. If another gateway uses cfg.Dir, the
@@ -106,10 +124,16 @@ func open(cfg Config, c cluster) (*Gateway, error) {
 	if min(cfg.Timeout, cfg.KeyTTL) < 0 || cfg.KeyBytesMax < 0 || min(cfg.BodyBytesMax, cfg.CallsMax, cfg.StreamsMax) < 0 {
 		return nil, errors.New("httpgateway: a time or a limit in Config is negative")
 	}
+	cfg.CallerPercent = cmp.Or(cfg.CallerPercent, 100)
+	if cfg.CallerPercent < 0 || cfg.CallerPercent > 100 || cfg.CallerPercent < 100 && cfg.Caller == nil {
+		return nil, errors.New("httpgateway: Config.CallerPercent must be from 1 to 100, and a value below 100 requires Config.Caller")
+	}
+	cfg.KeyTTL = cmp.Or(cfg.KeyTTL, 24*time.Hour)
+	cfg.KeyBytesMax = cmp.Or(cfg.KeyBytesMax, 256<<20)
 	cfg.Timeout = cmp.Or(cfg.Timeout, 10*time.Second)
 	cfg.BodyBytesMax = cmp.Or(cfg.BodyBytesMax, client.DefaultOpBytesMax)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
-	keys, err := openKeys(cfg.Dir, cmp.Or(cfg.KeyTTL, 24*time.Hour), cmp.Or(cfg.KeyBytesMax, 256<<20))
+	keys, err := openKeys(cfg, c.Cluster())
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +141,11 @@ func open(cfg Config, c cluster) (*Gateway, error) {
 		cfg: cfg, cluster: c, keys: keys, waiting: budget{limit: waitingMax}, buffered: budget{limit: bufferedMax},
 		calls: make(chan struct{}, cmp.Or(cfg.CallsMax, 64)), streams: make(chan struct{}, cmp.Or(cfg.StreamsMax, 256)),
 	}
+	g.callShares = newShares(cap(g.calls), cfg.CallerPercent)
+	g.streamShares = newShares(cap(g.streams), cfg.CallerPercent)
 	g.running, g.stop = context.WithCancel(context.Background())
+	keys.announce(cfg.Logger)
+	g.maintaining.Go(func() { keys.maintain(g.running, cfg.Logger) })
 	return g, nil
 }
 
@@ -130,6 +158,7 @@ func (g *Gateway) Close() (err error) {
 		for range cap(g.calls) {
 			g.calls <- struct{}{}
 		}
+		g.maintaining.Wait()
 		err = g.keys.close()
 	})
 	return err

@@ -2,119 +2,91 @@ package httpgateway
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/twothirds-bft/twothirds/internal/setup"
-	"github.com/twothirds-bft/twothirds/storage"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-const (
-	// storedBytesMax bounds a stored result with its proof. A repeat learns of a longer one only that it was executed.
-	storedBytesMax = 256 << 10
-	// sweepMax bounds the expired records that one new key removes.
-	sweepMax = 16
-)
+// storedBytesMax bounds a stored result with its proof. A repeat learns of a longer one only that it was executed.
+const storedBytesMax = 256 << 10
 
 var (
 	errKeyReused = errors.New("the key was used with another body or another proof parameter; give each operation a new key")
 	errKeysFull  = errors.New("no new key is accepted until older ones expire; try again later, or ask the operator to raise the limit")
+	errKeyShare  = errors.New("the caller has used its share of the store")
 )
+
+// keyHash is the hash of an idempotency key.
+type keyHash = [sha256.Size]byte
 
 // keyStore remembers the responses to idempotency keys. Keys expire by the age of the store, which is the monotonic
 // time for which it has been open, so that a wrong wall clock cannot shorten their lives.
 type keyStore struct {
-	db         *bbolt.DB
-	ttl, limit uint64
-	opened     time.Time
-	ageAtOpen  uint64
-	damage     atomic.Pointer[error]
+	file              *keyFile
+	ttl, limit, share uint64
+	cluster           uint64 // record.Cluster of new records
+	opened            time.Time
+	ageAtOpen         uint64
+	size              atomic.Uint64 // of all records
+	health            keyHealth
+	writing           chan struct{} // a semaphore for the one goroutine that commits
 
 	mu       sync.Mutex
-	reserved map[[sha256.Size]byte]*reservation
+	reserved map[keyHash]*reservation
+	unsaved  map[keyHash]*record // outcomes that the next commit stores; nil frees the key
+	next     *commit
 }
 
 // reservation is the exclusive right to submit the operation of a key. Its holder calls begin, finish and release,
 // which do nothing for nil.
 type reservation struct {
-	key, request [sha256.Size]byte
+	key, request keyHash
+	caller       string // record.Caller
 
-	id       []byte
+	refusal  error // why a commit has not stored the key
 	released chan struct{}
 }
 
-func openKeys(dir string, ttl time.Duration, limit int64) (*keyStore, error) {
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+func openKeys(cfg Config, cluster message.Digest) (*keyStore, error) {
+	if err := os.Mkdir(cfg.Dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, fmt.Errorf("create the directory for idempotency keys: %w", err)
 	}
-	file := filepath.Join(dir, "idempotency.db")
-	s := &keyStore{ttl: uint64(ttl), limit: uint64(limit), opened: time.Now(), reserved: make(map[[sha256.Size]byte]*reservation)}
-	err := s.use(func() (err error) {
-		if info, err := os.Stat(file); err == nil && info.Size() == 0 { // bbolt would begin a new store
-			return damaged("it is empty")
+	path := filepath.Join(cfg.Dir, "idempotency.db")
+	file, err := openKeyFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", path, err)
+	}
+	s := &keyStore{
+		file: file, ttl: uint64(cfg.KeyTTL), limit: uint64(cfg.KeyBytesMax), share: uint64(shareOf(cfg.KeyBytesMax, cfg.CallerPercent)),
+		opened: time.Now(), writing: make(chan struct{}, 1), next: newCommit(),
+		reserved: make(map[keyHash]*reservation), unsaved: make(map[keyHash]*record),
+	}
+	err = file.write(func(tx *bbolt.Tx) (err error) {
+		if s.ageAtOpen, err = load(tx); err != nil {
+			return err
 		}
-		s.db, err = bbolt.Open(file, 0o600, &bbolt.Options{Timeout: time.Nanosecond, FreelistType: bbolt.FreelistMapType})
+		s.size.Store(storedBytes(tx))
+		s.cluster, err = nameCluster(tx, cluster)
 		return err
 	})
-	if errors.Is(err, bolterrors.ErrTimeout) {
-		err = fmt.Errorf("%w; give each gateway its own directory", storage.ErrLocked)
-	}
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", file, err)
-	}
-	s.db.MaxBatchDelay, s.db.MaxBatchSize = time.Millisecond, 32
-	err = s.use(func() error {
-		return s.db.Update(func(tx *bbolt.Tx) (err error) {
-			s.ageAtOpen, err = load(tx)
-			return err
-		})
-	})
-	if err = errors.Join(err, setup.SyncDir(dir), setup.SyncDir(filepath.Join(dir, ".."))); err != nil {
-		return nil, fmt.Errorf("open %s: %w", file, errors.Join(err, s.use(s.db.Close)))
+		_ = file.close()
+		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	return s, nil
 }
 
-// use runs f, which uses the database. bbolt panics at a damaged page and may then keep its locks, so the first panic
-// is the error of all later uses too.
-func (s *keyStore) use(f func() error) (err error) {
-	if damage := s.damage.Load(); damage != nil {
-		return *damage
-	}
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped, and may have been truncated
-	defer func() {
-		if p := recover(); p != nil {
-			err = damaged(p)
-			s.damage.Store(new(err))
-		}
-	}()
-	return f()
-}
-
-func (s *keyStore) read(f func(*bbolt.Tx) error) error {
-	return s.use(func() error { return s.db.View(f) })
-}
-
-// write commits a transaction, together with those of other goroutines. f may be called more than once.
-func (s *keyStore) write(f func(*bbolt.Tx) error) error {
-	return s.use(func() error { return s.db.Batch(f) })
-}
-
-func (s *keyStore) close() error { return cmp.Or(s.write(s.sweep), s.use(s.db.Close)) }
+func (s *keyStore) close() error { return errors.Join(s.commit(), s.file.close()) }
 
 func (s *keyStore) age() uint64 { return s.ageAtOpen + uint64(time.Since(s.opened)) }
 
@@ -128,6 +100,8 @@ func (s *keyStore) reserve(ctx context.Context, r *reservation) (*response, erro
 			return nil, err
 		case !bytes.Equal(earlier.Request, r.request[:]):
 			return nil, errKeyReused
+		case earlier.Cluster != s.cluster: // the operation may or may not be in the backup on which this cluster is founded
+			return &response{Problem: unknownOutcome.with("this key was used with another cluster, or before a restore; query the application for the outcome")}, nil
 		case earlier.Response != nil:
 			return earlier.Response, nil
 		case released == nil:
@@ -136,7 +110,7 @@ func (s *keyStore) reserve(ctx context.Context, r *reservation) (*response, erro
 		select {
 		case <-released:
 		case <-ctx.Done():
-			return &response{Problem: unknownOutcome.with("the operation with this key is still in flight; repeat the request later")}, nil
+			return &response{Problem: inFlight("the operation with this key is still in flight; repeat the request later")}, nil
 		}
 	}
 }
@@ -146,16 +120,9 @@ func (s *keyStore) tryReserve(r *reservation) (earlier *record, released <-chan 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if other := s.reserved[r.key]; other != nil {
-		return &record{Request: other.request[:]}, other.released, nil
+		return s.newRecord(other, nil), other.released, nil
 	}
-	err = s.read(func(tx *bbolt.Tx) error {
-		id := tx.Bucket(indexBucket).Get(r.key[:])
-		if id == nil {
-			return nil
-		}
-		earlier = new(record)
-		return json.Unmarshal(tx.Bucket(recordBucket).Get(id), earlier)
-	})
+	earlier, err = s.find(r.key)
 	if err == nil && earlier == nil {
 		r.released = make(chan struct{})
 		s.reserved[r.key] = r
@@ -163,8 +130,25 @@ func (s *keyStore) tryReserve(r *reservation) (earlier *record, released <-chan 
 	return earlier, nil, err
 }
 
-func (s *keyStore) newID(r *reservation) []byte {
-	return append(binary.BigEndian.AppendUint64(nil, s.age()+s.ttl), r.key[:]...)
+// find returns the record of a key, or nil. The caller holds s.mu.
+func (s *keyStore) find(key keyHash) (*record, error) {
+	found, ok := s.unsaved[key]
+	if ok {
+		return found, nil
+	}
+	err := s.file.read(func(tx *bbolt.Tx) (err error) {
+		found, err = get(tx, key)
+		return err
+	})
+	if err != nil {
+		s.health.note(err)
+		return nil, err
+	}
+	return found, nil
+}
+
+func (s *keyStore) newRecord(r *reservation, outcome *response) *record {
+	return &record{Caller: r.caller, Cluster: s.cluster, Request: r.request[:], Response: outcome}
 }
 
 // begin durably records the key as pending.
@@ -172,35 +156,32 @@ func (s *keyStore) begin(r *reservation) error {
 	if r == nil {
 		return nil
 	}
-	r.id = s.newID(r)
-	var full bool // not an error of the transaction, which would undo the sweep
-	err := s.write(func(tx *bbolt.Tx) error {
-		err := s.sweep(tx)
-		if full = tx.Bucket(recordBucket).Sequence() >= s.limit; full || err != nil {
-			return err
-		}
-		return put(tx, r.id, &record{Request: r.request[:]})
-	})
-	if err == nil && full {
-		return errKeysFull
+	if err := s.commit(r); err != nil {
+		return err
 	}
-	return err
+	return r.refusal
 }
 
 // finish stores the response, even beyond the limit. If the operation will never be executed, it frees the key. The
 // key's time begins anew, because it may have run out while callers were told to ask again.
-func (s *keyStore) finish(r *reservation, outcome response) error {
+//
+// If the disk fails, the response stays in memory until a commit succeeds. No key begins before that, so there is at
+// most one such response for each call in flight.
+func (s *keyStore) finish(r *reservation, outcome response) {
 	if r == nil {
-		return nil
+		return
 	}
-	final := &record{Request: r.request[:], Response: &outcome}
+	final := s.newRecord(r, &outcome)
 	switch {
 	case outcome.Problem != nil && outcome.Problem.Outcome == "":
 		final = nil
 	case outcome.size() > storedBytesMax:
 		final.Response = &response{Problem: resultLost.with("the response had %d bytes, and at most %d are stored", outcome.size(), storedBytesMax)}
 	}
-	return s.write(func(tx *bbolt.Tx) error { return errors.Join(put(tx, r.id, nil), put(tx, s.newID(r), final)) })
+	s.mu.Lock()
+	s.unsaved[r.key] = final
+	s.mu.Unlock()
+	_ = s.commit() // maintain reports a failure, and tries again
 }
 
 func (s *keyStore) release(r *reservation) {
@@ -211,28 +192,4 @@ func (s *keyStore) release(r *reservation) {
 	defer s.mu.Unlock()
 	delete(s.reserved, r.key)
 	close(r.released)
-}
-
-// sweep removes some expired records, and saves the age.
-func (s *keyStore) sweep(tx *bbolt.Tx) error {
-	age := s.age()
-	for range sweepMax {
-		id, _ := tx.Bucket(recordBucket).Cursor().First()
-		if id == nil || binary.BigEndian.Uint64(id) >= age {
-			break
-		}
-		if err := put(tx, id, nil); err != nil {
-			return err
-		}
-	}
-	return setAge(tx, age)
-}
-
-// size returns the size of all records, or 0 if the store is closed.
-func (s *keyStore) size() (size uint64) {
-	_ = s.read(func(tx *bbolt.Tx) error {
-		size = tx.Bucket(recordBucket).Sequence()
-		return nil
-	})
-	return size
 }

@@ -7,11 +7,16 @@ import (
 	"encoding/binary"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/bbolt"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // A caller that was told to repeat its request later must find the outcome, however long the cluster was down.
@@ -48,6 +53,7 @@ func TestDamagedStoreDoesNotOpen(t *testing.T) {
 			"result":    flip(base64.StdEncoding.AppendEncode(nil, []byte("result"))),
 			"age":       flip(binary.NativeEndian.AppendUint64(nil, r.g.keys.age())),
 			"bucket":    flip(indexBucket),
+			"zeroed":    make([]byte, len(intact)),
 			"empty":     nil,
 			"truncated": intact[:2*os.Getpagesize()],
 		} {
@@ -56,5 +62,86 @@ func TestDamagedStoreDoesNotOpen(t *testing.T) {
 			_, err := open(Config{Dir: dir}, r.fake)
 			assert.ErrorContains(t, err, "is damaged", name)
 		}
+	})
+}
+
+func TestInterruptedCreationIsRepeated(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "idempotency.db.new"), []byte("torn"), 0o600))
+	simulate(t, Config{Dir: dir}, func(_ *testing.T, r *rig) { r.keyed("k", "a").gets("a") })
+}
+
+func TestKeysNameTheirCluster(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		r.keyed("before", "a").gets("a")
+		r.stop()
+
+		r = startFor(t, message.Digest{2}, r.g.cfg, nil)
+		require.False(t, *r.keyed("before", "a").fails(unknownOutcome).Resolvable)
+		r.keyed("after", "b").gets("b")
+		r.keyed("after", "b").gets("b")
+		require.EqualValues(t, 1, r.submitted.Load())
+		r.stop()
+
+		r = startFor(t, message.Digest{3}, r.g.cfg, nil)
+		r.keyed("after", "b").fails(unknownOutcome)
+		r.stop()
+
+		r = start(t, r.g.cfg, nil) // a start with the wrong genesis loses nothing
+		r.keyed("before", "a").gets("a")
+		r.keyed("after", "b").fails(unknownOutcome)
+		require.Zero(t, r.submitted.Load())
+	})
+}
+
+func TestStoreWithoutAClusterAdoptsTheCurrentOne(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		r.keyed("k", "a").gets("a")
+		require.NoError(t, r.g.keys.file.write(func(tx *bbolt.Tx) error { return tx.DeleteBucket(clusterBucket) }))
+		r.stop()
+
+		r = startFor(t, message.Digest{2}, r.g.cfg, nil)
+		r.keyed("k", "a").gets("a")
+		require.Zero(t, r.submitted.Load())
+		r.stop()
+
+		start(t, r.g.cfg, nil).keyed("k", "a").fails(unknownOutcome)
+	})
+}
+
+func TestUnknownOutcomeSaysWhetherARepeatHelps(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		expect := func(c *caller, resolvable bool) {
+			t.Helper()
+			got := c.fails(unknownOutcome)
+			require.Equal(t, &resolvable, got.Resolvable)
+			require.Equal(t, resolvable, got.res.Header.Get("Retry-After") != "")
+		}
+		expect(r.keyed("k", "slow"), true)
+		expect(r.keyed("k", "slow"), true)
+		expect(r.send(operations, "slow"), false)
+
+		crashed := t.TempDir()
+		require.NoError(t, os.CopyFS(crashed, os.DirFS(r.g.cfg.Dir)))
+		r.stop()
+		expect(start(t, r.g.cfg, nil).keyed("k", "slow"), false)
+		expect(start(t, Config{Dir: crashed}, nil).keyed("k", "slow"), false)
+	})
+}
+
+func TestConcurrentKeysShareACommit(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		before := r.g.keys.file.newest.Load()
+		r.g.keys.writing <- struct{}{}
+		for key := range strings.SplitSeq("abcdefgh", "") {
+			r.keyed(key, "slow")
+		}
+		require.Zero(t, r.submitted.Load())
+
+		<-r.g.keys.writing
+		synctest.Wait()
+
+		require.EqualValues(t, 8, r.submitted.Load())
+		require.Equal(t, before+1, r.g.keys.file.newest.Load())
 	})
 }

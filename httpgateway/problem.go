@@ -16,8 +16,11 @@ type problem struct {
 	Status int    `json:"status"`
 	Detail string `json:"detail"`
 
-	Outcome string         `json:"outcome,omitempty"` // absent if this request has executed nothing
-	Cursor  *client.Cursor `json:"cursor,omitempty"`
+	Outcome    string         `json:"outcome,omitempty"` // absent if this request has executed nothing
+	Cursor     *client.Cursor `json:"cursor,omitempty"`
+	Resolvable *bool          `json:"resolvable,omitempty"` // whether a repeat with the same key can still learn an unknown outcome
+
+	pause int // the seconds of Retry-After, if they are not the usual ones
 }
 
 const (
@@ -39,8 +42,10 @@ var (
 	withdrawn      = kind("events-withdrawn", http.StatusGone, "A fix of the application has withdrawn the events", "")
 	cursorForeign  = kind("other-cluster", http.StatusGone, "The cursor belongs to another cluster", "")
 	tooLarge       = kind("too-large", http.StatusRequestEntityTooLarge, "The body is too large", "")
+	encoded        = kind("encoded-body", http.StatusUnsupportedMediaType, "The body has a content encoding", "")
 	keyReused      = kind("key-reused", http.StatusUnprocessableEntity, "The idempotency key belongs to another request", "")
 	queryFailed    = kind("query-failed", http.StatusUnprocessableEntity, "The query has failed", "")
+	overShare      = kind("over-share", http.StatusTooManyRequests, "The caller has used its share", "")
 	headerTooLarge = kind("header-too-large", http.StatusRequestHeaderFieldsTooLarge, "The header is too large", "")
 	unsupported    = kind("unsupported", http.StatusNotImplemented, "The application does not support this", "")
 	resultLost     = kind("result-lost", http.StatusBadGateway, "The operation was executed, but its result is not available", "executed")
@@ -62,8 +67,29 @@ func (p problem) with(format string, args ...any) *problem {
 	return &p
 }
 
+// inFlight returns the problem of an operation with a key whose outcome the gateway is still waiting for.
+func inFlight(detail string) *problem {
+	p := unknownOutcome.with("%s", detail)
+	p.Resolvable, p.pause = new(true), 1
+	return p
+}
+
+// lasting marks an occurrence that probably needs the operator, so that callers retry less often.
+func (p *problem) lasting() *problem {
+	p.pause = 30
+	return p
+}
+
+// temporary reports whether the same request may succeed later.
+func (p *problem) temporary() bool {
+	return p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests || p.pause > 0
+}
+
 // line returns the problem as one line of JSON.
-func (p *problem) line() []byte {
+func (p problem) line() []byte {
+	if p.Outcome == "unknown" && p.Resolvable == nil { // here, because stored problems may lack the field
+		p.Resolvable = new(false)
+	}
 	b, _ := json.Marshal(p) // no field can fail
 	return append(b, '\n')
 }

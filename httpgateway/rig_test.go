@@ -21,15 +21,19 @@ import (
 
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // fake is a cluster that echoes operations and queries.
 type fake struct {
+	id                message.Digest
 	submitted, pulled atomic.Int64
 	failure           atomic.Pointer[error] // of every call
 	decided           chan struct{}         // the operation "slow" waits until it is closed
 	events            chan string           // closing it ends a watch with the failure
 }
+
+func (f *fake) Cluster() message.Digest { return f.id }
 
 func (f *fake) fail(err error) { f.failure.Store(&err) }
 
@@ -125,9 +129,13 @@ func simulate(t *testing.T, cfg Config, test func(*testing.T, *rig)) {
 }
 
 func start(t *testing.T, cfg Config, secure *tls.Config) *rig {
-	f := &fake{decided: make(chan struct{}), events: make(chan string, 100)}
+	return startFor(t, message.Digest{1}, cfg, secure)
+}
+
+func startFor(t *testing.T, cluster message.Digest, cfg Config, secure *tls.Config) *rig {
+	f := &fake{id: cluster, decided: make(chan struct{}), events: make(chan string, 100)}
 	f.fail(nil)
-	cfg.Dir, cfg.Logger = cmp.Or(cfg.Dir, t.TempDir()), slog.New(slog.DiscardHandler)
+	cfg.Dir, cfg.Logger = cmp.Or(cfg.Dir, t.TempDir()), cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	g, err := open(cfg, f)
 	require.NoError(t, err)
 	r := &rig{fake: f, t: t, g: g, listener: &pipes{ip: net.IPv6loopback, conns: make(chan net.Conn)}}
@@ -144,6 +152,8 @@ func start(t *testing.T, cfg Config, secure *tls.Config) *rig {
 		require.Zero(t, g.waiting.used+g.buffered.used, "claims have leaked")
 		require.Empty(t, g.keys.reserved)
 		require.Empty(t, g.streams)
+		require.Empty(t, g.callShares.byCaller)
+		require.Empty(t, g.streamShares.byCaller)
 	})
 	return r
 }

@@ -64,6 +64,7 @@ func (x *exchange) route() *problem {
 		}
 	}
 	x.g.counts.request(x.r.URL.Path)
+	x.identify()
 	x.suspendWrites()
 	return route.serve(x)
 }

@@ -79,7 +79,7 @@ func TestTLSAndAuthorization(t *testing.T) {
 func TestOtherAddressesNeedTLSAndAuthorization(t *testing.T) {
 	serve := func(cfg Config, secure *tls.Config) error {
 		cfg.Dir = t.TempDir()
-		g, err := open(cfg, nil)
+		g, err := open(cfg, new(fake))
 		require.NoError(t, err)
 		g.stop()
 		return g.Serve(t.Context(), &pipes{ip: net.IPv4zero, conns: make(chan net.Conn)}, secure)

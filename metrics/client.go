@@ -69,6 +69,7 @@ type HTTPGatewayStats struct {
 	Requests, Problems          map[string]uint64 // by route, and by type
 	Connections, Calls, Streams int               // open now
 	KeyBytes, KeyBytesMax       uint64            // of the stored idempotency keys
+	KeyFailures                 map[string]uint64 // of their store, by reason
 }
 
 // NewHTTPGatewayCollector is like [NewGatewayCollector], for an HTTP gateway.
@@ -80,6 +81,9 @@ func NewHTTPGatewayCollector(stats func() HTTPGatewayStats) prometheus.Collector
 		}
 		for kind, n := range s.Problems {
 			out.value(httpProblems, float64(n), kind)
+		}
+		for reason, n := range s.KeyFailures {
+			out.value(httpKeyFailures, float64(n), reason)
 		}
 		out.value(httpConnections, float64(s.Connections))
 		out.value(httpCalls, float64(s.Calls))

@@ -18,6 +18,8 @@ var (
 	clientMetrics  = &group{prefix: "twothirds_client_"}
 	gatewayMetrics = &group{prefix: "twothirds_gateway_"}
 	httpMetrics    = &group{prefix: "twothirds_http_"}
+
+	certificateMetrics = &group{prefix: "twothirds_certificate_"}
 )
 
 var buildInfo = buildMetrics.add(gauge, "build_info", "Always 1. The labels identify the build.", "version", "revision", "goversion")
@@ -126,6 +128,14 @@ var (
 	httpStreams     = httpMetrics.add(gauge, "streams", "Open streams of events.")
 	httpKeyBytes    = httpMetrics.add(gauge, "idempotency_bytes", "Size of the stored idempotency keys and responses.")
 	httpKeyBytesMax = httpMetrics.add(gauge, "idempotency_limit_bytes", "The size at which new idempotency keys are refused.")
+	httpKeyFailures = httpMetrics.add(counter, "idempotency_failures_total", "Failures of the store of idempotency keys, by reason: full, unwritable or damaged. The last two rise for as long as they last.", "reason")
+)
+
+// Metrics of a TLS server's certificates.
+var (
+	certificateExpiry   = certificateMetrics.add(gauge, "expiry_timestamp_seconds", "When the certificate in use expires, by role: server or client_ca.", "role")
+	certificateExpiring = certificateMetrics.add(gauge, "expiring", "1 if the certificate in use is about to expire, or is not valid.", "role")
+	certificateFailures = certificateMetrics.add(counter, "reload_failures_total", "Attempts to read the certificate's files that have failed. There is one attempt each second.", "role")
 )
 
 // The values of labels.

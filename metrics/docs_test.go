@@ -20,7 +20,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the tables of metrics in docs
 
 const guide = "../docs/monitoring.md"
 
-var groups = map[string]*group{"build": buildMetrics, "replica": replicaMetrics, "client": clientMetrics, "gateway": gatewayMetrics, "http": httpMetrics}
+var groups = map[string]*group{"build": buildMetrics, "replica": replicaMetrics, "client": clientMetrics, "gateway": gatewayMetrics, "http": httpMetrics, "certificate": certificateMetrics}
 
 func read(t *testing.T, path string) string {
 	t.Helper()

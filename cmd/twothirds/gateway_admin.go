@@ -9,6 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/examples/kv"
 	"github.com/twothirds-bft/twothirds/examples/kv/gateway"
 	"github.com/twothirds-bft/twothirds/internal/adminserver"
+	"github.com/twothirds-bft/twothirds/internal/setup"
 	"github.com/twothirds-bft/twothirds/metrics"
 )
 
@@ -17,15 +18,14 @@ func (f *gatewayFile) adminSettings() adminserver.Settings {
 }
 
 // gatewayRoutes returns what a gateway serves at its admin address. It is not ready once running has ended.
-func gatewayRoutes(running context.Context, c *client.Client, g *gateway.Gateway) routes.Config {
+func gatewayRoutes(running context.Context, c *client.Client, g *gateway.Gateway) (r setup.Routes) {
 	stats := func() metrics.GatewayStats { return metrics.GatewayStats(g.Stats()) }
-	return routes.Config{
-		Metrics: metrics.Handler(metrics.NewClientCollector(c), metrics.NewGatewayCollector(stats)),
-		Ready: []routes.Check{
-			{Name: "shutdown", Run: adminserver.Running(running)},
-			{Name: "linearizable_read", Run: adminserver.Shared(func(ctx context.Context) error { return checkRead(ctx, c) })},
-		},
+	r.Collectors = append(r.Collectors, metrics.NewClientCollector(c), metrics.NewGatewayCollector(stats))
+	r.Ready = []routes.Check{
+		{Name: "shutdown", Run: adminserver.Running(running)},
+		{Name: "linearizable_read", Run: adminserver.Shared(func(ctx context.Context) error { return checkRead(ctx, c) })},
 	}
+	return r
 }
 
 // checkRead checks that a quorum answers a linearizable read.

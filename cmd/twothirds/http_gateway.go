@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/sha256"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -20,9 +19,10 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/httpgateway"
-	"github.com/twothirds-bft/twothirds/internal/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/cli"
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/tlsfiles"
+	"github.com/twothirds-bft/twothirds/metrics"
 )
 
 const httpGatewayHelp = `Run an HTTP gateway to any application until interrupted.
@@ -76,6 +76,7 @@ func httpGatewayCommand() *cobra.Command {
 	flags.Uint32Var(&f.storeMiB, "idempotency-mib", 256, "size of the stored keys and responses at which new keys are refused")
 	flags.IntVar(&f.cfg.CallsMax, "max-calls", 64, "operations and queries in flight; further ones wait")
 	flags.IntVar(&f.cfg.StreamsMax, "max-streams", 256, "open streams of events; further ones are refused")
+	flags.IntVar(&f.cfg.CallerPercent, "token-share", 100, "percentage of --max-calls, --max-streams and --idempotency-mib that one token may use")
 	f.logging.Add(cmd)
 	for _, name := range []string{"genesis", "key", "dir"} {
 		_ = cmd.MarkFlagRequired(name)
@@ -113,6 +114,7 @@ func (f *httpGatewayFlags) run(ctx context.Context) error {
 	defer c.Close()
 	f.cfg.Client, f.cfg.Logger, f.cfg.KeyBytesMax = c, log, int64(f.storeMiB)<<20
 	f.cfg.BodyBytesMax = min(cluster.Genesis.Limits().OpBytes, client.DefaultFrameBytesMax)
+	f.cfg.Collectors = append(f.cfg.Collectors, metrics.NewCertificateCollector(secure.Stats))
 	g, err := httpgateway.New(f.cfg)
 	if err != nil {
 		return cli.NotStarted(err, false)
@@ -124,13 +126,17 @@ func (f *httpGatewayFlags) run(ctx context.Context) error {
 	defer cancel()
 	watching.Go(func() { logLinks(ctx, c.Status, log) })
 	watching.Go(func() { saveEpochs(ctx, c, cluster.Cluster, log) })
-	return g.Serve(ctx, l, secure)
+	watching.Go(func() { secure.Watch(ctx, log) })
+	return g.Serve(ctx, l, secure.Config())
 }
 
 // prepare checks the flags, and reads the files that concern callers.
-func (f *httpGatewayFlags) prepare() (secure *tls.Config, err error) {
+func (f *httpGatewayFlags) prepare() (secure *tlsfiles.Server, err error) {
 	if min(f.cfg.Timeout, f.cfg.KeyTTL) <= 0 || min(f.cfg.CallsMax, f.cfg.StreamsMax) <= 0 || f.storeMiB == 0 {
 		return nil, errors.New("--timeout, --idempotency-ttl, --idempotency-mib, --max-calls and --max-streams must be positive")
+	}
+	if share := f.cfg.CallerPercent; share < 1 || share > 100 || share < 100 && f.tokens == "" {
+		return nil, errors.New("--token-share must be a percentage from 1 to 100, and needs --tokens")
 	}
 	if _, _, err := net.SplitHostPort(f.listen); err != nil {
 		return nil, fmt.Errorf("--listen: %w; write HOST:PORT", err)
@@ -140,11 +146,12 @@ func (f *httpGatewayFlags) prepare() (secure *tls.Config, err error) {
 		return nil, fmt.Errorf("--listen %s is not a loopback address, so it needs --tls-cert, --tls-key and --tokens", address)
 	}
 	if f.tlsCert != "" {
-		if secure, err = adminserver.ServerTLS(f.tlsCert, f.tlsKey); err != nil {
+		if secure, err = tlsfiles.Load(f.tlsCert, f.tlsKey); err != nil {
 			return nil, fmt.Errorf("--tls-cert %s and --tls-key %s: %w", f.tlsCert, f.tlsKey, err)
 		}
 	}
 	if f.tokens != "" {
+		f.cfg.Caller = func(r *http.Request) string { return fmt.Sprintf("%.6x", hashOfToken(r)) }
 		if f.cfg.Authorize, err = readTokens(f.tokens); err != nil {
 			return nil, fmt.Errorf("--tokens: %w", err)
 		}
@@ -179,8 +186,7 @@ func liesIn(path, dir string) bool {
 	return false
 }
 
-// readTokens returns a check that a request has one of the tokens in a file. A token may also be the password of basic
-// authentication, because a browser's EventSource cannot set a header.
+// readTokens returns a check that a request has one of the tokens in a file.
 func readTokens(file string) (func(*http.Request) bool, error) {
 	text, err := configfile.Open(file)
 	if err != nil {
@@ -199,11 +205,15 @@ func readTokens(file string) (func(*http.Request) bool, error) {
 	if len(valid) == 0 {
 		return nil, fmt.Errorf("%s has no token; make one with: openssl rand -hex 32", file)
 	}
-	return func(r *http.Request) bool {
-		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-		if !strings.EqualFold(scheme, "Bearer") {
-			_, token, _ = r.BasicAuth()
-		}
-		return valid[sha256.Sum256([]byte(token))]
-	}, nil
+	return func(r *http.Request) bool { return valid[hashOfToken(r)] }, nil
+}
+
+// hashOfToken hashes a request's token. That may also be the password of basic authentication, because a browser's
+// EventSource cannot set a header.
+func hashOfToken(r *http.Request) [sha256.Size]byte {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		_, token, _ = r.BasicAuth()
+	}
+	return sha256.Sum256([]byte(token))
 }

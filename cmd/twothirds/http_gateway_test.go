@@ -30,6 +30,8 @@ func TestHTTPGatewayRefusesBadFlags(t *testing.T) {
 		"--tokens empty":                  "has no token",
 		"--static .":                      "would publish key.pem",
 		"--static pages --dir pages/keys": "would publish pages/keys",
+		"--token-share 50":                "needs --tokens",
+		"--token-share 0 --tokens good":   "from 1 to 100",
 		"--home 0":                        "--home",
 		"--static missing":                "--static",
 		"--idempotency-ttl 0":             "must be positive",

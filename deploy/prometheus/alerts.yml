@@ -259,3 +259,39 @@ groups:
         annotations:
           summary: 'The members of {{ $labels.job }} can change only {{ $value }} more times.'
           runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/members.md#the-limit-of-changes
+
+      - alert: TwothirdsKeyStoreFillingUp
+        expr: |
+          twothirds_http_idempotency_bytes > 0.8 * twothirds_http_idempotency_limit_bytes
+          or predict_linear(twothirds_http_idempotency_bytes[15m], 3600) > twothirds_http_idempotency_limit_bytes
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The store of idempotency keys at {{ $labels.instance }} is filling up.'
+          runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/http.md#size-the-store-of-keys
+
+      - alert: TwothirdsKeyStoreFailing
+        expr: increase(twothirds_http_idempotency_failures_total[5m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The store of idempotency keys at {{ $labels.instance }} is {{ $labels.reason }}.'
+          runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/http.md#when-the-store-of-keys-fails
+
+      - alert: TwothirdsCertificateNotReloaded
+        expr: increase(twothirds_certificate_reload_failures_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} cannot reload its {{ $labels.role }} certificate.'
+          runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#renew-a-certificate
+
+      - alert: TwothirdsCertificateExpiring
+        expr: twothirds_certificate_expiring == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The {{ $labels.role }} certificate of {{ $labels.instance }} is about to expire or is not valid.'
+          runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#renew-a-certificate

@@ -508,3 +508,90 @@ tests:
             exp_annotations:
               summary: "Replica 0 of twothirds is not ready."
               runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/status.md#health-checks
+
+  - name: stores of idempotency keys
+    interval: 1m
+    input_series:
+      - series: 'twothirds_http_idempotency_bytes{instance="steady"}'
+        values: 700x30
+      - series: 'twothirds_http_idempotency_bytes{instance="high"}'
+        values: 850x30
+      - series: 'twothirds_http_idempotency_bytes{instance="rising"}'
+        values: 0+20x30
+      - series: 'twothirds_http_idempotency_limit_bytes{instance="steady"}'
+        values: 1000x30
+      - series: 'twothirds_http_idempotency_limit_bytes{instance="high"}'
+        values: 1000x30
+      - series: 'twothirds_http_idempotency_limit_bytes{instance="rising"}'
+        values: 1000x30
+      - series: 'twothirds_http_idempotency_failures_total{instance="steady", reason="full"}'
+        values: 7x30
+      - series: 'twothirds_http_idempotency_failures_total{instance="high", reason="full"}'
+        values: 0x8 1x21
+      - series: 'twothirds_http_idempotency_failures_total{instance="high", reason="unwritable"}'
+        values: 0+60x12 720x17
+      - series: 'twothirds_http_idempotency_failures_total{instance="rising", reason="damaged"}'
+        values: 0+60x30
+    alert_rule_test:
+      - alertname: TwothirdsKeyStoreFillingUp
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {instance: "high", severity: "warning"}
+            exp_annotations:
+              summary: "The store of idempotency keys at high is filling up."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/http.md#size-the-store-of-keys
+          - exp_labels: {instance: "rising", severity: "warning"}
+            exp_annotations:
+              summary: "The store of idempotency keys at rising is filling up."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/http.md#size-the-store-of-keys
+      - alertname: TwothirdsKeyStoreFailing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {instance: "high", reason: "full", severity: "critical"}
+            exp_annotations:
+              summary: "The store of idempotency keys at high is full."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/http.md#when-the-store-of-keys-fails
+          - exp_labels: {instance: "high", reason: "unwritable", severity: "critical"}
+            exp_annotations:
+              summary: "The store of idempotency keys at high is unwritable."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/http.md#when-the-store-of-keys-fails
+          - exp_labels: {instance: "rising", reason: "damaged", severity: "critical"}
+            exp_annotations:
+              summary: "The store of idempotency keys at rising is damaged."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/http.md#when-the-store-of-keys-fails
+      - alertname: TwothirdsKeyStoreFailing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {instance: "rising", reason: "damaged", severity: "critical"}
+            exp_annotations:
+              summary: "The store of idempotency keys at rising is damaged."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/http.md#when-the-store-of-keys-fails
+
+  - name: certificates
+    interval: 1m
+    input_series:
+      - series: 'twothirds_certificate_reload_failures_total{instance="renewed", role="server"}'
+        values: 0x10 1x10
+      - series: 'twothirds_certificate_reload_failures_total{instance="broken", role="server"}'
+        values: 0+60x20
+      - series: 'twothirds_certificate_expiring{instance="renewed", role="server"}'
+        values: 0x20
+      - series: 'twothirds_certificate_expiring{instance="broken", role="client_ca"}'
+        values: 0x5 1x15
+    alert_rule_test:
+      - alertname: TwothirdsCertificateNotReloaded
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {instance: "broken", role: "server", severity: "warning"}
+            exp_annotations:
+              summary: "broken cannot reload its server certificate."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#renew-a-certificate
+      - alertname: TwothirdsCertificateExpiring
+        eval_time: 4m
+      - alertname: TwothirdsCertificateExpiring
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {instance: "broken", role: "client_ca", severity: "critical"}
+            exp_annotations:
+              summary: "The client_ca certificate of broken is about to expire or is not valid."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#renew-a-certificate

@@ -22,3 +22,9 @@ scrape_configs:
   # - job_name: twothirds-gateway
   #   static_configs:
   #     - targets: [127.0.0.1:7380]
+
+  # An HTTP gateway serves its metrics at its only address:
+  # - job_name: twothirds-http
+  #   static_configs:
+  #     - targets: [127.0.0.1:7380]
+  #   authorization: {credentials_file: token} # with --tokens

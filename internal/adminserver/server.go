@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/tlsfiles"
 )
 
 // acceptEvery bounds the processor time that new connections and their TLS handshakes take.
@@ -20,23 +22,26 @@ type Server struct {
 	listener net.Listener
 	http     *http.Server
 	scrapes  *scrapes
+	stop     context.CancelFunc
 }
 
-// Serve serves h on l until Close. secure is nil for plain HTTP. A failure of the server stops nothing else.
-func Serve(l net.Listener, secure *tls.Config, h http.Handler, log *slog.Logger) *Server {
+// Serve serves h on l until Close. certificates is nil for plain HTTP. A failure of the server stops nothing else.
+func Serve(l net.Listener, certificates *tlsfiles.Server, h http.Handler, log *slog.Logger) *Server {
 	scraped := new(scrapes)
 	l, h = &pacedListener{l, NewPacer(acceptEvery)}, scraped.watch(h)
-	if secure != nil {
+	if secure := certificates.Config(); secure != nil {
 		l = tls.NewListener(l, secure) // without HTTP/2, so that the bound on connections also bounds requests
 		if secure.ClientCAs != nil {
 			h = requireCertificate(h)
 		}
 	}
+	running, stop := context.WithCancel(context.Background())
+	go certificates.Watch(running, log)
 	s := &Server{l, &http.Server{
 		Handler: h, ConnState: new(conns).track, MaxHeaderBytes: 16 << 10,
 		ReadTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 5 * time.Minute,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), // anybody can cause a failed handshake
-	}, scraped}
+	}, scraped, stop}
 	go func() { _ = s.http.Serve(l) }()
 	return s
 }
@@ -44,6 +49,7 @@ func Serve(l net.Listener, secure *tls.Config, h http.Handler, log *slog.Logger)
 // Close frees the address and closes all connections. It may be called more than once, and on nil.
 func (s *Server) Close() {
 	if s != nil {
+		s.stop()
 		_ = s.http.Close()
 		_ = s.listener.Close() // Serve may not have taken it over yet
 	}

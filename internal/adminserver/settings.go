@@ -1,14 +1,10 @@
 package adminserver
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
-	"os"
-	"sync"
 
-	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/tlsfiles"
 )
 
 // Settings holds the keys of a node.toml or a gateway.toml that begin with admin.
@@ -33,57 +29,19 @@ func (s Settings) Check(about *configfile.TOML) {
 }
 
 // TLS reads the certificates. It returns nil if the server speaks plain HTTP.
-func (s Settings) TLS() (*tls.Config, error) {
+func (s Settings) TLS() (*tlsfiles.Server, error) {
 	if s.Cert == "" {
 		return nil, nil
 	}
-	cfg, err := ServerTLS(string(s.Cert), string(s.Key))
+	certificates, err := tlsfiles.Load(string(s.Cert), string(s.Key))
 	if err != nil {
 		return nil, fmt.Errorf("admin_tls_cert %s and admin_tls_key %s: %w", s.Cert, s.Key, err)
 	}
 	if s.ClientCA == "" {
-		return cfg, nil
+		return certificates, nil
 	}
-	pem, err := os.ReadFile(string(s.ClientCA))
-	if err != nil {
-		return nil, fmt.Errorf("admin_client_ca: %w", err)
+	if err := certificates.VerifyClients(string(s.ClientCA)); err != nil {
+		return nil, fmt.Errorf("admin_client_ca %s: %w", s.ClientCA, err)
 	}
-	cfg.ClientAuth, cfg.ClientCAs = tls.VerifyClientCertIfGiven, x509.NewCertPool()
-	if !cfg.ClientCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("admin_client_ca: %s has no certificate in PEM format", s.ClientCA)
-	}
-	return cfg, nil
-}
-
-// ServerTLS returns the configuration of a server whose certificate and key are in these files.
-func ServerTLS(cert, key string) (*tls.Config, error) {
-	pair := &keyPair{cert: cert, key: key}
-	if _, err := pair.get(nil); err != nil {
-		return nil, fmt.Errorf("%w; they must be a certificate and its key in PEM format", err)
-	}
-	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: pair.get}, nil
-}
-
-// keyPair reads a certificate again at most once a second, so that a renewal needs no restart. While the files are
-// unusable, as between the replacement of one and the other, it keeps the previous certificate.
-type keyPair struct {
-	cert, key string
-
-	mu     sync.Mutex
-	loaded *tls.Certificate
-	at     clock.Instant
-}
-
-func (p *keyPair) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if now := clock.System().Now(); p.loaded == nil || now.Sub(p.at) >= clock.Second {
-		c, err := tls.LoadX509KeyPair(p.cert, p.key)
-		if p.at = now; err == nil {
-			p.loaded = &c
-		} else if p.loaded == nil {
-			return nil, err
-		}
-	}
-	return p.loaded, nil
+	return certificates, nil
 }

@@ -314,6 +314,13 @@ var edges = []edge{
 	{"cmd/twothirds", "admin", "the routes of a gateway"},
 	{"cmd/twothirds", "metrics", "the metrics of a gateway"},
 	{"cmd/twothirds", "internal/adminserver", "the admin settings of a gateway"},
+	{"internal/alarm", "clock", "when to repeat a line"},
+	{"internal/tlsfiles", "internal/alarm", "failed renewals"},
+	{"internal/tlsfiles", "metrics", "the metrics of certificates"},
+	{"internal/adminserver", "internal/tlsfiles", "its certificates"},
+	{"cmd/twothirds", "internal/tlsfiles", "the HTTP gateway's certificate"},
+	{"httpgateway", "internal/alarm", "problems of the key store"},
+	{"httpgateway", "github.com/prometheus/client_golang/prometheus", "Config.Collectors"},
 	{"httpgateway", engine, "it is a client"},
 	{"httpgateway", "admin", "health checks"},
 	{"httpgateway", "metrics", "/metrics"},
@@ -517,7 +524,7 @@ var protocolRooms = []string{
 
 var otherRooms = []string{
 	"internal/harness", "internal/harness/network", "internal/largestate", "internal/liveheap", "pbft/internal/memsize",
-	"metrics", "internal/measure", "httpgateway",
+	"metrics", "internal/measure", "httpgateway", "internal/alarm", "internal/tlsfiles",
 	"internal/release", "internal/guidetest", "internal/npmtest",
 	"internal/bug/mutate", "internal/record", "internal/verdict", "internal/statedb", "internal/storeprobe", "state",
 	"admin", "internal/adminserver", "internal/statuspage", "pbft/internal/health",

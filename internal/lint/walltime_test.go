@@ -18,6 +18,7 @@ var tellers = map[string]string{
 	"transport/tcp":       "sockets have deadlines in wall time, and peers on the far side of a kernel",
 	"examples/kv/gateway": "so have its clients' sockets",
 	"httpgateway":         "so have its callers' sockets",
+	"internal/tlsfiles":   "certificates expire in wall time",
 	"cmd":                 "it serves people, who live in wall time",
 	"internal/cli":        "the commands that programs share",
 	"benchmarks":          "it measures wall time",

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"strings"
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/httpgateway"
@@ -54,6 +53,8 @@ type httpResponse struct {
 	Status int    `json:"status"`
 	Detail string `json:"detail"`
 
+	Resolvable bool `json:"resolvable"`
+
 	body     string
 	replayed bool
 }
@@ -61,7 +62,7 @@ type httpResponse struct {
 // final reports whether a repeated request must get the same response.
 func (r *httpResponse) final() bool {
 	if r.Status == http.StatusGatewayTimeout {
-		return r.replayed && !strings.Contains(r.Detail, "still in flight")
+		return !r.Resolvable
 	}
 	return r.Status != http.StatusServiceUnavailable
 }

@@ -22,13 +22,19 @@ func (f *NodeFile) AdminSettings() adminserver.Settings {
 	return adminserver.Settings{Address: f.Admin, Cert: f.AdminCert, Key: f.AdminKey, ClientCA: f.AdminClientCA, Profiling: f.AdminProfiling}
 }
 
+// Routes is what an admin server serves. ServeAdmin makes Config.Metrics from the collectors and its own.
+type Routes struct {
+	admin.Config
+	Collectors []prometheus.Collector
+}
+
 // ServeAdmin starts the admin server that a configuration file describes. It returns nil if there is no admin address.
 // Each function in extend adds to the routes.
-func ServeAdmin(file string, s adminserver.Settings, routes admin.Config, log *slog.Logger, extend ...func(http.Handler) http.Handler) (*adminserver.Server, error) {
+func ServeAdmin(file string, s adminserver.Settings, routes Routes, log *slog.Logger, extend ...func(http.Handler) http.Handler) (*adminserver.Server, error) {
 	if s.Address == "" {
 		return nil, nil
 	}
-	secure, err := s.TLS()
+	certificates, err := s.TLS()
 	if err != nil {
 		return nil, &configfile.Error{File: file, What: err.Error()}
 	}
@@ -40,11 +46,12 @@ func ServeAdmin(file string, s adminserver.Settings, routes admin.Config, log *s
 	if s.Profiling && s.ClientCA == "" && !s.Address.Loopback() {
 		log.Warn("anyone who can reach the admin address can take profiles; set admin_client_ca or remove admin_profiling", "admin", s.Address)
 	}
-	h := admin.New(routes)
+	routes.Metrics = metrics.Handler(append(routes.Collectors, metrics.NewCertificateCollector(certificates.Stats))...)
+	h := admin.New(routes.Config)
 	for _, f := range extend {
 		h = f(h)
 	}
-	return adminserver.Serve(l, secure, h, log), nil
+	return adminserver.Serve(l, certificates, h, log), nil
 }
 
 // stage is what the admin server of a replica reports on: a running replica, or a step of its start.
@@ -92,6 +99,9 @@ func (n *Node) serveAdmin(s *stage, log *slog.Logger) (*adminserver.Server, erro
 	if n.Instruments != nil {
 		extend = append(extend, n.Instruments.Route)
 	}
-	routes := admin.Config{Replica: s.replica.Load, Starting: s.describe, Metrics: metrics.Handler(metrics.NewReplicaCollector(s.replica.Load), applicationMetrics{s})}
+	routes := Routes{
+		Config:     admin.Config{Replica: s.replica.Load, Starting: s.describe},
+		Collectors: []prometheus.Collector{metrics.NewReplicaCollector(s.replica.Load), applicationMetrics{s}},
+	}
 	return ServeAdmin(n.File, n.Settings.AdminSettings(), routes, log, extend...)
 }

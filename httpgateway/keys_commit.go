@@ -1,0 +1,83 @@
+package httpgateway
+
+import (
+	"maps"
+
+	"go.etcd.io/bbolt"
+)
+
+// commit is one transaction of the key store. It collects the keys that arrive while the previous one is synced.
+type commit struct {
+	keys []*reservation
+	done chan struct{}
+	err  error
+}
+
+func newCommit() *commit { return &commit{done: make(chan struct{})} }
+
+// commit stores the unsaved outcomes and the given new keys, and removes expired records.
+func (s *keyStore) commit(keys ...*reservation) error {
+	s.mu.Lock()
+	c := s.next
+	c.keys = append(c.keys, keys...)
+	s.mu.Unlock()
+	select {
+	case <-c.done:
+	case s.writing <- struct{}{}:
+		s.run(c)
+		<-s.writing
+	}
+	return c.err
+}
+
+// run carries out a commit, unless another goroutine has done so. The caller holds s.writing.
+func (s *keyStore) run(c *commit) {
+	s.mu.Lock()
+	if s.next != c {
+		s.mu.Unlock()
+		return
+	}
+	s.next = newCommit()
+	outcomes := maps.Clone(s.unsaved)
+	s.mu.Unlock()
+
+	defer close(c.done)
+	c.err = s.file.write(func(tx *bbolt.Tx) error { return s.apply(tx, outcomes, c.keys) })
+	s.health.note(c.err)
+	if c.err != nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key := range outcomes { // none has been replaced, because its key would first have to begin again
+		delete(s.unsaved, key)
+	}
+}
+
+func (s *keyStore) apply(tx *bbolt.Tx, outcomes map[keyHash]*record, keys []*reservation) error {
+	age := s.age()
+	if err := sweep(tx, age); err != nil {
+		return err
+	}
+	for key, outcome := range outcomes {
+		if err := put(tx, key, age+s.ttl, outcome); err != nil {
+			return err
+		}
+	}
+	for _, r := range keys {
+		switch {
+		case storedBytes(tx) >= s.limit:
+			r.refusal = errKeysFull
+			s.health.refuse()
+		case bytesOf(tx, r.caller) >= s.share:
+			r.refusal = errKeyShare
+		default:
+			if err := put(tx, r.key, age+s.ttl, s.newRecord(r, nil)); err != nil {
+				return err
+			}
+		}
+	}
+	size := storedBytes(tx)
+	tx.OnCommit(func() { s.size.Store(size) })
+	return nil
+}
