@@ -26,15 +26,14 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/compare/adapter"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
+	"github.com/twothirds-bft/twothirds/internal/interrupt"
 )
 
 // options are the command's flags.
@@ -55,12 +54,12 @@ type options struct {
 }
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	err := run(ctx, os.Args[1:])
-	if err == nil && len(os.Args) == 1 {
-		err = run(ctx, []string{"--kvstore"})
-	}
+	_, err := interrupt.Run(context.Background(), func(ctx context.Context) error {
+		if err := run(ctx, os.Args[1:]); err != nil || len(os.Args) > 1 {
+			return err
+		}
+		return run(ctx, []string{"--kvstore"})
+	})
 	if errors.Is(err, flag.ErrHelp) {
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/backup/offline"
 	"github.com/twothirds-bft/twothirds/internal/backup/online"
 	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/interrupt"
 	"github.com/twothirds-bft/twothirds/internal/setup"
 	"github.com/twothirds-bft/twothirds/transport"
 )
@@ -112,7 +113,7 @@ func (f *saveFlags) create(path string) (*backup.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; pass a writable directory with --temp-dir", err)
 	}
-	endOnSignal()
+	interrupt.Immediately()
 	return file, nil
 }
 

@@ -130,6 +130,9 @@ func (o *chaosFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	if r != nil {
 		err = errors.Join(err, o.report(r))
+		if r.Failure != nil { // An interrupt must not hide it, least of all if the cleanup has failed.
+			return &cli.ExitError{Code: cli.ExitFailed, Text: err.Error()}
+		}
 	}
 	return failed(cmd.Context(), err)
 }

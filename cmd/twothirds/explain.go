@@ -9,6 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/story"
 	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/interrupt"
 )
 
 func explainCommand() *cobra.Command {
@@ -29,6 +30,7 @@ faults, view changes and Byzantine messages, and folds the routine steps between
 		Args:        cobra.ExactArgs(1),
 		Annotations: map[string]string{},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			interrupt.Immediately()
 			sc, err := scenario(args[0], o)
 			if err != nil {
 				return err

@@ -52,10 +52,11 @@ func gatewayCommand() *cobra.Command {
 	var check bool
 	var logging cli.LogFlags
 	cmd := &cobra.Command{
-		Use:   "gateway",
-		Short: "Run a Redis-compatible gateway to a key-value cluster",
-		Long:  gatewayHelp,
-		Args:  cobra.NoArgs,
+		Use:    "gateway",
+		Short:  "Run a Redis-compatible gateway to a key-value cluster",
+		Long:   gatewayHelp,
+		Args:   cobra.NoArgs,
+		PreRun: cli.Serve,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f, err := loadGateway(file)
 			if err != nil {

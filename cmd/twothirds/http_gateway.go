@@ -59,6 +59,7 @@ func httpGatewayCommand() *cobra.Command {
 		Long:    httpGatewayHelp,
 		Example: "  twothirds key --out net/http.pem\n  twothirds http-gateway --genesis net/genesis.toml --key net/http.pem --dir net/http",
 		Args:    cobra.NoArgs,
+		PreRun:  cli.Serve,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
 	}
 	flags := cmd.Flags()

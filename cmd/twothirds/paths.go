@@ -3,10 +3,10 @@ package main
 import (
 	"io"
 	"os"
-	"os/signal"
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/interrupt"
 )
 
 // pathFlags are the flags that name a file or a directory, in any command.
@@ -24,14 +24,11 @@ func pathName(path, stream string) string {
 // openInput opens a file, or standard input for dash.
 func openInput(path string) (*os.File, error) {
 	if path == cli.Dash {
-		endOnSignal()
+		interrupt.Immediately()
 		return os.Stdin, nil
 	}
 	return os.Open(path)
 }
-
-// endOnSignal lets the first signal end the process. A context cannot interrupt a command that waits for a pipe.
-func endOnSignal() { signal.Reset(cli.StopSignals...) }
 
 // writeTo creates or replaces a file, or writes to standard output.
 func writeTo(path string, write func(io.Writer) error) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/internal/cli"
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/interrupt"
 )
 
 // scenario returns the scenario that arg names: a seed, a scenario file or a known attack.
@@ -81,6 +82,7 @@ With --scenario, the command prints the run's scenario as TOML instead. You can 
 		Example: "  twothirds replay 42 --replicas 7\n  twothirds replay 42 --scenario > scenario.toml\n  twothirds replay scenario.toml\n  twothirds replay a04-thin",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			interrupt.Immediately()
 			sc, err := scenario(args[0], o)
 			if err != nil {
 				return err

@@ -12,6 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/score"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/interrupt"
 )
 
 // figures holds the options of the figures command.
@@ -45,6 +46,7 @@ results of 'twothirds simulate'.`,
 }
 
 func (f *figures) run(cmd *cobra.Command) error {
+	interrupt.Immediately()
 	b, err := os.ReadFile(f.results)
 	if err != nil {
 		return &cli.ExitError{Code: cli.ExitUsage, Text: err.Error()}

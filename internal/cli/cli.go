@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/twothirds-bft/twothirds/internal/interrupt"
 )
 
 // Exit codes: 0 success, 1 a check failed, 2 invalid usage, 3 a run was not deterministic.
@@ -33,9 +35,6 @@ type ExitError struct {
 
 func (e *ExitError) Error() string { return e.Text }
 
-// StopSignals end the context of a command.
-var StopSignals = []os.Signal{os.Interrupt, syscall.SIGTERM}
-
 // Usage turns an error in a user's input into one with exit code ExitUsage.
 func Usage(err error) error {
 	if err == nil {
@@ -50,16 +49,46 @@ func ShowHelp(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 
 // Main runs a command until it ends or is interrupted, and exits with its status.
 func Main(root *cobra.Command, args []string) {
-	ctx, stop := signal.NotifyContext(context.Background(), StopSignals...)
-	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	os.Exit(Run(ctx, root, args))
+	root.SetArgs(args)
+	var cmd *cobra.Command
+	stoppedBy, err := interrupt.Run(context.Background(), func(ctx context.Context) (err error) {
+		cmd, err = root.ExecuteContextC(ctx)
+		return err
+	})
+	if stoppedBy == syscall.SIGPIPE { // A reader such as head has seen enough, which needs no message.
+		os.Exit(interrupt.Status(stoppedBy))
+	}
+	status := conclude(root, cmd, err)
+	if stoppedBy == syscall.SIGHUP { // A supervisor must not take this for a stop that it has asked for.
+		status = interrupt.Status(stoppedBy)
+	}
+	os.Exit(status)
+}
+
+// Serve is the PreRun of a gateway. See [interrupt.Serve].
+func Serve(*cobra.Command, []string) { interrupt.Serve() }
+
+// Hangups returns the SIGHUPs on which a replica reloads its settings. They no longer stop the command, unless the
+// replica is for development and its terminal has closed. stop closes the channel.
+func Hangups(development bool) (hangups <-chan os.Signal, stop func()) {
+	c := make(chan os.Signal, 1)
+	signal.Notify(c, syscall.SIGHUP)
+	interrupt.Reload(development)
+	return c, func() {
+		signal.Stop(c)
+		close(c)
+	}
 }
 
 // Run runs a command, prints its error and returns its exit status.
 func Run(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
+	return conclude(root, cmd, err)
+}
+
+// conclude prints the error of cmd, and returns its exit status.
+func conclude(root, cmd *cobra.Command, err error) int {
 	if err == nil {
 		return 0
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"syscall"
 
@@ -99,10 +98,8 @@ func (p *Program) node(cmd *cobra.Command, o *nodeFlags) (err error) {
 		return Usage(errors.New("pass --bootstrap for a replica that has never run, or --learn for one that has lost its log, not both"))
 	}
 	// A SIGHUP must not end the process at any time, and one that arrives during the start must not be lost.
-	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP)
-	defer close(hangups)
-	defer signal.Stop(hangups)
+	hangups, stop := Hangups(o.dev != "")
+	defer stop()
 	if cmd.Flags().Changed("dev") {
 		if o.file, err = DevelopmentCluster(o.dev, o.writeDevelopmentCluster); err != nil {
 			return err

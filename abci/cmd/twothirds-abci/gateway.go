@@ -35,6 +35,7 @@ func gatewayCommand() *cobra.Command {
 		Long:    gatewayHelp,
 		Example: "  twothirds-abci gateway --genesis net/genesis.toml --replicas 0=127.0.0.1:7800,1=127.0.0.1:7801,2=127.0.0.1:7802,3=127.0.0.1:7803",
 		Args:    cobra.NoArgs,
+		PreRun:  cli.Serve,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := notNegative(cmd, "connections"); err != nil {
 				return usage(err)

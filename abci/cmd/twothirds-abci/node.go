@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/BurntSushi/toml"
@@ -95,6 +93,8 @@ func (n *nodeFlags) run(cmd *cobra.Command) error {
 	if err := notNegative(cmd, "rpc-connections", "snapshot-interval", "empty-interval", "mempool-txs", "mempool-bytes"); err != nil {
 		return usage(err)
 	}
+	hangups, stop := cli.Hangups(n.dev != "")
+	defer stop()
 	if cmd.Flags().Changed("dev") {
 		if err := n.develop(cmd.OutOrStdout()); err != nil {
 			return err
@@ -121,7 +121,7 @@ func (n *nodeFlags) run(cmd *cobra.Command) error {
 			return usage(fmt.Errorf("--app %q: expected tcp://HOST:PORT, unix://PATH, kvstore or persistent_kvstore; gRPC is not supported", n.app))
 		}
 	}
-	return runNode(cmd.Context(), n.file, cfg)
+	return runNode(cmd.Context(), n.file, cfg, hangups)
 }
 
 // readFiles finds the mistakes in the configuration files before anything starts, and takes the settings for logging
@@ -150,9 +150,9 @@ func (n *nodeFlags) readFiles() (*twothirds.Node, error) {
 }
 
 // runNode runs a replica until ctx ends.
-func runNode(ctx context.Context, file string, cfg abci.Config) error {
+func runNode(ctx context.Context, file string, cfg abci.Config, hangups <-chan os.Signal) error {
 	var replica atomic.Pointer[pbft.Replica]
-	defer reloadOnHangup(&replica, cfg.Engine.Logger)()
+	go reloadOnHangup(hangups, &replica, cfg.Engine.Logger)
 	err := abci.Run(ctx, file, cfg, func(n *abci.Node) { replica.Store(n.Replica()) })
 	switch {
 	case errors.Is(err, pbft.ErrRemoved):
@@ -165,21 +165,13 @@ func runNode(ctx context.Context, file string, cfg abci.Config) error {
 	return failed(err)
 }
 
-// reloadOnHangup reloads the settings for clients on each SIGHUP, until the function that it returns is called.
-func reloadOnHangup(replica *atomic.Pointer[pbft.Replica], log *slog.Logger) (stop func()) {
-	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP)
-	go func() {
-		for range hangups {
-			if r := replica.Load(); r != nil && r.Err() == nil {
-				_ = twothirds.Reload(r) // it logs the outcome
-			} else {
-				log.Warn("cannot reload while the replica starts; send SIGHUP again later")
-			}
+// reloadOnHangup reloads the settings for clients on each SIGHUP, until the channel is closed.
+func reloadOnHangup(hangups <-chan os.Signal, replica *atomic.Pointer[pbft.Replica], log *slog.Logger) {
+	for range hangups {
+		if r := replica.Load(); r != nil && r.Err() == nil {
+			_ = twothirds.Reload(r) // it logs the outcome
+		} else {
+			log.Warn("cannot reload while the replica starts; send SIGHUP again later")
 		}
-	}()
-	return func() {
-		signal.Stop(hangups)
-		close(hangups)
 	}
 }

@@ -45,12 +45,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"syscall"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/interrupt"
 )
 
 // packages are those that implement the safety rules.
@@ -85,9 +85,7 @@ func main() {
 	flag.BoolVar(&o.verbose, "v", false, "also print the mutations that are found or have a reason")
 	flag.Parse()
 	o.args = flag.Args()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, o)
-	stop()
+	_, err := interrupt.Run(context.Background(), func(ctx context.Context) error { return run(ctx, o) })
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "mutate:", err)
 		os.Exit(1)
