@@ -151,6 +151,9 @@ func (a *agent) Start(l launch, _ *none) error {
 			case <-a.ctx.Done():
 			}
 		}})
+		if errors.Is(err, fs.ErrPermission) && strings.HasPrefix(l.Program, a.space.dir) {
+			return fmt.Errorf("%w; if the run's directory forbids executables (noexec), choose another with --temp-dir", err)
+		}
 		if err != nil {
 			return err
 		}

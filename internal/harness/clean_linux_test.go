@@ -42,7 +42,7 @@ func TestNothingIsLeft(t *testing.T) {
 				require.NoError(t, r.Signal(syscall.SIGINT))
 				require.ErrorContains(t, r.Wait(), "twothirds clean")
 			}
-			if end == "kill the agent" || end == "kill" && r.agent == r.Pid() { // A surviving agent cleans up by itself.
+			if end != "interrupt" {
 				require.NotEqual(t, want, traces(p.Dir))
 				_, err := Clean(t.Context(), p)
 				require.NoError(t, err)

@@ -150,6 +150,10 @@ func sshHosts(t *testing.T) Place {
 	write("server", "HostKey DIR/key\nAuthorizedKeysFile DIR/key.pub\nAuthenticationMethods publickey\nStrictModes no\n"+
 		"PidFile none\nPermitUserRC no\nKexAlgorithms curve25519-sha256\nSetEnv HOME=DIR GORACE=atexit_sleep_ms=0\n")
 	config := "IdentityFile DIR/key\nIdentityAgent none\nUserKnownHostsFile DIR/known\nStrictHostKeyChecking accept-new\nCiphers aes128-gcm@openssh.com\n"
+	// Each of these options for interactive logins would break a run.
+	config += "RequestTTY force\nRemoteCommand tmux\nSessionType none\nStdinNull yes\nForkAfterAuthentication yes\n" +
+		"PermitLocalCommand yes\nLocalCommand cat\nExitOnForwardFailure yes\nLocalForward DIR/missing/near DIR/far\n" +
+		"IgnoreUnknown UseKeychain\nUseKeychain yes\n"
 	p := Place{SSH: []string{"ssh", "-F", dir + "/client"}, Dir: awkwardDir(t)}
 	for i := range 4 {
 		server, err := StartProcess(exec.Command(sshd, "-D", "-e", "-f", dir+"/server"), ProcessOptions{

@@ -73,6 +73,9 @@ func (c *Cluster) connectEnd(ctx context.Context, id int) (err error) {
 		if c.ends[id], err = remoteHost(ctx, p, destination, c.space.home(id)+".ssh"); err != nil {
 			return err
 		}
+		if _, err := call[none](ctx, c, id, "Join", filepath.Base(c.space.dir)); err != nil {
+			return err
+		}
 	} else {
 		c.ends[id] = localHost(newAgent(c.space, c.carrier))
 	}

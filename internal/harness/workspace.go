@@ -120,9 +120,15 @@ func sweep(parent string) (removed []string, err error) {
 	return append(removed, releaseAbandoned()...), err
 }
 
+// isOwnRun reports whether an entry is the directory of a run of this user.
+func isOwnRun(e fs.DirEntry) bool {
+	info, err := e.Info()
+	return err == nil && strings.HasPrefix(e.Name(), runPrefix) && info.IsDir() && owned(info)
+}
+
 // abandoned takes over a directory if it is the workspace of a killed run. Otherwise it returns nil.
 func abandoned(parent string, e fs.DirEntry) *workspace {
-	if info, err := e.Info(); err != nil || !strings.HasPrefix(e.Name(), runPrefix) || !info.IsDir() || !owned(info) {
+	if !isOwnRun(e) {
 		return nil
 	}
 	dir := filepath.Join(parent, e.Name())
