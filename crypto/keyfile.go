@@ -7,8 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"runtime"
+
+	"github.com/twothirds-bft/twothirds/internal/durable"
 )
 
 const (
@@ -39,39 +40,10 @@ func SaveKey(path string, k *PrivateKey) error {
 		return fmt.Errorf("crypto: save key: %w", err)
 	}
 	text := pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der})
-	if err := writeNew(path, text); err != nil {
+	if err := durable.Create(path, text, keyFileMode); err != nil {
 		return fmt.Errorf("crypto: save key: %w", err)
 	}
 	return nil
-}
-
-// writeNew creates a complete and durable file, or none.
-func writeNew(path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, keyFileMode)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = syncDir(filepath.Dir(path))
-	}
-	if err != nil {
-		_ = os.Remove(path) // this call created it
-	}
-	return err
-}
-
-// syncDir makes the name of a new file durable.
-func syncDir(path string) error {
-	if runtime.GOOS == "windows" {
-		return nil // Windows cannot sync a directory
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // LoadKey reads a key file written by SaveKey or by another tool in the same format. It accepts the changes that

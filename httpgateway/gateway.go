@@ -28,6 +28,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/limits"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -96,6 +97,7 @@ type Gateway struct {
 
 	waiting, buffered budget        // connections, and bytes
 	calls, streams    chan struct{} // semaphores
+	connsMax          int           // for Serve
 
 	callShares, streamShares *shares
 	overShareLogged          atomic.Pointer[time.Time]
@@ -137,9 +139,11 @@ func open(cfg Config, c cluster) (*Gateway, error) {
 	if err != nil {
 		return nil, err
 	}
+	calls, streams, waiting, closing := cmp.Or(cfg.CallsMax, 64), cmp.Or(cfg.StreamsMax, 256), waitingMax, closingMax
+	limits.Fit(cfg.Logger, "HTTP", limits.Descriptors().Clients, &calls, &streams, &waiting, &closing)
 	g := &Gateway{
-		cfg: cfg, cluster: c, keys: keys, waiting: budget{limit: waitingMax}, buffered: budget{limit: bufferedMax},
-		calls: make(chan struct{}, cmp.Or(cfg.CallsMax, 64)), streams: make(chan struct{}, cmp.Or(cfg.StreamsMax, 256)),
+		cfg: cfg, cluster: c, keys: keys, waiting: budget{limit: waiting}, buffered: budget{limit: bufferedMax},
+		calls: make(chan struct{}, calls), streams: make(chan struct{}, streams), connsMax: calls + streams + waiting + closing,
 	}
 	g.callShares = newShares(cap(g.calls), cfg.CallerPercent)
 	g.streamShares = newShares(cap(g.streams), cfg.CallerPercent)

@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/durable"
 	"github.com/twothirds-bft/twothirds/storage"
 )
 
@@ -65,7 +65,7 @@ func (f *keyFile) open() (err error) {
 		return damaged("it is truncated")
 	}
 	dir := filepath.Dir(f.path)
-	if err := errors.Join(setup.SyncDir(dir), setup.SyncDir(filepath.Join(dir, ".."))); err != nil {
+	if err := errors.Join(durable.Sync(dir), durable.Sync(filepath.Join(dir, ".."))); err != nil {
 		return err
 	}
 	f.db, err = openBolt(f.path)

@@ -37,7 +37,7 @@ func (g *Gateway) Serve(ctx context.Context, l net.Listener, secure *tls.Config)
 	if !isLoopback(l.Addr().String()) && (secure == nil || g.cfg.Authorize == nil) {
 		return errors.Join(fmt.Errorf("httpgateway: %s is not a loopback address, so it needs TLS and Config.Authorize", l.Addr()), l.Close(), g.Close())
 	}
-	bounded := &listener{l, g, secure, make(chan struct{}, waitingMax+cap(g.calls)+cap(g.streams)+closingMax)}
+	bounded := &listener{l, g, secure, make(chan struct{}, g.connsMax)}
 	server := &http.Server{
 		Handler: g, ConnState: bounded.track, DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout: patience, WriteTimeout: patience, IdleTimeout: 2 * time.Minute,

@@ -46,7 +46,8 @@ type Config struct {
 	// OldestVersion and NewestVersion are the versions of the rules that the functions support (pbft.Versioned).
 	OldestVersion, NewestVersion uint32
 
-	// CacheBytes is the size of Pebble's cache, and may differ between replicas. The default is 64 MiB.
+	// CacheBytes is the size of Pebble's cache, and may differ between replicas. The default is 64 MiB, but at most a
+	// quarter of the process's limit on memory.
 	CacheBytes int64
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/backup"
 	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/durable"
 	"github.com/twothirds-bft/twothirds/internal/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -142,7 +143,7 @@ func (f *restoreFlags) write(r *setup.Restore) (*message.Genesis, error) {
 		return r.Replica(f.target)
 	}
 	out, net := filepath.Clean(f.net.out), f.net
-	if err := os.MkdirAll(filepath.Dir(out), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(out), 0o700); err != nil {
 		return nil, err
 	}
 	temp, err := os.MkdirTemp(filepath.Dir(out), filepath.Base(out)+".*.tmp")
@@ -158,7 +159,7 @@ func (f *restoreFlags) write(r *setup.Restore) (*message.Genesis, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &g, setup.Publish(net.out, out)
+	return &g, durable.RenameDir(net.out, out)
 }
 
 func (f *restoreFlags) report(w io.Writer, g *message.Genesis, checksum message.Digest) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/durable"
 	"github.com/twothirds-bft/twothirds/internal/logstore/audit"
 	"github.com/twothirds-bft/twothirds/internal/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -128,14 +129,11 @@ func writeEvidence(path string, r *audit.Report) error {
 	if cli.NamesOutput(path) {
 		return json.NewEncoder(os.Stdout).Encode(&f)
 	}
-	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // an earlier export may be the only copy of a proof
+	text, err := json.Marshal(&f)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(json.NewEncoder(out).Encode(&f), out.Sync(), out.Close()); err != nil {
-		return errors.Join(err, os.Remove(path))
-	}
-	return nil
+	return durable.Create(path, append(text, '\n'), 0o600) // an earlier export may be the only copy of a proof
 }
 
 func readEvidence(r io.Reader) (*evidenceFile, error) {

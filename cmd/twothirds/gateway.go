@@ -19,6 +19,7 @@ import (
 	"github.com/twothirds-bft/twothirds/examples/kv/gateway"
 	"github.com/twothirds-bft/twothirds/internal/cli"
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/limits"
 	"github.com/twothirds-bft/twothirds/internal/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -79,9 +80,11 @@ func gatewayCommand() *cobra.Command {
 			if err != nil {
 				return errors.Join(err, c.Close())
 			}
+			conns := gateway.DefaultConnsMax
+			limits.Fit(log, "Redis", limits.Descriptors().Clients, &conns)
 			g, err := gateway.Serve(l, gateway.Config{
 				Doer: c, Reader: c, Timeout: f.Timeout, OpBytesMax: min(cluster.Genesis.Limits().OpBytes, kv.OpBytesMax),
-				Status: func() [][2]string { return clusterInfo(c.Status()) },
+				Status: func() [][2]string { return clusterInfo(c.Status()) }, ConnsMax: conns,
 			})
 			if err != nil {
 				return errors.Join(err, c.Close())

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
@@ -37,11 +36,7 @@ The gateway is a client of the cluster, and the application sees its key for eve
 its own key and its own directory. An address beyond loopback requires --tls-cert, --tls-key and --tokens.
 Web pages can use the gateway only if it serves them, with --static. The guide is docs/http.md.`
 
-const (
-	// httpGatewayMemory is the default of GOMEMLIMIT. The gateway bounds its live memory, and this bounds the garbage.
-	httpGatewayMemory = 128 << 20
-	tokenLengthMin    = 16
-)
+const tokenLengthMin = 16
 
 type httpGatewayFlags struct {
 	cfg                             httpgateway.Config
@@ -98,9 +93,6 @@ func (f *httpGatewayFlags) run(ctx context.Context) error {
 	cluster, err := loadServed(f.genesis, f.key)
 	if err != nil {
 		return err
-	}
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(httpGatewayMemory)
 	}
 	log := f.logging.Logger()
 	l, err := net.Listen("tcp", f.listen)

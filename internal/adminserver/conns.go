@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+
+	"github.com/twothirds-bft/twothirds/internal/limits"
 )
 
 // ConnsMax bounds the connections to the server, which use the same file descriptors as the replica's log. A further
@@ -29,7 +31,7 @@ func (p *conns) track(c net.Conn, state http.ConnState) {
 	if state == http.StateNew || i >= 0 && state != http.StateClosed {
 		p.open = append(p.open, c)
 	}
-	if len(p.open) > ConnsMax {
+	if len(p.open) > min(ConnsMax, limits.Descriptors().Admin) {
 		_ = p.open[0].Close()
 		p.open = slices.Delete(p.open, 0, 1)
 	}

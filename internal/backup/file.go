@@ -7,7 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
+
+	"github.com/twothirds-bft/twothirds/internal/durable"
 )
 
 // File is a file that appears under its name only when it is complete and durable. Only its owner may read it.
@@ -59,20 +60,7 @@ func (f *File) Commit() error {
 	if f.stream != nil {
 		return f.send()
 	}
-	if err := errors.Join(f.temp.Sync(), f.temp.Close()); err != nil {
-		return err
-	}
-	if err := f.publish(); err != nil {
-		return err
-	}
-	if runtime.GOOS == "windows" { // it cannot sync a directory
-		return nil
-	}
-	dir, err := os.Open(filepath.Dir(f.path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return durable.Commit(f.temp, f.path, f.replace)
 }
 
 // send copies the file to the stream, and syncs that if it is a regular file.
@@ -87,19 +75,6 @@ func (f *File) send() error {
 		return err
 	}
 	return f.stream.Sync()
-}
-
-// publish names the file. Unlike a rename, a link fails if the name is taken, but not all file systems have links.
-func (f *File) publish() error {
-	if !f.replace {
-		if os.Link(f.temp.Name(), f.path) == nil {
-			return os.Remove(f.temp.Name())
-		}
-		if _, err := os.Lstat(f.path); err == nil {
-			return &fs.PathError{Op: "create", Path: f.path, Err: fs.ErrExist}
-		}
-	}
-	return os.Rename(f.temp.Name(), f.path)
 }
 
 // Close removes the file unless it was committed.

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/durable"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/storage"
 	"github.com/twothirds-bft/twothirds/storage/wal"
@@ -72,12 +72,12 @@ func (a *application) reopen(cause error) (pbft.Config, error) {
 func (a *application) createDir() error {
 	mkdir := os.Mkdir
 	if a.first {
-		mkdir = os.MkdirAll
+		mkdir = durable.MkdirAll
 	}
 	if err := mkdir(a.dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return setup.SyncDir(filepath.Dir(a.dir))
+	return durable.Sync(filepath.Dir(a.dir))
 }
 
 // closePatience is how long the process waits for the Close of an application that has failed.

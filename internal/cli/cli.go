@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/internal/interrupt"
+	"github.com/twothirds-bft/twothirds/internal/limits"
 )
 
 // Exit codes: 0 success, 1 a check failed, 2 invalid usage, 3 a run was not deterministic.
@@ -49,6 +50,7 @@ func ShowHelp(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 
 // Main runs a command until it ends or is interrupted, and exits with its status.
 func Main(root *cobra.Command, args []string) {
+	limits.LimitHeap()
 	root.SetArgs(args)
 	var cmd *cobra.Command
 	stoppedBy, err := interrupt.Run(context.Background(), func(ctx context.Context) (err error) {

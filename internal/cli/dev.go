@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/durable"
 	"github.com/twothirds-bft/twothirds/internal/loopback"
 	"github.com/twothirds-bft/twothirds/internal/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -43,7 +44,7 @@ func DevelopmentCluster(dir string, create func(dir, listen, admin string) error
 }
 
 func (o *nodeFlags) writeDevelopmentCluster(dir, listen, admin string) error {
-	if err := os.Mkdir(dir, 0o755); err != nil {
+	if err := durable.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
 	cluster := setup.Testnet{

@@ -204,11 +204,12 @@ func NotStarted(err error, interrupted bool) error {
 }
 
 // Transient reports whether a start has failed for a reason that can pass by itself: an address is not up yet or still
-// in use, a name does not resolve yet, an earlier process still holds the log, or the system is short of resources.
+// in use, a name does not resolve yet, another process has locked a store, or the system is short of resources.
 func Transient(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "listen" {
 		_, malformed := errors.AsType[*net.AddrError](op)
 		return !malformed && !errors.Is(op, os.ErrPermission)
 	}
-	return errors.Is(err, storage.ErrLocked) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
+	locked := errors.Is(err, storage.ErrLocked) || errors.Is(err, syscall.EAGAIN) // as an application's own database reports it
+	return locked || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }

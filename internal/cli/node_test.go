@@ -20,6 +20,7 @@ func TestExitStatusOfAFailedStart(t *testing.T) {
 		listening(&net.DNSError{IsNotFound: true}): ExitTransient,
 		listening(syscall.EACCES):                  ExitUsage,
 		listening(&net.AddrError{}):                ExitUsage,
+		syscall.EAGAIN:                             ExitTransient,
 		storage.ErrLocked:                          ExitTransient,
 		storage.ErrNotExist:                        ExitFailed,
 	} {

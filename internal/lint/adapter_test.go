@@ -9,10 +9,12 @@ import (
 )
 
 // The rule: the ABCI adapter uses only the engine's public API, although its import path would let it use more. It does
-// not import the parts of CometBFT that bring in a whole node. Its command may import internal/cli, because no program
+// not import the parts of CometBFT that bring in a whole node. Its command may import forCommands, because no program
 // imports a command, and it is built only with the engine of the same commit.
 
 var wholeNode = []string{"github.com/cometbft/cometbft/rpc/core", "github.com/cometbft/cometbft/node"}
+
+var forCommands = []string{module + "/internal/cli", module + "/internal/durable", module + "/internal/limits"}
 
 func checkAdapter(f *file) []finding {
 	if !inside(f.dir(), adapter) || f.test {
@@ -21,7 +23,7 @@ func checkAdapter(f *file) []finding {
 	var found []finding
 	for _, spec := range f.ast.Imports {
 		target := imported(spec)
-		if inside(f.dir(), adapter+"/cmd") && target == module+"/internal/cli" {
+		if inside(f.dir(), adapter+"/cmd") && slices.Contains(forCommands, target) {
 			continue
 		}
 		if dir, ours := strings.CutPrefix(target, module+"/"); ours && !inside(dir, adapter) && strings.Contains("/"+dir, "/internal/") {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/limits"
 	"github.com/twothirds-bft/twothirds/internal/signing"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -29,17 +30,8 @@ type Clients struct {
 func readClients(says *NodeFile, sessions int, about *configfile.TOML) Clients {
 	c := Clients{Keys: readClientKeys(says, about), Backup: readKeyList("backup_keys", says.BackupKeys, about)}
 	c.Wanted = cmp.Or(says.MaxClients, max(sessions, transport.Limits{}.WithDefaults().ClientsMax))
-	most, _ := splitDescriptors(descriptorLimit())
-	c.Limit, c.named = min(c.Wanted, most), c.Keys != nil || says.MaxClients > 0
+	c.Limit, c.named = min(c.Wanted, limits.Descriptors().Clients), c.Keys != nil || says.MaxClients > 0
 	return c
-}
-
-// splitDescriptors divides the limit on open files so that clients cannot take the descriptors that the log needs.
-// pending applies to each of the three stages of a handshake. The rest is for the log, snapshots, members and the
-// status page.
-func splitDescriptors(limit int) (clients, pending int) {
-	reserve := min(limit/2, 2048)
-	return max(limit-reserve, 1), max(reserve/8, 1)
 }
 
 // admit returns the function for SetClients.
@@ -111,7 +103,7 @@ func (n *Node) Connect(l net.Listener) func(transport.Handler, func(transport.Pe
 			Admit: admit, Limits: transport.Limits{ClientsMax: g.clients.Limit},
 		}}
 		cfg.Key, cfg.Signer = signing.ForTLS(n.signer)
-		_, cfg.PendingMax = splitDescriptors(descriptorLimit())
+		cfg.PendingMax = limits.Descriptors().Handshakes
 		e, err := tcp.New(cfg)
 		if err != nil {
 			return nil, err

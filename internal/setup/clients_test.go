@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/adminserver"
 	"github.com/twothirds-bft/twothirds/transport"
 	"github.com/twothirds-bft/twothirds/transport/memory"
 	"github.com/twothirds-bft/twothirds/transport/tcp"
@@ -100,13 +99,6 @@ func TestBackupKeys(t *testing.T) {
 	set("")
 	require.NoError(t, n.Reload())
 	require.False(t, allow(key.Public()))
-}
-
-func TestDescriptorsAreLeftForTheLog(t *testing.T) {
-	for _, limit := range []int{256, 1024, 12288, 1 << 20} {
-		clients, pending := splitDescriptors(limit)
-		require.GreaterOrEqual(t, limit-clients-3*pending, adminserver.ConnsMax+16, "limit %d", limit)
-	}
 }
 
 func TestOpenReplicaWarnsOnce(t *testing.T) {

@@ -152,31 +152,5 @@ func (r *Restore) addOrigin(path string, o *message.Origin) error {
 	if err := replaceFile(path, text); err != nil {
 		return fmt.Errorf("add the origin to the genesis: %w; make the file and its directory writable", err)
 	}
-	return SyncDir(filepath.Dir(path))
-}
-
-// Publish renames a complete directory durably.
-func Publish(from, to string) error {
-	err := filepath.WalkDir(from, func(path string, _ os.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		return SyncDir(path)
-	})
-	if err == nil {
-		err = os.Rename(from, to)
-	}
-	if err != nil {
-		return err
-	}
-	return SyncDir(filepath.Dir(to))
-}
-
-// SyncDir syncs a directory or a file.
-func SyncDir(path string) error {
-	f, err := wal.OS.OpenDir(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
+	return nil
 }

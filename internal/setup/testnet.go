@@ -12,6 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/durable"
 	"github.com/twothirds-bft/twothirds/internal/genesis"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -179,7 +180,7 @@ func NewKey(dir string) (*crypto.PrivateKey, error) {
 }
 
 func saveKey(dir string, key *crypto.PrivateKey) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	return crypto.SaveKey(filepath.Join(dir, "key.pem"), key)

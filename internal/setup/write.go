@@ -2,28 +2,23 @@ package setup
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 
 	"github.com/BurntSushi/toml"
+
+	"github.com/twothirds-bft/twothirds/internal/durable"
 )
 
 // Write creates a TOML file from a struct, with each field's comment tag as a comment. A zero field that has a default
 // tag is written as a comment that shows the default.
 func Write(path string, v any) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	text, err := encode(v)
 	if err != nil {
 		return err
 	}
-	text, err := encode(v)
-	if err == nil {
-		_, err = f.Write(text)
-	}
-	return errors.Join(err, f.Close())
+	return durable.Create(path, text, 0o644)
 }
 
 func encode(v any) ([]byte, error) {
@@ -74,18 +69,5 @@ func keyOf(f reflect.StructField) string {
 	return key
 }
 
-// replaceFile writes a file so that a reader, even after a crash, finds either all of the old or all of the new text.
-func replaceFile(path, text string) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-	}
-	return err
-}
+// replaceFile creates or replaces a file that everybody may read.
+func replaceFile(path, text string) error { return durable.Replace(path, []byte(text), 0o644) }

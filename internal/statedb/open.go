@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -12,6 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/twothirds-bft/twothirds/internal/limits"
 )
 
 // The names in the directory of a state.
@@ -24,7 +27,7 @@ const (
 
 // Options configure Open.
 type Options struct {
-	CacheBytes int64 // the default is 64 MiB
+	CacheBytes int64 // the default is limits.CacheBytes
 	ReadOnly   bool  // the state must exist, and is not checked
 }
 
@@ -51,7 +54,7 @@ func Open(dir string, o Options) (d *DB, err error) {
 		return nil, fmt.Errorf("open the state: %w", err)
 	}
 	if d.lock, err = d.fs.Lock(d.path(lockName)); err != nil {
-		return nil, fmt.Errorf("lock the state in %s: %w; check whether its replica is running", dir, err)
+		return nil, explainLock(dir, err)
 	}
 	if o.ReadOnly {
 		err = d.do(d.openCurrent)
@@ -121,7 +124,7 @@ const tableBlockBytes = 4 << 10
 func PebbleOptions(o Options) *pebble.Options {
 	p := &pebble.Options{
 		FormatMajorVersion: pebble.FormatTableFormatV6, // named, so that a newer Pebble does not prevent a downgrade
-		CacheSize:          cmp.Or(o.CacheBytes, 64<<20),
+		CacheSize:          cmp.Or(o.CacheBytes, limits.CacheBytes()),
 		MemTableSize:       8 << 20,
 		// A snapshot competes with flushes and compactions for the disk, and must not make Pebble stall writes.
 		MemTableStopWritesThreshold: 4,
@@ -143,10 +146,23 @@ func (d *DB) pebbleOptions() *pebble.Options {
 	return p
 }
 
+// tablesMin is enough for one open table in each level.
+const tablesMin = 8
+
+// openPebble opens a database that keeps the given number of tables open, besides those that are being read.
+// Options.MaxOpenFiles cannot lower that number below 64.
+func openPebble(dir string, o *pebble.Options, tables int) (*pebble.DB, error) {
+	tables = max(tables, tablesMin)
+	shards := min(runtime.GOMAXPROCS(0), tables/tablesMin)
+	o.FileCache = pebble.NewFileCache(shards, tables-tables%shards) // Pebble would round up
+	defer o.FileCache.Unref()
+	return pebble.Open(dir, o)
+}
+
 func (d *DB) openCurrent() (err error) {
 	o := d.pebbleOptions()
 	o.ErrorIfNotExists = true
-	if d.pebble, err = pebble.Open(d.path(d.name), o); err != nil {
+	if d.pebble, err = openPebble(d.path(d.name), o, limits.Descriptors().Tables); err != nil {
 		return err
 	}
 	d.batch = d.pebble.NewBatch()
@@ -158,7 +174,7 @@ func (d *DB) openCurrent() (err error) {
 func (d *DB) build(fill func(*head, *pebble.Batch) error) error {
 	o := d.pebbleOptions()
 	o.DisableWAL, o.ErrorIfExists = true, true
-	db, err := pebble.Open(d.path(newName), o)
+	db, err := openPebble(d.path(newName), o, tablesMin) // only compactions read it
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
 	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/durable"
 )
 
 // appAddress is where ABCI applications listen by default.
@@ -23,7 +24,10 @@ const developmentHelp = `This node is for development, and tolerates no fault.
 func (n *nodeFlags) develop(out io.Writer) (err error) {
 	n.file, err = cli.DevelopmentCluster(n.dev, func(dir, listen, admin string) error {
 		_, err := testnet.Write(dir, twothirds.Testnet{Addresses: []string{listen}, Admin: []string{admin}})
-		return err
+		if err != nil {
+			return err
+		}
+		return durable.SyncTree(dir)
 	})
 	if err != nil {
 		return err

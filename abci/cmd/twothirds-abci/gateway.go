@@ -10,6 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/abci/internal/gateway"
 	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/limits"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -50,6 +51,7 @@ func gatewayCommand() *cobra.Command {
 				return usage(err)
 			}
 			cfg.Logger = logging.LoggerTo(cmd.ErrOrStderr())
+			fitGateway(&cfg, limits.Descriptors())
 			return failed(gateway.Run(cmd.Context(), cfg))
 		},
 	}

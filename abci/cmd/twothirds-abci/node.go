@@ -21,6 +21,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/abci/internal/home"
 	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/limits"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -106,6 +107,8 @@ func (n *nodeFlags) run(cmd *cobra.Command) error {
 	}
 	cfg := n.cfg
 	cfg.EmptyInterval, cfg.Engine.Logger = cmp.Or(cfg.EmptyInterval, -1), n.logging.LoggerTo(cmd.ErrOrStderr())
+	release := limits.SetAside(fitNode(&cfg, limits.Descriptors()))
+	defer release()
 	switch n.app {
 	case "kvstore":
 		cfg.Application = kvstore.NewInMemoryApplication()

@@ -18,6 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/home"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/durable"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -190,11 +191,16 @@ func (t *testnetFlags) listedPowers(validators []types.GenesisValidator, keys []
 	return powers, nil
 }
 
-func (t *testnetFlags) write(engine twothirds.Testnet) (testnet.Net, error) {
+func (t *testnetFlags) write(engine twothirds.Testnet) (net testnet.Net, err error) {
 	if t.genesis != "" {
-		return testnet.WriteFor(t.out, engine, t.genesis)
+		net, err = testnet.WriteFor(t.out, engine, t.genesis)
+	} else {
+		net, err = testnet.Write(t.out, engine)
 	}
-	return testnet.Write(t.out, engine)
+	if err != nil {
+		return "", err
+	}
+	return net, durable.SyncTree(t.out)
 }
 
 // printNext prints the commands that start the cluster.

@@ -37,7 +37,9 @@ type Config struct {
 	Replicas map[message.ReplicaID]string
 	// Connections bounds the connections of clients. The default is 900.
 	Connections int
-	Logger      *slog.Logger
+	// Calls, unless it is 0, bounds the calls in flight for clients. Each replica gets an equal part.
+	Calls  int
+	Logger *slog.Logger
 }
 
 // Run serves JSON-RPC until ctx ends, and then returns nil. It returns an error only if it cannot start.
@@ -49,6 +51,11 @@ func Run(ctx context.Context, cfg Config) error {
 	replicas, err := newReplicas(cfg.Replicas)
 	if err != nil {
 		return err
+	}
+	if cfg.Calls > 0 {
+		for _, r := range replicas {
+			r.calls = make(chan struct{}, min(max(cfg.Calls/len(replicas), 1), callsMax))
+		}
 	}
 	c, err := dial(cfg.Genesis, log)
 	if err != nil {

@@ -33,7 +33,7 @@ const (
 	// ReplyBytesMax bounds a result, and allows for the largest block. A larger result is replaced by an error.
 	ReplyBytesMax = 64 << 20
 
-	connectionsDefault = 900          // a further connection replaces a stalled one, or waits
+	ConnectionsDefault = 900          // a further connection replaces a stalled one, or waits
 	headerBytesMax     = BodyBytesMax // a larger header gets status 431; a URI may hold a transaction
 	batchMax           = 10           // a longer batch is refused as a whole
 
@@ -71,7 +71,7 @@ type Server struct {
 func Serve(l net.Listener, b Backend, connections int, log *slog.Logger) *Server {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	s := &Server{cancel: cancel, done: make(chan struct{})}
-	connections = cmp.Or(connections, connectionsDefault)
+	connections = cmp.Or(connections, ConnectionsDefault)
 	s.handler = &handler{backend: b, feed: &feed{backend: b}, log: log, life: ctx}
 	s.http = http.Server{
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },

@@ -1,0 +1,6 @@
+// Package limits derives budgets from the process's limits on open files and on memory (ADR 096).
+package limits
+
+// reserve returns the part of a limit that load must not take. It is the usual need or a sixteenth of the limit,
+// whichever is more, but at most half of the limit.
+func reserve[T int | int64](limit, usual T) T { return min(limit/2, max(usual, limit/16)) }

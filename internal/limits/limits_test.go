@@ -1,0 +1,60 @@
+package limits
+
+import (
+	"log/slog"
+	"runtime/debug"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestDescriptorsAreLeftForTheLog(t *testing.T) {
+	for _, limit := range []int{128, 256, 1024, 12288, 65536, 1 << 20} {
+		s := divide(limit)
+		require.Greater(t, limit-s.Clients-s.Admin-max(3*s.Handshakes+s.Tables, s.Upstream), fixedDescriptors, "limit %d", limit)
+	}
+	require.Equal(t, 10000, divide(12048).Clients)
+}
+
+func TestSetAside(t *testing.T) {
+	before := Descriptors().Clients
+	release := SetAside(10)
+	require.Equal(t, before-10, Descriptors().Clients)
+	release()
+	require.Equal(t, before, Descriptors().Clients)
+}
+
+func TestFit(t *testing.T) {
+	var text strings.Builder
+	log := slog.New(slog.NewTextHandler(&text, nil))
+	a, b, c := 1, 99, 300
+
+	Fit(log, "test", 400, &a, &b, &c)
+	require.Equal(t, []int{1, 99, 300}, []int{a, b, c})
+	require.Empty(t, text.String())
+
+	Fit(log, "test", 100, &a, &b, &c)
+	require.Equal(t, []int{1, 24, 75}, []int{a, b, c})
+	require.Contains(t, text.String(), "wanted=400 limit=100")
+}
+
+func TestHeapFollowsTheLimit(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for _, c := range []struct {
+		env                  string
+		program, limit, want int64
+	}{
+		{"", unlimited, unlimited, unlimited},
+		{"", unlimited, 128 << 20, 64 << 20},
+		{"", unlimited, 1 << 30, 896 << 20},
+		{"", unlimited, 16 << 30, 15 << 30},
+		{"off", unlimited, 1 << 30, unlimited},
+		{"", 2 << 30, 1 << 30, 2 << 30},
+	} {
+		t.Setenv("GOMEMLIMIT", c.env)
+		debug.SetMemoryLimit(c.program)
+		limitHeap(c.limit)
+		require.Equal(t, c.want, debug.SetMemoryLimit(-1), "%+v", c)
+	}
+}

@@ -1,0 +1,2 @@
+// Package limitstest lowers the limits of a test's process, on Linux.
+package limitstest
