@@ -80,11 +80,9 @@ func gatewayCommand() *cobra.Command {
 			if err != nil {
 				return errors.Join(err, c.Close())
 			}
-			conns := gateway.DefaultConnsMax
-			limits.Fit(log, "Redis", limits.Descriptors().Clients, &conns)
 			g, err := gateway.Serve(l, gateway.Config{
 				Doer: c, Reader: c, Timeout: f.Timeout, OpBytesMax: min(cluster.Genesis.Limits().OpBytes, kv.OpBytesMax),
-				Status: func() [][2]string { return clusterInfo(c.Status()) }, ConnsMax: conns,
+				Status: func() [][2]string { return clusterInfo(c.Status()) }, ConnsMax: redisConnections(log),
 			})
 			if err != nil {
 				return errors.Join(err, c.Close())
@@ -109,6 +107,13 @@ func gatewayCommand() *cobra.Command {
 	logging.Add(cmd)
 	_ = cmd.MarkFlagRequired("config")
 	return cmd
+}
+
+// redisConnections returns how many Redis clients may connect.
+func redisConnections(log *slog.Logger) int {
+	conns := gateway.DefaultConnsMax
+	limits.Fit(log, "Redis", limits.Descriptors().Clients, &conns)
+	return conns
 }
 
 // served is the cluster that a gateway serves.

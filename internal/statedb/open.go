@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -144,19 +143,6 @@ func (d *DB) pebbleOptions() *pebble.Options {
 		DataCorruption:  func(info pebble.DataCorruptionInfo) { _ = d.Fail(fmt.Errorf("%w: %w", ErrDamaged, info.Details)) },
 	}
 	return p
-}
-
-// tablesMin is enough for one open table in each level.
-const tablesMin = 8
-
-// openPebble opens a database that keeps the given number of tables open, besides those that are being read.
-// Options.MaxOpenFiles cannot lower that number below 64.
-func openPebble(dir string, o *pebble.Options, tables int) (*pebble.DB, error) {
-	tables = max(tables, tablesMin)
-	shards := min(runtime.GOMAXPROCS(0), tables/tablesMin)
-	o.FileCache = pebble.NewFileCache(shards, tables-tables%shards) // Pebble would round up
-	defer o.FileCache.Unref()
-	return pebble.Open(dir, o)
 }
 
 func (d *DB) openCurrent() (err error) {
