@@ -17,13 +17,29 @@ const noticeMax = 30 * 24 * time.Hour
 type contents struct {
 	pair     *tls.Certificate
 	pool     *x509.CertPool
+	all      []*x509.Certificate
 	decisive *x509.Certificate // the one whose expiry makes the whole unusable
 }
 
-func (c *contents) valid() bool {
+func validNow(c *x509.Certificate) bool {
 	now := time.Now()
-	return !now.Before(c.decisive.NotBefore) && !now.After(c.decisive.NotAfter)
+	return !now.Before(c.NotBefore) && !now.After(c.NotAfter)
 }
+
+// invalid returns a certificate whose dates make the whole unusable now, or nil.
+func (c *contents) invalid() *x509.Certificate {
+	if c.pool != nil && slices.ContainsFunc(c.all, validNow) {
+		return nil
+	}
+	for _, certificate := range c.all {
+		if !validNow(certificate) {
+			return certificate
+		}
+	}
+	return nil
+}
+
+func (c *contents) valid() bool { return c.invalid() == nil }
 
 // expiring reports whether the last tenth of the lifetime has begun, or the certificate is not valid. A fixed notice
 // would always apply to certificates that last a day.
@@ -44,7 +60,7 @@ func parsePair(texts [][]byte) (*contents, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &contents{pair: &pair, decisive: slices.MinFunc(chain, byExpiry)}, nil
+	return &contents{pair: &pair, all: chain, decisive: slices.MinFunc(chain, byExpiry)}, nil
 }
 
 // parseAuthorities parses a bundle of authorities. It may keep expired ones, because a client needs only one.
@@ -55,7 +71,7 @@ func parseAuthorities(texts [][]byte) (*contents, error) {
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(texts[0])
-	return &contents{pool: pool, decisive: slices.MaxFunc(list, byExpiry)}, nil
+	return &contents{pool: pool, all: list, decisive: slices.MaxFunc(list, byExpiry)}, nil
 }
 
 // parseCertificates returns at least one certificate. Like package x509, it skips blocks that hold something else.

@@ -2,6 +2,8 @@ package tlsfiles
 
 import (
 	"bytes"
+	"encoding/pem"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -43,12 +45,23 @@ func (s *source) reload() error {
 		return err
 	}
 	previous := s.current.Load()
-	if previous != nil && previous.valid() && !next.valid() {
-		return fmt.Errorf("the new certificate is valid only from %v to %v", next.decisive.NotBefore, next.decisive.NotAfter)
+	if previous != nil && truncated(texts[0]) {
+		return errors.New("the file is truncated")
+	}
+	invalid := next.invalid()
+	if previous != nil && previous.valid() && invalid != nil {
+		return fmt.Errorf("the new certificate is valid only from %v to %v", invalid.NotBefore, invalid.NotAfter)
 	}
 	s.texts = texts
 	s.current.Store(next)
 	return nil
+}
+
+// truncated reports whether a text ends within a PEM block, which the parsers would ignore.
+func truncated(text []byte) bool {
+	last := max(bytes.LastIndex(text, []byte("\n-----BEGIN")), 0)
+	block, _ := pem.Decode(text[last:])
+	return block == nil
 }
 
 // review reloads the files, and reports what needs the operator.

@@ -156,7 +156,57 @@ func TestAuthoritiesAreReloaded(t *testing.T) {
 			config, err := w.Config().GetConfigForClient(nil)
 			require.NoError(t, err)
 			require.True(t, want.Equal(config.ClientCAs))
+			require.True(t, config.SessionTicketsDisabled, "a session must not outlast its authority")
 		}
 		require.Equal(t, 1, w.logged("cannot reload"))
+	})
+}
+
+func TestFutureCertificateSpoilsAChainButNoBundle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cert, key := issue(t, "old", 0, day)
+		w := watch(t, cert, key)
+		future, key := issue(t, "future", time.Hour, 2*day)
+
+		w.write("cert", future+cert)
+		w.write("key", key)
+		w.write("ca", future+cert)
+		w.pass(time.Second)
+
+		require.Zero(t, w.Stats()[1].ReloadFailures)
+		require.False(t, w.Stats()[1].Expiring)
+		require.Equal(t, "old", w.served())
+	})
+}
+
+// A full disk can cut a file off after its first certificate.
+func TestTruncatedRenewalIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old, key := issue(t, "old", 0, day)
+		w := watch(t, old, key)
+		cert, key := issue(t, "new", 0, day)
+
+		w.write("cert", cert+old[:100])
+		w.write("key", key)
+		w.write("ca", cert+old[:100])
+		w.pass(time.Second)
+
+		require.Equal(t, "old", w.served())
+		require.Equal(t, 2, w.logged("is truncated"))
+	})
+}
+
+// If the server's clock is behind, its clients may accept the new certificate already.
+func TestExpiredCertificateIsNotKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cert, key := issue(t, "expired", -2*day, -day)
+		w := watch(t, cert, key)
+		cert, key = issue(t, "early", time.Minute, day)
+
+		w.write("cert", cert)
+		w.write("key", key)
+		w.pass(time.Second)
+
+		require.Equal(t, "early", w.served())
 	})
 }
