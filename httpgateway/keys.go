@@ -43,7 +43,7 @@ type keyStore struct {
 
 	mu       sync.Mutex
 	reserved map[keyHash]*reservation
-	unsaved  map[keyHash]*record // outcomes that the next commit stores; nil frees the key
+	unsaved  map[keyHash]*record // records that the next commit stores; nil frees the key
 	next     *commit
 }
 
@@ -53,7 +53,9 @@ type reservation struct {
 	key, request keyHash
 	caller       string // record.Caller
 
-	refusal  error // why a commit has not stored the key
+	refusal  error  // why a commit has not stored the key
+	storedAt uint64 // the age of the store when the key was last stored as pending; guarded by keyStore.mu
+	pending  bool   // between begin and finish; guarded by keyStore.mu
 	released chan struct{}
 }
 
@@ -61,7 +63,10 @@ func openKeys(cfg Config, cluster message.Digest) (*keyStore, error) {
 	if err := os.Mkdir(cfg.Dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, fmt.Errorf("create the directory for idempotency keys: %w", err)
 	}
-	path := filepath.Join(cfg.Dir, "idempotency.db")
+	path, err := filepath.Abs(filepath.Join(cfg.Dir, "idempotency.db")) // the working directory may change
+	if err != nil {
+		return nil, fmt.Errorf("find the directory for idempotency keys: %w", err)
+	}
 	file, err := openKeyFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
@@ -159,11 +164,34 @@ func (s *keyStore) begin(r *reservation) error {
 	if err := s.commit(r); err != nil {
 		return err
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r.pending, r.storedAt = r.refusal == nil, s.age()
 	return r.refusal
 }
 
+// renewPending makes the next commit store those pending keys again that have used half of their time. Callers are told
+// to repeat them, so they must not be missing after a crash.
+func (s *keyStore) renewPending() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	age := s.age()
+	for key, r := range s.reserved {
+		if r.pending && age-r.storedAt >= s.ttl/2 {
+			r.storedAt = age
+			s.unsaved[key] = s.newRecord(r, nil)
+		}
+	}
+}
+
+func (s *keyStore) hasUnsaved() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.unsaved) > 0
+}
+
 // finish stores the response, even beyond the limit. If the operation will never be executed, it frees the key. The
-// key's time begins anew, because it may have run out while callers were told to ask again.
+// key's time begins anew, so that callers who were told to ask again find the outcome.
 //
 // If the disk fails, the response stays in memory until a commit succeeds. No key begins before that, so there is at
 // most one such response for each call in flight.
@@ -179,6 +207,7 @@ func (s *keyStore) finish(r *reservation, outcome response) {
 		final.Response = &response{Problem: resultLost.with("the response had %d bytes, and at most %d are stored", outcome.size(), storedBytesMax)}
 	}
 	s.mu.Lock()
+	r.pending = false
 	s.unsaved[r.key] = final
 	s.mu.Unlock()
 	_ = s.commit() // maintain reports a failure, and tries again

@@ -43,14 +43,19 @@ func (s *keyStore) run(c *commit) {
 
 	defer close(c.done)
 	c.err = s.file.write(func(tx *bbolt.Tx) error { return s.apply(tx, outcomes, c.keys) })
-	s.health.note(c.err)
 	if c.err != nil {
+		s.health.note(c.err)
 		return
+	}
+	if len(outcomes) > 0 { // a commit without records can succeed on a full disk
+		s.health.stored()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for key := range outcomes { // none has been replaced, because its key would first have to begin again
-		delete(s.unsaved, key)
+	for key, saved := range outcomes {
+		if s.unsaved[key] == saved { // a renewed key may have got its outcome meanwhile
+			delete(s.unsaved, key)
+		}
 	}
 }
 

@@ -25,26 +25,29 @@ const (
 // keyHealth records the failures of a key store.
 type keyHealth struct {
 	mu                        sync.Mutex
-	failure                   error // of the last use
+	failed                    bool  // no record has been stored since the last failure
 	unreported                error // a failure since the last report, even if it has passed
 	fullUntil                 time.Time
 	full, damaged, unwritable uint64
 }
 
-// note records the result of a commit, or the failure of a read.
+// note records the failure of a commit or a read.
 func (h *keyHealth) note(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.failure = err
-	switch {
-	case err == nil:
-		return
-	case errors.Is(err, errDamaged):
+	h.failed, h.unreported = true, err
+	if errors.Is(err, errDamaged) {
 		h.damaged++
-	default:
+	} else {
 		h.unwritable++
 	}
-	h.unreported = err
+}
+
+// stored records that the store has taken a record.
+func (h *keyHealth) stored() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.failed = false
 }
 
 // refuse records that a key has found the store full.
@@ -58,7 +61,7 @@ func (h *keyHealth) refuse() {
 func (h *keyHealth) failing() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.failure != nil
+	return h.failed
 }
 
 // news returns whether the store is full, and the last failure since the previous call.
@@ -85,10 +88,12 @@ func (s *keyStore) announce(log *slog.Logger) {
 	}
 }
 
-// maintain looks after the store until ctx ends, so that its problems begin and end even without requests.
+// maintain looks after the store until ctx ends, so that it finds problems even without requests.
 func (s *keyStore) maintain(ctx context.Context, log *slog.Logger) {
 	problems := alarm.Alarm{Log: log.With("file", s.file.path)}
+	defer s.report(&problems)
 	for adminserver.Pause(ctx, time.Second) {
+		s.renewPending()
 		if s.needsCommit() {
 			_ = s.commit() // it records its own failure
 		}
@@ -96,7 +101,7 @@ func (s *keyStore) maintain(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// needsCommit reports whether a record has expired, or something is wrong.
+// needsCommit reports whether a record has expired or is unsaved, or something is wrong.
 func (s *keyStore) needsCommit() bool {
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()
@@ -105,7 +110,7 @@ func (s *keyStore) needsCommit() bool {
 		expired = firstExpired(tx, s.age()) != nil
 		return s.file.check(tx)
 	})
-	return err != nil || expired || s.health.failing()
+	return err != nil || expired || s.hasUnsaved()
 }
 
 func (s *keyStore) report(problems *alarm.Alarm) {
@@ -119,6 +124,7 @@ func (s *keyStore) report(problems *alarm.Alarm) {
 		problems.Raise(slog.LevelError, "cannot write the store of idempotency keys, so new keys are refused; check its disk", "err", failure)
 	case full:
 		problems.Raise(slog.LevelError, "the store of idempotency keys is full, so new keys are refused; raise its limit", usage...)
+	case s.health.failing(): // only the next key can show whether the failure has ended
 	case size > s.limit/5*4:
 		problems.Raise(slog.LevelWarn, "the store of idempotency keys is nearly full; raise its limit, or keep keys for less time", usage...)
 	default:

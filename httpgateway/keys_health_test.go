@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -148,5 +149,31 @@ func TestOutcomeOutlastsAnUnwritableDisk(t *testing.T) {
 		r.keyed("k", "slow").gets("slow")
 		r.keyed("new", "a").gets("a")
 		require.EqualValues(t, 1, r.submitted.Load())
+	})
+}
+
+// On a full disk, a commit without records succeeds, because it fits into the file's free pages.
+func TestOnlyAStoredKeyEndsAFailure(t *testing.T) {
+	var log operatorLog
+	simulate(t, Config{Logger: log.logger()}, func(t *testing.T, r *rig) {
+		for range 3 {
+			r.g.keys.health.note(syscall.ENOSPC)
+			require.NoError(t, r.g.keys.commit())
+			require.Zero(t, log.count("in order again"))
+		}
+		require.Equal(t, 1, log.count("cannot write"))
+
+		r.keyed("k", "a").gets("a")
+		require.Equal(t, 1, log.count("in order again"))
+	})
+}
+
+func TestFailureJustBeforeTheEndIsLogged(t *testing.T) {
+	var log operatorLog
+	simulate(t, Config{KeyBytesMax: 1, Logger: log.logger()}, func(t *testing.T, r *rig) {
+		r.keyed("1", "a").gets("a")
+		r.keyed("2", "a").fails(storeFailed)
+		r.stop()
+		require.Equal(t, 1, log.count("is full"))
 	})
 }

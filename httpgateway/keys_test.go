@@ -145,3 +145,77 @@ func TestConcurrentKeysShareACommit(t *testing.T) {
 		require.Equal(t, before+1, r.g.keys.file.newest.Load())
 	})
 }
+
+func TestPendingKeyOutlivesALongWaitAndACrash(t *testing.T) {
+	simulate(t, Config{KeyTTL: time.Minute}, func(t *testing.T, r *rig) {
+		r.keyed("k", "slow").fails(unknownOutcome)
+		time.Sleep(3 * time.Minute)
+		require.True(t, *r.keyed("k", "slow").fails(unknownOutcome).Resolvable)
+		synctest.Wait()
+		crashed := t.TempDir()
+		require.NoError(t, os.CopyFS(crashed, os.DirFS(r.g.cfg.Dir)))
+
+		r = start(t, Config{Dir: crashed}, nil)
+		r.keyed("k", "slow").fails(unknownOutcome)
+		require.Zero(t, r.submitted.Load())
+
+		time.Sleep(2 * time.Minute)
+		require.Zero(t, r.g.stats().KeyBytes, "it expires once nobody awaits its outcome")
+	})
+}
+
+func TestStoreSurvivesAChangeOfTheWorkingDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	simulate(t, Config{Dir: "keys"}, func(t *testing.T, r *rig) {
+		t.Chdir(t.TempDir())
+		r.keyed("k", "a").gets("a")
+	})
+}
+
+func TestRenewalDoesNotDisplaceAnOutcome(t *testing.T) {
+	s, err := openKeys(Config{Dir: t.TempDir(), KeyTTL: time.Hour}, message.Digest{1})
+	require.NoError(t, err)
+	defer s.close()
+	r := new(reservation)
+	outcome := s.newRecord(r, &response{Data: []byte("result")})
+	s.unsaved[r.key] = s.newRecord(r, nil)
+	obstacle, err := s.file.db.Begin(true)
+	require.NoError(t, err)
+	renewal := s.next
+	go func() { _ = s.commit() }()
+	require.Eventually(t, func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.next != renewal
+	}, time.Minute, time.Millisecond)
+
+	s.unsaved[r.key] = outcome
+	require.NoError(t, obstacle.Rollback())
+	<-renewal.done
+
+	earlier, _, err := s.tryReserve(r)
+	require.NoError(t, err)
+	require.Equal(t, outcome, earlier)
+}
+
+func TestFinishedKeyIsNotRenewed(t *testing.T) {
+	simulate(t, Config{KeyTTL: time.Minute}, func(t *testing.T, r *rig) {
+		r.keyed("k", "slow").fails(unknownOutcome)
+		r.g.keys.writing <- struct{}{} // a slow disk delays the outcome's commit
+		close(r.decided)
+		time.Sleep(time.Minute)
+		r.g.keys.renewPending()
+		<-r.g.keys.writing
+
+		r.keyed("k", "slow").gets("slow")
+		require.EqualValues(t, 1, r.submitted.Load())
+	})
+}
+
+func TestSizeOfTheStoreIsKnownAtTheStart(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		r.keyed("k", "a").gets("a")
+		r.stop()
+		require.Equal(t, r.g.stats().KeyBytes, start(t, r.g.cfg, nil).g.stats().KeyBytes)
+	})
+}

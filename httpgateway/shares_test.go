@@ -66,3 +66,18 @@ func TestCallerHasAShareOfTheKeys(t *testing.T) {
 		r.send(operations, half, greedy, "Idempotency-Key: 2").gets(half)
 	})
 }
+
+func TestBusyGatewayReturnsTheShare(t *testing.T) {
+	simulate(t, halved(Config{CallsMax: 1}), func(_ *testing.T, r *rig) {
+		r.send(operations, "slow", greedy).fails(unknownOutcome)
+		r.send(operations, "a", modest).fails(busy)
+		close(r.decided)
+		r.send(operations, "a", modest).gets("a")
+	})
+}
+
+func TestShareIsRoundedDown(t *testing.T) {
+	for limit, want := range map[int64]int64{1: 1, 64: 16, 259: 64, 1 << 62: 1 << 60} {
+		require.Equal(t, want, shareOf(limit, 25))
+	}
+}

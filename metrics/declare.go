@@ -128,7 +128,7 @@ var (
 	httpStreams     = httpMetrics.add(gauge, "streams", "Open streams of events.")
 	httpKeyBytes    = httpMetrics.add(gauge, "idempotency_bytes", "Size of the stored idempotency keys and responses.")
 	httpKeyBytesMax = httpMetrics.add(gauge, "idempotency_limit_bytes", "The size at which new idempotency keys are refused.")
-	httpKeyFailures = httpMetrics.add(counter, "idempotency_failures_total", "Failures of the store of idempotency keys, by reason: full, unwritable or damaged. The last two rise for as long as they last.", "reason")
+	httpKeyFailures = httpMetrics.add(counter, "idempotency_failures_total", "Failures of the store of idempotency keys, by reason: full, unwritable or damaged. Each failed attempt counts.", "reason")
 )
 
 // Metrics of a TLS server's certificates.
