@@ -152,7 +152,7 @@ func sshHosts(t *testing.T) Place {
 	config := "IdentityFile DIR/key\nIdentityAgent none\nUserKnownHostsFile DIR/known\nStrictHostKeyChecking accept-new\nCiphers aes128-gcm@openssh.com\n"
 	// Each of these options for interactive logins would break a run.
 	config += "RequestTTY force\nRemoteCommand tmux\nSessionType none\nStdinNull yes\nForkAfterAuthentication yes\n" +
-		"PermitLocalCommand yes\nLocalCommand cat\nExitOnForwardFailure yes\nLocalForward DIR/missing/near DIR/far\n" +
+		"PermitLocalCommand yes\nLocalCommand cat\nExitOnForwardFailure yes\nLocalForward /dev/null/near /dev/null/far\n" +
 		"IgnoreUnknown UseKeychain\nUseKeychain yes\n"
 	p := Place{SSH: []string{"ssh", "-F", dir + "/client"}, Dir: awkwardDir(t)}
 	for i := range 4 {
