@@ -4,16 +4,17 @@
 //		adversary.Check(t, abcitest.For(newApp, drawTx))
 //	}
 //
-// The application runs in this process, behind the adapter that package abci uses. Correct validators propose
-// transactions that have passed CheckTx and PrepareProposal. Byzantine validators skip both, repeat transactions and
-// alter their bytes; reports call that an unprepared proposal. Time advances in steps of up to an hour. The test fails
-// if:
+// The application runs in this process, behind the adapter that package abci uses. Validators take turns, and a turn
+// fixes the height and the time before PrepareProposal is called. Correct validators propose transactions that have
+// passed CheckTx and PrepareProposal. Byzantine validators skip both, repeat transactions and alter their bytes;
+// reports call that an unprepared proposal. They also append such transactions to a prepared proposal. Time advances in
+// steps of up to an hour. The test fails if:
 //
 //   - A method panics or returns an error, or a response is one that would stop a replica.
 //   - Replicas differ in a verdict of ProcessProposal, an app hash, the code, data or gas of a result, the validators or
 //     the consensus parameters.
 //   - CheckTx, PrepareProposal or ProcessProposal changes any of those on the replica that calls it.
-//   - ProcessProposal rejects what PrepareProposal has just returned.
+//   - ProcessProposal rejects what PrepareProposal has returned for that turn.
 //   - Snapshots differ between replicas, or a replica behaves differently after it has restored one.
 //
 // Query is not tested, nor is a restart from the application's own database, because every instance starts empty.
@@ -36,14 +37,14 @@ import (
 // state in memory and must not share it. An instance that implements io.Closer is closed exactly once.
 //
 // tx draws a transaction, and should draw invalid ones too. It is called concurrently, and must make all random choices
-// through src. A correct validator checks and prepares its transactions on an instance of its own, after one empty
-// height. A transaction that is valid only in a later state is therefore proposed only by Byzantine validators.
+// through src. A correct validator checks and prepares its transactions on an instance of its own, which has executed
+// all earlier heights. PrepareProposal may be nondeterministic, but a seed then repeats its run only within one test.
 func For[A abci.Application](begin func() A, tx func(src adversary.Source) []byte, opts ...Option) adversary.Option {
 	c := &config{begin: func() abci.Application { return begin() }, genesis: func(*types.GenesisDoc) {}}
 	for _, o := range opts {
 		o(c)
 	}
-	w := &workload{config: c, tx: tx}
+	w := &workload{tx: tx}
 	return combine(
 		adversary.ForGenesis(func(g message.Genesis) (*replica, error) { return newReplica(c, g) }),
 		adversary.MemberWorkload(w.member),
@@ -67,6 +68,8 @@ type config struct {
 	begin    func() abci.Application
 	genesis  func(*types.GenesisDoc)
 	interval int64
+
+	proposals proposals
 }
 
 // Genesis lets edit change the genesis of each instance, for example to set AppState. The genesis has CometBFT's

@@ -98,19 +98,21 @@ var reports = map[string][]string{
 		`Commit panics at height 1 on "a:b" in an unprepared proposal: unexpected tx format`, "kvstore/kvstore.go:", `panic(fmt.Sprintf("unexpected tx format`,
 		"Have ProcessProposal reject",
 	},
-	"clock":                       {"FinalizeBlock depends on the clock", "bank_test.go:", "a day later: height 1", "field Time of the request"},
-	"map order in results":        {"FinalizeBlock is not deterministic", `"list"`, "typical of iterating over a map"},
-	"map order in the app hash":   {"FinalizeBlock is not deterministic", "the other:   height 1, app hash"},
-	"CheckTx charges":             {"CheckTx, PrepareProposal or ProcessProposal changes the state", "bank.fees"},
-	"ProcessProposal charges":     {"CheckTx, PrepareProposal or ProcessProposal changes the state", "bank.fees"},
-	"CheckTx panics":              {"CheckTx panics on ", `panic("no such account")`},
-	"incoherent":                  {"ProcessProposal rejects a correct validator's proposal at height 2", "PrepareProposal has just returned"},
-	"missing result":              {"FinalizeBlock fails at height 1", "it must return one for each"},
-	"snapshot loses a counter":    {"a snapshot does not reproduce the state", "bank.Payments is wrong after Restore", "ApplySnapshotChunk"},
-	"snapshot loses the balances": {"a snapshot does not reproduce the state of height 3", "the application reports height 3 and app hash"},
-	"needs ProcessProposal":       {"a replay does not reproduce the state", "anything that ProcessProposal has left behind"},
-	"no app_state":                {"InitChain fails", "abcitest.Genesis"},
-	"wrong interval":              {"lists no snapshot of height 2", "abcitest.SnapshotInterval"},
+	"clock":                                {"FinalizeBlock depends on the clock", "bank_test.go:", "a day later: height 1", "field Time of the request"},
+	"map order in results":                 {"FinalizeBlock is not deterministic", `"list"`, "typical of iterating over a map"},
+	"map order in the app hash":            {"FinalizeBlock is not deterministic", "the other:   height 1, app hash"},
+	"CheckTx charges":                      {"CheckTx, PrepareProposal or ProcessProposal changes the state", "bank.fees"},
+	"ProcessProposal charges":              {"CheckTx, PrepareProposal or ProcessProposal changes the state", "bank.fees"},
+	"CheckTx panics":                       {"CheckTx panics on ", `panic("no such account")`},
+	"incoherent":                           {"ProcessProposal rejects a correct validator's proposal at height 1", "PrepareProposal has just returned"},
+	"missing result":                       {"FinalizeBlock fails at height 1", "it must return one for each"},
+	"snapshot loses a counter":             {"a snapshot does not reproduce the state", "bank.Payments is wrong after Restore", "ApplySnapshotChunk"},
+	"snapshot loses the balances":          {"a snapshot does not reproduce the state of height 3", "the application reports height 3 and app hash"},
+	"needs ProcessProposal":                {"a replay does not reproduce the state", "anything that ProcessProposal has left behind"},
+	"stamp is trusted":                     {"FinalizeBlock panics at height 1", "appended to a prepared proposal", "invalid payment"},
+	"stamp that only its proposer accepts": {"ProcessProposal rejects a correct validator's proposal at height 1"},
+	"no app_state":                         {"InitChain fails", "abcitest.Genesis"},
+	"wrong interval":                       {"lists no snapshot of height 2", "abcitest.SnapshotInterval"},
 }
 
 const bugVariable = "ABCITEST_BUG"
@@ -124,6 +126,10 @@ func TestBug(t *testing.T) {
 		t.Skip("TestReports runs this test")
 	case "kvstore":
 		adversary.Check(t, abcitest.For(kvstore.NewInMemoryApplication, drawPair))
+	case "stamp is trusted", "stamp that only its proposer accepts":
+		begin := func() *stamped { return &stamped{bank: bank{bug: bug}, late: func() {}} }
+		adversary.Check(t, abcitest.For(begin, drawPayment, opts...), adversary.Worlds(1))
+		return
 	case "needs ProcessProposal":
 		opts = opts[:1]
 	case "no app_state":

@@ -1,11 +1,14 @@
 package abcitest
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"time"
 
 	abci "github.com/cometbft/cometbft/abci/types"
@@ -14,7 +17,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
-	"github.com/twothirds-bft/twothirds/agreed"
+	"github.com/twothirds-bft/twothirds/abci/internal/turns"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -22,14 +25,18 @@ import (
 // replica is an instance of the application behind the adapter. When the application fails, its methods panic with a
 // *solo.ProgramError.
 type replica struct {
+	config   *config
+	cluster  message.Genesis
 	app      *watched
 	conn     *appconn.Conn
 	journal  *journal.Journal
 	machine  chain.Snapshotting
 	genesis  *chain.Genesis
-	founders []message.Member
+	founders *message.Members
 
-	snapshots bool // the application makes its own
+	outcome  chain.Outcome // of the last proposal
+	history  []byte        // has a field with the request of each height, also of those before the application's snapshot
+	proposer *replica      // prepares proposals; it is nil until one is needed
 }
 
 var (
@@ -41,7 +48,7 @@ func newReplica(c *config, cluster message.Genesis) (*replica, error) {
 	if c.interval < 0 {
 		return nil, fmt.Errorf("abcitest.SnapshotInterval is %d; pass the number of heights between the application's snapshots", c.interval)
 	}
-	cluster.Unsigned = false // the adapter refuses it, and the simulator sets it only if no replica would forge a request
+	cluster.Unsigned = false                          // the adapter refuses it, and the simulator sets it only if no replica would forge a request
 	doc := testnet.Genesis(cluster)
 	doc.GenesisTime = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 	c.genesis(doc)
@@ -49,7 +56,10 @@ func newReplica(c *config, cluster message.Genesis) (*replica, error) {
 	if err != nil {
 		return nil, fmt.Errorf("abcitest.Genesis: %w", err)
 	}
-	r := &replica{genesis: genesis, founders: cluster.Founders(), snapshots: c.interval > 0}
+	r := &replica{config: c, cluster: cluster, genesis: genesis}
+	if r.founders, err = message.NewMembers(0, cluster.Founders()); err != nil {
+		return nil, err
+	}
 	if r.journal, err = journal.Open(new(journal.Memory)); err != nil {
 		return nil, err
 	}
@@ -57,6 +67,7 @@ func newReplica(c *config, cluster message.Genesis) (*replica, error) {
 	r.conn = appconn.InProcess(r.app)
 	r.machine.Machine, err = chain.Open(chain.Config{
 		App: r.conn, Journal: r.journal, Genesis: genesis, Cluster: cluster, Logger: slog.New(slog.DiscardHandler), SnapshotInterval: c.snapshotInterval(),
+		AroundCommit: r.record, OnOutcome: func(o chain.Outcome) { r.outcome = o },
 	})
 	if err == nil && r.app.height != 0 {
 		err = fmt.Errorf("a new instance reports height %d in Info; each must start empty and share no database with others", r.app.height)
@@ -68,33 +79,28 @@ func newReplica(c *config, cluster message.Genesis) (*replica, error) {
 }
 
 // Close implements io.Closer.
-func (r *replica) Close() error {
-	if c, ok := r.app.Application.(io.Closer); ok {
-		return c.Close()
+func (r *replica) Close() (err error) {
+	if r.proposer != nil {
+		err = r.proposer.Close()
 	}
-	return nil
+	if c, ok := r.app.Application.(io.Closer); ok {
+		err = errors.Join(err, c.Close())
+	}
+	return err
 }
 
 // Execute implements pbft.Application. Its results are texts, which include those of the transactions.
 func (r *replica) Execute(b *pbft.Block) [][]byte {
 	results := make([][]byte, len(b.Ops))
-	if len(b.Ops) == 0 {
-		r.execute(b.Seq)
-	}
+	r.execute(b.Seq) // the adapter must see the block even if all its operations are ignored
 	for i, op := range b.Ops {
-		if d, ok := parseWait(op.Data); ok {
-			results[i] = r.wait(b.Seq, op.Members, d)
-			continue
-		}
-		if txs, ok := parseUnprepared(op.Data); ok {
-			op.Data = chain.Proposal{Txs: txs}.Encode()
-		}
-		results[i] = r.describeOutcome(r.execute(b.Seq, op)[0])
+		op.Members = cmp.Or(op.Members, r.founders)
+		results[i] = r.perform(b.Seq, op)
 	}
 	return results
 }
 
-func (r *replica) execute(seq message.Seq, ops ...pbft.Op) [][]byte {
+func (r *replica) execute(seq message.Seq, ops ...pbft.Op) {
 	defer func() {
 		p := recover()
 		if aborted, ok := p.(interface{ Unwrap() error }); ok {
@@ -103,38 +109,23 @@ func (r *replica) execute(seq message.Seq, ops ...pbft.Op) [][]byte {
 			panic(p)
 		}
 	}()
-	return r.machine.Execute(&pbft.Block{Seq: seq, Ops: ops})
-}
-
-// wait has all members report a time that is d after the agreed one.
-func (r *replica) wait(seq message.Seq, members *message.Members, d time.Duration) []byte {
-	from, list := r.machine.Clock().Now(), r.founders
-	if from.Before(r.genesis.Doc.GenesisTime) {
-		from = r.genesis.Doc.GenesisTime
-	}
-	if members != nil {
-		list = members.List()
-	}
-	var readings []pbft.Op
-	for _, m := range list {
-		readings = append(readings, pbft.Op{Client: m.Key, Data: agreed.Reading(from.Add(d)), Members: members})
-	}
-	r.execute(seq, readings...)
-	return r.machine.Clock().Now().AppendFormat([]byte("the time is "), time.RFC3339Nano)
+	_, version := r.machine.Versions() // selects turns, also with an app_state that is not JSON
+	r.machine.Execute(&pbft.Block{Seq: seq, Version: version, Ops: ops})
 }
 
 // Admit implements pbft.Admitter, which the adversary calls on one replica only. It makes the calls that only some
 // replicas make: those of a round in which this one proposes the operation's transactions, and which decides nothing.
 func (r *replica) Admit(op []byte) error {
-	txs, ok := parseUnprepared(op)
-	if p, is := chain.ParseProposal(op); is {
-		txs, ok = p.Txs, true
-	}
+	p, ok := parsePlan(op)
 	v := r.machine.View()
 	if !ok || v.Height == 0 {
 		return nil
 	}
-	txs = r.prepare(v.Current.List()[0].Key, txs)
+	i := slices.IndexFunc(v.Turns.Voters, func(each turns.Voter) bool { return r.mayPropose(each.Key) })
+	if i < 0 {
+		return nil
+	}
+	txs := r.prepare(r, v.Turns.Voters[i].Key, slices.Concat(p.mempool, p.unchecked))
 	req := r.app.prepared
 	var commit abci.CommitInfo
 	for _, vote := range req.LocalLastCommit.Votes {
@@ -154,24 +145,6 @@ func (r *replica) Admit(op []byte) error {
 	return nil
 }
 
-// prepare returns what PrepareProposal makes of the transactions that pass CheckTx.
-func (r *replica) prepare(proposer message.PublicKey, txs [][]byte) [][]byte {
-	var valid [][]byte
-	for i, checked := range r.conn.CheckTxs(txs, abci.CheckTxType_New) {
-		if checked.Err != nil {
-			panic(r.blame(checked.Err, checkAdvice))
-		}
-		if checked.Response.IsOK() {
-			valid = append(valid, txs[i])
-		}
-	}
-	_, prepared, err := r.machine.Prepare(proposer, valid)
-	if err != nil {
-		panic(r.blame(err, prepareAdvice))
-	}
-	return prepared
-}
-
 // Digest implements pbft.Application.
 func (r *replica) Digest() pbft.Digest { return r.machine.Digest() }
 
@@ -180,7 +153,8 @@ func (r *replica) Snapshot(w io.Writer) error {
 	if err := r.machine.Snapshot(w); err != nil {
 		panic(r.blame(err, snapshotAdvice))
 	}
-	return nil
+	_, err := w.Write(r.history)
+	return err
 }
 
 // Restore implements pbft.Snapshotter.
@@ -188,5 +162,11 @@ func (r *replica) Restore(from io.Reader) error {
 	if err := r.machine.Restore(from); err != nil {
 		panic(r.blameRestore(err))
 	}
-	return nil
+	history, err := io.ReadAll(from)
+	if r.proposer != nil && !bytes.HasPrefix(history, r.proposer.history) {
+		err = errors.Join(err, r.proposer.Close())
+		r.proposer = nil
+	}
+	r.history = history
+	return err
 }

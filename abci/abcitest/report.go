@@ -19,7 +19,7 @@ func (r *replica) Adapted() (program any, contract string) {
 
 // Wording implements solo.Adapter.
 func (r *replica) Wording(cause solo.Cause) solo.Wording {
-	if cause == solo.Restored && !r.snapshots {
+	if cause == solo.Restored && r.config.interval == 0 {
 		return replayed
 	}
 	return wordings[cause]
@@ -113,13 +113,17 @@ func incoherent(height int64, txs [][]byte) *solo.ProgramError {
 	return &solo.ProgramError{
 		Methods: []string{"PrepareProposal", "ProcessProposal"}, What: fmt.Sprintf("ProcessProposal rejects a correct validator's proposal at height %d", height),
 		Detail: fmt.Sprintf("PrepareProposal has just returned [%s]", chain.DescribeTxs(txs)),
-		Advice: "ProcessProposal must accept whatever PrepareProposal returns in the same state. Have PrepareProposal leave out the transactions that it would reject.",
+		Advice: "ProcessProposal must accept whatever PrepareProposal returns in the same state, also on another replica. Have PrepareProposal leave out the transactions that it would reject. " +
+			"The verdict must not depend on the clock, on chance, or on anything that CheckTx or PrepareProposal has left behind.",
 	}
 }
 
 // DescribeOp implements pbft.Describer.
 func (r *replica) DescribeOp(op []byte) string {
-	if txs, ok := parseUnprepared(op); ok {
+	if txs, ok := parseUnchecked(op); ok {
+		if op[0] == opAppended {
+			return chain.DescribeTxs(txs) + " appended to a prepared proposal"
+		}
 		return chain.DescribeTxs(txs) + " in an unprepared proposal"
 	}
 	if _, ok := parseWait(op); ok {
@@ -137,12 +141,11 @@ func (r *replica) DescribeState() string { return r.machine.DescribeState() }
 // resultsShown bounds the transactions in the result of an operation. The digest covers all.
 const resultsShown = 4
 
-// describeOutcome puts the adapter's result in words, with the results of the transactions in place of their hash.
-func (r *replica) describeOutcome(result []byte) []byte {
-	o := chain.ParseOutcome(result)
+// describeOutcome puts an outcome in words, with the results of the transactions in place of their hash.
+func (r *replica) describeOutcome(o chain.Outcome) []byte {
 	h, err := r.journal.Height(o.Height)
 	if err != nil { // the operation has not become a height
-		return []byte(r.machine.DescribeResult(nil, result))
+		return []byte(o.Verdict.String())
 	}
 	text := fmt.Appendf(nil, "height %d, app hash %s", o.Height, chain.DescribeHash(o.AppHash))
 	for _, tx := range h.Response.TxResults[:min(len(h.Response.TxResults), resultsShown)] {

@@ -179,11 +179,16 @@ func (m *Machine) decide(h *journal.Height) (accepted bool, err error) {
 	return true, m.cfg.AroundCommit(h, commit)
 }
 
-func (m *Machine) process(req *abci.RequestFinalizeBlock) (accepted bool, err error) {
-	res, err := m.cfg.App.ProcessProposal(&abci.RequestProcessProposal{
+// ProcessRequest returns the argument of ProcessProposal for a height.
+func ProcessRequest(req *abci.RequestFinalizeBlock) *abci.RequestProcessProposal {
+	return &abci.RequestProcessProposal{
 		Txs: slices.Clone(req.Txs), ProposedLastCommit: req.DecidedLastCommit, Hash: req.Hash, Height: req.Height, Time: req.Time,
 		NextValidatorsHash: req.NextValidatorsHash, ProposerAddress: req.ProposerAddress,
-	})
+	}
+}
+
+func (m *Machine) process(req *abci.RequestFinalizeBlock) (accepted bool, err error) {
+	res, err := m.cfg.App.ProcessProposal(ProcessRequest(req))
 	if err != nil {
 		return false, err
 	}

@@ -49,6 +49,8 @@ type Config struct {
 	AroundCommit func(h *journal.Height, commit func() error) error
 	// OnSignature gets each signature for a change of members that a voter has ordered. It has not been verified.
 	OnSignature func(voter message.PublicKey, sig []byte)
+	// OnOutcome gets the outcome of each proposal that was made in a turn.
+	OnOutcome func(Outcome)
 	// Stopped is closed when the replica stops. That ends a replay, which may otherwise take hours.
 	Stopped <-chan struct{}
 }
@@ -57,6 +59,7 @@ type Config struct {
 // concurrent use, also with the engine's calls.
 type Machine struct {
 	cfg             Config
+	cluster         message.Digest
 	generation      uint64
 	view, confirmed atomic.Pointer[View]
 
@@ -103,7 +106,7 @@ func Open(cfg Config) (*Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Machine{cfg: cfg, clock: clock, generation: generation(cluster, cfg.Again)}
+	m := &Machine{cfg: cfg, clock: clock, cluster: cluster, generation: generation(cluster, cfg.Again)}
 	if limit := cfg.Cluster.Limits().OpBytes; limit < turns.ReportBytes {
 		if m.cfg.HoldVersion = true; cfg.Genesis.Turns {
 			return nil, fmt.Errorf("op_bytes in genesis.toml is %d, but turns need at least %d; create a cluster with a larger value", limit, turns.ReportBytes)
@@ -128,6 +131,9 @@ func (m *Machine) Application() pbft.Application {
 	}
 	return m
 }
+
+// Cluster returns the id of the cluster.
+func (m *Machine) Cluster() message.Digest { return m.cluster }
 
 // Clock returns the agreed time, which the caller must start.
 func (m *Machine) Clock() *agreed.Time { return m.clock }
@@ -189,6 +195,11 @@ func (m *Machine) Info() (res *abci.ResponseInfo, err error) {
 // transactions to propose. It leaves out the last of txs if the limit has fallen since the caller chose them. The error
 // is ErrNotReady if the validator's turn has ended.
 func (m *Machine) Prepare(proposer message.PublicKey, txs [][]byte) (height int64, prepared [][]byte, err error) {
+	return m.PrepareOn(m.cfg.App, proposer, txs)
+}
+
+// PrepareOn is like Prepare, for any instance of the application that has executed the same heights.
+func (m *Machine) PrepareOn(app *appconn.Conn, proposer message.PublicKey, txs [][]byte) (height int64, prepared [][]byte, err error) {
 	err = m.betweenHeights(func() error {
 		if m.turns != nil && !m.turns.Lets(proposer) {
 			return ErrNotReady
@@ -204,7 +215,7 @@ func (m *Machine) Prepare(proposer message.PublicKey, txs [][]byte) (height int6
 		for _, v := range next.DecidedLastCommit.Votes {
 			req.LocalLastCommit.Votes = append(req.LocalLastCommit.Votes, abci.ExtendedVoteInfo{Validator: v.Validator, BlockIdFlag: v.BlockIdFlag})
 		}
-		res, err := m.cfg.App.PrepareProposal(req)
+		res, err := app.PrepareProposal(req)
 		if err != nil {
 			return err
 		}

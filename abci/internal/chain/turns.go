@@ -52,6 +52,9 @@ func (m *Machine) executeInTurns(op pbft.Op, at journal.Position) error {
 	if op.Client == m.cfg.Self {
 		m.own = Own{part.Label, outcome}
 	}
+	if err == nil && m.cfg.OnOutcome != nil {
+		m.cfg.OnOutcome(outcome)
+	}
 	return err
 }
 
