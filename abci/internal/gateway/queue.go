@@ -15,7 +15,7 @@ import (
 
 const (
 	// A queue that has relay.ItemsMax transactions, or this many bytes, refuses further ones as a full mempool does.
-	queueBytesMax = 64 << 20
+	queueBytesMax = relay.BytesMax
 	// offerBytesMax bounds the transactions of a call, which must fit into a request in base64 beside a full list.
 	offerBytesMax = (rpc.BodyBytesMax-1024)/4*3 - relay.ItemsMax*relay.ItemOverhead
 	// lifetime is the time after which the gateway gives up a transaction that is neither executed nor refused.

@@ -64,6 +64,7 @@ type Pool struct {
 	mu      sync.Mutex
 	queue   []*Tx // in the order of arrival; may have transactions that have left
 	byHash  map[journal.Hash]*Tx
+	entered uint64 // counts the transactions that have passed CheckTx
 	dropped relay.Reasons
 	stale   bool  // a height was committed since the last refresh
 	flying  bool  // a proposal is being prepared or ordered
@@ -187,6 +188,8 @@ func (p *Pool) check(batch []*Tx) {
 		if c.Err == nil && c.Response.IsOK() {
 			if c.Err = checkGas(c.Response, gasMax); c.Err == nil {
 				t.check, p.queue = c.Response, append(p.queue, t)
+				p.entered++
+				t.number = p.entered
 				p.size.Add(1)
 				close(t.checked)
 				continue

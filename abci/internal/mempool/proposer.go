@@ -144,7 +144,9 @@ func (x *Proposer) propose(ctx context.Context, size int64, submit func(*flight,
 	if err != nil {
 		return futile, err
 	}
-	if p.board(f, txs); p.dropRepeats(f) {
+	p.board(f, txs)
+	p.noteOmissions(f)
+	if p.dropRepeats(f) {
 		return x.propose(ctx, size, submit)
 	}
 	proposal := chain.Proposal{Txs: txs}

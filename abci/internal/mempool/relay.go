@@ -66,7 +66,8 @@ func (p *Pool) relay(items []relay.Item, history History) []relay.Report {
 
 // find reports on an item that must not be added to the mempool.
 func (p *Pool) find(it relay.Item, history History) (r relay.Report, known bool) {
-	if p.byHash[it.Hash] != nil {
+	if t := p.byHash[it.Hash]; t != nil {
+		t.listed = true
 		return relay.Report{State: relay.Held}, true
 	}
 	switch height, after := history(it.Hash); {

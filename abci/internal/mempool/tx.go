@@ -50,7 +50,10 @@ type Tx struct {
 	err        error
 	invalid    error // why the transaction has to be dropped once no proposal is in flight
 	rejections int
-	left       bool // it is no longer in the mempool
+	omitted    omission
+	number     uint64 // in the order of arrival
+	listed     bool   // it also takes space in the queue of a gateway
+	left       bool   // it is no longer in the mempool
 }
 
 // Checked waits for CheckTx and returns its response. The transaction is in the mempool if the code is 0.

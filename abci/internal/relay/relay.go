@@ -15,6 +15,8 @@ import (
 const (
 	// ItemsMax bounds the items of a call.
 	ItemsMax = 4096
+	// BytesMax bounds the transactions in a gateway's queue.
+	BytesMax = 64 << 20
 	// OffersMax bounds the items of a call that have a transaction.
 	OffersMax = 256
 	// ItemOverhead bounds the bytes that an item takes apart from its transaction.
