@@ -92,7 +92,7 @@ type answer[T any] struct {
 // agree returns the fullest form of an answer that f+1 replicas have given. Replicas under load answer at different
 // heights, so it asks them in rounds and keeps all votes. A round skips the replicas that still owe an answer.
 func agree[T any](ctx context.Context, g *gateway, q question[T]) (*T, error) {
-	if err := g.ready(ctx); err != nil {
+	if err := g.awaitFloor(ctx, func(replicaState) bool { return true }); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,7 +80,11 @@ func (g *gateway) submit(ctx context.Context, tx types.Tx) (e *entry, since int6
 	if err != nil {
 		return nil, 0, err
 	}
-	if since = max(g.floor.Load(), g.reported()); !turns {
+	if err := g.awaitFloor(ctx, func(s replicaState) bool { return !s.behind }); err != nil {
+		return nil, 0, err
+	}
+	since = g.floor.Load()
+	if !turns {
 		return nil, since, g.sendToOne(ctx, tx)
 	}
 	if e, err = g.queue.add(tx, since); err != nil {
@@ -102,7 +105,7 @@ func (g *gateway) takesTurns(ctx context.Context) (bool, error) {
 		case agreed(false):
 			return false, nil
 		case !sleep(ctx, roundMax):
-			return false, cmp.Or[error](g.Health(ctx), rpc.Errorf(rpc.CodeUnavailable, "the replicas are catching up or lack a quorum; try again later"))
+			return false, g.unavailable(ctx)
 		}
 	}
 	return true, nil

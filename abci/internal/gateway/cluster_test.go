@@ -22,6 +22,7 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/abci"
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
+	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/longtest"
@@ -249,6 +250,12 @@ func TestRestrictedClients(t *testing.T) {
 	require.NoError(t, crypto.SaveKey(filepath.Join(string(net), keyFile), key))
 	background(t, func(ctx context.Context) error { return Run(ctx, cfg) })
 	eventually(t, func(t *assert.CollectT) { assert.NoError(t, health()) })
+
+	replicas, err := newReplicas(cfg.Replicas)
+	require.NoError(t, err)
+	status, err := callForClient[rpc.Status](t.Context(), replicas[0], encode("status", nil))
+	require.NoError(t, err)
+	require.NotEmpty(t, status.Adapter.Cluster, "the gateway has accepted this id")
 
 	require.NoError(t, os.WriteFile(filepath.Join(string(net), keyFile), []byte("damaged"), 0o600))
 	require.ErrorContains(t, Run(t.Context(), cfg), keyFile)

@@ -10,6 +10,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -66,7 +67,8 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	g := start(l.Addr().String(), replicas, c, log)
+	id := c.Cluster()
+	g := start(l.Addr().String(), hex.EncodeToString(id[:]), replicas, c, log)
 	defer g.close()
 	defer rpc.Serve(l, g, cfg.Connections, log).Close()
 	<-ctx.Done()
@@ -94,10 +96,11 @@ type cluster interface {
 
 // gateway is an rpc.Backend.
 type gateway struct {
-	address  string
-	replicas map[message.ReplicaID]*replica
-	cluster  cluster
-	log      *slog.Logger
+	address   string
+	clusterID string // in hex; the members, the floor and the queue are valid only for this cluster
+	replicas  map[message.ReplicaID]*replica
+	cluster   cluster
+	log       *slog.Logger
 
 	// unsure says why the members may still be those of an old genesis, whose keys and machines may have been given
 	// away. It is nil once the cluster has answered.
@@ -114,8 +117,8 @@ type gateway struct {
 	workers sync.WaitGroup
 }
 
-func start(address string, replicas map[message.ReplicaID]*replica, c cluster, log *slog.Logger) *gateway {
-	g := &gateway{address: address, replicas: replicas, cluster: c, log: log, queue: newQueue()}
+func start(address, clusterID string, replicas map[message.ReplicaID]*replica, c cluster, log *slog.Logger) *gateway {
+	g := &gateway{address: address, clusterID: clusterID, replicas: replicas, cluster: c, log: log, queue: newQueue()}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.unsure.Store(new(errors.New("no replica has answered at its address in genesis.toml")))
 	g.workers.Go(g.followMembers)
@@ -170,16 +173,6 @@ func (g *gateway) enough(ok func(replicaState) bool) error {
 		return rpc.Errorf(rpc.CodeUnavailable, "the gateway reaches fewer than f+1 replicas: %v", problems)
 	}
 	return nil
-}
-
-// ready waits until the gateway has learned the members and found f+1 of them, which it does once after its start.
-func (g *gateway) ready(ctx context.Context) error {
-	for {
-		err := g.enough(func(replicaState) bool { return true })
-		if err == nil || !sleep(ctx, roundMax) {
-			return err
-		}
-	}
 }
 
 // sleep reports whether the time has passed before ctx has ended.

@@ -53,6 +53,11 @@ type behavior struct {
 	value  []byte                                               // replaces the answer to a query
 	take   func(tx types.Tx) (*ctypes.ResultBroadcastTx, error) // replaces the mempool
 
+	// These change its status.
+	understates bool // it reports height 0
+	hasNoStatus bool
+	cluster     string
+
 	// These apply if the chain takes turns.
 	claims       *relay.Report // replaces every report
 	dislikes     string        // CheckTx refuses this transaction
@@ -94,7 +99,7 @@ func inCluster(t *testing.T, test func(c *mockCluster), prepare ...func(c *mockC
 		for _, f := range prepare {
 			f(c)
 		}
-		c.gateway = start("gateway", replicas, c, quiet)
+		c.gateway = start("gateway", "original", replicas, c, quiet)
 		defer time.Sleep(time.Minute) // lets lagging mocks finish
 		defer c.close()
 		time.Sleep(watchEvery / 2)
@@ -207,6 +212,13 @@ func (m *mock) Status(ctx context.Context) (*rpc.Status, error) {
 	s := rpc.NewStatus("mock", "mock", message.PublicKey{b.key})
 	s.SyncInfo.LatestBlockHeight, s.SyncInfo.EarliestBlockHeight, s.Adapter.MempoolTxs = m.Height(), int64(b.key), 5
 	s.Adapter.TakesTurns, s.SyncInfo.CatchingUp = m.validator.Load() != nil, b.starting
+	s.Adapter.Cluster = b.cluster
+	if b.understates {
+		s.SyncInfo.LatestBlockHeight = 0
+	}
+	if b.hasNoStatus {
+		return nil, errors.New("unreachable")
+	}
 	return s, nil
 }
 

@@ -54,7 +54,8 @@ type replicaState struct {
 	turns  bool
 	behind bool
 
-	down error // why it did not answer the last check, or nil
+	found contact
+	down  error // why it did not answer the last check, or nil
 }
 
 var errNotAsked = errors.New("it has not answered yet")

@@ -66,12 +66,17 @@ func (g *gateway) watch(r *replica) {
 		}
 		before := r.state()
 		r.update(func(s *replicaState) {
-			if s.down = err; err == nil {
-				s.down = s.note(status, r.id, g.cluster.Members())
+			s.down = err
+			if err == nil {
+				s.down = s.note(status, r.id, g.clusterID, g.cluster.Members())
+			}
+			if before.down != nil || before.behind && !s.behind {
+				s.found = contact{time.Now(), s.height}
 			}
 		})
 		now := r.state()
-		if now.down != nil && (before.down == nil || errors.Is(before.down, errNotAsked)) {
+		moved := errors.Is(now.down, errOtherCluster) && !errors.Is(before.down, errOtherCluster)
+		if moved || now.down != nil && (before.down == nil || errors.Is(before.down, errNotAsked)) {
 			g.log.Warn("a replica does not serve the gateway", "replica", r.id, "err", now.down)
 		}
 		if g.unsure.Load() == nil {
@@ -83,12 +88,17 @@ func (g *gateway) watch(r *replica) {
 	}
 }
 
+var errOtherCluster = errors.New("it belongs to another cluster; after a restore, restart the gateway with the new genesis.toml")
+
 // note takes in a replica's status. It returns an error if that is not the status of the member, which protects against
 // mistakes in the URLs, such as two names of one machine.
-func (s *replicaState) note(status *rpc.Status, id message.ReplicaID, members *message.Members) error {
+func (s *replicaState) note(status *rpc.Status, id message.ReplicaID, clusterID string, members *message.Members) error {
 	key, _ := status.ValidatorInfo.PubKey.(ed25519.PubKey)
 	s.key, s.height, s.held = message.PublicKey{}, status.SyncInfo.LatestBlockHeight, status.Adapter.ProposalsHeld != ""
 	s.turns, s.behind = status.Adapter.TakesTurns, status.SyncInfo.CatchingUp
+	if named := status.Adapter.Cluster; named != "" && named != clusterID {
+		return errOtherCluster // without a key, it is no voter
+	}
 	copy(s.key[:], key)
 	switch i := members.Index(id); {
 	case i < 0:

@@ -136,6 +136,7 @@ type Status struct {
 	*chain.View
 
 	ChainID  string
+	Cluster  message.Digest
 	Self     message.PublicKey
 	Earliest int64 // the first height that Height returns, or 0
 	Mempool  int   // transactions
@@ -151,6 +152,6 @@ func (n *Node) Status() Status {
 	view := n.machine.Confirmed()
 	return Status{
 		View: view, ChainID: n.cfg.Genesis.Doc.ChainID, Self: n.cfg.Key.Public(), Earliest: min(first, view.Height), Mempool: n.pool.Len(),
-		Behind: n.behind(), Held: n.hold(), Members: n.follower.difference(),
+		Cluster: n.machine.Cluster(), Behind: n.behind(), Held: n.hold(), Members: n.follower.difference(),
 	}
 }

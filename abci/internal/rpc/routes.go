@@ -50,6 +50,7 @@ type AdapterStatus struct {
 	VotersDiffer  string `json:"voters_differ"`  // how the engine's voters differ from the validators
 	MempoolTxs    int    `json:"mempool_txs"`
 	TakesTurns    bool   `json:"takes_turns,omitempty"`
+	Cluster       string `json:"cluster,omitempty"` // its id in hex, which a restore changes; release 0.4 does not report it
 }
 
 // route is a method of JSON-RPC. bind reads the parameters, and its result is called only if all are valid.

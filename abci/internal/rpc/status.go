@@ -49,6 +49,7 @@ func (r *Replica) Status(context.Context) (*Status, error) {
 		CatchingUp: now.Behind != nil,
 	}
 	s.Adapter = AdapterStatus{ProposalsHeld: text(now.Held), VotersDiffer: text(now.Members), MempoolTxs: now.Mempool, TakesTurns: now.TakesTurns}
+	s.Adapter.Cluster = hex.EncodeToString(now.Cluster[:])
 	return s, nil
 }
 
