@@ -19,6 +19,9 @@ const (
 // feedRetry is the pause before the feed asks a backend again that is unavailable.
 const feedRetry = 100 * time.Millisecond
 
+// feedPatience is how long a backend may be unavailable before the subscribers get an error.
+const feedPatience = 30 * time.Second
+
 var errSlow = errors.New("slow client")
 
 // feed reads each new height once and queues it for all sockets that have subscriptions. It runs only while there are
@@ -58,16 +61,33 @@ func (f *feed) remove(s *socket) {
 
 func (f *feed) run(ctx context.Context, last int64) {
 	for ctx.Err() == nil {
-		p, err := f.next(ctx, last)
-		if e, ok := errors.AsType[*rpctypes.RPCError](err); ok && e.Code == CodeUnavailable {
-			select {
-			case <-time.After(feedRetry):
-			case <-ctx.Done():
-			}
-			continue
-		}
-		if f.publish(ctx, p, err); err == nil {
+		p, err := f.await(ctx, last)
+		f.publish(ctx, p, err)
+		if err == nil {
 			last = p.height
+		}
+	}
+}
+
+// await is like next, but tries again while the backend is unavailable, for up to feedPatience.
+func (f *feed) await(ctx context.Context, last int64) (*publication, error) {
+	var outage time.Time // when it began
+	for {
+		asked := time.Now()
+		p, err := f.next(ctx, last)
+		if e, ok := errors.AsType[*rpctypes.RPCError](err); !ok || e.Code != CodeUnavailable {
+			return p, err
+		}
+		if outage.IsZero() || time.Since(asked) > 2*Timeout { // only a healthy backend waits that long for a height
+			outage = time.Now()
+		}
+		if time.Since(outage) >= feedPatience {
+			return nil, err
+		}
+		select {
+		case <-time.After(feedRetry):
+		case <-ctx.Done():
+			return nil, err
 		}
 	}
 }

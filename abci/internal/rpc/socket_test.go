@@ -197,9 +197,10 @@ func TestSubscriptionsHaveNoGaps(t *testing.T) {
 		require.EqualValues(t, 3, g.reads.Load(), "subscribers share the heights")
 		require.Contains(t, txs.call("unsubscribe", "app.index=1 AND tx.height>5"), `"result":{}`)
 
+		time.Sleep(2 * IdleTimeout)
 		g.failure.Store(new(error(Errorf(CodeUnavailable, "restarting"))))
 		g.height.Store(9)
-		time.Sleep(2 * IdleTimeout)
+		time.Sleep(feedPatience - time.Second)
 		late := g.subscriber(headers)
 		g.failure.Store(nil)
 		g.height.Store(10)
@@ -216,6 +217,17 @@ func TestSubscriptionsHaveNoGaps(t *testing.T) {
 		txs.expect(g.height.Add(1))
 		go g.Server.Close()
 		require.Contains(t, txs.next(), "reason: the server is stopping")
+	})
+}
+
+func TestOutageEndsSubscriptions(t *testing.T) {
+	withChain(t, 0, func(t *testing.T, g *growing) {
+		blocks := g.subscriber(headers)
+		g.failure.Store(new(error(Errorf(CodeUnavailable, "cut off"))))
+		g.height.Add(1)
+		time.Sleep(feedPatience + time.Second/2)
+		g.failure.Store(nil)
+		require.Regexp(t, "subscription was canceled.*cut off", blocks.next())
 	})
 }
 
