@@ -48,7 +48,7 @@ func newReplica(c *config, cluster message.Genesis) (*replica, error) {
 	if c.interval < 0 {
 		return nil, fmt.Errorf("abcitest.SnapshotInterval is %d; pass the number of heights between the application's snapshots", c.interval)
 	}
-	cluster.Unsigned = false                          // the adapter refuses it, and the simulator sets it only if no replica would forge a request
+	cluster.Unsigned = false // the adapter refuses it, and the simulator sets it only if no replica would forge a request
 	doc := testnet.Genesis(cluster)
 	doc.GenesisTime = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 	c.genesis(doc)
