@@ -18,11 +18,25 @@ type Cursor struct {
 	Event   uint64         // events are numbered from 1
 	// Generation is the cluster's recovery generation (pbft.Config.Again). It counts only if Cluster is set.
 	Generation uint64
+	// OrOldest accepts a gap before the first event. If the next event has expired, a watch begins with the oldest that
+	// it can still get. The cursors of events never have it, so a later gap is an error.
+	OrOldest bool
 }
 
+// oldestText marks the text of a cursor with OrOldest.
+const oldestText = "oldest"
+
 // String returns the cluster id in hexadecimal, a colon and the number. It returns only the number if the id is zero. A
-// generation above 0 follows the id after a dot.
+// generation above 0 follows the id after a dot. OrOldest adds the prefix "oldest-", and is "oldest" if nothing else is
+// set.
 func (c Cursor) String() string {
+	switch {
+	case c == Cursor{OrOldest: true}:
+		return oldestText
+	case c.OrOldest:
+		c.OrOldest = false
+		return oldestText + "-" + c.String()
+	}
 	if c.Cluster.IsZero() {
 		return strconv.FormatUint(c.Event, 10)
 	}
@@ -37,7 +51,12 @@ func (c Cursor) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
 // UnmarshalText parses the text of String.
 func (c *Cursor) UnmarshalText(text []byte) error {
-	id, number, named := strings.Cut(string(text), ":")
+	if string(text) == oldestText {
+		*c = Cursor{OrOldest: true}
+		return nil
+	}
+	position, orOldest := strings.CutPrefix(string(text), oldestText+"-")
+	id, number, named := strings.Cut(position, ":")
 	if !named {
 		id, number = "", id
 	}
@@ -49,9 +68,9 @@ func (c *Cursor) UnmarshalText(text []byte) error {
 	cluster, badID := hex.DecodeString(id)
 	event, badNumber := strconv.ParseUint(number, 10, 64)
 	if badID != nil || badGeneration != nil || badNumber != nil || named && len(cluster) != len(c.Cluster) {
-		return fmt.Errorf("client: %.100q is not a cursor; write NUMBER, CLUSTER:NUMBER or CLUSTER.GENERATION:NUMBER, with a cluster id of 64 hexadecimal digits", text)
+		return fmt.Errorf("client: %.100q is not a cursor; write oldest, NUMBER, CLUSTER:NUMBER or CLUSTER.GENERATION:NUMBER, with a cluster id of 64 hexadecimal digits", text)
 	}
-	*c = Cursor{Event: event, Generation: generation}
+	*c = Cursor{Event: event, Generation: generation, OrOldest: orOldest}
 	copy(c.Cluster[:], cluster)
 	return nil
 }
@@ -67,7 +86,7 @@ var ErrWithdrawn = errors.New("client: the cluster has withdrawn its events, bec
 
 // ExpiredError means that the event after a cursor is older than the application's retention.
 type ExpiredError struct {
-	Oldest Cursor // before the oldest event that was still retained
+	Oldest Cursor // before the oldest event that was still retained; set OrOldest to watch from it, because it may expire too
 }
 
 // Error implements error.
@@ -94,25 +113,27 @@ func (c *Client) cursor(generation, event uint64) Cursor {
 
 // fetchAfter returns the fetch of the events that continue a cursor.
 func fetchAfter(c Cursor) *watch.Fetch {
-	return &watch.Fetch{After: c.Event, Pinned: !c.Cluster.IsZero(), Again: c.Generation}
+	return &watch.Fetch{After: c.Event, Pinned: !c.Cluster.IsZero(), Again: c.Generation, OrOldest: c.OrOldest}
 }
 
 // LastEvent returns a cursor from which to watch new events. It is after the events of all blocks up to Seen, and
-// before those of any operation that is submitted later. It needs answers from all replicas but f, and fails like
-// Watch.
+// before those of any operation that is submitted later. It needs answers from all replicas but f, or the same answer
+// from f+1, and fails like Watch.
 func (c *Client) LastEvent(ctx context.Context) (Cursor, error) {
 	r, err := c.surveyEvents(ctx, Cursor{})
 	return c.cursor(r.Generation, r.Last), err
 }
 
-// CheckCursor returns the error with which Watch would begin, or nil. It does not wait for a new event, but needs
-// answers from all replicas but f.
+// CheckCursor returns the error with which Watch would begin, or nil. It does not wait for a new event. Like Watch, it
+// needs f+1 correct replicas to succeed, and all but f to tell that it cannot.
 func (c *Client) CheckCursor(ctx context.Context, after Cursor) error {
 	if err := c.checkCluster(ctx, after); err != nil {
 		return err
 	}
-	r, err := c.surveyEvents(ctx, after)
-	if err == nil && after.Event < r.Removed {
+	x := fetchAfter(after)
+	x.Survey, x.Check = true, true
+	r, err := c.fetch(ctx, x)
+	if err == nil && !after.OrOldest && after.Event < r.Removed {
 		_, err = c.fetch(ctx, fetchAfter(after))
 	}
 	return err

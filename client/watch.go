@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/watch"
@@ -21,6 +22,9 @@ var (
 
 	// ErrWatchDenied is wrapped, with the replicas' reason, if the application's AdmitWatcher has returned an error.
 	ErrWatchDenied = errors.New("client: the application does not let this client watch")
+
+	// ErrWatchStalled is wrapped if WatchWithin cannot tell whether there are new events. The cursor stays valid.
+	ErrWatchStalled = errors.New("client: too few replicas confirm the next event, or that there is none; check the replicas and the network, and watch again")
 
 	errEventsDiffer = errors.New("client: the replicas cannot read their events, or their events differ; see their logs, and check that the application is deterministic")
 )
@@ -38,26 +42,36 @@ type Event struct {
 //
 // Nothing is ordered, and f+1 correct replicas suffice. The next batch is requested when the loop's body has returned,
 // so a slow loop delays nobody. Watch waits through failures of replicas and follows changes of members. Concurrent
-// watches of one client share messages.
+// watches of one client share messages. Use WatchWithin to learn of an outage.
 //
 // The sequence ends after one error: an *ExpiredError, a *RestoredError, ErrWithdrawn, ErrOtherCluster, ErrWatchDenied,
 // ErrNoEvents, ErrClosed or the error of ctx. It also fails as Do does if the replicas refuse this client's
 // connections, and if their application cannot read an event or is not deterministic.
 func (c *Client) Watch(ctx context.Context, after Cursor) iter.Seq2[[]Event, error] {
+	return c.WatchWithin(ctx, after, 0)
+}
+
+// WatchWithin is like Watch, but does not wait through an outage. It ends with ErrWatchStalled once a time has passed
+// in which f+1 replicas have neither confirmed the next event nor said that there is none (spec W7). The error comes at
+// most half of that time late. The client asks every voter four times per limit, so choose one of many round trips. A
+// limit of 0 or less is none.
+func (c *Client) WatchWithin(ctx context.Context, after Cursor, limit time.Duration) iter.Seq2[[]Event, error] {
 	return func(yield func([]Event, error) bool) {
-		if err := c.checkCluster(ctx, after); err != nil {
+		if err := c.checkClusterWithin(ctx, after, limit); err != nil {
 			yield(nil, err)
 			return
 		}
 		for at := after; ; {
-			r, err := c.fetch(ctx, fetchAfter(at))
+			x := fetchAfter(at)
+			x.Patience = limit
+			r, err := c.fetch(ctx, x)
 			if err != nil {
 				yield(nil, err)
 				return
 			}
 			batch := make([]Event, len(r.Events))
 			for i, e := range r.Events {
-				at = c.cursor(r.Generation, at.Event+1)
+				at = c.cursor(r.Generation, x.After+uint64(i)+1)
 				batch[i] = Event{at, e.Block, bytes.Clone(e.Data)}
 			}
 			if !yield(batch, nil) {
@@ -65,6 +79,20 @@ func (c *Client) Watch(ctx context.Context, after Cursor) iter.Seq2[[]Event, err
 			}
 		}
 	}
+}
+
+// checkClusterWithin limits the search that a cursor from before a restore needs.
+func (c *Client) checkClusterWithin(ctx context.Context, after Cursor, limit time.Duration) error {
+	if limit <= 0 {
+		return c.checkCluster(ctx, after)
+	}
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := c.checkCluster(limited, after)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return c.watchError(&watch.Result{Outcome: watch.Stalled})
+	}
+	return err
 }
 
 func (c *Client) newWatcher(members *message.Members) *watch.Watcher {
@@ -107,6 +135,8 @@ func (c *Client) watchError(r *watch.Result) error {
 		return &ExpiredError{c.cursor(r.Generation, r.Removed)}
 	case watch.Withdrawn:
 		return ErrWithdrawn
+	case watch.Stalled:
+		return fmt.Errorf("%w%s", ErrWatchStalled, c.connectivity().missing)
 	case watch.Unsupported:
 		return ErrNoEvents
 	case watch.Denied:

@@ -205,6 +205,35 @@ func TestWatchErrors(t *testing.T) {
 	})
 }
 
+// Every way to follow events works with f+1 replicas, and WatchWithin reports that there are fewer (spec W7, W8).
+func TestWatchWithFewReplicas(t *testing.T) {
+	withEvents(t, func(t *testing.T, f *fleet, _ *atomic.Int64) {
+		f.emit("a", "b", "expire")
+		require.NoError(t, f.replicas[2].Close())
+		require.NoError(t, f.replicas[3].Close())
+		cl, ctx := f.dial(0, 1, 2, 3), within(t, time.Hour)
+		expired, oldest := cl.follow(t, client.Cursor{}), cl.follow(t, client.Cursor{OrOldest: true})
+		last, err := cl.LastEvent(ctx)
+		require.NoError(t, err)
+		require.EqualValues(t, 3, last.Event)
+		require.NoError(t, cl.CheckCursor(ctx, last))
+		require.NoError(t, cl.CheckCursor(ctx, client.Cursor{OrOldest: true}))
+		ended := make(chan error, 1)
+		go func() {
+			for _, err := range cl.WatchWithin(ctx, last, 10*time.Second) {
+				ended <- err
+			}
+		}()
+		time.Sleep(time.Minute)
+		requireEvents(t, "", expired)
+		requireEvents(t, "3expire", oldest)
+		require.Empty(t, ended)
+
+		require.NoError(t, f.replicas[1].Close())
+		require.ErrorIs(t, <-ended, client.ErrWatchStalled)
+	})
+}
+
 // Long events take several messages, and one that exceeds the limit ends the watch (spec W1).
 func TestLongEvents(t *testing.T) {
 	withEvents(t, func(t *testing.T, f *fleet, _ *atomic.Int64) {
@@ -217,13 +246,13 @@ func TestLongEvents(t *testing.T) {
 }
 
 func TestCursorText(t *testing.T) {
-	for _, want := range []client.Cursor{{}, {Event: 7}, {Cluster: message.Digest{31: 1}, Event: 1<<64 - 1}, {Cluster: message.Digest{1}, Generation: 2}} {
+	for _, want := range []client.Cursor{{}, {OrOldest: true}, {Event: 7, OrOldest: true}, {Event: 7}, {Cluster: message.Digest{31: 1}, Event: 1<<64 - 1}, {Cluster: message.Digest{1}, Generation: 2}} {
 		got := client.Cursor{Cluster: message.Digest{9}}
 		require.NoError(t, got.UnmarshalText([]byte(want.String())))
 		require.Equal(t, want, got)
 	}
 	id := strings.Repeat("ab", 32)
-	for _, bad := range []string{"", ":1", "-1", "1 ", "ab:1", id, id + ":", id + "ab:1", id + ":1:2", id + ".:1", id + ".1.1:1", ".1:1", "1.1", "18446744073709551616"} {
+	for _, bad := range []string{"", "oldest-", "oldest1", ":1", "-1", "1 ", "ab:1", id, id + ":", id + "ab:1", id + ":1:2", id + ".:1", id + ".1.1:1", ".1:1", "1.1", "18446744073709551616"} {
 		require.ErrorContains(t, new(client.Cursor).UnmarshalText([]byte(bad)), "is not a cursor")
 	}
 }

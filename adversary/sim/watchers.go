@@ -26,7 +26,7 @@ const (
 // The watches of each client.
 const (
 	eagerWatch   = iota // asks for the next events at once
-	slowWatch           // pauses between batches
+	slowWatch           // pauses between batches, and at times has a time limit and accepts a gap
 	fickleWatch         // also cancels, and skips to the last event
 	distantWatch        // waits for an event that never comes
 	watchCount
@@ -85,6 +85,9 @@ func (c *simClient) fetchEvents(i int) {
 		if again := s.pinned[i]; again != nil {
 			x.Pinned, x.Again = true, *again
 		}
+		if i == slowWatch && x.After%2 == 1 {
+			x.OrOldest, x.Patience = true, 2*clock.Second
+		}
 		if i == fickleWatch && chance(s.src, "survey", 50) {
 			x.Survey, x.AtLeast = true, c.ackedAt
 		}
@@ -133,6 +136,14 @@ func (c *simClient) onFetched(x *watch.Fetch) {
 			keepers += c.model().powers[h.id]
 		}
 	}
+	if x.Outcome == watch.Stalled {
+		c.fetchEvents(i)
+		return
+	}
+	if x.After != *cursor && (!x.OrOldest || *cursor >= w.removedBy(last) || x.After > last) {
+		w.fail("W3", fmt.Sprintf("client %d skips events %d to %d, but correct replicas retain %d to %d", c.id, *cursor+1, x.After, w.removedBy(last)+1, last))
+	}
+	*cursor = x.After
 	c.checkGeneration(x)
 	switch {
 	case x.Outcome == watch.Withdrawn: // the simulated events are the same in each generation

@@ -18,6 +18,7 @@ const (
 	Denied                     // Reason is set if f+1 members give the same
 	Failed                     // the members cannot read the next event, or their events differ
 	Withdrawn                  // the members are in a later recovery generation
+	Stalled                    // Fetch.Patience has passed
 )
 
 // Result is what the members' answers show.
@@ -90,7 +91,7 @@ func (w *Watcher) judge(x *Fetch) (r Result) {
 	for e := w.confirmed(generation, x.After); e != nil; e = w.confirmed(generation, x.After+uint64(len(r.Events))) {
 		r.Outcome, r.Events = Confirmed, append(r.Events, *e)
 	}
-	expired := func(v *voter) bool { return v.serves() && v.matches(generation) && v.answer.Removed > x.After }
+	expired := func(v *voter) bool { return v.removed(generation, x.After) }
 	maySend := func(v *voter) bool {
 		if !v.matches(generation) {
 			return !v.withdraws(x)
@@ -123,6 +124,21 @@ func (w *Watcher) survey(x *Fetch) Result {
 		return Result{Outcome: Confirmed, Removed: w.vouched(counts, removedOf), Last: w.vouched(counts, lastOf), Generation: generation}
 	}
 	return w.withdrawal(x)
+}
+
+// weakSurvey ends a survey for which only f+1 members have answered by a tick. If they name the same last event, it is
+// that of a correct member (spec W3).
+func (w *Watcher) weakSurvey(x *Fetch) Result {
+	generation := w.stamp(w.wanted(x))
+	counts := func(v *voter) bool { return v.fresh(x) && v.serves() && v.matches(generation) }
+	if x.Check && w.weak(func(v *voter) bool { return counts(v) && (x.OrOldest || v.answer.Removed <= x.After) }) {
+		return Result{Outcome: Confirmed, Generation: generation}
+	}
+	last := w.vouched(counts, lastOf)
+	if w.weak(func(v *voter) bool { return counts(v) && v.answer.Last == last }) {
+		return Result{Outcome: Confirmed, Removed: w.vouched(counts, removedOf), Last: last, Generation: generation}
+	}
+	return Result{}
 }
 
 // refusal returns why a fetch cannot succeed, as far as f+1 members agree on that.

@@ -16,10 +16,10 @@ func (w *Watcher) sameGroup(x, y *Fetch) bool {
 	return a == b || !slices.ContainsFunc(w.voters, func(v voter) bool { return v.matches(a) != v.matches(b) })
 }
 
-// eligible reports whether f+1 members match the generation of a fetch.
+// eligible reports whether f+1 members match the generation of a fetch that is not shelved.
 func (w *Watcher) eligible(x *Fetch) bool {
 	generation := w.wanted(x)
-	return w.weak(func(v *voter) bool { return v.matches(generation) })
+	return !w.shelved(x) && w.weak(func(v *voter) bool { return v.matches(generation) })
 }
 
 // available reports whether f+1 members claim to have the next event of a fetch.
@@ -44,7 +44,7 @@ func (w *Watcher) bestOfGroup(best *Fetch) *Fetch {
 	}
 	for _, x := range w.fetches {
 		switch {
-		case !w.sameGroup(x, best):
+		case !w.sameGroup(x, best), w.shelved(x):
 		case w.available(x):
 			return x
 		case x.After < best.After:
@@ -69,6 +69,31 @@ func (w *Watcher) choose(now clock.Instant) {
 	if w.current, next.since = next, w.nextID; len(w.surveys) == 0 {
 		w.restartTicks(now)
 	}
+}
+
+// giveWay is called at a tick. It keeps a fetch that the answers leave undecided from holding up others. The turns of
+// such a fetch grow, so that they come to cover the round trip to its slowest member.
+func (w *Watcher) giveWay() {
+	x := w.current
+	if x == nil || !w.weak(func(v *voter) bool { return v.fresh(x) }) {
+		return
+	}
+	waits := func(y *Fetch) bool { return y.After != x.After && w.eligible(y) && w.available(y) }
+	switch {
+	case w.outOfReach(x) && x.OrOldest:
+		w.skip(x)
+	case w.outOfReach(x):
+		x.missed = true
+	case w.delay >= min(x.turn, w.period()) && slices.ContainsFunc(w.fetches, waits):
+		x.turn = 2 * w.delay
+		w.requeue(x)
+	}
+}
+
+// requeue sends a fetch to the end of the line.
+func (w *Watcher) requeue(x *Fetch) {
+	w.Cancel(x)
+	w.fetches = append(w.fetches, x)
 }
 
 // passTurn sends the current group to the end of the line when its time is up. It does not restart the ticks, so the

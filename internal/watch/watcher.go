@@ -1,5 +1,5 @@
-// Package watch has the decisions of a client that follows an application's events (spec W2, W3, W5, W6). It is a pure
-// state machine, which the client and the simulator share.
+// Package watch has the decisions of a client that follows an application's events (spec W2, W3, W5 to W8). It is a
+// pure state machine, which the client and the simulator share.
 package watch
 
 import (
@@ -32,9 +32,20 @@ type Fetch struct {
 	AtLeast message.Seq // refusals, and the answers to a survey, count only from states that include this block
 	Tag     any         // for use by the driver
 
+	Check    bool           // a survey may end without a range, once f+1 members can continue from After
+	OrOldest bool           // the Watcher raises After instead of reporting an expiry
+	Patience clock.Duration // how long the members may fail to show that there is no event; 0 is unlimited
+
 	Result
 
 	since uint64 // the ID of the first message that was sent for it
+
+	turn   clock.Duration // the delay between ticks at which it must give way
+	missed bool           // its next event was out of reach at a tick of its turn
+	lead   uint64         // how many retained events the next skip passes over
+
+	heard    uint64 // Watcher.heard when its patience last began
+	deadline clock.Instant
 }
 
 // Watcher serves any number of fetches with one WATCH at each member. They take turns, and share the events that
@@ -53,6 +64,9 @@ type Watcher struct {
 	delay   clock.Duration // between the last two ticks
 	tick    clock.Instant
 	refresh clock.Instant // when the WATCHes are repeated at the latest; unlike tick, no new fetch defers it
+
+	heard uint64        // counts the answers
+	check clock.Instant // when to look for stalled fetches, or zero
 }
 
 // voter is the exchange with one member.
@@ -62,6 +76,8 @@ type voter struct {
 	asked  *message.Watch  // the last one; nil if the link is new
 	answer *message.Events // the last one, or nil
 	after  uint64          // of the WATCH that answer belongs to
+	heard  uint64          // Watcher.heard at that answer
+	probed bool            // its WATCHes do not wait until it has answered one
 }
 
 func (v *voter) pending() bool {
@@ -107,6 +123,8 @@ func (w *Watcher) SetMembers(members *message.Members) {
 func (w *Watcher) Submit(x *Fetch, now clock.Instant) {
 	if !x.Survey {
 		w.fetches = append(w.fetches, x)
+		w.renew(x, now)
+		w.scheduleCheck(x, now)
 		return
 	}
 	if len(w.surveys) == 0 || w.delay > w.cfg.Timeout && now.Add(w.cfg.Timeout).Before(w.tick) {
@@ -135,6 +153,8 @@ func (w *Watcher) LinkUp(member int) {
 func (w *Watcher) Hear(member int, m *message.Events) {
 	if v := w.voter(member); v != nil && v.pending() && m.ID == v.asked.ID {
 		v.answer, v.after = m, v.asked.After
+		w.heard++
+		v.heard, v.probed = w.heard, false
 	}
 }
 
@@ -162,24 +182,30 @@ type Send struct {
 func (w *Watcher) Output(now clock.Instant) (out Output) {
 	w.end(&w.surveys, w.survey)
 	w.end(&w.fetches, w.withdrawal)
+	w.end(&w.fetches, w.lateExpiry)
 	for _, x := range w.fetches {
 		w.pin(x)
 	}
-	w.passTurn(now)
-	for w.choose(now); w.current != nil && w.settle(); {
-		w.choose(now)
+	if !now.Before(w.tick) {
+		w.end(&w.surveys, w.weakSurvey)
+		w.giveWay()
 	}
+	w.passTurn(now)
+	probe := w.endStalled(now)
+	w.settleAll(now)
 	if w.current == nil && len(w.surveys) == 0 {
 		return out
 	}
-	// A WATCH and its answer for each member make one message a second.
-	period := clock.Duration(2*len(w.voters)) * clock.Second
+	period := w.period()
 	if !now.Before(w.tick) {
 		out.Fetch = len(w.surveys) > 0 || !w.most(func(v *voter) bool { return v.lacks(w.current.After) })
 		w.delay = min(2*w.delay, period)
 		w.tick = now.Add(w.delay)
 	}
-	repeat := out.Fetch || !now.Before(w.refresh)
+	repeat := probe || out.Fetch || !now.Before(w.refresh)
+	if probe || repeat && slices.ContainsFunc(w.fetches, w.shelved) {
+		w.probe()
+	}
 	if repeat {
 		w.refresh = now.Add(period)
 	}
@@ -191,7 +217,21 @@ func (w *Watcher) Output(now clock.Instant) (out Output) {
 	if out.Next = w.tick; w.refresh.Before(w.tick) {
 		out.Next = w.refresh
 	}
+	if !w.check.IsZero() && w.check.Before(out.Next) {
+		out.Next = w.check
+	}
 	return out
+}
+
+// period is the longest time between ticks. A WATCH and its answer for each member then make one message a second.
+func (w *Watcher) period() clock.Duration { return clock.Duration(2*len(w.voters)) * clock.Second }
+
+// settleAll gives turns to fetches until one must wait for answers.
+func (w *Watcher) settleAll(now clock.Instant) {
+	w.choose(now)
+	for w.current != nil && w.settle() {
+		w.choose(now)
+	}
 }
 
 func (w *Watcher) restartTicks(now clock.Instant) {
@@ -205,9 +245,13 @@ func (w *Watcher) settle() bool {
 		return false
 	}
 	generation := w.wanted(w.current)
+	if result.Outcome == Expired && w.current.OrOldest {
+		w.skip(w.current)
+		return true
+	}
 	w.current = nil
 	w.end(&w.fetches, func(x *Fetch) Result {
-		if w.wanted(x) != generation || result.Outcome == Withdrawn && !x.Pinned {
+		if w.wanted(x) != generation || result.Outcome == Withdrawn && !x.Pinned || result.Outcome == Expired && x.OrOldest {
 			return Result{}
 		}
 		if x.After == after && x.AtLeast <= atLeast {
@@ -241,7 +285,7 @@ func (w *Watcher) ask(v *voter, repeat bool) bool {
 	m := message.Watch{Cluster: w.cfg.Cluster, Epoch: w.cfg.Members.Epoch(), After: math.MaxUint64}
 	if w.current != nil {
 		m.After = w.current.After
-		m.Wait = v.asked != nil && v.lacks(m.After) && !slices.ContainsFunc(w.surveys, func(x *Fetch) bool { return !v.fresh(x) })
+		m.Wait = v.asked != nil && !v.probed && v.lacks(m.After) && !slices.ContainsFunc(w.surveys, func(x *Fetch) bool { return !v.fresh(x) })
 	}
 	if !repeat && !w.supersedes(v, &m) {
 		return false

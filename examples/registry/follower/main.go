@@ -62,16 +62,23 @@ func run(ctx context.Context, genesis, file string, acceptGaps bool) error {
 	return group.Wait()
 }
 
+// patience is how long the replicas may be silent before the follower warns.
+const patience = 15 * time.Second
+
 type watcher interface {
-	Watch(ctx context.Context, after client.Cursor) iter.Seq2[[]client.Event, error]
+	WatchWithin(ctx context.Context, after client.Cursor, limit time.Duration) iter.Seq2[[]client.Event, error]
 }
 
 // followEvents copies events until ctx ends or an error needs an operator.
 func followEvents(ctx context.Context, c watcher, m *mirror, acceptGaps bool) error {
 	for {
-		err := copyEvents(ctx, c, m)
+		err := copyEvents(ctx, c, m, acceptGaps)
 		if errors.Is(err, client.ErrWithdrawn) { // the cluster may no longer retain all events, so the operator decides
 			return fmt.Errorf("%w: start the follower with a new --db, and compare the two databases to see what has changed", err)
+		}
+		if errors.Is(err, client.ErrWatchStalled) {
+			slog.Warn("the mirror may be out of date", "err", err)
+			continue
 		}
 		if restored, ok := errors.AsType[*client.RestoredError](err); ok {
 			slog.Warn("the cluster was restored; moving later events to the table undone", "after", restored.Common.Event)
@@ -80,8 +87,7 @@ func followEvents(ctx context.Context, c watcher, m *mirror, acceptGaps bool) er
 			if !acceptGaps {
 				return fmt.Errorf("the cluster no longer retains the events up to %d; copy the database of another follower, or pass --accept-gaps", expired.Oldest.Event)
 			}
-			slog.Warn("skipping events that are no longer retained", "through", expired.Oldest.Event)
-			err = m.skip(expired.Oldest)
+			continue // the next watch skips them
 		}
 		if err != nil {
 			return err
@@ -90,19 +96,24 @@ func followEvents(ctx context.Context, c watcher, m *mirror, acceptGaps bool) er
 }
 
 // copyEvents watches from the stored cursor until the first error.
-func copyEvents(ctx context.Context, c watcher, m *mirror) error {
+func copyEvents(ctx context.Context, c watcher, m *mirror, acceptGaps bool) error {
 	after, err := m.cursor()
 	if err != nil {
 		return fmt.Errorf("read the stored cursor: %w", err)
 	}
 	slog.Info("watching", "after", after.Event)
-	for events, err := range c.Watch(ctx, after) {
+	after.OrOldest = acceptGaps
+	for events, err := range c.WatchWithin(ctx, after, patience) {
 		if err == nil {
 			err = m.add(events)
 		}
 		if err != nil {
 			return err
 		}
+		if skipped := events[0].Cursor.Event - 1; skipped > after.Event {
+			slog.Warn("skipping events that are no longer retained", "through", skipped)
+		}
+		after = events[len(events)-1].Cursor
 	}
 	return nil
 }

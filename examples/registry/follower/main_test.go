@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 	"iter"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -46,8 +48,13 @@ type script map[client.Cursor]struct {
 	err    error
 }
 
-func (s script) Watch(_ context.Context, after client.Cursor) iter.Seq2[[]client.Event, error] {
+func (s script) WatchWithin(_ context.Context, after client.Cursor, _ time.Duration) iter.Seq2[[]client.Event, error] {
 	return func(yield func([]client.Event, error) bool) {
+		orOldest := after.OrOldest
+		after.OrOldest = false
+		if expired, ok := errors.AsType[*client.ExpiredError](s[after].err); ok && orOldest {
+			after = expired.Oldest
+		}
 		for answer, ok := s[after]; ok; answer, ok = s[after] {
 			var events []client.Event
 			for _, asset := range answer.assets {

@@ -85,11 +85,6 @@ func (m *mirror) rewind(to client.Cursor) error {
 	})
 }
 
-// skip leaves a gap up to a cursor.
-func (m *mirror) skip(to client.Cursor) error {
-	return m.move(to, func(*sql.Tx) error { return nil })
-}
-
 func (m *mirror) epochs(cluster message.Digest) ([]message.EpochCert, error) {
 	var stored []byte
 	err := m.db.QueryRow(`SELECT certificates FROM epochs WHERE cluster = ?`, cluster[:]).Scan(&stored)

@@ -1,0 +1,44 @@
+package watch
+
+// This file handles fetches whose next event some members have removed (spec W8).
+
+// removed reports whether the member no longer has the event that follows one.
+func (v *voter) removed(generation, after uint64) bool {
+	return v.serves() && v.matches(generation) && v.answer.Removed > after
+}
+
+// outOfReach reports whether f+1 members have removed the next event of a fetch, and fewer claim to have it. That is no
+// expiry yet, because the silent members may have it.
+func (w *Watcher) outOfReach(x *Fetch) bool {
+	generation := w.wanted(x)
+	removed := func(v *voter) bool { return v.removed(generation, x.After) }
+	retains := func(v *voter) bool { return v.serves() && v.matches(generation) && !v.lacks(x.After) && !removed(v) }
+	return w.weak(removed) && !w.weak(retains)
+}
+
+// shelved reports whether a fetch needs no turn at present. Every answer has the member's range, which is all that the
+// fetch waits for.
+func (w *Watcher) shelved(x *Fetch) bool { return x.missed && w.outOfReach(x) }
+
+// lateExpiry ends a shelved fetch once the answers for other fetches show that it has expired.
+func (w *Watcher) lateExpiry(x *Fetch) Result {
+	if !w.shelved(x) {
+		return Result{}
+	}
+	if r := w.judge(x); r.Outcome == Expired {
+		return r
+	}
+	return Result{}
+}
+
+// skip moves a fetch past the events that f+1 members have removed. They may remove more before the next WATCH arrives,
+// so each further attempt leads by about twice as many events.
+func (w *Watcher) skip(x *Fetch) {
+	generation := w.wanted(x)
+	counts := func(v *voter) bool { return v.removed(generation, x.After) }
+	removed, last := w.vouched(counts, removedOf), w.vouched(counts, lastOf)
+	x.lead = min(x.lead, max(last, removed+1)-removed-1) // the last event is never skipped
+	x.After = removed + x.lead
+	x.lead = 2*x.lead + 1
+	w.requeue(x)
+}

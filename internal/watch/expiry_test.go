@@ -1,0 +1,73 @@
+package watch
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// A fetch that f+1 members cannot decide delays no other, and ends when more members answer (spec W8).
+func TestShelvedFetch(t *testing.T) {
+	for want, returning := range map[Outcome]source{Expired: retaining(20, 31), Confirmed: retaining(0, 31)} {
+		r, before, after := newRig(t), retaining(20, 30), retaining(20, 31)
+		old, live := r.submit(Fetch{After: 1}), r.submit(Fetch{After: 30})
+		r.serve(1000, before, before)
+		r.serve(1, after, after)
+		require.Equal(t, Confirmed, live.Outcome)
+		require.Equal(t, Open, old.Outcome)
+
+		r.submit(Fetch{After: 31})
+		r.serve(810, after, after, returning, returning) // until the next repetition
+		require.Equal(t, want, old.Outcome)
+	}
+}
+
+// A faulty member claims an event that only one other has, and withholds it (spec W5).
+func TestUndecidedFetchGivesWay(t *testing.T) {
+	r := newRig(t)
+	r.submit(Fetch{After: 1})
+	x := r.submit(Fetch{After: 25})
+	r.serve(15, always(message.Events{Last: 30}), retaining(0, 30), retaining(20, 30))
+	require.Equal(t, Confirmed, x.Outcome)
+}
+
+// A faulty member cannot move the oldest event, and a fetch at the same cursor still expires (spec W8).
+func TestOldest(t *testing.T) {
+	for _, lie := range []uint64{1, math.MaxUint64} {
+		r, correct := newRig(t), retaining(20, 30)
+		exact, x := r.submit(Fetch{}), r.submit(Fetch{OrOldest: true})
+		r.serve(5, always(message.Events{Removed: lie, Last: lie}), correct, correct, correct)
+		require.Equal(t, Expired, exact.Outcome)
+		require.Equal(t, Confirmed, x.Outcome)
+		require.EqualValues(t, 20, x.After)
+	}
+}
+
+// Ten events expire in each round trip (spec W8).
+func TestOldestUnderLoad(t *testing.T) {
+	for _, reachable := range []int{2, 4} {
+		r := newRig(t)
+		x := r.submit(Fetch{OrOldest: true})
+		removed := uint64(1000)
+		for ; x.Outcome == Open && removed < 3000; removed += 10 {
+			s := retaining(removed, removed+5000)
+			r.serve(1, []source{s, s, s, s}[:reachable]...)
+		}
+		require.Equal(t, Confirmed, x.Outcome, reachable)
+		require.Less(t, x.After, removed+100)
+	}
+}
+
+// f+1 members suffice to check a cursor, and to find the last event if they agree on it (spec W3).
+func TestWeakSurvey(t *testing.T) {
+	r := newRig(t)
+	last, check := r.submit(Fetch{Survey: true}), r.submit(Fetch{Survey: true, Check: true, After: 5})
+	r.serve(50, retaining(2, 7), always(message.Events{}))
+	require.Equal(t, Confirmed, check.Outcome)
+	require.Equal(t, Open, last.Outcome)
+	r.serve(150, retaining(2, 7), retaining(2, 7))
+	require.Equal(t, Result{Outcome: Confirmed, Removed: 2, Last: 7}, last.Result)
+}
