@@ -4,6 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"mime"
+	"net/http"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -32,11 +36,24 @@ func (x *exchange) events() *problem {
 	s := &stream{exchange: x, end: cancel}
 	p := s.run(ctx)
 	// An EventSource gives up at any status but 200. That is right for a lost cursor, and wrong for a passing outage.
-	if p != nil && p.temporary() && x.r.Header.Get("Accept") == streamMedia {
+	if p != nil && p.temporary() && acceptsStream(x.r) {
 		s.report(p)
 		return nil
 	}
 	return p
+}
+
+// acceptsStream reports whether a request names server-sent events among the types that it accepts. A wildcard does not
+// count, because callers such as curl are better served by a status.
+func acceptsStream(r *http.Request) bool {
+	for item := range strings.SplitSeq(strings.Join(r.Header.Values("Accept"), ","), ",") {
+		media, params, _ := mime.ParseMediaType(item)
+		if media == streamMedia {
+			weight, err := strconv.ParseFloat(params["q"], 64)
+			return err != nil || weight > 0
+		}
+	}
+	return false
 }
 
 // run sends events until ctx or the watch ends. It returns a problem only if it has sent nothing.
@@ -59,8 +76,7 @@ func (s *stream) run(ctx context.Context) *problem {
 	if p != nil {
 		return p
 	}
-	// With this id, a reader that reconnects before its first event misses none.
-	s.send(func() { fmt.Fprintf(s.w, "id: %s\n\n", after) })
+	s.announce(after)
 	var beating sync.WaitGroup
 	defer beating.Wait()
 	defer s.end()
@@ -69,7 +85,7 @@ func (s *stream) run(ctx context.Context) *problem {
 			s.send(func() { fmt.Fprint(s.w, ":\n") })
 		}
 	})
-	for batch, err := range s.g.cluster.Watch(ctx, after) {
+	for batch, err := range s.g.cluster.WatchWithin(ctx, after, max(s.g.cfg.Timeout, heartbeat)) {
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -82,18 +98,36 @@ func (s *stream) run(ctx context.Context) *problem {
 	return nil
 }
 
-// start returns the cursor after which the stream begins. The header wins, because an EventSource keeps its first URL.
+// requested returns where the reader wants to begin. The header wins, because an EventSource keeps its first URL.
+func (s *stream) requested() string {
+	return cmp.Or(s.r.Header.Get("Last-Event-ID"), s.params.Get("after"), "0")
+}
+
+// announce sends the first id, so that a reader that reconnects before its first event misses none.
+//
+// Some implementations of EventSource keep an id only if it comes with data, and would ask for "now" again. They get an
+// event that onmessage does not see, and whose data field has no colon, so that readers of "data:" lines pass over it.
+// Other readers may take any event for the application's. They are told apart by the headers that an EventSource sends.
+func (s *stream) announce(after client.Cursor) {
+	event := ""
+	if s.requested() == "now" && acceptsStream(s.r) && s.r.Header.Get("Cache-Control") != "" {
+		event = "event: start\ndata\n"
+	}
+	s.send(func() { fmt.Fprintf(s.w, "id: %s\n%s\n", after, event) })
+}
+
+// start returns the cursor after which the stream begins.
 func (s *stream) start(ctx context.Context) (after client.Cursor, _ *problem) {
 	ctx, cancel := context.WithTimeout(ctx, s.g.cfg.Timeout)
 	defer cancel()
 	var err error
-	switch text := cmp.Or(s.r.Header.Get("Last-Event-ID"), s.params.Get("after"), "0"); {
+	switch text := s.requested(); {
 	case text == "now":
 		after, err = s.g.cluster.LastEvent(ctx)
 	case after.UnmarshalText([]byte(text)) == nil:
 		err = s.g.cluster.CheckCursor(ctx, after)
 	default:
-		return after, badRequest.with("%.100q is not a cursor; use the id of an event, its number, or now", text)
+		return after, badRequest.with("%.100q is not a cursor; use the id of an event, its number, oldest or now", text)
 	}
 	if err != nil {
 		return after, explain(err)
@@ -122,6 +156,8 @@ func (s *stream) send(write func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.w.Header().Set("Content-Type", streamMedia)
+	s.w.Header().Set("X-Accel-Buffering", "no")                 // for nginx
+	s.w.Header().Set("Cache-Control", "no-store, no-transform") // a proxy that compresses also buffers
 	_ = s.control.SetWriteDeadline(time.Now().Add(patience))
 	write()
 	if s.control.Flush() != nil {

@@ -94,7 +94,7 @@ func TestLastingErrorsStopAnEventSource(t *testing.T) {
 		want   problem
 		cursor *client.Cursor
 	}{
-		{&client.ExpiredError{Oldest: cursor(7)}, cursorExpired, new(cursor(7))},
+		{&client.ExpiredError{Oldest: cursor(7)}, cursorExpired, &client.Cursor{Cluster: cursor(7).Cluster, Event: 7, OrOldest: true}},
 		{&client.RestoredError{Common: cursor(3)}, cursorRestored, new(cursor(3))},
 		{client.ErrWithdrawn, withdrawn, nil},
 		{client.ErrOtherCluster, cursorForeign, nil},
@@ -125,5 +125,37 @@ func TestSlowReaderLosesItsStream(t *testing.T) {
 
 		time.Sleep(patience + time.Second)
 		follow(t, r.send(events, "").header()).begins(client.Cursor{}).event("a")
+	})
+}
+
+func TestAcceptIsAList(t *testing.T) {
+	for accept, want := range map[string]bool{
+		"application/json, text/event-stream": true, "Text/Event-Stream; q=0.5": true, "text/event-stream;charset=utf-8": true,
+		"text/event-stream;q=0.0": false, "*/*": false, "text/event-streams": false, "": false,
+	} {
+		require.Equal(t, want, acceptsStream(&http.Request{Header: http.Header{"Accept": {"text/html", accept}}}), accept)
+	}
+}
+
+func TestOnlyAnEventSourceThatAsksForNowGetsAStartEvent(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		const now, uncached = events + "?after=now", "Cache-Control: no-cache"
+		res := r.send(now, "", eventSource, uncached).header()
+		require.Equal(t, "no", res.Header.Get("X-Accel-Buffering"))
+		s := follow(t, res)
+		for _, want := range []string{"id: " + cursor(99).String(), "event: start", "data", ""} {
+			require.Equal(t, want, s.line(""))
+		}
+		follow(t, r.send(now, "", eventSource).header()).begins(cursor(99))
+		follow(t, r.send(now, "", uncached).header()).begins(cursor(99))
+		follow(t, r.send(now, "", eventSource, uncached, "Last-Event-ID: oldest").header()).begins(client.Cursor{OrOldest: true})
+	})
+}
+
+func TestOutageEndsTheStream(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		r.cutOff = true
+		s := follow(t, r.send(events, "").header()).begins(client.Cursor{})
+		require.Equal(t, unavailable.Type, s.ends().Type)
 	})
 }

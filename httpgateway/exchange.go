@@ -43,6 +43,11 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		_ = x.control.SetWriteDeadline(deadline)
 	}
+	if m := multiplexerOf(r); m != nil {
+		m.enter()
+		defer m.leave()
+		x.place.interrupt = m.abort
+	}
 	x.buffer.interrupt = x.place.interrupt
 	if x.unread {
 		_ = x.control.SetReadDeadline(time.Now().Add(patience))
@@ -57,7 +62,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		x.refuse(p)
 	}
 	_ = x.control.Flush()
-	if x.unread { // many clients read no response until they have sent everything
+	if x.unread && r.ProtoMajor == 1 { // many clients read no response until they have sent everything
 		_, _ = io.Copy(io.Discard, r.Body)
 		_ = x.control.SetReadDeadline(time.Now().Add(linger)) // in case an eviction has ended that
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -112,6 +117,9 @@ func (x *exchange) readBody() *problem {
 		size = limit
 	}
 	x.hold(int(size))
+	if x.r.ProtoMajor > 1 {
+		x.suspendWrites() // or the request would be reset before it can be refused
+	}
 	wait, cancel := context.WithTimeout(context.Background(), patience) // even if evicted, since its successor relies on it
 	defer cancel()
 	if x.buffer.awaitRoom(wait); wait.Err() != nil || x.r.Context().Err() != nil {

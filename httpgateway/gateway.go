@@ -81,7 +81,7 @@ type cluster interface {
 	DoCertified(context.Context, []byte) (*cert.Proof, error)
 	Resolve(context.Context, *client.UnknownOutcomeError) ([]byte, error)
 	Read(context.Context, []byte) ([]byte, error)
-	Watch(context.Context, client.Cursor) iter.Seq2[[]client.Event, error]
+	WatchWithin(context.Context, client.Cursor, time.Duration) iter.Seq2[[]client.Event, error]
 	LastEvent(context.Context) (client.Cursor, error)
 	CheckCursor(context.Context, client.Cursor) error
 }

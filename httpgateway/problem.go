@@ -119,7 +119,8 @@ func explain(err error) *problem {
 		p = forbidden
 	case errors.As(err, &expired):
 		p = cursorExpired
-		p.Cursor = &expired.Oldest
+		p.Cursor = new(expired.Oldest)
+		p.Cursor.OrOldest = true // more events may expire before the reader is back
 	case errors.As(err, &restored):
 		p = cursorRestored
 		p.Cursor = &restored.Common

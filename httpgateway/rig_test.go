@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -31,6 +32,7 @@ type fake struct {
 	failure           atomic.Pointer[error] // of every call
 	decided           chan struct{}         // the operation "slow" waits until it is closed
 	events            chan string           // closing it ends a watch with the failure
+	cutOff            bool                  // a watch with a limit stalls
 }
 
 func (f *fake) Cluster() message.Digest { return f.id }
@@ -64,8 +66,14 @@ func (f *fake) LastEvent(context.Context) (client.Cursor, error) { return cursor
 
 func (f *fake) CheckCursor(context.Context, client.Cursor) error { return *f.failure.Load() }
 
-func (f *fake) Watch(ctx context.Context, at client.Cursor) iter.Seq2[[]client.Event, error] {
+func (f *fake) WatchWithin(ctx context.Context, at client.Cursor, limit time.Duration) iter.Seq2[[]client.Event, error] {
 	return func(yield func([]client.Event, error) bool) {
+		if f.cutOff {
+			if limit > 0 {
+				yield(nil, client.ErrWatchStalled)
+			}
+			return
+		}
 		for {
 			select {
 			case data, ok := <-f.events:

@@ -29,10 +29,10 @@ const (
 	closingMax = 128
 )
 
-// Serve serves HTTP/1.1 on l, over TLS unless secure is nil. It refuses a listener beyond loopback unless there are
-// both TLS and Config.Authorize. When ctx ends or the gateway is closed, Serve answers the requests in flight and
-// returns. It always closes l and the gateway. Requests have no TLS field, so let secure verify any client
-// certificates.
+// Serve serves HTTP/1.1 on l, over TLS unless secure is nil. With TLS it also offers HTTP/2, unless secure.NextProtos
+// has other protocols. It refuses a listener beyond loopback unless there are both TLS and Config.Authorize. When ctx
+// ends or the gateway is closed, Serve answers the requests in flight and returns. It always closes l and the gateway.
+// Requests have no TLS field, so let secure verify any client certificates.
 func (g *Gateway) Serve(ctx context.Context, l net.Listener, secure *tls.Config) error {
 	if !isLoopback(l.Addr().String()) && (secure == nil || g.cfg.Authorize == nil) {
 		return errors.Join(fmt.Errorf("httpgateway: %s is not a loopback address, so it needs TLS and Config.Authorize", l.Addr()), l.Close(), g.Close())
@@ -42,6 +42,9 @@ func (g *Gateway) Serve(ctx context.Context, l net.Listener, secure *tls.Config)
 		Handler: g, ConnState: bounded.track, DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout: patience, WriteTimeout: patience, IdleTimeout: 2 * time.Minute,
 		ErrorLog: slog.NewLogLogger(g.cfg.Logger.Handler(), slog.LevelWarn),
+	}
+	if secure != nil {
+		bounded.secure = offerHTTP2(server, secure)
 	}
 	defer context.AfterFunc(ctx, g.stop)()
 	defer context.AfterFunc(g.running, func() { _ = l.Close() })()
@@ -73,12 +76,17 @@ func (l *listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	l.open <- struct{}{}
-	c := &conn{Conn: raw, g: l.g, raw: io.LimitedReader{R: raw, N: handshakeBytesMax}}
+	c := &conn{Conn: raw, socket: raw, g: l.g, raw: io.LimitedReader{R: raw, N: handshakeBytesMax}}
 	if l.secure != nil {
 		c.Conn = tls.Server(readThrough{raw, &c.raw}, l.secure)
+		c.mayMultiplex = true
 	}
 	c.buffered = bufio.NewReader(c.Conn)
 	c.claim.interrupt = func() {
+		if m := c.http2.Load(); m != nil {
+			m.abort()
+			return
+		}
 		c.evicted.Store(true) // net/http may replace the deadline
 		_ = raw.SetReadDeadline(time.Now())
 		_ = raw.SetWriteDeadline(time.Now().Add(grace))
@@ -89,8 +97,17 @@ func (l *listener) Accept() (net.Conn, error) {
 // track charges a connection while it waits for a header. An exchange then takes over.
 func (l *listener) track(nc net.Conn, state http.ConnState) {
 	c, size := nc.(*conn), 0
-	if c.inHeader = state == http.StateNew || state == http.StateIdle; c.inHeader {
-		c.bytes, c.lines, c.reused, size = 0, 0, state == http.StateIdle, 1
+	m := c.http2.Load()
+	switch {
+	case m != nil && state != http.StateClosed:
+		return // it charges itself
+	case m != nil:
+		m.retire()
+	case state == http.StateNew || state == http.StateIdle:
+		c.inHeader, c.reused = true, state == http.StateIdle
+		c.bytes, c.lines, size = 0, 0, 1
+	default:
+		c.inHeader = false
 	}
 	l.g.waiting.charge(&c.claim, size)
 	switch state {
@@ -114,10 +131,14 @@ func (c readThrough) Read(b []byte) (int, error) { return c.r.Read(b) }
 type conn struct {
 	net.Conn
 	g        *Gateway
+	socket   net.Conn
 	raw      io.LimitedReader // below TLS
 	buffered *bufio.Reader
 	claim    claim
 	evicted  atomic.Bool
+
+	mayMultiplex bool                        // until the first read
+	http2        atomic.Pointer[multiplexer] // nil for HTTP/1
 
 	inHeader, reused bool
 	bytes, lines     int
@@ -125,9 +146,17 @@ type conn struct {
 
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (n int, err error) {
-	if err = os.ErrDeadlineExceeded; !c.evicted.Load() {
+	if c.mayMultiplex && !c.evicted.Load() {
+		c.mayMultiplex = false
+		c.detectHTTP2()
+	}
+	err = os.ErrDeadlineExceeded
+	if !c.evicted.Load() {
 		n, err = c.buffered.Read(b[:min(len(b), readBytesMax)])
 		c.raw.N = math.MaxInt64 // the handshake is over
+	}
+	if m := c.http2.Load(); m != nil {
+		m.received(b[:n])
 	}
 	if !c.inHeader {
 		return n, err
@@ -146,6 +175,14 @@ func (c *conn) Read(b []byte) (n int, err error) {
 		return n, err
 	}
 	return 0, io.EOF
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(b []byte) (int, error) {
+	if m := c.http2.Load(); m != nil {
+		return m.write(b)
+	}
+	return c.Conn.Write(b)
 }
 
 // refuse sends a problem and ends the connection.

@@ -1,5 +1,6 @@
 // Events and receipts may contain anything, so they reach the page only through textContent.
 
+import { follow } from "./follow.js";
 import { readCluster, verify } from "./twothirds-verifier.js";
 
 const rowsMax = 100;
@@ -61,21 +62,11 @@ function addEvent(message) {
 }
 
 async function followEvents() {
-  const source = new EventSource(`/v1/events?after=${Math.max(0, (await lastEvent()) - rowsMax)}`);
-  let problem = "the stream has ended";
-  source.onmessage = addEvent;
-  source.onopen = () => {
-    problem = "the stream has ended";
-    show("status", "good", "Live");
-  };
-  source.addEventListener("problem", (message) => {
-    problem = JSON.parse(message.data).detail;
+  const after = Math.max(0, (await lastEvent()) - rowsMax);
+  await follow("/v1/events", String(after), addEvent, (outage) => {
+    if (outage) show("status", "bad", `Not live: ${outage}. Reconnecting…`);
+    else show("status", "good", "Live");
   });
-  // Unless the gateway refuses it, the browser reconnects and continues after the last event.
-  source.onerror = () => {
-    const next = source.readyState === EventSource.CLOSED ? "Reload the page." : "Reconnecting…";
-    show("status", "bad", `Not live: ${problem}. ${next}`);
-  };
 }
 
 /** @param {import("./twothirds-verifier.js").Proof} proof */
