@@ -62,7 +62,7 @@ func TestHTTP2SharesAConnection(t *testing.T) {
 		for range 20 {
 			follow(t, send(events, nil)).begins(client.Cursor{})
 		}
-		time.Sleep(5 * time.Minute)
+		time.Sleep(3 * time.Minute)
 		require.Equal(t, long, conforming(t, operations, send(operations, strings.NewReader(long))).Text)
 		synctest.Wait()
 		require.Equal(t, 1, r.g.stats().Connections)

@@ -2,16 +2,17 @@ package watch
 
 // This file handles fetches whose next event some members have removed (spec W8).
 
-// removed reports whether the member no longer has the event that follows one.
-func (v *voter) removed(generation, after uint64) bool {
-	return v.serves() && v.matches(generation) && v.answer.Removed > after
+// removers returns the test for the members that no longer have the next event of a fetch.
+func (w *Watcher) removers(x *Fetch) func(*voter) bool {
+	generation := w.wanted(x)
+	return func(v *voter) bool { return v.serves() && v.matches(generation) && v.answer.Removed > x.After }
 }
 
 // outOfReach reports whether f+1 members have removed the next event of a fetch, and fewer claim to have it. That is no
 // expiry yet, because the silent members may have it.
 func (w *Watcher) outOfReach(x *Fetch) bool {
 	generation := w.wanted(x)
-	removed := func(v *voter) bool { return v.removed(generation, x.After) }
+	removed := w.removers(x)
 	retains := func(v *voter) bool { return v.serves() && v.matches(generation) && !v.lacks(x.After) && !removed(v) }
 	return w.weak(removed) && !w.weak(retains)
 }
@@ -33,12 +34,12 @@ func (w *Watcher) lateExpiry(x *Fetch) Result {
 
 // skip moves a fetch past the events that f+1 members have removed. They may remove more before the next WATCH arrives,
 // so each further attempt leads by about twice as many events.
-func (w *Watcher) skip(x *Fetch) {
-	generation := w.wanted(x)
-	counts := func(v *voter) bool { return v.removed(generation, x.After) }
-	removed, last := w.vouched(counts, removedOf), w.vouched(counts, lastOf)
-	x.lead = min(x.lead, max(last, removed+1)-removed-1) // the last event is never skipped
-	x.After = removed + x.lead
-	x.lead = 2*x.lead + 1
+func (w *Watcher) skip(x *Fetch, removed uint64) {
+	last := w.vouched(w.removers(x), lastOf)
+	x.After = removed
+	if last > removed {
+		x.After += min(x.lead, last-removed-1) // the last event is never skipped
+	}
+	x.lead = 2*(x.After-removed) + 1
 	w.requeue(x)
 }

@@ -91,7 +91,7 @@ func (w *Watcher) judge(x *Fetch) (r Result) {
 	for e := w.confirmed(generation, x.After); e != nil; e = w.confirmed(generation, x.After+uint64(len(r.Events))) {
 		r.Outcome, r.Events = Confirmed, append(r.Events, *e)
 	}
-	expired := func(v *voter) bool { return v.removed(generation, x.After) }
+	expired := w.removers(x)
 	maySend := func(v *voter) bool {
 		if !v.matches(generation) {
 			return !v.withdraws(x)

@@ -81,10 +81,10 @@ func (w *Watcher) giveWay() {
 	waits := func(y *Fetch) bool { return y.After != x.After && w.eligible(y) && w.available(y) }
 	switch {
 	case w.outOfReach(x) && x.OrOldest:
-		w.skip(x)
+		w.skip(x, w.vouched(w.removers(x), removedOf))
 	case w.outOfReach(x):
 		x.missed = true
-	case w.delay >= min(x.turn, w.period()) && slices.ContainsFunc(w.fetches, waits):
+	case w.available(x) && w.delay >= min(x.turn, w.period()) && slices.ContainsFunc(w.fetches, waits):
 		x.turn = 2 * w.delay
 		w.requeue(x)
 	}

@@ -246,7 +246,7 @@ func (w *Watcher) settle() bool {
 	}
 	generation := w.wanted(w.current)
 	if result.Outcome == Expired && w.current.OrOldest {
-		w.skip(w.current)
+		w.skip(w.current, result.Removed)
 		return true
 	}
 	w.current = nil
