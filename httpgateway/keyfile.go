@@ -74,16 +74,24 @@ func (f *keyFile) open() (err error) {
 
 // create makes an empty database. It gets its name last, so that a crash or a full disk leaves no damaged one.
 func (f *keyFile) create() error {
-	draft := f.path + ".new"
-	_ = os.Remove(draft)
-	db, err := openBolt(draft)
+	draft, err := os.CreateTemp(filepath.Split(f.path + ".new"))
+	if err != nil {
+		return err
+	}
+	defer os.Remove(draft.Name())
+	defer draft.Close()
+	db, err := openBolt(draft.Name())
 	if err != nil {
 		return err
 	}
 	if err := db.Close(); err != nil {
 		return err
 	}
-	return os.Rename(draft, f.path)
+	err = durable.Commit(draft, f.path, false)
+	if errors.Is(err, os.ErrExist) { // another gateway was faster, and the lock decides between the two
+		return nil
+	}
+	return err
 }
 
 // guard runs a use of the database. bbolt panics at a damaged page and may then keep its locks. Each use therefore has

@@ -65,10 +65,16 @@ func TestDamagedStoreDoesNotOpen(t *testing.T) {
 	})
 }
 
-func TestInterruptedCreationIsRepeated(t *testing.T) {
-	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "idempotency.db.new"), []byte("torn"), 0o600))
-	simulate(t, Config{Dir: dir}, func(_ *testing.T, r *rig) { r.keyed("k", "a").gets("a") })
+// Two gateways that start at once both find no store, and the slower one must not replace that of the other.
+func TestCreationReplacesNoStore(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		require.NoError(t, (&keyFile{path: r.g.keys.file.path}).create())
+
+		r.keyed("k", "a").gets("a")
+		files, err := os.ReadDir(r.g.cfg.Dir)
+		require.NoError(t, err)
+		require.Len(t, files, 1)
+	})
 }
 
 func TestKeysNameTheirCluster(t *testing.T) {
