@@ -181,7 +181,7 @@ func TestNode(t *testing.T) {
 	}, patience, 50*time.Millisecond)
 
 	code, out := execute(t, commands[0]+" --app persistent_kvstore")
-	assert.Equal(t, cli.ExitFailed, code)
+	assert.Equal(t, cli.ExitTransient, code)
 	assert.Regexp(t, `^\{.*"msg":"exiting".*already running"\}\n$`, out)
 	assert.Zero(t, node.interrupt())
 
