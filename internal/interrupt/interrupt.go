@@ -48,9 +48,11 @@ func Run(ctx context.Context, work func(context.Context) error) (syscall.Signal,
 		first.CompareAndSwap(0, int32(s))
 		cancel()
 	}
-	signals := []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGPIPE}
-	if !signal.Ignored(syscall.SIGHUP) { // A handler would undo nohup.
-		signals = append(signals, syscall.SIGHUP)
+	signals := []syscall.Signal{syscall.SIGINT, syscall.SIGTERM}
+	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGPIPE} {
+		if !signal.Ignored(s) { // A handler would undo nohup, or the program's own choice.
+			signals = append(signals, s)
+		}
 	}
 	var releases []func()
 	for _, s := range signals {

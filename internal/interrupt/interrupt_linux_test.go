@@ -74,12 +74,16 @@ func TestWaysToEnd(t *testing.T) {
 		"replica without output":   {[]step{replica, closePipe(1), pipe}, undisturbed},
 		"replica without log":      {[]step{replica, closePipe(2), pipe}, undisturbed + 13},
 		"replica without terminal": {[]step{replica, closeTerminal, hup}, undisturbed},
+		"SIGPIPE is ignored":       {[]step{replica, closePipe(2), pipe}, undisturbed},
 		"dev reloads":              {[]step{dev, hup}, undisturbed},
 		"dev without terminal":     {[]step{dev, closeTerminal, hup}, undisturbed + 1},
 		"immediately":              {[]step{immediately, term}, killed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if os.Getenv(childEnv) != "" {
+				if name == "SIGPIPE is ignored" {
+					signal.Ignore(syscall.SIGPIPE)
+				}
 				s, _ := Run(t.Context(), func(ctx context.Context) error {
 					for _, step := range c.steps {
 						step(t)
