@@ -41,7 +41,7 @@ func offerHTTP2(server *http.Server, secure *tls.Config) *tls.Config {
 	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
 	secure = secure.Clone()
 	if len(secure.NextProtos) == 0 {
-		secure.NextProtos = []string{"h2", "http/1.1"}
+		secure.NextProtos = []string{"h2", "http/1.1", "http/1.0"}
 	}
 	return secure
 }

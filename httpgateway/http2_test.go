@@ -108,3 +108,13 @@ func TestHTTP2HeaderMustEnd(t *testing.T) {
 		require.Zero(t, r.g.stats().Connections)
 	})
 }
+
+// Some releases of curl offer only "http/1.0" when they are told to use it.
+func TestOlderProtocolsAreNegotiated(t *testing.T) {
+	simulateTLS(t, func(t *testing.T, r *rig) {
+		for _, protocol := range []string{"http/1.1", "http/1.0"} {
+			c := tls.Client(r.dial(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{protocol}})
+			require.NoError(t, c.Handshake(), protocol)
+		}
+	})
+}
