@@ -36,10 +36,30 @@ func (w *Watcher) lateExpiry(x *Fetch) Result {
 // so each further attempt leads by about twice as many events.
 func (w *Watcher) skip(x *Fetch, removed uint64) {
 	last := w.vouched(w.removers(x), lastOf)
+	w.limitLead(x)
 	x.After = removed
 	if last > removed {
 		x.After += min(x.lead, last-removed-1) // the last event is never skipped
 	}
 	x.lead = 2*(x.After-removed) + 1
 	w.requeue(x)
+}
+
+// limitLead reduces the lead of a fetch to what f+1 members have removed during its skips. A faulty member could
+// otherwise cause attempts, and so make the fetch pass over events that are not about to expire.
+func (w *Watcher) limitLead(x *Fetch) {
+	if x.firstRemoved == nil {
+		x.firstRemoved = map[int]uint64{}
+	}
+	removed := w.removers(x)
+	for i := range w.voters {
+		v := &w.voters[i]
+		if removed(v) && x.firstRemoved[v.index] == 0 {
+			x.firstRemoved[v.index] = v.answer.Removed
+		}
+	}
+	justifies := func(v *voter) bool { return removed(v) && v.answer.Removed >= x.firstRemoved[v.index]+x.lead }
+	for x.lead > 0 && !w.weak(justifies) {
+		x.lead /= 2
+	}
 }

@@ -71,3 +71,15 @@ func TestWeakSurvey(t *testing.T) {
 	r.serve(150, retaining(2, 7), retaining(2, 7))
 	require.Equal(t, Result{Outcome: Confirmed, Removed: 2, Last: 7}, last.Result)
 }
+
+// A faulty member admits one removal at a time while two members are slow. No event expires, so none is passed over
+// (spec W8).
+func TestLeadNeedsExpiries(t *testing.T) {
+	r, correct := newRig(t), retaining(600, 5000)
+	creeping := func(w message.Watch) *message.Events { return &message.Events{Removed: w.After + 1, Last: 5000} }
+	x := r.submit(Fetch{OrOldest: true})
+	r.serve(150, creeping, correct)
+	r.serve(150, creeping, correct, correct, correct)
+	require.Equal(t, Confirmed, x.Outcome)
+	require.EqualValues(t, 600, x.After)
+}

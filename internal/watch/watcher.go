@@ -44,6 +44,8 @@ type Fetch struct {
 	missed bool           // its next event was out of reach at a tick of its turn
 	lead   uint64         // how many retained events the next skip passes over
 
+	firstRemoved map[int]uint64 // by member, at the first skip that it has supported
+
 	heard    uint64 // Watcher.heard when its patience last began
 	deadline clock.Instant
 }
@@ -112,6 +114,9 @@ func New(cfg Config) *Watcher {
 // SetMembers passes to the members of a later epoch, and discards all answers.
 func (w *Watcher) SetMembers(members *message.Members) {
 	w.cfg.Members, w.voters, w.current = members, nil, nil
+	for _, x := range w.fetches {
+		clear(x.firstRemoved)
+	}
 	for i := range members.Len() {
 		if power := members.At(i).Power; power > 0 {
 			w.voters = append(w.voters, voter{index: i, power: power})
