@@ -54,7 +54,8 @@ func (c *Client) Watch(ctx context.Context, after Cursor) iter.Seq2[[]Event, err
 // WatchWithin is like Watch, but does not wait through an outage. It ends with ErrWatchStalled once a time has passed
 // in which f+1 replicas have neither confirmed the next event nor said that there is none (spec W7). The error comes at
 // most half of that time late. The client asks every voter four times per limit, so choose one of many round trips. A
-// limit of 0 or less is none.
+// limit of 0 or less is none. It begins anew whenever another watch of this client, for which this one waits, is
+// served.
 func (c *Client) WatchWithin(ctx context.Context, after Cursor, limit time.Duration) iter.Seq2[[]Event, error] {
 	return func(yield func([]Event, error) bool) {
 		if err := c.checkClusterWithin(ctx, after, limit); err != nil {

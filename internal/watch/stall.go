@@ -1,6 +1,10 @@
 package watch
 
-import "github.com/twothirds-bft/twothirds/clock"
+import (
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/clock"
+)
 
 // This file tells a cluster without new events from one that does not answer (spec W7).
 
@@ -11,6 +15,16 @@ const checksPerPatience = 4
 func (w *Watcher) renew(x *Fetch, now clock.Instant) {
 	x.heard = w.heard
 	x.deadline = now.Add(x.Patience)
+}
+
+// renewQueued is called when the current fetch is confirmed. The fetches that wait behind it for their first turn are
+// not stalled. Each has a limited number before it, so a faulty member cannot keep one alive in this way.
+func (w *Watcher) renewQueued(now clock.Instant) {
+	for _, x := range w.fetches[slices.Index(w.fetches, w.current)+1:] {
+		if x.since == 0 && w.available(x) {
+			w.renew(x, now)
+		}
+	}
 }
 
 // scheduleCheck makes the next check early enough for a fetch.

@@ -81,3 +81,16 @@ func TestFetchesShareProbes(t *testing.T) {
 	r.serve(100, idle, idle, idle)
 	require.Equal(t, 8, r.sent[0])
 }
+
+// A line that moves is no stall, even if it takes longer than the patience. One that stops is (spec W7).
+func TestQueuedFetchesDoNotStall(t *testing.T) {
+	r, correct := newRig(t), retaining(0, 1000)
+	var line []*Fetch
+	for i := range uint64(60) {
+		line = append(line, r.submit(Fetch{After: 10 * i, Patience: 200 * clock.Millisecond}))
+	}
+	r.serve(50, correct, correct)
+	require.Equal(t, Confirmed, line[45].Outcome)
+	r.serve(30, correct, always(message.Events{Last: 1000}))
+	require.Equal(t, Stalled, line[59].Outcome)
+}

@@ -234,7 +234,7 @@ func (w *Watcher) period() clock.Duration { return clock.Duration(2*len(w.voters
 // settleAll gives turns to fetches until one must wait for answers.
 func (w *Watcher) settleAll(now clock.Instant) {
 	w.choose(now)
-	for w.current != nil && w.settle() {
+	for w.current != nil && w.settle(now) {
 		w.choose(now)
 	}
 }
@@ -244,7 +244,7 @@ func (w *Watcher) restartTicks(now clock.Instant) {
 }
 
 // settle ends the current fetch if it has an outcome, together with the others that have the same.
-func (w *Watcher) settle() bool {
+func (w *Watcher) settle(now clock.Instant) bool {
 	after, atLeast, result := w.current.After, w.current.AtLeast, w.judge(w.current)
 	if result.Outcome == Open {
 		return false
@@ -253,6 +253,9 @@ func (w *Watcher) settle() bool {
 	if result.Outcome == Expired && w.current.OrOldest {
 		w.skip(w.current, result.Removed)
 		return true
+	}
+	if result.Outcome == Confirmed {
+		w.renewQueued(now)
 	}
 	w.current = nil
 	w.end(&w.fetches, func(x *Fetch) Result {
