@@ -47,8 +47,9 @@ func withHomeAhead(t *testing.T, test func(t *testing.T, f *fleet, cl *probe, re
 		}
 	}
 	inOneFleet(t, func(f *fleet) { f.tune = tune }, func(t *testing.T, f *fleet) {
-		cl := f.dialHome(3)
 		time.Sleep(time.Minute) // the members' own requests have been decided
+		cl := f.dialHome(3)
+		time.Sleep(5 * time.Second) // the cluster is quiet, and the session is not idle yet (spec X11)
 		held.Store(true)
 		test(t, f, cl, func() {
 			for _, r := range f.replicas[:3] {
@@ -101,6 +102,7 @@ func TestProofWaitsForMoreThanTheHome(t *testing.T) {
 
 // believes reports whether a client accepts a result when only one replica's replies reach it.
 func (p *probe) believes(t *testing.T, id message.ReplicaID) bool {
+	p.works(t) // replacing an idle session takes f+1 replies (spec X11)
 	p.dropping(func(m message.Message) bool {
 		r, ok := m.(*message.Replies)
 		return ok && len(r.List) > 0 && r.List[0].Replica != id

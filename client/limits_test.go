@@ -28,7 +28,7 @@ func TestEvictedSession(t *testing.T) {
 		opened(t, c, cl)
 		other := c.client(t, func(cfg *client.Config) { *cfg = c.config(1001) })
 		opened(t, c, other)
-		time.Sleep(time.Minute)
+		time.Sleep(5 * time.Second) // an idle client would replace its session first (spec X11)
 
 		_, err := cl.Do(t.Context(), []byte("op"))
 		require.ErrorIs(t, err, client.ErrSessionExpired)
