@@ -34,7 +34,7 @@ test-long race known seeded misuse budgets cover verifier: export TWOTHIRDS_LONG
 
 .PHONY: help
 help: ## print this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: check
 check: ## everything that CI does
@@ -144,8 +144,12 @@ abci-crash: ## CometBFT's applications, tests and tools on real replicas, with K
 	TWOTHIRDS_LONG=1 go test -C abci ./internal/acceptance -v -count 1 -timeout 2h -kills $(KILLS) -rate 2000 -seed $(SEED)
 
 .PHONY: compare
-compare: ## benchmark beside CometBFT and etcd's raft, in turns; ARGS="--rounds 3 --for 10s" or ARGS=--kvstore
+compare: $(if $(ARGS),,compare-etcd) ## benchmark beside etcd, CometBFT and the Raft library; ARGS="--rounds 3" or ARGS=--kvstore omits etcd
 	go run -C benchmarks/compare . $(ARGS)
+
+.PHONY: compare-etcd
+compare-etcd: ## benchmark a key-value store beside the etcd of the PATH or of .conda, in turns; ARGS="--loads 16x1"
+	PATH="$$PATH:$(CURDIR)/.conda/bin" go run -C benchmarks/compare ./servers $(ARGS)
 
 .PHONY: loads
 loads: SEEDS = 1..200

@@ -18,9 +18,8 @@ type readable interface {
 	DialReader(ctx context.Context, i int, ordered bool) (Caller, error)
 }
 
-// reader is a client of a load with reads.
+// reader is a client of a load with reads. Unless the load supplies its queries, it must also be Ordered.
 type reader interface {
-	Ordered
 	// Read returns the value that a query asks for. It is linearizable.
 	Read(ctx context.Context, query []byte) ([]byte, error)
 }

@@ -12,7 +12,8 @@
 //	go run -C benchmarks/compare . --systems twothirds-signed,etcd --loads 1000x1,16x1,16x1/reads=1
 //	go run -C benchmarks/compare . --kvstore
 //
-// Without flags, it measures the default systems and then runs the comparison that --kvstore selects.
+// Without flags, it measures the default systems and then runs the comparison that --kvstore selects. The system
+// etcd is only the Raft library. The command in the directory servers measures a real etcd.
 //
 // Each measurement runs in a new process that contains the replicas and the clients, so systems share no heap and leave
 // nothing behind. Two differences favour the other systems: CometBFT's clients use no network, and CometBFT and etcd

@@ -1,0 +1,205 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/benchmarks"
+)
+
+// store is a running cluster of either kind.
+type store interface {
+	about() string
+	routes(http bool) []route
+	// cpu returns the processor time that each server process has used.
+	cpu() []time.Duration
+	// term returns a number that rises with each change of the leader. Routes then lead to the current leader.
+	term(ctx context.Context) (uint64, error)
+	fill(ctx context.Context, page []entry) error
+	// maintain does an operator's periodic work, which is not measured.
+	maintain(ctx context.Context) error
+	// verify checks that all servers hold what the model says.
+	verify(ctx context.Context, m *model) error
+}
+
+// side is a store with the model of its contents.
+type side struct {
+	title string
+	store store
+	model *model
+}
+
+// comparison is one run of the command.
+type comparison struct {
+	*options
+	progress io.Writer
+	replicas *replicas
+	sides    []*side
+	table    table
+}
+
+// compare runs the whole comparison and removes its processes and files. If it ends early, it prints what it has.
+func compare(ctx context.Context, o *options, out, progress io.Writer) (err error) {
+	program, err := findEtcd(ctx, o.etcd)
+	if err != nil {
+		return err
+	}
+	fmt.Fprint(progress, program.warning())
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	h, err := openHost(ctx, o.dir, abort)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(cmp.Or(context.Cause(ctx), err), h.close()) }()
+	c := &comparison{options: o, progress: progress}
+	if err := c.start(ctx, h, program); err != nil {
+		return err
+	}
+	for round := 1; round <= o.rounds && err == nil; round++ {
+		err = c.round(ctx, round)
+	}
+	c.describe(out)
+	c.table.write(out)
+	fmt.Fprint(out, program.warning())
+	if err != nil {
+		return err
+	}
+	return c.verify(ctx, out)
+}
+
+// start starts and fills the stores.
+func (c *comparison) start(ctx context.Context, h *host, program etcdProgram) (err error) {
+	if c.replicas, err = startReplicas(ctx, h); err != nil {
+		return fmt.Errorf("start twothirds: %w", err)
+	}
+	c.sides = []*side{{ourName, c.replicas, newModel(c.keys)}}
+	if program.path != "" {
+		e, err := startEtcd(ctx, h, program, c.spread)
+		if err != nil {
+			return fmt.Errorf("start etcd: %w", err)
+		}
+		c.sides = append(c.sides, &side{etcdName, e, newModel(c.keys)})
+	}
+	for _, s := range c.sides {
+		fmt.Fprintf(c.progress, "filling %s\n", s.store.about())
+		if err := s.model.fill(func(page []entry) error { return s.store.fill(ctx, page) }); err != nil {
+			return fmt.Errorf("fill %s: %w", s.title, err)
+		}
+	}
+	return nil
+}
+
+// round measures each system under each load. The order of the systems is reversed in every other round.
+func (c *comparison) round(ctx context.Context, round int) error {
+	for _, s := range c.sides {
+		if err := s.store.maintain(ctx); err != nil {
+			return fmt.Errorf("maintain %s: %w", s.title, err)
+		}
+	}
+	for _, l := range c.loads {
+		var systems []system
+		for _, s := range c.sides {
+			for _, r := range s.store.routes(l.http) {
+				systems = append(systems, system{s, r})
+			}
+		}
+		if round%2 == 0 {
+			slices.Reverse(systems)
+		}
+		for _, s := range systems {
+			began := time.Now()
+			r, err := c.turn(ctx, s, l, round)
+			if err != nil {
+				return fmt.Errorf("round %d, %s, %s: %w", round, l.name, s.name, err)
+			}
+			c.table.add(l.name, s.title, r)
+			fmt.Fprintf(c.progress, "round %d of %d  %-10s  %-20s %7.0f/s  p50 %7.2f ms  (took %.1fs)\n",
+				round, c.rounds, l.name, s.name, r.PerSec, p50(r), time.Since(began).Seconds())
+		}
+	}
+	return nil
+}
+
+// turn makes one measurement.
+func (c *comparison) turn(ctx context.Context, s system, l load, round int) (*benchmarks.Result, error) {
+	runtime.GC() // The previous turn's clients have left garbage.
+	c.awaitIdle(ctx)
+	before, err := s.store.term(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l.Operation = s.model.write
+	l.Query = s.model.read
+	var p profiler
+	if c.profiles != "" && s.title == ourName {
+		l.Progress = p.afterWarmUp(ctx, c.replicas, l, profileDir(c.profiles, l, s, round))
+	}
+	r, err := benchmarks.Run(ctx, s, l.Load)
+	profileErr := p.wait()
+	if err := cmp.Or(ctx.Err(), err, profileErr); err != nil {
+		return nil, err
+	}
+	if r.Unsafe != "" {
+		return nil, errors.New(r.Unsafe)
+	}
+	after, err := s.store.term(ctx)
+	r.Views = after - before
+	return r, err
+}
+
+// awaitIdle waits until all servers together use less than a fifth of a core, so that one system's compactions and
+// snapshots do not slow the other down.
+func (c *comparison) awaitIdle(ctx context.Context) {
+	const step, limit = 100 * time.Millisecond, 20 * time.Second
+	for range limit / step {
+		before := c.cpu()
+		if sleep(ctx, step) != nil || c.cpu()-before < step/5 {
+			return
+		}
+	}
+	fmt.Fprintf(c.progress, "warning: the servers are still busy after %v without load\n", limit)
+}
+
+func (c *comparison) cpu() (sum time.Duration) {
+	for _, s := range c.sides {
+		for _, used := range s.store.cpu() {
+			sum += used
+		}
+	}
+	return sum
+}
+
+func (c *comparison) describe(w io.Writer) {
+	fmt.Fprintf(w, "\n%v\n", benchmarks.ThisMachine())
+	for _, s := range c.sides {
+		fmt.Fprintln(w, s.store.about())
+	}
+	fmt.Fprintf(w, "%d keys with values of %d bytes; each turn measures %v after %v, doubled from %d operations in flight\n",
+		c.keys, valueBytes, c.length, c.warm, deepQueue)
+	for _, name := range []string{"GOGC", "GOMEMLIMIT", "GOMAXPROCS"} {
+		if value := os.Getenv(name); value != "" {
+			fmt.Fprintf(w, "All processes run with %s=%s.\n", name, value)
+		}
+	}
+	if c.profiles != "" {
+		fmt.Fprintln(w, "Profiling has slowed twothirds down.")
+	}
+}
+
+func (c *comparison) verify(ctx context.Context, w io.Writer) error {
+	for _, s := range c.sides {
+		if err := s.store.verify(ctx, s.model); err != nil {
+			return fmt.Errorf("check %s: %w", s.title, err)
+		}
+		fmt.Fprintf(w, "%s: all %d keys have the right values on all servers\n", s.title, c.keys)
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+)
+
+// grpcConn is etcd's own client, with one connection.
+type grpcConn struct{ *clientv3.Client }
+
+func dialGRPC(trust *tls.Config, url string) (grpcConn, error) {
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{url}, TLS: trust.Clone(), Logger: zap.NewNop()})
+	return grpcConn{c}, err
+}
+
+// put backs off when etcd refuses a write because too many entries wait to be applied. Immediate retries would take
+// processor time from the servers.
+func (c grpcConn) put(ctx context.Context, e entry) error {
+	for pause := 100 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+		_, err := c.Put(ctx, string(e.key()), string(e.value()))
+		if !errors.Is(err, rpctypes.ErrTooManyRequests) || sleep(ctx, pause) != nil {
+			return err
+		}
+	}
+}
+
+func (c grpcConn) get(ctx context.Context, key []byte) ([]byte, error) {
+	response, err := c.Get(ctx, string(key))
+	if err != nil || len(response.Kvs) == 0 {
+		return nil, err
+	}
+	return response.Kvs[0].Value, nil
+}
+
+func (c grpcConn) scan(ctx context.Context, from, to string) (page []byte, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	response, err := c.Get(ctx, from, clientv3.WithRange(to))
+	if err != nil {
+		return nil, err
+	}
+	for _, kv := range response.Kvs {
+		page = append(page, kv.Key...)
+		page = append(page, kv.Value...)
+	}
+	return page, nil
+}
+
+// jsonConn calls the JSON gateway inside an etcd server.
+type jsonConn struct{ webClient }
+
+func (c jsonConn) put(ctx context.Context, e entry) error {
+	body, err := json.Marshal(struct {
+		Key   []byte `json:"key"`
+		Value []byte `json:"value"`
+	}{e.key(), e.value()})
+	if err != nil {
+		return err
+	}
+	_, err = c.call(ctx, http.MethodPost, nil, body)
+	return err
+}

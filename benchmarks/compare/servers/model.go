@@ -1,0 +1,164 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Keys and values have the sizes of etcd's own benchmarks.
+const (
+	keyBytes   = 8
+	valueBytes = 256
+	entryBytes = keyBytes + valueBytes
+
+	keysMax = 10_000_000
+)
+
+// pageKeys is the number of keys that are filled or checked in one call. etcd allows no larger transaction by default.
+const pageKeys = 128
+
+// entry is a key followed by its value.
+type entry []byte
+
+func (e entry) key() []byte   { return e[:keyBytes] }
+func (e entry) value() []byte { return e[keyBytes:] }
+
+func keyOf(index int) string { return fmt.Sprintf("%0*d", keyBytes, index) }
+
+// indexOf is the inverse of keyOf.
+func indexOf(key []byte) int {
+	index, _ := strconv.Atoi(string(key))
+	return index
+}
+
+// newEntry returns one version of a key. Its value is pseudorandom, because only one of the stores compresses values.
+func newEntry(index int, version uint64) entry {
+	e := append(make(entry, 0, entryBytes), keyOf(index)...)
+	random := rand.NewPCG(uint64(index), version)
+	for len(e) < entryBytes {
+		e = binary.LittleEndian.AppendUint64(e, random.Uint64())
+	}
+	return e
+}
+
+// model chooses the operations for one store, and knows what that store must hold. It never has two writes to one key
+// in flight, so it needs no knowledge of the store's order. It is safe for concurrent use.
+type model struct {
+	mu    sync.Mutex
+	keys  []keyState
+	wrong error // about the first wrong read
+}
+
+type keyState struct {
+	version uint64 // the last one that was acknowledged; the store is filled with version 0
+	pending bool   // the next version was sent; this remains set if the write fails, since it may still take effect
+}
+
+func newModel(keys int) *model { return &model{keys: make([]keyState, keys)} }
+
+// write returns a new value for a random key.
+func (m *model) write(context.Context) ([]byte, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	first := rand.IntN(len(m.keys))
+	for step := range m.keys {
+		index := (first + step) % len(m.keys)
+		if k := &m.keys[index]; !k.pending {
+			k.pending = true
+			return newEntry(index, k.version+1), nil
+		}
+	}
+	return nil, errors.New("every key has a write that failed or is still in flight")
+}
+
+// read returns a random key.
+func (m *model) read(context.Context) ([]byte, error) {
+	return []byte(keyOf(rand.IntN(len(m.keys)))), nil
+}
+
+func (m *model) acknowledge(e entry) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	k := &m.keys[indexOf(e.key())]
+	k.version++
+	k.pending = false
+}
+
+// observe checks the answer of a read, during which no write may have been acknowledged.
+func (m *model) observe(key, value []byte) {
+	err := m.check(indexOf(key), value)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.wrong = cmp.Or(m.wrong, err)
+}
+
+func (m *model) wrongRead() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.wrong
+}
+
+// check returns an error unless a key may have this value now.
+func (m *model) check(index int, value []byte) error {
+	m.mu.Lock()
+	k := m.keys[index]
+	m.mu.Unlock()
+	is := func(version uint64) bool { return bytes.Equal(value, newEntry(index, version).value()) }
+	if is(k.version) || k.pending && is(k.version+1) {
+		return nil
+	}
+	return fmt.Errorf("key %s does not have the value of its last acknowledged write", keyOf(index))
+}
+
+// fill passes version 0 of all keys to put, in pages.
+func (m *model) fill(put func([]entry) error) error {
+	return m.eachPage(func(from, to int) error {
+		var page []entry
+		for index := from; index < to; index++ {
+			page = append(page, newEntry(index, 0))
+		}
+		return put(page)
+	})
+}
+
+// verify checks all keys. scan returns the entries with from <= key < to, concatenated in order.
+func (m *model) verify(scan func(from, to string) ([]byte, error)) error {
+	return m.eachPage(func(from, to int) error {
+		page, err := scan(keyOf(from), keyOf(to))
+		if err != nil {
+			return err
+		}
+		if want := (to - from) * entryBytes; len(page) != want {
+			return fmt.Errorf("keys %s to %s hold %d bytes instead of %d", keyOf(from), keyOf(to-1), len(page), want)
+		}
+		for index := from; index < to; index++ {
+			e := entry(page[(index-from)*entryBytes:][:entryBytes])
+			if string(e.key()) != keyOf(index) {
+				return fmt.Errorf("key %s is missing", keyOf(index))
+			}
+			if err := m.check(index, e.value()); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// eachPage calls visit with the bounds of each page, from a few goroutines.
+func (m *model) eachPage(visit func(from, to int) error) error {
+	visits, failed := errgroup.WithContext(context.Background())
+	visits.SetLimit(4)
+	for from := 0; from < len(m.keys) && failed.Err() == nil; from += pageKeys {
+		visits.Go(func() error { return visit(from, min(from+pageKeys, len(m.keys))) })
+	}
+	return visits.Wait()
+}

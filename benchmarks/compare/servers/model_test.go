@@ -1,0 +1,50 @@
+package main
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestOnlyAnUnacknowledgedWriteMayBeLost(t *testing.T) {
+	m := newModel(1)
+	old := newEntry(0, 0)
+
+	op, err := m.write(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, m.check(0, old.value()))
+	require.NoError(t, m.check(0, entry(op).value()))
+	_, err = m.write(t.Context())
+	require.Error(t, err, "the only key has a write in flight")
+
+	m.acknowledge(op)
+	require.NoError(t, m.check(0, entry(op).value()))
+	require.Error(t, m.check(0, newEntry(0, 2).value()), "nobody has sent that")
+
+	m.observe(old.key(), old.value())
+	m.observe(old.key(), entry(op).value())
+	require.ErrorContains(t, m.wrongRead(), "last acknowledged write")
+}
+
+func TestVerifyReachesTheLastKey(t *testing.T) {
+	m := newModel(pageKeys + 1)
+	stored := make([]entry, pageKeys+1)
+	scan := func(from, to string) ([]byte, error) {
+		return slices.Concat(stored[indexOf([]byte(from)):indexOf([]byte(to))]...), nil
+	}
+	require.NoError(t, m.fill(func(page []entry) error {
+		copy(stored[indexOf(page[0].key()):], page)
+		return nil
+	}))
+	require.NoError(t, m.verify(scan))
+
+	for message, last := range map[string]entry{
+		"hold 0 bytes":            nil,
+		"is missing":              newEntry(0, 0),
+		"does not have the value": newEntry(pageKeys, 1),
+	} {
+		stored[pageKeys] = last
+		require.ErrorContains(t, m.verify(scan), message)
+	}
+}

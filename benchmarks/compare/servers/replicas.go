@@ -1,0 +1,150 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/harness"
+	"github.com/twothirds-bft/twothirds/state/result"
+)
+
+const ourName = "twothirds"
+
+var replicaIDs = []int{0, 1, 2, 3}
+
+// replicas is the store on twothirds, with the settings of a new cluster.
+type replicas struct {
+	cluster *harness.Cluster
+	gateway *gateway
+	control *client.Client // fills and checks the store
+
+	keys [benchmarks.ClientsMax]*crypto.PrivateKey // by client; reused, so that the session table does not grow with the rounds
+}
+
+func startReplicas(ctx context.Context, h *host) (r *replicas, err error) {
+	r = &replicas{cluster: h.cluster}
+	for _, id := range replicaIDs {
+		if err := r.cluster.Start(id); err != nil {
+			return nil, err
+		}
+	}
+	if err := eventually(ctx, r.ready); err != nil {
+		return nil, err
+	}
+	if r.control, err = twothirds.Dial(r.cluster.Genesis(), client.Config{}); err != nil {
+		return nil, err
+	}
+	h.onClose(r.control.Close)
+	r.gateway, err = startGateway(ctx, h)
+	return r, err
+}
+
+func (r *replicas) ready(ctx context.Context) error {
+	for _, id := range replicaIDs {
+		if _, err := r.cluster.Admin(ctx, id, http.MethodGet, "/readyz", nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *replicas) about() string {
+	return "twothirds: 4 replicas on package state and an HTTP gateway, TLS, synced logs, signed requests"
+}
+
+func (r *replicas) routes(http bool) []route {
+	if http {
+		return []route{r.gateway.route(ourName, false), r.gateway.route(ourName+"-idempotent", true)}
+	}
+	return []route{{ourName, r.dial}}
+}
+
+func (r *replicas) cpu() (all []time.Duration) {
+	for _, id := range replicaIDs {
+		used, _, _ := r.cluster.Usage(id)
+		all = append(all, used)
+	}
+	used, _, _ := r.gateway.process.Usage()
+	return append(all, used)
+}
+
+func (r *replicas) term(ctx context.Context) (view uint64, _ error) {
+	for _, id := range replicaIDs {
+		status, err := r.cluster.Status(ctx, id)
+		if err != nil {
+			return 0, err
+		}
+		view = max(view, status.View)
+	}
+	return view, nil
+}
+
+func (r *replicas) fill(ctx context.Context, page []entry) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	var ops [][]byte
+	for _, e := range page {
+		ops = append(ops, e)
+	}
+	_, errs := r.control.DoAll(ctx, ops)
+	return cmp.Or(errs...)
+}
+
+// maintain does nothing, because replicas compact their logs and databases while they are measured.
+func (r *replicas) maintain(context.Context) error { return nil }
+
+// verify requires equal digests of all replicas, and reads the values from a quorum.
+func (r *replicas) verify(ctx context.Context, m *model) error {
+	if _, err := r.cluster.Settle(ctx, replicaIDs); err != nil {
+		return err
+	}
+	return m.verify(func(from, to string) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		return r.control.Read(ctx, []byte(from+to))
+	})
+}
+
+// dial waits for all connections, because the first operation does not, and their handshakes must not be measured.
+func (r *replicas) dial(ctx context.Context, i int) (_ conn, err error) {
+	if r.keys[i] == nil {
+		if r.keys[i], err = crypto.Generate(rand.Reader); err != nil {
+			return nil, err
+		}
+	}
+	c, err := twothirds.Dial(r.cluster.Genesis(), client.Config{Key: r.keys[i]})
+	if err != nil {
+		return nil, err
+	}
+	if err := eventually(ctx, func(context.Context) error { return connected(c) }); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return signingConn{c}, nil
+}
+
+func connected(c *client.Client) error {
+	for _, replica := range c.Status().Replicas {
+		if !replica.Connected {
+			return fmt.Errorf("no connection to replica %d", replica.ID)
+		}
+	}
+	return nil
+}
+
+type signingConn struct{ *client.Client }
+
+func (c signingConn) put(ctx context.Context, e entry) error {
+	_, err := result.Decode(c.Do(ctx, e))
+	return err
+}
+
+func (c signingConn) get(ctx context.Context, key []byte) ([]byte, error) { return c.Read(ctx, key) }
