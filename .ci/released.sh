@@ -1,4 +1,4 @@
-# Functions for the scripts that run clusters: released.cluster, released.state and released.abci. Sourcing this file
+# Functions for the scripts that run clusters, such as released.cluster and released.state. Sourcing this file
 # changes into a temporary directory. At the exit, that directory is removed and the processes in pids are killed.
 set -euo pipefail
 declare -A pids=()
