@@ -38,5 +38,8 @@ func (s extended) SettleRebuild(logged uint64) error {
 	return s.db.SettleRebuild(logged)
 }
 
+// OnScrubFailure is statedb.DB.OnScrubFailure.
+func (s extended) OnScrubFailure(report func(error)) { s.db.OnScrubFailure(report) }
+
 // Expiring returns the name of the deadline at which a panic has ended Execute, or nil.
 func (s extended) Expiring() *string { return s.expiring }

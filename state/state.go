@@ -51,8 +51,10 @@ type Config struct {
 	CacheBytes int64
 }
 
-// Open opens the state in a directory, or creates an empty one there. It reads the whole state to compare it with its
-// digest. The caller must close it.
+// Open opens the state in a directory, or creates an empty one there. The caller must close it.
+//
+// The state is compared with its digest in the background, and damage stops the replica. Open waits for that comparison
+// only if the state is small, commits are missing, damage was found before, or release 0.4 was the last to write.
 func (c Config) Open(dir string) (*Store, error) {
 	switch {
 	case dir == "":

@@ -133,10 +133,13 @@ type database struct {
 	state state
 	metas map[message.Seq][]byte
 	files *vfs.MemFS // of appStore, which otherwise uses only state.seq
+
+	opens   uint64 // of files
+	spoiled bool   // no start has surely repaired the markers since spoilMarkers
 }
 
 func (d *database) clone() *database {
-	out := &database{state: d.state, metas: map[message.Seq][]byte{}, files: d.files}
+	out := &database{state: d.state, metas: map[message.Seq][]byte{}, files: d.files, spoiled: d.spoiled}
 	out.crash(false, 0)
 	out.state.entries = slices.Clip(out.state.entries)
 	maps.Copy(out.metas, d.metas)

@@ -61,6 +61,13 @@ func openStore(model *app) (*store, error) {
 	if db.files == nil {
 		db.files = vfs.NewCrashableMem()
 	}
+	dir := fmt.Sprintf("/state-%p", p.node)
+	db.opens++
+	spoiled, err := db.spoilMarkers(dir, model.cluster.config.Seed/4+uint64(p.node.id)+db.opens)
+	if err != nil {
+		return nil, err
+	}
+	db.spoiled = db.spoiled || spoiled
 	s := &store{model: model, mayRebuild: p.node.startedAgain < p.again, crashed: sync.OnceFunc(func() {
 		c := p.node.struck.Load()
 		db.crash(c != nil && c.power, model.cluster.config.Seed)
@@ -72,15 +79,13 @@ func openStore(model *app) (*store, error) {
 		}
 		return nil
 	}))
-	dir := fmt.Sprintf("/state-%p", p.node)
 	statedb.Mounts.Store(dir, files)
 	defer statedb.Mounts.Delete(dir)
 	rules := kv.Config{Apply: s.apply, Query: dump, Expire: s.expire, Migrate: s.migrate, NewestVersion: model.program.version, CacheBytes: 1 << 20}
-	var err error
 	if s.Store, err = rules.Open(dir); err != nil {
 		return nil, err
 	}
-	return s, s.load()
+	return s, cmp.Or(s.checkStart(spoiled), s.load())
 }
 
 // crash replaces the files by a copy. After a power failure, it has none or half of what was not synced.
@@ -166,6 +171,9 @@ func (s *store) Execute(b *pbft.Block) [][]byte {
 	defer s.model.executing.Store(false)
 	s.model.begin(b)
 	s.block = b
+	if s.database().Scrubbing() {
+		s.model.cluster.reach(reachScrub)
+	}
 	results := s.Store.Execute(b)
 	s.noteHolds()
 	for i, want := range s.model.applyAll(b) {

@@ -79,7 +79,7 @@ func TestDamagedFiles(t *testing.T) {
 						if !open {
 							damage()
 						}
-						d, err := Open(dir, Options{CacheBytes: 1})
+						d, err := Open(dir, Options{CacheBytes: 1, stepBytes: 1})
 						if err == nil {
 							damage()
 							err = readAllWays(t, d, seed)
@@ -140,7 +140,11 @@ func TestEntryChangedThroughPebble(t *testing.T) {
 			require.ErrorIs(t, d.Err(), ErrDamaged)
 		}
 		require.NoError(t, d.Close())
-		_, err := openOn(mem)
+		stepBytes := scrubStepBytes // the first step covers a small state
+		if snapshot {
+			stepBytes = 1 // the damage is on record
+		}
+		_, err := openWithStep(mem, stepBytes)
 		require.ErrorIs(t, err, ErrDamaged)
 
 		require.NoError(t, mem.RemoveAll(mountPoint))

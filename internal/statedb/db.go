@@ -26,13 +26,15 @@ import (
 const (
 	End = "m"
 
-	spacerKey   = End
-	metaPrefix  = "m" // and the block
-	piecePrefix = "n" // and the block and the index
-	countPrefix = "o" // and the block whose meta is in pieces
-	headKey     = "p"
-	formatKey   = "v"
-	format      = "1"
+	firstKey     = "\x00" // under the race detector, Pebble panics on an empty bound
+	spacerKey    = End
+	metaPrefix   = "m" // and the block
+	piecePrefix  = "n" // and the block and the index
+	countPrefix  = "o" // and the block whose meta is in pieces
+	headKey      = "p"
+	markerPrefix = "q" // and a hash of the head
+	formatKey    = "v"
+	format       = "1"
 )
 
 // The limits of an entry.
@@ -62,6 +64,9 @@ type DB struct {
 	undo         []undo
 	read         map[string][]byte // stored values that were just read, because a write often follows
 
+	scrub   scrub
+	doubted bool
+
 	gaps  gaps
 	steps int // the keys and gaps that ranges have passed, including deleted keys
 
@@ -74,6 +79,7 @@ type DB struct {
 type head struct {
 	seq, forgotten message.Seq
 	hash           *lattice // of the stored entries
+	marker         string   // of the stored head, or empty before the first one
 }
 
 func numbered(prefix string, n uint64) []byte {
@@ -83,7 +89,9 @@ func numbered(prefix string, n uint64) []byte {
 // store commits a batch with the head, and empties the batch.
 func (h *head) store(b *pebble.Batch) error {
 	value := binary.BigEndian.AppendUint64(numbered("", uint64(h.seq)), uint64(h.forgotten))
-	_ = b.Set([]byte(headKey), append(value, h.hash.sum[:]...), nil) // only an indexed batch can fail
+	value = append(value, h.hash.sum[:]...)
+	_ = b.Set([]byte(headKey), value, nil) // only an indexed batch can fail
+	h.moveMarker(b, value)
 	if err := b.Commit(pebble.NoSync); err != nil {
 		return err
 	}
@@ -103,7 +111,12 @@ func (d *DB) loadHead() error {
 	if stored == nil || len(value) != 16+sumBytes {
 		return cmp.Or(err, fmt.Errorf("%w: its format or position is lost", ErrDamaged))
 	}
-	d.head = head{message.Seq(binary.BigEndian.Uint64(value)), message.Seq(binary.BigEndian.Uint64(value[8:])), newLattice()}
+	d.head = head{
+		seq:       message.Seq(binary.BigEndian.Uint64(value)),
+		forgotten: message.Seq(binary.BigEndian.Uint64(value[8:])),
+		hash:      newLattice(),
+		marker:    markerOf(value),
+	}
 	copy(d.hash.sum[:], value[16:])
 	return nil
 }
@@ -114,25 +127,29 @@ const scanBytes = 8 << 20
 
 // scan lends the stored entries to visit, in order. They must not change meanwhile.
 func scan(r pebble.Reader, visit func(key, value []byte) error) (err error) {
-	for from := []byte{0}; from != nil && err == nil; { // under the race detector, Pebble panics on an empty bound
-		from, err = scanPart(r, from, visit)
+	for from := []byte(firstKey); from != nil && err == nil; {
+		from, err = scanPart(r, from, scanBytes, visit)
 	}
 	return err
 }
 
-// scanPart returns the first key that it has not visited, or nil.
-func scanPart(r pebble.Reader, from []byte, visit func(key, value []byte) error) (next []byte, err error) {
+// entryBytes measures the work of reading and hashing an entry.
+func entryBytes(key, value []byte) int { return overhead + len(key) + len(value) }
+
+// scanPart visits entries until they have limit bytes. It returns the first key that it has not visited, or nil.
+func scanPart(r pebble.Reader, from []byte, limit int, visit func(key, value []byte) error) (next []byte, err error) {
 	it, err := r.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: []byte(End)})
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for ok, size := it.First(), 0; ok; ok = it.Next() {
-		if size >= scanBytes {
+		if size >= limit {
 			return Clone(it.Key()), nil
 		}
 		value, err := it.ValueAndErr()
-		if size += len(it.Key()) + len(value); err == nil {
+		size += entryBytes(it.Key(), value)
+		if err == nil {
 			err = visit(it.Key(), value)
 		}
 		if err != nil {
@@ -195,7 +212,7 @@ func (d *DB) EndBlock(seq message.Seq, meta []byte, split bool) error {
 // flushed, and would grow it by doubling, which copies a long meta again and can waste as much memory as it uses.
 func (d *DB) reserve(metaBytes int) error {
 	const framing = 1 + 2*binary.MaxVarintLen32 // the kind of a record, and two lengths
-	size := metaBytes + len(spacer) + sumBytes + overhead*(2+metaBytes/pieceBytes)
+	size := metaBytes + len(spacer) + sumBytes + overhead*(3+metaBytes/pieceBytes)
 	for key, c := range d.pending.Scan {
 		size += framing + len(key) + len(c.value)
 	}
@@ -214,18 +231,19 @@ func (d *DB) commit() error {
 	if d.batch.Empty() {
 		return nil
 	}
+	d.scrub.mu.Lock()
+	defer d.scrub.mu.Unlock()
 	var key []byte
 	for name, c := range d.pending.Scan {
 		if (c.old == nil) == (c.value == nil) && bytes.Equal(c.old, c.value) {
 			continue
 		}
-		if key = append(key[:0], name...); c.old != nil {
-			d.hash.remove(key, c.old)
-		}
+		key = append(key[:0], name...)
+		c.applyTo(d.hash, key)
+		d.scrub.follow(key, c)
 		if c.value == nil {
 			_ = d.batch.Delete(key, nil)
 		} else {
-			d.hash.add(key, c.value)
 			_ = d.batch.Set(key, c.value, nil)
 		}
 	}
@@ -233,6 +251,16 @@ func (d *DB) commit() error {
 	_ = d.batch.Set([]byte(spacerKey), spacer[:], nil)
 	d.unsynced = true
 	return d.store(d.batch)
+}
+
+// applyTo replaces the old entry in a hash by the new one.
+func (c change) applyTo(hash *lattice, key []byte) {
+	if c.old != nil {
+		hash.remove(key, c.old)
+	}
+	if c.value != nil {
+		hash.add(key, c.value)
+	}
 }
 
 // Seq returns the last block.

@@ -20,10 +20,13 @@ import (
 
 const mountPoint = "/data/replica/app"
 
-func openOn(fs vfs.FS) (*DB, error) {
+// openOn opens a database whose scrub takes one entry in each step, so that Open does not finish it.
+func openOn(fs vfs.FS) (*DB, error) { return openWithStep(fs, 1) }
+
+func openWithStep(fs vfs.FS, stepBytes int) (*DB, error) {
 	Mounts.Store(mountPoint, fs)
 	defer Mounts.Delete(mountPoint)
-	return Open(mountPoint, Options{CacheBytes: 1})
+	return Open(mountPoint, Options{CacheBytes: 1, stepBytes: stepBytes})
 }
 
 // openAt opens a database and advances it to a block.
@@ -115,7 +118,8 @@ func requireSurvivor(t *testing.T, fs vfs.FS, promised uint64, when string) *DB 
 	d, err := openOn(fs)
 	require.NoError(t, err, when)
 	require.GreaterOrEqual(t, uint64(d.Seq()), promised, when)
-	require.NoError(t, cmp.Or(rangeAll(t, d), d.Sync()), when)
+	require.False(t, d.Doubted(), when)
+	require.NoError(t, cmp.Or(rangeAll(t, d), d.Check(), d.Sync()), when)
 	return d
 }
 

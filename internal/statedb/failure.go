@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // ErrDamaged says that the database no longer has what was written to it.
@@ -32,10 +33,25 @@ func (d *DB) Fail(err error) error {
 	advice := "if the cause cannot be removed"
 	if errors.Is(err, ErrDamaged) {
 		advice = "check the disk"
+		d.recordDamage() // first, because the process may end as soon as the failure is visible
 	}
 	d.failure.CompareAndSwap(nil, new(fmt.Errorf("state in %s: %w; %s, delete that directory but not the log, and start "+
 		"the replica, which then rebuilds the state from a snapshot and the log", d.dir, err, advice)))
 	return d.Err()
+}
+
+// recordDamage keeps a restarted replica from serving the damaged state until the scrub finds the damage again.
+func (d *DB) recordDamage() {
+	if d.memory != nil || d.options.ReadOnly {
+		return
+	}
+	f, err := d.fs.Create(d.path(checkName), vfs.WriteCategoryUnspecified)
+	if err == nil {
+		err = errors.Join(f.Sync(), f.Close(), d.syncDir(d.dir))
+	}
+	if err != nil {
+		slog.Error("the damage of the state cannot be recorded; delete its directory before the next start", "dir", d.dir, "err", err)
+	}
 }
 
 // backgroundErrors returns the handler for Pebble's background work. Pebble repeats failed work at once until it is

@@ -113,12 +113,7 @@ func (m Image) scan(visit func(key, value []byte) error) error {
 func (d *DB) hashMemory() {
 	now := d.Image()
 	for key, values := range d.memory.hashed.Changes(now) {
-		if values[0] != nil {
-			d.hash.remove([]byte(key), values[0])
-		}
-		if values[1] != nil {
-			d.hash.add([]byte(key), values[1])
-		}
+		change{old: values[0], value: values[1]}.applyTo(d.hash, []byte(key))
 	}
 	d.memory.hashed = now
 }

@@ -22,20 +22,23 @@ const (
 	newName     = "db.new" // is being built
 	oldName     = "db.old" // is being removed
 	lockName    = "LOCK"
+	checkName   = "CHECK" // makes Open hash all entries before it returns
 )
 
 // Options configure Open.
 type Options struct {
 	CacheBytes int64 // the default is limits.CacheBytes
 	ReadOnly   bool  // the state must exist, and is not checked
+
+	stepBytes int // of the scrub; the default is scrubStepBytes
 }
 
 // Mounts maps a directory to the vfs.FS in which Open finds it, so that simulations can use package state although
 // Pebble is no part of its API. All other directories are those of the operating system.
 var Mounts sync.Map
 
-// Open opens the state in a directory, or creates an empty one. Unless it is read-only, it calls Check, because Pebble
-// does not notice if its manifest is cut short, a log file is gone, or another program has changed entries.
+// Open opens the state in a directory, or creates an empty one. Unless it is read-only, the entries are compared with
+// their digest, usually in the background: see checkOrScrub.
 func Open(dir string, o Options) (d *DB, err error) {
 	if dir == InMemory {
 		return openMemory(), nil
@@ -58,7 +61,7 @@ func Open(dir string, o Options) (d *DB, err error) {
 	if o.ReadOnly {
 		err = d.do(d.openCurrent)
 	} else {
-		err = cmp.Or(d.do(d.prepare), d.do(d.openCurrent), d.Check())
+		err = cmp.Or(d.do(d.prepare), d.do(d.openCurrent), d.do(d.checkOrScrub))
 	}
 	if err != nil {
 		_ = d.Close()
@@ -156,23 +159,24 @@ func (d *DB) openCurrent() (err error) {
 	return d.loadHead()
 }
 
-// build makes a durable database beside the current one. fill adds the entries, and may store the batch at any time.
-func (d *DB) build(fill func(*head, *pebble.Batch) error) error {
+// build makes a durable database beside the current one. fill adds the entries, and sets the head.
+func (d *DB) build(fill func(*head, *loader) error) error {
 	o := d.pebbleOptions()
 	o.DisableWAL, o.ErrorIfExists = true, true
-	db, err := openPebble(d.path(newName), o, tablesMin) // only compactions read it
+	db, err := openPebble(d.path(newName), o, tablesMin) // nobody queries it
 	if err != nil {
 		return err
 	}
-	h, b := head{hash: newLattice()}, db.NewBatch()
-	_ = b.Set([]byte(formatKey), []byte(format), nil)
-	if err = fill(&h, b); err == nil {
+	h, entries := head{hash: newLattice()}, d.newLoader(db)
+	if err = cmp.Or(fill(&h, entries), entries.flush()); err == nil {
+		b := db.NewBatch()
+		_ = b.Set([]byte(formatKey), []byte(format), nil)
 		err = cmp.Or(h.store(b), db.Flush())
 	}
 	return d.Fail(errors.Join(err, db.Close()))
 }
 
-func (d *DB) buildEmpty() error { return d.build(func(*head, *pebble.Batch) error { return nil }) }
+func (d *DB) buildEmpty() error { return d.build(func(*head, *loader) error { return nil }) }
 
 // install replaces the current database, which is closed, by the named one. A crash between the two renames leaves the
 // empty state, and the replica then restores the snapshot again.
@@ -196,8 +200,9 @@ func (d *DB) switchTo(from, to string) error {
 	return cmp.Or(d.do(d.closeCurrent), d.do(func() error { return d.install(from) }), d.do(d.openCurrent))
 }
 
-// closeCurrent waits for the snapshots that are being written, and cancels those that have not begun.
+// closeCurrent ends the scrub, waits for the snapshots that are being written, and cancels those that have not begun.
 func (d *DB) closeCurrent() (err error) {
+	d.scrub.stop()
 	d.streaming.Lock()
 	defer d.streaming.Unlock()
 	for snapshot := range d.frozen.Range {
@@ -216,6 +221,7 @@ func (d *DB) Close() (err error) {
 	if d.lock == nil {
 		return nil
 	}
+	d.scrub.stop()
 	if d.Err() == nil {
 		err = cmp.Or(d.Sync(), d.do(d.closeCurrent))
 	}

@@ -40,6 +40,7 @@ func TestOpenWithMoreTablesThanDescriptors(t *testing.T) {
 	limitstest.Descriptors(t, 64)
 	d, err = Open(dir, Options{})
 	require.NoError(t, err)
+	require.NoError(t, d.Check())
 	require.NoError(t, d.Close())
 }
 

@@ -57,7 +57,7 @@ func (d *DB) SettleRebuild(logged uint64) error {
 func (d *DB) finishRebuild(name string) error {
 	leftByCrash := d.name != name
 	err := cmp.Or(d.Sync(), d.switchTo(name, currentName))
-	if err == nil && leftByCrash { // Open has checked the old one
+	if err == nil && leftByCrash { // a record of damage may have meant this one, and Open has removed it
 		return d.Check()
 	}
 	return err
@@ -67,7 +67,7 @@ func (d *DB) abandonRebuild(name string) error {
 	if d.name == name { // the replica is started a second time with this DB
 		d.dropPending()
 		d.gaps, d.name = gaps{}, currentName
-		if err := cmp.Or(d.do(d.closeCurrent), d.do(d.openCurrent)); err != nil {
+		if err := cmp.Or(d.do(d.closeCurrent), d.do(d.openCurrent), d.do(d.checkOrScrub)); err != nil {
 			return err
 		}
 	}

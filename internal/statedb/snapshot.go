@@ -11,8 +11,6 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -152,11 +150,16 @@ func (d *DB) Walk(visit func(key, value []byte) error) error {
 	return d.do(func() error {
 		hash := newLattice()
 		err := scan(d.pebble, func(key, value []byte) error { hash.add(key, value); return visit(key, value) })
-		if err == nil && hash.sum != d.hash.sum {
-			return fmt.Errorf("%w: %w", ErrDamaged, errMismatch)
-		}
-		return err
+		return cmp.Or(err, d.compare(hash))
 	})
+}
+
+// compare takes the hash of all stored entries.
+func (d *DB) compare(found *lattice) error {
+	if found.sum != d.hash.sum {
+		return fmt.Errorf("%w: %w", ErrDamaged, errMismatch)
+	}
+	return nil
 }
 
 // Restore replaces the state by a snapshot. If the snapshot is at fault, the state stays and Err remains nil.
@@ -165,13 +168,10 @@ func (d *DB) Restore(r io.Reader) error {
 		return d.restoreMemory(r)
 	}
 	var invalid error
-	fill := func(h *head, b *pebble.Batch) error {
+	fill := func(h *head, entries *loader) error {
 		var s Summary
 		s, invalid = readSnapshot(r, h.hash, func(key, value []byte) error {
-			if _ = b.Set(key, value, nil); b.Len() < commitBytes {
-				return nil
-			}
-			return d.Fail(h.store(b))
+			return d.Fail(entries.add(key, value))
 		})
 		h.seq, h.forgotten = s.Seq, s.Seq
 		return d.Err()

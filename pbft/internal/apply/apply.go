@@ -128,6 +128,7 @@ func (x *Executor) Start(replies Replies, opener Opener, snapshots *statesync.Se
 	x.generation = reads.Generation{Again: x.Again, Legacy: x.Store.AgainIsLegacy()}
 	x.noteVersions()
 	x.logFailures()
+	x.stopOnDamage()
 	x.ended = x.Go("executor", x.loop)
 }
 

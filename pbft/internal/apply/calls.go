@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/extension"
 	"github.com/twothirds-bft/twothirds/internal/panics"
 	"github.com/twothirds-bft/twothirds/internal/replica/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
@@ -87,6 +88,18 @@ func (x *Executor) call(f func()) (err error) {
 	f()
 	returned = true
 	return nil
+}
+
+// stopOnDamage stops even an idle replica when package state finds damage in the background. Damage that it has found
+// already fails the executor's first call.
+func (x *Executor) stopOnDamage() {
+	store, ok := extension.As[interface{ OnScrubFailure(func(error)) }](x.App.Value)
+	if !ok {
+		return
+	}
+	store.OnScrubFailure(func(err error) {
+		x.Stop(fmt.Errorf("%w: %w", life.ErrApplication, exec.Aborted{Cause: err}))
+	})
 }
 
 // Stuck returns the error for a call of the application that does not return.
