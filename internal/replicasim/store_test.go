@@ -104,8 +104,8 @@ func (p *process) closeStore() {
 	if p.store == nil {
 		return
 	}
-	if err := p.store.Close(); err != nil {
-		p.node.cluster.fail("store", "%v cannot close its state: %v", p.node, err)
+	if err := cmp.Or(p.store.database().Err(), p.store.Close()); err != nil {
+		p.node.cluster.fail("store", "the state of %v has failed, or cannot be closed: %v", p.node, err)
 	}
 }
 
