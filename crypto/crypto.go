@@ -92,10 +92,7 @@ func ParsePublic(s string) (PublicKey, error) {
 // them. Apply it to every key that is to become a member's or a client's. It is a pure function of the key. It accepts
 // bytes that are not a point of the curve: no signature is valid under them, so they are harmless to others.
 func ValidatePublic(key PublicKey) error {
-	// A signature (R, S) is valid if 8*S*B = 8*(R + h*A). With S zero and R the neutral point, that means that 8*h*A is
-	// the neutral point: true only if A has small order, whatever the message.
-	trivial := [SignatureSize]byte{0: 1}
-	if (Ed25519{}).Verify(key, nil, trivial[:]) {
+	if hasSmallOrder(key) {
 		return fmt.Errorf("%w: %s is of small order, anyone can sign under it", ErrPublicKey, FormatPublic(key))
 	}
 	return nil

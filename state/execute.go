@@ -23,6 +23,8 @@ func (s *Store) Execute(b *pbft.Block) [][]byte {
 	}()
 	x := &execution{View: View{store: s}, block: b}
 	x.migrate()
+	x.predictions = s.predict(b.Ops)
+	defer x.predictions.wait()
 	results := b.Each(x.apply)
 	x.passTime()
 	for i := range results {
@@ -47,8 +49,9 @@ func failure(err error) []byte { return append([]byte{result.Failed}, err.Error(
 type execution struct {
 	View
 
-	block   *pbft.Block
-	written int64 // by the finished transactions, as WritesMax counts
+	block       *pbft.Block
+	predictions *predictions
+	written     int64 // by the finished transactions, as WritesMax counts
 
 	readings map[message.PublicKey]readings.Reading // the last one of each member
 	members  *message.Members                       // set together with readings
@@ -82,7 +85,7 @@ func (x *execution) apply(op pbft.Op, budget *pbft.Budget) (encoded []byte) {
 
 func (x *execution) begin(budget *pbft.Budget) *Tx {
 	mark := x.db().Mark()
-	return &Tx{View: View{store: x.store}, block: x.block, budget: budget, began: mark, kept: mark}
+	return &Tx{View: View{store: x.store}, block: x.block, budget: budget, predictions: x.predictions, began: mark, kept: mark}
 }
 
 // finish makes a transaction's remaining writes permanent. Even one that has failed gets fresh readings, because it may

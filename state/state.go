@@ -49,6 +49,12 @@ type Config struct {
 	// CacheBytes is the size of Pebble's cache, and may differ between replicas. The default is 64 MiB, but at most a
 	// quarter of the process's limit on memory.
 	CacheBytes int64
+
+	// Expect may predict the arguments that Apply will pass to Tx.Verify, or return nil. It sees the state before the
+	// operation's block, and is not called for every operation. The store verifies the predictions in batches, on all
+	// processors. A wrong prediction or a panic only costs time, so Expect may be added or changed without a new
+	// version.
+	Expect func(v *View, op pbft.Op) *Signature
 }
 
 // Open opens the state in a directory, or creates an empty one there. The caller must close it.

@@ -90,6 +90,8 @@ type Tx struct {
 	written  int
 	exceeded error
 
+	predictions *predictions
+
 	began, kept int // marks of the database, at the beginning and at the last call of Keep
 }
 

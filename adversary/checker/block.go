@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/zeebo/blake3"
+	"lukechampine.com/blake3"
 )
 
 // header is the header of a block (spec B1).

@@ -3,7 +3,7 @@ package checker_test
 import (
 	"bytes"
 
-	"github.com/zeebo/blake3"
+	"lukechampine.com/blake3"
 
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

@@ -31,7 +31,7 @@ func TestSharesNoCode(t *testing.T) {
 		require.NoError(t, err)
 		for _, spec := range f.Imports {
 			path, _ := strconv.Unquote(spec.Path.Value)
-			if path == "github.com/zeebo/blake3" {
+			if path == "lukechampine.com/blake3" {
 				continue
 			}
 			require.NotContains(t, strings.Split(path, "/")[0], ".", "%s imports %s", name, path)

@@ -10,6 +10,6 @@ import (
 	"github.com/twothirds-bft/twothirds/state"
 )
 
-var rules = state.Config{Apply: apply, Query: query, AdmitWatcher: admitWatcher}
+var rules = state.Config{Apply: apply, Expect: expect, Query: query, AdmitWatcher: admitWatcher}
 
 func main() { twothirds.Main(state.Opener(rules)) }

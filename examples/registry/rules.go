@@ -33,7 +33,7 @@ func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {
 	if d.Revision != revision { // prevents a replay, even after the asset has returned to the signer
 		return nil, deed.ErrRevision
 	}
-	if !d.SignedBy(signer, signature) {
+	if !tx.Verify(signer, d.SignedText(), signature) {
 		return nil, deed.ErrSignature
 	}
 	text := []byte(d.String())
@@ -41,6 +41,23 @@ func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {
 	tx.Set(ownedKey(d), nil)
 	tx.Set(total, fmt.Append(nil, number(tx.Get(total))+1))
 	return fmt.Append(nil, tx.Emit(text)), nil
+}
+
+// expect predicts the signature that apply will verify, so that the store can verify many together.
+func expect(v *state.View, op pbft.Op) *state.Signature {
+	d, signature, err := deed.ParseOp(string(op.Data))
+	if err != nil {
+		return nil
+	}
+	signer := d.Owner
+	if d.Revision > 0 {
+		old, err := deed.Parse(string(v.Get("asset/" + d.Asset)))
+		if err != nil || old.Revision+1 != d.Revision { // the owner may still change in this block
+			return nil
+		}
+		signer = old.Owner
+	}
+	return &state.Signature{Key: signer, Message: d.SignedText(), Bytes: signature}
 }
 
 // number decodes a total, which is 0 while its key is absent.

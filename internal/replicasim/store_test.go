@@ -52,7 +52,8 @@ type store struct {
 	holding atomic.Bool // some hold has not expired
 	crashed func()      // leaves the files to the next process as they are at the first call
 
-	mayRebuild bool // no start has succeeded yet in its recovery generation
+	predictions int
+	mayRebuild  bool // no start has succeeded yet in its recovery generation
 }
 
 // openStore opens the database of a model's process.
@@ -81,7 +82,7 @@ func openStore(model *app) (*store, error) {
 	}))
 	statedb.Mounts.Store(dir, files)
 	defer statedb.Mounts.Delete(dir)
-	rules := kv.Config{Apply: s.apply, Query: dump, Expire: s.expire, Migrate: s.migrate, NewestVersion: model.program.version, CacheBytes: 1 << 20}
+	rules := kv.Config{Apply: s.apply, Expect: s.expect, Query: dump, Expire: s.expire, Migrate: s.migrate, NewestVersion: model.program.version, CacheBytes: 1 << 20}
 	if s.Store, err = rules.Open(dir); err != nil {
 		return nil, err
 	}
@@ -126,6 +127,7 @@ func (s *store) apply(tx *kv.Tx, op pbft.Op) ([]byte, error) {
 		tx.Set("note", []byte{note})
 	}
 	s.hold(tx, e)
+	s.verify(tx, op)
 	return e.result(), nil
 }
 

@@ -63,6 +63,7 @@ type DB struct {
 	pendingBytes int
 	undo         []undo
 	read         map[string][]byte // stored values that were just read, because a write often follows
+	readBytes    int
 
 	scrub   scrub
 	doubted bool

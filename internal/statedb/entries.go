@@ -13,8 +13,8 @@ type undo struct {
 const (
 	// overhead is about the memory that a write takes apart from its key and values.
 	overhead = 128
-	// readMax is the size at which DB.read is emptied.
-	readMax = 8
+	// readBytesMax is the size at which DB.read is emptied. It holds what the predictions of a block have read.
+	readBytesMax = 1 << 20
 )
 
 // Get returns the value of a key, or nil. The caller must not change it.
@@ -32,12 +32,22 @@ func (d *DB) lookUp(key string) (c change, pending bool, err error) {
 		if value, err = d.stored([]byte(key)); err != nil {
 			return c, false, d.Fail(err)
 		}
-		if len(d.read) == readMax {
-			clear(d.read)
-		}
-		d.read[key] = value
+		d.remember(key, value)
 	}
 	return change{value, value}, false, nil
+}
+
+func (d *DB) remember(key string, value []byte) {
+	if d.readBytes > readBytesMax {
+		d.forgetReads()
+	}
+	d.read[key] = value
+	d.readBytes += overhead + len(key) + len(value)
+}
+
+func (d *DB) forgetReads() {
+	clear(d.read)
+	d.readBytes = 0
 }
 
 // Put sets a key, or deletes it if value is nil. It keeps value, and returns the length of the one before.
@@ -84,5 +94,5 @@ func (d *DB) UndoTo(mark int) {
 func (d *DB) dropPending() {
 	d.pending.Clear()
 	d.pendingBytes = 0
-	clear(d.read)
+	d.forgetReads()
 }

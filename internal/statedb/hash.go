@@ -3,7 +3,8 @@ package statedb
 import (
 	"encoding/binary"
 
-	"github.com/zeebo/blake3"
+	"lukechampine.com/blake3"
+	"lukechampine.com/blake3/guts"
 
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -15,11 +16,19 @@ const sumBytes = 2048
 // each. It resists collisions only if no entry is in the set many times, so callers add each key once.
 type lattice struct {
 	sum, entry [sumBytes]byte // lanes are little-endian
-	hasher     *blake3.Hasher
-	prefix     []byte
+	input      []byte         // reused by expand
 }
 
-func newLattice() *lattice { return &lattice{hasher: blake3.NewDeriveKey("twothirds state entry 1")} }
+func newLattice() *lattice { return new(lattice) }
+
+const entryContext = "twothirds state entry 1"
+
+// entryKey is what BLAKE3 derives from entryContext before it hashes an entry.
+var entryKey = func() [8]uint32 {
+	root := guts.CompressSlice([]byte(entryContext), &guts.IV, 0, guts.FlagDeriveKeyContext)
+	root.Flags |= guts.FlagRoot
+	return guts.ChainingValue(root)
+}()
 
 // highBits has the highest bit of four lanes. Leaving it out of the arithmetic keeps carries within their lanes.
 const highBits = 0x8000_8000_8000_8000
@@ -40,12 +49,22 @@ func (l *lattice) remove(key, value []byte) {
 	}
 }
 
+// expand computes the long hash of an entry. DeriveKey allocates and hashes its context each time, which would cost
+// more than a short entry itself.
 func (l *lattice) expand(key, value []byte) {
-	l.prefix = append(binary.BigEndian.AppendUint32(l.prefix[:0], uint32(len(key))), key...)
-	l.hasher.Reset()
-	_, _ = l.hasher.Write(l.prefix)
-	_, _ = l.hasher.Write(value)
-	_, _ = l.hasher.Digest().Read(l.entry[:])
+	l.input = binary.BigEndian.AppendUint32(l.input[:0], uint32(len(key)))
+	l.input = append(append(l.input, key...), value...)
+	if len(l.input) > guts.MaxSIMD*guts.ChunkSize {
+		blake3.DeriveKey(l.entry[:], entryContext, l.input)
+		return
+	}
+	const step = guts.MaxSIMD * guts.BlockSize
+	root := guts.CompressSlice(l.input, &entryKey, 0, guts.FlagDeriveKeyMaterial)
+	root.Flags |= guts.FlagRoot
+	for at := 0; at < sumBytes; at += step {
+		root.Counter = uint64(at / guts.BlockSize)
+		guts.CompressBlocks((*[step]byte)(l.entry[at:]), root)
+	}
 }
 
 func (l *lattice) digest() message.Digest { return blake3.Sum256(l.sum[:]) }

@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
-	"github.com/zeebo/blake3"
+	"github.com/twothirds-bft/twothirds/internal/longhash"
 )
 
 // Version is the protocol version. It is part of every signed byte string.
@@ -101,19 +101,9 @@ func (k HashKind) known() bool { return k == HashSHA256 || k == HashBLAKE3 }
 
 func (k HashKind) digest(b []byte) Digest {
 	if k == HashBLAKE3 {
-		return blake3.Sum256(b)
+		return longhash.Sum(b)
 	}
 	return sha256.Sum256(b)
-}
-
-// blake3Sum returns the BLAKE3 digest of the concatenated parts.
-func blake3Sum(parts ...[]byte) (d Digest) {
-	h := blake3.New()
-	for _, p := range parts {
-		_, _ = h.Write(p) // never fails
-	}
-	h.Sum(d[:0])
-	return d
 }
 
 // Block is a header with its payload. Payload is shared, never modified.

@@ -1,9 +1,12 @@
 package message
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"slices"
+
+	"github.com/twothirds-bft/twothirds/internal/longhash"
 )
 
 // RequestType distinguishes operations from an opening, which is the request that opens a session (spec X1).
@@ -146,9 +149,9 @@ func (r *Request) Digest(cluster Digest) Digest {
 	var buf [512]byte // longer requests are allocated
 	head := r.appendHead(appendCluster(buf[:0], cluster))
 	if hashFor(len(head)+len(r.Op)) == HashBLAKE3 {
-		return blake3Sum(head, r.Op) // a copy would cost more than the hash
+		return longhash.SumJoined(head, r.Op) // a copy would cost more than the hash
 	}
-	return HashSHA256.digest(append(head, r.Op...))
+	return sha256.Sum256(append(head, r.Op...))
 }
 
 func appendCluster(b []byte, cluster Digest) []byte {

@@ -59,11 +59,12 @@ func Parse(text string) (Deed, error) {
 	return d, nil
 }
 
-func (d Deed) signedText() []byte { return []byte(Realm + " " + d.String()) }
+// SignedText returns what the signature covers.
+func (d Deed) SignedText() []byte { return []byte(Realm + " " + d.String()) }
 
 // Sign returns the operation that records the deed.
 func (d Deed) Sign(key crypto.Signer) ([]byte, error) {
-	signature, err := key.Sign(d.signedText())
+	signature, err := key.Sign(d.SignedText())
 	if err != nil {
 		return nil, err
 	}
@@ -82,5 +83,5 @@ func ParseOp(op string) (d Deed, signature []byte, err error) {
 
 // SignedBy reports whether signature is that of key for this deed.
 func (d Deed) SignedBy(key crypto.PublicKey, signature []byte) bool {
-	return crypto.Ed25519{}.Verify(key, d.signedText(), signature)
+	return crypto.Ed25519{}.Verify(key, d.SignedText(), signature)
 }

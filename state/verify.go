@@ -1,0 +1,154 @@
+package state
+
+import (
+	"bytes"
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/pbft"
+)
+
+// Signature has the arguments of a call of [Tx.Verify] that Config.Expect predicts.
+type Signature struct {
+	Key            crypto.PublicKey
+	Message, Bytes []byte
+}
+
+// Verify reports whether signature is key's signature of message, exactly as crypto.Ed25519 does. It is much faster if
+// Config.Expect has predicted its arguments. Anyone can sign under a key that crypto.ValidatePublic refuses.
+func (tx *Tx) Verify(key crypto.PublicKey, message, signature []byte) bool {
+	if len(signature) != crypto.SignatureSize {
+		return false
+	}
+	if valid, found := tx.predictions.find(Signature{key, message, signature}); found {
+		return valid
+	}
+	return verifier.Verify(key, message, signature)
+}
+
+// verifier is a variable so that tests can count its calls.
+var verifier crypto.Verifier = crypto.Ed25519{}
+
+const (
+	// batchMax is the size beyond which a batch saves little more, while one forgery in it costs more.
+	batchMax = 64
+	// predictedBytesMax bounds the memory of a block's predictions. Later operations are verified one by one.
+	predictedBytesMax = 8 << 20
+	// predictionOverhead is about what a prediction takes besides two copies of its arguments.
+	predictionOverhead = 256
+)
+
+// predictions holds the predicted signatures of a block, which are verified while the block is executed (spec X18).
+type predictions struct {
+	places  map[string]place // by Signature.identity
+	workers sync.WaitGroup
+}
+
+type place struct {
+	batch *batch
+	index int
+}
+
+// batch is verified by the first goroutine that gets to it, which may be the one that needs its result.
+type batch struct {
+	keys                 []crypto.PublicKey
+	messages, signatures [][]byte
+
+	once  sync.Once
+	valid [batchMax]bool
+}
+
+// identity is unambiguous, because callers have checked the length of the signature.
+func (s Signature) identity() []byte { return slices.Concat(s.Key[:], s.Bytes, s.Message) }
+
+// predict begins to verify the signatures that the operations will probably need. The caller must call wait.
+func (s *Store) predict(ops []pbft.Op) *predictions {
+	if s.cfg.Expect == nil || len(ops) < 2 {
+		return nil
+	}
+	p := &predictions{places: make(map[string]place)}
+	batches := (len(ops) + batchMax - 1) / batchMax
+	ready := make(chan *batch, batches+1)
+	defer close(ready)
+	for range min(runtime.GOMAXPROCS(0), batches-1) { // a single batch needs no other goroutine
+		p.workers.Go(func() {
+			for b := range ready {
+				b.verify()
+			}
+		})
+	}
+	open, room := new(batch), predictedBytesMax
+	for _, op := range ops {
+		expected := s.expect(op)
+		if expected == nil || len(expected.Bytes) != crypto.SignatureSize {
+			continue
+		}
+		room -= predictionOverhead + 2*len(expected.Message)
+		if room < 0 {
+			break
+		}
+		p.add(open, *expected)
+		if len(open.keys) == batchMax {
+			ready <- open
+			open = new(batch)
+		}
+	}
+	ready <- open
+	return p
+}
+
+// expect calls Config.Expect so that it cannot affect the state or a result.
+func (s *Store) expect(op pbft.Op) *Signature {
+	v := &View{store: s}
+	defer func() {
+		v.store = nil
+		_ = recover() // a prediction may meet a state that the operation itself never would
+		s.must(s.db.Err())
+	}()
+	op.Data = bytes.Clone(op.Data)
+	return s.cfg.Expect(v, op)
+}
+
+// add copies a signature into a batch, unless it has been predicted before.
+func (p *predictions) add(b *batch, s Signature) {
+	identity := s.identity()
+	if _, known := p.places[string(identity)]; known {
+		return
+	}
+	p.places[string(identity)] = place{b, len(b.keys)}
+	copied := identity[len(s.Key):]
+	b.keys = append(b.keys, s.Key)
+	b.signatures = append(b.signatures, copied[:len(s.Bytes)])
+	b.messages = append(b.messages, copied[len(s.Bytes):])
+}
+
+// find returns the verdict on a signature, if exactly that one was predicted.
+func (p *predictions) find(s Signature) (valid, found bool) {
+	if p == nil {
+		return false, false
+	}
+	at, found := p.places[string(s.identity())]
+	if !found {
+		return false, false
+	}
+	at.batch.verify()
+	return at.batch.valid[at.index], true
+}
+
+// wait returns when the workers have ended, so that those of several blocks never pile up.
+func (p *predictions) wait() {
+	if p != nil {
+		p.workers.Wait()
+	}
+}
+
+func (b *batch) verify() {
+	b.once.Do(func() {
+		all := verifier.VerifyAll(b.keys, b.messages, b.signatures)
+		for i, key := range b.keys {
+			b.valid[i] = all || verifier.Verify(key, b.messages[i], b.signatures[i])
+		}
+	})
+}

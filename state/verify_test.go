@@ -1,0 +1,133 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/pbft"
+)
+
+type countingVerifier struct{ singles, batches atomic.Int64 }
+
+func (c *countingVerifier) Verify(key crypto.PublicKey, message, signature []byte) bool {
+	c.singles.Add(1)
+	return crypto.Ed25519{}.Verify(key, message, signature)
+}
+
+func (c *countingVerifier) VerifyAll(keys []crypto.PublicKey, messages, signatures [][]byte) bool {
+	c.batches.Add(1)
+	return crypto.Ed25519{}.VerifyAll(keys, messages, signatures)
+}
+
+func countVerifications(t *testing.T) *countingVerifier {
+	counted, before := new(countingVerifier), verifier
+	verifier = counted
+	t.Cleanup(func() { verifier = before })
+	return counted
+}
+
+// signedOps returns operations that each consist of a key, its signature and the message.
+func signedOps(t *testing.T, count int) (ops [][]byte) {
+	for i := range count {
+		key, err := crypto.Generate(rand.NewChaCha8([32]byte{byte(i % 3)}))
+		require.NoError(t, err)
+		message := fmt.Append(nil, "message ", i)
+		signature, err := key.Sign(message)
+		require.NoError(t, err)
+		ops = append(ops, Signature{key.Public(), message, signature}.identity())
+	}
+	return ops
+}
+
+func parseSigned(op []byte) *Signature { return &Signature{crypto.PublicKey(op), op[96:], op[32:96]} }
+
+func expectRightly(_ *View, op pbft.Op) *Signature { return parseSigned(op.Data) }
+
+// executeSigned executes one block, which stores and returns the verdict on each operation.
+func executeSigned(t *testing.T, expect func(*View, pbft.Op) *Signature, ops [][]byte) ([][]byte, pbft.Digest) {
+	store, err := Config{Expect: expect, Apply: func(tx *Tx, op pbft.Op) ([]byte, error) {
+		s := parseSigned(op.Data)
+		verdict := fmt.Append(nil, tx.Verify(s.Key, s.Message, s.Bytes))
+		require.False(t, tx.Verify(s.Key, op.Data[95:], op.Data[32:95]), "the same bytes with another boundary")
+		tx.Set(string(op.Data), verdict)
+		return verdict, nil
+	}}.Open(statedb.InMemory)
+	require.NoError(t, err)
+	defer store.Close()
+	block := &pbft.Block{Seq: 1}
+	for _, op := range ops {
+		block.Ops = append(block.Ops, pbft.Op{Data: bytes.Clone(op)})
+	}
+	return store.Execute(block), store.Digest()
+}
+
+func TestPredictedSignaturesAreVerifiedInBatches(t *testing.T) {
+	counted := countVerifications(t)
+	ops := signedOps(t, 2*batchMax+10)
+
+	executeSigned(t, expectRightly, slices.Concat(ops, ops))
+	require.EqualValues(t, 3, counted.batches.Load())
+	require.Zero(t, counted.singles.Load())
+
+	ops[0][96]++
+	executeSigned(t, expectRightly, ops)
+	require.EqualValues(t, batchMax, counted.singles.Load(), "a forgery spoils only its own batch")
+}
+
+// Spec X18.
+func TestNoPredictionChangesAResult(t *testing.T) {
+	ops := signedOps(t, batchMax+20)
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, op := range ops[:40] {
+		forged := bytes.Clone(op)
+		forged[random.IntN(len(forged))] ^= 1
+		ops = append(ops, forged)
+	}
+	want, wantDigest := executeSigned(t, nil, ops)
+	require.Equal(t, 40, bytes.Count(bytes.Join(want, nil), []byte("false")))
+
+	var buffer []byte
+	for name, expect := range map[string]func(*View, pbft.Op) *Signature{
+		"right":   expectRightly,
+		"panics":  func(*View, pbft.Op) *Signature { panic("unexpected") },
+		"another": func(*View, pbft.Op) *Signature { return parseSigned(ops[random.IntN(40)]) },
+		"moves the boundary": func(_ *View, op pbft.Op) *Signature {
+			return &Signature{crypto.PublicKey(op.Data), op.Data[97:], op.Data[32:97]}
+		},
+		"reuses a buffer": func(_ *View, op pbft.Op) *Signature {
+			buffer = append(buffer[:0], op.Data...)
+			return parseSigned(buffer)
+		},
+		"overwrites the operation": func(_ *View, op pbft.Op) *Signature {
+			clear(op.Data)
+			return nil
+		},
+		"reads the time": func(v *View, _ pbft.Op) *Signature {
+			v.Now()
+			return nil
+		},
+	} {
+		got, digest := executeSigned(t, expect, ops)
+		require.Equal(t, want, got, name)
+		require.Equal(t, wantDigest, digest, name)
+	}
+}
+
+func TestPredictionsAreBounded(t *testing.T) {
+	long, calls := make([]byte, ValueMax), 0
+
+	executeSigned(t, func(_ *View, op pbft.Op) *Signature {
+		calls++
+		return &Signature{crypto.PublicKey(op.Data), long, op.Data[32:96]}
+	}, signedOps(t, 20))
+
+	require.Equal(t, predictedBytesMax/(2*ValueMax), calls)
+}
