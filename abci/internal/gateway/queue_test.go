@@ -353,7 +353,7 @@ func TestSocketPipelinesTransactions(t *testing.T) {
 	withTurns(t, 0, func(c *mockCluster) {
 		l := rpctest.Listen()
 		defer rpc.Serve(l, c.gateway, 0, quiet).Close()
-		ws, res, err := (&websocket.Dialer{NetDialContext: l.Dial}).Dial("ws://pipe/websocket", nil)
+		ws, res, err := l.DialSocket(nil)
 		require.NoError(c.t, err)
 		defer res.Body.Close()
 		var txs []string

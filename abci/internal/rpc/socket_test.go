@@ -89,7 +89,7 @@ type peer struct {
 }
 
 func (g *growing) dial(header http.Header) (peer, int) {
-	ws, res, _ := (&websocket.Dialer{NetDialContext: g.Dial}).Dial("ws://pipe/websocket", header)
+	ws, res, _ := g.DialSocket(header)
 	return peer{ws, g.t}, res.StatusCode
 }
 
@@ -106,6 +106,7 @@ func (p peer) call(method, param string) string { return p.ask(callOf(method, `[
 
 func (p peer) ask(message string) string {
 	go func() { _ = p.WriteMessage(websocket.TextMessage, []byte(message)) }()
+	synctest.Wait() // the server has the call before the client reads, and so before it answers a pending ping
 	defer synctest.Wait()
 	return p.next()
 }

@@ -4,7 +4,11 @@ package rpctest
 import (
 	"context"
 	"net"
+	"net/http"
 	"sync"
+	"time"
+
+	"github.com/gorilla/websocket"
 )
 
 // Listener is a net.Listener whose connections are pipes. It has no backlog, so Dial waits for Accept.
@@ -28,6 +32,20 @@ func (l *Listener) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// DialSocket opens a WebSocket that answers pings in the background. Unlike TCP, a pipe has no buffer, so a reader that
+// wrote the pong itself would deadlock with a server that is writing a reply.
+func (l *Listener) DialSocket(header http.Header) (*websocket.Conn, *http.Response, error) {
+	ws, res, err := (&websocket.Dialer{NetDialContext: l.Dial}).Dial("ws://pipe/websocket", header)
+	if err != nil {
+		return nil, res, err
+	}
+	ws.SetPingHandler(func(data string) error {
+		go func() { _ = ws.WriteControl(websocket.PongMessage, []byte(data), time.Time{}) }()
+		return nil
+	})
+	return ws, res, nil
 }
 
 // Accept implements net.Listener.
