@@ -75,6 +75,6 @@ func TestCheckIsSmall(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{
-		"internal/durable", "internal/longhash", "crypto", "internal/configfile", "pbft/quorum", "pbft/message", "internal/genesis", "cert", "examples/counter/check",
+		"internal/durable", "crypto", "internal/configfile", "internal/longhash", "pbft/quorum", "pbft/message", "internal/genesis", "cert", "examples/counter/check",
 	}, ours)
 }
