@@ -22,3 +22,15 @@ func TestHashMatchesTheReference(t *testing.T) {
 		}
 	}
 }
+
+// A faulty primary may choose BLAKE3 for a payload of any length, and all releases must agree on its digest.
+func TestHashAtEveryLength(t *testing.T) {
+	input := make([]byte, 17<<10)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(input)
+	for length := range len(input) {
+		b := input[:length:length] // the library takes another path if there is spare capacity
+		want := reference.Sum256(b)
+		require.Equal(t, want, Sum(b), "length %d", length)
+		require.Equal(t, want, SumJoined(b[:length%200], b[length%200:]), "length %d", length)
+	}
+}
