@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/examples/registry/deed"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/statetest"
 )
@@ -123,4 +124,18 @@ func TestPages(t *testing.T) {
 	require.Len(t, strings.Split(ask(app, "events 1"), "\n"), pageLines)
 	require.Len(t, strings.Split(ask(app, "owned "+public(0)), "\n"), pageLines)
 	require.Equal(t, "100", ask(app, "owned "+public(0)+" 099"))
+}
+
+// A wrong prediction changes no result, so no other test would notice one.
+func TestExpectPredictsValidSignatures(t *testing.T) {
+	s, submit := open(t)
+	for _, op := range [][]byte{signed("crane", 0, 0, 0), signed("crane", 1, 0, 1), signed("crane", 2, 1, 0)} {
+		s.View(func(v *state.View) {
+			predicted := rules.Expect(v, pbft.Op{Data: op})
+			require.NotNil(t, predicted)
+			require.True(t, crypto.Ed25519{}.Verify(predicted.Key, predicted.Message, predicted.Bytes))
+			require.Nil(t, rules.Expect(v, pbft.Op{Data: signed("crane", 3, 0, 1)}), "its signer is not known yet")
+		})
+		require.NoError(t, submit(op))
+	}
 }
