@@ -2,6 +2,7 @@ package statedb
 
 import (
 	"bytes"
+	"errors"
 	"sync"
 	"time"
 )
@@ -80,6 +81,9 @@ func (d *DB) continueScrub() {
 	s := &d.scrub
 	var err error
 	s.mu.Lock()
+	if earlier := d.Err(); earlier != nil && !errors.Is(earlier, ErrDamaged) {
+		s.next = nil // a report could hide the cause, such as a panic of the application
+	}
 	if s.next != nil {
 		err = d.do(d.scrubStep)
 	}

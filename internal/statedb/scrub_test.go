@@ -3,6 +3,7 @@ package statedb
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -145,6 +146,23 @@ func TestScrubEndsWithItsDatabase(t *testing.T) {
 			require.Zero(t, time.Since(began), name)
 			time.Sleep(time.Minute)
 			require.Equal(t, c.stays, len(reports) > 0, name)
+		})
+	}
+}
+
+// A panic of the application also fails the database. The replica must stop with that panic, and not with the advice to
+// delete its state. Damage that a compaction has found has nobody else to report it.
+func TestScrubReportsAnEarlierFailureOnlyIfItIsDamage(t *testing.T) {
+	for cause, want := range map[error]int{errors.New("block 11 was not completed"): 0, ErrDamaged: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			d := reopened(t, vfs.NewMem(), "")
+			reports := make(chan error, 1)
+			d.OnScrubFailure(func(err error) { reports <- err })
+
+			require.Error(t, d.Fail(cause))
+			time.Sleep(time.Minute)
+
+			require.Len(t, reports, want, cause)
 		})
 	}
 }
