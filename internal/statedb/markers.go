@@ -69,7 +69,8 @@ func (d *DB) checkOrScrub() error {
 	return d.fs.RemoveAll(d.path(checkName))
 }
 
-// resetMarkers replaces the markers of a database that has passed Check.
+// resetMarkers replaces the markers of a database that has passed Check. It then reopens the database, which moves them
+// from Pebble's log into a table. In the log, they could outlive the commits of release 0.4 that they vouch for.
 func (d *DB) resetMarkers(stale []string) error {
 	for _, key := range stale {
 		_ = d.batch.Delete([]byte(key), nil)
@@ -79,7 +80,7 @@ func (d *DB) resetMarkers(stale []string) error {
 	if err := d.store(d.batch); err != nil {
 		return err
 	}
-	return d.Sync()
+	return cmp.Or(d.Sync(), d.do(d.closeCurrent), d.do(d.openCurrent))
 }
 
 // Doubted reports whether Open had a reason to hash all entries before it returned.

@@ -53,14 +53,18 @@ func TestOlderReleaseCostsOneCheck(t *testing.T) {
 	}
 }
 
-// copyNewestLog copies the log file that Pebble has begun last.
-func copyNewestLog(t *testing.T, from, to *vfs.MemFS) {
-	var newest string
+// newestLog returns the path of the log file that Pebble has begun last.
+func newestLog(t *testing.T, from *vfs.MemFS) (newest string) {
 	for _, name := range slices.Sorted(maps.Keys(filesOf(t, from))) {
 		if strings.HasSuffix(name, ".log") {
 			newest = pebbleDir + name
 		}
 	}
+	return newest
+}
+
+func copyNewestLog(t *testing.T, from, to *vfs.MemFS) {
+	newest := newestLog(t, from)
 	require.NoError(t, vfs.CopyAcrossFS(from, newest, to, newest))
 }
 
@@ -84,6 +88,28 @@ func TestLostCommits(t *testing.T) {
 				require.ErrorIs(t, err, errMismatch)
 			})
 		}
+	}
+}
+
+// Commits of release 0.4 have no markers of their own, so the repaired markers must be lost together with them.
+func TestLostCommitsBeforeAnUpgrade(t *testing.T) {
+	for name, write := range writers {
+		mem := vfs.NewCrashableMem()
+		d := openAt(t, mem, 1)
+		if name == "only 0.4" {
+			setMarkers(t, d, nil)
+		}
+		require.NoError(t, d.pebble.Flush())
+		older := mem.CrashClone(vfs.CrashCloneCfg{})
+		require.NoError(t, older.Remove(newestLog(t, older)))
+		write(t, d)
+		require.NoError(t, d.Close())
+		require.NoError(t, openAt(t, mem, 3).Close())
+		copyNewestLog(t, mem, older)
+
+		_, err := openOn(older)
+
+		require.ErrorIs(t, err, errMismatch, name)
 	}
 }
 
