@@ -43,6 +43,7 @@ const (
 // predictions holds the predicted signatures of a block, which are verified while the block is executed (spec X18).
 type predictions struct {
 	places  map[string]place // by Signature.identity
+	ready   <-chan *batch    // those that no worker has taken
 	workers sync.WaitGroup
 }
 
@@ -68,10 +69,10 @@ func (s *Store) predict(ops []pbft.Op) *predictions {
 	if s.cfg.Expect == nil || len(ops) < 2 {
 		return nil
 	}
-	p := &predictions{places: make(map[string]place)}
 	batches := (len(ops) + batchMax - 1) / batchMax
 	ready := make(chan *batch, batches+1)
 	defer close(ready)
+	p := &predictions{places: make(map[string]place), ready: ready}
 	for range min(runtime.GOMAXPROCS(0), batches-1) { // a single batch needs no other goroutine
 		p.workers.Go(func() {
 			for b := range ready {
@@ -137,11 +138,15 @@ func (p *predictions) find(s Signature) (valid, found bool) {
 	return at.batch.valid[at.index], true
 }
 
-// wait returns when the workers have ended, so that those of several blocks never pile up.
+// wait drops the batches that nobody has needed. It returns when the workers have ended, so that those of several
+// blocks never pile up.
 func (p *predictions) wait() {
-	if p != nil {
-		p.workers.Wait()
+	if p == nil {
+		return
 	}
+	for range p.ready {
+	}
+	p.workers.Wait()
 }
 
 func (b *batch) verify() {

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,7 +18,10 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
-type countingVerifier struct{ singles, batches atomic.Int64 }
+type countingVerifier struct {
+	singles, batches atomic.Int64
+	batchTime        time.Duration
+}
 
 func (c *countingVerifier) Verify(key crypto.PublicKey, message, signature []byte) bool {
 	c.singles.Add(1)
@@ -24,6 +30,7 @@ func (c *countingVerifier) Verify(key crypto.PublicKey, message, signature []byt
 
 func (c *countingVerifier) VerifyAll(keys []crypto.PublicKey, messages, signatures [][]byte) bool {
 	c.batches.Add(1)
+	time.Sleep(c.batchTime)
 	return crypto.Ed25519{}.VerifyAll(keys, messages, signatures)
 }
 
@@ -130,4 +137,24 @@ func TestPredictionsAreBounded(t *testing.T) {
 	}, signedOps(t, 20))
 
 	require.Equal(t, predictedBytesMax/(2*ValueMax), calls)
+}
+
+// A faulty client can fill a block with operations that are refused or postponed before their signatures matter.
+func TestBlockDoesNotWaitForUnusedPredictions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		counted := countVerifications(t)
+		counted.batchTime = time.Second
+		store, err := Config{Expect: expectRightly, Apply: func(*Tx, pbft.Op) ([]byte, error) { return nil, nil }}.Open(statedb.InMemory)
+		require.NoError(t, err)
+		defer store.Close()
+		workers := runtime.GOMAXPROCS(0)
+		block := &pbft.Block{Seq: 1}
+		for i := range (workers + 3) * batchMax {
+			block.Ops = append(block.Ops, pbft.Op{Data: fmt.Appendf(nil, "%100d", i)})
+		}
+
+		store.Execute(block)
+
+		require.LessOrEqual(t, int(counted.batches.Load()), workers)
+	})
 }
