@@ -53,7 +53,9 @@ type store struct {
 	crashed func()      // leaves the files to the next process as they are at the first call
 
 	predictions int
-	mayRebuild  bool // no start has succeeded yet in its recovery generation
+	predicted   [len(userSignatures)]bool // in this block
+
+	mayRebuild bool // no start has succeeded yet in its recovery generation
 }
 
 // openStore opens the database of a model's process.
@@ -173,6 +175,7 @@ func (s *store) Execute(b *pbft.Block) [][]byte {
 	defer s.model.executing.Store(false)
 	s.model.begin(b)
 	s.block = b
+	clear(s.predicted[:])
 	if s.database().Scrubbing() {
 		s.model.cluster.reach(reachScrub)
 	}
