@@ -62,8 +62,7 @@ type DB struct {
 	pending      btree.Map[string, change]
 	pendingBytes int
 	undo         []undo
-	read         map[string][]byte // stored values that were just read, because a write often follows
-	readBytes    int
+	cache        cache
 
 	scrub   scrub
 	doubted bool
@@ -242,6 +241,7 @@ func (d *DB) commit() error {
 		key = append(key[:0], name...)
 		c.applyTo(d.hash, key)
 		d.scrub.follow(key, c)
+		d.cache.set(name, c.value)
 		if c.value == nil {
 			_ = d.batch.Delete(key, nil)
 		} else {

@@ -1,5 +1,10 @@
 package statedb
 
+import (
+	"bytes"
+	"slices"
+)
+
 // change is a write that is not committed. A nil value means that the key is absent.
 type change struct{ old, value []byte }
 
@@ -10,12 +15,8 @@ type undo struct {
 	pending bool
 }
 
-const (
-	// overhead is about the memory that a write takes apart from its key and values.
-	overhead = 128
-	// readBytesMax is the size at which DB.read is emptied. It holds what the predictions of a block have read.
-	readBytesMax = 1 << 20
-)
+// overhead is about the memory that a write takes apart from its key and values.
+const overhead = 128
 
 // Get returns the value of a key, or nil. The caller must not change it.
 func (d *DB) Get(key string) ([]byte, error) {
@@ -27,27 +28,21 @@ func (d *DB) lookUp(key string) (c change, pending bool, err error) {
 	if c, pending = d.pending.Get(key); pending {
 		return c, true, nil
 	}
-	value, ok := d.read[key]
-	if !ok {
-		if value, err = d.stored([]byte(key)); err != nil {
-			return c, false, d.Fail(err)
-		}
-		d.remember(key, value)
-	}
-	return change{value, value}, false, nil
+	value, err := d.committed(key)
+	return change{value, value}, false, err
 }
 
-func (d *DB) remember(key string, value []byte) {
-	if d.readBytes > readBytesMax {
-		d.forgetReads()
+// committed returns a copy of the value that a key had after the last commit, or nil.
+func (d *DB) committed(key string) ([]byte, error) {
+	if value, ok := d.cache.find(key); ok {
+		return slices.Clip(bytes.Clone(value)), nil
 	}
-	d.read[key] = value
-	d.readBytes += overhead + len(key) + len(value)
-}
-
-func (d *DB) forgetReads() {
-	clear(d.read)
-	d.readBytes = 0
+	value, err := d.stored([]byte(key))
+	if err != nil {
+		return nil, d.Fail(err)
+	}
+	d.cache.set(key, value)
+	return value, nil
 }
 
 // Put sets a key, or deletes it if value is nil. It keeps value, and returns the length of the one before.
@@ -94,5 +89,4 @@ func (d *DB) UndoTo(mark int) {
 func (d *DB) dropPending() {
 	d.pending.Clear()
 	d.pendingBytes = 0
-	d.forgetReads()
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"strings"
 	"sync"
 	"syscall"
@@ -43,7 +44,7 @@ func Open(dir string, o Options) (d *DB, err error) {
 	if dir == InMemory {
 		return openMemory(), nil
 	}
-	d = &DB{fs: vfs.Default, dir: dir, name: currentName, options: o, read: make(map[string][]byte)}
+	d = &DB{fs: vfs.Default, dir: dir, name: currentName, options: o}
 	if mounted, ok := Mounts.Load(dir); ok {
 		d.fs = mounted.(vfs.FS)
 	}
@@ -128,6 +129,8 @@ func PebbleOptions(o Options) *pebble.Options {
 		FormatMajorVersion: pebble.FormatTableFormatV6, // named, so that a newer Pebble does not prevent a downgrade
 		CacheSize:          cmp.Or(o.CacheBytes, limits.CacheBytes()),
 		MemTableSize:       8 << 20,
+		// At the default of 4, every second flush rewrites the next level, which costs more than it saves in reads.
+		L0CompactionThreshold: 8,
 		// A snapshot competes with flushes and compactions for the disk, and must not make Pebble stall writes.
 		MemTableStopWritesThreshold: 4,
 		L0StopWritesThreshold:       64,
@@ -155,6 +158,7 @@ func (d *DB) openCurrent() (err error) {
 		return err
 	}
 	d.batch = d.pebble.NewBatch()
+	d.cache = newCache(int(min(o.CacheSize/2, math.MaxInt)))
 	d.unsynced = false // Pebble has flushed what its log had
 	return d.loadHead()
 }
