@@ -43,6 +43,7 @@ type httpGatewayFlags struct {
 	genesis, key, listen, home      string
 	tlsCert, tlsKey, tokens, static string
 	storeMiB                        uint32
+	bundle                          bool
 	logging                         cli.LogFlags
 }
 
@@ -73,6 +74,7 @@ func httpGatewayCommand() *cobra.Command {
 	flags.IntVar(&f.cfg.CallsMax, "max-calls", 64, "operations and queries in flight; further ones wait")
 	flags.IntVar(&f.cfg.StreamsMax, "max-streams", 256, "open streams of events; further ones are refused")
 	flags.IntVar(&f.cfg.CallerPercent, "token-share", 100, "percentage of --max-calls, --max-streams and --idempotency-mib that one token may use")
+	flags.BoolVar(&f.bundle, "bundle", false, "let concurrent calls share a request and its signature; not for applications with an admission hook")
 	f.logging.Add(cmd)
 	for _, name := range []string{"genesis", "key", "dir"} {
 		_ = cmd.MarkFlagRequired(name)
@@ -100,7 +102,7 @@ func (f *httpGatewayFlags) run(ctx context.Context) error {
 		return cli.NotStarted(fmt.Errorf("%w; try again, or set --listen to another address", err), false)
 	}
 	defer l.Close()
-	c, err := twothirds.Dial(f.genesis, client.Config{Key: cluster.key, Home: home, Logger: log, Unbundled: true})
+	c, err := twothirds.Dial(f.genesis, client.Config{Key: cluster.key, Home: home, Logger: log, Unbundled: !f.bundle})
 	if err != nil {
 		return cli.Usage(err)
 	}

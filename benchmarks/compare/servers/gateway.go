@@ -42,7 +42,7 @@ func startGateway(ctx context.Context, h *host) (*gateway, error) {
 	return g, awaitURL(ctx, g.trust, g.url+"/readyz")
 }
 
-// serveGateway is the main function of that process. It has the default settings of `twothirds http-gateway`, and
+// serveGateway is the main function of that process. It has the settings of `twothirds http-gateway --bundle`, and
 // unlike that command it serves profiles.
 func serveGateway(ctx context.Context, args []string) error {
 	if len(args) != 3 {
@@ -53,7 +53,7 @@ func serveGateway(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	c, err := twothirds.Dial(genesis, client.Config{Unbundled: true})
+	c, err := twothirds.Dial(genesis, client.Config{})
 	if err != nil {
 		return err
 	}
