@@ -54,6 +54,7 @@ func (c *cache) set(key string, value []byte) {
 		clear(c.index)
 		c.records = c.records[:0]
 	}
+	c.reserve(size)
 	valueLen := uint32(len(value))
 	if value == nil {
 		valueLen = absent
@@ -63,4 +64,14 @@ func (c *cache) set(key string, value []byte) {
 	c.records = binary.LittleEndian.AppendUint32(c.records, valueLen)
 	c.records = append(c.records, key...)
 	c.records = append(c.records, value...)
+}
+
+// reserve makes space for a record. Unlike append, it exceeds the limit only for a single record that is longer.
+func (c *cache) reserve(size int) {
+	need := len(c.records) + size
+	if need <= cap(c.records) {
+		return
+	}
+	capacity := max(need, min(2*need, c.limit))
+	c.records = append(make([]byte, 0, capacity), c.records...)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func TestCacheMatchesAMap(t *testing.T) {
-	const limit = 16 * overhead
+	const limit = 15 * overhead // not a capacity that append would choose
 	for _, longest := range []int{2, 3 * overhead} { // the index fills first, or the records do
 		random := rand.New(rand.NewPCG(1, 0))
 		c := newCache(limit)
@@ -31,7 +31,7 @@ func TestCacheMatchesAMap(t *testing.T) {
 			value, ok := c.find(key)
 			require.True(t, ok)
 			require.Equal(t, stored[key], value)
-			require.LessOrEqual(t, len(c.records), limit)
+			require.LessOrEqual(t, cap(c.records), limit)
 			require.LessOrEqual(t, len(c.index), limit/overhead)
 		}
 	}
@@ -78,6 +78,15 @@ func TestCacheFollowsTheDatabase(t *testing.T) {
 
 	require.NoError(t, f.BeginRebuild())
 	require.Nil(t, f.get("changed"))
+}
+
+func TestCacheTellsEmptyFromDeleted(t *testing.T) {
+	f := cachingFixture(t)
+	for _, value := range [][]byte{{1}, nil, {}, nil, {2}, {}} {
+		f.put("key", value)
+		f.commitBlock()
+		require.Equal(t, value, f.get("key"))
+	}
 }
 
 func TestRecentKeysAreNotLookedUp(t *testing.T) {
