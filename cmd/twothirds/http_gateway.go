@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/httpgateway"
 	"github.com/twothirds-bft/twothirds/internal/cli"
 	"github.com/twothirds-bft/twothirds/internal/configfile"
@@ -47,8 +49,9 @@ type httpGatewayFlags struct {
 	logging                         cli.LogFlags
 }
 
-func httpGatewayCommand() *cobra.Command {
-	var f httpGatewayFlags
+func httpGatewayCommand() *cobra.Command { return new(httpGatewayFlags).command() }
+
+func (f *httpGatewayFlags) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "http-gateway",
 		Short:   "Run an HTTP gateway to any application",
@@ -102,7 +105,7 @@ func (f *httpGatewayFlags) run(ctx context.Context) error {
 		return cli.NotStarted(fmt.Errorf("%w; try again, or set --listen to another address", err), false)
 	}
 	defer l.Close()
-	c, err := twothirds.Dial(f.genesis, client.Config{Key: cluster.key, Home: home, Logger: log, Unbundled: !f.bundle})
+	c, err := twothirds.Dial(f.genesis, f.clientConfig(cluster.key, home, log))
 	if err != nil {
 		return cli.Usage(err)
 	}
@@ -123,6 +126,10 @@ func (f *httpGatewayFlags) run(ctx context.Context) error {
 	watching.Go(func() { saveEpochs(ctx, c, cluster.Cluster, log) })
 	watching.Go(func() { secure.Watch(ctx, log) })
 	return g.Serve(ctx, l, secure.Config())
+}
+
+func (f *httpGatewayFlags) clientConfig(key *crypto.PrivateKey, home crypto.PublicKey, log *slog.Logger) client.Config {
+	return client.Config{Key: key, Home: home, Logger: log, Unbundled: !f.bundle}
 }
 
 // prepare checks the flags, and reads the files that concern callers.

@@ -42,6 +42,18 @@ func TestHTTPGatewayRefusesBadFlags(t *testing.T) {
 	}
 }
 
+func TestHTTPGatewayBundlesOnlyOnRequest(t *testing.T) {
+	home, err := readHome("")
+	require.NoError(t, err)
+	for flags, unbundled := range map[string]bool{"": true, "--bundle": false} {
+		var f httpGatewayFlags
+		require.NoError(t, f.command().ParseFlags(strings.Fields(flags)))
+
+		cfg := f.clientConfig(nil, home, nil)
+		require.Equal(t, unbundled, cfg.Unbundled, flags)
+	}
+}
+
 func TestHTTPGatewayTokens(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tokens")
 	require.NoError(t, os.WriteFile(file, []byte("#retired-"+testToken+"\r\n\r\n"+testToken+"\r\n"), 0o600))
