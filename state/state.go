@@ -49,7 +49,8 @@ type Config struct {
 	// CacheBytes is the size of Pebble's cache, and may differ between replicas. The default is 64 MiB, but at most a
 	// quarter of the process's limit on memory.
 	//
-	// The store also keeps up to half as many bytes of recently used entries on the heap. It is fastest if they all fit.
+	// The store also keeps up to half as many bytes of recently used entries on the heap. It is fastest if they all
+	// fit.
 	CacheBytes int64
 
 	// Expect may predict the arguments that Apply will pass to Tx.Verify, or return nil. It sees the state before the

@@ -7,8 +7,8 @@ import (
 )
 
 // cache has the stored values of keys that were recently used. Each write needs the old value for the digest, and a
-// lookup in Pebble costs more than hashing it. The cache has no pointers, so the garbage collector does not
-// scan it. When it is full, it is emptied (ADR 097).
+// lookup in Pebble costs more than hashing it. The cache has no pointers, so the garbage collector does not scan it.
+// When it is full, it is emptied (ADR 097).
 type cache struct {
 	limit   int            // of the records; the index takes about a quarter more at most
 	index   map[uint64]int // from the hash of a key to its record; keys that collide replace each other
