@@ -37,7 +37,7 @@ func signatureOf(op pbft.Op) int { return int(crc32.ChecksumIEEE(op.Data) % 8) }
 // X18).
 func (s *store) expect(_ *kv.View, op pbft.Op) *kv.Signature {
 	s.predictions++
-	i := signatureOf(op) + (s.predictions+int(s.model.process.node.id))%2
+	i := signatureOf(op) + (s.predictions+s.model.process.node.id)%2
 	s.predicted[i] = true // panics for most operations
 	return &userSignatures[i]
 }
