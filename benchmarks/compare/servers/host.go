@@ -68,11 +68,14 @@ func (h *host) close() (err error) {
 // freeAddresses reserves n addresses on loopback.
 func freeAddresses(n int) (addresses []string, _ error) {
 	ports, err := loopback.Listen(n)
+	if err != nil {
+		return nil, err
+	}
 	defer ports.Close()
 	for _, p := range ports {
 		addresses = append(addresses, p.Addr().String())
 	}
-	return addresses, err
+	return addresses, nil
 }
 
 // eventually calls try until it succeeds, and returns its last error if patience runs out.
