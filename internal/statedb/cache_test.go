@@ -12,7 +12,7 @@ import (
 )
 
 func TestCacheMatchesAMap(t *testing.T) {
-	const limit = 15 * overhead // not a capacity that append would choose
+	const limit = 15 * overhead                      // not a capacity that append would choose
 	for _, longest := range []int{2, 3 * overhead} { // the index fills first, or the records do
 		random := rand.New(rand.NewPCG(1, 0))
 		c := newCache(limit)
