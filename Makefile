@@ -29,7 +29,7 @@ SOME_RAN := | awk '{ print } /no tests to run/ { none = 1 } END { exit none }'
 # $(call any,a b c) is the pattern a|b|c.
 any = $(subst $() ,|,$(strip $1))
 
-# These targets run the long campaigns in full (see internal/longtest).
+# These targets run the long campaigns in full (see internal/dev/longtest).
 test-long race known seeded misuse budgets cover verifier: export TWOTHIRDS_LONG := 1
 
 .PHONY: help
@@ -50,17 +50,17 @@ test-long: ## all tests, with the long campaigns in full
 
 # The race detector runs on every package of every module, except for those that match one of these patterns.
 # Pure state machines have no goroutines.
-RACE_NEVER := pbft/(core|message|quorum|session|transfer) internal/(replica/.*|caller|dispersal|reads|recovery|watch)
+RACE_NEVER := pbft/(core|message|quorum|session|transfer) internal/(protocol/.*|store/recovery)
 # Each run of these simulations has one goroutine. The target race tests the campaigns of adversary/sim, which have more.
 RACE_NEVER += adversary/(attack|checker|emu|explore|liar|linear|novel|shrink|sim|story|twins) benchmarks/virtual
 # These count allocations, or only read and build the source.
-RACE_NEVER += benchmarks/budget internal/(bug(/.*)?|lint|release)
+RACE_NEVER += benchmarks/budget internal/(bug(/.*)?|dev/lint|dev/release)
 
 # CI has no time for these packages under the race detector, so they run before each release.
 # Their tests are long.
-RACE_SLOW := adversary(/score)? internal/replicasim abci/abcitest abci/internal/simulation
+RACE_SLOW := adversary(/score)? internal/dev/replicasim abci/abcitest abci/internal/simulation
 # They need a second build of large dependencies.
-RACE_SLOW += benchmarks/compare(/.*)? internal/heavytests(/.*)? examples/registry/follower abci/(cmd/.*|internal/acceptance)
+RACE_SLOW += benchmarks/compare(/.*)? internal/dev/heavytests(/.*)? examples/registry/follower abci/(cmd/.*|internal/acceptance)
 # Its faults last for a fixed time, which is too short for slowed replicas on a busy host.
 RACE_SLOW += benchmarks/cluster
 
@@ -116,7 +116,7 @@ misuse: ## check that each typical application bug is found in 20 runs of advers
 .PHONY: verifier
 verifier: ## lint and test the TypeScript verifier, against package cert and in Chromium; ARGS="-mutations 20000"
 	go test ./cert -run 'Vectors|JavaScript' $(ARGS) $(SOME_RAN)
-	go test -C internal/heavytests -run VerifierInABrowser . $(SOME_RAN)
+	go test -C internal/dev/heavytests -run VerifierInABrowser . $(SOME_RAN)
 
 .PHONY: released
 released: ## compatibility with each release: API, example programs, stored data, backups, mixed clusters
@@ -128,7 +128,7 @@ release: race-slow ## the tests that CI has no time for, and then the target arc
 
 .PHONY: archives
 archives: ## build archives and SHA256SUMS in dist/ for SYSTEMS, stamped with VERSION (git describe)
-	go run ./internal/release -version '$(VERSION)' $(ARGS) $(SYSTEMS)
+	go run ./internal/dev/release -version '$(VERSION)' $(ARGS) $(SYSTEMS)
 
 .PHONY: crash
 crash: ## real replicas under load through ROUNDS (33) of FAULTS (crash,power,break); power needs root
@@ -136,7 +136,7 @@ crash: ## real replicas under load through ROUNDS (33) of FAULTS (crash,power,br
 
 .PHONY: large-state
 large-state: ## the life of a cluster with more state than memory; needs root and 30 GB; ARGS="-state 800 -memory 384"
-	MALLOC_ARENA_MAX=1 go test ./internal/largestate -run Life -v -count 1 -timeout 0 -state 800 -rounds 3 -scatter $(ARGS)
+	MALLOC_ARENA_MAX=1 go test ./internal/dev/largestate -run Life -v -count 1 -timeout 0 -state 800 -rounds 3 -scatter $(ARGS)
 
 .PHONY: abci-crash
 abci-crash: KILLS = 50
@@ -214,7 +214,7 @@ generate: ## regenerate what is generated from proto/
 
 .PHONY: lint
 lint: golangci ## run the linters and the project's own rules
-	go test ./internal/lint
+	go test ./internal/dev/lint
 
 .PHONY: golangci
 golangci: $(TOOLS)/golangci-lint ## run only the linters, in every module

@@ -2,6 +2,6 @@
 
 package twothirds
 
-import "github.com/twothirds-bft/twothirds/internal/inject"
+import "github.com/twothirds-bft/twothirds/internal/lab/inject"
 
 func init() { hooks = append(hooks, inject.Hook) }

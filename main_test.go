@@ -17,7 +17,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/client"
-	"github.com/twothirds-bft/twothirds/internal/harness"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 )
 
 // mainEnv makes the test binary run ExampleMain.
@@ -29,8 +29,8 @@ var sourceDir, _ = os.Getwd()
 func TestMainLinksNoAdversary(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-C", sourceDir, "-deps", "./examples/counter").CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	require.Contains(t, string(out), "twothirds/internal/cli\n")
-	require.NotRegexp(t, `twothirds/(adversary|benchmarks|internal/inject)`, string(out))
+	require.Contains(t, string(out), "twothirds/internal/server/cli\n")
+	require.NotRegexp(t, `twothirds/(adversary|benchmarks|internal/lab/inject)`, string(out))
 }
 
 // A development replica survives SIGHUP, stops gracefully, and has its state in the next run.

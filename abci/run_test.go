@@ -16,7 +16,7 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/abci"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
-	"github.com/twothirds-bft/twothirds/internal/loopback"
+	"github.com/twothirds-bft/twothirds/internal/base/loopback"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

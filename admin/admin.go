@@ -23,8 +23,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/adminserver"
-	"github.com/twothirds-bft/twothirds/internal/statuspage"
+	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
+	"github.com/twothirds-bft/twothirds/internal/server/statuspage"
 	"github.com/twothirds-bft/twothirds/metrics"
 	"github.com/twothirds-bft/twothirds/pbft"
 )

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/adminserver"
+	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 )
 
 // Package net/http/pprof is not used, because importing it adds its routes to http.DefaultServeMux. Every program that

@@ -18,7 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/explore"
 	"github.com/twothirds-bft/twothirds/adversary/linear"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

@@ -15,12 +15,12 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary"
 	"github.com/twothirds-bft/twothirds/agreed"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Applications on real databases are tested in internal/heavytests.
+// Applications on real databases are tested in internal/dev/heavytests.
 
 func TestForDirReportsAnErrorOfOpen(t *testing.T) {
 	if os.Getenv("TWOTHIRDS_INNER") != "" {

@@ -44,7 +44,7 @@ func TestDocumentedCodeIsTested(t *testing.T) {
 	}
 	oneLine := func(s string) string { return strings.Join(strings.Fields(s), " ") }
 	tests := oneLine(read("check_test.go") + read("../examples/bank/bank_test.go") + read("../examples/truetime/truetime_test.go") +
-		read("../internal/heavytests/check_test.go") + read("../state/statetest/example_test.go"))
+		read("../internal/dev/heavytests/check_test.go") + read("../state/statetest/example_test.go"))
 	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("../docs/testing.md"), -1)
 	require.NotEmpty(t, blocks)
 	for _, m := range blocks {

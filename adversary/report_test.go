@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // docs/testing.md omits a field from the bank's snapshot and shows the report that go test prints.

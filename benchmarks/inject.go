@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/faulty"
+	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
 )
 
 // FaultFigures measure the effect of a fault on clients. The period before the fault begins with the end of the

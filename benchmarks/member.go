@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/faulty"
+	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
 )
 
 // FaultyFigures measure a system in which some members are faulty during the whole measurement.

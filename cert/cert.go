@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/genesis"
+	"github.com/twothirds-bft/twothirds/internal/base/genesis"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

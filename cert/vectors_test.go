@@ -20,9 +20,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/cert"
-	"github.com/twothirds-bft/twothirds/internal/genesis"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
-	"github.com/twothirds-bft/twothirds/internal/npmtest"
+	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/npmtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

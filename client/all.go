@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/twothirds-bft/twothirds/internal/caller"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 )
 
 // DoAll executes many operations and returns when each has an outcome. It is equivalent to concurrent calls of Do, but

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/twothirds-bft/twothirds/cert"
-	"github.com/twothirds-bft/twothirds/internal/caller"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/addrbook"
+	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )

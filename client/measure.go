@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/measure"
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 )
 
 func init() {

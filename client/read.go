@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/internal/caller"
-	"github.com/twothirds-bft/twothirds/internal/reads"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -8,8 +8,8 @@ import (
 	"math/rand/v2"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/reads"
-	"github.com/twothirds-bft/twothirds/internal/watch"
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
+	"github.com/twothirds-bft/twothirds/internal/protocol/watch"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )

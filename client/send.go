@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/caller"
-	"github.com/twothirds-bft/twothirds/internal/signing"
+	"github.com/twothirds-bft/twothirds/internal/base/signing"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/transport"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/signing"
+	"github.com/twothirds-bft/twothirds/internal/base/signing"
 )
 
 // guard returns a signer that fails, instead of hanging or panicking with key, and that makes no further call once

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/confirm"
+	"github.com/twothirds-bft/twothirds/internal/protocol/confirm"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )

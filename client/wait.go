@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/twothirds-bft/twothirds/internal/caller"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 )
 
 // done returns a channel that is closed when a call has an outcome.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/signing/signingtest"
+	"github.com/twothirds-bft/twothirds/internal/base/signing/signingtest"
 )
 
 // The adapter accepts only Ed25519, and returns only valid signatures (spec D4).

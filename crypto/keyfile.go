@@ -9,7 +9,7 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/twothirds-bft/twothirds/internal/durable"
+	"github.com/twothirds-bft/twothirds/internal/base/durable"
 )
 
 const (

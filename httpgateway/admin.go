@@ -12,7 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/admin"
 	"github.com/twothirds-bft/twothirds/client"
-	"github.com/twothirds-bft/twothirds/internal/adminserver"
+	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/metrics"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

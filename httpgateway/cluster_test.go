@@ -17,9 +17,9 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
-	"github.com/twothirds-bft/twothirds/internal/configfile"
-	"github.com/twothirds-bft/twothirds/internal/loopback"
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/loopback"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/client"
-	"github.com/twothirds-bft/twothirds/internal/adminserver"
+	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 )
 
 const (

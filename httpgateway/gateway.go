@@ -28,7 +28,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
-	"github.com/twothirds-bft/twothirds/internal/limits"
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

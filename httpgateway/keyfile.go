@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/twothirds-bft/twothirds/internal/durable"
+	"github.com/twothirds-bft/twothirds/internal/base/durable"
 	"github.com/twothirds-bft/twothirds/storage"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/twothirds-bft/twothirds/internal/adminserver"
-	"github.com/twothirds-bft/twothirds/internal/alarm"
+	"github.com/twothirds-bft/twothirds/internal/base/alarm"
+	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/limits/limitstest"
+	"github.com/twothirds-bft/twothirds/internal/base/limits/limitstest"
 )
 
 func TestConnectionsFitTheDescriptors(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 )
 
 //go:embed openapi.json

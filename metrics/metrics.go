@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/twothirds-bft/twothirds/internal/measure"
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/version"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

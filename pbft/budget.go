@@ -1,7 +1,7 @@
 package pbft
 
 import (
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

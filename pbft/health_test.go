@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/measure"
-	"github.com/twothirds-bft/twothirds/internal/signing/signingtest"
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
+	"github.com/twothirds-bft/twothirds/internal/base/signing/signingtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	memlog "github.com/twothirds-bft/twothirds/storage/memory"
 	"github.com/twothirds-bft/twothirds/storage/wal"

@@ -3,7 +3,7 @@ package pbft
 import (
 	"fmt"
 
-	"github.com/twothirds-bft/twothirds/internal/logstore"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/signing"
-	"github.com/twothirds-bft/twothirds/internal/signing/signingtest"
+	"github.com/twothirds-bft/twothirds/internal/base/signing"
+	"github.com/twothirds-bft/twothirds/internal/base/signing/signingtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/measure"
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/verify"

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/readings"
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
 )
 
 // deadline is an entry in one of two queues. It waits in the first for the readings with which its duration starts, and

@@ -15,8 +15,8 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/client"
-	"github.com/twothirds-bft/twothirds/internal/guidetest"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/guidetest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/readings"
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
 )
 
 // The keys in the database (docs/format.md).

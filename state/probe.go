@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twothirds-bft/twothirds/internal/statedb"
-	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
+	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

@@ -1,6 +1,6 @@
 package state
 
-import "github.com/twothirds-bft/twothirds/internal/extension"
+import "github.com/twothirds-bft/twothirds/internal/base/extension"
 
 // The replica uses these methods to rebuild the state after a fix (spec C6), and to explain failures.
 

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"

@@ -9,10 +9,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
-	"github.com/twothirds-bft/twothirds/internal/setup"
-	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
 	"github.com/twothirds-bft/twothirds/storage"
 )

@@ -5,9 +5,9 @@ import (
 	"io"
 	"sync"
 
-	"github.com/twothirds-bft/twothirds/internal/extension"
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
-	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

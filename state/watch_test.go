@@ -18,7 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/client"
-	"github.com/twothirds-bft/twothirds/internal/setup/setuptest"
+	"github.com/twothirds-bft/twothirds/internal/server/setup/setuptest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"

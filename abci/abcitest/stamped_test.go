@@ -14,7 +14,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/abci/abcitest"
 	"github.com/twothirds-bft/twothirds/adversary"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // stamped is a bank whose proposals begin with their height, time, proposer and state, and with a random text.

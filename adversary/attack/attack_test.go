@@ -14,7 +14,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/attack"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/internal/bug"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // The correct engine withstands every attack: it makes the required decisions, convicts no correct replica, and stays

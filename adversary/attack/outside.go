@@ -100,6 +100,6 @@ var outside = []*Attack{
 			{File: "a73-silent-replier", Want: Want{Burned: none, Latency: 150 * clock.Millisecond}}, {File: "a73-late-replier", Want: Want{Burned: none, Share: 0.6}},
 		},
 		Weak:  []string{"M290", "M291", "M292"},
-		Tests: []string{"client.TestByzantineRepliesFirst", "client.TestTooManyByzantineReplicas", "client.TestResultsAreNotSwapped", "internal/caller.TestRepliesThatDifferAnywhereDoNotMatch"},
+		Tests: []string{"client.TestByzantineRepliesFirst", "client.TestTooManyByzantineReplicas", "client.TestResultsAreNotSwapped", "internal/protocol/caller.TestRepliesThatDifferAnywhereDoNotMatch"},
 	},
 }

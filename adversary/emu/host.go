@@ -5,9 +5,9 @@ import (
 	"math"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/logstore"
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
-	"github.com/twothirds-bft/twothirds/internal/replica/node"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/protocol/node"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"

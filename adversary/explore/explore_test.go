@@ -9,7 +9,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/explore"
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 func run(t *testing.T, w explore.World, o explore.Options) explore.Report {

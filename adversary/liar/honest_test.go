@@ -10,7 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // rough is a scenario in which the first primary pauses and messages are lost until the network heals. The Byzantine
@@ -107,6 +107,6 @@ func TestEverythingIsShown(t *testing.T) {
 // unshown lists the behaviours without such a test, with the reason.
 var unshown = map[string]string{
 	"high-report":   "a report without its certificate is ignored (V2), and no seeded bug removes that check",
-	"false-replies": "no seeded bug removes the client's check for matching replies; internal/caller has its own tests",
+	"false-replies": "no seeded bug removes the client's check for matching replies; internal/protocol/caller has its own tests",
 	"false-parts":   "the same",
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/reads"
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/score"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/internal/bug"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // TestMain acts as the process of a job if the runner started this program as one.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/bug"
-	"github.com/twothirds-bft/twothirds/internal/configfile"
 )
 
 // Table holds all results, one Cell per bug and strategy.

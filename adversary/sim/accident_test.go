@@ -7,7 +7,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // A disruption of 3 s has almost no lasting effect on timeouts. One second later, a crashed primary is replaced as fast

@@ -3,8 +3,8 @@ package sim
 import (
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/internal/reads"
-	"github.com/twothirds-bft/twothirds/internal/watch"
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
+	"github.com/twothirds-bft/twothirds/internal/protocol/watch"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

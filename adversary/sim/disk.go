@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/internal/logstore"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/twothirds-bft/twothirds/internal/reads"
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 )
 
 // TOML encodes the scenario as a scenario file. It omits fields that have their zero value.

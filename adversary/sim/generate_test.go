@@ -12,7 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // A goal sets the length of a run before the faults are drawn. No fault may shorten it, because others depend on it.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/caller"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 )
 
 // outage lets views pass without a decision until timeouts reach a low cap. Then one replica, perhaps the primary, is

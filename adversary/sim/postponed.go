@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/caller"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/internal/ration"
+	"github.com/twothirds-bft/twothirds/internal/base/ration"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/caller"
-	"github.com/twothirds-bft/twothirds/internal/events"
-	"github.com/twothirds-bft/twothirds/internal/reads"
-	"github.com/twothirds-bft/twothirds/internal/watch"
+	"github.com/twothirds-bft/twothirds/internal/lab/events"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
+	"github.com/twothirds-bft/twothirds/internal/protocol/watch"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

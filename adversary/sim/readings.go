@@ -3,7 +3,7 @@ package sim
 import (
 	"cmp"
 
-	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 )
 
 // WithInitialData sets the initial data of the genesis.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/adversary/liar"
-	"github.com/twothirds-bft/twothirds/internal/caller"
-	"github.com/twothirds-bft/twothirds/internal/replica/preference"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
+	"github.com/twothirds-bft/twothirds/internal/protocol/preference"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
-	"github.com/twothirds-bft/twothirds/internal/configfile/configtest"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile/configtest"
 )
 
 func TestScenarioWrittenAgain(t *testing.T) {

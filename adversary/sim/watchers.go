@@ -7,8 +7,8 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/events"
-	"github.com/twothirds-bft/twothirds/internal/watch"
+	"github.com/twothirds-bft/twothirds/internal/lab/events"
+	"github.com/twothirds-bft/twothirds/internal/protocol/watch"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

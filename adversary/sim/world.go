@@ -10,7 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
-	"github.com/twothirds-bft/twothirds/internal/events"
+	"github.com/twothirds-bft/twothirds/internal/lab/events"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"

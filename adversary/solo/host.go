@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/adversary/internal/child"
-	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 )
 
 // The trials in this file move the second replica to another host. They change the whole process, so the first replica

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

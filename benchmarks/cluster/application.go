@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/benchmarks/internal/keyed"
-	"github.com/twothirds-bft/twothirds/internal/faulty"
+	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

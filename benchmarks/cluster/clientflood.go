@@ -3,7 +3,7 @@ package cluster
 import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/inject"
+	"github.com/twothirds-bft/twothirds/internal/lab/inject"
 	"github.com/twothirds-bft/twothirds/transport"
 	"github.com/twothirds-bft/twothirds/transport/memory"
 )

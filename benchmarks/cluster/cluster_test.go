@@ -15,7 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/cluster"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // The test binary also serves as the replica program.

@@ -25,7 +25,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/faulty"
+	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -14,11 +14,11 @@ import (
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
-	"github.com/twothirds-bft/twothirds/internal/harness"
-	"github.com/twothirds-bft/twothirds/internal/inject"
-	"github.com/twothirds-bft/twothirds/internal/record"
-	"github.com/twothirds-bft/twothirds/internal/setup"
-	"github.com/twothirds-bft/twothirds/internal/verdict"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness"
+	"github.com/twothirds-bft/twothirds/internal/lab/inject"
+	"github.com/twothirds-bft/twothirds/internal/lab/verdict"
+	"github.com/twothirds-bft/twothirds/internal/server/record"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
 // deployed is the benchmarks.System of Measure. benchmarks.Run starts it by calling Launch.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
-	"github.com/twothirds-bft/twothirds/internal/harness/network"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness/network"
 )
 
 func TestDeployedNetwork(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/inject"
+	"github.com/twothirds-bft/twothirds/internal/lab/inject"
 	"github.com/twothirds-bft/twothirds/transport"
 	"github.com/twothirds-bft/twothirds/transport/memory"
 	"github.com/twothirds-bft/twothirds/transport/tcp"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
-	"github.com/twothirds-bft/twothirds/internal/inject"
+	"github.com/twothirds-bft/twothirds/internal/lab/inject"
 )
 
 // Replicas implements benchmarks.Faulty.

@@ -11,8 +11,8 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/setup"
-	"github.com/twothirds-bft/twothirds/internal/verdict"
+	"github.com/twothirds-bft/twothirds/internal/lab/verdict"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
 // Running returns a System that only applies load to the running cluster of a genesis.toml. It supports no faults and

@@ -34,7 +34,7 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/compare/adapter"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
-	"github.com/twothirds-bft/twothirds/internal/interrupt"
+	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 )
 
 // options are the command's flags.

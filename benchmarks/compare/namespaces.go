@@ -9,8 +9,8 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/cluster"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/inject"
+	"github.com/twothirds-bft/twothirds/internal/lab/inject"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

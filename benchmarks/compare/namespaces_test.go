@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/harness/network"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness/network"
 )
 
 // TestMain lets the test binary stand in for the program in child processes.

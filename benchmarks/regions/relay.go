@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/harness/network"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness/network"
 )
 
 // Relay forwards TCP connections from replicas and clients to replicas, delays them according to their regions, and

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/harness/network"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness/network"
 )
 
 // echo starts an echo server.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/configfile/configtest"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile/configtest"
 )
 
 func TestResultWrittenAgain(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"unicode"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
-	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 )
 
 // ErrResult is wrapped by errors about files that are not results.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/caller"
-	"github.com/twothirds-bft/twothirds/internal/events"
+	"github.com/twothirds-bft/twothirds/internal/lab/events"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
-	"github.com/twothirds-bft/twothirds/internal/faulty"
+	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

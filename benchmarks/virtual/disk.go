@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
-	"github.com/twothirds-bft/twothirds/internal/logstore"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

@@ -1,7 +1,7 @@
 // Package virtual is not needed by applications. It measures a simulated cluster in virtual time (--class C). One
 // process simulates all machines, and a given seed always produces the same figures.
 //
-// These parts are real: a replica's turn and the execution of a block (internal/replica), with the protocol core and
+// These parts are real: a replica's turn and the execution of a block (internal/protocol), with the protocol core and
 // the session tables, messages and their encoding, message validation and the filter and rations before it, group
 // commit, and the order of work of package pbft (verify, step, sync, release, execute). Time is modelled. Each replica
 // is a machine with some cores, on which jobs run in the order of arrival and take the time that Costs gives. Its disk
@@ -10,8 +10,8 @@
 //
 // The model omits contention within a machine other than for cores (garbage collection is part of the cost of a
 // request), queue overflow, votes that supersede each other in a queue, TCP's windows and losses, and caches. Clients
-// and the load generator cost nothing. They run the real client logic (internal/caller), over links that go down and
-// come up with the replicas' processes.
+// and the load generator cost nothing. They run the real client logic (internal/protocol/caller), over links that go
+// down and come up with the replicas' processes.
 //
 // The figures therefore measure the protocol and the order of work, not the quality of the code. If a single-process
 // cluster is slower than the model's constants explain, the code is waiting or wasting time.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/faulty"
+	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
 )
 
 // fidelity says how much of a run is simulated.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
-	"github.com/twothirds-bft/twothirds/internal/caller"
-	"github.com/twothirds-bft/twothirds/internal/faulty"
+	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 )
 
 // Finding is the effect of faulty members with certain parameters.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/faulty"
+	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

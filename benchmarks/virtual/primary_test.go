@@ -8,8 +8,8 @@ import (
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
-	"github.com/twothirds-bft/twothirds/internal/replica/node"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/internal/protocol/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

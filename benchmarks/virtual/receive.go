@@ -6,7 +6,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/ration"
+	"github.com/twothirds-bft/twothirds/internal/base/ration"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

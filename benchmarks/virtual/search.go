@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
-	"github.com/twothirds-bft/twothirds/internal/faulty"
+	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
 )
 
 // Findings is the outcome of Search.

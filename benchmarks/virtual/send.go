@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
-	"github.com/twothirds-bft/twothirds/internal/dispersal"
+	"github.com/twothirds-bft/twothirds/internal/protocol/dispersal"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"

@@ -1,6 +1,6 @@
 package virtual
 
-import "github.com/twothirds-bft/twothirds/internal/ration"
+import "github.com/twothirds-bft/twothirds/internal/base/ration"
 
 func (r *replica) supply() ration.Supply { return ration.Supply(r.node.Core().Supply()) }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 func play(t *testing.T, cfg virtual.Config, load benchmarks.Load) *benchmarks.Result {

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/backup"
-	"github.com/twothirds-bft/twothirds/internal/genesis"
+	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/backup"
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

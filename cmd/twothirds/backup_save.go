@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/twothirds-bft/twothirds/internal/backup"
-	"github.com/twothirds-bft/twothirds/internal/backup/offline"
-	"github.com/twothirds-bft/twothirds/internal/backup/online"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/interrupt"
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/internal/store/backup"
+	"github.com/twothirds-bft/twothirds/internal/store/backup/offline"
+	"github.com/twothirds-bft/twothirds/internal/store/backup/online"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 

@@ -16,9 +16,9 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks/cluster"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/configfile"
-	"github.com/twothirds-bft/twothirds/internal/faulty"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 // bench is one measurement with its output options.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
-	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 const searchHelp = `--search looks in simulation for the f faulty members that leave the lowest throughput, and for those that make a

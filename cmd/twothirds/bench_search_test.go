@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 func TestSearchPrintsCommandsThatRun(t *testing.T) {

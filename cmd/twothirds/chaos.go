@@ -17,8 +17,8 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/examples/kv"
-	"github.com/twothirds-bft/twothirds/internal/chaos"
-	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/lab/chaos"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 const chaosHelp = `Run real replicas under load through a seeded schedule of faults, and stop at the first violation.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 // written writes the configuration of a new cluster and returns its directory.

@@ -17,7 +17,7 @@ import (
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/examples/kv"
-	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 // dialWithNewKey returns a client of the cluster whose files are in dir.

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/configfile"
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
 // gatewayFile is the content of a gateway.toml.

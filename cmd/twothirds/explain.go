@@ -8,8 +8,8 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/story"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/interrupt"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 )
 
 func explainCommand() *cobra.Command {

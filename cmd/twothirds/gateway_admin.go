@@ -8,8 +8,8 @@ import (
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/examples/kv"
 	"github.com/twothirds-bft/twothirds/examples/kv/gateway"
-	"github.com/twothirds-bft/twothirds/internal/adminserver"
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/metrics"
 )
 

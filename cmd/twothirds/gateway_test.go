@@ -21,7 +21,7 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 )
 
 // The gateway logs once that a replica is unavailable, and once that it has reconnected.

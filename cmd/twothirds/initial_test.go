@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/harness"
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/storage"
 	"github.com/twothirds-bft/twothirds/storage/wal"
 )
@@ -25,7 +25,7 @@ import (
 func TestLog(t *testing.T) {
 	golden, err := filepath.Abs("testdata/log.txt")
 	require.NoError(t, err)
-	whole, err := filepath.Abs("../../internal/logstore/audit/testdata/cluster")
+	whole, err := filepath.Abs("../../internal/server/audit/testdata/cluster")
 	require.NoError(t, err)
 	datadriven.RunTest(t, golden, func(t *testing.T, d *datadriven.TestData) string {
 		switch words := strings.Fields(d.Input); d.Cmd {

@@ -17,8 +17,8 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/examples/kv"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // The commands of docs/members.md replace every founder. A client that runs throughout sees no error and loses no

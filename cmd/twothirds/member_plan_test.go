@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/plan"
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/protocol/plan"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
 func planned(t *testing.T, cluster *setup.Cluster, change func(*plan.Plan) error) *setup.Plan {

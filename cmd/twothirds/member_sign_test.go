@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/plan"
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/protocol/plan"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
 // doubling writes copies of a plan that doubles all powers, in a new testnet.

@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/longtest"
-	"github.com/twothirds-bft/twothirds/internal/loopback"
+	"github.com/twothirds-bft/twothirds/internal/base/loopback"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

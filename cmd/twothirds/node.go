@@ -4,8 +4,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/examples/kv"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/inject"
+	"github.com/twothirds-bft/twothirds/internal/lab/inject"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

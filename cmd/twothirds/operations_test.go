@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/guidetest"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/guidetest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // While the cluster of docs/deployment.md and docs/operations.md runs, it must execute a write after each block of

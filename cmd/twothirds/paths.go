@@ -5,8 +5,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/interrupt"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 )
 
 // pathFlags are the flags that name a file or a directory, in any command.

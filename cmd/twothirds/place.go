@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/harness"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 const placeHelp = `--app names a program that calls twothirds.Main, or the directory of its main package. Arguments after --

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/harness"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 )
 
 const shippedPrometheus = "../../deploy/prometheus"

@@ -16,9 +16,9 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/attack"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/configfile"
-	"github.com/twothirds-bft/twothirds/internal/interrupt"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 )
 
 // scenario returns the scenario that arg names: a seed, a scenario file or a known attack.

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	benchreport "github.com/twothirds-bft/twothirds/benchmarks/report"
-	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 func reportCommand() *cobra.Command {

@@ -19,7 +19,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/score"
 	"github.com/twothirds-bft/twothirds/internal/bug"
-	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 // scoring holds the options of the score command.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/score"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/interrupt"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 )
 
 // figures holds the options of the figures command.

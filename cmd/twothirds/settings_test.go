@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/genesis"
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
 // checked returns the effective settings that --check prints for a file and for its genesis.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/overview"
-	"github.com/twothirds-bft/twothirds/internal/setup"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/overview"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
 // The exit codes of status, beside those of all commands.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/twothirds-bft/twothirds/internal/overview"
+	"github.com/twothirds-bft/twothirds/internal/server/overview"
 )
 
 // statusTable returns the text that status prints: the members, what is wrong with them, and the verdict.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
-	"github.com/twothirds-bft/twothirds/internal/overview"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/overview"
 )
 
 // awaitStatus runs status until it has an exit code and prints all texts. On a busy machine, that may take some tries.

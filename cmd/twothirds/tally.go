@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 // readTally reads a result that simulate wrote with --out.

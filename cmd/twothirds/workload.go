@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/workload"
+	"github.com/twothirds-bft/twothirds/internal/lab/workload"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 const workloadHelp = `--ops and --queries name a file with one operation or query per line. 'exec:COMMAND' reads the output of a

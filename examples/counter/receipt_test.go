@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/harness"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
-	"github.com/twothirds-bft/twothirds/internal/setup/setuptest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness"
+	"github.com/twothirds-bft/twothirds/internal/server/setup/setuptest"
 )
 
 // A program that has only the genesis file verifies a proof after all replicas have stopped. It rejects a forged proof
@@ -75,6 +75,6 @@ func TestCheckIsSmall(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{
-		"internal/durable", "crypto", "internal/configfile", "internal/longhash", "pbft/quorum", "pbft/message", "internal/genesis", "cert", "examples/counter/check",
+		"internal/base/durable", "crypto", "internal/base/configfile", "internal/base/longhash", "pbft/quorum", "pbft/message", "internal/base/genesis", "cert", "examples/counter/check",
 	}, ours)
 }

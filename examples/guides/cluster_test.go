@@ -13,7 +13,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/client"
-	"github.com/twothirds-bft/twothirds/internal/setup/setuptest"
+	"github.com/twothirds-bft/twothirds/internal/server/setup/setuptest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

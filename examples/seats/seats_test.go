@@ -6,7 +6,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary"
 	"github.com/twothirds-bft/twothirds/examples/seats"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

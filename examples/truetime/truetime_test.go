@@ -11,7 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary"
 	"github.com/twothirds-bft/twothirds/agreed"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // Runs the program in virtual time. Timestamps respect causality if each writer waits until its timestamp has passed.

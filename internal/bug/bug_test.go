@@ -17,12 +17,12 @@ const root = "../.."
 // dirs maps each layer to the package that its edits change.
 var dirs = map[bug.Layer]string{
 	bug.Core: "pbft/core", bug.Message: "pbft/message", bug.Quorum: "pbft/quorum", bug.Session: "pbft/session",
-	bug.Verify: "pbft/verify", bug.Shell: "pbft", bug.Log: "storage/wal", bug.Client: "internal/caller", bug.Clock: "clock",
-	bug.Node: "internal/replica/node", bug.Exec: "internal/replica/exec", bug.Transfer: "pbft/transfer",
+	bug.Verify: "pbft/verify", bug.Shell: "pbft", bug.Log: "storage/wal", bug.Client: "internal/protocol/caller", bug.Clock: "clock",
+	bug.Node: "internal/protocol/node", bug.Exec: "internal/protocol/exec", bug.Transfer: "pbft/transfer",
 	bug.Agreed: "agreed", bug.Wall: "clock", bug.TCP: "transport/tcp", bug.Queue: "transport/internal/links", bug.Fence: "fence",
-	bug.Solo: "adversary/solo", bug.Admission: "client", bug.Statements: "internal/replica/statements",
-	bug.Reads: "internal/reads", bug.Watch: "internal/watch", bug.Boot: "pbft/internal/boot", bug.Backup: "internal/backup/online",
-	bug.Dispersal: "internal/dispersal",
+	bug.Solo: "adversary/solo", bug.Admission: "client", bug.Statements: "internal/protocol/statements",
+	bug.Reads: "internal/protocol/reads", bug.Watch: "internal/protocol/watch", bug.Boot: "pbft/internal/boot", bug.Backup: "internal/store/backup/online",
+	bug.Dispersal: "internal/protocol/dispersal",
 }
 
 func TestTable(t *testing.T) {

@@ -34,19 +34,19 @@ const (
 	Message Layer = "message" // pbft/message
 	Quorum  Layer = "quorum"  // pbft/quorum
 	Session Layer = "session" // pbft/session
-	Verify  Layer = "verify"  // pbft/verify and internal/ration
+	Verify  Layer = "verify"  // pbft/verify and internal/base/ration
 	Shell   Layer = "shell"   // pbft
 	Log     Layer = "log"     // storage/wal
-	Client  Layer = "client"  // internal/caller
+	Client  Layer = "client"  // internal/protocol/caller
 	Clock   Layer = "clock"   // the part of clock that the engine's timers use
 
-	Node       Layer = "node"       // internal/replica/node
-	Exec       Layer = "exec"       // internal/replica/exec
+	Node       Layer = "node"       // internal/protocol/node
+	Exec       Layer = "exec"       // internal/protocol/exec
 	Transfer   Layer = "transfer"   // pbft/transfer
-	Statements Layer = "statements" // internal/replica/statements
-	Reads      Layer = "reads"      // internal/reads
-	Watch      Layer = "watch"      // internal/watch
-	Dispersal  Layer = "dispersal"  // internal/dispersal
+	Statements Layer = "statements" // internal/protocol/statements
+	Reads      Layer = "reads"      // internal/protocol/reads
+	Watch      Layer = "watch"      // internal/protocol/watch
+	Dispersal  Layer = "dispersal"  // internal/protocol/dispersal
 )
 
 // The layers around the engine.
@@ -60,7 +60,7 @@ const (
 
 	Admission Layer = "admission" // client, and admission control in pbft
 	Boot      Layer = "boot"      // pbft/internal/boot
-	Backup    Layer = "backup"    // internal/backup/online
+	Backup    Layer = "backup"    // internal/store/backup/online
 )
 
 // Surrounds reports whether a layer is outside the engine. Simulation runs of the engine do not include such a layer,

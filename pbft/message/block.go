@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
-	"github.com/twothirds-bft/twothirds/internal/longhash"
+	"github.com/twothirds-bft/twothirds/internal/base/longhash"
 )
 
 // Version is the protocol version. It is part of every signed byte string.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/internal/longhash"
+	"github.com/twothirds-bft/twothirds/internal/base/longhash"
 )
 
 // RequestType distinguishes operations from an opening, which is the request that opens a session (spec X1).

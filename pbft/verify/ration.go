@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/ration"
+	"github.com/twothirds-bft/twothirds/internal/base/ration"
 	"github.com/twothirds-bft/twothirds/pbft/internal/sleep"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

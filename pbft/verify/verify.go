@@ -21,7 +21,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/ration"
+	"github.com/twothirds-bft/twothirds/internal/base/ration"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"

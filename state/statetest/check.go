@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/adversary/solo"
-	"github.com/twothirds-bft/twothirds/internal/statedb"
-	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
+	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
 )

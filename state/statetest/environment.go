@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/state"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/statedb"
+	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/result"
 )

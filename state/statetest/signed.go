@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/internal/refusals"
+	"github.com/twothirds-bft/twothirds/internal/lab/refusals"
 )
 
 // submission is an operation that a run has executed.

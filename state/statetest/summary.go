@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twothirds-bft/twothirds/internal/refusals"
+	"github.com/twothirds-bft/twothirds/internal/lab/refusals"
 )
 
 // tally is the work that the runs have done, counted on one replica.

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 )
 
 // violation is a rule that the application has broken. A check throws it as a panic, which ends the step.
@@ -75,7 +75,7 @@ func (m *machine) explain(p any) *violation {
 }
 
 // libraryFunction matches the functions that call the application, and those that it calls on a Tx or a Draw.
-var libraryFunction = regexp.MustCompile(`^github\.com/twothirds-bft/twothirds/(state|state/statetest|pbft|internal/statedb|adversary/solo|adversary/sim)\.`)
+var libraryFunction = regexp.MustCompile(`^github\.com/twothirds-bft/twothirds/(state|state/statetest|pbft|internal/store/statedb|adversary/solo|adversary/sim)\.`)
 
 // panicSite returns the innermost lines of a panic outside the runtime and the library, as lines of a report.
 func panicSite() string {

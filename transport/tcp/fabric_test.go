@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/transport"
 	"github.com/twothirds-bft/twothirds/transport/internal/links"
 	"github.com/twothirds-bft/twothirds/transport/transporttest"

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/signing"
+	"github.com/twothirds-bft/twothirds/internal/base/signing"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 

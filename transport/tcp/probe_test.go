@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/signing/signingtest"
+	"github.com/twothirds-bft/twothirds/internal/base/signing/signingtest"
 	"github.com/twothirds-bft/twothirds/transport"
 	"github.com/twothirds-bft/twothirds/transport/transporttest"
 )

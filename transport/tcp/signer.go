@@ -9,7 +9,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/signing"
+	"github.com/twothirds-bft/twothirds/internal/base/signing"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/durable"
+	"github.com/twothirds-bft/twothirds/internal/base/durable"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 // appAddress is where ABCI applications listen by default.

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/longtest"
-	"github.com/twothirds-bft/twothirds/internal/npmtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/npmtest"
 )
 
 func program(t *testing.T, name string, args ...string) (string, error) {

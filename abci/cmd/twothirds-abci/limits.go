@@ -6,7 +6,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci"
 	"github.com/twothirds-bft/twothirds/abci/internal/gateway"
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
-	"github.com/twothirds-bft/twothirds/internal/limits"
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
 )
 
 // fitNode gives JSON-RPC at most half of the descriptors for clients, and returns how many it takes.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/abci"
 	"github.com/twothirds-bft/twothirds/abci/internal/gateway"
-	"github.com/twothirds-bft/twothirds/internal/limits"
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 // ownTerms rewrites the engine's advice, which names fields of pbft.Config and the command twothirds.

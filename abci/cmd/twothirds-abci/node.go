@@ -20,8 +20,8 @@ import (
 	"github.com/twothirds-bft/twothirds/abci"
 	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/abci/internal/home"
-	"github.com/twothirds-bft/twothirds/internal/cli"
-	"github.com/twothirds-bft/twothirds/internal/limits"
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/home"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/durable"
+	"github.com/twothirds-bft/twothirds/internal/base/durable"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

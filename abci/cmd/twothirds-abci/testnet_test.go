@@ -15,7 +15,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 // The members get the keys and the powers of a chain whose files CometBFT has written.

@@ -6,7 +6,7 @@ import (
 	"github.com/cometbft/cometbft/version"
 	"github.com/spf13/cobra"
 
-	"github.com/twothirds-bft/twothirds/internal/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -25,8 +25,8 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
-	"github.com/twothirds-bft/twothirds/internal/loopback"
+	"github.com/twothirds-bft/twothirds/internal/base/loopback"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

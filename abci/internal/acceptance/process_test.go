@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/harness"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 )
 
 // process is one start of a program.

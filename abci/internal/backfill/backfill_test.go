@@ -21,7 +21,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"

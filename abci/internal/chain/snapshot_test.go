@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 func (r *rig) savedState() []byte {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 	"github.com/twothirds-bft/twothirds/abci/internal/relay"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // omitAll gives a mock a real proposer, whose PrepareProposal returns nothing.

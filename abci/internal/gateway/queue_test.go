@@ -20,7 +20,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/relay"
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc/rpctest"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 var falseReports = []relay.Report{

@@ -22,7 +22,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 	"github.com/twothirds-bft/twothirds/abci/internal/node"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
-	"github.com/twothirds-bft/twothirds/internal/loopback"
+	"github.com/twothirds-bft/twothirds/internal/base/loopback"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

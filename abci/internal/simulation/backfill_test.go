@@ -8,7 +8,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/abci/internal/backfill"
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
-	"github.com/twothirds-bft/twothirds/internal/backup"
-	"github.com/twothirds-bft/twothirds/internal/backup/online"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/internal/store/backup"
+	"github.com/twothirds-bft/twothirds/internal/store/backup/online"
 	"github.com/twothirds-bft/twothirds/storage/memory"
 	"github.com/twothirds-bft/twothirds/transport"
 )

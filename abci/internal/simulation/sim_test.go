@@ -36,7 +36,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 var (

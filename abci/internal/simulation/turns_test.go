@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // calm starts a cluster that has no faults. Its links and its application take time.

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/storeprobe"
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 )
 
 // The environment variables that tell a child where to stop and what to do there.

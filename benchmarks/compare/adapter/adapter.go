@@ -23,7 +23,7 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks/compare/kvstore"
 	"github.com/twothirds-bft/twothirds/benchmarks/compare/ledger"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
-	"github.com/twothirds-bft/twothirds/internal/loopback"
+	"github.com/twothirds-bft/twothirds/internal/base/loopback"
 )
 
 // Name is the name of the system in results.

@@ -30,7 +30,7 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/compare/ledger"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
-	"github.com/twothirds-bft/twothirds/internal/loopback"
+	"github.com/twothirds-bft/twothirds/internal/base/loopback"
 )
 
 // startTimeout is the time allowed for all nodes to join consensus. Each first spends 5 s in block sync.

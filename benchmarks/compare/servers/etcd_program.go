@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/twothirds-bft/twothirds/internal/harness"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 )
 
 // currentMinor is the oldest version 3.x of etcd that is measured without a warning.

@@ -14,8 +14,8 @@ import (
 	"github.com/twothirds-bft/twothirds/admin"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/httpgateway"
-	"github.com/twothirds-bft/twothirds/internal/harness"
-	"github.com/twothirds-bft/twothirds/internal/tlsfiles"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness"
+	"github.com/twothirds-bft/twothirds/internal/server/tlsfiles"
 )
 
 // gateway is the process of the twothirds HTTP gateway.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/harness"
-	"github.com/twothirds-bft/twothirds/internal/loopback"
+	"github.com/twothirds-bft/twothirds/internal/base/loopback"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 )
 
 // patience limits each call outside the measurements.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds"
-	"github.com/twothirds-bft/twothirds/internal/interrupt"
+	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 	"github.com/twothirds-bft/twothirds/state"
 )
 

@@ -20,7 +20,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/examples/kv"
 	"github.com/twothirds-bft/twothirds/examples/kv/gateway"
-	"github.com/twothirds-bft/twothirds/internal/loopback"
+	"github.com/twothirds-bft/twothirds/internal/base/loopback"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 

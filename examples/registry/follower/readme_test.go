@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/guidetest"
-	"github.com/twothirds-bft/twothirds/internal/longtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/guidetest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // This test is in the follower's module because the commands build SQLite.

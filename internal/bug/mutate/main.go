@@ -50,14 +50,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/interrupt"
+	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 )
 
 // packages are those that implement the safety rules.
 var packages = []string{
 	"pbft/core", "pbft/message", "pbft/quorum", "pbft/session", "pbft/verify", "pbft/transfer",
-	"internal/recovery", "internal/replica/node", "internal/replica/exec",
-	"storage", "storage/wal", "internal/logstore",
+	"internal/store/recovery", "internal/protocol/node", "internal/protocol/exec",
+	"storage", "storage/wal", "internal/store/logstore",
 	"pbft", "pbft/internal/boot", "pbft/internal/engine", "pbft/internal/statesync",
 }
 

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twothirds-bft/twothirds/internal/lint"
+	"github.com/twothirds-bft/twothirds/internal/dev/lint"
 )
 
 var safetyRule = regexp.MustCompile(`^([NVR]\d+|C1|G[5-9])$`)

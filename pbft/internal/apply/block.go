@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/statesync"
 	"github.com/twothirds-bft/twothirds/pbft/session"

@@ -3,7 +3,7 @@ package apply
 import (
 	"fmt"
 
-	"github.com/twothirds-bft/twothirds/internal/extension"
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/extension"
-	"github.com/twothirds-bft/twothirds/internal/readings"
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
 )
 
 // timekeeper is the extension of an application on package state.

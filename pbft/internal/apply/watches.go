@@ -1,7 +1,7 @@
 package apply
 
 import (
-	"github.com/twothirds-bft/twothirds/internal/reads"
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/backup"
-	"github.com/twothirds-bft/twothirds/internal/recovery"
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/store/backup"
+	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/twothirds-bft/twothirds/internal/recovery"
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/statesync"
 	"github.com/twothirds-bft/twothirds/pbft/message"

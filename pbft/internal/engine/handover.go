@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/twothirds-bft/twothirds/internal/replica/node"
+	"github.com/twothirds-bft/twothirds/internal/protocol/node"
 )
 
 // handover connects HandOver with the loop.

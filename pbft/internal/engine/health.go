@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/measure"
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/pbft/internal/health"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 )

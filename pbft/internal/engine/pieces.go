@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/dispersal"
+	"github.com/twothirds-bft/twothirds/internal/protocol/dispersal"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/dispersal"
+	"github.com/twothirds-bft/twothirds/internal/protocol/dispersal"
 )
 
 // Spec P4.

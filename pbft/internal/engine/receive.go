@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/twothirds-bft/twothirds/internal/signing"
+	"github.com/twothirds-bft/twothirds/internal/base/signing"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/memsize"

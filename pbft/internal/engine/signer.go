@@ -9,7 +9,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/signing"
+	"github.com/twothirds-bft/twothirds/internal/base/signing"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/confirm"
-	"github.com/twothirds-bft/twothirds/internal/replica/node"
+	"github.com/twothirds-bft/twothirds/internal/protocol/confirm"
+	"github.com/twothirds-bft/twothirds/internal/protocol/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
 	"github.com/twothirds-bft/twothirds/pbft/verify"

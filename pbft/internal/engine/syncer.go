@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
-	"github.com/twothirds-bft/twothirds/internal/replica/node"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/protocol/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/health"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"

@@ -1,7 +1,7 @@
 package engine
 
 import (
-	"github.com/twothirds-bft/twothirds/internal/ration"
+	"github.com/twothirds-bft/twothirds/internal/base/ration"
 	"github.com/twothirds-bft/twothirds/pbft/internal/sleep"
 )
 

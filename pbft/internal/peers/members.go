@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/addrbook"
+	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )

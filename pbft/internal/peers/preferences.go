@@ -3,7 +3,7 @@ package peers
 import (
 	"sync"
 
-	"github.com/twothirds-bft/twothirds/internal/replica/preference"
+	"github.com/twothirds-bft/twothirds/internal/protocol/preference"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )

@@ -3,7 +3,7 @@ package peers
 import (
 	"sync"
 
-	"github.com/twothirds-bft/twothirds/internal/dispersal"
+	"github.com/twothirds-bft/twothirds/internal/protocol/dispersal"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/logstore"
-	"github.com/twothirds-bft/twothirds/internal/recovery"
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
 	"github.com/twothirds-bft/twothirds/pbft/message"

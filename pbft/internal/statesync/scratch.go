@@ -6,9 +6,9 @@ import (
 	"io"
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/internal/panics"
-	"github.com/twothirds-bft/twothirds/internal/recovery"
-	"github.com/twothirds-bft/twothirds/internal/replica/exec"
+	"github.com/twothirds-bft/twothirds/internal/base/panics"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"

@@ -1,0 +1,116 @@
+// Package genesis reads a genesis.toml, which lists the members of a cluster and the settings that they share. It does
+// not import the engine, so a program that only verifies proofs stays small.
+package genesis
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+
+	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/quorum"
+)
+
+// File is the content of a genesis.toml. Everything except the addresses is part of the cluster id. The omitzero keys
+// are unknown to older releases, which reject a file that has one.
+type File struct {
+	Name     string `toml:"name"`
+	Interval uint64 `toml:"interval" comment:"blocks between checkpoints"`
+	Unsigned bool   `toml:"unsigned" comment:"true: clients do not sign requests, so a Byzantine primary can impersonate any client"`
+	Level    uint32 `toml:"level,omitzero" comment:"feature level of the first block; a release without that level cannot read this file"`
+
+	OpBytes       int    `toml:"op_bytes,omitzero" default:"65536" comment:"maximum size of an operation"`
+	BlockBytes    int    `toml:"block_bytes,omitzero" default:"1048576" comment:"maximum size of a block"`
+	Sessions      int    `toml:"sessions,omitzero" default:"4096" comment:"maximum number of client sessions; a new session can evict an idle one"`
+	SessionWindow uint64 `toml:"session_window,omitzero" default:"1024" comment:"maximum number of operations in flight per session"`
+	ReplyBytes    int    `toml:"reply_bytes,omitzero" default:"67108864" comment:"size of the cache of results for retransmitted requests"`
+
+	InitialData string `toml:"initial_data,omitempty" comment:"for the application; it cannot change"`
+
+	Members []Member `toml:"member"`
+	Origin  *Origin  `toml:"origin"`
+}
+
+// Member is one replica in genesis.toml.
+type Member struct {
+	ID      uint32             `toml:"id"`
+	Key     string             `toml:"key" comment:"Ed25519 public key"`
+	Power   uint64             `toml:"power"`
+	Address configfile.Address `toml:"address"`
+}
+
+var rules = configfile.Rules{
+	"interval": configfile.Bounds(1, message.IntervalMax).And(configfile.Need), "member": configfile.Need, "member.id": configfile.Need,
+	"member.key": configfile.Need, "member.power": configfile.Bounds[int64](1, quorum.PowerMax).And(configfile.Need), "member.address": configfile.Need,
+	"block_bytes": configfile.Bounds(1, 2<<20), "level": configfile.Bounds(0, int64(message.NewestLevel())),
+}
+
+// ReadFile decodes a configuration file into a struct.
+func ReadFile(path string, rules configfile.Rules, into any) (*configfile.TOML, error) {
+	b, err := configfile.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		if dir, err := os.Getwd(); err == nil && !filepath.IsAbs(path) {
+			path += " in " + dir
+		}
+		return nil, &configfile.Error{What: path + " does not exist; check the path, or restore the file from a backup; to create a new cluster, run 'twothirds testnet --out DIR'"}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return configfile.ReadTOML(path, b, rules, into)
+}
+
+// Read reads a genesis.toml. It also returns the members' addresses by public key. Replicas and clients pass further
+// rules in more, and a check that records further errors. Both may be nil.
+func Read(path string, more configfile.Rules, check func(message.Genesis, []Member, *configfile.TOML)) (message.Genesis, map[crypto.PublicKey]string, error) {
+	all := maps.Clone(rules)
+	maps.Copy(all, more)
+	var f File
+	about, err := ReadFile(path, all, &f)
+	if err != nil {
+		return message.Genesis{}, nil, err
+	}
+	g := message.Genesis{
+		Name: f.Name, Interval: message.Seq(f.Interval), Unsigned: f.Unsigned, OpBytes: f.OpBytes, BlockBytes: f.BlockBytes,
+		Sessions: f.Sessions, SessionWindow: f.SessionWindow, ReplyBytes: f.ReplyBytes, Level: f.Level, Origin: f.Origin.parse(about),
+		InitialData: f.InitialData,
+	}
+	if err := message.CheckInitialData(g.InitialData); err != nil {
+		about.Wrong("initial_data", "initial_data: %v", err)
+	}
+	if check != nil {
+		check(g, f.Members, about)
+	}
+	addresses := make(map[crypto.PublicKey]string)
+	ids := make(map[uint32]bool)
+	for i, m := range f.Members {
+		at := fmt.Sprintf("member[%d]", i)
+		key, err := crypto.ReadPublic(m.Key)
+		if err != nil {
+			about.Wrong(at+".key", "member %d: key: %v", m.ID, err)
+		}
+		if m.Address.Host() == "" {
+			about.Wrong(at+".address", "member %d: address = %q: missing host; add the name or IP address at which the other members reach this replica", m.ID, m.Address)
+		}
+		if ids[m.ID] {
+			about.Wrong(at+".id", "member %d is listed twice; give each member its own id", m.ID)
+		}
+		if _, twice := addresses[key]; twice && err == nil {
+			about.Wrong(at+".key", "member %d: key: another member has the same key; give each member its own", m.ID)
+		}
+		ids[m.ID], addresses[key] = true, string(m.Address)
+		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(m.ID), Key: key, Power: m.Power})
+	}
+	if err := about.Err(); err != nil {
+		return g, nil, err
+	}
+	if _, _, err := g.Cluster(); err != nil {
+		return g, nil, &configfile.Error{File: path, What: err.Error()}
+	}
+	return g, addresses, nil
+}

@@ -1,0 +1,154 @@
+package lint
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// The rule: where the manual lists what the code or a release defines, the list is complete.
+
+// quotedKey matches a configuration key or a table's name on a page.
+const quotedKey = "`\\[*(\\w+)\\]*`"
+
+// configFiles has the struct that defines each file's keys, under every name that it has had in a release. The order is
+// that of the columns in the table for downgrades.
+var configFiles = []struct{ name, structs string }{
+	{"node.toml", "NodeFile|nodeFile"},
+	{"gateway.toml", "gatewayFile"},
+	{"genesis.toml", "File|Member|genesisFile|memberFile"},
+}
+
+// configSources lists the files that declare those structs, under every path that they have had in a release.
+var configSources = []string{
+	"cmd/twothirds/config.go",
+	"internal/server/setup/node.go", "internal/setup/node.go",
+	"internal/base/genesis/genesis.go", "internal/genesis/genesis.go",
+}
+
+// captures returns the first group of each match.
+func captures(pattern, text string) (list []string) {
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		list = append(list, m[1])
+	}
+	return list
+}
+
+// sourceOf concatenates the Go files that match the patterns, except tests.
+func sourceOf(t *testing.T, patterns ...string) string {
+	t.Helper()
+	var b strings.Builder
+	for _, f := range tree(t) {
+		for _, pattern := range patterns {
+			if ok, _ := path.Match(pattern, f.path); ok && f.source() {
+				b.Write(f.src)
+			}
+		}
+	}
+	return b.String()
+}
+
+// tableRows returns the cells of the tables between a heading and the next one.
+func tableRows(t *testing.T, name, title string) (rows [][]string) {
+	t.Helper()
+	_, text, found := strings.Cut(pageText(t, name), "# "+title+"\n")
+	require.True(t, found, "%s has no heading %q", name, title)
+	text, _, _ = strings.Cut(text, "\n##")
+	for _, row := range captures(`(?m)^\| (.*) \|$`, text) {
+		rows = append(rows, regexp.MustCompile(` *\| *`).Split(row, -1))
+	}
+	return rows
+}
+
+// firstColumn returns what pattern captures in the first cell of each row.
+func firstColumn(rows [][]string, pattern string) (list []string) {
+	for _, row := range rows {
+		list = append(list, captures(pattern, row[0])...)
+	}
+	return list
+}
+
+func tomlKeys(t *testing.T, src, structs string) []string {
+	t.Helper()
+	bodies := captures(`(?ms)^type (?:`+structs+`) struct \{(.*?)^\}`, src)
+	require.NotEmpty(t, bodies, "none of %v declares %s", configSources, structs)
+	return captures(`toml:"(\w+)`, strings.Join(bodies, ""))
+}
+
+func TestManualListsKeys(t *testing.T) {
+	for _, c := range configFiles {
+		listed := firstColumn(tableRows(t, "docs/configuration.md", c.name), quotedKey)
+		require.ElementsMatch(t, tomlKeys(t, sourceOf(t, configSources...), c.structs), listed, "docs/configuration.md: %s", c.name)
+	}
+}
+
+// Each row of the table for downgrades has the keys that the next release has added.
+func TestManualListsKeysOfReleases(t *testing.T) {
+	changelog := pageText(t, "CHANGELOG.md")
+	rows := tableRows(t, "docs/operations.md", "Go back to an older release")[1:]
+	require.Equal(t, captures(`(?m)^## (\S+) \(commit`, changelog), firstColumn(rows, `(.+)`))
+	newer := sourceOf(t, configSources...)
+	for i, commit := range captures(`(?m)^## \S+ \(commit (\w+)\)`, changelog) {
+		// Unlike git show, git grep ignores the files that a release does not have.
+		older, err := exec.Command("git", append([]string{"-C", root, "grep", "-h", "--no-line-number", "--no-color", "^", commit, "--"}, configSources...)...).Output()
+		if err != nil && os.Getenv("CI") == "" {
+			t.Skipf("cannot read commit %s; fetch the history with 'git fetch --unshallow': %v", commit, err)
+		}
+		require.NoError(t, err, "read commit %s", commit)
+		for k, c := range configFiles {
+			known := tomlKeys(t, string(older), c.structs)
+			added := slices.DeleteFunc(tomlKeys(t, newer, c.structs), func(key string) bool { return slices.Contains(known, key) })
+			require.ElementsMatch(t, added, captures(quotedKey, rows[i][1+k]), "docs/operations.md: the keys of %s that release %s does not know", c.name, rows[i][0])
+		}
+		newer = string(older)
+	}
+}
+
+func TestManualListsLevels(t *testing.T) {
+	var levels []string
+	for level := range int(message.NewestLevel()) + 1 {
+		levels = append(levels, strconv.Itoa(level))
+	}
+	require.Equal(t, levels, firstColumn(tableRows(t, "docs/operations.md", "Feature levels"), `(\d+)`))
+}
+
+func TestManualListsErrors(t *testing.T) {
+	for source, names := range map[string]string{"client/*": "docs/client.md docs/events.md", "cert/*": "docs/certified-results.md", "fence/*": "docs/fencing.md"} {
+		declared := captures(`(?m)^(?:var |\t)(Err\w+) += `, sourceOf(t, source))
+		require.NotEmpty(t, declared, source)
+		var listed []string
+		for name := range strings.FieldsSeq(names) {
+			listed = append(listed, captures(`\b(Err\w+)`, pageText(t, name))...)
+		}
+		require.Subset(t, listed, declared, names)
+	}
+}
+
+// The index lists every decision record, and if one supersedes another, each links to the other.
+func TestManualListsDecisions(t *testing.T) {
+	var index []string
+	for _, f := range tree(t) {
+		name := path.Base(f.path)
+		if f.dir() != "docs/adr" || name == "README.md" {
+			continue
+		}
+		title, text, _ := strings.Cut(strings.TrimPrefix(string(f.src), "# "), "\n")
+		index = append(index, fmt.Sprintf("[%s](%s)", title, name))
+		for _, sentence := range captures(`(?s)supersede(.*?)\.\s`, text) {
+			for _, other := range captures(`\]\((\d[\w-]+\.md)\)`, sentence) {
+				require.Contains(t, pageText(t, "docs/adr/"+other), "("+name+")", "%s must link back to %s", other, name)
+			}
+		}
+	}
+	require.Equal(t, index, captures(`(?m)^- (\[\d.*)`, pageText(t, "docs/adr/README.md")))
+}

@@ -1,0 +1,143 @@
+package replicasim
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	kv "github.com/twothirds-bft/twothirds/state"
+)
+
+// This file has the deadlines and migrations of the application on package state (spec X16, X17).
+
+const (
+	reachDeadline        = "(deadline)"
+	reachFailedMigration = "(operation after a failed migration)"
+
+	holdPrefix = "hold/"
+)
+
+var holdTimes = []time.Duration{0, time.Second, 5 * time.Second, time.Minute}
+
+// hold lets every third operation of a client set a deadline, and some others cancel one.
+func (s *store) hold(tx *kv.Tx, e entry) {
+	c := s.model.cluster
+	if !c.config.Holds || e.ID == 0 {
+		return
+	}
+	s.checkVersion(tx)
+	if name := string(firstHold(&tx.View)); e.Position%9 == 1 && name != "" {
+		tx.Delete(name)
+		tx.CancelDeadline(name)
+	}
+	if e.Position%3 != 0 {
+		return
+	}
+	name := fmt.Sprint(holdPrefix, e.Block, "/", e.Position)
+	d := holdTimes[int(e.Position)%len(holdTimes)]
+	tx.Set(name, []byte(d.String()))
+	tx.SetDeadlineAfter(name, d)
+	if origin := c.genesis.Origin; origin == nil || e.Block > origin.Block {
+		c.heldSince.LoadOrStore(name, time.Now())
+	}
+}
+
+func (s *store) expire(tx *kv.Tx, name string) error {
+	c := s.model.cluster
+	d, err := time.ParseDuration(string(tx.Get(name)))
+	if err != nil {
+		c.fail("deadline", "%s has run twice, or after it was canceled", name)
+	}
+	if since, ok := c.heldSince.Load(name); ok && time.Since(since.(time.Time)) < d {
+		c.fail("deadline", "%s has expired after %v instead of %v", name, time.Since(since.(time.Time)), d)
+	}
+	tx.Delete(name)
+	c.reach(reachDeadline)
+	return nil
+}
+
+func firstHold(v *kv.View) []byte {
+	for name := range v.Prefix(holdPrefix) {
+		return []byte(name)
+	}
+	return nil
+}
+
+func (s *store) noteHolds() {
+	first, _ := s.Store.Query(pbft.Query{Data: []byte(holdPrefix)}) // dump does not fail
+	s.holding.Store(first != nil)
+}
+
+func (n *node) holding() bool {
+	p := n.running()
+	return !n.byzantine && p != nil && p.store != nil && p.store.holding.Load()
+}
+
+// migrate fails in every other block, so that a trial may fail, and so may a migration whose trials have succeeded.
+func (s *store) migrate(tx *kv.Tx) error {
+	if !s.model.cluster.config.Holds {
+		return nil
+	}
+	tx.Set("version", fmt.Append(nil, tx.Version()))
+	if tx.Version() > 0 && tx.Block()%2 == 0 {
+		return errors.New("the block is even")
+	}
+	return nil
+}
+
+func (s *store) checkVersion(tx *kv.Tx) {
+	c := s.model.cluster
+	if got := string(tx.Get("version")); got != fmt.Sprint(tx.Version()) {
+		c.fail("migration", "version %d runs on the state of version %s", tx.Version(), got)
+	}
+	if tx.Version() < tx.TargetVersion() {
+		c.reach(reachFailedMigration)
+	}
+}
+
+func isReading(op pbft.Op) bool {
+	_, ok := readings.Parse(op.Data)
+	return ok && op.Members.IndexOfKey(op.Client) >= 0
+}
+
+// wall is a clock whose interval has these offsets from the true time.
+type wall struct{ earliest, latest time.Duration }
+
+func (w wall) Now() (clock.Interval, error) {
+	now := time.Now().UTC()
+	return clock.Interval{Earliest: now.Add(w.earliest), Latest: now.Add(w.latest)}, nil
+}
+
+const year = 365 * 24 * time.Hour
+
+// falseWalls try to end all holds at once, to start them a year early, and to start them a year late.
+var falseWalls = []wall{{year, year}, {-year, -year}, {-year, year}}
+
+func (n *node) wall() wall {
+	if n.byzantine {
+		return falseWalls[n.cluster.config.Seed/4%uint64(len(falseWalls))]
+	}
+	return wall{-time.Duration(n.id) * time.Millisecond, time.Millisecond}
+}
+
+func TestFalseClocksMoveNoDeadline(t *testing.T) {
+	load := action{Do: "load", N: 6}
+	for i := range falseWalls {
+		s := schedule{config{
+			Seed: uint64(4 * i), Replicas: 4, Interval: 8, Segment: 4 << 10, Level: message.NewestLevel(), App: appStore, Holds: true,
+			Byzantine: []int{0}, Behaviour: "censor",
+		}, []action{load, {Do: "wait", Ms: 150_000}, load, {Do: "power-failure", On: []int{1, 2, 3}}}}
+
+		r := run(t, s)
+
+		require.True(t, passed(t, s, r))
+		require.Positive(t, r.reached[reachDeadline])
+	}
+}

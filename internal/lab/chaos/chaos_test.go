@@ -1,0 +1,184 @@
+package chaos
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/examples/kv"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/internal/lab/harness"
+	"github.com/twothirds-bft/twothirds/internal/lab/verdict"
+	"github.com/twothirds-bft/twothirds/internal/server/statuspage"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/wire"
+)
+
+// variant makes the test binary a replica.
+const variant = "CHAOS_TEST_VARIANT"
+
+func TestMain(m *testing.M) {
+	switch v := os.Getenv(variant); {
+	case v == "":
+		os.Exit(m.Run())
+	case v == "stops", v == "bad log" && os.Args[1] == "log":
+		fmt.Println("out of luck")
+		os.Exit(1)
+	}
+	twothirds.Main(func(string) (pbft.Config, error) {
+		store, err := kv.New(kv.Config{})
+		if os.Getenv(variant) == "pid" {
+			return pbft.Config{Application: pidApp{}}, nil
+		}
+		return pbft.Config{Application: store}, err
+	})
+}
+
+// pidApp is not deterministic, and has no snapshots.
+type pidApp struct{}
+
+func (pidApp) Digest() pbft.Digest { return pbft.Digest{1} }
+
+func (pidApp) Execute(b *pbft.Block) (results [][]byte) {
+	for range b.Ops {
+		results = append(results, fmt.Append(nil, os.Getpid()))
+	}
+	return results
+}
+
+func testConfig(t *testing.T, v string) Config {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no SIGTERM")
+	}
+	op := func(context.Context) ([]byte, error) {
+		return kv.Append(nil, kv.Set, []byte("key"), make([]byte, 16<<10))
+	}
+	return Config{
+		Cluster: harness.Config{Place: harness.Place{Dir: t.TempDir()}, Env: []string{variant + "=" + v}, Testnet: Stress},
+		Load:    Operations(op, nil), Rate: 200, Out: t.Output(), Faults: []Kind{Crash}, Rounds: 1, Patience: 8 * time.Minute,
+	}
+}
+
+func TestCorrectApplicationPasses(t *testing.T) {
+	longtest.Only(t)
+	cfg := testConfig(t, "correct")
+	cfg.Script = &Script{Replicas: 4, Round: Round{
+		{Kind: Break, Victims: []int{3}},
+		{Kind: Crash, Victims: []int{1, 2}, Startup: 20 * time.Millisecond},
+		{Kind: Crash, Victims: upTo(4)},
+		{Kind: Stop, Victims: []int{3}}, // its process has only just begun
+		{Kind: Amnesia, Victims: []int{2}},
+	}}
+	r, err := Run(t.Context(), cfg)
+	require.NoError(t, err)
+	require.Equal(t, []int{1, 1, 1 + 2*2 + 4 + 4, 5}, []int{r.Transfers, r.Comparisons, r.Verified, len(r.Logs)})
+	require.Greater(t, r.Compared, r.Blocks)
+	require.Empty(t, r.Unchecked)
+	require.Nil(t, r.Work, "the application is not on package state")
+	require.Equal(t, "Passed: no violation was found", r.Verdict())
+	left, err := os.ReadDir(cfg.Cluster.Place.Dir)
+	require.NoError(t, err)
+	require.Empty(t, left)
+}
+
+func TestFaultyProgramFails(t *testing.T) {
+	longtest.Only(t)
+	for v, want := range map[string]string{
+		"stops": "(?s)stopped by itself.*out of luck", "bad log": "(?s)'log verify' rejects.*out of luck", "pid": verdict.ErrResults.Error(),
+	} {
+		t.Run(v, func(t *testing.T) {
+			r, err := Run(t.Context(), testConfig(t, v))
+			require.Regexp(t, want, err)
+			require.DirExists(t, r.Kept)
+		})
+	}
+}
+
+func TestBreakNeedsSnapshots(t *testing.T) {
+	cfg := testConfig(t, "pid")
+	cfg.Faults = []Kind{Break}
+	r, err := Run(t.Context(), cfg)
+	require.ErrorContains(t, err, "does not implement pbft.Snapshotter")
+	require.Nil(t, r)
+}
+
+func TestOnlyFaultyReplicasAreExcused(t *testing.T) {
+	vote := &message.Prepare{Sig: make([]byte, 64)}
+	raw, err := wire.AppendEvidence(nil, &message.Evidence{Kind: message.EvidenceBase, Culprit: 1, First: vote, Second: vote})
+	require.NoError(t, err)
+	for want, event := range map[string]func(*runner){
+		"has become a learner": func(r *runner) { r.inspect(&statuspage.Report{Replica: 1, Learner: "lost"}) },
+		"conflicting messages": func(r *runner) { r.inspect(&statuspage.Report{Evidence: []string{hex.EncodeToString(raw)}}) },
+		"stopped by itself":    func(r *runner) { r.exited(1, errors.New("exit status 1")) },
+	} {
+		var failure error
+		r := &runner{replicas: make([]replica, 4), fail: func(err error) { failure = err }}
+		r.replicas[1].faulty.Store(true)
+		event(r)
+		require.NoError(t, failure)
+		r.replicas[1].faulty.Store(false)
+		event(r)
+		require.ErrorContains(t, failure, want)
+	}
+}
+
+func TestServiceNeedsANewOperation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &runner{ctx: t.Context(), cfg: Config{Patience: 2 * time.Second}, meter: meter{began: time.Now()}}
+		time.AfterFunc(time.Second, func() { r.meter.add(0, nil) })
+		require.ErrorContains(t, r.awaitService(), "timed out")
+		time.AfterFunc(time.Second, func() { r.meter.add(r.meter.now(), nil) })
+		require.NoError(t, r.awaitService())
+		require.Equal(t, []Second{{}, {1, time.Second, time.Second}, {}}, r.meter.seconds)
+		require.Equal(t, 2*time.Second+pollEvery, r.meter.read().pause)
+	})
+}
+
+func TestVerdictAdmitsAMissingRecord(t *testing.T) {
+	s, err := verdict.New().Check()
+	require.NoError(t, err)
+	require.Contains(t, (&Result{Summary: s}).Verdict(), "were not checked")
+}
+
+func TestCutLinks(t *testing.T) {
+	for want, a := range map[string]*action{
+		"02 03 12 13 20 21 30 31 ": {Fault: Fault{Kind: Partition}, ids: []int{0, 1}},
+		"10 12 13 ":                {Fault: Fault{Kind: OneWay, OneWay: true}, ids: []int{1}},
+		"02 20 ":                   {Fault: Fault{Kind: Bridge}, ids: []int{0}, others: []int{2}},
+		"":                         {Fault: Fault{Kind: Crash}, ids: []int{0}},
+	} {
+		r, cut := &runner{replicas: make([]replica, 3), active: []*action{a, {Fault: Fault{Kind: SlowLinks}, ids: upTo(3)}}}, ""
+		for from, links := range r.conditions().Links {
+			for to, link := range links {
+				if link.Cut {
+					cut += fmt.Sprintf("%d%d ", from, to)
+				}
+			}
+		}
+		require.Equal(t, want, cut)
+	}
+}
+
+func TestReportIsBoundedText(t *testing.T) {
+	const hostile = "</pre></title><script>"
+	r := Result{
+		Failure: errors.New(hostile), Events: []Event{{Kind: viewChange, Text: hostile}}, Seconds: []Second{{}},
+		Logs: []Log{newLog(0, strings.Repeat("x", 4*logMax)+hostile)},
+	}
+	var page strings.Builder
+	require.NoError(t, r.WriteHTML(&page, hostile))
+	require.Equal(t, 5, strings.Count(page.String(), "&lt;script&gt;"))
+	require.NotRegexp(t, "<script|NaN|Inf", page.String())
+	require.Less(t, page.Len(), 2*logMax)
+}

@@ -1,0 +1,88 @@
+package watch
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+func inGeneration(again uint64, legacy bool, letters string) message.Events {
+	m := events(letters)
+	m.Reason = reads.Generation{Again: again, Legacy: legacy}.Encode()
+	return m
+}
+
+// Whatever a faulty member says about its generation, and whenever, the correct members decide the outcome (spec W6).
+func TestLiesAboutTheGeneration(t *testing.T) {
+	lies := []message.Events{events("a"), events("b"), {Refusal: message.WatchFailed}}
+	for _, again := range []uint64{0, 1, 2, math.MaxUint64} {
+		for _, letters := range []string{"", "a", "b"} {
+			lies = append(lies, inGeneration(again, false, letters), inGeneration(again, true, letters))
+		}
+	}
+	before, fixed := inGeneration(0, false, "a"), inGeneration(1, false, "b")
+	release04, upgraded, joined := events("a"), inGeneration(1, true, "a"), inGeneration(1, false, "a")
+	first, second := Fetch{Pinned: true}, Fetch{Pinned: true, Again: 1}
+	type three = [3]message.Events
+	for name, tc := range map[string]struct {
+		fetch   Fetch
+		correct three
+		outcome Outcome
+		letters string
+		stamps  []uint64
+	}{
+		"no recovery":        {first, three{before, before, before}, Confirmed, "a", []uint64{0}},
+		"one is fixed":       {first, three{fixed, before, before}, Confirmed, "a", []uint64{0}},
+		"all are fixed":      {first, three{fixed, fixed, fixed}, Withdrawn, "", []uint64{0}},
+		"old cursor checked": {Fetch{Pinned: true, Survey: true}, three{fixed, fixed, fixed}, Withdrawn, "", []uint64{0}},
+		"one is not fixed":   {second, three{before, fixed, fixed}, Confirmed, "b", []uint64{1}},
+		"none is fixed":      {second, three{before, before, before}, Open, "", []uint64{0}},
+		"from the beginning": {Fetch{}, three{fixed, fixed, fixed}, Confirmed, "b", []uint64{1}},
+		"last event":         {Fetch{Survey: true}, three{fixed, fixed, fixed}, Confirmed, "", []uint64{1}},
+		"release 0.4":        {Fetch{}, three{release04, release04, release04}, Confirmed, "a", []uint64{0}},
+		"downgrade":          {second, three{release04, release04, upgraded}, Confirmed, "a", []uint64{1}},
+		"legacy cursor":      {first, three{joined, upgraded, upgraded}, Confirmed, "a", []uint64{0, 1}},
+	} {
+		for _, lie := range lies {
+			for turn := range 4 { // with the last, the faulty member is silent
+				r := newRig(t)
+				x := r.submit(tc.fetch)
+				for i, answer := range tc.correct {
+					if i == turn {
+						r.answer(lie, 3)
+					}
+					r.answer(answer, i)
+				}
+				require.Equal(t, tc.outcome, x.Outcome, "%s, with %+v", name, lie)
+				require.Equal(t, tc.letters, letters(x), "%s, with %+v", name, lie)
+				require.Contains(t, tc.stamps, x.Generation, "%s, with %+v", name, lie)
+			}
+		}
+	}
+}
+
+func TestLegacyCursorGetsItsGeneration(t *testing.T) {
+	r := newRig(t)
+	x := r.submit(Fetch{Pinned: true})
+	r.answer(inGeneration(2, true, "a"), 0, 1)
+	require.EqualValues(t, 2, x.Generation)
+}
+
+// The streams of a gateway share one Watcher, whatever their cursors are.
+func TestGenerationsShareNothing(t *testing.T) {
+	r := newRig(t)
+	future := r.submit(Fetch{Pinned: true, Again: 2})
+	past := r.submit(Fetch{Pinned: true, After: 9})
+	present := r.submit(Fetch{Pinned: true, Again: 1})
+	r.submit(Fetch{Pinned: true, Again: 1, After: 1})
+
+	r.answer(inGeneration(1, false, "a"), 0, 1, 2, 3)
+	require.Equal(t, Open, future.Outcome)
+	require.Equal(t, Withdrawn, past.Outcome)
+	require.Equal(t, "a", letters(present))
+	require.EqualValues(t, 1, r.asked[0].After)
+}

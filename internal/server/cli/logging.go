@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
+)
+
+// LogFlags are the flags --log-format and --log-level of a server.
+type LogFlags struct{ setup.Logging }
+
+// Add declares the flags. If the log is JSON, the error with which the command ends is logged as JSON too.
+func (l *LogFlags) Add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&l.Format, "log-format", "", "text or json (default: log_format in the configuration, or text)")
+	cmd.Flags().StringVar(&l.Level, "log-level", "", "debug, info, warn or error (default: log_level in the configuration, or info)")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if key, what := l.Mistake(); key != "" {
+			return &ExitError{ExitUsage, fmt.Sprintf("--%s %s", strings.ReplaceAll(key, "_", "-"), what)}
+		}
+		err := run(cmd, args)
+		if err == nil || err.Error() == "" || !l.JSON() {
+			return err
+		}
+		l.LoggerTo(cmd.ErrOrStderr()).Error("exiting", "err", err.Error())
+		if e, ok := errors.AsType[*ExitError](err); ok {
+			return &ExitError{Code: e.Code}
+		}
+		return &ExitError{Code: ExitFailed}
+	}
+}
+
+// Merge combines the flags with the settings of a file, and stores the result in both. The flags take precedence.
+func (l *LogFlags) Merge(format, level *string) {
+	l.Logging = setup.Logging{Format: cmp.Or(l.Format, *format), Level: cmp.Or(l.Level, *level)}.WithDefaults()
+	*format, *level = l.Format, l.Level
+}

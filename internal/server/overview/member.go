@@ -1,0 +1,161 @@
+package overview
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/transport"
+)
+
+// Limits on what a replica reports.
+const (
+	applicationSlow  = time.Second
+	applicationStuck = 10 * time.Second
+)
+
+func describe(m message.Member, address string, h *message.Health) Member {
+	out := Member{Replica: m.ID, Address: printable(address), Power: m.Power, Role: "voter"}
+	if m.Power == 0 {
+		out.Role = "observer"
+	}
+	if h == nil {
+		return out
+	}
+	if h.Learner {
+		out.Role = "learner"
+	}
+	out.Report = &Report{
+		Epoch: h.Epoch, View: h.View, Decided: h.Decided, Executed: h.Executed, Margin: h.Margin, Condition: core.Condition(h.Condition).String(),
+		Program: printable(h.Program), Level: h.Level, LevelSupported: h.LevelSupported,
+		Application: h.Application, ApplicationSupported: h.ApplicationSupported,
+	}
+	return out
+}
+
+// printable replaces everything that a terminal might interpret.
+func printable(text string) string {
+	return strings.Map(func(c rune) rune {
+		if c < ' ' || c > '~' {
+			return '?'
+		}
+		return c
+	}, text)
+}
+
+// foreign reports whether a replica has another genesis.
+func (j *judge) foreign(o *Observation) bool {
+	return !o.Cluster.IsZero() && o.Cluster != j.cluster.Epochs.Cluster()
+}
+
+// state judges one member, and says why it is not healthy.
+func (j *judge) state(i int) (State, string) {
+	o := &j.seen[i]
+	switch upgraded := j.level > 0 || j.Epoch > 0; {
+	case j.foreign(o):
+		return stateRefused, fmt.Sprintf("it belongs to cluster %v; check --genesis", o.Cluster.Hex())
+	case o.Health != nil:
+		if state, why := j.failure(o.Health); state != "" {
+			return state, why
+		}
+		if why := j.trouble(o.Health, o.Earlier); why != "" {
+			return stateDegraded, why
+		}
+		return stateHealthy, ""
+	case !o.Connected:
+		return j.linkFailure(o.LinkErr)
+	case o.olderRelease() && upgraded:
+		return stateNotVoting, "its release is too old for the cluster's feature level"
+	case o.olderRelease():
+		return stateReachable, "it runs release 0.2, which does not report its health"
+	case o.KnowsEpochs || upgraded:
+		return stateUnresponsive, "it accepts the connection, but does not answer"
+	}
+	return stateReachable, "it accepts the connection and is silent, as release 0.1 is"
+}
+
+// failure returns why a member that has answered does not count towards a quorum, or "" if it does.
+func (j *judge) failure(h *message.Health) (State, string) {
+	switch age, busy, condition := duration(h.AgeMillis), duration(h.BusyMillis), core.Condition(h.Condition); {
+	case condition == core.Stopped:
+		return stateStopped, "it is stopping or has halted; see its log"
+	case age >= measure.LoopStuck:
+		return stateStuck, fmt.Sprintf("its protocol loop has not run for %v", age)
+	case h.DownloadSize > 0:
+		return stateDownloading, fmt.Sprintf("it has %d of %d MiB of a snapshot", min(h.Downloaded, h.DownloadSize)>>20, (h.DownloadSize-1)>>20+1)
+	case busy >= applicationStuck:
+		return stateStuck, fmt.Sprintf("its application has been in one call for %v", busy)
+	case h.Epoch < j.Epoch:
+		return stateLagging, fmt.Sprintf("it is still in epoch %d", h.Epoch)
+	case h.Newcomer:
+		return stateIsolated, "its log is new, and it has not heard from a quorum yet"
+	case h.Margin < 0:
+		return stateIsolated, fmt.Sprintf("it hears from voting power %d, and a quorum is %d", max(int64(j.Quorum)+h.Margin, 0), j.Quorum)
+	case h.Decided < j.reached:
+		return stateLagging, fmt.Sprintf("it is at block %d, and others had reached block %d a second earlier", h.Decided, j.reached)
+	case h.Learner:
+		return stateNotVoting, "it has lost its votes and never votes again; replace it"
+	}
+	return "", ""
+}
+
+// trouble returns what is wrong with a member that still counts, or "". earlier may be nil.
+func (j *judge) trouble(h, earlier *message.Health) string {
+	switch busy, condition := duration(h.BusyMillis), core.Condition(h.Condition); {
+	case h.Epoch > j.Epoch:
+		return fmt.Sprintf("it claims epoch %d, which no certificate proves", h.Epoch)
+	case h.Target != h.View:
+		return fmt.Sprintf("it is changing to view %d", h.Target)
+	case j.View != nil && h.View != *j.View:
+		return fmt.Sprintf("it claims view %d, but the others are in view %d", h.View, *j.View)
+	case busy >= applicationSlow:
+		return fmt.Sprintf("its application has been in one call for %v", busy)
+	case h.Executed < j.reached:
+		return fmt.Sprintf("its application is at block %d, and others had executed block %d a second earlier", h.Executed, j.reached)
+	case earlier == nil:
+		return ""
+	case j.saying(func(other *message.Health) bool { return other.Decided < min(earlier.Executed, h.Executed) }) >= j.Quorum:
+		return fmt.Sprintf("it claims block %d, but only block %d is confirmed", h.Executed, j.Executed)
+	case h.Decided == earlier.Decided && condition != core.Idle && core.Condition(earlier.Condition) != core.Idle:
+		return fmt.Sprintf("it makes no progress, and its condition is %q", condition)
+	}
+	return ""
+}
+
+// linkFailure explains why there is no link. The texts are constants, because errors may quote a peer.
+func (j *judge) linkFailure(err error) (State, string) {
+	if other, ok := errors.AsType[*transport.IdentityError](err); ok {
+		if id, member := j.cluster.Find(other.Peer); member {
+			return stateUnreachable, fmt.Sprintf("its address leads to replica %d", id)
+		}
+		return stateUnreachable, "the process at its address has another key"
+	}
+	_, unresolved := errors.AsType[*net.DNSError](err)
+	reason, _ := errors.AsType[transport.Reason](err)
+	switch {
+	case errors.Is(err, transport.ReasonNotAdmitted):
+		return stateRefused, "it accepts only the clients in its client_keys; pass one with --client-key"
+	case errors.Is(err, transport.ReasonClientsFull), errors.Is(err, transport.ReasonEvicted):
+		return stateRefused, "it has as many clients as it accepts"
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return stateUnreachable, "nothing listens at its address"
+	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+		return stateUnreachable, "there is no route to its host"
+	case unresolved:
+		return stateUnreachable, "its host name cannot be resolved"
+	case err == nil, reason == transport.ReasonTimeout:
+		return stateUnreachable, "no answer in time; it may be paused, starting or cut off"
+	case reason != 0:
+		return stateUnreachable, "no connection: " + reason.String()
+	}
+	return stateUnreachable, "no connection"
+}
+
+// duration converts milliseconds, and rounds down to seconds.
+func duration(millis uint32) time.Duration { return time.Duration(millis/1000) * time.Second }

@@ -1,0 +1,107 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/twothirds-bft/twothirds/admin"
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
+	"github.com/twothirds-bft/twothirds/metrics"
+	"github.com/twothirds-bft/twothirds/pbft"
+)
+
+// AdminSettings returns the settings of the admin server.
+func (f *NodeFile) AdminSettings() adminserver.Settings {
+	return adminserver.Settings{Address: f.Admin, Cert: f.AdminCert, Key: f.AdminKey, ClientCA: f.AdminClientCA, Profiling: f.AdminProfiling}
+}
+
+// Routes is what an admin server serves. ServeAdmin makes Config.Metrics from the collectors and its own.
+type Routes struct {
+	admin.Config
+	Collectors []prometheus.Collector
+}
+
+// ServeAdmin starts the admin server that a configuration file describes. It returns nil if there is no admin address.
+// Each function in extend adds to the routes.
+func ServeAdmin(file string, s adminserver.Settings, routes Routes, log *slog.Logger, extend ...func(http.Handler) http.Handler) (*adminserver.Server, error) {
+	if s.Address == "" {
+		return nil, nil
+	}
+	certificates, err := s.TLS()
+	if err != nil {
+		return nil, &configfile.Error{File: file, What: err.Error()}
+	}
+	l, err := listen(file, "admin", string(s.Address))
+	if err != nil {
+		return nil, err
+	}
+	routes.Profiling, log = s.Profiling, cmp.Or(log, slog.Default())
+	if s.Profiling && s.ClientCA == "" && !s.Address.Loopback() {
+		log.Warn("anyone who can reach the admin address can take profiles; set admin_client_ca or remove admin_profiling", "admin", s.Address)
+	}
+	routes.Metrics = metrics.Handler(append(routes.Collectors, metrics.NewCertificateCollector(certificates.Stats))...)
+	h := admin.New(routes.Config)
+	for _, f := range extend {
+		h = f(h)
+	}
+	return adminserver.Serve(l, certificates, h, log), nil
+}
+
+// stage is what the admin server of a replica reports on: a running replica, or a step of its start.
+type stage struct {
+	replica atomic.Pointer[pbft.Replica]
+	step    atomic.Pointer[step]
+	app     atomic.Pointer[pbft.Application] // that of the replica; it is stored first
+}
+
+type step struct {
+	what  string
+	since clock.Instant
+}
+
+// begin announces a step of a start.
+func (s *stage) begin(what string) {
+	s.step.Store(&step{what, clock.System().Now()})
+	s.replica.Store(nil)
+}
+
+func (s *stage) describe() string {
+	now := s.step.Load()
+	return fmt.Sprintf("%s (for %v)", now.what, clock.System().Now().Sub(now.since).Round(clock.Second))
+}
+
+// applicationMetrics collects the metrics of a running replica's application, if that is a prometheus.Collector.
+type applicationMetrics struct{ at *stage }
+
+// Describe leaves the collector unchecked, because the application does not exist yet.
+func (applicationMetrics) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (m applicationMetrics) Collect(out chan<- prometheus.Metric) {
+	if r := m.at.replica.Load(); r == nil || r.Err() != nil {
+		return
+	}
+	if c, ok := (*m.at.app.Load()).(prometheus.Collector); ok {
+		c.Collect(out)
+	}
+}
+
+// serveAdmin starts the replica's admin server.
+func (n *Node) serveAdmin(s *stage, log *slog.Logger) (*adminserver.Server, error) {
+	var extend []func(http.Handler) http.Handler
+	if n.Instruments != nil {
+		extend = append(extend, n.Instruments.Route)
+	}
+	routes := Routes{
+		Config:     admin.Config{Replica: s.replica.Load, Starting: s.describe},
+		Collectors: []prometheus.Collector{metrics.NewReplicaCollector(s.replica.Load), applicationMetrics{s}},
+	}
+	return ServeAdmin(n.File, n.Settings.AdminSettings(), routes, log, extend...)
+}

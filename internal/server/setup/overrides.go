@@ -1,0 +1,158 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"net"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/transport"
+)
+
+// overridesFile is the content of addresses.toml. It names members by key, which a program can use before it knows the
+// member's id, and which never matches a successor or a member of a restored cluster.
+type overridesFile struct {
+	Members []struct {
+		Key     string             `toml:"key"`
+		Address configfile.Address `toml:"address"`
+	} `toml:"member"`
+}
+
+// OverridesFile returns the path of the addresses.toml beside the genesis.
+func (c *Cluster) OverridesFile() string {
+	return filepath.Join(filepath.Dir(c.GenesisFile), "addresses.toml")
+}
+
+// readOverrides reads an addresses.toml. A file that does not exist overrides nothing.
+func readOverrides(path string) (map[transport.Peer]string, error) {
+	overrides := make(map[transport.Peer]string)
+	b, err := configfile.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return overrides, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var f overridesFile
+	about, err := configfile.ReadTOML(path, b, configfile.Rules{"member.key": configfile.Need, "member.address": configfile.Need}, &f)
+	if err != nil {
+		return nil, err
+	}
+	for i, m := range f.Members {
+		at := fmt.Sprintf("member[%d]", i)
+		key, err := crypto.ReadPublic(m.Key)
+		if err != nil {
+			about.Wrong(at+".key", "key: %v", err)
+		} else if overrides[key] != "" {
+			about.Wrong(at+".key", "this key is listed twice; give each member one address")
+		}
+		if overrides[key], err = MemberAddress(string(m.Address)); err != nil {
+			about.Wrong(at+".address", "%v", err)
+		}
+	}
+	return overrides, about.Err()
+}
+
+// MemberAddress checks and normalizes an address at which a member is to be dialled.
+func MemberAddress(text string) (string, error) {
+	a, err := configfile.ParseAddress(text)
+	if err == nil && (a.Host() == "" || a.Port() == "0" || net.ParseIP(a.Host()).IsUnspecified()) {
+		err = errors.New("expected the HOST:PORT at which the other members reach the replica")
+	}
+	if err != nil {
+		return "", fmt.Errorf("address %q: %w", text, err)
+	}
+	return string(a), nil
+}
+
+// AddressOf returns the address at which this process dials a member.
+func (c *Cluster) AddressOf(key transport.Peer) string {
+	return transport.Link{Dialled: c.Members[key], Override: c.Overrides[key]}.Target()
+}
+
+// OverrideNotes returns a sentence for each override, so that an operator notices those that are outdated.
+func (c *Cluster) OverrideNotes() (notes []string) {
+	for key, override := range c.Overrides {
+		id, _ := c.Find(key)
+		note := fmt.Sprintf("addresses.toml has replica %d at %+q", id, override)
+		switch address, member := c.Members[key]; {
+		case !member:
+			note = fmt.Sprintf("addresses.toml lists key %s, which is not a member's in epoch %d.", crypto.FormatPublic(key), c.Epochs.Epoch())
+		case address == override:
+			note += ", which is also its address without that entry."
+		default:
+			note += fmt.Sprintf(", in place of %+q.", address)
+		}
+		notes = append(notes, note)
+	}
+	slices.Sort(notes)
+	return notes
+}
+
+// ReloadOverrides reads addresses.toml again. If it fails, nothing changes.
+func (c *Cluster) ReloadOverrides() error {
+	overrides, err := readOverrides(c.OverridesFile())
+	if err == nil {
+		c.Overrides = overrides
+	}
+	return err
+}
+
+// Override returns a function for transport.Config.Override, which follows changes of addresses.toml and logs them. log
+// may be nil.
+func (c *Cluster) Override(log *slog.Logger) func(transport.Peer) string {
+	w := &overrideWatcher{path: c.OverridesFile(), log: cmp.Or(log, slog.Default()), overrides: c.Overrides, readAt: clock.System().Now()}
+	return w.lookup
+}
+
+// overridesMaxAge is how old the overrides may be before a lookup has them read again.
+const overridesMaxAge = clock.Second
+
+// overrideWatcher caches an addresses.toml. It reads in the background, so that a hanging file system delays no link,
+// and only after a lookup, so that it need not be closed.
+type overrideWatcher struct {
+	path    string
+	log     *slog.Logger
+	failure string // the error that was logged last; only read uses it
+
+	mu        sync.Mutex
+	overrides map[transport.Peer]string // only read replaces it
+	readAt    clock.Instant
+	reading   bool
+}
+
+func (w *overrideWatcher) lookup(key transport.Peer) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.reading && clock.System().Now().Sub(w.readAt) >= overridesMaxAge {
+		w.reading = true
+		go w.read()
+	}
+	return w.overrides[key]
+}
+
+func (w *overrideWatcher) read() {
+	overrides, err := readOverrides(w.path)
+	switch {
+	case err == nil && (w.failure != "" || !maps.Equal(overrides, w.overrides)):
+		w.failure = ""
+		w.log.Info("address overrides reloaded", "file", w.path, "overrides", len(overrides))
+	case err != nil && err.Error() != w.failure:
+		w.failure = err.Error()
+		w.log.Error("cannot read the address overrides; keeping the previous ones", "err", err)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.reading, w.readAt = false, clock.System().Now(); err == nil {
+		w.overrides = overrides
+	}
+}

@@ -1,0 +1,156 @@
+package setup
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/internal/store/backup"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/storage"
+	"github.com/twothirds-bft/twothirds/storage/wal"
+)
+
+// Restore founds a cluster on a backup (spec K5).
+type Restore struct {
+	*backup.Founding
+
+	// Open returns the bytes of the backup, from the beginning, that are to be stored in a log directory.
+	Open func(logDir string) io.Reader
+}
+
+// inherit gives the genesis of a testnet the old cluster's limits and initial data. r may be nil.
+func (r *Restore) inherit(f *genesis.File) {
+	if r == nil {
+		return
+	}
+	old := &r.Genesis
+	f.Unsigned, f.OpBytes, f.BlockBytes = old.Unsigned, old.OpBytes, old.BlockBytes
+	f.Sessions, f.SessionWindow, f.ReplyBytes = old.Sessions, old.SessionWindow, old.ReplyBytes
+	f.InitialData = old.InitialData
+}
+
+// newOrigin returns the origin of a cluster that has never existed, even if the backup and all keys are used again.
+func (r *Restore) newOrigin() *message.Origin {
+	o := *r.Origin
+	_, _ = rand.Read(o.Nonce[:]) // it never fails
+	return &o
+}
+
+// Target is a replica that is to be restored.
+type Target struct {
+	genesis     message.Genesis
+	genesisFile string
+	logDir      string
+}
+
+// ReadTarget reads the node.toml of a replica that is to be restored from a backup of the cluster old. With join, its
+// genesis must have an origin, and otherwise it must have none. Only the operator can know whether a genesis with an
+// origin is meant for one more replica, or is left from an earlier restore whose id must not be used again (spec K5).
+func ReadTarget(nodeFile string, old message.Digest, join bool) (*Target, error) {
+	var says NodeFile
+	if _, err := Read(nodeFile, nodeRules, &says); err != nil {
+		return nil, err
+	}
+	t := &Target{genesisFile: string(says.Genesis), logDir: string(says.Log)}
+	var err error
+	if t.genesis, _, err = ReadGenesis(t.genesisFile); err != nil {
+		return nil, err
+	}
+	var what string
+	switch cluster, _, _ := t.genesis.Cluster(); { // ReadGenesis has validated it
+	case cluster == old:
+		what = "this is the genesis of the cluster that was backed up; keep it, and write a new one with another name for the new cluster"
+	case join && t.genesis.Origin == nil:
+		what = "this genesis has no [origin], so there is no cluster to join; copy the genesis from the host that was restored first"
+	case !join && t.genesis.Origin != nil:
+		what = "an earlier restore has founded this cluster. To prepare one of its replicas, pass --join. " +
+			"To start over with a new cluster id, delete [origin] and all [[origin.founder]] tables"
+	default:
+		return t, nil
+	}
+	return nil, &configfile.Error{File: t.genesisFile, What: what}
+}
+
+// Replica prepares a replica, and returns the new genesis. It stores the backup in the log directory, and then adds a
+// new origin to the genesis file unless that has one. It can be repeated after any failure.
+//
+// It writes no identity into the log, so the first start needs Bootstrap or Learn. It cannot know whether the replica
+// has voted in the new cluster with a disk that is lost (spec R4).
+func (r *Restore) Replica(t *Target) (*message.Genesis, error) {
+	if t.genesis.InitialData != r.Genesis.InitialData {
+		return nil, &configfile.Error{File: t.genesisFile, What: "the initial data differs from that of the cluster that was backed up; set initial_data exactly as in the old genesis"}
+	}
+	g, had := t.genesis, t.genesis.Origin != nil
+	if g.Origin = r.newOrigin(); had {
+		g.Origin.Nonce = t.genesis.Origin.Nonce
+	}
+	cluster, _, err := g.Cluster()
+	if err != nil {
+		return nil, err
+	}
+	if before, _, _ := t.genesis.Cluster(); had && before != cluster {
+		return nil, &configfile.Error{File: t.genesisFile, What: "this cluster was founded on another backup; pass the file that the first host was restored from"}
+	}
+	if err := r.install(t.logDir, cluster); err != nil || had {
+		return &g, err
+	}
+	return &g, r.addOrigin(t.genesisFile, g.Origin)
+}
+
+// install stores the backup in a log, which it creates if there is none. It never changes a record of the log.
+func (r *Restore) install(dir string, cluster message.Digest) (err error) {
+	if reader, err := wal.NewReader(dir, wal.Options{SkipDamaged: true}); err == nil {
+		if other, used := logstore.UsedBy(reader.State); used && other != cluster {
+			return fmt.Errorf("%s holds a log of cluster %v, which a restore never overwrites; move it away, or set log to another directory", dir, other.Hex())
+		}
+	}
+	opts := wal.Options{SegmentBytes: firstSegmentBytes, SkipDamaged: true}
+	log, err := wal.Open(dir, opts)
+	if errors.Is(err, storage.ErrNotExist) {
+		log, err = wal.Create(dir, opts)
+	}
+	if errors.Is(err, storage.ErrLocked) {
+		return fmt.Errorf("%w; stop the replica first", err)
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(r.Install(log, r.Open(dir)), log.Close())
+}
+
+// addOrigin appends the origin to a genesis file, and keeps the rest of its text. The checksum is a comment, because
+// release 0.3 rejects unknown keys.
+func (r *Restore) addOrigin(path string, o *message.Origin) error {
+	table, err := encode(struct {
+		Origin *genesis.Origin `toml:"origin"`
+	}{genesis.OriginOf(o)})
+	if err != nil {
+		return err
+	}
+	if path, err = filepath.EvalSymlinks(path); err != nil {
+		return err
+	}
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	text, err := configfile.Text(raw) // the table cannot be appended to UTF-16
+	if err != nil {
+		return err
+	}
+	head, keys, _ := strings.Cut(string(table), "\n")
+	text += fmt.Sprintf("\n%s # The backup on which this cluster was founded. Do not edit.\n"+
+		"  # 'twothirds backup save' printed its checksum as %s\n%s", head, r.Digest.Hex(), keys)
+	if err := replaceFile(path, text); err != nil {
+		return fmt.Errorf("add the origin to the genesis: %w; make the file and its directory writable", err)
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/BurntSushi/toml"
+
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/server/record"
+)
+
+// Effective returns the content of node.toml with the values that the replica uses in place of omitted ones. A key
+// whose default is not its zero value needs a line here, or a default tag.
+func (n *Node) Effective() NodeFile {
+	f := n.Settings
+	f.Listen = configfile.Address(n.Address())
+	f.Window = cmp.Or(f.Window, int(min(64, n.Genesis.Interval)))
+	f.TimeoutMin = f.timeoutMin()
+	f.Term = cmp.Or(f.Term, 60*f.TimeoutMin)
+	f.MaxClients = n.Clients().Limit
+	logging := f.Logging().WithDefaults()
+	f.LogFormat, f.LogLevel = logging.Format, logging.Level
+	return f
+}
+
+// trustsClock reports whether the clock needs no synchronization. Members that all run on this machine share it.
+func (n *Node) trustsClock() bool {
+	for _, address := range n.Members {
+		if !configfile.Address(address).Loopback() {
+			return n.Settings.TrustClock || record.Enabled() // a harness cannot set the key, which older programs refuse
+		}
+	}
+	return true
+}
+
+func (f *NodeFile) timeoutMin() time.Duration { return cmp.Or(f.TimeoutMin, 500*time.Millisecond) }
+
+// Settings returns each key of a configuration struct in TOML syntax, including those that a file would omit. A zero
+// field that has a default tag shows that default. A key that has no value, or is listed in unknown, is a comment.
+func Settings(v any, unknown ...string) string {
+	var text strings.Builder
+	for f, value := range reflect.ValueOf(v).Fields() {
+		if key := keyOf(f); hasNoValue(f, value) || slices.Contains(unknown, key) {
+			fmt.Fprintf(&text, "# %s is not set\n", key)
+		} else {
+			fmt.Fprintf(&text, "%s = %s\n", key, setting(f, value))
+		}
+	}
+	return text.String()
+}
+
+// hasNoValue reports whether a list, a table or an optional string was omitted. An empty one may mean something else.
+func hasNoValue(f reflect.StructField, v reflect.Value) bool {
+	switch v.Kind() {
+	case reflect.Slice, reflect.Struct, reflect.Pointer:
+		return v.IsZero()
+	case reflect.String:
+		return v.IsZero() && f.Tag.Get("default") == "" && strings.Contains(f.Tag.Get("toml"), ",omit")
+	}
+	return false
+}
+
+func setting(f reflect.StructField, v reflect.Value) string {
+	if d := f.Tag.Get("default"); d != "" && v.IsZero() {
+		return d
+	}
+	return inline(v)
+}
+
+// inline formats a value in TOML syntax, with inline tables.
+func inline(v reflect.Value) string {
+	var parts []string
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.Struct:
+		for f, value := range v.Fields() {
+			parts = append(parts, keyOf(f)+" = "+setting(f, value))
+		}
+		return "{ " + strings.Join(parts, ", ") + " }"
+	case reflect.Slice:
+		for i := range v.Len() {
+			parts = append(parts, "\n  "+inline(v.Index(i))+",")
+		}
+		return "[" + strings.Join(parts, "") + "\n]"
+	}
+	b, _ := toml.Marshal(map[string]any{"v": v.Interface()}) // every scalar that the decoder fills can be encoded
+	return strings.TrimSpace(strings.TrimPrefix(string(b), "v = "))
+}

@@ -1,0 +1,127 @@
+// Package storeprobe connects package adversary with packages state and statetest, which it cannot import because they
+// depend on Pebble (ADR 089).
+package storeprobe
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Store has the methods of a state.Store that the test tools need.
+type Store interface {
+	// Function returns the field of state.Config with this name, which may be a nil function.
+	Function(name string) any
+	// Entries returns a copy of the whole database.
+	Entries() map[string][]byte
+	// Differences words the entries that differ, beginning with the application's keys.
+	Differences(one, two map[string][]byte) []Difference
+	// InMemory returns a constructor of empty stores in memory with the same rules. It returns nil if app only embeds
+	// the store, because the rules may then not work without app.
+	InMemory(app any) func() pbft.Application
+
+	OnFailure(func(function, subject string, err error))
+	KeepsTime() bool
+	ReadingDue(key message.PublicKey, members *message.Members, earliest, latest uint64) []byte
+	NextDeadline() (time.Time, bool)
+}
+
+// Of returns the store of an application, or nil if that is not on package state.
+func Of(app any) Store {
+	s, _ := extension.As[Store](app)
+	return s
+}
+
+// InMemory is Store.InMemory for any application.
+func InMemory(app any) func() pbft.Application {
+	if s := Of(app); s != nil {
+		return s.InMemory(app)
+	}
+	return nil
+}
+
+// ErrPastFailure is state.ErrPastFailure.
+var ErrPastFailure = errors.New("state: this migration repeats a failure of an earlier release")
+
+// OnFailedMigration has failed called if an application is on package state and its Migrate fails. A replica would keep
+// the old version, but a test must not pass.
+func OnFailedMigration(app any, failed func(error)) {
+	s := Of(app)
+	if s == nil {
+		return
+	}
+	s.OnFailure(func(function, version string, err error) {
+		if function == "Migrate" && !errors.Is(err, ErrPastFailure) {
+			failed(fmt.Errorf("the migration to version %s fails: %w (%s)", version, err, Locate(s.Function(function))))
+		}
+	})
+}
+
+// Difference is an entry that differs between two states, as printable text.
+type Difference struct {
+	Name  string
+	Sides [2]string // "missing" for an absent entry
+}
+
+// The members' clocks in a test begin at Start, and do not pass End. The simulated clock of the host is either before
+// Start or after End.
+var (
+	Start = time.Date(2030, time.January, 1, 0, 0, 0, 0, time.UTC)
+	End   = Start.AddDate(150, 0, 0)
+)
+
+// ToDeadline returns the time at which the next deadline is due, or now if there is none between now and End.
+func ToDeadline(s Store, now time.Time) time.Time {
+	if at, ok := s.NextDeadline(); ok && at.After(now) && at.Before(End) {
+		return at
+	}
+	return now
+}
+
+// Readings returns the operations that the members would submit now, if their clocks were exact. All earlier readings
+// must have come from this function, so that either all members owe one or none does.
+func Readings(s Store, members *message.Members, now time.Time) (ops []pbft.Op) {
+	ns := uint64(now.UnixNano())
+	for i := range members.Len() {
+		key := members.At(i).Key
+		data := s.ReadingDue(key, members, ns, ns)
+		if data == nil {
+			break
+		}
+		ops = append(ops, pbft.Op{Client: key, Data: data, Members: members})
+	}
+	return ops
+}
+
+// ChildVariable is set in the environment of the child processes of adversary.Check.
+const ChildVariable = "TWOTHIRDS_CHILD_SITE"
+
+// InChild reports whether this process is such a child.
+func InChild() bool { return os.Getenv(ChildVariable) != "" }
+
+// Scripted is an application whose operations are the steps of a test. It checks each step itself and words its own
+// reports. Package solo varies its conditions, compares two of them, and reduces the steps.
+type Scripted interface {
+	// Violation returns the kind of rule that a step has broken, or "". Reduction keeps the kind.
+	Violation() string
+	// Variants returns steps that may replace a step during reduction. The first is its simplest form.
+	Variants(step []byte) [][]byte
+	// Variables returns values for the environment variables that the rules may read.
+	Variables() map[string]string
+	// Report words a finding, in one line and in full. other is the second replica.
+	Report(other Scripted, f Finding) (what, text string)
+}
+
+// Finding is a failure of two Scripted replicas.
+type Finding struct {
+	Steps      int       // the failure shows at the last of so many steps
+	Summary    string    // why the replicas differ, with $ for the function; "" for a violation
+	Sides      [2]string // labels of the replicas
+	Advice     string
+	Reproduced bool // by a replay on new replicas
+}

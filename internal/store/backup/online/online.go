@@ -1,0 +1,172 @@
+// Package online downloads a backup from a running cluster (spec K3). It trusts no replica: a quorum's read points say
+// how far the backup must reach, and the backup's Writer verifies every answer.
+//
+// One goroutine does the work and has one query outstanding (peers.go), so memory does not depend on the backup's size.
+// A download that fails counts against the members whose offer it followed (sources.go).
+package online
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/store/backup"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/snapshot"
+	"github.com/twothirds-bft/twothirds/transport"
+)
+
+// ErrDenied means that too many replicas refuse the key.
+var ErrDenied = errors.New("the key is not authorized for backups; ask the operators to add it to backup_keys in node.toml")
+
+// errUnavailable means that no replica has served a part.
+var errUnavailable = errors.New("no replica serves it")
+
+// Output is where a backup goes. Reset discards what has been written.
+type Output interface {
+	io.Writer
+	Reset() error
+}
+
+// Config says what to save.
+type Config struct {
+	Genesis *message.Genesis
+	Epochs  *message.Epochs // as far as they are known
+	// Connect makes a client's endpoint with links to the members of the newest known epoch. Save closes it.
+	Connect func(transport.Handler) (transport.Endpoint, error)
+	// Strict refuses a snapshot that only a past epoch has certified, even if the current voters offer it.
+	Strict bool
+	// Timeout is how long the download may make no progress.
+	Timeout time.Duration
+	// After makes timers that follow clock.System, as time.After does. It must not be nil.
+	After func(time.Duration) <-chan time.Time
+	// Progress gets a line for a status display. It must not be nil.
+	Progress func(format string, args ...any)
+}
+
+// Save writes a backup that has every operation which was acknowledged before the call.
+func Save(ctx context.Context, out Output, cfg Config) (backup.Summary, error) {
+	c, err := connect(cfg)
+	if err != nil {
+		return backup.Summary{}, err
+	}
+	defer c.close()
+	for !c.hasTarget {
+		cfg.Progress("waiting for a quorum")
+		if _, err := c.await(ctx, nil, pause); err != nil {
+			return backup.Summary{}, err
+		}
+	}
+	var failure error
+	for {
+		from := c.choose()
+		if from == nil {
+			if c.overdue() {
+				return backup.Summary{}, cmp.Or(failure, c.noOffer())
+			}
+			if _, err := c.await(ctx, nil, pollEvery); err != nil {
+				return backup.Summary{}, err
+			}
+			continue
+		}
+		s, err := c.download(ctx, out, from)
+		if !errors.Is(err, errUnavailable) {
+			return s, err
+		}
+		c.blame(from, s.Last.Seq)
+		failure = fmt.Errorf("%w, and no other offer is left; increase keep in node.toml, or save from directories", err)
+		c.supplier, c.progressed = nil, c.clock.Now()
+		if err := out.Reset(); err != nil {
+			return s, err
+		}
+	}
+}
+
+func (c *cluster) noOffer() error {
+	return fmt.Errorf("for %v, no member has offered its whole log or a snapshot that the voters of epoch %d vouch for: %s; "+
+		"try again when they have certified a snapshot, or save from directories", c.Timeout, c.door.Members().Epoch(), c.describe())
+}
+
+func (c *cluster) download(ctx context.Context, out io.Writer, from *offer) (backup.Summary, error) {
+	w, err := backup.NewWriter(out, c.Genesis)
+	if err != nil {
+		return backup.Summary{}, err
+	}
+	switch err = w.Epochs(c.door.Epochs()); {
+	case err != nil:
+	case from.Seq > 0:
+		err = c.downloadSnapshot(ctx, w, from.Seq, from.Root, func(m *snapshot.Manifest) error {
+			if !from.shared && m.Root() == from.Root && c.outdated(m.Again) { // a faulty replica may offer it (spec C6)
+				return errUnavailable
+			}
+			return w.Snapshot(&from.SnapshotCert, m)
+		})
+	case c.Genesis.Origin != nil: // a restored cluster begins with an earlier backup (spec K8)
+		err = c.downloadSnapshot(ctx, w, c.Genesis.Origin.Block, c.Genesis.Origin.Backup, w.Origin)
+	}
+	// Only the root shows that the blocks of past epochs are true (spec K10).
+	for err == nil && w.Summary().Last.Seq < max(c.target, c.door.Epochs().Root().Seq) {
+		err = c.downloadBlocks(ctx, w)
+	}
+	if err == nil {
+		err = w.Close()
+	}
+	return w.Summary(), err
+}
+
+// downloadSnapshot gives the manifest of a snapshot to begin, and copies its chunks.
+func (c *cluster) downloadSnapshot(ctx context.Context, w *backup.Writer, seq message.Seq, root message.Digest, begin func(*snapshot.Manifest) error) error {
+	part := func(i int, take func([]byte) error) (err error) {
+		query := &message.FetchState{Seq: seq, Root: root, Part: uint32(i)}
+		for done := false; !done && err == nil; {
+			done, err = c.fetch(ctx, query, true, func(answer message.Message) error {
+				if m, ok := answer.(*message.State); ok {
+					return take(m.Data)
+				}
+				return backup.ErrInvalid
+			})
+		}
+		return err
+	}
+	var m *snapshot.Manifest
+	err := part(0, func(data []byte) (err error) {
+		if m, err = snapshot.ParseManifest(data); err != nil {
+			return backup.ErrInvalid
+		}
+		return begin(m)
+	})
+	for i := 0; err == nil && i < len(m.Chunks); i++ {
+		c.Progress("saving the snapshot of block %d: %d of %d MiB", seq, i, len(m.Chunks))
+		err = part(i+1, w.Chunk)
+	}
+	if errors.Is(err, errUnavailable) {
+		err = fmt.Errorf("the snapshot of block %d: %w", seq, err)
+	}
+	return err
+}
+
+// downloadBlocks tries to add the next blocks. It fails with errUnavailable only if they have long been decided,
+// because otherwise the members may just not have a certificate yet.
+func (c *cluster) downloadBlocks(ctx context.Context, w *backup.Writer) error {
+	last := w.Summary().Last
+	c.Progress("saving block %d of %d", last.Seq+1, c.target)
+	_, err := c.fetch(ctx, &message.Fetch{From: last, Bodies: true}, c.isDecided(last.Seq+1), func(answer message.Message) error {
+		if err := w.Epochs(c.door.Epochs()); err != nil {
+			return err
+		}
+		switch m, ok := answer.(*message.Blocks); {
+		case ok && m.Stable != nil:
+			return w.Blocks(m.Blocks, m.Links, m.Stable)
+		case ok && m.Commit != nil:
+			return w.Blocks(m.Blocks, m.Links, m.Commit)
+		}
+		return backup.ErrInvalid
+	})
+	if errors.Is(err, errUnavailable) {
+		err = fmt.Errorf("block %d: %w", last.Seq+1, err)
+	}
+	return err
+}

@@ -1,0 +1,70 @@
+package recovery_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/store/recovery"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Spec R7: these disks each have exactly one right plan, which the general properties of plans do not single out.
+func TestParticularDisks(t *testing.T) {
+	downloaded := recovery.Snapshot{Seq: 8, Certified: true}
+	inLog := recovery.Snapshot{Seq: 4, InLog: true, Certified: true}
+	wrong := recovery.Snapshot{Seq: 4, Condition: recovery.Wrong, Certified: true}
+	for name, c := range map[string]struct {
+		disk recovery.Disk
+		want recovery.StartPlan
+	}{
+		"an application ahead of the log, at a downloaded snapshot": {
+			recovery.Disk{App: recovery.App{Restores: true, Applied: 8}, Snapshots: []recovery.Snapshot{downloaded}},
+			recovery.StartPlan{Source: recovery.Restore, Base: 8, Table: 8, Low: 8, Snapshot: downloaded, Keep: []recovery.Snapshot{downloaded}},
+		},
+		"an application ahead of the log, with its session table": {
+			recovery.Disk{App: recovery.App{Applied: 8, Tables: []message.Seq{8}}},
+			recovery.StartPlan{Source: recovery.Resume, Base: 8, Table: 8, Low: 8},
+		},
+		"an empty application has nothing to resume": {
+			recovery.Disk{App: recovery.App{Tables: []message.Seq{0}}},
+			recovery.StartPlan{Source: recovery.Genesis, Low: 4},
+		},
+		"an application beyond the backup, without a session table": {
+			recovery.Disk{Backup: 2, App: recovery.App{Applied: 3}},
+			recovery.StartPlan{Refusal: recovery.Unresumable},
+		},
+		"the first generation accepts no snapshot": {
+			recovery.Disk{Accept: 8},
+			recovery.StartPlan{Source: recovery.Genesis, Low: 4},
+		},
+		"an application that has begun the generation needs the accepted snapshot no more": {
+			recovery.Disk{Accept: 2, Again: 1, LoggedAgain: 1, App: recovery.App{Applied: 4, Tables: []message.Seq{4}}},
+			recovery.StartPlan{Source: recovery.Resume, Base: 4, Table: 4, Low: 4},
+		},
+		"the backup does not stand in for the accepted snapshot": {
+			recovery.Disk{Backup: 2, Accept: 2, Again: 1},
+			recovery.StartPlan{Refusal: recovery.NotHere, Snapshot: recovery.Snapshot{Seq: 2}},
+		},
+		"an unconfirmed snapshot of block 0 is not the empty state": {
+			recovery.Disk{Snapshots: []recovery.Snapshot{{}}},
+			recovery.StartPlan{Source: recovery.Genesis, Low: 4, Remove: []recovery.Snapshot{{}}},
+		},
+		"a snapshot in the log": {
+			recovery.Disk{App: recovery.App{Restores: true}, Snapshots: []recovery.Snapshot{inLog}},
+			recovery.StartPlan{Source: recovery.Restore, Base: 4, Table: 4, Low: 4, Snapshot: inLog, Keep: []recovery.Snapshot{inLog}},
+		},
+		"a snapshot in the log, of an earlier generation": {
+			recovery.Disk{Again: 1, App: recovery.App{Restores: true}, Snapshots: []recovery.Snapshot{inLog}},
+			recovery.StartPlan{Source: recovery.Genesis, Low: 4, Remove: []recovery.Snapshot{inLog}},
+		},
+		"a certified snapshot that a checkpoint contradicts": {
+			recovery.Disk{App: recovery.App{Restores: true}, Snapshots: []recovery.Snapshot{wrong}},
+			recovery.StartPlan{Source: recovery.Genesis, Low: 4, Remove: []recovery.Snapshot{wrong}},
+		},
+	} {
+		c.disk.Interval, c.disk.Stable, c.disk.Decided = 4, 4, 4
+
+		require.Equal(t, c.want, recovery.Decide(c.disk), name)
+	}
+}
