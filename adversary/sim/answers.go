@@ -71,7 +71,7 @@ func (h *host) publishReadPoint(o *core.Output) {
 
 func (h *host) setReadPoint() {
 	h.owed.point = h.core.ReadPoint()
-	h.reads.SetPoint(h.owed.point)
+	h.reads.SetPoint(reads.Point(h.owed.point))
 }
 
 // servesReader reports whether the replica takes a READ or WATCH, which an older release ignores. It tells the client

@@ -131,7 +131,7 @@ func TestOrder(t *testing.T) {
 		}
 	}
 	var rooms, targets []string
-	for _, room := range pureRooms {
+	for _, room := range purePackages {
 		if pkgs[room] != nil {
 			rooms = append(rooms, room)
 			targets = append(targets, "./"+room)

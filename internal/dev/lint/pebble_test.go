@@ -20,10 +20,7 @@ func checkPebble(all []*file) (chains []string) {
 		known = len(via)
 		for _, f := range all {
 			for _, spec := range f.ast.Imports {
-				target := strings.TrimPrefix(imported(spec), module+"/")
-				if target == module {
-					target = "."
-				}
+				target, _ := directoryOf(imported(spec))
 				if via[f.dir()] == "" && (inside(target, pebble) || via[target] != "") {
 					via[f.dir()] = strings.TrimSuffix(f.path+" imports "+target+"; "+via[target], "; ")
 				}
@@ -45,13 +42,12 @@ func TestOnlyStateNeedsPebble(t *testing.T) {
 }
 
 func TestPebbleNotices(t *testing.T) {
-	importing := func(path, target string) *file { return plant(t, path, "package a\nimport _ \""+target+"\"") }
 	const fromRoot = "a.go imports internal/server/cli; internal/server/cli/a_test.go imports state; state/a.go imports " + pebble + "/v2"
 	require.Equal(t, []string{fromRoot, "cmd/twothirds/a.go imports .; " + fromRoot}, checkPebble([]*file{
-		importing("cmd/twothirds/a.go", module),
-		importing("a.go", module+"/internal/server/cli"),
-		importing("internal/server/cli/a_test.go", module+"/state"),
-		importing("state/a.go", pebble+"/v2"),
-		importing("client/a.go", module+"/state/result"),
+		importing(t, "cmd/twothirds/a.go", module),
+		importing(t, "a.go", module+"/internal/server/cli"),
+		importing(t, "internal/server/cli/a_test.go", module+"/state"),
+		importing(t, "state/a.go", pebble+"/v2"),
+		importing(t, "client/a.go", module+"/state/result"),
 	}))
 }

@@ -3,7 +3,6 @@ package lint
 import (
 	"go/ast"
 	"go/token"
-	"slices"
 	"strconv"
 	"testing"
 
@@ -14,7 +13,7 @@ import (
 // for the time or for chance, and does no I/O, so that the same inputs give the same outputs in a process, in
 // simulation, in the explorer and in a replay of last year's trace.
 
-var pureRooms = []string{"pbft/core", "pbft/internal/memsize", "pbft/message", "pbft/quorum", "pbft/session", "pbft/transfer", "internal/protocol"}
+var purePackages = []string{"pbft/core", "pbft/internal/memsize", "pbft/message", "pbft/quorum", "pbft/session", "pbft/transfer", "internal/protocol"}
 
 // impure lists imports by what they would bring in; each holds for what lies below.
 var impure = map[string]string{
@@ -34,7 +33,7 @@ var impure = map[string]string{
 }
 
 func isPure(f *file) bool {
-	return f.source() && slices.ContainsFunc(pureRooms, func(room string) bool { return inside(f.dir(), room) })
+	return f.source() && insideAny(f.dir(), purePackages)
 }
 
 // checkPure returns what in f depends on more than its arguments.

@@ -85,7 +85,7 @@ func declared(d ast.Decl) string {
 
 // tries tells whether f plays the protocol and is no part of it.
 func tries(f *file) bool {
-	return slices.ContainsFunc([]string{"adversary", "benchmarks", "internal/bug"}, func(room string) bool { return inside(f.dir(), room) })
+	return insideAny(f.dir(), []string{"adversary", "benchmarks", "internal/bug"})
 }
 
 // explain prints the code, the tests and the seeded bugs of a rule.

@@ -27,7 +27,7 @@ const (
 	adapter = "abci"
 )
 
-// file is one tracked file. Names of folders and files are relative to the root and have slashes.
+// file is one tracked file. Names of directories and files are relative to the root and have slashes.
 type file struct {
 	path      string
 	src       []byte
@@ -71,7 +71,7 @@ func tree(t *testing.T) []*file {
 	all, err := load()
 	require.NoError(t, err)
 	if all == nil {
-		t.Skip("not a git checkout: the house rules are for those who change the house")
+		t.Skip("the lint needs a git checkout")
 	}
 	return all
 }
@@ -170,7 +170,12 @@ func texts(findings []finding) []string {
 	return out
 }
 
-// inside tells whether dir is room or lies below it.
-func inside(dir, room string) bool {
-	return dir == room || strings.HasPrefix(dir, room+"/")
+// inside reports whether a path is dir or lies below it.
+func inside(name, dir string) bool {
+	return name == dir || strings.HasPrefix(name, dir+"/")
+}
+
+// insideAny reports whether a path is inside one of dirs.
+func insideAny(name string, dirs []string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return inside(name, dir) })
 }

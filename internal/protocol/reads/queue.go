@@ -3,7 +3,6 @@ package reads
 import (
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -20,10 +19,18 @@ const (
 	readOverhead, queryOverhead = 256, 32
 )
 
+// Point says when a replica may answer reads. Drivers convert it from core.ReadPoint, which documents the fields. It is
+// a separate type so that clients, which import this package, do not compile the core.
+type Point struct {
+	Epoch    message.Epoch
+	Seq, Tip message.Seq
+	Abstains bool
+}
+
 // Queue holds the reads at a replica until it may answer them, and then hands them out to the clients in turn (spec Q1,
 // Q2, Q4). WATCHes take their turns among them. The zero Queue is empty. The driver must call SetPoint before Add.
 type Queue struct {
-	point    core.ReadPoint
+	point    Point
 	executed message.Seq
 
 	clients map[message.PublicKey]*asker
@@ -109,7 +116,7 @@ func (q *Queue) hasSpace(p *Pending) bool {
 
 // SetPoint takes the core's read point. A view change may lower it, and reads then no longer wait for the blocks that
 // were left behind (spec Q1).
-func (q *Queue) SetPoint(point core.ReadPoint) {
+func (q *Queue) SetPoint(point Point) {
 	old := q.point
 	if q.point = point; point.Seq >= old.Seq && point.Tip >= old.Tip {
 		return

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -24,15 +23,15 @@ func drain(q *Queue) (ids []uint64) {
 // it (spec Q1).
 func TestReadWaitsForItsPoint(t *testing.T) {
 	var q Queue
-	q.SetPoint(core.ReadPoint{Seq: 5, Tip: 9})
+	q.SetPoint(Point{Seq: 5, Tip: 9})
 	q.Add(key(0), &message.Read{ID: 1})
-	q.SetPoint(core.ReadPoint{Seq: 8, Tip: 9})
+	q.SetPoint(Point{Seq: 8, Tip: 9})
 	q.Add(key(0), &message.Read{ID: 2})
 	q.Executed(4)
 	require.Empty(t, drain(&q))
 	q.Executed(5)
 	require.Equal(t, []uint64{1}, drain(&q))
-	q.SetPoint(core.ReadPoint{Seq: 5, Tip: 5})
+	q.SetPoint(Point{Seq: 5, Tip: 5})
 	require.Equal(t, []uint64{2}, drain(&q))
 }
 
@@ -40,11 +39,11 @@ func TestReadWaitsForItsPoint(t *testing.T) {
 // The point of another epoch releases nothing (spec Q2, Q5).
 func TestAbstention(t *testing.T) {
 	var q Queue
-	q.SetPoint(core.ReadPoint{Epoch: 1, Seq: 5, Tip: 5})
+	q.SetPoint(Point{Epoch: 1, Seq: 5, Tip: 5})
 	require.False(t, q.Add(key(0), &message.Read{Epoch: 0}))
 	require.False(t, q.Add(key(0), &message.Read{Epoch: 2}))
 	require.True(t, q.Add(key(0), &message.Read{Epoch: 1, ID: 1}))
-	q.SetPoint(core.ReadPoint{Epoch: 2, Abstains: true})
+	q.SetPoint(Point{Epoch: 2, Abstains: true})
 	require.False(t, q.Add(key(0), &message.Read{Epoch: 2}))
 	require.True(t, q.Add(key(0), &message.Read{Stale: true, ID: 2}))
 	require.Equal(t, []uint64{2}, drain(&q))
@@ -62,7 +61,7 @@ func TestClientsTakeTurns(t *testing.T) {
 // Reads that wait for a quorum are bounded for each client and in total, and leave space for stale reads (spec D1, Q5).
 func TestQueueIsBounded(t *testing.T) {
 	var q Queue
-	q.SetPoint(core.ReadPoint{Seq: 1, Tip: 1})
+	q.SetPoint(Point{Seq: 1, Tip: 1})
 	for range 100 {
 		q.Add(key(0), new(message.Read))
 	}
@@ -90,7 +89,7 @@ func TestQueueAgainstModel(t *testing.T) {
 	for seed := range uint64(200) {
 		var (
 			q        Queue
-			point    core.ReadPoint
+			point    Point
 			executed message.Seq
 		)
 		rnd, model := rand.New(rand.NewPCG(seed, 0)), make(map[uint64]wait)
@@ -132,7 +131,7 @@ func TestQueueAgainstModel(t *testing.T) {
 // The copies of a read that has not been answered yet get one answer (spec Q4).
 func TestRetransmissionsShareAnAnswer(t *testing.T) {
 	var q Queue
-	q.SetPoint(core.ReadPoint{Seq: 1, Tip: 1})
+	q.SetPoint(Point{Seq: 1, Tip: 1})
 	for range 2 { // they wait for a block, and then they are ready at once
 		for _, id := range []uint64{1, 1, 2, 1} {
 			q.Add(key(0), &message.Read{ID: id})

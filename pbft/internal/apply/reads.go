@@ -45,7 +45,7 @@ type querying struct {
 func (x *Executor) SetReadPoint(p core.ReadPoint) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.reads.SetPoint(p); x.reads.Ready() > 0 {
+	if x.reads.SetPoint(reads.Point(p)); x.reads.Ready() > 0 {
 		x.cond.Signal()
 	}
 }
