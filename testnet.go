@@ -55,7 +55,8 @@ func (t Testnet) Write(dir string) error {
 		if _, err := configfile.ParseAddress(address); err != nil { // a spare's is in no file
 			return fmt.Errorf("%w: the address %q of replica %d: %w", pbft.ErrConfig, address, i, err)
 		}
-		if cluster.Listen = append(cluster.Listen, configfile.Address(address)); len(t.Admin) > 0 {
+		cluster.Listen = append(cluster.Listen, configfile.Address(address))
+		if len(t.Admin) > 0 {
 			cluster.Admin = append(cluster.Admin, configfile.Address(t.Admin[i]))
 		}
 	}

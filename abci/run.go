@@ -84,7 +84,8 @@ func (x *runner) run(ctx context.Context, nodeFile string, running func(*Node)) 
 		disarm()
 		disarm = context.AfterFunc(ctx, x.adapter.App.Close)
 		cfg, err := x.configure()
-		if n := x.current.Load(); err == nil {
+		n := x.current.Load()
+		if err == nil {
 			disarm()
 			disarm = context.AfterFunc(ctx, func() { n.Interrupt(); x.adapter.App.Close() })
 		}
@@ -95,7 +96,8 @@ func (x *runner) run(ctx context.Context, nodeFile string, running func(*Node)) 
 		n := x.current.Load()
 		n.Serve(r)
 		go func() {
-			if <-n.Done(); n.Err() != nil {
+			<-n.Done()
+			if n.Err() != nil {
 				stop(n.Err())
 			}
 		}()

@@ -116,7 +116,8 @@ func (c *config) check(t *testing.T) {
 		}
 		return
 	}
-	if app := c.tryConstructor(t); os.Getenv(seedVariable) == "" {
+	app := c.tryConstructor(t)
+	if os.Getenv(seedVariable) == "" {
 		if app != nil {
 			c.checkApplication(t, app, c.answersQueries(t, app), site)
 		}
@@ -201,7 +202,8 @@ func Run(t testing.TB, sc Scenario, opts ...Option) *Result {
 func (c *config) run(t testing.TB, sc Scenario) *Result {
 	t.Helper()
 	var r *Result
-	if c.mustWatch(t, func() { r = c.play(sc) }); r.Failure != nil {
+	c.mustWatch(t, func() { r = c.play(sc) })
+	if r.Failure != nil {
 		t.Fatal(c.failure(t, sc, r.Failure))
 	}
 	return r
@@ -262,7 +264,8 @@ func (c *deferredPanic) Draw(label string, n uint64) (v uint64) {
 // generate draws a scenario for one of the configured cluster sizes.
 func (c *config) generate(src Source) Scenario {
 	o := c.world
-	if o.Replicas = c.sizes[0]; len(c.sizes) > 1 {
+	o.Replicas = c.sizes[0]
+	if len(c.sizes) > 1 {
 		o.Replicas = c.sizes[src.Draw("size", uint64(len(c.sizes)))]
 	}
 	return sim.Generate(src, o)

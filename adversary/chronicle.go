@@ -150,7 +150,8 @@ func (c *chronicle) unexecuted() (blocks [][]solo.Op) {
 		executed[string(op)]++
 	}
 	for _, h := range c.world.History() {
-		if executed[string(h.Input)]--; executed[string(h.Input)] >= 0 {
+		executed[string(h.Input)]--
+		if executed[string(h.Input)] >= 0 {
 			continue
 		}
 		op := solo.Op{Client: h.Client, Data: h.Input, Members: c.world.Members()}

@@ -79,7 +79,8 @@ func openBatched(dir, bug string) (*batched, error) {
 
 func (a *batched) Execute(b *pbft.Block) [][]byte {
 	results := a.sum.Execute(b)
-	if a.Seq, a.Total, a.Metas[a.key(b.Seq)] = b.Seq, a.total, b.Meta(results); b.Seq%128 == 0 {
+	a.Seq, a.Total, a.Metas[a.key(b.Seq)] = b.Seq, a.total, b.Meta(results)
+	if b.Seq%128 == 0 {
 		if err := a.store(); err != nil {
 			b.Abort(err)
 		}

@@ -63,7 +63,8 @@ func (l *library) apply(f []string) string {
 		l.fines++
 		return fmt.Sprint("ticket ", l.Ticket)
 	case len(f) == 2 && f[0] == "return" && l.Loans[f[1]] != "":
-		if l.held[l.Loans[f[1]]]--; l.held[l.Loans[f[1]]] == 0 {
+		l.held[l.Loans[f[1]]]--
+		if l.held[l.Loans[f[1]]] == 0 {
 			delete(l.held, l.Loans[f[1]])
 		}
 		delete(l.Loans, f[1])
@@ -95,7 +96,8 @@ func (l *library) Snapshot(w io.Writer) error {
 func (l *library) Restore(r io.Reader) error {
 	err := json.NewDecoder(r).Decode(l)
 	for _, reader := range l.Loans {
-		if l.held[reader]++; l.bug == "index" {
+		l.held[reader]++
+		if l.bug == "index" {
 			l.held[reader] = 1
 		}
 	}

@@ -55,7 +55,8 @@ func newConfig(opts []Option) *config {
 		o(c)
 	}
 	if c.worlds == 0 {
-		if c.worlds = 200; c.inDir {
+		c.worlds = 200
+		if c.inDir {
 			c.worlds = 20
 		}
 	}

@@ -109,13 +109,15 @@ func (p *picture) addMessage(e sim.Event) {
 	class, text, from := "", sim.Describe(e.Msg), pictureX(p.sent[e.ID])
 	switch e.Msg.Kind() {
 	case message.KindPrePrepare:
-		if class = "propose"; e.Peer != 0 {
+		class = "propose"
+		if e.Peer != 0 {
 			break
 		}
 		if p.proposal == "" {
 			p.proposal = text
 		}
-		if class = "lie"; text != p.proposal && p.first("equivocation") {
+		class = "lie"
+		if text != p.proposal && p.first("equivocation") {
 			p.label("note red", from, pictureY(0)-14, "the primary proposes two different blocks")
 		}
 	case message.KindPrepare, message.KindCommit:

@@ -80,7 +80,8 @@ func (c *config) explain(sc Scenario, f *Failure) string {
 		again := chronicle{}
 		r := c.play(sc, sim.WithInvariant(&again))
 		steady = steady && r.Failure != nil && (i == 0 || r.Hash == hash)
-		if hash = r.Hash; r.Failure != nil && failed == nil {
+		hash = r.Hash
+		if r.Failure != nil && failed == nil {
 			failed, log = r, again
 		}
 	}

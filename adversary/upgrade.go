@@ -33,7 +33,8 @@ func Upgrade(t *testing.T, begin, next func() pbft.Application, opts ...Option) 
 	c := newConfig(append(opts[:len(opts):len(opts)], r.option()))
 	if os.Getenv(seedVariable) == "" && !child.Running() {
 		var err error
-		if c.mustWatch(t, func() { err = r.compare(c) }); err != nil {
+		c.mustWatch(t, func() { err = r.compare(c) })
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -29,7 +29,8 @@ func TestCallThatNeverReturnsIsNamed(t *testing.T) {
 	if os.Getenv("TWOTHIRDS_INNER") != "" {
 		*adversary.Patience = 2 * time.Second
 		app := adversary.ForDir(func(string) (*locksTwice, error) { return &locksTwice{}, nil })
-		switch begin := func() pbft.Application { return &locksTwice{} }; os.Getenv("CALL") {
+		begin := func() pbft.Application { return &locksTwice{} }
+		switch os.Getenv("CALL") {
 		case "Run":
 			adversary.Run(t, adversary.Scenario{Replicas: 4, Decisions: 5}, app)
 		case "Upgrade":

@@ -219,7 +219,8 @@ func (w *world) execute(m *member) {
 			if !m.time.Reached(time.Unix(0, e.at)) {
 				return false
 			}
-			if e.seen++; e.seen == 1 {
+			e.seen++
+			if e.seen == 1 {
 				e.came = w.true
 			}
 			return true

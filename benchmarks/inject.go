@@ -102,7 +102,8 @@ func (x *injector) steps(l *Load, rec *recorder) []step {
 	x.figures = FaultFigures{Name: x.fault.Name, Recovery: -1, RecoveryAfterEnd: -1}
 	begin, end := l.faultTimes()
 	steps := []step{{begin, func(now func() time.Duration) error { return x.begin(now, rec) }}}
-	if n := x.system.Replicas(); x.fault.turns {
+	n := x.system.Replicas()
+	if x.fault.turns {
 		for k := 1; k < n; k++ {
 			steps = append(steps, step{begin + (end-begin)*time.Duration(k)/time.Duration(n), x.turn})
 		}

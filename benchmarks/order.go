@@ -86,7 +86,8 @@ func (o *order) add(position uint64) bool {
 		return false
 	}
 	p.bits[at/64] |= 1 << (at % 64)
-	if p.left--; p.left == 0 {
+	p.left--
+	if p.left == 0 {
 		o.pages[key] = nil
 	}
 	return true

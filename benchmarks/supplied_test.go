@@ -17,7 +17,8 @@ func TestSuppliedOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		left := 10
 		next := func(context.Context) ([]byte, error) {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return nil, io.EOF
 			}
 			time.Sleep(50 * time.Millisecond)

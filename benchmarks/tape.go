@@ -36,7 +36,8 @@ func (t *Tape) Plan(at func(time.Duration, func()), end func(error)) {
 	})
 	for from, to := time.Duration(0), time.Duration(0); from < l.total(); from = to {
 		warm := from < l.Warm
-		if to = min(from+intervalLength, l.total()); warm {
+		to = min(from+intervalLength, l.total())
+		if warm {
 			to = min(to, l.Warm)
 		}
 		at(to, func() {

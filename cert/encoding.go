@@ -77,7 +77,8 @@ func parse(b []byte) (s statement, votes []vote, err error) {
 	copy(s.cluster[:], b)
 	s.epoch = message.Epoch(binary.BigEndian.Uint64(b[32:]))
 	s.block = message.Seq(binary.BigEndian.Uint64(b[40:]))
-	if b = b[48:]; withCerts {
+	b = b[48:]
+	if withCerts {
 		if s.certs, b, _ = cut(b); len(s.certs) == 0 || s.epoch == 0 {
 			return bad("it has version 2, but its epoch is 0 or its certificates are missing or truncated")
 		}

@@ -23,7 +23,8 @@ type restoredHistory struct {
 func (h restoredHistory) answer(m *message.Watch) *message.Events {
 	a := &message.Events{ID: m.ID, Seq: 9, Removed: h.removed, Last: h.last}
 	if h.removed <= m.After && m.After < h.last {
-		if a.List = []message.Event{{Block: 9}}; m.After < h.inherited {
+		a.List = []message.Event{{Block: 9}}
+		if m.After < h.inherited {
 			a.List[0].Block = 5
 		}
 	}
@@ -51,7 +52,8 @@ func commonEvent(t *testing.T, truth, lie restoredHistory, cursor uint64) uint64
 		for _, s := range out.Send {
 			c.onEvents(g.Members[s.To].Key, []restoredHistory{lie, truth, truth, truth}[s.To].answer(s.Watch))
 		}
-		if step += min(len(out.Send), 1); step == 2 {
+		step += min(len(out.Send), 1)
+		if step == 2 {
 			truth.removed = max(truth.removed, truth.removedLater)
 		}
 		synctest.Wait()

@@ -112,7 +112,8 @@ func (c *Client) noteEpoch(peer transport.Peer, epoch message.Epoch) {
 		c.caller.NoteEpoch(i, epoch)
 	}
 	if epoch > members.Epoch() && len(e.ahead) < peersMax {
-		if e.ahead[peer] = epoch; !slices.Contains(e.due, peer) {
+		e.ahead[peer] = epoch
+		if !slices.Contains(e.due, peer) {
 			e.due = append(e.due, peer)
 		}
 		c.kick()

@@ -52,7 +52,8 @@ func (y *tally) run(t *testing.T, cl *probe, operations int) {
 			return
 		}
 		y.mu.Lock()
-		if y.places = append(y.places, binary.BigEndian.Uint64(result[len("op"):])); proof != nil {
+		y.places = append(y.places, binary.BigEndian.Uint64(result[len("op"):]))
+		if proof != nil {
 			y.proofs = append(y.proofs, proof)
 		}
 		y.mu.Unlock()
@@ -72,7 +73,8 @@ func TestClientOutlivesTheFounders(t *testing.T) {
 				load.Go(func() { y.run(t, cl, 3*int(f.genesis.Interval)) }) // more blocks than a change needs
 			}
 			f.change(powers)
-			if load.Wait(); f.replicas[4] == nil {
+			load.Wait()
+			if f.replicas[4] == nil {
 				f.start(4, 5, 6, 7)
 			}
 			time.Sleep(time.Second) // all are ready, so that the next change is made while the load runs

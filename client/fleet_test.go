@@ -47,7 +47,8 @@ func inOneFleet(t *testing.T, alter func(*fleet), test func(*testing.T, *fleet))
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{t: t, net: memory.NewNetwork(), genesis: message.Genesis{Name: "test", Interval: 16, Level: message.ChangeLevel}}
 		for i := range f.keys {
-			if f.keys[i], f.logs[i] = generate(t), storage.New(); i < 4 {
+			f.keys[i], f.logs[i] = generate(t), storage.New()
+			if i < 4 {
 				f.genesis.Members = append(f.genesis.Members, message.Member{ID: message.ReplicaID(i), Key: f.keys[i].Public(), Power: 1})
 			}
 		}

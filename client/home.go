@@ -16,7 +16,8 @@ func (c *Client) reportHome(members *message.Members) {
 		return
 	}
 	log := c.cfg.Logger.With("home", crypto.FormatPublic(c.cfg.Home), "epoch", members.Epoch())
-	if c.epochs.homeAbsent = absent; absent {
+	c.epochs.homeAbsent = absent
+	if absent {
 		log.Warn("client: the home replica is not a voter, so results need f+1 replies")
 	} else {
 		log.Info("client: the home replica has become a voter")

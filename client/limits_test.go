@@ -104,7 +104,8 @@ func TestBusyTargetIsAskedAlone(t *testing.T) {
 			left := row.busy
 			c.do(func() {
 				c.nodes[0].deaf = func(r *message.Request) bool {
-					if left--; left < 0 {
+					left--
+					if left < 0 {
 						return false
 					}
 					c.nodes[0].refuse(r)
@@ -140,7 +141,8 @@ func TestBusyBackupIsLeft(t *testing.T) {
 			faulty, asked := c.nodes[0], map[uint64]int{}
 			c.do(func() {
 				faulty.deaf = func(r *message.Request) bool {
-					if asked[r.Number]++; asked[r.Number] > times {
+					asked[r.Number]++
+					if asked[r.Number] > times {
 						return false
 					}
 					faulty.refuse(r)

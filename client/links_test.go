@@ -52,7 +52,8 @@ func TestLostReplies(t *testing.T) {
 			for _, n := range c.nodes {
 				lost := 0
 				n.says = func(r message.Reply) []message.Reply {
-					if lost++; lost <= 2 {
+					lost++
+					if lost <= 2 {
 						return nil
 					}
 					return []message.Reply{r}

@@ -147,7 +147,8 @@ func (c *Client) order(ctx context.Context, list []orderedRead, out *outcomes) (
 	}
 	ops := make([]caller.Op, len(list))
 	for k, x := range list {
-		if ops[k] = (caller.Op{Data: x.query, Query: !x.operation}); x.operation {
+		ops[k] = (caller.Op{Data: x.query, Query: !x.operation})
+		if x.operation {
 			ops[k].Data = c.cfg.QueryOperation(x.query)
 		}
 	}

@@ -34,7 +34,8 @@ func (c *Client) newReader(members *message.Members) *reads.Reader {
 		Timeout: c.caller.Timeout,
 		Ended: func(x *reads.Read) {
 			g := x.Tag.(*readGroup)
-			if g.open--; g.open == 0 {
+			g.open--
+			if g.open == 0 {
 				close(g.done)
 			}
 		},
@@ -74,7 +75,8 @@ func (c *Client) lockForRead(ctx context.Context) (*interruption, error) {
 		return nil, err
 	}
 	c.mu.Lock()
-	if err = cmp.Or(c.caller.WrongGenesis(), ctx.Err()); c.closed {
+	err = cmp.Or(c.caller.WrongGenesis(), ctx.Err())
+	if c.closed {
 		err = ErrClosed
 	}
 	if err != nil {

@@ -48,7 +48,8 @@ func (*unorderedOracle) UnorderedQueries() {}
 func withOracles(t *testing.T, tune func(*fleet, *pbft.Config), test func(*testing.T, *fleet)) {
 	inOneFleet(t, func(f *fleet) {
 		f.tune = func(cfg *pbft.Config) {
-			if cfg.Application = (&oracle{id: cfg.Self}); tune != nil {
+			cfg.Application = (&oracle{id: cfg.Self})
+			if tune != nil {
 				tune(f, cfg)
 			}
 		}

@@ -153,7 +153,8 @@ func (s *survey) allows(next *message.Members, change *message.Change) error {
 			before, after = before+m.Power, after+power
 			continue
 		}
-		if reasons = append(reasons, fmt.Sprintf("replica %d %s", m.ID, r.Why)); power > m.Power {
+		reasons = append(reasons, fmt.Sprintf("replica %d %s", m.ID, r.Why))
+		if power > m.Power {
 			problems = append(problems, fmt.Sprintf("replica %d would gain power", m.ID))
 		}
 	}

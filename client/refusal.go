@@ -120,7 +120,8 @@ func (c *Client) reviewRefusal() refusal {
 		}
 		c.mu.Unlock()
 	}
-	if r.active.Store(v.blocks); v.blocks {
+	r.active.Store(v.blocks)
+	if v.blocks {
 		interrupt(&r.next, v.cause)
 	}
 	last, logged := r.logged[v.cause]

@@ -101,7 +101,8 @@ func TestReplicas(t *testing.T) {
 					t.Errorf("%s: %q %v", op, result, err)
 					return
 				}
-				if seen.places[place(t, op, result)] = true; len(seen.places) == 750 {
+				seen.places[place(t, op, result)] = true
+				if len(seen.places) == 750 {
 					halfway()
 				}
 			})

@@ -167,7 +167,8 @@ func TestRestoredCluster(t *testing.T) {
 				results, errs := cl.DoAll(within(t, time.Minute), ops)
 				settled := make([]int, len(ops))
 				for i, op := range ops {
-					if settled[i] = c.times(string(op)); errs != nil && errs[i] != nil {
+					settled[i] = c.times(string(op))
+					if errs != nil && errs[i] != nil {
 						require.ErrorIs(t, errs[i], client.ErrSessionExpired)
 						require.ErrorAs(t, errs[i], new(*client.UnknownOutcomeError))
 						require.LessOrEqual(t, settled[i], 1)
@@ -232,7 +233,8 @@ func TestNoQuorumIsNamed(t *testing.T) {
 				old := c.client(0)
 				do(t, old, "first")
 				session := old.Status().Session
-				if c.stop(2, 3); x.learners {
+				c.stop(2, 3)
+				if x.learners {
 					c.start(true, 2, 3)
 				}
 				_, err := old.Do(within(t, longtest.Pick(5*time.Second, time.Minute)), []byte("op"))

@@ -61,7 +61,8 @@ func (c *Client) repeat(ctx context.Context, s *submission) error {
 		}
 		if !now.Before(due) {
 			c.newRound(s)
-			if due = now.Add(pause); s.frame != nil {
+			due = now.Add(pause)
+			if s.frame != nil {
 				pause = min(2*pause, surveyPatience*c.cfg.RetryMin)
 			}
 		}
@@ -138,7 +139,8 @@ func (c *Client) collectAnswers(s *submission) {
 func (c *Client) prepare(s *submission) error {
 	var list []message.Confirmation
 	if s.collector != nil {
-		if c.collectAnswers(s); s.collector.Void() {
+		c.collectAnswers(s)
+		if s.collector.Void() {
 			return fmt.Errorf("%w (epoch %d was not begun by step %d of this plan)", ErrSuperseded, s.members.Epoch(), s.change.Step.Index)
 		}
 		if list = s.collector.Best(); list == nil && !s.change.Forced {

@@ -47,7 +47,8 @@ type survey struct {
 }
 
 func (s *survey) add(peer transport.Peer, m message.EpochStatus) {
-	if m.Cert = nil; len(s.answers) < peersMax {
+	m.Cert = nil
+	if len(s.answers) < peersMax {
 		s.answers[peer] = m
 	}
 }
@@ -80,10 +81,12 @@ func (c *Client) survey(ctx context.Context, enough func(*survey) bool) (*survey
 		s.answers, s.history = maps.Clone(live.answers), c.history.Load()
 		news := c.epochs.news
 		c.mu.Unlock()
-		if now = c.clock.Now(); len(s.answers) > len(last.answers) || s.history != last.history {
+		now = c.clock.Now()
+		if len(s.answers) > len(last.answers) || s.history != last.history {
 			end = now.Add(patience)
 		}
-		if last = s; enough(s) || !now.Before(end) {
+		last = s
+		if enough(s) || !now.Before(end) {
 			return s, nil
 		}
 		if !now.Before(ask) {

@@ -95,7 +95,8 @@ func (c *Client) leave(x *caller.Call, interrupted bool) {
 		if !ended {
 			x.Waiters--
 		}
-		if c.mu.Unlock(); !ended {
+		c.mu.Unlock()
+		if !ended {
 			return
 		}
 	}

@@ -35,7 +35,8 @@ func TestCancelSomeOfARequest(t *testing.T) {
 		early, cancel := context.WithCancel(t.Context())
 		var canceled, answered sync.WaitGroup
 		for i := range 40 { // all share one request, because the session is not open yet
-			if ctx := within(t, time.Minute); i/10%2 == 0 {
+			ctx := within(t, time.Minute)
+			if i/10%2 == 0 {
 				canceled.Go(func() {
 					_, err := cl.Do(early, nil)
 					assert.ErrorIs(t, err, context.Canceled)

@@ -54,7 +54,8 @@ func (a *emitter) EventRange() (removed, last uint64, err error) {
 }
 
 func (a *emitter) Event(n uint64) (message.Event, error) {
-	if a.reads.Add(1); a.last == "fail" {
+	a.reads.Add(1)
+	if a.last == "fail" {
 		return message.Event{}, io.ErrUnexpectedEOF
 	}
 	clear(a.buffer)

@@ -48,7 +48,8 @@ func TestLoadKeyThatIsMountedForTheGroup(t *testing.T) {
 		if errors.Is(want, crypto.ErrKeyReadable) {
 			require.ErrorContains(t, err, "where the file is created or mounted")
 		}
-		if _, err = crypto.LoadKey(path); mode&0o077 != 0 {
+		_, err = crypto.LoadKey(path)
+		if mode&0o077 != 0 {
 			require.ErrorIs(t, err, crypto.ErrKeyReadable, "%o: its owner can fix it", mode)
 		} else {
 			require.NoError(t, err, "%o", mode)

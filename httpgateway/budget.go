@@ -53,7 +53,8 @@ func (b *budget) charge(c *claim, size int) bool {
 		close(c.vacated)
 	}
 	c.vacated, c.victims = nil, nil
-	if b.remove(c); c.evicted || size == 0 {
+	b.remove(c)
+	if c.evicted || size == 0 {
 		return !c.evicted
 	}
 	for b.used > 0 && b.used+size > b.limit {

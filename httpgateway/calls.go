@@ -117,7 +117,8 @@ func (g *Gateway) execute(ctx context.Context, op operation) response {
 	go func() { // The client goes on retransmitting the operation, so it remains a call in flight.
 		var late response
 		var err error
-		if late.Data, err = g.cluster.Resolve(g.running, unknown); op.prove {
+		late.Data, err = g.cluster.Resolve(g.running, unknown)
+		if op.prove {
 			late.Unproven = "the result arrived after the gateway's timeout"
 		}
 		g.settle(op, late, err)

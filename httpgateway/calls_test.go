@@ -88,7 +88,8 @@ func TestKeyIsFreedOnlyIfNothingWasExecuted(t *testing.T) {
 			r.fail(c.err)
 			require.Equal(t, c.outcome, r.keyed(c.want.Type, "a").fails(c.want).Outcome)
 			r.fail(nil)
-			if repeat := r.keyed(c.want.Type, "a"); c.outcome == "" {
+			repeat := r.keyed(c.want.Type, "a")
+			if c.outcome == "" {
 				repeat.gets("a")
 			} else {
 				repeat.fails(c.want)

@@ -122,7 +122,8 @@ func (x *exchange) readBody() *problem {
 	}
 	wait, cancel := context.WithTimeout(context.Background(), patience) // even if evicted, since its successor relies on it
 	defer cancel()
-	if x.buffer.awaitRoom(wait); wait.Err() != nil || x.r.Context().Err() != nil {
+	x.buffer.awaitRoom(wait)
+	if wait.Err() != nil || x.r.Context().Err() != nil {
 		return slowBody
 	}
 	body := bytes.NewBuffer(make([]byte, 0, size+1+bytes.MinRead)) // it never grows
@@ -155,7 +156,8 @@ func (x *exchange) refuse(p *problem) {
 	x.g.counts.problem(p)
 	x.refusing.Store(true)
 	h, line := x.w.Header(), p.line()
-	if x.body = nil; !x.hold(0) || x.unread {
+	x.body = nil
+	if !x.hold(0) || x.unread {
 		h.Set("Connection", "close")
 	}
 	if p.temporary() {

@@ -42,7 +42,8 @@ func (f *fake) fail(err error) { f.failure.Store(&err) }
 func (f *fake) Read(_ context.Context, query []byte) ([]byte, error) { return query, *f.failure.Load() }
 
 func (f *fake) Do(ctx context.Context, op []byte) ([]byte, error) {
-	if f.submitted.Add(1); string(op) == "slow" {
+	f.submitted.Add(1)
+	if string(op) == "slow" {
 		return f.Resolve(ctx, nil)
 	}
 	return f.Read(ctx, op)
@@ -82,7 +83,8 @@ func (f *fake) WatchWithin(ctx context.Context, at client.Cursor, limit time.Dur
 					return
 				}
 				f.pulled.Add(1)
-				if at.Event++; !yield([]client.Event{{Cursor: at, Data: []byte(data)}}, nil) {
+				at.Event++
+				if !yield([]client.Event{{Cursor: at, Data: []byte(data)}}, nil) {
 					return
 				}
 			case <-ctx.Done():

@@ -138,7 +138,8 @@ func scrape(t require.TestingT, h http.Handler) map[string]float64 {
 	require.Equal(t, http.StatusOK, w.Code, "%s", w.Body)
 	values := make(map[string]float64)
 	for line := range strings.Lines(bothIDs.ReplaceAllString(strings.ReplaceAll(w.Body.String(), `"`, ""), "replica=")) {
-		if at := strings.LastIndex(line, " "); line[0] != '#' {
+		at := strings.LastIndex(line, " ")
+		if line[0] != '#' {
 			v, err := strconv.ParseFloat(strings.TrimSpace(line[at:]), 64)
 			require.NoError(t, err)
 			values[strings.TrimPrefix(line[:at], "twothirds_")] = v

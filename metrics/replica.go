@@ -67,7 +67,8 @@ func (s *replicaScrape) collectHealth(passes bool) {
 }
 
 func (s *replicaScrape) collectState() {
-	if s.out.flag(running, s.Err == nil); s.Err != nil {
+	s.out.flag(running, s.Err == nil)
+	if s.Err != nil {
 		s.out.value(stopped, 1, stopReason(s.Err))
 	}
 	for c := core.Idle; c <= core.AwaitsSigner; c++ {

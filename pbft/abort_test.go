@@ -104,7 +104,8 @@ func TestAbortDuringReplay(t *testing.T) {
 			a := &aborter{cause: errDatabase}
 			inBubble(t, 4, func(cfg *pbft.Config) {
 				if cfg.Self == 3 {
-					if cfg.Application = (abortingDurable{open(&image{}, 1000), a}); kind == "volatile" {
+					cfg.Application = (abortingDurable{open(&image{}, 1000), a})
+					if kind == "volatile" {
 						cfg.Application = struct{ pbft.Application }{cfg.Application}
 					}
 				}

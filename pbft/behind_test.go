@@ -42,7 +42,8 @@ func away(t *testing.T, withholds func(message.ReplicaID) bool) *[4]atomic.Int64
 	answers := new([4]atomic.Int64)
 	far := slow(func(from message.ReplicaID, _ transport.Peer, f transport.Frame) time.Duration {
 		if isBlocks(f) {
-			if answers[from].Add(1); withholds(from) {
+			answers[from].Add(1)
+			if withholds(from) {
 				return time.Hour
 			}
 		}

@@ -70,7 +70,8 @@ func (a *auditor) follow(r *pbft.Replica, after, last message.Seq) (points []mes
 			return points, fmt.Errorf("%v is yielded, executed is %d", at, executed)
 		}
 		parent = &at
-		if points = append(points, at); at.Seq >= last {
+		points = append(points, at)
+		if at.Seq >= last {
 			break
 		}
 	}
@@ -125,7 +126,8 @@ func TestBlocksEnd(t *testing.T) {
 		read := func(ctx context.Context, r *pbft.Replica) (n int, last error) {
 			for p, err := range r.Blocks(ctx, 0) {
 				require.NoError(t, last, "an error comes last")
-				if last = err; err == nil {
+				last = err
+				if err == nil {
 					require.NotNil(t, p)
 					n++
 				}

@@ -137,7 +137,8 @@ func TestBlocksAreTheSubscribers(t *testing.T) {
 		for p, err := range c.reps[0].Blocks(t.Context(), 0) {
 			require.NoError(t, err)
 			spoil(p)
-			if n++; n == 20 {
+			n++
+			if n == 20 {
 				break
 			}
 		}

@@ -155,7 +155,8 @@ func TestAllGoOnFromCutLogs(t *testing.T) {
 func TestWarnsOfTheOthersNumber(t *testing.T) {
 	var lines bytes.Buffer
 	tune := func(cfg *pbft.Config) {
-		if cfg.Again = 1; cfg.Self == 3 {
+		cfg.Again = 1
+		if cfg.Self == 3 {
 			cfg.Again, cfg.Logger = 0, slog.New(slog.NewTextHandler(&lines, nil))
 		}
 	}
@@ -178,7 +179,8 @@ func TestOneGoesOnMendedFromAnUnprovenSnapshot(t *testing.T) {
 	tune := func(versions string) func(*pbft.Config) {
 		return func(cfg *pbft.Config) {
 			sellWithSnapshots(versions)(cfg)
-			if cfg.SnapshotEvery = 32; cfg.Self == 3 {
+			cfg.SnapshotEvery = 32
+			if cfg.Self == 3 {
 				cfg.Connect = withoutCheckpoint(cfg.Connect, 16)
 			}
 		}

@@ -397,7 +397,8 @@ func TestBlocksAndResultsAcrossEpochs(t *testing.T) {
 		var late []*pbft.Proven
 		for p, err := range c.reps[5].Blocks(ctx, 0) {
 			require.NoError(t, err)
-			if late = append(late, p); p.Point().Seq == last {
+			late = append(late, p)
+			if p.Point().Seq == last {
 				break
 			}
 		}

@@ -184,7 +184,8 @@ func (f mortalFile) Commit() error   { return f.m.step(f.NewFile.Commit) }
 func (f mortalWritable) Sync() error { return f.m.step(f.WritableFile.Sync) }
 
 func (m mortal) step(do func() error) error {
-	if *m.left--; *m.left != 0 {
+	*m.left--
+	if *m.left != 0 {
 		return do()
 	}
 	if m.after {
@@ -225,7 +226,8 @@ func TestPowerFailsOnTheWayToAState(t *testing.T) {
 			c.reopen = func(int) storage.Log { return mortal{old, &left, n%2 == 0, died} }
 			c.rest()
 			r, err := pbft.Start(c.config(3, false))
-			if c.logs[3] = old; err != nil {
+			c.logs[3] = old
+			if err != nil {
 				require.ErrorIs(t, err, storage.ErrClosed, "the power fails while the start writes its note on the snapshot")
 				continue
 			}

@@ -100,14 +100,16 @@ type rogue struct {
 
 func (r *rogue) Execute(b *pbft.Block) [][]byte {
 	out := r.counter.Execute(b)
-	if r.at = b.Seq; r.execute != nil && b.Seq >= r.from {
+	r.at = b.Seq
+	if r.execute != nil && b.Seq >= r.from {
 		return r.execute(b, out)
 	}
 	return out
 }
 
 func (r *rogue) Digest() pbft.Digest {
-	if d := r.counter.Digest(); r.digest == nil || r.at < r.from {
+	d := r.counter.Digest()
+	if r.digest == nil || r.at < r.from {
 		return d
 	}
 	return r.digest(r.counter.Digest())

@@ -14,7 +14,8 @@ import (
 // drain reads an iterator from Results to its end.
 func drain(results iter.Seq2[*pbft.ExecutedBlock, error]) (blocks []*pbft.ExecutedBlock, end error) {
 	for b, err := range results {
-		if end = err; err == nil {
+		end = err
+		if err == nil {
 			blocks = append(blocks, b)
 		}
 	}

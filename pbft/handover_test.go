@@ -235,7 +235,8 @@ func TestPrimaries(t *testing.T) {
 				require.ErrorIs(t, err, pbft.ErrClosed)
 				break
 			}
-			if seen = append(seen, p); p.View > 0 {
+			seen = append(seen, p)
+			if p.View > 0 {
 				require.NoError(t, c.reps[3].Close())
 				continue
 			}

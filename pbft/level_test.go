@@ -144,7 +144,8 @@ func TestUnorderedOfferIsWithdrawn(t *testing.T) {
 		}
 		u.tune = func(cfg *pbft.Config) {
 			rec.on(3)(cfg)
-			if connect := cfg.Connect; cfg.Self == 1 {
+			connect := cfg.Connect
+			if cfg.Self == 1 {
 				cfg.Connect = func(h transport.Handler, up func(transport.Peer)) (e transport.Endpoint, err error) {
 					faulty, err = connect(h, up)
 					return faulty, err

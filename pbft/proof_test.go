@@ -62,7 +62,8 @@ func TestBlocksShowDurableVotes(t *testing.T) {
 						all++
 						logs[0].mu.Lock()
 						if d := logs[0].seq; d < v.Seq {
-							if bad++; bad == 1 {
+							bad++
+							if bad == 1 {
 								t.Errorf("block %d is shown with an own COMMIT(view %d, %d); durable PC: %d", p.Block.Header.Seq, p.Commit.View, v.Seq, d)
 							}
 						}

@@ -128,7 +128,8 @@ func (s *failingShop) Execute(b *pbft.Block) [][]byte {
 func TestLastResultsBeforeAStopStay(t *testing.T) {
 	app := &failingShop{shop: shop{version: "1"}}
 	tune := func(cfg *pbft.Config) {
-		if sell("1111")(cfg); cfg.Self == 1 {
+		sell("1111")(cfg)
+		if cfg.Self == 1 {
 			cfg.Application = app
 		}
 	}
@@ -172,7 +173,8 @@ func (l *panickingLog) Write(recs []storage.Record) error {
 func TestNoLastResultsForAFailedLog(t *testing.T) {
 	app, log := &failingShop{shop: shop{version: "1"}}, &panickingLog{}
 	tune := func(cfg *pbft.Config) {
-		if sell("1111")(cfg); cfg.Self == 1 {
+		sell("1111")(cfg)
+		if cfg.Self == 1 {
 			log.Log, cfg.Log, cfg.Application = cfg.Log, log, app
 		}
 	}
@@ -187,7 +189,8 @@ func TestNoLastResultsForAFailedLog(t *testing.T) {
 		c.rest()
 		writes := 0
 		log.before.Store(new(func() {
-			if writes++; writes == 1 {
+			writes++
+			if writes == 1 {
 				close(app.goOn)
 				<-told
 			}

@@ -46,7 +46,8 @@ func BenchmarkUpdate(b *testing.B) {
 	defer bare.Close()
 
 	sides := [2]func(*pbft.Block){func(block *pbft.Block) {
-		if store.Execute(block); block.Seq%interval == 0 {
+		store.Execute(block)
+		if block.Seq%interval == 0 {
 			store.Digest()
 			_, err := store.Applied()
 			check(err)
@@ -57,7 +58,8 @@ func BenchmarkUpdate(b *testing.B) {
 		defer batch.Close()
 		for _, op := range block.Ops {
 			value, closer, err := bare.Get(op.Data)
-			if value = bytes.Clone(value); err == nil {
+			value = bytes.Clone(value)
+			if err == nil {
 				check(closer.Close())
 			}
 			check(batch.Set(op.Data, update(value), nil))

@@ -108,7 +108,8 @@ func (s *Store) EventRange() (removed, last uint64, err error) {
 // Event implements pbft.EventSource. The caller must not change the data.
 func (s *Store) Event(number uint64) (message.Event, error) {
 	var stored []byte
-	if s.view(func(v *View) { stored = v.get(eventKey(number)) }); stored == nil {
+	s.view(func(v *View) { stored = v.get(eventKey(number)) })
+	if stored == nil {
 		return message.Event{}, errors.New("state: the event is not retained")
 	}
 	return message.Event{Block: message.Seq(binary.BigEndian.Uint64(stored)), Data: stored[blockBytes:]}, nil

@@ -67,7 +67,8 @@ func interpret(tx transaction, program []byte) (seen []byte, err error) {
 			for k, v := range tx.Range("", "") {
 				tx.Delete(key(x))
 				tx.Set(key(y), value)
-				if see(k, v); k == key(x+y) {
+				see(k, v)
+				if k == key(x+y) {
 					break
 				}
 			}

@@ -66,7 +66,8 @@ func (v *View) Range(from, to string) iter.Seq2[string, []byte] {
 // Prefix is like Range for the keys that begin with prefix.
 func (v *View) Prefix(prefix string) iter.Seq2[string, []byte] {
 	for end := []byte(prefix); len(end) > 0; end = end[:len(end)-1] {
-		if end[len(end)-1]++; end[len(end)-1] != 0 {
+		end[len(end)-1]++
+		if end[len(end)-1] != 0 {
 			return v.Range(prefix, string(end))
 		}
 	}

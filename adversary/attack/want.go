@@ -118,7 +118,8 @@ func bound(sc *sim.Scenario) uint64 {
 	}
 	longest, run := 0, 0
 	for i := range 2 * n { // two rounds, because consecutive members may wrap around
-		if run++; !bad[i%n] {
+		run++
+		if !bad[i%n] {
 			run = 0
 		}
 		longest = max(longest, run)

@@ -45,7 +45,8 @@ func (c *Checker) Next(certificate []byte) (*Checker, error) {
 func (l *listing) digest(epoch uint64) Digest {
 	b := encode(prefix, version, domainMembers, epoch, uint64(len(l.members)))
 	for i, m := range l.members {
-		if b = appendFields(b, uint64(m.ID), m.Power, m.Key); epoch > 0 {
+		b = appendFields(b, uint64(m.ID), m.Power, m.Key)
+		if epoch > 0 {
 			b = appendFields(b, byte(len(l.addresses[i])), l.addresses[i])
 		}
 	}

@@ -56,7 +56,8 @@ func (d *FS) changeDurably(r rename) {
 func (d *FS) LeaveFree(bytes int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.Capacity = 0; bytes >= 0 {
+	d.Capacity = 0
+	if bytes >= 0 {
 		d.Capacity = max(d.used()+bytes, 1)
 	}
 }

@@ -74,7 +74,8 @@ func (d *FS) syncFails(name string) (lost bool, err error) {
 		return true, nil
 	}
 	err = d.fail
-	if d.fail = nil; err == nil && d.happens("sync error", d.Odds.SyncError) {
+	d.fail = nil
+	if err == nil && d.happens("sync error", d.Odds.SyncError) {
 		err = syscall.EIO
 	}
 	if err != nil {

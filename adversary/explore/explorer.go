@@ -58,12 +58,14 @@ func newExplorer(w World) *explorer {
 		classes: map[[32]byte]*class{}, observations: map[observation]uint32{},
 		inputIDs: map[inputKey]uint32{}, pcs: map[[correct]setID][]msgID{}, combinations: map[[6]setID]uint64{}, verified: map[string]bool{},
 	}
-	if x.inputKinds = &combined; w.Apart {
+	x.inputKinds = &combined
+	if w.Apart {
 		x.inputKinds, x.neverForget = &separate, true
 	}
 	k := 0
 	for i := range replicas {
-		if x.signers[i] = c.ring.Signer(i); i != w.Byzantine {
+		x.signers[i] = c.ring.Signer(i)
+		if i != w.Byzantine {
 			x.ids[k] = i
 			k++
 		}

@@ -106,7 +106,8 @@ func (b *Brain) correct() []message.ReplicaID {
 	var all, correct []message.ReplicaID
 	for i, m := 0, b.envs[0].Members(); i < m.Len(); i++ {
 		id := m.At(i).ID
-		if all = append(all, id); b.As(id) == nil {
+		all = append(all, id)
+		if b.As(id) == nil {
 			correct = append(correct, id)
 		}
 	}

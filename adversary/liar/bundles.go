@@ -74,7 +74,8 @@ func (b *bundler) nextRequest() message.Request {
 			return b.last
 		}
 		r.Type, r.Session, r.Number = message.RequestBundle, b.session, b.number
-		if r.Op = b.operations(); e.Draw("single", 4) == 0 {
+		r.Op = b.operations()
+		if e.Draw("single", 4) == 0 {
 			r.Type, r.Op = message.RequestOperation, r.Op[:1+e.Draw("short", 3)]
 		}
 	}

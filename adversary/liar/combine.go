@@ -51,7 +51,8 @@ func when(is func(*Env, message.ReplicaID, message.Message) bool, begin func(*En
 	}
 	c.onTraffic = func(f func(from, to message.ReplicaID, m message.Message) Verdict) {
 		e.onTraffic(func(from, to message.ReplicaID, m message.Message) Verdict {
-			if v := f(from, to, m); is(e, to, m) {
+			v := f(from, to, m)
+			if is(e, to, m) {
 				return v
 			}
 			return Verdict{}

@@ -54,7 +54,8 @@ func (d *dispersed) show(lie Sender) {
 		if d.body, d.to, d.passed = body, to, err != nil; !d.passed {
 			lie(to, body)
 		}
-		if d.body = nil; d.passed {
+		d.body = nil
+		if d.passed {
 			lie(to, d.pieces[i])
 		}
 	}

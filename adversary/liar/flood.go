@@ -170,7 +170,8 @@ func newAmplify(e *Env) Sender {
 	return func(to message.ReplicaID, m message.Message) {
 		e.Send(to, m)
 		p, ok := m.(*message.Prepare)
-		if n++; !ok || n%8 != 0 {
+		n++
+		if !ok || n%8 != 0 {
 			return
 		}
 		limits := e.Door.Limits()

@@ -80,7 +80,8 @@ func newOldEpoch(e *Env) Sender {
 		return false
 	})
 	return func(to message.ReplicaID, m message.Message) {
-		if keep(m); len(old) > 0 && e.member(to) && e.Draw("replay", 2) == 0 {
+		keep(m)
+		if len(old) > 0 && e.member(to) && e.Draw("replay", 2) == 0 {
 			e.Send(to, old[e.Draw("old", uint64(len(old)))])
 		}
 		e.Send(to, m)

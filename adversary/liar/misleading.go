@@ -101,7 +101,8 @@ func (s *starver) makeBlocks(most message.Seq) {
 func (s *starver) receive(from message.ReplicaID, m message.Message) bool {
 	switch m := m.(type) {
 	case *message.Status:
-		if s.stable[from] = m.Stable; s.lags(from) {
+		s.stable[from] = m.Stable
+		if s.lags(from) {
 			s.offer(from)
 		}
 	case *message.Holds:
@@ -182,7 +183,8 @@ func (s *starver) offer(to message.ReplicaID) {
 }
 
 func (s *starver) serve(to message.ReplicaID, q *message.FetchState) {
-	switch m := s.manifest; s.answer {
+	m := s.manifest
+	switch s.answer {
 	case partDenied:
 		s.Send(to, &message.State{Seq: q.Seq, Root: q.Root, Part: q.Part})
 	case partDripped:
@@ -226,7 +228,8 @@ func newForgePast(e *Env) Sender {
 		return Verdict{Drop: f.isolates && f.victims[to] != nil && e.Brain.As(from) == nil}
 	})
 	return func(to message.ReplicaID, m message.Message) {
-		switch h := f.victims[to]; m.(type) {
+		h := f.victims[to]
+		switch m.(type) {
 		case *message.Holds, *message.Blocks:
 			if h != nil {
 				return

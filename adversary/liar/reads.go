@@ -58,7 +58,8 @@ func newOldAnswers(e *Env) Sender {
 		for i := 0; i < len(r.Queries) && old[string(r.Queries[i])] != nil; i++ {
 			a.List = append(a.List, old[string(r.Queries[i])])
 		}
-		if putBounded(asked, from, r); len(a.List) > 0 {
+		putBounded(asked, from, r)
+		if len(a.List) > 0 {
 			e.Send(from, a)
 		}
 		return false

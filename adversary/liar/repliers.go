@@ -43,7 +43,8 @@ func newFickleReplies(e *Env) Sender {
 	sent := make(map[message.ReplicaID]int)
 	ways := []Sender{e.Send, newNoReplies(e), newLateReplies(e), forgeReplies(e)}
 	return withReplies(e, func(to message.ReplicaID, m message.Message) {
-		if sent[to]++; sent[to] <= trusted {
+		sent[to]++
+		if sent[to] <= trusted {
 			e.Send(to, m)
 			return
 		}

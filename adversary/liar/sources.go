@@ -76,7 +76,8 @@ func newMadeUpState(e *Env) Sender {
 	return func(to message.ReplicaID, m message.Message) {
 		if s, ok := m.(*message.State); ok && len(s.Data) > 0 {
 			c := *s
-			if c.Data = data; c.Part == 0 {
+			c.Data = data
+			if c.Part == 0 {
 				c.Data = madeUpManifest(s.Data, data)
 			}
 			m = &c

@@ -171,7 +171,8 @@ func (s *staller) receive(from message.ReplicaID, m message.Message) bool {
 	if !s.leading() {
 		return false
 	}
-	switch t := s.term; m := m.(type) {
+	t := s.term
+	switch m := m.(type) {
 	case *message.Checkpoint:
 		t.executed[from] = max(t.executed[from], m.Seq)
 	case *message.Status:

@@ -248,7 +248,8 @@ func newResign(e *Env) Sender {
 		if !ok || e.Members().Primary(p.View) != e.Self {
 			return
 		}
-		if proposals++; proposals%4 == 0 {
+		proposals++
+		if proposals%4 == 0 {
 			vc := new(e.emptyReport(p.View + 1 + message.View(e.Draw("skip", 3))))
 			e.each(func(id message.ReplicaID) {
 				if e.Draw("tell", 3) > 0 {

@@ -96,7 +96,8 @@ func lying(world, behaviour string) sim.Scenario {
 	list := sc.Byzantine
 	sc.Byzantine = nil
 	for _, l := range list {
-		if l.Behaviour = behaviour; behaviour != "" {
+		l.Behaviour = behaviour
+		if behaviour != "" {
 			sc.Byzantine = append(sc.Byzantine, l)
 		}
 	}

@@ -111,7 +111,8 @@ var chance = []Fault{
 		return &machine{state: func() string { return "" }, do: func(op []byte) []byte {
 			mu.Lock()
 			defer mu.Unlock()
-			if key := string(part(op, 1)); string(part(op, 0)) == "put" {
+			key := string(part(op, 1))
+			if string(part(op, 0)) == "put" {
 				time.AfterFunc(time.Hour, func() { mu.Lock(); defer mu.Unlock(); delete(t, key) }) // fault
 			}
 			return []byte(t.do(op))

@@ -22,7 +22,8 @@ var memory = []Fault{
 	{Name: "keeps a part of an operation", New: func() pbft.Application {
 		values := map[string][]byte{}
 		return &machine{state: func() string { return fmt.Sprint(len(values)) }, do: func(op []byte) []byte {
-			switch key := string(part(op, 1)); string(part(op, 0)) {
+			key := string(part(op, 1))
+			switch string(part(op, 0)) {
 			case "put":
 				values[key] = part(op, 2) // fault
 			case "get":

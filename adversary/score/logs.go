@@ -45,7 +45,8 @@ func smallLog(i uint64) []string {
 		tape = shrink.Reduce(tape, try)
 		for i, b := range tape {
 			for _, less := range []byte{0, 1, 2, b / 2, b - 1} {
-				if tape[i] = less; less < b && try(tape) {
+				tape[i] = less
+				if less < b && try(tape) {
 					break
 				}
 				tape[i] = b
@@ -94,7 +95,8 @@ func (l *logRun) run(kind uint64) (oracle, what string) {
 	if err != nil {
 		return "R1", err.Error()
 	}
-	if l.log = log; kind == 1 {
+	l.log = log
+	if kind == 1 {
 		l.disk.Odds.SyncError = 12
 	}
 	for life := range logRuns {

@@ -28,7 +28,8 @@ func (s *shrinker) searchNearby(base repro) {
 			break
 		}
 		s.repro, s.late = from, false
-		if s.descend(); s.events < least.events {
+		s.descend()
+		if s.events < least.events {
 			least = s.repro
 		}
 	}

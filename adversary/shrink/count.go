@@ -44,7 +44,8 @@ func (*tally) AtEnd(*sim.World) error { return nil }
 
 // OnEvent implements sim.Invariant.
 func (t *tally) OnEvent(_ *sim.World, e sim.Event) error {
-	if t.see(e); t.events > t.most {
+	t.see(e)
+	if t.events > t.most {
 		return errLong
 	}
 	return nil

@@ -13,7 +13,8 @@ func (s *shrinker) healLate() bool {
 	c := s.best
 	c.Burst = c.Burst || c.Heal == 0 // without faults clients do not pause
 	end := s.failure.At + s.failure.At/10 + 20*clock.Millisecond
-	if c.Heal = max(c.Heal, round(end, 2)); !s.live {
+	c.Heal = max(c.Heal, round(end, 2))
+	if !s.live {
 		s.attempt(c, s.cuts)
 		s.late = s.failure.At < s.best.Heal
 	}

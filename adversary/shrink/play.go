@@ -161,7 +161,8 @@ func full(c sim.Scenario, cuts []cut) sim.Scenario {
 // play runs a scenario and records its events.
 func (s *shrinker) play(c sim.Scenario) (*sim.Result, *log) {
 	l := newLog(&c, s.live)
-	if l.most = s.eventsMax; s.failure != nil {
+	l.most = s.eventsMax
+	if s.failure != nil {
 		l.most, l.overdue = min(s.eventsMax, s.events+s.events/8+eventsGoal), s.overdue
 	}
 	return s.watched(c, l), l

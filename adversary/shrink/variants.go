@@ -46,7 +46,8 @@ func (s *shrinker) crashEarlier(i int) {
 
 // shorter keeps a candidate if it has fewer events or, with same, equally many.
 func (s *shrinker) shorter(c sim.Scenario, same bool) {
-	if s.eventsMax = s.events; !same {
+	s.eventsMax = s.events
+	if !same {
 		s.eventsMax--
 	}
 	s.attempt(c, s.cuts)

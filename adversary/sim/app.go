@@ -89,7 +89,8 @@ func (x *executor) execute(d *core.Decided, clients exec.Clients) core.Executed 
 	x.host.makeMistake(d.Point.Seq)
 	e, err := x.Execute(d, clients, x.observe)
 	must(err)
-	if x.seq = e.Seq; !x.AtCheckpoint() {
+	x.seq = e.Seq
+	if !x.AtCheckpoint() {
 		e.State = x.stateDigest() // the invariants compare every state
 	} else if x.bound.IsDurable() {
 		x.host.saveTable()
@@ -105,7 +106,8 @@ func (x *executor) observe(b exec.Batch, results [][]byte) error {
 		q, o := &b.Requests[i], &x.outcomes[i]
 		r := o.Conclude(b.Point.Seq, q)
 		r.Request = q.Digest(x.host.w.validator.Cluster())
-		if x.verdicts = append(x.verdicts, r); o.Verdict == session.Execute || o.Verdict == session.Query {
+		x.verdicts = append(x.verdicts, r)
+		if o.Verdict == session.Execute || o.Verdict == session.Query {
 			x.fresh = append(x.fresh, r.Request)
 		}
 	}

@@ -67,7 +67,8 @@ func (p *backoff) checkSuspect(x *received, h *host, out *core.Output) string {
 		if !ok || s.View != x.state.View || s.View < p.suspected {
 			continue
 		}
-		if p.suspected = s.View + 1; h.pieces.blamed[message.Rank{Epoch: s.Epoch, View: s.View}] {
+		p.suspected = s.View + 1
+		if h.pieces.blamed[message.Rank{Epoch: s.Epoch, View: s.View}] {
 			continue // P3
 		}
 		if !h.leads(s.View) && (!x.answers(h, int(x.epoch.primary(s.View))) || x.term.mayBeOverstayed(h.now())) {

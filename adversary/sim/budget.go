@@ -12,7 +12,8 @@ const budgetEvery = 16
 
 // onTurn checks the memory use of a correct core (I11, spec D1) between its input and its output, when it peaks.
 func (o *oracle) onTurn(h *host) {
-	if h.turns++; h.turns%budgetEvery != 0 {
+	h.turns++
+	if h.turns%budgetEvery != 0 {
 		return
 	}
 	f := h.core.Footprint()

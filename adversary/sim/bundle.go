@@ -30,7 +30,8 @@ func (c *simClient) operations() [][]byte {
 		if style == bulky && c.w.workload == nil && len(list) == 0 {
 			op = append(op, make([]byte, max(min(room/2, bulkyBytes)-len(op), 0))...)
 		}
-		if room -= 4 + len(op); room < 0 && len(list) > 0 { // one that fits into no bundle is sent alone
+		room -= 4 + len(op)
+		if room < 0 && len(list) > 0 { // one that fits into no bundle is sent alone
 			break
 		}
 		list = append(list, op)

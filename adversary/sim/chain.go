@@ -92,7 +92,8 @@ const chainSyncEvery = 3
 // Execute implements pbft.Application.
 func (a *durableChain) Execute(b *pbft.Block) [][]byte {
 	results := a.chainApp.Execute(b)
-	if a.disk.metas[b.Seq] = b.Meta(results); b.Seq%chainSyncEvery == 0 {
+	a.disk.metas[b.Seq] = b.Meta(results)
+	if b.Seq%chainSyncEvery == 0 {
 		a.disk.saved = a.chainApp
 	}
 	return results

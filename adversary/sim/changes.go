@@ -158,7 +158,8 @@ func (w *World) signChange(c *Change) {
 			break
 		}
 		change := w.listed(c, i)
-		if w.authorize(&change, w.someQuorum(current)); i == 0 {
+		w.authorize(&change, w.someQuorum(current))
+		if i == 0 {
 			w.submitInvalid(current, &change, op.last)
 			op.last = &change
 		}
@@ -330,7 +331,8 @@ func (g *gen) disturbChanges() {
 			s.Changes[i].At = g.time() / 2
 		}
 	}
-	if g.unsigned = chance(g.src, "unsigned", 40); len(g.o.Only) > 0 {
+	g.unsigned = chance(g.src, "unsigned", 40)
+	if len(g.o.Only) > 0 {
 		return
 	}
 	for range g.draw("crashes", 4) {

@@ -98,7 +98,8 @@ func (c *simClient) start() {
 		c.caller.LinkUp(i, c.w.now)
 	}
 	for _, h := range c.w.hosts {
-		if h.preferring.forget(c.key); h.core != nil {
+		h.preferring.forget(c.key)
+		if h.core != nil {
 			h.greetClient(c)
 			h.announceView(c)
 		}
@@ -199,7 +200,8 @@ func (h *host) admit(client message.PublicKey, m *message.Requests) {
 		h.rations.Saw(h.now(), m.List)
 	}
 	defer h.unblockLater()()
-	if h.app.bound.Admit(m, func(q *message.Request, r message.Reply) { h.Add(q, r, 0) }); len(m.List) > 0 {
+	h.app.bound.Admit(m, func(q *message.Request, r message.Reply) { h.Add(q, r, 0) })
+	if len(m.List) > 0 {
 		h.w.oracle.onAdmitted(h, m)
 		h.noteAsked(client, m.List)
 		h.push(v)

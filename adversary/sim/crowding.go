@@ -30,7 +30,8 @@ func (f *flood) crowd() {
 	}
 	r := f.crowdingRequest(signer.Public())
 	w.issue(signer, &r)
-	switch m := (&message.Requests{List: []message.Request{r}, Overdue: f.Overdue}); {
+	m := (&message.Requests{List: []message.Request{r}, Overdue: f.Overdue})
+	switch {
 	case h.core == nil:
 	case f.Forwarded:
 		liar := w.hosts[w.sc.Byzantine[0].Replica]

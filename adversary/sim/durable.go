@@ -69,7 +69,8 @@ func (h *host) mayResume() bool {
 
 // discardState closes the application and removes what it has kept.
 func (h *host) discardState() {
-	if h.closeReplaced(0); h.kept.dir != "" {
+	h.closeReplaced(0)
+	if h.kept.dir != "" {
 		_ = os.RemoveAll(h.kept.dir) // it lies among the system's temporary files
 	}
 	h.kept = kept{}
@@ -83,7 +84,8 @@ func (h *host) saveTable() {
 	}
 	base, count, err := h.app.Checkpoint(saved)
 	must(err)
-	if k.base = base; count != nil {
+	k.base = base
+	if count != nil {
 		k.next = slices.DeleteFunc(slices.Clone(k.next), func(t savedTable) bool { return !slices.Contains(count, t.point.Seq) })
 		k.next = append(k.next, h.app.savedTable())
 	}
@@ -104,7 +106,8 @@ func (h *host) adopt(x *executor) {
 // describeApp returns what the new instance of the application has kept.
 func (h *host) describeApp() (app recovery.App) {
 	k, x := &h.kept, h.app
-	if app.Restores = x.bound.Restores(); !x.bound.IsDurable() {
+	app.Restores = x.bound.Restores()
+	if !x.bound.IsDurable() {
 		return app
 	}
 	var err error

@@ -110,7 +110,8 @@ func (o *oracle) onChange(seq message.Seq, r *message.Request) {
 		o.w.fail("G3", fmt.Sprintf("block %d of epoch %d has a change that is not valid there", seq, e.number))
 		return
 	}
-	if o.w.Sometimes(changeIgnored, e.end > 0); e.end > 0 || o.sessions.level < message.ChangeLevel {
+	o.w.Sometimes(changeIgnored, e.end > 0)
+	if e.end > 0 || o.sessions.level < message.ChangeLevel {
 		return
 	}
 	o.endEpoch(e, seq, c)
@@ -188,7 +189,8 @@ func (e *epochModel) checkEpoch(h *host, m message.Signed) (oracle, what string)
 	}
 	switch m := m.(type) {
 	case *message.Prepare:
-		if e.votedTop = max(e.votedTop, m.Seq); m.Seq <= e.root.Seq || e.end > 0 && m.Seq > e.end {
+		e.votedTop = max(e.votedTop, m.Seq)
+		if m.Seq <= e.root.Seq || e.end > 0 && m.Seq > e.end {
 			return "G5", fmt.Sprintf("votes outside epoch %d, which begins after block %d and ends at block %d", e.number, e.root.Seq, e.end)
 		}
 	case *message.Checkpoint:

@@ -33,10 +33,12 @@ func (h *host) available() bool { return !h.faulty && !h.lost && !h.absent }
 // loadEpochs takes the longer of the histories in the configuration and the log. It reports whether the replica is
 // still a member.
 func (h *host) loadEpochs(r *core.Restored) bool {
-	if h.shown = h.given; r.Epochs != nil && r.Epochs.Epoch() > h.given.Epoch() {
+	h.shown = h.given
+	if r.Epochs != nil && r.Epochs.Epoch() > h.given.Epoch() {
 		h.shown = r.Epochs
 	}
-	if h.setValidator(h.w.validator.For(h.shown)); !h.faulty {
+	h.setValidator(h.w.validator.For(h.shown))
+	if !h.faulty {
 		h.w.onEpochDurable(h.shown) // the last process may have died before it could tell anybody
 	}
 	if !h.knows(h.id) {
@@ -48,7 +50,8 @@ func (h *host) loadEpochs(r *core.Restored) bool {
 }
 
 func (h *host) setValidator(d *message.Door) {
-	if h.validator = d; h.liar != nil {
+	h.validator = d
+	if h.liar != nil {
 		h.liar.env.Door = d
 	}
 	if h.rations != nil {
@@ -127,7 +130,8 @@ func (h *host) announce() {
 		return
 	}
 	old := h.shown.Members()
-	if h.shown = history; !h.faulty {
+	h.shown = history
+	if !h.faulty {
 		h.w.onEpochDurable(history)
 	}
 	for _, m := range old.List() {
@@ -216,7 +220,8 @@ func (c *simClient) onEpoch(from *host, m *message.EpochStatus) {
 	if err != nil || c.index(from.id) < 0 {
 		return
 	}
-	if c.follow(next); c.index(from.id) < 0 {
+	c.follow(next)
+	if c.index(from.id) < 0 {
 		return
 	}
 	if c.caller != nil {
@@ -251,7 +256,8 @@ func (c *simClient) follow(history *message.Epochs) {
 	if history.Epoch() <= old.Epoch() {
 		return
 	}
-	if c.epochs = history; c.caller == nil {
+	c.epochs = history
+	if c.caller == nil {
 		return
 	}
 	c.caller.SetMembers(history.Members(), c.w.now)

@@ -172,7 +172,8 @@ func TestDelaysAndCopies(t *testing.T) {
 			case sim.EventSend:
 				sent[e.ID] = e.At
 			case sim.EventDeliver:
-				if seen[e.ID]++; seen[e.ID] > 1 {
+				seen[e.ID]++
+				if seen[e.ID] > 1 {
 					copies++
 					continue
 				}

@@ -57,7 +57,8 @@ func (f *flood) run() {
 		return
 	}
 	w.after(f.Every, f.run)
-	if f.sent++; f.Kind != "" {
+	f.sent++
+	if f.Kind != "" {
 		f.crowd()
 		return
 	}

@@ -56,7 +56,8 @@ func (f *frozen) Write(b []byte) (int, error) {
 // pbft.Freezer writes it when it is needed, or when the next one begins, so that further blocks are executed before.
 func (h *host) freeze() *snapshot {
 	x := h.app
-	if h.finishSnapshot(); !x.bound.Restores() {
+	h.finishSnapshot()
+	if !x.bound.Restores() {
 		return nil
 	}
 	s := &snapshot{point: x.Point(), again: h.fix.again, version: x.Table().Version(), state: x.digest(), clients: x.Table().Digest(), mistake: x.mistake}

@@ -106,14 +106,16 @@ func Generate(src Source, o Options) Scenario {
 	g := gen{s: drawCluster(src, &o), o: &o}
 	seed := src.Draw("seed", 1<<63)
 	o.drawSometimes(src)
-	if g.src = split(src, 19); o.requests(&changing) {
+	g.src = split(src, 19)
+	if o.requests(&changing) {
 		g.planChanges()
 	}
 	g.src = split(src, 20)
 	goal := g.planGoal()
 	g.planPowers(split(src, 61), goal)
 	g.mayFail = failureOrder(split(src, 12), g.s.Replicas)
-	if i := slices.Index(g.mayFail, 0); goal != nil { // the first primary pursues it, if it may fail
+	if goal != nil { // the first primary pursues it, if it may fail
+		i := slices.Index(g.mayFail, 0)
 		g.mayFail[0], g.mayFail[i] = 0, g.mayFail[0]
 	}
 	g.chooseFailing()
@@ -137,7 +139,8 @@ func Generate(src Source, o Options) Scenario {
 		if g.s.mistakenAlone(r) {
 			continue // it already counts as one of the f replicas
 		}
-		if g.src = split(src, 13, uint64(i)); i == 0 && goal != nil {
+		g.src = split(src, 13, uint64(i))
+		if i == 0 && goal != nil {
 			goal.add(&g, r)
 		} else {
 			g.makeFaulty(r)

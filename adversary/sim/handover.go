@@ -32,7 +32,8 @@ func newHandover(h *host, n int) handover {
 }
 
 func (c *contact) onStatus(now clock.Instant, m *message.Status) {
-	if c.heard = now; m.Echo != 0 {
+	c.heard = now
+	if m.Echo != 0 {
 		c.answered = now
 	}
 }

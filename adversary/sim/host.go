@@ -308,7 +308,8 @@ func (h *host) leads(v message.View) bool { return h.validator.Members().Primary
 // carryOut sends, executes and answers what an output allows. It reports whether the process is still alive.
 func (h *host) carryOut(o *core.Output) bool {
 	for _, list := range [][]core.Outgoing{o.Early, o.Send} {
-		if h.send(list); h.core == nil {
+		h.send(list)
+		if h.core == nil {
 			return false
 		}
 	}

@@ -24,7 +24,8 @@ func (w *World) abandonPlans(e *epochModel) {
 	for _, id := range ids {
 		members := op.epochs.Members()
 		c := message.Change{From: members.Digest(), To: members.List(), Step: id, Forced: chance(op.src, "forced", 50)}
-		if victim := e.Voters[op.src.Draw("victim", uint64(len(e.Voters)))]; len(e.Voters) > 1 {
+		victim := e.Voters[op.src.Draw("victim", uint64(len(e.Voters)))]
+		if len(e.Voters) > 1 {
 			c.To[members.Index(message.ReplicaID(victim))].Power = 0
 			op.plan.void = append(op.plan.void, w.signStep(e, c))
 		}
@@ -64,7 +65,8 @@ func (w *World) selectConfirmations(s *signedStep) (list []message.Confirmation)
 		case s.Forced || m.Power == 0 || chance(src, "omit", 10):
 		case h.liar != nil:
 			a := message.Confirmation{Step: s.Digest(w.validator.Cluster()), Signer: m.ID, Last: math.MaxUint64}
-			if h.distort(&a); a.Obstacle == 0 {
+			h.distort(&a)
+			if a.Obstacle == 0 {
 				list = append(list, *h.signConfirmation(a))
 			}
 		case len(got) > 0:

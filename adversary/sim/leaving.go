@@ -39,7 +39,8 @@ func (x *received) checkFollowed(o *oracle, h *host) string {
 			c.notFollowed[i] = 0
 			continue
 		}
-		if c.notFollowed[i] += gap; c.notFollowed[i] > o.grace+x.repeats.longestTimeout {
+		c.notFollowed[i] += gap
+		if c.notFollowed[i] > o.grace+x.repeats.longestTimeout {
 			return fmt.Sprintf("has asked for view %d for %v, but replica %d remains at view %d (V1)", target, c.notFollowed[i], i, o.received[i].target(p))
 		}
 	}

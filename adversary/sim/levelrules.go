@@ -51,7 +51,8 @@ func (o *oracle) onStatement(h *host, r *message.Request) {
 			if h.now().Sub(x.at) > supportLasts {
 				continue
 			}
-			if all++; x.alone {
+			all++
+			if x.alone {
 				alone += e.powers[id]
 			}
 		}
@@ -75,7 +76,8 @@ func (o *oracle) onBlockLogged(h *host, r *core.Record) {
 	}
 	for i := range list {
 		if q := &list[i]; q.Type == message.RequestLevel {
-			if o.levelLogged = true; q.Number < uint64(seq) {
+			o.levelLogged = true
+			if q.Number < uint64(seq) {
 				o.w.fail("F3", fmt.Sprintf("replica %d accepts block %d, whose level request has expired after block %d", h.at, seq, q.Number))
 			}
 		}

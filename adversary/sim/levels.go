@@ -79,7 +79,8 @@ func beginsLevel(h *message.Header) bool { return h.PayloadKind > message.Payloa
 func (h *host) signOwn(r *message.Request) error {
 	err := h.w.validator.SignRequest(h.signer, r)
 	h.w.oracle.onIssued(r, r.Digest(h.w.validator.Cluster()), nil)
-	if h.w.remember(r); !h.faulty {
+	h.w.remember(r)
+	if !h.faulty {
 		h.w.oracle.onStatement(h, r)
 	}
 	return err

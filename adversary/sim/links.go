@@ -107,7 +107,8 @@ func (l *links) draw(from, to int, m message.Message) (f delivery) {
 		return delivery{lost: lostCut}
 	}
 	f.delay = wait + l.delay(k.src)
-	if d := &w.sc.Links; !w.healed() {
+	d := &w.sc.Links
+	if !w.healed() {
 		if chance(k.src, "loss", d.LossPercent) {
 			return delivery{lost: lostLoss}
 		}

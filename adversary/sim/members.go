@@ -110,7 +110,8 @@ func (w *World) drawMemberOperation(member int, r *message.Request) bool {
 func (w *World) submitMemberRequest(h *host, r *message.Request) {
 	m := &w.members
 	m.number++
-	if r.Number = m.number; r.Type != message.RequestOpen {
+	r.Number = m.number
+	if r.Type != message.RequestOpen {
 		r.Awaited = r.Number
 	}
 	w.issue(h.signer, r)

@@ -24,7 +24,8 @@ func parseOperations(r *message.Request, most int) (list [][]byte, ok bool) {
 		return nil, false
 	}
 	for at := 4; at < len(r.Op); {
-		if at += 4; at > len(r.Op) {
+		at += 4
+		if at > len(r.Op) {
 			return nil, false
 		}
 		end := at + int(binary.BigEndian.Uint32(r.Op[at-4:]))

@@ -19,7 +19,8 @@ var dispersing = Fault{"dispersal", "dispersal", "blocks are sent in pieces, whi
 // planPowers gives some runs with dispersal unequal powers, so that the code depends on the primary (spec P1). The
 // tasks of goals assume equal ones.
 func (g *gen) planPowers(src Source, goal *goal) {
-	if g.src = src; goal == nil && g.o.requests(&dispersing) && chance(src, "heavy", 25) {
+	g.src = src
+	if goal == nil && g.o.requests(&dispersing) && chance(src, "heavy", 25) {
 		g.s.Heavy = g.replicas(40)
 	}
 }
@@ -90,7 +91,8 @@ func (h *host) workOnPieces() {
 		return
 	}
 	work := h.node.Pieces(h.now())
-	if m := h.core.Marks(); work.Equivocated {
+	m := h.core.Marks()
+	if work.Equivocated {
 		h.onInvalidPieces(rootsDiffer, m.Epoch, m.View)
 	}
 	for _, j := range work.Decode {

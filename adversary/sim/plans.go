@@ -182,8 +182,10 @@ func (o *oracle) onStep(seq message.Seq, r *message.Request) {
 func (o *oracle) checkReadiness(e *epochModel, c *message.Change) {
 	var voters, missing []int
 	for _, m := range c.To {
-		if r := int(m.ID); m.Power > 0 {
-			if voters = append(voters, r); !o.w.operator.plan.hadState[r] && !o.w.hosts[r].faulty {
+		r := int(m.ID)
+		if m.Power > 0 {
+			voters = append(voters, r)
+			if !o.w.operator.plan.hadState[r] && !o.w.hosts[r].faulty {
 				missing = append(missing, r)
 			}
 		}
@@ -210,7 +212,8 @@ func (g *gen) useNewestLevel(src Source) {
 		return
 	}
 	if s.Levels.Newest == 0 {
-		if s.Levels.Newest = message.NewestLevel(); s.Levels.First > 0 && (s.Unsigned || chance(src, "born", 70)) {
+		s.Levels.Newest = message.NewestLevel()
+		if s.Levels.First > 0 && (s.Unsigned || chance(src, "born", 70)) {
 			s.Levels.First = s.Levels.Newest
 		}
 	}

@@ -17,7 +17,8 @@ func (s *Scenario) powers(voters []int) powers {
 		if !slices.Contains(voters, r) {
 			continue
 		}
-		if p[r] = 1; slices.Contains(s.Heavy, r) {
+		p[r] = 1
+		if slices.Contains(s.Heavy, r) {
 			p[r] = 2
 		}
 	}

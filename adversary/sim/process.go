@@ -25,7 +25,8 @@ func (h *host) boot(first bool) {
 	r := h.disk.recover(h.w.root)
 	fresh := first || h.disk.fresh()
 	r.Now, r.Bootstrap, r.Newcomer = h.now(), fresh, fresh
-	if h.disk.epochs = nil; !h.loadEpochs(&r) || !h.restoreExecutor(&r) {
+	h.disk.epochs = nil
+	if !h.loadEpochs(&r) || !h.restoreExecutor(&r) {
 		return
 	}
 	if err := h.app.ForCore(&r); err != nil {
@@ -145,7 +146,8 @@ func (h *host) handOver(c Crash) {
 // startAgain restarts a process that has halted or failed to start, after c.Down.
 func (h *host) startAgain(c Crash) {
 	runs := h.core != nil
-	if h.crash(c); !runs {
+	h.crash(c)
+	if !runs {
 		h.w.after(c.Down, func() { h.boot(false) })
 	}
 }

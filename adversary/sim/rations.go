@@ -23,7 +23,8 @@ func (h *host) rationMember(p *packet) *packet {
 	}
 	m = new(*m) // other replicas get the same message
 	m.List = slices.Clone(m.List)
-	if h.rations.FromMember(h.now(), h.validator.Members().Index(p.from), m); len(m.List) == 0 {
+	h.rations.FromMember(h.now(), h.validator.Members().Index(p.from), m)
+	if len(m.List) == 0 {
 		return nil
 	}
 	return &packet{from: p.from, msg: m}

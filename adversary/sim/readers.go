@@ -45,7 +45,8 @@ const (
 
 // withReads has clients read. Half of the runs get feature levels, without which no query can be ordered.
 func (g *gen) withReads() {
-	if g.s.Reads, g.timed = true, true; chance(g.src, "levels", 50) {
+	g.s.Reads, g.timed = true, true
+	if chance(g.src, "levels", 50) {
 		g.withLevels()
 	}
 }
@@ -96,7 +97,8 @@ func (c *simClient) drawRead() *read {
 		}
 		return x
 	}
-	switch other := w.clients[src.Draw("other", uint64(len(w.clients)))]; src.Draw("how", 4) {
+	other := w.clients[src.Draw("other", uint64(len(w.clients)))]
+	switch src.Draw("how", 4) {
 	case 0:
 		if other.reading.reader != nil {
 			x.how.AtLeast, x.known = max(x.how.AtLeast, other.seen()), max(x.known, other.reading.known)
@@ -124,7 +126,8 @@ func (c *simClient) watch(x *read) {
 		if !slices.Contains(c.reading.open, x) {
 			return
 		}
-		if c.watch(x); slices.ContainsFunc(c.w.hosts, func(h *host) bool {
+		c.watch(x)
+		if slices.ContainsFunc(c.w.hosts, func(h *host) bool {
 			return h.engine.older || !h.available() && slices.Contains(x.how.From, h.id)
 		}) {
 			c.reading.reader.Cancel(x.attempt)

@@ -19,7 +19,8 @@ import (
 func (h *host) followPlan(r *core.Restored) bool {
 	h.injectStateFaults()
 	h.mayLack = h.mayLack || h.states.lostFiles || h.disk.hasLost()
-	if h.closeReplaced(0); r.Bootstrap || !h.mayResume() {
+	h.closeReplaced(0)
+	if r.Bootstrap || !h.mayResume() {
 		h.discardState()
 	}
 	h.app = h.newExecutor()
@@ -151,7 +152,8 @@ func (h *host) restoreSnapshot(which recovery.Snapshot) bool {
 // replay executes blocks of the log again.
 func (h *host) replay(blocks []core.Decided) {
 	for i := range blocks {
-		if e := h.app.execute(&blocks[i], nil); !h.faulty {
+		e := h.app.execute(&blocks[i], nil)
+		if !h.faulty {
 			h.w.oracle.checkOutcome(h, e.State)
 		}
 	}

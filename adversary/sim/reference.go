@@ -221,7 +221,8 @@ func (o *oracle) onBoot(h *host, r *core.Restored) {
 	e := o.epochs[h.epoch()]
 	o.received[h.at].joining = newJoining(r.Newcomer)
 	r = e.restored(r)
-	if b := o.references[h.at]; !r.Bootstrap && !r.State.Stopped && len(e.Voters)+len(e.Observers) > 1 {
+	b := o.references[h.at]
+	if !r.Bootstrap && !r.State.Stopped && len(e.Voters)+len(e.Observers) > 1 {
 		b.mute, b.lastPrepare = true, message.Prepare{}
 	}
 	o.received[h.at].reset(h, e, r)
@@ -230,7 +231,7 @@ func (o *oracle) onBoot(h *host, r *core.Restored) {
 	if r.Change != nil {
 		asked = r.Change.View
 	}
-	if b := o.references[h.at]; b.state.Epoch == e.number && (r.State.View < b.votedView || max(asked, r.State.View) < b.changeView) {
+	if b.state.Epoch == e.number && (r.State.View < b.votedView || max(asked, r.State.View) < b.changeView) {
 		o.w.fail("I7", fmt.Sprintf("replica %d restarts in view %d with target view %d, although it voted in view %d and asked for view %d",
 			h.at, r.State.View, asked, b.votedView, b.changeView))
 	}

@@ -62,7 +62,8 @@ func (h *host) saveBeforeStop() {
 	if h.states.machine == nil {
 		return
 	}
-	if h.saveLocal(); h.states.writing != nil && h.states.lostFiles {
+	h.saveLocal()
+	if h.states.writing != nil && h.states.lostFiles {
 		h.completeState()
 	}
 }

@@ -124,7 +124,8 @@ func (x *received) checkRepeats(o *oracle, h *host) string {
 			if due := t.lacked + d.longestTimeout; t.due == 0 || due < t.due {
 				t.due = due
 			}
-			if t.lacked += gap; t.lacked > o.grace+max(d.longestTimeout, t.due) {
+			t.lacked += gap
+			if t.lacked > o.grace+max(d.longestTimeout, t.due) {
 				return fmt.Sprintf("has not retransmitted %s to replica %d for %v on its own clock (S3)", repeatedNames[k], i, t.lacked)
 			}
 		}
@@ -159,7 +160,8 @@ func (x *received) checkPause(h *host) (bool, string) {
 	if h.tickAt.IsZero() || late <= pauseLeast || late <= x.repeats.pauseTimeout/4 {
 		return false, ""
 	}
-	if x.repeats.pauses++; x.repeats.pauses <= 2 && h.core.Status().Stats.Pauses < uint64(x.repeats.pauses) {
+	x.repeats.pauses++
+	if x.repeats.pauses <= 2 && h.core.Status().Stats.Pauses < uint64(x.repeats.pauses) {
 		return true, fmt.Sprintf("has not noticed that it was paused for %v (T5)", late)
 	}
 	return true, ""

@@ -86,7 +86,8 @@ func (h *host) encode(p **packet) bool {
 // unbounded queues.
 func (h *host) Add(q *message.Request, reply message.Reply, _ int) {
 	r := &reply
-	if r.Replica, r.Number = h.id, q.Number; r.Request.IsZero() {
+	r.Replica, r.Number = h.id, q.Number
+	if r.Request.IsZero() {
 		r.Request = q.Digest(h.w.validator.Cluster())
 	}
 	if !q.Type.Bundled() || r.Code != message.ReplyOK {

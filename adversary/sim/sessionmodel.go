@@ -90,7 +90,8 @@ func (o *oracle) onReplies(h *host, d *core.Decided, replies []message.Reply) {
 // use makes x the most recently used session, in place of session k if that is not negative.
 func (o *oracle) use(x liveSession, k int) {
 	l := &o.sessions
-	if x.usedAt = o.w.now; l.level > 0 {
+	x.usedAt = o.w.now
+	if l.level > 0 {
 		x.period = l.period
 	}
 	if k >= 0 {
@@ -124,7 +125,8 @@ func (o *oracle) onOpening(at message.SessionID, r *message.Request, a *message.
 	if full != (a.Code == message.ReplyFull) {
 		o.w.fail("X11", fmt.Sprintf("the opening of session %v is answered with code %v, which contradicts the model (table full: %v)", at, a.Code, full))
 	}
-	if o.w.Sometimes(tableFull, full); a.Code != message.ReplyOK || a.Session != at {
+	o.w.Sometimes(tableFull, full)
+	if a.Code != message.ReplyOK || a.Session != at {
 		return
 	}
 	if victim >= 0 && l.level > 0 && l.list[victim].client != x.client && !o.w.sc.Beyond {

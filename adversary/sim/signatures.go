@@ -115,7 +115,8 @@ func signatures(m message.Message) (n int) {
 		}
 	case *message.Requests:
 		for i := range m.List {
-			if n++; m.List[i].EpochBound() {
+			n++
+			if m.List[i].EpochBound() {
 				n += len(m.List[i].Op) / message.SignatureSize
 			}
 		}

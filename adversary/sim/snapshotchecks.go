@@ -61,7 +61,8 @@ func (o *oracle) onCut(h *host) {
 		if e := o.epochs[k.cert.Epoch]; e.signedBy(k.cert.Votes) < e.weak() {
 			continue
 		}
-		if certified++; low == 0 {
+		certified++
+		if low == 0 {
 			low = k.Point.Seq
 		}
 	}

@@ -143,7 +143,8 @@ func (w *World) checkHeldRequests(h *host) {
 		if o.orderedAt[r.key] != 0 || o.rejected[r.key] {
 			continue
 		}
-		if ahead++; !r.admitted {
+		ahead++
+		if !r.admitted {
 			continue
 		}
 		k := heldRequest{h.at, h.life, r.key}

@@ -51,7 +51,8 @@ func (j *joining) checkOutput(o *oracle, h *host, out *core.Output) string {
 	if j.switched && !slices.ContainsFunc(out.Persist, func(r core.Record) bool { return r.Kind == core.RecordEpochs }) {
 		return fmt.Sprintf("switches to epoch %d without logging its certificate (G10)", h.epoch())
 	}
-	if j.switched = false; !j.newLog {
+	j.switched = false
+	if !j.newLog {
 		return ""
 	}
 	var s *core.HardState

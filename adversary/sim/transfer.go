@@ -55,7 +55,8 @@ func (h *host) connect(o *host) {
 	}
 	for _, end := range [...][2]*host{{h, o}, {o, h}} {
 		from, to := end[0], end[1].id
-		if from.greet(to); from.states.machine != nil && from.knows(to) {
+		from.greet(to)
+		if from.states.machine != nil && from.knows(to) {
 			from.states.machine.Linked(to)
 		}
 	}
@@ -94,14 +95,16 @@ func (h *host) afterExecution(p message.Point, s *snapshot) {
 // snapshots.
 func (h *host) writeState(s *snapshot) {
 	m := h.states.machine
-	if h.states.unsupported = s == nil; s == nil {
+	h.states.unsupported = s == nil
+	if s == nil {
 		m.Failed(h.app.seq)
 		return
 	}
 	h.states.writing = s
 	d := clock.Duration(h.src.Draw("state", uint64(h.states.slow+h.disk.slow(h))+1))
 	h.schedule(h.w.now.Add(d), func() {
-		if k := h.completeState(); !h.diedAfterWrite() {
+		k := h.completeState()
+		if !h.diedAfterWrite() {
 			m.Written(k.Point.Seq, k.Root(), 1)
 			h.wake(0)
 		}
@@ -168,7 +171,8 @@ func (h *host) carryOutKeeper(o *transfer.KeeperOutput) bool {
 		}
 	}
 	for _, seq := range o.Remove {
-		if s.remove(seq); h.diedAfterWrite() {
+		s.remove(seq)
+		if h.diedAfterWrite() {
 			return false
 		}
 	}
@@ -198,17 +202,20 @@ func (h *host) cutLog() bool {
 func (h *host) carryOutFetcher(o *transfer.FetcherOutput) bool {
 	s := &h.states
 	if o.Drop {
-		if s.setFetching(nil); h.diedAfterWrite() {
+		s.setFetching(nil)
+		if h.diedAfterWrite() {
 			return false
 		}
 	}
 	for _, c := range o.Write {
-		if s.write(c.Digest, c.Data); h.diedAfterWrite() {
+		s.write(c.Digest, c.Data)
+		if h.diedAfterWrite() {
 			return false
 		}
 	}
 	if o.Open != nil {
-		if s.setFetching(o.Open); h.diedAfterWrite() {
+		s.setFetching(o.Open)
+		if h.diedAfterWrite() {
 			return false
 		}
 		s.machine.Begin(o.Open, s.has, h.now())
@@ -245,7 +252,8 @@ func (h *host) install(s *transfer.State) {
 	if h.diedAfterWrite() {
 		return
 	}
-	if h.states.setFetching(nil); h.diedAfterWrite() {
+	h.states.setFetching(nil)
+	if h.diedAfterWrite() {
 		return
 	}
 	h.w.Sometimes(stateInstalled, true)
@@ -259,7 +267,8 @@ func (h *host) sendAll(list []transfer.Outgoing) bool {
 		if holds, ok := m.Msg.(*message.Holds); ok && !h.faulty {
 			h.w.oracle.onOffered(h, holds)
 		}
-		if h.send([]core.Outgoing{{To: m.To, Msg: m.Msg}}); h.core == nil {
+		h.send([]core.Outgoing{{To: m.To, Msg: m.Msg}})
+		if h.core == nil {
 			return false
 		}
 	}

@@ -91,11 +91,13 @@ func (c *simClient) fetchEvents(i int) {
 		if i == fickleWatch && chance(s.src, "survey", 50) {
 			x.Survey, x.AtLeast = true, c.ackedAt
 		}
-		if watcher.Submit(x, c.w.now); i != fickleWatch || !chance(s.src, "cancel", 50) {
+		watcher.Submit(x, c.w.now)
+		if i != fickleWatch || !chance(s.src, "cancel", 50) {
 			return
 		}
 		later(func(watcher *watch.Watcher) {
-			if watcher.Cancel(x); x.Outcome == watch.Open {
+			watcher.Cancel(x)
+			if x.Outcome == watch.Open {
 				c.fetchEvents(i)
 			}
 		})
@@ -132,7 +134,8 @@ func (c *simClient) onFetched(x *watch.Fetch) {
 		if h.faulty {
 			continue
 		}
-		if last = max(last, h.lastEvent); c.model().votes(h.id) && w.removedBy(h.lastEvent) <= x.After {
+		last = max(last, h.lastEvent)
+		if c.model().votes(h.id) && w.removedBy(h.lastEvent) <= x.After {
 			keepers += c.model().powers[h.id]
 		}
 	}
@@ -157,12 +160,14 @@ func (c *simClient) onFetched(x *watch.Fetch) {
 		}
 	case x.Outcome == watch.Confirmed:
 		w.Sometimes(watchSurveyed, true)
-		if *cursor = x.Last; x.Last < emittedBy(x.AtLeast) || x.Last > last || x.Removed > w.removedBy(last) {
+		*cursor = x.Last
+		if x.Last < emittedBy(x.AtLeast) || x.Last > last || x.Removed > w.removedBy(last) {
 			w.fail("W3", fmt.Sprintf("client %d believes that events %d to %d are retained, but the last one is between %d and %d", c.id, x.Removed+1, x.Last, emittedBy(x.AtLeast), last))
 		}
 	case x.Outcome == watch.Expired:
 		w.Sometimes(watchExpired, true)
-		if *cursor = x.Removed; x.Removed <= x.After || x.Removed > w.removedBy(last) || keepers >= c.model().weak() {
+		*cursor = x.Removed
+		if x.Removed <= x.After || x.Removed > w.removedBy(last) || keepers >= c.model().weak() {
 			w.fail("W3", fmt.Sprintf("client %d skips events %d to %d as expired, but %d correct voters can send the first, and none has removed event %d", c.id, x.After+1, x.Removed, keepers, w.removedBy(last)+1))
 		}
 	default:

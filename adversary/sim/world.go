@@ -181,7 +181,8 @@ func (w *World) loop() {
 			return
 		}
 		e := w.events.Pop()
-		if w.eventsNow++; at.After(w.now) {
+		w.eventsNow++
+		if at.After(w.now) {
 			w.now, w.eventsNow = at, 0
 		}
 		w.steps++

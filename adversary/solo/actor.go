@@ -58,7 +58,8 @@ func (a *actor) skipTo(blocks [][]step) {
 	clear(a.numbers)
 	a.seq = message.Seq(len(blocks))
 	for _, s := range slices.Concat(blocks...) {
-		if _, id := s.op.sender(); !s.op.empty {
+		_, id := s.op.sender()
+		if !s.op.empty {
 			a.numbers[id]++
 		}
 	}
@@ -214,7 +215,8 @@ func (a *actor) restore(r io.Reader, seq message.Seq) error {
 		return err
 	}
 	applied := a.askApplied()
-	if a.doing, a.storage = "Restore", (storage{seq, seq}); applied != seq {
+	a.doing, a.storage = "Restore", (storage{seq, seq})
+	if applied != seq {
 		panic(misuse{
 			what: fmt.Sprintf("Restore does not set the position: Applied returns %d after the snapshot of block %d was restored", applied, seq),
 			rule: "Write the number of the last block into the snapshot. Restore must store it with the state, and make both durable.",
@@ -228,7 +230,8 @@ func (a *actor) admit(op *Op) {
 	ask := func(method string, admit func([]byte) error) {
 		a.call(method)
 		data := bytes.Clone(op.Data)
-		if _ = admit(data); !bytes.Equal(data, op.Data) {
+		_ = admit(data)
+		if !bytes.Equal(data, op.Data) {
 			panic(misuse{
 				what: method + " changes the operation " + named(a.app, op.Data), sides: [2]string{"before", "after"},
 				rule:   "The replica goes on to order the same bytes, and a signature covers them. Decode a copy.",

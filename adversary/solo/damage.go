@@ -21,7 +21,8 @@ func damaged(blocks [][]Op) (out [][]Op) {
 // damage returns a damaged copy of an operation; n chooses the kind of damage and its position.
 func damage(op []byte, n int) []byte {
 	at := n * n / 7 % (len(op) + 1)
-	switch bad := bytes.Clone(op); {
+	bad := bytes.Clone(op)
+	switch {
 	case n%3 == 0 && at < len(op):
 		bad[at] ^= 1 << (n % 8)
 		return bad

@@ -29,7 +29,8 @@ type storage struct {
 // withEmptyBlocks puts a block without operations after every third block.
 func withEmptyBlocks(blocks [][]Op) (out [][]Op) {
 	for i, b := range blocks {
-		if out = append(out, b); i%3 == 1 && len(b) > 0 {
+		out = append(out, b)
+		if i%3 == 1 && len(b) > 0 {
 			out = append(out, []Op{{empty: true, Members: b[0].Members}})
 		}
 	}
@@ -90,7 +91,8 @@ func (p *play) checkMetas(o occasion) {
 		if p.cause == Recorded && p.history[seq-1][0].op.empty && len(got) == 0 {
 			o.duty = storesEmptyBlocks
 		}
-		switch a, b := excerpts(want, got); {
+		a, b := excerpts(want, got)
+		switch {
 		case err != nil:
 			o.fail(nil, "Applied returns %d, but Meta(%d) fails: %v", p.two.applied, seq, err)
 		case len(got) == 0:
@@ -199,7 +201,8 @@ func (p *play) resume(o occasion) {
 
 // moveReference brings the first replica to the state after a block. If it is further, a new instance takes its place.
 func (p *play) moveReference(seq message.Seq) {
-	if p.at = p.one; p.one.seq > seq {
+	p.at = p.one
+	if p.one.seq > seq {
 		p.one.call("Close")
 		p.one.close()
 		p.one.doing = constructor
@@ -217,7 +220,8 @@ func (p *play) follow(o occasion) {
 	want := p.one.perform(ops)
 	p.at = p.two
 	for i, got := range p.two.perform(ops) {
-		if op := ops[i].op.Data; !bytes.Equal(got, want[i]) {
+		op := ops[i].op.Data
+		if !bytes.Equal(got, want[i]) {
 			sides := [2]string{pbft.DescribeResult(p.one.app, op, want[i]), pbft.DescribeResult(p.one.app, op, got)}
 			o.fail([]value{{"result", sides}}, "%s has another result in block %d", named(p.one.app, op), p.two.seq)
 		}

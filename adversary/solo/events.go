@@ -84,7 +84,8 @@ func (p *play) compareEvents(after uint64) {
 	if p.found != nil {
 		return
 	}
-	if p.at = p.one; p.early != nil {
+	p.at = p.one
+	if p.early != nil {
 		p.events = p.early[p.block].events
 	} else {
 		p.events = p.one.events(after)

@@ -255,7 +255,8 @@ func (r *report) writeValues() {
 		if len(r.script) == 0 || !r.script[len(r.script)-1].treated {
 			title = "what differs"
 		}
-		if list = []value{{path: "snapshot", sides: r.seen}}; r.what != snapshots {
+		list = []value{{path: "snapshot", sides: r.seen}}
+		if r.what != snapshots {
 			list[0].path = "digest"
 		}
 	}
@@ -355,7 +356,8 @@ func (r *report) writeSteps() {
 	action, before, end := tried.Action, r.trial.actsBefore(), 0
 	epoch := message.Epoch(0)
 	for _, ops := range split(r.script) {
-		if end += len(ops); end <= from {
+		end += len(ops)
+		if end <= from {
 			continue
 		}
 		if m := ops[0].op.Members; m != nil && m.Epoch() != epoch {

@@ -78,7 +78,8 @@ func (p *play) thaw() {
 	}
 	p.at, p.frozen = p.two, nil
 	p.two.call(freezeWriter)
-	if f.run(); f.panicked != nil {
+	f.run()
+	if f.panicked != nil {
 		panic(f.panicked)
 	}
 	if f.after > 0 {
@@ -116,7 +117,8 @@ func (p *play) whileFrozen(execute func()) {
 		})
 	})
 	defer timer.Stop()
-	if execute(); timer.Stop() {
+	execute()
+	if timer.Stop() {
 		f.after++
 		p.overdue = 0
 		return

@@ -70,7 +70,8 @@ func (x *Tester) Kill(draw func(round uint64) [][]Op, run func(dir string) ([]by
 		script := newScript(withEmptyBlocks(withoutQueries(blocks)), 0)
 		k.queries = slices.DeleteFunc(slices.Concat(blocks...), func(op Op) bool { return !op.Query })
 		k.play, k.last = &play{Tester: x, trial: &trial{cause: Killed}, history: split(script)}, 0
-		if k.conduct(func() { k.round(round) }, 0); k.found == nil {
+		k.conduct(func() { k.round(round) }, 0)
+		if k.found == nil {
 			continue
 		}
 		if d := s.withoutKill(script[:len(slices.Concat(k.history[:max(k.last, k.one.reached())]...))]); d != nil {

@@ -62,7 +62,8 @@ func withDamagedQueries(blocks [][]Op) [][]Op {
 func askOne(blocks [][]Op, every int) [][]Op {
 	return mapQueries(blocks, func(query Op, n int) []Op {
 		alone := query
-		if alone.alone = true; every > 0 && n%every == 0 {
+		alone.alone = true
+		if every > 0 && n%every == 0 {
 			return []Op{alone, query}
 		}
 		return []Op{alone}
@@ -98,7 +99,8 @@ const repeats = 50
 func (p *play) ask(op *Op, last bool) {
 	var answers [2][]byte
 	alone := op.alone && p.cause == Queried
-	switch p.at = p.one; {
+	p.at = p.one
+	switch {
 	case p.early != nil:
 		answers[0] = p.early[p.block].results[0]
 	case !alone:
@@ -154,7 +156,8 @@ func (r *report) blameQuery() {
 // describeAnswer returns an encoded answer as it appears in the list of steps. The application's descriptions are not
 // used, because they expect operations and results.
 func describeAnswer(answer []byte) string {
-	switch text := pbft.DescribeOp(nil, answer[1:]); message.AnswerCode(answer[0]) {
+	text := pbft.DescribeOp(nil, answer[1:])
+	switch message.AnswerCode(answer[0]) {
 	case message.AnswerFailed:
 		return "error " + text
 	case message.AnswerTooLong:

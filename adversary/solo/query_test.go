@@ -29,7 +29,8 @@ func (h *desk) Execute(b *pbft.Block) [][]byte {
 }
 
 func (h *desk) Query(q pbft.Query) ([]byte, error) {
-	switch h.calls++; {
+	h.calls++
+	switch {
 	case len(q.Data) == 0:
 		return nil, errors.New("no seat is named")
 	case h.Seats[string(q.Data)] == "":

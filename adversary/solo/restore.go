@@ -165,7 +165,8 @@ func (a *actor) verify(snapshot []byte) (check func()) {
 	got, err := v.VerifySnapshot(bytes.NewReader(snapshot))
 	return func() {
 		want := a.digest()
-		switch a.doing = method; {
+		a.doing = method
+		switch {
 		case err != nil:
 			panic(misuse{what: fmt.Sprintf("%s rejects the snapshot taken after %s: %v", method, thisOp, err), rule: rule})
 		case got != want:

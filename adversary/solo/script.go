@@ -132,7 +132,8 @@ func reduceFlags(list []step, fails func([]step) bool) []step {
 		for _, flag := range []func(*step) *bool{func(s *step) *bool { return &s.treated }, func(s *step) *bool { return &s.joined }} {
 			try := slices.Clone(list)
 			if on := flag(&try[i]); *on {
-				if *on = false; fails(try) {
+				*on = false
+				if fails(try) {
 					list = try
 				}
 			}

@@ -174,7 +174,8 @@ func (s *search) reduce(first *difference) (last *difference, times int) {
 	// each attempt, removes what it can.
 	reduce(last.script, fails)
 	if x.tries > 0 {
-		if times = 10 * first.tries; first.what != answer { // each run repeats the last query
+		times = 10 * first.tries
+		if first.what != answer { // each run repeats the last query
 			times = max(times, 2*x.tries)
 		}
 		if fails(last.script) {
@@ -245,7 +246,8 @@ func (s *search) play(x *trial, script []step) *difference {
 		p.broke(misuse{what: p.at.doing + " never returns", rule: "It waits for something that no goroutine will do."})
 	}
 	if d := p.found; d != nil {
-		if d.trial, d.script = x, p.executed(script); d.method != "Restore" {
+		d.trial, d.script = x, p.executed(script)
+		if d.method != "Restore" {
 			d.restored = p.restored
 		}
 		if (d.cause == Written || d.cause == Damaged) && d.what != snapshots {

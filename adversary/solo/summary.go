@@ -51,10 +51,12 @@ func (x *Tester) Summary() (tested, untested []string) {
 			names = append(names, fmt.Sprintf("%s (%s)", o.iface.Name(), strings.Join(calls, ", ")))
 		}
 	}
-	if tested = []string{"the application has no optional interface to test"}; names != nil {
+	tested = []string{"the application has no optional interface to test"}
+	if names != nil {
 		tested[0] = "calls without a cluster: " + strings.Join(names, ", ")
 	}
-	if n := x.tally.get; x.InDir {
+	n := x.tally.get
+	if x.InDir {
 		tested = append(tested, fmt.Sprintf("in its directory: %d reopenings, %d snapshots restored over a state, %d kills in Execute, %d kills in Restore",
 			n(reopenings), n(replacements), n(killsIn+"Execute"), n(killsIn+"Restore")))
 	}

@@ -68,7 +68,8 @@ func (t *tally) get(what string) int {
 
 // called records that a method is about to be called.
 func (x *Tester) called(method string) {
-	if x.tally.add(method); x.OnCall != nil {
+	x.tally.add(method)
+	if x.OnCall != nil {
 		x.OnCall()
 	}
 }

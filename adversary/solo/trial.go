@@ -202,7 +202,8 @@ const (
 func (p *play) executed(script []step) []step {
 	script = slices.Clone(script[:p.end])
 	for i := len(script) - 1; p.pending && i >= 0; i-- {
-		if script[i].treated = false; !script[i].joined {
+		script[i].treated = false
+		if !script[i].joined {
 			break
 		}
 	}
@@ -213,7 +214,8 @@ func (p *play) executed(script []step) []step {
 func (p *play) run(script []step) {
 	if p.cause == Chance {
 		p.compareStates()
-		if p.compareEvents(0); p.found != nil {
+		p.compareEvents(0)
+		if p.found != nil {
 			p.found.what, p.found.step = beginning, 0
 			return
 		}
@@ -226,7 +228,8 @@ func (p *play) run(script []step) {
 		p.move(p)
 	}
 	for n, ops := range blocks {
-		if p.block, p.end = n, p.done+len(ops); ops[0].op.Query {
+		p.block, p.end = n, p.done+len(ops)
+		if ops[0].op.Query {
 			p.ask(&ops[0].op, n == len(blocks)-1)
 		} else {
 			p.execute(ops)
@@ -235,7 +238,8 @@ func (p *play) run(script []step) {
 			return
 		}
 	}
-	if p.thaw(); p.cause == Asked {
+	p.thaw()
+	if p.cause == Asked {
 		p.compareStates()
 	} else if p.cause == Watched {
 		p.compareEvents(0)
@@ -247,7 +251,8 @@ func (p *play) execute(ops []step) {
 	var results [2][][]byte
 	p.seq, p.pending = p.seq+1, p.after != nil && p.before == nil
 	p.history = append(p.history, ops)
-	switch p.at = p.one; {
+	p.at = p.one
+	switch {
 	case p.early != nil:
 		results[0] = p.early[p.block].results
 	case p.cause == Shared:
@@ -261,7 +266,8 @@ func (p *play) execute(ops []step) {
 	default:
 		results[0] = p.one.execute(p.seq, ops, false)
 	}
-	if p.at = p.two; p.before != nil && treated(ops) {
+	p.at = p.two
+	if p.before != nil && treated(ops) {
 		p.before(p, ops)
 	}
 	p.at = p.two

@@ -57,7 +57,8 @@ func compareValues(one, two *view) (list []value) {
 		return list
 	}
 	if one.description != two.description {
-		if list = compareLines(one.description, two.description); !one.adapted {
+		list = compareLines(one.description, two.description)
+		if !one.adapted {
 			return list
 		}
 	}
@@ -194,13 +195,15 @@ func (p *parts) addShape(path string, v reflect.Value) {
 		return
 	}
 	p.visit(path)
-	if p.shape[path] = shapes[1]; v.IsNil() {
+	p.shape[path] = shapes[1]
+	if v.IsNil() {
 		p.shape[path] = shapes[0]
 	}
 }
 
 func (p *parts) add(path string, v reflect.Value, depth int) {
-	if p.steps++; p.steps > stepsMax || depth > depthMax {
+	p.steps++
+	if p.steps > stepsMax || depth > depthMax {
 		return
 	}
 	p.addShape(path, v)
@@ -250,7 +253,8 @@ func (p *parts) addStruct(path string, v reflect.Value, depth int) {
 	}
 	own := cmp.Or(outer, t.PkgPath())
 	for i := range v.NumField() {
-		if p.pkg = own; t.Field(i).Anonymous && isApplication(v.Field(i).Type()) {
+		p.pkg = own
+		if t.Field(i).Anonymous && isApplication(v.Field(i).Type()) {
 			p.pkg = ""
 		}
 		p.add(path+"."+t.Field(i).Name, v.Field(i), depth+1)

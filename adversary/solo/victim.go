@@ -164,7 +164,8 @@ func (v *victim) restoreSnapshot() {
 	if v.Offset >= 0 {
 		r = io.MultiReader(bytes.NewReader(v.Snapshot[:v.Offset]), deadlyReader{})
 	}
-	if v.state.Doomed = true; v.Delay > 0 {
+	v.state.Doomed = true
+	if v.Delay > 0 {
 		v.dieIn(v.Delay)
 	}
 	v.during("Restore", func() {

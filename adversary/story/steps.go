@@ -195,7 +195,8 @@ func (s *Story) recipients(a *action) string {
 	for _, id := range a.ids {
 		c := s.copies[id]
 		short := s.participants[s.Events[c.send].Peer].short
-		if to = append(to, short); c.deliver < 0 && c.lost != "" {
+		to = append(to, short)
+		if c.deliver < 0 && c.lost != "" {
 			lost = append(lost, short)
 		}
 	}

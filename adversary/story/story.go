@@ -64,7 +64,8 @@ func Of(play func(...sim.Option) *sim.Result) *Story {
 		s.Scenario = r.world.Scenario()
 	}
 	s.Events, s.Missing, s.finalStates = r.events, r.missing, r.finalStates
-	if s.violation = len(s.Events); s.Result.Failure != nil && r.world != nil {
+	s.violation = len(s.Events)
+	if s.Result.Failure != nil && r.world != nil {
 		s.moveViolationLast(r.broken)
 	}
 	s.listParticipants(r.world)

@@ -108,7 +108,8 @@ func (t *tree) size(g group, steps int) (uint64, bool) {
 	for i, after := range o.after {
 		n, ok := t.size(after, steps-1)
 		over, n := bits.Mul64(n, uint64(len(o.steps[i])))
-		if total += n; !ok || over != 0 || n >= sizeMax || total >= sizeMax {
+		total += n
+		if !ok || over != 0 || n >= sizeMax || total >= sizeMax {
 			return 0, false
 		}
 	}

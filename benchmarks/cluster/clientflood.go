@@ -51,7 +51,8 @@ func (c *Cluster) floodClients(primary int) error {
 // endFlood ends the client flood, if there is one. c.mu is held.
 func (c *Cluster) endFlood() error {
 	stop := c.stopFlood
-	if c.stopFlood = nil; stop == nil {
+	c.stopFlood = nil
+	if stop == nil {
 		return nil
 	}
 	return stop()

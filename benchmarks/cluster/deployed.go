@@ -58,7 +58,8 @@ type seat struct {
 
 func newDeployed(cfg Config, on Deployment, supplied bool, abort func()) (d *deployed, err error) {
 	d = &deployed{on: on, dir: cfg.Dir, remote: inject.NewRemote(), abort: abort, views: make(map[uint64]uint64)}
-	if cfg.Class = "A"; cfg.Regions.Map != "" {
+	cfg.Class = "A"
+	if cfg.Regions.Map != "" {
 		cfg.Regions.Clients = cmp.Or(cfg.Regions.Clients, "0")
 	}
 	if d.cfg, err = cfg.withDefaults(); err != nil {

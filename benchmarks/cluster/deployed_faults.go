@@ -60,7 +60,8 @@ func (d *deployed) conditions() (c network.Conditions) {
 				links[to].Delay += d.cfg.Delay
 			}
 		}
-		if c.Links = append(c.Links, links); from < clients {
+		c.Links = append(c.Links, links)
+		if from < clients {
 			c.Bandwidth = append(c.Bandwidth, d.cfg.Regions.Bandwidth*1e6)
 		}
 	}
@@ -84,7 +85,8 @@ func (d *deployed) back(i int, newProcess bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := &d.seats[i]
-	if s.up = true; newProcess {
+	s.up = true
+	if newProcess {
 		s.past, s.last = s.past.Plus(s.last), benchmarks.Counters{}
 	}
 }
@@ -162,7 +164,8 @@ func (d *deployed) failLinks(i int, how benchmarks.Failure) error {
 	c := d.conditions()
 	for from := range d.cfg.Replicas {
 		for to := range d.cfg.Replicas {
-			switch link := &c.Links[from][to]; {
+			link := &c.Links[from][to]
+			switch {
 			case from == to:
 			case how == benchmarks.Regions: // it always affects all replicas
 				link.Delay = world.Delay(world.Replica(from), world.Replica(to))

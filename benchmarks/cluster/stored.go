@@ -51,7 +51,8 @@ func (c *Cluster) Forget(i int) error {
 	if c.cfg.Log == "recent" {
 		return fmt.Errorf("%w: replica %d cannot become a learner with --log recent; use wal or memory", errors.ErrUnsupported, i)
 	}
-	if s.before = nil; c.closed {
+	s.before = nil
+	if c.closed {
 		return nil
 	}
 	if err := os.RemoveAll(c.cfg.folder(i)); err != nil {

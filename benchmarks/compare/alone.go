@@ -45,7 +45,8 @@ const homeSuffix = "-home"
 func (o *options) own(name string) (cluster.Config, bool) {
 	name, home := strings.CutSuffix(name, homeSuffix)
 	for _, own := range ours {
-		if c := own.config; own.name == name {
+		c := own.config
+		if own.name == name {
 			c.Home, c.Replicas, c.Dir, c.Clients, c.Regions = home, o.replicas, o.dir, o.load.Clients, o.regions
 			return c, true
 		}

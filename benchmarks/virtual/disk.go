@@ -69,7 +69,8 @@ func (d *disk) written(batch []core.Output, bytes int, sync bool) {
 	for i := range batch {
 		for _, rec := range batch[i].Persist {
 			d.records = append(d.records, rec)
-			if d.chain.Add(&rec); rec.Kind == core.RecordStable {
+			d.chain.Add(&rec)
+			if rec.Kind == core.RecordStable {
 				d.prune()
 			}
 		}

@@ -29,7 +29,8 @@ func (p *processor) begin() {
 	for p.idle > 0 && p.head < len(p.jobs) && !p.halted {
 		j := p.jobs[p.head]
 		p.jobs[p.head] = nil
-		if p.head++; 2*p.head >= len(p.jobs) {
+		p.head++
+		if 2*p.head >= len(p.jobs) {
 			p.jobs, p.head = append(p.jobs[:0], p.jobs[p.head:]...), 0
 		}
 		p.idle--

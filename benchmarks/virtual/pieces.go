@@ -81,7 +81,8 @@ func (r *replica) decode(j *dispersal.Job) *packet {
 		}
 		return p.v, p.err
 	})
-	if p.err = err; err == nil && p.from.failing == "" && p.from.tamper == nil {
+	p.err = err
+	if err == nil && p.from.failing == "" && p.from.tamper == nil {
 		maps.DeleteFunc(w.decoded, func(old message.Rank, _ *packet) bool { return old.Seq <= r.filter.Low })
 		w.decoded[j.Rank] = p
 	}

@@ -125,7 +125,8 @@ func printBackup(w io.Writer, verdict string, s *backup.Summary) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(table, "%s It reaches up to block %d.\n", verdict, s.Last.Seq)
 	fmt.Fprintf(table, "cluster\t%s, id %v, epoch %d\n", s.Genesis.Name, s.Cluster.Hex(), s.Epochs.Epoch())
-	if m := s.Snapshot; s.Inherited {
+	m := s.Snapshot
+	if s.Inherited {
 		fmt.Fprintf(table, "origin\tthe backup up to block %d on which the cluster was founded, %s\n", m.Point.Seq, cli.BytesOf(int64(m.Size)))
 	} else if m != nil {
 		fmt.Fprintf(table, "snapshot\tof block %d, %s\n", m.Point.Seq, cli.BytesOf(int64(m.Size)))
@@ -166,7 +167,8 @@ func (s *statusLine) show(format string, args ...any) {
 	if time.Since(s.last) < s.every {
 		return
 	}
-	if s.last = time.Now(); s.Progress != nil {
+	s.last = time.Now()
+	if s.Progress != nil {
 		s.Show(format, args...)
 	} else {
 		fmt.Fprintf(s.out, format+"\n", args...)

@@ -101,14 +101,16 @@ func (f *restoreFlags) run(cmd *cobra.Command, path string) error {
 	if err == nil {
 		err = f.known.judge(&r.Summary, status)
 	}
-	if status.Clear(); err != nil {
+	status.Clear()
+	if err != nil {
 		return backupFailure(fmt.Errorf("%s: %w", path, err))
 	}
 	if !cmd.Flags().Changed("interval") {
 		f.net.interval = uint64(old.Interval)
 	}
 	g, err := f.write(r)
-	if status.Clear(); err != nil {
+	status.Clear()
+	if err != nil {
 		return backupFailure(err)
 	}
 	f.report(cmd.OutOrStdout(), g, r.Digest)

@@ -67,7 +67,8 @@ verifies the whole backup in --temp-dir before it writes the first byte.`,
 				return cli.Usage(err)
 			}
 			s, err := f.save(cmd.Context(), args[0], source, status)
-			switch status.Clear(); {
+			status.Clear()
+			switch {
 			case errors.Is(err, fs.ErrExist):
 				return &cli.ExitError{Code: cli.ExitFailed, Text: args[0] + " exists already; choose another name, or pass --force to replace it"}
 			case errors.Is(err, offline.ErrIncomplete):

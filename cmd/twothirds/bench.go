@@ -167,7 +167,8 @@ func (b *bench) run(ctx context.Context, w io.Writer) (*benchmarks.Result, error
 	if r == nil {
 		return nil, benchError(err)
 	}
-	if outErr := b.write(w, r); err == nil {
+	outErr := b.write(w, r)
+	if err == nil {
 		err = outErr
 	}
 	switch {

@@ -99,7 +99,8 @@ func (b *bench) resolve(cmd *cobra.Command, args []string) error {
 		return fmt.Errorf("--term %v: want at least %v, which is four timeouts", term, benchTermMin)
 	}
 	p := cfg.Place
-	if b.cluster.Dir = cmp.Or(b.cluster.Dir, p.Dir); b.cluster.Class != "C" {
+	b.cluster.Dir = cmp.Or(b.cluster.Dir, p.Dir)
+	if b.cluster.Class != "C" {
 		b.cluster.Regions.Bandwidth = float64(b.megabits)
 	}
 	if t.genesis != "" {

@@ -72,7 +72,8 @@ func (o *chaosFlags) configure(cmd *cobra.Command, args []string) (err error) {
 	if cfg.Cluster, err = o.place.config(cmd, args); err != nil {
 		return err
 	}
-	if cfg.Cluster.Replicas, cfg.Cluster.Spares, cfg.Out = o.replicas, o.spares, cmd.OutOrStdout(); !o.defaults {
+	cfg.Cluster.Replicas, cfg.Cluster.Spares, cfg.Out = o.replicas, o.spares, cmd.OutOrStdout()
+	if !o.defaults {
 		cfg.Cluster.Testnet = chaos.Stress
 	}
 	for _, name := range o.faults {
@@ -153,7 +154,8 @@ func checkWritable(path string) error {
 func (o *chaosFlags) report(r *chaos.Result) error {
 	var fixed []string
 	if o.cfg.Script == nil {
-		if fixed = []string{fmt.Sprint("--seed=", r.Seed), fmt.Sprint("--rounds=", max(r.Rounds, 1))}; len(o.faults) == 0 {
+		fixed = []string{fmt.Sprint("--seed=", r.Seed), fmt.Sprint("--rounds=", max(r.Rounds, 1))}
+		if len(o.faults) == 0 {
 			fixed = append(fixed, "--faults="+chaos.Join(r.Faults))
 		}
 	}

@@ -139,7 +139,8 @@ func (c *testCluster) ready(ctx context.Context) error {
 			_, err = conn.do("SET", "ready", "1")
 			_ = conn.close()
 		}
-		if last = err; err == nil {
+		last = err
+		if err == nil {
 			return nil
 		}
 	}

@@ -100,7 +100,8 @@ func TestResize(t *testing.T) {
 			for i := range c.procs {
 				c.kill(i)
 				dir := filepath.Join(c.conf.out, fmt.Sprint("replica", i))
-				if verdict := runLog(t, []string{"verify", dir}); i != byzantine {
+				verdict := runLog(t, []string{"verify", dir})
+				if i != byzantine {
 					require.Contains(t, verdict, "is intact", dir)
 				} else if !strings.Contains(verdict, "is intact") { // its engine stops if it meets a vote that the behaviour has forged (spec R6)
 					t.Logf("the Byzantine member has stopped, and was silent from then on:\n%s%s", runLog(t, []string{"info", dir}), verdict)

@@ -148,7 +148,8 @@ func (d *demo) play(ctx context.Context) outcome {
 	d.line.Clear()
 	o := outcome{Seconds: elapsed.Seconds(), Operations: d.load.done.Load(), Killed: d.victim, LongestGap: d.load.longestGap().Seconds(), Culprits: []int{}, Failures: []string{}}
 	o.Rate = float64(o.Operations) / elapsed.Seconds()
-	if o.Members = d.net.ids(); err != nil {
+	o.Members = d.net.ids()
+	if err != nil {
 		o.Failures = append(o.Failures, err.Error())
 	} else {
 		o.Replacing = d.replaced.Seconds()

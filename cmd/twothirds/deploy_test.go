@@ -153,7 +153,8 @@ func (s *stage) start(i int, args ...string) *staged {
 	require.NoError(s.t, err)
 	p := &staged{process, s.t, output}
 	s.t.Cleanup(func() {
-		if _ = p.Wait(); s.t.Failed() { // the test's context has ended it
+		_ = p.Wait() // the test's context has ended it
+		if s.t.Failed() {
 			s.t.Logf("%v:\n%s", args, textOf(s.t, p.output))
 		}
 	})
@@ -305,7 +306,8 @@ func TestComposeServicesRunACluster(t *testing.T) {
 			s.run(i, cli.ExitFailed, "If the log is lost", service.Command...)
 			s.run(i, 0, fmt.Sprint("created the log of replica ", i), logInit)
 		}
-		if p := s.start(i, service.Command...); name == "gateway" {
+		p := s.start(i, service.Command...)
+		if name == "gateway" {
 			p.await("serving the Redis protocol")
 		}
 	}

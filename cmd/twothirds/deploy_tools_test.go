@@ -199,7 +199,8 @@ users: [{name: test, user: {client-certificate: cert.pem, client-key: key.pem}}]
 		server, err := harness.StartProcess(cmd, harness.ProcessOptions{})
 		require.NoError(t, err)
 		t.Cleanup(func() {
-			if _ = server.Wait(); t.Failed() { // the test's context has ended it
+			_ = server.Wait() // the test's context has ended it
+			if t.Failed() {
 				t.Logf("%s:\n%s", args[0], output.String())
 			}
 		})

@@ -167,7 +167,8 @@ func saveEpochs(ctx context.Context, c *client.Client, cluster *setup.Cluster, l
 		if err == nil {
 			_, err = cluster.Save()
 		}
-		if log.Info("members changed", "epoch", cluster.Epochs.Epoch()); err != nil {
+		log.Info("members changed", "epoch", cluster.Epochs.Epoch())
+		if err != nil {
 			log.Warn("cannot save epochs.toml; update it with 'twothirds member list --save' before the next start", "err", err)
 		}
 	}

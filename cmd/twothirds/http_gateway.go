@@ -144,7 +144,8 @@ func (f *httpGatewayFlags) prepare() (secure *tlsfiles.Server, err error) {
 		return nil, fmt.Errorf("--listen: %w; write HOST:PORT", err)
 	}
 	address := configfile.Address(f.listen).WithHost("127.0.0.1")
-	if f.listen = string(address); !address.Loopback() && (f.tlsCert == "" || f.tokens == "") {
+	f.listen = string(address)
+	if !address.Loopback() && (f.tlsCert == "" || f.tokens == "") {
 		return nil, fmt.Errorf("--listen %s is not a loopback address, so it needs --tls-cert, --tls-key and --tokens", address)
 	}
 	if f.tlsCert != "" {

@@ -33,7 +33,8 @@ func editLog(t *testing.T, original string, words []string) {
 	}
 	log, err := wal.Open("replica1/log", wal.Options{SkipDamaged: true})
 	require.NoError(t, err)
-	switch n := number(1); words[0] {
+	n := number(1)
+	switch words[0] {
 	case "refetch":
 		err = log.Write(entriesAt(t, original, n))
 	case "state":

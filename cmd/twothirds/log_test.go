@@ -28,7 +28,8 @@ func TestLog(t *testing.T) {
 	whole, err := filepath.Abs("../../internal/server/audit/testdata/cluster")
 	require.NoError(t, err)
 	datadriven.RunTest(t, golden, func(t *testing.T, d *datadriven.TestData) string {
-		switch words := strings.Fields(d.Input); d.Cmd {
+		words := strings.Fields(d.Input)
+		switch d.Cmd {
 		case "log":
 			return runLog(t, words)
 		case "whole": // begin with a new copy

@@ -83,7 +83,8 @@ func (x *memberArgs) set(kind, text string) (err error) {
 		return x.set("ID", id)
 	default:
 		id, err := strconv.ParseUint(text, 10, 32)
-		if x.id = message.ReplicaID(id); err != nil {
+		x.id = message.ReplicaID(id)
+		if err != nil {
 			return fmt.Errorf("%q is not a member's id; 'twothirds member list' prints the ids", text)
 		}
 	}
@@ -143,7 +144,8 @@ func (o *memberOptions) editCommand(e memberEdit) *cobra.Command {
 	if e.name == "add" {
 		cli.Number(cmd, &power, "power", 1, 0, quorum.PowerMax, "voting power of each new member; 0 adds observers")
 	}
-	if file = "plan.toml"; e.edit == nil {
+	file = "plan.toml"
+	if e.edit == nil {
 		cmd.Use, cmd.Args, file = e.name, cobra.NoArgs, "cancel.toml"
 	}
 	cmd.Flags().StringVar(&file, "out", file, "plan file to write")

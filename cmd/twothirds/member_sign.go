@@ -241,7 +241,8 @@ func risks(s plan.Step, start *message.Members, cluster *setup.Cluster) (list []
 		if override != "" && override != m.Address {
 			list = append(list, fmt.Sprintf("this machine will still dial replica %d at %s, until you change %s", m.ID, override, cluster.OverridesFile()))
 		}
-		if moved += m.Power; old.Address == "" { // the effects cannot say where it was
+		moved += m.Power
+		if old.Address == "" { // the effects cannot say where it was
 			list = append(list, fmt.Sprintf("replica %d moves, because %s has it at %s", m.ID, cluster.GenesisFile, was))
 		}
 	}

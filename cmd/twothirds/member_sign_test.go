@@ -68,7 +68,8 @@ func TestSignRefusesAWeakeningPlan(t *testing.T) {
 
 // The test binary stands in for the tool of an HSM.
 func TestProgramSignsAPlan(t *testing.T) {
-	if args := os.Args[len(os.Args)-2:]; os.Getenv("TWOTHIRDS_TEST_HSM") != "" {
+	args := os.Args[len(os.Args)-2:]
+	if os.Getenv("TWOTHIRDS_TEST_HSM") != "" {
 		key, err := setup.LoadKey(args[0], "")
 		require.NoError(t, err)
 		msg, err := io.ReadAll(os.Stdin)

@@ -233,7 +233,8 @@ func (s *scoring) chosen() (list []bug.Bug) {
 		case len(s.bugs) > 0 && !slices.Contains(s.bugs, x.ID):
 		case s.class != "" && x.Class.String() != s.class:
 		case s.quick && x.ID != score.Clean && x.Class != bug.Easy:
-			if others++; others%quickSample == 0 {
+			others++
+			if others%quickSample == 0 {
 				list = append(list, x)
 			}
 		default:

@@ -35,7 +35,8 @@ func TestCheckPrintsEveryKey(t *testing.T) {
 		reflect.TypeFor[genesis.File](): shared, reflect.TypeFor[genesis.Member](): shared,
 	} {
 		for _, f := range reflect.VisibleFields(file) {
-			if key, _, _ := strings.Cut(f.Tag.Get("toml"), ","); !f.Anonymous {
+			key, _, _ := strings.Cut(f.Tag.Get("toml"), ",")
+			if !f.Anonymous {
 				require.Regexp(t, `(?m)(^|[{,] )`+key+` = \S|^# `+key+` is not set$`, printed, "%v.%s", file, f.Name)
 			}
 		}

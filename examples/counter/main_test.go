@@ -67,7 +67,8 @@ func TestCounter(t *testing.T) {
 	}, time.Minute, 10*time.Millisecond, "the learner creates a log")
 	for i, r := range replicas {
 		require.NoError(t, r.Signal(syscall.SIGTERM))
-		if err := r.Wait(); i < 3 { // the learner is not needed for a result, so it may still have been starting
+		err := r.Wait()
+		if i < 3 { // the learner is not needed for a result, so it may still have been starting
 			require.NoError(t, err)
 		}
 	}

@@ -38,7 +38,8 @@ func mirror(ctx context.Context, c *client.Client, after client.Cursor, store fu
 func TestFollowEvents(t *testing.T) {
 	rules := state.Config{AdmitWatcher: admitWatcher, Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
 		tx.KeepEvents(1, 100)
-		if tx.Emit(op.Data); tx.LastEvent() == 3 {
+		tx.Emit(op.Data)
+		if tx.LastEvent() == 3 {
 			tx.Set("banned/"+string(op.Client[:]), nil)
 		}
 		return nil, nil

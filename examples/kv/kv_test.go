@@ -243,7 +243,8 @@ func TestMemoryBounded(t *testing.T) {
 type oracle map[string]string
 
 func (o oracle) do(words []string) string {
-	switch key := words[1]; words[0] {
+	key := words[1]
+	switch words[0] {
 	case "get":
 		if v, ok := o[key]; ok {
 			return fmt.Sprintf("%q", v)

@@ -47,11 +47,13 @@ func (c *Core) makeSpace(has usage, size int, exempt bool) bool {
 	var inBlocks usage                                                // the window bounds these, and a faulty primary could use up the reserve with them
 	for e := p.byAge.Back(); e != p.byAge.Front() && !p.fits(size); { // the oldest stays, so that it can become overdue
 		x := e.Value.(*pending)
-		if e = e.Prev(); x.queued == nil {
+		e = e.Prev()
+		if x.queued == nil {
 			inBlocks.add(usage{1, x.req.Size()}, 1)
 		}
 		rest := p.usageOf(p.clients[x.req.Client], ownLink)
-		if rest.add(usage{1, x.req.Size()}, -1); rest.reaches(share) && c.evictable(x) {
+		rest.add(usage{1, x.req.Size()}, -1)
+		if rest.reaches(share) && c.evictable(x) {
 			c.evict(x)
 		}
 	}

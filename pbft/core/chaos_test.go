@@ -252,7 +252,8 @@ func (c *chaos) newBlock(parent int) chaosBlock {
 // point returns the point of a random block, or sometimes one that does not exist.
 func (c *chaos) point() message.Point {
 	p := c.blocks[c.block()].point
-	if s := c.h.core.Status(); c.draw(3) == 0 {
+	s := c.h.core.Status()
+	if c.draw(3) == 0 {
 		p = []message.Point{s.Base, s.Tip, s.Decided, s.Stable}[c.draw(4)]
 	}
 	if c.draw(16) == 0 {

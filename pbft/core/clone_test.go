@@ -35,7 +35,8 @@ func TestCloneIsDeep(t *testing.T) {
 	for seed := range uint64(6) {
 		step := 0
 		busy(t, seed, 1000, func(c *chaos) {
-			if step++; step%longtest.Pick(48, 8) != 0 {
+			step++
+			if step%longtest.Pick(48, 8) != 0 {
 				return
 			}
 			full := c.h.core.Clone()

@@ -218,7 +218,8 @@ func (h *host) turn() bool {
 	h.unsynced = append(h.unsynced, o.Persist...)
 	now := h.release.Take(o)
 	h.carryOut(&now)
-	if h.fault = o.Fault; o.Fault != nil {
+	h.fault = o.Fault
+	if o.Fault != nil {
 		h.core = nil
 		return true
 	}
@@ -392,7 +393,8 @@ const roundsMost = 1000
 // runUntil runs the cluster, and advances time whenever it is idle, until done is true or limit has passed.
 func (w *world) runUntil(done func() bool, limit clock.Duration) bool {
 	for rounds := 0; !done() && limit > 0; {
-		if rounds++; rounds > roundsMost {
+		rounds++
+		if rounds > roundsMost {
 			w.violate("livelock", "it goes on and on at one instant")
 			return false
 		}

@@ -82,7 +82,8 @@ func (c *Core) awaited() obligation {
 
 // Explain returns the text of Waiting for a status that Core.Progress has returned.
 func (s *Status) Explain() string {
-	switch w := &s.wait; s.Condition {
+	w := &s.wait
+	switch s.Condition {
 	case Stopped:
 		return "stopped: " + w.fault
 	case AwaitsLostBlocks:

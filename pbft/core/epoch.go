@@ -148,7 +148,8 @@ func (c *Core) inheritRequests(old *Core) {
 // process is the first of its epoch, because nothing is sent before the first hard state is durable. The CC stays, and
 // shows only what is decided (spec G8).
 func (r *Restored) ofEpoch(epoch message.Epoch, root message.Point) {
-	if low := r.State.Low; r.State.Epoch < epoch {
+	low := r.State.Low
+	if r.State.Epoch < epoch {
 		r.State, r.Bootstrap = HardState{Epoch: epoch, Base: root, Tip: root, Low: low}, true
 		if low.Seq > root.Seq { // as in StartAt
 			r.State.Tip, r.State.Over = low, true

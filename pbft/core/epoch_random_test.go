@@ -89,7 +89,8 @@ func TestRandomChanges(t *testing.T) {
 			clear(s.cut)
 			newest := message.Epoch(0)
 			for _, h := range s.hosts {
-				if h.busy = false; h.core == nil {
+				h.busy = false
+				if h.core == nil {
 					h.boot(false)
 				}
 				newest = max(newest, h.epochs.Epoch())

@@ -86,7 +86,8 @@ func (c *Core) appendChain(e *encoder) {
 		c.appendNode(e, c.nodes[d])
 	}
 	e.num(c.checkpoints.generation, uint64(c.end))
-	if e.flag(c.next != nil); c.next != nil {
+	e.flag(c.next != nil)
+	if c.next != nil {
 		e.raw(c.next.AppendFlat(nil))
 	}
 	e.checkpointCert(c.checkpoints.stable)

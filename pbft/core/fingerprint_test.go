@@ -60,7 +60,8 @@ func TestFingerprintCoversEveryField(t *testing.T) {
 	for seed := range uint64(16) {
 		step := 0
 		busy(t, seed, 400, func(c *chaos) {
-			if step++; step%stride != 0 {
+			step++
+			if step%stride != 0 {
 				return
 			}
 			for k := 0; ; {

@@ -99,7 +99,8 @@ func TestMendersInAnyOrder(t *testing.T) {
 		alike := m.IntN(2) == 0
 		for i, h := range m.hosts {
 			h.wrong, h.corrupt = true, i == m.liar
-			if h.rot = byte(i + 1); alike {
+			h.rot = byte(i + 1)
+			if alike {
 				h.rot = 9
 			}
 		}

@@ -102,7 +102,8 @@ func (l *ledger) add(n *names, m message.Signed) string {
 		if old, ok := l.changes[m.View]; ok && (old.Rank != m.Rank || old.Chain != m.Chain) {
 			return "signs two VIEW-CHANGEs of one view"
 		}
-		if l.changes[m.View] = *m; m.View > l.left {
+		l.changes[m.View] = *m
+		if m.View > l.left {
 			l.left = m.View
 			if m.Rank.Compare(l.committed) < 0 {
 				return "reports less than it committed"

@@ -112,7 +112,8 @@ type PeerReport struct {
 func (c *Core) PeerReports() []PeerReport {
 	list := make([]PeerReport, 0, len(c.peers))
 	for i := range c.peers {
-		if p := &c.peers[i]; i != c.self {
+		p := &c.peers[i]
+		if i != c.self {
 			list = append(list, PeerReport{Replica: c.members.At(i).ID, Responsive: c.responsive(p), RoundTrip: p.rto.srtt, Decided: p.status.Decided})
 		}
 	}

@@ -326,7 +326,8 @@ func (p *pool) take(bytesMax, most, operations int) []message.Request {
 			p.rotateSource(cl)
 			continue
 		}
-		if size += 4 + x.req.Size(); size > bytesMax && len(out) > 0 {
+		size += 4 + x.req.Size()
+		if size > bytesMax && len(out) > 0 {
 			break
 		}
 		out = append(out, x.req)

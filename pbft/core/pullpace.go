@@ -20,7 +20,8 @@ const (
 
 // notePullTime records that member i has answered a pull that was sent at the given time.
 func (c *Core) notePullTime(i int, sent clock.Instant, m *message.Blocks) {
-	if p := &c.peers[i]; sizeOf(m) >= largeBytes {
+	p := &c.peers[i]
+	if sizeOf(m) >= largeBytes {
 		p.pulled = pullSample{max(c.now.Sub(sent)-p.least, 0), c.now}
 		c.updateGrace()
 	}
@@ -42,7 +43,8 @@ func (c *Core) pullInterval(s message.Seq) clock.Duration {
 		wait = max(wait, t.timeout()/2)
 	}
 	if most := t.timeout() / 2; wait > most {
-		if wait = most; s < c.knownDecided() {
+		wait = most
+		if s < c.knownDecided() {
 			wait = max(most, c.prefetch.grace)
 		}
 	}

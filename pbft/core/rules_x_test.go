@@ -111,7 +111,8 @@ func TestExecutedBlocksAreProven(t *testing.T) {
 	}
 	s.receive(3, 2, cc)
 	for range 20 { // whenever it asks replica 3
-		if s.play(t, "run in=100ms"); s.hosts[2].core.Status().Decided.Seq < 8 {
+		s.play(t, "run in=100ms")
+		if s.hosts[2].core.Status().Decided.Seq < 8 {
 			s.receive(3, 2, answer(0, 8, false))
 		} else {
 			s.receive(3, 2, answer(0, 2, true))

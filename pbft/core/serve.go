@@ -100,7 +100,8 @@ func (c *Core) pack(from message.Point, blocks []*node, bodies bool) (list []mes
 		}
 		b := message.BlockData{Header: n.header}
 		if bodies {
-			if size += len(n.payload.Raw); k > 0 && size > c.cfg.AnswerBytes {
+			size += len(n.payload.Raw)
+			if k > 0 && size > c.cfg.AnswerBytes {
 				break
 			}
 			b.Raw, b.Payload = n.payload.Raw, n.payload

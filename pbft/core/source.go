@@ -138,7 +138,8 @@ func (p *pool) joinRotation(cl *client) {
 		if g.rotation == nil {
 			g.rotation = list.New()
 		}
-		if cl.place = g.rotation.PushBack(cl); g.place == nil {
+		cl.place = g.rotation.PushBack(cl)
+		if g.place == nil {
 			g.place = p.rotation.PushBack(cl.route)
 		}
 	}
@@ -151,7 +152,8 @@ func (p *pool) leaveRotation(cl *client) {
 		p.rotation.Remove(cl.place)
 	default:
 		g := p.group(cl.route)
-		if g.rotation.Remove(cl.place); g.rotation.Len() == 0 {
+		g.rotation.Remove(cl.place)
+		if g.rotation.Len() == 0 {
 			p.rotation.Remove(g.place)
 			g.place = nil
 		}

@@ -109,7 +109,8 @@ func (c *Core) Progress() Status {
 		Lagging: c.weakDecided() > c.decided.Seq,
 	}
 	s.Condition, s.wait = c.condition()
-	if s.Disputed = c.firstDisputed(); c.pc != nil {
+	s.Disputed = c.firstDisputed()
+	if c.pc != nil {
 		s.Prepare = c.pc.Rank()
 	}
 	return s

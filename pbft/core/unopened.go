@@ -60,7 +60,8 @@ func (c *Core) reserveDeferred(from source) bool {
 	if p.deferredCensus != nil && p.deferredCensus.victimFor(from) < 0 {
 		return false
 	}
-	if p.deferredCensus = nil; len(p.deferred) >= earlyMax {
+	p.deferredCensus = nil
+	if len(p.deferred) >= earlyMax {
 		p.deferred = slices.DeleteFunc(p.deferred, func(k requestKey) bool { return p.items[k] == nil })
 	}
 	if len(p.deferred) < earlyMax {

@@ -265,7 +265,8 @@ func (c *Core) certVotes(votes []vote, needed uint64, base message.Seq, p messag
 		}
 		out = append(out, message.CertVote{Signer: c.members.At(j).ID, Seq: votes[j].at.Seq, Sig: votes[j].sig})
 		top = votes[j].at
-		if power += c.sys.Power(j); power >= needed {
+		power += c.sys.Power(j)
+		if power >= needed {
 			slices.SortFunc(out, func(a, b message.CertVote) int { return cmp.Compare(a.Signer, b.Signer) })
 			return out, top
 		}

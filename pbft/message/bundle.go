@@ -74,7 +74,8 @@ func validBundle(b []byte) bool {
 		return false
 	}
 	n := binary.BigEndian.Uint32(b)
-	if b = b[4:]; n == 0 || n > BundleMax {
+	b = b[4:]
+	if n == 0 || n > BundleMax {
 		return false
 	}
 	for range n {

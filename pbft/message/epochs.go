@@ -144,7 +144,8 @@ func (e *Epochs) Announce() *EpochStatus {
 // Follow takes an EpochStatus from any peer. It returns the history, extended if the message ends its newest epoch, and
 // the request for the next certificate if the sender has more. An error is the sender's fault (spec G11).
 func (e *Epochs) Follow(keys Verifier, m *EpochStatus) (next *Epochs, ask *FetchEpoch, err error) {
-	if next = e; m.Cert != nil && m.Cert.Stable.Epoch == e.Epoch() {
+	next = e
+	if m.Cert != nil && m.Cert.Stable.Epoch == e.Epoch() {
 		if next, err = e.Extend(keys, *m.Cert); err != nil {
 			return e, nil, err
 		}

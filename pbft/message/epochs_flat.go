@@ -67,7 +67,8 @@ func ParseMembers(b []byte) (*Members, error) {
 
 // AppendFlat appends the encoding of the change.
 func (c *Change) AppendFlat(b []byte) []byte {
-	if b = appendVotes(appendMembers(append(b, c.From[:]...), c.To), c.Votes); c.IsStep() {
+	b = appendVotes(appendMembers(append(b, c.From[:]...), c.To), c.Votes)
+	if c.IsStep() {
 		return c.appendStep(b)
 	}
 	return b

@@ -240,7 +240,8 @@ func TestFollowEpochs(t *testing.T) {
 	for m := ahead.Announce(); ; asked++ {
 		next, ask, err := own.Follow(keys, m)
 		require.NoError(t, err)
-		if own = next; ask == nil {
+		own = next
+		if ask == nil {
 			break
 		}
 		m = &EpochStatus{Epoch: ahead.Epoch(), Cert: ahead.Cert(ask.Epoch)}

@@ -55,7 +55,8 @@ func NewMembers(epoch Epoch, list []Member) (*Members, error) {
 			return nil, fmt.Errorf("%w: the id or the key of replica %d appears twice", ErrMembers, mem.ID)
 		}
 		m.index[mem.ID], m.byKey[mem.Key] = i, i
-		if powers[i] = mem.Power; mem.Power > 0 {
+		powers[i] = mem.Power
+		if mem.Power > 0 {
 			m.voters = append(m.voters, mem.ID)
 		}
 		if epoch == 0 {
@@ -132,7 +133,8 @@ func (m *Members) Digest() Digest {
 	b = appendUint64(b, uint64(m.epoch), uint64(len(m.list)))
 	for _, mem := range m.list {
 		b = appendUint64(b, uint64(mem.ID), mem.Power)
-		if b = append(b, mem.Key[:]...); m.epoch > 0 {
+		b = append(b, mem.Key[:]...)
+		if m.epoch > 0 {
 			b = append(append(b, byte(len(mem.Address))), mem.Address...)
 		}
 	}

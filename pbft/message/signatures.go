@@ -18,7 +18,8 @@ func (r *Request) Long() bool { return len(r.Op) >= longOpBytes }
 // SignRequest signs a request as its client, in the form that r.ByDigest selects. If clients do not sign in this
 // cluster, it only clears r.ByDigest.
 func (d *Door) SignRequest(s Signer, r *Request) error {
-	if r.ByDigest, r.digest = r.ByDigest && d.signed, (Digest{}); !d.signed {
+	r.ByDigest, r.digest = r.ByDigest && d.signed, (Digest{})
+	if !d.signed {
 		return nil
 	}
 	if r.ByDigest {

@@ -119,7 +119,8 @@ func (p *Payload) Kind() PayloadKind {
 	kind := PayloadBatch
 	for i := range p.Requests {
 		r := &p.Requests[i]
-		if kind = max(kind, PayloadBatch+PayloadKind(r.MinLevel())); r.Type == RequestLevel {
+		kind = max(kind, PayloadBatch+PayloadKind(r.MinLevel()))
+		if r.Type == RequestLevel {
 			kind = max(kind, PayloadBatch+PayloadKind(r.Awaited))
 		}
 	}

@@ -25,7 +25,8 @@ func TestObserversCountInNoThreshold(t *testing.T) {
 		with, without := quorum.NewVotes(all, all.Quorum()), quorum.NewVotes(all, all.Quorum())
 		for range 30 {
 			i, value := rapid.IntRange(0, len(powers)-1).Draw(t, "member"), rapid.Uint64Range(0, 9).Draw(t, "value")
-			if with.Record(i, value); powers[i] > 0 {
+			with.Record(i, value)
+			if powers[i] > 0 {
 				without.Set(i, with.Value(i))
 			}
 			require.Equal(t, without.Point(), with.Point())

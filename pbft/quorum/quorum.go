@@ -108,7 +108,8 @@ func (s *System) Reach(needed uint64, members []int, order func(a, b int) int) i
 	slices.SortStableFunc(members, order)
 	power := uint64(0)
 	for k, i := range members {
-		if power += s.powers[i]; power >= needed {
+		power += s.powers[i]
+		if power >= needed {
 			return k + 1
 		}
 	}

@@ -206,7 +206,8 @@ func BenchmarkRecord(b *testing.B) {
 				votes := quorum.NewVotes(s, s.Quorum())
 				order := rand.New(rand.NewPCG(1, 2)).Perm(n * 16)
 				for i := range order {
-					if order[i] %= n; !shuffled {
+					order[i] %= n
+					if !shuffled {
 						order[i] = i % n
 					}
 				}
@@ -214,7 +215,8 @@ func BenchmarkRecord(b *testing.B) {
 				seq, next := uint64(1), 0
 				for b.Loop() {
 					votes.Record(order[next], seq)
-					if next++; next == len(order) {
+					next++
+					if next == len(order) {
 						next = 0
 					}
 					if next%n == 0 {

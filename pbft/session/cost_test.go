@@ -32,7 +32,8 @@ func newClosedLoop(cfg session.Config, clients int, depth uint64) *closedLoop {
 // next orders the next client's next request and returns it.
 func (l *closedLoop) next() *message.Request {
 	l.seq++
-	if l.turn++; l.turn >= len(l.clients) {
+	l.turn++
+	if l.turn >= len(l.clients) {
 		l.turn = 0
 	}
 	r := &l.clients[l.turn]

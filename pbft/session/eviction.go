@@ -29,7 +29,8 @@ type part struct {
 }
 
 func (p part) plus(n int, idle bool) part {
-	if p.clients += n; !idle {
+	p.clients += n
+	if !idle {
 		p.active += n
 	}
 	return p

@@ -182,7 +182,8 @@ func TestLevelsAcrossSnapshots(t *testing.T) {
 			o := w.order(r)
 			require.Equal(t, o, restored.order(r))
 			require.Equal(t, o.Verdict, mirror.Apply(w.seq, 0, r).Verdict)
-			switch seen[o.Verdict] = true; o.Verdict {
+			seen[o.Verdict] = true
+			switch o.Verdict {
 			case session.Opened:
 				sessions[r.Client] = o.Session
 			case session.Execute:

@@ -76,7 +76,8 @@ func (t *Table) EndBlock(seq message.Seq) {
 	*m = membership{current: m.next, root: m.end, began: m.ending}
 	for _, s := range t.slots {
 		was := s.member
-		if s.member = t.member(s.client) >= 0; !was {
+		s.member = t.member(s.client) >= 0
+		if !was {
 			s.offer = Offer{} // a snapshot has no offers of clients, so they must not count
 		}
 	}

@@ -71,7 +71,8 @@ func (t *Table) Store(id message.SessionID, number uint64, r Reply) {
 		panic(fmt.Sprintf("session: second reply to number %d of %v", number, id))
 	}
 	t.markDirty(s)
-	if t.replyBytes += ReplyOverhead + len(r.Result); t.replyBytes > t.cfg.ReplyBytes {
+	t.replyBytes += ReplyOverhead + len(r.Result)
+	if t.replyBytes > t.cfg.ReplyBytes {
 		t.trimReplies()
 	}
 }

@@ -74,7 +74,8 @@ func (t *Table) appendReservations(b []byte) []byte {
 // readReservations reads what appendReservations has appended. Restore checks the slots.
 func (t *Table) readReservations(r *reader) error {
 	for range r.uint32() {
-		if t.reservations = append(t.reservations, &reservation{r.uint32(), message.ReplicaID(r.uint32())}); r.short {
+		t.reservations = append(t.reservations, &reservation{r.uint32(), message.ReplicaID(r.uint32())})
+		if r.short {
 			return fmt.Errorf("%w: reservations", ErrSnapshot)
 		}
 	}

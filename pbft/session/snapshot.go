@@ -350,7 +350,8 @@ func (t *Table) buildIndexes() error {
 		t.replyBytes += s.replies.bytes
 		s.member = t.member(s.client) >= 0
 	}
-	if t.recount(); t.occupancy.clients > t.cfg.Sessions && t.members.root == 0 {
+	t.recount()
+	if t.occupancy.clients > t.cfg.Sessions && t.members.root == 0 {
 		return fmt.Errorf("%w: %d sessions of clients", ErrSnapshot, t.occupancy.clients)
 	}
 	if t.replyBytes > t.cfg.ReplyBytes {

@@ -73,7 +73,8 @@ func offersIn(b []byte) offerSource {
 }
 
 func (t *Table) follow(members *message.Members, awaited offerSource) error {
-	if t.versions.members, t.versions.stale = members, true; t.holdsOffers() {
+	t.versions.members, t.versions.stale = members, true
+	if t.holdsOffers() {
 		return nil
 	}
 	return t.setOffers(members, awaited)

@@ -31,7 +31,8 @@ func ReadFile(files storage.Files, name string) ([]byte, error) {
 		return nil, err
 	}
 	b := make([]byte, f.Size())
-	if _, err = f.ReadAt(b, 0); len(b) == 0 {
+	_, err = f.ReadAt(b, 0)
+	if len(b) == 0 {
 		err = nil
 	}
 	if err != nil {

@@ -48,7 +48,8 @@ func readManifest(file storage.File) (*Manifest, error) {
 		return nil, err
 	}
 	size := int64(binary.BigEndian.Uint32(tail[:]))
-	if at -= size; binary.BigEndian.Uint32(tail[4:]) != magic || at < 0 {
+	at -= size
+	if binary.BigEndian.Uint32(tail[4:]) != magic || at < 0 {
 		return nil, fmt.Errorf("%w: the file's trailer is missing", ErrDamaged)
 	}
 	b := make([]byte, size)

@@ -75,7 +75,8 @@ func (f *Fetcher) choose(now clock.Instant) {
 // stillOffered reports whether the source of the turn has not withdrawn a snapshot. A source that reconnects has not. A
 // download without such a source waits until one offers its snapshot, or until f+1 have said what they have.
 func (f *Fetcher) stillOffered(c *message.SnapshotCert) bool {
-	if s := f.source(f.turn.source); f.turn.taken {
+	if f.turn.taken {
+		s := f.source(f.turn.source)
 		return s != nil && !s.faulty && (s.holds == nil || s.has(c))
 	}
 	has := func(s source) bool { return s.usable() && s.has(c) }
@@ -169,7 +170,8 @@ func (f *Fetcher) noteStuck(now clock.Instant) {
 func (f *Fetcher) onEpoch() {
 	f.stuckSince, f.newestCertified = clock.Instant{}, min(f.newestCertified, f.root)
 	if t := f.target; t != nil && !t.done {
-		if t.trusted = false; f.refuted(&t.Cert) {
+		t.trusted = false
+		if f.refuted(&t.Cert) {
 			f.cancel()
 		}
 	}

@@ -186,7 +186,8 @@ func TestSlowBlocksDoNotPreventDownload(t *testing.T) {
 	w, _ := one(t, 30)
 	w.sources[0].first = 1 // and it does serve blocks, one per second
 	w.every(second, func() {
-		if w.next++; w.done == nil {
+		w.next++
+		if w.done == nil {
 			w.f.Needs(w.next)
 			w.turn()
 		}
@@ -250,7 +251,8 @@ func TestAManifestIsComparedWithItsCertificate(t *testing.T) {
 	w, _ := one(t, 3)
 	for i := range w.sources {
 		w.sources[i].answer = func(_ *held, part uint32, data []byte) ([]byte, bool) {
-			if data = slices.Clone(data); part == 0 {
+			data = slices.Clone(data)
+			if part == 0 {
 				data[50]++ // of the digest of the application's state
 			}
 			return data, true

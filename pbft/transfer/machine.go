@@ -157,7 +157,8 @@ func (m *Machine) Signed(v *message.Snapshot) {
 // Executed records that a block was executed. at.Bytes matters only at a checkpoint. It reports whether the caller must
 // begin a snapshot. The caller reports the result with Written or Failed.
 func (m *Machine) Executed(at Mark) (begin bool) {
-	if m.executed = at.Seq; at.Seq%m.cfg.Interval != 0 {
+	m.executed = at.Seq
+	if at.Seq%m.cfg.Interval != 0 {
 		return false
 	}
 	m.fetcher.Executed()

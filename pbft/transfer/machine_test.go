@@ -125,7 +125,8 @@ func (c *crew) turn(h *hand) (busy bool) {
 	}
 	if a := out.Answer; a != nil {
 		m := &message.State{Seq: a.Seq, Root: a.Root, Part: a.Part}
-		if data, _ := contents(); h.here[a.Seq] && a.Part == 0 {
+		data, _ := contents()
+		if h.here[a.Seq] && a.Part == 0 {
 			m.Data = manifestAt(a.Seq).Append(nil)
 		} else if h.here[a.Seq] {
 			m.Data = data[a.Part-1]

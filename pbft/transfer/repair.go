@@ -160,7 +160,8 @@ func (m *Machine) request(now clock.Instant, out *Output) {
 		}
 		if r.seq == 0 { // under load the others may have passed the next checkpoint before the request arrives
 			lead := min(message.Seq(1)<<min(2*r.tries, 8), leadMax) * k
-			if r.seq = m.executed/k*k + lead; lead == leadMax*k {
+			r.seq = m.executed/k*k + lead
+			if lead == leadMax*k {
 				r.seq -= r.seq % lead // see requested
 			}
 		}

@@ -222,7 +222,8 @@ func (w *simulation) tell(s *source) {
 		h.Snapshots = append(h.Snapshots, x.Cert)
 	}
 	w.deliver(s, s.delay(), func() {
-		if w.f.Stable(s.id, s.stable); s.first > 0 {
+		w.f.Stable(s.id, s.stable)
+		if s.first > 0 {
 			w.f.Hear(s.id, h)
 		}
 	})

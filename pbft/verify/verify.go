@@ -106,7 +106,8 @@ func (p *Pool) SetEpoch(door *message.Door) {
 		p.permits <- struct{}{}
 	})
 	for i := range e.hellos {
-		if e.hellos[i] = new(message.Hello); old != nil {
+		e.hellos[i] = new(message.Hello)
+		if old != nil {
 			if k := old.door.Members().Index(members.At(i).ID); k >= 0 {
 				e.hellos[i] = old.hellos[k] // it may hold a vote of the new epoch already
 			}

@@ -29,7 +29,8 @@ func (e *encoder) answers(m *message.Answers) *wirepb.Answers {
 	if len(m.List) > message.BundleMax {
 		e.fail("number of answers")
 	}
-	if e.tail = 0; len(m.List) > 0 {
+	e.tail = 0
+	if len(m.List) > 0 {
 		e.tail = message.BundleSize(m.List)
 	}
 	return &wirepb.Answers{Id: m.ID, Seq: uint64(m.Seq), Ordered: m.Ordered}

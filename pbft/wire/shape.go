@@ -74,7 +74,8 @@ func (s *shape) check(b []byte) (count [len(fields{})]int, err error) {
 		} else if _, err := sub.check(content); err != nil {
 			return count, err
 		}
-		if count[field]++; count[field] > cmp.Or(sub.maxCount, LinksMax) {
+		count[field]++
+		if count[field] > cmp.Or(sub.maxCount, LinksMax) {
 			return count, malformed("too many elements")
 		}
 	}

@@ -142,7 +142,8 @@ func canonical(b []byte, s schema, tail int) error {
 	p := encodeBuffers.Get().(*[]byte)
 	head := appendSchema((*p)[:0], s, tail)
 	same := len(b) == len(head)+max(tail, 0) && bytes.Equal(b[:len(head)], head)
-	if *p = head; cap(head) <= encodeBufferMax {
+	*p = head
+	if cap(head) <= encodeBufferMax {
 		encodeBuffers.Put(p)
 	}
 	if !same {

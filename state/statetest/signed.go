@@ -27,7 +27,8 @@ func (m *machine) submit(s step, in *input) {
 	}
 	now := &submission{input: in, step: s}
 	m.act(func(r *replica) {
-		if c := r.apply(in.client, in.data, text); r == m.main {
+		c := r.apply(in.client, in.data, text)
+		if r == m.main {
 			now.call = c
 		}
 	})

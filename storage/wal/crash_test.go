@@ -165,7 +165,10 @@ func TestReadErrorIsNotATear(t *testing.T) {
 		hook := func(o op, _ string) error {
 			if o != opRead {
 				changes++
-			} else if reads++; reads == fail {
+				return nil
+			}
+			reads++
+			if reads == fail {
 				return errRead
 			}
 			return nil

@@ -180,7 +180,8 @@ func (l *Log) Parts() []storage.Part {
 		if s == l.active() {
 			length = l.end()
 		}
-		if parts[i].Bytes = uint64(length); len(s.entries) > 0 {
+		parts[i].Bytes = uint64(length)
+		if len(s.entries) > 0 {
 			parts[i].First, parts[i].Last = s.first(), s.last()
 		}
 	}

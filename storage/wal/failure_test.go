@@ -77,7 +77,8 @@ type fault struct {
 }
 
 func (f *fault) hook(o op, name string) error {
-	if f.left--; f.left != 0 {
+	f.left--
+	if f.left != 0 {
 		return nil
 	}
 	f.call = fmt.Sprint(o, " ", name)
@@ -89,7 +90,8 @@ func failEachCall(t *testing.T, run func(f *fault)) {
 	t.Helper()
 	for n := 1; ; n++ {
 		f := &fault{left: n}
-		if run(f); f.call == "" {
+		run(f)
+		if f.call == "" {
 			require.Greater(t, n, 1, "the file system was never called")
 			return
 		}
@@ -257,7 +259,8 @@ func TestNoSpaceForZeros(t *testing.T) {
 		case opSync:
 			writes = 0
 		case opWrite:
-			if writes++; writes > 1 { // the first write of a Sync has the records
+			writes++
+			if writes > 1 { // the first write of a Sync has the records
 				refused++
 				return syscall.ENOSPC
 			}

@@ -239,7 +239,8 @@ func TestFailedSyncOfNames(t *testing.T) {
 		synced := 0
 		opts := Options{FS: &hookFS{newMemFS(), func(o op, name string) (err error) {
 			if o == opSyncDir {
-				if err, fail = fail, nil; name == filesDir {
+				err, fail = fail, nil
+				if name == filesDir {
 					synced++
 				}
 			}

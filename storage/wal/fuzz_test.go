@@ -48,7 +48,8 @@ func FuzzOpen(f *testing.F) {
 	f.Add(flip(200)(bytes.Clone(good)), false)
 	f.Add(append(bytes.Clone(good), make([]byte, 5000)...), true)
 	f.Fuzz(func(t *testing.T, b []byte, mended bool) {
-		if b = bytes.Clone(b); mended {
+		b = bytes.Clone(b)
+		if mended {
 			fixChecksums(b)
 		}
 		d := dirImage{name: b}

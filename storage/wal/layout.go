@@ -92,7 +92,8 @@ func (l *Log) chooseID(infos []segmentInfo) (id uint64) {
 			return p.log
 		}
 		id = p.log
-		if count[id]++; count[id] > 1 {
+		count[id]++
+		if count[id] > 1 {
 			shared = id
 		}
 	}

@@ -219,7 +219,8 @@ var zeros [zeroBytes]byte
 // zeros, so recovery sees no difference.
 func (l *Log) zeroAhead() error {
 	end := l.end()
-	if l.small++; len(l.buf) > zeroBelow {
+	l.small++
+	if len(l.buf) > zeroBelow {
 		l.small = 0
 	}
 	if end <= l.zeroed || l.small < zeroAfter || end >= l.limit {

@@ -105,7 +105,8 @@ func (m *memTree) link(name string, n *memNode) error {
 	if err != nil {
 		return err
 	}
-	if delete(dir.children, filepath.Base(name)); n != nil {
+	delete(dir.children, filepath.Base(name))
+	if n != nil {
 		dir.children[filepath.Base(name)] = n
 	}
 	return nil

@@ -258,7 +258,8 @@ func TestReaderWithConcurrentOpen(t *testing.T) {
 	n := 0
 	for _, err := range r.All() {
 		require.NoError(t, err)
-		if n++; n == 1 {
+		n++
+		if n == 1 {
 			log, err = wal.Open(dir, wal.Options{})
 			require.NoError(t, err)
 		}

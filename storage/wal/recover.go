@@ -69,7 +69,8 @@ func (l *Log) replay(p segmentInfo) (*walk, error) {
 		return nil, err
 	}
 	defer w.file.Close()
-	if seg.length = min(w.size, p.end); p.reason != "" {
+	seg.length = min(w.size, p.end)
+	if p.reason != "" {
 		seg.length = w.size
 	}
 	for {

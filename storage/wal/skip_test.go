@@ -116,7 +116,8 @@ func TestSkipWholeFiles(t *testing.T) {
 		all := entriesIn(t, d[name], 0, endUnknown)
 		for _, with := range [][]byte{other[name], d[SegmentName(1)], {}, nil} {
 			damaged := maps.Clone(d)
-			if damaged[name] = with; with == nil {
+			damaged[name] = with
+			if with == nil {
 				delete(damaged, name)
 			}
 			m := damaged.mount(t)

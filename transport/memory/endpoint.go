@@ -106,7 +106,8 @@ func (e *Endpoint) backOff() {
 	e.redial = time.AfterFunc(links.Grace, func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if e.redial = nil; !e.closed.Load() {
+		e.redial = nil
+		if !e.closed.Load() {
 			n.dial(e, false)
 		}
 	})

@@ -23,7 +23,8 @@ func introduce(dialler, target *Endpoint, why transport.Reason) {
 	if second == nil {
 		return
 	}
-	if dialler.backOff(); first == nil {
+	dialler.backOff()
+	if first == nil {
 		return
 	}
 	dialler.running.Add(1)

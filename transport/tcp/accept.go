@@ -60,7 +60,8 @@ func (e *Endpoint) authenticate(a *pendingConn) (*link, error) {
 	)
 	defer func() {
 		cancel()
-		if a.stage.remove(a); active != nil {
+		a.stage.remove(a)
+		if active != nil {
 			<-active.permits
 			active.ended.Raise()
 		}

@@ -44,7 +44,8 @@ func flood(b *testing.B, insecure bool, f transport.Frame) {
 	var received int
 	half, done := make(chan struct{}, b.N), make(chan struct{}) // one value for each half window received
 	from, to := pairOf(b, insecure, func(transport.Peer, []byte) {
-		if received++; received%(window/2) == 0 {
+		received++
+		if received%(window/2) == 0 {
 			half <- struct{}{}
 		}
 		if received == b.N {

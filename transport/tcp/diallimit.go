@@ -54,7 +54,8 @@ func (s *dialLimiter) leave(address string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	q := s.byAddress[address]
-	if q.users--; q.users == 0 {
+	q.users--
+	if q.users == 0 {
 		delete(s.byAddress, address)
 	}
 }

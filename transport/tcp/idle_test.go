@@ -35,7 +35,8 @@ func TestIdleClientsAreCheap(t *testing.T) {
 		c.Limits.ClientsMax = clients + 1
 		count := c.Handler
 		c.Handler = func(from transport.Peer, data []byte) {
-			if count(from, data); from != transporttest.PeerOf(friend) {
+			count(from, data)
+			if from != transporttest.PeerOf(friend) {
 				<-started
 				server.Send(from, transport.Frame{Data: data})
 			}

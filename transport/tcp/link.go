@@ -103,7 +103,8 @@ func (l *link) serve() {
 		defer e.table.ReceiverDone(&l.peer.Peer)
 		l.end(l.readLoop())
 	})
-	if l.handOff(); l.role == transport.Member {
+	l.handOff()
+	if l.role == transport.Member {
 		l.end(l.writeLoop())
 	}
 }

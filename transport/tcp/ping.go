@@ -70,7 +70,8 @@ func (l *link) onPingTimer() {
 	}
 	wait := l.pingInterval(relaxed) - l.idleFor()
 	if wait <= 0 || announces && !l.pings.announced.Load() {
-		if wait = l.endpoint.cfg.PingInterval; l.queue.Claim() { // otherwise the link is being written
+		wait = l.endpoint.cfg.PingInterval
+		if l.queue.Claim() { // otherwise the link is being written
 			l.pings.announced.Store(announces)
 			l.out.ping, wait = frame, l.pingInterval(relaxed)
 			l.onReady(len(frame))

@@ -88,7 +88,8 @@ func (s *socket) keysExhausted() bool { return max(s.in.Load(), s.out.Load()) > 
 // would grow to twice the size.
 func (s *socket) Read(b []byte) (int, error) {
 	if len(s.unread) == 0 {
-		if err := s.fill(); len(s.unread) == 0 {
+		err := s.fill()
+		if len(s.unread) == 0 {
 			return 0, err
 		}
 	}
@@ -145,7 +146,8 @@ func (r *recordScanner) advance(data []byte) (n int) {
 		n++
 	}
 	body := min(len(data)-n, int(r.left))
-	if r.left -= uint16(body); r.left == 0 {
+	r.left -= uint16(body)
+	if r.left == 0 {
 		r.header = 0
 	}
 	return n + body

@@ -82,7 +82,8 @@ func TestRecordScanner(t *testing.T) {
 		var r recordScanner
 		for at := 0; at < len(wire); {
 			n := rapid.SampledFrom([]int{1, 3, 300, 2000}).Draw(t, "read")
-			if at += r.advance(wire[at:min(at+n, len(wire))]); r.header == 0 {
+			at += r.advance(wire[at:min(at+n, len(wire))])
+			if r.header == 0 {
 				got = append(got, at)
 			}
 		}

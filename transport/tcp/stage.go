@@ -58,7 +58,8 @@ func (q *stage) victim() (oldest int) {
 func (q *stage) delete(i int) *pendingConn {
 	a := q.conns[i]
 	q.conns = slices.Delete(q.conns, i, i+1)
-	if q.count[a.source]--; q.count[a.source] == 0 {
+	q.count[a.source]--
+	if q.count[a.source] == 0 {
 		delete(q.count, a.source)
 		delete(q.turns, a.source)
 	}
@@ -71,7 +72,8 @@ func (q *stage) turnOf(source netip.Prefix) chan struct{} {
 	defer q.mu.Unlock()
 	turn := q.turns[source]
 	if turn == nil {
-		if turn = make(chan struct{}, 1); q.count[source] > 0 {
+		turn = make(chan struct{}, 1)
+		if q.count[source] > 0 {
 			q.turns[source] = turn
 		}
 	}

@@ -102,7 +102,8 @@ func (l *link) write() error {
 	l.out.mu.Lock()
 	defer l.out.mu.Unlock()
 	records := l.out.unsent
-	if l.out.unsent = nil; records == nil && l.out.err == nil {
+	l.out.unsent = nil
+	if records == nil && l.out.err == nil {
 		records = l.encode(b)
 	}
 	if l.out.err != nil {

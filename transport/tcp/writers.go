@@ -90,7 +90,8 @@ func (w *writers) take() *link {
 	if w.first, l.out.next = l.out.next, nil; w.first == nil {
 		w.last = nil
 	}
-	if w.waiting--; w.waiting >= recruitAt {
+	w.waiting--
+	if w.waiting >= recruitAt {
 		w.wake.Raise()
 	}
 	return l

@@ -75,7 +75,8 @@ func background(t *testing.T, line string) *server {
 	go func() { done <- run(ctx, strings.Fields(line), s, s) }()
 	s.interrupt = sync.OnceValue(func() int { cancel(); return <-done })
 	t.Cleanup(func() {
-		if s.interrupt(); t.Failed() {
+		s.interrupt()
+		if t.Failed() {
 			t.Logf("%s\n%s", line, s)
 		}
 	})

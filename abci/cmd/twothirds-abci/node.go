@@ -120,7 +120,8 @@ func (n *nodeFlags) run(cmd *cobra.Command) error {
 		defer db.Close()
 		cfg.Application = kvstore.NewApplication(db)
 	default:
-		if cfg.Address = n.app; appconn.CheckAddress(n.app) != nil {
+		cfg.Address = n.app
+		if appconn.CheckAddress(n.app) != nil {
 			return usage(fmt.Errorf("--app %q: expected tcp://HOST:PORT, unix://PATH, kvstore or persistent_kvstore; gRPC is not supported", n.app))
 		}
 	}

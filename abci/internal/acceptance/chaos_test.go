@@ -89,7 +89,8 @@ func (c *chaotic) prepare(dir string) error {
 func (c *chaotic) open(ctx context.Context, processes *harness.Cluster, _ *verdict.Judge) (chaos.Load, error) {
 	c.ctx, c.processes = ctx, processes
 	c.t.Cleanup(func() { // a failed assertion keeps chaos.Run from closing the cluster
-		if _ = processes.Close(true); c.t.Failed() {
+		_ = processes.Close(true)
+		if c.t.Failed() {
 			c.t.Log("the replicas' data and output are in", c.net)
 		}
 	})

@@ -122,7 +122,8 @@ func (l *load) verify() (state abci.ResponseInfo, written int) {
 		for key, value := range l.acked {
 			require.Equal(c.t, value, found[key], "replica %d has lost %s", id, key)
 		}
-		if found = c.read(id, l.unknown); i == 0 {
+		found = c.read(id, l.unknown)
+		if i == 0 {
 			executed = found
 		}
 		require.Equal(c.t, executed, found, "replicas %d and %d", c.members[0], id)
@@ -144,7 +145,8 @@ func (c *cluster) read(id int, keys map[string]string) map[string]string {
 				if !assert.NoError(c.t, err, "replica %d", id) {
 					return
 				}
-				if mu.Lock(); len(res.Response.Value) > 0 {
+				mu.Lock()
+				if len(res.Response.Value) > 0 {
 					found[key] = string(res.Response.Value)
 				}
 				mu.Unlock()

@@ -100,7 +100,8 @@ func slow(p peer) peer {
 // changing is one peer for some calls, and then another.
 func changing(before peer, calls int, after peer) peer {
 	return func(ctx context.Context, query []byte) ([]byte, error) {
-		if calls--; calls < 0 {
+		calls--
+		if calls < 0 {
 			return after(ctx, query)
 		}
 		return before(ctx, query)

@@ -103,7 +103,8 @@ func (d *download) run() error {
 			continue
 		}
 		causes := strings.Join(r.causes, "; ")
-		if inVain++; r.silent.HasWeak() {
+		inVain++
+		if r.silent.HasWeak() {
 			inVain = 0
 		} else if inVain == roundsInVain || !r.open {
 			return fmt.Errorf("%w %d to %d (%s)", chain.ErrNoPeer, d.first, d.next, causes)

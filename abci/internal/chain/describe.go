@@ -32,7 +32,8 @@ func (*Machine) DescribeOp(op []byte) string {
 		return fmt.Sprintf("a report: state %s after %d proposals, has waited %v in turn %d, claims a turn: %t", DescribeHash(r.State[:]), r.Proposals, turns.Wait(r.Steps), r.Turn, r.Claims)
 	}
 	if part, ok := turns.ParsePart(op); ok {
-		if op = part.Bytes; part.Count > 1 {
+		op = part.Bytes
+		if part.Count > 1 {
 			return fmt.Sprintf("part %d of %d of the proposal for turn %d", part.Index+1, part.Count, part.Turn)
 		}
 	}

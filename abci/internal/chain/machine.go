@@ -108,7 +108,8 @@ func Open(cfg Config) (*Machine, error) {
 	}
 	m := &Machine{cfg: cfg, clock: clock, cluster: cluster, generation: generation(cluster, cfg.Again)}
 	if limit := cfg.Cluster.Limits().OpBytes; limit < turns.ReportBytes {
-		if m.cfg.HoldVersion = true; cfg.Genesis.Turns {
+		m.cfg.HoldVersion = true
+		if cfg.Genesis.Turns {
 			return nil, fmt.Errorf("op_bytes in genesis.toml is %d, but turns need at least %d; create a cluster with a larger value", limit, turns.ReportBytes)
 		}
 	}

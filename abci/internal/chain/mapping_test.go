@@ -160,7 +160,8 @@ func TestVotersFollowValidators(t *testing.T) {
 	follows := func(after time.Duration, updates ...abci.ValidatorUpdate) bool {
 		r.agree(after)
 		before := r.View().Voters.String()
-		if r.update(updates...); len(updates) > 0 {
+		r.update(updates...)
+		if len(updates) > 0 {
 			require.Equal(t, before, r.View().Voters.String(), "the update is not in effect yet")
 		}
 		v := r.heights("a").View()
@@ -272,7 +273,8 @@ func TestCompactionKeepsWhatIsNeeded(t *testing.T) {
 		r := newRig(t)
 		r.app.retain, r.cfg.SnapshotInterval = c.retain, c.interval
 		for r.open(); r.app.height < 8; {
-			if r.heights("a"); r.app.height == c.checkpoint {
+			r.heights("a")
+			if r.app.height == c.checkpoint {
 				r.checkpoint()
 			}
 		}

@@ -57,7 +57,8 @@ func (a *hashApp) InitChain(_ context.Context, req *abci.RequestInitChain) (*abc
 }
 
 func (a *hashApp) PrepareProposal(_ context.Context, req *abci.RequestPrepareProposal) (*abci.ResponsePrepareProposal, error) {
-	if a.prepared = req; len(req.Txs) > 0 && string(req.Txs[0]) == "inflate" {
+	a.prepared = req
+	if len(req.Txs) > 0 && string(req.Txs[0]) == "inflate" {
 		return &abci.ResponsePrepareProposal{Txs: [][]byte{make([]byte, req.MaxTxBytes)}}, nil
 	}
 	return &abci.ResponsePrepareProposal{Txs: req.Txs}, nil
@@ -89,7 +90,8 @@ func (a *hashApp) FinalizeBlock(_ context.Context, req *abci.RequestFinalizeBloc
 }
 
 func (a *hashApp) Commit(context.Context, *abci.RequestCommit) (*abci.ResponseCommit, error) {
-	if a.height = a.finalized.Height; a.onCommit != nil {
+	a.height = a.finalized.Height
+	if a.onCommit != nil {
 		a.onCommit()
 	}
 	return &abci.ResponseCommit{RetainHeight: a.retain}, nil
@@ -108,7 +110,8 @@ func (a *hashApp) LoadSnapshotChunk(_ context.Context, req *abci.RequestLoadSnap
 }
 
 func (a *hashApp) OfferSnapshot(_ context.Context, req *abci.RequestOfferSnapshot) (*abci.ResponseOfferSnapshot, error) {
-	if a.offer = req; req.Snapshot.Format != 1 {
+	a.offer = req
+	if req.Snapshot.Format != 1 {
 		return &abci.ResponseOfferSnapshot{Result: abci.ResponseOfferSnapshot_REJECT_FORMAT}, nil
 	}
 	return &abci.ResponseOfferSnapshot{Result: abci.ResponseOfferSnapshot_ACCEPT}, nil

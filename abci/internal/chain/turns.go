@@ -103,7 +103,8 @@ func (m *Machine) stateDigest() message.Digest {
 func (m *Machine) nextTime() time.Time {
 	at := m.clock.Now()
 	if m.turns != nil {
-		if at = m.turns.Time; m.state.Height == 0 {
+		at = m.turns.Time
+		if m.state.Height == 0 {
 			return m.state.Time
 		}
 	}

@@ -117,7 +117,8 @@ func agree[T any](ctx context.Context, g *gateway, q question[T]) (*T, error) {
 			}
 			round, pause = time.After(pause), longer(pause)
 		case a := <-answers:
-			if delete(busy, a.from); q.stable && len(a.digests) > 0 {
+			delete(busy, a.from)
+			if q.stable && len(a.digests) > 0 {
 				restUntil[a.from] = time.Now().Add(rest)
 			}
 			if t.add(a, g.cluster.Members()) {

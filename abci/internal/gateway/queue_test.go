@@ -68,7 +68,8 @@ func (c *mockCluster) sendSeries(client string, random *rand.Rand) (valid, revok
 			tx += " after " + valid[i-1]
 		}
 		assert.True(c.t, send(tx), tx)
-		if valid = append(valid, tx); tx == "revoke "+victim && send(victim) {
+		valid = append(valid, tx)
+		if tx == "revoke "+victim && send(victim) {
 			revoked = append(revoked, victim)
 		}
 	}

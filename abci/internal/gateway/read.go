@@ -106,7 +106,8 @@ func (g *gateway) AwaitHeight(ctx context.Context, height int64) error {
 		sleep(ctx, pause)
 		limited, cancel := context.WithTimeout(ctx, rpc.Timeout)
 		_, err := g.Status(limited)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return err
 		}
 	}

@@ -207,7 +207,8 @@ func (r *replica) post(ctx context.Context, request []byte) (*http.Response, err
 	req.Header.Set("Content-Type", "application/json")
 	res, err := r.http.Do(req)
 	if err != nil {
-		if err = cmp.Or(errors.Unwrap(err), err); !connected.Load() { // without the URL, which may hold a secret
+		err = cmp.Or(errors.Unwrap(err), err) // without the URL, which may hold a secret
+		if !connected.Load() {
 			return nil, fmt.Errorf("%w: %.*s", errNotSent, quoteBytesMax, err.Error())
 		}
 		return nil, fmt.Errorf("it has not answered: %.*s", quoteBytesMax, err.Error())

@@ -27,13 +27,15 @@ func (g *gateway) followMembers() {
 	for {
 		ctx, cancel := context.WithTimeout(g.ctx, callTimeout)
 		_, err := g.cluster.Epochs(ctx)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			break
 		}
 		if errors.Is(err, client.ErrKeyNotAllowed) {
 			err = fmt.Errorf("%w; the gateway uses the key in %s beside genesis.toml", err, keyFile)
 		}
-		if g.unsure.Store(&err); !sleep(g.ctx, watchEvery) {
+		g.unsure.Store(&err)
+		if !sleep(g.ctx, watchEvery) {
 			return
 		}
 		g.log.Warn("the gateway does not know the current members", "err", err)
@@ -61,7 +63,8 @@ func (g *gateway) watch(r *replica) {
 		ctx, cancel := context.WithTimeout(g.ctx, callTimeout)
 		var status *rpc.Status
 		err := call(ctx, r, encode("status", nil), func(s *rpc.Status) error { status = s; return nil })
-		if cancel(); g.ctx.Err() != nil {
+		cancel()
+		if g.ctx.Err() != nil {
 			return
 		}
 		before := r.state()
@@ -82,7 +85,8 @@ func (g *gateway) watch(r *replica) {
 		if g.unsure.Load() == nil {
 			g.raiseFloor(g.reported())
 		}
-		if wait = watchEvery; now.down != nil || now.held {
+		wait = watchEvery
+		if now.down != nil || now.held {
 			wait = retryEvery
 		}
 	}
@@ -128,7 +132,8 @@ func (g *gateway) reported() int64 {
 	}
 	slices.SortFunc(voters, func(a, b *replica) int { return cmp.Compare(heights[b], heights[a]) })
 	for _, r := range voters {
-		if reached[r.id] = true; reached.weak(members) {
+		reached[r.id] = true
+		if reached.weak(members) {
 			return heights[r]
 		}
 	}

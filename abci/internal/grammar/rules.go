@@ -174,13 +174,15 @@ func (s *start) end(method string, res any, ok bool, chain history) {
 		if s.phase != unknown && s.phase != applying {
 			return
 		}
-		if s.phase, s.next = empty, res.LastBlockHeight+1; res.LastBlockHeight > 0 {
+		s.phase, s.next = empty, res.LastBlockHeight+1
+		if res.LastBlockHeight > 0 {
 			s.phase = between
 		}
 	case *abci.ResponseInitChain:
 		s.phase = between
 	case *abci.ResponseOfferSnapshot:
-		if s.phase = empty; res.Result == abci.ResponseOfferSnapshot_ACCEPT {
+		s.phase = empty
+		if res.Result == abci.ResponseOfferSnapshot_ACCEPT {
 			s.phase = offered
 		}
 	case *abci.ResponseApplySnapshotChunk:

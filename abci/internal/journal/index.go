@@ -135,7 +135,8 @@ func (j *Journal) Tx(hash Hash, through int64) (*Height, int, error) {
 	j.txs.mu.RLock()
 	place, ok := j.txs.find(hash)
 	j.txs.mu.RUnlock()
-	if i := int(place.index); ok && place.height <= through {
+	i := int(place.index)
+	if ok && place.height <= through {
 		h, err := j.Height(place.height)
 		if err == nil && i < len(h.TxHashes) && h.TxHashes[i] == hash {
 			return h, i, nil

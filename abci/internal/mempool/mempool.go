@@ -291,7 +291,8 @@ func (p *Pool) refresh() {
 		return
 	}
 	p.stale = false
-	if p.compact(); p.cfg.SkipRecheck {
+	p.compact()
+	if p.cfg.SkipRecheck {
 		return
 	}
 	for i, c := range p.app.CheckTxs(bytesOf(p.queue), abci.CheckTxType_Recheck) {

@@ -208,7 +208,8 @@ func (x *Proposer) settle(f *flight, outcome chain.Outcome, err error) (progress
 		x.limit = len(f.offered) / 2
 	case len(proposed) == 1:
 		t := proposed[0]
-		if t.rejections++; t.rejections >= rejectionsMax {
+		t.rejections++
+		if t.rejections >= rejectionsMax {
 			p.drop(t, fmt.Errorf("ProcessProposal rejected it %d times", rejectionsMax))
 		}
 	default: // PrepareProposal has chosen the transactions itself, so offering fewer does not help

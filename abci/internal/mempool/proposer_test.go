@@ -189,7 +189,8 @@ func TestProposalThatWasNotExecutedIsRepeated(t *testing.T) {
 	run(t, Config{}, func(r *rig) {
 		a, round := r.add("a")[0], 0
 		r.propose(script{order: func([]string) (chain.Verdict, error) {
-			if round++; round == 1 {
+			round++
+			if round == 1 {
 				return 0, pbft.ErrOverloaded
 			} else if round == 2 {
 				return chain.TooLarge, nil

@@ -50,7 +50,8 @@ func TestRelay(t *testing.T) {
 					items[0].Tx = nil
 				}
 				reports, err := r.Relay(r.ctx, items, func(hash journal.Hash) (int64, int64) {
-					if time.Sleep(c.takes); hash == a {
+					time.Sleep(c.takes)
+					if hash == a {
 						return c.executed, c.after
 					}
 					return 0, 0

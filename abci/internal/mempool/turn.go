@@ -87,7 +87,8 @@ func (x *Proposer) submitInTurn(ctx context.Context, s *turns.Schedule, f *fligh
 		}
 		return chain.Outcome{Verdict: chain.Superseded}, nil
 	}
-	if size := f.size(); waited <= ample {
+	size := f.size()
+	if waited <= ample {
 		x.bytes = max(x.bytes, 2*size)
 	} else {
 		x.bytes = max(x.bytes, size+size/16+1)

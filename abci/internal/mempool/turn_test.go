@@ -77,7 +77,8 @@ func (r *turnRig) report() {
 		said.Claims = i == 0 && r.x.Claims()
 		s.Report(v.Key, said, now)
 	}
-	if s.Advance(now); s.Voters[0].Misses > before.Misses {
+	s.Advance(now)
+	if s.Voters[0].Misses > before.Misses {
 		r.expired++
 	} else if s.Voters[0].Holds && !before.Holds {
 		r.held++

@@ -86,7 +86,8 @@ func (f *follower) run(ctx context.Context, view func() *chain.View, behind func
 		if behind() != nil {
 			continue
 		}
-		if differ := f.step(ctx, view()); ctx.Err() == nil {
+		differ := f.step(ctx, view())
+		if ctx.Err() == nil {
 			f.note(differ)
 		}
 	}

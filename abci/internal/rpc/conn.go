@@ -109,7 +109,8 @@ func (c *conn) waited() time.Duration {
 
 // beginCall says that the server has written the previous reply of a batch, and now waits for its backend.
 func (c *conn) beginCall() {
-	if c.awaitClient(false); c.large {
+	c.awaitClient(false)
+	if c.large {
 		c.shared.replies.release(c)
 	}
 }

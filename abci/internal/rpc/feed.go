@@ -54,7 +54,8 @@ func (f *feed) leave(s *socket) {
 }
 
 func (f *feed) remove(s *socket) {
-	if delete(f.sockets, s); len(f.sockets) == 0 && f.stop != nil {
+	delete(f.sockets, s)
+	if len(f.sockets) == 0 && f.stop != nil {
 		f.stop()
 	}
 }

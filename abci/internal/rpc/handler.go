@@ -81,7 +81,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := conn.readBody(r.Body, r.ContentLength)
 	ctx, cancel := context.WithTimeoutCause(r.Context(), Timeout, errTimeout)
 	defer cancel()
-	switch body = bytes.TrimSpace(body); {
+	body = bytes.TrimSpace(body)
+	switch {
 	case errors.Is(err, errBodySize):
 		refuse(w, http.StatusRequestEntityTooLarge, err)
 	case errors.Is(err, errNoMemory):
@@ -128,7 +129,8 @@ func (h *handler) serveBody(ctx context.Context, w http.ResponseWriter, conn *co
 			prefix = ","
 		}
 	}
-	if conn.awaitClient(true); prefix != "," {
+	conn.awaitClient(true)
+	if prefix != "," {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}

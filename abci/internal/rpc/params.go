@@ -165,7 +165,8 @@ const (
 func (p *params) query() (text string, q *query.Query) {
 	p.require("query")
 	text = p.text("query")
-	if p.check("query", len(text) <= queryBytesMax, fmt.Sprintf("at most %d bytes long", queryBytesMax)); p.err != nil {
+	p.check("query", len(text) <= queryBytesMax, fmt.Sprintf("at most %d bytes long", queryBytesMax))
+	if p.err != nil {
 		return "", nil
 	}
 	q, err := query.New(text)

@@ -34,7 +34,8 @@ func (s *socket) pipeline(c request) bool {
 	s.replies <- func() {
 		defer s.owed.Done()
 		defer cancel()
-		if result, err := wait(); id != nil {
+		result, err := wait()
+		if id != nil {
 			s.send(respond(id, result, err))
 		}
 	}

@@ -84,7 +84,8 @@ func (p *pool) set(c *conn, n int) {
 		close(p.freed)
 	}
 	p.free += p.held[c] - n
-	if delete(p.held, c); n > 0 {
+	delete(p.held, c)
+	if n > 0 {
 		p.held[c] = n
 	}
 }

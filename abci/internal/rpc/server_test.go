@@ -194,7 +194,8 @@ func TestBatchWaitsForItsReader(t *testing.T) {
 // Whatever the request is, the reply is JSON or empty.
 func FuzzRequest(f *testing.F) {
 	for _, c := range requests {
-		if _, target, _ := strings.Cut(c.target, " "); len(c.body) < 1000 {
+		_, target, _ := strings.Cut(c.target, " ")
+		if len(c.body) < 1000 {
 			path, query, _ := strings.Cut(target, "?")
 			f.Add(path, query, c.body)
 		}

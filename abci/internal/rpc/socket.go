@@ -56,7 +56,8 @@ func (h *handler) upgrade(w http.ResponseWriter, r *http.Request, c *conn) {
 	ws, err := upgrader.Upgrade(w, r, nil)
 	if err != nil {
 		c.shared.sockets.release(c)
-		if h.sockets.Done(); c.hijacked {
+		h.sockets.Done()
+		if c.hijacked {
 			c.leave()
 		}
 		return
@@ -120,7 +121,8 @@ func (s *socket) serveMessage() (err error) {
 	s.conn.awaitClient(true)
 	body, err := s.conn.readBody(r, -1)
 	var calls []request
-	if body = bytes.TrimSpace(body); err == nil {
+	body = bytes.TrimSpace(body)
+	if err == nil {
 		calls, err = s.conn.parseCalls(body)
 	}
 	if err == nil && body[0] == '[' {
@@ -147,7 +149,8 @@ func (s *socket) serveCall(c request) {
 		s.changeSubscriptions(ctx, c, change)
 		return
 	}
-	if result, err := s.call(ctx, s.conn, c.Method, c.parse); c.ID != nil {
+	result, err := s.call(ctx, s.conn, c.Method, c.parse)
+	if c.ID != nil {
 		s.send(s.conn.respond(c, result, err))
 	}
 }

@@ -42,7 +42,8 @@ func (s *socket) changeSubscriptions(ctx context.Context, c request, apply chang
 		s.conn.awaitClient(false)
 		subs, err := apply(s, ctx, c, slices.Clone(*s.subscriptions.Load()))
 		if err == nil {
-			if s.subscriptions.Store(&subs); len(subs) == 0 {
+			s.subscriptions.Store(&subs)
+			if len(subs) == 0 {
 				s.feed.leave(s)
 			}
 		}

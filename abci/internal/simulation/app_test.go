@@ -161,7 +161,8 @@ func (a *app) ProcessProposal(_ context.Context, req *abci.RequestProcessProposa
 		t := parseTx(b)
 		rejects = rejects || t.Kind == txPoison || t.Kind == txFickle && a.committed().Hash[0]%2 == 1
 		if t.Kind == txStamp && (t.N != req.Height || t.M != req.Time.UnixNano()) {
-			if a.m.c.reach(reachMoved); a.m.process.Load().adapter.View().TakesTurns {
+			a.m.c.reach(reachMoved)
+			if a.m.process.Load().adapter.View().TakesTurns {
 				a.m.c.fail("%v gets the proposal with %q at height %d and time %d", a.m, b, req.Height, req.Time.UnixNano())
 			}
 		}
@@ -287,12 +288,14 @@ func (a *app) OfferSnapshot(_ context.Context, req *abci.RequestOfferSnapshot) (
 func (a *app) ApplySnapshotChunk(_ context.Context, req *abci.RequestApplySnapshotChunk) (*abci.ResponseApplySnapshotChunk, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.received = append(a.received, req.Chunk...); req.Index+1 == a.offer.Snapshot.Chunks {
+	a.received = append(a.received, req.Chunk...)
+	if req.Index+1 == a.offer.Snapshot.Chunks {
 		var s state
 		if err := json.Unmarshal(a.received, &s); err != nil || !bytes.Equal(a.appHash(s), a.offer.AppHash) {
 			return &abci.ResponseApplySnapshotChunk{Result: abci.ResponseApplySnapshotChunk_REJECT_SNAPSHOT}, err
 		}
-		if a.state = s; a.m.c.persistEvery == 1 {
+		a.state = s
+		if a.m.c.persistEvery == 1 {
 			a.disk = s
 		}
 		a.takeSnapshot()

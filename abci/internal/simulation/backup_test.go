@@ -31,7 +31,8 @@ func TestBackup(t *testing.T) {
 		endAttack := c.beginAttack()
 		c.pass(time.Second)
 		err := c.restoreBackup()
-		if endAttack(); err != nil {
+		endAttack()
+		if err != nil {
 			c.fail("the backup: %v", err)
 			return
 		}

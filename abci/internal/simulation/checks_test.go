@@ -34,7 +34,8 @@ func (c *cluster) settle() {
 		return !slices.ContainsFunc(c.machines, func(m *machine) bool { return c.trouble(m, sent[m]) != "" })
 	})
 	for _, m := range c.machines {
-		if m.trap.Store(nil); !recovered && c.trouble(m, sent[m]) != "" {
+		m.trap.Store(nil)
+		if !recovered && c.trouble(m, sent[m]) != "" {
 			c.fail("%v has not recovered: %s\n%s", m, c.trouble(m, sent[m]), c.describe())
 		}
 	}

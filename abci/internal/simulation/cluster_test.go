@@ -100,7 +100,8 @@ func newCluster(seed uint64) *cluster {
 	for i := range founders + 1 {
 		m := &machine{c: c, id: i, key: c.key(i), member: i < founders}
 		m.emptyApplication()
-		if c.machines = append(c.machines, m); m.member {
+		c.machines = append(c.machines, m)
+		if m.member {
 			c.genesis.Members = append(c.genesis.Members, message.Member{ID: message.ReplicaID(i), Key: m.key.Public(), Power: power})
 		}
 	}
@@ -231,7 +232,8 @@ func (c *cluster) crash(victims ...*machine) {
 func (c *cluster) tear(name string, log *memory.Log) {
 	unsynced := log.Unsynced()
 	keep := c.rand(unsynced + 1)
-	if log.Crash(keep); keep < unsynced {
+	log.Crash(keep)
+	if keep < unsynced {
 		c.reach("lost records of " + name)
 	}
 }
@@ -244,7 +246,8 @@ func (c *cluster) await(limit time.Duration, done func() bool) bool {
 			m.tend()
 		}
 		synctest.Wait()
-		if c.admitJoiner(); done() {
+		c.admitJoiner()
+		if done() {
 			return true
 		}
 	}

@@ -68,7 +68,8 @@ func (p *process) observe(b *pbft.Block, before, after *chain.View, first bool) 
 const inTurn = " in a turn"
 
 func (p *process) verdict(v chain.Verdict, rules string) {
-	if p.c.reach(fmt.Sprint(v, rules)); !p.live.Load() {
+	p.c.reach(fmt.Sprint(v, rules))
+	if !p.live.Load() {
 		p.c.reach(fmt.Sprint("recalled as ", v, rules))
 	}
 }

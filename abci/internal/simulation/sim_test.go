@@ -142,7 +142,8 @@ func run(t *testing.T, count uint64, scenario func(*cluster)) {
 			synctest.Test(t, func(t *testing.T) {
 				c.open()
 				scenario(c)
-				if c.close(); c.failed() {
+				c.close()
+				if c.failed() {
 					t.Errorf("%s\ntrace:\n%s", c.failure, &c.trace)
 				}
 			})
@@ -175,7 +176,8 @@ func (c *cluster) suffer() {
 	}
 	endAttack()
 	c.finishUpgrade()
-	if c.conclude(stop); c.rules != oldRules {
+	c.conclude(stop)
+	if c.rules != oldRules {
 		c.checkProgress(2 * time.Second)
 	}
 }

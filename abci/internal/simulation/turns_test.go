@@ -78,7 +78,8 @@ func TestGracefulStopCostsNoTurn(t *testing.T) {
 			c.send(m, c.newTx(txLarge, 0, 0))
 			time.Sleep(time.Duration(i)*c.latency + c.duration(c.latency))
 			began := time.Now()
-			if m.serving.Load().node.Leave(); time.Since(began) >= time.Second {
+			m.serving.Load().node.Leave()
+			if time.Since(began) >= time.Second {
 				c.fail("Leave of %v has timed out", m)
 			}
 			m.down(2 * turnTimeout)

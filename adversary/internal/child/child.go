@@ -48,7 +48,8 @@ var visits = struct {
 func Here(t *testing.T) Site {
 	visits.Lock()
 	defer visits.Unlock()
-	if visits.of[t]++; visits.of[t] == 1 {
+	visits.of[t]++
+	if visits.of[t] == 1 {
 		t.Cleanup(func() {
 			visits.Lock()
 			defer visits.Unlock()

@@ -67,7 +67,8 @@ func (w *Watchdog) Run(f func(ctx context.Context)) error {
 		case err := <-ended:
 			return err
 		case <-tick.C:
-			if idle++; w.progress.Swap(false) {
+			idle++
+			if w.progress.Swap(false) {
 				idle = 0
 			}
 		}

@@ -119,7 +119,8 @@ func (c *caller) receive(_ transport.Peer, replies []byte) {
 	for len(replies) >= idBytes {
 		id := binary.LittleEndian.Uint64(replies)
 		heard, ok := c.waiting[id]
-		if replies = replies[idBytes:]; id&wantsResult != 0 {
+		replies = replies[idBytes:]
+		if id&wantsResult != 0 {
 			end := 4 + binary.LittleEndian.Uint32(replies)
 			if ok {
 				c.results[id] = replies[4:end]

@@ -301,7 +301,8 @@ func (n *node) stop() error {
 	close(n.quit)
 	<-n.done
 	err := n.links.Close()
-	if e := n.disk.Close(); err == nil {
+	e := n.disk.Close()
+	if err == nil {
 		err = e
 	}
 	if failed := n.failure.Load(); failed != nil {

@@ -65,7 +65,8 @@ func (c *conn) serve() {
 		if c.flush() != nil || c.quit || c.in.fill() != nil {
 			return
 		}
-		if c.received = time.Now(); c.readAhead != nil {
+		c.received = time.Now()
+		if c.readAhead != nil {
 			c.received = c.readAhead.receivedAt()
 		}
 	}

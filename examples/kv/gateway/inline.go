@@ -65,7 +65,8 @@ func splitWord(line []byte) (word, rest []byte) {
 			if err != nil {
 				return nil, nil
 			}
-			if text = tail; wide {
+			text = tail
+			if wide {
 				word = utf8.AppendRune(word, c)
 			} else {
 				word = append(word, byte(c))

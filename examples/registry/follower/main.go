@@ -27,12 +27,14 @@ func main() {
 	genesis := flag.String("genesis", "net/genesis.toml", "the cluster's genesis `file`")
 	file := flag.String("db", "registry.db", "the SQLite database `file`, which is created if it is missing")
 	acceptGaps := flag.Bool("accept-gaps", false, "skip events that the cluster no longer retains")
-	if flag.Parse(); flag.NArg() > 0 {
+	flag.Parse()
+	if flag.NArg() > 0 {
 		log.Fatalf("unexpected argument %q; see --help", flag.Arg(0))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, *genesis, *file, *acceptGaps); ctx.Err() == nil {
+	err := run(ctx, *genesis, *file, *acceptGaps)
+	if ctx.Err() == nil {
 		log.Fatal(err)
 	}
 }

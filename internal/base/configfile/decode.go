@@ -163,7 +163,8 @@ func (d *decoder) single(into reflect.Value, v any, r Rule) string {
 		return ""
 	case into.Kind() == reflect.Bool:
 		b, ok := v.(bool)
-		if into.SetBool(b); !ok {
+		into.SetBool(b)
+		if !ok {
 			return "expected true or false, without quotes"
 		}
 		return ""

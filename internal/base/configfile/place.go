@@ -111,7 +111,8 @@ func (p Path) Beside(file string, env func(string) (string, bool)) (string, erro
 	if s == "" {
 		return "", nil
 	}
-	if as := filepath.Join(filepath.Dir(file), s); strings.ContainsAny(s, `~$\`) && !filepath.IsAbs(s) {
+	as := filepath.Join(filepath.Dir(file), s)
+	if strings.ContainsAny(s, `~$\`) && !filepath.IsAbs(s) {
 		if _, err := os.Lstat(as); err == nil {
 			return as, nil
 		}

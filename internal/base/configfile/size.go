@@ -33,7 +33,8 @@ func size(v any) (Size, string) {
 		if err != nil || math.IsNaN(n) || !isUnit(text[len(number):], u.name) {
 			continue
 		}
-		if n *= u.bytes; n < 0 || n >= math.MaxInt64 {
+		n *= u.bytes
+		if n < 0 || n >= math.MaxInt64 {
 			return 0, "must be between 0 and 8000000TB"
 		}
 		return Size(n), ""

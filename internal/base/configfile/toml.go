@@ -33,7 +33,8 @@ func ReadTOML(name string, b []byte, rules Rules, into any) (*TOML, error) {
 	t := &TOML{name: name, lines: lines(text)}
 	v := reflect.ValueOf(into).Elem()
 	d := decoder{TOML: t, rules: rules, top: fieldsOf(v.Type())}
-	if d.table(v, content, "", ""); len(content) == 0 && len(t.wrong) > 0 {
+	d.table(v, content, "", "")
+	if len(content) == 0 && len(t.wrong) > 0 {
 		t.wrong = []*Error{{File: name, What: "the file is empty"}}
 	}
 	return t, t.Err()

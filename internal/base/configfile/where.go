@@ -24,7 +24,8 @@ func lines(text string) map[string]int {
 			s.next()
 		}
 		line := s.line
-		if table = s.resolve("", s.keys()); list {
+		table = s.resolve("", s.keys())
+		if list {
 			s.tables[table]++
 			table = fmt.Sprintf("%s[%d]", table, s.tables[table]-1)
 		}
@@ -55,7 +56,8 @@ func (s *scanner) peek() byte {
 
 func (s *scanner) next() byte {
 	c := s.peek()
-	if s.at++; c == '\n' {
+	s.at++
+	if c == '\n' {
 		s.line++
 	}
 	return c
@@ -95,7 +97,8 @@ func (s *scanner) keys() (parts []string) {
 			}
 			parts = append(parts, s.text[from:s.at])
 		}
-		if s.space(); s.peek() != '.' {
+		s.space()
+		if s.peek() != '.' {
 			return parts
 		}
 		s.next()
@@ -142,14 +145,16 @@ func (s *scanner) value(path string) {
 	case '[':
 		s.next()
 		for i := 0; ; i++ {
-			if s.space(); s.peek() == ']' || s.peek() == 0 {
+			s.space()
+			if s.peek() == ']' || s.peek() == 0 {
 				s.next()
 				return
 			}
 			element := fmt.Sprintf("%s[%d]", path, i)
 			s.found[element] = s.line
 			from := s.at
-			if s.value(element); s.at == from {
+			s.value(element)
+			if s.at == from {
 				return
 			}
 		}

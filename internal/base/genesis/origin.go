@@ -32,7 +32,8 @@ func (o *Origin) parse(about *configfile.TOML) *message.Origin {
 	}
 	digest := func(key, text string) (d message.Digest) {
 		b, err := hex.DecodeString(text)
-		if copy(d[:], b); err != nil || len(b) != len(d) {
+		copy(d[:], b)
+		if err != nil || len(b) != len(d) {
 			about.Wrong("origin."+key, "origin: %s must be 64 hexadecimal digits, as 'twothirds backup restore' wrote them", key)
 		}
 		return d

@@ -127,7 +127,8 @@ func (r *Rations) fromClient(now clock.Instant, key message.PublicKey, units int
 func (r *Rations) FromMember(now clock.Instant, i int, m *message.Requests) clock.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.advance(now); i >= len(r.forwarded) {
+	r.advance(now)
+	if i >= len(r.forwarded) {
 		return 0 // the index is from before SetMembers
 	}
 	f, own, kept, waste := &r.forwarded[i], r.members.At(i).Key, m.List[:0], 0
@@ -142,7 +143,8 @@ func (r *Rations) FromMember(now clock.Instant, i int, m *message.Requests) cloc
 		}
 		kept = append(kept, m.List[k])
 	}
-	if m.List = kept; waste == 0 {
+	m.List = kept
+	if waste == 0 {
 		return 0
 	}
 	pause, _ := f.waste.take(now, waste+frameWaste, wasteRate, probationMax)

@@ -122,7 +122,8 @@ func (x *Teller) doubt(now clock.Interval, newest map[message.ReplicaID]uint64) 
 		if o.at != at {
 			o = report{at, at > Nanos(now.Latest)}
 		}
-		if others[id] = o; o.fast && id != x.Self {
+		others[id] = o
+		if o.fast && id != x.Self {
 			fast = append(fast, id)
 		}
 	}

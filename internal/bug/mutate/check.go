@@ -167,7 +167,8 @@ func culprit(batch []*check, output string) *check {
 	for _, line := range progress.FindAllStringSubmatch(output, -1) {
 		for _, c := range batch {
 			if line[2] == c.name || strings.HasSuffix(line[2], "/"+c.name) {
-				if last = c; line[1] == "--- FAIL:" {
+				last = c
+				if line[1] == "--- FAIL:" {
 					return c
 				}
 			}

@@ -95,7 +95,8 @@ func mutations(root string, packages []string) (list []*mutation, err error) {
 			safety := f.keepsSafety()
 			conditions(f.Body, func(e ast.Expr, constant bool) {
 				name := fmt.Sprintf("%s %s: %s", pkg, f.name(), types.ExprString(ast.Unparen(e)))
-				if count[name]++; count[name] > 1 {
+				count[name]++
+				if count[name] > 1 {
 					name += fmt.Sprint(" #", count[name])
 				}
 				list = append(list, &mutation{name, pkg, safety, len(list) + 1, constant, f.file, e})

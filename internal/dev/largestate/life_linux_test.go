@@ -62,7 +62,8 @@ func entry(i, round int) []byte {
 		_, _ = rand.NewChaCha8([32]byte(fmt.Appendf(nil, "%16d%16d", i, stream))).Read(b)
 	}
 	b := make([]byte, entryBytes)
-	if copy(b, fmt.Sprintf("%16d", i)); *scatter {
+	copy(b, fmt.Sprintf("%16d", i))
+	if *scatter {
 		random(b[:keyBytes], -1)
 	}
 	random(b[keyBytes:], round)

@@ -74,7 +74,8 @@ func (m *meter) sample(p *peaks) {
 		_ = filepath.Walk(dir, func(name string, info fs.FileInfo, err error) error {
 			if err == nil { // files come and go
 				size := info.Sys().(*syscall.Stat_t).Blocks * 512
-				if disk += size; strings.Contains(name, "/log.app/") {
+				disk += size
+				if strings.Contains(name, "/log.app/") {
 					database += size
 				}
 			}

@@ -29,7 +29,8 @@ func regenerate(t *testing.T, tree []*file) map[string][]byte {
 	t.Helper()
 	dir := t.TempDir()
 	for _, f := range tree {
-		switch name := filepath.Join(dir, f.path); {
+		name := filepath.Join(dir, f.path)
+		switch {
 		case inside(f.path, "proto"), inside(f.path, "tools"):
 			require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
 			require.NoError(t, os.WriteFile(name, f.src, 0o644))

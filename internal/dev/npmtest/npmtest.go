@@ -21,7 +21,8 @@ func Install(t *testing.T, source string) string {
 	require.NoError(t, err)
 	dir := t.TempDir()
 	for _, e := range entries {
-		switch from, to := filepath.Join(source, e.Name()), filepath.Join(dir, e.Name()); {
+		from, to := filepath.Join(source, e.Name()), filepath.Join(dir, e.Name())
+		switch {
 		case !e.IsDir():
 			b, err := os.ReadFile(from)
 			require.NoError(t, err)

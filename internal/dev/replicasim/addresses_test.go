@@ -58,7 +58,8 @@ func renumber(c *cluster, a action) bool {
 		c.network.SetAddress(n.key.Public(), n.address())
 	}
 	if len(c.on(a)) == len(c.nodes) {
-		if c.reach(reachAllRenumbered); c.history.Epoch() > 0 {
+		c.reach(reachAllRenumbered)
+		if c.history.Epoch() > 0 {
 			c.reach(reachRecordsOutdated)
 		}
 	}

@@ -299,7 +299,8 @@ func (a durable) Execute(b *pbft.Block) [][]byte {
 	results := a.app.Execute(b)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.live.metas[b.Seq] = b.Meta(results); int(b.Seq)%a.cluster.config.Flush == a.cluster.config.Phase {
+	a.live.metas[b.Seq] = b.Meta(results)
+	if int(b.Seq)%a.cluster.config.Flush == a.cluster.config.Phase {
 		a.flush()
 	}
 	return results
@@ -333,7 +334,8 @@ func (a durable) Forget(through message.Seq) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	old := func(seq message.Seq, _ []byte) bool { return seq <= through }
-	if maps.DeleteFunc(a.live.metas, old); a.mayWrite() {
+	maps.DeleteFunc(a.live.metas, old)
+	if a.mayWrite() {
 		maps.DeleteFunc(a.stored.metas, old)
 	}
 	return nil

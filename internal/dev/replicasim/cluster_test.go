@@ -153,7 +153,8 @@ func newCluster(cfg config, r *report, from *ancestry) *cluster {
 		},
 	}
 	c.clients.app = cfg.App
-	if c.ancestry = from; from != nil {
+	c.ancestry = from
+	if from != nil {
 		c.genesis.Origin = from.Origin
 	}
 	for i := range cfg.Replicas {

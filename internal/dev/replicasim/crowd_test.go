@@ -21,7 +21,8 @@ func (g *generator) drawCrowd() {
 	if c.Sessions > 0 || !own.percent(5) {
 		return
 	}
-	if c.Crowd = crowdSize; c.Byzantine != nil && own.percent(50) {
+	c.Crowd = crowdSize
+	if c.Byzantine != nil && own.percent(50) {
 		c.Behaviour = pick(own, liar.Repliers...).Name
 	}
 }

@@ -20,7 +20,8 @@ func corrupt(d *disk.FS, path string, choice int) {
 	if used == 0 {
 		return
 	}
-	switch at := choice * 7919 % used; choice % 5 {
+	at := choice * 7919 % used
+	switch choice % 5 {
 	case 3:
 		clear(b[at:min(at+disk.SectorBytes, len(b))])
 	case 4:
@@ -140,7 +141,8 @@ func rollBack(n *node, a action) bool {
 	}
 	n.stop()
 	n.disk.PutBack(n.backup.image)
-	if n.first = n.backup.first; a.N == 1 {
+	n.first = n.backup.first
+	if a.N == 1 {
 		n.database = n.backup.database.clone()
 	}
 	return true

@@ -63,7 +63,8 @@ func (g *generator) addReads(actions []action) (out []action) {
 			a = g.action(kindOf(pick(g, "hot-key", "hot-key", "run-ahead")))
 			a.N = n
 		}
-		if out = append(out, a); g.percent(reads) {
+		out = append(out, a)
+		if g.percent(reads) {
 			out = append(out, g.action(kindOf("read")))
 		}
 	}
@@ -159,7 +160,8 @@ func (g *generator) drawApplication() {
 	if !c.App.snapshots() {
 		return
 	}
-	if c.Keep = pick[int64](g, 1<<10, 1<<10, 4<<10, 16<<10); g.percent(10) {
+	c.Keep = pick[int64](g, 1<<10, 1<<10, 4<<10, 16<<10)
+	if g.percent(10) {
 		c.Keep, c.Every = 0, 2*c.Interval
 	}
 	c.Lossy, c.Scratch = g.percent(20), g.percent(70)
@@ -201,7 +203,8 @@ func (g *generator) drawLevel() {
 // each. The wrong program runs on one founder or everywhere, so that its share of the power is known in every epoch.
 func (g *generator) drawChanges() {
 	c := &g.config
-	if c.Changes = true; len(c.Wrong) < c.Replicas && len(c.Wrong) > 1 {
+	c.Changes = true
+	if len(c.Wrong) < c.Replicas && len(c.Wrong) > 1 {
 		c.Wrong = c.Wrong[:1]
 	}
 	if c.Byzantine != nil {

@@ -245,7 +245,8 @@ func (c *cluster) submitChange(next *message.Members) {
 		}
 	}
 	outcome, certs := make(chan error, 1), c.history.Certs()
-	if c.outcome = outcome; c.refusal == nil {
+	c.outcome = outcome
+	if c.refusal == nil {
 		c.logf("the operator submits the change to epoch %d: %s", next.Epoch(), describeList(next))
 	}
 	c.clients.crowded.CompareAndSwap(false, next.Len() < current.Len())
@@ -327,7 +328,8 @@ func (c *cluster) enterEpoch() {
 	c.nodes = nil
 	for _, m := range members.List() {
 		n := c.machines[m.ID]
-		if c.nodes = append(c.nodes, n); !slices.Contains(old, n) {
+		c.nodes = append(c.nodes, n)
+		if !slices.Contains(old, n) {
 			n.program = program{wrong: len(c.config.Wrong) == c.config.Replicas && c.again == 0, version: c.version}
 			n.again = c.again
 		}
@@ -339,7 +341,8 @@ func (c *cluster) enterEpoch() {
 		if slices.Contains(c.nodes, n) {
 			continue
 		}
-		if c.former = append(c.former, n); n.byzantine {
+		c.former = append(c.former, n)
+		if n.byzantine {
 			c.reach(reachByzantineLeaver)
 		} else if n.amnesic {
 			c.reach(reachAmnesicLeaver)

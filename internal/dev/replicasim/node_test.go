@@ -196,7 +196,8 @@ func (n *node) corrupt() (*host.Liar, error) {
 		*behaviour = liar.Compose(*behaviour, *liar.Find("fickle-events"))
 	}
 	door := message.NewDoor(c.history.Cluster(), c.history.Through(0).Members(), crypto.Ed25519{}, !c.genesis.Unsigned, c.genesis.Limits())
-	if door = door.For(c.history.Through(0)); n.joiner() {
+	door = door.For(c.history.Through(0))
+	if n.joiner() {
 		door = door.For(c.history)
 	}
 	c.reach(reachByzantine)
@@ -241,10 +242,12 @@ func (n *node) bury(p *process, err error) {
 func (n *node) noticeCrash() {
 	if c := n.struck.Swap(nil); c != nil {
 		n.cluster.logf("%v has crashed (power failure: %v)", n, c.power)
-		if n.switchCrash = c.inSwitch; c.inSwitch {
+		n.switchCrash = c.inSwitch
+		if c.inSwitch {
 			n.cluster.reach(reachCrashInSwitch)
 		}
-		if n.notBefore = time.Now().Add(c.downtime); c.power {
+		n.notBefore = time.Now().Add(c.downtime)
+		if c.power {
 			n.disk.Crash()
 			n.database.crash(true, n.cluster.config.Seed)
 		}

@@ -42,7 +42,8 @@ func (n *node) tend() bool {
 			return false
 		}
 	}
-	if n.noticeCrash(); n.held || n.retired || n.refusal != nil || time.Now().Before(n.notBefore) {
+	n.noticeCrash()
+	if n.held || n.retired || n.refusal != nil || time.Now().Before(n.notBefore) {
 		return false
 	}
 	offered := n.snapshots()
@@ -296,7 +297,8 @@ func (c *cluster) resolveRefusals() bool {
 	}
 	for _, other := range c.nodes {
 		other.held, other.notBefore = false, time.Time{}
-		if other.tend(); other.refusal != nil {
+		other.tend()
+		if other.refusal != nil {
 			seq, again = max(seq, other.refusal.Seq), max(again, other.refusal.Again)
 		}
 	}

@@ -120,7 +120,8 @@ func (c *cluster) checkBlame(p *process) {
 		if l.Cause != core.CausePieces {
 			continue
 		}
-		if c.reach(reachInvalidPieces); !c.machines[l.Primary].faulty() {
+		c.reach(reachInvalidPieces)
+		if !c.machines[l.Primary].faulty() {
 			c.fail("pieces", "%v blames a correct primary: %v", p.node, l)
 		}
 	}

@@ -38,11 +38,13 @@ func (c *cluster) checkReads(s state) {
 	var seen []sighting
 	begun := make([]int, len(s.entries)+1) // so many calls had returned before the state of so many entries could exist
 	for i, e := range s.entries {
-		if begun[i+1] = begun[i]; e.ID == 0 {
+		begun[i+1] = begun[i]
+		if e.ID == 0 {
 			continue
 		}
 		call := calls[e.ID-1]
-		if begun[i+1] = max(begun[i], call.after); call.err == nil && call.order > 0 {
+		begun[i+1] = max(begun[i], call.after)
+		if call.err == nil && call.order > 0 {
 			write := sighting{order: call.order, entries: i + 1, point: i + 1}
 			if !call.crowd {
 				write.caller = int(call.id % clientCount)

@@ -77,7 +77,8 @@ func (c *cluster) newReader() *reader {
 		if n.byzantine {
 			continue
 		}
-		if r.members = append(r.members, n); n.running() != nil {
+		r.members = append(r.members, n)
+		if n.running() != nil {
 			r.processes = append(r.processes, n.running())
 		}
 	}
@@ -197,7 +198,8 @@ func (r *reader) stale(key byte, from *node) {
 	if from != nil && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, client.ErrNotMember)) {
 		return
 	}
-	if r.end(query, r.clients.keys[i], answer, err); err == nil && from != nil && !r.voters.Votes(s.From[0]) {
+	r.end(query, r.clients.keys[i], answer, err)
+	if err == nil && from != nil && !r.voters.Votes(s.From[0]) {
 		r.reach(reachObserverRead)
 	}
 }

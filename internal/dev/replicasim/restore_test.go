@@ -84,7 +84,8 @@ type ancestry struct {
 
 // restore lets the cluster settle, saves a backup from its disks and founds a new cluster on that.
 func (c *cluster) restore() *cluster {
-	if c.perform(action{Do: "settle"}); c.failed() {
+	c.perform(action{Do: "settle"})
+	if c.failed() {
 		return c
 	}
 	// After damage to all snapshots, the only certified state may be in memory until the scrub has replaced them.
@@ -133,14 +134,16 @@ func (c *cluster) save() *ancestry {
 	for _, n := range c.nodes {
 		if p := n.running(); p != nil {
 			p.kill()
-			if <-p.ended; !n.byzantine {
+			<-p.ended
+			if !n.byzantine {
 				from.entries, cfg.Logs = p.app.state().entries, append(cfg.Logs, offline.Log{Dir: logDir, FS: n.disk})
 			}
 		}
 	}
 	var file bytes.Buffer
 	_, err := offline.Save(context.Background(), &file, cfg)
-	if from.file = file.Bytes(); err == nil {
+	from.file = file.Bytes()
+	if err == nil {
 		from.Founding, err = backupfile.Found(&file, c.history.Cluster())
 	}
 	if err != nil {

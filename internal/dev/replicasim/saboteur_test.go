@@ -264,7 +264,8 @@ func solicit(c *cluster, a action) bool {
 		load(c, action{N: 3 * int(interval)})
 		s.mu.Lock()
 		s.history = c.history
-		if s.certify(); a.Ms%2 == 1 && len(s.offers) > 0 {
+		s.certify()
+		if a.Ms%2 == 1 && len(s.offers) > 0 {
 			s.links.Send(n.key.Public(), transport.Frame{Data: frameOf(&message.Holds{First: 1, Snapshots: s.offers[len(s.offers)-1:]})})
 		}
 		s.mu.Unlock()

@@ -33,7 +33,8 @@ func shrink(ctx context.Context, s schedule, fails func(schedule) bool) schedule
 		func(c *config) { c.Lossy = false },
 	} {
 		candidate := s
-		if simplify(&candidate.config); candidate.String() != s.String() {
+		simplify(&candidate.config)
+		if candidate.String() != s.String() {
 			try(candidate)
 		}
 	}

@@ -53,7 +53,8 @@ func TestMain(m *testing.M) {
 func TestSeeds(t *testing.T) {
 	count := *seedsFlag
 	if count == 0 {
-		if count = defaultSeeds; testing.Short() {
+		count = defaultSeeds
+		if testing.Short() {
 			count = shortSeeds
 		}
 		count = longtest.Pick(quickSeeds, count)
@@ -160,7 +161,8 @@ type totals struct {
 func (s *totals) add(r *report) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.runs++; s.reached == nil {
+	s.runs++
+	if s.reached == nil {
 		s.reached = map[string]int{}
 	}
 	for what := range r.reached {

@@ -204,7 +204,8 @@ func (*store) FollowsRebuilds(extension.Point) {}
 // Applied lets the model follow a rebuild.
 func (s *store) Applied() (message.Seq, error) {
 	seq, err := s.Store.Applied()
-	if p := s.model.process; s.block == nil && s.mayRebuild && seq != s.model.state().seq { // it has switched databases
+	p := s.model.process
+	if s.block == nil && s.mayRebuild && seq != s.model.state().seq { // it has switched databases
 		p.node.cluster.reach(reachRebuild)
 		s.promise(0)
 		return seq, cmp.Or(err, s.load())

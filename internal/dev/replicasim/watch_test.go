@@ -117,7 +117,8 @@ func (c *cluster) advance(cursor *client.Cursor, events []client.Event, err erro
 		*cursor = client.Cursor{}
 	case restored != nil, errors.Is(err, client.ErrOtherCluster):
 		want := min(cursor.Event, uint64(len(w.upTo(c.genesis.Origin.Block))))
-		if *cursor = (client.Cursor{}); restored != nil {
+		*cursor = (client.Cursor{})
+		if restored != nil {
 			*cursor = restored.Common
 		}
 		if cursor.Event != want && (restored != nil || want > removed) {

@@ -73,7 +73,8 @@ func (a *action) event() Event {
 	case a.Startup > 0:
 		text += ", and again during startup"
 	case a.Kind == Break:
-		if text += fmt.Sprintf(", during a state transfer to %d", a.ids[0]); a.Power {
+		text += fmt.Sprintf(", during a state transfer to %d", a.ids[0])
+		if a.Power {
 			text += ", with a power failure"
 		}
 	case a.others != nil:

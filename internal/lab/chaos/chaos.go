@@ -133,7 +133,8 @@ func (r *runner) open() (err error) {
 	r.alsoExited = c.Exited
 	c.Env, c.Exited = append(slices.Clone(c.Env), record.Env+"="+recordFile), r.exited
 	r.seats, r.replicas = upTo(c.Replicas), make([]replica, c.Replicas+c.Spares)
-	if r.remote = inject.NewRemote(); c.Needs&harness.Adversary != 0 {
+	r.remote = inject.NewRemote()
+	if c.Needs&harness.Adversary != 0 {
 		c.Env = append(c.Env, r.remote.Env())
 	}
 	r.cluster, err = harness.Open(r.ctx, *c)
@@ -167,11 +168,15 @@ func (r *runner) choose() (err error) {
 	for _, f := range r.cfg.Script.Round {
 		if _, _, err := choose([]Kind{f.Kind}, r.obstacle); err != nil {
 			out.LeftOut = append(out.LeftOut, err.Error())
-		} else if round = append(round, f); !slices.Contains(out.Faults, f.Kind) {
+			continue
+		}
+		round = append(round, f)
+		if !slices.Contains(out.Faults, f.Kind) {
 			out.Faults = append(out.Faults, f.Kind)
 		}
 	}
-	if r.rounds = slices.Values([]Round{round}); len(round) == 0 {
+	r.rounds = slices.Values([]Round{round})
+	if len(round) == 0 {
 		return fmt.Errorf("no fault of the scenario can be reproduced here:\n  %s", strings.Join(out.LeftOut, "\n  "))
 	}
 	return nil

@@ -127,7 +127,8 @@ func (p *pacer) start(ctx context.Context, rate int, do func(worker int)) {
 				if p.paused.Load() {
 					continue
 				}
-				if p.busy.Add(1); !p.paused.Load() { // the pause may have begun, and seen no busy worker, meanwhile
+				p.busy.Add(1)
+				if !p.paused.Load() { // the pause may have begun, and seen no busy worker, meanwhile
 					do(worker)
 				}
 				p.busy.Add(-1)

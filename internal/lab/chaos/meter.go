@@ -50,7 +50,8 @@ func (m *meter) add(sent time.Duration, err error) {
 func (m *meter) advance(now time.Duration) {
 	for len(m.seconds) < int(now/time.Second) {
 		s := Second{Count: len(m.latencies)}
-		if slices.Sort(m.latencies); s.Count > 0 {
+		slices.Sort(m.latencies)
+		if s.Count > 0 {
 			s.Median, s.Slowest = m.latencies[s.Count/2], m.latencies[s.Count-1]
 		}
 		m.seconds, m.latencies = append(m.seconds, s), m.latencies[:0]

@@ -241,7 +241,8 @@ func (r *runner) verify(ids []int) error {
 			}
 		})
 	}
-	if wg.Wait(); r.ctx.Err() == nil {
+	wg.Wait()
+	if r.ctx.Err() == nil {
 		r.result.Verified += len(ids)
 	}
 	return context.Cause(r.ctx)

@@ -81,7 +81,8 @@ func (s *Script) processes(sc *sim.Scenario) {
 		s.rest(key, c, "replica all at down amnesia orderly handover")
 		switch {
 		case c.Amnesia:
-			if f.Kind = Amnesia; c.All {
+			f.Kind = Amnesia
+			if c.All {
 				s.leave(key+".all", "only one disk is wiped")
 			}
 		case c.All:
@@ -95,7 +96,8 @@ func (s *Script) processes(sc *sim.Scenario) {
 		s.add(fmt.Sprintf("pauses[%d]", i), Fault{Kind: Pause, At: p.From, For: p.To - p.From, Victims: []int{p.Replica}})
 	}
 	for i, d := range sc.Disks {
-		if key := fmt.Sprintf("disks[%d]", i); d.Fault == sim.Full {
+		key := fmt.Sprintf("disks[%d]", i)
+		if d.Fault == sim.Full {
 			s.add(key, Fault{Kind: Full, At: d.From, Victims: []int{d.Replica}})
 		} else {
 			s.leave(key, fmt.Sprintf("only the simulator has the disk fault %s", d.Fault))
@@ -118,7 +120,8 @@ func (s *Script) links(sc *sim.Scenario) {
 	for i, c := range sc.Cuts {
 		key, f := fmt.Sprintf("cuts[%d]", i), Fault{Kind: Partition, At: c.From, For: min(c.To, sc.Heal) - c.From, Victims: c.Side, OneWay: c.OneWay}
 		s.rest(key, c, "side leader others one_way clog from to")
-		if f.Others = append(f.Others, c.Others...); c.Leader {
+		f.Others = append(f.Others, c.Others...)
+		if c.Leader {
 			f.Kind, f.Victims = Leader, []int{0}
 		} else if c.OneWay {
 			f.Kind = OneWay

@@ -60,7 +60,8 @@ func schedule(seed uint64, enabled []Kind, replicas, spares int) iter.Seq[Round]
 				if g.spares == 0 && (kind == Amnesia || kind == Members) {
 					continue
 				}
-				if dealt = true; !yield(g.round(kind)) {
+				dealt = true
+				if !yield(g.round(kind)) {
 					return
 				}
 			}
@@ -111,7 +112,8 @@ func (g *generator) fault(kind Kind) Fault {
 	switch kind {
 	case Crash, Power, Break: // the periods 3, 4 and 2 bring about every combination
 		f.Victims, f.For = seats[:[]int{g.replicas, 1, 2 + g.IntN(g.replicas-2)}[turn%3]], g.millis(4, 500)
-		if f.Power = kind == Break && turn%2 == 1 && slices.Contains(g.enabled, Power); kind != Break && turn%4 == 2 {
+		f.Power = kind == Break && turn%2 == 1 && slices.Contains(g.enabled, Power)
+		if kind != Break && turn%4 == 2 {
 			f.Startup = g.millis(1, 150)
 		}
 	case Stop:

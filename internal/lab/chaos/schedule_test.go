@@ -42,7 +42,8 @@ func TestScheduleKeepsTheBudget(t *testing.T) {
 		spares, seen := 3+seed, make(map[Kind]bool)
 		for _, round := range firstRounds(uint64(seed), nil, 4+seed%4, spares) {
 			for i, f := range round {
-				if seen[f.Kind] = true; f.replaces() {
+				seen[f.Kind] = true
+				if f.replaces() {
 					spares--
 				}
 				if f.Kind != Liar && f.Kind != Amnesia {

@@ -103,7 +103,8 @@ func (a *agent) Install(in installation, _ *none) error {
 			a.disk, err = true, createDisk(a.home)
 		}
 		for _, f := range in.Files {
-			switch path := filepath.Join(a.space.dir, f.Name); {
+			path := filepath.Join(a.space.dir, f.Name)
+			switch {
 			case err != nil:
 			case f.Mode.IsDir():
 				err = os.MkdirAll(path, f.Mode)
@@ -159,7 +160,8 @@ func (a *agent) Start(l launch, _ *none) error {
 		}
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if a.process = p; old != nil {
+		a.process = p
+		if old != nil {
 			cpu, _, _ := old.Usage()
 			a.spent += cpu
 		}
@@ -227,7 +229,8 @@ type usage = struct {
 func (a *agent) Usage(_ none, u *usage) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if u.Known = true; a.process != nil {
+	u.Known = true
+	if a.process != nil {
 		u.CPU, u.Resident, u.Known = a.process.Usage()
 	}
 	u.CPU += a.spent

@@ -45,7 +45,8 @@ type leasedInput struct{ *time.Timer }
 
 func (l leasedInput) Read(b []byte) (int, error) {
 	n, err := os.Stdin.Read(b)
-	if l.Reset(lease); err != nil {
+	l.Reset(lease)
+	if err != nil {
 		l.Reset(0)
 	}
 	return n, err

@@ -178,7 +178,8 @@ func (c *Cluster) Settle(ctx context.Context, ids []int) ([]*setup.Report, error
 			if err != nil {
 				return err
 			}
-			if reports[i] = r; r.Error != "" {
+			reports[i] = r
+			if r.Error != "" {
 				return fmt.Errorf("replica %d: %s", ids[i], r.Error)
 			}
 			return nil

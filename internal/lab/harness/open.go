@@ -91,7 +91,8 @@ func (c *Cluster) connectEnd(ctx context.Context, id int) (err error) {
 func (c *Cluster) watch(id int, h *host) {
 	for lost := false; !lost; {
 		why, err := ask[string](context.Background(), h, "NextExit", false)
-		if lost = err != nil; why != "" && !h.leaving.Load() {
+		lost = err != nil
+		if why != "" && !h.leaving.Load() {
 			err = errors.New(why)
 		}
 		if err != nil && c.cfg.Exited != nil && !c.closed.Load() {

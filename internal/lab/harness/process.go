@@ -117,7 +117,8 @@ func (p *Process) Signal(s syscall.Signal) error {
 
 // Wait waits until the process has ended. Unless its status is 0, the error has that status and its last output.
 func (p *Process) Wait() error {
-	if <-p.done; p.cmd.ProcessState.Success() {
+	<-p.done
+	if p.cmd.ProcessState.Success() {
 		return p.leak
 	}
 	return p.describeExit()

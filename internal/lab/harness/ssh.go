@@ -90,7 +90,8 @@ func remoteHost(ctx context.Context, p Place, destination, log string) (*host, e
 	h.close = func(keep bool) error {
 		defer time.AfterFunc(lease, kill).Stop()
 		_, err := ask[none](context.Background(), h, "Close", keep)
-		if ended := hangUp(); err != nil {
+		ended := hangUp()
+		if err != nil {
 			return errors.Join(fmt.Errorf("clean up %s: %w; its data may remain in %s: copy what you need, "+
 				"run 'twothirds clean' with the same hosts, and delete what is left", destination, err, cmp.Or(h.Dir, "its temporary directory")), ended)
 		}

@@ -69,7 +69,8 @@ func (w *workspace) close(keep bool) error {
 	defer w.lock.Close()
 	entries, err := os.ReadDir(w.dir)
 	for _, e := range entries {
-		if path := filepath.Join(w.dir, e.Name()); e.IsDir() && strings.HasPrefix(e.Name(), "replica") {
+		path := filepath.Join(w.dir, e.Name())
+		if e.IsDir() && strings.HasPrefix(e.Name(), "replica") {
 			err = errors.Join(err, killMarked(mark(path)), removeDisk(path, keep))
 		}
 	}

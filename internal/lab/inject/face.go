@@ -45,7 +45,8 @@ type corruption func(*face, *message.Door) *lie
 
 // become replaces the Byzantine behaviour by c, which may be nil.
 func (f *face) become(c corruption, door *message.Door) {
-	if f.honest(); c != nil {
+	f.honest()
+	if c != nil {
 		f.lie.Store(c(f, door))
 	}
 }

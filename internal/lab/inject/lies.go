@@ -64,7 +64,8 @@ func (r *Replica) behave(behaviour func(*lie) liar.Behaviour) corruption {
 		l.send = w.watch(h.Wrap(w))
 		l.handler = func(from transport.Peer, data []byte) {
 			hidden := true
-			if h.Handler(func(transport.Peer, []byte) { hidden = false })(from, data); hidden {
+			h.Handler(func(transport.Peer, []byte) { hidden = false })(from, data)
+			if hidden {
 				f.effects.Add(1)
 				return
 			}

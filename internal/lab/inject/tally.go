@@ -54,7 +54,8 @@ func (t *tally) add(r *pbft.Replica) {
 		if l.Role == transport.Client {
 			n, sum = l.BytesIn+l.BytesOut, &t.sum.ClientBytes
 		}
-		if t.bytes[l.Peer] = n; n >= before[l.Peer] { // otherwise it is a new link
+		t.bytes[l.Peer] = n
+		if n >= before[l.Peer] { // otherwise it is a new link
 			n -= before[l.Peer]
 		}
 		*sum += n

@@ -129,7 +129,8 @@ func (j *Judge) told(o outcome, result []byte, err error) {
 }
 
 func (j *Judge) count(o outcome, n int) {
-	if j.balance[o] += n; j.balance[o] == 0 {
+	j.balance[o] += n
+	if j.balance[o] == 0 {
 		delete(j.balance, o)
 	}
 }
@@ -221,7 +222,8 @@ func (j *Judge) addOps(replica int32, b *record.Block) error {
 			return fmt.Errorf("%w: replica %d executed request %d of session %d.%d a second time in block %d",
 				ErrTwice, replica, op.Number, op.Session[0], op.Session[1], b.Seq)
 		}
-		if j.numbers[at] |= bit; j.clients[op.Client] {
+		j.numbers[at] |= bit
+		if j.clients[op.Client] {
 			j.count(outcome{operation{op.Client, op.Data}, op.Result}, 1)
 		}
 	}

@@ -101,7 +101,8 @@ func (s *Source) repeat(ctx context.Context) error {
 		var size int64
 		err := s.read(ctx, func(line []byte) {
 			kept = append(kept, line)
-			if size += int64(len(line) + lineCost); size > keptMax {
+			size += int64(len(line) + lineCost)
+			if size > keptMax {
 				kept = nil
 			}
 			s.send(ctx, line)

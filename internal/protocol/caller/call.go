@@ -155,7 +155,8 @@ func (x *Call) seal() {
 		return
 	}
 	x.sealed = true
-	if x.results, x.missing = x.inlineResult[:], len(x.ops); len(x.ops) > 1 {
+	x.results, x.missing = x.inlineResult[:], len(x.ops)
+	if len(x.ops) > 1 {
 		x.results = make([][]byte, len(x.ops))
 	}
 	if len(x.ops) == 1 && !x.ops[0].Query {

@@ -329,7 +329,8 @@ func (c *Caller) resendOnLink(now clock.Instant) (member int, list []*Call) {
 // markSent records that calls are about to be sent, and returns those that were never sent before.
 func (c *Caller) markSent(list []*Call) (fresh []*Call) {
 	sent := func(x *Call) bool { return x.sent }
-	if fresh = list; slices.ContainsFunc(list, sent) {
+	fresh = list
+	if slices.ContainsFunc(list, sent) {
 		fresh = slices.DeleteFunc(slices.Clone(list), sent)
 	}
 	for _, x := range fresh {
@@ -387,7 +388,8 @@ func (c *Caller) makeDue(x *Call, at clock.Instant) {
 func (c *Caller) NoteOtherGenesis(member int, why error) {
 	c.reports[member].Wrong = why
 	power := c.power(func(i int) bool { return c.reports[i].Wrong != nil })
-	if c.wrongGenesis = nil; power < c.members.Quorums().Weak() {
+	c.wrongGenesis = nil
+	if power < c.members.Quorums().Weak() {
 		return
 	}
 	c.wrongGenesis = why

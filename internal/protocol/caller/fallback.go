@@ -87,7 +87,8 @@ func (c *Caller) packFallbacks(out []Parcel) []Parcel {
 		anyLacks := slices.ContainsFunc(c.repliers.order, func(member int) bool { return c.mayLack(x, member) })
 		return x.state != outstanding || x.broadcast || !x.askedRest || !anyLacks
 	})
-	if c.fallbacks = nil; len(calls) == 0 {
+	c.fallbacks = nil
+	if len(calls) == 0 {
 		return out
 	}
 	c.stats.Fallbacks += uint64(len(calls))

@@ -67,7 +67,8 @@ func (f *flow) repeated(tries int, first, now clock.Instant) {
 		return
 	}
 	f.since = now
-	if f.backoff++; f.srtt == 0 {
+	f.backoff++
+	if f.srtt == 0 {
 		f.backoff = max(f.backoff, tries)
 	}
 }

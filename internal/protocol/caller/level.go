@@ -35,7 +35,8 @@ func (c *Caller) Level() uint32 {
 // NoteLevel records the feature level in a member's EPOCH message.
 func (c *Caller) NoteLevel(member int, level uint32) {
 	c.reports[member].belowDigest = level < message.DigestLevel
-	if c.reports[member].level = level; level <= c.level.reported {
+	c.reports[member].level = level
+	if level <= c.level.reported {
 		return
 	}
 	for _, r := range c.reports {

@@ -171,7 +171,8 @@ func (c *Caller) pack(out []Parcel, p Parcel, list []*Call) []Parcel {
 		n, size := 0, frameHead
 		for p.From = list[0].firstMissing(); n < min(len(list), requestsMax); n++ {
 			x := list[n]
-			if size += 4 + x.req.Size(); size > c.cfg.FrameBytesMax || n > 0 && p.From+x.firstMissing() > 0 {
+			size += 4 + x.req.Size()
+			if size > c.cfg.FrameBytesMax || n > 0 && p.From+x.firstMissing() > 0 {
 				break
 			}
 		}

@@ -167,11 +167,13 @@ func (c *Caller) awaitReply(member int, d debt, now clock.Instant) {
 	m := &c.repliers.members[member]
 	if !m.owed.first.IsZero() {
 		lag, most := now.Sub(m.owed.first), min(c.grace(), c.cfg.RetryMax)
-		if c.repliers.rate(member, min(lag, most)); lag < most {
+		c.repliers.rate(member, min(lag, most))
+		if lag < most {
 			return
 		}
 	}
-	if m.owed = (debt{}); m.chosen || member == c.route.best {
+	m.owed = (debt{})
+	if m.chosen || member == c.route.best {
 		m.owed = d
 	}
 }
@@ -197,15 +199,18 @@ func (c *Caller) countOwed(member int, content message.Digest, now clock.Instant
 // countRound counts an answer, and at times lets the ratings decay or has all voters reply (spec H3).
 func (c *Caller) countRound() {
 	r := &c.repliers
-	if r.answers++; r.answers < c.inFlight.len {
+	r.answers++
+	if r.answers < c.inFlight.len {
 		return
 	}
 	r.answers = 0
-	if r.rounds++; r.rounds%decayRounds != 0 {
+	r.rounds++
+	if r.rounds%decayRounds != 0 {
 		return
 	}
 	for _, i := range r.order {
-		if r.members[i].lag -= r.members[i].lag / 8; r.rounds%trialRounds == 0 {
+		r.members[i].lag -= r.members[i].lag / 8
+		if r.rounds%trialRounds == 0 {
 			c.tell(i, false)
 		}
 	}
@@ -264,7 +269,8 @@ func (c *Caller) chooseRepliers() {
 		if m.chosen = power < q.Weak(); m.chosen || i == c.route.best {
 			c.tell(i, false)
 		}
-		if power += q.Power(i); c.isHome(i) {
+		power += q.Power(i)
+		if c.isHome(i) {
 			power = q.Weak()
 		}
 	}

@@ -31,7 +31,8 @@ func lateBy(d clock.Duration) conduct { return func() (clock.Duration, bool) { r
 func every(n int, fail conduct) conduct {
 	count := 0
 	return func() (clock.Duration, bool) {
-		if count++; count%n == 0 {
+		count++
+		if count%n == 0 {
 			return fail()
 		}
 		return 0, false
@@ -114,7 +115,8 @@ func (w *crowd) reply(member int, r message.Reply) {
 	if w.conducts[member] != nil {
 		delay, forge = w.conducts[member]()
 	}
-	if r.Replica = w.members.At(member).ID; forge {
+	r.Replica = w.members.At(member).ID
+	if forge {
 		r.Result = []byte("forged")
 	}
 	if delay >= 0 {
@@ -140,7 +142,8 @@ func (w *crowd) run(operations int) (took []clock.Duration) {
 			}
 			e := w.events[0]
 			w.events, w.now = w.events[1:], e.at
-			if e.do(); w.Pending(w.now) {
+			e.do()
+			if w.Pending(w.now) {
 				next = w.Turn(w.now, w)
 			}
 		}
@@ -241,7 +244,8 @@ func (w *crowd) query(faulty int, fault func(*message.Reply)) bool {
 	w.pass(usual)
 	replying := w.replying()
 	hear := func(member int, r message.Reply) {
-		if r.Replica = w.members.At(member).ID; member == faulty && len(replying) == 2 {
+		r.Replica = w.members.At(member).ID
+		if member == faulty && len(replying) == 2 {
 			fault(&r)
 		}
 		w.Hear(member, &message.Replies{List: []message.Reply{r}}, w.now)
@@ -254,7 +258,8 @@ func (w *crowd) query(faulty int, fault func(*message.Reply)) bool {
 		hear(member, answer)
 	}
 	for member := 0; !isSettled(x); member++ {
-		if w.askRest(x); !slices.Contains(replying, member) {
+		w.askRest(x)
+		if !slices.Contains(replying, member) {
 			hear(member, forgotten)
 		}
 	}

@@ -207,7 +207,8 @@ func (c *Caller) late(now clock.Instant) (late []*Call, asked int) {
 		if c.targetSilent(x) && !x.timedOut {
 			x.due = sooner(x.due, x.lastSent.Add(c.cfg.RetryMin))
 		}
-		switch c.checkReplies(x, grace, now); {
+		c.checkReplies(x, grace, now)
+		switch {
 		case !now.Before(x.due):
 			late = append(late, x)
 			continue
@@ -275,7 +276,8 @@ func (c *Caller) onBusy(x *Call, member int, now clock.Instant) {
 		c.deferCall(x) // it goes to the best member next, whose capacity is not in question
 		return
 	}
-	if x.busyReplies++; !x.broadcast && x.busyReplies > busyTries && now.Sub(x.resentAt) >= 2*c.retryTimeout(1) {
+	x.busyReplies++
+	if !x.broadcast && x.busyReplies > busyTries && now.Sub(x.resentAt) >= 2*c.retryTimeout(1) {
 		c.makeDue(x, now)
 		return
 	}

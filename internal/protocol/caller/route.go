@@ -157,7 +157,8 @@ const winsMin = 4
 // A member that has won is probed again at once.
 func (r *route) confirms(i int, d clock.Duration, now clock.Instant) bool {
 	m, best := &r.members[i], r.members[r.best].latency
-	if m.wins++; r.best != r.primary || d >= best-best/4 {
+	m.wins++
+	if r.best != r.primary || d >= best-best/4 {
 		m.wins = 0
 		return r.best != r.primary
 	}

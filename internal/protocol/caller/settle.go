@@ -48,7 +48,8 @@ func (c *Caller) settle(x *Call, err error) {
 	}
 	delete(c.expired, x.digest)
 	c.leaveFlow(x)
-	if x.unlink(); c.inFlight.len+c.deferred.len+c.queue.len == 0 {
+	x.unlink()
+	if c.inFlight.len+c.deferred.len+c.queue.len == 0 {
 		c.deadline = clock.Instant{} // so that the driver is not woken for a call that has ended
 	}
 	x.state, x.err, c.seen = settled, err, max(c.seen, x.seq)

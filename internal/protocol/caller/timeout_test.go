@@ -110,7 +110,8 @@ func TestFirstTargetsAreSilent(t *testing.T) {
 		for i := range 3 {
 			b.answer(2+i, opening)
 		}
-		if first, _ := b.turn(); !silent {
+		first, _ := b.turn()
+		if !silent {
 			require.Zero(t, first[0].target)
 			b.answer(0, opening)
 		}

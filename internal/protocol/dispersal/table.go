@@ -72,14 +72,16 @@ func (t *Table) Move(w Window) {
 		*t = Table{slots: map[message.Seq]*slot{}, charged: make([]int, w.Members.Len())}
 	}
 	entered := w.Members != old.Members || w.View != old.View
-	if t.window = w; entered {
+	t.window = w
+	if entered {
 		t.code, t.encoder, t.relayed, t.unpaid, t.work = CodeOf(w.Members, w.View), nil, seen{}, 0, Work{}
 	}
 	if len(t.slots) == 0 {
 		return
 	}
 	for _, s := range slices.Sorted(maps.Keys(t.slots)) {
-		switch x := t.slots[s]; {
+		x := t.slots[s]
+		switch {
 		case s <= w.Held:
 			t.release(x, ^message.View(0))
 			delete(t.slots, s)

@@ -29,7 +29,8 @@ func TestResumeRepeatsTheCheckpoints(t *testing.T) {
 	r := opened(t)
 	var checkpoints []core.Executed
 	for number := range uint64(4) {
-		if e := r.execute(operation(alice, number+1, "a"), bundle(bob, number+1, "b c")); r.AtCheckpoint() {
+		e := r.execute(operation(alice, number+1, "a"), bundle(bob, number+1, "b c"))
+		if r.AtCheckpoint() {
 			checkpoints = append(checkpoints, e)
 		}
 		point, table, state := r.Point(), r.Table().Digest(), r.app.Digest()

@@ -56,7 +56,8 @@ func readEvents(source EventSource, after, last uint64, more func() bool) (list 
 		if len(event.Data) > message.EventMax {
 			return list, fmt.Errorf("event %d has %d bytes, limit %d", after+1, len(event.Data), message.EventMax)
 		}
-		if size += event.Size(); size > message.EventsMax {
+		size += event.Size()
+		if size > message.EventsMax {
 			break
 		}
 		event.Data = bytes.Clone(event.Data)

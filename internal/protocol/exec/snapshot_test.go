@@ -56,7 +56,8 @@ func TestSnapshotRestores(t *testing.T) {
 type flakyDisk int
 
 func (d *flakyDisk) Write(b []byte) (int, error) {
-	if *d--; *d == -1 {
+	*d--
+	if *d == -1 {
 		return 0, errBroken
 	}
 	return len(b), nil

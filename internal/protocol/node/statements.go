@@ -57,7 +57,8 @@ func (n *Node) makeStatements(now clock.Instant) error {
 	if err != nil || n.core.Newcomer() {
 		return err
 	}
-	if n.broadcast = out.Broadcast; out.Broadcast != nil {
+	n.broadcast = out.Broadcast
+	if out.Broadcast != nil {
 		n.UpdateLevel(now)
 	}
 	if out.Submit == nil {

@@ -71,7 +71,8 @@ func (p *Plan) NextID() message.ReplicaID {
 	}
 	var next message.ReplicaID
 	for _, m := range all {
-		if used[m.ID] = true; m.ID < math.MaxUint32 {
+		used[m.ID] = true
+		if m.ID < math.MaxUint32 {
 			next = max(next, m.ID+1)
 		}
 	}
@@ -136,7 +137,8 @@ func (p *Plan) Steps() ([]Step, error) {
 	var joined, powered []message.Member // the lists after the first and the second change
 	for _, m := range p.target {
 		powered = append(powered, m)
-		if m.Power = 0; index(p.current, m.ID) >= 0 {
+		m.Power = 0
+		if index(p.current, m.ID) >= 0 {
 			m.Power = p.current[index(p.current, m.ID)].Power
 		}
 		joined = append(joined, m)

@@ -58,7 +58,8 @@ func (b *batch) responded(member, answers int, now clock.Instant) {
 		b.cuts = append(b.cuts, cut{answers, weight})
 	}
 	b.awaits[member], b.weight = false, b.weight+weight
-	switch took := now.Sub(b.sent); {
+	took := now.Sub(b.sent)
+	switch {
 	case b.weight == b.trust.total:
 		b.due = now.Add(max(b.pause-took, 0))
 	case !before && b.enough():
@@ -102,7 +103,8 @@ func (r *Reader) Output(now clock.Instant) (out Output) {
 			}
 		}
 		for _, b := range l.batches {
-			if r.transmit(b, now, &out); out.Next.IsZero() || b.due.Before(out.Next) {
+			r.transmit(b, now, &out)
+			if out.Next.IsZero() || b.due.Before(out.Next) {
 				out.Next = b.due
 			}
 		}
@@ -118,7 +120,8 @@ func (r *Reader) retire(b *batch, now clock.Instant, out *Output) bool {
 		return b.open == 0
 	}
 	silence, how := !b.enough(), r.fallback(now)
-	if out.Fetch = out.Fetch || silence; b.reads[0].Stale {
+	out.Fetch = out.Fetch || silence
+	if b.reads[0].Stale {
 		how = Open
 	}
 	if silence && how == Open {
@@ -157,7 +160,8 @@ func (r *Reader) pack(l *lane, now clock.Instant) *batch {
 		if x.outcome != Open {
 			continue
 		}
-		if size += 4 + len(x.Query); len(b.reads) > 0 && (size > r.cfg.QueryBytes || !x.shares(b.reads[0])) {
+		size += 4 + len(x.Query)
+		if len(b.reads) > 0 && (size > r.cfg.QueryBytes || !x.shares(b.reads[0])) {
 			break
 		}
 		x.batch, b.reads, rounds = b, append(b.reads, x), max(rounds, x.rounds)
@@ -166,7 +170,8 @@ func (r *Reader) pack(l *lane, now clock.Instant) *batch {
 		return nil
 	}
 	b.first = rounds == 0
-	if b.id, r.nextID = r.nextID, r.nextID+1; rounds > 1 {
+	b.id, r.nextID = r.nextID, r.nextID+1
+	if rounds > 1 {
 		// Rounds get longer until the slowest correct member's answer arrives in time (spec Q3).
 		b.patience = min(patienceMin<<min(rounds-1, 20), r.cfg.Timeout(rounds))
 		b.pause = min(b.patience, r.cfg.Timeout(1))

@@ -32,7 +32,8 @@ func (p *policy) atOnce() bool { return p.ordering || p.stalls > 0 }
 // note counts an attempt.
 func (p *policy) note(succeeded bool) {
 	p.stalls = 0
-	if p.failures -= (p.failures + 7) / 8; !succeeded {
+	p.failures -= (p.failures + 7) / 8
+	if !succeeded {
 		p.failures += always / 8
 	}
 	p.ordering = p.failures > always/2 || p.ordering && p.failures > always/4
@@ -58,7 +59,8 @@ func (p *policy) probes(now clock.Instant) bool {
 	if !p.ordering {
 		every = 1 << (p.stalls - 1)
 	}
-	if p.skipped++; p.probing || p.skipped < every || now.Before(p.nextProbe) {
+	p.skipped++
+	if p.probing || p.skipped < every || now.Before(p.nextProbe) {
 		return false
 	}
 	p.probing, p.skipped, p.nextProbe = true, 0, now.Add(probePause)

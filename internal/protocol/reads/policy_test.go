@@ -66,7 +66,8 @@ func TestFaultyMemberCausesFewTimeouts(t *testing.T) {
 		f, timeouts := newOrderingFixture(t), 0
 		f.reads(1, "    ")
 		for range 1000 {
-			if f.now = f.now.Add(probePause); f.policy.atOnce() {
+			f.now = f.now.Add(probePause)
+			if f.policy.atOnce() {
 				f.reads(1, "aa a")
 			} else {
 				_, waited := f.reads(1, rounds...)

@@ -88,7 +88,8 @@ func (q *Queue) insert(p *Pending) {
 		p.asker = new(asker)
 		q.clients[p.Client] = p.asker
 	}
-	if q.bytes += p.size; q.reached(p) {
+	q.bytes += p.size
+	if q.reached(p) {
 		q.release(p)
 	} else {
 		p.asker.waiting++
@@ -118,11 +119,13 @@ func (q *Queue) hasSpace(p *Pending) bool {
 // were left behind (spec Q1).
 func (q *Queue) SetPoint(point Point) {
 	old := q.point
-	if q.point = point; point.Seq >= old.Seq && point.Tip >= old.Tip {
+	q.point = point
+	if point.Seq >= old.Seq && point.Tip >= old.Tip {
 		return
 	}
 	for _, p := range q.waiting {
-		if p.until = min(p.until, point.Tip); q.answersIn(p.Read.Epoch) {
+		p.until = min(p.until, point.Tip)
+		if q.answersIn(p.Read.Epoch) {
 			p.point = min(p.point, point.Seq)
 		}
 	}

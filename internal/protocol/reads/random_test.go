@@ -76,7 +76,8 @@ func TestReaderAgainstFaultyMember(t *testing.T) {
 		}
 		n.orders = seed%4 == 0
 		n.cfg.Ended = func(x *Read) {
-			if n.ended++; x.Outcome() == Answered {
+			n.ended++
+			if x.Outcome() == Answered {
 				require.Equal(t, string(x.Query), string(x.Answer()[1:4]), "seed %d", seed)
 				state, err := strconv.ParseUint(string(x.Answer()[4:]), 10, 64)
 				require.NoError(t, err)

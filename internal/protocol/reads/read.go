@@ -101,7 +101,8 @@ func trustIn(members *message.Members, x *Read) (t *trust, ok bool) {
 	for i := range t.weight {
 		t.weight[i] = q.Power(i)
 	}
-	if t.total, t.correct, t.needed = q.Total(), q.Weak(), q.Quorum(); x.Stale {
+	t.total, t.correct, t.needed = q.Total(), q.Weak(), q.Quorum()
+	if x.Stale {
 		t.needed = q.Weak()
 	}
 	return t, true

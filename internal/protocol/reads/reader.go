@@ -110,9 +110,11 @@ func (r *Reader) Cancel(x *Read) {
 	if x.outcome != Open {
 		return
 	}
-	if r.end(x, Canceled); x.batch == nil {
+	r.end(x, Canceled)
+	if x.batch == nil {
 		l := r.laneOf(x) // end leaves it in the queue, which must not grow while nothing is answered
-		if l.canceled++; l.canceled > len(l.queue)/2 {
+		l.canceled++
+		if l.canceled > len(l.queue)/2 {
 			l.queue, l.canceled = slices.DeleteFunc(l.queue, func(y *Read) bool { return y.outcome != Open }), 0
 		}
 	}
@@ -210,7 +212,8 @@ func (r *Reader) Hear(member int, m *message.Answers, now clock.Instant) {
 	b.responded(member, len(m.List), now)
 	for i, answer := range m.List {
 		if x := b.reads[i]; x.outcome == Open && len(answer) > 0 && m.Seq >= x.AtLeast {
-			if x.note(member, m.Seq, answer); b.weight >= b.trust.needed || x.rounds > 0 {
+			x.note(member, m.Seq, answer)
+			if b.weight >= b.trust.needed || x.rounds > 0 {
 				r.accept(x, answer)
 			}
 		}

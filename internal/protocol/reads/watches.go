@@ -14,7 +14,8 @@ func (q *Queue) AddWatch(client message.PublicKey, m *message.Watch) {
 	p := q.watches.of[client]
 	switch {
 	case p != nil:
-		if p.Watch = m; p.asker == nil {
+		p.Watch = m
+		if p.asker == nil {
 			q.unpark(p.index)
 		}
 	case q.readyBytes < 2*queueBytes:

@@ -64,7 +64,8 @@ func (m *Member) advertise(now clock.Instant, level uint32, decided message.Seq,
 		return nil, nil
 	}
 	s := message.Statement{Kind: message.StatementSupports, Level: level, Alone: m.cfg.Alone, Number: uint64(level)}
-	if own.at = now; !said {
+	own.at = now
+	if !said {
 		if err := m.sign(&own.request, s); err != nil {
 			return nil, err
 		}
@@ -87,7 +88,8 @@ func (m *Member) weakConfirmed(now clock.Instant, level uint32) uint64 {
 	slices.SortFunc(list, func(a, b message.Request) int { return cmp.Compare(b.Number, a.Number) })
 	members, power := m.cfg.Members, uint64(0)
 	for i := range list {
-		if power += members.At(members.IndexOfKey(list[i].Client)).Power; power >= members.Quorums().Weak() {
+		power += members.At(members.IndexOfKey(list[i].Client)).Power
+		if power >= members.Quorums().Weak() {
 			return list[i].Number
 		}
 	}

@@ -34,7 +34,8 @@ func NewLifetime(interval message.Seq, timeoutCap clock.Duration) Lifetime {
 
 // Observe records the member's last decided block. It must be called regularly, also while nothing is confirmed.
 func (l *Lifetime) Observe(now clock.Instant, decided message.Seq) {
-	switch p := (progress{now, decided}); {
+	p := (progress{now, decided})
+	switch {
 	case l.newer.at.IsZero():
 		l.older, l.newer = p, p
 	case now.Sub(l.newer.at) >= l.span:

@@ -72,7 +72,8 @@ func (c *cluster) pass(d clock.Duration) {
 func (c *cluster) step(i int, m *statements.Member) {
 	out, err := m.Step(c.now, c.table, c.decided-c.lag[i], i == 0)
 	require.NoError(c.t, err)
-	if c.submitted = append(c.submitted, out.Submit...); out.Broadcast != nil {
+	c.submitted = append(c.submitted, out.Submit...)
+	if out.Broadcast != nil {
 		s, _ := out.Broadcast[0].Statement()
 		c.confirmed[i] = c.confirmed[i] || s.Kind == message.StatementConfirms
 		c.broadcast(i, &message.Requests{List: out.Broadcast})
@@ -103,7 +104,8 @@ func TestMemberThatWentBackHoldsTheLevel(t *testing.T) {
 		c := newCluster(t, 0)
 		c.upgrade(0, 1, 2)
 		c.pass(5 * clock.Second)
-		if c.running[1] = nil; reconnects {
+		c.running[1] = nil
+		if reconnects {
 			c.broadcast(1, &message.Hello{})
 		} else {
 			c.pass(4 * clock.Second)

@@ -66,7 +66,8 @@ func (w *Watcher) choose(now clock.Instant) {
 	if next = w.bestOfGroup(next); next == w.current {
 		return
 	}
-	if w.current, next.since = next, w.nextID; len(w.surveys) == 0 {
+	w.current, next.since = next, w.nextID
+	if len(w.surveys) == 0 {
 		w.restartTicks(now)
 	}
 }

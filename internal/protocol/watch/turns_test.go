@@ -26,7 +26,8 @@ func TestOldCursorPassesTheTurn(t *testing.T) {
 				r.sleep(r.cfg.Timeout)
 			}
 			for i, watch := range asked[:2] {
-				if m := inGeneration(1, false, "b"); watch.After == 0 {
+				m := inGeneration(1, false, "b")
+				if watch.After == 0 {
 					m.ID = watch.ID
 					r.Hear(i, &m)
 				}

@@ -141,7 +141,8 @@ func (w *Watcher) Submit(x *Fetch, now clock.Instant) {
 // Cancel forgets a fetch, unless it has ended.
 func (w *Watcher) Cancel(x *Fetch) {
 	is := func(y *Fetch) bool { return y == x }
-	if w.fetches, w.surveys = slices.DeleteFunc(w.fetches, is), slices.DeleteFunc(w.surveys, is); w.current == x {
+	w.fetches, w.surveys = slices.DeleteFunc(w.fetches, is), slices.DeleteFunc(w.surveys, is)
+	if w.current == x {
 		w.current = nil
 	}
 }
@@ -219,7 +220,8 @@ func (w *Watcher) Output(now clock.Instant) (out Output) {
 			out.Send = append(out.Send, Send{v.index, v.asked})
 		}
 	}
-	if out.Next = w.tick; w.refresh.Before(w.tick) {
+	out.Next = w.tick
+	if w.refresh.Before(w.tick) {
 		out.Next = w.refresh
 	}
 	if !w.check.IsZero() && w.check.Before(out.Next) {
@@ -276,7 +278,8 @@ func (w *Watcher) settle(now clock.Instant) bool {
 // end removes the fetches from a list for which f has an outcome.
 func (w *Watcher) end(list *[]*Fetch, f func(*Fetch) Result) {
 	*list = slices.DeleteFunc(*list, func(x *Fetch) bool {
-		if x.Result = f(x); x.Outcome == Open {
+		x.Result = f(x)
+		if x.Outcome == Open {
 			return false
 		}
 		if x == w.current {

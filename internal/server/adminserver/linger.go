@@ -30,7 +30,8 @@ func (s *scrapes) watch(h http.Handler) http.Handler {
 		}
 		s.last.Store(new(clock.System().Now()))
 		served := s.served.Load()
-		if h.ServeHTTP(w, req); served != nil && req.Context().Err() == nil {
+		h.ServeHTTP(w, req)
+		if served != nil && req.Context().Err() == nil {
 			select {
 			case *served <- struct{}{}:
 			default:

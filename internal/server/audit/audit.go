@@ -106,7 +106,8 @@ func Open(log *setup.FoundLog, now time.Time, progress func(format string, args 
 
 // note adds a finding.
 func (r *Report) note(s Severity, format string, args ...any) {
-	if r.Worst = max(r.Worst, s); s > Remark {
+	r.Worst = max(r.Worst, s)
+	if s > Remark {
 		r.Faults++
 	}
 	if len(r.Findings) == findingsMax {

@@ -101,7 +101,8 @@ func decode(rec *wal.Found, first, last uint64) Record {
 	if err != nil {
 		r.Note = err.Error()
 	} else {
-		if r = describe(&l); l.Name == nameEpochs {
+		r = describe(&l)
+		if l.Name == nameEpochs {
 			r.setEpochCerts(rec.Data)
 		}
 		if rec.Slot == 0 {

@@ -21,7 +21,8 @@ func (a *Auditor) setEpochs(value []byte) {
 	}
 	// Every segment repeats the slot, so only the certificates that are new are verified here.
 	history, err := a.validator.Epochs().Extend(crypto.Ed25519{}, a.Epochs...)
-	if a.epochsErr = err; err == nil {
+	a.epochsErr = err
+	if err == nil {
 		a.validator = a.validator.For(history)
 	}
 }

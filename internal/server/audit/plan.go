@@ -47,7 +47,8 @@ func (a *Auditor) describeTables(s *startup) {
 	s.durable = len(a.tables) > 0
 	for _, seq := range a.tables {
 		saved, cert := a.saved[seq], a.certs[seq]
-		if s.durable = s.durable && !saved.snapshot; saved.snapshot && saved.table && cert != nil {
+		s.durable = s.durable && !saved.snapshot
+		if saved.snapshot && saved.table && cert != nil {
 			d.Snapshots = append(d.Snapshots, recovery.Snapshot{Seq: seq, Confirmed: cert.Again() >= d.Again, Again: d.LoggedAgain, InLog: true})
 		}
 	}
@@ -55,7 +56,8 @@ func (a *Auditor) describeTables(s *startup) {
 		return
 	}
 	newest := slices.Max(a.tables)
-	if d.App.Applied = max(d.Stable, newest); a.saved[newest].table {
+	d.App.Applied = max(d.Stable, newest)
+	if a.saved[newest].table {
 		d.App.Tables = []message.Seq{newest}
 	}
 }

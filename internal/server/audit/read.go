@@ -56,7 +56,8 @@ func (a *Auditor) Read(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		if n++; n%10_000 == 0 {
+		n++
+		if n%10_000 == 0 {
 			a.progress("block %d", a.Last)
 		}
 		a.Segment = rec.Segment
@@ -160,7 +161,8 @@ func (a *Auditor) addRecord(rec *wal.Found, l *pbft.Logged) {
 }
 
 func (a *Auditor) addSlot(rec *wal.Found, l *pbft.Logged) {
-	switch a.newest[rec.Slot] = *l; {
+	a.newest[rec.Slot] = *l
+	switch {
 	case l.Owner != nil:
 		a.setOwner(l.Owner)
 	case l.Name == nameEpochs:
@@ -202,7 +204,8 @@ func (a *Auditor) addBlock(r *core.Record) {
 	for i := len(a.skipped) - 1; i >= 0 && a.skipped[i].before == 0 && h.Seq > a.Last; i-- {
 		a.skipped[i].before = h.Seq
 	}
-	if a.Last = max(a.Last, h.Seq); a.First == 0 || h.Seq < a.First {
+	a.Last = max(a.Last, h.Seq)
+	if a.First == 0 || h.Seq < a.First {
 		a.First = h.Seq
 	}
 	b := chainLink{parent: r.Parent, seq: h.Seq}

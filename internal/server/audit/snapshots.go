@@ -59,7 +59,8 @@ func (a *Auditor) checkOrigin(ctx context.Context, dir storage.Files) error {
 	if err == nil {
 		_, err = io.Copy(interruptible{ctx}, f.Reader())
 	}
-	if a.backup = err == nil; !recovery.IsDamage(err) {
+	a.backup = err == nil
+	if !recovery.IsDamage(err) {
 		return err
 	}
 	if !errors.Is(err, fs.ErrNotExist) {

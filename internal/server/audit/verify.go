@@ -23,7 +23,8 @@ func (a *Auditor) Verify(ctx context.Context) error {
 		return err
 	}
 	s := a.planStart(snapshots)
-	if a.Snapshots = len(s.disk.Snapshots); a.Removed() {
+	a.Snapshots = len(s.disk.Snapshots)
+	if a.Removed() {
 		a.Plan = fmt.Sprintf("Replica %d has been removed from the cluster, and never starts again. Destroy its key.", a.Owner.Replica)
 		return nil
 	}

@@ -70,7 +70,8 @@ func (f *Facts) addClients(n *setup.Node) {
 		more = ", also from other machines; set client_keys or client_keys_dir to restrict access"
 	}
 	f.Add("client keys", "%s%s", c.Allowed(), more)
-	if more = ""; c.Limit < c.Wanted {
+	more = ""
+	if c.Limit < c.Wanted {
 		more = fmt.Sprintf(" (%d would need a higher ulimit -n)", c.Wanted)
 	}
 	f.Add("max clients", "%d%s", c.Limit, more)

@@ -158,7 +158,8 @@ func (p *Program) run(cmd *cobra.Command, n *setup.Node, o *nodeFlags) error {
 		return cfg, nil
 	}
 	err := n.Run(ctx, configure, func(r *pbft.Replica) {
-		if running, ended = true, r.Close; o.dev != "" {
+		running, ended = true, r.Close
+		if o.dev != "" {
 			fmt.Fprintf(cmd.OutOrStdout(), developmentHelp, n.GenesisFile, n.Settings.Admin, o.dev)
 		}
 		for _, started := range p.Started {

@@ -110,7 +110,8 @@ func (j *judge) works(i int) bool {
 func (j *judge) findMargin() {
 	needed := int64(j.Quorum)
 	counted := int64(j.power(j.works)) - needed
-	if j.Margin = counted; counted < 0 { // isolated members are not missing: they wait for the others
+	j.Margin = counted
+	if counted < 0 { // isolated members are not missing: they wait for the others
 		j.Margin = min(-1, counted+int64(j.power(func(i int) bool { return j.Members[i].State == stateIsolated })))
 		return
 	}
@@ -149,7 +150,8 @@ func (j *judge) survives() (count int) {
 	slices.Sort(powers)
 	left := j.Margin
 	for _, power := range slices.Backward(powers) {
-		if left -= power; left < 0 {
+		left -= power
+		if left < 0 {
 			break
 		}
 		count++

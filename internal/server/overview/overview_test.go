@@ -52,7 +52,8 @@ func TestFaultyMembersMoveOnlyTheirOwnShare(t *testing.T) {
 		for i := range n - down {
 			o := &Observation{Connected: true, KnowsEpochs: true, Health: &honest, Earlier: &honest}
 			if i < f {
-				if o.Health, o.Earlier = shared, shared; rapid.Bool().Draw(t, "alone") {
+				o.Health, o.Earlier = shared, shared
+				if rapid.Bool().Draw(t, "alone") {
 					o.Health, o.Earlier = forged(), forged()
 				}
 			}

@@ -74,7 +74,8 @@ func TestAdminDuringStartAndRestart(t *testing.T) {
 	require.NoError(t, n.Run(ctx, func() (pbft.Config, error) {
 		starting("creating the application")
 		cfg := pbft.Config{Application: says(""), Logger: slog.New(slog.DiscardHandler)}
-		if starts++; starts == 1 {
+		starts++
+		if starts == 1 {
 			go func() { status <- fetch(nil, url+"/status") }()
 			cfg.Connect = func(transport.Handler, func(transport.Peer)) (transport.Endpoint, error) {
 				starting("restoring the state and replaying the log")

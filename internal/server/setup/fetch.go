@@ -136,11 +136,16 @@ func (x *fetcher) handle(from transport.Peer, m message.Message) {
 			wrong += ", which has other initial data; copy initial_data from a member's genesis"
 		}
 	case *message.EpochStatus:
-		if ask, err := x.cluster.Follow(m); err != nil {
+		ask, err := x.cluster.Follow(m)
+		if err != nil {
 			wrong = "sent a certificate that is not valid for " + x.cluster.GenesisFile
-		} else if from == x.via && x.wrong != "" {
+			break
+		}
+		if from == x.via && x.wrong != "" {
 			return
-		} else if x.current = ask == nil; ask != nil {
+		}
+		x.current = ask == nil
+		if ask != nil {
 			x.net.Tell(from, ask)
 		}
 	}

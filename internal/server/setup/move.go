@@ -91,7 +91,8 @@ func (m *movable) moveTo(address string) {
 func (m *movable) Accept() (net.Conn, error) {
 	m.mu.Lock()
 	socket, wanted, moved := m.socket, m.wanted, m.moved
-	if m.moved = false; moved {
+	m.moved = false
+	if moved {
 		_ = socket.SetDeadline(time.Time{})
 	}
 	m.mu.Unlock()

@@ -152,7 +152,8 @@ func (w *overrideWatcher) read() {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.reading, w.readAt = false, clock.System().Now(); err == nil {
+	w.reading, w.readAt = false, clock.System().Now()
+	if err == nil {
 		w.overrides = overrides
 	}
 }

@@ -89,7 +89,8 @@ func (r *Restore) Replica(t *Target) (*message.Genesis, error) {
 		return nil, &configfile.Error{File: t.genesisFile, What: "the initial data differs from that of the cluster that was backed up; set initial_data exactly as in the old genesis"}
 	}
 	g, had := t.genesis, t.genesis.Origin != nil
-	if g.Origin = r.newOrigin(); had {
+	g.Origin = r.newOrigin()
+	if had {
 		g.Origin.Nonce = t.genesis.Origin.Nonce
 	}
 	cluster, _, err := g.Cluster()

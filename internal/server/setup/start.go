@@ -124,7 +124,8 @@ func (n *Node) Run(ctx context.Context, configure func() (pbft.Config, error), r
 		if err != nil {
 			return n.explain(err, cfg.Bootstrap, names)
 		}
-		if started = true; running != nil {
+		started = true
+		if running != nil {
 			running(r)
 		}
 		select {
@@ -162,11 +163,13 @@ func (n *Node) start(cfg pbft.Config, at *stage) (*pbft.Replica, error) {
 		cfg.Wall = clock.SystemWall{Vouched: n.trustsClock()}
 	}
 	cfg.NoDispersal = cfg.NoDispersal || n.Settings.NoDispersal
-	if cfg.Again = max(cfg.Again, n.Settings.Again); cfg.Corrections == nil {
+	cfg.Again = max(cfg.Again, n.Settings.Again)
+	if cfg.Corrections == nil {
 		cfg.Corrections = &lateFile{fmt.Sprintf("corrections-%d.txt", cfg.Again), filepath.Dir(n.File), filepath.Dir(string(n.Settings.Log))}
 	}
 	cfg.AcceptResults = cmp.Or(cfg.AcceptResults, message.Seq(n.Settings.NewResults))
-	if cfg.AcceptSnapshot = cmp.Or(cfg.AcceptSnapshot, message.Seq(n.Settings.Accept)); n.Settings.SkipTest {
+	cfg.AcceptSnapshot = cmp.Or(cfg.AcceptSnapshot, message.Seq(n.Settings.Accept))
+	if n.Settings.SkipTest {
 		cfg.Scratch = nil
 	}
 	var err error

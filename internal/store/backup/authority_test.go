@@ -49,7 +49,8 @@ func TestAuthority(t *testing.T) {
 		}
 		require.NoError(t, w.Close(), name)
 		s := backuptest.Must(backup.Verify(&file, old.Cluster))
-		if a, err := s.Authority(current.Epochs); test.want == contradicts {
+		a, err := s.Authority(current.Epochs)
+		if test.want == contradicts {
 			require.ErrorIs(t, err, backup.ErrHistory, name)
 		} else {
 			require.NoError(t, err, name)

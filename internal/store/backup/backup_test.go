@@ -67,7 +67,8 @@ func TestAlteredFilesAreRefused(t *testing.T) {
 		b := slices.Clone(file)
 		b[i] ^= 1 << (i % 8)
 		refused(b, "altered", i)
-		if sum := sha256.Sum256(b[:end]); i >= signed && i < end {
+		sum := sha256.Sum256(b[:end])
+		if i >= signed && i < end {
 			refused(append(b[:end+5], sum[:]...), "forged", i)
 		}
 	}

@@ -72,7 +72,8 @@ func (c *checker) take(t recordType, data []byte) (blocks []Block, err error) {
 	if !c.allows(t) {
 		return nil, fmt.Errorf("a record of type %d cannot follow one of type %d here", t, c.previous)
 	}
-	switch c.previous = t; t {
+	c.previous = t
+	switch t {
 	case recordGenesis:
 		err = c.takeGenesis(data)
 	case recordEpochs:
@@ -144,7 +145,8 @@ func Validator(g *message.Genesis, history *message.Epochs) *message.Door {
 
 func (c *checker) takeEpochs(data []byte) error {
 	certs, err := message.ParseEpochCerts(data)
-	if c.epochBytes += len(data); err != nil || len(certs) == 0 || c.epochBytes > epochBytesMax {
+	c.epochBytes += len(data)
+	if err != nil || len(certs) == 0 || c.epochBytes > epochBytesMax {
 		return errors.New("the epoch certificates cannot be decoded")
 	}
 	for i := range certs {

@@ -30,7 +30,8 @@ func NewReader(in io.Reader, cluster message.Digest) (*Reader, error) {
 		return nil, err
 	}
 	r := &Reader{in: records}
-	if r.step(); r.err == nil && !cluster.IsZero() && r.check.Cluster != cluster {
+	r.step()
+	if r.err == nil && !cluster.IsZero() && r.check.Cluster != cluster {
 		return nil, fmt.Errorf("%w: it names %q with id %v, and the genesis has id %v; pass the genesis of that cluster, or the file is damaged",
 			ErrCluster, r.check.Genesis.Name, r.check.Cluster.Hex(), cluster.Hex())
 	}
@@ -50,7 +51,8 @@ func NewReader(in io.Reader, cluster message.Digest) (*Reader, error) {
 // step reads and checks one record.
 func (r *Reader) step() {
 	rec, err := r.in.next()
-	if r.chunk, r.err = nil, err; err != nil {
+	r.chunk, r.err = nil, err
+	if err != nil {
 		return
 	}
 	next := r.check
@@ -58,7 +60,8 @@ func (r *Reader) step() {
 		r.err = invalid("at offset %d: %v", rec.offset, err)
 		return
 	}
-	if r.check = next; rec.kind == recordChunk {
+	r.check = next
+	if rec.kind == recordChunk {
 		r.chunk = rec.data
 	} else if rec.kind == recordEnd {
 		r.err = r.end(rec.data)

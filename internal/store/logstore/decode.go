@@ -106,7 +106,8 @@ func decodeSlot(slot uint8, b []byte) (l Record, err error) {
 			break
 		}
 		n := binary.BigEndian.Uint64(b)
-		if l.Note = fmt.Sprint(n); slot == slotMute {
+		l.Note = fmt.Sprint(n)
+		if slot == slotMute {
 			l.Note = "no PREPAREs in views up to " + l.Note
 		} else if slot == slotFirst {
 			l.First = message.Seq(n)

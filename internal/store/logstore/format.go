@@ -69,7 +69,8 @@ func (s *Store) encode(recs []storage.Record, rec *core.Record, members *message
 		if s.fresh && rec.State.Stopped { // a graceful stop before the first hard state leaves the log new
 			return recs, nil
 		}
-		if s.fresh = false; rec.State.Mute > 0 {
+		s.fresh = false
+		if rec.State.Mute > 0 {
 			recs = append(recs, numberRecord(slotMute, uint64(rec.State.Mute)))
 		}
 		return append(recs, storage.Record{Slot: slotState, Data: appendState(nil, rec.State)}), nil
@@ -169,7 +170,8 @@ func appendState(b []byte, s *core.HardState) []byte {
 	if s.Stopped {
 		flags |= stateStopped
 	}
-	if b = append(b, flags); s.Epoch > 0 {
+	b = append(b, flags)
+	if s.Epoch > 0 {
 		b = append(b, 0)
 	}
 	return b

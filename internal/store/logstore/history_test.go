@@ -24,7 +24,8 @@ func withChain(t *testing.T) (s *Store, payloads [][]byte) {
 		b := &message.Block{Header: message.Header{Seq: seq}, Payload: &message.Payload{Raw: raw}}
 		b.Header.SetPayload(raw)
 		persist(t, s, core.Record{Kind: core.RecordBlock, Parent: at.Chain, Block: b})
-		if at = (message.Point{Seq: seq, Chain: at.Chain.Extend(b.Header.Digest())}); seq == 2 {
+		at = (message.Point{Seq: seq, Chain: at.Chain.Extend(b.Header.Digest())})
+		if seq == 2 {
 			persist(t, s, stableRecord(at))
 		}
 		payloads = append(payloads, raw)

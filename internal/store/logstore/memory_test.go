@@ -16,7 +16,8 @@ func TestMemoryAnswers(t *testing.T) {
 	for seq := message.Seq(1); seq <= 6; seq++ {
 		b := &message.Block{Header: message.Header{Seq: seq}}
 		m.Add(&core.Record{Kind: core.RecordBlock, Parent: at.Chain, Block: b})
-		if at = (message.Point{Seq: seq, Chain: at.Chain.Extend(b.Header.Digest())}); seq == 4 || seq == 6 {
+		at = (message.Point{Seq: seq, Chain: at.Chain.Extend(b.Header.Digest())})
+		if seq == 4 || seq == 6 {
 			m.Add(new(stableRecord(at)))
 		}
 	}

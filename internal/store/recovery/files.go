@@ -122,7 +122,8 @@ func (f Files) describe(s *File, stable *message.CheckpointCert, again uint64) e
 	if !s.Certified && !noted && (cert != nil || n != nil) || stable != nil && stable.Point() != m.Point {
 		return fmt.Errorf("%w: the manifest of block %d has changed", snapshot.ErrDamaged, s.Seq)
 	}
-	if s.Manifest, s.Again = m, m.Again; s.Certified {
+	s.Manifest, s.Again = m, m.Again
+	if s.Certified {
 		s.Cert = cert
 	}
 	s.Confirm(stable, m.State, m.Clients, again)
@@ -134,7 +135,8 @@ func (f Files) describe(s *File, stable *message.CheckpointCert, again uint64) e
 	case !s.Certified && !noted && stable == nil:
 		s.Condition, s.Problem = Wrong, errors.New("it was not completed")
 	case noted && (f.Program == "" || n.program == f.Program):
-		if s.Restores = n.outcome == Restored; n.outcome == NotRestored {
+		s.Restores = n.outcome == Restored
+		if n.outcome == NotRestored {
 			s.Condition, s.Problem = Unfaithful, errors.New("the application did not restore it faithfully")
 		}
 	}
@@ -200,7 +202,8 @@ func (f Files) Certs() (certs []*message.SnapshotCert, err error) {
 	for i := 0; i < len(list) && err == nil; i++ {
 		c, certErr := f.readCert(list[i])
 		phase, trialErr := f.trialPhase(list[i])
-		if err = errors.Join(certErr, trialErr); c != nil && (phase == "" || phase == "confirmed") {
+		err = errors.Join(certErr, trialErr)
+		if c != nil && (phase == "" || phase == "confirmed") {
 			certs = append(certs, c)
 		}
 	}

@@ -98,7 +98,8 @@ func disks() iter.Seq[recovery.Disk] {
 			for d.Snapshots = range snapshotSets {
 				for d.App = range apps {
 					for _, g := range [][2]uint64{{1, 0}, {0, 0}, {0, 2}, {1, 2}} {
-						if d.Again, d.LoggedAgain, d.Accept = 1, g[0], message.Seq(g[1]); !yield(d) {
+						d.Again, d.LoggedAgain, d.Accept = 1, g[0], message.Seq(g[1])
+						if !yield(d) {
 							return
 						}
 					}

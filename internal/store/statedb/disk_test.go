@@ -71,7 +71,8 @@ func snapshotAt(t testing.TB, seq message.Seq) []byte {
 func rangeAll(t testing.TB, d *DB) error {
 	got := map[string]string{}
 	err := d.Range("\x00", End, func(key string, value []byte) bool { got[key] = string(value); return true })
-	if require.Subset(t, entriesAt(d.Seq()), got); err == nil {
+	require.Subset(t, entriesAt(d.Seq()), got)
+	if err == nil {
 		require.Equal(t, entriesAt(d.Seq()), got)
 	}
 	return err
@@ -104,7 +105,8 @@ func (l *lifetime) run(fs vfs.FS) error {
 	if d, err = openOn(fs); err != nil {
 		return err
 	}
-	if advance(4); d.Err() == nil {
+	advance(4)
+	if d.Err() == nil {
 		l.promised.Store(0) // pbft.Durable allows the empty state after a crash in Restore
 		_ = d.Restore(bytes.NewReader(l.snapshot))
 	}

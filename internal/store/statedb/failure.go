@@ -59,7 +59,8 @@ func (d *DB) recordDamage() {
 func (d *DB) backgroundErrors() func(error) {
 	var count atomic.Int64
 	return func(err error) {
-		if _ = d.Fail(err); count.Add(1) > 100 {
+		_ = d.Fail(err)
+		if count.Add(1) > 100 {
 			time.Sleep(20 * time.Millisecond)
 		}
 	}

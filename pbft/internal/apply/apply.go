@@ -233,7 +233,8 @@ func (x *Executor) execute(blocks []core.Decided) error {
 			return err
 		}
 		x.replies.Flush()
-		if done = append(done, e); len(x.finished) == 0 || i == len(blocks)-1 {
+		done = append(done, e)
+		if len(x.finished) == 0 || i == len(blocks)-1 {
 			select {
 			case x.finished <- done:
 			case <-x.Done():

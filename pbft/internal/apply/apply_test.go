@@ -136,7 +136,8 @@ type digester struct {
 }
 
 func (d *digester) Digest() message.Digest {
-	if d.calls++; d.broken {
+	d.calls++
+	if d.broken {
 		panic("boom")
 	}
 	return message.Digest{1}

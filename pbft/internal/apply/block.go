@@ -71,7 +71,8 @@ func (x *Executor) save(e core.Executed) error {
 		if err != nil {
 			return err
 		}
-		if x.snapshots.SetResumeAfter(base); tables != nil {
+		x.snapshots.SetResumeAfter(base)
+		if tables != nil {
 			x.Store.PutTable(e.Seq, x.Table(), nil, tables)
 		}
 	}

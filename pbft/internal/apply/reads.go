@@ -45,7 +45,8 @@ type querying struct {
 func (x *Executor) SetReadPoint(p core.ReadPoint) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.reads.SetPoint(reads.Point(p)); x.reads.Ready() > 0 {
+	x.reads.SetPoint(reads.Point(p))
+	if x.reads.Ready() > 0 {
 		x.cond.Signal()
 	}
 }
@@ -54,7 +55,8 @@ func (x *Executor) SetReadPoint(p core.ReadPoint) {
 func (x *Executor) Read(client message.PublicKey, m *message.Read) (answers bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if answers = x.reads.Add(client, m); x.reads.Ready() > 0 {
+	answers = x.reads.Add(client, m)
+	if x.reads.Ready() > 0 {
 		x.cond.Signal()
 	}
 	return answers
@@ -150,7 +152,8 @@ func (x *Executor) guardRead(name string, f func() error) (err error) {
 			case exec.Aborted:
 				panic(p)
 			default:
-				if err = errQueryPanic; x.mayLogRead() {
+				err = errQueryPanic
+				if x.mayLogRead() {
 					x.Log.Error("the application panicked in "+name+", and the read has failed", "panic", p, "stack", string(debug.Stack()))
 				}
 			}

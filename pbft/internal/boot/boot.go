@@ -177,7 +177,8 @@ func (s *startup) load() (err error) {
 		s.disk.dropTable(s.plan.Table) // only a durable application's table can lack a chain digest
 		return errReplan
 	}
-	if s.at = (message.Point{Seq: s.plan.Table, Chain: at.Chain}); s.plan.Low > s.disk.Stable {
+	s.at = (message.Point{Seq: s.plan.Table, Chain: at.Chain})
+	if s.plan.Low > s.disk.Stable {
 		s.res.StartAt(at, nil)
 	}
 	s.results = s.newComparison()
@@ -255,10 +256,12 @@ func (s *startup) snapshots() statesync.Start {
 	start := statesync.Start{Executed: s.Point().Seq, Stable: s.res.State.Low.Seq, Durable: s.App.IsDurable()}
 	for _, snapshot := range s.plan.Keep {
 		// The replica never vouches for a provisional snapshot, because later blocks may have overwritten its errors.
-		if f := s.disk.file(snapshot.Seq); !snapshot.InLog && snapshot.Seq != s.Files.Trial().Seq {
+		f := s.disk.file(snapshot.Seq)
+		if !snapshot.InLog && snapshot.Seq != s.Files.Trial().Seq {
 			own := transfer.Own{Seq: f.Seq, Root: f.Manifest.Root(), Size: f.Manifest.Size, Cert: f.Cert}
 			own.Restored = s.plan.Source == recovery.Restore && s.plan.Snapshot == snapshot
-			if start.Kept, start.Untested = append(start.Kept, own), append(start.Untested, own); f.Restores {
+			start.Kept, start.Untested = append(start.Kept, own), append(start.Untested, own)
+			if f.Restores {
 				start.Untested = nil
 			}
 		}

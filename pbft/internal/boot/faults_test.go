@@ -42,7 +42,8 @@ func TestEachCallOfAStartFails(t *testing.T) {
 				}
 				calls, stack, app := 0, "", newApp()
 				d.fail = func(string) error {
-					if calls++; calls != n {
+					calls++
+					if calls != n {
 						return nil
 					}
 					stack = string(debug.Stack())

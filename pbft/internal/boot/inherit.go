@@ -44,7 +44,8 @@ func (s *startup) loseBackup(err error) error {
 	if !recovery.IsDamage(err) {
 		return err
 	}
-	if s.disk.Backup, s.noBackup = 0, err; !errors.Is(err, fs.ErrNotExist) {
+	s.disk.Backup, s.noBackup = 0, err
+	if !errors.Is(err, fs.ErrNotExist) {
 		s.Log.Error("the backup on which the cluster was founded is damaged; check the disk", "err", err)
 	}
 	return nil
@@ -213,7 +214,8 @@ func (h *heir) restore(old *backup.Summary, stream io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("session table %d: %w", m.Point.Seq, err)
 	}
-	if h.Load(table, m.Point); h.applied > m.Point.Seq {
+	h.Load(table, m.Point)
+	if h.applied > m.Point.Seq {
 		return nil
 	}
 	h.applied, h.skipped = 0, false // an earlier start may have ended in Restore

@@ -81,7 +81,8 @@ func (h past) restored(t *testing.T) *restored {
 	body := message.CheckpointBody{
 		Seq: at.Seq, Chain: at.Chain, State: app.Digest(), Clients: table.Digest(), Members: backuptest.Must(message.NewMembers(1, old.Members)).Digest(),
 	}
-	switch stable := (message.CheckpointCert{CheckpointBody: body, Votes: sign(&message.Checkpoint{CheckpointBody: body})}); {
+	stable := (message.CheckpointCert{CheckpointBody: body, Votes: sign(&message.Checkpoint{CheckpointBody: body})})
+	switch {
 	case h.snapshot:
 		var stream []byte
 		for _, section := range [][]byte{table.AppendSnapshot(nil), table.AppendOffers(nil)} {
@@ -213,7 +214,8 @@ func (a *ledger) execute(b exec.Batch) [][]byte {
 		budget.Charge(0, 1<<10)
 	}
 	results := a.tape.Append(b.Executed)
-	if a.metas = append(a.metas, exec.Meta(b.Point, b.Before, results, nil)); b.Point.Seq == a.crash {
+	a.metas = append(a.metas, exec.Meta(b.Point, b.Before, results, nil))
+	if b.Point.Seq == a.crash {
 		panic("the process ends")
 	}
 	return results

@@ -82,7 +82,8 @@ func TestRestoredCheckpointIsPassedOn(t *testing.T) {
 		d.decided(seq)
 		d.snapshot(seq, recovery.NotTried)
 		var want []core.Executed
-		if _, e := d.after(seq, d.volatile()); passed {
+		_, e := d.after(seq, d.volatile())
+		if passed {
 			want = append(want, e)
 		}
 

@@ -114,7 +114,8 @@ func TestWhichResumedStatesAreUnconfirmed(t *testing.T) {
 		d := newSite(t)
 		d.blocks(1, 6)
 		d.decided(6)
-		if d.again = c.stableAgain; c.stable {
+		d.again = c.stableAgain
+		if c.stable {
 			d.stable(4)
 		}
 		d.again = c.again

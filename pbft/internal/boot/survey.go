@@ -40,7 +40,8 @@ func newSurvey(x *apply.Executor, log *core.Restored, accept message.Seq) (*surv
 		return s, s.walk()
 	}
 	gaps, err := x.Store.Gaps(logstore.Top(log), max(s.Stable, s.claimed-1))
-	if s.Gaps = gaps; s.claimed > 1 {
+	s.Gaps = gaps
+	if s.claimed > 1 {
 		s.Gaps = slices.Insert(gaps, 0, recovery.Range{First: 1, Last: s.claimed - 1})
 	}
 	return s, err
@@ -102,7 +103,8 @@ func (s *survey) findFiles() (err error) {
 	}
 	for i := range s.files {
 		f := &s.files[i]
-		if s.Snapshots = append(s.Snapshots, f.Snapshot); f.Condition == recovery.Damaged && !errors.Is(f.Problem, recovery.ErrInterrupted) {
+		s.Snapshots = append(s.Snapshots, f.Snapshot)
+		if f.Condition == recovery.Damaged && !errors.Is(f.Problem, recovery.ErrInterrupted) {
 			statesync.LogLost(s.x.Log, f.Seq, f.Problem)
 		}
 	}

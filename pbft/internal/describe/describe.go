@@ -82,7 +82,8 @@ func plainly(b []byte) string {
 func mostlyText(s string) bool {
 	odd, all := 0, 0
 	for _, r := range s {
-		if all++; r == utf8.RuneError || !unicode.IsPrint(r) && !unicode.IsSpace(r) {
+		all++
+		if r == utf8.RuneError || !unicode.IsPrint(r) && !unicode.IsSpace(r) {
 			odd++
 		}
 	}

@@ -18,7 +18,8 @@ func (e *Engine) admit(m *message.Requests) (left bool) {
 	}
 	returned := false
 	defer func() {
-		if p := recover(); !returned {
+		p := recover()
+		if !returned {
 			e.Stop(fmt.Errorf("%w: AdmitClient did not return: %v\n%s", life.ErrApplication, p, debug.Stack()))
 		}
 	}()
@@ -30,7 +31,8 @@ func (e *Engine) admit(m *message.Requests) (left bool) {
 		e.Measures.Rejections[measure.RejectedByApplication].Add(1)
 		rejections.Add(q, reply, 0)
 	})
-	if returned = true; rejections != nil {
+	returned = true
+	if rejections != nil {
 		rejections.Flush()
 	}
 	return len(m.List) > 0

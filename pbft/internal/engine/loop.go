@@ -100,7 +100,8 @@ func (e *Engine) turn(now clock.Instant) error {
 		if err != nil {
 			return err
 		}
-		if e.publish(); out.Fault != nil {
+		e.publish()
+		if out.Fault != nil {
 			e.syncer.put(out)
 			<-e.Done()
 			return out.Fault

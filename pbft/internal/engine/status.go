@@ -44,7 +44,8 @@ func (e *Engine) publish() {
 		e.Exec.SetReadPoint(p)
 	}
 	m, old := c.Marks(), e.marks
-	if e.marks = m; m != old {
+	e.marks = m
+	if m != old {
 		e.pool.Publish(new(verify.Filter(m)))
 	}
 	if m.Low != old.Low {
@@ -69,7 +70,8 @@ func (e *Engine) Status() Status {
 	s.Left, s.Level.Waits = slices.Clone(s.Left), slices.Clone(s.Level.Waits)
 	s.Frames, s.SyncTime = e.pool.Counts(), e.syncer.syncTime()
 	c := &s.Core
-	if c.Waiting = c.Explain(); e.Err() != nil {
+	c.Waiting = c.Explain()
+	if e.Err() != nil {
 		return s
 	}
 	if s.stalls.stranded {

@@ -134,7 +134,8 @@ func (s *syncer) run() error {
 			s.mu.Unlock()
 			s.health.Writing(s.Clock.Now())
 			err := compact()
-			if s.health.Writing(clock.Instant{}); err != nil {
+			s.health.Writing(clock.Instant{})
+			if err != nil {
 				return err
 			}
 			continue

@@ -68,7 +68,8 @@ type post struct {
 func (*post) Links() []transport.Link { return nil }
 
 func (p *post) Send(transport.Peer, transport.Frame) bool {
-	if p.sent.Add(1); p.onSend != nil {
+	p.sent.Add(1)
+	if p.onSend != nil {
 		p.onSend()
 	}
 	return true

@@ -34,7 +34,8 @@ func (p *peers) hear(now clock.Instant, from message.ReplicaID, s *message.Statu
 		p.byID = make(map[message.ReplicaID]peer)
 	}
 	x := p.byID[from]
-	if x.status = *s; s.Echo != 0 {
+	x.status = *s
+	if s.Echo != 0 {
 		x.answered = now
 	}
 	p.byID[from] = x

@@ -74,7 +74,8 @@ func (l *Life) Err() error {
 func (l *Life) Stop(err error) {
 	first := false
 	l.stopped.Do(func() {
-		if err = cmp.Or(err, ErrClosed); l.Explain != nil {
+		err = cmp.Or(err, ErrClosed)
+		if l.Explain != nil {
 			err = l.Explain(err)
 		}
 		l.cancel(err)

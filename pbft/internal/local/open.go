@@ -73,7 +73,8 @@ func (c *Client) onOpened(nonce uint64, m *message.Reply) {
 func (c *Client) OnExecuted(seq message.Seq) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.executed = max(c.executed, seq); c.nextBlock != nil {
+	c.executed = max(c.executed, seq)
+	if c.nextBlock != nil {
 		close(c.nextBlock)
 		c.nextBlock = nil
 	}
@@ -113,7 +114,8 @@ func (c *Client) Reopen(force bool) {
 	if c.reopening || !force && len(c.waiting) > 0 {
 		return
 	}
-	if c.reopening = true; c.opening == nil {
+	c.reopening = true
+	if c.opening == nil {
 		c.session = nil
 	}
 	go c.insist()

@@ -96,7 +96,8 @@ func (a *Tape) Snapshot(w io.Writer) error {
 
 // Restore implements pbft.Snapshotter.
 func (a *Tape) Restore(r io.Reader) (err error) {
-	if a.Data, err = io.ReadAll(r); a.Lossy {
+	a.Data, err = io.ReadAll(r)
+	if a.Lossy {
 		a.Data = a.Data[1:]
 	}
 	return err

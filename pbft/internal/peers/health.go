@@ -109,7 +109,8 @@ func (s *Set) update(now clock.Instant, id message.ReplicaID, x *transport.Link)
 	}
 	switch {
 	case !x.Connected:
-		if p.begin(now); now.Sub(p.since) >= reportAfter {
+		p.begin(now)
+		if now.Sub(p.since) >= reportAfter {
 			s.warn(p, now, "no connection to a peer", s.reason(x), dialAttrs(id, x)...)
 		}
 	case p.newLinks > newLinksMax:

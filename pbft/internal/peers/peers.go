@@ -53,7 +53,8 @@ func New(l *life.Life, cfg Config, members *message.Members) *Set {
 
 // Connect gives the set its endpoint. It must be called once, before anything is sent to a member.
 func (s *Set) Connect(net transport.Endpoint) {
-	if s.net = net; s.members.Load().Epoch() > 0 {
+	s.net = net
+	if s.members.Load().Epoch() > 0 {
 		s.tellTransport(false)
 	}
 	_ = s.Reachable() // starts the check, so that its outcome is known when somebody asks

@@ -72,7 +72,8 @@ func (m *Replies) Add(q *message.Request, reply message.Reply, from int) {
 	reply.Result, parts = message.CutPart(parts)
 	m.addTo(l, reply, batchBytes)
 	for len(parts) > 0 {
-		if reply.Result, parts = message.CutPart(parts); l.size+reply.Size() > partsBytes {
+		reply.Result, parts = message.CutPart(parts)
+		if l.size+reply.Size() > partsBytes {
 			return
 		}
 		m.addTo(l, reply, partsBytes)

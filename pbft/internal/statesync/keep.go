@@ -115,7 +115,8 @@ func (e *Service) VerifyNewest() (bool, error) {
 			e.checkLost(s.Seq, s.Root, err)
 			continue
 		}
-		if err := e.files.Dir.RepairNote(s.Seq); s.Cert == nil { // without its note a start cannot tell that it is complete
+		err = e.files.Dir.RepairNote(s.Seq)
+		if s.Cert == nil { // without its note a start cannot tell that it is complete
 			return true, err
 		}
 		return true, nil

@@ -49,7 +49,10 @@ func (e *Service) checkUntested() {
 		if errors.Is(err, life.ErrApplication) { // it stays on the disk, because an operator may have to accept it
 			e.onUnrestorable(s.Seq, err)
 			e.Update(func(m *transfer.Machine) { m.Failed(s.Seq) })
-		} else if e.checkLost(s.Seq, s.Root, err); e.relies(s.Seq, s.Root) {
+			continue
+		}
+		e.checkLost(s.Seq, s.Root, err)
+		if e.relies(s.Seq, s.Root) {
 			e.Log.Warn("a snapshot cannot be tested, so it is not used; Restore is not at fault", "block", s.Seq, "err", err)
 			e.Update(func(m *transfer.Machine) { m.Failed(s.Seq) })
 		}
@@ -76,10 +79,14 @@ func (s *Files) test(seq message.Seq) error {
 	defer f.Close()
 	outcome := recovery.NotTried
 	if s.digestOf != nil {
-		if err = s.compareDigest(f); err == nil {
+		err = s.compareDigest(f)
+		switch {
+		case err == nil:
 			outcome = recovery.Restored
-		} else if outcome = recovery.NotRestored; s.Err() != nil || !errors.Is(err, life.ErrApplication) {
+		case s.Err() != nil || !errors.Is(err, life.ErrApplication):
 			return errors.Join(s.Err(), err)
+		default:
+			outcome = recovery.NotRestored
 		}
 	}
 	return errors.Join(err, s.Dir.WriteNote(&f.Manifest, outcome))

@@ -54,7 +54,8 @@ func (e *Service) scrub(saveLocal func()) error {
 			continue
 		case <-time.After(lookEvery):
 		}
-		if e.lookForFiles(); !e.Clock.Now().Before(nextScrub) {
+		e.lookForFiles()
+		if !e.Clock.Now().Before(nextScrub) {
 			e.readAll()
 			nextScrub = e.Clock.Now().Add(scrubEvery + time.Duration(size/scrubBytes)*time.Second)
 		}

@@ -21,7 +21,8 @@ func (e *Service) sendPart(a *transfer.Ask) {
 		if err != nil {
 			data = nil
 			e.closeServed()
-			if e.checkLost(a.Seq, a.Root, err); !recovery.IsDamage(err) {
+			e.checkLost(a.Seq, a.Root, err)
+			if !recovery.IsDamage(err) {
 				e.Log.Warn("a snapshot that a peer requested cannot be read", "block", a.Seq, "err", err)
 			}
 		}

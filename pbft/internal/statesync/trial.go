@@ -81,7 +81,8 @@ func (s *Files) storeTrial(t Trial) error {
 // SetPhase makes a new phase durable. For Discarded, it removes the snapshot first.
 func (s *Files) SetPhase(p Phase) error {
 	t := s.Trial()
-	if t.Phase = p; p == Confirmed {
+	t.Phase = p
+	if p == Confirmed {
 		t.Charges = nil
 	}
 	if p == Discarded {

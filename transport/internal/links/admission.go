@@ -122,7 +122,8 @@ func (s *Admission) removeProvisional(p *Ticket) {
 		return
 	}
 	l := s.provisional[p.source]
-	if l.Remove(p.entry); l.Len() == 0 {
+	l.Remove(p.entry)
+	if l.Len() == 0 {
 		delete(s.provisional, p.source)
 	}
 	p.entry = nil

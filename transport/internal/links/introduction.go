@@ -16,7 +16,8 @@ func (t *Table[P]) Introduction(peer transport.Peer, why transport.Reason) (turn
 		return nil
 	}
 	return func(received []byte) []byte {
-		if turns++; turns > introductionTurns || len(received) > t.FrameBytesMax(transport.Client) {
+		turns++
+		if turns > introductionTurns || len(received) > t.FrameBytesMax(transport.Client) {
 			return nil
 		}
 		return (*f)(peer, received)

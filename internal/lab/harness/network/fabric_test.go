@@ -88,7 +88,8 @@ func TestFabricSharesBandwidth(t *testing.T) {
 				f[atSender] = byte(p.from)
 				s.send(now, p, f)
 			}
-			if s.advance(now); now == 500*ms {
+			s.advance(now)
+			if now == 500*ms {
 				m.reset()
 			}
 		}

@@ -51,7 +51,8 @@ func (s *saver) survey(ctx context.Context, dir Log) error {
 			if !l.damaged {
 				s.Warn("%s is damaged, and only its intact records are used: %v", l.Dir, err)
 			}
-			if l.damaged = true; isFatal(err) {
+			l.damaged = true
+			if isFatal(err) {
 				return err
 			}
 			continue
@@ -73,7 +74,8 @@ func isFatal(err error) bool { return err != nil && !errors.Is(err, storage.ErrC
 
 func (s *saver) note(l *log, number uint64, f logstore.Fact) {
 	var seq message.Seq
-	switch s.again = max(s.again, f.Again); {
+	s.again = max(s.again, f.Again)
+	switch {
 	case f.Owner != nil:
 		l.owner = f.Owner
 	case f.Epochs != nil:

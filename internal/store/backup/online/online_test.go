@@ -90,7 +90,8 @@ func (r *replicas) answer(query message.Message) message.Message {
 		}
 	case *message.Fetch:
 		if next := q.From.Seq + 1; next > cert.Seq && next <= top {
-			if signers = r.Chain; r.Epochs.Of(next) < r.Epochs.Epoch() {
+			signers = r.Chain
+			if r.Epochs.Of(next) < r.Epochs.Epoch() {
 				signers = r.retired
 			}
 			return &message.Blocks{Blocks: r.Blocks[next : next+1], Commit: signers.Commit(next)}
@@ -108,7 +109,8 @@ func (o *output) Reset() error {
 
 func (r *replicas) save(t *testing.T) (s backup.Summary, err error) {
 	t.Helper()
-	if r.Chain = backuptest.New(top, 1); r.retired != nil {
+	r.Chain = backuptest.New(top, 1)
+	if r.retired != nil {
 		r.Chain = r.retired.Replace(20)
 	}
 	r.base.Store(8)

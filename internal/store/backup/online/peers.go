@@ -309,17 +309,20 @@ func (c *cluster) askEach(ctx context.Context, query message.Message, take func(
 		return cmp.Or(cmp.Compare(a.deadEnds, b.deadEnds), cmp.Compare(a.spent, b.spent))
 	})
 	for _, p := range order {
-		if p.responded = false; p.report == nil || p.report.Code != message.BackupOK {
+		p.responded = false
+		if p.report == nil || p.report.Code != message.BackupOK {
 			continue
 		}
 		began := c.clock.Now()
 		answer, err := c.ask(ctx, p, encode(query))
 		took := c.clock.Now().Sub(began)
-		if p.spent, late = p.spent+took, late || took >= c.patience; err != nil {
+		p.spent, late = p.spent+took, late || took >= c.patience
+		if err != nil {
 			return true, err
 		}
 		if err = take(answer); !errors.Is(err, backup.ErrInvalid) {
-			if c.progressed = c.clock.Now(); query.Kind() == message.KindFetch {
+			c.progressed = c.clock.Now()
+			if query.Kind() == message.KindFetch {
 				c.supplier = p
 			}
 			return true, err
@@ -334,7 +337,8 @@ func (c *cluster) askEach(ctx context.Context, query message.Message, take func(
 
 // ask collects the slices of one answer. It returns nil if the peer has none, or does not send it in time.
 func (c *cluster) ask(ctx context.Context, p *peer, query []byte) (message.Message, error) {
-	if c.queryID++; c.queryID == c.pollID {
+	c.queryID++
+	if c.queryID == c.pollID {
 		c.queryID++
 	}
 	var whole []byte
@@ -349,7 +353,8 @@ func (c *cluster) ask(ctx context.Context, p *peer, query []byte) (message.Messa
 		if m == nil || m.Code != message.BackupOK || len(m.Data) == 0 || len(whole)+len(m.Data) > wire.FrameMax {
 			return nil, err
 		}
-		if whole = append(whole, m.Data...); !m.More {
+		whole = append(whole, m.Data...)
+		if !m.More {
 			answer, _ := wire.Decode(whole)
 			return answer, nil
 		}

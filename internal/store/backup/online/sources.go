@@ -79,7 +79,8 @@ func prefer(a, b bool) int {
 // supplier is asked last from then on. The offer is spared only once for each supplier, so the downloads stay bounded.
 func (c *cluster) blame(from *offer, last message.Seq) {
 	if p := c.supplier; p != nil && last < c.door.Epochs().Root().Seq {
-		if p.deadEnds++; p.deadEnds == 1 {
+		p.deadEnds++
+		if p.deadEnds == 1 {
 			return
 		}
 	}
