@@ -181,7 +181,7 @@ score-full: ## search for each seeded bug that docs/score.json does not list as 
 	-$(SCORE) --first-kill --cpu 30s --strategies attacks >/dev/null
 	-$(SCORE) --first-kill --cpu 1s --strategies features,random,states,programs,reads,levels,clients,floods,edges,sweep,twins,exhaustive >/dev/null
 	-$(SCORE) --first-kill --cpu 30s --strategies goals,dispersal,budgets,reads,features,states,levels,medley >/dev/null
-	$(SCORE) --bugs none --cpu 5s --worlds 100000 --doc docs/score.md >/dev/null
+	$(SCORE) --bugs none --cpu 5s --worlds 100000 --doc docs/internals/score.md >/dev/null
 
 .PHONY: mutate
 mutate: ## remove each condition of a safety rule, and check that a test notices; ARGS="-match Core.adopt -v"

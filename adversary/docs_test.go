@@ -17,7 +17,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the generated parts of doc
 
 // The list of invariants in docs/testing.md matches those that the simulator checks.
 func TestInvariantsAreDocumented(t *testing.T) {
-	const file, begin, end = "../docs/testing.md", "<!-- oracles:begin -->\n", "<!-- oracles:end -->"
+	const file, begin, end = "../docs/internals/simulator.md", "<!-- oracles:begin -->\n", "<!-- oracles:end -->"
 	b, err := os.ReadFile(file)
 	require.NoError(t, err)
 	head, rest, ok := strings.Cut(string(b), begin)

@@ -16,5 +16,6 @@
 // valid only during the call. An application may call its own replica. If the method would have to wait for the
 // application, it returns [ErrReentrant].
 //
-// The protocol is specified in docs/spec.md, and docs/architecture.md describes the parts behind this package.
+// The protocol is specified in docs/protocol/spec.md, and docs/internals/architecture.md describes the parts behind
+// this package.
 package pbft

@@ -33,7 +33,7 @@ type Replica struct {
 	meter *verify.Meter
 	net   transport.Endpoint
 
-	// The parts, in the order in which they depend on each other. docs/architecture.md describes them.
+	// The parts, in the order in which they depend on each other. docs/internals/architecture.md describes them.
 	life      *life.Life
 	store     *logstore.Store
 	local     *local.Client

@@ -23,5 +23,5 @@
 // input the replica runs until it is idle; its disk syncs and its application executes at once, except after HoldDisk
 // or HoldApplication. Time passes only in Advance and Tick. Nothing is random.
 //
-// The replica follows docs/spec.md. Its application keeps a hash of the executed blocks.
+// The replica follows docs/protocol/spec.md. Its application keeps a hash of the executed blocks.
 package emu

@@ -11,6 +11,6 @@
 // parallel. [Sweep] repeats a scenario with a crash after each write, sync and send. Equal seeds give equal trace
 // hashes. Result.Marks counts the rare states that a run has reached.
 //
-// Labels such as I5 name invariants, and labels such as N3 name rules of docs/spec.md and docs/policy.md. All simulated
-// voters have the same voting power.
+// Labels such as I5 name invariants, and labels such as N3 name rules of docs/protocol/spec.md and
+// docs/protocol/policy.md. All simulated voters have the same voting power.
 package sim

@@ -18,7 +18,7 @@ type Finding struct {
 	benchmarks.FaultyFigures
 
 	Share float64 `json:"share"` // of the throughput without a fault, from 0 to about 1
-	// Bound is the longest wait that the protocol allows, for the timeouts of this run (see docs/proof.md).
+	// Bound is the longest wait that the protocol allows, for the timeouts of this run (see docs/protocol/proof.md).
 	Bound time.Duration `json:"bound_ns"`
 	// Estimated says that only parts of the run were simulated. Otherwise Run gives exactly these figures.
 	Estimated bool `json:"estimated,omitempty"`

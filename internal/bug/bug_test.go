@@ -26,9 +26,9 @@ var dirs = map[bug.Layer]string{
 }
 
 func TestTable(t *testing.T) {
-	rules, err := os.ReadFile(filepath.Join(root, "docs/spec.md"))
+	rules, err := os.ReadFile(filepath.Join(root, "docs/protocol/spec.md"))
 	require.NoError(t, err)
-	policy, err := os.ReadFile(filepath.Join(root, "docs/policy.md"))
+	policy, err := os.ReadFile(filepath.Join(root, "docs/protocol/policy.md"))
 	require.NoError(t, err)
 	rules = append(rules, policy...)
 	last := 0

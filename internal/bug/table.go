@@ -7,7 +7,7 @@ type Bug struct {
 	ID    string // name of the switch that enables it, such as M63
 	Class Class
 	Layer Layer  // where most of its edits are
-	Rule  string // the rules of docs/spec.md and docs/policy.md that it breaks, such as "N3" or "C1 N7"
+	Rule  string // the rules of docs/protocol/spec.md and docs/protocol/policy.md that it breaks, such as "N3" or "C1 N7"
 	What  string // the faulty behaviour
 	Waits string // the missing feature that the bug depends on, or "" if the bug is implemented
 }

@@ -4,7 +4,7 @@ import "testing"
 
 // sentences quotes sections 4.1 to 4.5 of Castro and Liskov, Practical Byzantine Fault Tolerance (OSDI 1999), each with
 // a script that checks the quoted behavior. A comment marks each deliberate difference, and
-// docs/differences-from-pbft.md explains it.
+// docs/protocol/differences-from-pbft.md explains it.
 var sentences = []struct {
 	section, quote string
 	script         []string

@@ -19,8 +19,8 @@
 // name of a mutation consists of the package, the function and the text of the condition. If a function has the same
 // text again, the names continue with #2, #3 and so on.
 //
-// A condition is part of a safety rule if its function cites one of the rules N, V, R, C1 or G5 to G9 of docs/spec.md,
-// or if it cites no rule and these rules are most of the citations in its file.
+// A condition is part of a safety rule if its function cites one of the rules N, V, R, C1 or G5 to G9 of
+// docs/protocol/spec.md, or if it cites no rule and these rules are most of the citations in its file.
 //
 // # Checks
 //

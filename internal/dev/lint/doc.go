@@ -11,7 +11,7 @@
 //	walltime   time comes from package clock
 //	modules    dependencies that must not move by accident
 //	size       files and functions that are read at a sitting
-//	spec       each rule of docs/spec.md and docs/policy.md is cited by code and by a test
+//	spec       each rule of docs/protocol/spec.md and docs/protocol/policy.md is cited by code and by a test
 //	rule       prints a rule with the code, the tests and the seeded bugs that it has
 //	links      links between pages, and pages that code names, lead somewhere
 //	manual     lists in the manual agree with the code and with the releases

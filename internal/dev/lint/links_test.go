@@ -92,7 +92,7 @@ func TestLinksNotice(t *testing.T) {
 		"[a](a.md#no-heading)": true,
 		"[a](#here)":           true,
 		"[a](../pbft/cor)":     true,
-		"as docs/spec.md says": true,
+		"as docs/protocol/spec.md says": true,
 		"see `pbft/core`, `pbft/core/a.go`, `pbft/core.TestA`": false,
 		"see `pbft/core/b.go`":                                 true,
 		"see `client/x`":                                       true,

@@ -95,7 +95,7 @@ func TestManualListsKeys(t *testing.T) {
 // Each row of the table for downgrades has the keys that the next release has added.
 func TestManualListsKeysOfReleases(t *testing.T) {
 	changelog := pageText(t, "CHANGELOG.md")
-	rows := tableRows(t, "docs/operations.md", "Go back to an older release")[1:]
+	rows := tableRows(t, "docs/upgrading.md", "Go back to an older release")[1:]
 	require.Equal(t, captures(`(?m)^## (\S+) \(commit`, changelog), firstColumn(rows, `(.+)`))
 	newer := sourceOf(t, configSources...)
 	for i, commit := range captures(`(?m)^## \S+ \(commit (\w+)\)`, changelog) {
@@ -108,7 +108,7 @@ func TestManualListsKeysOfReleases(t *testing.T) {
 		for k, c := range configFiles {
 			known := tomlKeys(t, string(older), c.structs)
 			added := slices.DeleteFunc(tomlKeys(t, newer, c.structs), func(key string) bool { return slices.Contains(known, key) })
-			require.ElementsMatch(t, added, captures(quotedKey, rows[i][1+k]), "docs/operations.md: the keys of %s that release %s does not know", c.name, rows[i][0])
+			require.ElementsMatch(t, added, captures(quotedKey, rows[i][1+k]), "docs/upgrading.md: the keys of %s that release %s does not know", c.name, rows[i][0])
 		}
 		newer = string(older)
 	}
@@ -119,7 +119,7 @@ func TestManualListsLevels(t *testing.T) {
 	for level := range int(message.NewestLevel()) + 1 {
 		levels = append(levels, strconv.Itoa(level))
 	}
-	require.Equal(t, levels, firstColumn(tableRows(t, "docs/operations.md", "Feature levels"), `(\d+)`))
+	require.Equal(t, levels, firstColumn(tableRows(t, "docs/upgrading.md", "Feature levels"), `(\d+)`))
 }
 
 func TestManualListsErrors(t *testing.T) {

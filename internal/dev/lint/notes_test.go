@@ -14,12 +14,12 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/bug"
 )
 
-// The rule: for each failure mode of distributed systems, docs/notes.md says how the library handles it, which test
-// shows that, and what makes the test fail. The page is generated from the table below.
+// The rule: for each failure mode of distributed systems, docs/internals/failure-modes.md says how the library handles
+// it, which test shows that, and what makes the test fail. The page is generated from the table below.
 
-const notesPath = "docs/notes.md"
+const notesPath = "docs/internals/failure-modes.md"
 
-var writeNotes = flag.Bool("notes", false, "regenerate docs/notes.md")
+var writeNotes = flag.Bool("notes", false, "regenerate docs/internals/failure-modes.md")
 
 // note describes one failure mode.
 type note struct {

@@ -19,7 +19,7 @@ import (
 // TestRule answers what a reader of a rule asks: what does it say, which code keeps it, which tests fail without it,
 // and what goes wrong then. go test ./internal/dev/lint -run Rule -v -rule N7 prints that.
 
-var ruleName = flag.String("rule", "", "a rule of docs/spec.md or docs/policy.md to explain, or all to list them")
+var ruleName = flag.String("rule", "", "a rule of docs/protocol/spec.md or docs/protocol/policy.md to explain, or all to list them")
 
 // ruleText returns what a specification says of a rule: its item up to the next one.
 func ruleText(spec, rule string) string {
@@ -107,7 +107,7 @@ func explain(w io.Writer, all []*file, rule string) {
 			}
 		}
 	}
-	fmt.Fprintf(w, "\nWhat goes wrong without it, as seeded bugs if there are any (docs/score.md says what finds them):\n")
+	fmt.Fprintf(w, "\nWhat goes wrong without it, as seeded bugs if there are any (docs/internals/score.md says what finds them):\n")
 	for _, b := range bug.All() {
 		if slices.Contains(strings.Fields(b.Rule), rule) {
 			fmt.Fprintf(w, "  %s %s\n", b.ID, b.What)

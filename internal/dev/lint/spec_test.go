@@ -9,14 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The rule: each numbered rule of docs/spec.md and docs/policy.md is cited where it is carried out, as in "(spec N3,
-// V1)", and by a test that fails without it. uncited.txt lists the rules for which that is not yet so. Those of the
-// roadmap may be cited, and need not be.
+// The rule: each numbered rule of docs/protocol/spec.md and docs/protocol/policy.md is cited where it is carried out,
+// as in "(spec N3, V1)", and by a test that fails without it. uncited.txt lists the rules for which that is not yet so.
+// Those of the roadmap may be cited, and need not be.
 
 const (
-	specPath    = "docs/spec.md"
-	policyPath  = "docs/policy.md"
-	roadmapPath = "docs/roadmap.md"
+	specPath    = "docs/protocol/spec.md"
+	policyPath  = "docs/protocol/policy.md"
+	roadmapPath = "docs/internals/roadmap.md"
 )
 
 // rulePages are the pages that define the rules in force. A rule may have a part on each.
@@ -121,7 +121,7 @@ func policyIn(text, spec, policy string) (rules []string) {
 // An auditor checks the safety proof against the specification alone. This test sees only rule numbers, so it cannot
 // tell which part of a rule on both pages an argument needs.
 func TestSafetyNeedsNoPolicy(t *testing.T) {
-	safety, _, found := strings.Cut(pageText(t, "docs/proof.md"), "\n## Liveness\n")
+	safety, _, found := strings.Cut(pageText(t, "docs/protocol/proof.md"), "\n## Liveness\n")
 	require.True(t, found)
 	require.Empty(t, policyIn(safety, pageText(t, specPath), pageText(t, policyPath)),
 		"the safety proof cites rules that only %s defines: move what it needs to %s, or the argument to Liveness", policyPath, specPath)
