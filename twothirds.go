@@ -14,29 +14,29 @@
 //
 // # Packages for applications
 //
-// Most applications import only the first five of these packages. The documentation of every package that is not listed
-// here begins by saying that applications do not need it.
+// Most applications import only the first five of these packages. The public packages that are not listed here are
+// parts of the engine, tools for tests and benchmarks, and examples.
 //
-//	twothirds      start a replica or a client from configuration files
-//	state          an ordered key-value state on disk, with transactions and events
-//	state/result   decode the results of such an application in its clients
+//	twothirds        start a replica or a client from configuration files
+//	state            an ordered key-value state on disk, with transactions and events
+//	state/result     decode the results of such an application in its clients
 //	state/statetest  test the rules of such an application in memory
-//	pbft           the Application interface, and a running replica
-//	client         submit operations, and read without ordering
-//	pbft/message   the genesis, members and requests, as pbft and client use them
-//	admin          health checks and status, in an HTTP server of your own
-//	httpgateway    operations, queries and events over HTTP, for programs in any language
-//	adversary      test an application in simulated clusters with Byzantine faults
-//	metrics        export the metrics of replicas and clients to Prometheus
-//	cert           prove a result to a third party, and verify such a proof
-//	fence          protect a resource with fencing tokens
-//	agreed         a time that all replicas agree on
-//	clock          monotonic time, and wall clocks for package agreed
-//	crypto         keys and signatures
-//	transport      the interface of links, and the type of a peer's key
-//	transport/tcp  links over TLS, for a program that calls pbft.Start or client.New
-//	storage        the interface of the log, and its errors
-//	storage/wal    a log on disk, for a program that calls pbft.Start
+//	pbft             the Application interface, and a running replica
+//	client           submit operations, and read without ordering
+//	pbft/message     the genesis, members and requests, as pbft and client use them
+//	admin            health checks and status, in an HTTP server of your own
+//	httpgateway      operations, queries and events over HTTP, for programs in any language
+//	adversary        test an application in simulated clusters with Byzantine faults
+//	metrics          export the metrics of replicas and clients to Prometheus
+//	cert             prove a result to a third party, and verify such a proof
+//	fence            protect a resource with fencing tokens
+//	agreed           a time that all replicas agree on
+//	clock            monotonic time, and wall clocks for package agreed
+//	crypto           keys and signatures
+//	transport        the interface of links, and the type of a peer's key
+//	transport/tcp    links over TLS, for a program that calls pbft.Start or client.New
+//	storage          the interface of the log, and its errors
+//	storage/wal      a log on disk, for a program that calls pbft.Start
 package twothirds
 
 import (

@@ -1,6 +1,6 @@
-// Package agreed provides a time that all replicas agree on. With it, an auction ends or a reservation expires at the
-// same position of the log on every replica, even if no client sends a request. It is for applications with their own
-// storage, because package state has deadlines of its own.
+// Package agreed gives an application with its own storage a time that all replicas agree on. With it, an auction ends
+// or a reservation expires at the same position of the log on every replica, even if no client sends a request. An
+// application on package state uses that package's time and deadlines instead.
 //
 // An application must not read a clock, because each replica would see a different time. It cannot take the time from
 // the primary either, which may be Byzantine. Instead, each member submits a reading of its own clock as an ordinary

@@ -1,5 +1,5 @@
-// Package benchmarks is not needed by applications. It measures the throughput, latency and cost of replicated systems,
-// with and without faults. It uses the same load generator for all systems.
+// Package benchmarks measures the throughput, latency and cost of replicated systems, with and without faults. It uses
+// the same load generator for all systems.
 //
 // A measurement applies a [Load] to a [System] for a while:
 //

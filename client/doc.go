@@ -1,6 +1,6 @@
-// Package client submits operations to a cluster from another process. A [Client] opens a session, numbers and signs
-// its requests, and accepts a result when f+1 replicas have sent the same one (spec X1, X2). Replicas are counted by
-// voting power, and f+1 of them always include a correct one.
+// Package client is the Go client of a cluster: it submits operations, reads and watches events from another process. A
+// [Client] opens a session, numbers and signs its requests, and accepts a result when f+1 replicas have sent the same
+// one (spec X1, X2). Replicas are counted by voting power, and f+1 of them always include a correct one.
 //
 // If the cluster has a genesis.toml, twothirds.Dial creates a client from it. Otherwise:
 //

@@ -1,5 +1,5 @@
-// Package clock is the engine's only source of time (spec T6): a monotonic clock whose readings are valid within one
-// process only.
+// Package clock provides the engine's monotonic clock, and wall clocks that report their uncertainty. It is the
+// engine's only source of time (spec T6). Monotonic readings are valid within one process only.
 //
 // Wall clocks jump, differ between machines and can be set by an attacker, so the engine never orders by them. The type
 // enforces that: an [Instant] has no exported fields, cannot be converted to wall time, and encoding it into a message

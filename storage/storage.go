@@ -1,5 +1,5 @@
-// Package storage defines the durable log that the engine needs (spec N7, R1, R2, R3). Package wal implements it in
-// files, package memory implements it in memory with simulated crashes, and package storagetest tests any
+// Package storage defines the interface of a replica's write-ahead log (spec N7, R1, R2, R3). Package wal implements it
+// in files, package memory implements it in memory with simulated crashes, and package storagetest tests any
 // implementation.
 //
 // The log holds two kinds of records in one sequence of writes. An entry is a record in slot 0. It has an index, which

@@ -1,4 +1,4 @@
-// Package abcitest tests an ABCI application with package adversary:
+// Package abcitest tests an ABCI application in the simulated clusters of package adversary. A test is one call:
 //
 //	func TestApp(t *testing.T) {
 //		adversary.Check(t, abcitest.For(newApp, drawTx))

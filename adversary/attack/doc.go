@@ -1,6 +1,5 @@
-// Package attack is not needed by applications. It is a catalogue of known attacks on BFT protocols, and of bugs that
-// such protocols have had. Each is translated into scenarios for this engine. docs/internals/attacks.md lists their
-// IDs.
+// Package attack is a catalogue of known attacks on BFT protocols, and of bugs that such protocols have had. Each is
+// translated into scenarios for this engine. docs/internals/attacks.md lists their IDs.
 //
 // A scenario is a file in catalogue/ (a sim.Scenario as TOML) that can be read, changed and replayed. Parts that TOML
 // cannot express, such as an application, are written in Go. In addition to the invariants of adversary/sim, each run

@@ -1,7 +1,7 @@
-// Package checker is not needed by applications. It verifies certificates and evidence independently of the engine. The
-// simulator's invariants use it, and it can serve auditors and other implementations as a reference. It shares no code
-// with the engine, and imports only the standard library and BLAKE3. It follows docs/protocol/spec.md, the schema under
-// proto/ and the test vectors in pbft/message/testdata/vectors.txt, and favours simplicity over speed.
+// Package checker verifies certificates and evidence independently of the engine. The simulator's invariants use it,
+// and it can serve auditors and other implementations as a reference. It shares no code with the engine, and imports
+// only the standard library and BLAKE3. It follows docs/protocol/spec.md, the schema under proto/ and the test vectors
+// in pbft/message/testdata/vectors.txt, and favours simplicity over speed.
 //
 // A [Checker] takes messages in their wire encoding. Certificates, NEW-VIEWs and single votes are frames whose first
 // byte is their kind. Evidence is the protobuf message Evidence without such a byte. The result is a [Fact] or an

@@ -1,7 +1,7 @@
-// Package disk is not needed by applications. It is an in-memory file system with disk faults. A power failure tears
-// unsynced writes. On demand, syncs do nothing or fail, writes are lost or go to the wrong sector, reads return old
-// data, bits flip, the disk is full, and an old image is restored. It implements wal.FS, so that the real log runs on
-// it in tests and in simulation runs. One function makes all random choices, so equal choices give equal disks.
+// Package disk is an in-memory file system that injects disk faults. A power failure tears unsynced writes. On demand,
+// syncs do nothing or fail, writes are lost or go to the wrong sector, reads return old data, bits flip, the disk is
+// full, and an old image is restored. It implements wal.FS, so that the real log runs on it in tests and in simulation
+// runs. One function makes all random choices, so equal choices give equal disks.
 //
 // # The model
 //

@@ -1,6 +1,6 @@
-// Package emu is not needed by applications. It drives one replica, message by message. The replica's turns and the
-// execution of its blocks are real, and the test acts as the other members, the network, the disk and the clock. It is
-// the quickest way to try out an attack.
+// Package emu lets a scripted test drive one replica, message by message. The replica's turns and the execution of its
+// blocks are real, and the test acts as the other members, the network, the disk and the clock. It is the quickest way
+// to try out an attack.
 //
 //	d := emu.New(t, emu.Config{N: 4, Self: 1})
 //	v := d.View(0)

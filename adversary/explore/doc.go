@@ -1,7 +1,7 @@
-// Package explore is not needed by applications. It is a model checker that visits every reachable state of a small
-// cluster. A [World] sets the bounds of the model: four replicas, one of them Byzantine, and a few views and sequence
-// numbers. The checker steps the real pbft/core, not an abstraction of it. A search is "closed" when it finds no
-// further states, which proves that the invariants hold within these bounds.
+// Package explore is a model checker that visits every reachable state of a small cluster. A [World] sets the bounds of
+// the model: four replicas, one of them Byzantine, and a few views and sequence numbers. The checker steps the real
+// pbft/core, not an abstraction of it. A search is "closed" when it finds no further states, which proves that the
+// invariants hold within these bounds.
 //
 // # The model
 //

@@ -1,6 +1,5 @@
-// Package host is not needed by applications. It runs the Byzantine behaviours of package liar in real processes,
-// between a correct engine and its transport. Each process has its own liar.Brain, which sees only what the replica
-// sees.
+// Package host runs the Byzantine behaviours of package liar in real processes, between a correct engine and its
+// transport. Each process has its own liar.Brain, which sees only what the replica sees.
 package host
 
 import (

@@ -1,6 +1,7 @@
-// Package liar is not needed by applications. It implements the behaviours of Byzantine replicas, which identifiers
-// call liars. A behaviour needs only messages and the keys of the corrupted replicas, not the engine's state, so the
-// same code runs against simulated replicas (adversary/sim) and against real processes (adversary/host).
+// Package liar implements the behaviours of Byzantine replicas, such as equivocating and withholding messages.
+// Identifiers call these replicas liars. A behaviour needs only messages and the keys of the corrupted replicas, not
+// the engine's state, so the same code runs against simulated replicas (adversary/sim) and against real processes
+// (adversary/host).
 //
 // A Behaviour is one way of misbehaving. Behaviours lists the built-in ones, Compose, When and others combine them, and
 // Parse reads such a combination from text. To write your own, set New to a function that returns a Sender for an Env.

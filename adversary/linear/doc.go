@@ -1,6 +1,6 @@
-// Package linear is not needed by applications. It checks whether a history is linearizable (Herlihy and Wing, TOPLAS
-// 1990): whether a single copy of the data that executes one operation at a time, each between its call and its return,
-// could have given clients the same results. It is invariant I14 of the simulator, and works on histories of any
+// Package linear checks whether a history of client operations is linearizable. That means (Herlihy and Wing, TOPLAS
+// 1990) that a single copy of the data that executes one operation at a time, each between its call and its return,
+// could have given clients the same results. The check is invariant I14 of the simulator, and works on histories of any
 // replicated application with a Model.
 //
 // An operation without a result may have taken effect at any time after its call, or never. Mark it as Unknown. Leave

@@ -1,8 +1,7 @@
-// Package score is not needed by applications. It measures how well testing strategies find bugs. It enables one seeded
-// bug (internal/bug) and runs the scenarios of a strategy until one fails, which "kills" the bug, or until the budget
-// is spent. It also runs them without a bug, where any failure is a false alarm. This is mutation testing (DeMillo,
-// Lipton and Sayward, "Hints on Test Data Selection", 1978) with mutants that model typical mistakes in BFT
-// implementations.
+// Package score measures how well each testing strategy finds the seeded bugs. It enables one seeded bug (internal/bug)
+// and runs the scenarios of a strategy until one fails, which "kills" the bug, or until the budget is spent. It also
+// runs them without a bug, where any failure is a false alarm. This is mutation testing (DeMillo, Lipton and Sayward,
+// "Hints on Test Data Selection", 1978) with mutants that model typical mistakes in BFT implementations.
 //
 // A bug is enabled for a whole process, so each pair of a bug and a strategy (a [Cell]) is measured in its own process.
 // A [Runner] starts these processes, and they call [Play].

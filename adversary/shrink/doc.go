@@ -1,5 +1,5 @@
-// Package shrink is not needed by applications. It reduces a failing scenario to a minimal one that breaks the same
-// invariant. adversary.Check calls it for every failure.
+// Package shrink reduces a failing scenario to a minimal one that breaks the same invariant. adversary.Check calls it
+// for every failure.
 //
 // # Method
 //

@@ -1,5 +1,6 @@
-// Package sim is not needed by applications. It is the deterministic simulator behind package adversary. It runs real
-// protocol cores on one thread in virtual time, so a seed determines the whole trace.
+// Package sim is the deterministic cluster simulator, with fault injection and invariant checks. Applications use it
+// through package adversary. The simulator runs real protocol cores on one thread in virtual time, so a seed determines
+// the whole trace.
 //
 // A [World] is one simulation run, with the replicas, clients and faults that its [Scenario] describes. The network can
 // lose, delay, replay and corrupt messages, and can be partitioned. Disks can tear writes, skip syncs, corrupt data and
@@ -12,5 +13,5 @@
 // hashes. Result.Marks counts the rare states that a run has reached.
 //
 // Labels such as I5 name invariants, and labels such as N3 name rules of docs/protocol/spec.md and
-// docs/protocol/policy.md. All simulated voters have the same voting power.
+// docs/protocol/policy.md. Simulated voters have equal voting power unless the Scenario sets their powers.
 package sim

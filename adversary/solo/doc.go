@@ -1,5 +1,5 @@
-// Package solo is not needed by applications. It finds nondeterminism in an application without a cluster: it runs two
-// instances of the application, and reports the first operation or query after which they differ, and why.
+// Package solo finds nondeterminism in an application without a cluster: it runs two instances of the application, and
+// reports the first operation or query after which they differ, and why.
 //
 // Both instances execute the same blocks, under conditions that differ in exactly one respect. For example, one runs a
 // day later, or restarts from a snapshot. A correct application behaves identically in both. If the instances differ,

@@ -1,5 +1,5 @@
-// Package story is not needed by applications. It renders the timeline of a simulation run as text, as a self-contained
-// HTML page, as JSON lines, and as a log for ShiViz. A [Story] is one such timeline.
+// Package story renders the timeline of a simulation run as text, as a self-contained HTML page, as JSON lines, and as
+// a log for ShiViz. A [Story] is one such timeline.
 //
 // [New] replays a scenario. If the run violates an invariant, the timeline shows only the events that happened before
 // the violation in Lamport's sense, that is, those linked to it by a chain of messages. A long timeline also omits

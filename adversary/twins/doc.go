@@ -1,7 +1,7 @@
-// Package twins is not needed by applications. It systematically generates scenarios from network partitions and from
-// replicas that run twice under one key, following Bano, Sonnino, Chursin, Perelman, Li, Ching and Malkhi, "Twins: BFT
-// Systems Made Robust" (OPODIS 2021). This produces Byzantine behaviour without malicious code: two honest processes
-// with one identity, connected to different peers, together equivocate, vote twice and lose state.
+// Package twins generates simulation scenarios from network partitions and from replicas that run twice under one key.
+// It follows Bano, Sonnino, Chursin, Perelman, Li, Ching and Malkhi, "Twins: BFT Systems Made Robust" (OPODIS 2021).
+// This produces Byzantine behaviour without malicious code: two honest processes with one identity, connected to
+// different peers, together equivocate, vote twice and lose state.
 //
 // A Space is the finite set of all scenarios of one shape: which replicas have a twin, and for each phase the partition
 // of the network and whether a process crashes at its start. Each scenario has an index, and no two scenarios are equal

@@ -1,5 +1,5 @@
-// Package budget is not needed by applications. It contains only tests, which limit the cost of a request in figures
-// that do not depend on timing: signatures, syncs, bytes, messages, iterations of the loop and allocations.
+// Package budget has the regression tests for the cost of a request in signatures, syncs, bytes, messages, iterations
+// of the loop and allocations. These figures do not depend on timing.
 //
 // The budgets are in testdata, one line for each workload and measure. A test fails if a figure is above its budget. It
 // also fails if the figure is below, so that the improvement becomes the new budget. The command

@@ -1,5 +1,5 @@
-// Package cluster is not needed by applications. It benchmarks twothirds clusters. [Measure] runs replicas of your own
-// program, and [Running] applies load to an existing cluster.
+// Package cluster runs real twothirds clusters for benchmarks. [Measure] runs replicas of your own program, and
+// [Running] applies load to an existing cluster.
 //
 // [Start] returns a benchmarks.System with a built-in application, either single-process (class B) or multi-process
 // (class A). Replicas communicate over TLS, plain TCP or memory, and keep their logs in files or in memory.

@@ -1,6 +1,5 @@
-// Package regions is not needed by applications. It emulates wide-area latency for benchmarks. Places assigns replicas
-// and clients to regions and holds the delays between them, and a Relay applies these delays to TCP connections on
-// loopback.
+// Package regions emulates wide-area latency for benchmarks. Places assigns replicas and clients to regions and holds
+// the delays between them, and a Relay applies these delays to TCP connections on loopback.
 //
 // A map is a file with one line for each region: its name, and its one-way delay to each region listed earlier. A
 // number without a unit is in milliseconds.

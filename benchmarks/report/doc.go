@@ -1,6 +1,6 @@
-// Package report is not needed by applications. It turns benchmark results into an HTML page. The page shows latency
-// against throughput, throughput during each fault, and how costs grow with the number of replicas. It compares the
-// results with the theoretical limit (benchmarks.Ceiling), and lists each with its machine, commit and command line.
+// Package report turns benchmark results into an HTML page. The page shows latency against throughput, throughput
+// during each fault, and how costs grow with the number of replicas. It compares the results with the theoretical limit
+// (benchmarks.Ceiling), and lists each with its machine, commit and command line.
 //
 //	results, err := report.Read("results")
 //	err = report.Write("report", results)

@@ -1,5 +1,5 @@
-// Package virtual is not needed by applications. It measures a simulated cluster in virtual time (--class C). One
-// process simulates all machines, and a given seed always produces the same figures.
+// Package virtual benchmarks a simulated cluster in virtual time, with a cost model of its processors, disks and links
+// (--class C). One process simulates all machines, and a given seed always produces the same figures.
 //
 // These parts are real: a replica's turn and the execution of a block (internal/protocol), with the protocol core and
 // the session tables, messages and their encoding, message validation and the filter and rations before it, group

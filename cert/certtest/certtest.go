@@ -1,5 +1,5 @@
-// Package certtest is not needed by applications. It creates proofs without a cluster, for the tests of programs that
-// verify proofs:
+// Package certtest creates proofs of results without a cluster, for the tests of programs that verify them. For
+// example:
 //
 //	c := certtest.New("bank", 1, 1, 1, 1)
 //	guard := newGuard(c.Members)

@@ -1,5 +1,5 @@
-// Package cryptotest is not needed by applications. It provides cheap signatures for simulation, exhaustive exploration
-// and tests, and the test suite that every pair of Signer and Verifier must pass.
+// Package cryptotest provides cheap signatures for simulation, exhaustive exploration and tests, and the test suite
+// that every pair of Signer and Verifier must pass.
 //
 // A [Ring] replaces Ed25519. Its signatures are a keyed hash under a secret that the Ring shares with its Verifier, so
 // only the Ring's Signers can make them: a simulated adversary signs with the Signers that it was given and cannot

@@ -1,6 +1,6 @@
-// Package bank is not needed by applications. It is a small example application to test with package adversary. Money
-// moves between accounts in two steps: it is put on hold, and then released to the recipient. docs/testing.md plants a
-// bug in it and shows the report.
+// Package bank is a small example application to test with package adversary. Money moves between accounts in two
+// steps: it is put on hold, and then released to the recipient. docs/testing.md plants a bug in it and shows the
+// report.
 package bank
 
 import (

@@ -1,6 +1,5 @@
-// Package inprocess is not needed by applications. It runs a cluster within one process for the other examples. Its
-// network and logs are in memory, so it needs no setup and leaves no files. Tests can use the same approach to run a
-// real application with the real protocol.
+// Package inprocess runs a cluster within one process for the other examples. Its network and logs are in memory, so it
+// needs no setup and leaves no files. Tests can use the same approach to run a real application with the real protocol.
 package inprocess
 
 import (

@@ -1,6 +1,5 @@
-// Package kv is not needed by applications. It is a replicated key-value store with the string commands of Redis: GET,
-// SET, DEL, EXISTS, increments, decrements, and transactions. It is an example of a complete application for the
-// engine. Package gateway serves it over the Redis protocol.
+// Package kv is an example application: a replicated key-value store with the string commands of Redis. It has GET,
+// SET, DEL, EXISTS, increments, decrements, and transactions. Package gateway serves it over the Redis protocol.
 //
 //	store, err := kv.New(kv.Config{})
 //	scratch := func() (pbft.Application, error) { return kv.New(kv.Config{}) } // to check that snapshots restore

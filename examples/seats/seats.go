@@ -1,6 +1,5 @@
-// Package seats is not needed by applications. It is an example of a rolling upgrade: the second release of a small
-// booking application. Version 0 lets guests book seats, and version 1 adds cancellation. Its test upgrades clusters
-// that run the first release.
+// Package seats is an example of a rolling upgrade: the second release of a small booking application. Version 0 lets
+// guests book seats, and version 1 adds cancellation. Its test upgrades clusters that run the first release.
 package seats
 
 import (

@@ -1,6 +1,6 @@
-// Package message defines a cluster's identity and the messages of the protocol. Applications need only a few of its
-// types: [Genesis] and [Member] describe a cluster, [PublicKey] and [ReplicaID] identify clients and replicas, and
-// [Seq] and [Digest] identify blocks and states.
+// Package message defines and validates the messages of the protocol, and the genesis and members of a cluster.
+// Applications need only a few of its types: [Genesis] and [Member] describe a cluster, [PublicKey] and [ReplicaID]
+// identify clients and replicas, and [Seq] and [Digest] identify blocks and states.
 //
 // The rest is for the engine: blocks, votes, certificates, requests, evidence, and the bytes that their signatures
 // cover. A [Door] is the message validator. It checks every message from outside, and is the only way to obtain a

@@ -1,4 +1,4 @@
-// Package quorum is not needed by applications. It computes with voting power (spec M1) and counts votes in two ways: a
+// Package quorum computes quorum thresholds from voting power, and counts votes (spec M1). It counts in two ways: a
 // [Set] has the members that voted for one value, and [Votes] has the newest cumulative vote of each member and the
 // highest sequence number on which enough of them agree (spec N3, N5).
 //

@@ -1,7 +1,7 @@
-// Package session is not needed by applications, except that its [Config] appears in pbft.Config. It implements the
-// replicated table of client sessions, which decides, once per ordered request, whether the request is executed (spec
-// X1). It is a pure function of the ordered log: it uses no clock, randomness or goroutines, and never ranges over a
-// map. Replicas that apply the same log get the same verdicts and the same [Table.Digest].
+// Package session implements the replicated table of client sessions, which deduplicates ordered requests so that each
+// is executed at most once (spec X1). Applications use only its [Config], which appears in pbft.Config. The table is a
+// pure function of the ordered log: it uses no clock, randomness or goroutines, and never ranges over a map. Replicas
+// that apply the same log get the same verdicts and the same [Table.Digest].
 //
 // A session begins with a request called its opening, and is identified by the position of that request in the log.
 //
@@ -16,15 +16,12 @@
 // # Guarantees
 //
 //   - A number of a session is executed at most once, in any order within the window. Evicting a reply or a session
-//     never
-//     makes an executed request executable again, because a session id is a position in the log and no position is used
-//     twice.
+//     never makes an executed request executable again, because a session id is a position in the log and no position
+//     is used twice.
 //   - Only [Execute], [Opened] and [Noted] change the table. Other requests, such as repeated ones, have no effect, not
-//     even on
-//     which session is evicted next.
+//     even on which session is evicted next.
 //   - [Expired] and [Refused] of an operation are final: no later state executes the same bytes. After Expired, an
-//     earlier
-//     copy may still have been executed while the session was live (spec X5).
+//     earlier copy may still have been executed while the session was live (spec X5).
 //   - A number below Awaited counts as done. A client that raises Awaited above a number that was not executed has
 //     withdrawn it, and does not learn whether it was executed before.
 //   - A session loses no replies to other sessions while it has less than an equal share: 7/8 of ReplyBytes divided by

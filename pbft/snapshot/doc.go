@@ -1,5 +1,5 @@
-// Package snapshot is not needed by applications. It defines the file format of snapshots, which are stored next to a
-// replica's log and split into chunks that can be verified individually.
+// Package snapshot defines the file format of snapshots, which are stored next to a replica's log and split into chunks
+// that can be verified individually.
 //
 // A snapshot consists of a stream of bytes and a [Manifest]. The manifest names the last block that the snapshot
 // includes and holds the digest of each chunk. The digest of the manifest is the snapshot's root. A replica that trusts

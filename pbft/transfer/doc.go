@@ -1,7 +1,7 @@
-// Package transfer is not needed by applications. It makes the decisions of state transfer and log compaction: how a
+// Package transfer has the pure state machines that decide on state transfer and log compaction. They determine how a
 // replica catches up when its peers have compacted the blocks that it lacks, and how much of its log a replica retains.
-// It has no goroutines, clock or I/O. The caller, a real or simulated replica, reports events and carries out each
-// Output in the order of its fields.
+// The package has no goroutines, clock or I/O. The caller, pbft/internal/statesync or a simulated replica, reports
+// events and carries out each Output in the order of its fields.
 //
 //   - A [Keeper] schedules the local snapshots, counts the votes for them, and decides which snapshots are removed and
 //     how far the log is compacted.

@@ -1,5 +1,5 @@
-// Package verify is not needed by applications. It turns frames from peers into verified messages, in parallel and
-// fairly (spec N8, D1, D2).
+// Package verify decodes incoming frames and verifies their signatures, in parallel and with a fair share of the
+// processors for each peer (spec N8, D1, D2).
 //
 // It has no queues and no goroutines of its own: the reader of each link calls Member or Client and waits for the
 // result. So the order of a peer's messages is kept, a flood delays only its sender, and nothing is buffered beyond the

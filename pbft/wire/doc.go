@@ -1,6 +1,5 @@
-// Package wire is not needed by applications. It encodes and decodes the protocol's messages. [Append] turns a message
-// into a frame, [Decode] a frame into a message. The schema is in proto/twothirds/v1, and generated code does the
-// encoding.
+// Package wire encodes and decodes the protocol's messages. [Append] turns a message into a frame, [Decode] a frame
+// into a message. The schema is in proto/twothirds/v1, and generated code does the encoding.
 //
 // A frame is one byte, the message's kind, followed by the message in protobuf encoding. Signatures do not cover the
 // frame, but the fixed-width encoding of package message (spec D3).

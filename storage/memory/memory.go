@@ -1,6 +1,6 @@
-// Package memory is not needed by applications. It implements a storage.Log in memory, for tests and simulations.
-// [Log.Crash] simulates a power failure that keeps a given number of unsynced records. [Log.Reopen] returns the
-// surviving log, for the replica's restart. [Log.FailSync] simulates a disk failure.
+// Package memory implements a storage.Log in memory, for tests and simulations. [Log.Crash] simulates a power failure
+// that keeps a given number of unsynced records. [Log.Reopen] returns the surviving log, for the replica's restart.
+// [Log.FailSync] simulates a disk failure.
 //
 // The package is deterministic: it uses no randomness, timers or goroutines. A call takes tens of nanoseconds, and
 // allocates rarely.

@@ -1,5 +1,5 @@
-// Package storagetest is not needed by applications. It is the conformance suite for implementations of storage.Log.
-// Packages wal and memory pass it, and any other log must pass it before an engine uses it:
+// Package storagetest is the conformance suite for implementations of storage.Log. Packages wal and memory pass it, and
+// any other log must pass it before an engine uses it:
 //
 //	func TestLog(t *testing.T) {
 //		storagetest.Run(t, func(t *testing.T) storagetest.Disk { return newDisk(t) })

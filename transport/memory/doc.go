@@ -1,5 +1,5 @@
-// Package memory is not needed by applications. It implements transport endpoints within one process, for tests and for
-// clusters that are embedded in a program.
+// Package memory implements transport endpoints within one process, for tests and for clusters that are embedded in a
+// program.
 //
 //	n := memory.NewNetwork()
 //	a, err := n.Join(keyA, transport.Config{Members: members, Handler: handlerA})

@@ -1,6 +1,6 @@
-// Package transporttest is not needed by applications. It is the conformance suite for implementations of
-// transport.Endpoint, with one case for each guarantee that the engine relies on. To run it, provide a Fabric that
-// creates endpoints and cuts the links between them:
+// Package transporttest is the conformance suite for implementations of transport.Endpoint, with one case for each
+// guarantee that the engine relies on. To run it, provide a Fabric that creates endpoints and cuts the links between
+// them:
 //
 //	func TestConformance(t *testing.T) { transporttest.Run(t, newFabric) }
 //

@@ -1,5 +1,5 @@
-// Package backfill exchanges the heights that lie between a lagging replica's journal and the snapshot that it has
-// downloaded (ADR 075).
+// Package backfill downloads and serves the ABCI heights that lie between a lagging replica's journal and the snapshot
+// that it has received (ADR 075).
 //
 // The replica connects to its peers as a client, and asks with the engine's queries (fetch.go, serve.go). The snapshot
 // has the block hash of the last missing height, and each height has that of the one before. So the replica downloads

@@ -1,5 +1,5 @@
-// Package gateway serves the routes of package rpc from the JSON-RPC addresses of all replicas, so that a client need
-// not trust any one of them. It passes on an answer once replicas with the voting power of f+1 have given it
+// Package gateway is a JSON-RPC backend that asks all ABCI replicas, so that a client need not trust any one of them.
+// Package rpc has its routes. The gateway passes on an answer once replicas with the voting power of f+1 have given it
 // (agree.go), and keeps each transaction in all validators' mempools until it is executed or refused (queue.go).
 //
 // The voting powers are those of the engine's members, which the gateway follows from genesis.toml through verified

@@ -1,4 +1,4 @@
-// Package grammar checks the calls that an ABCI application receives. It is for tests.
+// Package grammar checks that an ABCI application receives its calls in a legal order. It is for tests.
 //
 // The calls must follow the grammar in CometBFT's spec/abci/abci++_comet_expected_behavior.md, and keep these promises
 // of the adapter:

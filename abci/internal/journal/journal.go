@@ -1,4 +1,5 @@
-// Package journal stores what the adapter needs to recover an ABCI application, which cannot store anything for it.
+// Package journal stores the heights and checkpoints from which the adapter recovers an ABCI application after a crash.
+// The application cannot store them for the adapter.
 //
 // A journal consists of two logs. One has consecutive heights, each of which is durable before the application commits
 // it. The other has the engine's meta of each block, and the adapter's state as of the last checkpoint. After a crash

@@ -1,7 +1,7 @@
-// Package node joins the parts of the adapter for one start of a replica: the machine that executes heights, the
-// mempool with its proposer, the reporter that claims turns and confirms heights, and the follower that turns validator
-// updates into changes of members. It reads no files and opens no connections, so a simulation can run it in virtual
-// time.
+// Package node assembles the ABCI adapter of one replica from its parts. These are the machine that executes heights,
+// the mempool with its proposer, the reporter that claims turns and confirms heights, and the follower that turns
+// validator updates into changes of members. The package reads no files and opens no connections, so a simulation can
+// run it in virtual time.
 package node
 
 import (

@@ -1,4 +1,5 @@
-// Package simulation tests whole replicas with the ABCI adapter. It consists of tests only:
+// Package simulation tests whole replicas with the ABCI adapter under seeded faults, in virtual time. It consists of
+// tests only:
 //
 //	go test -C abci ./internal/simulation                                  # a few seeds
 //	go test -C abci ./internal/simulation -run Seeds -seeds 500 -v         # -v prints what the runs reached

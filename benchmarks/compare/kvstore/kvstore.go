@@ -1,5 +1,5 @@
-// Package kvstore runs CometBFT's example key-value store on any engine. It creates the applications and the
-// transactions and checks the outcome, so that these are the same for all engines.
+// Package kvstore runs CometBFT's example key-value store on each engine of a comparative benchmark. It creates the
+// applications and the transactions and checks the outcome, so that these are the same for all engines.
 package kvstore
 
 import (

@@ -1,6 +1,6 @@
-// Package ledger is the application that the other systems run. Each replica counts its operations and adds each to a
-// CRC-32C, so replicas agree if their checksums are equal. Package cluster does the same for twothirds, so the
-// application costs every system the same few nanoseconds.
+// Package ledger is the minimal application that the other systems run in comparative benchmarks. Each replica counts
+// its operations and adds each to a CRC-32C, so replicas agree if their checksums are equal. Package cluster does the
+// same for twothirds, so the application costs every system the same few nanoseconds.
 package ledger
 
 import (

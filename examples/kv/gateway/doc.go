@@ -1,7 +1,7 @@
-// Package gateway is not needed by applications. It is an example that serves the Redis protocol for the replicated
-// key-value store of package kv. A gateway is a client of the cluster: it accepts a result only if f+1 replicas return
-// it (spec X2). A Redis port on a replica would require users to trust that one replica. A gateway holds no state, and
-// several gateways, each with its own key, can serve one cluster.
+// Package gateway is an example that serves the Redis protocol for the replicated key-value store of package kv. A
+// gateway is a client of the cluster: it accepts a result only if f+1 replicas return it (spec X2). A Redis port on a
+// replica would require users to trust that one replica. A gateway holds no state, and several gateways, each with its
+// own key, can serve one cluster.
 //
 //	cl, err := client.New(...)
 //	g, err := gateway.Serve(listener, gateway.Config{Doer: cl, Reader: cl})

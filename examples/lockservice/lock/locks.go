@@ -1,6 +1,6 @@
-// Package lock is not needed by applications. It is an example of a lock service with leases, and contains both the
-// replicated state machine and its client. Each grant comes with a fencing token, with which package fence keeps former
-// holders away from the protected resource.
+// Package lock is an example of a lock service with leases, and contains both the replicated state machine and its
+// client. Each grant comes with a fencing token, with which package fence keeps former holders away from the protected
+// resource.
 //
 //	db := lock.New(c, "db", 10*time.Second)
 //	token, err := db.Lock(ctx) // renews itself until Unlock

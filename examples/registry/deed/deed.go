@@ -1,5 +1,4 @@
-// Package deed is not needed by applications. It defines the operations of the example asset registry, for its replicas
-// and its clients.
+// Package deed defines the operations of the example asset registry, for its replicas and its clients.
 //
 // An operation is one line of text with single spaces:
 //

@@ -1,5 +1,4 @@
-// Package alarm logs a lasting problem when it begins, while it lasts and when it ends, without flooding the log. It is
-// not needed by applications.
+// Package alarm logs a lasting problem when it begins, while it lasts and when it ends, without flooding the log.
 package alarm
 
 import (

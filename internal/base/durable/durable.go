@@ -1,5 +1,5 @@
-// Package durable creates and replaces files so that they survive a power failure. A file appears under its name only
-// when it is complete, and both the file and its name are on disk when a function returns nil.
+// Package durable creates and replaces files atomically, so that they survive a power failure. A file appears under its
+// name only when it is complete, and both the file and its name are on disk when a function returns nil.
 package durable
 
 import (

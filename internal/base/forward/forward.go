@@ -1,5 +1,5 @@
-// Package forward keeps the optional methods of a replica's endpoint, which a wrapper that embeds transport.Endpoint
-// would hide.
+// Package forward lets a wrapper of a transport.Endpoint pass on the endpoint's optional methods, which embedding the
+// interface would hide.
 package forward
 
 import (

@@ -1,4 +1,5 @@
-// Package limits derives budgets from the process's limits on open files and on memory (ADR 096).
+// Package limits derives resource budgets from the operating system's limits on the process's open files and memory
+// (ADR 096).
 package limits
 
 // reserve returns the part of a limit that load must not take. It is the usual need or a sixteenth of the limit,

@@ -1,5 +1,5 @@
 // Package longhash computes the BLAKE3 digests of long payloads (spec B3). Its functions are pure, although they reuse
-// memory and may spread an input over several processors. It is not needed by applications.
+// memory and may spread an input over several processors.
 package longhash
 
 import (

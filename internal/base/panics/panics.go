@@ -1,4 +1,4 @@
-// Package panics locates a panic of the application, for an error message.
+// Package panics finds the source line at which the application panicked, for an error message.
 package panics
 
 import (

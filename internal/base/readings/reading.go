@@ -1,6 +1,6 @@
-// Package readings derives a time that all replicas agree on from the readings of the members' clocks (spec T7, X16). A
-// [Teller] submits a member's readings, for packages agreed and state. The rest serves package state, which stores an
-// [Agreement].
+// Package readings submits the members' clock readings for packages agreed and state, and computes the agreed time of
+// package state from them (spec T7, X16). A [Teller] submits a member's readings. The rest serves package state, which
+// stores an [Agreement].
 package readings
 
 import (

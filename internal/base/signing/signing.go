@@ -1,5 +1,5 @@
-// Package signing calls signers that may be slow, fail, hang or panic, such as an HSM or a KMS (spec D4). The engine,
-// the client and the TCP transport use it for every key that is not in memory.
+// Package signing adds timeouts and throttling to external signers, such as an HSM or a KMS, which may be slow, fail,
+// hang or panic (spec D4). The engine, the client and the TCP transport use it for every key that is not in memory.
 //
 // Each call of a signer has its own goroutine, which outlives its caller only if the call hangs.
 package signing

@@ -1,4 +1,5 @@
-// Package replicasim tests whole replicas by simulation. It consists of tests only:
+// Package replicasim tests whole replicas, with their real goroutines and logs, under seeded faults in virtual time. It
+// consists of tests only:
 //
 //	go test ./internal/dev/replicasim                                         # a few seeds and saved schedules
 //	TWOTHIRDS_LONG=1 go test ./internal/dev/replicasim                        # 400 seeds and all schedules, as in CI

@@ -1,5 +1,6 @@
-// Package chaos runs real replicas under load through a seeded schedule of faults, and judges the run (docs/chaos.md,
-// ADR 066). Package harness produces the faults, and package verdict checks the operations.
+// Package chaos implements the chaos command: it runs replica processes under load through a seeded schedule of faults,
+// and checks the outcome (docs/chaos.md, ADR 066). Package harness produces the faults, and package verdict checks the
+// operations.
 package chaos
 
 import (

@@ -1,4 +1,5 @@
-// Package events orders the events of a simulation in virtual time.
+// Package events is the discrete-event queue of the simulators, which orders their steps and timers in virtual time.
+// For the events that an application emits, see package watch.
 package events
 
 import "github.com/twothirds-bft/twothirds/clock"

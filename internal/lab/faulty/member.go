@@ -1,5 +1,5 @@
-// Package faulty describes, by parameters, members that try to slow a cluster down without being convicted. The
-// simulated benchmark searches the parameters, and real replicas run the same code.
+// Package faulty implements parameterized performance attacks: Byzantine members that slow a cluster down without
+// leaving evidence. The simulated benchmark searches the parameters, and real replicas run the same code.
 //
 // A faulty member has a correct engine. Its host passes incoming requests through an [Intake], and all other messages
 // through [Member.Behaviour]. It starts the engine with [Member.Term].

@@ -1,4 +1,5 @@
-// Package harness runs replicas as real processes and injects faults into them. No other package supervises them.
+// Package harness starts and supervises replica processes for tests and benchmarks, locally or over ssh, and injects
+// faults into them. No other package supervises them.
 //
 // A Process is one supervised child. An agent does everything for one replica on its host. A Cluster calls the agents,
 // which run in this process or at the other end of an ssh connection (ADR 065).

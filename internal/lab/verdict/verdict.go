@@ -1,5 +1,6 @@
-// Package verdict judges a run of any application. It compares the records of the correct replicas (package record)
-// with each other, across restarts, and with what the clients were told.
+// Package verdict checks a chaos or benchmark run of any application for divergence and for lost or repeated
+// operations. It compares the records of the correct replicas (package record) with each other, across restarts, and
+// with what the clients were told.
 //
 // A load may send the same bytes many times, and a client does not reveal the number that it gave to an operation. So
 // the replicas' side is checked by identity: no request is executed in two places. The clients' side is checked by

@@ -1,5 +1,5 @@
-// Package workload reads the operations or queries of a user's application, one per line, from a file or from the
-// output of a program.
+// Package workload reads the operations or queries with which a test or benchmark loads a user's application. They come
+// one per line, from a file or from the output of a program.
 package workload
 
 import (

@@ -1,6 +1,7 @@
-// Package caller is the state machine of a client. It decides which requests are sent, when and to which replica, and
-// which replies are accepted (spec X1, X2, X5). It has no goroutines, clock or I/O, so package client, the simulator
-// and the benchmarks in virtual time all run the same code.
+// Package caller is the pure state machine inside package client that handles sessions, retransmission and the counting
+// of replies. It decides which requests are sent, when and to which replica, and which replies are accepted (spec X1,
+// X2, X5). It has no goroutines, clock or I/O, so package client, the simulator and the benchmarks in virtual time all
+// run the same code.
 //
 // The program that uses a [Caller] is its driver. The driver passes in operations, replies and link events, each with
 // the current time. It then asks for an [Output], which says which requests to sign, which to send, and when to ask

@@ -1,5 +1,6 @@
-// Package confirm decides about the confirmations that a step of a plan needs (spec G14). A [Member] decides whether to
-// give one, and a [Collector] chooses those with which a step is submitted.
+// Package confirm decides when members confirm that the next step of a planned membership change may proceed (spec
+// G14). A [Member] decides whether to give a confirmation, and a [Collector] chooses those with which a step is
+// submitted.
 //
 // Neither has a goroutine, a clock or I/O. Replicas and clients share them with the simulator.
 package confirm

@@ -1,6 +1,6 @@
-// Package dispersal spreads the sending of a block over the links of all members (spec P1, P3, P4). The primary encodes
-// the BODY frame into one piece for each backup, and the backups forward their pieces to each other. About two thirds
-// of the pieces give the frame back.
+// Package dispersal erasure-codes blocks, to spread the primary's upload over the links of all members (spec P1, P3,
+// P4). The primary encodes the BODY frame into one piece for each backup, and the backups forward their pieces to each
+// other. About two thirds of the pieces give the frame back.
 //
 // The package has no goroutines, locks, clocks or I/O. A driver has three duties:
 //

@@ -1,6 +1,7 @@
-// Package exec executes decided blocks. It owns the replicated session table, calls the application, checks its
-// version, and chooses the replies (spec N6, X1, X7, X8). The real replica and every simulator execute blocks through
-// it, so an application under test is called as it is in production.
+// Package exec is the pure state machine that executes decided blocks on the application, each request at most once. It
+// owns the replicated session table, calls the application, checks its version, and chooses the replies (spec N6, X1,
+// X7, X8). The real replica and every simulator execute blocks through it, so an application under test is called as it
+// is in production. In a real replica, pbft/internal/apply drives it.
 //
 // An [Executor] is a state machine without goroutines, locks, clocks or I/O. Its driver decides when a block is
 // executed, delivers the replies, and stores the snapshots and session tables.

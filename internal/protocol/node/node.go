@@ -1,6 +1,7 @@
-// Package node is one turn of a replica. It owns the core, holds a newcomer's early messages, changes epochs, makes the
-// member's statements and reservations, proposes filler blocks, hands over, and signs and steps the replica's own
-// votes. The real replica and every simulator drive the core through it.
+// Package node is the pure state machine around the consensus core that performs one iteration, or turn, of a replica's
+// event loop. It owns the core, holds a newcomer's early messages, changes epochs, makes the member's statements and
+// reservations, proposes filler blocks, hands over, and signs and steps the replica's own votes. The real replica
+// (pbft/internal/engine) and every simulator drive the core through it.
 //
 // A [Node] is a state machine without goroutines, locks, clocks or I/O. A turn looks like this:
 //

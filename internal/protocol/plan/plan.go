@@ -1,4 +1,4 @@
-// Package plan turns the members that a cluster should have into the consecutive changes that lead there. There are at
+// Package plan splits a membership change into the consecutive steps that lead to the desired members. There are at
 // most three, because members enter and leave as observers (spec G2): one adds the new members, one sets the powers,
 // and one removes the former voters. The package does no I/O.
 //

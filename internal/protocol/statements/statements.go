@@ -1,5 +1,5 @@
-// Package statements decides what a member tells the other members about itself: that it supports the next feature
-// level (spec F2, F3), and that time has passed for the session table (spec X11).
+// Package statements decides when a member announces that it supports the next feature level (spec F2, F3), and that a
+// period of the session table has passed (spec X11).
 //
 // A [Member] is a state machine without goroutines, clocks or I/O. The replica and the simulator both drive it in the
 // turns of their protocol loop.

@@ -1,5 +1,5 @@
-// Package watch has the decisions of a client that follows an application's events (spec W2, W3, W5 to W8). It is a
-// pure state machine, which the client and the simulator share.
+// Package watch decides which replicas Client.Watch asks for an application's events, and which events it accepts (spec
+// W2, W3, W5 to W8). It is a pure state machine, which the client and the simulator share.
 package watch
 
 import (

@@ -1,5 +1,5 @@
-// Package overview asks all members of a cluster about their health, and judges the answers (spec S4). It is the logic
-// of "twothirds status".
+// Package overview implements "twothirds status": it asks all members about their health, and derives the health of the
+// cluster (spec S4).
 package overview
 
 import (

@@ -1,4 +1,5 @@
-// Package record is the record of executions that a replica keeps while a harness tests it. Package verdict reads it.
+// Package record defines the trace of executed blocks that a replica writes while a harness tests it. Package verdict
+// reads it.
 //
 // The record has one line for each block that the replica executes or replays, and the line is written before any
 // client gets a result. It is not synced, so it belongs on a disk whose power does not fail.

@@ -1,4 +1,4 @@
-// Package storeprobe connects package adversary with packages state and statetest, which it cannot import because they
+// Package storeprobe lets package adversary inspect a state.Store without importing packages state and statetest, which
 // depend on Pebble (ADR 089).
 package storeprobe
 

@@ -1,5 +1,5 @@
-// Package tlsfiles keeps a TLS server's certificates in step with their files, so that a renewal needs no restart. It
-// reports renewals that fail and certificates that are about to expire. It is not needed by applications.
+// Package tlsfiles reloads a TLS server's certificates when their files change, so that a renewal needs no restart. It
+// reports renewals that fail and certificates that are about to expire.
 package tlsfiles
 
 import (

@@ -1,6 +1,6 @@
-// Package logstore keeps a replica's durable state in a storage.Log. It owns the record format (format.go, decode.go),
-// writes what the core and the executor produce (write.go), and reads the decided chain back (history.go, gaps.go). It
-// does not decide what a restart begins with: package recovery does.
+// Package logstore encodes a replica's blocks and protocol state as records of a storage.Log, and reads them back. It
+// owns the record format (format.go, decode.go), writes what the core and the executor produce (write.go), and reads
+// the decided chain back (history.go, gaps.go). It does not decide what a restart begins with: package recovery does.
 //
 // The package owns no goroutine. One goroutine at a time calls Write, Compact and RemoveOldest, and once a replica runs
 // that is the engine's syncer. All other methods are safe for concurrent use.

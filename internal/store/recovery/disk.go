@@ -1,4 +1,5 @@
-// Package recovery decides how a replica starts from what it finds on its disk (spec R7).
+// Package recovery plans crash recovery: it chooses the state from which a replica restarts, given what is on its disk
+// (spec R7).
 //
 // [Decide] is a pure function from a description of the disk to a [StartPlan]. The replica, the simulator and
 // `twothirds log verify` each describe their disk and follow or print that plan, so they cannot disagree. [Files]

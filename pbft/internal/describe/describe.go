@@ -1,5 +1,5 @@
-// Package describe shows operations, results and states to people, in the application's words if it has any. It owns no
-// goroutine.
+// Package describe formats operations, results and states for people to read, with the application's own descriptions
+// if it has any. It owns no goroutine.
 package describe
 
 import (

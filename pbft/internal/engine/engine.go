@@ -1,5 +1,6 @@
-// Package engine runs a node.Node for a real replica. It verifies what arrives (receive.go), takes the node's turns
-// (loop.go), makes its outputs durable and releases them (syncer.go), and publishes its status (status.go).
+// Package engine is the event loop of a real replica: the goroutines that connect package node to the network, the
+// signer and the log. It verifies what arrives (receive.go), takes the node's turns (loop.go), makes its outputs
+// durable and releases them (syncer.go), and publishes its status (status.go).
 //
 // When the members change, it replaces the validator and the links while the log and the application keep running
 // (epochs.go).

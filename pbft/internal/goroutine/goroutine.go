@@ -1,4 +1,5 @@
-// Package goroutine tells goroutines apart. It starts none.
+// Package goroutine identifies the calling goroutine, so that a replica can detect re-entrant calls. It starts no
+// goroutine.
 //
 // A replica needs that for one purpose only. If the application or the logger calls a method of the replica that waits
 // for the calling goroutine, the method must return pbft.ErrReentrant instead of deadlocking, and those callbacks have

@@ -1,5 +1,5 @@
-// Package life holds what all parts of a replica share: the clock, the logger, the measurements, and the decision to
-// stop. A replica is fail-stop, so when one of its goroutines ends, for whatever reason, all others end too.
+// Package life manages the lifecycle of a replica's goroutines, and holds the clock, logger and measurements that its
+// parts share. A replica is fail-stop, so when one of its goroutines ends, for whatever reason, all others end too.
 //
 // The package owns no goroutine. It runs those of the other parts.
 package life

@@ -1,6 +1,6 @@
-// Package local is a replica's process as a client of that replica, behind Replica.Submit. It has one session under the
-// replica's key. It numbers requests and openings with the same types as a remote client (package caller), but it
-// trusts its own replica, so it neither counts replies nor retransmits.
+// Package local is the in-process client behind Replica.Submit. It has one session under the replica's key. It numbers
+// requests and openings with the same types as a remote client (package caller), but it trusts its own replica, so it
+// neither counts replies nor retransmits.
 //
 // The package starts a short goroutine to send each opening, and one that waits for it after Reopen.
 package local

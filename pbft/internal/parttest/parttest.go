@@ -1,4 +1,5 @@
-// Package parttest has what the tests of a replica's parts share: a cluster of one member, its log and an application.
+// Package parttest provides fixtures for the tests of a replica's parts: a cluster of one member, its log and an
+// application.
 package parttest
 
 import (

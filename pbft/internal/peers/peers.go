@@ -1,6 +1,7 @@
-// Package peers is a replica's side of its connections. It sends messages to members (send.go) and replies to clients
-// (replies.go, preferences.go), tells the transport about new members (members.go), and says why a member cannot be
-// reached (health.go, reason.go). It does not handle incoming messages: package engine does.
+// Package peers sends a replica's outgoing messages and tracks the state of its links. It sends messages to members
+// (send.go) and replies to clients (replies.go, preferences.go), tells the transport about new members (members.go),
+// and says why a member cannot be reached (health.go, reason.go). It does not handle incoming messages: package engine
+// does.
 //
 // The package owns no goroutine, and one timer. Its methods run in those of the engine, the executor and the transport.
 package peers

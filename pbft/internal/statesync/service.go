@@ -1,5 +1,6 @@
-// Package statesync makes, certifies, serves and downloads snapshots, and so decides how far the log is compacted.
-// Files writes and reads the snapshot files, and Service does the rest as package transfer decides.
+// Package statesync does the disk and network I/O of snapshots and state transfer in a real replica, as package
+// transfer directs. It makes, certifies, serves and downloads snapshots, which determines how far the log is compacted.
+// Files writes and reads the snapshot files, and Service does the rest.
 //
 // A Service owns two goroutines. One carries out those decisions, so that hashing and copying long snapshots delays
 // neither votes nor execution. The other, the scrub, tests and rereads the snapshots on the disk. Files starts one more

@@ -1,5 +1,5 @@
-// Package wirepb is not needed by applications. It holds the code generated from proto/twothirds/v1 and the three field
-// types that this code uses. Only package wire uses it; all other packages use package message.
+// Package wirepb holds the code generated from proto/twothirds/v1 and the three field types that this code uses. Only
+// package wire uses it; all other packages use package message.
 package wirepb
 
 import "errors"

@@ -1,5 +1,5 @@
-// Package wiretest is not needed by applications. It provides messages for tests: random ones of every kind, for
-// property tests with package rapid, and one fixed sample of each, for golden files.
+// Package wiretest provides messages for tests: random ones of every kind, for property tests with package rapid, and
+// one fixed sample of each, for golden files.
 //
 // Encoding preserves generated messages: signatures have 64 bytes, requests are well-formed, empty lists are nil.
 // Otherwise their fields are random, without valid signatures or any relation to each other. They share no memory and

@@ -1,9 +1,8 @@
-// Command genproto generates the Go code of the wire schema in proto/. It needs
-// neither protoc nor the network: the schema is compiled by protocompile, the
-// code is written by protoc-gen-gocosmos, and both are pinned by tools/go.mod.
+// Command genproto generates the Go code of the wire schema in proto/. It needs neither protoc nor the network: the
+// schema is compiled by protocompile, the code is written by protoc-gen-gocosmos, and both are pinned by tools/go.mod.
 //
-// Run it in the folder tools, with no arguments: go run ./cmd/genproto. Files
-// are written where their option go_package says.
+// Run it in the directory tools, with no arguments: go run ./cmd/genproto. Files are written where their option
+// go_package says.
 package main
 
 import (

@@ -1,2 +1,2 @@
-// Package limitstest lowers the limits of a test's process, on Linux.
+// Package limitstest lowers the resource limits of a test's process, on Linux.
 package limitstest

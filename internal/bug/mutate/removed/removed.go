@@ -1,5 +1,5 @@
-// Package removed is the switch behind the mutations of conditions. Command mutate wraps every condition in a call of
-// [Or], in an overlay, so the engine's source never imports this package.
+// Package removed is the run-time switch that disables one condition of the protocol in mutation testing. Command
+// mutate wraps every condition in a call of [Or], in an overlay, so the engine's source never imports this package.
 package removed
 
 import (

@@ -1,4 +1,4 @@
-// Package view reads the files beside a log without opening the log, for tools that must change nothing.
+// Package view gives tools read-only access to the snapshots and other files beside a log, without opening the log.
 package view
 
 import (
