@@ -14,8 +14,8 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
-// While the cluster of docs/deployment.md and docs/operations.md runs, it must execute a write after each block of
-// commands.
+// While the cluster of docs/deployment.md, docs/upgrading.md and docs/operations.md runs, it must execute a write after
+// each block of commands.
 func TestOperationsGuide(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs many processes, which other tests cover under the race detector")
@@ -26,7 +26,7 @@ func TestOperationsGuide(t *testing.T) {
 	followGuide(t, "operations.md", func(ctx context.Context, dir, commands string) {
 		c, _ := dialWithNewKey(t, dir)
 		require.NoError(t, increment(ctx, c), "after\n%s", commands)
-	}, "deployment.md")
+	}, "deployment.md", "upgrading.md")
 }
 
 // followGuide calls guidetest.Follow, with this test binary as the command twothirds. If the page continues others,
