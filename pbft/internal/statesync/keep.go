@@ -79,7 +79,8 @@ func (e *Service) removeObsolete() {
 	}
 	if e.files.digestOf == nil && !e.warnedOfScratch {
 		e.warnedOfScratch = true
-		e.Log.Warn("compacting the log without testing that snapshots restore; set Config.Scratch, and remove skip_snapshot_test from node.toml")
+		e.Log.Warn("compacting the log without testing that snapshots restore; set Config.Scratch, and remove skip_snapshot_test from node.toml; " +
+			"an ABCI replica cannot run this test, so test its application's snapshots separately (docs/abci.md)")
 	}
 	e.host.Compact(first)
 }
