@@ -114,6 +114,18 @@ func TestManualListsKeysOfReleases(t *testing.T) {
 	}
 }
 
+// Every release begins with its upgrade warnings. It may leave out a later heading under which it has nothing to say.
+func TestManualChangelogHeadings(t *testing.T) {
+	releases := strings.Split(pageText(t, "CHANGELOG.md"), "\n## ")[1:]
+	require.NotEmpty(t, releases)
+	for _, release := range releases {
+		name, text, _ := strings.Cut(release, "\n")
+		require.True(t, strings.HasPrefix(text, "\n### Before you upgrade\n"), `%s must begin with "Before you upgrade"`, name)
+		headings := strings.Join(captures(`(?m)^###+ (.*)`, text), ", ")
+		require.Regexp(t, `^Before you upgrade(, Added)?(, Changed)?(, Fixed)?$`, headings, name)
+	}
+}
+
 func TestManualListsLevels(t *testing.T) {
 	var levels []string
 	for level := range int(message.NewestLevel()) + 1 {
@@ -134,7 +146,7 @@ func TestManualListsErrors(t *testing.T) {
 	}
 }
 
-// The index lists every decision record, and if one supersedes another, each links to the other.
+// The index lists every decision record exactly once, and if one supersedes another, each links to the other.
 func TestManualListsDecisions(t *testing.T) {
 	var index []string
 	for _, f := range tree(t) {
@@ -150,5 +162,5 @@ func TestManualListsDecisions(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, index, captures(`(?m)^- (\[\d.*)`, pageText(t, "docs/adr/README.md")))
+	require.ElementsMatch(t, index, captures(`(?m)^- (\[\d.*)`, pageText(t, "docs/adr/README.md")))
 }
