@@ -4,18 +4,22 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/adversary"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/examples/bank"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate the generated parts of docs/testing.md, and docs/run.svg")
+var rewrite = flag.Bool("rewrite", false, "regenerate the generated parts of docs/testing.md and docs/internals/simulator.md, and docs/run.svg")
 
-// The list of invariants in docs/testing.md matches those that the simulator checks.
+// The list of invariants in docs/internals/simulator.md matches those that the simulator checks.
 func TestInvariantsAreDocumented(t *testing.T) {
 	const file, begin, end = "../docs/internals/simulator.md", "<!-- oracles:begin -->\n", "<!-- oracles:end -->"
 	b, err := os.ReadFile(file)
@@ -35,19 +39,65 @@ func TestInvariantsAreDocumented(t *testing.T) {
 	require.Equal(t, want, have, "run go test ./adversary -run Documented -rewrite")
 }
 
-// Each piece of Go code in docs/testing.md is part of a test.
-func TestDocumentedCodeIsTested(t *testing.T) {
-	read := func(file string) string {
+// concatenate returns the text of the files.
+func concatenate(t *testing.T, files ...string) string {
+	t.Helper()
+	var text strings.Builder
+	for _, file := range files {
 		b, err := os.ReadFile(file)
 		require.NoError(t, err)
-		return string(b)
+		text.Write(b)
 	}
-	oneLine := func(s string) string { return strings.Join(strings.Fields(s), " ") }
-	tests := oneLine(read("check_test.go") + read("../examples/bank/bank_test.go") + read("../examples/truetime/truetime_test.go") +
-		read("../internal/dev/heavytests/check_test.go") + read("../state/statetest/example_test.go"))
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("../docs/testing.md"), -1)
+	return text.String()
+}
+
+// documented returns the code blocks of a language in the two pages about this package.
+func documented(t *testing.T, language string) (blocks []string) {
+	t.Helper()
+	pages := concatenate(t, "../docs/testing.md", "../docs/internals/simulator.md")
+	for _, m := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(pages, -1) {
+		blocks = append(blocks, m[1])
+	}
 	require.NotEmpty(t, blocks)
-	for _, m := range blocks {
-		require.Contains(t, tests, oneLine(m[1]))
+	return blocks
+}
+
+// Each piece of Go code in the pages is part of a test.
+func TestDocumentedCodeIsTested(t *testing.T) {
+	oneLine := func(s string) string { return strings.Join(strings.Fields(s), " ") }
+	tests := oneLine(concatenate(t, "check_test.go", "docs_test.go", "../examples/bank/bank_test.go",
+		"../examples/truetime/truetime_test.go", "../internal/dev/heavytests/check_test.go", "../state/statetest/example_test.go"))
+	for _, block := range documented(t, "go") {
+		require.Contains(t, tests, oneLine(block))
 	}
+}
+
+// transfer is the workload of examples/bank.
+func transfer(src adversary.Source) []byte {
+	kind := bank.Kind(src.Draw("kind", 2))
+	from, to := byte(src.Draw("from", bank.Accounts)), byte(src.Draw("to", bank.Accounts))
+	return bank.Encode(kind, from, to, byte(src.Draw("amount", 50)))
+}
+
+func TestDocumentedScenariosPass(t *testing.T) {
+	for _, block := range documented(t, "toml") {
+		file := filepath.Join(t.TempDir(), "scenario.toml")
+		require.NoError(t, os.WriteFile(file, []byte(block), 0o600))
+
+		adversary.Replay(t, file, adversary.ForApp(bank.New), adversary.Workload(transfer))
+	}
+}
+
+func TestCrashUnderEquivocation(t *testing.T) {
+	sc := adversary.Scenario{
+		Byzantine: []sim.Liar{{Replica: 0, Behaviour: "equivocate"}},
+		Crashes:   []sim.Crash{{Replica: 2, At: 20 * time.Millisecond, Down: 300 * time.Millisecond}},
+		Heal:      time.Second,
+	}
+	r := adversary.Run(t, sc, adversary.ForApp(bank.New), adversary.Workload(transfer))
+	require.Positive(t, r.Views) // the primary was replaced
+}
+
+func FuzzBank(f *testing.F) {
+	adversary.Fuzz(f, adversary.ForApp(bank.New), adversary.Workload(transfer))
 }

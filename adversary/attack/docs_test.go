@@ -19,10 +19,13 @@ const (
 	intro = `# Known attacks
 
 This catalogue adapts published attacks on BFT protocols, and bugs from their implementations, to this protocol. The
-tests run each attack as one or more simulated scenarios against the real protocol core. They check that every invariant
+tests run the attacks as simulated scenarios against the real protocol core. They check that every invariant
 holds, that the attack actually took place, and that its cost in views and throughput is bounded in those scenarios.
-[Other attacks cost more](../docs/threat-model.md#known-limits). Many attacks are also
-run against an engine with a [seeded bug](score.md), where they must succeed.
+These bounds are not the worst case, which the [threat model](../threat-model.md#known-limits) describes.
+
+To show that the scenarios can do harm, ` + "`make seeded`" + ` also runs many attacks against an engine with a
+[seeded bug](score.md), where they must succeed. ` + "`make known`" + ` runs all scenarios in the [simulator](simulator.md)
+against the unmodified engine.
 
 ` + "```sh" + `
 twothirds list attacks                               # every attack, its source and its scenarios
@@ -45,7 +48,7 @@ func TestPage(t *testing.T) {
 	for _, a := range attack.All() {
 		name := fmt.Sprintf("%s %s (not tested: requires %s)", a.ID, a.Name, a.Waiting)
 		if len(a.Worlds) > 0 {
-			name = fmt.Sprintf("[%s](../adversary/attack/catalogue/%s.toml) %s", a.ID, a.Worlds[0].File, a.Name)
+			name = fmt.Sprintf("[%s](../../adversary/attack/catalogue/%s.toml) %s", a.ID, a.Worlds[0].File, a.Name)
 			if a.Waiting != "" {
 				name += " (partly tested: the rest requires " + a.Waiting + ")"
 			}
