@@ -1,4 +1,4 @@
-# The targets print themselves: make help. CI runs .ci/run, which is `make check`.
+# `make help` prints the headings (###) and the descriptions (##) of this file. CI runs .ci/run, which is `make check`.
 
 FUZZTIME ?= 10s
 SEEDS    ?= 1..10000
@@ -33,19 +33,42 @@ any = $(subst $() ,|,$(strip $1))
 test-long race known seeded misuse budgets cover verifier: export TWOTHIRDS_LONG := 1
 
 .PHONY: help
-help: ## print this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+help:
+	@awk -F ':.*## ' '/^### / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-.PHONY: check
-check: ## everything that CI does
-	.ci/run
+### While you work
 
 .PHONY: test
-test: ## all tests, with a sample of each long campaign
+test: ## after each change: the quick tests of the root module
 	go test ./...
 
+.PHONY: fmt
+fmt: $(TOOLS)/golangci-lint ## before a commit: format all Go files
+	$< fmt
+
+.PHONY: lint
+lint: golangci ## before a commit: run the linters and the project's own rules
+	go test ./internal/dev/lint
+
+.PHONY: golangci
+golangci: $(TOOLS)/golangci-lint ## after a finding of the linters: run only them, in every module
+	@status=0; for dir in $(MODULES); do \
+		echo "$$dir"; \
+		(cd "$$dir" && "$(CURDIR)/$<" run --config "$(CURDIR)/.golangci.yml" ./...) || status=1; \
+	done; exit $$status
+
+.PHONY: generate
+generate: ## after a change of proto/: regenerate the Go code
+	go generate ./...
+
+### Before a pull request
+
+.PHONY: check
+check: ## for the whole verdict: everything that CI runs
+	.ci/run
+
 .PHONY: test-long
-test-long: ## all tests, with the long campaigns in full
+test-long: ## after a change across packages: all tests of the root module, with the campaigns in full
 	go test ./...
 
 # The race detector runs on every package of every module, except for those that match one of these patterns.
@@ -65,37 +88,58 @@ RACE_SLOW += benchmarks/compare(/.*)? internal/dev/heavytests(/.*)? examples/reg
 RACE_SLOW += benchmarks/cluster
 
 # $(call race,GREP,PATTERNS) tests the packages of each module that a grep command selects. The race detector makes
-# tests five times slower, so they run with -short and a sample of each campaign. By default it also delays the exit of
-# each process by a second, and the tests of the command start dozens.
+# tests five times slower, so they run with -short and a sample of each campaign. The flag -run includes the slow tests.
+# By default the detector delays the exit of each process by a second, and the tests of the command start dozens.
 race race-slow: export GORACE ?= atexit_sleep_ms=50
 race = status=0; for dir in $(MODULES); do \
 	all=$$(go list -C $$dir -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...) || exit; \
 	selected=$$($1 -E '/twothirds/($(call any,$2))$$' <<<"$$all"); \
-	[ -z "$$selected" ] || TWOTHIRDS_LONG= go test -C $$dir -race -short -timeout 20m $$selected || status=1; \
+	[ -z "$$selected" ] || TWOTHIRDS_LONG= go test -C $$dir -race -short -run . -timeout 20m $$selected || status=1; \
 done; exit $$status
 
 .PHONY: race
-race: ## the short tests of every module under the race detector, except RACE_NEVER and RACE_SLOW
+race: ## after a change of goroutines or locks: the race detector, in every module
 	@$(call race,grep -v,$(RACE_NEVER) $(RACE_SLOW))
 	go test -race -run Campaign ./adversary/sim $(SOME_RAN)
 
-.PHONY: race-slow
-race-slow: ## the packages of RACE_SLOW under the race detector
-	@$(call race,grep,$(RACE_SLOW))
+.PHONY: released
+released: ## after a change of an API or a format: compatibility with each release
+	.ci/released
+
+.PHONY: verifier
+verifier: ## after a change of proofs: test the TypeScript verifier; ARGS="-mutations 20000"
+	go test ./cert -run 'Vectors|JavaScript' $(ARGS) $(SOME_RAN)
+	go test -C internal/dev/heavytests -run VerifierInABrowser . $(SOME_RAN)
+
+.PHONY: fuzz
+fuzz: ## after a change of a parser: run each fuzz target for FUZZTIME (10s)
+	@git grep -oE '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' ':!tools' ':!benchmarks/compare' | \
+	while IFS=: read -r file target; do \
+		echo "--- $${target#func } in $$(dirname $$file)"; \
+		go test -C $$(dirname $$file) -run '^$$' -fuzz "^$${target#func }$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x . || exit 1; \
+	done
+
+.PHONY: cover
+cover: ## to find untested code: write coverage.html
+	go test -coverpkg ./... -coverprofile coverage.out ./...
+	go tool cover -html coverage.out -o coverage.html
+	go tool cover -func coverage.out | tail -n 1
+
+### After a change of the protocol
 
 .PHONY: adversary
-adversary: ## the targets seeds, known and seeded, and the time that they took
+adversary: ## always: the next three targets
 	@$(MAKE) --no-print-directory seeds known seeded && echo "the adversary took $$SECONDS s on $$(nproc) cores"
 
 .PHONY: seeds
-seeds: ## simulate SEEDS (1..10000), which must reach every rare state
+seeds: ## to find new failures: simulate SEEDS (1..10000), which must reach every rare state
 	go run ./cmd/twothirds hunt --seeds $(SEEDS) | awk '{ print } /^never reached/ { missed = 1 } END { exit missed }'
 
 # The tests of known scenarios: each attack, each run that once failed, and a crash after each effect.
 KNOWN := TestHonestEngine|TestReplays|TestSweep
 
 .PHONY: known
-known: ## simulate known attacks, saved failures and crash points (a part of test-long)
+known: ## to find old failures: simulate known attacks, saved failures and crash points
 	go test -run '^($(KNOWN))$$' ./adversary/attack ./adversary/sim $(SOME_RAN)
 
 # The test files that only the build with the seeded bugs contains, their packages and their tests.
@@ -104,78 +148,53 @@ SEEDED_PACKAGES = $(sort $(dir $(SEEDED_FILES:%=./%)))
 SEEDED_TESTS    = $(sort $(shell grep -hoE '^func Test[A-Za-z0-9_]+' $(SEEDED_FILES) | cut -d ' ' -f 2))
 
 .PHONY: seeded
-seeded: ## all tests that need the seeded bugs; the simulator must find the easy ones, and raise no false alarm
+seeded: ## to test the tests: they must find the easy seeded bugs, and raise no false alarm
 	$(SEEDED) test -run '^($(call any,$(SEEDED_TESTS)))$$' $(SEEDED_PACKAGES) $(SOME_RAN)
 	$(SEEDED) run ./cmd/twothirds score --quick --class E
 	$(SEEDED) run ./cmd/twothirds score --quick --bugs none
 
-.PHONY: misuse
-misuse: ## check that each typical application bug is found in 20 runs of adversary.Check
-	go test ./adversary/misuse -run Table -v -runs 20 -timeout 2h
+.PHONY: sim
+sim: ## if you have time to spare: search for bugs by simulation for SIMTIME (60s)
+	go run ./cmd/twothirds hunt --for $(SIMTIME)
 
-.PHONY: verifier
-verifier: ## lint and test the TypeScript verifier, against package cert and in Chromium; ARGS="-mutations 20000"
-	go test ./cert -run 'Vectors|JavaScript' $(ARGS) $(SOME_RAN)
-	go test -C internal/dev/heavytests -run VerifierInABrowser . $(SOME_RAN)
+.PHONY: exhaust
+exhaust: ## for a rule of safety: explore every execution of a small cluster
+	go run ./cmd/twothirds exhaust
 
-.PHONY: released
-released: ## compatibility with each release: API, example programs, stored data, backups, mixed clusters
-	.ci/released
+.PHONY: mutate
+mutate: ## for a new condition: remove it, and check that a test notices; ARGS="-match Core.adopt -v"
+	go run ./internal/bug/mutate $(ARGS)
 
-.PHONY: release
-release: race-slow ## the tests that CI has no time for, and then the target archives
-	@$(MAKE) --no-print-directory archives
+.PHONY: loads
+loads: SEEDS = 1..200
+loads: ## for timers or flow control: simulate random loads for SEEDS (1..200); ARGS=-whole ends no run early
+	GOGC=400 go test ./benchmarks/virtual -run RandomLoads -v -count 1 -timeout 0 -loads $(SEEDS) $(ARGS) | grep -v '^=== '
 
-.PHONY: archives
-archives: ## build archives and SHA256SUMS in dist/ for SYSTEMS, stamped with VERSION (git describe)
-	go run ./internal/dev/release -version '$(VERSION)' $(ARGS) $(SYSTEMS)
+### After a change of storage or recovery
 
 .PHONY: crash
-crash: ## real replicas under load through ROUNDS (33) of FAULTS (crash,power,break); power needs root
+crash: ## for the log: real replicas through ROUNDS (33) of FAULTS (crash,power,break); power needs root
 	go run ./cmd/twothirds chaos --faults $(FAULTS) --rounds $(ROUNDS) --seed $(SEED) $(ARGS)
 
 .PHONY: large-state
-large-state: ## the life of a cluster with more state than memory; needs root and 30 GB; ARGS="-state 800 -memory 384"
+large-state: ## for package state: more state than memory; needs root and 30 GB; ARGS="-state 800 -memory 384"
 	MALLOC_ARENA_MAX=1 go test ./internal/dev/largestate -run Life -v -count 1 -timeout 0 -state 800 -rounds 3 -scatter $(ARGS)
 
 .PHONY: abci-crash
 abci-crash: KILLS = 50
-abci-crash: ## CometBFT's applications, tests and tools on real replicas, with KILLS (50) kill -9 cycles under load
+abci-crash: ## for the ABCI adapter: CometBFT's applications and tools, with KILLS (50) kills under load
 	TWOTHIRDS_LONG=1 go test -C abci ./internal/acceptance -v -count 1 -timeout 2h -kills $(KILLS) -rate 2000 -seed $(SEED)
 
-.PHONY: compare
-compare: $(if $(ARGS),,compare-etcd) ## benchmark beside etcd, CometBFT and the Raft library; ARGS="--rounds 3" or ARGS=--kvstore omits etcd
-	go run -C benchmarks/compare . $(ARGS)
-
-.PHONY: compare-etcd
-compare-etcd: ## benchmark a key-value store beside the etcd of the PATH or of .conda, in turns; ARGS="--loads 16x1"
-	PATH="$$PATH:$(CURDIR)/.conda/bin" go run -C benchmarks/compare ./servers $(ARGS)
-
-.PHONY: loads
-loads: SEEDS = 1..200
-loads: ## random loads on the simulated benchmark, for SEEDS (1..200); ARGS=-whole ends no run early
-	GOGC=400 go test ./benchmarks/virtual -run RandomLoads -v -count 1 -timeout 0 -loads $(SEEDS) $(ARGS) | grep -v '^=== '
-
-.PHONY: probe
-probe: ## benchmark beside a fixed baseline program, in turns; ARGS="-rounds 9 -for 5s"
-	go run ./benchmarks/probe $(ARGS)
-
-.PHONY: budgets
-budgets: ## lower the budgets of benchmarks/budget to the current costs
-	go test ./benchmarks/budget -run Budget -rewrite
-
-.PHONY: sim
-sim: ## search for bugs by simulation for SIMTIME (60s)
-	go run ./cmd/twothirds hunt --for $(SIMTIME)
+### After a change of the adversary
 
 .PHONY: score
-score: ## check that the easy seeded bugs and a sample of the others are found
+score: ## for the simulator: check that it finds the easy seeded bugs and a sample of the others
 	$(SEEDED) run ./cmd/twothirds score --quick
 
 SCORE = $(SEEDED) run ./cmd/twothirds score --missing --add docs/score.json
 
 .PHONY: score-full
-score-full: ## search for each seeded bug that docs/score.json does not list as found, with growing budgets
+score-full: ## for new seeded bugs: search for each one that docs/score.json does not list as found
 	-$(SCORE) --first-kill --cpu 500ms --strategies medley,logs,levels,clients,features >/dev/null
 	-$(SCORE) --first-kill --cpu 1s --strategies watches,homes,plans,dispersal,budgets >/dev/null
 	-$(SCORE) --first-kill --cpu 30s --strategies attacks >/dev/null
@@ -183,55 +202,50 @@ score-full: ## search for each seeded bug that docs/score.json does not list as 
 	-$(SCORE) --first-kill --cpu 30s --strategies goals,dispersal,budgets,reads,features,states,levels,medley >/dev/null
 	$(SCORE) --bugs none --cpu 5s --worlds 100000 --doc docs/internals/score.md >/dev/null
 
-.PHONY: mutate
-mutate: ## remove each condition of a safety rule, and check that a test notices; ARGS="-match Core.adopt -v"
-	go run ./internal/bug/mutate $(ARGS)
-
 .PHONY: figures
-figures: ## print the speed of the simulator and the figures of docs/score.json
+figures: ## for the manual: print the speed of the simulator and the figures of docs/score.json
 	go run ./cmd/twothirds score figures
 
-.PHONY: exhaust
-exhaust: ## explore every execution of a small cluster
-	go run ./cmd/twothirds exhaust
+.PHONY: misuse
+misuse: ## for adversary.Check: check that it finds each typical application bug in 20 runs
+	go test ./adversary/misuse -run Table -v -runs 20 -timeout 2h
 
-.PHONY: fuzz
-fuzz: ## run each fuzz target for FUZZTIME (10s)
-	@git grep -oE '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' ':!tools' ':!benchmarks/compare' | \
-	while IFS=: read -r file target; do \
-		echo "--- $${target#func } in $$(dirname $$file)"; \
-		go test -C $$(dirname $$file) -run '^$$' -fuzz "^$${target#func }$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x . || exit 1; \
-	done
+### To measure
 
 .PHONY: bench
-bench: $(TOOLS)/benchstat ## run the benchmarks COUNT (6) times and summarise them
+bench: $(TOOLS)/benchstat ## before and after an optimization: run the Go benchmarks COUNT (6) times
 	go test -run '^$$' -bench . -benchmem -count $(COUNT) ./... | tee bench.txt
 	$< bench.txt
 
-.PHONY: generate
-generate: ## regenerate what is generated from proto/
-	go generate ./...
+.PHONY: budgets
+budgets: ## after an optimization: lower the budgets of benchmarks/budget to the current costs
+	go test ./benchmarks/budget -run Budget -rewrite
 
-.PHONY: lint
-lint: golangci ## run the linters and the project's own rules
-	go test ./internal/dev/lint
+.PHONY: probe
+probe: ## on a noisy machine: benchmark beside a fixed baseline program; ARGS="-rounds 9 -for 5s"
+	go run ./benchmarks/probe $(ARGS)
 
-.PHONY: golangci
-golangci: $(TOOLS)/golangci-lint ## run only the linters, in every module
-	@status=0; for dir in $(MODULES); do \
-		echo "$$dir"; \
-		(cd "$$dir" && "$(CURDIR)/$<" run --config "$(CURDIR)/.golangci.yml" ./...) || status=1; \
-	done; exit $$status
+.PHONY: compare
+compare: $(if $(ARGS),,compare-etcd) ## for the manual: benchmark beside etcd, CometBFT and the Raft library; any ARGS omit the etcd server
+	go run -C benchmarks/compare . $(ARGS)
 
-.PHONY: cover
-cover: ## coverage of all tests, in total and as coverage.html
-	go test -coverpkg ./... -coverprofile coverage.out ./...
-	go tool cover -html coverage.out -o coverage.html
-	go tool cover -func coverage.out | tail -n 1
+.PHONY: compare-etcd
+compare-etcd: ## for the README: benchmark beside the etcd of the PATH or of .conda; ARGS="--loads 16x1"
+	PATH="$$PATH:$(CURDIR)/.conda/bin" go run -C benchmarks/compare ./servers $(ARGS)
 
-.PHONY: fmt
-fmt: $(TOOLS)/golangci-lint ## format all Go files
-	$< fmt
+### To release
+
+.PHONY: release
+release: race-slow ## for each release: the next two targets
+	@$(MAKE) --no-print-directory archives
+
+.PHONY: race-slow
+race-slow: ## to cover what CI has no time for: the race detector on the packages of RACE_SLOW
+	@$(call race,grep,$(RACE_SLOW))
+
+.PHONY: archives
+archives: ## to ship: build archives and SHA256SUMS in dist/ for SYSTEMS, stamped with VERSION (git describe)
+	go run ./internal/dev/release -version '$(VERSION)' $(ARGS) $(SYSTEMS)
 
 # Builds a tool of tools/go.mod, such as $(TOOLS)/benchstat, and removes the tools of other versions.
 $(TOOLS)/%: tools/go.mod tools/go.sum

@@ -1,9 +1,10 @@
-// Package longtest keeps long campaigns out of a plain "go test". They run if the environment variable TWOTHIRDS_LONG
-// is 1, as it is in "make test-long" and in CI. An environment variable is used because "go test ./..." fails for a
-// flag that some package does not define.
+// Package longtest keeps long campaigns and slow tests out of a plain "go test". They run if the environment variable
+// TWOTHIRDS_LONG is 1, as it is in "make test-long" and in CI. An environment variable is used because "go test ./..."
+// fails for a flag that some package does not define.
 package longtest
 
 import (
+	"flag"
 	"os"
 	"testing"
 )
@@ -16,6 +17,16 @@ func Only(t testing.TB) {
 	t.Helper()
 	if !Enabled() {
 		t.Skip("a long campaign: set TWOTHIRDS_LONG=1 to run it")
+	}
+}
+
+// Slow skips the test unless long campaigns run or the flag -run selects it. Unlike [Only], it therefore leaves the
+// test to "make race" and "make mutate", which pass that flag.
+func Slow(t testing.TB) {
+	t.Helper()
+	selected := flag.Lookup("test.run").Value.String() != ""
+	if !Enabled() && !selected {
+		t.Skip("a slow test: select it with -run, or set TWOTHIRDS_LONG=1")
 	}
 }
 
