@@ -1,5 +1,5 @@
 # Linters that find bugs or keep the documentation honest; taste is left to gofmt
-# and to review. House rules with reasons of their own are tests in internal/dev/lint.
+# and to review. The project's own rules are tests in internal/dev/lint.
 version: "2"
 
 run:

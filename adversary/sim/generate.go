@@ -119,22 +119,7 @@ func Generate(src Source, o Options) Scenario {
 		g.mayFail[0], g.mayFail[i] = 0, g.mayFail[0]
 	}
 	g.chooseFailing()
-	weather := map[string]bool{}
-	for i, x := range groupChances {
-		weather[x.group] = chance(split(src, 10, uint64(i)), x.group, x.percent)
-	}
-	for i := range toleratedFaults {
-		k := &toleratedFaults[i]
-		g.src = split(src, 11, uint64(i))
-		on := chance(g.src, k.Name, k.percent) && weather[k.Group]
-		if len(o.Only) > 0 {
-			on = k.in(o.Only)
-		}
-		on = on || k.in(o.With)
-		if on && !k.in(o.Without) {
-			k.add(&g)
-		}
-	}
+	g.addToleratedFaults(src)
 	for i, r := range g.mayFail[:g.f] {
 		if g.s.mistakenAlone(r) {
 			continue // it already counts as one of the f replicas
@@ -164,6 +149,26 @@ func Generate(src Source, o Options) Scenario {
 	g.useNewestLevel(split(src, 45))
 	g.s.Links.InOrder, g.s.Seed = !g.reorder, seed
 	return g.s
+}
+
+// addToleratedFaults draws the groups of faults that the scenario may have, and then the kinds within them.
+func (g *gen) addToleratedFaults(src Source) {
+	groups := map[string]bool{}
+	for i, x := range groupChances {
+		groups[x.group] = chance(split(src, 10, uint64(i)), x.group, x.percent)
+	}
+	for i := range toleratedFaults {
+		k := &toleratedFaults[i]
+		g.src = split(src, 11, uint64(i))
+		on := chance(g.src, k.Name, k.percent) && groups[k.Group]
+		if len(g.o.Only) > 0 {
+			on = k.in(g.o.Only)
+		}
+		on = on || k.in(g.o.With)
+		if on && !k.in(g.o.Without) {
+			k.add(g)
+		}
+	}
 }
 
 // drawTerm gives most runs the shortest term, because few last for more than a few seconds. No run with a Byzantine

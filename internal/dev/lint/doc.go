@@ -1,29 +1,34 @@
-// Package lint holds the rules of this house as ordinary Go tests, one file a rule: the file says what the rule is and
-// why, checks the tree, and proves on planted code that it would notice.
+// Package lint checks the project's own rules, as ordinary Go tests. Each file states one rule and its reason, checks
+// the files that git tracks, and shows on planted code that it would notice a violation.
 //
-//	imports    each edge between rooms is in a table, with its reason
-//	pure       the protocol has no goroutine, channel, lock, clock or I/O
-//	driver     the replica and its simulators drive the core through one package
-//	processes  one package starts and supervises replica processes
-//	order      no map's order reaches an output of the protocol
-//	exported   every exported symbol has a doc comment
-//	audience   a package comment says if applications do not need the package
-//	walltime   time comes from package clock
-//	modules    dependencies that must not move by accident
-//	size       files and functions that are read at a sitting
-//	spec       each rule of docs/protocol/spec.md and docs/protocol/policy.md is cited by code and by a test
-//	rule       prints a rule with the code, the tests and the seeded bugs that it has
-//	links      links between pages, and pages that code names, lead somewhere
-//	manual     lists in the manual agree with the code and with the releases
-//	words      what no tracked file may contain
-//	wrap       comments wrap at one width
-//	generated  generated code is what its generator makes of proto/
+//	layers        a package imports only its own layer and lower ones
+//	thirdparty    each third-party module stays in the packages that need it
+//	pebble        only programs that import package state download Pebble
+//	adapter       the ABCI adapter uses only the public API
+//	modules       certain dependencies do not change by accident
+//	pure          the protocol has no goroutine, channel, lock, clock or I/O
+//	order         the order of a map never reaches an output of the protocol
+//	walltime      time comes from package clock
+//	driver        the replica and its simulators drive the core through one package
+//	processes     one package starts and supervises replica processes
+//	durable       files are replaced through package durable
+//	steps         the header of an if or a switch hides no separate step
+//	size          files and functions are short
+//	exported      every exported symbol has a doc comment
+//	audience      a package comment says first what the package does
+//	wrap          comments wrap at one width
+//	words         a note about unfinished work has a reference
+//	generated     generated code matches proto/
+//	spec          code and tests cite each rule of the specification and the policy
+//	rule          prints one of those rules with its code, tests and seeded bugs
+//	links         links between pages, and pages that code names, resolve
+//	manual        lists in the manual agree with the code and with the releases
+//	failuremodes  each documented failure mode has a test and a negative control
 //
-// A rule applies to every file that git tracks. Three rules have a ratchet: a text file of today's exceptions, one a
-// line, with a count and a reason. An exception that grows fails; so does one that is no longer needed, so that the
-// file only ever shrinks:
+// The rules size, spec and walltime each have a text file of exceptions, with a count and a reason on each line. The
+// test fails if the tree needs more than that count, or less. This command lowers the counts to what the tree needs:
 //
 //	go test ./internal/dev/lint -shrink
 //
-// lowers all ratchets to what the tree needs. To add an exception, edit the file and give the reason behind a "#".
+// To add an exception, edit the file and give the reason after a "#".
 package lint

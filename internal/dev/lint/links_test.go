@@ -12,7 +12,7 @@ import (
 )
 
 // The rule: a link from one page to another leads somewhere, to the heading too; a page that code names is there, and
-// so is a folder or file that a page names.
+// so is a directory or file that a page names.
 
 var (
 	fenced   = regexp.MustCompile("(?ms)^```.*?^```")
@@ -38,7 +38,7 @@ func checkLinks(f *file, all []*file) (found []finding) {
 		line := 1 + strings.Count(string(f.src[:strings.Index(string(f.src), target)]), "\n")
 		found = append(found, finding{token.Position{Filename: f.path, Line: line}, target + " leads nowhere"})
 	}
-	find := func(name string) *file { // a folder is there if a file in it is
+	find := func(name string) *file { // a directory is there if a file in it is
 		i := slices.IndexFunc(all, func(o *file) bool { return inside(o.path, name) || name == "." })
 		if i < 0 {
 			return nil
@@ -88,10 +88,10 @@ func TestLinksNotice(t *testing.T) {
 	for text, bad := range map[string]bool{
 		"[a](a.md) [b](../docs/a.md#a-page-one-two) [c](../pbft)": false,
 		"[a](https://example.org/a#b) `docs/a.md`":                false,
-		"[a](b.md)":            true,
-		"[a](a.md#no-heading)": true,
-		"[a](#here)":           true,
-		"[a](../pbft/cor)":     true,
+		"[a](b.md)":                     true,
+		"[a](a.md#no-heading)":          true,
+		"[a](#here)":                    true,
+		"[a](../pbft/cor)":              true,
 		"as docs/protocol/spec.md says": true,
 		"see `pbft/core`, `pbft/core/a.go`, `pbft/core.TestA`": false,
 		"see `pbft/core/b.go`":                                 true,

@@ -6,16 +6,18 @@ import (
 	"go/importer"
 	"go/types"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-// The rule: Go deliberately shuffles maps, so a range over one in the pure rooms says in a comment "// order: ..." on
+// The rule: Go deliberately shuffles maps, so a range over one in a pure package says in a comment "// order: ..." on
 // its line, or on the line before, why that order cannot reach an output. Sorting the keys first needs no comment.
 
 // checkOrder returns the ranges over maps in f, and the calls that do the same, which do not say why their order is
@@ -130,17 +132,15 @@ func TestOrder(t *testing.T) {
 			pkgs[f.dir()] = append(pkgs[f.dir()], f)
 		}
 	}
-	var rooms, targets []string
-	for _, room := range purePackages {
-		if pkgs[room] != nil {
-			rooms = append(rooms, room)
-			targets = append(targets, "./"+room)
-		}
+	dirs := slices.Sorted(maps.Keys(pkgs))
+	var targets []string
+	for _, dir := range dirs {
+		targets = append(targets, "./"+dir)
 	}
 	compiled := exports(t, targets...)
-	for _, room := range rooms {
-		info := check(t, pkgs[room], compiled)
-		for _, f := range pkgs[room] {
+	for _, dir := range dirs {
+		info := check(t, pkgs[dir], compiled)
+		for _, f := range pkgs[dir] {
 			report(t, checkOrder(f, info))
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // The rule: time is asked of package clock (spec T6), so that simulation can hold it, and tests wait for conditions,
-// not for time to pass. walltime.txt counts the places that do otherwise, by folder.
+// not for time to pass. walltime.txt counts the places that do otherwise, by directory.
 
 // tellers may ask the machine's clock as often as they like.
 var tellers = map[string]string{

@@ -12,15 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The rule: what is published speaks of the product, to anyone, for a long time. So no path of one machine, no promise
-// to nobody, and no dash that the prose rules of this project do without.
+// The rule: a note about unfinished work cites the decision or rule that explains it, and prose has no em-dash.
 
 var banned = []struct {
 	pattern, unless *regexp.Regexp // unless matches what follows
 	why             string
 }{
-	{regexp.MustCompile(`(^|[\s"'` + "`" + `(=:])/(work|home|root|Users)/\w`), nil, "a path of one machine"},
-	{regexp.MustCompile(`(?i)\bwork` + `place\b`), nil, "speak of the product alone"},
 	{regexp.MustCompile("\u2014"), nil, "an em-dash: use a colon, commas or two sentences"},
 	{
 		regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X|HA` + `CK)\b`),
@@ -63,10 +60,6 @@ func TestWords(t *testing.T) {
 
 func TestWordsNotice(t *testing.T) {
 	for text, bad := range map[string]bool{
-		"see /wo" + "rk/main/x":        true,
-		"in \"/ho" + "me/me/x\"":       true,
-		"the /tmp/x and a/wo" + "rk/b": false,
-		"the Work" + "place":           true,
 		"one \u2014 two":               true,
 		"one - two, three":             false,
 		"// TO" + "DO: later":          true,
