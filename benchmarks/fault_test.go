@@ -127,6 +127,27 @@ func TestBurstAtAChosenTime(t *testing.T) {
 	require.InEpsilon(t, 500, r.Fault.After, 0.1)
 }
 
+// flawless is a system that cannot make a replica fail.
+type flawless struct{ *fake }
+
+func (flawless) Launch(_ context.Context, how benchmarks.Failure) error {
+	if how != "" {
+		return fmt.Errorf("cannot inject %s", how)
+	}
+	return nil
+}
+
+func TestBurstNeedsNoFailureOfAReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		system := flawless{&fake{seen: map[uint64]bool{}}}
+		load := benchmarks.Load{Clients: 1, Outstanding: 8, Rate: 50, For: 3 * time.Second, Fault: "burst"}
+
+		_, err := benchmarks.Run(t.Context(), system, load)
+
+		require.NoError(t, err)
+	})
+}
+
 func TestInvalidFaultTimes(t *testing.T) {
 	for _, c := range []struct {
 		fault      string

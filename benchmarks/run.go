@@ -59,7 +59,7 @@ func (r *run) launch(ctx context.Context) error {
 		return nil
 	}
 	var how Failure
-	if r.inject != nil {
+	if r.inject != nil && r.inject.fault.how != burst {
 		how = r.inject.fault.how
 	}
 	err := s.Launch(ctx, how)

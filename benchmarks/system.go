@@ -123,7 +123,7 @@ type Replacing interface {
 
 // launching is a System that Run starts once it has accepted the load.
 type launching interface {
-	// Launch starts the replicas, unless it cannot produce the failure, which is "" for a load without a fault.
+	// Launch starts the replicas, unless it cannot produce the failure, which is "" if no replica is to fail.
 	Launch(ctx context.Context, how Failure) error
 }
 
