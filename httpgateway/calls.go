@@ -75,7 +75,7 @@ func (x *exchange) operation() *problem {
 	if keys := x.r.Header.Values("Idempotency-Key"); len(keys) > 0 {
 		match := keySyntax.FindStringSubmatch(keys[0])
 		if match == nil || len(keys) > 1 {
-			return badRequest.with("send one Idempotency-Key of 1 to 255 printable ASCII characters, such as a UUID")
+			return badRequest.with("send one Idempotency-Key of 1 to 255 printable ASCII characters other than quotation marks, such as a UUID")
 		}
 		op.key = &reservation{
 			key:     sha256.Sum256([]byte(match[1])),

@@ -35,7 +35,8 @@ type Config struct {
 	AdmitWatcher func(v *View, client message.PublicKey) error
 	// Expire is called once for each deadline that the agreed time has reached, at the end of a block. The calls are in
 	// the order of the times, and then of setting. It has the limits of an operation. If it returns an error, that is
-	// logged and its writes are discarded, and the deadline does not come again. Only deadlines need it.
+	// logged and its writes since the last Keep are discarded, and the deadline does not come again. Only deadlines
+	// need it.
 	Expire func(tx *Tx, name string) error
 	// Migrate is called at the beginning of block 1, where it can write the initial state, and of the first block of
 	// each later version. It has the limits of an operation. A replica also calls it and discards the writes, and

@@ -9,8 +9,8 @@ type Oracle struct {
 	How  string // when it is checked
 }
 
-// Oracles lists the built-in invariants. docs/testing.md uses the same IDs. Add application-specific invariants, such
-// as I14, with [WithInvariant].
+// Oracles lists the built-in invariants. docs/internals/simulator.md uses the same IDs. Add application-specific
+// invariants, such as I14, with [WithInvariant].
 func Oracles() []Oracle { return slices.Clone(oracles) }
 
 var oracles = []Oracle{

@@ -222,7 +222,7 @@ func parseSeeds(t *testing.T, list string) (seeds []uint64) {
 }
 
 // Whatever its size, links and load, a cluster fills its links, and does so again soon after a disturbance.
-// docs/testing.md describes the campaign.
+// docs/internals/simulator.md describes the campaign.
 func TestRandomLoads(t *testing.T) {
 	seeds := parseSeeds(t, *loadSeeds)
 	var mu sync.Mutex

@@ -18,10 +18,10 @@ scrape_configs:
     # scheme: https
     # tls_config: {ca_file: ca.pem, cert_file: prometheus.pem, key_file: prometheus-key.pem}
 
-  # With admin = "127.0.0.1:7380" in gateway.toml:
+  # With admin = "127.0.0.1:7381" in gateway.toml:
   # - job_name: twothirds-gateway
   #   static_configs:
-  #     - targets: [127.0.0.1:7380]
+  #     - targets: [127.0.0.1:7381]
 
   # An HTTP gateway serves its metrics at its only address:
   # - job_name: twothirds-http

@@ -88,8 +88,8 @@ type CheckpointBody struct {
 	State        Digest // of the application
 	Clients      Digest // of the session table (spec X1)
 	Members      Digest // of the epoch, or of the next one at its last block (spec G6)
-	Reputation   Digest // of the interval after next (spec V7)
-	SnapshotSeq  Seq    // newest snapshot due, 0 if none (spec C3)
+	Reputation   Digest // its last eight bytes hold the recovery generation; see Again
+	SnapshotSeq  Seq    // unused, as is SnapshotRoot: snapshots have their own certificates (spec C3)
 	SnapshotRoot Digest
 }
 

@@ -1,5 +1,6 @@
-// Package wal implements storage.Log as a write-ahead log in a directory (spec N7, R1, R2, R3). Package twothirds opens
-// the log that the configuration file names. A program that calls pbft.Start itself opens one like this:
+// Package wal implements storage.Log as a write-ahead log in a directory (spec N7, R1, R2, R3). It also stores the
+// snapshot files, and keeps disk space in reserve for the log. Package twothirds opens the log that the configuration
+// file names. A program that calls pbft.Start itself opens one like this:
 //
 //	log, err := wal.Open(dir, wal.Options{})
 //	if errors.Is(err, storage.ErrNotExist) && bootstrapping {

@@ -27,7 +27,7 @@ type File struct {
 	OpBytes       int    `toml:"op_bytes,omitzero" default:"65536" comment:"maximum size of an operation"`
 	BlockBytes    int    `toml:"block_bytes,omitzero" default:"1048576" comment:"maximum size of a block"`
 	Sessions      int    `toml:"sessions,omitzero" default:"4096" comment:"maximum number of client sessions; a new session can evict an idle one"`
-	SessionWindow uint64 `toml:"session_window,omitzero" default:"1024" comment:"maximum number of operations in flight per session"`
+	SessionWindow uint64 `toml:"session_window,omitzero" default:"1024" comment:"maximum number of requests in flight per session"`
 	ReplyBytes    int    `toml:"reply_bytes,omitzero" default:"67108864" comment:"size of the cache of results for retransmitted requests"`
 
 	InitialData string `toml:"initial_data,omitempty" comment:"for the application; it cannot change"`

@@ -71,7 +71,7 @@ func (r *runner) restart(id int, args ...string) error {
 	return r.start([]int{id}, args...)
 }
 
-// roll is one step of a rolling restart, as docs/operations.md prescribes it.
+// roll is one step of a rolling restart, as docs/upgrading.md prescribes it.
 func (r *runner) roll(id int) error {
 	if err := r.awaitReady(r.seats); err != nil {
 		return err

@@ -1,6 +1,6 @@
 // Package plan splits a membership change into the consecutive steps that lead to the desired members. There are at
 // most three, because members enter and leave as observers (spec G2): one adds the new members, one sets the powers,
-// and one removes the former voters. The package does no I/O.
+// and one removes the former voters. It also describes each step in words, for those who sign it. It does no I/O.
 //
 //	p := plan.New(history)
 //	err := p.Replace(3, message.Member{ID: p.NextID(), Key: key, Address: "10.0.0.5:7600"})

@@ -38,7 +38,7 @@ func (f *Facts) AddCluster(c *setup.Cluster) error {
 		return err
 	}
 	limits = session.New(limits).Config()
-	f.Add("sessions", "%d, with up to %d operations in flight in each", limits.Sessions, limits.Window)
+	f.Add("sessions", "%d, with up to %d requests in flight in each", limits.Sessions, limits.Window)
 	f.Add("initial level", "%d", g.Level)
 	f.Add("known epoch", "%d", members.Epoch())
 	f.Add("members", "%s", Tolerance(members))

@@ -42,7 +42,7 @@ counts as one of the f faulty replicas. A replica whose log is intact refuses --
 
 Exit status 75 means that a later start may succeed, for example because the address is not up yet.
 
-See docs/deployment.md for deployment, docs/operations.md for upgrades and recovery, and docs/members.md for
+See docs/deployment.md for deployment, docs/upgrading.md for upgrades, docs/recovery.md for failures, and docs/members.md for
 changes of members.`
 
 // nodeFlags are the flags of the command that runs a replica.

@@ -1,5 +1,5 @@
-// Package links holds the code that all transports share: the table of peers, client admission, the bounded send queues
-// and the counters of a link. It starts no goroutines.
+// Package links holds the code that all transports share: the table of peers, admission and eviction of clients, the
+// bounded send queues and the counters of a link. It starts no goroutines.
 package links
 
 import (
