@@ -21,8 +21,9 @@ import (
 //	}
 //
 // The program has the flags, logging, reloading on SIGHUP and exit statuses of `twothirds node`, and the subcommands
-// node, log, key and version, so the files in deploy/ work for it. With --dev it runs a single replica and needs no
-// files. Main also parses the flags that the program has declared with package flag, so do not call flag.Parse.
+// node, log, key and version, so the files in deploy/ work for it. Package state adds the subcommand state. With --dev
+// it runs a single replica and needs no files. Main also parses the flags that the program has declared with package
+// flag, so do not call flag.Parse.
 //
 // open returns a new Application that keeps all its state in memory or in dir. That directory is the log's path with
 // ".app" appended, unless --app-dir names another. Main calls open before each start, and restarts the replica as [Run]

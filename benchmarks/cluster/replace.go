@@ -20,7 +20,7 @@ const replaceLimit = 2 * time.Minute
 func (c *Cluster) CanReplace() error {
 	switch {
 	case c.places != nil || c.cfg.Delay > 0:
-		return errors.New("delays are emulated only between the first members; remove --regions and --delay")
+		return errors.New("links are emulated only between the first members; remove --regions, --bandwidth and --delay")
 	case c.cfg.Log == "recent":
 		return errors.New("a new member needs the old blocks; use --log wal or --log memory")
 	}

@@ -30,8 +30,13 @@ func Follow(t *testing.T, page []byte, running func(ctx context.Context, dir, co
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```\n(?:\n```text\n(.*?)```)?").FindAllStringSubmatch(withFreePorts(t, string(page)), -1)
 	require.NotEmpty(t, blocks)
 
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
+	// A guide may compile for minutes. It gets all of the test's time, except for what it takes to stop and report.
+	ctx := t.Context()
+	if deadline, ok := t.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-10*time.Second))
+		defer cancel()
+	}
 	dir := t.TempDir()
 	paste := startShell(ctx, t, dir, env)
 	for _, block := range blocks {
