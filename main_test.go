@@ -17,6 +17,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 )
 
@@ -27,6 +28,7 @@ const mainEnv = "TWOTHIRDS_TEST_MAIN"
 var sourceDir, _ = os.Getwd()
 
 func TestMainLinksNoAdversary(t *testing.T) {
+	longtest.Slow(t)
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-C", sourceDir, "-deps", "./examples/counter").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "twothirds/internal/server/cli\n")

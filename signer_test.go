@@ -26,6 +26,7 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/loopback"
 	"github.com/twothirds-bft/twothirds/internal/base/signing/signingtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/server/setup/setuptest"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -160,6 +161,7 @@ func untilSigned(t *testing.T, f func() error) {
 // A cluster works over TLS although all private keys are in another process, which is slow and sometimes fails. It
 // certifies a result, adds a member, and outlasts an outage of two signers (spec D4).
 func TestKeysInAnotherProcess(t *testing.T) {
+	longtest.Slow(t)
 	dir := filepath.Join(t.TempDir(), "net")
 	vault, signers := startVault(t, dir)
 	file := func(i int) string { return filepath.Join(dir, fmt.Sprint("replica", i), "node.toml") }

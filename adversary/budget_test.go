@@ -56,6 +56,7 @@ func withBudget() adversary.Scenario {
 }
 
 func TestBudgetRaisesNoFalseAlarm(t *testing.T) {
+	longtest.Slow(t)
 	begin := func() pbft.Application { return new(spender) }
 	t.Run("Check", func(t *testing.T) {
 		adversary.Check(t, adversary.ForApp(begin), adversary.Worlds(longtest.Pick(5, 30)))

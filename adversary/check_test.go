@@ -68,6 +68,7 @@ func (a *staleReads) Execute(b *pbft.Block) [][]byte {
 }
 
 func TestLinearizable(t *testing.T) {
+	longtest.Slow(t)
 	load := linear.Workload(3)
 	work := adversary.Workload(func(src adversary.Source) []byte { return load(src.Draw) })
 	adversary.Check(t, adversary.ForApp(linear.NewKV), work, adversary.Linearizable(linear.KVModel()), adversary.Worlds(longtest.Pick(5, 60)))
@@ -233,6 +234,7 @@ func inner(t *testing.T) {
 // Check reports the command that reruns the failing seed, and saves the shrunk scenario. The next run replays the saved
 // scenario first.
 func TestFailures(t *testing.T) {
+	longtest.Slow(t)
 	for test, want := range map[string]string{
 		"TestInnerInvariant": "first view at ", "TestInnerStale": "I14: ",
 	} {
@@ -262,6 +264,7 @@ func TestFailures(t *testing.T) {
 
 // The report of a bug in the application does not mention the protocol. It names the method and the operation.
 func TestFaultsOfApplications(t *testing.T) {
+	longtest.Slow(t)
 	for test, want := range map[string]string{
 		"TestInnerNondeterministic": `(?s)new replicas do not start in the same state\n.*sum.total +one replica: +\d`,
 		"TestInnerRare":             `(?s)Execute is not deterministic.*Execute +\S*check_test.go:\d+.*a replay did not reproduce it`,

@@ -13,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/examples/bank"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // draws takes the choices of a simulation run from a property test.
@@ -37,6 +38,7 @@ func TestRapid(t *testing.T) {
 
 // rapid finds a bug that needs a crash at the right time, and shrinks the run by shrinking its choices.
 func TestRapidShrinks(t *testing.T) {
+	longtest.Slow(t)
 	if testing.Short() {
 		t.Skip("rapid tries a fifth of the cases then, which is too few to find the bug")
 	}

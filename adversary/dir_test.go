@@ -150,6 +150,7 @@ type almostDurable struct{ sum }
 func (*almostDurable) Applied() uint64 { return 0 }
 
 func TestSummaryNamesAnInterfaceThatIsNearlyImplemented(t *testing.T) {
+	longtest.Slow(t)
 	if os.Getenv("TWOTHIRDS_INNER") != "" {
 		adversary.Check(t, adversary.ForApp(func() pbft.Application { return &almostDurable{} }), adversary.Worlds(1))
 		t.FailNow() // prints the log

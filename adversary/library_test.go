@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -146,6 +147,7 @@ func TestInnerLibrary(t *testing.T) {
 
 // A report names the method at fault first, lists confirmed steps, and accuses only fields that cause the failure.
 func TestReportsLeadToTheBug(t *testing.T) {
+	longtest.Slow(t)
 	const restart = `restart one replica: Snapshot, then Restore into a new instance`
 	for bug, x := range map[string]struct {
 		report string // without line breaks

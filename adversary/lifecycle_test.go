@@ -113,6 +113,7 @@ func TestInnerVerifier(t *testing.T) {
 }
 
 func TestVerifierIsComparedWithDigest(t *testing.T) {
+	longtest.Slow(t)
 	begin := func() *verifying { return &verifying{closing{census: new(census)}} }
 	adversary.Check(t, adversary.ForApp(begin), adversary.Workload(add), adversary.Worlds(1))
 	for _, bug := range []string{"disagrees with Digest", "rejects the snapshot"} {
@@ -147,6 +148,7 @@ func TestInnerClosing(t *testing.T) {
 }
 
 func TestApplicationsAreClosedAfterFailures(t *testing.T) {
+	longtest.Slow(t)
 	for bug, want := range map[string]string{
 		"none":          "a view was left",
 		"panics":        "Execute panics on",

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -22,6 +23,7 @@ func (a *headcount) Execute(b *pbft.Block) [][]byte {
 
 // Check sets Op.Members, with and without a cluster.
 func TestOperationsHaveMembers(t *testing.T) {
+	longtest.Slow(t)
 	adversary.Check(t, adversary.ForApp(func() *headcount { return &headcount{} }), adversary.Workload(add), adversary.Worlds(2))
 }
 
@@ -43,6 +45,7 @@ func (changesSeen) OnEvent(w *adversary.World, e adversary.Event) error {
 
 // By default, the members change in some runs.
 func TestMembersChangeByDefault(t *testing.T) {
+	longtest.Slow(t)
 	found := adversary.Search(adversary.Worlds(16), adversary.Holds(func() []adversary.Invariant { return []adversary.Invariant{changesSeen{}} }))
 	require.NotNil(t, found)
 	require.Equal(t, "epoch", found.Failure.Oracle)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary"
 	"github.com/twothirds-bft/twothirds/examples/seats"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -61,6 +62,7 @@ func TestInnerClosed(t *testing.T) { upgrade(t, release{newest: 1, closed: true}
 // A bug in a new release is found without a cluster if it shows in blocks that the old release also supports, and
 // otherwise in the simulation runs.
 func TestFaultsOfReleases(t *testing.T) {
+	longtest.Slow(t)
 	for test, want := range map[string]string{
 		"TestInnerHasty":  `(?s)a different (result|digest) than the old one in a block of version 0.*1\. version 0: `,
 		"TestInnerClosed": `(?s)the new program cannot restore a snapshot of the other one: this is of version 0`,

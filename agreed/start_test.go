@@ -22,6 +22,7 @@ import (
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup/offline"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -208,6 +209,7 @@ func (c *cluster) submit(t *testing.T, ends time.Time) {
 // A deadline from before a backup passes in the restored cluster, by the readings of its new members. Their first start
 // reproduces the certified state, which has the old members' readings (spec K7).
 func TestDeadlineSurvivesRestore(t *testing.T) {
+	longtest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		walls, save := []*wall{{}, {}, {}, {}}, offline.Config{Progress: t.Logf, Warn: t.Logf}
 		old := start(t, walls, 0, func(cfg *pbft.Config) {
@@ -252,6 +254,7 @@ func TestDeadlineSurvivesRestore(t *testing.T) {
 
 // An auction ends in an idle cluster, although one clock is hours off and another is unsynchronized (spec T7).
 func TestIdleCluster(t *testing.T) {
+	longtest.Slow(t)
 	for name, off := range map[string]time.Duration{"fast": 3 * time.Hour, "slow": -3 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -95,6 +96,7 @@ func (f *fleet) overtaken(load func()) (most int) {
 // A bulk load waits in the pool, where another client passes it. It costs the primary its view only if that falls eight
 // blocks behind the backups, and its successor then stays (spec B5).
 func TestBulkLoadDelaysOnlyItsClient(t *testing.T) {
+	longtest.Slow(t)
 	const cost = 200 * time.Microsecond
 	for name, c := range map[string]struct {
 		primary time.Duration
@@ -124,6 +126,7 @@ func TestBulkLoadDelaysOnlyItsClient(t *testing.T) {
 
 // An application that takes long for every block, however short, still gets long blocks (spec B5).
 func TestOverheadOfBlocksDoesNotShortenThem(t *testing.T) {
+	longtest.Slow(t)
 	slow := func(f *fleet) {
 		f.tune = func(cfg *pbft.Config) { cfg.Application = &laborer{overhead: 200 * time.Millisecond} }
 	}
@@ -136,6 +139,7 @@ func TestOverheadOfBlocksDoesNotShortenThem(t *testing.T) {
 
 // Backups do not depose a primary that holds their own requests, and Submit does not fail (spec B5, T1).
 func TestBacklogOfMembersCostsNoView(t *testing.T) {
+	longtest.Slow(t)
 	const cost = time.Millisecond
 	inOneFleet(t, laborers(cost, cost), func(t *testing.T, f *fleet) {
 		_, err := f.admin.Do(within(t, time.Hour), nil) // shows that a short block is quick

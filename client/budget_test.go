@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -38,6 +39,7 @@ func (a *spender) resultOf(count int) []byte { return fmt.Appendf(nil, "%0*d", a
 // Operations that do not fit are executed once each and get their results, whoever submits them, although the results
 // together are many times the reply cache (spec X14, X15).
 func TestPostponedOperationsAreExecutedOnce(t *testing.T) {
+	longtest.Slow(t)
 	for name, app := range map[string]spender{"long writes": {written: 3 << 20, result: 8}, "long results": {result: 10_000}} {
 		t.Run(name, func(t *testing.T) {
 			alter := func(f *fleet) {

@@ -63,6 +63,7 @@ func (y *tally) run(t *testing.T, cl *probe, operations int) {
 // A client runs through the replacement of all founders in one session, without an error or a timeout, and the genesis
 // verifies its proofs (spec G11, G13). Clients that start afterwards need one current address or the certificates.
 func TestClientOutlivesTheFounders(t *testing.T) {
+	longtest.Slow(t)
 	inFleet(t, func(t *testing.T, f *fleet) {
 		cl := f.dial(0, 1, 2, 3)
 		var y tally
@@ -122,6 +123,7 @@ func lateClients(t *testing.T, f *fleet) {
 // The founders have lost their power, and a client missed that or knows only one of them. An empty address keeps the
 // configured one (spec G11).
 func TestStaleClients(t *testing.T) {
+	longtest.Slow(t)
 	inFleet(t, func(t *testing.T, f *fleet) {
 		deaf, hidden := f.dial(0, 1, 2, 3), f.dialWith(hideSetMembers, 0, 1, 2, 3)
 		deaf.works(t)
@@ -201,6 +203,7 @@ func TestProofFromBeforeAChange(t *testing.T) {
 // A client that has missed a change gets a result from the members that it knows, and learns of the change only when it
 // asks them to sign (spec G13).
 func TestProofAfterAMissedChange(t *testing.T) {
+	longtest.Slow(t)
 	inOneFleet(t, nil, func(t *testing.T, f *fleet) {
 		cl := f.dial(0, 1, 2, 3)
 		for _, change := range []func(){func() { f.change("2111") }, f.handOver} {

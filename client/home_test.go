@@ -13,6 +13,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -118,6 +119,7 @@ func (p *probe) believes(t *testing.T, id message.ReplicaID) bool {
 // Replica 4 takes over the vote of replica 3, and then its index and its address. A client trusts its home only while
 // that is a voter, and warns once (spec H8).
 func TestReplacedHome(t *testing.T) {
+	longtest.Slow(t)
 	inOneFleet(t, nil, func(t *testing.T, f *fleet) {
 		const warning = "the home replica is not a voter"
 		old, early := f.dialHome(3), f.dialHome(4)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -126,6 +127,7 @@ func TestBusyTargetIsAskedAlone(t *testing.T) {
 // A backup that replies "busy" for a while before it forwards a request is replaced as the target like a slow one.
 // Later probes of it cost a round trip each, and it gets no credit for the speed of the member that answers instead.
 func TestBusyBackupIsLeft(t *testing.T) {
+	longtest.Slow(t)
 	for _, times := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
 			const direct = 5 * time.Millisecond

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -153,6 +154,7 @@ func writeBeforeReads(f *fleet, cfg *pbft.Config, hot *atomic.Bool) {
 // While no two replicas answer from the same state, reads are ordered, and soon without an attempt. Once the writes
 // cease, they skip ordering again (spec Q3).
 func TestHotKey(t *testing.T) {
+	longtest.Slow(t)
 	var hot atomic.Bool
 	withOracles(t, func(f *fleet, cfg *pbft.Config) {
 		writeBeforeReads(f, cfg, &hot)
@@ -204,6 +206,7 @@ func TestReadNeedsNoSession(t *testing.T) {
 // QueryOperation stands in wherever queries can be neither answered nor ordered. Without it, the error says why a read
 // has failed (spec Q3).
 func TestQueryOperation(t *testing.T) {
+	longtest.Slow(t)
 	for name, c := range map[string]struct {
 		tune  func(*pbft.Config)
 		query string
@@ -299,6 +302,7 @@ func TestReadsWithLearner(t *testing.T) {
 // Reads see every completed write while all voters are replaced. An observer serves the stale reads that name it, and a
 // client that has missed the change follows it (spec Q2, Q5, G11).
 func TestReadsWhileMembersChange(t *testing.T) {
+	longtest.Slow(t)
 	withOracles(t, nil, func(t *testing.T, f *fleet) {
 		reader, late := f.dial(0, 1, 2, 3), f.dial(0, 1, 2, 3)
 		late.dropping(isEpoch)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	storage "github.com/twothirds-bft/twothirds/storage/memory"
@@ -172,6 +173,7 @@ func (o *odd) Execute(b *pbft.Block) [][]byte {
 
 // An operation whose result cannot be delivered fails with an error that says why, and does not block others (spec X2).
 func TestNoResult(t *testing.T) {
+	longtest.Slow(t)
 	replicas := 0
 	_, cl := started(t, func() pbft.Application { replicas++; return &odd{me: replicas} }, transport.Limits{})
 	_, errs := cl.DoAll(within(t, time.Minute), [][]byte{[]byte("a"), []byte("long"), []byte("b"), []byte("differ"), []byte("longest"), []byte("c")})

@@ -131,6 +131,7 @@ func (c *restorable) decide(blocks int) {
 // A client outlives a restore of all replicas (spec X1, X5). Its session had been opened in the block after the first
 // "before" ones, which decides whether the restored cluster hands out the same id again.
 func TestRestoredCluster(t *testing.T) {
+	longtest.Slow(t)
 	for name, x := range map[string]struct {
 		before, after, inFlight int
 		unsigned, primaryDies   bool

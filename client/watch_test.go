@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -149,6 +150,7 @@ func TestSlowWatcher(t *testing.T) {
 }
 
 func TestWatchOutlivesTheFounders(t *testing.T) {
+	longtest.Slow(t)
 	withEvents(t, func(t *testing.T, f *fleet, _ *atomic.Int64) {
 		got := f.dial(0, 1, 2, 3).follow(t, client.Cursor{})
 		f.emit("a")

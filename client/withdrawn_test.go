@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/storage"
 )
@@ -42,6 +43,7 @@ func requireWithdrawn(t *testing.T, got func() (string, error)) {
 
 // Connected and resumed watches fail in a new generation, even if it has no later event (spec W6).
 func TestWatchAcrossGenerations(t *testing.T) {
+	longtest.Slow(t)
 	withEvents(t, func(t *testing.T, f *fleet, _ *atomic.Int64) {
 		f.emit("a")
 		for again := range uint64(2) {
@@ -62,6 +64,7 @@ func TestWatchAcrossGenerations(t *testing.T) {
 }
 
 func TestCursorOfRelease04(t *testing.T) {
+	longtest.Slow(t)
 	withEvents(t, func(t *testing.T, f *fleet, _ *atomic.Int64) {
 		f.emit("a")
 		stored := f.lastEvent()

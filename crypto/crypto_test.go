@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 func generate(t require.TestingT) *crypto.PrivateKey {
@@ -25,6 +26,7 @@ func TestEd25519KeepsTheContract(t *testing.T) {
 
 // The contract holds whether a Keyring has none of the keys, some or all.
 func TestKeyringKeepsTheContract(t *testing.T) {
+	longtest.Slow(t)
 	signers := []crypto.Signer{generate(t), generate(t), generate(t)}
 	for n := range len(signers) + 1 {
 		var keys []crypto.PublicKey

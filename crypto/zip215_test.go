@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // vector is a signature and whether it is valid under ZIP-215.
@@ -114,6 +115,7 @@ func TestCurveOfTheTest(t *testing.T) {
 
 // "One signature semantics everywhere: Ed25519 under ZIP-215 rules, single = batch" (spec D3).
 func TestZIP215SingleIsBatch(t *testing.T) {
+	longtest.Slow(t)
 	vectors := zip215Vectors()
 	honest := vectors[slices.IndexFunc(vectors, func(v vector) bool { return v.name == "honest" })]
 	var good, bad []vector

@@ -281,6 +281,7 @@ func (w *world) restart() {
 
 // No two holders of a lock get past the guard, however long anything pauses, and every process gets its turn.
 func TestWorlds(t *testing.T) {
+	longtest.Slow(t)
 	for seed := range longtest.Pick[uint64](2000, 20_000) {
 		require.NoError(t, newWorld(seed, right).run(), "seed %d", seed)
 	}
@@ -288,6 +289,7 @@ func TestWorlds(t *testing.T) {
 
 // Each faulty guard lets a former holder overwrite what the next one wrote.
 func TestWrongGuards(t *testing.T) {
+	longtest.Slow(t)
 	for guard, name := range map[guards]string{
 		before: "checks before the access", writes: "lets everyone read", byTime: "goes by the holder's clock", forgets: "keeps the number in memory",
 	} {

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 func simulateTLS(t *testing.T, test func(*testing.T, *rig)) {
@@ -81,6 +82,7 @@ func TestHTTP2SharesAConnection(t *testing.T) {
 }
 
 func TestHTTP2RequestsAreEvicted(t *testing.T) {
+	longtest.Slow(t)
 	const get = "\x82\x87\x84\x01\x09localhost" // GET https://localhost/
 	for name, header := range map[string]string{"refused by the gateway": get, "refused by net/http": get + "\x00\x02te\x01x"} {
 		simulateTLS(t, func(t *testing.T, r *rig) {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // operatorLog collects the lines of a logger.
@@ -37,6 +39,7 @@ func (l *operatorLog) count(text string) int {
 }
 
 func TestSustainableRateIsTrue(t *testing.T) {
+	longtest.Slow(t)
 	var log operatorLog
 	simulate(t, Config{KeyBytesMax: 25_000, KeyTTL: 50 * time.Second, Logger: log.logger()}, func(t *testing.T, r *rig) {
 		require.Equal(t, 1, log.count("sustainable_keys_per_second=2.00"))

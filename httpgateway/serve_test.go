@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 func TestBadRequests(t *testing.T) {
@@ -118,6 +119,7 @@ func TestStaticHidesKeysAndLinks(t *testing.T) {
 }
 
 func TestThousandSlowOrOversizedRequests(t *testing.T) {
+	longtest.Slow(t)
 	const head = operations + " HTTP/1.1\r\nHost: localhost\r\n"
 	kinds := []struct {
 		text string
@@ -171,6 +173,7 @@ func TestThousandSlowOrOversizedRequests(t *testing.T) {
 }
 
 func TestCallersThatDoNotReadAreEvicted(t *testing.T) {
+	longtest.Slow(t)
 	simulate(t, Config{}, func(t *testing.T, r *rig) {
 		for range 700 {
 			r.send(queries, strings.Repeat("a", (64<<10-bytes.MinRead)/2-1)) // 64 KiB with the answer

@@ -169,6 +169,7 @@ func (c *cluster) await(want map[string]float64) {
 }
 
 func TestCountsOfRequests(t *testing.T) {
+	longtest.Slow(t)
 	t.Parallel()
 	c := startCluster(t, 4, pbft.Config{Application: app{}, TimeoutMin: 20 * time.Second})
 	_, errs := c.client.DoAll(t.Context(), make([][]byte, 100))
@@ -215,6 +216,7 @@ func TestHandoversAreCounted(t *testing.T) {
 }
 
 func TestPrimaryStopsAndReturns(t *testing.T) {
+	longtest.Slow(t)
 	t.Parallel()
 	c := startCluster(t, 4, pbft.Config{Application: app{}})
 	c.do("one", 3)
@@ -309,6 +311,7 @@ func TestScrapeWhileTheSignerFails(t *testing.T) {
 }
 
 func TestSnapshots(t *testing.T) {
+	longtest.Slow(t)
 	t.Parallel()
 	c := startCluster(t, 4, pbft.Config{Application: app{}, KeepBytes: 16 << 10})
 	c.do("one", 130)
@@ -319,6 +322,7 @@ func TestSnapshots(t *testing.T) {
 }
 
 func TestRemovedMemberDisappears(t *testing.T) {
+	longtest.Slow(t)
 	t.Parallel()
 	c := startCluster(t, 5, pbft.Config{Application: app{}})
 	c.await(map[string]float64{"peer_responsive{peer=4,replica=0}": 1, "evidence{culprit=4,replica=0}": 0, "client_peer_connected{peer=4}": 1})

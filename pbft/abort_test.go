@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -52,6 +53,7 @@ func (a abortingDurable) Execute(b *pbft.Block) [][]byte {
 // Abort stops the replica with the application's error, and nobody gets a result from it. The next start executes the
 // block again, on a state that has nothing of the aborted attempt (spec X7).
 func TestAbort(t *testing.T) {
+	longtest.Slow(t)
 	for _, kind := range []string{"snapshotter", "durable", "nil"} {
 		t.Run(kind, func(t *testing.T) {
 			a, disk := &aborter{cause: errDatabase}, &image{}

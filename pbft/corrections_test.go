@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -122,6 +123,7 @@ func TestAllGoOnFromSnapshots(t *testing.T) {
 
 // Logs that were cut are executed again from where they begin (spec C6).
 func TestAllGoOnFromCutLogs(t *testing.T) {
+	longtest.Slow(t)
 	keeping := func(versions string) func(*pbft.Config) {
 		return func(cfg *pbft.Config) {
 			sell(versions)(cfg)

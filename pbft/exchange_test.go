@@ -98,6 +98,7 @@ func (s storing) Restore(r io.Reader) error {
 // An application that keeps its own state is given another one where the log does not lead on from that, and its log
 // ends as well (spec X7, C5, R7).
 func TestDurableStateFromOthers(t *testing.T) {
+	longtest.Slow(t)
 	disks := []*image{{}, {}, {}, {}}
 	inBubble(t, 4, func(cfg *pbft.Config) {
 		cfg.Application, cfg.KeepBytes = storing{open(disks[cfg.Self], 4)}, 4<<10

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -33,6 +34,7 @@ func inventOpenings(t *testing.T, door *message.Door, n int) transport.Frame {
 // another member submits operations. Replicas drop most of the flood unverified, all operations succeed, and the
 // primary is not suspected for the requests that it drops (spec D2, T1).
 func TestMemberFlood(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		c.genesis.Unsigned, c.genesis.Level = false, message.NewestLevel()
 		for i := range 3 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -84,6 +85,7 @@ func TestResults(t *testing.T) {
 
 // A reader that does not read is dropped at the limit. The replica and a reader that keeps up are not affected.
 func TestResultsSlowReader(t *testing.T) {
+	longtest.Slow(t)
 	large := make([]byte, 16<<20)
 	inflate := func(cfg *pbft.Config) {
 		cfg.Application = &rogue{execute: func(b *pbft.Block, results [][]byte) [][]byte {
@@ -180,6 +182,7 @@ func TestResultsOfBrokenApplication(t *testing.T) {
 
 // A state transfer ends the iteration. The next replica continues after the snapshot, which shows as a gap in Seq.
 func TestResultsAcrossStateTransfer(t *testing.T) {
+	longtest.Slow(t)
 	keeping(t, 4, 4<<10, func(t *testing.T, c *cluster, _ []*snapshotting) {
 		c.startAll()
 		c.blocks(0, 20)

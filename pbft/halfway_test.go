@@ -146,6 +146,7 @@ func (n *newcomer) live(first bool) {
 // Whatever the log of a replica held when it was stopped or lost power on its way in, it starts again and ends at the
 // state of the others (spec R1, R2).
 func TestStoppedHalfway(t *testing.T) {
+	longtest.Slow(t)
 	for name, app := range applications {
 		for seed := range longtest.Pick[uint64](2, 10) {
 			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -85,6 +86,7 @@ func sleepToBeat(offset time.Duration) {
 // In a rolling restart no operation waits for a timer, whether the replica that stops is the primary or a replier, and
 // whatever stage the operations have reached. Each stop of a primary costs one view (spec V8, H4).
 func TestRollingRestartNeedsNoTimer(t *testing.T) {
+	longtest.Slow(t)
 	for _, x := range []struct {
 		order    []int
 		unsigned bool

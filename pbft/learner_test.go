@@ -47,6 +47,7 @@ func votes(id message.ReplicaID) (*recorder, func(*pbft.Config), *int) {
 // log, under load, and whether it was started as a new one before or not. The others go on in one view, unless the
 // learner was their primary.
 func TestLearner(t *testing.T) {
+	longtest.Slow(t)
 	for lost := range 4 {
 		for _, misled := range []bool{false, true} {
 			t.Run(fmt.Sprintf("replica %d, started as new before %v", lost, misled), func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -18,6 +19,7 @@ import (
 // One member holds the level back, and status names it. Once it agrees, one block begins each level, and replicas come
 // to it again from their logs and snapshots (spec F1, F2).
 func TestLevelBeginsWhenAllAgree(t *testing.T) {
+	longtest.Slow(t)
 	hold := true
 	tune := func(cfg *pbft.Config) {
 		cfg.HoldLevel = hold && cfg.Self == 2
@@ -63,6 +65,7 @@ func TestLevelBeginsWithoutTheOthers(t *testing.T) {
 // Strangers fill the session table. The established client and the members are served throughout, and a newcomer is
 // once the strangers have been idle for a period or two (spec X10, X11).
 func TestFloodEvictsNoSessionInUse(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, keepPrimary, func(t *testing.T, c *cluster) {
 		c.genesis.Level, c.genesis.Sessions = 1, 4
 		c.startAll()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -18,6 +19,7 @@ import (
 // A replica whose disk was replaced and that is started as if for the first time hears from the others what it signed
 // before, whoever it is, idle or under load. It stops for good, in later starts too, and has signed nothing (spec R6).
 func TestLostLog(t *testing.T) {
+	longtest.Slow(t)
 	for lost := range 4 {
 		for _, load := range []bool{false, true} {
 			t.Run(fmt.Sprintf("replica %d, load %v", lost, load), func(t *testing.T) {

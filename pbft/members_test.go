@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -113,6 +114,7 @@ func changeable(t *testing.T, tune func(*pbft.Config), f func(t *testing.T, c *c
 // All founders are replaced under load, without a view change or a lost operation. The removed replicas stop and never
 // start again, and the new ones restart without any certificate in their configuration (spec G2, G7, G11).
 func TestAllFoundersAreReplaced(t *testing.T) {
+	longtest.Slow(t)
 	changeable(t, nil, func(t *testing.T, c *cluster) {
 		c.load(1, 50)
 		c.change(1, "11110000")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -39,6 +40,7 @@ func (l *durablePC) Sync() error {
 // A certificate is shown to nobody before the own vote in it is durable: a crash would take back what others hold proof
 // of (spec N7).
 func TestBlocksShowDurableVotes(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, func(cfg *pbft.Config) { cfg.BlockRequests = 1 }, func(t *testing.T, c *cluster) {
 		logs := map[int]*durablePC{}
 		for i := range c.logs {

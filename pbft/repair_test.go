@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
@@ -177,6 +178,7 @@ func (v *verifying) VerifySnapshot(r io.Reader) (pbft.Digest, error) {
 
 // A SnapshotVerifier decides whether the log is compacted, unless Scratch is set (spec C3).
 func TestSnapshotVerifier(t *testing.T) {
+	longtest.Slow(t)
 	for name, test := range map[string]struct {
 		other   func() pbft.Application
 		scratch bool
@@ -208,6 +210,7 @@ func TestSnapshotVerifier(t *testing.T) {
 
 // A replica warns once if it compacts its log without Scratch, however often it compacts.
 func TestCompactionWithoutScratchWarnsOnce(t *testing.T) {
+	longtest.Slow(t)
 	for scratch, warnings := range map[bool]int{false: 1, true: 0} {
 		t.Run(fmt.Sprintf("scratch %v", scratch), func(t *testing.T) {
 			c := &compacting{newApp: newFaithful, scratch: scratch}
@@ -266,6 +269,7 @@ func (c *compacting) copySnapshot(from int, seq message.Seq) {
 
 // If the snapshots hold the whole state, a fixed Restore starts every replica and nothing is lost.
 func TestFixedRestoreLosesNothing(t *testing.T) {
+	longtest.Slow(t)
 	c := &compacting{newApp: newLossy}
 	c.run(t, func(t *testing.T) {
 		c.compact(1)
@@ -282,6 +286,7 @@ func TestFixedRestoreLosesNothing(t *testing.T) {
 
 // After a RestoreError, AcceptSnapshot and Again get all replicas going, in any order (spec C6).
 func TestAcceptSnapshotStartsAllReplicas(t *testing.T) {
+	longtest.Slow(t)
 	c := &compacting{newApp: newLossy}
 	c.run(t, func(t *testing.T) {
 		c.compact(1)
@@ -307,6 +312,7 @@ func TestAcceptSnapshotStartsAllReplicas(t *testing.T) {
 // The state survives a graceful restart of all replicas after all their snapshots were deleted, whether or not they had
 // time to notice the loss (spec C8).
 func TestGracefulRestartAfterAllSnapshotsAreDeleted(t *testing.T) {
+	longtest.Slow(t)
 	for _, pause := range []time.Duration{0, 15 * time.Second} {
 		t.Run(fmt.Sprintf("after %v", pause), func(t *testing.T) {
 			c := &compacting{newApp: newFaithful, scratch: true}
@@ -336,6 +342,7 @@ func TestGracefulRestartAfterAllSnapshotsAreDeleted(t *testing.T) {
 
 // An idle cluster orders filler blocks until a lost snapshot is replaced, and is idle again afterwards (spec C8).
 func TestIdleClusterReplacesLostSnapshot(t *testing.T) {
+	longtest.Slow(t)
 	for name, loser := range map[string]int{"primary": 0, "backup": 3} {
 		t.Run(name, func(t *testing.T) {
 			c := &compacting{newApp: newFaithful, scratch: true}
@@ -362,6 +369,7 @@ func TestIdleClusterReplacesLostSnapshot(t *testing.T) {
 
 // Two learners among four replicas leave no quorum. Every replica says so, even before a client asks for anything.
 func TestTwoLearnersReportNoQuorum(t *testing.T) {
+	longtest.Slow(t)
 	var output [4]lines
 	inBubble(t, 4, logged(&output), func(t *testing.T, c *cluster) {
 		c.startAll()
@@ -422,6 +430,7 @@ func TestDisputedCheckpointIsLogged(t *testing.T) {
 // A replica that stops because it does not support the next block's version still has a sound state. It saves that if
 // its snapshots are lost (spec C8, X8).
 func TestUnsupportedVersionKeepsTheState(t *testing.T) {
+	longtest.Slow(t)
 	program := first
 	c := &compacting{newApp: func() pbft.Application { return newEdition(program) }}
 	c.run(t, func(t *testing.T) {

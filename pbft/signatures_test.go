@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -16,6 +17,7 @@ import (
 // Votes are cumulative: with one request in a block, a window of 64 and at least 64 operations outstanding, a replica
 // signs fewer votes than blocks are decided (spec N2, N4). One signature for each phase of each block would be two.
 func TestFewerSignaturesThanBlocks(t *testing.T) {
+	longtest.Slow(t)
 	c := newCluster(t, 4, func(cfg *pbft.Config) {
 		cfg.BlockRequests, cfg.Window = 1, 64
 	})

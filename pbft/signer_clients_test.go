@@ -17,6 +17,7 @@ import (
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/signing"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )
@@ -102,6 +103,7 @@ func TestImpatientCallersOfSlowSigners(t *testing.T) {
 
 // The numbers of signatures that docs/keys.md gives.
 func TestRateOfSignatures(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		var calls atomic.Int32
 		c.genesis.Level, c.genesis.Interval = message.PlanLevel, 128

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -196,6 +197,7 @@ func TestSubmitRefused(t *testing.T) {
 // Two processes that keep taking the only session from each other see all their operations through: executed once, or
 // reported as not executed.
 func TestSubmitAcrossEviction(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, func(cfg *pbft.Config) { cfg.Sessions = session.Config{Sessions: 1} }, func(t *testing.T, c *cluster) {
 		c.startAll()
 		var done, expired atomic.Uint64

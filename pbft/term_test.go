@@ -18,6 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/signing"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -100,6 +101,7 @@ func (c *cluster) requireOnlyHandovers() {
 // No operation is lost in a hand-over or waits for a timer, whether a client, the old primary, its successor or another
 // backup has submitted it (spec T8, T9, X2).
 func TestHandoversLoseNoOperation(t *testing.T) {
+	longtest.Slow(t)
 	for _, unsigned := range []bool{false, true} {
 		t.Run(fmt.Sprint("unsigned=", unsigned), func(t *testing.T) {
 			inBubble(t, 4, withShortTerms, func(t *testing.T, c *cluster) {
@@ -229,6 +231,7 @@ func TestSlowApplicationCausesOnlyHandovers(t *testing.T) {
 
 // Signers that take a tenth of a timeout for each signature cause no other view change than hand-overs (spec T1, D4).
 func TestSlowSignersCauseOnlyHandovers(t *testing.T) {
+	longtest.Slow(t)
 	tune := func(cfg *pbft.Config) {
 		withShortTerms(cfg)
 		cfg.Term = 4 * shortTerm // above four timeouts, which the signers lengthen differently at each replica

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -64,6 +65,7 @@ func hasKind(data []byte, kinds ...message.Kind) bool {
 // Sixteen clients offer each backup three times what its link carries, and blocks still get most of it (spec D5). The
 // primary's link is fast, because the rule does not protect it.
 func TestBackupsThrottleAFlood(t *testing.T) {
+	longtest.Slow(t)
 	const linkRate, packet, opBytes = 1_000_000, 4000, 50_000
 	for _, unsigned := range []bool{false, true} {
 		inBubble(t, 4, nil, func(t *testing.T, c *cluster) {

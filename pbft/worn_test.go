@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/transport"
 	"github.com/twothirds-bft/twothirds/transport/tcp"
@@ -15,6 +16,7 @@ import (
 
 // Links whose keys are used up begin anew under load, and each operation is executed once.
 func TestLinksBeginAnewUnderLoad(t *testing.T) {
+	longtest.Slow(t)
 	const ops = 60
 	var c *cluster
 	var ends []*tcp.Endpoint

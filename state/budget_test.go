@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
@@ -14,6 +15,7 @@ import (
 
 // Every kind of work counts toward the block's budget, and a postponed operation leaves nothing behind (spec X14).
 func TestBudgetCountsAllWork(t *testing.T) {
+	longtest.Slow(t)
 	const count = 300
 	long := make([]byte, state.EventMax)
 	set := func(tx *state.Tx, key string) { tx.Set(key, long) }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -128,6 +129,7 @@ func (s *single) sum() int {
 
 // The operator can go back after a failed rebuild, and no step needs a deletion (spec C6).
 func TestRebuild(t *testing.T) {
+	longtest.Slow(t)
 	for _, keep := range []int64{0, 1} {
 		withSingle(t, func(t *testing.T, s *single) {
 			s.keep = keep

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
@@ -115,6 +116,7 @@ func TestHoldAfterAnIdleHour(t *testing.T) {
 
 // A faulty primary reports any times and blocks, and delays the correct readings.
 func TestFaultyMemberMovesNoDeadline(t *testing.T) {
+	longtest.Slow(t)
 	for seed := range uint64(20) {
 		s, random := newTimed(t), rand.New(rand.NewPCG(seed, 0))
 		ends := map[string]time.Time{}

@@ -20,6 +20,7 @@ import (
 // The correct engine withstands every attack: it makes the required decisions, convicts no correct replica, and stays
 // within the bounds on views and throughput. The test also checks that each attack took place.
 func TestHonestEngine(t *testing.T) {
+	longtest.Slow(t)
 	for _, a := range attack.All() {
 		t.Run(a.ID, func(t *testing.T) {
 			if a.ID == "A45" || a.ID == "A72" { // a single scenario of these takes seconds
@@ -119,6 +120,7 @@ func TestFiles(t *testing.T) {
 
 // A scenario stripped of its faults fails the checks that the attack took place.
 func TestWantsCanFail(t *testing.T) {
+	longtest.Slow(t)
 	all := attack.All()
 	for _, a := range longtest.Pick(all[:4], all) {
 		for _, w := range a.Worlds {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary/emu"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -104,6 +105,7 @@ func heap() int64 {
 
 // A flood from one peer does not accumulate in memory (I11, spec D1).
 func TestFloodsFillNoMemory(t *testing.T) {
+	longtest.Slow(t)
 	for name, flood := range floods {
 		t.Run(name, func(t *testing.T) {
 			grown, d := flooded(t, flood)

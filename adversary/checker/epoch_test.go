@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 )
@@ -102,6 +103,7 @@ func TestNextEpoch(t *testing.T) {
 
 // Checker and engine agree on changes with random members and signers, and on mutated ones (spec G1, G2, G3).
 func TestChangesAgree(t *testing.T) {
+	longtest.Slow(t)
 	f, rng, valid := newFounded(t), rand.New(rand.NewPCG(1, 2)), 0
 	f.follow(f.cert(8, f.list(1, 1, 1, 1, 0, 0), 0, 1, 2))
 	f.follow(f.cert(16, f.list(1, 1, 1, 2, 0), 0, 1, 2))

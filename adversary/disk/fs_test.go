@@ -95,6 +95,7 @@ func (d *walDisk) Crash() {
 
 // On a disk whose only faults are torn writes, the log fulfils its contract (spec R2, R3).
 func TestLogConforms(t *testing.T) {
+	longtest.Slow(t)
 	for name, kill := range map[string]bool{"power failure": false, "process killed": true} {
 		t.Run(name, func(t *testing.T) {
 			if kill {

@@ -43,6 +43,7 @@ var classes = []class{
 // written records that includes all acknowledged ones, or refuses to open and names a damaged record. Acknowledged
 // records may only be missing where the class says that this cannot be detected. The log never returns other records.
 func TestLogOnFailingDisk(t *testing.T) {
+	longtest.Slow(t)
 	seeds := longtest.Pick(10, 60)
 	for i := range classes {
 		c := &classes[i]

@@ -89,6 +89,7 @@ func TestApart(t *testing.T) {
 
 // There is no violation if a correct replica crashes at any point and loses its unsynced writes.
 func TestClosesWithCrashes(t *testing.T) {
+	longtest.Slow(t)
 	for _, w := range []explore.World{
 		{Byzantine: 0, Slots: []int{1}, Crashes: 1},
 		{Byzantine: 1, Slots: []int{1}, Crashes: 2},
@@ -119,6 +120,7 @@ func TestSameAgain(t *testing.T) {
 }
 
 func TestBounds(t *testing.T) {
+	longtest.Slow(t)
 	r := run(t, explore.World{Slots: []int{2, 2}}, explore.Options{States: 5000})
 	require.Equal(t, "states", r.Bound)
 	require.False(t, r.Closed)
@@ -135,6 +137,7 @@ func TestBounds(t *testing.T) {
 
 // A model that is too large to search completely can be sampled. Equal seeds give equal walks.
 func TestWalk(t *testing.T) {
+	longtest.Slow(t)
 	w, o := explore.World{Byzantine: 2, Slots: []int{2, 3, 2}, Crashes: 1}, explore.WalkOptions{Seed: 7, Walks: longtest.Pick(2, 10), Moves: 60}
 	once, err := explore.Walk(w, o)
 	require.NoError(t, err)

@@ -39,6 +39,7 @@ func calm(n int, behaviour string) sim.Scenario {
 // The engine makes progress and convicts no correct replica with f Byzantine replicas of each kind, in clusters of
 // several sizes.
 func TestHonest(t *testing.T) {
+	longtest.Slow(t)
 	for _, b := range liar.Behaviours {
 		t.Run(b.Name, func(t *testing.T) {
 			t.Parallel()
@@ -52,6 +53,7 @@ func TestHonest(t *testing.T) {
 
 // The same holds with different behaviours in one run, and with combined behaviours.
 func TestHonestMixed(t *testing.T) {
+	longtest.Slow(t)
 	names := make([]string, len(liar.Behaviours))
 	for i := range names {
 		names[i] = liar.Behaviours[i].Name

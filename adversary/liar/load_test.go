@@ -72,6 +72,7 @@ func filtered(x *tally) int              { return int(x.Marks["message dropped u
 func fetches(x *tally) int { return int(x.stats.Fetches) }
 
 func TestBehavioursCost(t *testing.T) {
+	longtest.Slow(t)
 	const seeds = 3
 	alone := map[string][]*tally{}
 	for _, l := range longtest.Pick(loads[:2], loads) {

@@ -10,6 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/pbft/wire/wiretest"
@@ -73,6 +74,7 @@ func (b *bench) cert() *message.PrepareCert {
 
 // Mutate changes the copy and never the original. Equal draws give equal copies.
 func TestMutate(t *testing.T) {
+	longtest.Slow(t)
 	for _, k := range wiretest.Kinds() {
 		changed := 0
 		for seed := uint64(1); seed <= 50; seed++ {

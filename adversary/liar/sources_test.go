@@ -23,6 +23,7 @@ func away(behaviour string) sim.Scenario {
 
 // State transfer to a lagging replica succeeds whatever a Byzantine source does (spec C7).
 func TestSources(t *testing.T) {
+	longtest.Slow(t)
 	for _, b := range longtest.Pick(liar.Sources[:2], liar.Sources) {
 		t.Run(b.Name, func(t *testing.T) {
 			t.Parallel()

@@ -93,6 +93,7 @@ func operations(seed uint64) (blocks [][]solo.Op) {
 
 // Each bug is found unless it is a known miss, and the report names the method at fault first.
 func TestFaultsAreFound(t *testing.T) {
+	longtest.Slow(t)
 	if testing.Short() {
 		t.Skip("runs each application until its bug shows")
 	}

@@ -11,6 +11,7 @@ import (
 
 // A search is determined by its seed, and goes on finding new changes.
 func TestSearch(t *testing.T) {
+	longtest.Slow(t)
 	one, two := New(1, sim.Options{}), New(1, sim.Options{})
 	for i := range longtest.Pick(5, 20) {
 		r := one.Next()

@@ -11,6 +11,7 @@ import (
 
 // Generated scenarios must be valid, because an invalid one fails and would count as finding the bug.
 func TestStrategiesMakeWorlds(t *testing.T) {
+	longtest.Slow(t)
 	for name, scenario := range map[string]func(sim.Source, sim.Options) sim.Scenario{
 		"random": random, "medley": medley, "mutate": mutated, "edges": edges, "states": states,
 		"programs": programs, "reads": reading, "levels": levels, "clients": clients,

@@ -33,6 +33,7 @@ func TestMain(m *testing.M) {
 
 // The engine passes the first scenarios of each strategy, and a search runs the same scenarios each time.
 func TestStrategies(t *testing.T) {
+	longtest.Slow(t)
 	for _, s := range score.Strategies() {
 		t.Run(s.Name, func(t *testing.T) {
 			t.Parallel()

@@ -124,6 +124,7 @@ func count(sc sim.Scenario, with []sim.Option) (r *sim.Result, arrived []sim.Eve
 
 // A combined behaviour is reduced to the part that matters.
 func TestBehaviours(t *testing.T) {
+	longtest.Slow(t)
 	with := []sim.Option{sim.WithInvariant(never(func(e sim.Event) bool { return e.Kind == sim.EventEvidence }))}
 	sc := sim.Scenario{Decisions: 2, Burst: true, Byzantine: []sim.Liar{
 		{Replica: 2, Behaviour: "compose(after(1ms,delay(3ms)),when(decided>=0,compose(replay,vote-twice)))"},
@@ -166,6 +167,7 @@ func TestWhatPassesStays(t *testing.T) {
 
 // The search ends with its budget, and equal inputs give equal results.
 func TestBudget(t *testing.T) {
+	longtest.Slow(t)
 	o := shrink.Options{With: noView(1), Plays: 30}
 	one, two := shrink.Run(noisy(), o), shrink.Run(noisy(), o)
 	require.False(t, one.Minimal)

@@ -80,6 +80,7 @@ func silence(t *testing.T, kill clock.Duration, accident func(*sim.Scenario)) (l
 // must not cause a view change, unless the primary holds the others up: they have executed everything, and its window
 // or its backlog is full because it has not (spec T1, B5, ADR 021).
 func TestSlowApplicationsDeposeNobody(t *testing.T) {
+	longtest.Slow(t)
 	const interval = 8
 	const backlog = 8 // unexecuted blocks at which even overdue requests wait
 	for seed := uint64(17); seed < longtest.Pick[uint64](18, 23); seed++ {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // claimedLagMatters reports whether a run changes if one backup claims to be behind.
@@ -45,6 +46,7 @@ func floodOverdue() (r *sim.Result, backlog int) {
 
 // Overdue requests neither build a backlog nor depose the primary (spec B5).
 func TestOverdueFloodBuildsNoBacklog(t *testing.T) {
+	longtest.Slow(t)
 	r, backlog := floodOverdue()
 	t.Log("largest backlog:", backlog)
 	require.Nil(t, r.Failure)

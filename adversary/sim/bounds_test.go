@@ -8,10 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // Scenarios use very large numbers and times to mean "never" or "no limit". They are valid and can be run.
 func TestLargeValuesMeanNever(t *testing.T) {
+	longtest.Slow(t)
 	const never = 10_000 * time.Hour
 	for _, n := range []int{1 << 20, math.MaxInt} {
 		for name, sc := range map[string]sim.Scenario{

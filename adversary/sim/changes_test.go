@@ -22,6 +22,7 @@ func replacement() sim.Scenario {
 // Members change under all other faults, also with compaction, new versions, fixed applications and upgrades (spec G1
 // to G12).
 func TestMembersChange(t *testing.T) {
+	longtest.Slow(t)
 	marks := map[string]uint64{}
 	for i, with := range [][]string{{}, {"keep"}, {"swap"}, {"mend"}, {"levels"}} {
 		c := sim.Campaign{From: 1, To: longtest.Pick[uint64](1, 8), Workers: 2, Twice: 8, Options: sim.Options{With: append(with, "members")}}
@@ -46,6 +47,7 @@ func TestMembersChange(t *testing.T) {
 // A crash after any write, sync or send around the switch breaks nothing, whether it stops the leaving primary, a voter
 // that stays, the new voter, or all replicas (spec G7, G8).
 func TestCrashAtEachStepOfASwitch(t *testing.T) {
+	longtest.Slow(t)
 	torn := uint64(0)
 	for _, c := range []sim.Crash{{Replica: 0}, {Replica: 1}, {Replica: 4}, {Replica: 1, All: true}} {
 		for c.Effect = 1; c.Effect <= 30; c.Effect += longtest.Pick(7, 1) {
@@ -76,6 +78,7 @@ func TestSingleFounderCrashesAtTheSwitch(t *testing.T) {
 
 // A member that sleeps through three epochs catches up, from whole logs and from compacted ones (spec G9, G11).
 func TestMemberSleepsThroughEpochs(t *testing.T) {
+	longtest.Slow(t)
 	for _, keep := range []int{0, 1} {
 		sc := replacement()
 		sc.Keep, sc.Until, sc.Heal = keep, 100, 3*clock.Second

@@ -15,6 +15,7 @@ var budgetLevel = sim.Levels{Period: clock.Second, First: message.BudgetLevel}
 
 // All invariants hold while blocks postpone operations (spec X14, X15).
 func TestPostponements(t *testing.T) {
+	longtest.Slow(t)
 	marks := map[string]uint64{}
 	beside := []string{"power", "keep", "reads", "upgrade", "members", "loss", "home", "evict"}
 	for seed := range longtest.Pick(8, 32) {
@@ -62,6 +63,7 @@ func TestPostponementOutlastsRestarts(t *testing.T) {
 }
 
 func TestPostponementOutlastsStateTransfer(t *testing.T) {
+	longtest.Slow(t)
 	r := sim.Play(sim.Scenario{
 		Levels: budgetLevel, Costly: true, Bundle: 4, Interval: 2, Keep: 2, Until: 160, Burst: true, Heal: clock.Second,
 		Crashes: []sim.Crash{{Replica: 3, At: 10 * ms, Down: 900 * ms}},

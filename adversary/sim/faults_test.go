@@ -156,6 +156,7 @@ func TestLeaderCut(t *testing.T) {
 
 // Each kind of delay and duplication occurs if the scenario has it, and not otherwise.
 func TestDelaysAndCopies(t *testing.T) {
+	longtest.Slow(t)
 	const most = 4 * ms
 	base := sim.Links{DelayMin: ms, DelayMax: most}
 	with := func(change func(*sim.Links)) sim.Scenario {
@@ -214,6 +215,7 @@ func TestDelaysAndCopies(t *testing.T) {
 
 // Replicas time out by their own clocks.
 func TestTimersFollowTheLocalClock(t *testing.T) {
+	longtest.Slow(t)
 	leave := func(c sim.Clock) clock.Duration {
 		sc := busy(sim.Scenario{Byzantine: []sim.Liar{{Replica: 0, Behaviour: "silent"}}})
 		for r := range 4 {
@@ -337,6 +339,7 @@ func TestStoppedPermanently(t *testing.T) {
 // A replica whose disk silently loses records restarts from an earlier point, and what it signs again does not harm the
 // others.
 func TestForgetful(t *testing.T) {
+	longtest.Slow(t)
 	for _, f := range []sim.DiskFault{sim.LostSync, sim.StaleRead, sim.OldImage} {
 		back := 0
 		for seed := uint64(1); seed <= longtest.Pick[uint64](2, 6); seed++ {

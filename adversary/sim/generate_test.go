@@ -17,6 +17,7 @@ import (
 
 // A goal sets the length of a run before the faults are drawn. No fault may shorten it, because others depend on it.
 func TestGoalsCombineWithEveryFault(t *testing.T) {
+	longtest.Slow(t)
 	for _, f := range sim.Faults() {
 		for seed := range longtest.Pick[uint64](20, 200) {
 			sc := sim.Generate(sim.Seed(seed), sim.Options{Replicas: 7, With: []string{"goals", "faint", f.Name}})
@@ -29,6 +30,7 @@ func TestGoalsCombineWithEveryFault(t *testing.T) {
 
 // Every generated scenario stays within the fault model and can be written as a file.
 func TestGenerated(t *testing.T) {
+	longtest.Slow(t)
 	for _, n := range []int{0, 1, 2, 3, 4, 5, 7, 10, 13} {
 		for seed := uint64(1); seed <= longtest.Pick[uint64](10, 400); seed++ {
 			sc := sim.Generate(sim.Seed(seed), sim.Options{Replicas: n})
@@ -276,6 +278,7 @@ func TestRareStatesAreReached(t *testing.T) {
 
 // These scenarios once exposed bugs. Each file describes its bug.
 func TestReplays(t *testing.T) {
+	longtest.Slow(t)
 	files, err := filepath.Glob("testdata/replays/*.toml")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)

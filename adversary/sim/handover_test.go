@@ -13,6 +13,7 @@ import (
 // Declining and skipping turns (spec V8, V9) cost no further views under faults that make members look silent or
 // behind. The first primary hands over after two seconds, and the fault lasts for two more.
 func TestHandoverSpinsNoViews(t *testing.T) {
+	longtest.Slow(t)
 	const stop, heal = 2 * clock.Second, 4 * clock.Second
 	near, far := sim.Links{DelayMin: 10 * ms, DelayMax: 15 * ms}, sim.Links{DelayMin: 50 * ms, DelayMax: 150 * ms, Spread: sim.Exponential, InOrder: true}
 	oneWay := func(from int, to ...int) []sim.Cut {

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -43,6 +44,7 @@ func opsOf(size int) sim.Option {
 }
 
 func TestOperationsOfAnyPermittedSize(t *testing.T) {
+	longtest.Slow(t)
 	sc := sim.Scenario{Decisions: 3, Bundle: 4, OpBytes: 128}
 	require.Nil(t, sim.Play(sc, opsOf(200)).Failure, "above the scenario's limit")
 	require.Nil(t, sim.Play(sc, opsOf(64<<10)).Failure, "too long for a bundle")
@@ -182,6 +184,7 @@ func TestForwardedRejectionIsNoObligation(t *testing.T) {
 // After a rejection a client sends each operation in a request of its own. That must not multiply the load, which the
 // limit on latency allows for.
 func TestRejectionDoesNotRaiseTheLoad(t *testing.T) {
+	longtest.Slow(t)
 	r := sim.Play(sim.Generate(sim.Seed(3375), sim.Options{}))
 
 	require.Nil(t, r.Failure)

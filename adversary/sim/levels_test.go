@@ -12,6 +12,7 @@ import (
 // Replicas are upgraded and downgraded while floods fill the session table and replay members' requests, also in
 // combination with application versions, compaction and application fixes (spec F1, F2, F3, F4, X10, X11).
 func TestLevelsUnderAttack(t *testing.T) {
+	longtest.Slow(t)
 	marks := map[string]uint64{}
 	for _, with := range [][]string{{"levels"}, {"session-flood", "swap"}, {"session-flood", "keep"}, {"upgrade", "mend"}} {
 		c := sim.Campaign{From: 1, To: 25, Workers: 2, Twice: 25, Options: sim.Options{With: with}}

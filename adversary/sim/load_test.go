@@ -7,10 +7,12 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // Clients keep sending for as long as the scenario says, and none is starved.
 func TestLoad(t *testing.T) {
+	longtest.Slow(t)
 	sc := sim.Scenario{Seed: 1, Decisions: 20, Load: 2 * clock.Second, Limit: clock.Second}
 	r := sim.Play(sc)
 	require.Nil(t, r.Failure)
@@ -21,6 +23,7 @@ func TestLoad(t *testing.T) {
 // Under load, starving one client while others are served is a failure. Without load it is not, because the client is
 // served eventually.
 func TestOneWaitsUnderLoad(t *testing.T) {
+	longtest.Slow(t)
 	sc := sim.Scenario{
 		Seed: 1, Clients: 3, Limit: clock.Second, Load: 3 * clock.Second,
 		Rules: []sim.Rule{{Do: sim.Drop, From: []int{4}, Kinds: []string{"REQUESTS"}, End: 1200 * ms, Always: true}},
@@ -36,6 +39,7 @@ func TestOneWaitsUnderLoad(t *testing.T) {
 
 // Timeouts stop growing at the cap, so after a long outage the cap determines how soon a lost primary is replaced.
 func TestCapOfTimeouts(t *testing.T) {
+	longtest.Slow(t)
 	sc := sim.Scenario{
 		Seed: 1, Burst: true, Heal: 9 * clock.Second, Limit: 4 * clock.Second, Cap: clock.Second,
 		Rules: []sim.Rule{{Do: sim.Drop, Kinds: []string{"COMMIT"}}},

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -38,6 +39,7 @@ func TestLossesAreCounted(t *testing.T) {
 
 // Lightly loaded runs without faults lose no view.
 func TestCalmWorldsLoseNothing(t *testing.T) {
+	longtest.Slow(t)
 	for seed := range uint64(20) {
 		sc := Scenario{
 			Seed: seed, Replicas: 4 + int(seed%4), Decisions: 12, Clients: 2, Ahead: 1 + int(seed%3), OpsBlock: 1, Interval: 1 + int(seed%8), Burst: seed%2 == 0,

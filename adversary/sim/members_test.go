@@ -38,6 +38,7 @@ func (m memberSenders) OnEvent(w *sim.World, e sim.Event) error {
 // Operations of members arrive under their keys and break no invariant, also while replicas change their programs and
 // feature levels, for which members use the same sessions.
 func TestMemberWorkload(t *testing.T) {
+	longtest.Slow(t)
 	work := sim.WithMemberWorkload(func(_ sim.Source, member int) []byte { return []byte{'m', byte(member)} })
 	for _, with := range [][]string{nil, {"swap"}, {"levels"}} {
 		senders := memberSenders{t, map[byte]bool{}}

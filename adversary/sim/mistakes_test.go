@@ -12,6 +12,7 @@ import (
 // Buggy applications are fixed at awkward moments, amid Byzantine replicas and crashes. A fixed replica never halts,
 // and in the end all replicas reach the same correct state (spec C6).
 func TestMistakesAreMended(t *testing.T) {
+	longtest.Slow(t)
 	c := sim.Campaign{From: 1, To: 300, Workers: 2, Twice: 50, Options: sim.Options{With: []string{"mend"}}}
 	if testing.Short() {
 		c.To = 60

@@ -8,6 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -17,6 +18,7 @@ func dispersing(byzantine ...sim.Liar) sim.Scenario {
 
 // Most blocks of generated scenarios are dispersed, and they are decoded in every kind of cluster.
 func TestDispersal(t *testing.T) {
+	longtest.Slow(t)
 	marks := map[string]uint64{}
 	for seed := uint64(1); seed <= 20; seed++ {
 		r := sim.RunSeed(seed, sim.Options{With: []string{"dispersal", "members"}[:1+seed%2]})

@@ -11,6 +11,7 @@ import (
 
 // Plans finish although the adversary has their steps, also with compaction and fixed applications (spec G14, G15).
 func TestLeakedPlans(t *testing.T) {
+	longtest.Slow(t)
 	for _, with := range [][]string{{}, {"keep"}, {"mend"}} {
 		c := sim.Campaign{From: 1, To: longtest.Pick[uint64](3, 30), Workers: 2, Twice: 8, Options: sim.Options{With: append(with, "leak-plan")}}
 		tally := c.Run()

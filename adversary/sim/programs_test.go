@@ -16,6 +16,7 @@ import (
 // support. Each block must be executed under the version that the rule determines, by a program that supports it (spec
 // X8).
 func TestProgramsChange(t *testing.T) {
+	longtest.Slow(t)
 	c := sim.Campaign{From: 1, To: 300, Workers: 2, Twice: 50, Options: sim.Options{With: []string{"swap"}}}
 	if testing.Short() {
 		c.To = 60

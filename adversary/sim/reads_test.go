@@ -36,6 +36,7 @@ func emptyVoters(seed uint64) sim.Scenario {
 // Reads are linearizable and end under all other faults, also with changes of members, upgrades, compaction and fixed
 // applications (spec Q1, Q2, Q3, Q5).
 func TestReads(t *testing.T) {
+	longtest.Slow(t)
 	marks := map[string]uint64{}
 	for i, with := range [][]string{{}, {"members"}, {"levels"}, {"keep", "mend"}} {
 		c := sim.Campaign{From: 1, To: longtest.Pick([]uint64{8, 2, 1, 1}, []uint64{50, 15, 5, 3})[i], Workers: 2, Twice: 8}

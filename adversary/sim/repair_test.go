@@ -18,6 +18,7 @@ func compacting() sim.Scenario {
 // Spec C8: a replica of an idle cluster loses its snapshots. It saves a local one, and the primary proposes filler
 // blocks until a replacement is certified.
 func TestIdleClusterReplacesSnapshots(t *testing.T) {
+	longtest.Slow(t)
 	for replica := range 2 {
 		sc := compacting()
 		sc.Disks = []sim.Disk{{Replica: replica, Fault: sim.GoneStates, From: 2 * clock.Second}}
@@ -58,6 +59,7 @@ func TestAllRestartFromLocalSnapshots(t *testing.T) {
 
 // Spec R2: replicas lose ranges of blocks and keep their hard state, among crashes and lost messages.
 func TestLostBlocksAreFetchedAgain(t *testing.T) {
+	longtest.Slow(t)
 	c := sim.Campaign{From: 1, To: longtest.Pick[uint64](10, 200), Workers: 2, Twice: 50, Options: sim.Options{Only: []string{"lost-blocks", "crash", "loss"}}}
 
 	tally := c.Run()
@@ -84,6 +86,7 @@ func upgradedFirst() sim.Scenario {
 
 // Spec C6: a lagging replica does not fetch a snapshot of an earlier generation.
 func TestEarlierGenerationIsNotFetched(t *testing.T) {
+	longtest.Slow(t)
 	refused := 0
 	for seed := range uint64(4) { // the seed decides how often replicas take snapshots, and so whether they compact in time
 		sc := upgradedFirst()
@@ -103,6 +106,7 @@ func TestEarlierGenerationIsNotFetched(t *testing.T) {
 // Spec C3: replicas whose disks differ in speed make snapshots of the same blocks, so each of them compacts its log. A
 // replica that has compacted its log saves a local snapshot when it loses the others.
 func TestSlowDisksCompactToo(t *testing.T) {
+	longtest.Slow(t)
 	for seed := range longtest.Pick[uint64](1, 12) {
 		sc := compacting()
 		sc.Seed, sc.Beyond, sc.Until = seed, true, 300

@@ -57,6 +57,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 // With each behaviour alone, as the first primary and as a backup, the cluster makes progress and convicts no correct
 // replica.
 func TestEachBehaviour(t *testing.T) {
+	longtest.Slow(t)
 	for _, b := range liar.Behaviours {
 		for _, who := range longtest.Pick([]int{0}, []int{0, 2}) {
 			t.Run(fmt.Sprintf("%s/%d", b.Name, who), func(t *testing.T) {
@@ -107,6 +108,7 @@ func TestBeyondF(t *testing.T) {
 
 // The tally of a campaign does not depend on the number of workers.
 func TestCampaignIsDeterministic(t *testing.T) {
+	longtest.Slow(t)
 	c := sim.Campaign{From: 1, To: longtest.Pick[uint64](4, 16), Workers: 1, Twice: 4}
 	one := c.Run()
 	c.Workers = 3
@@ -208,6 +210,7 @@ func TestLost(t *testing.T) {
 
 // The cluster tolerates the loss of any single message on a healthy network (spec S3).
 func TestOneMessageLost(t *testing.T) {
+	longtest.Slow(t)
 	for k := message.KindPrePrepare; k < message.KindReply; k++ {
 		for nth := 1; nth <= longtest.Pick(1, 3); nth++ {
 			sc := sim.Scenario{Burst: true, Rules: []sim.Rule{{Do: sim.Drop, Kinds: []string{k.String()}, Nth: nth, Always: true}}}

@@ -13,6 +13,7 @@ import (
 // Replicas compact their logs, and lagging replicas download snapshots from peers, some of which are Byzantine (spec
 // C3, C5, C7, R7).
 func TestStatesMove(t *testing.T) {
+	longtest.Slow(t)
 	c := sim.Campaign{From: 1, To: 300, Workers: 2, Twice: 50, Options: sim.Options{With: []string{"states"}}}
 	if testing.Short() {
 		c.To = 60
@@ -29,6 +30,7 @@ func TestStatesMove(t *testing.T) {
 // A replica that downloads a snapshot, and one that serves it, crash after each write: view and checkpoint records,
 // snapshots, certificates, downloaded chunks and log compactions (spec R1, R7).
 func TestCrashAtEachWriteOfAState(t *testing.T) {
+	longtest.Slow(t)
 	sc := sim.Scenario{
 		Seed: 2, Keep: 4, Interval: 2, Window: 2, Until: 80, Burst: true, Heal: 1500 * clock.Millisecond, Limit: 120 * clock.Second,
 		Crashes: []sim.Crash{{Replica: 2, At: 50 * clock.Millisecond, Down: 1400 * clock.Millisecond}},

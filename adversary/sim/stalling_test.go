@@ -13,6 +13,7 @@ import (
 
 // No Byzantine replica reaches its goal, and the tally says how long the replacement of one took.
 func TestGoalsAreNotReached(t *testing.T) {
+	longtest.Slow(t)
 	for _, goal := range []string{"keep-seat", "censor-one", "hold-level", "lock-out", "starve-latecomer", "forge-past"} {
 		tally := sim.Campaign{From: 1, To: longtest.Pick[uint64](3, 60), Options: sim.Options{With: []string{goal}}}.Run()
 
@@ -23,6 +24,7 @@ func TestGoalsAreNotReached(t *testing.T) {
 
 // No Byzantine replica changes the length of a term. Each run has several terms, so there are fewer of them.
 func TestTermsWithstandAttacks(t *testing.T) {
+	longtest.Slow(t)
 	for goal, mark := range map[string]string{
 		"overstay":     "primary suspected after its term",
 		"stretch-term": "primary handed over after its term",
@@ -39,6 +41,7 @@ func TestTermsWithstandAttacks(t *testing.T) {
 
 // A scenario that sets no term allows for the default one, but only while the faulty primary has blocks decided.
 func TestLimitAllowsForTheDefaultTerm(t *testing.T) {
+	longtest.Slow(t)
 	sc := sim.Scenario{
 		Seed: 1, Clients: 6, Wide: true, Load: 2 * clock.Second, Limit: clock.Second,
 		Byzantine: []sim.Liar{{Replica: 0, Behaviour: "censor"}},
@@ -56,6 +59,7 @@ func TestLimitAllowsForTheDefaultTerm(t *testing.T) {
 // Clients keep slow links full while the members change. Nobody suspects the correct primary while it orders the
 // epoch's last blocks (spec G5).
 func TestBusyPrimaryEndsItsEpoch(t *testing.T) {
+	longtest.Slow(t)
 	all := []int{0, 1, 2, 3}
 	sc := sim.Scenario{
 		Seed: 1, Until: 330, Clients: 4, OpsBlock: 1, Interval: 64, Window: 32, OpSize: 8192, Burst: true, Wide: true, Heal: 60 * clock.Second,

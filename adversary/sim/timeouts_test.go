@@ -14,6 +14,7 @@ import (
 // Timeouts adapt to the network (spec T2, T3). Correct primaries keep their views for several seconds, and when the
 // last one is disconnected, the others replace it quickly. The minimum timeout is 200 ms.
 func TestTimeoutsFitTheNetwork(t *testing.T) {
+	longtest.Slow(t)
 	const cut = 5 * clock.Second
 	near := sim.Links{DelayMin: 3 * ms, DelayMax: 5 * ms}
 	var pauses []sim.Pause

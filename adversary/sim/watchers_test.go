@@ -13,6 +13,7 @@ import (
 
 // Watches get exactly the cluster's events under all other faults (spec W1, W2, W3, W4, W5).
 func TestWatchers(t *testing.T) {
+	longtest.Slow(t)
 	marks := map[string]uint64{}
 	for seed := range longtest.Pick[uint64](5, 30) {
 		with := []string{"watch", []string{"reads", "members", "keep", "reopen", "levels"}[seed%5]}
@@ -29,6 +30,7 @@ func TestWatchers(t *testing.T) {
 
 // Colluding replicas neither mislead a watcher, nor make it wait until it repeats an idle WATCH (spec W2, W3, W5).
 func TestAttacksOnWatchers(t *testing.T) {
+	longtest.Slow(t)
 	for _, b := range liar.Watching {
 		for _, retention := range []int{4, 100} {
 			r := sim.Play(sim.Scenario{Replicas: 7, Watch: retention, Burst: true, Byzantine: []sim.Liar{{Behaviour: b.Name}, {Replica: 5, Behaviour: b.Name}}})

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary/solo"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -317,6 +318,7 @@ func TestCorrectApplicationsPass(t *testing.T) {
 
 // Each fault is found by its cause, and the report names the method at fault, with the line of its declaration.
 func TestFaultsAreNamed(t *testing.T) {
+	longtest.Slow(t)
 	for _, x := range []struct {
 		app   pbft.Application
 		begin func() pbft.Application
@@ -388,6 +390,7 @@ func (h *fickle) Execute(b *pbft.Block) [][]byte {
 
 // Nondeterminism may first show in a trial that runs each script only once, and that cannot reduce it fully.
 func TestChanceInAnotherTrialIsReduced(t *testing.T) {
+	longtest.Slow(t)
 	var chance *rand.Rand
 
 	f := solo.Find(t, func() pbft.Application { return &fickle{newHall(), &chance} }, draw(), time.Minute)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // Text folds the routine steps of a long run and accounts for each of them. FullText folds nothing. Neither suggests
@@ -39,6 +40,7 @@ func TestLongTimeline(t *testing.T) {
 // Faults, Byzantine messages, evidence and a view change at the very start of a long run remain visible in the text, in
 // the page's list of steps, and in its diagram.
 func TestEarlyKeyEventsAreKept(t *testing.T) {
+	longtest.Slow(t)
 	sc := fork()
 	sc.Decisions, sc.Burst = 150, true
 	s, text := told(t, sc)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -124,6 +125,7 @@ func TestLies(t *testing.T) {
 
 // When there are too many events, the recorder drops the oldest but keeps the key events among them.
 func TestRecorderForgets(t *testing.T) {
+	longtest.Slow(t)
 	r := recorder{}
 	w := sim.World{}
 	for i := range EventsMax + 5 {

@@ -15,6 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/story"
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // never is an invariant that breaks at the first event of a kind at a replica, so that there are violations without a
@@ -200,6 +201,7 @@ func TestHTML(t *testing.T) {
 
 // Only part of a very long run is drawn, and the page says so.
 func TestLargeStory(t *testing.T) {
+	longtest.Slow(t)
 	s := story.New(sim.Scenario{Decisions: 150, Burst: true, Clients: 3})
 	var b bytes.Buffer
 	require.NoError(t, s.HTML(&b))

@@ -71,6 +71,7 @@ func exchanges(sc *sim.Scenario) (out [][]int) {
 // No two scenarios of a space are equal up to exchanges of twins, and none is missing: their orbits add up to all
 // sequences of patterns.
 func TestEachOnce(t *testing.T) {
+	longtest.Slow(t)
 	for _, c := range []struct {
 		shape  twins.Shape
 		counts int // choices of twins, times the possible steps to the power of phases

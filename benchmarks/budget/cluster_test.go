@@ -12,6 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/cluster"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // callers dials clients and has each complete one operation.
@@ -95,6 +96,7 @@ var bounds = map[string]map[string]float64{
 
 // The test uses virtual time, so a busy machine causes no retransmissions.
 func TestClusterBounds(t *testing.T) {
+	longtest.Slow(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		c, err := cluster.Start(t.Context(), cluster.Config{Link: "memory", Dir: dir})

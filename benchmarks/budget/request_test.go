@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // workload is a fixed amount of work, run with several seeds.
@@ -89,6 +90,7 @@ func round(v float64, digits int) float64 {
 }
 
 func TestRequestBudget(t *testing.T) {
+	longtest.Slow(t)
 	spent := make(map[string]float64)
 	for name, l := range workloads {
 		for measure, figure := range l.figures(t) {

@@ -9,11 +9,13 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/cluster"
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // A partitioned primary has the same outcome in simulated, single-process and multi-process runs. It is replaced, every
 // operation is executed once, and the replicas converge.
 func TestOneVerdict(t *testing.T) {
+	longtest.Slow(t)
 	load := benchmarks.Load{
 		Clients: 4, Outstanding: 16, Payload: 16, Rate: 100, Seed: 1, For: 3 * time.Second, Drain: 20 * time.Second, Fault: "partition",
 	}

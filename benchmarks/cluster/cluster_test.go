@@ -53,6 +53,7 @@ func run(t *testing.T, c *cluster.Cluster, load benchmarks.Load) *benchmarks.Res
 }
 
 func TestKinds(t *testing.T) {
+	longtest.Slow(t)
 	for _, cfg := range []cluster.Config{
 		{}, {Signed: true, Link: "tcp"}, {Link: "memory", Log: "memory", Replicas: 7}, {Class: "A", Procs: 1}, {Log: "recent"}, {Log: "recent", Interval: 64},
 	} {
@@ -78,6 +79,7 @@ func TestKinds(t *testing.T) {
 }
 
 func TestPrimaryDiesAndComesBack(t *testing.T) {
+	longtest.Slow(t)
 	for _, cfg := range []cluster.Config{{Class: "A"}, {Link: "memory", Log: "memory"}} {
 		t.Run(cfg.Class, func(t *testing.T) {
 			t.Parallel()

@@ -15,6 +15,7 @@ import (
 
 // On every kind of link, no operation is faster than its message delays allow, wherever the client is.
 func TestRegions(t *testing.T) {
+	longtest.Slow(t)
 	for _, cfg := range []cluster.Config{{Link: "memory", Log: "memory"}, {}, {Class: "A", Signed: true}} {
 		for at, least := range map[string]time.Duration{"0": 40 * time.Millisecond, "1": 50 * time.Millisecond} {
 			cfg := cfg

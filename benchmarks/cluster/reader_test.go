@@ -8,10 +8,12 @@ import (
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/cluster"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // Reads of a key under constant writes pass the checks, alone and in batches, and beside a Byzantine replica.
 func TestReads(t *testing.T) {
+	longtest.Slow(t)
 	for name, c := range map[string]struct {
 		batch   int
 		ordered bool

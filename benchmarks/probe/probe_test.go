@@ -7,9 +7,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 func TestCompare(t *testing.T) {
+	longtest.Slow(t)
 	var out bytes.Buffer
 	require.NoError(t, compare(t.Context(), &out, 2, 100*time.Millisecond))
 	require.Regexp(t, `(?s)ours +probe +ratio\n1 +\S+ +\S+ +\S+\n2 .*median +\S+`, out.String())

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 var start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -148,6 +149,7 @@ func TestReadErrors(t *testing.T) {
 }
 
 func TestPage(t *testing.T) {
+	longtest.Slow(t)
 	dir := filepath.Join(t.TempDir(), "report")
 	const evil = `<script>alert("&")</script>`
 	results := []*benchmarks.Result{

@@ -27,6 +27,7 @@ func acrossRegions(t *testing.T, megabits int, load benchmarks.Load) *world {
 
 // After a failover, no operation waits for a backup's ration.
 func TestFailoverLeavesNoStragglers(t *testing.T) {
+	longtest.Slow(t)
 	for fault, most := range map[string]time.Duration{"killed-primary": 1100 * time.Millisecond, "stopped-primary": 1500 * time.Millisecond} {
 		load := benchmarks.Load{Clients: 16, Outstanding: 1000, Payload: 256, Rate: 2000, Warm: 2 * time.Second, For: 9 * time.Second, Fault: fault}
 
@@ -38,6 +39,7 @@ func TestFailoverLeavesNoStragglers(t *testing.T) {
 
 // A lasting backlog of many seconds fills the links with blocks, and not with copies.
 func TestBacklogCausesNoCollapse(t *testing.T) {
+	longtest.Slow(t)
 	cases := []struct {
 		megabits, clients, outstanding, payload int
 		perSecond                               float64
@@ -63,6 +65,7 @@ func TestBacklogCausesNoCollapse(t *testing.T) {
 // Clients do not take a primary that delays requests for an overloaded one. They have it replaced, or send through the
 // backups if it delays only what they send directly.
 func TestClientsEscapeADelayingPrimary(t *testing.T) {
+	longtest.Slow(t)
 	sudden := func(at time.Duration) time.Duration {
 		if at < 3*time.Second {
 			return 0

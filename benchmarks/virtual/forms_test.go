@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // If every piece is needed and one relay is slow, the primary falls back to whole blocks (spec P2).
 func TestSlowRelayCostsNoMoreThanDispersalGains(t *testing.T) {
+	longtest.Slow(t)
 	w := saturated(t, Config{}, 10*time.Second, 20*time.Second)
 	w.replicas[2].out.perSecond /= 10
 	w.after(time.Second, w.replicas[3].die)
@@ -23,6 +25,7 @@ func TestSlowRelayCostsNoMoreThanDispersalGains(t *testing.T) {
 
 // Only trials are dispersed if the processors are the limit (spec P2).
 func TestBusyProcessorsGetWholeBlocks(t *testing.T) {
+	longtest.Slow(t)
 	costs := DefaultCosts("tls")
 	costs.Hash *= 500
 	load := benchmarks.Load{Clients: 12, Outstanding: 4, Payload: 4096, Warm: 3 * time.Second, For: 10 * time.Second}
@@ -44,6 +47,7 @@ func TestBusyProcessorsGetWholeBlocks(t *testing.T) {
 
 // A backlog that would fit into one block is divided, so that both hops of its pieces are busy (spec B4).
 func TestShortBacklogFillsTheLinks(t *testing.T) {
+	longtest.Slow(t)
 	load := benchmarks.Load{Clients: 1, Outstanding: 48, Payload: 4096, Warm: 2 * time.Second, For: time.Second}
 	w, err := newWorld(Config{Bandwidth: 100 * megabit, Signed: true}, &load)
 	require.NoError(t, err)
@@ -55,6 +59,7 @@ func TestShortBacklogFillsTheLinks(t *testing.T) {
 
 // A faulty backup helps only with whole blocks, so that they seem faster. A quorum does not need it (spec B7).
 func TestFaultyBackupCannotStopDispersal(t *testing.T) {
+	longtest.Slow(t)
 	w := saturated(t, Config{}, 3*time.Second, 10*time.Second)
 	dispersing := false
 	w.replicas[0].tamper = func(_ *replica, p *packet) *packet {
@@ -79,6 +84,7 @@ func TestFaultyBackupCannotStopDispersal(t *testing.T) {
 
 // Dispersal goes on after the backups' incoming links have been congested (spec P2).
 func TestDispersalOutlastsCongestion(t *testing.T) {
+	longtest.Slow(t)
 	for _, length := range []time.Duration{300 * time.Millisecond, time.Second, 3 * time.Second} {
 		w := saturated(t, Config{}, length+6*time.Second, 3*time.Second)
 		for _, r := range w.replicas[1:] {

@@ -76,6 +76,7 @@ func watchAnswers(puller *replica) *answers {
 // A voter that was cut off catches up while the others are saturated, and pulls hardly any body twice (spec B6, N9,
 // P4).
 func TestVoterCatchesUpAtFullLoad(t *testing.T) {
+	longtest.Slow(t)
 	for _, b := range bottlenecks() {
 		t.Run(b.name, func(t *testing.T) { requireCatchUp(t, b, 0) })
 	}
@@ -128,6 +129,7 @@ func feignLag(r *replica, greedy bool) {
 
 // All faulty members together cost at most a fifth of the throughput by pretending to lag (spec B6).
 func TestFeignedLagCostsLittle(t *testing.T) {
+	longtest.Slow(t)
 	const length = 16 * time.Second
 	for _, b := range bottlenecks() {
 		t.Run(b.name, func(t *testing.T) {

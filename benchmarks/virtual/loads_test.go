@@ -224,6 +224,7 @@ func parseSeeds(t *testing.T, list string) (seeds []uint64) {
 // Whatever its size, links and load, a cluster fills its links, and does so again soon after a disturbance.
 // docs/internals/simulator.md describes the campaign.
 func TestRandomLoads(t *testing.T) {
+	longtest.Slow(t)
 	seeds := parseSeeds(t, *loadSeeds)
 	var mu sync.Mutex
 	verdicts := make(map[uint64]*verdict)

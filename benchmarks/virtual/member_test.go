@@ -33,6 +33,7 @@ func tryText(t *testing.T, cfg Config, load benchmarks.Load, how fidelity) Findi
 
 // A member that serves nobody costs about a quarter (spec T8), and the estimates agree with the full run.
 func TestFaultyMemberCostsItsTerm(t *testing.T) {
+	longtest.Slow(t)
 	const term = 10 * time.Second
 	cfg, load := oneRound(term, "replicas=1")
 	free := tryText(t, cfg, load, complete)
@@ -50,6 +51,7 @@ func TestFaultyMemberCostsItsTerm(t *testing.T) {
 }
 
 func TestHandoversAreNotViewChanges(t *testing.T) {
+	longtest.Slow(t)
 	for parameters, views := range map[string]uint64{"replicas=2": 0, "replicas=2,overstay": 1} {
 		cfg, load := oneRound(4*time.Second, parameters)
 
@@ -84,6 +86,7 @@ func TestFloodThatFillsALinkIsSetApart(t *testing.T) {
 
 // Each parameter reverses whether replica 1 sends its successor a certain message, in the two first views.
 func TestParametersChangeWhatIsSent(t *testing.T) {
+	longtest.Slow(t)
 	type match func(message.Message) bool
 	kind := func(k message.Kind) match { return func(m message.Message) bool { return m.Kind() == k } }
 	status := func(is func(*message.Status) bool) match {

@@ -10,12 +10,14 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // Clients submit 2 MB at once, and the primary needs more than a timeout to send it to three backups. Meanwhile the
 // backups pull blocks and forward requests. That traffic queues behind the blocks, so the link carries little else and
 // the primary keeps its view (spec D2, T1).
 func TestNarrowLinesCarryBlocks(t *testing.T) {
+	longtest.Slow(t)
 	for _, c := range []struct {
 		megabits int
 		signed   bool
@@ -32,6 +34,7 @@ func TestNarrowLinesCarryBlocks(t *testing.T) {
 // A burst needs seconds to reach the primary. The clients wait for it, and do not fill every link with copies (spec
 // X2).
 func TestBurstKeepsTheView(t *testing.T) {
+	longtest.Slow(t)
 	for _, n := range []int{4, 7} {
 		cfg := virtual.Config{Replicas: n, Bandwidth: 10e6 / 8, Signed: true}
 		r := play(t, cfg, benchmarks.Load{Clients: 64, Outstanding: 8, Payload: 4096, Warm: 3 * time.Second, For: 9 * time.Second})
@@ -43,6 +46,7 @@ func TestBurstKeepsTheView(t *testing.T) {
 // Requests wait at a primary whose link is full. Fifteen backups do not send them to each other so often that the
 // blocks are late (spec T9).
 func TestLargeRequestsKeepTheView(t *testing.T) {
+	longtest.Slow(t)
 	cfg := virtual.Config{Replicas: 16, Bandwidth: 100e6 / 8, Signed: true, NoDispersal: true}
 	r := play(t, cfg, benchmarks.Load{Clients: 8, Outstanding: 1, Payload: 65536, For: 6 * time.Second})
 	require.Zero(t, r.Views)

@@ -38,6 +38,7 @@ func measured(t *testing.T, w *world) (r *benchmarks.Result, share float64) {
 
 // Whole blocks fill 1/(n-1) of a link at most, and dispersed ones more than half at every size (spec P2).
 func TestThroughputDoesNotFallWithSize(t *testing.T) {
+	longtest.Slow(t)
 	for _, n := range []int{4, 7, 16} {
 		r, share := measured(t, saturated(t, Config{Replicas: n}, 2*time.Second, 2*time.Second))
 		require.Zero(t, r.Views)
@@ -114,6 +115,7 @@ func delay(r *replica, by time.Duration, kinds ...message.Kind) {
 
 // A primary that makes the backups pull its bodies costs only its own term (spec N9, T8).
 func TestPrimaryThatWithholdsPiecesIsReplaced(t *testing.T) {
+	longtest.Slow(t)
 	for _, c := range []struct {
 		from  time.Duration
 		every message.Seq
@@ -136,6 +138,7 @@ func TestPrimaryThatWithholdsPiecesIsReplaced(t *testing.T) {
 
 // A primary that disperses badly leaves nothing behind that slows its successor down (spec P3, T8).
 func TestFaultyPrimaryCostsOnlyItsTerm(t *testing.T) {
+	longtest.Slow(t)
 	for _, n := range longtest.Pick([]int{4}, []int{4, 7}) {
 		needed := 2 * (n / 3)
 		for name, fail := range map[string]func(*replica){
@@ -175,6 +178,7 @@ func TestFaultyPrimaryCostsOnlyItsTerm(t *testing.T) {
 
 // Whatever f backups do with pieces, statuses and pulls, the primary keeps its view and goes on dispersing (spec P4).
 func TestFaultyBackupsCostLittle(t *testing.T) {
+	longtest.Slow(t)
 	claim := func(seq message.Seq) func(*replica) {
 		return func(r *replica) {
 			rewrite(r, func(_ int, m *message.Status) message.Message {
@@ -219,6 +223,7 @@ func TestFaultyBackupsCostLittle(t *testing.T) {
 
 // A backup that was cut off catches up while the others work at 70% of their full rate (spec N9, P4).
 func TestReturningBackupCatchesUpUnderLoad(t *testing.T) {
+	longtest.Slow(t)
 	for _, n := range longtest.Pick([]int{4}, []int{4, 7}) {
 		cfg := Config{Replicas: n, Bandwidth: 100 * megabit}
 		load := benchmarks.Load{Clients: 8, Outstanding: 64, Payload: 16 << 10, For: 14 * time.Second}

@@ -42,6 +42,7 @@ func reconfigure(t *testing.T, r *replica, change func(*core.Config)) {
 // Clients adapt to a primary whose link is narrower than the backups' links, so the cluster delivers at least what that
 // link carries (spec X2).
 func TestNarrowPrimaryFillsItsLink(t *testing.T) {
+	longtest.Slow(t)
 	for primary, backups := range map[int]int{7: 10, 4: 20} {
 		for _, signed := range []bool{false, true} {
 			cfg := Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: backups * megabit, Signed: signed}
@@ -60,6 +61,7 @@ func TestNarrowPrimaryFillsItsLink(t *testing.T) {
 
 // A primary that proposes one request in each round trip and never hands over is replaced after its term (spec T8).
 func TestThrottlingPrimaryIsReplaced(t *testing.T) {
+	longtest.Slow(t)
 	cfg := Config{Regions: regions.Config{Map: "50ms", Clients: "0"}, Bandwidth: 40 * megabit, Signed: true, Term: 10 * time.Second}
 	w := narrowUplinks(t, cfg, &benchmarks.Load{Clients: 64, Outstanding: 128, Payload: 256, For: 12 * time.Second, Drain: time.Second})
 	reconfigure(t, w.replicas[0], func(cfg *core.Config) {
@@ -94,6 +96,7 @@ func TestOverloadKeepsTheView(t *testing.T) {
 // Clients that start together send 256 KB at once, which takes a slow disk 17 ms to write. The write overlaps with the
 // PREPAREs, so no operation waits for it (spec N7).
 func TestBurstIsSyncedWhileVotesTravel(t *testing.T) {
+	longtest.Slow(t)
 	const period = 90 * time.Millisecond
 	slowest := func(perMB time.Duration) time.Duration {
 		cfg := Config{Regions: regions.Config{Map: "15ms", Clients: "0"}, SyncMB: perMB, NoDispersal: true}

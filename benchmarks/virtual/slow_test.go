@@ -9,12 +9,14 @@ import (
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 var beyond = flag.Bool("beyond", false, "make f+1 replicas slow")
 
 // Replicas that are not needed for a quorum do not limit throughput. With f slow replicas, at least 90% of it remains.
 func TestSlowReplicas(t *testing.T) {
+	longtest.Slow(t)
 	load := benchmarks.Load{Clients: 16, Outstanding: 16, Payload: 256, Warm: 100 * time.Millisecond, For: 300 * time.Millisecond}
 	slow := 1
 	if *beyond {

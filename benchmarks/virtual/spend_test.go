@@ -17,6 +17,7 @@ const prefers = 2
 // Sequential operations have exact costs. Each replica signs a PREPARE and a COMMIT for each, and a CHECKPOINT every
 // 128 blocks. The body and each vote go to three replicas.
 func TestSpend(t *testing.T) {
+	longtest.Slow(t)
 	work := virtual.Work{Clients: 1, Outstanding: 1, Payload: 1000, Operations: 256}
 	s, err := virtual.Spend(t.Context(), virtual.Config{}, work)
 	require.NoError(t, err)
@@ -67,6 +68,7 @@ func TestSpendErrors(t *testing.T) {
 // Concurrent operations share a request. A request costs one frame to the primary and one from each replica, and its
 // fixed CPU cost is paid once.
 func TestBundles(t *testing.T) {
+	longtest.Slow(t)
 	work := virtual.Work{Clients: 1, Payload: 256, Operations: 504}
 	for outstanding, frames := range map[int]int{1: 5 * 504, 2: 5 * 252, 14: 5 * 36} {
 		work.Outstanding = outstanding
@@ -92,6 +94,7 @@ func TestBundlesGrowWithTheWindow(t *testing.T) {
 
 // Operations that exceed the window, one request or one frame are split over several, and all are answered in order.
 func TestBundlesAreFull(t *testing.T) {
+	longtest.Slow(t)
 	for payload, requests := range map[int]int{0: 2, 256: 6, 40_000: 300} {
 		s, err := virtual.Spend(t.Context(), virtual.Config{Log: "memory"}, virtual.Work{Clients: 1, Outstanding: 300, Payload: payload, Operations: 1})
 		require.NoError(t, err)

@@ -52,6 +52,7 @@ func unplannedViews(w *world) uint64 {
 
 // Once the flooders' sockets are full, views end only as planned, and the other clients are served (spec D5).
 func TestFloodLeavesRoomForBlocks(t *testing.T) {
+	longtest.Slow(t)
 	const settle, window = 25, 15 // seconds
 	for name, c := range map[string]struct {
 		unsigned  bool
@@ -93,6 +94,7 @@ func TestFloodLeavesRoomForBlocks(t *testing.T) {
 
 // Clients broadcast their requests if the primary or a replier fails. On fast links, no backup pauses them for that.
 func TestBroadcastsOnFastLinksAreNotThrottled(t *testing.T) {
+	longtest.Slow(t)
 	for _, fault := range []string{"killed-primary", "killed-backup", "outage"} {
 		t.Run(fault, func(t *testing.T) {
 			load := benchmarks.Load{

@@ -32,6 +32,7 @@ func figures(r *benchmarks.Result) benchmarks.Result {
 }
 
 func TestSeedsDecide(t *testing.T) {
+	longtest.Slow(t)
 	load := benchmarks.Load{Clients: 4, Outstanding: 64, Payload: 256, Rate: 3000, Seed: 7, Warm: 50 * time.Millisecond, For: 150 * time.Millisecond}
 	a := play(t, virtual.Config{Seed: 7}, load)
 	require.Equal(t, figures(a), figures(play(t, virtual.Config{Seed: 7}, load)))
@@ -92,6 +93,7 @@ func TestCosts(t *testing.T) {
 
 // CPU costs limit throughput: expensive signature checks slow down a CPU-bound cluster.
 func TestCostsBound(t *testing.T) {
+	longtest.Slow(t)
 	load := benchmarks.Load{Clients: 4, Outstanding: 16, Payload: 256, For: 300 * time.Millisecond}
 	dear := virtual.DefaultCosts("tls")
 	dear.Verify = time.Millisecond
@@ -103,6 +105,7 @@ func TestCostsBound(t *testing.T) {
 // The primary is killed or paused, and then returns. This causes one view change and loses nothing. The gap is the
 // client's timeout (at least 250 ms), the view timeout (500 ms) and a few message delays.
 func TestPrimaryFails(t *testing.T) {
+	longtest.Slow(t)
 	load := benchmarks.Load{Clients: 8, Outstanding: 64, Payload: 256, Rate: 400, Warm: 300 * time.Millisecond, For: 3 * time.Second}
 	for _, fault := range []string{"killed-primary", "stopped-primary"} {
 		load.Fault = fault
@@ -120,6 +123,7 @@ func TestPrimaryFails(t *testing.T) {
 // A busy replica executes blocks before their commit certificates are in its log. If it is killed then, it must restart
 // from its stable checkpoint and catch up.
 func TestBusyPrimaryRestarts(t *testing.T) {
+	longtest.Slow(t)
 	for seed := range longtest.Pick[uint64](4, 20) {
 		load := benchmarks.Load{Clients: 16, Outstanding: 64, Payload: 16, Rate: 5000, Seed: seed, For: 240 * time.Millisecond, Fault: "killed-primary"}
 		r := play(t, virtual.Config{Seed: seed}, load)
@@ -170,6 +174,7 @@ func TestTurnAgain(t *testing.T) {
 }
 
 func TestManyReplicas(t *testing.T) {
+	longtest.Slow(t)
 	r := play(t, virtual.Config{Replicas: 31, Signed: true}, benchmarks.Load{Clients: 2, Outstanding: 8, Payload: 16, For: 50 * time.Millisecond})
 	require.Positive(t, r.Done)
 }

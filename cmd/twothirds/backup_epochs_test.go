@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -16,6 +17,7 @@ import (
 // The known epoch comes from epochs.toml or a flag, and a backup that rests on an earlier one needs a warning (spec
 // K10).
 func TestBackupOfAPastEpoch(t *testing.T) {
+	longtest.Slow(t)
 	t.Chdir(t.TempDir())
 	says(t, 0, "testnet --out net")
 	cluster, err := setup.ReadCluster("net/genesis.toml")

@@ -50,6 +50,7 @@ func TestBenchApp(t *testing.T) {
 }
 
 func TestBenchRunningCluster(t *testing.T) {
+	longtest.Slow(t)
 	inBenchDir(t)
 	public, stderr, code := program(t, "key")
 	require.Zero(t, code, stderr)
@@ -86,6 +87,7 @@ func TestBenchRunningCluster(t *testing.T) {
 }
 
 func TestBenchRefusesBeforeItStarts(t *testing.T) {
+	longtest.Slow(t)
 	inBenchDir(t)
 	for flags, want := range map[string]string{
 		"--app false":                                  "--app needs --ops",

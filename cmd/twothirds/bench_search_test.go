@@ -31,6 +31,7 @@ func TestSearchPrintsCommandsThatRun(t *testing.T) {
 }
 
 func TestSearchAndFaultyRefuseWrongFlags(t *testing.T) {
+	longtest.Slow(t)
 	for flags, want := range map[string]string{
 		"--search 1s":                              "needs --signed",
 		"--signed --search 0":                      "positive duration",

@@ -15,6 +15,7 @@ import (
 )
 
 func TestBenchSweep(t *testing.T) {
+	longtest.Slow(t)
 	dir := t.TempDir()
 	stdout, stderr, code := program(t, "bench", "--link", "memory", "--log", "memory", "--clients", "1,2", "--outstanding", "3,1",
 		"--for", "50ms", "--warm", "0", "--out", dir)

@@ -11,10 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 func TestBench(t *testing.T) {
+	longtest.Slow(t)
 	dir := t.TempDir()
 	stdout, stderr, code := program(t, "bench", "--class", "A", "--clients", "2", "--outstanding", "2", "--for", "300ms", "--warm", "0",
 		"--json", "--out", dir, "--dir", dir)
@@ -39,6 +41,7 @@ func TestBench(t *testing.T) {
 }
 
 func TestBenchUsage(t *testing.T) {
+	longtest.Slow(t)
 	for _, args := range []string{
 		"--fault flood", "--clients 0", "--json --bench", "--link udp",
 		"--reads 1.5", "--keys 1", "--reads 1 --payload 8", "--reads 1 --class C", "--for 1s --fault two-primaries --link memory --log memory",

@@ -5,10 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 func TestBenchInVirtualTime(t *testing.T) {
+	longtest.Slow(t)
 	args := []string{"bench", "--class", "C", "--clients", "2", "--outstanding", "2", "--for", "50ms", "--warm", "0", "--delay", "1ms"}
 	stdout, stderr, code := program(t, args...)
 	require.Zero(t, code, stderr)

@@ -17,6 +17,7 @@ import (
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/examples/kv"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
@@ -40,6 +41,7 @@ func increment(ctx context.Context, cl *client.Client) error {
 
 // SIGHUP disconnects a key that was removed from the list, and a list that cannot be read changes nothing.
 func TestHangupReloadsClientKeys(t *testing.T) {
+	longtest.Slow(t)
 	c := start(t, &testCluster{replicas: 4, interval: 16})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -41,6 +41,7 @@ var (
 //
 //	go test ./cmd/twothirds -run 'TestCrowd$' -v -crowd 10000 -crowd-limit 5m -timeout 20m
 func TestCrowd(t *testing.T) {
+	longtest.Slow(t)
 	if *crowdOf != "" {
 		runCrowd(t)
 		return

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -161,6 +162,7 @@ func TestEvidenceAcrossEpochs(t *testing.T) {
 
 // The commands for logs check each slot in its own epoch, and know observers and removed members (spec G6 to G8).
 func TestLogAcrossEpochs(t *testing.T) {
+	longtest.Slow(t)
 	p := newPastMembers(t)
 	slot := func(n uint8, m message.Message) storage.Record {
 		b, err := wire.Append(nil, m)

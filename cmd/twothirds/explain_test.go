@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // The timeline is titled with the seed that the user gave. The derived seed appears only in the scenario file.
 func TestExplainShowsTheGivenSeed(t *testing.T) {
+	longtest.Slow(t)
 	file := filepath.Join(t.TempDir(), "run.html")
 	out, said, code := program(t, "explain", "42", "--html", file)
 	require.Zero(t, code, said)

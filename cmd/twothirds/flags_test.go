@@ -5,11 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 // Values out of range are rejected before a command does anything.
 func TestFlagsOutOfRange(t *testing.T) {
+	longtest.Slow(t)
 	dir := t.TempDir()
 	for _, args := range [][]string{
 		{"simulate", "--replicas", "200"}, {"simulate", "--replicas", "-1"}, {"simulate", "--decisions", "1000000"}, {"simulate", "--for", "-5s"},

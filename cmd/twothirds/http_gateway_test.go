@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 const testToken = "0123456789abcdef"
@@ -70,6 +72,7 @@ func TestHTTPGatewayTokens(t *testing.T) {
 }
 
 func TestHTTPGatewayCommand(t *testing.T) {
+	longtest.Slow(t)
 	c := start(t, &testCluster{replicas: 4, interval: 16, timeout: gatewayTimeout})
 	port, err := freePorts(1)
 	require.NoError(t, err)

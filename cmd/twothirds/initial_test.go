@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -48,6 +49,7 @@ func TestInvalidInitialDataIsRefused(t *testing.T) {
 }
 
 func TestRestoreKeepsInitialData(t *testing.T) {
+	longtest.Slow(t)
 	longest := strings.Repeat("<", message.InitialDataMax) // JSON takes six bytes for each
 	flag := initialDataFlag(t, longest)
 	emptyBackup(t, flag)
@@ -64,6 +66,7 @@ func TestRestoreKeepsInitialData(t *testing.T) {
 }
 
 func TestReplicaIsToldOfOtherInitialData(t *testing.T) {
+	longtest.Slow(t)
 	t.Chdir(t.TempDir())
 	port, err := freePorts(10)
 	require.NoError(t, err)

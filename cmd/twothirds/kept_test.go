@@ -7,11 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 // A failure that a test saved for its own application is not replayed with a different application.
 func TestSavedFailuresNeedTheirTest(t *testing.T) {
+	longtest.Slow(t)
 	dir := filepath.Join(t.TempDir(), "testdata", "adversary", "TestShop")
 	require.NoError(t, os.MkdirAll(dir, 0o755))
 	for name, x := range map[string]struct {

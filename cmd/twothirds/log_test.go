@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/storage"
 	"github.com/twothirds-bft/twothirds/storage/wal"
@@ -23,6 +24,7 @@ import (
 //
 //	go test ./cmd/twothirds -run TestLog -rewrite
 func TestLog(t *testing.T) {
+	longtest.Slow(t)
 	golden, err := filepath.Abs("testdata/log.txt")
 	require.NoError(t, err)
 	whole, err := filepath.Abs("../../internal/server/audit/testdata/cluster")

@@ -127,6 +127,7 @@ func TestRedisBenchmarkWhileAReplicaIsStopped(t *testing.T) {
 
 // Error messages for common mistakes say what is wrong and what to do.
 func TestErrorsTellWhatToDo(t *testing.T) {
+	longtest.Slow(t)
 	dir := t.TempDir()
 	net := filepath.Join(dir, "net")
 	base, err := freePorts(9)
@@ -193,6 +194,7 @@ func TestErrorsTellWhatToDo(t *testing.T) {
 
 // A node reports a log that is in use, a second bootstrap, and a log that belongs to another cluster.
 func TestErrorsOfAUsedReplica(t *testing.T) {
+	longtest.Slow(t)
 	c := start(t, &testCluster{replicas: 4, interval: 128})
 	node := filepath.Join(c.conf.out, "replica0", "node.toml")
 	_, errs, code := program(t, "node", "--config", node)
@@ -217,6 +219,7 @@ func TestErrorsOfAUsedReplica(t *testing.T) {
 
 // Help lists simulate, and its alias hunt runs the same seeds and has the same subcommand.
 func TestHuntIsAnAliasOfSimulate(t *testing.T) {
+	longtest.Slow(t)
 	help, _, code := program(t, "--help")
 	require.Zero(t, code)
 	require.Regexp(t, `(?m)^  simulate `, help)
@@ -236,6 +239,7 @@ func TestHuntIsAnAliasOfSimulate(t *testing.T) {
 }
 
 func TestSimulate(t *testing.T) {
+	longtest.Slow(t)
 	out, errs, code := program(t, "simulate", "--seeds", "1..10", "--twice", "5")
 	require.Zero(t, code, "%s\n%s", out, errs)
 	require.Contains(t, out, "10 runs")
@@ -250,6 +254,7 @@ func TestSimulate(t *testing.T) {
 
 // An interrupted search reports its progress and says that it is incomplete. The context stands in for SIGINT.
 func TestExhaustInterrupted(t *testing.T) {
+	longtest.Slow(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	var out bytes.Buffer
@@ -265,6 +270,7 @@ func TestExhaustInterrupted(t *testing.T) {
 
 // An interrupted demo reports no failure, because it has checked nothing.
 func TestDemoInterrupted(t *testing.T) {
+	longtest.Slow(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	var out bytes.Buffer

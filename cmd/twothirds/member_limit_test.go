@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/examples/kv"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	memlog "github.com/twothirds-bft/twothirds/storage/memory"
@@ -42,6 +43,7 @@ func longHistory(t *testing.T, key *crypto.PrivateKey) (message.Genesis, *messag
 
 // The command and a replica warn during the last quarter of the changes, and not before (spec G6).
 func TestWarningOfTheLimitOfChanges(t *testing.T) {
+	longtest.Slow(t)
 	key, err := crypto.Generate(rand.Reader)
 	require.NoError(t, err)
 	genesis, history := longHistory(t, key)

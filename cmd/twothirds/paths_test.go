@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/storage"
@@ -77,6 +78,7 @@ func TestUnusablePathsAreRefused(t *testing.T) {
 }
 
 func TestBackupThroughPipes(t *testing.T) {
+	longtest.Slow(t)
 	t.Chdir(written(t))
 	spool := t.TempDir()
 	data, report := piped(t, 0, "", "backup save - replica0 --temp-dir "+spool)

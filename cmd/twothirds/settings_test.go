@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
@@ -91,6 +92,7 @@ func TestLogSettings(t *testing.T) {
 }
 
 func TestTestnetForSeparateHosts(t *testing.T) {
+	longtest.Slow(t)
 	dir := filepath.Join(t.TempDir(), "net")
 	_, errs, code := program(t, "testnet", "--out", dir, "--spares", "1", "--hosts", "a.example,192.0.2.1,[2001:db8::1],A.example,127.0.0.2")
 	require.Zero(t, code, errs)

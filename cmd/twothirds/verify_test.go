@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
@@ -102,6 +103,7 @@ func TestVerifyEscapesUnknownKeys(t *testing.T) {
 }
 
 func TestVerifyRefusesInvalidProofs(t *testing.T) {
+	longtest.Slow(t)
 	vectors := readProofVectors(t)
 	for name, why := range map[string]string{"no bytes": "it is empty", "a changed result": "forged", "retired keys of epoch 1": "retired keys"} {
 		vectors.write(t, name)

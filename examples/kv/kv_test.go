@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -363,6 +364,7 @@ func TestAgainstOracle(t *testing.T) {
 
 // The digest depends only on the content and not on its history, also with many more writes than dirtyMax.
 func TestDigestIsOfTheContent(t *testing.T) {
+	longtest.Slow(t)
 	const keys = 3 * dirtyMax
 	fill := func(s *Store, order []int, value string) {
 		for _, i := range order {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // snapshot writes the snapshot directly from its definition.
@@ -86,6 +88,7 @@ func (l *later) Write(b []byte) (int, error) {
 
 // Another goroutine can write the snapshot of a large state while the store executes blocks.
 func TestFrozenStateIsReadBeside(t *testing.T) {
+	longtest.Slow(t)
 	s, o := newStore(Config{}), oracle{}
 	for i := range 2 * dirtyMax {
 		key, value := fmt.Sprint("key", i), fmt.Sprint(i)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // TestMain lets the demonstration start its child processes from the test binary.
@@ -22,6 +24,7 @@ func TestMain(m *testing.M) {
 // The guard rejects the write of a holder that was paused until its lease expired. Without the guard, one update is
 // lost. The guard also rejects other certified results, each with a specific error.
 func TestStory(t *testing.T) {
+	longtest.Slow(t)
 	var out strings.Builder
 	require.NoError(t, tell(t.Context(), &out))
 	said := out.String()

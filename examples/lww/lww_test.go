@@ -127,6 +127,7 @@ func history(t *testing.T, c *inprocess.Cluster, seed uint64) (writes []*write) 
 // Vector clocks distinguish causally ordered writes from concurrent ones. Timestamps do not: some of them contradict
 // causality.
 func TestPlacesFollowTime(t *testing.T) {
+	longtest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, err := inprocess.Start("places", func(message.Genesis, int) (pbft.Application, error) { return &registers{}, nil })
 		require.NoError(t, err)
@@ -172,6 +173,7 @@ func TestArbitraryBytesSurviveSnapshot(t *testing.T) {
 }
 
 func TestRegisters(t *testing.T) {
+	longtest.Slow(t)
 	adversary.Check(t, adversary.ForApp(func() *registers { return &registers{} }), adversary.Worlds(longtest.Pick(5, 50)),
 		adversary.Workload(func(src adversary.Source) []byte {
 			key, value := src.Draw("key", 3), src.Draw("value", 10)

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	if !longtest.Enabled() {
 		_ = flag.Set("test.short", "true")
 	}
-	os.Exit(m.Run())
+	longtest.RunWithSlow(m, "^TestStore$")
 }
 
 func workload(src adversary.Source) []byte {
@@ -44,6 +44,7 @@ func TestStore(t *testing.T) {
 
 // Four replicas serve a client. One then loses its log, is refused, and rejoins as a learner that serves the client.
 func TestLostDisk(t *testing.T) {
+	longtest.Slow(t)
 	dir := filepath.Join(t.TempDir(), "net")
 	require.NoError(t, setuptest.Write(dir, 4))
 	file := func(i int) string { return filepath.Join(dir, fmt.Sprintf("replica%d", i), "node.toml") }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/examples/registry/deed"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/statetest"
@@ -74,6 +75,7 @@ func oneOwner(v *state.View) error {
 }
 
 func TestRegistry(t *testing.T) {
+	longtest.Slow(t)
 	statetest.Check(t, rules, statetest.Test{Workload: drawDeed, Queries: drawQuery, Invariant: oneOwner})
 }
 

@@ -17,6 +17,7 @@ import (
 // Runs the program in virtual time. Timestamps respect causality if each writer waits until its timestamp has passed.
 // They do not without that wait, nor if they come from the cluster's agreed time (spec T7).
 func TestStory(t *testing.T) {
+	longtest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		require.NoError(t, run(t.Context(), &out))

@@ -15,6 +15,7 @@ import (
 // Up to f sources misbehave at random. A snapshot that the others hold is downloaded all the same, and each chunk is
 // written once per snapshot (spec C7).
 func TestRandomFaultySources(t *testing.T) {
+	longtest.Slow(t)
 	runs := longtest.Pick(15, 150)
 	if testing.Short() {
 		runs = min(runs, 30)
@@ -148,6 +149,7 @@ func TestOneSourceCannotHoldADownload(t *testing.T) {
 
 // The only correct source is so slow that its first turns end early. They grow until one suffices (spec C7).
 func TestSlowSourceGetsLongerTurns(t *testing.T) {
+	longtest.Slow(t)
 	w := newSimulation(t, 4, 1, 300*interval)
 	w.give(newHeld(w.members, 330*interval, 1, chunks(20, 10)...), w.sources[0])
 	w.sources[0].answer = func(_ *held, part uint32, data []byte) ([]byte, bool) { return data, part == 0 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
 )
@@ -20,6 +21,7 @@ func one(t *testing.T, n int) (*simulation, *held) {
 }
 
 func TestChunksComeFromAllSourcesAndOnce(t *testing.T) {
+	longtest.Slow(t)
 	w, h := one(t, 40)
 	w.linkAll()
 	require.True(t, w.run(10*second))
@@ -117,6 +119,7 @@ func TestTheOnlySourceVanishes(t *testing.T) {
 // A Byzantine member withholds its votes, so that only it has certificates for the newest snapshots, and then serves
 // none of them. That neither delays the start of a download nor disturbs one in progress.
 func TestNewerSnapshotsOfFaultyMemberOnly(t *testing.T) {
+	longtest.Slow(t)
 	for _, late := range []bool{false, true} {
 		w, h := one(t, 40)
 		faulty := w.sources[0]
@@ -155,6 +158,7 @@ func TestTheOnlySourceForgesAChunk(t *testing.T) {
 }
 
 func TestOneChunkIsWithheldPermanently(t *testing.T) {
+	longtest.Slow(t)
 	w, _ := one(t, 30)
 	w.sources[0].answer = func(_ *held, part uint32, data []byte) ([]byte, bool) { return data, part != 7 }
 	w.linkAll()
@@ -164,6 +168,7 @@ func TestOneChunkIsWithheldPermanently(t *testing.T) {
 // A peer claims to be far ahead and then retracts the claim. That must not keep the replica from catching up, as it did
 // in CVE-2025-24371.
 func TestClaimsThatRiseAndFallHoldNothingUp(t *testing.T) {
+	longtest.Slow(t)
 	w, _ := one(t, 30)
 	w.raiseAndLower(w.sources[0])
 	w.linkAll()
@@ -183,6 +188,7 @@ func TestOthersThatAreBehindHaveNoBlocks(t *testing.T) {
 }
 
 func TestSlowBlocksDoNotPreventDownload(t *testing.T) {
+	longtest.Slow(t)
 	w, _ := one(t, 30)
 	w.sources[0].first = 1 // and it does serve blocks, one per second
 	w.every(second, func() {
@@ -199,6 +205,7 @@ func TestSlowBlocksDoNotPreventDownload(t *testing.T) {
 // Sources keep two snapshots, so they remove the one that is being downloaded when newer ones are certified. The
 // fetcher switches to a newer one.
 func TestSourcesRemoveTheSnapshotDuringDownload(t *testing.T) {
+	longtest.Slow(t)
 	w, _ := one(t, 40)
 	for _, s := range w.sources {
 		s.delay = func() clock.Duration { return 4 * second }
@@ -295,6 +302,7 @@ func TestTheOnlySourceIsVerySlow(t *testing.T) {
 }
 
 func TestTheFetcherDiesBetweenAnyTwoWrites(t *testing.T) {
+	longtest.Slow(t)
 	w, _ := one(t, 40)
 	w.crash = 0.95
 	w.every(5*second, func() { // the others make progress and keep the snapshot that is being downloaded
@@ -363,6 +371,7 @@ func TestBlocksMayOvertakeADownload(t *testing.T) {
 
 // Blocks become available during a download, and then unavailable again. The download resumes with the same snapshot.
 func TestAFetchGoesOnAfterAPause(t *testing.T) {
+	longtest.Slow(t)
 	w, _ := one(t, 40)
 	for i, s := range w.sources {
 		s.delay = func() clock.Duration { return second + clock.Duration(i)*second }
@@ -390,6 +399,7 @@ func TestAFetchGoesOnAfterAPause(t *testing.T) {
 
 // Checking the chunks on the disk may take minutes. That does not count as a stall of the download.
 func TestSlowCheckOfLocalChunks(t *testing.T) {
+	longtest.Slow(t)
 	w, _ := one(t, 40)
 	w.give(newHeld(w.members, 330*interval, 1, chunks(0, 40)...), w.sources...)
 	w.reading = 100 * second
@@ -399,6 +409,7 @@ func TestSlowCheckOfLocalChunks(t *testing.T) {
 }
 
 func TestProgress(t *testing.T) {
+	longtest.Slow(t)
 	w, h := one(t, 40)
 	for _, s := range w.sources {
 		s.delay = func() clock.Duration { return second }

@@ -43,6 +43,7 @@ func inMemory(rules state.Config) func() pbft.Application {
 }
 
 func TestDeadlinesFireInSimulatedClusters(t *testing.T) {
+	longtest.Slow(t)
 	var fired atomic.Int64
 	counting := timers(func(*state.Tx, string) error {
 		fired.Add(1)
@@ -70,6 +71,7 @@ func writing(value string) func() pbft.Application {
 }
 
 func TestReportsOfTheAdversary(t *testing.T) {
+	longtest.Slow(t)
 	seconds := storing(func() any { return time.Now().Unix() })
 	for name, c := range map[string]struct {
 		run  func(*testing.T)

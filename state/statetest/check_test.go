@@ -46,6 +46,7 @@ func failure(t *testing.T, f func(testing.TB)) string {
 var operationLine = regexp.MustCompile(`(?m)^ *\d+\. "`)
 
 func TestMistakesAreFound(t *testing.T) {
+	longtest.Slow(t)
 	for _, c := range []struct {
 		mistake    string
 		operations int // at most, in the report
@@ -107,6 +108,7 @@ func TestChangedRulesAreFound(t *testing.T) {
 }
 
 func TestReleaseThatDropsAVersion(t *testing.T) {
+	longtest.Slow(t)
 	next := release(2, "no event")
 	next.OldestVersion = 1
 
@@ -115,6 +117,7 @@ func TestReleaseThatDropsAVersion(t *testing.T) {
 }
 
 func TestChecksCanBeWaived(t *testing.T) {
+	longtest.Slow(t)
 	lenient := test
 	lenient.Runs, lenient.RefusalsNotFinal, lenient.LazyDeadlines, lenient.SmallState = 4, true, true, true
 	for _, mistake := range []string{"no Keep", "no cancel, ignored", "migration grows"} {
@@ -132,6 +135,7 @@ func TestNoPassWithoutWork(t *testing.T) {
 }
 
 func TestTransitionAndExpect(t *testing.T) {
+	longtest.Slow(t)
 	strict := test
 	strict.Transition = func(function string, before, after *state.View) error {
 		if function == "Migrate" && !bytes.Equal(before.Get("old/bob"), after.Get("old/bob")) {
@@ -176,6 +180,7 @@ func TestInitialDataAndClients(t *testing.T) {
 
 // Only a future nonce excuses a refusal that is not final, even if the workload expects each refusal.
 func TestExpectedRefusalsMustBeFinal(t *testing.T) {
+	longtest.Slow(t)
 	careful := statetest.Test{Runs: 4, Workload: func(d *statetest.Draw, v *state.View) []byte {
 		user, ahead := d.OneOf("alice", "bob"), d.Int(2)
 		if ahead > 0 {

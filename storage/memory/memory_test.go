@@ -33,6 +33,7 @@ func (d *disk) Crash()             { d.log.Crash(d.log.Unsynced() * d.keep / d.o
 func (d *disk) FailSync(err error) { d.log.FailSync(err) }
 
 func TestLog(t *testing.T) {
+	longtest.Slow(t)
 	for name, d := range map[string]disk{
 		"crash keeps nothing": {keep: 0, outOf: 1},
 		"crash keeps a third": {keep: 1, outOf: 3},

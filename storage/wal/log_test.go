@@ -201,6 +201,7 @@ func (f *countFile) WriteAt(b []byte, off int64) (int, error) {
 // A busy log alternates large writes of blocks with small writes of votes. It must not write zeros ahead, which pays
 // off only if all writes are small.
 func TestZerosAreNotWrittenOver(t *testing.T) {
+	longtest.Slow(t)
 	fs := &countFS{FS: newMemFS()}
 	log, err := Create(dirName, Options{FS: fs})
 	require.NoError(t, err)

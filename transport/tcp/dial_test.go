@@ -61,6 +61,7 @@ func TestBothDial(t *testing.T) {
 // A link comes up, also after it was cut, if only one end can dial the other, whichever key is smaller and whether or
 // not the other end has it as a member.
 func TestOneCanDial(t *testing.T) {
+	longtest.Slow(t)
 	keys := transporttest.Keys(2)
 	for _, dials := range []int{0, 1} {
 		for _, known := range []bool{true, false} {

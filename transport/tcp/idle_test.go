@@ -24,6 +24,7 @@ const idleBytesMax = 26_000
 
 // An idle client holds one goroutine and little memory, also after bursts and large frames in both directions.
 func TestIdleClientsAreCheap(t *testing.T) {
+	longtest.Slow(t)
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		t.Skip("the race detector enlarges stacks")
 	}

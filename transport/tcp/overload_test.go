@@ -122,6 +122,7 @@ func (p *piped) crowd(n, sources int) int64 {
 
 // However many peers dial at once, as they do after a restart, each signature yields a connection (spec D2, D4).
 func TestCrowdAtSlowSigner(t *testing.T) {
+	longtest.Slow(t)
 	members := make(map[transport.Peer]string)
 	for _, key := range crowdKeys[:40] {
 		members[transporttest.PeerOf(key)] = "127.0.0.1:1"

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/examples/kv/gateway"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // stuck is a cluster that decides nothing until it is released.
@@ -116,6 +117,7 @@ func TestCommandsBehindASlowOperation(t *testing.T) {
 
 // A client that never reads its replies is disconnected.
 func TestClientThatNeverReads(t *testing.T) {
+	longtest.Slow(t)
 	g, addr := serve(t, gateway.Config{Doer: newAlone(t), Timeout: 200 * time.Millisecond})
 	u := dial(t, addr)
 	_, err := u.nc.Write(encode(repeat(2000, "ECHO "+strings.Repeat("x", 30_000))...))

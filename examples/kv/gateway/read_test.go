@@ -21,6 +21,7 @@ import (
 	"github.com/twothirds-bft/twothirds/examples/inprocess"
 	"github.com/twothirds-bft/twothirds/examples/kv"
 	"github.com/twothirds-bft/twothirds/examples/kv/gateway"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -213,6 +214,7 @@ func (m *model) check(u *user) error {
 // In random pipelines, a read sees exactly the earlier writes of its connection, and a key that other connections keep
 // incrementing never goes back. The small operations split most pipelines into queries and ordered parts.
 func TestPipelinesAgainstModel(t *testing.T) {
+	longtest.Slow(t)
 	for _, opBytes := range []int{64, kv.OpBytesMax} {
 		synctest.Test(t, func(t *testing.T) {
 			_, c := startStores(t)

@@ -59,6 +59,7 @@ func TestLocks(t *testing.T) {
 }
 
 func TestLocksUnderAttack(t *testing.T) {
+	longtest.Slow(t)
 	work := func(src adversary.Source) []byte {
 		o := op{[]string{"lock", "lock", "renew", "unlock"}[src.Draw("verb", 4)], fmt.Sprint("l", src.Draw("lock", 3)), shortest, Term{}}
 		o.Number, o.Renewed = src.Draw("number", 10), src.Draw("renewed", 2)

@@ -3,11 +3,14 @@ package lint
 import (
 	"regexp"
 	"strconv"
+	"strings"
 )
 
 var (
 	citation   = regexp.MustCompile(`\bspec ((?:[A-Z][0-9]+)(?:(?:,|-| and| to|, and) ?[A-Z][0-9]+)*)`)
 	ruleOrDash = regexp.MustCompile(`[A-Z][0-9]+|-|to`)
+	// candidate matches at least each citation. Its literal prefix makes it much faster than the other patterns.
+	candidate = regexp.MustCompile(`spec[\s/#>]+[A-Z][\w\s,/#>-]*`)
 	// commentBreak joins a citation that runs over the end of a comment's line.
 	commentBreak = regexp.MustCompile(`\s*\n\s*(?://|#|>)?\s*`)
 )
@@ -15,7 +18,11 @@ var (
 // Cited returns the rules of the specification that a text cites, with those inside ranges like T1-T5.
 func Cited(text string) []string {
 	var rules []string
-	text = commentBreak.ReplaceAllString(text, " ")
+	var excerpts []string
+	for _, at := range candidate.FindAllStringIndex(text, -1) {
+		excerpts = append(excerpts, text[max(at[0]-1, 0):at[1]]) // the byte before it shows whether a word begins
+	}
+	text = commentBreak.ReplaceAllString(strings.Join(excerpts, ". "), " ")
 	for _, m := range citation.FindAllStringSubmatch(text, -1) {
 		ranged := false
 		for _, part := range ruleOrDash.FindAllString(m[1], -1) {

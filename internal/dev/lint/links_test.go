@@ -20,7 +20,7 @@ var (
 	heading  = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	unlinked = regexp.MustCompile(`[^\p{L}\p{N} _-]`) // what GitHub leaves out of an anchor
 	mention  = regexp.MustCompile("`((?:pbft|client|clock|transport|storage|adversary|benchmarks|internal|cmd|examples|proto|docs)/[a-z0-9_/-]+(?:\\.(?:go|md|json|toml|proto))?)(?:\\.Test\\w+)?`")
-	page     = regexp.MustCompile(`\bdocs/[\w/.-]+\.(?:md|json)\b`)
+	page     = regexp.MustCompile(`docs/[\w/.-]+\.(?:md|json)\b`)
 )
 
 // anchors returns those of a page's headings.

@@ -172,7 +172,8 @@ func texts(findings []finding) []string {
 
 // inside reports whether a path is dir or lies below it.
 func inside(name, dir string) bool {
-	return name == dir || strings.HasPrefix(name, dir+"/")
+	rest, found := strings.CutPrefix(name, dir)
+	return found && (rest == "" || rest[0] == '/')
 }
 
 // insideAny reports whether a path is inside one of dirs.

@@ -48,6 +48,7 @@ func TestFloodWhileTheDiskStalls(t *testing.T) {
 
 // A client repeats long requests while the executor answers none (spec D1).
 func TestRepeatsWhileTheApplicationStalls(t *testing.T) {
+	longtest.Slow(t)
 	run(t, func(_ *testing.T, c *cluster) {
 		c.start()
 		r := c.newRawClients(1)[0]

@@ -48,6 +48,7 @@ func (c *cluster) fullBlock(q message.Request) message.Body {
 
 // The built-in floods, from a primary and from a backup, leave almost nothing behind (spec D1).
 func TestFloodingBehaviours(t *testing.T) {
+	longtest.Slow(t)
 	floods, err := liar.Parse("compose(future,amplify,ask-all,reflect,unasked,sessions,replay-requests)")
 	require.NoError(t, err)
 	for _, id := range longtest.Pick([]message.ReplicaID{backup}, []message.ReplicaID{backup, primary}) {
@@ -65,6 +66,7 @@ func TestFloodingBehaviours(t *testing.T) {
 
 // Only a quarter of each frame is new to the pool (spec D1).
 func TestPaddedRequests(t *testing.T) {
+	longtest.Slow(t)
 	run(t, func(_ *testing.T, c *cluster) {
 		c.variables["P"] = 48
 		faulty := c.startWithPuppet(primary)
@@ -166,6 +168,7 @@ func TestFullWindow(t *testing.T) {
 
 // A backup forwards pieces of blocks that do not exist (spec P4).
 func TestInventedPieces(t *testing.T) {
+	longtest.Slow(t)
 	run(t, func(t *testing.T, c *cluster) {
 		faulty := c.startWithPuppet(backup)
 		block := c.fullBlock(c.opening(c.newKey()))

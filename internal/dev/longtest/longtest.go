@@ -24,11 +24,23 @@ func Only(t testing.TB) {
 // test to "make race" and "make mutate", which pass that flag.
 func Slow(t testing.TB) {
 	t.Helper()
-	selected := flag.Lookup("test.run").Value.String() != ""
-	if !Enabled() && !selected {
+	if !slowEnabled() {
 		t.Skip("a slow test: select it with -run, or set TWOTHIRDS_LONG=1")
 	}
 }
+
+// RunWithSlow runs the tests from TestMain, and treats those that match a pattern as if they called [Slow]. It is for
+// examples, and for tests whose source the manual shows.
+func RunWithSlow(m *testing.M, pattern string) {
+	flag.Parse()
+	skip := flag.Lookup("test.skip").Value
+	if !slowEnabled() && skip.String() == "" {
+		_ = skip.Set(pattern) // a string flag accepts any value
+	}
+	m.Run()
+}
+
+func slowEnabled() bool { return Enabled() || flag.Lookup("test.run").Value.String() != "" }
 
 // Pick returns long if long campaigns run, and quick otherwise.
 func Pick[T any](quick, long T) T {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // runScript runs a scenario that no schedule can express, and then lets the cluster settle.
@@ -27,6 +29,7 @@ func runScript(t *testing.T, cfg config, script func(*testing.T, *cluster)) {
 // An accepted snapshot keeps a wrong result, which the fixed program does not compute from the blocks below it. A new
 // member must get the state, although no log had been compacted (spec C6).
 func TestJoinerAfterAnAcceptedSnapshot(t *testing.T) {
+	longtest.Slow(t)
 	cfg := config{
 		Seed: 26, Replicas: 4, Interval: 8, Keep: 32 << 10, Segment: 4096, Padding: 1000, Level: 1, Changes: true,
 		App: appSnapshotter, Wrong: []int{0, 1, 2, 3},

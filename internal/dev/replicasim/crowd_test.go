@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary/liar"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // crowdSize is enough further clients for blocks to which the clients' preferences apply (spec H2).
@@ -30,6 +31,7 @@ func (g *generator) drawCrowd() {
 // Clients of real replicas get all their results although one replier fails them, a second one restarts, and the others
 // leave out their replies (spec H1, H2, H3).
 func TestCrowdWithFaultyReplier(t *testing.T) {
+	longtest.Slow(t)
 	s := schedule{
 		config: config{
 			Seed: 1, Replicas: 4, Interval: 8, Segment: 16 << 10, App: appVolatile,

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 const reachByDigest = "(request signed by its digest)"
@@ -27,6 +28,7 @@ func (k clientKey) Sign(msg []byte) ([]byte, error) {
 // Clients sign long requests by digest only after level 1 has begun. Those requests are then read from the log after a
 // power failure, and fetched by a replica that missed the start of the level (spec X12, F5).
 func TestDigestsAcrossTheStartOfALevel(t *testing.T) {
+	longtest.Slow(t)
 	cfg := config{Seed: 1, Replicas: 4, Interval: 2, Segment: 4 << 10, App: appVolatile, Padding: 300, Signed: true, Hold: []int{3}}
 	load, wait := action{Do: "load", N: 4}, action{Do: "wait", Ms: 31_000}
 	before := schedule{cfg, []action{load}}

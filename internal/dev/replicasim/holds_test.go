@@ -10,6 +10,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	kv "github.com/twothirds-bft/twothirds/state"
@@ -128,6 +129,7 @@ func (n *node) wall() wall {
 }
 
 func TestFalseClocksMoveNoDeadline(t *testing.T) {
+	longtest.Slow(t)
 	load := action{Do: "load", N: 6}
 	for i := range falseWalls {
 		s := schedule{config{

@@ -52,6 +52,7 @@ func catchUp(c *cluster, a action) bool {
 
 // TestStarvedLatecomers runs a sample of the schedules that TestSeeds generates with -goals -goal starve.
 func TestStarvedLatecomers(t *testing.T) {
+	longtest.Slow(t)
 	for seed := range longtest.Pick[uint64](1, 10) {
 		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
 			t.Parallel()

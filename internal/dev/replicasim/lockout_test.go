@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -39,6 +40,7 @@ func getSessions(c *cluster, a action) bool {
 }
 
 func TestKnownClientsAreNotLockedOut(t *testing.T) {
+	longtest.Slow(t)
 	s := generateGoal(1, goalLockOut)
 	passed(t, s, run(t, s))
 }

@@ -130,6 +130,7 @@ func (c *cluster) checkBlame(p *process) {
 // A primary whose pieces form no code word is replaced, and goes on as a lying relay. The backups still decode every
 // block, also after a power failure and with other members (spec P3).
 func TestDispersalBesideAByzantineMember(t *testing.T) {
+	longtest.Slow(t)
 	settle, check := action{Do: "settle"}, action{Do: "check-pieces", N: 3}
 	s := schedule{
 		config{
@@ -150,5 +151,6 @@ func TestDispersalBesideAByzantineMember(t *testing.T) {
 
 // TestDispersal runs a sample of the schedules that TestSeeds generates with -disperse.
 func TestDispersal(t *testing.T) {
+	longtest.Slow(t)
 	runSeeds(t, longtest.Pick[uint64](1, 4), &totals{changes: true, disperse: true})
 }

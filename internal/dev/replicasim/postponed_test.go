@@ -156,12 +156,14 @@ func generateBursts(seed uint64) schedule {
 
 // TestBursts runs generated schedules with bursts.
 func TestBursts(t *testing.T) {
+	longtest.Slow(t)
 	runSeeds(t, cmp.Or(*seedsFlag, longtest.Pick[uint64](1, 10)), &totals{bursts: true})
 }
 
 // Operations are postponed on every path. Twice the clients learn of that only from replicas that have restarted: from
 // their logs or metas, and then from snapshots or saved session tables.
 func TestPostponementsThroughTheLifeOfACluster(t *testing.T) {
+	longtest.Slow(t)
 	for _, cfg := range []config{
 		{App: appStore, Keep: 1 << 10, Level: message.BudgetLevel, Replies: 4 * longBytes},
 		{App: appSnapshotter, Keep: 1 << 10, Level: message.BudgetLevel - 1, Replies: longBytes},

@@ -39,6 +39,7 @@ var appKinds = []appKind{appVolatile, appSnapshotter, appFreezer, appDurable, ap
 // crashes in the first start. All other faults and checks go on in the restored clusters, and the history of the
 // clients spans all three (spec K6, K7, K8).
 func TestRestores(t *testing.T) {
+	longtest.Slow(t)
 	count := *seedsFlag
 	if count == 0 {
 		count = longtest.Pick[uint64](2, restoreSeeds)

@@ -142,6 +142,7 @@ func (c *cluster) restoreAlone(file []byte) ([]entry, error) {
 
 // TestSabotagedBackups runs a sample of the schedules that TestSeeds generates with -goals -goal backup.
 func TestSabotagedBackups(t *testing.T) {
+	longtest.Slow(t)
 	for seed := range longtest.Pick[uint64](2, 30) {
 		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
 			t.Parallel()

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -64,6 +65,7 @@ func (s *store) checkStart(spoiled bool) error {
 }
 
 func TestStoreIsScrubbedThroughCrashes(t *testing.T) {
+	longtest.Slow(t)
 	load, all := action{Do: "load", N: 16}, []int{0, 1, 2, 3}
 	s := schedule{
 		config{Seed: 1, Replicas: 4, Interval: 2, Segment: 4 << 10, App: appStore, Level: message.NewestLevel()},

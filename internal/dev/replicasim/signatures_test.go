@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	kv "github.com/twothirds-bft/twothirds/state"
@@ -63,6 +64,7 @@ func (s *store) verify(tx *kv.Tx, op pbft.Op) {
 
 // A load has one operation in each block, for which nothing is predicted. So this test needs bursts.
 func TestStoresPredictDifferently(t *testing.T) {
+	longtest.Slow(t)
 	burst := action{Do: "burst", N: 6, Ms: 20}
 	s := schedule{
 		config{Seed: 1, Replicas: 4, Interval: 4, Segment: 4 << 10, App: appStore, Level: message.NewestLevel(), Bursts: true},

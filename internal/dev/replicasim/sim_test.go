@@ -51,6 +51,7 @@ func TestMain(m *testing.M) {
 
 // TestSeeds runs generated schedules.
 func TestSeeds(t *testing.T) {
+	longtest.Slow(t)
 	count := *seedsFlag
 	if count == 0 {
 		count = defaultSeeds
@@ -103,6 +104,7 @@ func runSeeds(t *testing.T, count uint64, totals *totals) {
 // TestSchedules runs schedules that were written down, most of them because they once failed. A quick test runs every
 // third schedule in testdata, and only once.
 func TestSchedules(t *testing.T) {
+	longtest.Slow(t)
 	paths, err := filepath.Glob(*schedulesFlag)
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)

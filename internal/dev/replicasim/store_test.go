@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -259,6 +260,7 @@ func (k appKind) decode(b []byte, err error) ([]byte, error) {
 
 // The samples of seeds are too small to be sure of combining package state with all of these.
 func TestStoreThroughTheLifeOfACluster(t *testing.T) {
+	longtest.Slow(t)
 	load := action{Do: "load", N: 8}
 	s := schedule{config{
 		Seed: 1, Replicas: 4, Interval: 2, Keep: 1 << 10, Segment: 4 << 10, Padding: 1000, App: appStore,
@@ -277,6 +279,7 @@ func TestStoreThroughTheLifeOfACluster(t *testing.T) {
 // The stores rebuild themselves and the watches begin anew, beside a member that lies about its generation (spec C6,
 // W6).
 func TestStoreThroughAFix(t *testing.T) {
+	longtest.Slow(t)
 	load, all := action{Do: "load", N: 8}, []int{0, 1, 2, 3}
 	s := schedule{config{
 		Seed: 1, Replicas: 4, Interval: 4, Segment: 4 << 10, App: appStore, Wrong: all, Watch: 100,

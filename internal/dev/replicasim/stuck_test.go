@@ -31,6 +31,7 @@ func falseState(m *snapshot.Manifest, app []byte) {
 // No voter has state, so none can vouch for a snapshot, and two founders' keys certify a false one. The voters must
 // answer nothing from it, and must reach the true state without an operator (spec G9).
 func TestForgedSnapshotInAStuckEpoch(t *testing.T) {
+	longtest.Slow(t)
 	for name, forge := range map[string]forgery{
 		"false state":         falseState,
 		"does not restore":    func(_ *snapshot.Manifest, app []byte) { app[8] = textNote },

@@ -25,6 +25,7 @@ func directed(cfg config, actions ...action) schedule {
 // until the switch has no further write. The change moves power, so the thresholds of the two epochs differ. The
 // durable application flushes each block, so it is ahead of the stable checkpoint (spec G7, G8).
 func TestCrashAtEachWriteOfTheSwitch(t *testing.T) {
+	longtest.Slow(t)
 	for _, tc := range []struct {
 		app     appKind
 		crash   string
@@ -62,6 +63,7 @@ func TestCrashAtEachWriteOfTheSwitch(t *testing.T) {
 }
 
 func TestDirectedChanges(t *testing.T) {
+	longtest.Slow(t)
 	compacting := config{App: appSnapshotter, Keep: 1 << 10, Padding: 1000, Scratch: true}
 	load, done := action{Do: "load", N: 14}, action{Do: "await-change"}
 	double := func(i int) action { return action{Do: "set-power", On: []int{i}, N: 5} }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -154,6 +155,7 @@ func (c *cluster) checkWatches(s state) {
 
 // Watches go on beside a lying member, through a power failure, the replacement of all founders and a restore.
 func TestWatchesThroughTheLifeOfACluster(t *testing.T) {
+	longtest.Slow(t)
 	load := action{Do: "load", N: 24}
 	s := schedule{config{
 		Seed: 1, Replicas: 4, Interval: 4, Keep: 1 << 10, Segment: 4 << 10, App: appSnapshotter, Watch: 4,

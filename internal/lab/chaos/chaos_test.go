@@ -106,6 +106,7 @@ func TestFaultyProgramFails(t *testing.T) {
 }
 
 func TestBreakNeedsSnapshots(t *testing.T) {
+	longtest.Slow(t)
 	cfg := testConfig(t, "pid")
 	cfg.Faults = []Kind{Break}
 	r, err := Run(t.Context(), cfg)

@@ -13,9 +13,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 func TestNothingIsLeft(t *testing.T) {
+	longtest.Slow(t)
 	needDisks(t)
 	if _, err := execute(exec.Command("sleep", "0.1"), ProcessOptions{Quota: 1}); err != nil {
 		t.Skip(err)

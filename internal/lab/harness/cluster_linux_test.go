@@ -98,6 +98,7 @@ func TestOnlyCurrentDigestsSettle(t *testing.T) {
 }
 
 func TestBypassedRelayIsReported(t *testing.T) {
+	longtest.Slow(t)
 	c := open(t, Config{Place: Place{Dir: t.TempDir()}, Replicas: 4, Needs: LinkFaults, Exited: func(id int, why error) { t.Error(id, why) }})
 	for id := range 2 {
 		require.NoError(t, os.Remove(filepath.Join(c.space.home(id), "addresses.toml")))

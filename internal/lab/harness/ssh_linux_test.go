@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // shellHost returns a host whose "ssh" runs the command on this machine.
@@ -70,6 +72,7 @@ func TestFailedLoginNamesTheCure(t *testing.T) {
 }
 
 func TestLostConnectionKeepsData(t *testing.T) {
+	longtest.Slow(t)
 	p := shellHost(t)
 	cfg := script(p, "echo evidence >data; echo started; exec sleep 600")
 	if checkDisks() == nil {

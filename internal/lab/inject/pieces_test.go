@@ -14,6 +14,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/host"
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/protocol/dispersal"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -82,6 +83,7 @@ func disperse(t *testing.T, level uint32, tune func(*pbft.Config)) (replicas []*
 
 // Spec P2, P3.
 func TestHowALargeBlockArrives(t *testing.T) {
+	longtest.Slow(t)
 	whole, pieces, pulled := [3]uint64{0: 1}, [3]uint64{1: 1}, [3]uint64{2: 1}
 	for name, tc := range map[string]struct {
 		level uint32

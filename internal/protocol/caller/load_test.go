@@ -237,6 +237,7 @@ func (m *model) stretch(steps int) (s summary) {
 // all clients and operations wait equally long. A stall of the primary costs only its own duration, whether or not
 // backups forward requests.
 func TestOverload(t *testing.T) {
+	longtest.Slow(t)
 	t.Parallel()
 	for _, relays := range longtest.Pick([]bool{true}, []bool{true, false}) {
 		m := newModel(t, 8, 1024, relays)

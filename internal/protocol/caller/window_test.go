@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -64,6 +65,7 @@ func TestWindowFollowsTheRate(t *testing.T) {
 
 // A longer route looks like a queue at first, but does not keep the window small.
 func TestWindowRecoversOnALongerRoute(t *testing.T) {
+	longtest.Slow(t)
 	for _, longer := range []clock.Duration{clock.Second, 1100 * clock.Millisecond, 1500 * clock.Millisecond, 3 * clock.Second} {
 		p := newPipe(t, 100<<10)
 		p.saturate(10 * clock.Second)

@@ -5,11 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // A replica holds only a client's newest WATCH, until its event exists or the client has left (spec W4).
 func TestWatchesAreBounded(t *testing.T) {
+	longtest.Slow(t)
 	var q Queue
 	stays := message.PublicKey{1}
 	connected := func(key message.PublicKey) bool { return key == stays }

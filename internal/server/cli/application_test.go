@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -53,6 +54,7 @@ func runOnce(t *testing.T, cfg pbft.Config, opening error, line string) (status 
 }
 
 func TestApplicationIsClosedOnce(t *testing.T) {
+	longtest.Slow(t)
 	t.Chdir(t.TempDir())
 	broken := errors.New("broken")
 	for _, c := range []struct {

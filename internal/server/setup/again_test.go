@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/server/setup/setuptest"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -30,6 +31,7 @@ func (says) Digest() pbft.Digest { return pbft.Digest{} }
 // After again is increased in every node.toml, each replica writes a file that lists the results that have changed
 // (spec C6).
 func TestAgain(t *testing.T) {
+	longtest.Slow(t)
 	dir := filepath.Join(t.TempDir(), "net")
 	require.NoError(t, setuptest.Write(dir, 4))
 	start := func(i int, answer string) (*pbft.Replica, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile/configtest"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
@@ -82,6 +83,7 @@ func TestGenesisWithSharedAddress(t *testing.T) {
 
 // Equivalent notations and encodings of a file give the same configuration, and typing mistakes are rejected.
 func TestFilesWrittenAgain(t *testing.T) {
+	longtest.Slow(t)
 	dir := written(t)
 	for name, read := range map[string]func(file string) (any, error){
 		"genesis.toml": func(file string) (any, error) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/loopback"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/server/setup/setuptest"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -24,6 +25,7 @@ import (
 // A replica can be restarted immediately after Close, as it is after a state transfer, because both of its addresses
 // are free.
 func TestStartAgainAtOnce(t *testing.T) {
+	longtest.Slow(t)
 	n := nodeWithPage(t)
 	for range 30 {
 		r, err := n.Start(pbft.Config{Application: says(""), Logger: slog.New(slog.DiscardHandler)}, setup.Fields)

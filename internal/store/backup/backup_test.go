@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup/backuptest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -55,6 +56,7 @@ func TestRoundTrip(t *testing.T) {
 // Every change of a byte, every truncation and any trailing byte is refused. Beyond the genesis, whose spelling does
 // not matter, a change is refused even with a matching checksum (spec K1).
 func TestAlteredFilesAreRefused(t *testing.T) {
+	longtest.Slow(t)
 	c, file := small(t)
 	refused := func(b []byte, what string, i int) {
 		_, err := backup.Verify(bytes.NewReader(b), c.Cluster)
@@ -107,6 +109,7 @@ func FuzzReader(f *testing.F) {
 
 // A backup of 96 MiB passes from a Writer to a Reader while the heap stays small.
 func TestMemoryIsBounded(t *testing.T) {
+	longtest.Slow(t)
 	c, state := backuptest.New(4+128, 1<<19), make([]byte, 32<<20)
 	cert, manifest := c.Snapshot(4, state, 0)
 	in, out := io.Pipe()

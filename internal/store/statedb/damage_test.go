@@ -56,6 +56,7 @@ func readAllWays(t *testing.T, d *DB, first int) error {
 // TestDamagedFiles uses real files, because Pebble's files in memory cannot be truncated. An older state is a correct
 // outcome, since the replica executes the missing blocks again.
 func TestDamagedFiles(t *testing.T) {
+	longtest.Slow(t)
 	source := vfs.NewMem()
 	var older, files map[string][]byte
 	for seq := range message.Seq(2) {

@@ -139,6 +139,7 @@ func (l lockedReuse) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vf
 }
 
 func TestPowerFailsAtEveryOperation(t *testing.T) {
+	longtest.Slow(t)
 	l, mem, rng := lifetime{snapshot: snapshotAt(t, 6)}, vfs.NewCrashableMem(), rand.New(rand.NewPCG(1, 1))
 	var mu sync.Mutex
 	var checks []func()
@@ -162,6 +163,7 @@ func TestPowerFailsAtEveryOperation(t *testing.T) {
 
 // A disk on which everything fails also stands for a killed process, whose writes are visible but not durable.
 func TestDiskFailsAtEveryOperation(t *testing.T) {
+	longtest.Slow(t)
 	snapshot := snapshotAt(t, 6)
 	for name, lasts := range map[string]func(errorfs.OpKind) bool{
 		"once":   func(errorfs.OpKind) bool { return false },

@@ -6,10 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 	reference "github.com/zeebo/blake3"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // Release 0.4 hashes with the reference library. CI also runs this test on a platform without vector code.
 func TestEntryHashAtEveryLength(t *testing.T) {
+	longtest.Slow(t)
 	input := make([]byte, 5+ValueMax)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(input)
 	copy(input, "\x00\x00\x00\x01k")

@@ -56,6 +56,7 @@ func randomSnapshot(t *testing.T, keys int) []byte {
 }
 
 func TestRestoreWritesEachEntryOnce(t *testing.T) {
+	longtest.Slow(t)
 	snapshot := randomSnapshot(t, longtest.Pick(100_000, 200_000))
 	fs := &meteredFS{FS: vfs.NewMem()}
 	d := openAt(t, fs, 0)

@@ -80,6 +80,7 @@ func TestQueuesTakeConstantSteps(t *testing.T) {
 
 // However ranges approach deleted keys, they pass each of them once, and then take a few steps for each entry.
 func TestDeletedKeysArePassedOnce(t *testing.T) {
+	longtest.Slow(t)
 	const keys, live, reads = 1000, 4, 200
 	places := map[string]func(*fixture){"pending": func(*fixture) {}, "committed": (*fixture).commitBlock, "restarted": (*fixture).restart}
 	patterns := map[string]func(f *fixture, i int){
@@ -225,6 +226,7 @@ func (m *modeled) transact() {
 }
 
 func TestRangesMatchAModel(t *testing.T) {
+	longtest.Slow(t)
 	snapshot := snapshotAt(t, 30)
 	for seed := range longtest.Pick[uint64](10, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

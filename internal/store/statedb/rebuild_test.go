@@ -20,6 +20,7 @@ import (
 
 // After a crash at any write, the state is that of the logged generation, and nothing else is left (spec C6).
 func TestCrashAtEveryStepOfRebuild(t *testing.T) {
+	longtest.Slow(t)
 	blockOf := []message.Seq{5, 3} // by generation
 	snapshot, mem, rng := snapshotAt(t, 2), vfs.NewCrashableMem(), rand.New(rand.NewPCG(1, 1))
 	require.NoError(t, openAt(t, mem, blockOf[0]).Close())

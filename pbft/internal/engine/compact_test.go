@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/storage"
 )
 
@@ -36,6 +37,7 @@ func (l *partedLog) Truncate(before uint64) error {
 
 // A log is compacted by one part a second, or faster if it grows faster, so that records are synced in between.
 func TestLogIsCompactedPartByPart(t *testing.T) {
+	longtest.Slow(t)
 	syncing(t, false, func(s *syncer, log *gatedLog, _ *post) {
 		parts := &partedLog{Log: log}
 		parts.first.Store(1)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 func newRelay(t testing.TB, c Conditions) *Relay {
@@ -84,6 +86,7 @@ func TestRelayCuts(t *testing.T) {
 
 // A host's connections share its bandwidth, whether one relay serves all hosts or each has its own.
 func TestRelaySharesBandwidth(t *testing.T) {
+	longtest.Slow(t)
 	c := uniform(hosts, Link{Delay: 25 * ms}, 10e6)
 	for _, pattern := range patterns {
 		synctest.Test(t, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup/backuptest"
 	"github.com/twothirds-bft/twothirds/internal/store/backup/offline"
@@ -70,6 +71,7 @@ func (d content) write(t *testing.T, c *backuptest.Chain, id message.ReplicaID) 
 
 // The backup has the newest state that the directories prove together (spec K2).
 func TestSave(t *testing.T) {
+	longtest.Slow(t)
 	type snapshots = map[message.Seq]uint64
 	const newest = "files/snapshot-0000000000000010"
 	c, both := backuptest.New(20_000, 1), snapshots{8: 0, 16: 0}
@@ -179,6 +181,7 @@ func TestLaggingNewVoters(t *testing.T) {
 
 // A snapshot that only retired keys have certified is used only if nothing else leads as far (spec K10).
 func TestSnapshotOfAPastEpoch(t *testing.T) {
+	longtest.Slow(t)
 	old := backuptest.New(16, 1)
 	current := old.Replace(12)
 	forged := content{first: 12, last: 12, decided: 12, snapshots: map[message.Seq]uint64{12: 0}}.write(t, old, 0)

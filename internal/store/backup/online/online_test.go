@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup/backuptest"
 	"github.com/twothirds-bft/twothirds/internal/store/backup/online"
@@ -137,6 +138,7 @@ func denies(_ message.Message, m *message.Backup) bool {
 
 // One faulty replica can neither shorten nor stall a backup, even while the others compact their logs (spec K3).
 func TestOneFaultyReplica(t *testing.T) {
+	longtest.Slow(t)
 	reports := func(point message.Seq) fault {
 		return func(_ message.Message, m *message.Backup) bool { m.ReadPoint = point; return true }
 	}
@@ -202,6 +204,7 @@ func offers(signers *backuptest.Chain, seq message.Seq, stream []byte) fault {
 // A faulty replica has any number of certificates that are newer than the only correct source's, and withholds their
 // snapshots. It cannot use up the attempts or the timeout (spec K3).
 func TestFailuresCountAgainstSources(t *testing.T) {
+	longtest.Slow(t)
 	c := backuptest.New(top, 1)
 	var asked atomic.Uint64
 	faulty := func(query message.Message, m *message.Backup) bool {
@@ -230,6 +233,7 @@ func TestFailuresCountAgainstSources(t *testing.T) {
 // A faulty replica has all keys of the founders. Its snapshots and blocks get into no backup, even if the correct
 // replicas have only a snapshot that the founders certified (spec K10).
 func TestRetiredKeysForgeNothing(t *testing.T) {
+	longtest.Slow(t)
 	founders := backuptest.New(top, 1)
 	_, want := founders.Snapshot(8, []byte("state"), 0)
 	forksAt := func(seq message.Seq) fault {

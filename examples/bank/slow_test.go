@@ -1,0 +1,9 @@
+package bank_test
+
+import (
+	"testing"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+)
+
+func TestMain(m *testing.M) { longtest.RunWithSlow(m, "^(TestBank|TestMoneyIsConserved)$") }

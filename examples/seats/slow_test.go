@@ -1,0 +1,9 @@
+package seats_test
+
+import (
+	"testing"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+)
+
+func TestMain(m *testing.M) { longtest.RunWithSlow(m, "^TestUpgrade$") }
