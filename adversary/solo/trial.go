@@ -239,9 +239,10 @@ func (p *play) run(script []step) {
 		}
 	}
 	p.thaw()
-	if p.cause == Asked {
+	switch p.cause {
+	case Asked:
 		p.compareStates()
-	} else if p.cause == Watched {
+	case Watched:
 		p.compareEvents(0)
 	}
 }

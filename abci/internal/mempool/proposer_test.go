@@ -190,9 +190,10 @@ func TestProposalThatWasNotExecutedIsRepeated(t *testing.T) {
 		a, round := r.add("a")[0], 0
 		r.propose(script{order: func([]string) (chain.Verdict, error) {
 			round++
-			if round == 1 {
+			switch round {
+			case 1:
 				return 0, pbft.ErrOverloaded
-			} else if round == 2 {
+			case 2:
 				return chain.TooLarge, nil
 			}
 			return chain.Accepted, nil

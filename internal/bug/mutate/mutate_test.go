@@ -16,7 +16,6 @@ import (
 
 // This test fails when a condition that has a recorded reason is changed or removed.
 func TestReasonsNameConditions(t *testing.T) {
-	longtest.Slow(t)
 	all, err := mutations("../../..", packages)
 	require.NoError(t, err)
 	text, err := os.ReadFile(filepath.Base(reasonsPath))

@@ -9,12 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/bug"
-	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // This test fails when a change to the source makes the edit of a seeded bug inapplicable.
 func TestEditsFitTheSource(t *testing.T) {
-	longtest.Slow(t)
 	edits, err := readEdits("../../..")
 	require.NoError(t, err)
 	_, err = apply("../../..", edits)

@@ -28,6 +28,9 @@ var layers = [...][]string{
 	7: {"internal/dev", "internal/bug/mutate"},
 }
 
+// productionLayers is the highest layer that a user's replica links.
+const productionLayers = 5
+
 // prohibitions lists the imports that the layers alone would allow.
 var prohibitions = []struct {
 	from, to, except []string
@@ -37,6 +40,10 @@ var prohibitions = []struct {
 	to:     []string{"storage", "transport", "crypto", "cert", "fence", "internal/base"},
 	except: []string{"internal/base/extension", "internal/base/longhash"},
 	why:    "a pure package has no disk, link or key",
+}, {
+	from: slices.DeleteFunc(slices.Clone(purePackages), func(dir string) bool { return dir == "pbft/transfer" }),
+	to:   []string{"pbft/snapshot"},
+	why:  "that package also reads and writes files, and only pbft/transfer needs its manifests",
 }, {
 	from: []string{"clock", "crypto", "storage", "transport"},
 	to:   []string{"pbft"},
@@ -97,6 +104,9 @@ func checkLayers(f *file) (found []finding) {
 		if other := layerOf(dir); other > own {
 			found = append(found, at(spec, "layer %d imports %s of layer %d", own, dir, other))
 		}
+		if own <= productionLayers && strings.HasSuffix(dir, "test") {
+			found = append(found, at(spec, "imports %s, whose name reserves it for tests", dir))
+		}
 		for _, p := range prohibitions {
 			if insideAny(f.dir(), p.from) && insideAny(dir, p.to) && !insideAny(dir, p.except) {
 				found = append(found, at(spec, "imports %s, but %s", dir, p.why))
@@ -135,6 +145,10 @@ func TestLayersNotice(t *testing.T) {
 		{"pbft/core/a.go", "/internal/base/durable", false},
 		{"pbft/message/a.go", "/internal/base/longhash", true},
 		{"pbft/message/a.go", "/pbft/core", false},
+		{"pbft/core/a.go", "/pbft/snapshot", false},
+		{"pbft/transfer/a.go", "/pbft/snapshot", true},
+		{"client/a.go", "/storage/storagetest", false},
+		{"adversary/a.go", "/crypto/cryptotest", true},
 		{"cert/a.go", "/pbft/session", false},
 		{"storage/wal/a.go", "/pbft/message", false},
 		{"pbft/a.go", "/storage/wal", true},

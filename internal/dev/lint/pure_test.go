@@ -3,6 +3,7 @@ package lint
 import (
 	"go/ast"
 	"go/token"
+	"go/types"
 	"strconv"
 	"testing"
 
@@ -49,6 +50,10 @@ func checkPure(f *file) []finding {
 	}
 	ast.Inspect(f.ast, func(n ast.Node) bool {
 		switch n := n.(type) {
+		case *ast.SelectorExpr:
+			if types.ExprString(n) == "clock.System" {
+				found = append(found, at(n, "the system's clock"))
+			}
 		case *ast.GoStmt:
 			found = append(found, at(n, "go statement"))
 		case *ast.SelectStmt:
@@ -83,6 +88,7 @@ func a(c chan int) {
 	select {}
 	c <- 1
 	<-c
+	clock.System()
 }`)
 	require.True(t, isPure(f))
 	require.ElementsMatch(t, []string{
@@ -94,6 +100,7 @@ func a(c chan int) {
 		"pbft/core/a.go:5: select",
 		"pbft/core/a.go:6: send",
 		"pbft/core/a.go:7: receive",
+		"pbft/core/a.go:8: the system's clock",
 	}, texts(checkPure(f)))
 	require.False(t, isPure(plant(t, "pbft/core/a_test.go", "package core")))
 	require.False(t, isPure(plant(t, "pbft/replica.go", "package pbft")))

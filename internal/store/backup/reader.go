@@ -61,9 +61,10 @@ func (r *Reader) step() {
 		return
 	}
 	r.check = next
-	if rec.kind == recordChunk {
+	switch rec.kind {
+	case recordChunk:
 		r.chunk = rec.data
-	} else if rec.kind == recordEnd {
+	case recordEnd:
 		r.err = r.end(rec.data)
 	}
 }

@@ -107,9 +107,10 @@ func decodeSlot(slot uint8, b []byte) (l Record, err error) {
 		}
 		n := binary.BigEndian.Uint64(b)
 		l.Note = fmt.Sprint(n)
-		if slot == slotMute {
+		switch slot {
+		case slotMute:
 			l.Note = "no PREPAREs in views up to " + l.Note
-		} else if slot == slotFirst {
+		case slotFirst:
 			l.First = message.Seq(n)
 		}
 	case slotEpochs:
