@@ -96,8 +96,8 @@ only in their seed are summarized with their median, minimum and maximum. 'twoth
 results.
 
 By default, a --fault begins after one third of --for, and most faults end after two thirds. To measure a failover, use
-at least --for 6s, so that the fault outlasts the timeouts. In class B without --regions, a replica is killed
-and restarted instead of paused.
+at least --for 6s, so that the fault outlasts the timeouts. In class B without --regions or --bandwidth, a replica is
+killed and restarted instead of paused.
 ` + faults.String() + `
 ` + searchHelp + faulty.Help() + `
 After each run, bench checks that the replicas agree, that no acknowledged operation is missing or was

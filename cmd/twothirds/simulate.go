@@ -28,7 +28,7 @@ func worldFlags(cmd *cobra.Command, o *sim.Options) {
 	cli.Number(cmd, &o.Decisions, "decisions", 20, 0, 900, "minimum number of blocks that each run must decide")
 	cli.List(cmd, &o.Only, "only", nil, "inject only these faults, given by name or group (see 'twothirds list faults')")
 	cli.List(cmd, &o.Without, "without", nil, "never inject these faults")
-	cli.List(cmd, &o.With, "with", nil, "inject these faults in every run, in addition to the random ones")
+	cli.List(cmd, &o.With, "with", nil, "inject these faults in every run, in addition to the random ones; of those that count against f, each faulty replica gets one")
 	cmd.PreRun = func(*cobra.Command, []string) {
 		if len(o.Only)+len(o.With) == 0 { // otherwise no run would have feature levels, epochs, queries, pieces or postponements
 			o.Sometimes = []string{"members", "reads", "dispersal", "budget"}

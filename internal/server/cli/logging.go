@@ -16,8 +16,8 @@ type LogFlags struct{ setup.Logging }
 
 // Add declares the flags. If the log is JSON, the error with which the command ends is logged as JSON too.
 func (l *LogFlags) Add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&l.Format, "log-format", "", "text or json (default: log_format in the configuration, or text)")
-	cmd.Flags().StringVar(&l.Level, "log-level", "", "debug, info, warn or error (default: log_level in the configuration, or info)")
+	cmd.Flags().StringVar(&l.Format, "log-format", "", "text or json (default text); overrides log_format if the command has a configuration file")
+	cmd.Flags().StringVar(&l.Level, "log-level", "", "debug, info, warn or error (default info); overrides log_level if the command has a configuration file")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if key, what := l.Mistake(); key != "" {
