@@ -48,7 +48,7 @@ fmt: $(TOOLS)/golangci-lint ## before a commit: format all Go files
 
 .PHONY: lint
 lint: golangci ## before a commit: run the linters and the project's own rules
-	go test ./internal/dev/lint
+	go test ./internal/dev/lint -run .
 
 .PHONY: golangci
 golangci: $(TOOLS)/golangci-lint ## after a finding of the linters: run only them, in every module

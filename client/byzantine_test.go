@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -60,6 +61,7 @@ var forgeries = map[string]func(r message.Reply) []message.Reply{
 // Any f Byzantine replicas answer first, all with the same forged reply. The client accepts the correct result all the
 // same (spec X2).
 func TestByzantineRepliesFirst(t *testing.T) {
+	longtest.Slow(t)
 	for name, forge := range forgeries {
 		for _, powers := range [][]uint64{{1, 1, 1, 1}, {1, 1, 1, 1, 1, 1, 1}, {4, 3, 3, 2, 1}} {
 			for shift := range powers {

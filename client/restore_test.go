@@ -220,6 +220,7 @@ func TestRestoredClusterAndRestartedClient(t *testing.T) {
 
 // Without a quorum the error names the cause, whether or not the client has a session. The client keeps its session.
 func TestNoQuorumIsNamed(t *testing.T) {
+	longtest.Slow(t)
 	for name, x := range map[string]struct {
 		learners bool
 		want     string

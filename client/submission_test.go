@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/internal/base/signing"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -44,6 +45,7 @@ func (f *fleet) send(m message.Message) {
 
 // Nobody can give power to a member that does not run, unless the voters have signed that (spec G14).
 func TestStepWaitsForTheNewMember(t *testing.T) {
+	longtest.Slow(t)
 	inOneFleet(t, atPlanLevel, func(t *testing.T, f *fleet) {
 		require.NoError(t, f.submit(f.step(1, 0, "11110", false)))
 		step := f.step(1, 1, "11011", false)
@@ -62,6 +64,7 @@ func TestStepWaitsForTheNewMember(t *testing.T) {
 
 // The steps of a plan are void once another plan has begun their epoch, even with the same members (spec G15).
 func TestAbandonedStepIsVoid(t *testing.T) {
+	longtest.Slow(t)
 	inOneFleet(t, atPlanLevel, func(t *testing.T, f *fleet) {
 		require.NoError(t, f.submit(f.step(2, 0, "11110", false)))
 		f.start(4)
@@ -89,6 +92,7 @@ func TestStepNeedsLevelTwo(t *testing.T) {
 // A submission whose confirmations have lapsed is made again, and one that a faulty member replays does not displace it
 // (spec G14).
 func TestLapsedStepIsConfirmedAgain(t *testing.T) {
+	longtest.Slow(t)
 	inOneFleet(t, func(f *fleet) { f.genesis.Level, f.genesis.Interval = message.PlanLevel, 1 }, func(t *testing.T, f *fleet) {
 		var first atomic.Pointer[message.Requests]
 		f.admin.dropping(func(m message.Message) bool {

@@ -117,6 +117,7 @@ func requireEvents(t *testing.T, want string, got func() (string, error)) {
 // A waiting client exchanges less than one message a second, orders nothing, and gets an event without sending anything
 // (spec W1, W5).
 func TestCostOfWatch(t *testing.T) {
+	longtest.Slow(t)
 	withEvents(t, func(t *testing.T, f *fleet, _ *atomic.Int64) {
 		f.emit("a", "")
 		cl, messages := f.dial(0, 1, 2, 3), map[message.Kind]int{}

@@ -101,6 +101,7 @@ func TestAbort(t *testing.T) {
 
 // A start whose replay is aborted fails with the application's error, and a later one succeeds (spec X7).
 func TestAbortDuringReplay(t *testing.T) {
+	longtest.Slow(t)
 	for _, kind := range []string{"volatile", "durable"} {
 		t.Run(kind, func(t *testing.T) {
 			a := &aborter{cause: errDatabase}

@@ -81,6 +81,7 @@ func away(t *testing.T, withholds func(message.ReplicaID) bool) *[4]atomic.Int64
 // Clients have the results of old blocks from others: who comes back does not send them once more, before its pulls,
 // but it has them for whoever asks (spec X2).
 func TestAwayAnswersNobodyTwice(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		c.startAll()
 		r := newRemote(t, c)

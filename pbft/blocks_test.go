@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -97,6 +98,7 @@ func (a *auditor) background(r *pbft.Replica, after, last message.Seq) <-chan []
 // Whoever has the members can check each decided block, from genesis or from the middle, old or new, at any replica
 // (spec N5, C4).
 func TestBlocksAreProven(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		c.genesis.Unsigned = false
 		c.startAll()

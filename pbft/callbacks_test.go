@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -355,6 +356,7 @@ var errEnough = errors.New("enough")
 // A start that executes the log ends as well when the application does not return, or ends its goroutine; and the log
 // is free for another.
 func TestStartOverAFailingApplication(t *testing.T) {
+	longtest.Slow(t)
 	const long = time.Minute
 	for name, end := range map[string]func(){"does not return": func() { time.Sleep(long) }, "runtime.Goexit": runtime.Goexit} {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -27,6 +28,7 @@ func (c brokenClock) Now() clock.Instant {
 // What ends the loop is why the replica has stopped, whichever of its goroutines is the first to end. Many rounds, for
 // it is a race.
 func TestLoopPanics(t *testing.T) {
+	longtest.Slow(t)
 	for range 200 {
 		var broken atomic.Bool
 		inBubble(t, 1, func(cfg *pbft.Config) { cfg.Clock = brokenClock{&broken} }, func(t *testing.T, c *cluster) {

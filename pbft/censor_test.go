@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/transport"
 )
@@ -16,6 +17,7 @@ import (
 // backups its next request. Then it orders nothing. That neither stretches its term, nor keeps the clients from its
 // successor (spec T8, X2).
 func TestSlowAnswersGainNoTime(t *testing.T) {
+	longtest.Slow(t)
 	const (
 		term    = 30 * time.Second
 		clients = 4

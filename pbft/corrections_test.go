@@ -20,6 +20,7 @@ import (
 // Two replicas on each of two versions stop at a checkpoint. The error says how to go on, and all do, on either version
 // (spec C6). Each lists what its clients were told wrongly.
 func TestAllGoOnFromTwoVersions(t *testing.T) {
+	longtest.Slow(t)
 	for _, versions := range []string{"1111", "2222"} {
 		t.Run("as "+versions, func(t *testing.T) {
 			inBubble(t, 4, sell("2211"), func(t *testing.T, c *cluster) {
@@ -66,6 +67,7 @@ func TestAllGoOnFromTwoVersions(t *testing.T) {
 // that says something else than this replica told clients (spec X9), and though a snapshot of the wrong state is in its
 // log.
 func TestOneGoesOnMended(t *testing.T) {
+	longtest.Slow(t)
 	for name, tune := range map[string]func(string) func(*pbft.Config){"from the start": sell, "from a snapshot": sellWithSnapshots} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, 4, tune("2221"), func(t *testing.T, c *cluster) {
@@ -101,6 +103,7 @@ func sellWithSnapshots(versions string) func(*pbft.Config) {
 // An application that was wrong everywhere, and agreed on, is mended on one replica after the other while the others go
 // on. No snapshot of the wrong state comes back, not in later starts either (spec C6).
 func TestAllGoOnFromSnapshots(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, sellWithSnapshots("1111"), func(t *testing.T, c *cluster) {
 		c.startAll()
 		require.Equal(t, "refused", string(c.submit(0, "raise")))
@@ -155,6 +158,7 @@ func TestAllGoOnFromCutLogs(t *testing.T) {
 
 // A replica that was not told of the others' number says so, once in each life (spec C6).
 func TestWarnsOfTheOthersNumber(t *testing.T) {
+	longtest.Slow(t)
 	var lines bytes.Buffer
 	tune := func(cfg *pbft.Config) {
 		cfg.Again = 1

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -34,6 +35,7 @@ func TestUnsignedRequestsAreNotForwarded(t *testing.T) {
 
 // A backup cannot forward an unsigned request whose client has given up. That is no stall, and it hides none (spec X6).
 func TestAbandonedUnsignedRequestIsNoStall(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		c.startAll()
 		r := newRemote(t, c)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/base/signing/signingtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	memlog "github.com/twothirds-bft/twothirds/storage/memory"
 	"github.com/twothirds-bft/twothirds/storage/wal"
@@ -58,6 +59,7 @@ func requireLive(t *testing.T, h pbft.Health) {
 // A replica that is cut off is not ready after three seconds and stays live. The others stay ready, even during the
 // view change that replaces it.
 func TestHealthOfIsolatedReplica(t *testing.T) {
+	longtest.Slow(t)
 	for _, state := range []string{"idle", "busy"} {
 		t.Run(state, func(t *testing.T) {
 			inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
@@ -93,6 +95,7 @@ func (d delayed) Execute(b *pbft.Block) [][]byte {
 
 // Overload is no reason to take all replicas out of service.
 func TestHealthWithSlowApplication(t *testing.T) {
+	longtest.Slow(t)
 	slow := func(cfg *pbft.Config) {
 		cfg.Application = delayed{cfg.Application, func() { time.Sleep(400 * time.Millisecond) }}
 	}
@@ -108,6 +111,7 @@ func TestHealthWithSlowApplication(t *testing.T) {
 
 // A replica whose application hangs is live and not ready. It is not ready either while it works off its backlog.
 func TestHealthWithHangingApplication(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		resume := make(chan struct{})
 		c.tune = func(cfg *pbft.Config) {

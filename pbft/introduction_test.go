@@ -13,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/loopback"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -92,6 +93,7 @@ func TestIntroductions(t *testing.T) {
 }
 
 func TestIntroductionsOverTCP(t *testing.T) {
+	longtest.Slow(t)
 	c := newCluster(t, 4, nil)
 	c.missChanges()
 	ports, err := loopback.Listen(len(c.keys))

@@ -138,6 +138,7 @@ func TestWhoMayLearn(t *testing.T) {
 // Timeouts follow the round trips of voters only (spec R4, T2). Here quorums need all others, one of them far away. A
 // learner that is near hides that from nobody, so the far one keeps the view that it leads.
 func TestLearnerMeasuresNobody(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		c.tune = slow(func(from message.ReplicaID, to transport.Peer, _ transport.Frame) time.Duration {
 			if from == 2 || to == c.keys[2].Public() {

@@ -132,6 +132,7 @@ func TestWrongResultStopsItsReplica(t *testing.T) {
 // Member 3 tries a new program while its requests reach only the faulty member 1, and goes back. Later the others are
 // upgraded, and member 1 forwards the opening that was never ordered (spec X8, X10).
 func TestUnorderedOfferIsWithdrawn(t *testing.T) {
+	longtest.Slow(t)
 	upgrading(t, 4, func(t *testing.T, u *upgrader) {
 		u.genesis.Level, u.genesis.Unsigned = 1, false
 		var kept []byte
@@ -203,6 +204,7 @@ func TestLongTimeouts(t *testing.T) {
 
 // The budget's level waits until the operators of all members ask for it, and their replicas warn until then (spec F1).
 func TestBudgetWaitsForTheOperators(t *testing.T) {
+	longtest.Slow(t)
 	var logs [4]lines
 	asks := [4]bool{true, true, true, false}
 	tune := func(cfg *pbft.Config) {

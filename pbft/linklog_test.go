@@ -71,6 +71,7 @@ func logged(logs *[4]lines) func(*pbft.Config) {
 // What keeps a member away is said once by each of the others, however long it lasts, and once that it is over. Members
 // that start within a second or two say nothing.
 func TestMissingMemberIsSaidOnce(t *testing.T) {
+	longtest.Slow(t)
 	var logs [4]lines
 	inBubble(t, 4, logged(&logs), func(t *testing.T, c *cluster) {
 		for i := range 3 {
@@ -125,6 +126,7 @@ func TestUnsteadyMemberIsSaidRarely(t *testing.T) {
 
 // What the engine finds wrong with a member whose link is up is said once, and shown until it is over.
 func TestWrongMemberIsSaidOnce(t *testing.T) {
+	longtest.Slow(t)
 	var logs [4]lines
 	inBubble(t, 4, logged(&logs), func(t *testing.T, c *cluster) {
 		c.startAll()

@@ -143,6 +143,7 @@ func (c *compacting) commonState() (common pbft.Digest) {
 
 // With Scratch, an application that does not restore keeps its whole log and can therefore start again (spec C3).
 func TestScratchKeepsTheLogOfAnUnrestorableApplication(t *testing.T) {
+	longtest.Slow(t)
 	c := &compacting{newApp: newLossy, scratch: true}
 	c.run(t, func(t *testing.T) {
 		c.blocks(0, 70)

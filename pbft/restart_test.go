@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
 	"github.com/twothirds-bft/twothirds/storage/wal"
@@ -88,6 +89,7 @@ func TestRestartRebuildsTheApplication(t *testing.T) {
 
 // A replica that was down for more than three windows catches up by checkpoints and then takes part (spec C4, S1).
 func TestCatchUp(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		c.startAll()
 		c.blocks(0, 5)

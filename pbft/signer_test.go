@@ -17,6 +17,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/signing"
 	"github.com/twothirds-bft/twothirds/internal/base/signing/signingtest"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -199,6 +200,7 @@ func (c *cluster) latency() time.Duration {
 
 // An operation waits for four signatures, as docs/keys.md says, and signers that take 50 ms cause no view change.
 func TestSlowSigners(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		const delay = 50 * time.Millisecond
 		c.startWithDevices(func([]byte) { time.Sleep(delay) })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
@@ -73,6 +74,7 @@ type forgetful struct{ snapshotting }
 func (f *forgetful) Restore(io.Reader) error { return nil }
 
 func TestBadSnapshotIsRefused(t *testing.T) {
+	longtest.Slow(t)
 	c := newCluster(t, 4, func(cfg *pbft.Config) {
 		if cfg.Self == 3 {
 			cfg.Application, cfg.SnapshotEvery = &forgetful{}, 16

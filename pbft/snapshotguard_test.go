@@ -197,6 +197,7 @@ func (*panicking) Restore(io.Reader) error { panic("a bug in Restore") }
 
 // A start whose Restore panics fails with a RestoreError, so the operator still gets its advice.
 func TestPanicInRestoreKeepsTheAdvice(t *testing.T) {
+	longtest.Slow(t)
 	c := &compacting{newApp: func() pbft.Application { return &panicking{} }}
 	c.run(t, func(t *testing.T) {
 		c.compact(1)
@@ -219,6 +220,7 @@ func TestPanicInRestoreKeepsTheAdvice(t *testing.T) {
 // Close writes the lost note of a local snapshot again. Without it the next start would take the snapshot for
 // incomplete and remove it.
 func TestCloseRepairsTheNoteOfALocalSnapshot(t *testing.T) {
+	longtest.Slow(t)
 	c := &compacting{newApp: newFaithful}
 	c.run(t, func(t *testing.T) {
 		c.compact(1)

@@ -102,6 +102,7 @@ func TestSubmitCancelled(t *testing.T) {
 }
 
 func TestSubmitCancelledBefore(t *testing.T) {
+	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		c.startAll()
 		c.cut(3)
@@ -264,6 +265,7 @@ func (l *ledger) Execute(b *pbft.Block) [][]byte {
 // Each operation is executed exactly once and its result returned, while the other replicas, primaries among them, go
 // down and come back (spec X1, R2).
 func TestSubmitExactlyOnce(t *testing.T) {
+	longtest.Slow(t)
 	books := make([]*ledger, 4)
 	inBubble(t, 4, func(cfg *pbft.Config) {
 		books[cfg.Self] = &ledger{times: map[string]int{}}

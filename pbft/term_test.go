@@ -138,6 +138,7 @@ func (c *cluster) starveSuccessor() (feed func()) {
 // A hand-over passes over a successor that is down, or has returned and is far behind. It does not wait for a timeout
 // (spec V8, V9).
 func TestHandoverSkipsSuccessor(t *testing.T) {
+	longtest.Slow(t)
 	for _, returns := range []bool{false, true} {
 		t.Run(fmt.Sprint("returns=", returns), func(t *testing.T) {
 			inBubble(t, 4, nil, func(t *testing.T, c *cluster) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -189,6 +190,7 @@ func TestUpgradeAndBack(t *testing.T) {
 // A restart that begins at a snapshot goes on by the version of then, knows what the members offer, and never shows a
 // program a state that it does not play (spec X8).
 func TestUpgradeWithSnapshots(t *testing.T) {
+	longtest.Slow(t)
 	upgrading(t, 4, func(t *testing.T, u *upgrader) {
 		u.tune = func(cfg *pbft.Config) { cfg.SnapshotEvery = 16 }
 		u.startAll()

@@ -81,6 +81,7 @@ func TestBudgetCountsAllWork(t *testing.T) {
 
 // A refusal keeps what precedes Keep, unless its writes or its text postpone the operation.
 func TestPostponedOperationKeepsNothing(t *testing.T) {
+	longtest.Slow(t)
 	long := make([]byte, state.ValueMax)
 	for _, c := range []struct{ value, text []byte }{{value: long}, {text: long}} {
 		s := openStore(t, state.Config{Query: interpreter.Query, Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {

@@ -152,6 +152,7 @@ func TestRebuild(t *testing.T) {
 }
 
 func TestRebuildWhoseGenerationIsNotLogged(t *testing.T) {
+	longtest.Slow(t)
 	withSingle(t, func(t *testing.T, s *single) {
 		s.countTo(13)
 		rules := counting(2, "")

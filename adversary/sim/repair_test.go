@@ -36,6 +36,7 @@ func TestIdleClusterReplacesSnapshots(t *testing.T) {
 // Spec C8, R7: all replicas lose their snapshots while no message arrives, and are then stopped gracefully. Each starts
 // from its local snapshot, and they get a new one certified.
 func TestAllRestartFromLocalSnapshots(t *testing.T) {
+	longtest.Slow(t)
 	for seed := range longtest.Pick[uint64](1, 8) {
 		sc := compacting()
 		sc.Seed, sc.Beyond, sc.Until = seed, true, 200

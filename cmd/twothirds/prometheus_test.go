@@ -17,12 +17,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 )
 
 const shippedPrometheus = "../../deploy/prometheus"
 
 func TestAlertRules(t *testing.T) {
+	longtest.Slow(t)
 	promtool := tool(t, "promtool")
 	for _, args := range []string{"check config prometheus.yml", "test rules alerts_test.yml"} {
 		cmd := exec.CommandContext(t.Context(), promtool, strings.Fields(args)...)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/statetest"
@@ -26,6 +27,7 @@ func apply(tx *state.Tx, _ pbft.Op) ([]byte, error) {
 }
 
 func TestCorrectedMigration(t *testing.T) {
+	longtest.Slow(t)
 	rules := state.Config{Apply: apply, Migrate: migrate, NewestVersion: 2}
 	s := statetest.Open(t, rules)
 	for _, want := range []string{"", "12"} {

@@ -12,6 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/agreed"
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -68,6 +69,7 @@ func runAuction(ctx context.Context, file string, wall clock.Wall) error {
 
 // An auction accepts bids until its end, and no longer.
 func TestAuction(t *testing.T) {
+	longtest.Slow(t)
 	wall := clock.SystemWall{Vouched: true, Bound: time.Millisecond}
 	ctx := startCluster(t, func(ctx context.Context, file string) error { return runAuction(ctx, file, wall) })
 	c := dial(t)

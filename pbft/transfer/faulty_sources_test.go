@@ -101,6 +101,7 @@ func (w *simulation) raiseAndLower(s *source) {
 // One correct source has a snapshot of which nobody else has a certificate. The faulty source has as many newer ones as
 // it likes, and still holds the download up for about one turn only (spec C7).
 func TestOneSourceCannotHoldADownload(t *testing.T) {
+	longtest.Slow(t)
 	type tactic struct {
 		every clock.Duration // how often it acts
 		act   func(w *simulation, s *source, mint func())

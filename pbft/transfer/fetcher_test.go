@@ -226,6 +226,7 @@ func TestSourcesRemoveTheSnapshotDuringDownload(t *testing.T) {
 }
 
 func TestAChunkThatCannotBeReadComesFromOthers(t *testing.T) {
+	longtest.Slow(t)
 	w, _ := one(t, 30)
 	for i, s := range w.sources {
 		s.answer = func(_ *held, part uint32, data []byte) ([]byte, bool) {
@@ -241,6 +242,7 @@ func TestAChunkThatCannotBeReadComesFromOthers(t *testing.T) {
 }
 
 func TestSourceOfForgedChunkIsDropped(t *testing.T) {
+	longtest.Slow(t)
 	w, _ := one(t, 30)
 	asked := 0
 	w.sources[1].answer = func(h *held, part uint32, data []byte) ([]byte, bool) {
@@ -271,6 +273,7 @@ func TestAManifestIsComparedWithItsCertificate(t *testing.T) {
 }
 
 func TestASilentSourceCostsSeconds(t *testing.T) {
+	longtest.Slow(t)
 	w, _ := one(t, 30)
 	w.sources[0].answer, w.sources[1].answer = silent, silent
 	w.linkAll()
@@ -291,6 +294,7 @@ func TestRequestsThatWereLostAreRepeated(t *testing.T) {
 
 // On a link of 30 KB/s every request times out. The download still completes without fetching chunks repeatedly.
 func TestTheOnlySourceIsVerySlow(t *testing.T) {
+	longtest.Slow(t)
 	w := newSimulation(t, 4, 1, 300*interval)
 	w.give(newHeld(w.members, 320*interval, 1, chunks(0, 30)...), w.sources[0])
 	w.sources[0].server = transfer.NewServer(w.members, 30<<10)
@@ -354,6 +358,7 @@ func TestSnapshotOfUnsupportedVersionIsSkipped(t *testing.T) {
 }
 
 func TestBlocksMayOvertakeADownload(t *testing.T) {
+	longtest.Slow(t)
 	w, _ := one(t, 40)
 	for _, s := range w.sources {
 		s.delay = func() clock.Duration { return second }

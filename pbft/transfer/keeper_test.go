@@ -137,6 +137,7 @@ func (c *cluster) uncompacted(k *keeper) float64 {
 // Replicas whose disk speeds differ a hundredfold still make snapshots of the same blocks, so that each gets certified
 // ones and can compact its log (spec C3).
 func TestThreeDisksOfVeryDifferentSpeed(t *testing.T) {
+	longtest.Slow(t)
 	loads := map[string]func(i int) float64{ // in units, each of which takes a second
 		"steady":             func(int) float64 { return 0.25 },
 		"heavy":              func(int) float64 { return 2 },

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/storage"
 )
 
@@ -36,6 +37,7 @@ func contentOf(log storage.Files) (string, error) {
 // A power failure at any step of replacing a file leaves either the complete old file or the complete new one, and no
 // other file. Once Commit has returned, it leaves the new one.
 func TestCrashWhileFileIsReplaced(t *testing.T) {
+	longtest.Slow(t)
 	mem, crashes := newMemFS(), 0
 	oldest, newest := "", ""
 	check := func() {

@@ -104,6 +104,7 @@ func runChild(addr string) {
 // After SIGSTOP a process's kernel goes on acknowledging, so only the missing pings show that it is stopped. The link
 // must be reported down, the sender's memory must stay bounded, and the link must come up again after SIGCONT.
 func TestStoppedProcess(t *testing.T) {
+	longtest.Slow(t)
 	child := transporttest.PeerOf(friend)
 	cfg := testConfig()
 	cfg.Key, cfg.Listener, cfg.Handler = victim, listen(t), ignoreFrames

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/examples/kv"
 	"github.com/twothirds-bft/twothirds/examples/kv/gateway"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -37,6 +38,7 @@ func (s countingStore) Execute(b *pbft.Block) [][]byte {
 // Long values fill a small reply cache, so that pipelines with GETs are postponed. Each of their commands is still
 // executed once, and in order (spec X15).
 func TestPostponedPipelines(t *testing.T) {
+	longtest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := foundCluster(t, message.Genesis{Interval: 128, Unsigned: true, Level: message.BudgetLevel, ReplyBytes: 64 << 10})
 		connect := servePipes(t, gateway.Config{Doer: c.client, Reader: c.client})

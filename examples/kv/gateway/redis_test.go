@@ -21,6 +21,7 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/examples/kv"
 	"github.com/twothirds-bft/twothirds/examples/kv/gateway"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	memlog "github.com/twothirds-bft/twothirds/storage/memory"
@@ -152,6 +153,7 @@ func redis(t testing.TB, name, input string, args ...string) string {
 
 // redis-cli and redis-benchmark work end to end: through the gateway and the client to four replicas of the store.
 func TestRedisPrograms(t *testing.T) {
+	longtest.Slow(t)
 	c := newCluster(t)
 	port := c.serve()
 	require.Equal(t, "OK\n", redis(t, "redis-cli", "", "-p", port, "set", "greeting", "hello world"))

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // The rule: committed generated code is, byte for byte, what the generator of tools/ makes of proto/. The generator
@@ -77,6 +79,7 @@ func stale(tree []*file, made map[string][]byte) []string {
 }
 
 func TestGenerated(t *testing.T) {
+	longtest.Slow(t)
 	all := tree(t)
 	if !slices.ContainsFunc(all, isSchema) {
 		return

@@ -50,6 +50,7 @@ func nodeWithPage(t *testing.T) *setup.Node {
 // Connections that monitors leave open are closed to make room for new ones, at whatever point they have stalled. A
 // monitor that keeps using its connection keeps it.
 func TestAbandonedPageConnections(t *testing.T) {
+	longtest.Slow(t)
 	const request = "GET /status HTTP/1.1\r\nHost: replica\r\n\r\n"
 	n := nodeWithPage(t)
 	r, err := n.Start(pbft.Config{Application: says(""), Logger: slog.New(slog.DiscardHandler)}, setup.Fields)
