@@ -4,7 +4,7 @@
 // program calls pbft.Start, or has an HTTP server of its own.
 //
 //	/livez         200 unless a restart would help, and otherwise 503
-//	/readyz        200 if the replica can serve clients and the next replica may be restarted, and otherwise 503
+//	/readyz        200 if the replica has caught up and can serve clients, and otherwise 503
 //	/status        the replica's status as JSON, as soon as it has started
 //	/metrics       metrics in the format of Prometheus
 //	/debug/pprof/  profiles of the process, if Config.Profiling is set
