@@ -172,15 +172,14 @@ func (c *testCluster) status(ctx context.Context, i int) (setup.Report, error) {
 	return r, json.NewDecoder(res.Body).Decode(&r)
 }
 
-// primary returns the primary of the highest view that a replica reports.
-func (c *testCluster) primary(ctx context.Context) int {
-	view, primary := uint64(0), 0
+// primary returns the primary of the highest view that a replica reports, and that view.
+func (c *testCluster) primary(ctx context.Context) (primary int, view uint64) {
 	for i := range c.replicas {
 		if r, err := c.status(ctx, i); err == nil && r.View >= view {
 			view, primary = r.View, int(r.Primary)
 		}
 	}
-	return primary
+	return primary, view
 }
 
 // convicted counts the valid proofs of misbehaviour in a report, by accused replica. It needs only the members' public

@@ -32,9 +32,9 @@ func TestDemoReplacesTheCulprit(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs many processes, which other tests cover under the race detector")
 	}
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Setenv("TMPDIR", t.TempDir())
-	out, errs, code := program(t, "demo", "--for", "2s", "--replace", "--keep", "--json")
+	out, errs, code := program(t, "demo", "--for", "1s", "--replace", "--keep", "--json")
 	require.Zero(t, code, "%s\n%s", out, errs)
 	var o outcome
 	require.NoError(t, json.Unmarshal([]byte(out), &o))

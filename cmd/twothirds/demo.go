@@ -18,6 +18,10 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
+// demoWaitMax limits each wait for an event that the demo is to show. The demo then continues, and its checks report
+// what is missing.
+const demoWaitMax = 30 * time.Second
+
 // demo runs a cluster of processes on this machine, one of them Byzantine, and checks the outcome.
 type demo struct {
 	duration time.Duration
@@ -28,13 +32,16 @@ type demo struct {
 	asJSON   bool
 	keep     bool
 
-	out    io.Writer
-	net    *testCluster
-	load   *load
-	line   *cli.Progress
-	victim int // the killed replica, or -1
+	out   io.Writer
+	net   *testCluster
+	load  *load
+	line  *cli.Progress
+	start time.Time // of the load
 
-	replacing chan error    // receives the outcome of a replacement that has begun; nil before and afterwards
+	victim   int    // the killed replica, or -1
+	killedIn uint64 // the view whose primary was killed
+
+	replacing bool          // a replacement is in progress
 	replaced  time.Duration // how long it took
 }
 
@@ -52,12 +59,16 @@ it equivocates: it sends conflicting proposals to different replicas.
 With --replace, the demo starts a further process with a new key and an empty disk, and runs 'twothirds member
 replace' to put it in the place of replica 0. The load continues until that is done.
 
+The load can last longer than --for. Before a kill or a replacement, the demo waits until operations have been
+executed and an equivocating primary has lost its view. After a kill, it waits until the replica is back and, with
+--kill primary, the view has changed. Each of these waits ends after 30 s.
+
 The exit status is 0 only if all of these checks pass:
   - The cluster executed operations, and applied each increment exactly once.
   - All correct replicas ended with the same state.
   - No evidence accuses a correct replica.
   - With --liar equivocate, the correct replicas hold signed evidence against replica 0.
-  - With --kill primary, the view changed.
+  - With --kill primary, the view changed after the kill.
   - With --replace, the new replica has become a voter and replica 0 has been removed.`,
 		Example: "  twothirds demo --for 10s\n  twothirds demo --for 20s --kill primary\n  twothirds demo --replace",
 		Args:    cobra.NoArgs,
@@ -67,7 +78,7 @@ The exit status is 0 only if all of these checks pass:
 		},
 	}
 	f := cmd.Flags()
-	cli.Number(cmd, &d.duration, "for", 10*time.Second, time.Second, cli.Forever, "how long to send requests")
+	cli.Number(cmd, &d.duration, "for", 10*time.Second, time.Second, cli.Forever, "how long to send requests, at least")
 	cli.Number(cmd, &d.replicas, "replicas", 4, 1, 100, "number of replicas; 3f+1 replicas tolerate f faulty ones")
 	f.StringVar(&d.liar, "liar", "equivocate", "Byzantine behaviour of replica 0, or none (see 'twothirds list behaviours')")
 	f.StringVar(&d.kill, "kill", "none", "replica to kill after a third of the run and restart 2 s later: primary, a replica ID, or none")
@@ -139,12 +150,12 @@ func (d *demo) run(ctx context.Context) (err error) {
 
 // play puts the cluster under load, shows progress, and checks the outcome.
 func (d *demo) play(ctx context.Context) outcome {
-	start := time.Now()
+	d.start = time.Now()
 	d.line = cli.NewProgress()
 	d.load = startLoad(d.net.redis, 8, 32)
-	err := d.watch(ctx, start)
+	err := d.watch(ctx)
 	d.load.stop()
-	elapsed := time.Since(start)
+	elapsed := time.Since(d.start)
 	d.line.Clear()
 	o := outcome{Seconds: elapsed.Seconds(), Operations: d.load.done.Load(), Killed: d.victim, LongestGap: d.load.longestGap().Seconds(), Culprits: []int{}, Failures: []string{}}
 	o.Rate = float64(o.Operations) / elapsed.Seconds()
@@ -158,66 +169,128 @@ func (d *demo) play(ctx context.Context) outcome {
 	return o
 }
 
-// watch shows progress and begins the fault, until the time is over and no replacement is in progress. It returns the
-// error of the replacement.
-func (d *demo) watch(ctx context.Context, start time.Time) (err error) {
-	tick := time.NewTicker(250 * time.Millisecond)
-	defer tick.Stop()
-	third, end, done := time.After(d.duration/3), time.After(d.duration), ctx.Done()
-	for third != nil || end != nil || d.replacing != nil {
-		select {
-		case <-done: // a replacement then ends soon, and must not start a process after the cluster has stopped
-			third, end, done = nil, nil, nil
-		case <-end:
-			end = nil
-		case <-third:
-			third = nil
-			d.killReplica(ctx)
-			d.replaceReplica(ctx)
-		case err = <-d.replacing:
-			d.replacing = nil
-		case <-tick.C:
-			d.progress(start)
-		}
+// watch injects the fault, and returns once the time is over and the cluster has recovered. It returns the error of the
+// restart or the replacement.
+func (d *demo) watch(ctx context.Context) (err error) {
+	d.sleep(ctx, d.duration/3)
+	d.await(ctx, d.readyForFault)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case d.replace:
+		err = d.replaceReplica(ctx)
+	case d.kill != "none":
+		err = d.killReplica(ctx)
 	}
+	d.sleep(ctx, d.duration-time.Since(d.start))
 	return err
 }
 
-// replaceReplica begins to replace replica 0.
-func (d *demo) replaceReplica(ctx context.Context) {
-	if !d.replace {
-		return
+// showProgress updates the progress line until done is closed.
+func (d *demo) showProgress(done <-chan struct{}) {
+	for {
+		d.progress()
+		select {
+		case <-done:
+			return
+		case <-time.After(250 * time.Millisecond):
+		}
 	}
-	began, result := time.Now(), make(chan error, 1)
-	d.replacing = result
-	go func() {
-		err := d.net.replace(ctx, 0)
-		d.replaced = time.Since(began)
-		result <- err
-	}()
 }
 
-// killReplica kills a replica and restarts it after two seconds.
-func (d *demo) killReplica(ctx context.Context) {
-	switch d.kill {
-	case "none":
-		return
-	case "primary":
-		d.victim = d.net.primary(ctx)
-	default:
+// sleep shows progress for a time.
+func (d *demo) sleep(ctx context.Context, length time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, length)
+	defer cancel()
+	d.showProgress(ctx.Done())
+}
+
+// await shows progress until a condition holds, for at most demoWaitMax. It reports whether the condition holds.
+func (d *demo) await(ctx context.Context, holds func(context.Context) bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, demoWaitMax)
+	defer cancel()
+	for ctx.Err() == nil {
+		if holds(ctx) {
+			return true
+		}
+		d.sleep(ctx, 100*time.Millisecond)
+	}
+	return false
+}
+
+// allCorrect reports whether every correct replica answers with a status that meets a condition.
+func (d *demo) allCorrect(ctx context.Context, meets func(*setup.Report) bool) bool {
+	for _, i := range d.net.ids() {
+		if i == 0 && d.liar != "" {
+			continue
+		}
+		r, err := d.net.status(ctx, i)
+		if err != nil || !meets(&r) {
+			return false
+		}
+	}
+	return true
+}
+
+// readyForFault reports whether the load is being served, and an equivocating primary has lost its view. An earlier
+// fault could remove that primary before it has been caught.
+func (d *demo) readyForFault(ctx context.Context) bool {
+	if d.load.done.Load() == 0 {
+		return false
+	}
+	return d.liar != "equivocate" || d.allCorrect(ctx, func(r *setup.Report) bool { return r.View > 0 })
+}
+
+// replaceReplica replaces replica 0. It waits for the attempt even after an interrupt, so that no process starts after
+// the cluster has stopped.
+func (d *demo) replaceReplica(ctx context.Context) (err error) {
+	began, done := time.Now(), make(chan struct{})
+	go func() {
+		defer close(done)
+		err = d.net.replace(ctx, 0)
+		d.replaced = time.Since(began)
+	}()
+	d.replacing = true
+	d.showProgress(done)
+	d.replacing = false
+	return err
+}
+
+// killReplica kills a replica, restarts it after two seconds, and waits until the cluster has recovered.
+func (d *demo) killReplica(ctx context.Context) error {
+	if d.kill == "primary" {
+		d.victim, d.killedIn = d.net.primary(ctx)
+	} else {
 		d.victim, _ = strconv.Atoi(d.kill)
 	}
 	d.net.kill(d.victim)
-	time.AfterFunc(2*time.Second, func() { d.net.revive(d.victim) })
+	d.sleep(ctx, 2*time.Second)
+	d.net.revive(d.victim)
+	if !d.await(ctx, d.victimAnswers) {
+		return fmt.Errorf("replica %d did not answer within %v of its restart; %s", d.victim, demoWaitMax, d.net.tail())
+	}
+	if d.kill == "primary" {
+		d.await(ctx, d.viewChanged)
+	}
+	return nil
 }
 
-func (d *demo) progress(start time.Time) {
+func (d *demo) victimAnswers(ctx context.Context) bool {
+	_, err := d.net.status(ctx, d.victim)
+	return err == nil
+}
+
+func (d *demo) viewChanged(ctx context.Context) bool {
+	return d.allCorrect(ctx, func(r *setup.Report) bool { return r.View > d.killedIn })
+}
+
+func (d *demo) progress() {
 	if d.line == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()
-	line := fmt.Sprintf("%4.1f s", time.Since(start).Seconds())
+	line := fmt.Sprintf("%4.1f s", time.Since(d.start).Seconds())
 	var best setup.Report
 	culprits := map[int]bool{}
 	for _, i := range d.net.ids() {
@@ -231,14 +304,14 @@ func (d *demo) progress(start time.Time) {
 		}
 	}
 	ops := d.load.done.Load()
-	line += fmt.Sprintf("  %d blocks decided  %.0f operations/s  view %d", best.Decided, float64(ops)/time.Since(start).Seconds(), best.View)
+	line += fmt.Sprintf("  %d blocks decided  %.0f operations/s  view %d", best.Decided, float64(ops)/time.Since(d.start).Seconds(), best.View)
 	for c := range culprits {
 		line += fmt.Sprintf("  evidence against replica %d", c)
 	}
 	if d.victim >= 0 {
 		line += fmt.Sprintf("  replica %d was killed", d.victim)
 	}
-	if d.replacing != nil {
+	if d.replacing {
 		line += fmt.Sprintf("  replacing replica 0: %d of 3 changes done", best.Epoch)
 	} else if best.Epoch > 0 {
 		line += fmt.Sprintf("  members %v", d.net.ids())
@@ -277,7 +350,7 @@ func (d *demo) check(ctx context.Context, o *outcome) {
 	if d.liar == "equivocate" && !culprits[0] {
 		fail("replica 0 was set to equivocate, but no correct replica holds evidence against it")
 	}
-	if d.kill == "primary" && o.View == 0 {
+	if d.kill == "primary" && o.View <= d.killedIn {
 		fail("the primary was killed, but the view did not change")
 	}
 }

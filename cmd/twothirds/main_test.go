@@ -49,9 +49,10 @@ func program(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
 }
 
+// The tests of the demo ask for the shortest run, because the demo must itself wait for what it is to show.
 func TestDemoProvesEquivocation(t *testing.T) {
-	longtest.Only(t)
-	out, errs, code := program(t, "demo", "--for", "3s", "--json")
+	longtest.Slow(t)
+	out, errs, code := program(t, "demo", "--for", "1s", "--json")
 	require.Zero(t, code, "%s\n%s", out, errs)
 	var o outcome
 	require.NoError(t, json.Unmarshal([]byte(out), &o))
@@ -63,13 +64,26 @@ func TestDemoProvesEquivocation(t *testing.T) {
 }
 
 func TestDemoSurvivesTheDeathOfItsPrimary(t *testing.T) {
-	longtest.Only(t)
-	out, errs, code := program(t, "demo", "--for", "6s", "--kill", "primary", "--json")
+	longtest.Slow(t)
+	out, errs, code := program(t, "demo", "--for", "1s", "--kill", "primary", "--json")
 	require.Zero(t, code, "%s\n%s", out, errs)
 	var o outcome
 	require.NoError(t, json.Unmarshal([]byte(out), &o))
 	require.Positive(t, o.Killed, "the killed primary is not the Byzantine replica")
 	require.GreaterOrEqual(t, o.View, uint64(2))
+}
+
+// The final comparison of states omits the Byzantine replica, so it does not wait for this restart.
+func TestDemoWaitsForTheRestart(t *testing.T) {
+	longtest.Slow(t)
+	t.Setenv("TMPDIR", t.TempDir())
+	out, errs, code := program(t, "demo", "--for", "1s", "--kill", "0", "--keep", "--json")
+	require.Zero(t, code, "%s\n%s", out, errs)
+	var o outcome
+	require.NoError(t, json.Unmarshal([]byte(out), &o))
+	output, err := os.ReadFile(filepath.Join(o.Folder, "net", "replica0", "output.log"))
+	require.NoError(t, err)
+	require.Equal(t, 2, strings.Count(string(output), "because --liar is set"), "each start logs this warning:\n%s", output)
 }
 
 // start starts a cluster of processes for a test.
@@ -86,7 +100,7 @@ func tool(t *testing.T, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
 	if err != nil && os.Getenv("CI") == "" {
-		t.Skipf("%s is not installed; .ci/run names its package", name)
+		t.Skipf("%s is not installed; .ci/install names its package", name)
 	}
 	require.NoError(t, err)
 	return path

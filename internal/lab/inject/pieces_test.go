@@ -71,9 +71,11 @@ func disperse(t *testing.T, level uint32, tune func(*pbft.Config)) (replicas []*
 		_, err := replicas[0].Submit(ctx, make([]byte, bytes))
 		require.NoError(t, err)
 		time.Sleep(time.Second)
+		synctest.Wait()
 	}
 	submit(1)                    // opens the session
 	time.Sleep(15 * time.Second) // until the round trips have settled, it takes more than one block (spec P2)
+	synctest.Wait()
 	m := measure.OfReplica(replicas[2])
 	whole := m.BodiesWhole.Load()
 	submit(60 << 10)
