@@ -3,6 +3,7 @@
 version: "2"
 
 run:
+  allow-parallel-runners: true # `make lint` may run beside .ci/run
   build-tags: [twothirds_adversary] # it only adds files
 
 linters:

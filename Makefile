@@ -1,4 +1,4 @@
-# `make help` prints the headings (###) and the descriptions (##) of this file. CI runs .ci/run, which is `make check`.
+# `make help` prints the headings (###) and the descriptions (##) of this file. The gate is .ci/run, which is `make check`.
 
 FUZZTIME ?= 10s
 SEEDS    ?= 1..10000
@@ -11,14 +11,17 @@ FAULTS ?= crash,power,break
 ROUNDS ?= 33
 SEED   ?= 0
 
+# The seconds of `make stress`.
+STRESSTIME ?= 30
+
 # The systems of `make archives`.
 SYSTEMS ?= linux/amd64 linux/arm64 linux/386 darwin/arm64 openbsd/amd64 windows/amd64
 
-# Tools are built once into a directory named after the versions that tools/go.mod pins.
-TOOLS := .bin/$(firstword $(shell cat tools/go.mod tools/go.sum | cksum))
+# The files of the working tree that match the patterns after it, without those that git ignores.
+FILES := git ls-files --cached --others --exclude-standard --
 
 # The directories of the root module and of the nested modules.
-MODULES = ./ $(dir $(shell git ls-files --cached --others --exclude-standard -- '*/go.mod'))
+MODULES = . $(patsubst %/go.mod,%,$(shell $(FILES) '*/go.mod' ':!.ci'))
 
 # The go command on the source with the seeded bugs in it, as in $(SEEDED) test ./pbft/core.
 SEEDED := go run ./internal/bug/overlay
@@ -30,7 +33,7 @@ SOME_RAN := | awk '{ print } /no tests to run/ { none = 1 } END { exit none }'
 any = $(subst $() ,|,$(strip $1))
 
 # These targets run the long campaigns in full (see internal/dev/longtest).
-test-long race known seeded misuse budgets cover verifier: export TWOTHIRDS_LONG := 1
+test-long known seeded misuse budgets cover verifier: export TWOTHIRDS_LONG := 1
 
 .PHONY: help
 help:
@@ -43,19 +46,36 @@ test: ## after each change: the quick tests of the root module
 	go test ./...
 
 .PHONY: fmt
-fmt: $(TOOLS)/golangci-lint ## before a commit: format all Go files
-	$< fmt
+fmt: ## before a commit: format all Go files
+	.ci/tool golangci-lint fmt
+
+.PHONY: formatted
+formatted:
+	@$(FILES) '*.go' ':!*.pb.go' | xargs gofmt -l | awk '{ print $$0 " is not formatted; run make fmt" } END { exit NR > 0 }'
+
+.PHONY: modules
+modules:
+	@printf '%s\n' $(MODULES)
 
 .PHONY: lint
 lint: golangci ## before a commit: run the linters and the project's own rules
 	go test ./internal/dev/lint -run .
 
 .PHONY: golangci
-golangci: $(TOOLS)/golangci-lint ## after a finding of the linters: run only them, in every module
+golangci: ## after a finding of the linters: run only them, in every module
 	@status=0; for dir in $(MODULES); do \
 		echo "$$dir"; \
-		(cd "$$dir" && "$(CURDIR)/$<" run --config "$(CURDIR)/.golangci.yml" ./...) || status=1; \
+		(cd "$$dir" && "$(CURDIR)/.ci/tool" golangci-lint run --config "$(CURDIR)/.golangci.yml" ./...) || status=1; \
 	done; exit $$status
+
+.PHONY: lint-ci
+lint-ci: ## after a change of .ci/ or .github/: check the scripts and the workflows; needs shellcheck
+	git grep -lE --untracked '^#(!| shellcheck shell)' -- .ci | xargs shellcheck -x -P .ci --severity warning
+	.ci/tool actionlint
+
+.PHONY: stress
+stress: ## for a new concurrent test: repeat TEST=NAME for STRESSTIME (30) seconds; PKG=DIR selects its package
+	@.ci/stress '$(TEST)' '$(STRESSTIME)' '$(PKG)'
 
 .PHONY: generate
 generate: ## after a change of proto/: regenerate the Go code
@@ -64,43 +84,16 @@ generate: ## after a change of proto/: regenerate the Go code
 ### Before a pull request
 
 .PHONY: check
-check: ## for the whole verdict: everything that CI runs
+check: ## for every change: the gate; ".ci/run full STEP" has the longer checks
 	.ci/run
 
 .PHONY: test-long
 test-long: ## after a change across packages: all tests of the root module, with the campaigns in full
 	go test ./...
 
-# The race detector runs on every package of every module, except for those that match one of these patterns.
-# Pure state machines have no goroutines.
-RACE_NEVER := pbft/(core|message|quorum|session|transfer) internal/(protocol/.*|store/recovery)
-# Each run of these simulations has one goroutine. The target race tests the campaigns of adversary/sim, which have more.
-RACE_NEVER += adversary/(attack|checker|emu|explore|liar|linear|novel|shrink|sim|story|twins) benchmarks/virtual
-# These count allocations, or only read and build the source.
-RACE_NEVER += benchmarks/budget internal/(bug(/.*)?|dev/lint|dev/release)
-
-# CI has no time for these packages under the race detector, so they run before each release.
-# Their tests are long.
-RACE_SLOW := adversary(/score)? internal/dev/replicasim abci/abcitest abci/internal/simulation
-# They need a second build of large dependencies.
-RACE_SLOW += benchmarks/compare(/.*)? internal/dev/heavytests(/.*)? examples/registry/follower abci/(cmd/.*|internal/acceptance)
-# Its faults last for a fixed time, which is too short for slowed replicas on a busy host.
-RACE_SLOW += benchmarks/cluster
-
-# $(call race,GREP,PATTERNS) tests the packages of each module that a grep command selects. The race detector makes
-# tests five times slower, so they run with -short and a sample of each campaign. The flag -run includes the slow tests.
-# By default the detector delays the exit of each process by a second, and the tests of the command start dozens.
-race race-slow: export GORACE ?= atexit_sleep_ms=50
-race = status=0; for dir in $(MODULES); do \
-	all=$$(go list -C $$dir -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...) || exit; \
-	selected=$$($1 -E '/twothirds/($(call any,$2))$$' <<<"$$all"); \
-	[ -z "$$selected" ] || TWOTHIRDS_LONG= go test -C $$dir -race -short -run . -timeout 20m $$selected || status=1; \
-done; exit $$status
-
 .PHONY: race
-race: ## after a change of goroutines or locks: the race detector, in every module
-	@$(call race,grep -v,$(RACE_NEVER) $(RACE_SLOW))
-	go test -race -run Campaign ./adversary/sim $(SOME_RAN)
+race: ## after a change of goroutines or locks: the race detector on the library, with its slow tests
+	.ci/run full race
 
 .PHONY: released
 released: ## after a change of an API or a format: compatibility with each release
@@ -118,6 +111,11 @@ fuzz: ## after a change of a parser: run each fuzz target for FUZZTIME (10s)
 		echo "--- $${target#func } in $$(dirname $$file)"; \
 		go test -C $$(dirname $$file) -run '^$$' -fuzz "^$${target#func }$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x . || exit 1; \
 	done
+
+.PHONY: vulncheck
+vulncheck: ## after a change of dependencies: look for known vulnerabilities in the modules that users import
+	.ci/tool govulncheck ./...
+	.ci/tool govulncheck -C abci ./...
 
 .PHONY: cover
 cover: ## to find untested code: write coverage.html
@@ -147,11 +145,19 @@ SEEDED_FILES    = $(shell git grep -l --untracked '^//go:build.*[^!]twothirds_bu
 SEEDED_PACKAGES = $(sort $(dir $(SEEDED_FILES:%=./%)))
 SEEDED_TESTS    = $(sort $(shell grep -hoE '^func Test[A-Za-z0-9_]+' $(SEEDED_FILES) | cut -d ' ' -f 2))
 
-.PHONY: seeded
-seeded: ## to test the tests: they must find the easy seeded bugs, and raise no false alarm
+# Unless `make seeded` runs it, this target has the gate's samples of the campaigns.
+.PHONY: seeded-tests
+seeded-tests:
 	$(SEEDED) test -run '^($(call any,$(SEEDED_TESTS)))$$' $(SEEDED_PACKAGES) $(SOME_RAN)
+
+.PHONY: seeded
+seeded: seeded-tests ## to test the tests: they must find the easy seeded bugs, and raise no false alarm
 	$(SEEDED) run ./cmd/twothirds score --quick --class E
 	$(SEEDED) run ./cmd/twothirds score --quick --bugs none
+
+.PHONY: vet-seeded
+vet-seeded:
+	$(SEEDED) vet $(SEEDED_PACKAGES)
 
 .PHONY: sim
 sim: ## if you have time to spare: search for bugs by simulation for SIMTIME (60s)
@@ -213,41 +219,29 @@ misuse: ## for adversary.Check: check that it finds each typical application bug
 ### To measure
 
 .PHONY: bench
-bench: $(TOOLS)/benchstat ## before and after an optimization: run the Go benchmarks COUNT (6) times
+bench: ## before and after an optimization: run the Go benchmarks COUNT (6) times
 	go test -run '^$$' -bench . -benchmem -count $(COUNT) ./... | tee bench.txt
-	$< bench.txt
+	.ci/tool benchstat bench.txt
 
 .PHONY: budgets
 budgets: ## after an optimization: lower the budgets of benchmarks/budget to the current costs
 	go test ./benchmarks/budget -run Budget -rewrite
-
-.PHONY: probe
-probe: ## on a noisy machine: benchmark beside a fixed baseline program; ARGS="-rounds 9 -for 5s"
-	go run ./benchmarks/probe $(ARGS)
 
 .PHONY: compare
 compare: $(if $(ARGS),,compare-etcd) ## for the manual: benchmark beside etcd, CometBFT and the Raft library; any ARGS omit the etcd server
 	go run -C benchmarks/compare . $(ARGS)
 
 .PHONY: compare-etcd
-compare-etcd: ## for the README: benchmark beside the etcd of the PATH or of .conda; ARGS="--loads 16x1"
-	PATH="$$PATH:$(CURDIR)/.conda/bin" go run -C benchmarks/compare ./servers $(ARGS)
+compare-etcd: ## for the README: benchmark beside the etcd of the PATH or of the full run; ARGS="--loads 16x1"
+	PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/twothirds-ci/conda/bin" go run -C benchmarks/compare ./servers $(ARGS)
 
 ### To release
 
 .PHONY: release
-release: race-slow ## for each release: the next two targets
+release: ## for each release: the full run, and then the next target
+	.ci/run full
 	@$(MAKE) --no-print-directory archives
-
-.PHONY: race-slow
-race-slow: ## to cover what CI has no time for: the race detector on the packages of RACE_SLOW
-	@$(call race,grep,$(RACE_SLOW))
 
 .PHONY: archives
 archives: ## to ship: build archives and SHA256SUMS in dist/ for SYSTEMS, stamped with VERSION (git describe)
 	go run ./internal/dev/release -version '$(VERSION)' $(ARGS) $(SYSTEMS)
-
-# Builds a tool of tools/go.mod, such as $(TOOLS)/benchstat, and removes the tools of other versions.
-$(TOOLS)/%: tools/go.mod tools/go.sum
-	@find .bin -mindepth 1 -maxdepth 1 ! -name $(@D:.bin/%=%) -exec rm -r {} + 2>/dev/null || true
-	go build -C tools -o $(CURDIR)/$@ $$(go list -C tools tool | grep '/$*$$')

@@ -1,5 +1,6 @@
 # Functions for the scripts that run clusters, such as released.cluster and released.state. Sourcing this file
 # changes into a temporary directory. At the exit, that directory is removed and the processes in pids are killed.
+# shellcheck shell=bash disable=SC2034,SC2154 # The scripts set admin, port and program, and read flags.
 set -euo pipefail
 declare -A pids=()
 tmp=$(mktemp -d)

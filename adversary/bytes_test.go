@@ -48,7 +48,7 @@ func (s *jsonStore) Restore(r io.Reader) error  { return json.NewDecoder(r).Deco
 // A snapshot that does not preserve arbitrary bytes is found although the workload has only ASCII, also where the
 // application checks everything else about an operation. Applications that refuse or preserve such bytes pass.
 func TestArbitraryBytes(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	words := func(op string) (key, value string, ok bool) {
 		f := strings.Split(op, " ")
 		if len(f) != 3 || f[0] != "put" {

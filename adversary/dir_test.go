@@ -118,7 +118,7 @@ func TestBugsOfRareWritesAreNamed(t *testing.T) {
 		adversary.Check(t, adversary.ForDir(func(dir string) (*batched, error) { return openBatched(dir, bug) }), adversary.ShrinkFor(0))
 		return
 	}
-	longtest.Only(t)
+	longtest.Slow(t)
 	out := runInner(t, t.TempDir(), t.Name(), "BATCHED_BUG=writes in place")
 	require.Contains(t, out, "the process is killed in Execute")
 
@@ -131,7 +131,7 @@ func TestBugsOfRareWritesAreNamed(t *testing.T) {
 
 // The child processes must find their way through a parallel subtest with an awkward name, past an earlier call.
 func TestForGenesisDir(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Run("a (b|c/d", func(t *testing.T) {
 		t.Parallel()
 		adversary.Check(t, adversary.ForApp(func() *sum { return &sum{} }), adversary.Worlds(1))

@@ -122,7 +122,7 @@ func TestVerifierIsComparedWithDigest(t *testing.T) {
 }
 
 func TestApplicationsAreClosed(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	var c census
 	begin := func() pbft.Application { return c.create("") }
 	adversary.Check(t, adversary.ForApp(begin), adversary.Workload(add), adversary.Worlds(4))
@@ -199,7 +199,7 @@ func TestInnerRefusedGenesis(t *testing.T) {
 // Check varies the checkpoint interval of the genesis, and tries a single member while it reduces a failure. It must
 // still write its report if the constructor refuses such a genesis.
 func TestRefusedGenesis(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	for refused, want := range map[string]string{"size": "a sixth block was executed", "interval": "unsupported interval"} {
 		out := runInner(t, t.TempDir(), "TestInnerRefusedGenesis", "REFUSED="+refused)
 		require.Contains(t, out, want)

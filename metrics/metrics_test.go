@@ -200,7 +200,7 @@ func TestCountsOfRequests(t *testing.T) {
 }
 
 func TestHandoversAreCounted(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Parallel()
 	c := startCluster(t, 4, pbft.Config{Application: app{}, Term: 2 * time.Second})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -277,7 +277,7 @@ func (k *failingKey) Sign(msg []byte) ([]byte, error) {
 
 // A failing signer shows at the start, when it prevents links, and later, when the loop waits for it.
 func TestScrapeWhileTheSignerFails(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Parallel()
 	c := startCluster(t, 4, pbft.Config{Application: app{}})
 	require.NoError(t, c.replicas[3].Load().Close())

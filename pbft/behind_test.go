@@ -20,20 +20,20 @@ import (
 // nearly as fast as one pull at a time brings (spec N9). The primary, whose links carry all proposals, sends few of the
 // blocks.
 func TestAwayUnderLoad(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	answers := away(t, func(message.ReplicaID) bool { return false })
 	require.Less(t, 4*answers[0].Load(), answers[1].Load()+answers[2].Load())
 }
 
 // The primary sends them all if no backup does.
 func TestAwayUnderLoadWithThePrimaryAlone(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	away(t, func(id message.ReplicaID) bool { return id != 0 })
 }
 
 // One that answers no pulls does not keep it out: alone it would take every third pull.
 func TestAwayUnderLoadBesideSilence(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	away(t, func(id message.ReplicaID) bool { return id == 1 })
 }
 

@@ -65,7 +65,7 @@ func (d *durable) Forget(through message.Seq) error {
 // checkpoints with those of replicas that ran the whole log (spec X7). It lags its own Execute, so that some blocks are
 // executed again on the lost state.
 func TestDurableApplicationResumes(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	for _, every := range []message.Seq{1, 5, 16} {
 		c := newCluster(t, 4, nil)
 		disk := &image{}

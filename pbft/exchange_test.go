@@ -202,7 +202,7 @@ func (m mortal) step(do func() error) error {
 // Whenever the power fails on the way to a state, in a chunk, the manifest, the certificate or the name of the
 // snapshot, the next start goes on, and in the end the replica has the state (spec C7, R7).
 func TestPowerFailsOnTheWayToAState(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	if testing.Short() {
 		t.Skip("it hashes and copies hundreds of megabytes")
 	}
@@ -270,7 +270,7 @@ func (u uncertified) CreateFile(name string) (storage.NewFile, error) {
 
 // The log ends after the certificates that stand for it are durable, and not before (spec R1).
 func TestNoCertificateNoCut(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	inBubble(t, 4, func(cfg *pbft.Config) {
 		cfg.Application, cfg.KeepBytes = &snapshotting{}, 4<<10
 		if cfg.Self == 0 {

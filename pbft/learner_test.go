@@ -165,7 +165,7 @@ func TestLearnerMeasuresNobody(t *testing.T) {
 
 // A learner whose others have cut their logs fetches a state, and follows from there (spec C7, R7).
 func TestLearnerFetchesAState(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	keeping(t, 4, 4<<10, func(t *testing.T, c *cluster, apps []*snapshotting) {
 		c.startAll()
 		for i := range 4 {

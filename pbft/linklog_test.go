@@ -99,7 +99,7 @@ func TestMissingMemberIsSaidOnce(t *testing.T) {
 
 // A member can have itself spoken of a few times, not as often as it likes.
 func TestUnsteadyMemberIsSaidRarely(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	var logs [4]lines
 	inBubble(t, 4, logged(&logs), func(t *testing.T, c *cluster) {
 		c.startAll()

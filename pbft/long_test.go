@@ -64,7 +64,7 @@ func (v vault) Execute(b *pbft.Block) [][]byte {
 // With all the replies that it may keep a session table is longer than an entry of the log may be. It is written all
 // the same, and a restart begins there.
 func TestSessionTableOfManyReplies(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	disk := &image{}
 	for name, application := range map[string]func() pbft.Application{
 		"durable": func() pbft.Application { return vault{open(disk, 1)} }, "volatile": func() pbft.Application { return &shelf{} },
@@ -100,7 +100,7 @@ func TestSessionTableOfManyReplies(t *testing.T) {
 // The results of a block are made one by one: together they may be more than memory holds, since operations of a few
 // bytes may ask for many. Here they are 120 MB.
 func TestResultsOfABlockAreNotKept(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(10)) // so that most of what is in use at a time is seen
 	c := newCluster(t, 1, func(cfg *pbft.Config) { cfg.Application, cfg.Sessions.ReplyBytes = &shelf{}, 1<<20 })
 	c.startAll()

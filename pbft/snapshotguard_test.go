@@ -81,7 +81,7 @@ func (c *compacting) startBroken(i int, change string) (err error) {
 // A failed sync of the snapshot directory stops the replica, whether it saves, removes or downloads a snapshot (spec
 // R3). It recovers once the log is opened again.
 func TestFailedSyncOfSnapshotDirectoryStopsTheReplica(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	for change, downloads := range map[string]bool{"create": false, "commit": false, "remove": false, "open": true, "rename": true} {
 		t.Run(change, func(t *testing.T) {
 			c := &compacting{newApp: newFaithful}

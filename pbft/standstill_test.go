@@ -17,7 +17,7 @@ import (
 // A replica that reads nothing for a minute, under load, costs the others a bounded queue at each and no time. Of the
 // votes of that minute only the newest wait for it (spec D1), and a second after it reads again it is with the others.
 func TestPeerThatReadsNothing(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		const framesMax = 500
 		reading := make(chan struct{}, 1) // full while replica 3 reads nothing

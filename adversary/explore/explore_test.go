@@ -56,7 +56,7 @@ func TestCloses(t *testing.T) {
 
 // The boxes contain exactly the states that a search from state to state reaches.
 func TestBoxes(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	for _, w := range []explore.World{
 		{Byzantine: 0, Slots: []int{1, 0}},
 		{Byzantine: 0, Slots: []int{1}, Crashes: 1},
@@ -75,7 +75,7 @@ func TestBoxes(t *testing.T) {
 
 // One view can be explored completely message by message, and has the same states.
 func TestApart(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	for _, w := range []explore.World{{Byzantine: 0, Slots: []int{1}, Choices: 1}} {
 		s, err := explore.Close(w)
 		require.NoError(t, err)

@@ -169,7 +169,7 @@ func TestInsert(t *testing.T) {
 
 // Figures name what was measured, and the command to measure it again.
 func TestFigures(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Parallel()
 	table := &score.Table{}
 	table.Put(score.Cell{Bug: "M01", Strategy: "swarm", Killed: true, Worlds: 1, Events: 9, Shrink: time.Second})

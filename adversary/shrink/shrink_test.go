@@ -53,7 +53,7 @@ func noisy() sim.Scenario {
 // Entering view 1 takes no fault and few messages: a request, an expired timer on both of two replicas, and a
 // VIEW-CHANGE.
 func TestShrinksToAFewEvents(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	o := shrink.Options{With: noView(1), Plays: 3000, Found: "a test"}
 	phases := map[string]bool{}
 	o.Progress = func(phase string, r *shrink.Report) {
@@ -83,7 +83,7 @@ func TestShrinksToAFewEvents(t *testing.T) {
 // Each delivered message of a minimal result is needed. The test drops each by its sending time, which is not how the
 // shrinker does it.
 func TestEveryMessageIsNeeded(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	with := noView(1)
 	sc := sim.Scenario{Decisions: 1, Clients: 1, Ahead: 1, Byzantine: []sim.Liar{{Replica: 0, Behaviour: "silent"}}}
 	r := shrink.Run(sc, shrink.Options{With: with, Plays: 3000})
@@ -136,7 +136,7 @@ func TestBehaviours(t *testing.T) {
 // A liveness failure keeps its cause: no more messages are lost after Heal than in the original scenario, and the time
 // limit stays the same.
 func TestLiveness(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	sc := sim.Scenario{
 		Decisions: 3, Burst: true, Heal: 200 * clock.Millisecond, Limit: 2 * clock.Second,
 		Links: sim.Links{LossPercent: 5},

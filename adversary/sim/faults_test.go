@@ -44,7 +44,7 @@ func busy(sc sim.Scenario) sim.Scenario {
 
 // Each fault occurs only in a scenario that has it. The code that injects the fault sets the mark.
 func TestEachFaultStrikes(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	back := []sim.Crash{{Replica: 1, At: 300 * ms, Down: 50 * ms}}
 	disk := func(f sim.DiskFault) []sim.Disk {
 		return []sim.Disk{{Replica: 1, Fault: f, From: 100 * ms, To: 400 * ms, By: 20 * ms}}

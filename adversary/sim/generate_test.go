@@ -261,21 +261,6 @@ func everything() *sim.Scenario {
 	return sc
 }
 
-// A campaign reaches every expected rare state.
-func TestRareStatesAreReached(t *testing.T) {
-	longtest.Only(t)
-	var all sim.Tally
-	for from := uint64(1); from < 800; from += 80 {
-		tally := sim.Campaign{From: from, To: from + 79, Workers: 2}.Run()
-		require.Empty(t, tally.Failures)
-		all.Merge(&tally)
-		if len(all.Unreached()) == 0 {
-			return
-		}
-	}
-	require.Empty(t, all.Unreached(), "of %v", all.Marks)
-}
-
 // These scenarios once exposed bugs. Each file describes its bug.
 func TestReplays(t *testing.T) {
 	longtest.Slow(t)

@@ -12,7 +12,7 @@ import (
 
 // A seed produces the same trace regardless of the number of processors (I21).
 func TestSameTraceOnAnyMachine(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	for seed := uint64(1); seed <= 20; seed++ {
 		runtime.GOMAXPROCS(1)

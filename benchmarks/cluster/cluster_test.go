@@ -101,7 +101,7 @@ func TestPrimaryDiesAndComesBack(t *testing.T) {
 }
 
 func TestStoppedProcess(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Parallel()
 	c := start(t, cluster.Config{Class: "A"})
 	k, err := c.Dial(t.Context(), 0)

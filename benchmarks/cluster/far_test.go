@@ -36,7 +36,7 @@ func TestRegions(t *testing.T) {
 
 // In a single-process cluster with regions, a replica can be paused through the relay.
 func TestStandstill(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Parallel()
 	c := start(t, cluster.Config{Regions: regions.Config{Map: "1ms"}})
 	k, err := c.Dial(t.Context(), 0)

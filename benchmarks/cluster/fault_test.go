@@ -17,7 +17,7 @@ import (
 // Under every fault, the clients' history is correct and all operations eventually complete. The faults run
 // concurrently, because they mostly wait.
 func TestFaults(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Parallel()
 	faults := slices.DeleteFunc(benchmarks.Faults(), func(f benchmarks.Fault) bool { return f.Name == "rolling-restart" }) // needs Measure
 	results, errs := make([]*benchmarks.Result, len(faults)), make([]error, len(faults))
@@ -58,7 +58,7 @@ func play(t *testing.T, fault string) (*benchmarks.Result, error) {
 
 // Failures can also be injected into a replica process.
 func TestProcessFails(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Parallel()
 	c := start(t, cluster.Config{Class: "A"})
 	k, err := c.Dial(t.Context(), 0)
@@ -73,7 +73,7 @@ func TestProcessFails(t *testing.T) {
 
 // A process replaces another. The cluster then survives a crash, so the new member votes (spec G2).
 func TestProcessIsReplaced(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Parallel()
 	c := start(t, cluster.Config{Class: "A", Interval: 8})
 	k, err := c.Dial(t.Context(), 0)

@@ -12,7 +12,7 @@ import (
 
 // If the other replicas have compacted their logs, a replica that lost its disk catches up by state transfer.
 func TestForget(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	c, err := Start(t.Context(), Config{
 		Dir: t.TempDir(), Link: "memory", Interval: 8, Keep: 32 << 10, State: 3 * pageSize, segment: 16 << 10,
 	})

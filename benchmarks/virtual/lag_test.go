@@ -85,7 +85,7 @@ func TestVoterCatchesUpAtFullLoad(t *testing.T) {
 // A voter may be cut off while it is pulling. On its return, it must not fill its own link with repeated answers (spec
 // D2, N9).
 func TestVoterThatWasPullingCatchesUp(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	for _, b := range bottlenecks() {
 		t.Run(b.name, func(t *testing.T) { requireCatchUp(t, b, time.Second) })
 	}

@@ -77,7 +77,7 @@ func TestThrottlingPrimaryIsReplaced(t *testing.T) {
 // Clients offer 16 MB to links that need 100 s to carry them. The backlog waits at the primary, which keeps its view
 // (spec B4, T2).
 func TestOverloadKeepsTheView(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	for _, cfg := range []Config{{}, {Signed: true}, {NoDispersal: true}, {Signed: true, NoDispersal: true}} {
 		cfg.Regions, cfg.Bandwidth = regions.Config{Map: "50ms", Clients: "0"}, 4*megabit
 		cfg.Term = time.Minute

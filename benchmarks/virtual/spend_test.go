@@ -56,7 +56,7 @@ func TestSpendSigned(t *testing.T) {
 }
 
 func TestSpendErrors(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	_, err := virtual.Spend(t.Context(), virtual.Config{Replicas: 3}, virtual.Work{Clients: 1, Outstanding: 1, Operations: 1})
 	require.ErrorIs(t, err, virtual.ErrConfig)
 	_, err = virtual.Spend(t.Context(), virtual.Config{}, virtual.Work{})

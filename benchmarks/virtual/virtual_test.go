@@ -145,7 +145,7 @@ func TestBehindIsNotUnsafe(t *testing.T) {
 // Link and disk failures are simulated. Proposals do not wait for the primary's disk, so a stalled disk causes no view
 // change. Unsupported faults return an error.
 func TestLinksFail(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	load := benchmarks.Load{Clients: 16, Outstanding: 64, Payload: 256, Rate: 250, Warm: 200 * time.Millisecond, For: 2700 * time.Millisecond}
 	for fault, views := range map[string]uint64{"partition": 1, "one-way-cut": 1, "stalled-disk": 0, "loss": 0} {
 		load.Fault = fault
@@ -161,7 +161,7 @@ func TestLinksFail(t *testing.T) {
 // When the view rotation reaches a permanently silent replica again, the primary before it has just failed too. The
 // silent replica is skipped at once (spec V9), so this costs no second timeout.
 func TestTurnAgain(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	r := play(t, virtual.Config{Replicas: 7}, benchmarks.Load{
 		Clients: 8, Outstanding: 64, Payload: 256, Rate: 400, Warm: 300 * time.Millisecond, For: 30 * time.Second, Fault: "turn-again",
 	})
@@ -199,7 +199,7 @@ func TestErrors(t *testing.T) {
 // A request is pending for the three message delays of its decision, so many are pending when replicas are far apart.
 // Once a primary that keeps up knows the rate, it rejects none of them (spec T1).
 func TestFarPrimaryHasRoom(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	cfg := virtual.Config{Regions: regions.Config{Map: "200ms", Clients: "0"}}
 	r := play(t, cfg, benchmarks.Load{Clients: 16, Outstanding: 200, Payload: 256, Rate: 2000, Warm: 8 * time.Second, For: 4 * time.Second})
 	require.Zero(t, r.Cost.System.Repeated)

@@ -21,7 +21,7 @@ import (
 // Nothing listens at the addresses in the genesis or at those that get recorded, so every program needs the overrides.
 // They stay out of plans, and the operator is told about them (spec G11).
 func TestAllProgramsUseOverrides(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	base, err := freePorts(18)
 	require.NoError(t, err)
 	at := func(i int) string { return string(address("127.0.0.1", base+i)) }

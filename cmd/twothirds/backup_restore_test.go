@@ -119,7 +119,7 @@ func (c *testCluster) launch(t *testing.T) {
 // A backup is saved under load, all four directories are destroyed, and the backup is restored onto new keys. The new
 // cluster has all that was acknowledged before the backup began, and its proofs and the old ones are apart (spec K5).
 func TestRestoreAfterTotalLoss(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Chdir(t.TempDir())
 	old, flags := nextCluster(t, "net")
 	says(t, 0, "testnet --interval 8 "+flags)
@@ -236,7 +236,7 @@ func prove(t *testing.T, dir string) (*cert.Members, []byte) {
 // cluster on the backup of those copies, and the others join it (spec K5). The restored cluster has all that was
 // acknowledged before the last copy began.
 func TestRestoreFromCopiesOfDifferentMoments(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	old := start(t, &testCluster{replicas: 4, interval: 8})
 	t.Chdir(old.dir)
 	w, acked := startWriter(t, old), 0

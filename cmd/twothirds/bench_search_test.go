@@ -12,7 +12,7 @@ import (
 )
 
 func TestSearchPrintsCommandsThatRun(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	stdout, stderr, code := program(t, strings.Fields("bench --signed --search 1ns --regions 10ms --clients 2 --term 2s --warm 0 --for 1s")...)
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, "tried 8 candidates")

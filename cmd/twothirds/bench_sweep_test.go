@@ -68,7 +68,7 @@ func TestSeeds(t *testing.T) {
 
 // Runs that differ only in their seeds are summarized, separately for each combination of the other flags.
 func TestBenchRepeats(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	dir := t.TempDir()
 	args := []string{"bench", "--class", "C", "--clients", "2", "--rate", "500,1000", "--seed", "1..3", "--for", "60ms", "--warm", "0"}
 	stdout, stderr, code := program(t, append(args, "--fault", "killed-primary", "--out", dir)...)
@@ -88,7 +88,7 @@ func TestBenchRepeats(t *testing.T) {
 
 // Each --regions value is measured. An invalid value is reported before the first measurement.
 func TestBenchRegions(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	args := strings.Fields("bench --link memory --log memory --clients 1 --outstanding 1 --warm 0 --for 50ms --regions 1ms,world --clients-at 0,2")
 	stdout, stderr, code := program(t, args...)
 	require.Zero(t, code, stderr)

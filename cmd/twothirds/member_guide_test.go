@@ -24,7 +24,7 @@ func TestMembersGuide(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs many processes, which other tests cover under the race detector")
 	}
-	longtest.Only(t)
+	longtest.Slow(t)
 	var c *client.Client
 	var founders *cert.Members
 	finish, written, verified := make(chan struct{}), make(chan int, 1), false

@@ -20,7 +20,7 @@ func TestOperationsGuide(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs many processes, which other tests cover under the race detector")
 	}
-	longtest.Only(t)
+	longtest.Slow(t)
 	tool(t, "curl")
 	tool(t, "jq")
 	followGuide(t, "operations.md", func(ctx context.Context, dir, commands string) {

@@ -24,7 +24,7 @@ import (
 const shippedPrometheus = "../../deploy/prometheus"
 
 func TestAlertRules(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	promtool := tool(t, "promtool")
 	for _, args := range []string{"check config prometheus.yml", "test rules alerts_test.yml"} {
 		cmd := exec.CommandContext(t.Context(), promtool, strings.Fields(args)...)

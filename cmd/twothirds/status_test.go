@@ -35,7 +35,7 @@ func awaitStatus(t *testing.T, code int, flags string, want ...string) string {
 
 // status follows real processes from health to the loss of their quorum (spec S4).
 func TestStatusOfProcesses(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	p := restrictedTestnet(t)
 	const key = "--client-key clients/key.pem"
 	require.NoError(t, p.cluster.ready(t.Context()))

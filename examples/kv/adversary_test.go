@@ -39,6 +39,6 @@ func command(src adversary.Source) []byte {
 }
 
 func TestUnderAttack(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	adversary.Check(t, adversary.ForApp(newStore), adversary.Workload(command), adversary.Worlds(60))
 }

@@ -42,6 +42,15 @@ func TestStore(t *testing.T) {
 	adversary.Check(t, adversary.ForApp(newStore), adversary.Workload(workload))
 }
 
+func TestReadFollowsWrite(t *testing.T) {
+	s := newStore()
+
+	results := s.Execute(&pbft.Block{Ops: []pbft.Op{{Data: []byte("sum=1+1=2")}, {Data: []byte("sum")}}})
+
+	require.Equal(t, "1+1=2", string(results[1]))
+	require.NotEqual(t, newStore().Digest(), s.Digest())
+}
+
 // Four replicas serve a client. One then loses its log, is refused, and rejoins as a learner that serves the client.
 func TestLostDisk(t *testing.T) {
 	longtest.Slow(t)

@@ -17,7 +17,6 @@ import (
 // Runs the program in virtual time. Timestamps respect causality if each writer waits until its timestamp has passed.
 // They do not without that wait, nor if they come from the cluster's agreed time (spec T7).
 func TestStory(t *testing.T) {
-	longtest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		require.NoError(t, run(t.Context(), &out))
@@ -31,7 +30,7 @@ func TestStory(t *testing.T) {
 
 // The auction house under the adversary. Clients sell and bid, and members report their clocks.
 func TestHouse(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	trade := func(src adversary.Source) []byte {
 		item, when := src.Draw("item", 5), 1+src.Draw("time", 100)
 		if src.Draw("verb", 2) == 0 {

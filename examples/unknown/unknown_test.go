@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
-	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -18,7 +17,6 @@ var naive = flag.Bool("naive", false, "expect a resubmitted operation to be exec
 // In all six cases, an operation is executed once if the client waits or calls Resolve. A client that times out gets
 // the same error each time, and if it submits the operation again, the operation is executed twice (spec X5).
 func TestSixCases(t *testing.T) {
-	longtest.Slow(t)
 	var told []client.UnknownOutcomeError
 	for i, is := range cases {
 		t.Run(is.what, func(t *testing.T) {

@@ -163,7 +163,7 @@ func TestOversizeLinkComesBack(t *testing.T) {
 // in about half a second, where a loop over all pairs would take minutes. The test measures processor time, which does
 // not depend on the load of the machine.
 func TestManyClients(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	before := processorTime(t)
 	n := memory.NewNetwork()
 	var members []transport.Peer

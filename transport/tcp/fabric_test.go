@@ -224,6 +224,6 @@ func (r *relay) cut(yes bool) {
 func TestConformance(t *testing.T) { transporttest.Run(t, newFabric(false)) }
 
 func TestConformanceInsecure(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	transporttest.Run(t, newFabric(true))
 }

@@ -13,10 +13,13 @@ import (
 	coretypes "github.com/cometbft/cometbft/rpc/core/types"
 	"github.com/cometbft/cometbft/types"
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // Each replica's application is a process of `abci-cli kvstore`.
 func TestExternalKVStore(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	sockets, apps := freeAddresses(t, founders), map[int]*process{}
 	c := newCluster(t, quick(0), func(c *cluster, id int) *exec.Cmd { return c.nodeCommand(id, "tcp://"+sockets[id]) })

@@ -26,7 +26,6 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
 	"github.com/twothirds-bft/twothirds/internal/base/loopback"
-	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -77,7 +76,6 @@ func watchCluster(t *testing.T, addresses []string) *cluster {
 
 // newCluster writes the files of four replicas and of engine.Spares further ones. It starts none.
 func newCluster(t *testing.T, engine settings, command func(*cluster, int) *exec.Cmd) *cluster {
-	longtest.Only(t)
 	n := founders + engine.Spares
 	c := watchCluster(t, freeAddresses(t, n))
 	c.command, c.links, c.admin = command, freeAddresses(t, n), freeAddresses(t, n)

@@ -20,6 +20,8 @@ import (
 	e2e "github.com/cometbft/cometbft/test/e2e/pkg"
 	"github.com/cometbft/cometbft/types"
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 const (
@@ -99,6 +101,7 @@ func (c *cluster) restore(id int) {
 // The e2e application persists only every fifth height, lets the journal be compacted, and makes snapshots. InitChain
 // returns the validators, and a later height changes their powers. It also panics if a proposal names a wrong height.
 func TestE2EApplication(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	app := &e2eapp.Config{PersistInterval: 5, SnapshotInterval: snapshotInterval, RetainBlocks: 14}
 	c := newE2E(t, quick(64<<10), embedded{E2E: app})
@@ -158,6 +161,7 @@ func (c *cluster) awaitAnyHeight(id int) (height int64) {
 // CometBFT's own end-to-end tests of an application pass. TestApp_Hash allows only five seconds for a height, so this
 // test does not run in parallel with the others, and no view times out.
 func TestCometBFTTests(t *testing.T) {
+	longtest.Only(t)
 	c := newE2E(t, settings{timeoutMin: 30 * time.Second}, embedded{E2E: e2eapp.DefaultConfig(""), EmptyInterval: 200 * time.Millisecond})
 	dir, tests := t.TempDir(), []string{"TestApp_InitialState", "TestApp_Hash", "TestApp_Tx"}
 	binary := filepath.Join(dir, "e2e.test")

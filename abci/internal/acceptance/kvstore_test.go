@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // nodeCommand returns the command twothirds-abci for one replica.
@@ -24,6 +26,9 @@ func TestKVStoreCrashesAroundCommit(t *testing.T) {
 	t.Parallel()
 	for _, what := range []crash{{At: afterFinalize, Times: 2}, {At: beforeCommit, Times: 2}, {At: afterCommit, Times: 1}} {
 		t.Run(string(what.At), func(t *testing.T) {
+			if what.At != afterCommit {
+				longtest.Slow(t)
+			}
 			t.Parallel()
 			c := newCluster(t, quick(0), embedded{}.command)
 			c.start(c.members...)

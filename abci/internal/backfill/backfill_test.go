@@ -203,7 +203,7 @@ func TestSlowPeers(t *testing.T) {
 }
 
 func TestLargestHeight(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		j := newHistory(32<<20, 1)
 		require.NoError(t, cluster{correct(j), silent, silent}.fetch(t, j, memory.New()))

@@ -18,7 +18,7 @@ func (r *rig) savedState() []byte {
 }
 
 func TestSnapshotCarriesTheLargestStateAndHeight(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	source := newRig(t).open().heights("a", "b", "c")
 	h, err := source.cfg.Journal.Height(3)
 	require.NoError(t, err)

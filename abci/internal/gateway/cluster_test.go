@@ -170,7 +170,7 @@ func (a *recorder) FinalizeBlock(_ context.Context, req *abcitypes.RequestFinali
 
 // At first all validators censor. Then three restart, one after the other, and propose. Transactions arrive throughout.
 func TestClusterExecutesOnceInOrder(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Parallel()
 	const n = 4
 	net, addresses := newNet(t, []uint64{1, 1, 1, 1}, n+1)

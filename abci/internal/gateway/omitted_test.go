@@ -26,7 +26,7 @@ func (c *mockCluster) omitAll(i int) (stop func()) {
 }
 
 func TestOmittedTransactionsLeaveSpace(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	withTurns(t, 0, func(c *mockCluster) {
 		c.execute("first")
 		for i := range relay.ItemsMax {

@@ -11,7 +11,7 @@ import (
 
 // Operating systems assign ephemeral ports to outgoing connections, from 32768 upward on Linux. A port in that range
 // could be taken while its server is down, so this package stays below it, and below the ports of .ci/released.
-const first, end = 10000, 26000
+const first, end = 10000, 25000
 
 // Ports is a list of listeners on consecutive ports of 127.0.0.1.
 type Ports []net.Listener

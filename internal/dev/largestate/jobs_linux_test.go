@@ -23,6 +23,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/result"
+	"github.com/twothirds-bft/twothirds/state/statetest"
 )
 
 var (
@@ -40,9 +41,9 @@ func decimal(b []byte) int {
 }
 
 // jobRules count the items that a deadline or the migration has visited.
-func jobRules() state.Config {
+func jobRules(version int) state.Config {
 	return state.Config{
-		Apply: applyJob, Expire: expireJob, NewestVersion: uint32(*jobVersion),
+		Apply: applyJob, Expire: expireJob, NewestVersion: uint32(version),
 		Query: func(v *state.View, q pbft.Query) ([]byte, error) { return v.Get(string(q.Data)), nil },
 		Migrate: func(tx *state.Tx) error {
 			if tx.Get("obstacle") != nil {
@@ -98,6 +99,21 @@ func visit(tx *state.Tx, key string) {
 	}
 	tx.Set(key, []byte("new"))
 	tx.Set("visited", fmt.Append(nil, visited+1))
+}
+
+// The rules of TestMigrationUnderLoad need several steps to visit all items, here without a cluster.
+func TestMigrationInSteps(t *testing.T) {
+	s := statetest.Open(t, jobRules(1))
+	for step := range 2 {
+		_, err := s.Apply(fmt.Append(nil, "fill ", step*stepItems))
+		require.NoError(t, err)
+	}
+
+	s.NextVersion()
+
+	visited, err := s.Query([]byte("visited"))
+	require.NoError(t, err)
+	require.Equal(t, strconv.Itoa(2*stepItems), visited)
 }
 
 // jobCluster has four processes that run jobRules.

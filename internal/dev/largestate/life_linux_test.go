@@ -48,7 +48,7 @@ func TestMain(m *testing.M) {
 	}
 	twothirds.Main(func(dir string) (pbft.Config, error) {
 		if *jobVersion >= 0 {
-			rules = jobRules()
+			rules = jobRules(*jobVersion)
 		}
 		return state.Opener(rules)(dir)
 	})

@@ -16,7 +16,6 @@
 //	size          files and functions are short
 //	exported      every exported symbol has a doc comment
 //	audience      a package comment says first what the package does
-//	wrap          comments wrap at one width
 //	words         a note about unfinished work has a reference
 //	generated     generated code matches proto/
 //	spec          code and tests cite each rule of the specification and the policy

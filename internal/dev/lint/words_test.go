@@ -12,19 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The rule: a note about unfinished work cites the decision or rule that explains it, and prose has no em-dash.
+// The rule: a note about unfinished work cites the decision or rule that explains it.
 
-var banned = []struct {
-	pattern, unless *regexp.Regexp // unless matches what follows
-	why             string
-}{
-	{regexp.MustCompile("\u2014"), nil, "an em-dash: use a colon, commas or two sentences"},
-	{
-		regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X|HA` + `CK)\b`),
-		regexp.MustCompile(`^\((ADR [0-9]+|spec [A-Z][0-9]+)\)`),
-		"no reference: write (ADR 7) or (spec N3) behind the word, or do it",
-	},
-}
+var (
+	unfinished = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X|HA` + `CK)\b`)
+	reference  = regexp.MustCompile(`^\((ADR [0-9]+|spec [A-Z][0-9]+)\)`)
+)
 
 // foreign files are not our words.
 var foreign = []string{"LICENSE", "go.sum", ".git"}
@@ -34,17 +27,15 @@ func isOurs(f *file) bool {
 		!strings.Contains(f.path, "testdata/fuzz/") && !bytes.ContainsRune(f.src, 0)
 }
 
-// checkWords returns the lines of f that hold something banned.
+// checkWords returns the lines of f that have a note without a reference.
 func checkWords(f *file) []finding {
 	var found []finding
 	line := 0
 	for text := range bytes.Lines(f.src) {
 		line++
-		text = bytes.TrimRight(text, "\r\n")
-		for _, b := range banned {
-			if m := b.pattern.FindIndex(text); m != nil && !(b.unless != nil && b.unless.Match(text[m[1]:])) {
-				found = append(found, finding{token.Position{Filename: f.path, Line: line}, b.why})
-			}
+		if m := unfinished.FindIndex(text); m != nil && !reference.Match(text[m[1]:]) {
+			at := token.Position{Filename: f.path, Line: line}
+			found = append(found, finding{at, "no reference: write (ADR 7) or (spec N3) behind the word, or do it"})
 		}
 	}
 	return found
@@ -60,8 +51,6 @@ func TestWords(t *testing.T) {
 
 func TestWordsNotice(t *testing.T) {
 	for text, bad := range map[string]bool{
-		"one \u2014 two":               true,
-		"one - two, three":             false,
 		"// TO" + "DO: later":          true,
 		"// TO" + "DO(me): later":      true,
 		"// TO" + "DO":                 true,

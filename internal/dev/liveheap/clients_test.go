@@ -23,7 +23,7 @@ func (r *rawClient) expired(opBytes int) []byte {
 
 // Requests that the pool does not take wait for the disk in the core's outputs, and then in the inbox (spec D1).
 func TestFloodWhileTheDiskStalls(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	for name, opBytes := range map[string]int{"short": 0, "long": 32 << 10} { // the allocator rounds that up most
 		t.Run(name, func(t *testing.T) {
 			run(t, func(_ *testing.T, c *cluster) {
@@ -63,7 +63,7 @@ func TestRepeatsWhileTheApplicationStalls(t *testing.T) {
 
 // Many clients send long queries while the executor answers none (spec D1).
 func TestReadsWhileTheApplicationStalls(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	run(t, func(_ *testing.T, c *cluster) {
 		c.start()
 		clients := c.newRawClients(128)
@@ -86,7 +86,7 @@ func TestReadsWhileTheApplicationStalls(t *testing.T) {
 // One client after another takes its share of a backup's full pool, while the primary orders nothing. The requests that
 // they evict still wait to be forwarded (spec D1, T9, T10).
 func TestEvictionsFromAFullPool(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	run(t, func(_ *testing.T, c *cluster) {
 		c.variables["P"] = 48
 		c.startWithPuppet(primary)

@@ -147,7 +147,7 @@ func TestGreedyClientsThatDoNotRead(t *testing.T) {
 
 // So many clients leave long answers unread that their queues together reach the limit (spec D1).
 func TestCrowdThatDoesNotRead(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	run(t, func(_ *testing.T, c *cluster) {
 		c.startAlone(func([][]byte) {})
 		clients := c.newRawClients(400)

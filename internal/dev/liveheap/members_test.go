@@ -82,7 +82,7 @@ func TestPaddedRequests(t *testing.T) {
 
 // A backup claims to be ahead, and answers each pull with three blocks, of which one lies in the window (spec D1).
 func TestPaddedAnswers(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	run(t, func(_ *testing.T, c *cluster) {
 		pulled := make(chan struct{}, 1)
 		faulty := new(puppet)
@@ -129,7 +129,7 @@ func invitePulls(e *liar.Env, pulled chan<- struct{}) liar.Sender {
 
 // The primary never signs its blocks. Their requests are so short that parsing doubles their size (spec D1).
 func TestUnsignedBlocks(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	run(t, func(_ *testing.T, c *cluster) {
 		faulty := c.startWithPuppet(primary)
 		block := c.fullBlock(c.opening(c.newKey()))
@@ -146,7 +146,7 @@ func TestUnsignedBlocks(t *testing.T) {
 
 // The primary signs twice as many full blocks as the window takes, and shows them only to the victim (spec D1).
 func TestFullWindow(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	run(t, func(_ *testing.T, c *cluster) {
 		c.variables["K"] = 24
 		faulty := c.startWithPuppet(primary)
@@ -186,7 +186,7 @@ func TestInventedPieces(t *testing.T) {
 
 // A backup keeps pulling a long block, and reads nothing (spec D1).
 func TestMemberThatDoesNotRead(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	run(t, func(_ *testing.T, c *cluster) {
 		faulty := c.startWithPuppet(backup)
 		cl := c.newClient()

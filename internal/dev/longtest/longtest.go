@@ -1,6 +1,6 @@
 // Package longtest keeps long campaigns and slow tests out of a plain "go test". They run if the environment variable
-// TWOTHIRDS_LONG is 1, as it is in "make test-long" and in CI. An environment variable is used because "go test ./..."
-// fails for a flag that some package does not define.
+// TWOTHIRDS_LONG is 1, as it is in "make test-long" and in ".ci/run full". An environment variable is used because
+// "go test ./..." fails for a flag that some package does not define.
 package longtest
 
 import (
@@ -12,7 +12,8 @@ import (
 // Enabled reports whether long campaigns run.
 func Enabled() bool { return os.Getenv("TWOTHIRDS_LONG") == "1" }
 
-// Only skips the test unless long campaigns run.
+// Only skips the test unless long campaigns run, so the gate omits it. It is for tests that take over ten seconds,
+// compile programs, or need a server, a browser or Node.js, and for the cases that a sample leaves out.
 func Only(t testing.TB) {
 	t.Helper()
 	if !Enabled() {
@@ -21,7 +22,7 @@ func Only(t testing.TB) {
 }
 
 // Slow skips the test unless long campaigns run or the flag -run selects it. Unlike [Only], it therefore leaves the
-// test to "make race" and "make mutate", which pass that flag.
+// test to the gate and "make mutate", which pass that flag.
 func Slow(t testing.TB) {
 	t.Helper()
 	if !slowEnabled() {

@@ -1,8 +1,8 @@
 // Package replicasim tests whole replicas, with their real goroutines and logs, under seeded faults in virtual time. It
 // consists of tests only:
 //
-//	go test ./internal/dev/replicasim -run .                                  # a few seeds and saved schedules
-//	TWOTHIRDS_LONG=1 go test ./internal/dev/replicasim                        # 400 seeds and all schedules, as in CI
+//	go test ./internal/dev/replicasim -run .                                  # a few seeds and the saved schedules
+//	TWOTHIRDS_LONG=1 go test ./internal/dev/replicasim                        # 400 seeds, and each schedule three times
 //	go test ./internal/dev/replicasim -run Seeds -seeds 5000 -timeout 1h -v   # -v prints what the schedules reached
 //	go test ./internal/dev/replicasim -run Seeds -members -seeds 500 -v       # schedules that change the members
 //	go test ./internal/dev/replicasim -run Seeds -goals -seeds 500 -v         # a Byzantine member pursues a goal

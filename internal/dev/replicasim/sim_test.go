@@ -101,19 +101,16 @@ func runSeeds(t *testing.T, count uint64, totals *totals) {
 	}
 }
 
-// TestSchedules runs schedules that were written down, most of them because they once failed. A quick test runs every
-// third schedule in testdata, and only once.
+// TestSchedules runs schedules that were written down, most of them because they once failed. Unless long
+// campaigns run, each schedule in testdata runs only once.
 func TestSchedules(t *testing.T) {
 	longtest.Slow(t)
 	paths, err := filepath.Glob(*schedulesFlag)
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)
 	quick := !longtest.Enabled() && *schedulesFlag == defaultSchedules
-	for i, path := range paths {
+	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
-			if quick && i%3 != 0 {
-				longtest.Only(t)
-			}
 			t.Parallel()
 			text, err := os.ReadFile(path)
 			require.NoError(t, err)

@@ -52,7 +52,7 @@ func TestForgedSnapshotInAStuckEpoch(t *testing.T) {
 
 // No peer has a block that could expose the forgery, so only time ends its trial.
 func TestTrialEndsInTime(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	runScript(t, stuckConfig(appSnapshotter), func(t *testing.T, c *cluster) {
 		misleadVoters(t, c, falseState)
 		require.True(t, c.await(5*time.Minute, func() bool { return c.count(func(n *node) bool { return isStartAgain(n.lastError) }) > 0 }))

@@ -71,7 +71,7 @@ func testConfig(t *testing.T, v string) Config {
 }
 
 func TestCorrectApplicationPasses(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	cfg := testConfig(t, "correct")
 	cfg.Script = &Script{Replicas: 4, Round: Round{
 		{Kind: Break, Victims: []int{3}},
@@ -93,7 +93,7 @@ func TestCorrectApplicationPasses(t *testing.T) {
 }
 
 func TestFaultyProgramFails(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	for v, want := range map[string]string{
 		"stops": "(?s)stopped by itself.*out of luck", "bad log": "(?s)'log verify' rejects.*out of luck", "pid": verdict.ErrResults.Error(),
 	} {

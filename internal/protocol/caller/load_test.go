@@ -266,7 +266,7 @@ func TestOverload(t *testing.T) {
 // The primary fails while each client has a thousand outstanding operations. All clients find the next primary, and
 // throughput recovers.
 func TestOverloadWithoutPrimary(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	t.Parallel()
 	for _, relays := range []bool{true, false} {
 		m := newModel(t, 8, 1024, relays)

@@ -62,7 +62,7 @@ func expire(tx *state.Tx, name string) error {
 }
 
 func repeat(t *testing.T, op string) chaos.Next {
-	longtest.Only(t)
+	longtest.Slow(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no SIGTERM")
 	}
