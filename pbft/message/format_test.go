@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,4 +41,28 @@ func TestFormatOfLevelTwo(t *testing.T) {
 			require.Equal(t, c.want, hex.EncodeToString(sum[:]))
 		})
 	}
+}
+
+// Every signature covers the cluster id. The values are those of release 0.5, and must never change (spec F1).
+func TestFormatOfLevelThree(t *testing.T) {
+	g := message.Genesis{Name: "three", Interval: 128, Level: 3}
+	for i := range byte(4) {
+		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(i), Key: message.PublicKey{i + 1}, Power: 1})
+	}
+	for _, c := range []struct{ name, data, want string }{
+		{"no initial data", "", "43eff90fca2d554e6ad4abf0e3edbccac852d18b5b02fb584c849e3ad64479a0"},
+		{"initial data", " Z\u00fcrich\n", "51d3f736d5b78e4732184862d5a250ab00fa3a5655288a3b9709aefed64479a0"},
+		{"longest initial data", strings.Repeat("x", 65536), "5c9cdd9a598dc0b708ceb0f812db1fabb359e318a9e56523ed7e1d87d64479a0"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			g.InitialData = c.data
+			cluster, _, err := g.Cluster()
+			require.NoError(t, err)
+			require.Equal(t, c.want, hex.EncodeToString(cluster[:]))
+		})
+	}
+
+	require.EqualValues(t, 7, message.ReplyPostponed)
+	require.Equal(t, []byte{5, 0}, message.Postponement{Executed: 5}.Append(nil))
+	require.Equal(t, []byte{5, 1}, message.Postponement{Executed: 5, Forgotten: true}.Append(nil))
 }

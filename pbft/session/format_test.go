@@ -65,7 +65,8 @@ func historyOfLevelTwo(t *testing.T, first uint32) (history []byte) {
 	return history
 }
 
-// transcript executes a block, and returns its replies followed by the table's digest and snapshot.
+// transcript executes a block, and returns its replies followed by the table's digest and snapshot. It
+// postpones each operation with the text "postpone", and the rest of its request.
 func (w changingTable) transcript(reqs []message.Request) (b []byte) {
 	w.seq++
 	run := func(outcomes []session.Outcome) (results [][]byte, err error) {
@@ -73,7 +74,11 @@ func (w changingTable) transcript(reqs []message.Request) (b []byte) {
 			if o.Verdict != session.Execute {
 				continue
 			}
-			for range reqs[i].Count() {
+			for n, op := range slices.Collect(reqs[i].Ops()) {
+				if string(op) == "postpone" {
+					outcomes[i].Postponed, outcomes[i].Executed = true, uint8(n)
+					break
+				}
 				results = append(results, fmt.Append(nil, "result ", len(results)))
 			}
 		}
@@ -82,8 +87,59 @@ func (w changingTable) transcript(reqs []message.Request) (b []byte) {
 	tell := func(i int, o session.Outcome) {
 		r := o.Conclude(w.seq, &reqs[i])
 		b = fmt.Appendf(b, "%d %d %d.%d %x\n", r.Code, r.Seq, r.Session.Seq, r.Session.Pos, r.Result)
+		if o.Postponed {
+			b = fmt.Appendf(b, "postponed %x\n", o.Postponement().Result)
+		}
 	}
 	require.NoError(w.t, w.Execute(w.seq, reqs, run, tell))
 	digest := w.Digest()
 	return slices.Concat(b, digest[:], w.AppendSnapshot(nil))
+}
+
+// Level 3 adds postponed requests to the replies, digests and snapshots. The hashes are those of release 0.5, and must
+// never change (spec F1, X15).
+func TestFormatOfLevelThree(t *testing.T) {
+	for first, want := range map[uint32]string{
+		2: "9e45dc00aabc7a357613cba4d3048561ddd463fb1687025ac2a2905fa669f929",
+		3: "981abd242b2acd234152f4eee45db580ab7bc2a30874d3983771f1605c42f79e",
+	} {
+		t.Run(fmt.Sprint("from level ", first), func(t *testing.T) {
+			sum := sha256.Sum256(historyOfLevelThree(t, first))
+			require.Equal(t, want, hex.EncodeToString(sum[:]))
+		})
+	}
+}
+
+// historyOfLevelThree raises a table from its first level to level 3, and postpones requests. It returns the
+// transcripts of the blocks, each with the sizes that the next block's budget depends on (spec X14).
+func historyOfLevelThree(t *testing.T, first uint32) (history []byte) {
+	w := newChangingTable(t, first)
+	s := id(1, 0)
+	block := func(reqs ...message.Request) {
+		history = append(history, w.transcript(reqs)...)
+		history = fmt.Appendln(history, w.ReplyRoom(), w.CachedBytes(s))
+	}
+	single := *operation(alice, s, 2, 1)
+	single.Op = []byte("postpone")
+	bundle := *operation(alice, s, 3, 1)
+	bundle.Type = message.RequestBundle
+	bundle.Op = message.AppendBundle(nil, [][]byte{[]byte("one"), []byte("two"), single.Op})
+
+	block(*opening(alice, 1), *opening(bob, 1))
+	block(*operation(alice, s, 1, 1))
+	block(message.Request{Type: message.RequestLevel, Client: memberKey(0), Number: 1000, Awaited: 3})
+	block(bundle, single, bundle)
+	block(single, *operation(alice, s, 4, 3))
+
+	// Further replies displace the bundle's results, but not the count of its executed operations.
+	for number := range uint64(40) {
+		block(*operation(alice, s, 5+number, 3))
+	}
+	block(bundle)
+	require.False(t, w.Judge(&bundle).Cached)
+	require.True(t, w.Judge(&bundle).Postponed)
+	block(*operation(alice, s, 45, 45))
+
+	require.EqualValues(t, 3, w.Level())
+	return history
 }

@@ -108,3 +108,17 @@ func TestRecordsOfTheWrongLength(t *testing.T) {
 		}
 	}
 }
+
+// Logs of release 0.5 have these records for a postponed operation and for a new recovery generation, so the values
+// must never change (spec X14, W6).
+func TestFormatOfLevelThree(t *testing.T) {
+	s, log := newStore(t)
+	s.PutResults(1, [][]byte{[]byte("ok"), nil}, 1)
+	require.NoError(t, s.SetProgram("program", 5))
+	require.NoError(t, s.Flush())
+
+	entries, err := log.Entries(1, 6)
+	require.NoError(t, err)
+	require.Equal(t, [][]byte{[]byte("\x06\x02ok\xff\x00")}, entries)
+	require.Equal(t, []byte{7: 5}, log.State(19))
+}
