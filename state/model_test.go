@@ -233,7 +233,7 @@ func TestStoreMatchesAMap(t *testing.T) {
 }
 
 func TestUnderTheAdversary(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	// Check trusts the database of a plain Store, and would test it only briefly.
 	embedded := func(dir string) (pbft.Application, error) {
 		s, err := interpreter.Open(dir)
@@ -244,5 +244,5 @@ func TestUnderTheAdversary(t *testing.T) {
 			program = append(program, byte(src.Draw("byte", 256)))
 		}
 		return program
-	}), adversary.Worlds(longtest.Pick(2, 20)))
+	}))
 }
