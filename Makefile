@@ -18,7 +18,7 @@ STRESSTIME ?= 30
 SYSTEMS ?= linux/amd64 linux/arm64 linux/386 darwin/arm64 openbsd/amd64 windows/amd64
 
 # The files of the working tree that match the patterns after it, without those that git ignores.
-FILES := git ls-files --cached --others --exclude-standard --
+FILES := git -c core.quotePath=false ls-files --cached --others --exclude-standard --
 
 # The directories of the root module and of the nested modules.
 MODULES = . $(patsubst %/go.mod,%,$(shell $(FILES) '*/go.mod' ':!.ci'))
@@ -51,7 +51,8 @@ fmt: ## before a commit: format all Go files
 
 .PHONY: formatted
 formatted:
-	@$(FILES) '*.go' ':!*.pb.go' | xargs gofmt -l | awk '{ print $$0 " is not formatted; run make fmt" } END { exit NR > 0 }'
+	@$(FILES) '*.go' ':!*.pb.go' | while IFS= read -r file; do [ ! -f "$$file" ] || printf '%s\0' "$$file"; done | \
+	xargs -0 gofmt -l | awk '{ print $$0 " is not formatted; run make fmt" } END { exit NR > 0 }'
 
 .PHONY: modules
 modules:

@@ -1,9 +1,9 @@
 # Runs the steps of .ci/run, and reports their times and failures.
-# shellcheck shell=bash disable=SC2154 # .ci/run sets gate and full.
+# shellcheck shell=bash disable=SC2034,SC2154 # .ci/run sets gate and full, and reads modules.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-modules() { make --silent modules; }
+timeout=-timeout=20m # On a busy host, the longest package comes close to the default of ten minutes.
 
 # packages MODULE: prints the directories that have tests, such as ./client.
 packages() {
@@ -23,12 +23,16 @@ test_each() {
 # record COMMAND...: fails the step, and keeps the command that repeats the failure in the working tree.
 record() {
   local word line="CI=true RAPID_SEED=$RAPID_SEED${TWOTHIRDS_LONG:+ TWOTHIRDS_LONG=1}"
+  [ ! -d "$conda" ] || line+=" PATH=${conda@Q}:\"\$PATH\""
   for word; do
     [[ $word =~ ^[[:alnum:]_./=-]+$ ]] || word=${word@Q}
     line+=" $word"
   done
   echo "$line" >>"$results/$step.failed"
 }
+
+# record_step: is like record for a failure that only the whole step repeats.
+record_step() { echo "SEED=$SEED $invocation $step" >>"$results/$step.failed"; }
 
 # check COMMAND...: runs a command once. If it fails, the step goes on, so that one run reports all failures.
 check() {
@@ -56,7 +60,7 @@ failures() {
 
 # check_tests ARGUMENT...: runs go test, and records each failed test. A flag and its value must be one argument.
 check_tests() {
-  local events=$results/$step.json status=0 argument directory=() flags=(-count=1) failed package name
+  local events=$results/$step.json status=0 argument directory=() flags=(-count=1 "$timeout") failed package name
   for argument; do
     case $argument in
     -C=.) ;;
@@ -70,7 +74,7 @@ check_tests() {
 
   failed=$(failures "$events")
   if [ -z "$failed" ]; then
-    [ "$status" -eq 0 ] || record go test "$@" -count=1
+    [ "$status" -eq 0 ] || record go test "$@" -count=1 "$timeout"
     return 0
   fi
   while read -r package name; do
@@ -79,7 +83,7 @@ check_tests() {
     '') record "${command[@]}" ;;
     none)
       echo "FAIL: $package ran no test; give it one that is not skipped"
-      record "${command[@]}" -v
+      record_step
       ;;
     *) record "${command[@]}" -run "^$name\$" ;;
     esac
@@ -99,7 +103,7 @@ run_step() {
   { time call_step 2>&1; } 2>"$results/$step.time"
   status=$?
   set -e
-  [ "$status" -eq 0 ] || echo "SEED=$SEED $invocation $step" >>"$results/$step.failed"
+  [ "$status" -eq 0 ] || record_step
   [ ! -e "$results/$step.failed" ] || verdict=FAILED
   read -r elapsed user system < <(tail -n 1 "$results/$step.time")
   printf '%-6s %-16s %4d s, %4d s of processor time\n' $verdict "$step" "$elapsed" $((user + system)) | tee "$results/$step.verdict"
@@ -129,13 +133,17 @@ report() {
   echo "$passed passed, ${#failed[@]} failed"
   [ "${#failed[@]}" -gt 0 ] || return 0
   printf '\nThese commands repeat the failures:\n'
-  cat "${failed[@]}"
+  cat "${failed[@]}" | uniq
   return 1
 }
 
 # copy_tree DIRECTORY: replaces that directory with a clone that has the files of the working tree, except for ignored ones.
 copy_tree() {
   local file
+  if git config --get-regexp '^remote\..*\.promisor$' true >/dev/null; then
+    echo 'a copy of a partial clone would lack the files of the releases; clone the repository without --filter'
+    exit 2
+  fi
   rm -rf "$1"
   git clone --quiet --no-checkout . "$1"
   git ls-files -z --cached --others --exclude-standard --deduplicate | while IFS= read -rd '' file; do
@@ -170,11 +178,12 @@ set_environment() {
   export CI=true # A check that lacks a tool or the git history fails instead of being skipped.
   export RAPID_SEED=$SEED TWOTHIRDS_LONG='' MAKEFLAGS=--no-print-directory
   [ "$kind" = gate ] || TWOTHIRDS_LONG=1
-  export PATH=$TWOTHIRDS_WORK/conda/bin:$PATH
+  conda=$TWOTHIRDS_WORK/conda/bin
+  export PATH=$conda:$PATH
   export GOGC=${GOGC:-400} GOMEMLIMIT=${GOMEMLIMIT:-4GiB} # The Go tools and the simulations then collect less often.
   export GORACE=${GORACE:-atexit_sleep_ms=50}             # The default delays the exit of each process by a second.
   # No flag here may reach the compiler, or the run would not share the build cache with ordinary commands.
-  GOFLAGS="-count=1 -timeout=20m -vet=off $(go env GOFLAGS)"
+  GOFLAGS="-count=1 $timeout -vet=off $(go env GOFLAGS)"
   export GOFLAGS
 }
 
@@ -193,6 +202,7 @@ main() {
   mkdir "$results"
   set_environment
   .ci/install tools
+  modules=$(make --silent modules)
   run_steps
   report
 }

@@ -58,6 +58,8 @@ func TestFormatIsPinned(t *testing.T) {
 func TestFormatOfLevelThree(t *testing.T) {
 	t.Run("time and deadlines", pinTime)
 	t.Run("deadlines in one block", pinDeadlinesPerBlock)
+	t.Run("deadlines in a busy block", pinDeadlinesPerBusyBlock)
+	t.Run("durations in one block", pinDurationsPerBlock)
 	t.Run("migrations", pinMigrations)
 	t.Run("charges", pinCharges)
 }
@@ -99,6 +101,48 @@ func pinDeadlinesPerBlock(t *testing.T) {
 
 		require.Equal(t, want, s.expired)
 	}
+}
+
+// pinDeadlinesPerBusyBlock checks that the writes of the block's operations count only up to 16 MiB.
+func pinDeadlinesPerBusyBlock(t *testing.T) {
+	s := newTimed(t)
+	value := make([]byte, 1<<20)
+	s.onExpire = func(tx *state.Tx, name string) error {
+		tx.Set(name, value)
+		return nil
+	}
+	s.block.Ops = make([]pbft.Op, 2)
+
+	s.must(func(tx *state.Tx) {
+		for i := range 20 {
+			tx.SetDeadline(fmt.Sprint(i), time.Time{})
+			tx.Set("", value[:256<<10]) // each call but the first counts twice that
+		}
+	})
+
+	require.Len(t, s.expired, 17)
+}
+
+// pinDurationsPerBlock checks that durations start until they have written 256 KiB.
+func pinDurationsPerBlock(t *testing.T) {
+	s := newTimed(t)
+	name := func(i int) string { return fmt.Sprintf("%0128d", i) } // counts 512 bytes
+	s.must(func(tx *state.Tx) {
+		for i := range 513 {
+			tx.SetDeadlineAfter(name(i), time.Hour)
+		}
+	})
+
+	for member := range 3 {
+		s.submit(member, s.due(member))
+	}
+
+	s.must(func(tx *state.Tx) {
+		started, _ := tx.Deadline(name(511))
+		waiting, _ := tx.Deadline(name(512))
+		require.NotZero(t, started)
+		require.Zero(t, waiting)
+	})
 }
 
 // pinMigrations hashes the snapshots while the migration to version 1 fails, and then succeeds with that to version 2.

@@ -116,7 +116,7 @@ func Closed() Figure {
 	}
 	took := cpuTime() - start
 	return Figure{
-		"exhaustive search of one block and two views, with each replica as the Byzantine one", "completes in CI",
+		"exhaustive search of one block and two views, with each replica as the Byzantine one", "completes in the full run",
 		fmt.Sprintf("complete: %s states in %s of CPU time", grouped(float64(states)), seconds(took)), "twothirds exhaust --byzantine 0 (1, 2, 3)",
 	}
 }

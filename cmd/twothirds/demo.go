@@ -59,7 +59,7 @@ it equivocates: it sends conflicting proposals to different replicas.
 With --replace, the demo starts a further process with a new key and an empty disk, and runs 'twothirds member
 replace' to put it in the place of replica 0. The load continues until that is done.
 
-The load can last longer than --for. Before a kill or a replacement, the demo waits until operations have been
+The load can last longer than --for. After a third of that time, the demo waits until operations have been
 executed and an equivocating primary has lost its view. After a kill, it waits until the replica is back and, with
 --kill primary, the view has changed. Each of these waits ends after 30 s.
 

@@ -28,6 +28,13 @@ func TestFormatOfLevelThree(t *testing.T) {
 		})
 	}
 
+	t.Run("later operations", func(t *testing.T) {
+		b := budgetOf(1, 0, nil)
+		require.True(t, fits(b, 1, 2*shared, 0))
+		require.False(t, fits(b, 1, own+1, 0))
+		require.False(t, fits(b, 1, 0, 0))
+	})
+
 	t.Run("chosen client", func(t *testing.T) {
 		chosen := ""
 		for chain := range byte(16) {

@@ -19,6 +19,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/statetest"
 )
 
 const initialData = "admin = alice\n"
@@ -28,8 +29,10 @@ func TestMain(m *testing.M) {
 	if len(os.Args) == 1 || strings.HasPrefix(os.Args[1], "-") {
 		os.Exit(m.Run())
 	}
-	twothirds.Main(state.Opener(state.Config{Apply: apply, Expire: expire, Migrate: migrate}))
+	twothirds.Main(state.Opener(rules))
 }
+
+var rules = state.Config{Apply: apply, Expire: expire, Migrate: migrate}
 
 func migrate(tx *state.Tx) error {
 	tx.Set("initial", tx.InitialData())
@@ -59,6 +62,20 @@ func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {
 func expire(tx *state.Tx, name string) error {
 	tx.SetDeadlineAfter(name, time.Millisecond)
 	return nil
+}
+
+// The other tests rely on a tick that never ends.
+func TestTickRepeats(t *testing.T) {
+	s := statetest.Open(t, rules, initialData)
+	_, err := s.Apply([]byte("tick"))
+	require.NoError(t, err)
+
+	s.Advance(10 * time.Millisecond)
+
+	s.View(func(v *state.View) {
+		next, _ := v.Deadline("tick")
+		require.True(t, next.After(s.Now()), "the next tick is at %v", next)
+	})
 }
 
 func repeat(t *testing.T, op string) chaos.Next {
