@@ -83,7 +83,7 @@
 //
 // The client opens a session when the first operation needs it, and opens another if that one is evicted. A cluster
 // keeps a bounded number of sessions and evicts the one that has been idle longest. After 20 seconds without an
-// operation, the client therefore opens a new session first, which takes one more round of ordering.
+// operation, the client therefore first checks that the cluster still has its session, which takes a round trip.
 //
 // A key has one live session. Two Clients that use the same key at the same time keep replacing each other's session.
 // They back off, but neither works well. A restarted Client replaces the session of its previous run.

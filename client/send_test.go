@@ -65,7 +65,7 @@ func TestLoneOperationsAreSentByTheirCallers(t *testing.T) {
 		do(t, cl, "it might begin another burst")
 		require.EqualValues(t, 1, inDo.Swap(0), "only the first of the burst")
 
-		time.Sleep(time.Minute) // no timer is left
+		time.Sleep(15 * time.Second) // no timer is left, and the session is not idle yet
 		lost := false
 		c.do(func() {
 			c.nodes[0].deaf = func(*message.Request) bool {

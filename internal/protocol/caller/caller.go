@@ -136,6 +136,7 @@ func (c *Caller) stage(now clock.Instant, most int) (list []*Call) {
 	defer func() { c.staged = list }()
 	for len(list) < most && c.ready(now) {
 		if c.session.idle(now) {
+			c.opener.resumes = c.session.id
 			c.expire(c.session.id, now)
 		}
 		if !c.session.live() {
@@ -166,6 +167,9 @@ func (c *Caller) stage(now clock.Instant, most int) (list []*Call) {
 func (c *Caller) open() *Call {
 	x := c.opener.open(c.cfg.Key, c.cfg.Nonce())
 	x.state, x.epoch, x.target = staged, c.members.Epoch(), c.route.best
+	if c.opener.resuming() { // a duplicate is not ordered, so each member must be asked
+		x.broadcast, x.target = true, Everyone
+	}
 	c.enterFlow(x)
 	return x
 }

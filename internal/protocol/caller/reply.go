@@ -260,6 +260,7 @@ func (c *Caller) onOpening(x *Call, r *message.Reply, now clock.Instant) {
 	default:
 		c.opener.after = now.Add(c.cfg.Jitter(c.cfg.RetryMax))
 	}
+	c.opener.resumes = message.SessionID{}
 }
 
 // expire ends the live session if it has the given id. Calls that were never sent wait for the next session. Calls that

@@ -26,17 +26,20 @@ func (c *Caller) begin(id message.SessionID, k recheck, now clock.Instant) {
 		first = max(o.unused, 1)
 	}
 	o.nonces.Accepted()
-	c.stats.Sessions++
+	if id != o.resumes {
+		c.stats.Sessions++
+	}
 	c.session = session{Numbers: NewNumbers[*Call](first, c.cfg.Window), id: id, opened: now, used: now, recheck: k}
 }
 
 func (s *session) live() bool { return s.id.Seq != 0 }
 
-// sessionIdle is the time without a result after which a session is replaced. The cluster keeps it for at least 30
-// seconds, and the difference allows for the delays of that result and of the next request (spec X11).
+// sessionIdle is the time without a result after which the opening of a session is repeated before the session is used
+// again. The cluster keeps it for at least 30 seconds, and the difference allows for the delays of that result and of
+// the next request (spec X11).
 const sessionIdle = 20 * clock.Second
 
-// idle reports whether the session may have been evicted, and can be replaced without losing a reply.
+// idle reports whether the session may have been evicted, and awaits no reply.
 func (s *session) idle(now clock.Instant) bool {
 	return s.live() && s.Base == s.Next && now.Sub(s.used) >= sessionIdle
 }
@@ -67,6 +70,9 @@ type opener struct {
 	needed bool // a session is opened even if no operation waits for one
 	full   bool // the last opening found the session table full
 
+	// resumes is the idle session whose opening is repeated, or zero. A cluster that still has it answers with its id.
+	resumes message.SessionID
+
 	highest message.SessionID // of all sessions so far
 	unused  uint64            // no ended session has issued this number or a higher one
 }
@@ -77,8 +83,14 @@ func (c *Caller) SessionsFull(now clock.Instant) (full, paused bool) {
 	return c.opener.full, c.opener.full && now.Before(c.opener.after)
 }
 
-// open stages an opening with a nonce of at least floor.
+func (o *opener) resuming() bool { return o.resumes.Seq != 0 }
+
+// open stages the opening of the idle session again, or else one with a nonce of at least floor.
 func (o *opener) open(client message.PublicKey, floor uint64) *Call {
-	o.call = newCall(message.Request{Type: message.RequestOpen, Client: client, Number: o.nonces.Next(floor)})
+	nonce := o.nonces.last
+	if !o.resuming() {
+		nonce = o.nonces.Next(floor)
+	}
+	o.call = newCall(message.Request{Type: message.RequestOpen, Client: client, Number: nonce})
 	return o.call
 }
