@@ -5,7 +5,7 @@
 //
 //	/livez         200 unless a restart would help, and otherwise 503
 //	/readyz        200 if the replica has caught up and can serve clients, and otherwise 503
-//	/status        the replica's status as JSON, as soon as it has started
+//	/status        the replica's status as JSON, as soon as it has started; / redirects to it
 //	/metrics       metrics in the format of Prometheus
 //	/debug/pprof/  profiles of the process, if Config.Profiling is set
 //
@@ -18,8 +18,8 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"time"
 
@@ -64,6 +64,7 @@ func New(cfg Config) http.Handler {
 	}
 	if cfg.Replica != nil {
 		mux.Handle("GET /status", paced(reportsEvery, cfg.status()))
+		mux.Handle("GET /{$}", paced(checksEvery, http.HandlerFunc(toStatus)))
 	}
 	mux.Handle("GET /metrics", paced(reportsEvery, cfg.metrics()))
 	if cfg.Profiling {
@@ -123,6 +124,13 @@ func (cfg *Config) status() http.Handler {
 			}
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(page.Report(req.Context(), r))
+		_, _ = w.Write(page.Report(req.Context(), r).Indented())
 	})
+}
+
+// toStatus redirects to the status. Unlike http.Redirect it keeps the location relative, which also works below a prefix.
+func toStatus(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Location", "status")
+	w.WriteHeader(http.StatusFound)
+	_, _ = io.WriteString(w, "See /status, /readyz, /livez and /metrics.\n")
 }

@@ -50,6 +50,16 @@ func TestConventions(t *testing.T) {
 	require.Panics(t, func() { admin.New(admin.Config{Ready: []admin.Check{{Name: "ping", Run: context.Cause}}}) })
 }
 
+func TestRootLeadsToTheStatus(t *testing.T) {
+	h := http.StripPrefix("/admin", admin.New(admin.Config{Replica: func() *pbft.Replica { return nil }}))
+
+	w := ask(h, http.MethodGet, "/admin/")
+
+	require.Equal(t, http.StatusFound, w.Code)
+	require.Equal(t, "status", w.Header().Get("Location"))
+	require.Equal(t, http.StatusNotFound, ask(h, http.MethodGet, "/admin/other").Code)
+}
+
 func TestProfiles(t *testing.T) {
 	h := admin.New(admin.Config{Profiling: true})
 	require.Contains(t, ask(h, http.MethodGet, "/debug/pprof/goroutine?debug=1").Body.String(), "TestProfiles")

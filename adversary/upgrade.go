@@ -2,6 +2,7 @@ package adversary
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/shrink"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/solo"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -22,9 +24,9 @@ import (
 // the current release, and next one of the release that replaces it. Both follow the rules of [ForApp].
 //
 // Upgrade first compares the two programs. In blocks of a version that both support, they must give the same results
-// and digests, also after one has restored a snapshot of the other. It then runs [Check] on clusters whose replicas
-// restart with the new program at random times, one after the other or all at once. Some replicas also roll back. The
-// [Workload] should include the operations that the new version adds.
+// and digests and charge the same to the [pbft.Budget], also after one has restored a snapshot of the other. It then
+// runs [Check] on clusters whose replicas restart with the new program at random times, one after the other or all at
+// once. Some replicas also roll back. The [Workload] should include the operations that the new version adds.
 //
 // Upgrade opens many instances. For rules on package state, statetest.Upgrade is much faster.
 func Upgrade(t *testing.T, begin, next func() pbft.Application, opts ...Option) {
@@ -60,6 +62,7 @@ func (r releases) option() Option {
 // step is a block with one operation, which both programs execute.
 type step struct {
 	version uint32
+	level   uint32
 	change  bool // before the block, the second replica switches programs through a snapshot
 	pause   bool // in place of the operation, the members read their clocks at the next deadline
 	op      solo.Op
@@ -87,6 +90,9 @@ func (r releases) compare(c *config) error {
 			}
 		}
 		steps = withPauses(old, steps)
+		for i := range steps {
+			steps[i].level = message.BudgetLevel - uint32(seed)%(message.BudgetLevel+1) // rules may depend on the level
+		}
 		differs := func(steps []step) bool {
 			c.watcher.Progress()
 			return r.play(steps, is.Oldest, c.initialData) != nil
@@ -133,7 +139,8 @@ func (r releases) play(steps []step, oldest uint32, initialData string) error {
 				b.Ops = storeprobe.Readings(storeprobe.Of(one), s.op.Members, now)
 			}
 		}
-		a, b := one.Execute(blocks[0]), other.Execute(blocks[1])
+		a, chargedA := executeCharging(one, blocks[0])
+		b, chargedB := executeCharging(other, blocks[1])
 		switch {
 		case s.pause:
 			fmt.Fprintf(&log, "%3d. version %d: the members read their clocks at %v", i+1, s.version, now)
@@ -142,19 +149,41 @@ func (r releases) play(steps []step, oldest uint32, initialData string) error {
 		default:
 			fmt.Fprintf(&log, "%3d. version %d: %s -> %s", i+1, s.version, pbft.DescribeOp(other, s.op.Data), pbft.DescribeResult(one, s.op.Data, a[0]))
 		}
-		what := "a different digest"
+		what, details := "a different digest", ""
 		switch {
 		case !s.pause && !bytes.Equal(a[0], b[0]):
 			what = "a different result"
 			fmt.Fprintf(&log, ", but with %s: %s", names[at], pbft.DescribeResult(other, s.op.Data, b[0]))
-		case one.Digest() == other.Digest():
+		case one.Digest() != other.Digest():
+		case chargedA != chargedB:
+			what = "a different charge"
+			details = "\n\n" + storeprobe.Contrast("     charge", [2]string{names[0], names[at]}, [2]string{chargedA, chargedB}) +
+				"\n" + storeprobe.Paragraph("", storeprobe.ChargeAdvice)
+		default:
 			log.WriteByte('\n')
 			continue
 		}
 		return fmt.Errorf("the new program gives %s than the old one in a block of version %d, which both support\n\nsteps to reproduce\n%s%s",
-			what, s.version, strings.TrimRight(log.String(), "\n"), storeDifferences(one, other))
+			what, s.version, strings.TrimRight(log.String(), "\n"), cmp.Or(details, storeDifferences(one, other)))
 	}
 	return nil
+}
+
+// executeCharging executes a block of one operation, and also describes what the application has charged. On package
+// state, that includes the writes of each deadline and migration.
+func executeCharging(app pbft.Application, b *pbft.Block) (results [][]byte, charged string) {
+	var written, returned int
+	exec.WatchCharges(b, func(w, r int) { written, returned = written+max(w, 0), returned+max(r, 0) })
+	var calls strings.Builder
+	if store := storeprobe.Of(app); store != nil {
+		store.OnCharge(func(c storeprobe.Charge) {
+			if c.Spent > 0 { // a release may add a Migrate that does nothing in this version
+				fmt.Fprintf(&calls, "; a call writes %v", c)
+			}
+		})
+	}
+	results = app.Execute(b)
+	return results, fmt.Sprintf("%d bytes written and %d returned%s", written, returned, &calls)
 }
 
 // handOver restores a snapshot of from into to, and closes from.
@@ -177,5 +206,5 @@ func (s *step) block(i int, initialData string) *pbft.Block {
 	if s.op.Member != (message.PublicKey{}) {
 		op.Client, op.Session.Pos = s.op.Member, 1
 	}
-	return &pbft.Block{Seq: message.Seq(i + 1), Version: s.version, Ops: []pbft.Op{op}, InitialData: initialData}
+	return &pbft.Block{Seq: message.Seq(i + 1), Version: s.version, Level: s.level, Ops: []pbft.Op{op}, InitialData: initialData}
 }

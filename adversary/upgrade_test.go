@@ -20,11 +20,15 @@ type release struct {
 	hasty  bool // it uses its newest version instead of the block's
 	sparse bool // its snapshots lose the version of the state
 	closed bool // it rejects the old release's snapshots
+	costly bool // it charges for each operation
 }
 
 func (r *release) Versions() (oldest, newest uint32) { return 0, r.newest }
 
 func (r *release) Execute(b *pbft.Block) [][]byte {
+	if r.costly {
+		b.Each(func(_ pbft.Op, budget *pbft.Budget) []byte { budget.Charge(7, 0); return nil })
+	}
 	if r.hasty {
 		own := *b
 		own.Version = r.newest
@@ -57,6 +61,7 @@ func upgrade(t *testing.T, next release) {
 
 func TestInnerHasty(t *testing.T)  { upgrade(t, release{newest: 1, hasty: true}) }
 func TestInnerSparse(t *testing.T) { upgrade(t, release{newest: 1, sparse: true}) }
+func TestInnerCostly(t *testing.T) { upgrade(t, release{newest: 1, costly: true}) }
 func TestInnerClosed(t *testing.T) { upgrade(t, release{newest: 1, closed: true}) }
 
 // A bug in a new release is found without a cluster if it shows in blocks that the old release also supports, and
@@ -65,6 +70,7 @@ func TestFaultsOfReleases(t *testing.T) {
 	longtest.Slow(t)
 	for test, want := range map[string]string{
 		"TestInnerHasty":  `(?s)a different (result|digest) than the old one in a block of version 0.*1\. version 0: `,
+		"TestInnerCostly": `(?s)a different charge than the old one.*0 bytes written.*7 bytes written`,
 		"TestInnerClosed": `(?s)the new program cannot restore a snapshot of the other one: this is of version 0`,
 		"TestInnerSparse": `(?s)app at .*state digest after Restore is.*restarts with a program that supports versions 0 to 1`,
 	} {

@@ -2,7 +2,6 @@ package agreed
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -26,7 +25,8 @@ type Config struct {
 }
 
 // Errors that Trouble may return, besides clock.ErrUnsynchronized. ErrUncertain means that the clock's error exceeds
-// Config.Limit. ErrApart means that other members have reported times that are ahead of this member's clock.
+// Config.Limit. ErrApart means that other members have reported times that are ahead of this member's clock, or that
+// the agreed time is.
 var (
 	ErrUncertain = readings.ErrUncertain
 	ErrApart     = readings.ErrApart
@@ -43,8 +43,9 @@ func (t *Time) Start(r *pbft.Replica, cfg Config) {
 	teller := &readings.Teller{
 		Replica: r, Self: id, Wall: cfg.Wall, Limit: cfg.Limit, Logger: cmp.Or(cfg.Logger, slog.Default()).With("replica", id),
 		Source: func() readings.Source { return source{t} },
-		Submit: func(reading []byte) error { return submit(r, reading) },
 	}
+	submit := readings.Attach(r, teller)
+	teller.Submit = func(reading []byte) error { return lasting(submit(reading)) }
 	t.lock()
 	t.teller = teller
 	t.mu.Unlock()
@@ -65,6 +66,8 @@ func (t *Time) Trouble() error {
 // source gives a readings.Teller the state of a Time.
 type source struct{ time *Time }
 
+func (s source) Agreed() uint64 { return readings.Nanos(s.time.Now()) }
+
 func (s source) Reported() map[message.ReplicaID]uint64 { return s.time.readings() }
 
 func (s source) Due(key message.PublicKey, members *message.Members, now *readings.Reading) []byte {
@@ -74,9 +77,8 @@ func (s source) Due(key message.PublicKey, members *message.Members, now *readin
 	return Reading(readings.Time(now.Earliest))
 }
 
-// submit returns an error only if the next attempt would fail too.
-func submit(r *pbft.Replica, reading []byte) error {
-	_, err := r.Submit(context.Background(), reading)
+// lasting returns the error of a submission only if the next attempt would fail too.
+func lasting(err error) error {
 	if err == nil || errors.Is(err, pbft.ErrOverloaded) || errors.Is(err, pbft.ErrSessionExpired) {
 		return nil
 	}

@@ -311,6 +311,30 @@ func TestTrouble(t *testing.T) {
 }
 
 // strict is an auction that rejects unknown operations.
+// Two clocks of four are ahead for a moment. The agreed time stays there, and all replicas say so.
+func TestAgreedTimeAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		walls := []*wall{{}, {}, {}, {}}
+		c := start(t, walls, 0)
+		walls[0].set(time.Hour)
+		walls[1].set(time.Hour)
+		c.submit(t, time.Now().Add(time.Minute))
+		time.Sleep(time.Second)
+		walls[0].set(0)
+		walls[1].set(0)
+
+		time.Sleep(2 * time.Second)
+
+		for _, r := range c.replicas {
+			status := r.Status()
+			require.ErrorIs(t, status.Wall, agreed.ErrApart)
+			require.Len(t, status.Problems, 1)
+			require.Equal(t, "time_ahead", status.Problems[0].Kind)
+			require.Greater(t, time.Until(status.AgreedTime), 59*time.Minute)
+		}
+	})
+}
+
 type strict struct{ *auction }
 
 func (strict) Admit(op []byte) error { return new(time.Time).UnmarshalText(op) }

@@ -2,10 +2,12 @@ package cert
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/founding"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -32,6 +34,8 @@ type Members struct {
 	keys     message.Verifier
 	unsigned bool
 	origin   message.Digest // the cluster on whose backup this one was founded, or zero
+
+	otherLevels founding.IDs
 }
 
 // ReadMembers reads the members from a cluster's genesis.toml. Obtain that file from a source that you trust, because
@@ -68,6 +72,7 @@ func NewMembers(g message.Genesis) (*Members, error) {
 	}
 	ring := crypto.NewKeyring(keys...)
 	m := &Members{door: message.NewDoor(cluster, members, ring, !g.Unsigned, g.Limits()).For(history), keys: ring, unsigned: g.Unsigned}
+	m.otherLevels = founding.Others(g)
 	if g.Origin != nil {
 		m.origin = g.Origin.Cluster
 	}
@@ -94,13 +99,14 @@ func ClusterOf(proof []byte) (message.Digest, error) {
 // ErrCluster if the history is that of another cluster.
 func (m *Members) With(history *message.Epochs) (*Members, error) {
 	if history.Cluster() != m.door.Cluster() {
-		return nil, fmt.Errorf("%w: the history is that of cluster %v, and the genesis that of %v", ErrCluster, history.Cluster(), m.door.Cluster())
+		return nil, fmt.Errorf("%w: the history is that of cluster %v, and the genesis that of %v%s",
+			ErrCluster, history.Cluster(), m.door.Cluster(), m.otherLevels.Advice(history.Cluster()))
 	}
 	return m.in(history), nil
 }
 
 func (m *Members) in(history *message.Epochs) *Members {
-	return &Members{door: m.door.For(history), keys: m.keys, unsigned: m.unsigned, origin: m.origin}
+	return &Members{door: m.door.For(history), keys: m.keys, unsigned: m.unsigned, origin: m.origin, otherLevels: m.otherLevels}
 }
 
 // signersOf verifies the certificates of a statement, and returns the members of its epoch (spec G13). It begins at the
@@ -154,7 +160,8 @@ func Verify(m *Members, proof []byte) (*Proof, error) {
 		return nil, err
 	}
 	if own := m.door.Cluster(); s.cluster != own {
-		return nil, fmt.Errorf("%w: it names cluster %v, but the genesis is that of %v; check that you have the right genesis.toml", ErrCluster, s.cluster, own)
+		advice := cmp.Or(m.otherLevels.Advice(s.cluster), "; check that you have the right genesis.toml")
+		return nil, fmt.Errorf("%w: it names cluster %v, but the genesis is that of %v%s", ErrCluster, s.cluster, own, advice)
 	}
 	if m, err = m.signersOf(&s); err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/founding"
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -21,12 +22,13 @@ import (
 
 // Client submits operations to one cluster. Create it with New. Its methods are safe for concurrent use.
 type Client struct {
-	cfg       Config
-	validator *message.Door                  // of the genesis; signs requests
-	history   atomic.Pointer[message.Epochs] // replaced with mu held, together with the members of caller
-	signer    crypto.Signer                  // cfg.Key, guarded
-	clock     clock.Clock
-	endpoint  Endpoint
+	cfg         Config
+	validator   *message.Door // of the genesis; signs requests
+	otherLevels founding.IDs
+	history     atomic.Pointer[message.Epochs] // replaced with mu held, together with the members of caller
+	signer      crypto.Signer                  // cfg.Key, guarded
+	clock       clock.Clock
+	endpoint    Endpoint
 
 	wake    chan struct{} // signaled when there may be something to send
 	closing chan struct{}
@@ -77,13 +79,14 @@ func assemble(cfg Config) (*Client, error) {
 	members, limits := history.Members(), cfg.Genesis.Limits()
 	cfg.OpBytesMax = min(cfg.OpBytesMax, limits.OpBytes) // replicas apply this limit to whole bundles too
 	c := &Client{
-		cfg:       cfg,
-		validator: message.NewDoor(history.Cluster(), history.Through(0).Members(), crypto.Ed25519{}, !cfg.Genesis.Unsigned, limits),
-		clock:     clock.System(),
-		wake:      make(chan struct{}, 1),
-		closing:   make(chan struct{}),
-		stopped:   make(chan struct{}),
-		voters:    sync.OnceValues(func() (*cert.Members, error) { return cert.NewMembers(cfg.Genesis) }),
+		cfg:         cfg,
+		validator:   message.NewDoor(history.Cluster(), history.Through(0).Members(), crypto.Ed25519{}, !cfg.Genesis.Unsigned, limits),
+		otherLevels: founding.Others(cfg.Genesis),
+		clock:       clock.System(),
+		wake:        make(chan struct{}, 1),
+		closing:     make(chan struct{}),
+		stopped:     make(chan struct{}),
+		voters:      sync.OnceValues(func() (*cert.Members, error) { return cert.NewMembers(cfg.Genesis) }),
 	}
 	c.history.Store(history)
 	c.signer = guard(cfg.Key, c.closing)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/founding"
 	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -153,7 +154,7 @@ func (c *Config) Validate() error {
 
 // history verifies Genesis and Epochs.
 func (c *Config) history() (*message.Epochs, error) {
-	history, err := c.Genesis.Epochs(crypto.Ed25519{}, c.Epochs)
+	history, err := founding.Epochs(c.Genesis, crypto.Ed25519{}, c.Epochs)
 	switch {
 	case errors.Is(err, message.ErrCert):
 		return nil, fmt.Errorf("%w: Epochs: %w", ErrConfig, err)

@@ -38,7 +38,7 @@ func (c *Client) onHello(peer transport.Peer, h *message.Hello) {
 	if member < 0 {
 		return
 	}
-	c.caller.NoteOtherGenesis(member, fmt.Errorf("%w (cluster %v here, %v at the replicas)", ErrOtherGenesis, c.validator.Cluster(), h.Cluster))
+	c.caller.NoteOtherGenesis(member, fmt.Errorf("%w (cluster %v here, %v at the replicas)%s", ErrOtherGenesis, c.validator.Cluster(), h.Cluster, c.otherLevels.Advice(h.Cluster)))
 	if err := c.caller.WrongGenesis(); err != nil {
 		interrupt(&c.refusals.reads, err)
 	}

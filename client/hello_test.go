@@ -3,6 +3,7 @@ package client_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -48,6 +49,18 @@ func TestOtherGenesis(t *testing.T) {
 		require.EqualValues(t, 1, do(t, cl, "op"))
 		require.True(t, cl.Status().Replicas[3].Connected)
 	})
+}
+
+// A client never adopts a level, because an abandoned cluster may have the same name and keys (spec F1).
+func TestOtherLevelIsNamed(t *testing.T) {
+	var founded uint32
+	odd := func(cfg *client.Config) { founded, cfg.Genesis.Level = cfg.Genesis.Level, (cfg.Genesis.Level+1)%4 }
+	_, cl := started(t, func() pbft.Application { return new(counter) }, transport.Limits{}, odd)
+
+	_, err := cl.Do(within(t, time.Minute), []byte("op"))
+
+	require.ErrorIs(t, err, client.ErrOtherGenesis)
+	require.ErrorContains(t, err, fmt.Sprint("write Level: ", founded))
 }
 
 // Real replicas also tell a client that its genesis differs.

@@ -35,6 +35,7 @@ var (
 	loopAge     = replicaMetrics.add(gauge, "loop_age_seconds", "Time since the protocol loop last ran. An idle loop runs once a second.")
 	writeAge    = replicaMetrics.add(gauge, "log_write_age_seconds", "Time that the current write to the log has taken so far.")
 	signerFails = replicaMetrics.add(gauge, "signer_failing", "1 if a vote or a connection to a member waits because the external signer fails.")
+	problem     = replicaMetrics.add(gauge, "problem", "1 while the replica has a problem of this kind, which needs its operator.", "kind")
 
 	operations = replicaMetrics.add(counter, "operations_total", "Operations that the application has executed.")
 	postponed  = replicaMetrics.add(counter, "postponed_operations_total", "Operations that did not fit into the budget of their block, and that clients must submit again.")
@@ -82,8 +83,8 @@ var (
 
 	syncs    = replicaMetrics.add(histogram, "log_sync_duration_seconds", "Time to write a batch of records to the log and sync it.")
 	logFirst = replicaMetrics.add(gauge, "log_first_block", "The block from which the log is complete.")
-	diskUsed = replicaMetrics.add(gauge, "disk_used_bytes", "Disk usage, by kind: log or snapshots.", "kind")
-	diskFree = replicaMetrics.add(gauge, "disk_free_bytes", "Free space on the file system of the log. Absent if that is unknown.")
+	diskUsed = replicaMetrics.add(gauge, "disk_used_bytes", "Disk usage, by kind: log, snapshots or state.", "kind")
+	diskFree = replicaMetrics.add(gauge, "disk_free_bytes", "Free space on the file system of the log or of the state, whichever has less. Absent if that is unknown.")
 
 	snapshots        = replicaMetrics.add(histogram, "snapshot_duration_seconds", "Time to write a snapshot.")
 	snapshotPauses   = replicaMetrics.add(histogram, "snapshot_pause_duration_seconds", "Time for which a snapshot pauses execution.")

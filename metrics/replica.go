@@ -60,6 +60,9 @@ func (s *replicaScrape) participates() bool { return s.Err == nil && !s.stuck() 
 
 func (s *replicaScrape) collectHealth(passes bool) {
 	s.out.flag(ready, passes)
+	for kind, text := range s.measures.CurrentProblems() {
+		s.out.flag(problem, text != "", measure.ProblemKind(kind).String())
+	}
 	s.out.value(loopAge, s.delays.Loop.Seconds())
 	s.out.value(writeAge, s.delays.Write.Seconds())
 	unsigned := func(l transport.Link) bool { return !l.Connected && errors.Is(l.LastErr, crypto.ErrSigner) }
@@ -203,7 +206,10 @@ func (s *replicaScrape) collectDisk() {
 	s.out.value(logFirst, float64(s.Room.First))
 	s.out.value(diskUsed, float64(s.Room.Log), "log")
 	s.out.value(diskUsed, float64(s.Room.Snapshots), "snapshots")
-	if free, known := m.FreeBytes(); known {
+	if m.State != nil {
+		s.out.value(diskUsed, float64(m.State.UsedBytes()), "state")
+	}
+	if free, known := leastFree(m); known {
 		s.out.value(diskFree, float64(free))
 	}
 	s.out.histogram(snapshots, &m.Snapshot)
@@ -216,4 +222,16 @@ func (s *replicaScrape) collectDisk() {
 		left = f.Of - f.Bytes
 	}
 	s.out.value(transferLeft, float64(left))
+}
+
+// leastFree returns the free space of the log's disk or the state's, whichever has less.
+func leastFree(m *measure.Replica) (free int64, known bool) {
+	free, known = m.FreeBytes()
+	if m.State == nil {
+		return free, known
+	}
+	if ofState, ok := m.State.FreeBytes(); ok && (!known || ofState < free) {
+		return ofState, true
+	}
+	return free, known
 }

@@ -22,10 +22,13 @@ type Block struct {
 	InitialData string
 
 	batch      exec.Batch
-	lent       *Block          // the replica's own Block, of which this may be a copy; nil if a test has made it
+	lent       *Block          // the replica's own Block, of which this may be a copy; nil if no replica has made it
 	unspent    []Op            // the operations as the replica has lent them, until Each is called
-	postponed  []bool          // by operation; nil if none is postponed
+	postponed  []bool          // in the replica's order of the operations; nil if none is postponed
+	places     *exec.Places    // nil until an operation does not fit
 	unfinished *exec.Operation // at which a panic has ended Each
+
+	watch func(written, result int) // see exec.WatchCharges
 }
 
 // Op is one operation, which is executed exactly once. Session, Number and Index identify it. An operation that a

@@ -1,7 +1,10 @@
 package pbft
 
 import (
+	"slices"
+
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/pbft/internal/goroutine"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -12,7 +15,15 @@ import (
 // A Budget is valid only in the function that Block.Each has passed it to. The zero Budget postpones nothing.
 type Budget struct {
 	accounts exec.Budget
-	applies  bool
+	block    *Block // nil if nothing is postponed
+	current  int    // the position of the operation in block.Ops
+	watch    func(written, result int)
+
+	postponable []bool // by position in block.Ops; nil until an operation does not fit
+}
+
+func init() {
+	exec.WatchCharges = func(block any, watch func(written, result int)) { block.(*Block).watch = watch }
 }
 
 // Charge adds to the bytes that the current operation writes or deletes, and to the length of its result. It may be
@@ -22,18 +33,53 @@ type Budget struct {
 // If Charge returns false, the operation is postponed. The application must then leave its state as it was before the
 // operation, so it must either charge before it writes, or undo its writes.
 func (b *Budget) Charge(written, result int) bool {
-	return !b.applies || b.accounts.Charge(written, result)
+	if b.watch != nil {
+		b.watch(written, result)
+	}
+	if b.block == nil || b.accounts.Charge(written, result) {
+		return true
+	}
+	if b.mayPostpone() {
+		return false
+	}
+	b.accounts.Exempt()
+	return true
+}
+
+// mayPostpone reports whether the client would submit again exactly the operations that Each skips from here on.
+func (b *Budget) mayPostpone() bool {
+	block := b.block
+	if block.lent == nil {
+		return true
+	}
+	if b.postponable == nil {
+		ops := make([]exec.Identity, len(block.Ops))
+		for i := range ops {
+			ops[i] = block.Ops[i].identity()
+		}
+		block.places = exec.NewPlaces(block.batch)
+		b.postponable = block.places.Postponable(ops)
+	}
+	return b.postponable[b.current]
+}
+
+func (op *Op) identity() exec.Identity {
+	return exec.Identity{Client: op.Client, Session: op.Session, Number: op.Number, Index: op.Index}
 }
 
 // Each executes the block within its Budget, and returns the results for Execute and Meta. It calls execute for the
 // operations in order, but skips those of a client that has had one postponed. Use it if a short operation can write or
 // return many bytes, because any client can otherwise fill a block with such operations and exhaust every replica.
 //
-// Nothing is postponed below feature level 3. Nor is anything in a second call of Each, in a copy of the replica's
-// Block, or if Ops was replaced, because an operation may then have had effects that its second submission would
-// repeat.
+// Nothing is postponed below feature level 3. Nor is anything in a second call of Each, in a Block that the application
+// has copied or built, or if Ops was replaced, because an operation may then have had effects that its second
+// submission would repeat. Operations that were reordered in place are postponed only if that leaves the beginning of
+// each bundle executed. A test may build a Block that postpones, if its operations have no Session.
 func (b *Block) Each(execute func(op Op, budget *Budget) []byte) [][]byte {
-	budget := &Budget{accounts: exec.NewBudget(b.batch), applies: b.takeBudget()}
+	budget := &Budget{accounts: exec.NewBudget(b.batch), watch: b.watch}
+	if b.takeBudget() {
+		budget.block = b
+	}
 	results := make([][]byte, len(b.Ops))
 	finished := 0
 	defer func() {
@@ -44,6 +90,7 @@ func (b *Block) Each(execute func(op Op, budget *Budget) []byte) [][]byte {
 	}()
 	for i := range b.Ops {
 		op := &b.Ops[i]
+		budget.current = i
 		if !b.Postponed(i) && budget.accounts.Begin(op.Client, op.Session, len(op.Data)) {
 			results[i] = execute(*op, budget)
 		}
@@ -61,22 +108,40 @@ func (b *Block) takeBudget() bool {
 	if b.Level < message.BudgetLevel || len(b.Ops) == 0 {
 		return false
 	}
-	if b.lent == nil { // a test has made the block, and may give it to several applications
-		b.postponed = nil
-		return true
+	if b.lent == nil {
+		b.postponed = nil // a test may give its block to several applications
+		return b.ofTest()
 	}
 	ops := b.lent.unspent
 	b.lent.unspent = nil
 	return b == b.lent && len(ops) == len(b.Ops) && &ops[0] == &b.Ops[0]
 }
 
+// ofTest reports whether a Block that no replica has made belongs to a test, and not to an application that passes a
+// replica's operations on. Those have sessions, unless the application has left them out.
+func (b *Block) ofTest() bool {
+	hasSession := func(op Op) bool { return op.Session != message.SessionID{} }
+	return !slices.ContainsFunc(b.Ops, hasSession) && !goroutine.Runs((*blockRunner).execute)
+}
+
 func (b *Block) postpone(i int) {
 	if b.postponed == nil {
 		b.postponed = make([]bool, len(b.Ops))
 	}
-	b.postponed[i] = true
+	b.postponed[b.position(i)] = true
+}
+
+// position returns where the replica had put Ops[i].
+func (b *Block) position(i int) int {
+	if b.places == nil || i >= len(b.Ops) {
+		return i
+	}
+	return b.places.Position(i, b.Ops[i].identity())
 }
 
 // Postponed reports whether Each has postponed Ops[i]. The replica ignores the result of such an operation. An
-// application that wraps another one's Execute must give it no effect of its own.
-func (b *Block) Postponed(i int) bool { return i < len(b.postponed) && b.postponed[i] }
+// application that wraps another one's Execute must give it no effect of its own, neither before Each nor afterwards.
+func (b *Block) Postponed(i int) bool {
+	at := b.position(i)
+	return at < len(b.postponed) && b.postponed[at]
+}

@@ -1,6 +1,8 @@
 package pbft_test
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -34,6 +36,19 @@ func TestBudgetAppliesOnlyToTheReplicasBlock(t *testing.T) {
 			b.Ops = b.Ops[:2]
 			return append(costly(b), []byte("executed"))
 		}, 3},
+		"a block for a module": {func(b *pbft.Block) [][]byte { return costly(&pbft.Block{Level: b.Level, Ops: b.Ops}) }, 3},
+		"a module without sessions": {func(b *pbft.Block) [][]byte {
+			return costly(&pbft.Block{Level: b.Level, Ops: make([]pbft.Op, len(b.Ops))})
+		}, 3},
+		"a module in another goroutine": {func(b *pbft.Block) [][]byte {
+			results := make(chan [][]byte)
+			go func() { results <- costly(&pbft.Block{Level: b.Level, Ops: b.Ops}) }()
+			return <-results
+		}, 3},
+		"a reversed bundle": {func(b *pbft.Block) [][]byte {
+			slices.Reverse(b.Ops)
+			return costly(b)
+		}, 3},
 		"a second call": {func(b *pbft.Block) [][]byte {
 			b.Each(func(pbft.Op, *pbft.Budget) []byte { return nil })
 			return costly(b)
@@ -41,7 +56,7 @@ func TestBudgetAppliesOnlyToTheReplicasBlock(t *testing.T) {
 	} {
 		batch := exec.Batch{
 			Level:    message.BudgetLevel,
-			Requests: []message.Request{{Type: message.RequestBundle, Op: message.AppendBundle(nil, make([][]byte, 3))}},
+			Requests: []message.Request{{Type: message.RequestBundle, Session: message.SessionID{Seq: 1}, Op: message.AppendBundle(nil, make([][]byte, 3))}},
 			Outcomes: []session.Outcome{{Verdict: session.Execute}},
 		}
 
@@ -51,4 +66,92 @@ func TestBudgetAppliesOnlyToTheReplicasBlock(t *testing.T) {
 		require.Len(t, results, c.executed, name)
 		require.NotContains(t, results, []byte(nil), name)
 	}
+}
+
+// drawBundles returns a batch with bundles of three clients. The data of each operation is its position.
+func drawBundles(r *rand.Rand) exec.Batch {
+	batch, position := exec.Batch{Level: message.BudgetLevel}, byte(0)
+	for number := range 1 + r.Uint64N(4) {
+		var ops [][]byte
+		for range 1 + r.IntN(3) {
+			ops = append(ops, []byte{position})
+			position++
+		}
+		client := byte(1 + r.IntN(3))
+		batch.Requests = append(batch.Requests, message.Request{
+			Type: message.RequestBundle, Client: message.PublicKey{client}, Session: message.SessionID{Seq: message.Seq(client)}, Number: number,
+			Op: message.AppendBundle(nil, ops),
+		})
+		batch.Outcomes = append(batch.Outcomes, session.Outcome{Verdict: session.Execute})
+	}
+	return batch
+}
+
+// However an application swaps the operations or changes their clients, exactly those that it has skipped come again. If
+// it leaves the skipped ones where they were, the outcome is that of release 0.5 (spec X14).
+func TestRearrangedOperationsHaveOneEffect(t *testing.T) {
+	postponements := 0
+	for seed := range uint64(2000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		batch := drawBundles(r)
+		executed := make([]bool, batch.Operations())
+		var plain []bool // what the budget alone would postpone, by the application's positions
+		var arranged []pbft.Op
+		app := func(b *pbft.Block) [][]byte {
+			for range r.IntN(3) {
+				i, j := r.IntN(len(b.Ops)), r.IntN(len(b.Ops))
+				b.Ops[i], b.Ops[j] = b.Ops[j], b.Ops[i]
+			}
+			if r.IntN(4) == 0 {
+				b.Ops[r.IntN(len(b.Ops))].Client = message.PublicKey{9}
+			}
+			arranged, plain = slices.Clone(b.Ops), postponedByBudget(batch, b.Ops)
+			b.Each(func(op pbft.Op, budget *pbft.Budget) []byte {
+				executed[op.Data[0]] = budget.Charge(exec.SharedBytes/3, 0)
+				return nil
+			})
+			for i, op := range b.Ops {
+				require.Equal(t, !executed[op.Data[0]], b.Postponed(i), "seed %d", seed)
+			}
+			return make([][]byte, len(b.Ops))
+		}
+
+		exec.Bind(executeFunc(app)).Execute(batch)
+
+		for op, postponed := range batch.Offered {
+			require.NotEqual(t, executed[op[0]], postponed, "seed %d, operation %d", seed, op[0])
+		}
+		if wasRight(batch, arranged, plain) {
+			for i, op := range arranged {
+				require.NotEqual(t, plain[i], executed[op.Data[0]], "seed %d", seed)
+			}
+		}
+		postponements += len(batch.Postponed())
+	}
+	require.Greater(t, postponements, 2000)
+}
+
+// postponedByBudget returns which operations the budget refuses if each needs a third of the shared bytes.
+func postponedByBudget(batch exec.Batch, ops []pbft.Op) (postponed []bool) {
+	budget := exec.NewBudget(batch)
+	for _, op := range ops {
+		fits := budget.Begin(op.Client, op.Session, len(op.Data)) && budget.Charge(exec.SharedBytes/3, 0)
+		postponed = append(postponed, !fits)
+	}
+	return postponed
+}
+
+// wasRight reports whether release 0.5, which went by positions, had the skipped operations submitted again.
+func wasRight(batch exec.Batch, arranged []pbft.Op, skipped []bool) bool {
+	batch.Outcomes = slices.Repeat([]session.Outcome{{Verdict: session.Execute}}, len(batch.Requests))
+	batch.Postpone(make([][]byte, len(skipped)), skipped)
+	for i, op := range arranged {
+		if skipped[i] != slices.Contains(batch.Postponed(), int(op.Data[0])) {
+			return false
+		}
+		if op.Client == (message.PublicKey{9}) { // the skipped operations of a bundle may then belong to two clients
+			return false
+		}
+	}
+	return true
 }

@@ -72,6 +72,9 @@ type Config struct {
 	// AcceptResults lets a replica start whose own earlier results were wrong, while those of the others were right.
 	// Set it to RewrittenError.Seq, on that replica only. If the first changed result is in this block, the new results
 	// replace the logged ones from there on (spec X9). Otherwise the setting has no effect.
+	//
+	// After Again was increased, it names the first block in which the fix postpones other operations than before. The
+	// replica then starts, although acknowledged operations may be repeated or lost (spec C6).
 	AcceptResults message.Seq
 	// Corrections, if it is set, gets a line for each operation whose result changes after Again was increased. The
 	// Logger gets them too.

@@ -2,6 +2,7 @@ package pbft_test
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -228,5 +229,52 @@ func withoutCheckpoint(connect func(transport.Handler, func(transport.Peer)) (tr
 			}
 			h(from, data)
 		}, up)
+	}
+}
+
+// charging counts its operations, each of which is charged some bytes.
+type charging struct {
+	counter
+
+	bytes int
+}
+
+func (c *charging) Execute(b *pbft.Block) [][]byte {
+	return b.Each(func(op pbft.Op, budget *pbft.Budget) []byte {
+		if budget.Charge(c.bytes, 0) {
+			c.counter.Execute(&pbft.Block{Ops: []pbft.Op{{Data: []byte{1}}}})
+		}
+		return fmt.Append(nil, c.bytes)
+	})
+}
+
+// A fix with other charges would execute operations that clients have submitted again. After its refusal, the earlier
+// program still starts (spec C6).
+func TestFixRepeatsNoOperation(t *testing.T) {
+	for _, operations := range []uint64{8, 60} { // the second passes checkpoints
+		inBubble(t, 1, nil, func(t *testing.T, c *cluster) {
+			var app *charging
+			program := func(bytes int, again uint64) func(*pbft.Config) {
+				return func(cfg *pbft.Config) {
+					app = &charging{bytes: bytes}
+					cfg.Application, cfg.Again = app, again
+				}
+			}
+			c.genesis.Level, c.tune = message.BudgetLevel, program(16<<20, 0)
+			c.startAll()
+			c.submit(0, "alone in its block")
+			c.load(0, int(operations-1))
+			c.closeAll()
+
+			c.tune = program(1, 1)
+			_, err := pbft.Start(c.config(0, false))
+			require.ErrorAs(t, err, new(*pbft.RewrittenError))
+			require.ErrorContains(t, err, "changes which operations are postponed")
+
+			c.tune = program(16<<20, 0)
+			c.start(0, false)
+			sum, _ := app.state()
+			require.Equal(t, operations, sum)
+		})
 	}
 }

@@ -364,6 +364,11 @@ func TestEvidenceAcrossEpochs(t *testing.T) {
 			found[culprit] = e.Epoch()
 		}
 		require.Equal(t, map[message.ReplicaID]message.Epoch{3: 0, 4: 2}, found)
+
+		c.rest()
+		problems := c.reps[1].Status().Problems
+		require.Len(t, problems, 1)
+		require.Contains(t, problems[0].Text, "the members [4]", "replica 3 is no longer a member")
 	})
 }
 

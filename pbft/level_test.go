@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -225,17 +226,40 @@ func TestBudgetWaitsForTheOperators(t *testing.T) {
 	})
 }
 
-// A program whose genesis has followed the library to a newer level is told which one its cluster has.
-func TestRaisedGenesisLevelIsExplained(t *testing.T) {
-	inBubble(t, 1, nil, func(t *testing.T, c *cluster) {
+// A program whose genesis has followed the library to another level opens its log, and goes on in the same cluster. A new
+// member must not guess, and is told the level (spec F1).
+func TestLevelOfTheLogIsAdopted(t *testing.T) {
+	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		c.genesis.Level = message.PlanLevel
-		c.startAll()
-		c.closeAll()
+		for i := range 3 {
+			c.start(i, true)
+		}
+		c.submit(0, "before")
+		founded := c.reps[0].Door().Cluster()
 		c.genesis.Level = message.NewestLevel()
 
-		_, err := pbft.Start(c.config(0, false))
+		c.restart(0)
+		c.start(3, true)
+		c.submit(0, "after")
+
+		require.Equal(t, founded, c.reps[0].Door().Cluster())
+		require.NotEqual(t, founded, c.reps[3].Door().Cluster())
+		require.ErrorContains(t, c.reps[3].Status().Peers[0].Wrong, "write Level: 2")
+	})
+}
+
+// A log that was only initialized has no cluster to adopt. Its founder may have corrected the level.
+func TestLevelOfAnUnusedLogIsNamed(t *testing.T) {
+	inBubble(t, 1, nil, func(t *testing.T, c *cluster) {
+		cluster, _, err := c.genesis.Cluster()
+		require.NoError(t, err)
+		require.NoError(t, logstore.Format(c.logs[0], cluster, 0))
+		require.NoError(t, c.logs[0].Close())
+		c.genesis.Level = message.NewestLevel()
+
+		_, err = pbft.Start(c.config(0, false))
 
 		require.ErrorIs(t, err, pbft.ErrWrongCluster)
-		require.ErrorContains(t, err, "founded at feature level 2")
+		require.ErrorContains(t, err, "write Level: 0")
 	})
 }

@@ -148,10 +148,12 @@ func TestScratchKeepsTheLogOfAnUnrestorableApplication(t *testing.T) {
 	c.run(t, func(t *testing.T) {
 		c.blocks(0, 70)
 		before := c.commonState()
+		c.rest()
 		for i, r := range c.reps {
 			room := r.Status().Room
 			require.Equal(t, message.Seq(1), room.First)
 			require.Contains(t, room.Unrestorable, "restores to")
+			require.Equal(t, []pbft.Problem{{Kind: "snapshots", Text: room.Unrestorable}}, r.Status().Problems)
 			require.NotEmpty(t, c.output[i].about("level=ERROR.*a snapshot failed its restore test"))
 			require.Empty(t, c.files(i, "certificate-"))
 		}

@@ -1,11 +1,16 @@
 package pbft
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
+	"github.com/twothirds-bft/twothirds/internal/base/founding"
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
@@ -41,7 +46,8 @@ type Replica struct {
 	snapshots *statesync.Service // nil unless the application makes snapshots and the log keeps files
 	exec      *apply.Executor
 	engine    *engine.Engine
-	teller    *readings.Teller
+	teller    atomic.Pointer[readings.Teller] // that of package state, unless package agreed has attached one
+	watched   <-chan struct{}                 // closed when watchProblems has returned
 
 	followers fanout.Set[ExecutedBlock] // the readers of Results
 
@@ -53,7 +59,7 @@ type Replica struct {
 // wrong with the configuration, the log or the application, or why Config.Context has ended. The Log is closed then.
 func Start(cfg Config) (*Replica, error) {
 	r := &Replica{cfg: cfg, gone: make(chan struct{})}
-	for _, step := range []func() error{r.cfg.Validate, r.open, r.recover, r.connect} {
+	for _, step := range []func() error{r.adoptLevel, r.cfg.Validate, r.open, r.recover, r.connect} {
 		if err := step(); err != nil {
 			if !isNil(cfg.Log) {
 				err = errors.Join(err, cfg.Log.Close())
@@ -75,8 +81,25 @@ func Start(cfg Config) (*Replica, error) {
 	r.exec.Start(r.peers.NewReplies(), r.local, r.snapshots)
 	r.engine.Start()
 	r.snapshots.Run(r.engine, r.exec.SaveLocal)
+	r.watched = r.life.Go("monitor", r.watchProblems)
 	go r.cleanUp()
 	return r, nil
+}
+
+// adoptLevel gives the genesis the level of the log's cluster, if they differ in nothing else (spec F1). A founder
+// who starts with Bootstrap means the level in the genesis.
+func (r *Replica) adoptLevel() error {
+	cfg := &r.cfg
+	if isNil(cfg.Log) || cfg.Bootstrap {
+		return nil
+	}
+	cluster, used := logstore.UsedBy(cfg.Log.State)
+	if level, ok := founding.Others(cfg.Genesis).Level(cluster); ok && used {
+		cmp.Or(cfg.Logger, slog.Default()).Warn("adopting the feature level at which the log's cluster was founded; write it in the genesis, which clients and new members need too",
+			"replica", cfg.Self, "level", level, "level_in_genesis", cfg.Genesis.Level)
+		cfg.Genesis.Level = level
+	}
+	return nil
 }
 
 // open checks whose the log is, and makes the parts that do not depend on what it holds.
@@ -91,12 +114,14 @@ func (r *Replica) open() error {
 	if history.Members().Index(cfg.Self) < 0 {
 		return ErrRemoved
 	}
+	otherLevels := founding.Others(cfg.Genesis)
 	r.life = life.New(cfg.Clock, cfg.Logger.With("replica", cfg.Self))
 	r.store, err = logstore.Open(cfg.Log, logstore.Config{
 		Cluster: cluster, Root: history.Through(0).Root(), Self: cfg.Self, Interval: cfg.Genesis.Interval, Bootstrap: cfg.Bootstrap, Learn: cfg.Learn, Logger: r.life.Log,
 	})
 	if err != nil {
-		return boot.ExplainLevel(err, cfg.Genesis, cfg.Log)
+		owner, _ := logstore.UsedBy(cfg.Log.State)
+		return fmt.Errorf("%w%s", err, otherLevels.Advice(owner))
 	}
 	cfg.Again = max(cfg.Again, r.store.Again())
 	r.meter = verify.NewMeter(&r.keys)
@@ -110,17 +135,21 @@ func (r *Replica) open() error {
 	app := bind(cfg.Application)
 	app.Execute = r.publishing(app.Execute)
 	record, _ := cfg.Context.Value(exec.RecordKey{}).(exec.Observer)
+	teller := r.newTeller()
+	r.teller.Store(teller)
 	r.exec = apply.New(r.life, apply.Config{
 		Config: exec.Config{
 			App: app, Record: record, Cluster: cluster, Members: founders, Key: cfg.Key.Public(), Interval: cfg.Genesis.Interval, Sessions: cfg.Sessions, Alone: cfg.UpgradeWithoutOthers,
 			InitialData: cfg.Genesis.InitialData,
 		},
 		Store: r.store, Files: files, SnapshotEvery: message.Seq(cfg.SnapshotEvery), Again: cfg.Again, Starting: cfg.Context,
-		OnTime: func() { go r.teller.Run() },
+		OnTime: func() { go teller.Run() },
 	})
-	r.teller = r.newTeller()
+	r.life.Measures.State, _ = extension.As[measure.Disk](cfg.Application)
 	r.local = local.New(r.life, int(r.exec.Sessions.Window), func(ctx context.Context, q message.Request) error { return r.engine.Submit(ctx, q) })
-	r.peers = peers.New(r.life, peers.Config{Cluster: cluster, Self: cfg.Self, Key: cfg.Key.Public(), Unsigned: cfg.Genesis.Unsigned, Local: r.local.OnReply}, history.Members())
+	r.peers = peers.New(r.life, peers.Config{
+		Cluster: cluster, OtherLevels: otherLevels, Self: cfg.Self, Key: cfg.Key.Public(), Unsigned: cfg.Genesis.Unsigned, Local: r.local.OnReply,
+	}, history.Members())
 	return nil
 }
 

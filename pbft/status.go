@@ -33,8 +33,12 @@ type Status struct {
 	Versions Versions      // of the application
 	Level    Level         // of the engine
 	Learner  string        // if this replica never votes (Config.Learn): what that means, in words
-	Wall     error         // the problem with Config.Wall, once the application uses it
+	Wall     error         // the problem with the member's clock, once the application uses the time
+	Problems []Problem     // what needs the operator, as of at most a second ago
 	Room     Room          // the disk usage of log and snapshots
+
+	// AgreedTime is the time of package state or agreed, or zero if the members have not agreed on one.
+	AgreedTime time.Time
 
 	// State is the application's digest after block StateSeq: that of the newest checkpoint, or of the newest call of
 	// Replica.State.
@@ -48,10 +52,12 @@ type Status struct {
 func (r *Replica) Status() Status {
 	x, e, snapshots := r.exec.Status(), r.engine.Status(), r.snapshots.Status()
 	links, members := r.peers.Status()
+	teller := r.teller.Load()
 	s := Status{
 		Status: e.Core, Left: e.Left, Level: Level(e.Level), Frames: e.Frames, SyncP99: e.SyncTime, Learner: r.engine.Learner(),
 		Executed: x.Executed, Busy: x.Busy, State: x.State.Digest, StateSeq: x.State.Seq, Versions: Versions(x.Versions),
-		Replica: r.cfg.Self, Checked: r.meter.Checked(), Links: links, Err: r.Err(), Wall: r.teller.Trouble(),
+		Replica: r.cfg.Self, Checked: r.meter.Checked(), Links: links, Err: r.Err(),
+		Wall: teller.Trouble(), AgreedTime: teller.Agreed(), Problems: r.problems(),
 		Room: Room{
 			First: r.store.First(), Log: r.store.Size(), Pause: x.SnapshotPause, Snapshots: snapshots.Bytes,
 			Floor: snapshots.Floor, Differ: snapshots.Differ, Unrestorable: snapshots.Unrestorable, Fetching: (*Fetching)(snapshots.Download),

@@ -19,6 +19,7 @@ func (r *Replica) cleanUp() {
 	limit, cancel := context.WithTimeout(context.Background(), life.Patience)
 	defer cancel()
 	r.snapshots.Wait(limit)
+	life.Await(limit, r.watched)
 	if sound && keepsState(r.Err()) {
 		if err := r.exec.SaveLast(limit); err != nil {
 			r.closeErr = fmt.Errorf("pbft: no snapshot on the disk is usable and none could be saved, so the next start has to download the state: %w", err)

@@ -22,6 +22,11 @@ import (
 // of the application's Admit or AdmitClient, the error of ctx, and the reason why the replica stopped. If op was in
 // flight and its outcome is not known, the error is an *UnknownOutcomeError that wraps the cause.
 func (r *Replica) Submit(ctx context.Context, op []byte) ([]byte, error) {
+	return r.submit(ctx, op, r.local.Submit)
+}
+
+// submit checks an operation, and passes a copy to one of the local client's methods.
+func (r *Replica) submit(ctx context.Context, op []byte, send func(context.Context, []byte) ([]byte, local.ID, error)) ([]byte, error) {
 	if most := r.Door().Limits().OpBytes; len(op) > most {
 		return nil, fmt.Errorf("%w: %d bytes, limit %d", ErrTooLarge, len(op), most)
 	}
@@ -43,7 +48,7 @@ func (r *Replica) Submit(ctx context.Context, op []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	result, unknown, err := r.local.Submit(ctx, own)
+	result, unknown, err := send(ctx, own)
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) && r.engine.LacksQuorum() {
 		err = fmt.Errorf("%w: %w", ErrNoQuorum, err)
 	}

@@ -30,6 +30,9 @@ func (p *Proven) Point() message.Point {
 // it. It ends with an error when ctx ends or the replica stops. The error is ErrTruncated if the log no longer holds
 // the block above after. An application that calls Blocks gets the blocks that are available and then ErrReentrant
 // instead of waiting. The caller owns what is yielded, but successive blocks may share links and a certificate.
+//
+// A block has requests as they were ordered, including duplicates and operations that a Budget has postponed, which come
+// again under another number. To learn what was executed, use Results or the application's events.
 func (r *Replica) Blocks(ctx context.Context, after message.Seq) iter.Seq2[*Proven, error] {
 	return func(yield func(*Proven, error) bool) {
 		at := message.Point{Seq: after}

@@ -12,10 +12,21 @@ import (
 // errReading keeps a program that passes its users' operations to Submit from letting them set the time.
 var errReading = errors.New("pbft: the operation has the form of a clock reading, which only the replica itself may submit")
 
+func init() {
+	readings.Attach = func(replica any, t *readings.Teller) func([]byte) error {
+		r := replica.(*Replica)
+		r.teller.Store(t)
+		return func(reading []byte) error {
+			_, err := r.submit(context.Background(), reading, r.local.SubmitReading)
+			return err
+		}
+	}
+}
+
 // newTeller returns what submits this member's readings once an application on package state uses the time (spec X16).
 func (r *Replica) newTeller() *readings.Teller {
 	return &readings.Teller{
-		Replica: r, Self: r.cfg.Self, Wall: r.cfg.Wall, Logger: r.life.Log,
+		Replica: r, Self: r.cfg.Self, Wall: r.cfg.Wall, Logger: r.life.Log, Quiet: true,
 		Source: func() readings.Source { return agendaSource{r.exec.Agenda(), r.Members()} },
 		Submit: r.submitReading,
 	}
@@ -26,7 +37,7 @@ func (r *Replica) submitReading(reading []byte) error {
 	if most := r.Door().Limits().OpBytes; len(reading) > most {
 		return fmt.Errorf("%w: no deadline runs, because a clock reading exceeds the genesis's op_bytes of %d", ErrTooLarge, most)
 	}
-	_, _, _ = r.local.Submit(context.Background(), reading) // a reading that fails is still due
+	_, _, _ = r.local.SubmitReading(context.Background(), reading) // a reading that fails is still due
 	return nil
 }
 
@@ -36,6 +47,8 @@ type agendaSource struct {
 
 	members *message.Members
 }
+
+func (s agendaSource) Agreed() uint64 { return s.Now }
 
 func (s agendaSource) Reported() map[message.ReplicaID]uint64 {
 	all := make(map[message.ReplicaID]uint64, s.members.Len())

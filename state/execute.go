@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state/result"
@@ -102,6 +103,9 @@ func (tx *Tx) run(f func() error) (err error) {
 	s := tx.store
 	defer func() {
 		tx.store = nil
+		if s.onCharge != nil {
+			s.onCharge(storeprobe.Charge{Written: tx.written, Spent: tx.spent})
+		}
 		if tx.exceeded != nil {
 			_, err = recover(), tx.exceeded
 		}
@@ -116,6 +120,13 @@ func (s extended) OnFailure(report func(function, subject string, err error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.onFailure = report
+}
+
+// OnCharge implements storeprobe.Store.
+func (s extended) OnCharge(report func(storeprobe.Charge)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.onCharge = report
 }
 
 func (s *Store) reportFailure(function, subject string, err error) {

@@ -2,10 +2,17 @@ package state
 
 import "github.com/twothirds-bft/twothirds/internal/base/extension"
 
-// The replica uses these methods to rebuild the state after a fix (spec C6), and to explain failures.
+// The replica uses these methods to rebuild the state after a fix (spec C6), to explain failures, and to
+// watch the disk.
 
 // Directory returns the directory of the state.
 func (s extended) Directory() string { return s.db.Dir() }
+
+// FreeBytes is statedb.DB.FreeBytes.
+func (s extended) FreeBytes() (free int64, known bool) { return s.db.FreeBytes() }
+
+// UsedBytes is statedb.DB.UsedBytes.
+func (s extended) UsedBytes() int64 { return s.db.UsedBytes() }
 
 // MayRebuild reports whether the database may be replaced underneath an application. A type that embeds the Store may
 // have a cache, storage or a snapshot format of its own, so not even its Restore can be used to reset it.

@@ -49,6 +49,7 @@ type single struct {
 	key     *crypto.PrivateKey
 	keep    int64
 	embeds  bool // the application is a type that embeds the store
+	tune    func(*pbft.Config)
 	log     *logs.Log
 	store   *state.Store
 	replica *pbft.Replica
@@ -88,13 +89,17 @@ func (s *single) restart(rules state.Config, again uint64) (err error) {
 		app = struct{ *state.Store }{s.store}
 	}
 	key := s.key
-	s.replica, err = pbft.Start(pbft.Config{
+	cfg := pbft.Config{
 		Genesis:    message.Genesis{Name: "test", Interval: 4, Level: message.NewestLevel(), Members: []message.Member{{Key: key.Public(), Power: 1}}},
 		AllowFewer: true, Key: key, Log: s.log, Bootstrap: s.log.Last() == 0, Application: app, Again: again, KeepBytes: s.keep, Logger: slog.New(slog.DiscardHandler),
 		Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 			return memory.NewNetwork().Join(key.Public(), transport.Config{Members: map[transport.Peer]string{key.Public(): "self"}, Handler: h, OnUp: up})
 		},
-	})
+	}
+	if s.tune != nil {
+		s.tune(&cfg)
+	}
+	s.replica, err = pbft.Start(cfg)
 	return err
 }
 

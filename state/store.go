@@ -7,6 +7,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -27,6 +28,7 @@ type Store struct {
 
 	asked     message.Seq // the last block that has used the time; no part of the state, so that Now only reads
 	onFailure func(function, subject string, err error)
+	onCharge  func(storeprobe.Charge)
 	expiring  *string // the deadline for which Config.Expire was called and has not returned
 }
 

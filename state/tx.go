@@ -88,7 +88,8 @@ type Tx struct {
 
 	block    *pbft.Block
 	budget   *pbft.Budget
-	written  int
+	written  int // as WritesMax counts
+	spent    int // as the budget counts, without the result
 	exceeded error
 
 	predictions *predictions
@@ -142,6 +143,7 @@ func (tx *Tx) charge(bytes int) {
 
 // spend charges the block's budget, and ends the operation if that postpones it.
 func (tx *Tx) spend(written, result int) {
+	tx.spent += written
 	if !tx.budget.Charge(written, result) {
 		tx.end(errPostponed)
 	}

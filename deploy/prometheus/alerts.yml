@@ -47,6 +47,15 @@ groups:
           summary: 'Prometheus has no target in any job with twothirds in its name.'
           runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#set-up-prometheus-and-grafana
 
+      - alert: TwothirdsProblem
+        expr: twothirds_problem == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Replica {{ $labels.replica_id }} of {{ $labels.job }} has a problem ({{ $labels.kind }}); its /status has the details.'
+          runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/status.md#problems
+
       - alert: TwothirdsSignerFailing
         expr: twothirds_signer_failing == 1
         for: 1m

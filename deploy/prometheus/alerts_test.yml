@@ -595,3 +595,25 @@ tests:
             exp_annotations:
               summary: "The client_ca certificate of broken is about to expire or is not valid."
               runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#renew-a-certificate
+
+  # The clock of replica 0 is not synchronized from minute 2 to minute 6. That of replica 1 is behind only briefly.
+  - interval: 1m
+    input_series:
+      - series: 'twothirds_problem{job="twothirds", replica_id="0", kind="clock", instance="r0"}'
+        values: 0 0 1x4 0x4
+      - series: 'twothirds_problem{job="twothirds", replica_id="0", kind="disk", instance="r0"}'
+        values: 0x11
+      - series: 'twothirds_problem{job="twothirds", replica_id="1", kind="clock", instance="r1"}'
+        values: 0 0 0 1 0x7
+    alert_rule_test:
+      - alertname: TwothirdsProblem
+        eval_time: 2m
+      - alertname: TwothirdsProblem
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: "twothirds", replica_id: "0", kind: "clock", instance: "r0", severity: "warning"}
+            exp_annotations:
+              summary: "Replica 0 of twothirds has a problem (clock); its /status has the details."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/status.md#problems
+      - alertname: TwothirdsProblem
+        eval_time: 8m

@@ -62,6 +62,9 @@ func TestFormatOfLevelThree(t *testing.T) {
 		})
 	}
 
+	// Programs build their genesis with this. A later level needs another name, also within the engine.
+	require.EqualValues(t, 3, message.NewestLevel())
+
 	require.EqualValues(t, 7, message.ReplyPostponed)
 	require.Equal(t, []byte{5, 0}, message.Postponement{Executed: 5}.Append(nil))
 	require.Equal(t, []byte{5, 1}, message.Postponement{Executed: 5, Forgotten: true}.Append(nil))

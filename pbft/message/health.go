@@ -1,7 +1,10 @@
 package message
 
 // FetchHealth asks a replica for its Health. Only clients send it (spec S4).
-type FetchHealth struct{ Nonce uint64 }
+type FetchHealth struct {
+	Nonce    uint64
+	Problems bool // asks for Health.Problems; releases up to 0.5 can decode neither field
+}
 
 // HealthProgramMax is the length in bytes of the longest Health.Program.
 const HealthProgramMax = 128
@@ -29,6 +32,8 @@ type Health struct {
 	Program                           string // the release of this module; any bytes
 	Level, LevelSupported             uint32 // the active feature level, and the highest that it supports
 	Application, ApplicationSupported uint32 // likewise for the application's version
+
+	Problems uint32 // a bit for each kind of problem that it has, if it was asked for them (spec S6)
 }
 
 // Kind implements Message.

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// NewestLevel returns the highest feature level that this engine supports (spec F1).
+// NewestLevel returns 3, the highest feature level that this engine supports (spec F1). Programs put it into their
+// genesis, where it is part of the cluster id, so no later release will change it.
 func NewestLevel() uint32 { return BudgetLevel }
 
 // StatementKind says what a member states.

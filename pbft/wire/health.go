@@ -6,18 +6,18 @@ import (
 )
 
 func (*encoder) fetchHealth(m *message.FetchHealth) *wirepb.FetchHealth {
-	return &wirepb.FetchHealth{Nonce: m.Nonce}
+	return &wirepb.FetchHealth{Nonce: m.Nonce, Problems: m.Problems}
 }
 
 func toFetchHealth(p *wirepb.FetchHealth) *message.FetchHealth {
-	return &message.FetchHealth{Nonce: p.Nonce}
+	return &message.FetchHealth{Nonce: p.Nonce, Problems: p.Problems}
 }
 
 func (e *encoder) health(m *message.Health) *wirepb.Health {
 	e.checkCount(len(m.Program), message.HealthProgramMax)
 	return &wirepb.Health{
 		Nonce: m.Nonce, Learner: m.Learner, Newcomer: m.Newcomer, AgeMillis: m.AgeMillis, BusyMillis: m.BusyMillis,
-		Downloaded: m.Downloaded, DownloadSize: m.DownloadSize,
+		Downloaded: m.Downloaded, DownloadSize: m.DownloadSize, Problems: m.Problems,
 		Progress: wirepb.Progress{
 			Epoch: uint64(m.Epoch), View: uint64(m.View), Target: uint64(m.Target), Decided: uint64(m.Decided), Executed: uint64(m.Executed),
 			Margin: m.Margin, Condition: uint32(m.Condition),
@@ -32,7 +32,7 @@ func toHealth(p *wirepb.Health) *message.Health {
 	at, v := &p.Progress, &p.Versions
 	return &message.Health{
 		Nonce: p.Nonce, Learner: p.Learner, Newcomer: p.Newcomer, AgeMillis: p.AgeMillis, BusyMillis: p.BusyMillis,
-		Downloaded: p.Downloaded, DownloadSize: p.DownloadSize,
+		Downloaded: p.Downloaded, DownloadSize: p.DownloadSize, Problems: p.Problems,
 		Epoch: message.Epoch(at.Epoch), View: message.View(at.View), Target: message.View(at.Target),
 		Decided: message.Seq(at.Decided), Executed: message.Seq(at.Executed), Margin: at.Margin, Condition: uint8(at.Condition),
 		Program: v.Program, Level: v.Level, LevelSupported: v.LevelSupported, Application: v.Application, ApplicationSupported: v.ApplicationSupported,

@@ -35,6 +35,16 @@ func timers(expire func(*state.Tx, string) error) state.Config {
 	}}
 }
 
+// deleting returns a function for Expire that deletes keys.
+func deleting(keys ...string) func(*state.Tx, string) error {
+	return func(tx *state.Tx, _ string) error {
+		for _, key := range keys {
+			tx.Delete(key)
+		}
+		return nil
+	}
+}
+
 func inMemory(rules state.Config) func() pbft.Application {
 	return func() pbft.Application {
 		store, _ := rules.Open(statedb.InMemory) // the rules are valid
@@ -102,6 +112,12 @@ func TestReportsOfTheAdversary(t *testing.T) {
 				adversary.Upgrade(t, writing("a"), writing("b"), verbs, adversary.InitialData("open"))
 			},
 			`different digest.*Expire +\S*adversary_test.go.*key "outcome" +old: "a"`,
+		},
+		"charges": {
+			func(t *testing.T) {
+				adversary.Upgrade(t, inMemory(timers(deleting("absent"))), inMemory(timers(deleting())), verbs, adversary.InitialData("open"))
+			},
+			`a different charge.*a call writes 392 bytes.*a call writes 258 bytes.*new\s+version`,
 		},
 		"migration": {
 			func(t *testing.T) {

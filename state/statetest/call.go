@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -29,6 +30,7 @@ type call struct {
 	text     string // for the report
 	name     string // of the deadline
 	result   []byte // as package result decodes it; nil if the call has not returned
+	charge   storeprobe.Charge
 
 	clock         time.Time
 	seq           message.Seq
@@ -140,7 +142,7 @@ func (r *replica) observed(rules state.Config) state.Config {
 func firstDifference(one, two []*call) int {
 	for i := range min(len(one), len(two)) {
 		a, b := one[i], two[i]
-		if a.text != b.text || !bytes.Equal(a.result, b.result) || differ(a.after, b.after, "") {
+		if a.text != b.text || !bytes.Equal(a.result, b.result) || a.charge != b.charge || differ(a.after, b.after, "") {
 			return i
 		}
 	}

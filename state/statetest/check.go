@@ -59,8 +59,9 @@ func Check(t testing.TB, rules state.Config, test Test) {
 }
 
 // Upgrade is like [Check] for the release next, on states that the release old has begun. In the versions that both
-// support, they must have the same results, answers, keys, events and deadlines. Only queries that old refuses may
-// differ. The workload should draw the new operations in the old versions too.
+// support, they must have the same results, answers, keys, events and deadlines, and each call must be charged
+// the same for its writes. Only queries that old refuses may differ. The workload should draw the new operations in
+// the old versions too.
 func Upgrade(t testing.TB, old, next state.Config, test Test) {
 	t.Helper()
 	validate(t, old, test.InitialData)

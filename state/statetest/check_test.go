@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -104,6 +105,35 @@ func TestChangedRulesAreFound(t *testing.T) {
 		report := failure(t, func(t testing.TB) { statetest.Upgrade(t, oldRules, release(1, mistake), test) })
 
 		require.Regexp(t, want, report)
+	}
+}
+
+// Writes that leave no trace in the state still decide what a block executes (spec X14, X16).
+func TestChangedChargesAreFound(t *testing.T) {
+	withWrite := func(function string) state.Config {
+		write := func(tx *state.Tx, in string) {
+			if in == function {
+				tx.Delete("absent")
+			}
+		}
+		return state.Config{
+			Migrate: func(tx *state.Tx) error { write(tx, "Migrate"); return nil },
+			Expire:  func(tx *state.Tx, _ string) error { write(tx, "Expire"); return nil },
+			Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+				tx.SetDeadlineAfter("a", time.Second)
+				if string(op.Data) == "refused" {
+					write(tx, "Apply")
+					return nil, errors.New("refused")
+				}
+				return nil, nil
+			},
+		}
+	}
+	either := statetest.Test{Runs: 1, Workload: func(d *statetest.Draw, _ *state.View) []byte { return []byte(d.OneOf("set", "refused")) }}
+	for _, function := range []string{"Apply", "Expire", "Migrate"} {
+		report := failure(t, func(t testing.TB) { statetest.Upgrade(t, withWrite(function), withWrite(""), either) })
+
+		require.Regexp(t, `(?s)^the new release changes `+function+` in version 0.*the charge differs.*new\s+version`, report)
 	}
 }
 

@@ -2,6 +2,7 @@ package statetest
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -47,7 +48,7 @@ type ending struct {
 
 var _ storeprobe.Scripted = (*machine)(nil)
 
-// Execute implements pbft.Application. The result has the results of all calls that the step has caused.
+// Execute implements pbft.Application. The result has the results and charges of all calls that the step has caused.
 func (m *machine) Execute(b *pbft.Block) [][]byte {
 	from := len(m.main.log)
 	if m.violation == nil {
@@ -59,7 +60,7 @@ func (m *machine) Execute(b *pbft.Block) [][]byte {
 	m.ends = append(m.ends, ending{len(m.main.log), m.main.image()})
 	out := []byte(m.Violation())
 	for _, c := range m.main.log[from:] {
-		out = append(out, c.result...)
+		out = fmt.Append(append(out, c.result...), c.charge)
 	}
 	return [][]byte{out}
 }
@@ -264,7 +265,7 @@ func (m *machine) compareReleases() {
 	}
 	if v := m.contrast(sides, m.checked); v != nil {
 		v.what = fmt.Sprintf("the new release changes %s in version %d, which the old release also runs: %s", v.function(), m.main.version, v.what)
-		v.advice = changedRule
+		v.advice = cmp.Or(v.advice, changedRule)
 		panic(v)
 	}
 }

@@ -79,6 +79,7 @@ func (r *replica) start(rules state.Config) {
 	r.store, r.rules = store, rules
 	r.internals, _ = extension.As[internals](store)
 	r.OnFailure(r.failed)
+	r.OnCharge(func(c storeprobe.Charge) { r.running.charge = c })
 }
 
 // restart moves the state to a new store through a snapshot.

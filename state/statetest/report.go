@@ -29,7 +29,8 @@ type side struct {
 	state statedb.Image
 }
 
-// contrast returns the first difference from a call on, without advice, or nil. Its call is that of the second side.
+// contrast returns the first difference from a call on, or nil. Its call is that of the second side. Only a difference
+// of charges has advice.
 func (c *checker) contrast(sides [2]side, from int) *violation {
 	one, two := sides[0], sides[1]
 	i := from + firstDifference(one.log[from:], two.log[from:])
@@ -37,14 +38,20 @@ func (c *checker) contrast(sides [2]side, from int) *violation {
 		return nil
 	}
 	v := &violation{at: two.log[min(i, len(two.log)-1)], sides: [2]string{one.label, two.label}, what: "the states differ"}
+	var charges [2]storeprobe.Charge
 	if i < min(len(one.log), len(two.log)) {
 		a, b := one.log[i], two.log[i]
+		charges = [2]storeprobe.Charge{a.charge, b.charge}
 		one.state, two.state = a.after, b.after
 		if !bytes.Equal(a.result, b.result) {
 			v.differences = []storeprobe.Difference{{Name: "result", Sides: contrastResults(a.result, b.result)}}
 		}
 	}
 	v.differences = append(v.differences, c.differences(one.state, two.state, "")...)
+	if len(v.differences) == 0 && charges[0] != charges[1] {
+		v.differences = []storeprobe.Difference{{Name: "charge", Sides: [2]string{charges[0].String(), charges[1].String()}}}
+		v.advice = storeprobe.ChargeAdvice
+	}
 	if len(v.differences) > 0 {
 		v.what = "the " + abbreviate(v.differences[0].Name) + " differs"
 	}

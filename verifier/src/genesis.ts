@@ -1,3 +1,4 @@
+import { equalBytes } from "@noble/curves/utils.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { domain, fromBase64, u64 } from "./bytes.js";
@@ -12,6 +13,8 @@ export interface Genesis {
   readonly unsigned: boolean;
   readonly members: Members;
   readonly rootBlock: bigint;
+  /** Returns the first feature level with which this genesis would have a cluster id, if there is one. */
+  readonly levelOf: (id: Uint8Array) => bigint | undefined;
 }
 
 function hex32(value: unknown, path: string): Uint8Array {
@@ -56,12 +59,10 @@ function founding(list: readonly Member[]): Members {
   return members;
 }
 
-export function readGenesis(toml: string): Genesis {
-  const { origin, ...g } = attempt("genesis-form", () => parseToml(toml, genesisFile));
-  check(g.interval > 0n, "genesis-form", "interval must be at least 1");
-  const members = founding(g.member);
-  const name = utf8ToBytes(g.name);
+type GenesisFile = ReturnType<typeof genesisFile>;
 
+function clusterId({ origin, ...g }: GenesisFile, members: Members): Uint8Array {
+  const name = utf8ToBytes(g.name);
   const parts = [domain("genesis"), u64(name.length), name, u64(g.interval)];
   parts.push(u64(g.op_bytes || 65536), u64(g.block_bytes || 1048576));
   parts.push(Uint8Array.of(g.unsigned ? 0 : 1), members.digest(0));
@@ -79,7 +80,15 @@ export function readGenesis(toml: string): Genesis {
   if (g.initial_data) {
     id.set(sha256(concatBytes(domain("initialData"), id, utf8ToBytes(g.initial_data))).subarray(0, 28));
   }
+  return id;
+}
 
-  const rootBlock = origin ? (origin.block / g.interval + 1n) * g.interval : 0n;
-  return { id, name: g.name, unsigned: g.unsigned, members, rootBlock };
+export function readGenesis(toml: string): Genesis {
+  const g = attempt("genesis-form", () => parseToml(toml, genesisFile));
+  check(g.interval > 0n, "genesis-form", "interval must be at least 1");
+  const members = founding(g.member);
+  const rootBlock = g.origin ? (g.origin.block / g.interval + 1n) * g.interval : 0n;
+  const levelOf = (id: Uint8Array) =>
+    [0n, 1n, 2n, 3n].find((level) => equalBytes(id, clusterId({ ...g, level }, members)));
+  return { id: clusterId(g, members), name: g.name, unsigned: g.unsigned, members, rootBlock, levelOf };
 }

@@ -37,7 +37,11 @@ export function verify(cluster: Cluster, proof: Uint8Array | string, expected: E
   const p = parseProof(copyOf(proof));
   const { client, operation } = parseRequest(p.request);
   check(ascending(p.votes), "vote-order");
-  check(equalBytes(p.cluster, genesis.id), "cluster");
+  if (!equalBytes(p.cluster, genesis.id)) {
+    const level = genesis.levelOf(p.cluster);
+    check(level === undefined, "cluster", `that cluster differs only in that its genesis has level = ${level}`);
+    check(false, "cluster");
+  }
 
   const certificates = parseCertificates(p.certificates);
   check(BigInt(certificates.length) === p.epoch, "cert-count");

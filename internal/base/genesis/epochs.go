@@ -9,6 +9,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/founding"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -42,7 +43,7 @@ func ReadEpochsFile(path string, g *message.Genesis) (*message.Epochs, error) {
 		history, err = ParseHistory(g, f.Certificates)
 	}
 	if err != nil {
-		return nil, &configfile.Error{File: path, What: fmt.Sprintf("%v; the file is damaged or belongs to another cluster, "+
+		return nil, &configfile.Error{File: path, What: fmt.Sprintf("%v; if the genesis is right, the file is damaged or belongs to another cluster, "+
 			"so delete it and run 'twothirds member list --save'", err)}
 	}
 	return history, nil
@@ -69,7 +70,11 @@ func ParseHistory(g *message.Genesis, texts []string) (*message.Epochs, error) {
 		if err == nil {
 			certs, err = message.ParseEpochCerts(b)
 		}
-		if err == nil {
+		switch {
+		case err != nil:
+		case i == 0:
+			history, err = founding.Epochs(*g, crypto.Ed25519{}, certs)
+		default:
 			history, err = history.Extend(crypto.Ed25519{}, certs...)
 		}
 		if err != nil {

@@ -46,11 +46,19 @@ type Replica struct {
 	ViewChanges [256]atomic.Uint64 // by core.Cause
 	Peers       atomic.Pointer[[]Peer]
 	Evidence    atomic.Pointer[[]Offence] // without duplicates
-	ChangesLeft atomic.Int64              // see message.Epochs.ChangesLeft
+	Problems    atomic.Pointer[Problems]
+	ChangesLeft atomic.Int64 // see message.Epochs.ChangesLeft
 
 	// These do not change once the replica has started.
 	SessionsMax int
 	FreeBytes   func() (free int64, known bool) // of the log's disk
+	State       Disk                            // nil unless the application is on package state
+}
+
+// Disk measures a directory. Its methods are safe for concurrent use.
+type Disk interface {
+	FreeBytes() (free int64, known bool)
+	UsedBytes() int64
 }
 
 // The kinds of reads.

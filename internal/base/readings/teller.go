@@ -18,11 +18,30 @@ var (
 	ErrApart     = errors.New("agreed: this member's clock is behind the clocks of other members")
 )
 
+// ErrAhead means that more than f members have reported a time that has not come, or that this member's clock is behind.
+// The agreed time never goes back, so the first outlasts the fault. It matches ErrApart.
+var ErrAhead error = aheadError{}
+
+type aheadError struct{}
+
+func (aheadError) Unwrap() error { return ErrApart }
+
+func (aheadError) Error() string {
+	return "the agreed time is ahead of this member's clock; check the time service here. If this clock is right, several others have been wrong, " +
+		"and until the agreed time has come, earlier deadlines expire at once and durations do not end"
+}
+
+// Attach has a *pbft.Replica report the time and the trouble of a Teller. It returns a function like Replica.Submit,
+// which the replica's other operations cannot crowd out. Package pbft sets it.
+var Attach func(replica any, t *Teller) (submit func(reading []byte) error)
+
 // Every is how often a member reads its clock. It submits at most one reading each time.
 const Every = 100 * clock.Millisecond
 
 // Source is the replicated state that a Teller serves.
 type Source interface {
+	// Agreed returns the agreed time.
+	Agreed() uint64
 	// Reported returns the earliest time in each member's newest reading.
 	Reported() map[message.ReplicaID]uint64
 	// Due returns the operation that a voter should submit, or nil. now is nil if its clock is not synchronized.
@@ -43,12 +62,14 @@ type Teller struct {
 	Wall    clock.Wall    // the default is clock.SystemWall{}
 	Limit   time.Duration // the largest acceptable error of the clock; 0 means no limit
 	Logger  *slog.Logger
+	Quiet   bool // the caller logs changes of Trouble
 	Source  func() Source
 	Submit  func(reading []byte) error // waits until the reading is executed
 
 	last    sample
 	others  map[message.ReplicaID]report // the newest of each member
 	trouble atomic.Pointer[error]
+	agreed  atomic.Uint64
 }
 
 // report is a time that a member has reported.
@@ -84,6 +105,7 @@ func (x *Teller) Run() {
 func (x *Teller) look() error {
 	source := x.Source() // before the clock is read, so that its blocks and correct readings precede the sample
 	newest := source.Reported()
+	x.agreed.Store(source.Agreed())
 	now := sample{from: clock.System().Now()}
 	var err error
 	if now.Interval, err = x.Wall.Now(); err != nil {
@@ -113,7 +135,7 @@ func (x *Teller) tell(source Source, now *Reading) error {
 	return nil
 }
 
-// doubt compares this member's clock with its limit and with the newest reading of each member.
+// doubt compares this member's clock with the agreed time, its limit and the newest reading of each member.
 func (x *Teller) doubt(now clock.Interval, newest map[message.ReplicaID]uint64) error {
 	var fast []message.ReplicaID
 	others := make(map[message.ReplicaID]report, len(newest))
@@ -130,6 +152,8 @@ func (x *Teller) doubt(now clock.Interval, newest map[message.ReplicaID]uint64) 
 	x.others = others
 	slices.Sort(fast)
 	switch {
+	case x.agreed.Load() > Nanos(now.Latest):
+		return ErrAhead
 	case x.Limit > 0 && now.Latest.Sub(now.Earliest) > 2*x.Limit:
 		return fmt.Errorf("%w (%v); check the time service", ErrUncertain, x.Limit)
 	case fast != nil:
@@ -157,12 +181,20 @@ func (x *Teller) Trouble() error {
 	return nil
 }
 
+// Agreed returns the agreed time that the Teller has seen last, or zero. It may be called from any goroutine.
+func (x *Teller) Agreed() time.Time {
+	if at := x.agreed.Load(); at > 0 {
+		return Time(at)
+	}
+	return time.Time{}
+}
+
 // note stores the result for Trouble, and logs it if it has changed.
 func (x *Teller) note(trouble error) {
 	before := x.Trouble()
 	x.trouble.Store(&trouble)
 	switch {
-	case x.Replica.Err() != nil || fmt.Sprint(before) == fmt.Sprint(trouble):
+	case x.Quiet || x.Replica.Err() != nil || fmt.Sprint(before) == fmt.Sprint(trouble):
 	case trouble != nil:
 		x.Logger.Warn("wall clock has a problem", "trouble", trouble)
 	default:

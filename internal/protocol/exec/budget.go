@@ -22,6 +22,9 @@ const (
 	chargeMax   = 1 << 30 // a larger charge has no other effect, and could overflow the sums
 )
 
+// WatchCharges has watch called with each charge in a *pbft.Block. Package pbft sets it, for the tests of upgrades.
+var WatchCharges func(block any, watch func(written, result int))
+
 // ReplyCache is the part of session.Table that a Budget reads.
 type ReplyCache interface {
 	ReplyRoom() int
@@ -113,6 +116,9 @@ func (b *Budget) Charge(written, result int) bool {
 }
 
 func bounded(n int) int64 { return int64(min(max(n, 0), chargeMax)) }
+
+// Exempt lets the operation go on although Charge has refused it.
+func (b *Budget) Exempt() { b.op.refused = false }
 
 // Postponed reports whether the operation is postponed.
 func (b *Budget) Postponed() bool { return b.op.refused }

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/founding"
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -33,10 +35,42 @@ func describe(m message.Member, address string, h *message.Health) Member {
 	}
 	out.Report = &Report{
 		Epoch: h.Epoch, View: h.View, Decided: h.Decided, Executed: h.Executed, Margin: h.Margin, Condition: core.Condition(h.Condition).String(),
-		Program: printable(h.Program), Level: h.Level, LevelSupported: h.LevelSupported,
+		Problems: namesOf(h), Program: printable(h.Program), Level: h.Level, LevelSupported: h.LevelSupported,
 		Application: h.Application, ApplicationSupported: h.ApplicationSupported,
 	}
 	return out
+}
+
+// problemsOf returns the kinds of problems that a member reports and that this release knows.
+func problemsOf(h *message.Health) (kinds []measure.ProblemKind) {
+	for kind := range measure.ProblemKinds {
+		if h.Problems&(1<<kind) != 0 {
+			kinds = append(kinds, kind)
+		}
+	}
+	return kinds
+}
+
+func namesOf(h *message.Health) (names []string) {
+	for _, kind := range problemsOf(h) {
+		names = append(names, kind.String())
+	}
+	return names
+}
+
+// summaryOf describes the problems that a member reports, or returns "" if it has none.
+func summaryOf(h *message.Health) string {
+	if h.Problems == 0 {
+		return ""
+	}
+	var summaries []string
+	for _, kind := range problemsOf(h) {
+		summaries = append(summaries, kind.Summary())
+	}
+	if h.Problems>>measure.ProblemKinds != 0 {
+		summaries = append(summaries, "it has a problem that this release does not know")
+	}
+	return strings.Join(summaries, "; ") + ". Its /status and its log have the details"
 }
 
 // printable replaces everything that a terminal might interpret.
@@ -59,12 +93,12 @@ func (j *judge) state(i int) (State, string) {
 	o := &j.seen[i]
 	switch upgraded := j.level > 0 || j.Epoch > 0; {
 	case j.foreign(o):
-		return stateRefused, fmt.Sprintf("it belongs to cluster %v; check --genesis", o.Cluster.Hex())
+		return stateRefused, "it belongs to cluster " + o.Cluster.Hex() + cmp.Or(founding.Others(j.cluster.Genesis).Advice(o.Cluster), "; check --genesis")
 	case o.Health != nil:
 		if state, why := j.failure(o.Health); state != "" {
 			return state, why
 		}
-		if why := j.trouble(o.Health, o.Earlier); why != "" {
+		if why := cmp.Or(j.trouble(o.Health, o.Earlier), summaryOf(o.Health)); why != "" {
 			return stateDegraded, why
 		}
 		return stateHealthy, ""

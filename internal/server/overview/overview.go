@@ -71,6 +71,7 @@ type Report struct {
 	Executed             message.Seq   `json:"executed"`
 	Margin               int64         `json:"margin"`
 	Condition            string        `json:"condition"`
+	Problems             []string      `json:"problems,omitempty"` // the kinds
 	Program              string        `json:"program"`
 	Level                uint32        `json:"level"`
 	LevelSupported       uint32        `json:"level_supported"`

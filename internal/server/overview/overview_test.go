@@ -165,6 +165,21 @@ func TestAsk(t *testing.T) {
 		}
 		return idle(m)
 	}
+	troubled := func(bits uint32) replica {
+		return func(m message.Message) message.Message {
+			answer := idle(m)
+			if q, ok := m.(*message.FetchHealth); ok && q.Problems {
+				answer.(*message.Health).Problems = bits
+			}
+			return answer
+		}
+	}
+	withoutProblems := func(m message.Message) message.Message {
+		if q, ok := m.(*message.FetchHealth); ok && q.Problems {
+			return nil
+		}
+		return idle(m)
+	}
 	silent := func(message.Message) message.Message { return nil }
 	for name, c := range map[string]struct {
 		others, last replica
@@ -175,6 +190,9 @@ func TestAsk(t *testing.T) {
 		"idle":            {idle, idle, Healthy, stateHealthy, 0},
 		"slightly behind": {behind(0), behind(900 * time.Millisecond), Healthy, stateHealthy, pause},
 		"lagging":         {behind(0), behind(2 * time.Second), Degraded, stateLagging, pause},
+		"problem":         {idle, troubled(1), Degraded, stateDegraded, pause},
+		"unknown problem": {idle, troubled(1 << 31), Degraded, stateDegraded, pause},
+		"0.5":             {idle, withoutProblems, Healthy, stateHealthy, 0},
 		"0.2":             {idle, older(cluster), Healthy, stateReachable, 0},
 		"0.1":             {idle, silent, Healthy, stateReachable, 3 * time.Second},
 		"wrong nonce":     {idle, replaying, Degraded, stateUnresponsive, 3*time.Second + pause},

@@ -84,7 +84,7 @@ func TestAdminDuringStartAndRestart(t *testing.T) {
 		}
 		return cfg, nil
 	}, func(r *pbft.Replica) {
-		require.Regexp(t, `^200 \{"replica":1,`, <-status)
+		require.Regexp(t, `^200 \{\n  "replica":1,`, <-status)
 		require.Equal(t, "200 ok\n", fetch(nil, url+"/livez"))
 		require.Regexp(t, `(?s)^503 .*\[\+\]started ok\n\[-\]quorum failed: replicas \[0 2 3\]`, fetch(nil, url+"/readyz"))
 		require.NoError(t, r.Close())

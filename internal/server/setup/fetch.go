@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/founding"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )
@@ -131,6 +132,7 @@ func (x *fetcher) handle(from transport.Peer, m message.Message) {
 	case *message.Hello:
 		if m.Cluster != history.Cluster() {
 			wrong = fmt.Sprintf("belongs to cluster %v, but %s is of cluster %v", m.Cluster.Hex(), x.cluster.GenesisFile, history.Cluster().Hex())
+			wrong += founding.Others(x.cluster.Genesis).Advice(m.Cluster)
 		}
 		if message.OtherInitialData(m.Cluster, history.Cluster()) {
 			wrong += ", which has other initial data; copy initial_data from a member's genesis"

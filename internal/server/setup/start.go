@@ -98,8 +98,8 @@ func (n *Node) launch(cfg pbft.Config, at *stage, server *adminserver.Server) (*
 
 // Run runs the replica until ctx ends or the replica stops permanently, and returns the cause. It restarts the replica
 // after a state transfer and after a snapshot was set aside, each time with a new result of configure. If running is
-// not nil, it is called after each start. The admin server answers all the time, and after a failed write it waits for
-// the last scrapes.
+// not nil, it is called after each start. The admin server answers all the time, and after a fault it waits for the last
+// scrapes.
 func (n *Node) Run(ctx context.Context, configure func() (pbft.Config, error), running func(*pbft.Replica), names OptionNames) error {
 	var at stage
 	at.begin("creating the application")
@@ -133,7 +133,7 @@ func (n *Node) Run(ctx context.Context, configure func() (pbft.Config, error), r
 		case <-r.Done():
 		}
 		if err := r.Close(); !errors.Is(err, pbft.ErrStateFetched) && !errors.Is(err, pbft.ErrStartAgain) {
-			if errors.Is(err, pbft.ErrDurability) && server.Scraped() { // a restart would not help, and an alert needs the reason
+			if err != nil && !errors.Is(err, pbft.ErrRemoved) && server.Scraped() { // an alert needs the reason
 				cmp.Or(cfg.Logger, slog.Default()).Info("waiting for the last scrapes of the metrics", "replica", n.Settings.Self)
 				server.Linger(ctx)
 			}

@@ -4,6 +4,8 @@ package statuspage
 import (
 	"context"
 	"encoding/hex"
+	"encoding/json"
+	"regexp"
 	"sync/atomic"
 	"time"
 
@@ -16,41 +18,60 @@ import (
 
 // Report is the JSON object that a replica serves at /status. docs/status.md describes each key.
 type Report struct {
-	Replica   uint32   `json:"replica"`
-	Role      string   `json:"role"`
-	Epoch     uint64   `json:"epoch"`
-	F         uint64   `json:"f"`
-	Members   []Member `json:"members"`
-	View      uint64   `json:"view"`
-	Target    uint64   `json:"target"`
-	Primary   uint32   `json:"primary"`
-	Decided   uint64   `json:"decided"`
-	Executed  uint64   `json:"executed"`
-	Stable    uint64   `json:"stable"`
-	Requests  uint64   `json:"requests"`
-	Pending   int      `json:"pending"`
-	Prepares  uint64   `json:"prepares"`
-	Commits   uint64   `json:"commits"`
-	Timeout   string   `json:"timeout"`
-	Waiting   string   `json:"waiting"`
-	Condition string   `json:"condition"`
-	Margin    int64    `json:"margin"`
-	Links     int      `json:"links"`
-	Peers     []Peer   `json:"peers"`
-	ViewWhy   string   `json:"view_why,omitempty"`
-	Handovers uint64   `json:"handovers"`
-	StateSeq  uint64   `json:"state_seq"`
-	State     string   `json:"state"`
-	Version   uint32   `json:"version,omitempty"`
-	Offered   uint32   `json:"offered,omitempty"`
-	Migration string   `json:"migration_problem,omitempty"`
-	Clock     string   `json:"clock_problem,omitempty"`
-	WaitsFor  []uint32 `json:"waits_for,omitempty"`
-	Level     Level    `json:"level"`
-	Learner   string   `json:"learner,omitempty"`
-	Room      *Room    `json:"room,omitempty"`
-	Evidence  []string `json:"evidence"`
-	Error     string   `json:"error,omitempty"`
+	Replica   uint32    `json:"replica"`
+	Cluster   string    `json:"cluster"`
+	Problems  []Problem `json:"problems"`
+	Role      string    `json:"role"`
+	Epoch     uint64    `json:"epoch"`
+	F         uint64    `json:"f"`
+	Members   []Member  `json:"members"`
+	View      uint64    `json:"view"`
+	Target    uint64    `json:"target"`
+	Primary   uint32    `json:"primary"`
+	Decided   uint64    `json:"decided"`
+	Executed  uint64    `json:"executed"`
+	Stable    uint64    `json:"stable"`
+	Requests  uint64    `json:"requests"`
+	Pending   int       `json:"pending"`
+	Prepares  uint64    `json:"prepares"`
+	Commits   uint64    `json:"commits"`
+	Timeout   string    `json:"timeout"`
+	Waiting   string    `json:"waiting"`
+	Condition string    `json:"condition"`
+	Margin    int64     `json:"margin"`
+	Links     int       `json:"links"`
+	Peers     []Peer    `json:"peers"`
+	ViewWhy   string    `json:"view_why,omitempty"`
+	Handovers uint64    `json:"handovers"`
+	StateSeq  uint64    `json:"state_seq"`
+	State     string    `json:"state"`
+	Version   uint32    `json:"version,omitempty"`
+	Offered   uint32    `json:"offered,omitempty"`
+	Migration string    `json:"migration_problem,omitempty"`
+	Clock     string    `json:"clock_problem,omitempty"`
+	Time      string    `json:"agreed_time,omitempty"`
+	WaitsFor  []uint32  `json:"waits_for,omitempty"`
+	Level     Level     `json:"level"`
+	Learner   string    `json:"learner,omitempty"`
+	Room      *Room     `json:"room,omitempty"`
+	Evidence  []string  `json:"evidence"`
+	Error     string    `json:"error,omitempty"`
+}
+
+// spacedKey matches a key of indented JSON, and the space after its colon.
+var spacedKey = regexp.MustCompile(`(?m)^( *"\w+":) `)
+
+// Indented returns the report with one key on each line. No space follows a colon, because scripts that were written
+// for the compact form search for text such as "executed":12.
+func (r Report) Indented() []byte {
+	b, _ := json.MarshalIndent(r, "", "  ") // every field has an encoding
+	return append(spacedKey.ReplaceAll(b, []byte("$1")), '\n')
+}
+
+// Problem reports a condition that needs the operator.
+type Problem struct {
+	Kind string `json:"kind"`
+	Text string `json:"text"`
 }
 
 // Member reports one member of the current epoch.
@@ -181,6 +202,13 @@ func (p *Page) Report(ctx context.Context, r *pbft.Replica) Report {
 		Version: s.Versions.Played, Offered: s.Versions.Offered, Learner: s.Learner, Room: makeRoom(&s.Room), Level: Level(s.Level),
 	}
 	out.setMembers(r.Members())
+	out.Cluster, out.Problems = r.Door().Cluster().Hex(), []Problem{}
+	for _, p := range s.Problems {
+		out.Problems = append(out.Problems, Problem(p))
+	}
+	if !s.AgreedTime.IsZero() {
+		out.Time = s.AgreedTime.Format(time.RFC3339Nano)
+	}
 	out.Migration = s.Versions.Problem
 	if s.Wall != nil {
 		out.Clock = s.Wall.Error()

@@ -26,10 +26,32 @@ type Store interface {
 	InMemory(app any) func() pbft.Application
 
 	OnFailure(func(function, subject string, err error))
+	// OnCharge has report called after each call of Apply, Expire and Migrate.
+	OnCharge(report func(Charge))
 	KeepsTime() bool
 	ReadingDue(key message.PublicKey, members *message.Members, earliest, latest uint64) []byte
 	NextDeadline() (time.Time, bool)
 }
+
+// Charge is what one call has written, including writes that changed nothing or were undone. It decides whether the call
+// exceeds its limit, which operations are postponed, and how many deadlines a block runs (spec X14, X16).
+type Charge struct {
+	Written int // as state.WritesMax counts
+	Spent   int // as the block's budget counts, which adds the events that were removed
+}
+
+// String describes the charge for a report.
+func (c Charge) String() string {
+	if c.Spent == c.Written {
+		return fmt.Sprintf("%d bytes", c.Written)
+	}
+	return fmt.Sprintf("%d bytes, and %d for removed events", c.Written, c.Spent-c.Written)
+}
+
+// ChargeAdvice explains to the author of a release why charges must not change.
+const ChargeAdvice = "What a call is charged decides which operations are postponed and how many deadlines a block runs, " +
+	"so replicas with different charges diverge under load. Writes count even if they change nothing or are undone. " +
+	"Keep the charges of old versions exactly, and make this change in a new version."
 
 // Of returns the store of an application, or nil if that is not on package state.
 func Of(app any) Store {

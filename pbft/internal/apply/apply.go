@@ -75,15 +75,16 @@ type Executor struct {
 	shared    *State // the digest that the waiting calls of State share, or nil
 	failed    error  // the panic of the application, which is not called again afterwards
 
-	finished      chan []core.Executed
-	callSince     atomic.Int64                    // when the current call of the application began, 0 if there is none
-	callAfter     atomic.Uint64                   // the last block that was executed before that call
-	warnedOf      atomic.Int64                    // the value of callSince for which a warning was logged
-	lastState     atomic.Pointer[State]           // the last digest that was computed
-	versions      atomic.Pointer[Versions]        // as of the last block
-	agenda        atomic.Pointer[readings.Agenda] // likewise
-	level         atomic.Uint32                   // the feature level after the last block
-	snapshotPause atomic.Int64                    // the longest time that execution has waited for a snapshot
+	finished       chan []core.Executed
+	callSince      atomic.Int64                    // when the current call of the application began, 0 if there is none
+	callAfter      atomic.Uint64                   // the last block that was executed before that call
+	warnedOf       atomic.Int64                    // the value of callSince for which a warning was logged
+	lastState      atomic.Pointer[State]           // the last digest that was computed
+	versions       atomic.Pointer[Versions]        // as of the last block
+	agenda         atomic.Pointer[readings.Agenda] // likewise
+	failedDeadline atomic.Pointer[failedDeadline]
+	level          atomic.Uint32 // the feature level after the last block
+	snapshotPause  atomic.Int64  // the longest time that execution has waited for a snapshot
 
 	mu        sync.Mutex // is never held while the application is called
 	cond      *sync.Cond

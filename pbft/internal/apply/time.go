@@ -33,6 +33,23 @@ func (x *Executor) publishAgenda() error {
 	return nil
 }
 
+// failedDeadline describes an error of state.Config.Expire.
+type failedDeadline struct {
+	at   clock.Instant
+	text string
+}
+
+// failureListed is how long a failed deadline counts as a problem. Nothing else would end it.
+const failureListed = 3600 * clock.Second
+
+// FailedDeadline describes a deadline that has failed recently, or returns "".
+func (x *Executor) FailedDeadline() string {
+	if f := x.failedDeadline.Load(); f != nil && x.Clock.Now().Sub(f.at) < failureListed {
+		return f.text
+	}
+	return ""
+}
+
 // logFailures logs the errors of deadlines and migrations, which reach no client. Any number of deadlines may fail at
 // once, so each function gets one line in a second.
 func (x *Executor) logFailures() {
@@ -46,6 +63,9 @@ func (x *Executor) logFailures() {
 		failures++
 		if now := x.Clock.Now(); !now.Before(quietUntil[function]) {
 			quietUntil[function] = now.Add(clock.Second)
+			if function == "Expire" {
+				x.failedDeadline.Store(&failedDeadline{now, fmt.Sprintf("the deadline %.200q has failed in block %d, and does not run again: %.1000s", subject, x.Point().Seq+1, err)})
+			}
 			x.Log.Error("a function of the application has failed, and its writes are discarded", "function", function,
 				"for", fmt.Sprintf("%.200s", subject), "block", x.Point().Seq+1, "err", fmt.Sprintf("%.1000s", err), "failures", failures)
 		}

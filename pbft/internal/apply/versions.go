@@ -31,11 +31,8 @@ const trialPause = 100
 
 // TryMigrations decides which version the replica offers. Other packages may call it only before Start.
 func (x *Executor) TryMigrations() error {
-	offer, began := x.Offer(), x.Clock.Now()
+	began := x.Clock.Now()
 	problem, err := x.TryVersions()
-	if problem != "" && (x.migration.problem == "" || offer != x.Offer()) {
-		x.Log.Error("the application cannot migrate to its newest version", "problem", problem)
-	}
 	ended := x.Clock.Now()
 	x.migration = migrationTrial{problem, ended.Add(trialPause * ended.Sub(began))}
 	return err

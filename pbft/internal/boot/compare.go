@@ -27,7 +27,7 @@ type comparison struct {
 	last      message.Seq // earlier processes have logged no results above this block
 
 	diverged    bool        // the logged results are known to be wrong (spec C2), or the log has none
-	corrected   bool        // the recovery generation was raised, so differences are expected (spec C6)
+	corrected   bool        // the recovery generation was raised, so other results are expected (spec C6)
 	corrections io.Writer   // takes a line for each of those, unless it is nil
 	accept      message.Seq // the operator accepts the differences if they begin in this block
 	accepted    bool        // they have begun there
@@ -52,7 +52,7 @@ func (s *startup) newComparison() *comparison {
 
 // check returns a *RewrittenError if a result that no certificate covers has changed.
 func (c *comparison) check(b exec.Batch, results [][]byte) error {
-	if b.Point.Seq <= c.certified || b.Point.Seq > c.last {
+	if b.Point.Seq <= c.certified && !c.corrected || b.Point.Seq > c.last {
 		return nil
 	}
 	if err := c.compare(b, results); err != nil {
@@ -85,8 +85,15 @@ func (c *comparison) compare(b exec.Batch, results [][]byte) error {
 	return nil
 }
 
+// difference is an outcome that is not the logged one.
+type difference struct {
+	*RewrittenError
+
+	executedOnce bool // only one of the two programs has executed the operation in this block
+}
+
 // differences lists the operations of a block whose outcomes are not the logged ones.
-func (c *comparison) differences(b exec.Batch, results [][]byte, told []logstore.Result) (list []*RewrittenError) {
+func (c *comparison) differences(b exec.Batch, results [][]byte, told []logstore.Result) (list []difference) {
 	count := 0
 	for op, postponed := range b.Offered {
 		count++
@@ -108,30 +115,39 @@ func (c *comparison) differences(b exec.Batch, results [][]byte, told []logstore
 			}
 			now = describe.Result(c.App.Value, op, result)
 		}
-		list = append(list, &RewrittenError{Operation: count, Asked: describe.Op(c.App.Value, op), Told: c.describe(op, logged), Now: now})
+		e := &RewrittenError{Operation: count, Asked: describe.Op(c.App.Value, op), Told: c.describe(op, logged), Now: now}
+		list = append(list, difference{e, postponed || logged.Postponed()})
 	}
 	if count != len(told) { // the limits of sessions have changed
-		list = append(list, &RewrittenError{
+		e := &RewrittenError{
 			Operation: min(len(told), count) + 1,
 			Asked:     "admitted in only one execution", Told: fmt.Sprint(len(told), " outcomes"), Now: fmt.Sprint(count),
-		})
+		}
+		list = append(list, difference{e, true})
 	}
 	return list
 }
 
-func (c *comparison) report(e *RewrittenError) error {
+// report returns an error at once if a fix changes which operations are executed. No certificate can excuse that,
+// because those of the earlier generation say nothing about the new state (spec C6).
+func (c *comparison) report(e difference) error {
 	attrs := []any{"block", e.Seq, "operation", e.Operation, "asked", e.Asked, "told", e.Told, "right", e.Now}
+	if e.Seq == c.accept && (c.corrected && e.executedOnce || !c.corrected && e.Seq > c.certified) {
+		c.accepted = true
+	}
 	switch {
+	case c.corrected && e.executedOnce && !c.accepted:
+		e.Again = c.Again
+		return fixError{e.RewrittenError}
 	case c.corrected:
 		c.Log.Warn("the fixed application changes a result that a client has already received", attrs...)
 		if _, err := fmt.Fprintln(cmp.Or(c.corrections, io.Discard), e.difference()); err != nil {
 			return fmt.Errorf("pbft: Config.Corrections: %w", err)
 		}
-	case c.accepted, e.Seq == c.accept && e.Seq > c.certified:
-		c.accepted = true
+	case c.accepted:
 		c.Log.Warn("replacing a logged result, because accept_results is set", attrs...)
 	default:
-		c.first = e
+		c.first = e.RewrittenError
 	}
 	return nil
 }
@@ -148,7 +164,7 @@ func (c *comparison) explain(diverged error) error {
 }
 
 // finish deals with the logged results of the blocks that the start has not executed. If they are void, it erases them,
-// so that no later start is held to them. Otherwise the running replica goes on comparing. The start has executed the
+// so that no later start is held to them. The running replica goes on comparing in any case. The start has executed the
 // blocks after base.
 func (c *comparison) finish(base message.Seq) error {
 	c.first = nil // the replay may have ended below the stable checkpoint
@@ -158,14 +174,15 @@ func (c *comparison) finish(base message.Seq) error {
 			continue
 		}
 		logged, err := c.Store.Results(seq)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case len(logged) == 0:
-		case c.diverged, c.corrected:
+		}
+		if len(logged) == 0 {
+			continue
+		}
+		remaining[seq] = logged
+		if c.diverged || c.corrected {
 			c.Store.PutResults(seq, nil)
-		default:
-			remaining[seq] = logged
 		}
 	}
 	c.logged = func(seq message.Seq) ([]logstore.Result, error) {

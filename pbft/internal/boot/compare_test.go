@@ -110,3 +110,23 @@ func TestVoidResultsAreErased(t *testing.T) {
 		})
 	}
 }
+
+// A fix may change results, but not which operations are executed. That holds on both sides of the stable checkpoint
+// (spec C6).
+func TestFixThatExecutesOtherOperationsIsRefused(t *testing.T) {
+	for _, seq := range []message.Seq{3, 6} {
+		d := siteThatTold(t, 2)
+		d.Store.PutResults(seq, nil, 0)
+		require.NoError(t, d.Store.Flush())
+		d.again = 1
+		for _, d.results = range []message.Seq{0, 2, 7} {
+			d.refusesAt(seq, d.volatile())
+			require.Zero(t, d.Store.Again())
+		}
+
+		d.results = seq
+		d.startsAt(7, d.volatile())
+
+		require.Contains(t, d.corrections.String(), "clients were told that it was postponed")
+	}
+}

@@ -55,3 +55,17 @@ func (e *RewrittenError) Error() string {
 func (e *RewrittenError) difference() string {
 	return fmt.Sprintf("block %d, operation %d (%s): clients were told %s, this program says %s", e.Seq, e.Operation, e.Asked, e.Told, e.Now)
 }
+
+// fixError is the refusal of a new recovery generation in which other operations would be executed (spec C6).
+type fixError struct{ *RewrittenError }
+
+// Error implements error.
+func (e fixError) Error() string {
+	return fmt.Sprintf("pbft: %s. So the fix changes which operations are postponed, and acknowledged ones would be repeated or lost. "+
+		"Let it charge the block's budget as the earlier program did, or go back to that program and the earlier value of again. "+
+		"To go on regardless, as a cluster that has diverged must, set accept_results = %d on this replica (AcceptResults in a program), "+
+		"and reconcile the operations that it lists as corrections. In each case, keep the log", e.difference(), e.Seq)
+}
+
+// Unwrap returns the difference.
+func (e fixError) Unwrap() error { return e.RewrittenError }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/founding"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
@@ -12,7 +13,7 @@ import (
 // History verifies the epoch certificates of the configuration and the log, and returns the longer history. A log of
 // another cluster is ignored here, and refused when it is opened.
 func History(genesis *message.Genesis, certs []message.EpochCert, log storage.Log) (*message.Epochs, error) {
-	history, err := genesis.Epochs(crypto.Ed25519{}, certs)
+	history, err := founding.Epochs(*genesis, crypto.Ed25519{}, certs)
 	if err != nil || !logstore.OfCluster(log, history.Cluster()) {
 		return history, err
 	}
@@ -21,19 +22,6 @@ func History(genesis *message.Genesis, certs []message.EpochCert, log storage.Lo
 		return nil, err
 	}
 	return history.Extend(crypto.Ed25519{}, stored...)
-}
-
-// ExplainLevel adds the cure to an error of opening a log, if the log's genesis differs only by a lower level. That
-// happens to a program that builds its genesis with message.NewestLevel, when it upgrades this library.
-func ExplainLevel(err error, genesis message.Genesis, log storage.Log) error {
-	for genesis.Level > 0 {
-		genesis.Level--
-		cluster, _, _ := genesis.Cluster() // the level does not make it invalid
-		if logstore.OfCluster(log, cluster) {
-			return fmt.Errorf("%w: the cluster was founded at feature level %d, so its genesis must name that level permanently", err, genesis.Level)
-		}
-	}
-	return err
 }
 
 // CheckMember checks that self and key belong to one member of some epoch. Its errors name the fields of pbft.Config.

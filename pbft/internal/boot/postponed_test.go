@@ -74,6 +74,10 @@ func TestChangedPostponements(t *testing.T) {
 
 			d.again = 1
 			_, err := d.start(postponing{d.durable(0), tc.now})
+			require.ErrorContains(t, err, tc.lines[0]+". So the fix changes")
+
+			d.results = 6
+			_, err = d.start(postponing{d.durable(0), tc.now})
 			require.NoError(t, err)
 			require.Equal(t, strings.Join(tc.lines, "\n")+"\n", d.corrections.String())
 		})

@@ -14,15 +14,15 @@ import (
 // nothing (spec S4).
 func (e *Engine) answerHealth(client transport.Peer, q *message.FetchHealth) {
 	if e.Peers.AwaitConnect() && e.lastTurn.Load() != 0 { // the executor has no status before the start
-		e.Peers.Tell(client, e.ownHealth(q.Nonce))
+		e.Peers.Tell(client, e.ownHealth(q))
 	}
 }
 
 // ownHealth returns what the loop has published last. Its age exposes a loop that is stuck.
-func (e *Engine) ownHealth(nonce uint64) *message.Health {
+func (e *Engine) ownHealth(q *message.FetchHealth) *message.Health {
 	s, x, program := e.Status(), e.Exec.Status(), version.Get().String()
 	h := &message.Health{
-		Nonce: nonce, Epoch: s.Core.Epoch, View: s.Core.View, Target: s.Core.Target, Decided: s.Core.Decided.Seq, Executed: x.Executed,
+		Nonce: q.Nonce, Epoch: s.Core.Epoch, View: s.Core.View, Target: s.Core.Target, Decided: s.Core.Decided.Seq, Executed: x.Executed,
 		Margin: s.Core.Margin, Condition: uint8(s.Core.Condition), Learner: e.Core.Learner, Newcomer: s.newcomer,
 		AgeMillis: millis(e.Delays().Loop), BusyMillis: millis(x.Busy),
 		Program: program[:min(len(program), message.HealthProgramMax)], Level: s.Level.Current, LevelSupported: s.Level.Supported,
@@ -30,6 +30,9 @@ func (e *Engine) ownHealth(nonce uint64) *message.Health {
 	}
 	if d := e.Snapshots.Status().Download; d != nil {
 		h.Condition, h.Downloaded, h.DownloadSize = uint8(core.AwaitsSnapshot), d.Bytes, d.Of
+	}
+	if q.Problems {
+		h.Problems = e.Measures.CurrentProblems().Bits()
 	}
 	if e.Err() != nil {
 		h.Condition = uint8(core.Stopped)

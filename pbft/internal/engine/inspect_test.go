@@ -7,7 +7,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // HEALTH is recent while the replica is idle, and its age shows a loop that is blocked (spec S4).
@@ -19,22 +21,26 @@ func TestHealthShowsItsAge(t *testing.T) {
 		r.run(t, from)
 		r.submit(t, "a")
 		time.Sleep(time.Minute)
-		h := r.engine.ownHealth(7)
+		h := r.engine.ownHealth(&message.FetchHealth{Nonce: 7})
 		assert.EqualValues(t, 7, h.Nonce)
 		assert.EqualValues(t, 2, h.Executed)
 		assert.LessOrEqual(t, h.AgeMillis, uint32(1000))
+
+		r.engine.Measures.Problems.Store(&measure.Problems{measure.ProblemDisk: "full"})
+		assert.EqualValues(t, 32, r.engine.ownHealth(&message.FetchHealth{Problems: true}).Problems)
+		assert.Zero(t, r.engine.ownHealth(new(message.FetchHealth)).Problems, "release 0.5 could not decode them")
 
 		key.blocks.Store(true)
 		go r.cfg.Local.Submit(t.Context(), []byte("b")) //nolint:errcheck // it only makes the loop sign
 		synctest.Wait()
 		key.gate <- struct{}{} // the request is signed, and the loop's vote is not
 		time.Sleep(time.Minute)
-		assert.GreaterOrEqual(t, r.engine.ownHealth(8).AgeMillis, uint32(60_000))
+		assert.GreaterOrEqual(t, r.engine.ownHealth(&message.FetchHealth{Nonce: 8}).AgeMillis, uint32(60_000))
 
 		close(key.gate)
 		synctest.Wait()
 		r.engine.Stop(nil)
 		r.engine.Wait()
-		assert.EqualValues(t, core.Stopped, r.engine.ownHealth(9).Condition)
+		assert.EqualValues(t, core.Stopped, r.engine.ownHealth(&message.FetchHealth{Nonce: 9}).Condition)
 	})
 }

@@ -50,11 +50,11 @@ func (l *line) find(age uint64) (int, bool) {
 	return slices.BinarySearchFunc(l.places, age, func(p *place, age uint64) int { return cmp.Compare(p.age, age) })
 }
 
-// advance gives the oldest operation its turn, unless the line is draining or blocked. c.mu is held.
+// advance gives the oldest operation its turn, unless that must wait. c.mu is held.
 func (c *Client) advance() {
 	l := &c.line
-	l.draining = l.draining && len(c.waiting) > 0
-	if l.draining || len(l.places) == 0 || c.blocked() {
+	l.draining = l.draining && c.inFlight() > 0
+	if len(l.places) == 0 || c.mustWait(l.places[0]) {
 		return
 	}
 	select {
@@ -63,10 +63,18 @@ func (c *Client) advance() {
 	}
 }
 
+// mustWait reports whether the head of the line cannot be sent yet. A clock reading waits only for a number.
+func (c *Client) mustWait(head *place) bool {
+	if head.age == readingAge {
+		return c.session != nil && !c.session.HasRoom()
+	}
+	return c.line.draining || c.blocked()
+}
+
 // blocked reports whether the window is full only because later operations have overtaken the oldest, as they do in a
 // primary's backlog (spec B5). That is no overload. c.mu is held.
 func (c *Client) blocked() bool {
-	return c.session != nil && !c.session.HasRoom() && len(c.waiting) < min(outstandingMax, c.window)
+	return c.session != nil && !c.session.HasRoom() && c.inFlight() < min(outstandingMax, c.window)
 }
 
 // resend sends a postponed operation again. It keeps its turn until it is sent, so that no later one overtakes it.

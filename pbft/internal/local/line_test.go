@@ -75,3 +75,27 @@ func TestResentOperationCountsOnce(t *testing.T) {
 		require.NoError(t, <-next)
 	})
 }
+
+// A clock reading gets a number however many operations are in flight, and takes the place of none (spec X16).
+func TestReadingIsNotCrowdedOut(t *testing.T) {
+	for _, window := range []int{4, 2 * outstandingMax} {
+		run(t, window, func(t *testing.T, b bench) {
+			b.submit()
+			b.accept(3)
+			sent := []message.Request{<-b.sent}
+			for len(sent) < min(window, outstandingMax) {
+				go b.Submit(t.Context(), nil)
+				sent = append(sent, <-b.sent)
+			}
+			require.ErrorIs(t, <-b.submit(), ErrOverloaded)
+
+			go b.SubmitReading(t.Context(), []byte("reading"))
+			synctest.Wait()
+			b.OnReply(&sent[0], new(message.Reply))
+			require.Equal(t, "reading", string((<-b.sent).Op))
+
+			ordinary := b.submit()
+			require.Empty(t, ordinary, "the reading has taken its place")
+		})
+	}
+}

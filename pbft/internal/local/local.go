@@ -35,6 +35,8 @@ type Client struct {
 	window int
 	offer  atomic.Uint64
 
+	oneReading sync.Mutex // held during SubmitReading; locked before mu
+
 	mu      sync.Mutex
 	session *session        // nil while none is open
 	waiting map[ID]*session // the operations in flight, which may be of earlier sessions
@@ -42,6 +44,7 @@ type Client struct {
 
 	submitted uint64 // counts the calls of Submit
 	line      line
+	reading   ID // of the newest clock reading
 
 	opening   *opening // nil if none is in flight
 	nonces    caller.Nonces
@@ -65,7 +68,7 @@ type ID struct {
 // submission is one call of Submit.
 type submission struct {
 	op  []byte
-	age uint64 // its position among all calls
+	age uint64 // its position among all calls, or readingAge
 
 	// These describe its latest request.
 	id      ID
@@ -81,6 +84,9 @@ type outcome struct {
 // outstandingMax bounds the operations in flight. Submit refuses more with ErrOverloaded.
 const outstandingMax = 1000
 
+// readingAge puts a clock reading at the head of the line.
+const readingAge = 0
+
 // New returns a client whose sessions have the given window. send gives a request to the replica. If it returns an
 // error, the request was not sent.
 func New(l *life.Life, window int, send func(context.Context, message.Request) error) *Client {
@@ -91,19 +97,35 @@ func New(l *life.Life, window int, send func(context.Context, message.Request) e
 // operation was not executed and never will be, and otherwise identifies it (spec X5).
 func (c *Client) Submit(ctx context.Context, op []byte) (result []byte, unknown ID, err error) {
 	s := submission{op: op}
-	err = c.admit(ctx, &s)
+	return c.complete(ctx, &s, c.admit(ctx, &s))
+}
+
+// SubmitReading is like Submit for a reading of the member's clock. Deadlines wait for it, so it takes the next number
+// that is free, and does not count against the limit of the other operations (spec X16).
+func (c *Client) SubmitReading(ctx context.Context, op []byte) (result []byte, unknown ID, err error) {
+	c.oneReading.Lock()
+	defer c.oneReading.Unlock()
+	s := submission{op: op, age: readingAge}
+	c.mu.Lock()
+	err = c.numberInTurn(ctx, &s)
+	c.mu.Unlock()
+	return c.complete(ctx, &s, err)
+}
+
+// complete sends an operation until it has an outcome. err is the reason why it has got no number, or nil.
+func (c *Client) complete(ctx context.Context, s *submission, err error) ([]byte, ID, error) {
 	if err == nil {
-		err = c.transmit(ctx, &s)
+		err = c.transmit(ctx, s)
 	}
 	for err == nil {
 		var o outcome
-		if o, err = c.await(ctx, &s); err != nil {
+		if o, err = c.await(ctx, s); err != nil {
 			return nil, s.id, err
 		}
 		if o.code != message.ReplyPostponed {
 			return c.conclude(s.id, s.outcome, o)
 		}
-		err = c.resend(ctx, &s)
+		err = c.resend(ctx, s)
 	}
 	return nil, ID{}, err
 }
@@ -120,6 +142,11 @@ func (c *Client) admit(ctx context.Context, s *submission) error {
 	if len(c.line.places) >= min(outstandingMax, c.window) {
 		return ErrOverloaded
 	}
+	return c.numberInTurn(ctx, s)
+}
+
+// numberInTurn numbers an operation once it is at the head of the line. c.mu is held.
+func (c *Client) numberInTurn(ctx context.Context, s *submission) error {
 	defer c.leave(s.age)
 	if err := c.awaitTurn(ctx, s.age); err != nil {
 		return err
@@ -136,7 +163,7 @@ func (c *Client) number(ctx context.Context, s *submission) (err error) {
 	if err = cmp.Or(err, c.Err()); err != nil {
 		return err
 	}
-	if len(c.waiting) >= outstandingMax || !c.session.HasRoom() {
+	if s.age != readingAge && c.inFlight() >= outstandingMax || !c.session.HasRoom() {
 		return ErrOverloaded
 	}
 	if last := len(c.idle) - 1; last >= 0 {
@@ -147,7 +174,18 @@ func (c *Client) number(ctx context.Context, s *submission) (err error) {
 	s.id.Session = c.session.id
 	s.id.Number, s.awaited = c.session.Issue(s.outcome)
 	c.waiting[s.id] = c.session
+	if s.age == readingAge {
+		c.reading = s.id
+	}
 	return nil
+}
+
+// inFlight returns the number of operations in flight, apart from a clock reading. c.mu is held.
+func (c *Client) inFlight() int {
+	if c.waiting[c.reading] != nil {
+		return len(c.waiting) - 1
+	}
+	return len(c.waiting)
 }
 
 // transmit gives a numbered operation to the replica.

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/founding"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -19,10 +20,11 @@ import (
 
 // Config describes the local replica.
 type Config struct {
-	Cluster  message.Digest
-	Self     message.ReplicaID
-	Key      message.PublicKey
-	Unsigned bool // as in message.Genesis
+	Cluster     message.Digest
+	OtherLevels founding.IDs
+	Self        message.ReplicaID
+	Key         message.PublicKey
+	Unsigned    bool // as in message.Genesis
 	// Local takes the replies to requests under the replica's own key.
 	Local func(*message.Request, *message.Reply)
 }
@@ -92,7 +94,7 @@ func (s *Set) OnHello(from transport.Peer, m *message.Hello) bool {
 	case member && message.OtherInitialData(m.Cluster, s.cfg.Cluster):
 		s.Report(id, fmt.Errorf("has a different genesis, with other initial data: cluster %v here, %v there; give all members the same initial_data", s.cfg.Cluster, m.Cluster))
 	case member:
-		s.Report(id, fmt.Errorf("has a different genesis: cluster %v here, %v there", s.cfg.Cluster, m.Cluster))
+		s.Report(id, fmt.Errorf("has a different genesis: cluster %v here, %v there%s", s.cfg.Cluster, m.Cluster, s.cfg.OtherLevels.Advice(m.Cluster)))
 	case m.Cluster != s.cfg.Cluster && s.AwaitConnect():
 		s.Tell(from, &message.Hello{Cluster: s.cfg.Cluster})
 	}

@@ -1,4 +1,5 @@
-// Package sleep blocks the reader of a link, so that the transport applies backpressure to the peer (spec D2, D5).
+// Package sleep blocks a goroutine until the replica stops at the latest. If that is the reader of a link, the transport
+// applies backpressure to the peer (spec D2, D5).
 package sleep
 
 import "time"

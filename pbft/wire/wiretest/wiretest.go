@@ -46,8 +46,10 @@ func Evidence() *rapid.Generator[*message.Evidence] { return rapid.Custom(eviden
 func Header() *rapid.Generator[message.Header] { return rapid.Custom(header) }
 
 var generators = map[message.Kind]func(*rapid.T) message.Message{
-	message.KindFetchHealth: func(t *rapid.T) message.Message { return &message.FetchHealth{Nonce: number(t)} },
-	message.KindHealth:      func(t *rapid.T) message.Message { return health(t) },
+	message.KindFetchHealth: func(t *rapid.T) message.Message {
+		return &message.FetchHealth{Nonce: number(t), Problems: octet(t)%2 == 1}
+	},
+	message.KindHealth: func(t *rapid.T) message.Message { return health(t) },
 	message.KindFetchConfirmation: func(t *rapid.T) message.Message {
 		step := message.StepID{Plan: message.Digest{1, octet(t)}, Index: uint32(number(t))}
 		return &message.FetchConfirmation{Step: &message.Change{From: digest(t), Step: step, Forced: boolean(t)}}
@@ -191,7 +193,7 @@ func health(t *rapid.T) *message.Health {
 	return &message.Health{
 		Nonce: number(t), Epoch: epoch(t), View: view(t), Target: view(t), Decided: seq(t), Executed: seq(t), Margin: int64(number(t)),
 		Condition: octet(t), Learner: boolean(t), Newcomer: boolean(t), AgeMillis: small(), BusyMillis: small(),
-		Downloaded: number(t), DownloadSize: number(t), Program: string(octets(t, int(octet(t))%(message.HealthProgramMax+1))),
+		Problems: uint32(number(t)), Downloaded: number(t), DownloadSize: number(t), Program: string(octets(t, int(octet(t))%(message.HealthProgramMax+1))),
 		Level: small(), LevelSupported: small(), Application: small(), ApplicationSupported: small(),
 	}
 }

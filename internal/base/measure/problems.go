@@ -1,0 +1,54 @@
+package measure
+
+// ProblemKind is a lasting condition of a replica that needs its operator (spec S6). The numbers are part of the wire
+// format, and the names are released.
+type ProblemKind uint8
+
+// The kinds of problems.
+const (
+	ProblemClock ProblemKind = iota
+	ProblemTimeAhead
+	ProblemMigration
+	ProblemDeadline
+	ProblemConvicted
+	ProblemDisk
+	ProblemSnapshots
+	ProblemKinds
+)
+
+var problemKinds = [ProblemKinds]struct{ name, summary string }{
+	ProblemClock:     {"clock", "its clock is not synchronized or disagrees with others, so deadlines may not expire"},
+	ProblemTimeAhead: {"time_ahead", "the agreed time is ahead of its clock, so deadlines may expire early or not at all"},
+	ProblemMigration: {"migration", "its application cannot migrate to the newest version"},
+	ProblemDeadline:  {"deadline", "a deadline has failed within the last hour"},
+	ProblemConvicted: {"convicted", "it holds evidence against a member, which 'twothirds evidence' can check"},
+	ProblemDisk:      {"disk", "a disk is nearly full"},
+	ProblemSnapshots: {"snapshots", "its snapshots differ or do not restore, so its log is not compacted"},
+}
+
+// String returns the name of the kind.
+func (k ProblemKind) String() string { return problemKinds[k].name }
+
+// Summary describes the kind to a reader who gets no details.
+func (k ProblemKind) Summary() string { return problemKinds[k].summary }
+
+// Problems has the description of each problem of a replica, or "" for the kinds that it does not have.
+type Problems [ProblemKinds]string
+
+// Bits returns the kinds that are present, as message.Health has them.
+func (p Problems) Bits() (bits uint32) {
+	for kind, text := range p {
+		if text != "" {
+			bits |= 1 << kind
+		}
+	}
+	return bits
+}
+
+// CurrentProblems returns the problems that the replica has found last.
+func (r *Replica) CurrentProblems() Problems {
+	if p := r.Problems.Load(); p != nil {
+		return *p
+	}
+	return Problems{}
+}

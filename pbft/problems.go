@@ -1,0 +1,104 @@
+package pbft
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/pbft/internal/sleep"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Problem is a condition of a running replica that needs its operator. docs/status.md lists the kinds, and later
+// releases may add some.
+type Problem struct {
+	Kind string // for programs, such as "clock"
+	Text string // for people; it may quote an error of the application
+}
+
+const (
+	problemsEvery = time.Second
+	diskLow       = 256 << 20
+)
+
+// problems returns the list that the replica has published last.
+func (r *Replica) problems() (list []Problem) {
+	for kind, text := range r.life.Measures.CurrentProblems() {
+		if text != "" {
+			list = append(list, Problem{Kind: measure.ProblemKind(kind).String(), Text: text})
+		}
+	}
+	return list
+}
+
+// watchProblems keeps the one list from which the log, the status, the metrics and HEALTH report problems (spec S6). It
+// returns when the replica stops.
+func (r *Replica) watchProblems() error {
+	for r.Err() == nil {
+		r.publishProblems(r.findProblems())
+		sleep.For(problemsEvery, r.life.Done(), nil)
+	}
+	return nil
+}
+
+// publishProblems logs the problems that have begun or ended.
+func (r *Replica) publishProblems(found *measure.Problems) {
+	before := r.life.Measures.CurrentProblems()
+	r.life.Measures.Problems.Store(found)
+	for kind := range measure.ProblemKinds {
+		switch had, has := before[kind] != "", found[kind] != ""; {
+		case has && !had:
+			r.life.Log.Warn("the replica has a problem", "kind", kind.String(), "problem", found[kind])
+		case had && !has:
+			r.life.Log.Info("a problem has ended", "kind", kind.String())
+		}
+	}
+}
+
+func (r *Replica) findProblems() *measure.Problems {
+	executor, snapshots := r.exec.Status(), r.snapshots.Status()
+	found := &measure.Problems{
+		measure.ProblemMigration: executor.Versions.Problem,
+		measure.ProblemDeadline:  r.exec.FailedDeadline(),
+		measure.ProblemConvicted: r.convicted(),
+		measure.ProblemDisk:      nearlyFull("log", r.store.FreeBytes),
+		measure.ProblemSnapshots: cmp.Or(snapshots.Differ, snapshots.Unrestorable),
+	}
+	if err := r.teller.Load().Trouble(); errors.Is(err, readings.ErrAhead) {
+		found[measure.ProblemTimeAhead] = err.Error()
+	} else if err != nil {
+		found[measure.ProblemClock] = err.Error()
+	}
+	if state := r.life.Measures.State; state != nil {
+		found[measure.ProblemDisk] = cmp.Or(found[measure.ProblemDisk], nearlyFull("state", state.FreeBytes))
+	}
+	return found
+}
+
+// convicted describes the current members against which the replica holds evidence, or returns "".
+func (r *Replica) convicted() string {
+	var culprits []message.ReplicaID
+	for _, o := range *cmp.Or(r.life.Measures.Evidence.Load(), new([]measure.Offence)) {
+		if r.Members().Index(o.Culprit) >= 0 && !slices.Contains(culprits, o.Culprit) {
+			culprits = append(culprits, o.Culprit)
+		}
+	}
+	if culprits == nil {
+		return ""
+	}
+	slices.Sort(culprits)
+	return fmt.Sprintf("there is evidence of misbehaviour against the members %v; check it with 'twothirds evidence', and replace them", culprits)
+}
+
+// nearlyFull describes a disk with little free space, or returns "".
+func nearlyFull(holds string, freeBytes func() (int64, bool)) string {
+	free, known := freeBytes()
+	if !known || free >= diskLow {
+		return ""
+	}
+	return fmt.Sprintf("the disk of the %s has only %d MiB left, and the replica stops when it is full", holds, free>>20)
+}
