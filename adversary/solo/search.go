@@ -409,14 +409,15 @@ func (s *search) onSimulatedClock(f func(*testing.T)) {
 	synctest.Test(s.t, func(t *testing.T) { ran = true; f(t) })
 }
 
-// lasting reports whether an application starts goroutines that keep running after it has executed operations.
+// lasting reports whether an application starts goroutines that keep running after it has executed operations. If the
+// probe fails, it assumes so, because such goroutines would keep a run on the simulated clock from ending.
 func (x *Tester) lasting(blocks [][]Op) (lasts bool) {
 	ctx, label := cmp.Or(x.Context, context.Background()), fmt.Sprintf("twothirds application %p", x)
-	labelled := &Tester{InDir: x.InDir, OnCall: x.OnCall, Open: func(dir string) (pbft.Application, error) {
+	labelled := func(dir string) *instance {
 		pprof.SetGoroutineLabels(pprof.WithLabels(ctx, pprof.Labels(label, "")))
-		return x.Open(dir)
-	}}
-	labelled.probe(func(a *actor) {
+		return x.open(dir)
+	}
+	answered := x.probeWith(labelled, func(a *actor) {
 		a.performAll(newScript(blocks[:min(len(blocks), 4)], 0))
 		pprof.SetGoroutineLabels(ctx)
 		for range 20 { // some goroutines take a moment to end
@@ -427,5 +428,5 @@ func (x *Tester) lasting(blocks [][]Op) (lasts bool) {
 			time.Sleep(time.Millisecond)
 		}
 	})
-	return lasts
+	return lasts || !answered
 }

@@ -128,10 +128,13 @@ func (in *instance) close() {
 
 // probe calls f with a new instance that is not under test, and closes it. It reports whether f has returned. Panics
 // are ignored, because the trials report them.
-func (x *Tester) probe(f func(*actor)) (returned bool) {
+func (x *Tester) probe(f func(*actor)) (returned bool) { return x.probeWith(x.open, f) }
+
+// probeWith is probe for an instance that open returns.
+func (x *Tester) probeWith(open func(dir string) *instance, f func(*actor)) (returned bool) {
 	var a *actor
 	guard(func() {
-		a = x.newActor(x.open(x.newDir()))
+		a = x.newActor(open(x.newDir()))
 		f(a)
 		returned = true
 	}, func(any) {})

@@ -7,15 +7,16 @@ import (
 )
 
 // waits reports whether an application waits for other goroutines in Execute or Query. Such an application cannot run
-// in a synctest bubble: if a goroutine outside the bubble answers it, the process crashes.
+// in a synctest bubble: if a goroutine outside the bubble answers it, the process crashes. If the probe fails, the
+// application is assumed to wait.
 func (x *Tester) waits(blocks [][]Op) bool {
 	if f := flag.Lookup("test.blockprofile"); f == nil || f.Value.String() == "" {
 		runtime.SetBlockProfileRate(1)
 		defer runtime.SetBlockProfileRate(0)
 	}
 	before := blocked()
-	x.probe(func(a *actor) { a.performAll(newScript(blocks[:min(len(blocks), 8)], 0)) })
-	return blocked() > before
+	answered := x.probe(func(a *actor) { a.performAll(newScript(blocks[:min(len(blocks), 8)], 0)) })
+	return blocked() > before || !answered
 }
 
 // blocked returns how often the block profile shows an actor waiting for its application.

@@ -39,3 +39,24 @@ func TestWaitsForAPool(t *testing.T) {
 	require.True(t, (&Tester{Open: func(string) (pbft.Application, error) { return pooled{work}, nil }}).waits(blocks))
 	require.False(t, (&Tester{Open: func(string) (pbft.Application, error) { return plain{}, nil }}).waits(blocks))
 }
+
+// founded panics unless its blocks have initial data.
+type founded struct{ plain }
+
+func (f founded) Execute(b *pbft.Block) [][]byte {
+	if b.InitialData == "" {
+		panic("no initial data")
+	}
+	return f.plain.Execute(b)
+}
+
+func TestProbesPassTheInitialDataOrAssumeTheWorst(t *testing.T) {
+	blocks := [][]Op{{{Data: []byte("a")}}}
+	x := &Tester{Open: func(string) (pbft.Application, error) { return founded{}, nil }}
+	require.True(t, x.lasting(blocks))
+	require.True(t, x.waits(blocks))
+
+	x.InitialData = "alice"
+	require.False(t, x.lasting(blocks))
+	require.False(t, x.waits(blocks))
+}

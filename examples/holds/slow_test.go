@@ -6,4 +6,6 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
-func TestMain(m *testing.M) { longtest.RunWithSlow(m, "^(TestRules|TestUpgrade)$") }
+func TestMain(m *testing.M) {
+	longtest.RunWithSlow(m, "^(TestRules|TestUpgrade|TestWithTheAdversary)$")
+}
