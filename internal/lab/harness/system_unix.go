@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"runtime"
 	"syscall"
 )
 
@@ -20,10 +21,16 @@ func isolate(cmd *exec.Cmd) {
 }
 
 func signalGroup(p *os.Process, s syscall.Signal) error {
-	if err := syscall.Kill(-p.Pid, s); !errors.Is(err, syscall.ESRCH) {
+	if err := syscall.Kill(-p.Pid, s); !groupEnded(err, runtime.GOOS) {
 		return err
 	}
 	return nil
+}
+
+// groupEnded reports whether a signal has failed because its process group has ended. macOS returns EPERM while the
+// group has only zombies. On Linux, that error means that a process is alive and was not signalled.
+func groupEnded(err error, system string) bool {
+	return errors.Is(err, syscall.ESRCH) || errors.Is(err, syscall.EPERM) && system != "linux"
 }
 
 // tryLock locks a file until it is closed or the process ends.
