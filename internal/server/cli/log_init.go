@@ -23,6 +23,9 @@ The replica then starts without --bootstrap, so its service definition can be th
 command by hand, once for each key. Never run it automatically: a replica that has lost its disk would get an
 empty log, and could contradict its earlier votes.
 
+After you have corrected a wrong genesis, run it again. It takes over a log of another genesis only if that log
+has no block and no vote, and is not a learner's.
+
 For a replica that has lost its log, pass --learn. It then serves clients but never votes again.
 
 If the replica is to be added to a running cluster, the command waits until 'twothirds member' has added its key.`,

@@ -15,13 +15,17 @@ import (
 
 // InitLog creates the replica's log without starting the replica, so that no start needs Bootstrap or Learn, and a
 // start on a lost disk is refused (spec R4). With learner, the replica never votes. A replica that is joining first
-// waits until it is a member. InitLog refuses a log that already belongs to a replica.
+// waits until it is a member. InitLog refuses a log that already belongs to a replica, unless that log has another
+// genesis and a first start would take it over (spec R6).
 func (n *Node) InitLog(ctx context.Context, learner bool, logger *slog.Logger) error {
 	refusal := fmt.Errorf("%s already holds a log, which is never overwritten; start the replica", n.Settings.Log)
-	switch has, err := n.HasLog(); {
+	taken := func(state func(slot uint8) []byte) bool {
+		return logstore.Initialized(state) && (learner || !logstore.OfOtherCluster(state, n.Epochs.Cluster()))
+	}
+	switch state, err := n.logStates(); {
 	case err != nil:
 		return n.explain(err, true, Flags)
-	case has:
+	case taken(state):
 		return refusal
 	}
 	if n.Removed() {
@@ -36,7 +40,7 @@ func (n *Node) InitLog(ctx context.Context, learner bool, logger *slog.Logger) e
 	if err != nil {
 		return n.explain(err, true, Flags)
 	}
-	if logstore.Initialized(log.State) { // by another process, while this one waited
+	if taken(log.State) { // by another process, while this one waited
 		return errors.Join(refusal, log.Close())
 	}
 	store, err := logstore.Open(log, logstore.Config{
@@ -46,14 +50,30 @@ func (n *Node) InitLog(ctx context.Context, learner bool, logger *slog.Logger) e
 	if err == nil {
 		err = store.SaveOwner()
 	}
-	return errors.Join(err, log.Close())
+	return n.explain(errors.Join(err, log.Close()), true, Flags)
 }
 
 // HasLog reports whether the log exists and belongs to a replica. It does not lock the log.
 func (n *Node) HasLog() (bool, error) {
+	state, err := n.logStates()
+	return err == nil && logstore.Initialized(state), err
+}
+
+// HasLogOfOtherCluster reports whether the log can be read, and was created with another genesis. It does not lock the
+// log.
+func (n *Node) HasLogOfOtherCluster() bool {
+	state, err := n.logStates()
+	return err == nil && logstore.OfOtherCluster(state, n.Epochs.Cluster())
+}
+
+// logStates returns a function that reads the slots of the log. A missing log has none.
+func (n *Node) logStates() (func(slot uint8) []byte, error) {
 	r, err := wal.NewReader(string(n.Settings.Log), wal.Options{SkipDamaged: true})
 	if errors.Is(err, storage.ErrNotExist) {
-		return false, nil
+		return func(uint8) []byte { return nil }, nil
 	}
-	return err == nil && logstore.Initialized(r.State), err
+	if err != nil {
+		return nil, err
+	}
+	return r.State, nil
 }

@@ -49,6 +49,7 @@ type Store struct {
 	logger   *slog.Logger
 	interval message.Seq
 	owner    Owner
+	adopted  bool          // the log had another cluster's hard state when it was opened, which counts as blank (spec R6)
 	root     message.Point // the log has no block up to here
 
 	first atomic.Uint64 // the log has all decided blocks from here on
@@ -62,14 +63,14 @@ type Store struct {
 	deferred   deferred
 
 	// Only the writing goroutine uses these.
-	fresh      bool        // the log has no hard state yet
+	fresh      bool        // the log has no hard state yet, or a blank one
 	unsynced   bool        // results have been written since the last sync of Write
 	savedFirst message.Seq // first, as the log has it
 }
 
 // Open checks that a log belongs to this replica of this cluster, or may become its log. It writes nothing.
 func Open(log storage.Log, cfg Config) (*Store, error) {
-	s := &Store{log: log, logger: cfg.Logger, interval: cfg.Interval, owner: newOwner(cfg.Cluster, cfg.Self), fresh: log.State(slotState) == nil}
+	s := &Store{log: log, logger: cfg.Logger, interval: cfg.Interval, owner: newOwner(cfg.Cluster, cfg.Self), fresh: isNew(log)}
 	if s.root = cfg.Root; s.root.Seq == 0 {
 		s.root = message.Root(cfg.Cluster)
 	}
@@ -83,18 +84,59 @@ func Open(log storage.Log, cfg Config) (*Store, error) {
 	switch {
 	case cfg.Learn && (learner || stored == nil):
 	case cfg.Learn && voter: // becoming a learner is permanent, so it takes a log that must not vote anyway (spec R4, R6)
-		if log.State(slotForgotten) == nil {
+		if len(log.State(slotForgotten)) == 0 {
 			return nil, ErrHasVotes
 		}
 	case stored == nil && !cfg.Bootstrap:
 		return nil, ErrNotBootstrapped
-	case cfg.Bootstrap && s.fresh && !learner: // an earlier start may have had a wrong genesis
+	case cfg.Bootstrap && s.fresh && voter:
+	case cfg.Bootstrap && log.State(slotState) == nil && !ofLearner(stored): // an earlier start may have had a wrong genesis
+	case cfg.Bootstrap && !cfg.Learn && adoptable(log, cfg.Cluster):
+		s.adopted, s.fresh = true, true
 	case !voter && !learner:
 		return nil, wrongCluster(stored, cfg.Cluster)
 	case cfg.Bootstrap:
 		return nil, ErrBootstrapped
 	}
 	return s, nil
+}
+
+// blankState returns the hard state of an adopted log. It names no chain, so it fits every cluster, and the core never
+// writes it. It reads as that of a replica that has crashed in view 0.
+func blankState() []byte { return appendState(nil, new(core.HardState)) }
+
+// isNew reports whether no replica has written a hard state since the log was created or adopted.
+func isNew(log storage.Log) bool {
+	state := log.State(slotState)
+	return state == nil || bytes.Equal(state, blankState())
+}
+
+func ofLearner(stored []byte) bool {
+	owner, err := readOwner(stored)
+	return err == nil && owner.Learner
+}
+
+// adoptable reports whether a log is a voter's of another cluster, and has a hard state but no block and no vote (spec
+// R6).
+func adoptable(log storage.Log, cluster message.Digest) bool {
+	owner, err := readOwner(log.State(slotOwner))
+	if err != nil || owner.Version != message.Version || owner.Cluster == cluster || owner.Learner || log.Last() > 0 {
+		return false
+	}
+	state, err := readState(log.State(slotState))
+	if err != nil || state.Epoch > 0 || state.View > 0 || max(state.Tip.Seq, state.Commit.Seq, state.Low.Seq) > 0 {
+		return false
+	}
+	for slot := range math.MaxUint8 + 1 {
+		switch slot {
+		case slotOwner, slotState, slotMute, slotProgram, slotAgain, slotRaised, slotOffer: // these hold in any cluster, or are replaced
+		default:
+			if len(log.State(uint8(slot))) > 0 {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // Format makes a new log the log of a replica.
@@ -109,6 +151,12 @@ func Format(log storage.Log, cluster message.Digest, self message.ReplicaID) err
 // Initialized reports whether a log with these states belongs to a replica.
 func Initialized(state func(slot uint8) []byte) bool { return state(slotOwner) != nil }
 
+// OfOtherCluster reports whether a log with these states belongs to a replica of another cluster.
+func OfOtherCluster(state func(slot uint8) []byte, cluster message.Digest) bool {
+	owner, err := readOwner(state(slotOwner))
+	return err == nil && owner.Cluster != cluster
+}
+
 // owned reports whether the log names s.owner as its owner.
 func (s *Store) owned() bool { return bytes.Equal(s.log.State(slotOwner), s.owner.encode()) }
 
@@ -118,7 +166,11 @@ func (s *Store) SaveOwner() error {
 	if s.owned() {
 		return nil
 	}
-	recs := []storage.Record{{Slot: slotOwner, Data: s.owner.encode()}}
+	var recs []storage.Record
+	if s.adopted { // first, so that no crash leaves the new owner with the other cluster's hard state
+		recs = append(recs, storage.Record{Slot: slotState, Data: blankState()})
+	}
+	recs = append(recs, storage.Record{Slot: slotOwner, Data: s.owner.encode()})
 	if s.log.State(slotForgotten) != nil {
 		recs = append(recs, storage.Record{Slot: slotForgotten}) // the vote was forgotten in another cluster
 	}
@@ -128,7 +180,7 @@ func (s *Store) SaveOwner() error {
 // Root returns the point after which the cluster's chain begins.
 func (s *Store) Root() message.Point { return s.root }
 
-// Fresh reports whether the log has no hard state yet. It must not be called once the replica runs.
+// Fresh reports whether the log has no hard state of this cluster yet. It must not be called once the replica runs.
 func (s *Store) Fresh() bool { return s.fresh }
 
 // Learner reports whether the replica never votes (spec R4).
@@ -168,7 +220,8 @@ func (s *Store) RaiseOffer(offer uint64) (highest uint64, err error) {
 }
 
 // Load reads the hard state, the certificates and the blocks above the stable checkpoint. A log counts as new until its
-// first hard state is durable, even if processes have run on it, because nothing is signed before that (spec R6).
+// first hard state is durable, even if processes have run on it, because nothing is signed before that (spec R6). An
+// adopted log is new too, but its replica may have forgotten a PREPARE, so it restarts as after a crash.
 func (s *Store) Load() (core.Restored, error) {
 	recs, err := s.States()
 	if err != nil {
@@ -193,7 +246,7 @@ func (s *Store) Load() (core.Restored, error) {
 	}
 	res := core.Assemble(recs, s.root)
 	res.Bootstrap = s.log.State(slotState) == nil
-	res.Newcomer = res.Bootstrap
+	res.Newcomer = isNew(s.log) || s.adopted && !s.owned()
 	return res, nil
 }
 
@@ -203,6 +256,9 @@ func (s *Store) States() (out []core.Record, err error) {
 		b := s.log.State(uint8(slot))
 		if b == nil || slot == slotForgotten && !s.owned() {
 			continue
+		}
+		if slot == slotState && s.adopted && !s.owned() {
+			b = blankState()
 		}
 		rec, err := decodeProtocolSlot(uint8(slot), b)
 		if err != nil {
@@ -233,7 +289,8 @@ type otherInitialData struct{}
 
 func (otherInitialData) Unwrap() error { return ErrWrongCluster }
 func (otherInitialData) Error() string {
-	return "pbft: the log was created with other initial data than the genesis has now; restore the founders' initial data, which cannot change"
+	return "pbft: the log was created with other initial data than the genesis has now; restore the founders' initial data, which cannot change, " +
+		"or see docs/configuration.md#correct-a-wrong-genesis"
 }
 
 // wrongCluster returns the error for a log whose stored owner is not this replica.

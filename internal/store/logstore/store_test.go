@@ -18,7 +18,11 @@ func TestOpen(t *testing.T) {
 	learner, foreign := own, newOwner(message.Digest{31: 9}, 2)
 	learner.Learner = true
 	owner := func(o Owner) storage.Record { return storage.Record{Slot: slotOwner, Data: o.encode()} }
-	state := storage.Record{Slot: slotState, Data: appendState(nil, new(core.HardState))}
+	state := storage.Record{Slot: slotState, Data: appendState(nil, idleState(own))}
+	blank := storage.Record{Slot: slotState, Data: blankState()}
+	block := storage.Record{Index: 1, Data: []byte{entryBlock}}
+	foreignLearner, neighbor := foreign, newOwner(own.Cluster, 3)
+	foreignLearner.Learner = true
 	forgotten := storage.Record{Slot: slotForgotten, Data: appendForgotten(nil, new(core.ForgottenError))}
 	for name, c := range map[string]struct {
 		log                    []storage.Record
@@ -30,7 +34,14 @@ func TestOpen(t *testing.T) {
 		"forgot a vote":    {[]storage.Record{owner(own), state, forgotten}, nil, ErrBootstrapped, nil},
 		"a learner's":      {[]storage.Record{owner(learner)}, nil, ErrBootstrapped, nil},
 		"foreign and new":  {[]storage.Record{owner(foreign)}, ErrWrongCluster, nil, ErrWrongCluster},
-		"foreign and used": {[]storage.Record{owner(foreign), state}, ErrWrongCluster, ErrWrongCluster, ErrWrongCluster},
+		"foreign and idle": {[]storage.Record{owner(foreign), state}, ErrWrongCluster, nil, ErrWrongCluster},
+		"foreign and used": {[]storage.Record{owner(foreign), state, block}, ErrWrongCluster, ErrWrongCluster, ErrWrongCluster},
+
+		"adopted":                  {[]storage.Record{owner(own), blank}, nil, nil, ErrHasVotes},
+		"forgot in another":        {[]storage.Record{owner(own), state, {Slot: slotForgotten}}, nil, ErrBootstrapped, ErrHasVotes},
+		"another member's":         {[]storage.Record{owner(neighbor), state}, ErrWrongCluster, ErrWrongCluster, ErrWrongCluster},
+		"a foreign learner's, new": {[]storage.Record{owner(foreignLearner)}, ErrWrongCluster, ErrWrongCluster, ErrWrongCluster},
+		"a foreign learner's":      {[]storage.Record{owner(foreignLearner), state}, ErrWrongCluster, ErrWrongCluster, ErrWrongCluster},
 	} {
 		log := memory.New()
 		require.NoError(t, log.Write(c.log))
@@ -40,6 +51,63 @@ func TestOpen(t *testing.T) {
 			if err == nil {
 				require.Equal(t, i == 2 || name == "a learner's", s.Learner(), "%s, way %d", name, i)
 			}
+		}
+	}
+}
+
+// idleState returns the hard state of a replica that has joined its cluster, has done nothing, and has stopped.
+func idleState(o Owner) *core.HardState {
+	root := message.Root(o.Cluster)
+	return &core.HardState{Base: root, Tip: root, Low: root, Stopped: true}
+}
+
+// logOf returns a log with an owner, a hard state and further records.
+func logOf(t *testing.T, o Owner, state *core.HardState, more ...storage.Record) storage.Log {
+	log := memory.New()
+	require.NoError(t, log.Write([]storage.Record{{Slot: slotOwner, Data: o.encode()}, {Slot: slotState, Data: appendState(nil, state)}}))
+	require.NoError(t, log.Write(more))
+	return log
+}
+
+// A mistaken genesis never takes over a log with any trace of a vote (spec R6).
+func TestLogWithVotesIsNotAdopted(t *testing.T) {
+	o, mistaken := newOwner(message.Digest{1}, 2), Config{Cluster: message.Digest{31: 9}, Self: 2, Bootstrap: true}
+	for _, slot := range []uint8{
+		slotPrepare, slotCommit, slotCheckpoint, slotCheckpoint + 1, slotChange, slotNewView, slotStable, slotLeave, slotForgotten, slotEpochs, slotEvidence, 255,
+	} {
+		for _, state := range []*core.HardState{idleState(o), {}} {
+			_, err := Open(logOf(t, o, state, storage.Record{Slot: slot, Data: []byte{1}}), mistaken)
+			require.ErrorIs(t, err, ErrWrongCluster, "slot %d", slot)
+		}
+	}
+	first := message.Point{Seq: 1}
+	for _, state := range []core.HardState{{Epoch: 1}, {View: 1}, {Tip: first}, {Commit: first}, {Low: first}} {
+		_, err := Open(logOf(t, o, &state), mistaken)
+		require.ErrorIs(t, err, ErrWrongCluster, "%+v", state)
+	}
+}
+
+// A log that is adopted, even by its first cluster again, waits for a quorum and may have forgotten a PREPARE (spec
+// R6).
+func TestAdoptedLogRestartsAsAfterACrash(t *testing.T) {
+	o := newOwner(message.Digest{1}, 2)
+	log := logOf(t, o, idleState(o), numberRecord(slotMute, 3), numberRecord(slotOffer, 1))
+	for _, cluster := range []message.Digest{{31: 9}, o.Cluster} {
+		for _, bootstrap := range []bool{true, false} {
+			s, err := Open(log, Config{Cluster: cluster, Self: 2, Bootstrap: bootstrap})
+			require.NoError(t, err)
+
+			restored, err := s.Load()
+			require.NoError(t, err)
+			require.True(t, restored.Newcomer)
+			require.False(t, restored.Bootstrap, "the primary would lead view 0 again")
+			require.Equal(t, core.HardState{Mute: 3, Low: message.Root(cluster)}, restored.State)
+
+			s.SetFirst(1)
+			require.NoError(t, s.SaveOwner())
+			stop := core.Record{Kind: core.RecordState, State: &core.HardState{Stopped: true}}
+			_, err = s.Write([]core.Output{{Persist: []core.Record{stop}}}, nil, true)
+			require.NoError(t, err)
 		}
 	}
 }
