@@ -7,12 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
-// This file has the methods for packages adversary and statetest.
+// This file has the methods for packages adversary and statetest, and for the flag --check.
+
+func init() { cli.MemoryDir = statedb.InMemory }
 
 var _ storeprobe.Store = extended{}
 
@@ -38,6 +41,28 @@ func (s extended) InMemory(app any) func() pbft.Application {
 		s.must(err)
 		return empty
 	}
+}
+
+// TryInitialData runs the migration of block 1 on a new state in memory, and returns its error. Rules that no longer
+// support version 0 never run it, and pass.
+func (s extended) TryInitialData(data string) (err error) {
+	if s.cfg.OldestVersion > 0 {
+		return nil
+	}
+	empty, err := s.cfg.Open(statedb.InMemory)
+	if err != nil {
+		return err
+	}
+	defer empty.Close()
+	empty.view(func(v *View) {
+		defer empty.db.UndoTo(0)
+		x := &execution{View: *v, block: &pbft.Block{Seq: 1, InitialData: data}}
+		err = x.migrateTo(0)
+	})
+	if err != nil {
+		return migrationError(0, err)
+	}
+	return nil
 }
 
 // Entries implements storeprobe.Store.

@@ -120,3 +120,24 @@ func TestWeakens(t *testing.T) {
 		require.Equal(t, c.want, plan.Step{After: c.after}.Weakens(c.start))
 	}
 }
+
+func TestWeaknesses(t *testing.T) {
+	for _, c := range []struct {
+		powers []uint64
+		want   []string
+	}{
+		{[]uint64{1, 1, 1, 1}, nil},
+		{[]uint64{2, 1, 1, 1, 1, 1}, nil},
+		{[]uint64{2, 1, 1, 1}, []string{"the failure of replica 0 alone would stop the cluster"}},
+		{[]uint64{1, 1, 1}, []string{"the cluster tolerates no fault"}},
+	} {
+		var list []message.Member
+		for id, power := range c.powers {
+			list = append(list, member(message.ReplicaID(id), power))
+		}
+		members, err := message.NewMembers(0, list)
+		require.NoError(t, err)
+
+		require.Equal(t, c.want, plan.Weaknesses(members), c.powers)
+	}
+}

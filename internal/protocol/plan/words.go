@@ -48,9 +48,24 @@ func (s Step) Weakens(start *message.Members) string {
 	case start.Quorums().TolerantOfFaults() && !s.After.Quorums().TolerantOfFaults():
 		return fmt.Sprintf("the voters would have power %d, so the cluster would tolerate no fault", s.After.Quorums().Total())
 	case needed != nil && indispensable(start) == nil:
-		return fmt.Sprintf("the failure of replica %d alone would stop the cluster", needed[0])
+		return stopsAlone(needed[0])
 	}
 	return ""
+}
+
+// Weaknesses describes each member whose fault the others do not tolerate, one fact per string.
+func Weaknesses(members *message.Members) (facts []string) {
+	if members.Quorums().F() == 0 {
+		return []string{"the cluster tolerates no fault"}
+	}
+	for _, id := range indispensable(members) {
+		facts = append(facts, stopsAlone(id))
+	}
+	return facts
+}
+
+func stopsAlone(id message.ReplicaID) string {
+	return fmt.Sprintf("the failure of replica %d alone would stop the cluster", id)
 }
 
 // indispensable returns the members without which the others are no quorum.

@@ -10,9 +10,12 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/internal/protocol/plan"
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
@@ -48,7 +51,63 @@ func (f *Facts) AddCluster(c *setup.Cluster) error {
 	for _, note := range c.OverrideNotes() {
 		f.Add("override", "%s", note)
 	}
+	for _, weakness := range plan.Weaknesses(members) {
+		f.Add("warning", "%s", weakness)
+	}
+	if g.Unsigned {
+		f.Add("warning", "clients do not sign requests, so a Byzantine primary could impersonate any client")
+	}
 	return nil
+}
+
+// addWarnings adds the mistakes in a genesis that show only together with a replica's own files.
+func (f *Facts) addWarnings(n *setup.Node) {
+	if n.Genesis.Level < message.BudgetLevel && !n.Settings.BlockBudget {
+		f.Add("warning", "blocks have no budget below feature level %[1]d, so one client could exhaust the replicas; "+
+			"write level = %[1]d in the genesis of a new cluster, or set block_budget on all members of one that has run", message.BudgetLevel)
+	}
+	if n.HasLogOfOtherCluster() {
+		f.Add("warning", "the log was created with another genesis, so the replica would not start; see 'Correct a wrong genesis' in docs/configuration.md")
+	}
+}
+
+// MemoryDir is the directory name for which package state opens a state in memory. It is empty unless the program
+// imports that package, which sets it in an init function.
+var MemoryDir string
+
+// addTrial runs the application's first migration on the initial data, in memory. It returns an error if that fails,
+// because block 1 would then stop every replica.
+func (f *Facts) addTrial(c *setup.Cluster, open func(dir string) (pbft.Config, error)) error {
+	app := openInMemory(open)
+	defer func() { _ = closeInstance(app) }() // it has stored nothing
+	store, ok := extension.As[interface{ TryInitialData(data string) error }](app)
+	if !ok {
+		if c.Genesis.InitialData != "" {
+			f.Add("initial data", "%d bytes, not tried, because the application does not open as a state of package state in memory", len(c.Genesis.InitialData))
+		}
+		return nil
+	}
+	if err := store.TryInitialData(c.Genesis.InitialData); err != nil {
+		return Usage(&configfile.Error{File: c.GenesisFile, What: fmt.Sprintf("block 1 would stop every replica: %v; correct initial_data or the application", err)})
+	}
+	if c.Genesis.InitialData != "" {
+		f.Add("initial data", "%d bytes", len(c.Genesis.InitialData))
+	}
+	return nil
+}
+
+// openInMemory returns an instance that has no files, or nil. It does not open an application that cannot be on package
+// state, because that may write wherever it keeps its state.
+func openInMemory(open func(dir string) (pbft.Config, error)) pbft.Application {
+	if MemoryDir == "" {
+		return nil
+	}
+	defer func() { _ = recover() }() // open may insist on a real directory
+	cfg, err := open(MemoryDir)
+	if err != nil {
+		return nil
+	}
+	return cfg.Application
 }
 
 // Tolerance says how many members there are, and how many may be faulty.
@@ -122,7 +181,7 @@ func PrintSettings(w io.Writer, file, settings, genesisFile string) error {
 }
 
 // report prints the settings in a node.toml.
-func report(w io.Writer, n *setup.Node, appDir string) error {
+func (p *Program) report(w io.Writer, n *setup.Node, appDir string) error {
 	var f Facts
 	switch {
 	case n.Removed():
@@ -153,6 +212,12 @@ func report(w io.Writer, n *setup.Node, appDir string) error {
 	}
 	if err := f.AddCluster(&n.Cluster); err != nil {
 		return err
+	}
+	f.addWarnings(n)
+	if !p.Builtin {
+		if err := f.addTrial(&n.Cluster, p.Open); err != nil {
+			return err
+		}
 	}
 	f.Print(w, n.File)
 	var unknown []string

@@ -129,7 +129,7 @@ func (p *Program) node(cmd *cobra.Command, o *nodeFlags) (err error) {
 		}
 	}
 	if o.check {
-		return report(cmd.OutOrStdout(), n, o.appDir)
+		return p.report(cmd.OutOrStdout(), n, o.appDir)
 	}
 	go func() {
 		for range hangups {
