@@ -55,7 +55,7 @@ func TestInstallFromClone(t *testing.T) {
 	longtest.Only(t)
 	dir, _ := newProject(t)
 	shell(t, dir, strings.ReplaceAll(readmeCommands(t, "-replace"), "/path/to/clone", `"$ROOT"`))
-	build, _, found := strings.Cut(readmeCommands(t, "go tool twothirds testnet"), "for i in") // the rest needs fixed ports
+	build, _, found := strings.Cut(readmeCommands(t, "go tool twothirds testnet"), "pids=") // the rest needs fixed ports
 	require.True(t, found)
 	shell(t, dir, build+"go build -o add/add ./add")
 	require.FileExists(t, filepath.Join(dir, "tally"))
