@@ -84,3 +84,26 @@ func TestLogInitAfterACorrection(t *testing.T) {
 	replaceFirst(t, "net/genesis.toml", `name = ".*"`, `name = "third"`)
 	initLog("", ExitFailed, "belongs to another cluster")
 }
+
+// A replica that has written a hard state under a wrong genesis starts with the corrected one (spec R6).
+func TestStartAfterACorrection(t *testing.T) {
+	longtest.Slow(t)
+	const config = " twothirds-dev/replica0/node.toml"
+	for _, repair := range []string{"--bootstrap --config", "log init"} {
+		t.Chdir(t.TempDir())
+		run := func(line string, want int) string {
+			t.Helper()
+			status, output := runOnce(t, pbft.Config{Application: new(closer)}, nil, line)
+			require.Equal(t, want, status, "%s: %s", line, output)
+			return output
+		}
+		run("--dev", 0)
+		require.Contains(t, run("log dump"+config, 0), "hard state")
+		replaceFirst(t, "twothirds-dev/genesis.toml", `name = ".*"`, `name = "corrected"`)
+		run("--config"+config, ExitFailed)
+
+		run(repair+config, 0)
+
+		run("--config"+config, 0)
+	}
+}
