@@ -38,6 +38,9 @@ import (
 // temporary directories while the replica runs, to test that snapshots restore. An application that keeps state
 // elsewhere, such as in a database server, must set Scratch. Work that is needed only once, such as connecting to a
 // signer, belongs in [OnConfig].
+//
+// With --check, a program that imports package state gets one call of open with a temporary directory, to try the
+// initial data.
 func Main(open func(dir string) (pbft.Config, error), options ...Option) {
 	name := filepath.Base(os.Args[0])
 	program := cli.Program{Of: name, Open: open, Hooks: hooks}

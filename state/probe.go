@@ -15,7 +15,7 @@ import (
 
 // This file has the methods for packages adversary and statetest, and for the flag --check.
 
-func init() { cli.MemoryDir = statedb.InMemory }
+func init() { cli.ImportsState = true }
 
 var _ storeprobe.Store = extended{}
 

@@ -67,47 +67,50 @@ func (f *Facts) addWarnings(n *setup.Node) {
 			"write level = %[1]d in the genesis of a new cluster, or set block_budget on all members of one that has run", message.BudgetLevel)
 	}
 	if n.HasLogOfOtherCluster() {
-		f.Add("warning", "the log was created with another genesis, so the replica would not start; see 'Correct a wrong genesis' in docs/configuration.md")
+		f.Add("warning", "the log was created with another genesis; see 'Correct a wrong genesis' in docs/configuration.md")
 	}
 }
 
-// MemoryDir is the directory name for which package state opens a state in memory. It is empty unless the program
-// imports that package, which sets it in an init function.
-var MemoryDir string
+// ImportsState says that the program imports package state, which sets it in an init function.
+var ImportsState bool
 
-// addTrial runs the application's first migration on the initial data, in memory. It returns an error if that fails,
-// because block 1 would then stop every replica.
+// addTrial runs the application's first migration on the initial data. It returns an error if that fails, because block
+// 1 would then stop every replica.
 func (f *Facts) addTrial(c *setup.Cluster, open func(dir string) (pbft.Config, error)) error {
-	app := openInMemory(open)
-	defer func() { _ = closeInstance(app) }() // it has stored nothing
-	store, ok := extension.As[interface{ TryInitialData(data string) error }](app)
-	if !ok {
-		if c.Genesis.InitialData != "" {
-			f.Add("initial data", "%d bytes, not tried, because the application does not open as a state of package state in memory", len(c.Genesis.InitialData))
-		}
-		return nil
-	}
-	if err := store.TryInitialData(c.Genesis.InitialData); err != nil {
+	data := c.Genesis.InitialData
+	switch tried, err := tryInitialData(open, data); {
+	case err != nil:
 		return Usage(&configfile.Error{File: c.GenesisFile, What: fmt.Sprintf("block 1 would stop every replica: %v; correct initial_data or the application", err)})
-	}
-	if c.Genesis.InitialData != "" {
-		f.Add("initial data", "%d bytes", len(c.Genesis.InitialData))
+	case data == "":
+	case tried:
+		f.Add("initial data", "%d bytes", len(data))
+	default:
+		f.Add("initial data", "%d bytes, not tried, because the application is not on package state or does not open in a temporary directory", len(data))
 	}
 	return nil
 }
 
-// openInMemory returns an instance that has no files, or nil. It does not open an application that cannot be on package
-// state, because that may write wherever it keeps its state.
-func openInMemory(open func(dir string) (pbft.Config, error)) pbft.Application {
-	if MemoryDir == "" {
-		return nil
+// tryInitialData opens the application in a temporary directory, and returns the error of its first migration. It does
+// not open one that cannot be on package state, because that may write wherever it keeps its state.
+func tryInitialData(open func(dir string) (pbft.Config, error), data string) (tried bool, failure error) {
+	if !ImportsState {
+		return false, nil
 	}
-	defer func() { _ = recover() }() // open may insist on a real directory
-	cfg, err := open(MemoryDir)
+	dir, err := os.MkdirTemp("", "twothirds-check-")
 	if err != nil {
-		return nil
+		return false, nil //nolint:nilerr // the summary says that nothing was tried
 	}
-	return cfg.Application
+	defer os.RemoveAll(dir)
+	cfg, err := open(dir)
+	if err != nil {
+		return false, nil //nolint:nilerr // open may need what only a running replica has
+	}
+	defer func() { _ = closeInstance(cfg.Application) }() // it has stored nothing
+	store, ok := extension.As[interface{ TryInitialData(data string) error }](cfg.Application)
+	if !ok {
+		return false, nil
+	}
+	return true, store.TryInitialData(data)
 }
 
 // Tolerance says how many members there are, and how many may be faulty.

@@ -42,22 +42,23 @@ func TestCheckWarns(t *testing.T) {
 	}
 }
 
-func TestOnlyProgramsWithPackageStateAreOpenedInMemory(t *testing.T) {
-	defer func(dir string) { MemoryDir = dir }(MemoryDir)
-	calls := 0
-	failing := func(string) (pbft.Config, error) {
-		calls++
-		return pbft.Config{Application: new(closer)}, errors.New("no such directory")
+func TestOnlyProgramsWithPackageStateAreOpened(t *testing.T) {
+	defer func(imports bool) { ImportsState = imports }(ImportsState)
+	var dirs []string
+	failing := func(dir string) (pbft.Config, error) {
+		require.DirExists(t, dir)
+		dirs = append(dirs, dir)
+		return pbft.Config{Application: new(closer)}, errors.New("no signer")
 	}
 
-	MemoryDir = ""
-	require.Nil(t, openInMemory(failing))
-	require.Zero(t, calls)
+	for _, ImportsState = range []bool{false, true} {
+		tried, err := tryInitialData(failing, "data")
+		require.False(t, tried)
+		require.NoError(t, err)
+	}
 
-	MemoryDir = "memory"
-	require.Nil(t, openInMemory(failing))
-	require.Equal(t, 1, calls)
-	require.Nil(t, openInMemory(func(string) (pbft.Config, error) { panic("no such directory") }))
+	require.Len(t, dirs, 1)
+	require.NoDirExists(t, dirs[0])
 }
 
 // The command log init takes over the unused log of a wrong genesis, but never one of the same genesis or a learner's
