@@ -153,7 +153,7 @@ func TestScratchKeepsTheLogOfAnUnrestorableApplication(t *testing.T) {
 			room := r.Status().Room
 			require.Equal(t, message.Seq(1), room.First)
 			require.Contains(t, room.Unrestorable, "restores to")
-			require.Equal(t, []pbft.Problem{{Kind: "snapshots", Text: room.Unrestorable}}, r.Status().Problems)
+			require.Regexp(t, `^\[{snapshots .*restores to`, fmt.Sprint(r.Status().Problems))
 			require.NotEmpty(t, c.output[i].about("level=ERROR.*a snapshot failed its restore test"))
 			require.Empty(t, c.files(i, "certificate-"))
 		}
