@@ -115,3 +115,8 @@ test("a cluster has its name and its newest known epoch", () => {
   const informed = readCluster(genesis, named(vectors.clusters, "known history").epochs);
   assert.deepEqual([cluster.name, cluster.epoch, informed.epoch], ["vectors", 0n, 2n]);
 });
+
+test("the error names the level if the genesis differs in nothing else", () => {
+  assert.throws(() => verify(readCluster(`level = 3\n${genesis}`), proof), { code: "cluster", message: /level = 0$/ });
+  assert.throws(() => verify(readCluster(`sessions = 9\n${genesis}`), proof), { message: /genesis\.toml$/ });
+});

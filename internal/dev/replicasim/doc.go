@@ -37,7 +37,8 @@
 //   - A replica that has just started claims blocks that its log lacks.
 //   - After the faults have ended, the cluster does not answer, the replicas do not reach the same state, or a replica
 //     with a compacted log does not get a whole snapshot again.
-//   - At the end, a correct replica is not ready, or is still ready three seconds after it is cut off.
+//   - At the end, a correct replica is not ready, or is still ready three seconds after it is cut off. Or it
+//     reports a problem with the time that no Byzantine member explains.
 //   - A replica's metrics miscount the operations that it has executed, or lack a view change that its status shows.
 //   - A correct primary is blamed for invalid pieces, or a replica of a settled cluster does not decode its blocks.
 //   - A backup that is saved beside a Byzantine member fails, takes too long, or restores to a false or older state.

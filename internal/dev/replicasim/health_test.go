@@ -20,6 +20,22 @@ func (c *cluster) unready() (lines string) {
 	return lines
 }
 
+// checkProblems checks that no correct replica doubts the agreed time, or the clock of a correct member (spec S6).
+func (c *cluster) checkProblems() {
+	falseClocks := slices.ContainsFunc(c.machines, func(n *node) bool { return n.byzantine })
+	for i, n := range c.nodes {
+		p := n.running()
+		if p == nil || n.byzantine {
+			continue
+		}
+		for _, problem := range p.replica.Status().Problems {
+			if problem.Kind == "time_ahead" || problem.Kind == "clock" && !falseClocks {
+				c.fail("problems", "node %d reports %+v", i, problem)
+			}
+		}
+	}
+}
+
 // isolateEvery is the number of seeds for each one in which a replica is cut off. The outcome hardly depends on the
 // schedule.
 const isolateEvery = 8
@@ -31,6 +47,7 @@ func (c *cluster) checkHealth() {
 		c.fail("readiness", "replicas are not ready:\n%s%s", c.unready(), c.describe())
 		return
 	}
+	c.checkProblems()
 	if c.config.Seed%isolateEvery != 1 {
 		return
 	}
