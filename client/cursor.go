@@ -127,16 +127,30 @@ func (c *Client) LastEvent(ctx context.Context) (Cursor, error) {
 // CheckCursor returns the error with which Watch would begin, or nil. It does not wait for a new event. Like Watch, it
 // needs f+1 correct replicas to succeed, and all but f to tell that it cannot.
 func (c *Client) CheckCursor(ctx context.Context, after Cursor) error {
+	_, err := c.ResolveCursor(ctx, after)
+	return err
+}
+
+// ResolveCursor is like CheckCursor, and also returns the cursor in a form that is safe to store. A cursor without a
+// cluster id gets that id and the current recovery generation, so that it detects a later restore or fix. Any other
+// cursor is returned unchanged.
+func (c *Client) ResolveCursor(ctx context.Context, after Cursor) (Cursor, error) {
 	if err := c.checkCluster(ctx, after); err != nil {
-		return err
+		return Cursor{}, err
 	}
 	x := fetchAfter(after)
 	x.Survey, x.Check = true, true
 	r, err := c.fetch(ctx, x)
 	if err == nil && !after.OrOldest && after.Event < r.Removed {
-		_, err = c.fetch(ctx, fetchAfter(after))
+		r, err = c.fetch(ctx, fetchAfter(after))
 	}
-	return err
+	if err != nil {
+		return Cursor{}, err
+	}
+	if after.Cluster.IsZero() {
+		after.Cluster, after.Generation = c.validator.Cluster(), r.Generation
+	}
+	return after, nil
 }
 
 // surveyEvents asks which events exist in the generation of a cursor.

@@ -221,7 +221,9 @@ func TestWatchWithFewReplicas(t *testing.T) {
 		require.NoError(t, err)
 		require.EqualValues(t, 3, last.Event)
 		require.NoError(t, cl.CheckCursor(ctx, last))
-		require.NoError(t, cl.CheckCursor(ctx, client.Cursor{OrOldest: true}))
+		resolved, err := cl.ResolveCursor(ctx, client.Cursor{OrOldest: true})
+		require.NoError(t, err)
+		require.Equal(t, client.Cursor{Cluster: cl.Cluster(), OrOldest: true}, resolved)
 		ended := make(chan error, 1)
 		go func() {
 			for _, err := range cl.WatchWithin(ctx, last, 10*time.Second) {

@@ -49,6 +49,9 @@ func TestWatchAcrossGenerations(t *testing.T) {
 		for again := range uint64(2) {
 			stored := f.lastEvent()
 			require.Equal(t, again, stored.Generation)
+			resolved, err := f.admin.ResolveCursor(t.Context(), client.Cursor{Event: stored.Event})
+			require.NoError(t, err)
+			require.Equal(t, stored, resolved)
 			connected := f.admin.follow(t, client.Cursor{})
 			numbered := f.admin.follow(t, client.Cursor{Event: 1})
 			f.restartIn(again)
