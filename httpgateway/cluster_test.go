@@ -90,7 +90,7 @@ func TestRealCluster(t *testing.T) {
 	require.Equal(t, first.body, call(operations+"?proof=true", "<a>").body)
 	require.Equal(t, "q", call(queries, "q").Text)
 
-	stream := follow(t, send(events, "")).begins(client.Cursor{})
+	stream := follow(t, send(events, "")).begins(client.Cursor{Cluster: c.Cluster()})
 	var at client.Cursor
 	require.NoError(t, at.UnmarshalText([]byte(stream.event("<a>"))))
 	require.Equal(t, "b", call(operations, "b").Text)

@@ -21,6 +21,9 @@ const (
 	heartbeat = 15 * time.Second
 )
 
+// streamParams are the parameters of a stream. All but the first are added by libraries that replace EventSource.
+var streamParams = []string{"after", "lastEventId", "evs_last_event_id", "evs_buffer_size_limit", "evs_preamble"}
+
 // stream writes server-sent events.
 type stream struct {
 	*exchange
@@ -98,25 +101,34 @@ func (s *stream) run(ctx context.Context) *problem {
 	return nil
 }
 
-// requested returns where the reader wants to begin. The header wins, because an EventSource keeps its first URL.
+// requested returns where the reader wants to begin. An EventSource keeps its first URL, so the header wins over the
+// parameters, and those that a library adds win over after.
 func (s *stream) requested() string {
-	return cmp.Or(s.r.Header.Get("Last-Event-ID"), s.params.Get("after"), "0")
+	resumed := cmp.Or(s.r.Header.Get("Last-Event-ID"), s.params.Get("lastEventId"), s.params.Get("evs_last_event_id"))
+	return cmp.Or(resumed, s.params.Get("after"), "0")
 }
 
 // announce sends the first id, so that a reader that reconnects before its first event misses none.
 //
-// Some implementations of EventSource keep an id only if it comes with data, and would ask for "now" again. They get an
-// event that onmessage does not see, and whose data field has no colon, so that readers of "data:" lines pass over it.
-// Other readers may take any event for the application's. They are told apart by the headers that an EventSource sends.
+// Some implementations of EventSource keep an id only if it comes with data, and would repeat their request. If that
+// could skip events, they get an event that onmessage does not see, and whose data field has no colon, so that readers of
+// "data:" lines pass over it. Other readers may take any event for the application's. They are told apart by the headers
+// that an EventSource sends.
 func (s *stream) announce(after client.Cursor) {
 	event := ""
-	if s.requested() == "now" && acceptsStream(s.r) && s.r.Header.Get("Cache-Control") != "" {
+	if ambiguous(s.requested()) && acceptsStream(s.r) && s.r.Header.Get("Cache-Control") != "" {
 		event = "event: start\ndata\n"
 	}
 	s.send(func() { fmt.Fprintf(s.w, "id: %s\n%s\n", after, event) })
 }
 
-// start returns the cursor after which the stream begins.
+// ambiguous reports whether a start could skip other events later, as now does at any time, and a number after a restore.
+func ambiguous(start string) bool {
+	var c client.Cursor
+	return start == "now" || c.UnmarshalText([]byte(start)) == nil && c.Cluster.IsZero() && c.Event > 0
+}
+
+// start returns the cursor after which the stream begins. It always names the cluster.
 func (s *stream) start(ctx context.Context) (after client.Cursor, _ *problem) {
 	ctx, cancel := context.WithTimeout(ctx, s.g.cfg.Timeout)
 	defer cancel()
@@ -125,7 +137,7 @@ func (s *stream) start(ctx context.Context) (after client.Cursor, _ *problem) {
 	case text == "now":
 		after, err = s.g.cluster.LastEvent(ctx)
 	case after.UnmarshalText([]byte(text)) == nil:
-		err = s.g.cluster.CheckCursor(ctx, after)
+		after, err = s.g.cluster.ResolveCursor(ctx, after)
 	default:
 		return after, badRequest.with("%.100q is not a cursor; use the id of an event, its number, oldest or now", text)
 	}

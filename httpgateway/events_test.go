@@ -3,6 +3,7 @@ package httpgateway
 import (
 	"bufio"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -102,7 +103,7 @@ func TestLastingErrorsStopAnEventSource(t *testing.T) {
 		{client.ErrNoEvents, unsupported, nil},
 	} {
 		simulate(t, Config{}, func(t *testing.T, r *rig) {
-			s := follow(t, r.send(events, "", eventSource).header()).begins(client.Cursor{})
+			s := follow(t, r.send(events, "", eventSource).header()).begins(cursor(0))
 			r.fail(c.err)
 			close(r.events)
 			during := s.ends()
@@ -114,7 +115,7 @@ func TestLastingErrorsStopAnEventSource(t *testing.T) {
 
 func TestSlowReaderLosesItsStream(t *testing.T) {
 	simulate(t, Config{StreamsMax: 1}, func(t *testing.T, r *rig) {
-		follow(t, r.send(events, "").header()).begins(client.Cursor{})
+		follow(t, r.send(events, "").header()).begins(cursor(0))
 		for range 50 {
 			r.events <- "a"
 		}
@@ -124,7 +125,7 @@ func TestSlowReaderLosesItsStream(t *testing.T) {
 		require.Equal(t, busy.Type, follow(t, r.send(events, "", eventSource).header()).ends().Type)
 
 		time.Sleep(patience + time.Second)
-		follow(t, r.send(events, "").header()).begins(client.Cursor{}).event("a")
+		follow(t, r.send(events, "").header()).begins(cursor(0)).event("a")
 	})
 }
 
@@ -137,25 +138,46 @@ func TestAcceptIsAList(t *testing.T) {
 	}
 }
 
-func TestOnlyAnEventSourceThatAsksForNowGetsAStartEvent(t *testing.T) {
+func TestOnlyAnEventSourceThatCouldSkipEventsGetsAStartEvent(t *testing.T) {
 	simulate(t, Config{}, func(t *testing.T, r *rig) {
 		const now, uncached = events + "?after=now", "Cache-Control: no-cache"
-		res := r.send(now, "", eventSource, uncached).header()
-		require.Equal(t, "no", res.Header.Get("X-Accel-Buffering"))
-		s := follow(t, res)
-		for _, want := range []string{"id: " + cursor(99).String(), "event: start", "data", ""} {
-			require.Equal(t, want, s.line(""))
+		for _, route := range []string{now, events + "?after=99"} {
+			res := r.send(route, "", eventSource, uncached).header()
+			require.Equal(t, "no", res.Header.Get("X-Accel-Buffering"))
+			s := follow(t, res)
+			for _, want := range []string{"id: " + cursor(99).String(), "event: start", "data", ""} {
+				require.Equal(t, want, s.line(""))
+			}
 		}
+		follow(t, r.send(events, "", eventSource, uncached).header()).begins(cursor(0))
+		follow(t, r.send(events+"?after="+cursor(5).String(), "", eventSource, uncached).header()).begins(cursor(5))
 		follow(t, r.send(now, "", eventSource).header()).begins(cursor(99))
 		follow(t, r.send(now, "", uncached).header()).begins(cursor(99))
-		follow(t, r.send(now, "", eventSource, uncached, "Last-Event-ID: oldest").header()).begins(client.Cursor{OrOldest: true})
+		oldest := client.Cursor{Cluster: r.id, OrOldest: true}
+		follow(t, r.send(now, "", eventSource, uncached, "Last-Event-ID: oldest").header()).begins(oldest)
+	})
+}
+
+func TestLibrariesResumeWithParameters(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		id := url.QueryEscape(cursor(5).String())
+		for params, want := range map[string]uint64{
+			"lastEventId=" + id: 5,
+			"lastEventId=":      3,
+			"evs_buffer_size_limit=262144&evs_preamble=2056&evs_last_event_id=" + id: 5,
+		} {
+			route := events + "?after=3&" + params
+			follow(t, r.send(route, "").header()).begins(cursor(want))
+			follow(t, r.send(route, "", "Last-Event-ID: "+cursor(7).String()).header()).begins(cursor(7))
+		}
+		r.send(events+"?lastEventId=x", "").fails(badRequest)
 	})
 }
 
 func TestOutageEndsTheStream(t *testing.T) {
 	simulate(t, Config{}, func(t *testing.T, r *rig) {
 		r.cutOff = true
-		s := follow(t, r.send(events, "").header()).begins(client.Cursor{})
+		s := follow(t, r.send(events, "").header()).begins(cursor(0))
 		require.Equal(t, unavailable.Type, s.ends().Type)
 	})
 }

@@ -21,7 +21,8 @@ type exchange struct {
 	r             *http.Request // its context also ends on eviction
 	control       *http.ResponseController
 	place, buffer claim
-	refusing      atomic.Bool // an eviction lets the short response finish
+	refusing      atomic.Bool  // an eviction lets the short response finish
+	resultBytes   atomic.Int64 // the size of the result that is being sent
 
 	caller string // empty if it has no limits of its own
 	params url.Values
@@ -38,15 +39,15 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		cancel()
 		_ = x.control.SetReadDeadline(time.Now())
 		deadline := time.Now()
-		if x.refusing.Load() {
+		// With HTTP/2, a deadline that has passed resets the request, which could then not be refused.
+		if x.refusing.Load() || r.ProtoMajor > 1 && x.resultBytes.Load() == 0 {
 			deadline = deadline.Add(grace)
 		}
 		_ = x.control.SetWriteDeadline(deadline)
 	}
 	if m := multiplexerOf(r); m != nil {
-		m.enter()
-		defer m.leave()
-		x.place.interrupt = m.abort
+		leave := m.enter(x)
+		defer leave()
 	}
 	x.buffer.interrupt = x.place.interrupt
 	if x.unread {
@@ -129,7 +130,7 @@ func (x *exchange) readBody() *problem {
 	body := bytes.NewBuffer(make([]byte, 0, size+1+bytes.MinRead)) // it never grows
 	n, err := body.ReadFrom(io.LimitReader(x.r.Body, limit+1))
 	switch {
-	case errors.Is(err, os.ErrDeadlineExceeded):
+	case errors.Is(err, os.ErrDeadlineExceeded), err != nil && x.r.ProtoMajor > 1 && x.r.Context().Err() != nil:
 		return slowBody
 	case err != nil:
 		return badRequest.with("read the body: %v", err)
@@ -141,15 +142,32 @@ func (x *exchange) readBody() *problem {
 	return nil
 }
 
+// discardBody frees what net/http has buffered of a body over HTTP/2. It may be called during a read.
+func (x *exchange) discardBody() {
+	if x.r.ProtoMajor > 1 {
+		_ = x.r.Body.Close()
+	}
+}
+
 // reply sends a response, or returns its problem.
 func (x *exchange) reply(r response) *problem {
 	if r.Problem != nil {
 		return r.Problem
 	}
+	x.resultBytes.Store(int64(r.size()))
 	x.hold(cap(x.body) + r.size())
 	x.w.Header().Set("Content-Type", "application/json")
 	r.encode(x.w)
 	return nil
+}
+
+// lastOnConnection reports whether a refusal ends the connection. With HTTP/2, other requests may need it.
+func (x *exchange) lastOnConnection(evicted bool) bool {
+	if x.r.ProtoMajor == 1 {
+		return evicted || x.unread
+	}
+	m := multiplexerOf(x.r)
+	return m != nil && m.onlyDisplaced()
 }
 
 func (x *exchange) refuse(p *problem) {
@@ -157,7 +175,9 @@ func (x *exchange) refuse(p *problem) {
 	x.refusing.Store(true)
 	h, line := x.w.Header(), p.line()
 	x.body = nil
-	if !x.hold(0) || x.unread {
+	x.discardBody()
+	evicted := !x.hold(0)
+	if x.lastOnConnection(evicted) {
 		h.Set("Connection", "close")
 	}
 	if p.temporary() {

@@ -32,6 +32,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
+const defaultStreamsMax = 256
+
 // Config describes a gateway. Client and Dir are required.
 type Config struct {
 	// Client must stay open until the gateway is closed. If the application rejects operations (pbft.ClientAdmitter),
@@ -83,7 +85,7 @@ type cluster interface {
 	Read(context.Context, []byte) ([]byte, error)
 	WatchWithin(context.Context, client.Cursor, time.Duration) iter.Seq2[[]client.Event, error]
 	LastEvent(context.Context) (client.Cursor, error)
-	CheckCursor(context.Context, client.Cursor) error
+	ResolveCursor(context.Context, client.Cursor) (client.Cursor, error)
 }
 
 // Gateway is an [http.Handler] for a cluster. It bounds the memory and the duration of requests, for which a wrapper of
@@ -96,6 +98,7 @@ type Gateway struct {
 	counts  counts
 
 	waiting, buffered budget        // connections, and bytes
+	displaced         budget        // the bytes of HTTP/2 requests that those two have evicted, until they end
 	calls, streams    chan struct{} // semaphores
 	connsMax          int           // for Serve
 
@@ -139,12 +142,13 @@ func open(cfg Config, c cluster) (*Gateway, error) {
 	if err != nil {
 		return nil, err
 	}
-	calls, streams, waiting, closing := cmp.Or(cfg.CallsMax, 64), cmp.Or(cfg.StreamsMax, 256), waitingMax, closingMax
+	calls, streams, waiting, closing := cmp.Or(cfg.CallsMax, 64), cmp.Or(cfg.StreamsMax, defaultStreamsMax), waitingMax, closingMax
 	limits.Fit(cfg.Logger, "HTTP", limits.Descriptors().Clients, &calls, &streams, &waiting, &closing)
 	g := &Gateway{
 		cfg: cfg, cluster: c, keys: keys, waiting: budget{limit: waiting}, buffered: budget{limit: bufferedMax},
 		calls: make(chan struct{}, calls), streams: make(chan struct{}, streams), connsMax: calls + streams + waiting + closing,
 	}
+	g.displaced.limit = bufferedMax
 	g.callShares = newShares(cap(g.calls), cfg.CallerPercent)
 	g.streamShares = newShares(cap(g.streams), cfg.CallerPercent)
 	g.running, g.stop = context.WithCancel(context.Background())

@@ -3,18 +3,28 @@ package httpgateway
 import (
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"net"
 	"net/http"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
 const (
-	// requestsMax bounds the concurrent requests of one HTTP/2 connection, including its streams of events.
-	requestsMax = 128
+	// requestsMax bounds the concurrent requests of one HTTP/2 connection. It leaves 128 for calls even if the
+	// connection has all streams of events that the default allows.
+	requestsMax = defaultStreamsMax + 128
+	// windowBytes bounds the unread bytes of a request's body. The budgets bound the requests, so the connection's window
+	// is large enough for all of them, and no request waits for another.
+	windowBytes = 64 << 10
+	// displacedBytes is what a displaced request counts without its result, so that waitingMax of them fill the budget.
+	displacedBytes = bufferedMax / waitingMax
 	// unhandledMax bounds the requests of one connection that have not reached the handler. One more closes it.
 	unhandledMax = 2 * requestsMax
+	// burstMax is the number of such requests beyond which the connection gives way to other goroutines.
+	burstMax = 4
 	// aheadMax bounds the frames that are read during one write, so that no replies pile up for a caller that does not
 	// read.
 	aheadMax = 64
@@ -23,6 +33,7 @@ const (
 	preface          = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 	frameHeaderBytes = 9
 	headersFrame     = 1
+	streamIDMask     = 1<<31 - 1
 )
 
 type connKey struct{}
@@ -35,7 +46,7 @@ func offerHTTP2(server *http.Server, secure *tls.Config) *tls.Config {
 	server.MaxHeaderBytes = headerBytesMax
 	server.HTTP2 = &http.HTTP2Config{
 		MaxConcurrentStreams: requestsMax, MaxReadFrameSize: 16 << 10,
-		MaxReceiveBufferPerConnection: 64 << 10, MaxReceiveBufferPerStream: 64 << 10,
+		MaxReceiveBufferPerConnection: requestsMax * windowBytes, MaxReceiveBufferPerStream: windowBytes,
 		SendPingTimeout: patience, PingTimeout: patience, // a caller cannot answer in the middle of a header
 	}
 	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
@@ -56,6 +67,9 @@ type multiplexer struct {
 
 	skip   int    // the bytes before the next frame
 	header []byte // what has arrived of that frame's header
+
+	newest    atomic.Uint32 // the highest id of a request
+	displaced atomic.Int64  // the evicted requests among handling; an eviction cannot take mu
 
 	mu                  sync.Mutex
 	unhandled, handling int
@@ -95,13 +109,23 @@ func (m *multiplexer) received(b []byte) {
 			m.writing <- struct{}{}
 			<-m.writing
 		}
-		if m.header[3] == headersFrame {
-			m.count(1, 0)
+		id := binary.BigEndian.Uint32(m.header[5:]) & streamIDMask
+		if m.header[3] == headersFrame && id > m.newest.Load() { // trailers have the id of an earlier request
+			m.begin(id)
 		}
 		m.skip = int(m.header[0])<<16 | int(m.header[1])<<8 | int(m.header[2])
 		m.header = m.header[:0]
 	}
 	m.skip -= len(b)
+}
+
+// begin counts a new request. In a burst it lets the handlers run, which take over the connection's places. Otherwise
+// other connections could evict this one with all those requests.
+func (m *multiplexer) begin(id uint32) {
+	m.newest.Store(id)
+	if m.count(1, 0) > burstMax {
+		runtime.Gosched()
+	}
 }
 
 // write has its own deadline, because that of a request cannot interrupt a write to the connection.
@@ -117,12 +141,66 @@ func (m *multiplexer) write(b []byte) (int, error) {
 	return n, err
 }
 
-// enter records that a request has reached the handler, whose exchange has its own claims until leave.
-func (m *multiplexer) enter() { m.count(-1, 1) }
+// enter records that a request has reached the handler. Its exchange has its own claims, which it must release before
+// it calls leave.
+//
+// An eviction displaces that request alone. But net/http cannot end a request while the connection's writes are blocked,
+// so the connection is aborted if the request lasts, or if it is the oldest of too many that are displaced.
+func (m *multiplexer) enter(x *exchange) (leave func()) {
+	var (
+		once    sync.Once // each of the exchange's claims can be evicted
+		overdue *time.Timer
+		remains = claim{interrupt: m.abort}
+	)
+	interrupt := x.place.interrupt
+	x.place.interrupt = func() {
+		once.Do(func() {
+			m.displaced.Add(1)
+			overdue = time.AfterFunc(2*grace, m.abort)
+			x.g.displaced.charge(&remains, displacedBytes+int(x.resultBytes.Load()))
+		})
+		interrupt()
+		x.discardBody()
+	}
+	m.count(-1, 1)
+	return func() {
+		if overdue == nil {
+			m.count(0, -1)
+			return
+		}
+		overdue.Stop()
+		x.g.displaced.charge(&remains, 0)
+		m.leaveDisplaced()
+	}
+}
 
-func (m *multiplexer) leave() { m.count(0, -1) }
+// leaveDisplaced closes the connection if its last request was displaced. A place for the idle connection would displace
+// the next caller, whose connection would do the same, until none is left.
+func (m *multiplexer) leaveDisplaced() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.displaced.Add(-1)
+	m.handling--
+	if m.handling > 0 || m.unhandled > 0 {
+		return
+	}
+	newest := m.newest.Load()
+	time.AfterFunc(linger, func() { // net/http has yet to end the response
+		if m.newest.Load() == newest {
+			m.abort()
+		}
+	})
+}
 
-func (m *multiplexer) count(unhandled, handling int) {
+// onlyDisplaced reports whether all requests of the connection are displaced.
+func (m *multiplexer) onlyDisplaced() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.unhandled == 0 && m.handling == int(m.displaced.Load())
+}
+
+// count changes the numbers of requests, and returns how many have not reached the handler.
+func (m *multiplexer) count(unhandled, handling int) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.unhandled += unhandled
@@ -136,6 +214,7 @@ func (m *multiplexer) count(unhandled, handling int) {
 	default:
 		m.c.g.waiting.charge(&m.c.claim, m.unhandled)
 	}
+	return m.unhandled
 }
 
 // abort ends the connection at once, which is the only certain way to free what one of its requests holds.

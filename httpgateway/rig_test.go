@@ -65,7 +65,10 @@ func (f *fake) Resolve(ctx context.Context, _ *client.UnknownOutcomeError) ([]by
 
 func (f *fake) LastEvent(context.Context) (client.Cursor, error) { return cursor(99), nil }
 
-func (f *fake) CheckCursor(context.Context, client.Cursor) error { return *f.failure.Load() }
+func (f *fake) ResolveCursor(_ context.Context, c client.Cursor) (client.Cursor, error) {
+	c.Cluster = cmp.Or(c.Cluster, f.id)
+	return c, *f.failure.Load()
+}
 
 func (f *fake) WatchWithin(ctx context.Context, at client.Cursor, limit time.Duration) iter.Seq2[[]client.Event, error] {
 	return func(yield func([]client.Event, error) bool) {
@@ -159,7 +162,7 @@ func startFor(t *testing.T, cluster message.Digest, cfg Config, secure *tls.Conf
 	t.Cleanup(func() {
 		r.stop()
 		synctest.Wait()
-		require.Zero(t, g.waiting.used+g.buffered.used, "claims have leaked")
+		require.Zero(t, g.waiting.used+g.buffered.used+g.displaced.used, "claims have leaked")
 		require.Empty(t, g.keys.reserved)
 		require.Empty(t, g.streams)
 		require.Empty(t, g.callShares.byCaller)

@@ -22,7 +22,7 @@ var routes = map[string]struct {
 }{
 	"/v1/operations":   {http.MethodPost, []string{"proof"}, (*exchange).operation},
 	"/v1/queries":      {http.MethodPost, nil, (*exchange).query},
-	"/v1/events":       {http.MethodGet, []string{"after"}, (*exchange).events},
+	"/v1/events":       {http.MethodGet, streamParams, (*exchange).events},
 	"/v1/openapi.json": {http.MethodGet, nil, (*exchange).describe},
 }
 

@@ -18,7 +18,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
@@ -136,7 +135,7 @@ func TestThousandSlowOrOversizedRequests(t *testing.T) {
 		{head + strings.Repeat("A:\n", 300), headerTooLarge},
 	}
 	simulate(t, Config{}, func(t *testing.T, r *rig) {
-		stream := follow(t, r.send(events, "").header()).begins(client.Cursor{})
+		stream := follow(t, r.send(events, "").header()).begins(cursor(0))
 		inFlight := r.send(operations, "slow")
 		refusals := make([]chan string, 1099)
 		for i := range refusals {
