@@ -122,8 +122,9 @@ func (m *multiplexer) received(b []byte) {
 // begin counts a new request. In a burst it lets the handlers run, which take over the connection's places. Otherwise
 // other connections could evict this one with all those requests.
 func (m *multiplexer) begin(id uint32) {
-	m.newest.Store(id)
-	if m.count(1, 0) > burstMax {
+	unhandled := m.count(1, 0)
+	m.newest.Store(id) // after the count, so that leaveDisplaced notices one of the two
+	if unhandled > burstMax {
 		runtime.Gosched()
 	}
 }

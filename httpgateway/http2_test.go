@@ -48,8 +48,8 @@ func frame(kind, flags byte, stream int, payload string) string {
 	return string(binary.BigEndian.AppendUint32([]byte{0, 0, byte(len(payload)), kind, flags}, uint32(stream))) + payload
 }
 
-// sendFrames opens a connection whose window lets no response body pass, and which answers no ping.
-// It reads until stopReading is called.
+// sendFrames opens a connection whose window lets no response body pass, and which answers no ping. It reads until
+// stopReading is called.
 func (r *rig) sendFrames(frames string) (stopReading func()) {
 	c := tls.Client(r.dial(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
 	require.NoError(r.t, c.Handshake())
@@ -87,6 +87,14 @@ func inBackground(send func(string, io.Reader) *http.Response, route string, bod
 	}()
 	synctest.Wait()
 	return res
+}
+
+// outcome waits for the response to an operation that inBackground has sent.
+func outcome(t *testing.T, pending <-chan *http.Response) reply {
+	t.Helper()
+	res := <-pending
+	require.NotNil(t, res, "the request got no response")
+	return conforming(t, operations, res)
 }
 
 func TestHTTP2SharesAConnection(t *testing.T) {
@@ -147,14 +155,14 @@ func TestHTTP2RequestIsDisplacedAlone(t *testing.T) {
 		uploading := inBackground(send, operations, unfinished)
 
 		r.displaceAll()
-		require.Equal(t, busy.Type, conforming(t, operations, <-queued).Type)
-		require.Equal(t, tooSlow.Type, conforming(t, operations, <-uploading).Type)
+		require.Equal(t, busy.Type, outcome(t, queued).Type)
+		require.Equal(t, tooSlow.Type, outcome(t, uploading).Type)
 		_, err := io.Copy(io.Discard, unread.Body)
 		require.Error(t, err)
 
 		time.Sleep(3 * grace)
 		close(r.decided)
-		require.Equal(t, "slow", conforming(t, operations, <-inFlight).Text)
+		require.Equal(t, "slow", outcome(t, inFlight).Text)
 		r.events <- "a"
 		stream.event("a")
 		require.Equal(t, "b", conforming(t, queries, send(queries, strings.NewReader("b"))).Text)
@@ -194,7 +202,7 @@ func TestHTTP2CallerLearnsThatItsConnectionEnds(t *testing.T) {
 		unfinished, _ := io.Pipe()
 		uploading := inBackground(send, operations, unfinished)
 		r.displaceAll()
-		require.Equal(t, tooSlow.Type, conforming(t, operations, <-uploading).Type)
+		require.Equal(t, tooSlow.Type, outcome(t, uploading).Type)
 		synctest.Wait()
 		require.Zero(t, r.g.stats().Connections, "the caller closes it after a GOAWAY")
 	})
