@@ -39,11 +39,11 @@ func pairOf(b *testing.B, insecure bool, handler transport.Handler) (from *Endpo
 
 // flood sends b.N frames with a bounded number in flight, and waits until all have arrived. It also reports the CPU
 // time of both ends per frame, since the wall-clock time says little on few cores.
-func flood(b *testing.B, insecure bool, f transport.Frame) {
+func flood(b *testing.B, connect func(*testing.B, transport.Handler) (*Endpoint, transport.Peer), f transport.Frame) {
 	window := max(4, min(2048, 4<<20/len(f.Data)))
 	var received int
 	half, done := make(chan struct{}, b.N), make(chan struct{}) // one value for each half window received
-	from, to := pairOf(b, insecure, func(transport.Peer, []byte) {
+	from, to := connect(b, func(transport.Peer, []byte) {
 		received++
 		if received%(window/2) == 0 {
 			half <- struct{}{}
@@ -87,12 +87,13 @@ func cpuTime() time.Duration {
 
 func BenchmarkFlood(b *testing.B) {
 	for _, link := range []string{"tls", "plain"} {
+		members := func(b *testing.B, h transport.Handler) (*Endpoint, transport.Peer) { return pairOf(b, link == "plain", h) }
 		for _, size := range []int{200, 128 << 10, 1 << 20} {
 			f := transport.Frame{Class: transport.Bulk, Data: make([]byte, size)}
 			if size < 1000 {
 				f.Class = transport.Control
 			}
-			b.Run(fmt.Sprintf("%s/bytes=%d", link, size), func(b *testing.B) { flood(b, link == "plain", f) })
+			b.Run(fmt.Sprintf("%s/bytes=%d", link, size), func(b *testing.B) { flood(b, members, f) })
 		}
 	}
 }
@@ -111,4 +112,25 @@ func BenchmarkOneByOne(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkFromClient measures frames that a client sends, which count towards the budget for clients if they are long.
+func BenchmarkFromClient(b *testing.B) {
+	for _, size := range []int{200, 64 << 10, 256 << 10} {
+		b.Run(fmt.Sprintf("bytes=%d", size), func(b *testing.B) { flood(b, clientOf, transport.Frame{Data: make([]byte, size)}) })
+	}
+}
+
+// clientOf links a client to a member over loopback; handler is that of the member.
+func clientOf(b *testing.B, handler transport.Handler) (from *Endpoint, to transport.Peer) {
+	keys := transporttest.Keys(2)
+	member, err := New(Config{Key: keys[0], Listener: listen(b), Config: transport.Config{Handler: handler}})
+	require.NoError(b, err)
+	b.Cleanup(func() { _ = member.Close() })
+	members := map[transport.Peer]string{member.self: member.Addr().String()}
+	client, err := New(Config{Key: keys[1], Config: transport.Config{Members: members, Handler: handler}})
+	require.NoError(b, err)
+	b.Cleanup(func() { _ = client.Close() })
+	require.Eventually(b, func() bool { return client.Links()[0].Connected }, 10*time.Second, time.Millisecond)
+	return client, member.self
 }
