@@ -58,3 +58,10 @@ func TestHeapFollowsTheLimit(t *testing.T) {
 		require.Equal(t, c.want, debug.SetMemoryLimit(-1), "%+v", c)
 	}
 }
+
+func TestClientBytesFollowTheLimit(t *testing.T) {
+	require.Equal(t, 16<<20, clientBytes(128<<20))
+	require.Equal(t, 96<<20, clientBytes(768<<20))
+	require.Equal(t, 256<<20, clientBytes(16<<30))
+	require.Equal(t, 256<<20, clientBytes(unlimited))
+}

@@ -18,6 +18,13 @@ var memoryLimit = sync.OnceValue(readMemoryLimit)
 // CacheBytes returns the default size of the database's cache.
 func CacheBytes() int64 { return min(reserve(memoryLimit(), outsideHeap)/2, 64<<20) }
 
+// ClientBytes returns the default budget for the unfinished frames and unsent replies of all clients. It is an eighth
+// of the limit on memory, and at most 256 MiB. Frames that are being handled come on top, so the live heap for long
+// frames and replies can reach three times this figure.
+func ClientBytes() int { return clientBytes(memoryLimit()) }
+
+func clientBytes(limit int64) int { return int(min(limit/8, 256<<20)) }
+
 // LimitHeap sets Go's soft memory limit, so that garbage does not take the process beyond its own limit. It does
 // nothing if there is no such limit, or if GOMEMLIMIT or the program has made a choice.
 func LimitHeap() { limitHeap(memoryLimit()) }
