@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
 )
 
 // ErrConfig is wrapped by every error of a Validate method in package transport and the packages below it.
@@ -67,9 +69,15 @@ type Limits struct {
 	// ClientQueueBytesMax bounds each queue to a client, and so the size of a reply. Default 1 MiB.
 	ClientQueueBytesMax int
 
-	// ClientBacklogBytesMax bounds the queues to all clients together, not counting the first 16 KiB of each client.
-	// Beyond it, the links of the clients that have had a backlog for longest end with ReasonStalled. Default 256 MiB,
-	// or four times ClientQueueBytesMax if that is larger.
+	// ClientBacklogBytesMax is the budget for the unsent and the partly received frames of all clients together. The
+	// first 16 KiB of each client in each direction do not count. Beyond the budget, the links of the clients that have
+	// stalled for longest end with ReasonStalled, so it should be several times ClientFrameBytesMax.
+	//
+	// Frames in Handlers are counted separately, and end no link. While they exceed the budget, package tcp reads no
+	// further frames of more than 16 KiB from clients.
+	//
+	// The default is 256 MiB, or an eighth of the process's limit on memory (on Linux) if that is less. It is at least
+	// four times ClientQueueBytesMax and four times ClientFrameBytesMax.
 	ClientBacklogBytesMax int
 
 	// QueueFramesMax bounds each queue in frames. Default 4096.
@@ -119,7 +127,8 @@ func (l Limits) WithDefaults() Limits {
 	l.ClientFrameBytesMax = cmp.Or(l.ClientFrameBytesMax, min(256<<10, l.FrameBytesMax))
 	l.QueueBytesMax = cmp.Or(l.QueueBytesMax, max(64<<20, l.FrameBytesMax))
 	l.ClientQueueBytesMax = cmp.Or(l.ClientQueueBytesMax, 1<<20)
-	l.ClientBacklogBytesMax = cmp.Or(l.ClientBacklogBytesMax, max(256<<20, 4*min(l.ClientQueueBytesMax, math.MaxInt/4)))
+	longest := min(max(l.ClientQueueBytesMax, l.ClientFrameBytesMax), math.MaxInt/4)
+	l.ClientBacklogBytesMax = cmp.Or(l.ClientBacklogBytesMax, max(limits.ClientBytes(), 4*longest))
 	l.QueueFramesMax = cmp.Or(l.QueueFramesMax, 4096)
 	l.ClientsMax = cmp.Or(l.ClientsMax, 256)
 	return l

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
@@ -30,9 +31,11 @@ func TestLimits(t *testing.T) {
 	d := transport.Limits{}.WithDefaults()
 	require.Equal(t, transport.Limits{
 		FrameBytesMax: 4 << 20, ClientFrameBytesMax: 256 << 10,
-		QueueBytesMax: 64 << 20, ClientQueueBytesMax: 1 << 20, ClientBacklogBytesMax: 256 << 20, QueueFramesMax: 4096, ClientsMax: 256,
+		QueueBytesMax: 64 << 20, ClientQueueBytesMax: 1 << 20, ClientBacklogBytesMax: limits.ClientBytes(), QueueFramesMax: 4096, ClientsMax: 256,
 	}, d)
 	require.Equal(t, d, d.WithDefaults())
+	long := transport.Limits{FrameBytesMax: 128 << 20, ClientFrameBytesMax: 128 << 20}
+	require.Equal(t, 512<<20, long.WithDefaults().ClientBacklogBytesMax, "the longest frames fit into the budget")
 	require.NoError(t, transport.Limits{FrameBytesMax: 1 << 30}.Validate(), "other defaults follow a large frame")
 	require.NoError(t, transport.Limits{FrameBytesMax: 1}.Validate(), "and a small one")
 }

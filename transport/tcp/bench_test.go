@@ -87,7 +87,9 @@ func cpuTime() time.Duration {
 
 func BenchmarkFlood(b *testing.B) {
 	for _, link := range []string{"tls", "plain"} {
-		members := func(b *testing.B, h transport.Handler) (*Endpoint, transport.Peer) { return pairOf(b, link == "plain", h) }
+		members := func(b *testing.B, h transport.Handler) (*Endpoint, transport.Peer) {
+			return pairOf(b, link == "plain", h)
+		}
 		for _, size := range []int{200, 128 << 10, 1 << 20} {
 			f := transport.Frame{Class: transport.Bulk, Data: make([]byte, size)}
 			if size < 1000 {

@@ -3,6 +3,7 @@ package tcp
 import (
 	"encoding/binary"
 	"io"
+	"net"
 
 	"github.com/twothirds-bft/twothirds/transport"
 	"github.com/twothirds-bft/twothirds/transport/internal/links"
@@ -74,6 +75,7 @@ type frameReader struct {
 	r        io.Reader
 	max      int // size of the largest frame accepted
 	allocMax int // allocated when a frame is announced, unless recent ones of its class were larger
+	intake   links.Intake
 	partial  [3]partial
 	consumed uint64
 	header   [headerBytes]byte
@@ -85,13 +87,15 @@ type frameReader struct {
 type partial struct {
 	data      []byte
 	left      int
-	recentMax int // size of the largest frame of this class, reduced by an eighth for each later frame
+	counted   bool // the frame counts towards the budget for clients
+	recentMax int  // size of the largest frame of this class, reduced by an eighth for each later frame
 }
 
 // atRelaxedPing reports whether next has just read a relaxedPing.
 func (f *frameReader) atRelaxedPing() bool { return binary.BigEndian.Uint32(f.header[:]) == bulkBit }
 
 // next reads one slice or ping. It returns the frame that the slice completes, in newly allocated memory, or nil.
+// After a frame, the caller must call intake.Handled.
 func (f *frameReader) next() ([]byte, error) {
 	if _, err := io.ReadFull(f.r, f.header[:]); err != nil {
 		return nil, err
@@ -101,9 +105,9 @@ func (f *frameReader) next() ([]byte, error) {
 	if err := parseClose(header); err != nil {
 		return nil, err
 	}
-	class, left := header>>31, int(header&^bulkBit)
+	class, left := transport.Class(header>>31), int(header&^bulkBit)
 	if header > urgentBit && header < bulkBit {
-		class, left = uint32(links.Urgent), left-urgentBit
+		class, left = links.Urgent, left-urgentBit
 	}
 	p := &f.partial[class]
 	switch {
@@ -112,25 +116,30 @@ func (f *frameReader) next() ([]byte, error) {
 	case p.left == 0 && left > f.max:
 		return nil, transport.ReasonOversize
 	case p.left == 0:
-		p.data, p.left = make([]byte, 0, min(left, max(f.allocMax, 2*p.recentMax))), left
+		p.left, p.counted = left, f.intake.Counts(left)
 	case p.left != left:
 		return nil, transport.ReasonMalformed
 	}
-	if err := f.fill(p, min(left, links.SliceBytes)); err != nil || p.left > 0 {
+	if p.counted {
+		f.intake.Advance(class)
+	}
+	if err := f.fill(class, min(left, links.SliceBytes)); err != nil || p.left > 0 {
 		return nil, err
 	}
 	data := p.data
 	*p = partial{recentMax: max(len(data), p.recentMax-p.recentMax/8)}
+	f.intake.Complete(class)
 	return data, nil
 }
 
 // fill reads n more bytes of a frame.
-func (f *frameReader) fill(p *partial, n int) error {
+func (f *frameReader) fill(class transport.Class, n int) error {
+	p := &f.partial[class]
 	for n > 0 {
 		if len(p.data) == cap(p.data) {
-			grown := make([]byte, len(p.data), min(4*cap(p.data), len(p.data)+p.left))
-			copy(grown, p.data)
-			p.data = grown
+			if err := f.grow(class); err != nil {
+				return err
+			}
 		}
 		chunk := p.data[len(p.data):min(len(p.data)+n, cap(p.data))]
 		if _, err := io.ReadFull(f.r, chunk); err != nil {
@@ -141,5 +150,20 @@ func (f *frameReader) fill(p *partial, n int) error {
 		n -= len(chunk)
 		f.consumed += uint64(len(chunk))
 	}
+	return nil
+}
+
+// grow allocates a frame's first buffer, or replaces a full one.
+func (f *frameReader) grow(class transport.Class) error {
+	p := &f.partial[class]
+	size := max(f.allocMax, 4*cap(p.data))
+	if !p.counted { // otherwise headers alone could exhaust the budget, and so end the links of other clients
+		size = max(size, 2*p.recentMax)
+	}
+	size = min(size, len(p.data)+p.left)
+	if p.counted && !f.intake.Reserve(class, size) {
+		return net.ErrClosed
+	}
+	p.data = append(make([]byte, 0, size), p.data...)
 	return nil
 }

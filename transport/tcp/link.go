@@ -127,6 +127,7 @@ func (l *link) readLoop() error {
 		e.cfg.OnUp(p.Key)
 	}
 	frames := &frameReader{r: l.conn, max: e.table.FrameBytesMax(l.role), allocMax: memberAllocMax}
+	frames.intake = links.NewIntake(l.queue, l.done)
 	if l.role == transport.Client {
 		frames.allocMax = clientAllocMax
 	}
@@ -140,6 +141,7 @@ func (l *link) readLoop() error {
 		if data != nil {
 			p.Meter.FramesIn.Add(1)
 			e.cfg.Handler(p.Key, data)
+			frames.intake.Handled()
 		} else if frames.atRelaxedPing() {
 			l.onRelaxedPing()
 		}

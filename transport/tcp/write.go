@@ -97,13 +97,17 @@ func (l *link) drain() error {
 
 // write writes what tryWrite has left, or else one batch. It waits for the network.
 func (l *link) write() error {
-	b := batches.Get().(*batch)
-	defer batches.Put(b)
+	// A slow client must hold only its unsent records, which the budget counts, and not the larger buffers of a batch.
+	if l.role == transport.Client && l.tryWrite() {
+		return nil
+	}
 	l.out.mu.Lock()
 	defer l.out.mu.Unlock()
 	records := l.out.unsent
 	l.out.unsent = nil
 	if records == nil && l.out.err == nil {
+		b := batches.Get().(*batch)
+		defer batches.Put(b)
 		records = l.encode(b)
 	}
 	if l.out.err != nil {

@@ -49,9 +49,9 @@ type Queue struct {
 	ready    Signal // nil after OnReady
 	onReady  func(frameBytes int)
 
-	shared  *backlog // nil unless the queue leads to a client
-	backlog int      // the queue's part of shared.bytes
-	since   uint64   // shared.begun when that part last became positive
+	shared             *backlog // nil unless the queue leads to a client
+	writing            int      // bytes of the last Take, which the owner holds until it calls Take or Release again
+	unsent, unfinished holding  // the link's parts of shared.bytes
 }
 
 const (
@@ -92,7 +92,7 @@ func (q *Queue) Put(f transport.Frame) Verdict {
 		return Closed
 	}
 	verdict := q.fifos[at].enqueue(f, q.limit)
-	q.account()
+	q.account(false)
 	wake := q.unowned && verdict == Queued
 	if wake {
 		q.unowned = false
@@ -117,7 +117,11 @@ func (q *Queue) Take(batch []Slice) []Slice {
 	taken := len(batch)
 	batch = q.fifos[transport.Control].takeSlices(transport.Control, batch)
 	batch = q.takeBulk(batch)
-	q.account()
+	q.writing = 0
+	for _, s := range batch[taken:] {
+		q.writing += s.To - s.From
+	}
+	q.account(true)
 	q.unowned = len(batch) == taken && q.onReady == nil
 	return batch
 }
@@ -145,6 +149,8 @@ func (q *Queue) takeBulk(batch []Slice) []Slice {
 func (q *Queue) Release() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.writing = 0
+	q.account(false)
 	q.unowned = q.fifos[0].len()+q.fifos[1].len()+q.fifos[2].len()+q.fifos[3].len() == 0
 	return q.unowned
 }
@@ -183,7 +189,8 @@ func (q *Queue) Queued() (bytes, frames int) {
 	return bytes, frames
 }
 
-// Close discards the queued frames and returns their number. Later Puts return Closed.
+// Close discards the queued frames and returns their number. Later Puts return Closed, and the link no longer counts
+// towards the backlog.
 func (q *Queue) Close() (frames int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -192,6 +199,9 @@ func (q *Queue) Close() (frames int) {
 	}
 	q.fifos = [4]fifo{}
 	q.closed = true
-	q.account()
+	if q.shared != nil {
+		q.shared.bytes.Add(-int64(q.unsent.bytes + q.unfinished.bytes))
+	}
+	q.writing, q.unsent, q.unfinished = 0, holding{}, holding{}
 	return frames
 }

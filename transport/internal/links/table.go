@@ -82,10 +82,14 @@ type Table[P Entry] struct {
 // NewTable returns an empty table. The defaults of cfg.Limits must have been applied. The table ignores cfg.Members:
 // pass them to SetMembersLocked. dialOnly is true for an endpoint that accepts no connections.
 func NewTable[P Entry](self transport.Peer, cfg transport.Config, dialOnly bool, newPeer func() P) *Table[P] {
-	return &Table[P]{
+	t := &Table[P]{
 		Peers: make(map[transport.Peer]P), Changed: NewSignal(),
 		self: self, cfg: cfg, dialOnly: dialOnly, newPeer: newPeer,
 	}
+	t.backlog = backlog{
+		limit: int64(cfg.Limits.ClientBacklogBytesMax), shed: t.shed, handled: NewSignal(), front: make(chan struct{}, 1),
+	}
+	return t
 }
 
 // Compare orders keys by their bytes.
@@ -132,12 +136,11 @@ func (t *Table[P]) Send(to transport.Peer, f transport.Frame) bool {
 	case queue != nil:
 		switch queue.Put(f) {
 		case Queued:
-			if queue.shared != nil && t.backlog.bytes.Load() > int64(t.cfg.Limits.ClientBacklogBytesMax) {
-				t.shed()
-			}
+			t.makeRoom(queue)
 			return true
 		case Superseded:
 			p.Meter.Superseded.Add(1)
+			t.makeRoom(queue)
 			return true
 		case Full:
 			reason = transport.ReasonQueueFull
@@ -146,6 +149,15 @@ func (t *Table[P]) Send(to transport.Peer, f transport.Frame) bool {
 	p.Meter.Dropped.Add(1)
 	t.Refused.Add(reason, 1)
 	return false
+}
+
+// makeRoom ends links if a frame for a client has made the backlog too large. Send must not block, so makeRoom does not
+// wait for another goroutine that is doing so.
+func (t *Table[P]) makeRoom(q *Queue) {
+	if q.shared != nil && t.backlog.exceeded() && t.backlog.shedding.TryLock() {
+		defer t.backlog.shedding.Unlock()
+		t.shed()
+	}
 }
 
 // Links implements transport.Endpoint.Links.

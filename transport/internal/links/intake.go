@@ -1,0 +1,107 @@
+package links
+
+import "github.com/twothirds-bft/twothirds/transport"
+
+// Intake counts the long frames that arrive on one link towards the budget for clients (spec D2). Only the goroutine
+// that reads the link may use it. The zero value counts nothing.
+//
+// For a frame that Counts, the reader calls Advance before each slice and Reserve before each allocation. For every
+// frame, it calls Complete before the Handler and Handled after it. Those two take no lock unless a frame is counted.
+type Intake struct {
+	queue    *Queue // nil unless the link leads to a client
+	done     <-chan struct{}
+	frames   [Urgent + 1]holding // by class
+	handling int                 // the link's part of backlog.handling
+}
+
+// NewIntake returns the Intake of the link that has this send queue. done must be closed when the link ends.
+func NewIntake(q *Queue, done <-chan struct{}) Intake {
+	if q.shared == nil {
+		return Intake{}
+	}
+	return Intake{queue: q, done: done}
+}
+
+// Counts reports whether a frame of this size counts. A link has at most one unfinished frame that does not, because
+// such a frame is a single slice.
+func (in *Intake) Counts(frameBytes int) bool { return in.queue != nil && frameBytes > backlogFree }
+
+// Advance records that the next slice of a frame begins. Nothing less is progress, or a client could keep its memory by
+// sending pings, short frames or single bytes.
+func (in *Intake) Advance(class transport.Class) {
+	in.frames[class].since = in.queue.shared.clock.Add(1)
+	in.publish()
+}
+
+// Reserve records that a frame's buffer is about to have size bytes. It waits while the Handlers of all clients hold
+// more than the budget, and may end links to make room. It returns false if this link has ended.
+func (in *Intake) Reserve(class transport.Class, size int) bool {
+	b := in.queue.shared
+	// A new frame lines up behind the waiting ones. One that has begun overtakes them, so that few are unfinished at once.
+	if in.frames[class].bytes == 0 || b.handling.Load() > b.limit {
+		b.awaitHandlers(in.done)
+	}
+	in.frames[class].bytes = size
+	in.publish()
+	select {
+	case <-in.done:
+		return false
+	default:
+		return true
+	}
+}
+
+// awaitHandlers waits until the Handlers hold no more than the limit, or done is closed. Callers pass in order.
+func (b *backlog) awaitHandlers(done <-chan struct{}) {
+	select {
+	case b.front <- struct{}{}:
+		defer func() { <-b.front }()
+	case <-done:
+		return
+	}
+	for b.handling.Load() > b.limit {
+		select {
+		case <-b.handled:
+		case <-done:
+			return
+		}
+	}
+}
+
+// Complete records that a frame goes to the Handler. Until Handled, the link's other unfinished frames count as the
+// Handler's too, because the client cannot finish them and ending the link would not free them.
+func (in *Intake) Complete(class transport.Class) {
+	in.handling = in.total().bytes
+	if in.handling == 0 {
+		return
+	}
+	in.frames[class] = holding{}
+	in.queue.shared.handling.Add(int64(in.handling))
+	in.queue.setUnfinished(holding{})
+}
+
+// Handled records that the Handler has returned.
+func (in *Intake) Handled() {
+	if in.handling == 0 {
+		return
+	}
+	in.publish()
+	in.queue.shared.handling.Add(-int64(in.handling))
+	in.queue.shared.handled.Raise()
+	in.handling = 0
+}
+
+func (in *Intake) total() holding { return in.frames[0].plus(in.frames[1]).plus(in.frames[2]) }
+
+// publish updates the backlog, and makes room if it is too large. Unlike Send it waits for another goroutine that is
+// making room, so that readers cannot allocate faster than links are ended.
+func (in *Intake) publish() {
+	h := in.total()
+	h.bytes = max(h.bytes-backlogFree, 0)
+	in.queue.setUnfinished(h)
+	if b := in.queue.shared; b.exceeded() {
+		b.shedding.Lock()
+		defer b.shedding.Unlock()
+		b.shed()
+	}
+}
