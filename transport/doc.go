@@ -34,7 +34,9 @@
 // of bulk data. Neither class starves the other, because the writer takes up to 64 KiB of each in turn.
 //
 // A slow Handler applies backpressure, through the network's flow control, only to the peer whose frame it is
-// processing. For each peer, at most one call of Handler or OnUp runs at a time, even across reconnects.
+// processing. The exception is that the long frames of all clients wait while the Handlers for clients together hold more
+// than [Limits.ClientBacklogBytesMax]. For each peer, at most one call of Handler or OnUp runs at a time, even across
+// reconnects.
 //
 // # Limitations
 //

@@ -62,9 +62,9 @@ type Frame struct {
 
 // Handler processes a frame that a peer sent. It is called by one goroutine at a time for each peer, in the order of
 // sending (see Frame for the exceptions), also across reconnects. It may block: that delays only this peer, whose
-// further frames wait in its own bounded queue. The argument from is the authenticated key of the sender. The Handler
-// owns data, and may keep or modify it. A Handler may call Send and Links, but not Close, which waits for it. A panic
-// in a Handler is not recovered.
+// further frames wait in its own bounded queue (but see Limits.ClientBacklogBytesMax). The argument from is the
+// authenticated key of the sender. The Handler owns data, and may keep or modify it. A Handler may call Send and Links,
+// but not Close, which waits for it. A panic in a Handler is not recovered.
 type Handler func(from Peer, data []byte)
 
 // Introducer conducts an introduction: a short exchange on a connection that is refused with ReasonNotAdmitted or

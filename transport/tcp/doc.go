@@ -33,10 +33,13 @@
 //
 // Anyone who can reach the port can cause handshakes. Unauthenticated connections are bounded in number and in time. At
 // the bound, a new connection replaces the oldest one from the address that has the most, so holding connections open
-// achieves nothing. An admitted key costs a link, its queues and three frames, all of which are bounded (see
-// transport.Limits). Unknown clients that the engine has served can use up Limits.ClientsMax. If that matters, make
-// Config.Admit accept only known clients. The worst that a member can do to a link is to end it. The member is then
-// dialled again at intervals of up to Config.BackoffMax.
+// achieves nothing. The dialler may send 8 KiB during the TLS handshake. An admitted key costs a link, its queues and
+// three frames, all of which are bounded (see transport.Limits). Unknown clients that the engine has served can use up
+// Limits.ClientsMax. If that matters, make Config.Admit accept only known clients. The worst that a member can do to a
+// link is to end it. The member is then dialled again at intervals of up to Config.BackoffMax.
+//
+// The unfinished frames and unsent replies of all clients share one budget, Limits.ClientBacklogBytesMax. When it is
+// exhausted, the links that have gone longest without moving a slice of what they hold are ended.
 //
 // # Many clients
 //

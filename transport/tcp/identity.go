@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/big"
 	"net"
 	"slices"
@@ -124,9 +125,11 @@ func (id *identity) accept(s *socket, beforeWork func(protocols []string) (signF
 			}), err
 		},
 	})
+	s.allowance = handshakeBytesMax
 	if err := conn.Handshake(); err != nil {
 		return nil, transport.Peer{}, cmp.Or(signErr, err)
 	}
+	s.allowance = math.MaxInt64 // an introduction has its own limits
 	peer, err := peerOf(conn.ConnectionState())
 	return conn, peer, err
 }

@@ -126,7 +126,7 @@ func (l *link) readLoop() error {
 	if e.cfg.OnUp != nil {
 		e.cfg.OnUp(p.Key)
 	}
-	frames := &frameReader{r: l.conn, max: e.table.FrameBytesMax(l.role), allocMax: memberAllocMax}
+	frames := &frameReader{r: l, max: e.table.FrameBytesMax(l.role), allocMax: memberAllocMax}
 	frames.intake = links.NewIntake(l.queue, l.done)
 	if l.role == transport.Client {
 		frames.allocMax = clientAllocMax
@@ -147,6 +147,12 @@ func (l *link) readLoop() error {
 		}
 	}
 	return nil
+}
+
+// Read reads the bytes that the peer has sent within TLS.
+func (l *link) Read(b []byte) (int, error) {
+	l.socket.allowance = silentBytesMax
+	return l.conn.Read(b)
 }
 
 // linkError adds a Reason to the error of a read or write; timeout is the Reason for a missed deadline.

@@ -5,6 +5,7 @@ package tcp
 import (
 	"errors"
 	"net"
+	"sync"
 )
 
 // rawIO is not available on this system. Every write is left to a goroutine that may wait, and each socket keeps a read
@@ -15,4 +16,4 @@ func (*rawIO) init(net.Conn) bool { return false }
 
 func (*rawIO) write([]byte) int { return 0 }
 
-func (*rawIO) read() (*readBuffer, int, error) { return nil, 0, errors.ErrUnsupported }
+func (*rawIO) read(*sync.Pool) (*readBuffer, int, error) { return nil, 0, errors.ErrUnsupported }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"syscall"
 )
 
@@ -21,6 +22,7 @@ type rawIO struct {
 	written   int
 
 	readFunc func(fd uintptr) (done bool)
+	buffers  *sync.Pool
 	buf      *readBuffer
 	got      int
 	err      error
@@ -48,8 +50,9 @@ func (r *rawIO) write(data []byte) int {
 	return max(r.written, 0)
 }
 
-// read waits for bytes, and returns them in a buffer from readBuffers. It may be called only if init has returned true.
-func (r *rawIO) read() (*readBuffer, int, error) {
+// read waits for bytes, and returns them in a buffer from the pool. It may be called only if init has returned true.
+func (r *rawIO) read(buffers *sync.Pool) (*readBuffer, int, error) {
+	r.buffers = buffers
 	if err := r.conn.Read(r.readFunc); err != nil {
 		return nil, 0, err
 	}
@@ -65,14 +68,14 @@ func (r *rawIO) read() (*readBuffer, int, error) {
 }
 
 func (r *rawIO) tryRead(fd uintptr) (done bool) {
-	buf := readBuffers.Get().(*readBuffer)
+	buf := r.buffers.Get().(*readBuffer)
 	for r.err = syscall.EINTR; errors.Is(r.err, syscall.EINTR); {
-		r.got, r.err = syscall.Read(int(fd), buf[:])
+		r.got, r.err = syscall.Read(int(fd), *buf)
 	}
 	if r.got > 0 {
 		r.buf = buf
 	} else {
-		readBuffers.Put(buf)
+		r.buffers.Put(buf)
 	}
 	return !errors.Is(r.err, syscall.EAGAIN)
 }

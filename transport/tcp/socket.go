@@ -3,6 +3,7 @@ package tcp
 import (
 	"crypto/tls"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"net"
 	"sync"
@@ -28,15 +29,18 @@ type socket struct {
 	introducing  bool           // Write gives up the permit too, because the peer can make it wait
 	records      *recordScanner // nil if insecure
 	own          []byte         // the read buffer; nil if raw borrows one for each read
-	borrowed     *readBuffer    // from readBuffers, until unread is empty
+	buffers      *sync.Pool     // of *readBuffer, for raw
+	borrowed     *readBuffer    // from buffers, until unread is empty
 	unread       []byte         // a part of own or borrowed
 	readDeadline deadline
+	allowance    int64 // how many more bytes TLS may read; see handshakeBytesMax
 
 	// Used by the goroutine that writes.
 	writeDeadline deadline
 
-	mu     sync.Mutex // TLS answers key updates from the reading goroutine
-	sealed []byte     // records that seal has not returned yet
+	mu      sync.Mutex // TLS answers key updates from the reading goroutine
+	sealing bool       // seal is running
+	sealed  []byte     // records that seal has not returned yet
 }
 
 // Sizes of TLS records, in bytes of plaintext. crypto/tls keeps a buffer of up to twice the largest record that it has
@@ -49,11 +53,33 @@ const (
 // smallReadBytes is the size of a socket's own read buffer during the handshake, and on a link with a client.
 const smallReadBytes = 2 << 10
 
-type readBuffer [64 << 10]byte
+// Sizes of the buffers for one read on a link. The reader keeps its buffer while the Handler runs, so that of a link to
+// a client is smaller.
+const (
+	readBytes       = 64 << 10
+	clientReadBytes = 16 << 10
+)
 
-var readBuffers = sync.Pool{New: func() any { return new(readBuffer) }}
+type readBuffer []byte
 
-func newSocket(raw net.Conn) *socket { return &socket{Conn: raw, own: make([]byte, smallReadBytes)} }
+var (
+	readBuffers       = sync.Pool{New: func() any { return new(make(readBuffer, readBytes)) }}
+	clientReadBuffers = sync.Pool{New: func() any { return new(make(readBuffer, clientReadBytes)) }}
+)
+
+// crypto/tls buffers whole handshake messages of up to 256 KiB, and keeps that buffer and the peer's certificate until
+// the connection ends. So it may read only handshakeBytesMax during an accepted handshake, which needs less than 3 KiB,
+// and afterwards only silentBytesMax without returning data, which is enough for the longest record.
+const (
+	handshakeBytesMax = 8 << 10
+	silentBytesMax    = 18 << 10
+)
+
+var errLongHandshake = errors.New("tcp: the peer's TLS handshake messages are too long")
+
+func newSocket(raw net.Conn) *socket {
+	return &socket{Conn: raw, own: make([]byte, smallReadBytes), buffers: &readBuffers, allowance: math.MaxInt64}
+}
 
 // socketOf returns the socket under a connection that an identity has authenticated.
 func socketOf(conn net.Conn) *socket {
@@ -70,10 +96,13 @@ func (s *socket) establish(hasClient bool, cfg *Config) {
 	if hasClient {
 		s.recordBytes = clientRecordBytes
 	}
+	if hasClient && cfg.Listener != nil {
+		s.buffers = &clientReadBuffers
+	}
 	if s.raw.init(s.Conn) {
 		s.own, s.unread = nil, append([]byte(nil), s.unread...)
 	} else if !hasClient {
-		s.own = new(readBuffer)[:]
+		s.own = make([]byte, readBytes)
 	}
 	s.readDeadline.timeout, s.writeDeadline.timeout = cfg.IdleTimeout, cfg.WriteTimeout
 	s.bytesMax = cfg.KeyBytesMax - rand.N(cfg.KeyBytesMax/4+1)
@@ -87,6 +116,9 @@ func (s *socket) keysExhausted() bool { return max(s.in.Load(), s.out.Load()) > 
 // Read returns bytes of one TLS record only. If crypto/tls were given the beginning of the next one too, its buffer
 // would grow to twice the size.
 func (s *socket) Read(b []byte) (int, error) {
+	if s.allowance <= 0 {
+		return 0, errLongHandshake
+	}
 	if len(s.unread) == 0 {
 		err := s.fill()
 		if len(s.unread) == 0 {
@@ -96,10 +128,11 @@ func (s *socket) Read(b []byte) (int, error) {
 	n := min(len(b), len(s.unread))
 	if s.records != nil {
 		n = s.records.advance(s.unread[:n])
+		s.allowance -= int64(n)
 	}
 	copy(b, s.unread[:n])
 	if s.unread = s.unread[n:]; len(s.unread) == 0 && s.borrowed != nil {
-		readBuffers.Put(s.borrowed)
+		s.buffers.Put(s.borrowed)
 		s.unread, s.borrowed = nil, nil
 	}
 	return n, nil
@@ -120,8 +153,8 @@ func (s *socket) fill() (err error) {
 	if s.own != nil {
 		n, err = s.Conn.Read(s.own)
 		s.unread = s.own[:n]
-	} else if s.borrowed, n, err = s.raw.read(); err == nil {
-		s.unread = s.borrowed[:n]
+	} else if s.borrowed, n, err = s.raw.read(s.buffers); err == nil {
+		s.unread = (*s.borrowed)[:n]
 	}
 	s.in.Add(int64(n))
 	return err
@@ -153,8 +186,11 @@ func (r *recordScanner) advance(data []byte) (n int) {
 	return n + body
 }
 
-// sealedBytesMax is far above the size of a batch. Only a peer that floods this end with key updates reaches it.
-const sealedBytesMax = 8 * links.SliceBytes
+// Only a peer that floods this end with key updates reaches these limits.
+const (
+	sealedBytesMax  = 8 * links.SliceBytes // while seal runs; far above the size of a batch
+	answersBytesMax = 2 << 10              // between two calls of seal; an answer has 27 bytes
+)
 
 var errKeyUpdates = errors.New("tcp: the peer asks for too many key updates")
 
@@ -169,7 +205,7 @@ func (s *socket) Write(b []byte) (int, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.sealed)+len(b) > sealedBytesMax {
+	if size := len(s.sealed) + len(b); size > sealedBytesMax || size > answersBytesMax && !s.sealing {
 		return 0, errKeyUpdates
 	}
 	s.out.Add(int64(len(b)))
@@ -181,7 +217,7 @@ func (s *socket) Write(b []byte) (int, error) {
 // send the records before those of a later call.
 func (s *socket) seal(conn net.Conn, buf []byte, pieces ...[]byte) (_ []byte, err error) {
 	s.mu.Lock()
-	s.sealed = append(buf, s.sealed...)
+	s.sealed, s.sealing = append(buf, s.sealed...), true
 	s.mu.Unlock()
 	for _, piece := range pieces {
 		for len(piece) > 0 && err == nil {
@@ -192,7 +228,7 @@ func (s *socket) seal(conn net.Conn, buf []byte, pieces ...[]byte) (_ []byte, er
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	buf, s.sealed = s.sealed, nil
+	buf, s.sealed, s.sealing = s.sealed, nil, false
 	return buf, err
 }
 

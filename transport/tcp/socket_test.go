@@ -2,8 +2,12 @@ package tcp
 
 import (
 	"bytes"
+	"crypto/x509"
 	"encoding/binary"
+	"io"
+	"math/big"
 	"net"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -91,6 +95,43 @@ func TestRecordScanner(t *testing.T) {
 	})
 }
 
+// crypto/tls would keep a long certificate for as long as the link lasts (spec D1).
+func TestLongCertificateIsRefused(t *testing.T) {
+	s := newFixture(t, nil)
+	id, err := newIdentity(attacker, false)
+	require.NoError(t, err)
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: slices.Repeat([]string{"example.com"}, 2000)}
+	long, err := x509.CreateCertificate(nil, template, template, attacker.Public(), attacker)
+	require.NoError(t, err)
+	id.config.Certificates[0].Certificate[0] = long
+
+	_, _ = id.dial(t.Context(), s.connect(), s.victim.self, allowProof) // the dialler's part may end before the refusal
+
+	s.requireRefused(transport.ReasonHandshake, 1)
+}
+
+// greedyTLS reads without ever returning data, as crypto/tls does while it collects a handshake message.
+type greedyTLS struct{ *socket }
+
+func (g greedyTLS) Read([]byte) (int, error) {
+	_, err := io.Copy(io.Discard, struct{ io.Reader }{g.socket})
+	return 0, err
+}
+
+// After the handshake, a peer cannot make TLS collect much more than one record (spec D1).
+func TestLongMessageAfterTheHandshake(t *testing.T) {
+	record := append([]byte{23, 3, 3, 4, 0}, make([]byte, 1<<10)...)
+	near, far := net.Pipe()
+	require.NoError(t, far.Close())
+	s := newSocket(near)
+	s.records, s.unread = new(recordScanner), bytes.Repeat(record, 64)
+	l := &link{socket: s, conn: greedyTLS{s}}
+
+	_, err := l.Read(make([]byte, headerBytes))
+
+	require.ErrorIs(t, err, errLongHandshake)
+}
+
 // Records that TLS writes on its own, such as answers to key updates, precede the next batch, and are bounded (spec
 // D1).
 func TestRecordsOfTheReader(t *testing.T) {
@@ -102,7 +143,7 @@ func TestRecordsOfTheReader(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "answer, batch", string(records))
 
-	_, err = s.Write(make([]byte, sealedBytesMax))
+	_, err = s.Write(make([]byte, answersBytesMax))
 	require.NoError(t, err)
 	_, err = s.Write([]byte{0})
 	require.ErrorIs(t, err, errKeyUpdates)

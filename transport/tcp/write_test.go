@@ -183,6 +183,32 @@ func TestBusyLinkIsRelaxed(t *testing.T) {
 	})
 }
 
+// A blocked Handler keeps the buffer of the last read, so that of a link to a client is small (spec D1).
+func TestReadBufferFollowsTheRole(t *testing.T) {
+	for role, want := range map[transport.Role]int{transport.Client: clientReadBytes, transport.Member: readBytes} {
+		l, far := newUnserved(t).link(role)
+		_, err := far.Write([]byte("ab"))
+		require.NoError(t, err)
+
+		_, err = l.Read(make([]byte, 1))
+
+		require.NoError(t, err)
+		require.Len(t, *l.socket.borrowed, want)
+	}
+}
+
+// A write that waits for a slow client holds its records only, and no batch (spec D2).
+func TestSlowClientHoldsNoBatch(t *testing.T) {
+	const clients = 40
+	withBudget(t, func(t *testing.T, b *budgeted) {
+		before := heapAndStacks()
+		for range clients {
+			b.client().reply(links.SliceBytes).reply(1).read(headerBytes + links.SliceBytes)
+		}
+		require.Less(t, heapAndStacks()-before, int64(clients*links.SliceBytes))
+	})
+}
+
 // A frame that cannot be encrypted ends the link, even if nothing else is left to write.
 func TestFailedEncryptionEndsTheLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -190,8 +216,7 @@ func TestFailedEncryptionEndsTheLink(t *testing.T) {
 		l, _ := e.link(transport.Client)
 		raw := &l.socket.raw
 		raw.writeFunc = func(uintptr) { raw.written = len(raw.data) }
-		_, err := l.socket.Write(make([]byte, sealedBytesMax)) // as answers to key updates would
-		require.NoError(t, err)
+		l.socket.sealed = make([]byte, sealedBytesMax) // as answers to key updates would
 		e.direct(l, burstGap, 1)
 		e.turns()
 		e.running.Wait()
