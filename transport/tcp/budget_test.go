@@ -220,7 +220,7 @@ func TestCheapActivityIsNoProgress(t *testing.T) {
 					c.act(p)
 				}
 
-				for b.Refused()[transport.ReasonStalled] == 0 {
+				for i := 0; i < 4 && b.Refused()[transport.ReasonStalled] == 0; i++ {
 					b.client().write(half)
 				}
 
