@@ -40,7 +40,7 @@ func TestFloodWhileTheDiskStalls(t *testing.T) {
 					}
 				})
 
-				c.requirePeak(90, "Connections", "Inbox", "Outputs")
+				c.requirePeak(90, "Frames", "Inbox", "Outputs")
 			})
 		})
 	}

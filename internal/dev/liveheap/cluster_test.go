@@ -107,7 +107,8 @@ func (c *cluster) startReplica(id message.ReplicaID, key *crypto.PrivateKey) {
 		Genesis: c.genesis, Self: id, Key: key, Bootstrap: true, AllowFewer: true, Program: "test", Logger: slog.New(slog.DiscardHandler),
 		Log: gatedLog{log, atVictim(id, &c.disk)}, Application: c.application(id), PoolBytes: c.bytes("P"),
 		Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
-			cfg := transport.Config{Members: c.addresses, Handler: h, OnUp: up, Limits: transport.Limits{ClientsMax: c.genesis.Sessions}}
+			limits := transport.Limits{ClientsMax: c.genesis.Sessions, ClientBacklogBytesMax: c.bytes("Q")}
+			cfg := transport.Config{Members: c.addresses, Handler: h, OnUp: up, Limits: limits}
 			if c.faulty[id] == nil {
 				return c.network.Join(key.Public(), cfg)
 			}
