@@ -291,6 +291,36 @@ func TestBlockedHandlersDelayLongFrames(t *testing.T) {
 	})
 }
 
+// Frames that have waited for the Handlers resume in turns, so they do not exhaust the budget together. A client that
+// stalls in its turn delays the next one by a second.
+func TestWaitingFramesResumeInTurns(t *testing.T) {
+	withBudget(t, func(t *testing.T, b *budgeted) {
+		const fit = testBudget/longBytes + 1
+		b.block()
+		for range fit {
+			b.client().write(whole)
+		}
+		b.client().write(half)
+		var clients []*remote
+		for range 20 {
+			clients = append(clients, b.client().write(half))
+		}
+
+		b.unblock()
+		b.requireEnded(0)
+		time.Sleep(time.Second)
+		synctest.Wait()
+		b.requireEnded(0)
+		for i, p := range clients {
+			l, _ := b.Link(p.key)
+			require.EqualValues(t, len(half), l.BytesIn, "client %d has its turn", i)
+			p.write(long[2:]...)
+		}
+
+		require.EqualValues(t, fit+len(clients), b.handled.Load())
+	})
+}
+
 // Frames that began before the Handlers were blocked cannot grow beyond the bound either.
 func TestBlockedHandlersDelayBegunFrames(t *testing.T) {
 	withBudget(t, func(t *testing.T, b *budgeted) {
@@ -313,7 +343,6 @@ func TestBlockedHandlersDelayBegunFrames(t *testing.T) {
 func TestUnfinishedFramesBehindAHandler(t *testing.T) {
 	withBudget(t, func(t *testing.T, b *budgeted) {
 		b.block()
-		first := b.client().write(half, short)
 		for range 8 {
 			b.client().write(half, short)
 		}
@@ -322,7 +351,7 @@ func TestUnfinishedFramesBehindAHandler(t *testing.T) {
 
 		b.unblock()
 
-		require.False(t, first.linked())
+		require.NotZero(t, b.Refused()[transport.ReasonStalled], "the frames count towards the budget again")
 	})
 }
 

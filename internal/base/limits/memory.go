@@ -20,7 +20,7 @@ func CacheBytes() int64 { return min(reserve(memoryLimit(), outsideHeap)/2, 64<<
 
 // ClientBytes returns the default budget for the unfinished frames and unsent replies of all clients. It is an eighth
 // of the limit on memory, and at most 256 MiB. Frames that are being handled come on top, so long frames and
-// replies together can reach three times this figure, besides the messages that are decoded from them.
+// replies together can reach about three times this figure, besides the messages that are decoded from them.
 func ClientBytes() int { return clientBytes(memoryLimit()) }
 
 func clientBytes(limit int64) int { return int(min(limit/8, 256<<20)) }

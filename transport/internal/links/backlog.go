@@ -20,11 +20,7 @@ type backlog struct {
 	clock    atomic.Uint64 // a logical clock, which orders the progress of all links
 	shedding sync.Mutex    // held while shed runs
 	shed     func()        // Table.shed
-
-	// Ending a link frees nothing while its Handler runs. Such bytes are counted separately, and make readers wait.
-	handling atomic.Int64
-	handled  Signal        // raised when handling falls
-	front    chan struct{} // holds one element while a reader is the first of those that wait
+	line     *line         // counts the frames of links whose Handler runs, because ending those links would free nothing
 }
 
 // exceeded reports whether links must be ended.

@@ -11,7 +11,8 @@ type Intake struct {
 	queue    *Queue // nil unless the link leads to a client
 	done     <-chan struct{}
 	frames   [Urgent + 1]holding // by class
-	handling int                 // the link's part of backlog.handling
+	turns    [Urgent + 1]*turn   // by class; nil unless the frame has waited
+	handling int                 // the link's part of line.handling
 }
 
 // NewIntake returns the Intake of the link that has this send queue. done must be closed when the link ends.
@@ -36,10 +37,11 @@ func (in *Intake) Advance(class transport.Class) {
 // Reserve records that a frame's buffer is about to have size bytes. It waits while the Handlers of all clients hold
 // more than the budget, and may end links to make room. It returns false if this link has ended.
 func (in *Intake) Reserve(class transport.Class, size int) bool {
-	b := in.queue.shared
+	line := in.queue.shared.line
 	// A new frame lines up behind the waiting ones. One that has begun overtakes them, so that few are unfinished at once.
-	if in.frames[class].bytes == 0 || b.handling.Load() > b.limit {
-		b.awaitHandlers(in.done)
+	behind := in.frames[class].bytes == 0 && line.waiting.Load() > 0
+	if (behind || line.full()) && !in.turns[class].lasts() {
+		in.turns[class] = line.await(in.done)
 	}
 	in.frames[class].bytes = size
 	in.publish()
@@ -51,23 +53,6 @@ func (in *Intake) Reserve(class transport.Class, size int) bool {
 	}
 }
 
-// awaitHandlers waits until the Handlers hold no more than the limit, or done is closed. Callers pass in order.
-func (b *backlog) awaitHandlers(done <-chan struct{}) {
-	select {
-	case b.front <- struct{}{}:
-		defer func() { <-b.front }()
-	case <-done:
-		return
-	}
-	for b.handling.Load() > b.limit {
-		select {
-		case <-b.handled:
-		case <-done:
-			return
-		}
-	}
-}
-
 // Complete records that a frame goes to the Handler. Until Handled, the link's other unfinished frames count as the
 // Handler's too, because the client cannot finish them and ending the link would not free them.
 func (in *Intake) Complete(class transport.Class) {
@@ -75,9 +60,10 @@ func (in *Intake) Complete(class transport.Class) {
 	if in.handling == 0 {
 		return
 	}
-	in.frames[class] = holding{}
-	in.queue.shared.handling.Add(int64(in.handling))
+	in.queue.shared.line.handling.Add(int64(in.handling))
 	in.queue.setUnfinished(holding{})
+	in.turns[class].end()
+	in.frames[class], in.turns[class] = holding{}, nil
 }
 
 // Handled records that the Handler has returned.
@@ -86,8 +72,8 @@ func (in *Intake) Handled() {
 		return
 	}
 	in.publish()
-	in.queue.shared.handling.Add(-int64(in.handling))
-	in.queue.shared.handled.Raise()
+	in.queue.shared.line.handling.Add(-int64(in.handling))
+	in.queue.shared.line.handled.Raise()
 	in.handling = 0
 }
 

@@ -86,9 +86,8 @@ func NewTable[P Entry](self transport.Peer, cfg transport.Config, dialOnly bool,
 		Peers: make(map[transport.Peer]P), Changed: NewSignal(),
 		self: self, cfg: cfg, dialOnly: dialOnly, newPeer: newPeer,
 	}
-	t.backlog = backlog{
-		limit: int64(cfg.Limits.ClientBacklogBytesMax), shed: t.shed, handled: NewSignal(), front: make(chan struct{}, 1),
-	}
+	budget := cfg.Limits.ClientBacklogBytesMax
+	t.backlog = backlog{limit: int64(budget), shed: t.shed, line: newLine(budget, cfg.Limits.ClientFrameBytesMax)}
 	return t
 }
 

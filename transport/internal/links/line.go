@@ -1,0 +1,77 @@
+package links
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// line applies backpressure to the long frames of clients while the Handlers hold too many (spec D2).
+//
+// Frames that have waited resume in turns. If all resumed at once they could exhaust the budget, so a member that
+// stalls the Handlers for a while could end the links of correct clients.
+type line struct {
+	limit    int64
+	handling atomic.Int64  // bytes of the links whose Handler runs
+	handled  Signal        // raised when handling falls
+	waiting  atomic.Int64  // number of readers in await
+	front    chan struct{} // holds one element while a reader is the first of those that wait
+	turns    chan struct{} // holds one element for each turn that has not ended
+}
+
+// turnMax is how long a frame that does not arrive keeps its turn from the next one.
+const turnMax = time.Second
+
+// newLine returns a line whose turns together allow frames of a quarter of the limit.
+func newLine(limit, frameBytesMax int) *line {
+	return &line{
+		limit: int64(limit), handled: NewSignal(),
+		front: make(chan struct{}, 1), turns: make(chan struct{}, max(limit/4/frameBytesMax, 1)),
+	}
+}
+
+func (l *line) full() bool { return l.handling.Load() > l.limit }
+
+// await waits until the Handlers have room and a turn is free. Callers pass in order. It returns nil if done is closed
+// first.
+func (l *line) await(done <-chan struct{}) *turn {
+	l.waiting.Add(1)
+	defer l.waiting.Add(-1)
+	select {
+	case l.front <- struct{}{}:
+		defer func() { <-l.front }()
+	case <-done:
+		return nil
+	}
+	for l.full() {
+		select {
+		case <-l.handled:
+		case <-done:
+			return nil
+		}
+	}
+	select {
+	case l.turns <- struct{}{}:
+	case <-done:
+		return nil
+	}
+	t := &turn{until: time.Now().Add(turnMax), release: sync.OnceFunc(func() { <-l.turns })}
+	t.timer = time.AfterFunc(turnMax, t.release)
+	return t
+}
+
+// turn lets one frame grow without waiting again. A nil turn has ended.
+type turn struct {
+	until   time.Time
+	timer   *time.Timer
+	release func()
+}
+
+func (t *turn) lasts() bool { return t != nil && time.Now().Before(t.until) }
+
+func (t *turn) end() {
+	if t != nil {
+		t.timer.Stop()
+		t.release()
+	}
+}
