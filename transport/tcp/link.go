@@ -115,6 +115,11 @@ const (
 	clientAllocMax = 16 << 10
 )
 
+// turnMax is how long a client's frame that has waited for the Handlers may keep the next one waiting (spec D2).
+const turnMax = time.Second
+
+func timeTurn(expire func()) *time.Timer { return time.AfterFunc(turnMax, expire) }
+
 // readLoop passes received frames to the Handler. It does not read while the Handler runs, so TCP's flow control
 // applies backpressure to the peer.
 func (l *link) readLoop() error {
@@ -127,7 +132,7 @@ func (l *link) readLoop() error {
 		e.cfg.OnUp(p.Key)
 	}
 	frames := &frameReader{r: l, max: e.table.FrameBytesMax(l.role), allocMax: memberAllocMax}
-	frames.intake = links.NewIntake(l.queue, l.done)
+	frames.intake = links.NewIntake(l.queue, l.done, timeTurn)
 	if l.role == transport.Client {
 		frames.allocMax = clientAllocMax
 	}

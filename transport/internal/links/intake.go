@@ -10,17 +10,18 @@ import "github.com/twothirds-bft/twothirds/transport"
 type Intake struct {
 	queue    *Queue // nil unless the link leads to a client
 	done     <-chan struct{}
+	timeTurn TurnTimer
 	frames   [Urgent + 1]holding // by class
 	turns    [Urgent + 1]*turn   // by class; nil unless the frame has waited
 	handling int                 // the link's part of line.handling
 }
 
 // NewIntake returns the Intake of the link that has this send queue. done must be closed when the link ends.
-func NewIntake(q *Queue, done <-chan struct{}) Intake {
+func NewIntake(q *Queue, done <-chan struct{}, timeTurn TurnTimer) Intake {
 	if q.shared == nil {
 		return Intake{}
 	}
-	return Intake{queue: q, done: done}
+	return Intake{queue: q, done: done, timeTurn: timeTurn}
 }
 
 // Counts reports whether a frame of this size counts. A link has at most one unfinished frame that does not, because
@@ -41,7 +42,7 @@ func (in *Intake) Reserve(class transport.Class, size int) bool {
 	// A new frame lines up behind the waiting ones. One that has begun overtakes them, so that few are unfinished at once.
 	behind := in.frames[class].bytes == 0 && line.waiting.Load() > 0
 	if (behind || line.full()) && !in.turns[class].lasts() {
-		in.turns[class] = line.await(in.done)
+		in.turns[class] = line.await(in.done, in.timeTurn)
 	}
 	in.frames[class].bytes = size
 	in.publish()

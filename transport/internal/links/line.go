@@ -1,7 +1,6 @@
 package links
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -19,8 +18,8 @@ type line struct {
 	turns    chan struct{} // holds one element for each turn that has not ended
 }
 
-// turnMax is how long a frame that does not arrive keeps its turn from the next one.
-const turnMax = time.Second
+// TurnTimer starts a timer that calls expire when a turn has lasted too long. The transport owns the clock.
+type TurnTimer func(expire func()) *time.Timer
 
 // newLine returns a line whose turns together allow frames of a quarter of the limit.
 func newLine(limit, frameBytesMax int) *line {
@@ -34,7 +33,7 @@ func (l *line) full() bool { return l.handling.Load() > l.limit }
 
 // await waits until the Handlers have room and a turn is free. Callers pass in order. It returns nil if done is closed
 // first.
-func (l *line) await(done <-chan struct{}) *turn {
+func (l *line) await(done <-chan struct{}, timeTurn TurnTimer) *turn {
 	l.waiting.Add(1)
 	defer l.waiting.Add(-1)
 	select {
@@ -55,19 +54,25 @@ func (l *line) await(done <-chan struct{}) *turn {
 	case <-done:
 		return nil
 	}
-	t := &turn{until: time.Now().Add(turnMax), release: sync.OnceFunc(func() { <-l.turns })}
-	t.timer = time.AfterFunc(turnMax, t.release)
+	t := &turn{line: l}
+	t.timer = timeTurn(t.release)
 	return t
 }
 
 // turn lets one frame grow without waiting again. A nil turn has ended.
 type turn struct {
-	until   time.Time
-	timer   *time.Timer
-	release func()
+	line  *line
+	timer *time.Timer
+	ended atomic.Bool
 }
 
-func (t *turn) lasts() bool { return t != nil && time.Now().Before(t.until) }
+func (t *turn) lasts() bool { return t != nil && !t.ended.Load() }
+
+func (t *turn) release() {
+	if t.ended.CompareAndSwap(false, true) {
+		<-t.line.turns
+	}
+}
 
 func (t *turn) end() {
 	if t != nil {
