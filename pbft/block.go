@@ -26,6 +26,7 @@ type Block struct {
 	unspent    []Op            // the operations as the replica has lent them, until Each is called
 	postponed  []bool          // in the replica's order of the operations; nil if none is postponed
 	places     *exec.Places    // nil until an operation does not fit
+	inModules  []exec.Identity // the operations that Each has executed in blocks that the application has built
 	unfinished *exec.Operation // at which a panic has ended Each
 
 	watch func(written, result int) // see exec.WatchCharges
@@ -109,6 +110,10 @@ func (x *blockRunner) execute(batch exec.Batch) [][]byte {
 	defer clear(b.Ops)
 	defer func() { x.unfinished = b.unfinished }()
 	b.lent, b.unspent = &b, b.Ops
+	if b.Level >= message.BudgetLevel {
+		previous := setLent(&b)
+		defer setLent(previous)
+	}
 	results := x.app.Execute(&b)
 	return batch.Postpone(results, b.postponed)
 }

@@ -1,10 +1,7 @@
 package pbft
 
 import (
-	"slices"
-
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
-	"github.com/twothirds-bft/twothirds/pbft/internal/goroutine"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -53,14 +50,17 @@ func (b *Budget) mayPostpone() bool {
 		return true
 	}
 	if b.postponable == nil {
-		ops := make([]exec.Identity, len(block.Ops))
-		for i := range ops {
-			ops[i] = block.Ops[i].identity()
-		}
 		block.places = exec.NewPlaces(block.batch)
-		b.postponable = block.places.Postponable(ops)
+		b.postponable = block.places.Postponable(appendIdentities(nil, block.Ops), block.inModules)
 	}
 	return b.postponable[b.current]
+}
+
+func appendIdentities(list []exec.Identity, ops []Op) []exec.Identity {
+	for i := range ops {
+		list = append(list, ops[i].identity())
+	}
+	return list
 }
 
 func (op *Op) identity() exec.Identity {
@@ -73,8 +73,8 @@ func (op *Op) identity() exec.Identity {
 //
 // Nothing is postponed below feature level 3. Nor is anything in a second call of Each, in a Block that the application
 // has copied or built, or if Ops was replaced, because an operation may then have had effects that its second
-// submission would repeat. Operations that were reordered in place are postponed only if that leaves the beginning of
-// each bundle executed. A test may build a Block that postpones, if its operations have no Session.
+// submission would repeat. An operation that was moved within Ops is postponed only if that leaves the beginning of each
+// bundle executed. A Block that a test builds postpones operations unless a replica in the process is executing one.
 func (b *Block) Each(execute func(op Op, budget *Budget) []byte) [][]byte {
 	budget := &Budget{accounts: exec.NewBudget(b.batch), watch: b.watch}
 	if b.takeBudget() {
@@ -105,23 +105,26 @@ func (b *Block) Each(execute func(op Op, budget *Budget) []byte) [][]byte {
 
 // takeBudget reports whether this call of Each may postpone operations.
 func (b *Block) takeBudget() bool {
+	if b.lent == nil {
+		return b.takeBudgetOfLiteral()
+	}
 	if b.Level < message.BudgetLevel || len(b.Ops) == 0 {
 		return false
-	}
-	if b.lent == nil {
-		b.postponed = nil // a test may give its block to several applications
-		return b.ofTest()
 	}
 	ops := b.lent.unspent
 	b.lent.unspent = nil
 	return b == b.lent && len(ops) == len(b.Ops) && &ops[0] == &b.Ops[0]
 }
 
-// ofTest reports whether a Block that no replica has made belongs to a test, and not to an application that passes a
-// replica's operations on. Those have sessions, unless the application has left them out.
-func (b *Block) ofTest() bool {
-	hasSession := func(op Op) bool { return op.Session != message.SessionID{} }
-	return !slices.ContainsFunc(b.Ops, hasSession) && !goroutine.Runs((*blockRunner).execute)
+// takeBudgetOfLiteral is takeBudget for a Block that no replica has made. If an application has built it for a module,
+// its operations are about to have effects, so the replica's own block must not postpone them afterwards.
+func (b *Block) takeBudgetOfLiteral() bool {
+	b.postponed = nil // a test may give its block to several applications
+	own, executing := findLent()
+	if own != nil {
+		own.inModules = appendIdentities(own.inModules, b.Ops)
+	}
+	return b.Level >= message.BudgetLevel && !executing
 }
 
 func (b *Block) postpone(i int) {

@@ -26,6 +26,12 @@ func TestBudgetAppliesOnlyToTheReplicasBlock(t *testing.T) {
 			return []byte("executed")
 		})
 	}
+	afterModule := func(choose func([]pbft.Op) []pbft.Op) executeFunc {
+		return func(b *pbft.Block) [][]byte {
+			costly(&pbft.Block{Ops: choose(b.Ops)})
+			return costly(b)
+		}
+	}
 	for name, c := range map[string]struct {
 		execute  executeFunc
 		executed int
@@ -36,13 +42,13 @@ func TestBudgetAppliesOnlyToTheReplicasBlock(t *testing.T) {
 			b.Ops = b.Ops[:2]
 			return append(costly(b), []byte("executed"))
 		}, 3},
-		"a block for a module": {func(b *pbft.Block) [][]byte { return costly(&pbft.Block{Level: b.Level, Ops: b.Ops}) }, 3},
-		"a module without sessions": {func(b *pbft.Block) [][]byte {
-			return costly(&pbft.Block{Level: b.Level, Ops: make([]pbft.Op, len(b.Ops))})
-		}, 3},
+		"a block for a module":              {func(b *pbft.Block) [][]byte { return costly(&pbft.Block{Level: b.Level, Ops: b.Ops}) }, 3},
+		"after a module had the first":      {afterModule(func(ops []pbft.Op) []pbft.Op { return ops[:1] }), 1},
+		"after a module had the last":       {afterModule(func(ops []pbft.Op) []pbft.Op { return ops[2:] }), 3},
+		"after a module had an unknown one": {afterModule(func([]pbft.Op) []pbft.Op { return make([]pbft.Op, 1) }), 3},
 		"a module in another goroutine": {func(b *pbft.Block) [][]byte {
 			results := make(chan [][]byte)
-			go func() { results <- costly(&pbft.Block{Level: b.Level, Ops: b.Ops}) }()
+			go func() { results <- costly(&pbft.Block{Level: b.Level, Ops: make([]pbft.Op, len(b.Ops))}) }()
 			return <-results
 		}, 3},
 		"a reversed bundle": {func(b *pbft.Block) [][]byte {

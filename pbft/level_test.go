@@ -238,7 +238,11 @@ func TestLevelOfTheLogIsAdopted(t *testing.T) {
 		founded := c.reps[0].Door().Cluster()
 		c.genesis.Level = message.NewestLevel()
 
-		c.restart(0)
+		require.NoError(t, c.reps[0].Close())
+		c.logs[0] = c.nextLog(0)
+		_, err := pbft.Start(c.config(0, true))
+		require.ErrorIs(t, err, pbft.ErrBootstrapped, "a program may try Bootstrap first")
+		c.start(0, false)
 		c.start(3, true)
 		c.submit(0, "after")
 

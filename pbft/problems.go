@@ -45,15 +45,16 @@ func (r *Replica) watchProblems() error {
 	return nil
 }
 
-// publishProblems logs the problems that have begun or ended.
+// publishProblems logs the problems that have begun, changed or ended.
 func (r *Replica) publishProblems(found *measure.Problems) {
 	before := r.life.Measures.CurrentProblems()
 	r.life.Measures.Problems.Store(found)
 	for kind := range measure.ProblemKinds {
-		switch had, has := before[kind] != "", found[kind] != ""; {
-		case has && !had:
+		switch {
+		case found[kind] == before[kind]:
+		case found[kind] != "":
 			r.life.Log.Warn("the replica has a problem", "kind", kind.String(), "problem", found[kind])
-		case had && !has:
+		default:
 			r.life.Log.Info("a problem has ended", "kind", kind.String())
 		}
 	}
@@ -68,9 +69,12 @@ func (r *Replica) findProblems() *measure.Problems {
 		measure.ProblemDisk:      nearlyFull("log", r.store.FreeBytes),
 		measure.ProblemSnapshots: cmp.Or(snapshots.Differ, snapshots.Unrestorable),
 	}
-	if err := r.teller.Load().Trouble(); errors.Is(err, readings.ErrAhead) {
+	switch err := r.teller.Load().Trouble(); {
+	case errors.Is(err, readings.ErrAhead):
 		found[measure.ProblemTimeAhead] = err.Error()
-	} else if err != nil {
+	case errors.Is(err, readings.ErrApart): // the agreed time would be ahead too if a weak quorum were
+		found[measure.ProblemPeerClock] = err.Error()
+	case err != nil:
 		found[measure.ProblemClock] = err.Error()
 	}
 	if state := r.life.Measures.State; state != nil {
@@ -100,5 +104,5 @@ func nearlyFull(holds string, freeBytes func() (int64, bool)) string {
 	if !known || free >= diskLow {
 		return ""
 	}
-	return fmt.Sprintf("the disk of the %s has only %d MiB left, and the replica stops when it is full", holds, free>>20)
+	return fmt.Sprintf("the disk of the %s has less than %d MiB left, and the replica stops when it is full", holds, diskLow>>20)
 }

@@ -87,10 +87,10 @@ func Start(cfg Config) (*Replica, error) {
 }
 
 // adoptLevel gives the genesis the level of the log's cluster, if they differ in nothing else (spec F1). A founder
-// who starts with Bootstrap means the level in the genesis.
+// who starts with Bootstrap on a log without blocks means the level in the genesis.
 func (r *Replica) adoptLevel() error {
 	cfg := &r.cfg
-	if isNil(cfg.Log) || cfg.Bootstrap {
+	if isNil(cfg.Log) || cfg.Bootstrap && cfg.Log.Last() == 0 {
 		return nil
 	}
 	cluster, used := logstore.UsedBy(cfg.Log.State)

@@ -13,17 +13,19 @@ const (
 	ProblemConvicted
 	ProblemDisk
 	ProblemSnapshots
+	ProblemPeerClock
 	ProblemKinds
 )
 
 var problemKinds = [ProblemKinds]struct{ name, summary string }{
-	ProblemClock:     {"clock", "its clock is not synchronized or disagrees with others, so deadlines may not expire"},
+	ProblemClock:     {"clock", "its clock is not synchronized or its readings are refused, so deadlines may not expire"},
 	ProblemTimeAhead: {"time_ahead", "the agreed time is ahead of its clock, so deadlines may expire early or not at all"},
 	ProblemMigration: {"migration", "its application cannot migrate to the newest version"},
 	ProblemDeadline:  {"deadline", "a deadline has failed within the last hour"},
-	ProblemConvicted: {"convicted", "it holds evidence against a member, which 'twothirds evidence' can check"},
+	ProblemConvicted: {"convicted", "evidence against a member, which 'twothirds evidence' can check"},
 	ProblemDisk:      {"disk", "a disk is nearly full"},
 	ProblemSnapshots: {"snapshots", "its snapshots differ or do not restore, so its log is not compacted"},
+	ProblemPeerClock: {"peer_clock", "that the clock of another member is ahead"},
 }
 
 // String returns the name of the kind.
@@ -31,6 +33,9 @@ func (k ProblemKind) String() string { return problemKinds[k].name }
 
 // Summary describes the kind to a reader who gets no details.
 func (k ProblemKind) Summary() string { return problemKinds[k].summary }
+
+// BlamesPeer reports whether the kind is about another member than the one that reports it.
+func (k ProblemKind) BlamesPeer() bool { return k == ProblemConvicted || k == ProblemPeerClock }
 
 // Problems has the description of each problem of a replica, or "" for the kinds that it does not have.
 type Problems [ProblemKinds]string

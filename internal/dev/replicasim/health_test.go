@@ -29,7 +29,7 @@ func (c *cluster) checkProblems() {
 			continue
 		}
 		for _, problem := range p.replica.Status().Problems {
-			if problem.Kind == "time_ahead" || problem.Kind == "clock" && !falseClocks {
+			if problem.Kind == "time_ahead" || problem.Kind == "clock" || problem.Kind == "peer_clock" && !falseClocks {
 				c.fail("problems", "node %d reports %+v", i, problem)
 			}
 		}

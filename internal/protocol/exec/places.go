@@ -45,21 +45,36 @@ func NewPlaces(b Batch) *Places {
 	return p
 }
 
+// find returns the position of an operation in the batch, and whether it has one.
+func (p *Places) find(op Identity) (int, bool) {
+	s := p.requests[request{op.Session, op.Number}]
+	return s.first + op.Index, 0 <= op.Index && op.Index < s.count
+}
+
 // Position returns the position in the batch of the operation that the application has at position i. One whose
 // identity is unknown has not moved.
 func (p *Places) Position(i int, op Identity) int {
-	if s := p.requests[request{op.Session, op.Number}]; 0 <= op.Index && op.Index < s.count {
-		return s.first + op.Index
+	if at, known := p.find(op); known {
+		return at
 	}
 	return i
 }
 
 // Postponable reports for each operation whether it may be postponed together with the later ones of its client. That
-// is so if they are the ends of whole requests. ops has as many operations as the batch, in the application's order.
-func (p *Places) Postponable(ops []Identity) []bool {
+// is so if they are the ends of whole requests, and none has been executed already. ops has as many operations as the
+// batch, in the application's order.
+func (p *Places) Postponable(ops, executed []Identity) []bool {
+	done := make([]bool, len(ops)) // by position
+	for _, op := range executed {
+		at, known := p.find(op)
+		if !known { // it could be any
+			return make([]bool, len(ops))
+		}
+		done[at] = true
+	}
 	may := make([]bool, len(ops))
 	clients := make([]*message.PublicKey, len(ops)) // by position, of the operations from i on
-	gaps := make(map[message.PublicKey]int)         // counts the operations whose successor in the request is missing
+	gaps := make(map[message.PublicKey]int)         // counts the operations that are done, or whose successor in the request is missing
 	for i := len(ops) - 1; i >= 0; i-- {
 		client, at := ops[i].Client, p.Position(i, ops[i])
 		if clients[at] != nil { // the application has repeated an operation
@@ -67,6 +82,9 @@ func (p *Places) Postponable(ops []Identity) []bool {
 		}
 		clients[at] = &ops[i].Client
 		has := func(position int) bool { return clients[position] != nil && *clients[position] == client }
+		if done[at] {
+			gaps[client]++
+		}
 		if !p.last[at] && !has(at+1) {
 			gaps[client]++
 		}

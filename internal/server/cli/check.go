@@ -98,12 +98,12 @@ func tryInitialData(open func(dir string) (pbft.Config, error), data string) (tr
 	}
 	dir, err := os.MkdirTemp("", "twothirds-check-")
 	if err != nil {
-		return false, nil //nolint:nilerr // the summary says that nothing was tried
+		return false, nil // the summary says that nothing was tried
 	}
 	defer os.RemoveAll(dir)
 	cfg, err := open(dir)
 	if err != nil {
-		return false, nil //nolint:nilerr // open may need what only a running replica has
+		return false, nil // open may need what only a running replica has
 	}
 	defer func() { _ = closeInstance(cfg.Application) }() // it has stored nothing
 	store, ok := extension.As[interface{ TryInitialData(data string) error }](cfg.Application)

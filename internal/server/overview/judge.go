@@ -164,6 +164,7 @@ func (j *judge) conclude() {
 	some := func(holds func(State) bool) bool {
 		return slices.ContainsFunc(j.Members, func(m Member) bool { return holds(m.State) })
 	}
+	blamed := j.noteBlame()
 	refusing := j.power(func(i int) bool { return j.Members[i].State == stateRefused })
 	switch {
 	case j.Margin < 0 && refusing > 0 && j.power(j.works)+refusing >= j.Quorum:
@@ -173,7 +174,7 @@ func (j *judge) conclude() {
 	case some(func(s State) bool { return s == stateReachable }) && j.saying(func(h *message.Health) bool { return h.Margin >= j.Margin }) < j.quorums.Weak():
 		j.Verdict = Degraded
 		j.notef("Too few members report their health to confirm that those of releases 0.1 and 0.2 work. The margin assumes that they do.")
-	case j.Margin < int64(j.Power-j.Quorum) || j.View == nil || some(func(s State) bool { return s != stateHealthy && s != stateReachable }):
+	case blamed, j.Margin < int64(j.Power-j.Quorum) || j.View == nil || some(func(s State) bool { return s != stateHealthy && s != stateReachable }):
 		j.Verdict = Degraded
 	default:
 		j.Verdict = Healthy

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -58,19 +59,39 @@ func namesOf(h *message.Health) (names []string) {
 	return names
 }
 
-// summaryOf describes the problems that a member reports, or returns "" if it has none.
+// summaryOf describes the problems that a member reports about itself, or returns "" if it has none.
 func summaryOf(h *message.Health) string {
-	if h.Problems == 0 {
-		return ""
-	}
 	var summaries []string
 	for _, kind := range problemsOf(h) {
-		summaries = append(summaries, kind.Summary())
+		if !kind.BlamesPeer() {
+			summaries = append(summaries, kind.Summary())
+		}
 	}
 	if h.Problems>>measure.ProblemKinds != 0 {
 		summaries = append(summaries, "it has a problem that this release does not know")
 	}
+	if summaries == nil {
+		return ""
+	}
 	return strings.Join(summaries, "; ") + ". Its /status and its log have the details"
+}
+
+// noteBlame notes the problems that members report about others, and reports whether there are any. They do not count
+// against the reporters, or one faulty member could make all correct ones look degraded.
+func (j *judge) noteBlame() (blamed bool) {
+	for kind := range measure.ProblemKinds {
+		var reporters []message.ReplicaID
+		for i, o := range j.seen {
+			if kind.BlamesPeer() && o.Health != nil && slices.Contains(problemsOf(o.Health), kind) {
+				reporters = append(reporters, j.Members[i].Replica)
+			}
+		}
+		if reporters != nil {
+			blamed = true
+			j.notef("The replicas %v report %s. Their /status names that member.", reporters, kind.Summary())
+		}
+	}
+	return blamed
 }
 
 // printable replaces everything that a terminal might interpret.

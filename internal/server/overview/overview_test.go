@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -191,6 +192,7 @@ func TestAsk(t *testing.T) {
 		"slightly behind": {behind(0), behind(900 * time.Millisecond), Healthy, stateHealthy, pause},
 		"lagging":         {behind(0), behind(2 * time.Second), Degraded, stateLagging, pause},
 		"problem":         {idle, troubled(1), Degraded, stateDegraded, pause},
+		"blame":           {troubled(1 << measure.ProblemPeerClock), idle, Degraded, stateHealthy, pause},
 		"unknown problem": {idle, troubled(1 << 31), Degraded, stateDegraded, pause},
 		"0.5":             {idle, withoutProblems, Healthy, stateHealthy, 0},
 		"0.2":             {idle, older(cluster), Healthy, stateReachable, 0},

@@ -160,7 +160,7 @@ func (c *comparison) explain(diverged error) error {
 	if first == nil || diverged == nil {
 		return diverged
 	}
-	return fmt.Errorf("%w\n%w", first, diverged)
+	return fmt.Errorf("%w\n%w", certifiedError{first}, diverged)
 }
 
 // finish deals with the logged results of the blocks that the start has not executed. If they are void, it erases them,

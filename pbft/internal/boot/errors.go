@@ -64,8 +64,18 @@ func (e fixError) Error() string {
 	return fmt.Sprintf("pbft: %s. So the fix changes which operations are postponed, and acknowledged ones would be repeated or lost. "+
 		"Let it charge the block's budget as the earlier program did, or go back to that program and the earlier value of again. "+
 		"To go on regardless, as a cluster that has diverged must, set accept_results = %d on this replica (AcceptResults in a program), "+
-		"and reconcile the operations that it lists as corrections. In each case, keep the log", e.difference(), e.Seq)
+		"and reconcile the operations that it lists as corrections. "+
+		"In each case, first delete the storage of a durable application unless it rebuilds itself, and keep the log", e.difference(), e.Seq)
 }
 
 // Unwrap returns the difference.
 func (e fixError) Unwrap() error { return e.RewrittenError }
+
+// certifiedError is a changed result that a checkpoint covers. The advice follows in the error about that checkpoint.
+type certifiedError struct{ *RewrittenError }
+
+// Error implements error.
+func (e certifiedError) Error() string { return "pbft: " + e.difference() }
+
+// Unwrap returns the difference.
+func (e certifiedError) Unwrap() error { return e.RewrittenError }

@@ -1,12 +1,12 @@
 // Package goroutine identifies the calling goroutine, so that a replica can detect re-entrant calls. It starts no
 // goroutine.
 //
-// If the application or the logger calls a method of the replica that waits for the calling goroutine, the method must
-// return pbft.ErrReentrant instead of deadlocking, and those callbacks have no context that could carry a mark.
+// A replica needs that for one purpose only. If the application or the logger calls a method of the replica that waits
+// for the calling goroutine, the method must return pbft.ErrReentrant instead of deadlocking, and those callbacks have
+// no context that could carry a mark.
 package goroutine
 
 import (
-	"reflect"
 	"runtime"
 
 	"github.com/petermattis/goid"
@@ -28,17 +28,4 @@ func ID() int64 {
 func fromStack() int64 {
 	var buf [64]byte
 	return goid.ExtractGID(buf[:runtime.Stack(buf[:], false)])
-}
-
-// Runs reports whether the calling goroutine is inside a call of a function. It takes some microseconds.
-func Runs(function any) bool {
-	name := runtime.FuncForPC(reflect.ValueOf(function).Pointer()).Name()
-	var callers [256]uintptr
-	frames := runtime.CallersFrames(callers[:runtime.Callers(1, callers[:])])
-	for {
-		frame, more := frames.Next()
-		if frame.Function == name || !more {
-			return frame.Function == name
-		}
-	}
 }

@@ -27,6 +27,16 @@ func (c *Client) awaitTurn(ctx context.Context, age uint64) error {
 	i, _ := c.line.find(age)
 	c.line.places = slices.Insert(c.line.places, i, p)
 	c.advance()
+	for {
+		err := c.awaitSignal(ctx, p)
+		if err != nil || !c.mustWait(p) { // a clock reading may have taken the last number since the signal
+			return err
+		}
+	}
+}
+
+// awaitSignal releases c.mu while it waits.
+func (c *Client) awaitSignal(ctx context.Context, p *place) error {
 	c.mu.Unlock()
 	defer c.mu.Lock()
 	select {

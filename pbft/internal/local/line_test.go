@@ -84,12 +84,12 @@ func TestReadingIsNotCrowdedOut(t *testing.T) {
 			b.accept(3)
 			sent := []message.Request{<-b.sent}
 			for len(sent) < min(window, outstandingMax) {
-				go b.Submit(t.Context(), nil)
+				go b.Submit(t.Context(), nil) //nolint:errcheck // it only takes a place
 				sent = append(sent, <-b.sent)
 			}
 			require.ErrorIs(t, <-b.submit(), ErrOverloaded)
 
-			go b.SubmitReading(t.Context(), []byte("reading"))
+			go b.SubmitReading(t.Context(), []byte("reading")) //nolint:errcheck // it is never answered
 			synctest.Wait()
 			b.OnReply(&sent[0], new(message.Reply))
 			require.Equal(t, "reading", string((<-b.sent).Op))
