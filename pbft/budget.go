@@ -117,11 +117,11 @@ func (b *Block) takeBudget() bool {
 }
 
 // takeBudgetOfLiteral is takeBudget for a Block that no replica has made. If an application has built it for a module,
-// its operations are about to have effects, so the replica's own block must not postpone them afterwards.
+// its operations are about to have effects, so a later Each of the replica's block must not postpone them.
 func (b *Block) takeBudgetOfLiteral() bool {
 	b.postponed = nil // a test may give its block to several applications
 	own, executing := findLent()
-	if own != nil {
+	if own != nil && own.unspent != nil { // within the Each of that block, the module is part of one operation
 		own.inModules = appendIdentities(own.inModules, b.Ops)
 	}
 	return b.Level >= message.BudgetLevel && !executing

@@ -51,6 +51,14 @@ func TestBudgetAppliesOnlyToTheReplicasBlock(t *testing.T) {
 			go func() { results <- costly(&pbft.Block{Level: b.Level, Ops: make([]pbft.Op, len(b.Ops))}) }()
 			return <-results
 		}, 3},
+		"a module for each operation": {func(b *pbft.Block) [][]byte {
+			return b.Each(func(_ pbft.Op, budget *pbft.Budget) []byte {
+				if !budget.Charge(exec.SharedBytes, 0) {
+					return nil
+				}
+				return costly(&pbft.Block{Level: b.Level, Ops: make([]pbft.Op, 1)})[0]
+			})
+		}, 1},
 		"a reversed bundle": {func(b *pbft.Block) [][]byte {
 			slices.Reverse(b.Ops)
 			return costly(b)

@@ -75,6 +75,7 @@ func TestCheckIsSmall(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{
-		"internal/base/durable", "crypto", "internal/base/configfile", "internal/base/longhash", "pbft/quorum", "pbft/message", "internal/base/genesis", "cert", "examples/counter/check",
+		"internal/base/durable", "crypto", "internal/base/longhash", "pbft/quorum", "pbft/message", "internal/base/founding",
+		"internal/base/configfile", "internal/base/genesis", "cert", "examples/counter/check",
 	}, ours)
 }
