@@ -45,8 +45,8 @@ func status(c *cluster, _ action) bool {
 	return true
 }
 
-// checkStatus settles a cluster of correct members. The status must then show each in its role, and the true margin.
-// The operator knows only the genesis if a founder is still a member.
+// checkStatus settles a cluster of correct members. The status must then show each in its role and with its
+// problems, and the true margin. The operator knows only the genesis if a founder is still a member.
 func checkStatus(c *cluster, a action) bool {
 	if len(c.config.Byzantine) > 0 || settle(c, a) && c.failed() {
 		return false
@@ -85,9 +85,24 @@ func (c *cluster) describedBy(view *overview.Overview) bool {
 		default:
 			margin += int64(m.Power)
 		}
-		if got := view.Members[i]; got.Role != role || got.State != state {
+		kinds, degraded := c.problemsOf(p)
+		if degraded && state == "healthy" {
+			state = "degraded"
+		}
+		if got := view.Members[i]; got.Role != role || got.State != state || !slices.Equal(got.Report.Problems, kinds) {
 			return false
 		}
 	}
 	return view.Margin == margin
+}
+
+// problemsOf returns the kinds of a replica's problems, and whether one of them is its own and has a cause in the
+// schedule (spec S6).
+func (c *cluster) problemsOf(p *process) (kinds []string, degraded bool) {
+	caused := map[string]bool{"snapshots": c.config.Lossy || len(c.config.Wrong) > 0, "migration": c.config.App == appStore}
+	for _, problem := range p.replica.Status().Problems {
+		kinds = append(kinds, problem.Kind)
+		degraded = degraded || caused[problem.Kind]
+	}
+	return kinds, degraded
 }
