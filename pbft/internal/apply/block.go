@@ -43,7 +43,7 @@ func (x *Executor) run(d *core.Decided) (core.Executed, error) {
 			return e, err
 		}
 	}
-	if opened || offer != x.Offer() || x.migration.problem != x.versions.Load().Problem || version != table.Version() || level != table.Level() || members != x.CurrentMembers() {
+	if opened || offer != x.Offer() || version != table.Version() || level != table.Level() || members != x.CurrentMembers() {
 		x.noteVersions()
 	}
 	if x.AtCheckpoint() {
