@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -236,14 +237,17 @@ func withoutCheckpoint(connect func(transport.Handler, func(transport.Peer)) (tr
 type charging struct {
 	counter
 
-	bytes int
+	bytes     int
+	postponed atomic.Bool
 }
 
 func (c *charging) Execute(b *pbft.Block) [][]byte {
 	return b.Each(func(op pbft.Op, budget *pbft.Budget) []byte {
-		if budget.Charge(c.bytes, 0) {
-			c.counter.Execute(&pbft.Block{Ops: []pbft.Op{{Data: []byte{1}}}})
+		if !budget.Charge(c.bytes, 0) {
+			c.postponed.Store(true)
+			return nil
 		}
+		c.counter.Execute(&pbft.Block{Ops: []pbft.Op{{Data: []byte{1}}}})
 		return fmt.Append(nil, c.bytes)
 	})
 }
@@ -251,7 +255,7 @@ func (c *charging) Execute(b *pbft.Block) [][]byte {
 // A fix with other charges would execute operations that clients have submitted again. After its refusal, the earlier
 // program still starts (spec C6).
 func TestFixRepeatsNoOperation(t *testing.T) {
-	for _, operations := range []uint64{8, 60} { // the second passes checkpoints
+	for _, burst := range []int{8, 60} { // the second passes checkpoints
 		inBubble(t, 1, nil, func(t *testing.T, c *cluster) {
 			var app *charging
 			program := func(bytes int, again uint64) func(*pbft.Config) {
@@ -263,7 +267,11 @@ func TestFixRepeatsNoOperation(t *testing.T) {
 			c.genesis.Level, c.tune = message.BudgetLevel, program(16<<20, 0)
 			c.startAll()
 			c.submit(0, "alone in its block")
-			c.load(0, int(operations-1))
+			operations := 1
+			for !app.postponed.Load() { // that needs two operations in one block
+				c.load(0, burst)
+				operations += burst
+			}
 			c.closeAll()
 
 			c.tune = program(1, 1)
@@ -274,7 +282,7 @@ func TestFixRepeatsNoOperation(t *testing.T) {
 			c.tune = program(16<<20, 0)
 			c.start(0, false)
 			sum, _ := app.state()
-			require.Equal(t, operations, sum)
+			require.EqualValues(t, operations, sum)
 		})
 	}
 }

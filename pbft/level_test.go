@@ -245,6 +245,7 @@ func TestLevelOfTheLogIsAdopted(t *testing.T) {
 		c.start(0, false)
 		c.start(3, true)
 		c.submit(0, "after")
+		c.rest()
 
 		require.Equal(t, founded, c.reps[0].Door().Cluster())
 		require.NotEqual(t, founded, c.reps[3].Door().Cluster())

@@ -2,6 +2,7 @@
 package statuspage
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -58,14 +59,19 @@ type Report struct {
 	Error     string    `json:"error,omitempty"`
 }
 
-// spacedKey matches a key of indented JSON, and the space after its colon.
-var spacedKey = regexp.MustCompile(`(?m)^( *"\w+":) `)
+// These match the beginning of a line with a key, and a list of numbers, in indented JSON.
+var (
+	spacedKey  = regexp.MustCompile(`(?m)^( *"\w+":) `)
+	numberList = regexp.MustCompile(`\[\n[\s\d,]+\]`)
+)
 
-// Indented returns the report with one key on each line. No space follows a colon, because scripts that were written
-// for the compact form search for text such as "executed":12.
+// Indented returns the report with one key on each line. No space follows a colon, and a list of numbers stays on its
+// line, because scripts that were written for the compact form search for text such as "waits_for":[0].
 func (r Report) Indented() []byte {
 	b, _ := json.MarshalIndent(r, "", "  ") // every field has an encoding
-	return append(spacedKey.ReplaceAll(b, []byte("$1")), '\n')
+	b = spacedKey.ReplaceAll(b, []byte("$1"))
+	b = numberList.ReplaceAllFunc(b, func(list []byte) []byte { return bytes.Join(bytes.Fields(list), nil) })
+	return append(b, '\n')
 }
 
 // Problem reports a condition that needs the operator.
