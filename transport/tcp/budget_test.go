@@ -20,7 +20,7 @@ import (
 
 const (
 	testBudget = 1 << 20
-	longBytes  = 4 * links.SliceBytes // the longest frame of a client; the budget has room for four of them
+	longBytes  = 4 * links.SliceBytes // the longest frame of a client; the budget holds four of them
 )
 
 // slicesOf returns the four slices of a frame of longBytes.
@@ -47,6 +47,7 @@ type budgeted struct {
 	clients  byte
 	handled  atomic.Int64                  // calls of the Handler
 	gate     atomic.Pointer[chan struct{}] // if set, the Handler waits until it is closed
+	pause    atomic.Int64                  // how long the Handler sleeps, as a time.Duration
 }
 
 func withBudget(t *testing.T, test func(*testing.T, *budgeted)) {
@@ -60,6 +61,7 @@ func withBudget(t *testing.T, test func(*testing.T, *budgeted)) {
 			if gate := b.gate.Load(); gate != nil {
 				<-*gate
 			}
+			time.Sleep(time.Duration(b.pause.Load()))
 		}
 		var err error
 		b.Endpoint, err = New(cfg)
@@ -352,6 +354,34 @@ func TestUnfinishedFramesBehindAHandler(t *testing.T) {
 		b.unblock()
 
 		require.NotZero(t, b.Refused()[transport.ReasonStalled], "the frames count towards the budget again")
+	})
+}
+
+// Clients that keep their Handlers busy with short frames cannot keep unfinished frames out of the budget, where those
+// would delay the long frames of all other clients permanently.
+func TestShortFramesCannotShelterUnfinishedOnes(t *testing.T) {
+	withBudget(t, func(t *testing.T, b *budgeted) {
+		const fit = testBudget / longBytes
+		flood := slices.Repeat(short, 10_000)
+		b.pause.Store(int64(time.Millisecond))
+		var late []*remote
+		for range fit - 1 {
+			b.client().write(half, flood)
+			time.Sleep(time.Microsecond) // so that no two Handlers return at once
+		}
+		for range fit {
+			late = append(late, b.client().write(half))
+		}
+		for _, p := range late {
+			p.write(flood)
+			time.Sleep(time.Microsecond)
+		}
+
+		ordinary := b.client().write(whole)
+		time.Sleep(100 * time.Millisecond)
+
+		l, _ := b.Link(ordinary.key)
+		require.EqualValues(t, 1, l.FramesIn)
 	})
 }
 

@@ -1,6 +1,10 @@
 package links
 
-import "github.com/twothirds-bft/twothirds/transport"
+import (
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/transport"
+)
 
 // Intake counts the long frames that arrive on one link towards the budget for clients (spec D2). Only the goroutine
 // that reads the link may use it. The zero value counts nothing.
@@ -67,15 +71,22 @@ func (in *Intake) Complete(class transport.Class) {
 	in.frames[class], in.turns[class] = holding{}, nil
 }
 
-// Handled records that the Handler has returned.
+// Handled records that the Handler has returned. If the Handlers held more than the budget, a link with unfinished frames
+// then waits in line. Otherwise a stream of short frames could keep those counted as the Handler's, where they are never
+// evicted and block the long frames of all clients.
 func (in *Intake) Handled() {
 	if in.handling == 0 {
 		return
 	}
+	line := in.queue.shared.line
+	wasFull := line.full()
 	in.publish()
-	in.queue.shared.line.handling.Add(-int64(in.handling))
-	in.queue.shared.line.handled.Raise()
+	line.handling.Add(-int64(in.handling))
+	line.handled.Raise()
 	in.handling = 0
+	if wasFull && in.total().bytes > 0 && !slices.ContainsFunc(in.turns[:], (*turn).lasts) {
+		line.await(in.done, in.timeTurn).end()
+	}
 }
 
 func (in *Intake) total() holding { return in.frames[0].plus(in.frames[1]).plus(in.frames[2]) }
