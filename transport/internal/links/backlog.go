@@ -88,7 +88,7 @@ func (q *Queue) held() holding {
 // frames instead, stalled clients could keep the whole budget from the others. The caller holds backlog.shedding.
 func (t *Table[P]) shed() {
 	if !t.backlog.exceeded() {
-		return // the previous caller has made room
+		return // the previous caller has freed enough
 	}
 	type holder struct {
 		entry P

@@ -40,7 +40,7 @@ func (in *Intake) Advance(class transport.Class) {
 }
 
 // Reserve records that a frame's buffer is about to have size bytes. It waits while the Handlers of all clients hold
-// more than the budget, and may end links to make room. It returns false if this link has ended.
+// more than the budget, and may evict stalled clients. It returns false if this link has ended.
 func (in *Intake) Reserve(class transport.Class, size int) bool {
 	line := in.queue.shared.line
 	// A new frame lines up behind the waiting ones. One that has begun overtakes them, so that few are unfinished at once.
@@ -91,8 +91,8 @@ func (in *Intake) Handled() {
 
 func (in *Intake) total() holding { return in.frames[0].plus(in.frames[1]).plus(in.frames[2]) }
 
-// publish updates the backlog, and makes room if it is too large. Unlike Send it waits for another goroutine that is
-// making room, so that readers cannot allocate faster than links are ended.
+// publish updates the backlog, and evicts stalled clients if it exceeds the budget. Unlike Send it waits for another
+// goroutine's eviction, so that readers cannot allocate faster than links are ended.
 func (in *Intake) publish() {
 	h := in.total()
 	h.bytes = max(h.bytes-backlogFree, 0)

@@ -31,8 +31,8 @@ func newLine(limit, frameBytesMax int) *line {
 
 func (l *line) full() bool { return l.handling.Load() > l.limit }
 
-// await waits until the Handlers have room and a turn is free. Callers pass in order. It returns nil if done is closed
-// first.
+// await waits until the Handlers are within the limit and a turn is free. Callers pass in order. It returns nil if done
+// is closed first.
 func (l *line) await(done <-chan struct{}, timeTurn TurnTimer) *turn {
 	l.waiting.Add(1)
 	defer l.waiting.Add(-1)

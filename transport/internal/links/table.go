@@ -135,11 +135,11 @@ func (t *Table[P]) Send(to transport.Peer, f transport.Frame) bool {
 	case queue != nil:
 		switch queue.Put(f) {
 		case Queued:
-			t.makeRoom(queue)
+			t.tryShed(queue)
 			return true
 		case Superseded:
 			p.Meter.Superseded.Add(1)
-			t.makeRoom(queue)
+			t.tryShed(queue)
 			return true
 		case Full:
 			reason = transport.ReasonQueueFull
@@ -150,9 +150,9 @@ func (t *Table[P]) Send(to transport.Peer, f transport.Frame) bool {
 	return false
 }
 
-// makeRoom ends links if a frame for a client has made the backlog too large. Send must not block, so makeRoom does not
+// tryShed ends links if a frame for a client has made the backlog too large. Send must not block, so tryShed does not
 // wait for another goroutine that is doing so.
-func (t *Table[P]) makeRoom(q *Queue) {
+func (t *Table[P]) tryShed(q *Queue) {
 	if q.shared != nil && t.backlog.exceeded() && t.backlog.shedding.TryLock() {
 		defer t.backlog.shedding.Unlock()
 		t.shed()
