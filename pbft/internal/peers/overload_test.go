@@ -18,7 +18,7 @@ type refusing struct {
 func (r refusing) Refused() map[transport.Reason]uint64 { return r.counts }
 func (refusing) Links() []transport.Link                { return nil }
 
-// Rejected connections are logged at most once a minute, and none goes uncounted (spec D2).
+// Rejected and stalled connections are logged at most once a minute, and none goes uncounted (spec D2).
 func TestOverloadIsLogged(t *testing.T) {
 	s, _ := newSet(t, 0)
 	log, counts := new(strings.Builder), map[transport.Reason]uint64{transport.ReasonDial: 1}
@@ -35,4 +35,9 @@ func TestOverloadIsLogged(t *testing.T) {
 
 	s.checkOverload(s.overload.quietUntil)
 	require.Contains(t, log.String(), "waiting_for_handshake=0 above_max_clients=2")
+
+	counts[transport.ReasonStalled] = 596
+	s.checkOverload(s.overload.quietUntil)
+	s.checkOverload(s.overload.quietUntil)
+	require.Equal(t, 1, strings.Count(log.String(), "connections=596"))
 }
