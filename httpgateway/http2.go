@@ -1,6 +1,7 @@
 package httpgateway
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -34,18 +35,24 @@ const (
 	frameHeaderBytes = 9
 	headersFrame     = 1
 	streamIDMask     = 1<<31 - 1
+	requestsSetting  = 3 // SETTINGS_MAX_CONCURRENT_STREAMS
 )
 
 type connKey struct{}
 
+// handlersMax is the limit of concurrent requests that net/http is given, although callers are told requestsMax. net/http
+// applies it to handlers too, which outlast canceled requests. It queues further requests, and silently drops those that
+// are canceled there, so they would count as unhandled permanently. The margin keeps that queue empty.
+func (g *Gateway) handlersMax() int { return 2*requestsMax + cap(g.calls) }
+
 // offerHTTP2 lets a server speak HTTP/2, and returns the TLS configuration that announces it.
-func offerHTTP2(server *http.Server, secure *tls.Config) *tls.Config {
+func (g *Gateway) offerHTTP2(server *http.Server, secure *tls.Config) *tls.Config {
 	server.Protocols = new(http.Protocols)
 	server.Protocols.SetHTTP1(true)
 	server.Protocols.SetUnencryptedHTTP2(true) // conn hides TLS from net/http
 	server.MaxHeaderBytes = headerBytesMax
 	server.HTTP2 = &http.HTTP2Config{
-		MaxConcurrentStreams: requestsMax, MaxReadFrameSize: 16 << 10,
+		MaxConcurrentStreams: g.handlersMax(), MaxReadFrameSize: 16 << 10,
 		MaxReceiveBufferPerConnection: requestsMax * windowBytes, MaxReceiveBufferPerStream: windowBytes,
 		SendPingTimeout: patience, PingTimeout: patience, // a caller cannot answer in the middle of a header
 	}
@@ -64,6 +71,7 @@ type multiplexer struct {
 	c       *conn
 	writing chan struct{} // holds a value during a write
 	ahead   atomic.Int64  // the frames since the last write began
+	greeted bool          // the settings have been written; writing guards it
 
 	skip   int    // the bytes before the next frame
 	header []byte // what has arrived of that frame's header
@@ -134,12 +142,20 @@ func (m *multiplexer) write(b []byte) (int, error) {
 	m.writing <- struct{}{}
 	defer func() { <-m.writing }()
 	m.ahead.Store(0)
+	if !m.greeted {
+		m.greeted = true
+		b = bytes.Replace(b, encodeRequestsSetting(m.c.g.handlersMax()), encodeRequestsSetting(requestsMax), 1)
+	}
 	_ = m.c.SetWriteDeadline(time.Now().Add(patience))
 	n, err := m.c.Conn.Write(b)
 	if err != nil {
 		m.abort()
 	}
 	return n, err
+}
+
+func encodeRequestsSetting(limit int) []byte {
+	return binary.BigEndian.AppendUint32([]byte{0, requestsSetting}, uint32(limit))
 }
 
 // enter records that a request has reached the handler. Its exchange has its own claims, which it must release before

@@ -26,13 +26,17 @@ func simulateTLS(t *testing.T, cfg Config, test func(*testing.T, *rig)) {
 	})
 }
 
-// multiplex returns a function that sends requests over one HTTP/2 connection.
-func (r *rig) multiplex() func(route string, body io.Reader) *http.Response {
-	transport := &http.Transport{
+func (r *rig) multiplexingTransport() *http.Transport {
+	return &http.Transport{
 		ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return r.dial(), nil },
 		HTTP2:       &http.HTTP2Config{MaxReceiveBufferPerStream: 64 << 10},
 	}
+}
+
+// multiplex returns a function that sends requests over one HTTP/2 connection.
+func (r *rig) multiplex() func(route string, body io.Reader) *http.Response {
+	transport := r.multiplexingTransport()
 	return func(route string, body io.Reader) *http.Response {
 		method, path, _ := strings.Cut(route, " ")
 		req, err := http.NewRequestWithContext(r.t.Context(), method, "https://localhost"+path, body)
@@ -254,6 +258,57 @@ func TestHTTP2StreamsLeaveRoomForCalls(t *testing.T) {
 		}
 		require.Equal(t, "a", conforming(t, queries, send(queries, strings.NewReader("a"))).Text)
 		require.Equal(t, 1, r.g.stats().Connections)
+	})
+}
+
+// An operation outlasts its caller's cancellation, so a full connection has more handlers than requests.
+func TestHTTP2CanceledRequestsLeaveNoClaim(t *testing.T) {
+	simulateTLS(t, Config{}, func(t *testing.T, r *rig) {
+		transport := r.multiplexingTransport()
+		submit := func() context.CancelFunc {
+			ctx, cancel := context.WithCancel(t.Context())
+			req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://localhost/v1/operations", strings.NewReader("slow"))
+			require.NoError(t, err)
+			go func() {
+				if res, err := transport.RoundTrip(req); err == nil {
+					_ = res.Body.Close()
+				}
+			}()
+			synctest.Wait()
+			return func() {
+				cancel()
+				synctest.Wait()
+			}
+		}
+		for range cap(r.g.calls) {
+			submit()()
+		}
+		waiting := requestsMax - cap(r.g.calls)
+		for range waiting {
+			submit()
+		}
+
+		for range 10 {
+			submit()()
+		}
+
+		require.Equal(t, 1, r.g.stats().Connections)
+		require.Equal(t, waiting, r.g.waiting.used)
+		close(r.decided)
+	})
+}
+
+func TestHTTP2AnnouncesItsLimitOfRequests(t *testing.T) {
+	simulateTLS(t, Config{}, func(t *testing.T, r *rig) {
+		c := tls.Client(r.dial(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
+		require.NoError(t, c.Handshake())
+		r.sendOn(c, preface)
+		settings := make([]byte, 1<<10)
+
+		n, err := c.Read(settings)
+
+		require.NoError(t, err)
+		require.Contains(t, string(settings[:n]), string(binary.BigEndian.AppendUint32([]byte{0, 3}, 384)))
 	})
 }
 

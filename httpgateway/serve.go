@@ -44,7 +44,7 @@ func (g *Gateway) Serve(ctx context.Context, l net.Listener, secure *tls.Config)
 		ErrorLog: slog.NewLogLogger(g.cfg.Logger.Handler(), slog.LevelWarn),
 	}
 	if secure != nil {
-		bounded.secure = offerHTTP2(server, secure)
+		bounded.secure = g.offerHTTP2(server, secure)
 	}
 	defer context.AfterFunc(ctx, g.stop)()
 	defer context.AfterFunc(g.running, func() { _ = l.Close() })()
