@@ -2,6 +2,7 @@ package pbft
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
@@ -47,8 +48,11 @@ type Op struct {
 // Meta returns what a Durable application stores together with the effects of the block: the block's place on the
 // chain, the results, and the digest of the last checkpoint.
 func (b *Block) Meta(results [][]byte) []byte {
-	return exec.Meta(b.batch.Point, b.batch.Before, results, b.postponed)
+	return exec.Meta(b.batch.Point, b.batch.Before, results, b.original().postponed)
 }
+
+// original returns the Block that records the postponed operations, also for copies that were made before Each.
+func (b *Block) original() *Block { return cmp.Or(b.lent, b) }
 
 // Abort stops the replica from within Execute, and does not return. Call it if the block cannot be executed here, for
 // instance because the application's database has failed. Replica.Err then matches both ErrApplication and err. No
@@ -110,10 +114,8 @@ func (x *blockRunner) execute(batch exec.Batch) [][]byte {
 	defer clear(b.Ops)
 	defer func() { x.unfinished = b.unfinished }()
 	b.lent, b.unspent = &b, b.Ops
-	if b.Level >= message.BudgetLevel {
-		previous := setLent(&b)
-		defer setLent(previous)
-	}
+	previous := setLent(&b) // at any level, because the application chooses the Level of a Block that it builds
+	defer setLent(previous)
 	results := x.app.Execute(&b)
 	return batch.Postpone(results, b.postponed)
 }

@@ -136,15 +136,24 @@ func (b *Block) postpone(i int) {
 
 // position returns where the replica had put Ops[i].
 func (b *Block) position(i int) int {
-	if b.places == nil || i >= len(b.Ops) {
+	places := b.original().places
+	if places == nil || i >= len(b.Ops) {
 		return i
 	}
-	return b.places.Position(i, b.Ops[i].identity())
+	return places.Position(i, b.Ops[i].identity())
 }
 
 // Postponed reports whether Each has postponed Ops[i]. The replica ignores the result of such an operation. An
 // application that wraps another one's Execute must give it no effect of its own, neither before Each nor afterwards.
+//
+// An operation is known by its Session, Number and Index. If the application has replaced those, the operation is known
+// by its position, but only while Ops has its original length.
 func (b *Block) Postponed(i int) bool {
+	original := b.original()
+	resized := i < len(b.Ops) && len(b.Ops) != len(original.postponed)
+	if resized && original.places != nil && !original.places.Has(b.Ops[i].identity()) {
+		return false
+	}
 	at := b.position(i)
-	return at < len(b.postponed) && b.postponed[at]
+	return at < len(original.postponed) && original.postponed[at]
 }

@@ -82,6 +82,68 @@ func TestBudgetAppliesOnlyToTheReplicasBlock(t *testing.T) {
 	}
 }
 
+// chargeAll returns an Execute whose operations each need all shared bytes. It counts their effects by their data.
+func chargeAll(effects map[byte]int) executeFunc {
+	return func(b *pbft.Block) [][]byte {
+		return b.Each(func(op pbft.Op, budget *pbft.Budget) []byte {
+			if budget.Charge(exec.SharedBytes, 0) {
+				effects[op.Data[0]]++
+			}
+			return nil
+		})
+	}
+}
+
+// A module executes exactly the operations that are not submitted again (spec X14).
+func TestModuleExecutesTheAcknowledgedOperations(t *testing.T) {
+	store := chargeAll(map[byte]int{})
+	for name, c := range map[string]struct {
+		level uint32
+		wrap  func(b *pbft.Block, module executeFunc)
+	}{
+		"a literal with a level that the cluster has not reached": {message.BudgetLevel - 1, func(b *pbft.Block, module executeFunc) {
+			module(&pbft.Block{Level: message.BudgetLevel, Ops: b.Ops})
+		}},
+		"a copy from before Each": {message.BudgetLevel, func(b *pbft.Block, module executeFunc) {
+			copied := *b
+			store(b)
+			module(&copied)
+		}},
+		"a copy with the rewritten operations that were not postponed": {message.BudgetLevel, func(b *pbft.Block, module executeFunc) {
+			store(b)
+			copied := *b
+			copied.Ops = nil
+			for i, op := range b.Ops {
+				if !b.Postponed(i) {
+					copied.Ops = append(copied.Ops, pbft.Op{Client: op.Client, Data: op.Data})
+				}
+			}
+			module(&copied)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for seed := range uint64(100) {
+				batch, effects := drawBundles(rand.New(rand.NewPCG(seed, 0))), map[byte]int{}
+				batch.Level = c.level
+				app := func(b *pbft.Block) [][]byte {
+					c.wrap(b, chargeAll(effects))
+					return make([][]byte, len(b.Ops))
+				}
+
+				exec.Bind(executeFunc(app)).Execute(batch)
+
+				acknowledged := map[byte]int{}
+				for op, postponed := range batch.Offered {
+					if !postponed {
+						acknowledged[op[0]] = 1
+					}
+				}
+				require.Equal(t, acknowledged, effects, "seed %d", seed)
+			}
+		})
+	}
+}
+
 // drawBundles returns a batch with bundles of three clients. The data of each operation is its position.
 func drawBundles(r *rand.Rand) exec.Batch {
 	batch, position := exec.Batch{Level: message.BudgetLevel}, byte(0)

@@ -6,7 +6,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/internal/goroutine"
 )
 
-// lentBlocks has the blocks with a budget that the replicas of this process are executing, by goroutine. A Block that an
+// lentBlocks has the blocks that the replicas of this process are executing, by goroutine. A Block that an
 // application builds for a module has nothing else that would lead to the replica, or tell it from a test's.
 var lentBlocks = struct {
 	sync.Mutex

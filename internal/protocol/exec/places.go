@@ -51,6 +51,12 @@ func (p *Places) find(op Identity) (int, bool) {
 	return s.first + op.Index, 0 <= op.Index && op.Index < s.count
 }
 
+// Has reports whether an operation belongs to the batch.
+func (p *Places) Has(op Identity) bool {
+	_, known := p.find(op)
+	return known
+}
+
 // Position returns the position in the batch of the operation that the application has at position i. One whose
 // identity is unknown has not moved.
 func (p *Places) Position(i int, op Identity) int {
