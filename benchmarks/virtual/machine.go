@@ -1,6 +1,9 @@
 package virtual
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // job does some work. It returns the CPU time that the work takes, and a function to call after that time.
 type job func() (cost time.Duration, then func())
@@ -55,4 +58,35 @@ func (p *processor) begin() {
 func (p *processor) reset(cores int) {
 	p.life++
 	p.idle, p.jobs, p.head, p.halted = cores, nil, 0, false
+}
+
+// thread runs jobs on a processor one at a time, as a goroutine does.
+type thread struct {
+	jobs []job // the first is with the processor
+	life int   // of the processor when they were queued
+}
+
+func (t *thread) put(p *processor, j job) {
+	if t.life != p.life {
+		*t = thread{life: p.life}
+	}
+	t.jobs = append(t.jobs, j)
+	if len(t.jobs) == 1 {
+		t.begin(p)
+	}
+}
+
+func (t *thread) begin(p *processor) {
+	p.put(func() (time.Duration, func()) {
+		cost, then := t.jobs[0]()
+		return cost, func() {
+			if then != nil {
+				then()
+			}
+			t.jobs = slices.Delete(t.jobs, 0, 1)
+			if len(t.jobs) > 0 {
+				t.begin(p)
+			}
+		}
+	})
 }

@@ -145,13 +145,15 @@ func (f *flow) take() frame {
 // discard drops the waiting frames, as a crash of the sender does.
 func (f *flow) discard() { f.first, f.copies, f.urgent = queue{}, queue{}, queue{} }
 
-// connection carries frames from one replica to another. Each traffic class keeps its order.
+// connection carries frames from one replica to another. Each traffic class keeps its order, and bulk data overtakes no
+// control frame.
 type connection struct {
 	from, to      *replica
 	out, in       *flow
 	control, bulk clock.Instant // when the latest bytes of each class reach the receiver's line
 	window        int           // bytes that may wait there before the sender is held back
 	reader        reader
+	handler       thread // verifies the frames that the reader passes on
 }
 
 func newConnection(from, to *replica) *connection {
@@ -177,6 +179,7 @@ func (c *connection) sent(s frame) {
 	c.from.spent.WireBytes += uint64(s.bytes)
 	delay := w.between(c.from, c.to, s.bytes)
 	c.bulk = latest(c.bulk, w.now.Add(delay))
+	c.bulk = latest(c.bulk, c.control)
 	c.window = 2*sliceBytes + int(min(delay.Seconds()*float64(c.to.in.perSecond), 1<<30))
 	w.later(c.bulk, func() {
 		c.in.put(s)

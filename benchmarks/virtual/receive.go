@@ -70,15 +70,17 @@ func (r *replica) hear(p *packet) {
 	r.receive(p)
 }
 
-// receive passes a frame from another replica through the rations, the filter and the validator.
+// receive passes a frame from another replica through the rations, the filter and the validator. The frames of one peer
+// pass one after another, so a proposal cannot overtake its NEW-VIEW (spec D2).
 func (r *replica) receive(p *packet) {
 	if r.node == nil || r.failing == benchmarks.Isolation {
 		return
 	}
 	r.throttle.FromMember(p.bytes)
 	cost := r.receiving(p.bytes)
+	handler := &p.from.connections[r.at].handler
 	p = r.rationMember(p)
-	r.cpu.put(func() (time.Duration, func()) {
+	handler.put(&r.cpu, func() (time.Duration, func()) {
 		if p == nil || !r.filter.Passes(p.msg, r.w.door.Members()) {
 			return cost, nil
 		}
