@@ -150,6 +150,32 @@ func TestReload(t *testing.T) {
 	require.ErrorContains(t, twothirds.Reload(nil), "not started by Start or Run")
 }
 
+// The list of avoided members comes from node.toml, and a reload replaces or clears it.
+func TestReloadOfAvoid(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "net")
+	require.NoError(t, setuptest.Write(dir, 4))
+	file := filepath.Join(dir, "replica0", "node.toml")
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	set := func(line string) { require.NoError(t, os.WriteFile(file, []byte(string(text)+line), 0o600)) }
+	set("avoid = [2]\n")
+	replica, err := twothirds.Start(file, pbft.Config{Application: &counter{}, Logger: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, replica.Close()) }()
+	await := func(want string) {
+		require.Eventually(t, func() bool { return fmt.Sprint(replica.Status().Avoided) == want }, time.Minute, time.Millisecond)
+	}
+	await("[2]")
+
+	set("avoid = [3]\n")
+	require.NoError(t, twothirds.Reload(replica))
+	await("[3]")
+
+	set("")
+	require.NoError(t, twothirds.Reload(replica))
+	await("[]")
+}
+
 // A client that finds the session table full is told so, and the clients that have sessions keep them.
 func TestFullSessionTable(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "net")

@@ -38,6 +38,7 @@ func (cfg *Config) checks() (live, ready []Check) {
 			cfg.check("caught_up", cfg.starting, func(h pbft.Health) error { return h.CaughtUp }),
 			cfg.check("progress", cfg.starting, func(h pbft.Health) error { return h.Progress }),
 			cfg.check("non_learner", cfg.starting, func(h pbft.Health) error { return h.NonLearner }),
+			cfg.check("voting", cfg.starting, func(h pbft.Health) error { return h.Voting }),
 			cfg.check("own_address", cfg.starting, func(h pbft.Health) error { return h.Reachable }),
 		}
 	}

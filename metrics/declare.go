@@ -62,6 +62,11 @@ var (
 	handovers   = replicaMetrics.add(counter, "term_handovers_total", "Views that the replica has entered after the planned end of a term.")
 	viewTimeout = replicaMetrics.add(gauge, "view_timeout_seconds", "The current view timeout.")
 
+	primaryOperations = replicaMetrics.add(counter, "primary_operations_total", "Operations in the decided blocks that a member has proposed, including duplicates.", "primary")
+	primarySeconds    = replicaMetrics.add(counter, "primary_seconds_total", "Time for which a member was the primary, including the view changes that led to it.", "primary")
+	primaryWait       = replicaMetrics.add(gauge, "primary_longest_wait_seconds", "The longest that a request or block has waited here in a member's latest turn as the primary.", "primary")
+	avoided           = replicaMetrics.add(gauge, "primary_avoided", "1 if the replica avoids a member, because it is listed or convicted.", "primary")
+
 	epoch     = replicaMetrics.add(gauge, "epoch", "Changes of members that the replica knows of.")
 	changes   = replicaMetrics.add(gauge, "member_changes_left", "Further changes that the history of members can hold, if their number stays the same.")
 	members   = replicaMetrics.add(gauge, "members", "Members of the current epoch.")
@@ -152,7 +157,7 @@ var (
 		core.CauseUnseen: "behind", core.CauseSilent: "timeout", core.CauseSlow: "slow_primary", core.CauseAbsent: "no_new_view",
 		core.CauseProven: "byzantine_primary", core.CauseRestart: "resigned", core.CauseMute: "backup_restarted", core.CauseOthers: "requested_by_others",
 		core.CauseHandover: "handover", core.CauseBehind: "declined", core.CauseDown: "primary_down", core.CausePieces: "invalid_pieces",
-		core.CauseTerm: "term_ended",
+		core.CauseTerm: "term_ended", core.CauseAvoided: "avoided",
 	}
 )
 

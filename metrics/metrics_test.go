@@ -213,6 +213,12 @@ func TestHandoversAreCounted(t *testing.T) {
 	}
 
 	c.await(map[string]float64{"term_handovers_total{replica=2}": positive, "ready{replica=2}": 1})
+	require.NoError(t, c.replicas[2].Load().SetAvoid(3))
+	c.await(map[string]float64{
+		"primary_operations_total{primary=0,replica=2}": positive, "primary_seconds_total{primary=0,replica=2}": positive,
+		"primary_longest_wait_seconds{primary=0,replica=0}": positive, "primary_operations_total{primary=3,replica=2}": 0,
+		"primary_avoided{primary=3,replica=2}": 1, "primary_avoided{primary=3,replica=1}": 0,
+	})
 }
 
 func TestPrimaryStopsAndReturns(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -36,6 +37,7 @@ func NewReplicaCollector(current func() *pbft.Replica) prometheus.Collector {
 		s.collectState()
 		s.collectRequests()
 		s.collectProtocol()
+		s.collectPrimaries()
 		s.collectMembers()
 		s.collectPeers()
 		s.collectLinks()
@@ -136,6 +138,19 @@ func (s *replicaScrape) collectProtocol() {
 	s.out.value(handovers, float64(s.Stats.Handovers))
 	for cause, reason := range viewChangeReasons {
 		s.out.value(viewChanges, float64(s.measures.ViewChanges[cause].Load()), reason)
+	}
+}
+
+func (s *replicaScrape) collectPrimaries() {
+	for _, m := range s.members.List() {
+		if m.Power == 0 {
+			continue
+		}
+		p := s.measures.Under(m.ID)
+		s.out.value(primaryOperations, float64(p.Operations.Load()), id(m.ID))
+		s.out.value(primarySeconds, time.Duration(p.Led.Load()).Seconds(), id(m.ID))
+		s.out.value(primaryWait, time.Duration(p.LongestWait.Load()).Seconds(), id(m.ID))
+		s.out.flag(avoided, slices.Contains(s.Avoided, m.ID), id(m.ID))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/protocol/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/boot"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
@@ -142,6 +143,10 @@ type Config struct {
 	// lasts at least four view timeouts. It should be equal on all replicas, because backups suspect a primary whose
 	// term is longer than theirs.
 	Term time.Duration
+	// Avoid lists members that should not lead, such as a distant or slow one. They still vote. A member loses its turn
+	// if f+1 members avoid it, or if it avoids itself. Members that are convicted by evidence are avoided without being
+	// listed (spec V10). The listed voting power must not exceed f. Replica.SetAvoid changes the list.
+	Avoid []message.ReplicaID
 	// Workers bounds the concurrent signature checks. The default is GOMAXPROCS.
 	Workers int
 	// Sessions bounds the replicated session table. Limits in Genesis apply and need not be repeated here. A limit that
@@ -211,7 +216,7 @@ func isNil(x any) bool {
 	return !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil()
 }
 
-// checkMember checks the genesis, and that Self and Key belong to a member.
+// checkMember checks the genesis, and that Self, Key and Avoid belong to members.
 func (cfg *Config) checkMember() error {
 	_, members, err := cfg.Genesis.Cluster()
 	if err != nil {
@@ -223,13 +228,19 @@ func (cfg *Config) checkMember() error {
 		}
 	}
 	history, err := boot.History(&cfg.Genesis, cfg.Epochs, cfg.Log)
-	if err == nil {
-		err = boot.CheckMember(history, cfg.Self, cfg.Key.Public())
+	if err != nil {
+		return err
 	}
-	if err == nil && history.Epoch() == 0 && members.Quorums().F() == 0 && !cfg.AllowFewer {
+	if err := boot.CheckMember(history, cfg.Self, cfg.Key.Public()); err != nil {
+		return err
+	}
+	if history.Epoch() == 0 && members.Quorums().F() == 0 && !cfg.AllowFewer {
 		return fmt.Errorf("%d replicas tolerate no fault: f faults need 3f+1 replicas; use at least 4, or set AllowFewer", members.Len())
 	}
-	return err
+	if err := node.CheckAvoidAtStart(history, cfg.Avoid); err != nil {
+		return fmt.Errorf("Config.Avoid: %w", err)
+	}
+	return nil
 }
 
 func (cfg *Config) checkLimits() error {

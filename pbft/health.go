@@ -11,6 +11,7 @@ type Health struct {
 	CaughtUp   error // the replica has executed what its peers have decided
 	Progress   error // it executes blocks, or has nothing to do
 	NonLearner error // it is not a learner with voting power, which counts as a failed member
+	Voting     error // it has no vote, or votes fully; after a crash or a state transfer, that takes up to a term
 	Reachable  error // its own address has led to it, if its transport has a method like tcp.Endpoint.Reachable
 }
 

@@ -37,6 +37,10 @@ type Status struct {
 	Problems []Problem     // what needs the operator, as of at most a second ago
 	Room     Room          // the disk usage of log and snapshots
 
+	// Avoided has the voters that this replica does not want as its primary, in the order of their ids. They are listed
+	// in Config.Avoid, or convicted by evidence.
+	Avoided []message.ReplicaID
+
 	// AgreedTime is the time of package state or agreed, or zero if the members have not agreed on one.
 	AgreedTime time.Time
 
@@ -57,7 +61,7 @@ func (r *Replica) Status() Status {
 		Status: e.Core, Left: e.Left, Level: Level(e.Level), Frames: e.Frames, SyncP99: e.SyncTime, Learner: r.engine.Learner(),
 		Executed: x.Executed, Busy: x.Busy, State: x.State.Digest, StateSeq: x.State.Seq, Versions: Versions(x.Versions),
 		Replica: r.cfg.Self, Checked: r.meter.Checked(), Links: links, Err: r.Err(),
-		Wall: teller.Trouble(), AgreedTime: teller.Agreed(), Problems: r.problems(),
+		Wall: teller.Trouble(), AgreedTime: teller.Agreed(), Problems: r.problems(), Avoided: e.Avoided,
 		Room: Room{
 			First: r.store.First(), Log: r.store.Size(), Pause: x.SnapshotPause, Snapshots: snapshots.Bytes,
 			Floor: snapshots.Floor, Differ: snapshots.Differ, Unrestorable: snapshots.Unrestorable, Fetching: (*Fetching)(snapshots.Download),

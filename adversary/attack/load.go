@@ -150,6 +150,19 @@ var load = []*Attack{
 		Weak: []string{"M590", "M591", "M592", "M593", "M594", "M596", "M597", "M598", "M599"},
 	},
 	{
+		ID: "A95", Name: "attacks on the rotation",
+		About: "Faulty members in a row try to raise the timeout, and with it the length of their own terms. A convicted " +
+			"member tries to lead again. A Byzantine member joins every suspicion while each correct member avoids another.",
+		Falls:  "doubling the timeout for every failed view; evidence that ends only its own view; avoiding without a limit",
+		Source: "spec T3, V10", Oracles: []string{"I13", "I20"},
+		Worlds: []World{
+			{File: "a95-down-in-a-row", Want: Want{Views: 1}},
+			{File: "a95-regain-turn", Seeds: 1, Want: Want{Evidence: 1, Burned: 4, Share: 0.9}},
+			{File: "a95-all-avoided", Seeds: 1, Want: Want{Views: 1, Burned: 12, Share: 0.8}},
+		},
+		Weak: []string{"M600", "M601", "M602"},
+	},
+	{
 		ID: "A69", Name: "amplification",
 		About: "The Byzantine replica floods replicas with pulls and statuses, which are small and have large " +
 			"answers. A replica sends one answer per turn, from a bounded range.",

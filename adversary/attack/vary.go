@@ -74,6 +74,7 @@ func rotate(sc sim.Scenario, k int) sim.Scenario {
 	sc.Pauses = edited(sc.Pauses, func(p *sim.Pause) { p.Replica = turn(p.Replica) })
 	sc.Disks = edited(sc.Disks, func(d *sim.Disk) { d.Replica = turn(d.Replica) })
 	sc.Clocks = edited(sc.Clocks, func(c *sim.Clock) { c.Replica = turn(c.Replica) })
+	sc.Avoid = edited(sc.Avoid, func(a *sim.Avoid) { a.Replica, a.By = turn(a.Replica), all(a.By) })
 	return sc
 }
 

@@ -17,6 +17,7 @@ var Stalling = []Behaviour{
 	{"overstay", "as primary, orders everything promptly and never hands over; breaks backups that leave the end of a term to the primary", "A94", newOverstay},
 	{"stretch-term", "as primary, orders in rare blocks, answers pings late and never hands over; breaks terms that pause between blocks", "A94", newStretchTerm},
 	{"cut-terms", "claims to be mute, suspects every primary and gives requests to one replica alone; breaks primaries that resign early for a backup", "A94", newCutTerms},
+	{"regain-turn", "gives the others evidence against itself, claims to be mute and suspects every primary; breaks rotations in which a convicted member can make other views fail", "A95", newRegainTurn},
 }
 
 // goal returns the function that says which requests a primary leaves out of its view.

@@ -36,6 +36,16 @@ func newStretchTerm(e *Env) Sender {
 func newCutTerms(e *Env) Sender {
 	victim := e.victim()
 	var openings uint64
+	return nag(e, func(to message.ReplicaID) {
+		if to == victim && e.Draw("request", 4) == 0 {
+			openings++
+			e.Send(to, &message.Requests{List: []message.Request{e.inventedOpening(0, openings)}})
+		}
+	})
+}
+
+// nag claims to be mute and suspects the primary, unless the replica leads. It calls pinged after each ping.
+func nag(e *Env, pinged func(to message.ReplicaID)) Sender {
 	return func(to message.ReplicaID, m message.Message) {
 		s, ok := m.(*message.Status)
 		if !ok || e.Leads() {
@@ -45,14 +55,30 @@ func newCutTerms(e *Env) Sender {
 		claim := *s
 		claim.Mute = true
 		e.Send(to, &claim)
-		if s.Nonce == 0 {
+		if s.Nonce != 0 {
+			e.Send(to, e.signed(&message.Suspect{Epoch: s.Epoch, View: s.Target, Decided: s.Decided}))
+			pinged(to)
+		}
+	}
+}
+
+// newRegainTurn gets itself convicted, and then tries to make the views of others fail, because nobody is avoided after
+// the views of f+1 primaries have failed (spec V10).
+func newRegainTurn(e *Env) Sender {
+	send := nag(e, func(message.ReplicaID) {})
+	confessed := make(map[message.ReplicaID]bool)
+	return func(to message.ReplicaID, m message.Message) {
+		send(to, m)
+		if m.Kind() != message.KindStatus || confessed[to] {
 			return
 		}
-		e.Send(to, e.signed(&message.Suspect{Epoch: s.Epoch, View: s.Target, Decided: s.Decided}))
-		if to == victim && e.Draw("request", 4) == 0 {
-			openings++
-			e.Send(to, &message.Requests{List: []message.Request{e.inventedOpening(0, openings)}})
-		}
+		confessed[to] = true
+		first := e.emptyReport(1)
+		second := first
+		second.Chain[0]++
+		e.Sign(&second)
+		proof := &message.Evidence{Kind: message.EvidenceViewChange, Culprit: e.Self, First: &first, Second: &second}
+		e.Send(to, &message.Leave{Epoch: first.Epoch, View: 2, Proof: proof})
 	}
 }
 

@@ -8,57 +8,76 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// This file checks exponential backoff: the number of times that the timeout has doubled, both after a restart and when
-// it decreases (T3). It also checks that a lagging replica does not suspect the primary (T1).
+// This file checks exponential backoff: when the number of times that the timeout has doubled may rise or fall (T3). It
+// also checks that a lagging replica does not suspect the primary (T1).
 
 // backoff is the state of these checks since the replica last started.
 type backoff struct {
 	exponent     int           // exponent at the last check
 	lastCheck    clock.Instant // time of the last check
 	beforeChange clock.Instant // time of the last check before the exponent changed
-	initialLeast int           // minimum exponent at startup; 0 after the first check
 	suspected    message.View  // view of the last SUSPECT + 1
 	weakDecided  message.Seq   // highest block that f+1 members had decided after the last turn
+
+	target     message.View               // after the last output
+	failed     map[message.ReplicaID]bool // the primaries of the views that were left since the last certain success
+	weakFailed bool                       // they were a weak quorum when the target view was set
+	mayRise    bool                       // they have been one since the last check
 }
 
 // decreaseAfter is the minimum time before the exponent may decrease (T3).
 const decreaseAfter = 10 * clock.Second
 
-// reset is called when the replica starts. The initial exponent is the number of views since the view of the highest
-// commit certificate of the epoch, or since view 0 if there is none (T3, G8).
+// reset is called when the replica starts or begins an epoch.
 func (p *backoff) reset(now clock.Instant, r *core.Restored) {
-	*p = backoff{lastCheck: now, beforeChange: now}
-	views := r.State.View
-	if r.Commit != nil {
-		views -= min(views, r.Commit.View)
+	*p = backoff{lastCheck: now, beforeChange: now, target: r.State.View, failed: make(map[message.ReplicaID]bool)}
+}
+
+// noteFailures records the views that an output has left, any of which may have failed. A view has certainly succeeded
+// once it has decided something and nothing is pending.
+func (x *received) noteFailures(h *host) {
+	p, target := &x.backoff, x.target(h)
+	if target > p.target {
+		for v := p.target; v < min(target, p.target+message.View(len(x.changes))); v++ {
+			p.failed[x.epoch.primary(v)] = true
+		}
+		p.target = target
+		p.weakFailed = x.epoch.powerIf(func(i int) bool { return p.failed[message.ReplicaID(i)] }) >= x.epoch.weak()
+		p.mayRise = p.mayRise || p.weakFailed
 	}
-	p.initialLeast = int(min(views, 64))
+	if len(p.failed) == 0 || x.term.view != target || !x.term.decidedAt.After(x.term.entered) {
+		return
+	}
+	if s := h.core.Progress(); s.Pending == 0 && s.Decided.Seq >= s.Base.Seq {
+		clear(p.failed)
+	}
 }
 
 // checkExponent returns a violation if the exponent has changed since the last check in a way that T3 forbids, or "".
 func (p *backoff) checkExponent(h *host) string {
 	now := h.now()
-	if p.initialLeast == 0 && now.Sub(p.lastCheck) < checkInterval {
+	if now.Sub(p.lastCheck) < checkInterval {
 		return ""
 	}
-	s, last, before := h.core.Status(), p.exponent, p.lastCheck
-	if least := min(p.initialLeast, s.BackoffMax); s.Backoff < least {
-		return fmt.Sprintf("starts with %d timeout doublings, although it is %d views past its highest certificate (T3)", s.Backoff, least)
-	}
-	p.exponent, p.lastCheck, p.initialLeast = s.Backoff, now, 0
+	last, before, mayRise := p.exponent, p.lastCheck, p.mayRise
+	p.exponent, p.lastCheck, p.mayRise = h.core.Progress().Backoff, now, false
 	if p.exponent == last {
 		return ""
 	}
 	since := now.Sub(p.beforeChange)
 	p.beforeChange = before
-	if p.exponent < last-1 || p.exponent < last && since < decreaseAfter {
+	switch {
+	case p.exponent > last && !mayRise:
+		return fmt.Sprintf("raises its timeout doublings from %d to %d, although the views of fewer than f+1 primaries have failed (T3)", last, p.exponent)
+	case p.exponent < last-1, p.exponent < last && since < decreaseAfter:
 		return fmt.Sprintf("reduces its timeout doublings from %d to %d after only %v (T3)", last, p.exponent, since)
 	}
 	return ""
 }
 
 // checkSuspect returns a violation if a lagging replica sends a SUSPECT for its current view, or "". A replica that has
-// decided less than f+1 other voters must catch up first (T1), unless the primary is silent or has overstayed its term.
+// decided less than f+1 other voters must catch up first (T1), unless the primary is silent or avoided, or has
+// overstayed its term.
 func (p *backoff) checkSuspect(x *received, h *host, out *core.Output) string {
 	decided, before := h.core.Marks().Decided, p.weakDecided
 	p.weakDecided = x.weakDecidedNow(h)
@@ -70,6 +89,9 @@ func (p *backoff) checkSuspect(x *received, h *host, out *core.Output) string {
 		p.suspected = s.View + 1
 		if h.pieces.blamed[message.Rank{Epoch: s.Epoch, View: s.View}] {
 			continue // P3
+		}
+		if h.mayAvoid(x.epoch.primary(s.View)) {
+			continue // V10
 		}
 		if !h.leads(s.View) && (!x.answers(h, int(x.epoch.primary(s.View))) || x.term.mayBeOverstayed(h.now())) {
 			continue
@@ -90,7 +112,7 @@ func (x *received) weakDecidedNow(h *host) message.Seq {
 }
 
 // checkTimeout returns a violation if the replica's timeout is out of range, or "". The timeout doubles with each
-// failed view, up to the cap (T3).
+// step of the backoff, up to the cap (T3).
 func (x *received) checkTimeout(h *host) string {
 	s, cfg := h.core.Status(), h.config()
 	most := 0

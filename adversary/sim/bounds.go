@@ -68,6 +68,7 @@ var bounds = configfile.Rules{
 	"floods.keys": configfile.Bounds(1, 100_000).And(configfile.Need), "floods.every": configfile.Bounds(clock.Microsecond, time.Minute).And(configfile.Need),
 	"floods.from": instant, "floods.to": instant, "floods.bytes": count, "pool": configfile.Bounds(0, 1<<30),
 	"joiners": configfile.Bounds(0, 100), "changes.voters": configfile.Need, "changes.at": instant, "changes.late": instant, "crashes.epoch": count,
+	"avoid.replica": configfile.Need, "avoid.by": configfile.Need,
 	"flips.replica": configfile.Need, "flips.at": instant,
 	"mistakes.replicas": configfile.Need, "mistakes.block": configfile.Bounds(1, blocksMost).And(configfile.Need),
 	"clocks.replica": configfile.Need, "clocks.skew": configfile.Bounds(-rateMost, rateMost), "clocks.drift": configfile.Bounds(0, rateMost),

@@ -12,6 +12,6 @@
 // parallel. [Sweep] repeats a scenario with a crash after each write, sync and send. Equal seeds give equal trace
 // hashes. Result.Marks counts the rare states that a run has reached.
 //
-// Labels such as I5 name invariants, and labels such as N3 name rules of docs/protocol/spec.md and
-// docs/protocol/policy.md. Simulated voters have equal voting power unless the Scenario sets their powers.
+// Labels such as I5 name invariants, and labels such as N3 name the rules in docs/protocol.
+// Simulated voters have equal voting power unless the Scenario sets their powers.
 package sim

@@ -115,6 +115,7 @@ func present(sc *sim.Scenario) (out []string) {
 		has("late", c.Late != 0)
 		has("wall", len(c.Wall) > 0)
 	}
+	has("avoid", len(sc.Avoid) > 0)
 	slices.Sort(out)
 	return slices.Compact(out)
 }
@@ -125,7 +126,7 @@ func TestOnlyAndWithout(t *testing.T) {
 	shows := map[string][]string{
 		"slow-disk": {"slow"}, "mute": {"drop"}, "faint": {"drop"}, "slow-primary": {"liar", "crowd", "wide"}, "outage": {"drop", "lost"},
 		"upgrade": {"upgrade", "crash", "effect", "power", "step", "stop"}, "session-flood": {"session-flood", "evict"},
-		"overstay": {"liar"}, "stretch-term": {"liar"}, "cut-terms": {"liar"},
+		"overstay": {"liar"}, "stretch-term": {"liar"}, "cut-terms": {"liar"}, "regain-turn": {"liar"},
 		"keep-seat": {"liar", "members"}, "censor-one": {"liar"}, "hold-level": {"liar"}, "lock-out": {"liar", "evict"},
 		"starve-latecomer": {"liar", "keep", "members", "crash"}, "forge-past": {"liar", "keep", "members"},
 		"leak-plan": {"liar", "members"}, "budget": {"budget", "bundle", "session-flood"},

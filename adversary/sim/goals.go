@@ -22,6 +22,7 @@ var goals = []goal{
 	{Fault{"overstay", "goals", "a Byzantine primary tries to lead beyond its term (only on request)"}, (*gen).planTerms, pursue("overstay")},
 	{Fault{"stretch-term", "goals", "a Byzantine primary tries to make its term run slowly (only on request)"}, (*gen).planTerms, pursue("stretch-term")},
 	{Fault{"cut-terms", "goals", "a Byzantine replica tries to shorten the terms of correct primaries (only on request)"}, (*gen).planTerms, pursue("cut-terms")},
+	{Fault{"regain-turn", "goals", "a convicted replica tries to lead again (only on request)"}, (*gen).planTerms, pursue("regain-turn")},
 }
 
 // pursue returns the function that gives a replica the named behaviour.

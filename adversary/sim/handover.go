@@ -55,7 +55,7 @@ func (x *received) otherVoters(h *host, holds func(i int) bool) int {
 }
 
 // checkSkip returns a violation if the replica suspects a view that has not begun before a timeout has passed, or "".
-// It may do so only if the view's primary is silent, while a quorum is not (V9).
+// It may do so only if it avoids the view's primary (V10), or if that is silent while a quorum is not (V9).
 func (x *received) checkSkip(h *host, out *core.Output) string {
 	p, now := &x.handover, h.now()
 	if target := x.target(h); target != p.target {
@@ -70,7 +70,7 @@ func (x *received) checkSkip(h *host, out *core.Output) string {
 		waited, timeout := now.Sub(p.targetSince), h.core.Status().Timeout
 		answering := x.otherVoters(h, func(i int) bool { return p.quiet(now, i) <= timeout })
 		switch {
-		case waited >= p.floor:
+		case waited >= p.floor, h.mayAvoid(x.epoch.primary(s.View)):
 		case x.answers(h, int(x.epoch.primary(s.View))):
 			return fmt.Sprintf("suspects view %d after only %v, although its primary answers pings (V9)", s.View, waited)
 		case x.epoch.powers[h.id]+answering < x.epoch.quorum():

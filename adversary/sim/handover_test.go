@@ -40,8 +40,9 @@ func TestHandoverSpinsNoViews(t *testing.T) {
 		{"two backups have just resumed", sim.Scenario{Links: near, Pauses: pause(stop-100*ms, 2, 3)}, 1},
 		{"a Byzantine backup suspects everybody", sim.Scenario{Links: far, Byzantine: []sim.Liar{{Replica: 3, Behaviour: "suspicious"}}}, 1},
 		{"a Byzantine backup claims to be ahead", sim.Scenario{Links: far, Byzantine: []sim.Liar{{Replica: 3, Behaviour: "status-liar"}}}, 1},
-		// Replica 2 gets no quorum for its view, and replica 3 does not begin its own.
-		{"a Byzantine backup and a one-way cut", sim.Scenario{Links: near, Cuts: oneWay(1, 2), Byzantine: []sim.Liar{{Replica: 3, Behaviour: "suspicious"}}}, 4},
+		// Replica 2 gets no quorum for its view, replica 3 does not begin its own, and replica 0 is still down. The second
+		// turn of replica 2 succeeds.
+		{"a Byzantine backup and a one-way cut", sim.Scenario{Links: near, Cuts: oneWay(1, 2), Byzantine: []sim.Liar{{Replica: 3, Behaviour: "suspicious"}}}, 6},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			sc := x.sc

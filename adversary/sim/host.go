@@ -33,6 +33,9 @@ type host struct {
 	diverged   bool          // a bit has flipped in its application's state, before or after the last restart
 	liar       *liarCore     // nil if its messages pass unchanged
 
+	listed    []message.ReplicaID       // the members that its operator avoids
+	convicted map[message.ReplicaID]int // the last incarnation in which it has found evidence against a member
+
 	node            *node.Node // nil while down
 	core            *core.Core // of node
 	life            int        // incarnation number; events of an earlier incarnation are discarded
@@ -197,7 +200,7 @@ func (h *host) turn() {
 	if h.retiring && !h.faulty {
 		h.w.oracle.onRetiring(h)
 	}
-	err := h.node.Begin(now, node.Input{SyncTime: h.syncTimes.Typical(), Fill: h.states.fill, Retire: h.retiring})
+	err := h.node.Begin(now, node.Input{SyncTime: h.syncTimes.Typical(), Fill: h.states.fill, Retire: h.retiring, Avoid: h.listed})
 	for life, more := h.life, true; more && h.life == life; {
 		var o core.Output
 		if err == nil {

@@ -156,6 +156,7 @@ var toleratedFaults = []struct {
 	{Fault{"watch", "watch", "clients watch events, and Byzantine replicas lie about them (only on request)"}, 0, (*gen).withWatches},
 	{dispersing, 0, (*gen).withDispersal},
 	{budgeting, 0, (*gen).withBudget},
+	{Fault{"avoid", "processes", "operators list members that should not lead"}, 25, (*gen).avoid},
 }
 
 var changing = Fault{"members", "members", "members are added, removed and replaced, with crashes around each switch (only on request)"}

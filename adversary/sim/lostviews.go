@@ -14,7 +14,8 @@ import (
 //
 // That number is bounded in each epoch. Let B be the time that a view change and a transfer take. A correct primary
 // keeps its view once timeouts are at least 2B, and 2B is below the cap (spec M3, Lemma 11). One view change may
-// already be in progress. Each view that is lost to a short timeout doubles the timeout (T3), up to the cap.
+// already be in progress. After the first f, each view that is lost to a short timeout doubles the timeout (T3), up to
+// the cap. A view whose primary some replica lists does not count (V10).
 //
 // A calm run has no faults, and so little load that the oldest request is decided within the minimum timeout. In a calm
 // run no correct primary may lose its view.
@@ -28,7 +29,7 @@ type lostViews struct {
 const settleTime = clock.Second
 
 func newLostViews(sc *Scenario) lostViews {
-	l := lostViews{countFrom: sc.lastFault() + settleTime, allowed: 1 + doublings(floor, sc.Cap)}
+	l := lostViews{countFrom: sc.lastFault() + settleTime, allowed: 1 + (sc.Replicas-1)/3 + doublings(floor, sc.Cap)}
 	if sc.calm() {
 		l.countFrom, l.allowed = 0, 0
 	}
@@ -80,9 +81,10 @@ func (s *Scenario) lastFault() clock.Duration {
 
 // calm reports whether a scenario has no faults and all outstanding requests are decided within the minimum timeout.
 // Executing a block must also take less than that, because backups that have executed everything suspect a primary that
-// keeps executing for a whole timeout (T1, ADR 021). The behaviour cut-terms is no excuse for a lost view.
+// keeps executing for a whole timeout (T1, ADR 021). Behaviours that only try to end views are no excuse for a
+// lost one.
 func (s *Scenario) calm() bool {
-	if slices.ContainsFunc(s.Byzantine, func(l Liar) bool { return l.Behaviour != "cut-terms" }) {
+	if slices.ContainsFunc(s.Byzantine, func(l Liar) bool { return l.Behaviour != "cut-terms" && l.Behaviour != "regain-turn" }) {
 		return false
 	}
 	faults := len(s.Twins) + len(s.Lost) + len(s.Pipes) + len(s.Rules) + len(s.Cuts) + len(s.Crashes) + len(s.Pauses) + len(s.Disks) + len(s.Flips) + len(s.Mistakes) + len(s.Floods) + len(s.Levels.Older) + len(s.Changes)
@@ -110,6 +112,9 @@ func (o *oracle) onViewLeft(h *host, old, w message.View) {
 		h.markHandover()
 	}
 	if l.allowed < 0 || e.fullTerms[old] || world.elapsed() < l.countFrom || h.lost || primary.faulty || primary.lost || e.lostViews[old] {
+		return
+	}
+	if world.sc.lists(primary.id) {
 		return
 	}
 	for _, x := range world.hosts {

@@ -10,12 +10,12 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Correct primaries may lose one view more than the timeout can double. Views of faulty primaries do not count, and
+// Correct primaries may lose f+1 views more than the timeout can double. Views of faulty primaries do not count, and
 // neither do views that end while a correct replica is down.
 func TestLossesAreCounted(t *testing.T) {
 	w := still()
 	o, h := w.oracle, w.hosts[1]
-	require.Equal(t, 7, o.lostViews.allowed)
+	require.Equal(t, 8, o.lostViews.allowed)
 	leave := func(v message.View) bool {
 		o.onViewLeft(h, v, v+1)
 		return w.failure != nil
@@ -29,11 +29,11 @@ func TestLossesAreCounted(t *testing.T) {
 	require.False(t, leave(0), "one is down")
 	require.Empty(t, o.epochs[0].lostViews)
 	w.hosts[2].core = h.core
-	for _, v := range []message.View{0, 1, 2, 4, 5, 6, 8} {
+	for _, v := range []message.View{0, 1, 2, 4, 5, 6, 8, 9} {
 		require.False(t, leave(v))
 		require.False(t, leave(v), "a second replica leaves it")
 	}
-	require.True(t, leave(9))
+	require.True(t, leave(10))
 	require.Equal(t, "I13", w.failure.Oracle)
 }
 

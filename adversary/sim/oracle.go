@@ -174,6 +174,7 @@ func (o *oracle) onOutput(h *host, out *core.Output) {
 			}
 		case core.RecordChange:
 			h.checkBlame()
+			h.announceView(o.w.clients...)
 			o.w.emit(Event{Kind: EventLeave, Replica: h.at, View: r.Message.(*message.ViewChange).View})
 		}
 		switch r.Kind {

@@ -29,13 +29,13 @@ func TestCrashesAfterAnOutage(t *testing.T) {
 }
 
 // The time limit after an outage assumes that timeouts are capped. Without the cap, the others would wait for the
-// unavailable primary, here that of view 6, for as long as the outage lasted. Such a run must fail, whatever its other
+// unavailable primary, here that of view 7, for as long as the outage lasted. Such a run must fail, whatever its other
 // settings are.
 func TestOutagesDoNotLast(t *testing.T) {
 	uncapped := sim.WithConfig(func(c *core.Config) { c.TimeoutCap = 64 * clock.Second })
 	for seed, played := uint64(1), 0; played < longtest.Pick(1, 6); seed++ {
 		sc := sim.Generate(sim.Seed(seed), sim.Options{Replicas: 4, Only: []string{"outage"}})
-		if sc.Lost[0] != 2 {
+		if sc.Lost[0] != 3 {
 			continue
 		}
 		played++

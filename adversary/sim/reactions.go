@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -17,6 +18,7 @@ func (o *oracle) checkReactions(h *host, out *core.Output) {
 	for _, m := range out.Sign {
 		o.recordVotes(m)
 	}
+	h.noteConvicted(out.Evidence)
 	fail := func(what string) {
 		if what != "" {
 			o.w.fail("I20", fmt.Sprintf("replica %d (incarnation %d) %s", h.at, h.life, what))
@@ -41,7 +43,9 @@ func (o *oracle) checkReactions(h *host, out *core.Output) {
 	fail(what)
 	fail(x.checkRepeats(o, h))
 	fail(x.checkFollowed(o, h))
+	x.noteFailures(h)
 	fail(x.backoff.checkExponent(h))
+	fail(x.checkAvoided(h))
 	fail(x.backoff.checkSuspect(x, h, out))
 	if h.turns%timeoutCheckEvery == 0 {
 		fail(x.checkTimeout(h))
@@ -95,6 +99,8 @@ func (x *received) checkLeave(h *host, w message.View, out *core.Output) string 
 		return "" // T8
 	case last == h.id && (h.retiring || x.farBehind(h)):
 		return "" // V8
+	case last == h.id && slices.Contains(h.listed, h.id):
+		return "" // V10
 	}
 	for i := range out.Send {
 		if l, ok := out.Send[i].Msg.(*message.Leave); ok && l.View == w && l.Proof != nil && l.Proof.Culprit == last && l.Proof.View() == w-1 {

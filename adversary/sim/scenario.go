@@ -100,6 +100,8 @@ type Scenario struct {
 	// Term is the time under load after which a primary hands over. A term lasts for at least four timeouts, or 800 ms.
 	// If it is not set, it is 12 s, and the first term of each faulty primary extends Limit while blocks are decided.
 	Term clock.Duration `toml:"term,omitempty,omitzero"`
+	// Avoid lists members that some replicas do not want as their primary.
+	Avoid []Avoid `toml:"avoid,omitempty,omitzero"`
 }
 
 // ErrScenario is wrapped by all errors about an invalid scenario.

@@ -29,6 +29,7 @@ func TestTermsWithstandAttacks(t *testing.T) {
 		"overstay":     "primary suspected after its term",
 		"stretch-term": "primary handed over after its term",
 		"cut-terms":    "primary handed over after its term",
+		"regain-turn":  "primary handed over after its term",
 	} {
 		tally := sim.Campaign{From: 1, To: longtest.Pick[uint64](2, 12), Options: sim.Options{With: []string{goal}}}.Run()
 

@@ -30,7 +30,7 @@ func (h *host) namedView() message.View {
 	if !h.w.sc.Views || h.core == nil {
 		return 0
 	}
-	return h.core.Marks().View
+	return h.core.Progress().Target
 }
 
 // announceView tells clients the view in a reply to no request.

@@ -108,6 +108,7 @@ func (x *received) checkEarlySuspect(o *oracle, h *host, out *core.Output) strin
 	switch {
 	case now.Sub(t.decidedAt) >= t.floor: // T1
 	case h.pieces.blamed[message.Rank{Epoch: x.epoch.number, View: t.view}]: // P3
+	case h.mayAvoid(x.epoch.primary(t.view)): // V10
 	case x.epoch.number > 0 && t.view == 0 && t.decided <= x.epoch.root.Seq && (t.skipped || !x.answers(h, int(x.epoch.primary(0)))):
 		t.skipped = true // V9
 	case t.mayBeOverstayed(now):

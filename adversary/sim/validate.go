@@ -107,6 +107,7 @@ func (s *Scenario) validateFaults(failed []int) error {
 		c.must(s.Keep == 0 || len(x.Replicas) < 2, "replicas %v share a mistake and compact their logs, so the compacted blocks could not be corrected; remove keep or give each its own mistake (spec C6)", x.Replicas)
 	}
 	c.levels()
+	c.avoids()
 	c.changes(failed)
 	return c.err
 }

@@ -269,6 +269,7 @@ func (w *World) build(src Source) {
 			w: w, app: new(executor), at: i, id: message.ReplicaID(id), signer: ring.Signer(id), faulty: faulty[id], src: split(src, 1, uint64(i)),
 			filter: newFilter(split(src, 6, uint64(i))), durable: split(src, 7, uint64(i)).Draw("durable", 2) == 1,
 			states: newStates(&w.sc, split(src, 16, uint64(i))), engine: engine{older: slices.Contains(w.sc.Levels.Older, id)},
+			listed: w.sc.listedBy(message.ReplicaID(id)),
 		})
 	}
 	for i, h := range w.hosts {

@@ -138,6 +138,7 @@ func (r *replica) run(addrs []string) (err error) {
 		Bootstrap: !r.Again && !r.Learn, Learn: r.Learn, KeepBytes: r.Config.Keep, SnapshotEvery: r.Config.snapshotEvery(), Sessions: session.Config{Sessions: max(4096, r.Config.Clients)},
 		NoDispersal: r.Config.NoDispersal,
 		Term:        faulty.Term(r.Self, r.Config.Term),
+		Avoid:       faulty.Avoid(r.Self),
 		Logger:      slog.New(slog.DiscardHandler),
 		Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 			r.links, err = r.connect(transport.Config{

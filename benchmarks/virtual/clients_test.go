@@ -79,9 +79,9 @@ func TestClientsEscapeADelayingPrimary(t *testing.T) {
 		warm       time.Duration
 		perSecond  float64
 	}{
-		"sudden":           {sudden, false, 3 * time.Second, 1500},
+		"sudden":           {sudden, false, 18 * time.Second, 1800}, // a client may need a probe, after 10 to 15 s
 		"creeping":         {creeping, false, 30 * time.Second, 1800},
-		"sudden, direct":   {sudden, true, 18 * time.Second, 1200}, // a client may need a probe, after 10 to 15 s
+		"sudden, direct":   {sudden, true, 18 * time.Second, 1200},
 		"creeping, direct": {creeping, true, 30 * time.Second, 1200},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -161,7 +161,7 @@ func (r *replica) sendReplies(blocks [][]clientReplies) {
 		}
 		r.clientFrames += len(list)
 		r.spent.ClientBytes += uint64(bytes)
-		delay, view := r.w.spread(r.w.cfg.Near)+r.spoil(list), r.filter.View
+		delay, view := r.w.spread(r.w.cfg.Near)+r.spoil(list), r.target
 		r.replies.put(frame{bytes: bytes, arrived: func() {
 			for _, l := range list {
 				c := r.w.byKey[l.to]

@@ -18,13 +18,16 @@ type Finding struct {
 	benchmarks.FaultyFigures
 
 	Share float64 `json:"share"` // of the throughput without a fault, from 0 to about 1
-	// Bound is the longest wait that the protocol allows, for the timeouts of this run (see docs/protocol/proof.md).
+	// Bound is the longest wait that the protocol allows, for the timeout unit of the run without a fault (see
+	// docs/protocol/timers.md). The faulty members cannot change it.
 	Bound time.Duration `json:"bound_ns"`
 	// Estimated says that only parts of the run were simulated. Otherwise Run gives exactly these figures.
 	Estimated bool `json:"estimated,omitempty"`
 
 	member    faulty.Member
-	saturates bool // its flood took at least half of a link
+	saturates bool          // its flood took at least half of a link
+	inRow     int           // the most faulty primaries that follow each other
+	view      time.Duration // the longest that one faulty primary can last with the timeout unit of this run
 }
 
 // These match the defaults of package core.
@@ -59,7 +62,9 @@ func try(ctx context.Context, cfg Config, load benchmarks.Load, m faulty.Member,
 	if err != nil {
 		return Finding{}, fmt.Errorf("with --faulty %s: %w", cfg.Faulty, err)
 	}
-	return Finding{FaultyFigures: *figures, Bound: w.waitBound(term), Estimated: how != complete, member: m, saturates: w.saturated()}, nil
+	f := Finding{FaultyFigures: *figures, Estimated: how != complete, member: m, saturates: w.saturated()}
+	f.inRow, f.view = m.Consecutive(w.cfg.Replicas), w.longestView(term)
+	return f, nil
 }
 
 func (w *world) measureFaulty(ctx context.Context) (*benchmarks.FaultyFigures, error) {
@@ -73,12 +78,11 @@ func (w *world) measureFaulty(ctx context.Context) (*benchmarks.FaultyFigures, e
 	return r.Faulty, nil
 }
 
-// waitBound returns the bound on censorship, without the ordinary latency. Each of the consecutive faulty primaries may
-// take a timeout to begin its view, and a term and three timeouts to leave it.
-func (w *world) waitBound(term time.Duration) time.Duration {
-	timeout := max(w.timeout, timeoutFloor)
-	view := timeout + max(term, termTimeouts*timeout) + 3*timeout
-	return time.Duration(w.faulty.Consecutive(w.cfg.Replicas))*view + caller.RetryMax
+// longestView returns how long a faulty primary can last. It may take a timeout to begin its view, and a term and three
+// timeouts to leave it. Faulty members cannot raise the backoff, so the timeout is its unit (spec T3).
+func (w *world) longestView(term time.Duration) time.Duration {
+	timeout := max(w.unit, timeoutFloor)
+	return timeout + max(term, termTimeouts*timeout) + 3*timeout
 }
 
 // saturated reports whether floods took half of a faulty member's link in either direction, on average.
@@ -91,7 +95,7 @@ func (w *world) saturated() bool {
 // relativeTo completes a finding with the fault-free run of the same fidelity.
 func (f *Finding) relativeTo(free Finding) {
 	f.Share = f.PerSec / free.PerSec
-	f.Bound += free.Wait
+	f.Bound = time.Duration(f.inRow)*free.view + caller.RetryMax + free.Wait
 }
 
 // byPromise is like byShare, but prefers fewer parameters and no flood. Otherwise candidates would collect parameters

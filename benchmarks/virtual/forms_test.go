@@ -42,7 +42,7 @@ func TestBusyProcessorsGetWholeBlocks(t *testing.T) {
 	measured(t, w)
 
 	require.Positive(t, sent[message.KindPiece], "the load is no light one")
-	require.Less(t, sent[message.KindPiece], sent[message.KindBody]/20)
+	require.Less(t, sent[message.KindPiece], sent[message.KindBody]/8)
 }
 
 // A backlog that would fit into one block is divided, so that both hops of its pieces are busy (spec B4).

@@ -124,6 +124,7 @@ func TestParametersChangeWhatIsSent(t *testing.T) {
 		"mute":              status(func(s *message.Status) bool { return s.Mute }),
 		"behind":            status(func(s *message.Status) bool { return s.Behind }),
 		"full-window":       status(func(s *message.Status) bool { return s.Stable > 0 }),
+		"no-tip":            status(func(s *message.Status) bool { return s.Tip > 0 }),
 		"lagging":           status(func(s *message.Status) bool { return s.Tip < s.Decided }),
 		"ahead":             status(func(s *message.Status) bool { return s.Tip < s.Decided }),
 	} {

@@ -49,7 +49,9 @@ type replica struct {
 	spent       benchmarks.Counters
 	failing     benchmarks.Failure // the current failure of links, disk, replies or pieces, or ""
 
-	member *member // nil unless it is one of Config.Faulty
+	avoid  []message.ReplicaID // the operator's list
+	target message.View        // the view that it names to clients
+	member *member             // nil unless it is one of Config.Faulty
 
 	// tamper, if it is set, returns what the replica sends in place of a packet, or nil for nothing.
 	tamper func(to *replica, p *packet) *packet
@@ -146,7 +148,7 @@ func (r *replica) turn() (time.Duration, func()) {
 	r.executed = r.executed[:0]
 	cost := c.Turn + time.Duration(n)*c.Step
 	var outs []core.Output
-	err := r.node.Begin(now, node.Input{SyncTime: r.w.cfg.syncTime(1 << 20)})
+	err := r.node.Begin(now, node.Input{SyncTime: r.w.cfg.syncTime(1 << 20), Avoid: r.avoid})
 	for more := true; more && err == nil; {
 		var out core.Output
 		out, more, err = r.node.Output(now)
@@ -157,11 +159,13 @@ func (r *replica) turn() (time.Duration, func()) {
 	if err != nil {
 		return cost, func() { r.fail(err) }
 	}
-	before := r.filter.View
+	before, status := r.filter.View, r.node.Core().Progress()
 	r.filter = verify.Filter(r.node.Core().Marks())
-	entered := r.filter.View != before
+	entered, retargeted := r.filter.View != before, status.Target != r.target
+	r.target = status.Target
 	if entered && !r.w.faulty.Includes(r.at) {
-		r.w.timeout = max(r.w.timeout, r.node.Core().Progress().Timeout)
+		r.w.timeout = max(r.w.timeout, status.Timeout)
+		r.w.unit = max(r.w.unit, status.Timeout>>status.Backoff)
 		r.noteHandover()
 	}
 	r.throttle.Observe(now, r.filter.View, r.supply)
@@ -169,8 +173,10 @@ func (r *replica) turn() (time.Duration, func()) {
 	return cost + r.forwarding(work.Forward), func() {
 		r.turned(outs)
 		r.workOnPieces(work)
-		if entered {
+		if retargeted {
 			r.tellClients()
+		}
+		if entered {
 			r.reviewPauses()
 		}
 	}

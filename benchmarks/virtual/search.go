@@ -86,7 +86,7 @@ func newSearch(ctx context.Context, cfg Config, load benchmarks.Load) (*search, 
 	if err == nil && s.free.PerSec == 0 {
 		return nil, errTooShort
 	}
-	s.free.Share = 1
+	s.free.relativeTo(s.free)
 	return s, err
 }
 
@@ -211,7 +211,7 @@ func (s *search) confirm(ctx context.Context, how fidelity) (*Findings, error) {
 		return nil, errTooShort
 	}
 	s.free = *found[0]
-	s.free.Share = 1
+	s.free.relativeTo(s.free)
 	for i, f := range found[1:] {
 		if f != nil {
 			f.relativeTo(s.free)

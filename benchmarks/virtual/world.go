@@ -45,6 +45,7 @@ type world struct {
 
 	handovers handovers
 	timeout   time.Duration // the longest with which a correct replica has entered a view
+	unit      time.Duration // likewise, without the backoff
 
 	faulty          faulty.Member
 	flooded, pulled int64    // bytes of the requests that faulty members have sent, and of the answers to their pulls
@@ -100,7 +101,7 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 func (w *world) startReplicas() error {
 	cfg := &w.cfg
 	for i := range cfg.Replicas {
-		r := &replica{w: w, at: i, id: message.ReplicaID(i), signer: w.ring.Signer(i)}
+		r := &replica{w: w, at: i, id: message.ReplicaID(i), signer: w.ring.Signer(i), avoid: w.faulty.Avoid(i)}
 		r.cpu, r.replies = processor{w: w, times: 1}, newFlow(&r.out)
 		r.in, r.out = line{w: w, perSecond: cfg.Bandwidth, incoming: true}, line{w: w, perSecond: cfg.Bandwidth}
 		if i >= cfg.Replicas-cfg.Slow {

@@ -26,14 +26,15 @@ var dirs = map[bug.Layer]string{
 }
 
 func TestTable(t *testing.T) {
-	rules, err := os.ReadFile(filepath.Join(root, "docs/protocol/spec.md"))
-	require.NoError(t, err)
-	policy, err := os.ReadFile(filepath.Join(root, "docs/protocol/policy.md"))
-	require.NoError(t, err)
-	rules = append(rules, policy...)
+	var rules []byte
+	for _, page := range []string{"spec.md", "timers.md", "policy.md"} {
+		text, err := os.ReadFile(filepath.Join(root, "docs/protocol", page))
+		require.NoError(t, err)
+		rules = append(rules, text...)
+	}
 	last := 0
 	for _, b := range bug.All() {
-		require.Regexp(t, `^M(\d\d|[1-5]\d\d)$`, b.ID)
+		require.Regexp(t, `^M(\d\d|[1-6]\d\d)$`, b.ID)
 		number, err := strconv.Atoi(b.ID[1:])
 		require.NoError(t, err)
 		require.Greater(t, number, last, "IDs must increase")

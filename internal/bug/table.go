@@ -7,7 +7,7 @@ type Bug struct {
 	ID    string // name of the switch that enables it, such as M63
 	Class Class
 	Layer Layer  // where most of its edits are
-	Rule  string // the rules of docs/protocol/spec.md and docs/protocol/policy.md that it breaks, such as "N3" or "C1 N7"
+	Rule  string // the rules of docs/protocol that it breaks, such as "N3" or "C1 N7"
 	What  string // the faulty behaviour
 	Waits string // the missing feature that the bug depends on, or "" if the bug is implemented
 }
@@ -163,7 +163,7 @@ var all = []Bug{
 	{ID: "M86", Class: Directed, Layer: Core, Rule: "T5", What: "a replica blames its own pauses on the primary"},
 	{ID: "M87", Class: Medium, Layer: Core, Rule: "V1", What: "backups do not follow a primary that asks for a later view"},
 	{ID: "M88", Class: Medium, Layer: Core, Rule: "T9", What: "an overdue request is never broadcast"},
-	{ID: "M89", Class: Directed, Layer: Core, Rule: "T3", What: "a restart begins with the shortest timeout"},
+	{ID: "M89", Class: Directed, Layer: Core, Rule: "T3", What: "a restart counts the views since the last decision as failed"},
 	{ID: "M90", Class: Directed, Layer: Core, Rule: "T3", What: "timeouts decrease with each decision"},
 	{ID: "M91", Class: Directed, Layer: Core, Rule: "M5 N1", What: "the window is one block too long"},
 	{ID: "M92", Class: Medium, Layer: Core, Rule: "R1", What: "evidence of misbehaviour is not persisted"},
@@ -442,4 +442,8 @@ var all = []Bug{
 	{ID: "M597", Class: Directed, Layer: Core, Rule: "T8", What: "a term may be shorter than a timeout"},
 	{ID: "M598", Class: Directed, Layer: Core, Rule: "T8", What: "a new primary stops the backups' terms by proposing nothing"},
 	{ID: "M599", Class: Directed, Layer: Core, Rule: "V8 T8", What: "a primary can make its successor decline by keeping blocks from it"},
+	{ID: "M600", Class: Directed, Layer: Core, Rule: "T3", What: "the views of faulty primaries alone raise the backoff"},
+	{ID: "M601", Class: Directed, Layer: Core, Rule: "V10", What: "a convicted member keeps its turns"},
+	{ID: "M602", Class: Directed, Layer: Core, Rule: "V10", What: "members are avoided however many views have failed"},
+	{ID: "M603", Class: Directed, Layer: Core, Rule: "V10", What: "an avoided primary is suspected before a quorum has asked for its view"},
 }

@@ -28,6 +28,7 @@ const (
 	CauseDown                  // the primary was known to be down or a learner when its turn came (spec V9)
 	CausePieces                // the primary dispersed a block in invalid pieces (spec P3)
 	CauseTerm                  // the primary handed over at the end of its term (spec T8)
+	CauseAvoided               // this replica avoids the primary, which may be itself (spec V10)
 )
 
 // Left describes how a view ended for this replica.
@@ -71,10 +72,14 @@ func (c *Core) recordCause(why *message.Leave) {
 		l.Cause = CauseProven
 	case why == nil && c.retiring():
 		l.Cause = CauseHandover
+	case why == nil && c.avoidsPrimary():
+		l.Cause = CauseAvoided
 	case why == nil && c.changingView():
 		l.Cause = CauseBehind
 	case why == nil && c.termEnded(), resigned && c.handoverDue():
 		l.Cause = CauseTerm
+	case c.avoidsPrimary() && !t.suspected:
+		l.Cause = CauseAvoided
 	case resigned && mute >= 0 && !c.changingView():
 		l.Cause, l.Mute = CauseMute, c.members.At(mute).ID
 	case why == nil, resigned:
@@ -188,7 +193,7 @@ func (l Left) String() string {
 		if l.Why == nil {
 			return "this replica resigned, as a primary must after a restart"
 		}
-		return p + " resigned as primary, which happens when it shuts down or lags, when it has restarted, when its term is shorter than this replica's, or when its view makes no progress"
+		return p + " resigned as primary, which happens when it shuts down, lags or avoids itself, when it has restarted, when its term is shorter than this replica's, or when its view makes no progress"
 	case CauseMute:
 		return fmt.Sprintf("%s resigned as primary so that replica %d, which has crashed or started late, can vote fully", p, l.Mute)
 	case CauseHandover:
@@ -197,6 +202,8 @@ func (l Left) String() string {
 		return "this replica declined its turn as primary because it is still catching up"
 	case CauseDown:
 		return p + " was skipped as primary: it is down, unreachable or a learner"
+	case CauseAvoided:
+		return p + " was skipped as primary: it is convicted, or listed under avoid"
 	case CausePieces:
 		return p + " is Byzantine: it dispersed a block in invalid pieces"
 	case CauseOthers:

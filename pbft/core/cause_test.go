@@ -32,7 +32,7 @@ func TestWhyViewsAreLeft(t *testing.T) {
 		}},
 		{"new n=4, submit 0 a, run in=1s, crash 0, restart 0, run in=100ms", map[int]string{
 			0: "this replica resigned, as a primary must after a restart",
-			1: "replica 0 resigned as primary, which happens when it shuts down or lags, when it has restarted, when its term is shorter than this replica's, or when its view makes no progress",
+			1: "replica 0 resigned as primary, which happens when it shuts down, lags or avoids itself, when it has restarted, when its term is shorter than this replica's, or when its view makes no progress",
 		}},
 		{"new n=4 term=3s, load 0 every=500ms in=3500ms", map[int]string{
 			0: "this replica handed over at the end of its term",

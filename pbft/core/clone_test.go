@@ -78,6 +78,7 @@ func hold(c *core.Core) {
 	x := reflect.New(held.Type().Elem()).Elem()
 	reach(x.FieldByName("blocks")).Set(reflect.ValueOf(&message.Blocks{}))
 	held.Set(reflect.Append(held, x))
+	c.Avoid([]message.ReplicaID{1})
 }
 
 // A run in which the core is replaced by its clone after every step behaves like the original run.

@@ -73,7 +73,8 @@ type Core struct {
 	prefetch prefetch
 	proofs   proofs
 
-	evidence map[evidenceKey]*message.Evidence
+	evidence  map[evidenceKey]*message.Evidence
+	avoidance avoidance
 
 	withheld Output // the first output of a newcomer, until it takes part
 
@@ -267,6 +268,7 @@ func (c *Core) Output() Output {
 		c.flushRequests()
 		c.armProgressTimer()
 		c.skipDownPrimary()
+		c.skipAvoidedPrimary()
 		c.armReminder()
 		c.armRepeatTimer()
 		c.resetServed()

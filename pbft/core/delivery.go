@@ -47,6 +47,14 @@ type delivery struct {
 	gauges    [formCount]gauge
 }
 
+// restart forgets the blocks of the last view. The samples stay for this replica's next term.
+func (d *delivery) restart(inherited int) {
+	*d = delivery{gauges: d.gauges, delays: d.delays, peak: d.peak, inherited: inherited}
+	for f := range d.gauges {
+		d.gauges[f].round = round{}
+	}
+}
+
 // sentBlock is a block that this replica has proposed.
 type sentBlock struct {
 	seq      message.Seq

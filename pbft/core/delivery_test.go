@@ -89,6 +89,24 @@ func TestOnlyLastingQueuesRaiseTheCost(t *testing.T) {
 	}
 }
 
+// A replica keeps its samples for its next term, unless its own view has ended early (spec B7).
+func TestSamplesOutlastATerm(t *testing.T) {
+	for _, planned := range []bool{true, false} {
+		c := newPrimary(t)
+		measuredAt(c, formWhole, clock.Microsecond)
+		sendBlock(c, formWhole, roundBytesMin)
+		if planned {
+			c.term.endedAt = c.now
+		}
+
+		c.leave(c.view+1, nil)
+		c.leave(c.view+2, nil)
+
+		require.Equal(t, planned, c.delivery.measured())
+		require.Empty(t, c.delivery.blocks)
+	}
+}
+
 // Neither an assumption nor the burst that a traffic shaper lets through outlasts the first queue (spec B7).
 func TestFirstQueueReplacesTheCostOfALightLoad(t *testing.T) {
 	c := newPrimary(t)

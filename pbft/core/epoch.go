@@ -107,7 +107,8 @@ func (c *Core) loggedBlocks() (blocks []RestoredBlock) {
 }
 
 // inherit takes over what the previous core of this process has under way and a restart would lose: its pending output,
-// the blocks that it has handed to execution, the states that it has computed, and its measurements.
+// the blocks that it has handed to execution, the states that it has computed, the members that it avoids, and its
+// measurements.
 func (c *Core) inherit(old *Core) {
 	c.out = old.out
 	c.decided = old.ownPoint(old.dispatched)
@@ -116,6 +117,7 @@ func (c *Core) inherit(old *Core) {
 	c.outbox.computed = slices.Clone(old.outbox.computed)
 	c.stats, c.pool.pace = old.stats, old.pool.pace
 	c.stats.causes = causes{}
+	c.avoidance = avoidance{listed: old.avoidance.listed, convicted: old.avoidance.convicted}
 	for i := range c.peers {
 		if k := old.members.Index(c.members.At(i).ID); k >= 0 {
 			c.peers[i].rto, c.peers[i].least = old.peers[k].rto, old.peers[k].least

@@ -16,6 +16,7 @@ func (c *Core) convict(e *message.Evidence) {
 	key := evidenceKey{e.Culprit, e.Kind}
 	if c.evidence[key] == nil {
 		c.evidence[key] = e
+		c.avoidance.convict(e.Culprit)
 		c.persist(Record{Kind: RecordEvidence, Evidence: e})
 		c.out.Evidence = append(c.out.Evidence, e)
 	}

@@ -34,6 +34,7 @@ func (c *Core) Forget() {
 	c.changes.ownSuspect, c.changes.suspects[c.self], c.changes.newest[c.self] = old.ownSuspect, old.suspects[c.self], old.newest[c.self]
 	clear(c.checkpoints.votes)
 	clear(c.evidence)
+	c.avoidance.convicted = nil
 }
 
 // forget drops the peers' votes, except those on the local chain for which kept is true.

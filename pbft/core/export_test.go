@@ -75,3 +75,16 @@ func (c *Core) BlocksKnown() int { return len(c.nodes) }
 func (c *Core) QuorumRTT() (used, estimated clock.Duration) {
 	return c.timing.quorumRTT, c.quorumRTT()
 }
+
+// FailedPrimaries returns the number of members whose views have failed since the last success.
+func (c *Core) FailedPrimaries() (count int) {
+	for _, failed := range c.timing.failed {
+		if failed {
+			count++
+		}
+	}
+	return count
+}
+
+// LastPrepare returns the newest PREPARE of the entered view that this replica has signed.
+func (c *Core) LastPrepare() *message.Prepare { return c.outbox.prepare }

@@ -124,6 +124,7 @@ func (c *Core) appendHeard(e *encoder) {
 		for k := message.EvidencePrepareFork; k <= message.EvidencePayload; k++ {
 			e.flag(c.evidence[evidenceKey{c.members.At(i).ID, k}] != nil)
 		}
+		e.flag(slices.Contains(c.avoidance.convicted, c.members.At(i).ID))
 	}
 }
 
@@ -188,7 +189,8 @@ func (c *Core) appendTime(e *encoder) {
 	e.num(uint64(t.backoff), uint64(t.target), uint64(t.decidedIn), t.nonce, uint64(t.postponed), uint64(t.length), uint64(t.syncCost), uint64(t.extra))
 	e.num(uint64(t.owed), uint64(t.calm.blocks), uint64(t.calm.slow))
 	e.key(t.inherited)
-	e.flag(t.suspected, t.succeeded, t.heldUp, t.distant, t.invalidPieces)
+	e.flag(t.suspected, t.succeeded, t.heldUp, t.distant, t.invalidPieces, c.avoidance.waived)
+	e.flag(t.failed...)
 	e.instant(t.since, t.heldUpTo, t.progress, t.newView, t.repeatAt, t.statusAt, t.suspectedAt, t.entered, t.armed, t.calm.from)
 	e.instant(t.pinged[:]...)
 	c.term.appendTime(e)

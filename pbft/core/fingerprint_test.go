@@ -25,7 +25,7 @@ var unnamed = map[string]string{
 	"Core.cfg": "configuration", "Core.members": "configuration", "Core.sys": "configuration", "Core.n": "configuration",
 	"Core.epoch": "configuration", "Core.self": "configuration", "pool.cfg": "configuration", "timing.floor": "configuration", "timing.cap": "configuration",
 	"timing.backoffMax": "configuration", "checkpoints.members": "configuration",
-	"tally.needed": "configuration",
+	"tally.needed": "configuration", "avoidance.listed": "configuration",
 
 	"timing.quorumRTT": "follows from the estimates of peers",
 

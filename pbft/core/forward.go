@@ -115,3 +115,16 @@ func (p *pool) forwardAgain() {
 		}
 	}
 }
+
+// forwardIfSmall queues the requests that a resigning primary has not proposed, so that its successor has them for its
+// first block. The clients send a larger backlog themselves (spec T8, T10).
+func (p *pool) forwardIfSmall() {
+	if p.bytes > flightBytesCold {
+		return
+	}
+	each(p.byAge, func(x *pending) {
+		if x.block == 0 && p.forwardable(&x.req) {
+			p.toForward = append(p.toForward, x.key)
+		}
+	})
+}

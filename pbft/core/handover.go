@@ -32,15 +32,17 @@ func (c *Core) replaceable() bool {
 	return c.participates() && !c.isLearner() && c.answeringPower() >= c.sys.Quorum()
 }
 
-// handOver resigns once the blocks in flight are decided, or when the time for them is over (spec V8, T8).
+// handOver resigns once this replica has signed the COMMIT for its last block, or when the time for that is over. The
+// view change then runs while the COMMITs travel (spec V8, T8).
 func (c *Core) handOver() {
 	t := &c.timing
 	if c.retiring() && !c.leads() {
 		t.statusAt = earliest(t.statusAt, c.now.Add(max(t.quorumRTT, t.floor/64))) // Retired waits for the answers
 	}
 	at := c.resignsAt()
-	if !at.IsZero() && (c.decided.Seq >= c.top || c.due(at)) {
+	if !at.IsZero() && (max(c.decided.Seq, c.commit.Seq) >= c.top || c.due(at)) {
 		c.resign()
+		c.pool.forwardIfSmall()
 	}
 }
 
@@ -57,9 +59,11 @@ func (c *Core) resignsAt() clock.Instant {
 
 func (c *Core) handingOver() bool { return c.retiring() || c.termEnded() }
 
-// declines reports whether this replica should resign from the target view instead of beginning it (spec V8). A lag
-// that the last primary may have caused is no reason, or a faulty one could cancel the terms of its successors.
-func (c *Core) declines() bool { return c.retiring() || c.farBehind() && !c.mode.keptUp }
+// declines reports whether this replica should resign from the target view instead of beginning it (spec V8, V10). A
+// lag that the last primary may have caused is no reason, or a faulty one could cancel the terms of its successors.
+func (c *Core) declines() bool {
+	return c.retiring() || c.avoidsPrimary() || c.farBehind() && !c.mode.keptUp
+}
 
 // noteKeptUp updates keptUp and away from the statuses of the peers.
 func (c *Core) noteKeptUp() {

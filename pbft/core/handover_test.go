@@ -28,9 +28,10 @@ func TestPrimaryHandsOver(t *testing.T) {
 	s.play(t, "stop 0", "restart 0", "submit 1 c", "run in=1s", "expect all view=1! decided=3 suspects=0!")
 }
 
-// Spec V8: a block that cannot be decided delays the resignation by one retransmission interval, and is carried over.
+// Spec V8: a block that the primary cannot commit delays the resignation by one retransmission interval, and is carried over.
 func TestHandoverCarriesBlocksOver(t *testing.T) {
-	s := play(t, "new n=4", "mute *->* COMMIT", "submit 0 a", "run", "retire 0", "run", "expect all target=0!", "run in=130ms", "expect all view=1! decided=0!")
+	s := play(t, "new n=4", "mute *->* COMMIT", "mute *->0 PREPARE", "submit 0 a", "run", "retire 0", "run")
+	s.play(t, "expect all target=0!", "run in=130ms", "expect all view=1! decided=0!")
 	require.False(t, s.hosts[0].core.Retired())
 	s.play(t, "unmute", "run in=130ms", "expect all view=1! decided=1 suspects=0!")
 	require.True(t, s.hosts[0].core.Retired())

@@ -91,18 +91,29 @@ func (c *Core) owesFromEntry() bool {
 	return c.decided.Seq < c.base.Seq || x != nil && x.key == c.timing.inherited
 }
 
-// noteProgress keeps the entered view from raising the backoff, if it has decided something or lasted its term, and
+// noteProgress records that the entered view has succeeded, if it has decided something or is idle after a timeout, and
 // owes nothing from its entry. Views that decide only other things would otherwise keep the timeout too short (spec
 // T3).
 func (c *Core) noteProgress() {
-	if c.changingView() {
+	t := &c.timing
+	if c.changingView() || c.owesFromEntry() {
 		return
 	}
-	t := &c.timing
-	served := t.decidedIn == c.view || c.handoverDue()
-	if served && !c.owesFromEntry() {
+	if t.decidedIn == c.view || c.obligation() == owedNothing && c.now.Sub(t.entered) >= t.timeout() {
 		t.succeeded = true
+		clear(t.failed)
 	}
+}
+
+// waited returns the age of the oldest obligation, counting a block's from the last decision.
+func (c *Core) waited() (age clock.Duration) {
+	if since := c.timing.since; !since.IsZero() {
+		age = c.now.Sub(since)
+	}
+	if x := c.pool.oldest(); x != nil {
+		age = max(age, c.now.Sub(x.arrived))
+	}
+	return age
 }
 
 // weakDecided returns the highest seq that a weak quorum of peers reports as decided. At least one of them is correct.

@@ -30,7 +30,7 @@ func (c *Core) armReminder() {
 }
 
 // remind reports the oldest request as overdue. The message is not marked as a copy, because it has to arrive however
-// full a link is (proof.md, Lemma 10).
+// full a link is (timers.md, Lemma 10).
 func (c *Core) remind() {
 	r := &c.reminder
 	r.at = c.now.Add(c.timing.timeout() / 2)

@@ -23,6 +23,9 @@ func (c *Core) restore(r Restored) error {
 		return fmt.Errorf("%w: the hard state is of epoch %d, and the members are those of epoch %d", ErrRestored, r.State.Epoch, c.epoch)
 	}
 	c.restoreGeneration(r)
+	for _, e := range r.Evidence {
+		c.avoidance.convict(e.Culprit)
+	}
 	root, first := c.cfg.Root, r.State.Epoch < c.epoch
 	r.ofEpoch(c.epoch, root)
 	c.sessions = r.Sessions
@@ -167,7 +170,6 @@ func (c *Core) restoreGeneration(r Restored) {
 // remember, so it resigns. The primary of view 0 leads that view only in the process that wrote the first hard state of
 // the epoch. first says that an earlier epoch has the last one.
 func (c *Core) resume(r Restored, first bool) {
-	c.timing.backoff = min(c.timing.backoffMax, int(min(c.view-min(c.view, c.timing.decidedIn), 64)))
 	c.timing.target = c.view
 	c.timing.succeeded = true
 	c.mode.away = !r.Bootstrap

@@ -94,8 +94,9 @@ func TestTermRunsWhileAVoterIsMute(t *testing.T) {
 	s.play(t, "expect 2 prepares=1 view=1!")
 }
 
-// Spec R2, T8: a false claim to be mute ends no view that has decided nothing, so an idle cluster comes to rest.
-func TestMuteClaimNeedsADecision(t *testing.T) {
+// Spec R2, T8: a claim to be mute ends views that have decided nothing too. A false one gives each primary its whole
+// term, fails no view, and lets an idle cluster come to rest once the claimant leads.
+func TestMuteClaimRotatesAnIdleCluster(t *testing.T) {
 	s := play(t, "new n=4 term=3s byz=3")
 	s.mute = append(s.mute, func(from, _ int, m message.Message) bool {
 		if status, ok := m.(*message.Status); ok && from == 3 {
@@ -104,12 +105,14 @@ func TestMuteClaimNeedsADecision(t *testing.T) {
 		return false
 	})
 
-	s.play(t, "run in=10s")
-	s.play(t, "expect all view=1!")
-
-	s.play(t, "submit 1 a")
-	s.play(t, "run in=10s")
+	s.play(t, "run in=8s")
 	s.play(t, "expect all view=2!")
+
+	s.play(t, "run in=2s")
+	s.play(t, "expect all view=3! backoff=0!")
+
+	s.play(t, "run in=10s")
+	s.play(t, "expect all view=3!")
 }
 
 // Spec T3: a faulty replica claims in every view that it cannot send PREPAREs, and never leads a view. The timeouts do
@@ -182,10 +185,14 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 }
 
-// Spec T3: after a restart, the backoff is the number of views since that of the highest CC, up to its bound.
-func TestRestartStaysPatient(t *testing.T) {
-	s := play(t, "new n=4 byz=2,3 cap=4s", "byz 2 VIEW-CHANGE view=3", "byz 3 VIEW-CHANGE view=3", "run", "expect 0 view=3!", "crash 0", "restart 0")
-	require.Equal(t, 3, s.hosts[0].core.Status().Backoff)
+// Spec T3: a restart begins without backoff, however many views have passed since the last decision.
+func TestRestartBeginsWithoutBackoff(t *testing.T) {
+	s := backedOff(t, "")
+
+	s.play(t, "crash 1")
+	s.play(t, "restart 1")
+
+	s.play(t, "expect 1 view=6! backoff=0!")
 }
 
 // Spec T3: the highest CC also counts if a stable checkpoint covers it, as in a cluster that is idle at a checkpoint.

@@ -83,6 +83,7 @@ func init() {
 		"crash":   (*script).crash,
 		"stop":    func(s *script, a args) { s.each(a, 1, func(h *host) { h.stop() }) },
 		"retire":  func(s *script, a args) { s.each(a, 1, func(h *host) { h.retire() }) },
+		"avoid":   (*script).avoid,
 		"restart": func(s *script, a args) { s.each(a, 1, func(h *host) { h.boot(false) }) },
 		"cutlog":  func(s *script, a args) { s.each(a, 1, func(h *host) { h.cutLog(message.Seq(a.num("at", 0))) }) },
 		"install": func(s *script, a args) { s.each(a, 1, func(h *host) { h.saved = s.hosts[a.num("from", 0)].saved }) },

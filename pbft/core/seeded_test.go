@@ -49,7 +49,7 @@ var tests = map[string]string{
 	"M81": "TestCommitNeedsBodies",
 	"M87": "TestEarlyResignationCounts",
 	"M88": "TestRequestsAreForwardedAgain",
-	"M89": "TestRestartStaysPatient",
+	"M89": "TestRestartBeginsWithoutBackoff",
 	"M90": "TestBackoffFallsSlowly",
 	"M91": "TestPrimaryStopsAtTheHighMark",
 	"M92": "TestEvidenceIsKeptOnce",
@@ -137,6 +137,10 @@ var tests = map[string]string{
 	"M597": "TestLengthOfATerm",
 	"M598": "TestHiddenLoadStopsNoTerm",
 	"M599": "TestStarvedSuccessorDoesNotDecline",
+	"M600": "TestOnlyAWeakQuorumOfPrimariesRaisesTheBackoff",
+	"M601": "TestConvictedMemberLosesItsTurns",
+	"M602": "TestSomebodyLeadsIfAllAreAvoided",
+	"M603": "TestAvoidingWaitsForAQuorum",
 }
 
 // TestSeededBugs runs each trace with the seeded bugs that its header names, and requires the violation that the header

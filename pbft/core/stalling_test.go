@@ -41,15 +41,15 @@ func TestUnexecutedOpeningsExtendNoTerm(t *testing.T) {
 	}
 }
 
-// Spec T3: view 1 decides a block, but not the request that replica 2 held on entering it. The timeout doubles.
+// Spec T3: view 1 decides a block, but not the request that replica 2 held on entering it. The view has failed.
 func TestViewThatOmitsARequestIsNoProgress(t *testing.T) {
-	for request, backoff := range map[string]int{"omitted": 1, "served": 0} {
+	for request, failed := range map[string]int{"omitted": 1, "served": 0} {
 		s := play(t, "new n=4 byz=0,3", "mute *->* REQUESTS", "submit 2 "+request, "byz 0 VIEW-CHANGE view=1", "byz 3 VIEW-CHANGE view=1", "run")
-		s.play(t, "submit 1 served", "run", "expect 2 view=1! decided=1!")
+		s.play(t, "submit 1 served", "run", "expect 2 view=1! decided=1!", "mute *->* NEW-VIEW")
 
 		s.play(t, "byz 0 VIEW-CHANGE view=2", "byz 3 VIEW-CHANGE view=2", "run")
 
-		require.Equal(t, backoff, s.hosts[2].core.Status().Backoff, request)
+		require.Equal(t, failed, s.hosts[2].core.FailedPrimaries(), request)
 	}
 }
 

@@ -88,6 +88,11 @@ type Status struct {
 	Disputed message.Seq
 	// Lagging says that f+1 members report a higher decided block than this replica has.
 	Lagging bool
+	// Mute says that this voter sends no PREPAREs before the next view, as after a crash (spec R2).
+	Mute bool
+	// Waited is the age of the oldest pending request, or the time for which a block has been undecided since the last
+	// decision if that is longer. It is 0 if the replica waits for neither.
+	Waited clock.Duration
 
 	wait wait
 }
@@ -106,7 +111,7 @@ func (c *Core) Progress() Status {
 		Tip: c.tip, Certified: c.prepares.certified(), Decided: c.decided, Applied: c.applied, Stable: c.low,
 		Suspected: c.suspects(), Pending: c.pool.live, Timeout: c.timing.timeout(),
 		Backoff: c.timing.backoff, BackoffMax: c.timing.backoffMax, Margin: c.margin(), Stats: c.stats,
-		Lagging: c.weakDecided() > c.decided.Seq,
+		Lagging: c.weakDecided() > c.decided.Seq, Mute: c.muted(), Waited: c.waited(),
 	}
 	s.Condition, s.wait = c.condition()
 	s.Disputed = c.firstDisputed()

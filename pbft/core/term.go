@@ -16,7 +16,7 @@ type term struct {
 
 const (
 	termFloors    = 60 // the default term, as a multiple of the timeout floor
-	termTimeouts  = 4  // a term has at least this many timeouts, which a view needs to make progress (proof.md, Lemma 11)
+	termTimeouts  = 4  // a term has at least this many timeouts, which a view needs to make progress (timers.md, Lemma 11)
 	graceTimeouts = 2  // one for the primary's last blocks, and one for its resignation to arrive
 )
 
@@ -51,18 +51,17 @@ func (c *Core) noteLoad() {
 }
 
 // runForMuteVoter keeps the primary's term running until its next turn if a voter is mute, which only a new view helps
-// (spec R2). That needs a decision in this view, or a false claim could make an idle cluster change views without end.
-// The backups do not count this time, so it is no period of load, which would run on in the next view.
+// (spec R2). The backups do not count this time, so it is no period of load, which would run on in the next view.
 func (c *Core) runForMuteVoter() {
 	t := &c.term
 	next := c.now.Add(c.timing.floor)
-	if t.runsTo.Before(next) && c.leads() && c.timing.decidedIn == c.view && c.findMuteBackup() >= 0 {
+	if t.runsTo.Before(next) && c.leads() && c.findMuteBackup() >= 0 {
 		t.runsFrom, t.runsTo = c.now, next
 	}
 }
 
-// checkTerm has the primary hand over at the end of its term, and a backup suspect a primary that does not. It runs
-// once per turn, and pings cause a turn every half of the timeout floor.
+// checkTerm has the primary hand over at the end of its term or when it avoids itself, and a backup suspect a primary
+// that overstays. It runs once per turn, and pings cause a turn every half of the timeout floor.
 func (c *Core) checkTerm() {
 	if c.changingView() || c.primary(c.view+1) == c.primary(c.view) {
 		return
@@ -76,7 +75,7 @@ func (c *Core) checkTerm() {
 	excess := t.used - c.termLength()
 	switch {
 	case c.leads():
-		if excess >= 0 && t.endedAt.IsZero() {
+		if (excess >= 0 || c.avoidsPrimary()) && t.endedAt.IsZero() {
 			t.endedAt = c.now
 		}
 	case excess < c.termGrace() || !c.now.Before(t.runsTo):

@@ -108,18 +108,18 @@ func TestSuspicionPausesWithTheTerm(t *testing.T) {
 	s.play(t, "expect all target=0!")
 }
 
-// endingTerm returns a cluster whose primary has just reached the end of its term, with block 12 undecided.
+// endingTerm returns a cluster whose primary has just reached the end of its term, and has not committed block 12.
 func endingTerm(t *testing.T) *script {
 	s := play(t, "new n=4 term=3s")
 	s.play(t, "load 0 every=250ms in=2750ms")
 	s.play(t, "run in=200ms")
-	s.play(t, "mute *->0 COMMIT,BLOCKS")
+	s.play(t, "mute *->0 PREPARE,COMMIT,BLOCKS")
 	s.play(t, "submit 0 a")
 	s.play(t, "run in=50ms")
 	return s
 }
 
-// Spec T8: at the end of its term the primary stops proposing, and resigns as soon as its blocks are decided.
+// Spec T8: at the end of its term the primary stops proposing, and waits for its blocks.
 func TestPrimaryFinishesItsBlocks(t *testing.T) {
 	s := endingTerm(t)
 
@@ -130,6 +130,25 @@ func TestPrimaryFinishesItsBlocks(t *testing.T) {
 	s.play(t, "unmute")
 	s.play(t, "run in=200ms")
 	s.play(t, "expect all view=1! decided=13! suspects=0!")
+}
+
+// Spec T8: the primary resigns as soon as it has signed the COMMIT for its last block. It forwards the requests that it
+// has not proposed with its VIEW-CHANGE, so that they are in its successor's first block.
+func TestPrimaryResignsWithItsLastCommit(t *testing.T) {
+	s := endingTerm(t)
+	s.play(t, "submit 0 b")
+	s.play(t, "run")
+	s.play(t, "expect 1 pending=0!")
+	s.play(t, "unmute")
+	s.play(t, "mute *->0 COMMIT,BLOCKS,NEW-VIEW")
+	s.play(t, "mute 0->2 REQUESTS")
+
+	s.receive(1, 0, s.hosts[1].core.LastPrepare())
+	s.receive(2, 0, s.hosts[2].core.LastPrepare())
+	s.play(t, "run")
+
+	s.play(t, "expect 0 view=0! target=1!")
+	s.play(t, "expect 1,2,3 view=1! decided=13!")
 }
 
 // Spec T8: the primary waits for its blocks for at most a timeout.

@@ -31,7 +31,8 @@ type timing struct {
 	backoffMax int
 	backoff    int          // the exponent k of T3
 	target     message.View // the view for which the timers run
-	succeeded  bool         // leaving that view does not raise the backoff
+	succeeded  bool         // leaving that view is no failure
+	failed     []bool       // by member: a view that it leads has failed since the last success
 	decidedIn  message.View
 
 	owed      obligation     // as of the last turn
@@ -77,7 +78,7 @@ type calmPeriod struct {
 const calmFor = 10 * clock.Second
 
 func newTiming(cfg Config, n int, now clock.Instant) timing {
-	t := timing{floor: cfg.TimeoutFloor, cap: cfg.TimeoutCap}
+	t := timing{floor: cfg.TimeoutFloor, cap: cfg.TimeoutCap, failed: make([]bool, n)}
 	for d := t.floor; d < t.cap && t.backoffMax < 62; d *= 2 {
 		t.backoffMax++
 	}
@@ -172,13 +173,14 @@ func (t *timing) lowerBackoff(now clock.Instant) {
 	t.calm = calmPeriod{from: now}
 }
 
-// onTarget stops the timers, and raises the backoff if it leaves a view that has not succeeded. Views that this replica
-// has missed do not count, because most of them end as planned (spec T3).
-func (t *timing) onTarget(now clock.Instant, target message.View) {
-	if target != t.target && !t.succeeded {
-		t.backoff = min(t.backoff+1, t.backoffMax)
-		t.calm = calmPeriod{from: now}
-	}
+// raiseBackoff increases the backoff by one, and begins a new period (spec T3).
+func (t *timing) raiseBackoff(now clock.Instant) {
+	t.backoff = min(t.backoff+1, t.backoffMax)
+	t.calm = calmPeriod{from: now}
+}
+
+// onTarget stops the timers.
+func (t *timing) onTarget(target message.View) {
 	t.target = target
 	t.succeeded = false
 	t.stopProgress()

@@ -25,18 +25,12 @@ func TestTimeoutIsClamped(t *testing.T) {
 	require.Equal(t, 20*clock.Second, x.timeout())
 }
 
-// Spec T3: the backoff grows with the views that end without progress. It decreases by one after 10 s in which no
-// obligation was slow.
-func TestBackoffFollowsViews(t *testing.T) {
+// Spec T3: the backoff decreases by one after 10 s in which it has not grown and no obligation was slow.
+func TestBackoffFallsAfterACalmPeriod(t *testing.T) {
 	x := timing{floor: clock.Second, cap: 60 * clock.Second, backoffMax: 6}
-	x.succeeded = true
-	x.onTarget(second(2), 1)
-	require.Zero(t, x.backoff)
-	x.onTarget(second(2), 2)
-	x.onTarget(second(2), 2)
-	require.Equal(t, 1, x.backoff, "entering the target view leaves none")
-	x.onTarget(second(2), 100)
-	require.Equal(t, 2, x.backoff, "missed views do not count")
+	x.raiseBackoff(second(1))
+	x.raiseBackoff(second(2))
+
 	x.lowerBackoff(second(11))
 	require.Equal(t, 2, x.backoff, "less than 10 s have passed")
 	x.lowerBackoff(second(12))
@@ -121,9 +115,14 @@ func TestReturningReplicaStillBacksOff(t *testing.T) {
 	c := rated(t, 4, 3)
 	c.mode.away = true
 	c.leave(1, nil)
+	c.leave(2, nil)
+	c.leave(3, nil)
+	require.Zero(t, c.timing.backoff, "queued messages end several views at once")
 	c.now = c.now.Add(c.timing.floor)
 
-	c.leave(2, nil)
+	c.leave(4, nil)
+	c.leave(5, nil)
+	c.leave(6, nil)
 
 	require.Equal(t, 1, c.timing.backoff)
 }

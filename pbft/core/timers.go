@@ -26,26 +26,47 @@ func (c *Core) shortestRoundTrip() clock.Duration {
 	return d
 }
 
-// restartTimers resets the timers for a new target view (spec T3, V6).
+// restartTimers resets the timers when the target view is set, and again when it is entered (spec T3, V6).
 func (c *Core) restartTimers() {
-	if c.farBehind() {
-		c.timing.succeeded = true // a long catch-up would otherwise double the timeout in each term
-	}
-	if c.mode.away && c.now.Sub(c.timing.calm.from) < c.timing.floor {
-		c.timing.succeeded = true // queued messages take a returning replica through all the views that it has missed
-	}
 	if c.target != c.timing.target {
+		c.judgeView(c.timing.target)
 		c.term.borrowed = 0
 	}
-	c.timing.onTarget(c.now, c.target)
+	c.timing.onTarget(c.target)
 	c.allowWarmUp()
 	c.term.restart(c.now)
 	c.rest = rest{}
 	c.pipeline = pipeline{since: c.now}
-	c.delivery = delivery{inherited: c.throughput.within(c.timing.flightTime())}
-	c.trials = trials{}
+	c.delivery.restart(c.throughput.within(c.timing.flightTime()))
+	c.trials.running, c.trials.left = false, 0
 	c.backlog = backlog{quickest: c.backlog.quickest}
 	c.awaitNewView()
+}
+
+// judgeView draws the conclusions from a view that this replica leaves (spec T3, V10).
+func (c *Core) judgeView(left message.View) {
+	t := &c.timing
+	if c.primary(left) == c.self && !c.termEnded() {
+		c.delivery, c.trials = delivery{}, trials{} // wrong measurements may have cost the view (spec B7)
+	}
+	failed := !t.succeeded && !c.missedViews()
+	if failed {
+		// The views that it passes count too. Otherwise delays could show it only the views of the same few primaries.
+		for k := range min(c.target-left, message.View(c.n)) {
+			t.failed[c.primary(left+k)] = true
+		}
+	}
+	correctFailed := c.power(func(i int) bool { return t.failed[i] }) >= c.sys.Weak()
+	if failed && correctFailed {
+		t.raiseBackoff(c.now)
+	}
+	c.avoidance.waived = correctFailed
+}
+
+// missedViews reports whether this replica cannot judge the views that it leaves, because it is catching up, or because
+// queued messages take it through those that passed while it was away (spec T3).
+func (c *Core) missedViews() bool {
+	return c.farBehind() || c.mode.away && c.now.Sub(c.timing.calm.from) < c.timing.floor
 }
 
 // awaitNewView starts the NEW-VIEW timer once a quorum has sent VIEW-CHANGEs for the target view or a later one.

@@ -1,9 +1,11 @@
 package message
 
+import "github.com/twothirds-bft/twothirds/pbft/quorum"
+
 // FetchHealth asks a replica for its Health. Only clients send it (spec S4).
 type FetchHealth struct {
 	Nonce    uint64
-	Problems bool // asks for Health.Problems; releases up to 0.5 can decode neither field
+	Problems bool // asks for Health.Problems and Avoided; releases up to 0.5 can decode none of the three
 }
 
 // HealthProgramMax is the length in bytes of the longest Health.Program.
@@ -33,8 +35,19 @@ type Health struct {
 	Level, LevelSupported             uint32 // the active feature level, and the highest that it supports
 	Application, ApplicationSupported uint32 // likewise for the application's version
 
-	Problems uint32 // a bit for each kind of problem that it has, if it was asked for them (spec S6)
+	// These are sent only on request.
+	Problems uint32    // a bit for each kind of problem that it has (spec S6)
+	Avoided  MemberSet // the members of Epoch that it does not want as its primary (spec V10)
 }
+
+// MemberSet has a bit for each index of the members of an epoch.
+type MemberSet [quorum.MembersMax / 8]byte
+
+// Add adds the member with index i.
+func (s *MemberSet) Add(i int) { s[i/8] |= 1 << (i % 8) }
+
+// Has reports whether the member with index i is in the set.
+func (s *MemberSet) Has(i int) bool { return s[i/8]&(1<<(i%8)) != 0 }
 
 // Kind implements Message.
 func (*FetchHealth) Kind() Kind { return KindFetchHealth }

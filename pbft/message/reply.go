@@ -59,7 +59,7 @@ type Reply struct {
 // Replies contains the replies of one replica to one client, so that the replies to a whole block need one frame. A
 // single Reply is sent as a list of one.
 type Replies struct {
-	View View // the replica's view, from which the client learns who the primary may be (spec X2)
+	View View // the view that the replica is in or is changing to, from which the client learns who the primary may be (spec X2)
 	List []Reply
 }
 

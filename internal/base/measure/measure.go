@@ -6,6 +6,7 @@
 package measure
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,10 +50,28 @@ type Replica struct {
 	Problems    atomic.Pointer[Problems]
 	ChangesLeft atomic.Int64 // see message.Epochs.ChangesLeft
 
+	primaries sync.Map // from message.ReplicaID to *Primary
+
 	// These do not change once the replica has started.
 	SessionsMax int
 	FreeBytes   func() (free int64, known bool) // of the log's disk
 	State       Disk                            // nil unless the application is on package state
+}
+
+// Primary holds what a replica has seen under one member as the primary.
+type Primary struct {
+	Operations  atomic.Uint64 // in the decided blocks that it has proposed
+	Led         atomic.Int64  // nanoseconds for which it was the primary of the target view
+	LongestWait atomic.Int64  // nanoseconds for which a request or block has waited in its latest turn
+}
+
+// Under returns the measurements under a member as the primary.
+func (r *Replica) Under(id message.ReplicaID) *Primary {
+	p, ok := r.primaries.Load(id)
+	if !ok {
+		p, _ = r.primaries.LoadOrStore(id, new(Primary))
+	}
+	return p.(*Primary)
 }
 
 // Disk measures a directory. Its methods are safe for concurrent use.

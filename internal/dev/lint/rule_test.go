@@ -19,7 +19,7 @@ import (
 // TestRule answers what a reader of a rule asks: what does it say, which code keeps it, which tests fail without it,
 // and what goes wrong then. go test ./internal/dev/lint -run Rule -v -rule N7 prints that.
 
-var ruleName = flag.String("rule", "", "a rule of docs/protocol/spec.md or docs/protocol/policy.md to explain, or all to list them")
+var ruleName = flag.String("rule", "", "a rule of docs/protocol to explain, or all to list them")
 
 // ruleText returns what a specification says of a rule: its item up to the next one.
 func ruleText(spec, rule string) string {

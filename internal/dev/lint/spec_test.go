@@ -9,18 +9,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The rule: each numbered rule of docs/protocol/spec.md and docs/protocol/policy.md is cited where it is carried out,
-// as in "(spec N3, V1)", and by a test that fails without it. uncited.txt lists the rules for which that is not yet so.
+// The rule: each numbered rule of docs/protocol is cited where it is carried out, as in "(spec N3, V1)", and by a test
+// that fails without it. uncited.txt lists the rules for which that is not yet so.
 // Those of the roadmap may be cited, and need not be.
 
 const (
 	specPath    = "docs/protocol/spec.md"
+	timersPath  = "docs/protocol/timers.md"
 	policyPath  = "docs/protocol/policy.md"
 	roadmapPath = "docs/internals/roadmap.md"
 )
 
 // rulePages are the pages that define the rules in force. A rule may have a part on each.
-var rulePages = []string{specPath, policyPath}
+var rulePages = []string{specPath, timersPath, policyPath}
 
 var definition = regexp.MustCompile(`(?m)^- \*\*([A-Z][0-9]+)\*\*`)
 
@@ -102,7 +103,7 @@ func TestSpecCitesOnlyRules(t *testing.T) {
 		}
 		for _, rule := range Cited(string(f.src)) {
 			if !known[rule] {
-				t.Errorf("%s cites spec %s, which none of %s, %s and %s defines", f.path, rule, specPath, policyPath, roadmapPath)
+				t.Errorf("%s cites spec %s, which neither %v nor %s defines", f.path, rule, rulePages, roadmapPath)
 			}
 		}
 	}
@@ -123,8 +124,8 @@ func policyIn(text, spec, policy string) (rules []string) {
 func TestSafetyNeedsNoPolicy(t *testing.T) {
 	safety, _, found := strings.Cut(pageText(t, "docs/protocol/proof.md"), "\n## Liveness\n")
 	require.True(t, found)
-	require.Empty(t, policyIn(safety, pageText(t, specPath), pageText(t, policyPath)),
-		"the safety proof cites rules that only %s defines: move what it needs to %s, or the argument to Liveness", policyPath, specPath)
+	require.Empty(t, policyIn(safety, pageText(t, specPath), pageText(t, timersPath)+pageText(t, policyPath)),
+		"the safety proof cites rules that only %s or %s defines: move what it needs to %s, or the argument to Liveness", timersPath, policyPath, specPath)
 }
 
 func TestSpecNotices(t *testing.T) {

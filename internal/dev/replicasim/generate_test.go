@@ -141,6 +141,7 @@ func (g *generator) drawCluster(seed uint64) {
 	g.config.Devices = seed%10 == 3 // few, because they verify their own signatures too
 	g.config.Homes = seed%5 == 2
 	g.drawTerm()
+	g.drawAvoid()
 	if seed%7 == 1 || *watchFlag {
 		g.config.Watch = []int{1, 5, 20, 1000}[seed/7%4]
 	}

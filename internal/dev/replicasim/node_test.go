@@ -145,6 +145,7 @@ func (n *node) start() (*process, error) {
 	if p.replica, err = pbft.Start(cfg); err != nil {
 		return p, err
 	}
+	c.config.avoid(p.replica, n.id)
 	go p.watch()
 	return p, nil
 }

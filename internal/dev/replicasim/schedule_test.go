@@ -26,6 +26,7 @@ type config struct {
 	Padding  int    `json:"padding"`            // bytes added to each operation
 	Relay    int    `json:"relay,omitempty"`    // the longest delay of a piece of a block, in ms
 	Term     int    `json:"term,omitempty"`     // pbft.Config.Term, in ms
+	Avoid    []int  `json:"avoid,omitempty"`    // by founder, the member that it lists as avoided
 	Level    uint32 `json:"level,omitempty"`    // of the genesis
 	Sessions int    `json:"sessions,omitempty"` // size of the session table
 	Replies  int    `json:"replies,omitempty"`  // bytes of the reply cache

@@ -26,6 +26,9 @@ func (m *Member) Behaviour(h Host) liar.Behaviour {
 	if m.Pulls {
 		list = append(list, *liar.Find("reflect"))
 	}
+	if m.Convicted {
+		list = append(list, *liar.Find("regain-turn"))
+	}
 	return liar.Compose(append(list,
 		liar.Behaviour{Name: "claims", New: m.claims},
 		liar.Behaviour{Name: "floods", New: func(e *liar.Env) liar.Sender { return m.floods(e, h) }},
@@ -51,6 +54,9 @@ func (m *Member) claims(e *liar.Env) liar.Sender {
 		claim.Behind = s.Behind || m.Behind
 		if m.FullWindow {
 			claim.Stable = 0
+		}
+		if m.NoTip {
+			claim.Tip = 0
 		}
 		if m.Ahead {
 			claim.Decided += 2 * message.IntervalMax

@@ -2,7 +2,7 @@
 // leaving evidence. The simulated benchmark searches the parameters, and real replicas run the same code.
 //
 // A faulty member has a correct engine. Its host passes incoming requests through an [Intake], and all other messages
-// through [Member.Behaviour]. It starts the engine with [Member.Term].
+// through [Member.Behaviour]. It starts the engine with [Member.Term], and the others with [Member.Avoid].
 package faulty
 
 import (
@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // Prefix precedes the text of a Member in a benchmarks.Failure.
@@ -35,10 +37,12 @@ type Member struct {
 
 	FloodOverdue, FloodLeading, Pulls bool
 
-	Mute, Lagging, Behind, Ahead, FullWindow, Suspect bool
+	Mute, Lagging, Behind, Ahead, FullWindow, NoTip, Suspect bool
 
 	Overstay bool
 	Starve   int
+
+	Convicted, Avoided bool
 }
 
 // Parse reads a text such as "replicas=1+2,direct=omit,votes=20ms,mute", for a cluster of n replicas.
@@ -113,6 +117,17 @@ func (m *Member) Term(replica int, usual time.Duration) time.Duration {
 		return 1000 * time.Hour
 	}
 	return usual
+}
+
+// Avoid returns the list of avoided members with which a replica's engine must start.
+func (m *Member) Avoid(replica int) (ids []message.ReplicaID) {
+	if !m.Avoided || m.Includes(replica) {
+		return nil
+	}
+	for _, i := range m.Replicas {
+		ids = append(ids, message.ReplicaID(i))
+	}
+	return ids
 }
 
 // Consecutive returns the highest number of faulty primaries that follow each other among n replicas.

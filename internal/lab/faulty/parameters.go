@@ -13,7 +13,7 @@ import (
 type parameter struct {
 	name    string
 	field   any // a *time.Duration, a *bool, a number, or the *[]int of the replicas
-	percent int // of random members that have it
+	percent int // of random members that have it; a search never tries one with 0
 	about   string
 }
 
@@ -62,10 +62,14 @@ func (m *Member) parameters() []parameter {
 		{"behind", &m.Behind, 30, "it claims that its execution is behind"},
 		{"ahead", &m.Ahead, 15, "it claims to have decided far more than it has"},
 		{"full-window", &m.FullWindow, 30, "it claims to have no stable checkpoint"},
+		{"no-tip", &m.NoTip, 30, "it claims to hold no block"},
 		{"suspect", &m.Suspect, 40, "it constantly suspects every correct primary"},
 
 		{"overstay", &m.Overstay, 50, "it does not hand over at the end of its term"},
 		{"starve", number{&m.Starve, 100, []int{1, 2}}, 15, "correct successors of a faulty primary that get no blocks or votes from it"},
+
+		{"convicted", &m.Convicted, 0, "it gives the others evidence against itself, and tries to lead anyway"},
+		{"avoided", &m.Avoided, 0, "the correct members list it under avoid"},
 	}
 }
 

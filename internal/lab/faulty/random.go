@@ -42,9 +42,11 @@ func Vary(rng *rand.Rand, n int, m, other Member) Member {
 	zero := (&Member{Replicas: m.Replicas}).parameters()
 	for range 1 + rng.IntN(5) {
 		i := rng.IntN(len(table))
-		if table[i].text() != zero[i].text() && rng.IntN(2) == 0 {
+		switch {
+		case table[i].percent == 0:
+		case table[i].text() != zero[i].text() && rng.IntN(2) == 0:
 			table[i].take(zero[i])
-		} else {
+		default:
 			table[i].draw(rng, n)
 		}
 	}
@@ -82,13 +84,25 @@ func (p *parameter) draw(rng *rand.Rand, n int) {
 	case *time.Duration:
 		*f = drawDelay(rng, *f)
 	case *[]int:
-		*f = rng.Perm(n)[:tolerated(n)]
-		slices.Sort(*f)
+		*f = drawReplicas(rng, n)
 	case number:
 		*f.value = f.tried[rng.IntN(len(f.tried))]
 	case *bool:
 		*f = !*f
 	}
+}
+
+// drawReplicas returns f replicas. Half of the time they lead in a row, which chance alone would seldom bring about in a
+// large cluster.
+func drawReplicas(rng *rand.Rand, n int) []int {
+	list := rng.Perm(n)[:tolerated(n)]
+	if rng.IntN(2) == 0 {
+		for i := range list {
+			list[i] = (list[0] + i) % n
+		}
+	}
+	slices.Sort(list)
+	return list
 }
 
 // drawDelay returns a delay near the old one, Omit, or one between 1 ms and 2 s. The worst delays are often just below

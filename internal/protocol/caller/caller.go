@@ -58,7 +58,7 @@ type Caller struct {
 	queriesDiffer bool        // correct members have given different answers to an ordered query
 	stats         Stats
 	reports       []report     // by member
-	view          message.View // the highest view that f+1 members report to have entered
+	view          message.View // the highest view that f+1 members report to have reached
 }
 
 // awaitedBytes bounds the expected size of the results of all launched operations. Further operations stay queued.
@@ -203,6 +203,7 @@ func (c *Caller) launch(x *Call, digest message.Digest, err error, now clock.Ins
 	}
 	c.inFlight.pushBack(x)
 	c.setTimeout(x, c.cfg.Jitter(c.initialTimeout()))
+	c.broadcastIfPrimaryDown(x, now)
 	return true
 }
 

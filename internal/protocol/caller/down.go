@@ -47,6 +47,14 @@ func (c *Caller) broadcastSentTo(member int, now clock.Instant) {
 	}
 }
 
+// broadcastIfPrimaryDown lets a new call time out early if the primary's link has closed while nothing was in flight.
+// Otherwise only one backup would start its timer (spec X2).
+func (c *Caller) broadcastIfPrimaryDown(x *Call, now clock.Instant) {
+	if p := c.route.primary; p >= 0 && c.route.members[p].down && c.copies.at.IsZero() {
+		c.makeDue(x, sooner(now.Add(c.scatter(now)), x.due))
+	}
+}
+
 // replaceReplier has all voters reply until new repliers are chosen, and asks them for the replies in flight. It does
 // nothing if the client does not rely on the member's replies.
 func (c *Caller) replaceReplier(member int) {

@@ -199,7 +199,7 @@ func (c *Caller) late(now clock.Instant) (late []*Call, asked int) {
 	c.deadline = clock.Instant{}
 	timeout, grace := c.retryTimeout(1), c.grace()
 	for x := c.inFlight.front; x != nil; x = x.next {
-		if !x.broadcast && !x.denied && x.transmission > c.lastAnswered {
+		if !x.broadcast && !x.denied && !x.timedOut && x.transmission > c.lastAnswered {
 			most := x.lastSent.Add(min(progressFactor*timeout, c.timeoutMax()))
 			alive := sooner(c.progress, c.route.members[x.target].lastReply) // others may answer after it has stopped
 			x.due = later(x.due, sooner(alive.Add(timeout), most))

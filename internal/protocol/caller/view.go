@@ -64,7 +64,7 @@ func (c *Caller) redirect(now clock.Instant, match func(*Call) bool) {
 	}
 	c.flow.renew(now)
 	c.flow.pausedUntil = resume
-	if c.window.excess(c.window.latency/2) > 0 {
+	if c.window.excess(c.window.latency) > 0 {
 		c.flow.drain() // one request of each client is enough to fill the new primary's link
 	}
 	c.window.restart(c.launches, now)

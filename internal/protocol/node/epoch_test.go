@@ -40,6 +40,16 @@ func removal(t *testing.T) *message.Door {
 	return r.door
 }
 
+// A list of avoided members that was valid in an earlier epoch does not prevent a start (spec V10).
+func TestAvoidOfAnEarlierEpoch(t *testing.T) {
+	history := removal(t).Epochs()
+	removed, unknown := []message.ReplicaID{2}, []message.ReplicaID{3}
+
+	require.ErrorContains(t, node.CheckAvoid(history.Members(), removed), "replica 2 is not a member in epoch 2")
+	require.NoError(t, node.CheckAvoidAtStart(history, removed))
+	require.ErrorContains(t, node.CheckAvoidAtStart(history, unknown), "replica 3 is not a member in epoch 2")
+}
+
 // The node gives the driver the certificate, and begins the next epoch in the same turn (spec G6, G7).
 func TestEpochEnds(t *testing.T) {
 	r := start(t, changing(), 0)

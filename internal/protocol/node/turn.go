@@ -11,6 +11,8 @@ type Input struct {
 	SyncTime clock.Duration // see SyncTimes
 	Fill     message.Seq    // the block up to which filler blocks are wanted, or 0 (spec C8)
 	Retire   bool           // the replica hands over before a graceful stop (spec V8)
+
+	Avoid []message.ReplicaID // the operator's list of members that should not lead; read-only (spec V10)
 }
 
 // HandoverLimit returns how long a stopping replica with this timeout waits for its core to retire (spec V8).
@@ -26,6 +28,7 @@ func (n *Node) Begin(now clock.Instant, in Input) error {
 		n.core.Retire(now)
 	}
 	n.fill = in.Fill
+	n.core.Avoid(in.Avoid)
 	n.core.Measured(in.SyncTime, 0)
 	if err := n.reserve(now); err != nil {
 		return err

@@ -27,7 +27,7 @@ The replica serves /status, /livez, /readyz and /metrics at the admin address in
   curl 'http://127.0.0.1:7700/readyz?verbose'
 
 client_keys, client_keys_dir and max_clients in node.toml restrict client connections. SIGHUP reloads them,
-and backup_keys.
+backup_keys, and avoid, which lists the members that should not lead.
 
 'twothirds testnet' creates a log for each replica. If you wrote the configuration yourself, pass --bootstrap
 at the first start, and never again. For a service or a container, run 'twothirds log init' once instead.

@@ -49,7 +49,15 @@ type Overview struct {
 	Margin   int64              `json:"margin"`   // working voting power beyond a quorum
 	Survives int                `json:"survives"` // how many more members may fail, whichever they are
 	Members  []Member           `json:"members"`
+	Avoided  []Avoided          `json:"avoided,omitempty"`
 	Notes    []string           `json:"notes,omitempty"`
+}
+
+// Avoided describes a member that some members do not want as their primary.
+type Avoided struct {
+	Replica   message.ReplicaID   `json:"replica"`
+	By        []message.ReplicaID `json:"by"`
+	Effective bool                `json:"effective"` // they are a weak quorum or include the member, so it loses its turns
 }
 
 // Member describes one member.

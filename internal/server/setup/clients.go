@@ -13,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/internal/base/signing"
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 	"github.com/twothirds-bft/twothirds/transport/tcp"
 )
@@ -55,7 +56,7 @@ type clientSetter interface {
 	SetClients(admit func(transport.Peer) bool, limit int) error
 }
 
-// gate holds the current settings for clients, which outlive restarts of the replica within the process.
+// gate holds the settings that a reload can change, which outlive restarts of the replica within the process.
 type gate struct {
 	reloading sync.Mutex // held for a whole reload and while an endpoint is made; locked before mu
 
@@ -63,6 +64,8 @@ type gate struct {
 	clients  Clients
 	endpoint clientSetter // nil before the first start, or if the endpoint cannot be restricted
 	foreign  bool         // the program's own Connect made the endpoint
+	avoid    []message.ReplicaID
+	replica  *pbft.Replica // that was started last, or nil
 	log      *slog.Logger
 	warned   bool // the warning that any key may connect has been logged
 }
@@ -181,8 +184,8 @@ func (n *Node) warnOfClients() {
 
 func (g *gate) logger() *slog.Logger { return cmp.Or(g.log, slog.Default()) }
 
-// Reload reads client_keys, client_keys_dir, backup_keys and max_clients again, and disconnects the clients that are no
-// longer allowed. If it fails, the settings stay as they were. It logs the outcome. It may be called at any time.
+// Reload reads client_keys, client_keys_dir, backup_keys, max_clients and avoid again, and disconnects the clients that
+// are no longer allowed. If it fails, the settings stay as they were. It logs the outcome. It may be called at any time.
 func (n *Node) Reload() error {
 	g := &n.gate
 	g.reloading.Lock()
@@ -192,11 +195,15 @@ func (n *Node) Reload() error {
 	about, err := Read(n.File, nodeRules, &says)
 	if err == nil {
 		c = readClients(&says, n.Genesis.Sessions, about)
+		n.checkNewAvoid(says.Avoid, about)
 		err = about.Err()
 	}
 	g.mu.Lock()
 	if err == nil {
 		err = g.apply(c)
+	}
+	if err == nil {
+		g.setAvoid(says.Avoid)
 	}
 	log := g.logger()
 	g.mu.Unlock()
@@ -204,7 +211,7 @@ func (n *Node) Reload() error {
 		log.Error("reload failed; keeping the previous client settings", "err", err)
 		return err
 	}
-	log.Info("client settings reloaded", "client_keys", c.Allowed(), "max_clients", c.Limit, "backup_keys", len(c.Backup))
+	log.Info("client settings reloaded", "client_keys", c.Allowed(), "max_clients", c.Limit, "backup_keys", len(c.Backup), "avoid", says.Avoid)
 	n.warnOfClients()
 	return nil
 }

@@ -25,6 +25,7 @@ func TestManualListsKeysThatReload(t *testing.T) {
 	samples := map[string]any{ // by the type of a field
 		"bool": true, "int": 7, "uint32": 7, "uint64": 7, "string": "other", "time.Duration": "7s", "configfile.Size": "7MiB",
 		"configfile.Path": t.TempDir(), "configfile.Address": "127.0.0.1:7", "[]string": []string{fmt.Sprintf("%x", key.Public())},
+		"[]message.ReplicaID": []int{1},
 	}
 	path, set := nodeWith(t)
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[NodeFile]()) {
@@ -32,7 +33,7 @@ func TestManualListsKeysThatReload(t *testing.T) {
 		n, err := ReadNode(path)
 		require.NoError(t, err)
 		n.gate.log = slog.New(slog.DiscardHandler)
-		inEffect := func() string { return fmt.Sprint(n.Settings, n.Members, n.Clients()) }
+		inEffect := func() string { return fmt.Sprint(n.Settings, n.Members, n.Clients(), n.avoided()) }
 		before := inEffect()
 
 		var file map[string]any

@@ -13,28 +13,29 @@ import (
 
 // NodeFile is one replica's own configuration, node.toml. Paths are relative to the file.
 type NodeFile struct {
-	Genesis     configfile.Path    `toml:"genesis"`
-	Self        uint32             `toml:"self"`
-	Key         configfile.Path    `toml:"key"`
-	PublicKey   string             `toml:"public_key,omitempty" comment:"in place of key, if a program passes a signer"`
-	Log         configfile.Path    `toml:"log" comment:"directory of the log and the snapshots"`
-	Listen      configfile.Address `toml:"listen" comment:"address to listen on; empty = this replica's address among the members"`
-	Join        configfile.Address `toml:"join,omitempty" comment:"address of any member, from which a new replica learns that it has been added"`
-	Admin       configfile.Address `toml:"admin" comment:"address that serves /status, /livez, /readyz and /metrics; empty = none"`
-	Keep        configfile.Size    `toml:"keep" comment:"amount of log that compaction retains; 0 = never compact"`
-	Window      int                `toml:"window" comment:"maximum number of undecided blocks in flight; 0 = default"`
-	TimeoutMin  time.Duration      `toml:"timeout_min" comment:"lower bound of the view timeout; 0s = default"`
-	Term        time.Duration      `toml:"term,omitzero" comment:"time under load after which the primary hands over; use the same value on all members"`
-	Alone       bool               `toml:"upgrade_without_others,omitempty" comment:"activate the next application version or feature level once a quorum supports it"`
-	HoldLevel   bool               `toml:"hold_level,omitempty" comment:"do not agree to a higher feature level, so that the cluster can go back to an older release"`
-	BlockBudget bool               `toml:"block_budget,omitempty" comment:"agree to feature level 3, which bounds the work of each block and needs clients newer than release 0.4"`
-	TrustClock  bool               `toml:"trust_clock,omitempty" comment:"use the clock for deadlines even if the kernel does not report it as synchronized"`
-	NoDispersal bool               `toml:"no_dispersal,omitempty" comment:"as the primary, send every block whole instead of in erasure-coded pieces"`
-	AllowFewer  bool               `toml:"allow_fewer,omitempty" comment:"for development, accept a genesis whose members tolerate no fault"`
-	Again       uint64             `toml:"again,omitzero" comment:"recovery generation; increase it on every replica when an error says so"`
-	Accept      uint64             `toml:"accept_snapshot,omitzero" comment:"block of the snapshot from which the recovery generation starts; set it when an error says so"`
-	NewResults  uint64             `toml:"accept_results,omitzero" comment:"block from which this replica replaces its own wrong results; set it when an error says so"`
-	SkipTest    bool               `toml:"skip_snapshot_test,omitempty" comment:"do not test snapshots by restoring them, which holds the state in memory twice"`
+	Genesis     configfile.Path     `toml:"genesis"`
+	Self        uint32              `toml:"self"`
+	Key         configfile.Path     `toml:"key"`
+	PublicKey   string              `toml:"public_key,omitempty" comment:"in place of key, if a program passes a signer"`
+	Log         configfile.Path     `toml:"log" comment:"directory of the log and the snapshots"`
+	Listen      configfile.Address  `toml:"listen" comment:"address to listen on; empty = this replica's address among the members"`
+	Join        configfile.Address  `toml:"join,omitempty" comment:"address of any member, from which a new replica learns that it has been added"`
+	Admin       configfile.Address  `toml:"admin" comment:"address that serves /status, /livez, /readyz and /metrics; empty = none"`
+	Keep        configfile.Size     `toml:"keep" comment:"amount of log that compaction retains; 0 = never compact"`
+	Window      int                 `toml:"window" comment:"maximum number of undecided blocks in flight; 0 = default"`
+	TimeoutMin  time.Duration       `toml:"timeout_min" comment:"lower bound of the view timeout; 0s = default"`
+	Term        time.Duration       `toml:"term,omitzero" comment:"time under load after which the primary hands over; use the same value on all members"`
+	Avoid       []message.ReplicaID `toml:"avoid,omitempty" comment:"ids of members that should not lead; use the same list on all members"`
+	Alone       bool                `toml:"upgrade_without_others,omitempty" comment:"activate the next application version or feature level once a quorum supports it"`
+	HoldLevel   bool                `toml:"hold_level,omitempty" comment:"do not agree to a higher feature level, so that the cluster can go back to an older release"`
+	BlockBudget bool                `toml:"block_budget,omitempty" comment:"agree to feature level 3, which bounds the work of each block and needs clients newer than release 0.4"`
+	TrustClock  bool                `toml:"trust_clock,omitempty" comment:"use the clock for deadlines even if the kernel does not report it as synchronized"`
+	NoDispersal bool                `toml:"no_dispersal,omitempty" comment:"as the primary, send every block whole instead of in erasure-coded pieces"`
+	AllowFewer  bool                `toml:"allow_fewer,omitempty" comment:"for development, accept a genesis whose members tolerate no fault"`
+	Again       uint64              `toml:"again,omitzero" comment:"recovery generation; increase it on every replica when an error says so"`
+	Accept      uint64              `toml:"accept_snapshot,omitzero" comment:"block of the snapshot from which the recovery generation starts; set it when an error says so"`
+	NewResults  uint64              `toml:"accept_results,omitzero" comment:"block from which this replica replaces its own wrong results; set it when an error says so"`
+	SkipTest    bool                `toml:"skip_snapshot_test,omitempty" comment:"do not test snapshots by restoring them, which holds the state in memory twice"`
 
 	LogFormat string `toml:"log_format,omitempty" comment:"text or json"`
 	LogLevel  string `toml:"log_level,omitempty" comment:"debug, info, warn or error"`
@@ -107,10 +108,14 @@ func ReadNode(path string) (*Node, error) {
 		return nil, err
 	}
 	n.learnFromDisk()
+	n.gate.avoid = n.Settings.Avoid
 	if err := n.readKey(); err != nil {
 		return nil, err
 	}
-	return n, n.checkSelf()
+	if err := n.checkSelf(); err != nil {
+		return n, err
+	}
+	return n, n.checkAvoid(about)
 }
 
 // LoadKey reads a key file. ifMissing is the advice that the error gives if the file does not exist.

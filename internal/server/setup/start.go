@@ -75,6 +75,10 @@ func (n *Node) launch(cfg pbft.Config, at *stage, server *adminserver.Server) (*
 	if server != nil {
 		cfg.Connect = withPage(cfg.Connect, server)
 	}
+	avoided := n.avoided()
+	if cfg.Avoid == nil {
+		cfg.Avoid = avoided
+	}
 	r, err := n.start(cfg, at)
 	if err != nil {
 		if links != nil {
@@ -85,6 +89,7 @@ func (n *Node) launch(cfg pbft.Config, at *stage, server *adminserver.Server) (*
 	if n.Instruments != nil {
 		n.Instruments.Started(r)
 	}
+	n.gate.adopt(r, avoided)
 	n.register(r)
 	at.app.Store(&cfg.Application)
 	at.replica.Store(r)

@@ -19,44 +19,45 @@ import (
 
 // Report is the JSON object that a replica serves at /status. docs/status.md describes each key.
 type Report struct {
-	Replica   uint32    `json:"replica"`
-	Cluster   string    `json:"cluster"`
-	Problems  []Problem `json:"problems"`
-	Role      string    `json:"role"`
-	Epoch     uint64    `json:"epoch"`
-	F         uint64    `json:"f"`
-	Members   []Member  `json:"members"`
-	View      uint64    `json:"view"`
-	Target    uint64    `json:"target"`
-	Primary   uint32    `json:"primary"`
-	Decided   uint64    `json:"decided"`
-	Executed  uint64    `json:"executed"`
-	Stable    uint64    `json:"stable"`
-	Requests  uint64    `json:"requests"`
-	Pending   int       `json:"pending"`
-	Prepares  uint64    `json:"prepares"`
-	Commits   uint64    `json:"commits"`
-	Timeout   string    `json:"timeout"`
-	Waiting   string    `json:"waiting"`
-	Condition string    `json:"condition"`
-	Margin    int64     `json:"margin"`
-	Links     int       `json:"links"`
-	Peers     []Peer    `json:"peers"`
-	ViewWhy   string    `json:"view_why,omitempty"`
-	Handovers uint64    `json:"handovers"`
-	StateSeq  uint64    `json:"state_seq"`
-	State     string    `json:"state"`
-	Version   uint32    `json:"version,omitempty"`
-	Offered   uint32    `json:"offered,omitempty"`
-	Migration string    `json:"migration_problem,omitempty"`
-	Clock     string    `json:"clock_problem,omitempty"`
-	Time      string    `json:"agreed_time,omitempty"`
-	WaitsFor  []uint32  `json:"waits_for,omitempty"`
-	Level     Level     `json:"level"`
-	Learner   string    `json:"learner,omitempty"`
-	Room      *Room     `json:"room,omitempty"`
-	Evidence  []string  `json:"evidence"`
-	Error     string    `json:"error,omitempty"`
+	Replica   uint32              `json:"replica"`
+	Cluster   string              `json:"cluster"`
+	Problems  []Problem           `json:"problems"`
+	Role      string              `json:"role"`
+	Epoch     uint64              `json:"epoch"`
+	F         uint64              `json:"f"`
+	Members   []Member            `json:"members"`
+	View      uint64              `json:"view"`
+	Target    uint64              `json:"target"`
+	Primary   uint32              `json:"primary"`
+	Decided   uint64              `json:"decided"`
+	Executed  uint64              `json:"executed"`
+	Stable    uint64              `json:"stable"`
+	Requests  uint64              `json:"requests"`
+	Pending   int                 `json:"pending"`
+	Prepares  uint64              `json:"prepares"`
+	Commits   uint64              `json:"commits"`
+	Timeout   string              `json:"timeout"`
+	Waiting   string              `json:"waiting"`
+	Condition string              `json:"condition"`
+	Margin    int64               `json:"margin"`
+	Links     int                 `json:"links"`
+	Peers     []Peer              `json:"peers"`
+	ViewWhy   string              `json:"view_why,omitempty"`
+	Handovers uint64              `json:"handovers"`
+	Avoided   []message.ReplicaID `json:"avoided,omitempty"`
+	StateSeq  uint64              `json:"state_seq"`
+	State     string              `json:"state"`
+	Version   uint32              `json:"version,omitempty"`
+	Offered   uint32              `json:"offered,omitempty"`
+	Migration string              `json:"migration_problem,omitempty"`
+	Clock     string              `json:"clock_problem,omitempty"`
+	Time      string              `json:"agreed_time,omitempty"`
+	WaitsFor  []uint32            `json:"waits_for,omitempty"`
+	Level     Level               `json:"level"`
+	Learner   string              `json:"learner,omitempty"`
+	Room      *Room               `json:"room,omitempty"`
+	Evidence  []string            `json:"evidence"`
+	Error     string              `json:"error,omitempty"`
 }
 
 // These match the beginning of a line with a key, and a list of numbers, in indented JSON.
@@ -215,7 +216,7 @@ func (p *Page) Report(ctx context.Context, r *pbft.Replica) Report {
 	if !s.AgreedTime.IsZero() {
 		out.Time = s.AgreedTime.Format(time.RFC3339Nano)
 	}
-	out.Migration = s.Versions.Problem
+	out.Migration, out.Avoided = s.Versions.Problem, s.Avoided
 	if s.Wall != nil {
 		out.Clock = s.Wall.Error()
 	}

@@ -51,6 +51,8 @@ type Config struct {
 	AllowBackup func(client message.PublicKey) bool
 	// KnownClient is node.Config.Known.
 	KnownClient func(client message.PublicKey) bool
+	// Avoid is the first list of SetAvoid.
+	Avoid []message.ReplicaID
 
 	Store     *logstore.Store
 	Exec      *apply.Executor
@@ -81,6 +83,7 @@ type Engine struct {
 	confirmations confirmations
 
 	handover handover
+	avoid    atomic.Pointer[[]message.ReplicaID] // the operator's list
 	term     atomic.Pointer[term]
 	newView  chan struct{} // holds a token while clients must be told of a view
 
@@ -91,6 +94,7 @@ type Engine struct {
 	node      *node.Node
 	marks     core.Marks     // as they were published last
 	readPoint core.ReadPoint // likewise
+	logged    message.View   // the last entered view that was logged
 	watch     watch
 	meter     meter
 
@@ -130,7 +134,9 @@ func New(l *life.Life, cfg Config, from core.Restored) (e *Engine, err error) {
 	e.marks.Low = from.State.Low.Seq
 	e.meter.onStart(&Status{Core: e.node.Core().Progress(), Left: e.node.Core().Left()})
 	e.Local.OnExecuted(from.Executed.Seq)
-	e.Peers.EnterView(e.node.Core().Marks().View) // going on in the same view is no news
+	e.SetAvoid(cfg.Avoid)
+	e.logged = e.node.Core().Marks().View // going on in the same view is no news
+	e.Peers.SetView(e.logged)
 	e.publish()
 	return e, nil
 }

@@ -33,6 +33,10 @@ func (e *Engine) ownHealth(q *message.FetchHealth) *message.Health {
 	}
 	if q.Problems {
 		h.Problems = e.Measures.CurrentProblems().Bits()
+		members := e.Epochs().Through(h.Epoch).Members()
+		for _, id := range s.Avoided {
+			h.Avoided.Add(members.Index(id))
+		}
 	}
 	if e.Err() != nil {
 		h.Condition = uint8(core.Stopped)

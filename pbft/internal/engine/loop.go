@@ -92,7 +92,8 @@ func (e *Engine) executed(list []core.Executed) {
 // turn ends a turn of the node, and queues its outputs for the log.
 func (e *Engine) turn(now clock.Instant) error {
 	e.handlePieces(now) // first, because the other backups wait for the pieces
-	if err := e.node.Begin(now, node.Input{SyncTime: e.syncer.syncTime(), Fill: message.Seq(e.fill.Load()), Retire: e.retires()}); err != nil {
+	in := node.Input{SyncTime: e.syncer.syncTime(), Fill: message.Seq(e.fill.Load()), Retire: e.retires(), Avoid: *e.avoid.Load()}
+	if err := e.node.Begin(now, in); err != nil {
 		return err
 	}
 	for {

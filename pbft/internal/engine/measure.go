@@ -14,8 +14,18 @@ type meter struct {
 	*measure.Replica
 
 	sample sample
+	turn   turn
 	epoch  message.Epoch
 	view   message.View // the ends of all earlier views of epoch have been counted
+}
+
+// turn is the time in which one member is the primary of this replica's target view.
+type turn struct {
+	*measure.Primary
+
+	epoch          message.Epoch
+	view           message.View
+	began, counted clock.Instant
 }
 
 // sample is the one request whose way into a block is being timed.
@@ -114,6 +124,36 @@ func (m *meter) onStatus(s *Status) {
 		m.ViewChanges[core.CauseUnseen].Add(1)
 	}
 	m.view = max(m.view, s.Core.Target)
+}
+
+// onTurn adds the time since the last call to the primary's, and records the longest wait under it. The part of a wait
+// that precedes its turn does not count.
+func (m *meter) onTurn(now clock.Instant, s *core.Status) {
+	t := &m.turn
+	if t.Primary != nil {
+		t.Led.Add(int64(now.Sub(t.counted)))
+		t.LongestWait.Store(max(t.LongestWait.Load(), int64(min(s.Waited, now.Sub(t.began)))))
+	}
+	t.counted = now
+	if t.Primary == nil || t.epoch != s.Epoch || t.view != s.Target {
+		*t = turn{Primary: m.Under(s.Primary), epoch: s.Epoch, view: s.Target, began: now, counted: now}
+		t.LongestWait.Store(0)
+	}
+}
+
+// onDecided counts the operations of decided blocks for the members that have proposed them.
+func (m *meter) onDecided(members *message.Members, list []core.Decided) {
+	for i := range list {
+		b := &list[i].Block
+		if b.Header.Epoch != members.Epoch() {
+			continue
+		}
+		count := 0
+		for k := range b.Payload.Requests {
+			count += b.Payload.Requests[k].Count()
+		}
+		m.Under(members.Primary(b.Header.View)).Operations.Add(uint64(count))
+	}
 }
 
 // onPeers publishes what the core knows of the other members.

@@ -27,7 +27,8 @@ func (observer) Ticking(clock.Instant) {}
 // Switched implements node.Observer.
 func (e observer) Switched(old *core.Core) {
 	e.meter.onStatus(&Status{Core: old.Progress(), Left: old.Left()}) // the next core forgets the views that were left in this turn
-	e.Peers.EnterView(0)
+	e.logged = 0
+	e.Peers.SetView(0)
 	members := e.node.Core().Members()
 	e.Log.Info("epoch began", "epoch", members.Epoch(), "after_block", e.pool.Door().Epochs().Through(members.Epoch()).Root().Seq, "members", members.Len(),
 		"f", members.Quorums().F(), "own_power", members.At(members.Index(e.Core.Self)).Power)
@@ -48,4 +49,5 @@ func (e *Engine) observeOutput(out *core.Output) {
 		}
 	}
 	e.meter.onOutput(e.Clock.Now(), out)
+	e.meter.onDecided(e.node.Core().Members(), out.Execute)
 }

@@ -2,7 +2,10 @@ package engine
 
 import (
 	"context"
+	"log/slog"
+	"slices"
 
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -33,7 +36,31 @@ func (e *Engine) publishPrimary(epoch message.Epoch, view message.View) {
 	}
 }
 
-// announceView has the clients told of the entered view, and does not wait for that.
+// SetAvoid replaces the operator's list of the members that should not lead. The next turn of the loop applies it.
+func (e *Engine) SetAvoid(ids []message.ReplicaID) { e.avoid.Store(new(slices.Clone(ids))) }
+
+// logView logs a view that was just entered. Planned hand-overs would fill the log, so they have the level debug.
+func (e *Engine) logView(s *Status) {
+	if s.Core.View == e.logged {
+		return
+	}
+	e.logged = s.Core.View
+	level := slog.LevelInfo
+	if planned(s.Left) {
+		level = slog.LevelDebug
+	}
+	e.Log.Log(context.Background(), level, "view entered", "view", e.logged, "primary", e.node.Core().Members().Primary(e.logged), "why", core.Why(s.Left))
+}
+
+// planned reports whether a view change began at the end of a term, and has skipped only avoided members.
+func planned(left []core.Left) bool {
+	if len(left) == 0 || left[0].Cause != core.CauseTerm {
+		return false
+	}
+	return !slices.ContainsFunc(left[1:], func(l core.Left) bool { return l.Cause != core.CauseAvoided })
+}
+
+// announceView has the clients told of the target view, and does not wait for that.
 func (e *Engine) announceView() {
 	select {
 	case e.newView <- struct{}{}:

@@ -8,6 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/protocol/confirm"
 	"github.com/twothirds-bft/twothirds/internal/protocol/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
 	"github.com/twothirds-bft/twothirds/pbft/verify"
 )
@@ -16,6 +17,7 @@ import (
 type Status struct {
 	Core     core.Status
 	Left     []core.Left
+	Avoided  []message.ReplicaID
 	Level    node.Level
 	Frames   verify.Counts
 	SyncTime time.Duration
@@ -30,7 +32,7 @@ type Status struct {
 // clients. The loop calls it before it releases an output, so the status is never behind what a client has seen.
 func (e *Engine) publish() {
 	c := e.node.Core()
-	s := Status{Core: c.Progress(), Left: c.Left(), Level: e.node.Level(), stalls: e.watch.stalls, newcomer: c.Newcomer()}
+	s := Status{Core: c.Progress(), Left: c.Left(), Avoided: c.Avoided(), Level: e.node.Level(), stalls: e.watch.stalls, newcomer: c.Newcomer()}
 	e.meter.onStatus(&s)
 	e.executedLevel.Store(s.Level.Current)
 	s.readPoint, s.confirmer = c.ReadPoint(), e.node.Confirmer(&s.Core)
@@ -39,6 +41,7 @@ func (e *Engine) publish() {
 	e.mu.Unlock()
 	now := e.Clock.Now()
 	e.health.Observe(now, c.Members(), &s.Core)
+	e.meter.onTurn(now, &s.Core)
 	if p := s.readPoint; p != e.readPoint {
 		e.readPoint = p
 		e.Exec.SetReadPoint(p)
@@ -56,8 +59,8 @@ func (e *Engine) publish() {
 	}
 	e.throttle.Observe(now, m.View, e.supply) // before publishPrimary wakes the paused links
 	e.publishPrimary(m.Epoch, m.View)
-	if e.Peers.EnterView(m.View) {
-		e.Log.Info("view entered", "view", m.View, "primary", c.Members().Primary(m.View), "why", core.Why(s.Left))
+	e.logView(&s)
+	if e.Peers.SetView(s.Core.Target) {
 		e.announceView()
 	}
 }
@@ -67,7 +70,7 @@ func (e *Engine) Status() Status {
 	e.mu.Lock()
 	s := e.published
 	e.mu.Unlock()
-	s.Left, s.Level.Waits = slices.Clone(s.Left), slices.Clone(s.Level.Waits)
+	s.Left, s.Avoided, s.Level.Waits = slices.Clone(s.Left), slices.Clone(s.Avoided), slices.Clone(s.Level.Waits)
 	s.Frames, s.SyncTime = e.pool.Counts(), e.syncer.syncTime()
 	c := &s.Core
 	c.Waiting = c.Explain()

@@ -29,7 +29,7 @@ const (
 type Report struct {
 	Running, Loop, Log                     error
 	Quorum, CaughtUp, Progress, NonLearner error
-	Reachable                              error
+	Voting, Reachable                      error
 }
 
 // Monitor collects what the checks need. Its methods are safe for concurrent use.
@@ -127,6 +127,9 @@ func (m *Monitor) Check(now clock.Instant) (r Report) {
 	}
 	if m.learner && m.members.Votes(m.self) {
 		r.NonLearner = errors.New("this replica is a learner and counts as failed; replace it with 'twothirds member replace'")
+	}
+	if m.own.Mute {
+		r.Voting = fmt.Errorf("this replica may have forgotten votes of view %d, and votes fully from the next view on, which begins within a term", m.own.View)
 	}
 	r.Quorum, r.CaughtUp, r.Progress = m.peers.check(now, m), m.catchUp.check(&m.own, m.peers.front), m.checkProgress(now)
 	return r

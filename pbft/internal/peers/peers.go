@@ -101,17 +101,17 @@ func (s *Set) OnHello(from transport.Peer, m *message.Hello) bool {
 	return false
 }
 
-// EnterView notes the view that the replica has entered, and reports whether that is another one than before.
-func (s *Set) EnterView(v message.View) bool { return s.view.Swap(uint64(v)) != uint64(v) }
+// SetView notes the view that the replica is in or is changing to, and reports whether that is another one than before.
+func (s *Set) SetView(v message.View) bool { return s.view.Swap(uint64(v)) != uint64(v) }
 
-// tellView tells a client the entered view (spec X2, H2). The frame needs a reply, so it has one to no request.
+// tellView tells a client that view (spec X2, H2). The frame needs a reply, so it has one to no request.
 func (s *Set) tellView(client transport.Peer) {
 	if v := message.View(s.view.Load()); v > 0 {
 		s.Tell(client, &message.Replies{View: v, List: []message.Reply{{Replica: s.cfg.Self}}})
 	}
 }
 
-// TellViewToAll tells each connected client the view that was just entered. A client whose requests only the former
+// TellViewToAll tells each connected client the view that was just set. A client whose requests only the former
 // primary has would otherwise get no reply from which to learn it (spec X2).
 func (s *Set) TellViewToAll() {
 	for _, l := range s.net.Links() {

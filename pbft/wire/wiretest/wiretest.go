@@ -190,8 +190,10 @@ func commit(t *rapid.T) *message.Commit {
 
 func health(t *rapid.T) *message.Health {
 	small := func() uint32 { return uint32(number(t)) }
+	var avoided message.MemberSet
+	copy(avoided[:], octets(t, int(octet(t))%(len(avoided)+1)))
 	return &message.Health{
-		Nonce: number(t), Epoch: epoch(t), View: view(t), Target: view(t), Decided: seq(t), Executed: seq(t), Margin: int64(number(t)),
+		Avoided: avoided, Nonce: number(t), Epoch: epoch(t), View: view(t), Target: view(t), Decided: seq(t), Executed: seq(t), Margin: int64(number(t)),
 		Condition: octet(t), Learner: boolean(t), Newcomer: boolean(t), AgeMillis: small(), BusyMillis: small(),
 		Problems: uint32(number(t)), Downloaded: number(t), DownloadSize: number(t), Program: string(octets(t, int(octet(t))%(message.HealthProgramMax+1))),
 		Level: small(), LevelSupported: small(), Application: small(), ApplicationSupported: small(),
