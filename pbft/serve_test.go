@@ -168,6 +168,41 @@ func TestCopiesHaveARate(t *testing.T) {
 	})
 }
 
+// A member that keeps pulling the same old blocks uses up its ration, which then lasts for a few answers a second
+// (spec N9).
+func TestOldBlocksHaveARation(t *testing.T) {
+	recorder, made := newRecorder(), 0
+	recorder.hear = func(l sentMessage) bool {
+		if _, ok := l.msg.(*message.Blocks); ok {
+			made++
+		}
+		return true
+	}
+	inBubble(t, 4, recorder.on(0), func(t *testing.T, c *cluster) {
+		for i := range 3 {
+			c.start(i, true)
+		}
+		c.blocks(0, 20)
+		a := c.asker()
+		pull := func(times int) int {
+			made = 0
+			for range times {
+				a.ask(&message.Fetch{From: message.Point{Seq: 1}, Bodies: true})
+				synctest.Wait()
+				for len(a.answers) > 0 {
+					<-a.answers
+				}
+			}
+			return made
+		}
+		c.rest()
+
+		require.InDelta(t, 137, pull(200), 3, "32 MiB, at 16 KB for each of 15 blocks")
+		time.Sleep(time.Second)
+		require.InDelta(t, 4, pull(50), 1)
+	})
+}
+
 // readLog counts the bytes that are read back.
 type readLog struct {
 	storage.Log

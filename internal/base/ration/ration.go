@@ -5,7 +5,8 @@
 // Round-robin scheduling alone is not enough. Every replica verifies, logs and executes what the primary admits, so a
 // source that fills all idle time raises the latency of the clients that wait for their replies.
 //
-// A [Throttle] limits the bytes of all clients while they crowd the members out of the incoming link (spec D5).
+// A [Throttle] limits the bytes of all clients while they crowd the members out of the incoming link (spec D5). [Pulls]
+// limits a member that keeps pulling old blocks (spec N9).
 package ration
 
 import (

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/base/ration"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
@@ -25,6 +26,8 @@ type server struct {
 	waiting map[message.ReplicaID][]answer
 	turns   []message.ReplicaID                 // members with waiting FETCHes, the next one first
 	full    map[message.ReplicaID]clock.Instant // members that get no answer until then, see fullWait and copyRate
+
+	rations map[message.ReplicaID]*ration.Pulls // only the server's goroutine uses them
 }
 
 // fullWait is how long a member gets no answer after its queue refused one. So a member that sends FETCHes without
@@ -42,10 +45,12 @@ const (
 type answer struct {
 	blocks func() (*message.Blocks, error)
 	copy   bool // see core.Outgoing
+	free   bool // it does not count against the member's ration
 }
 
 func newServer(l *life.Life, cfg *Config) *server {
 	s := &server{Life: l, cfg: cfg, waiting: make(map[message.ReplicaID][]answer), full: make(map[message.ReplicaID]clock.Instant)}
+	s.rations = make(map[message.ReplicaID]*ration.Pulls)
 	s.cond = l.NewCond(&s.mu)
 	return s
 }
@@ -54,13 +59,14 @@ func newServer(l *life.Life, cfg *Config) *server {
 func (s *server) read(list []core.Serve) {
 	for _, q := range list {
 		read := func() (*message.Blocks, error) { return s.cfg.Store.Answer(q, answerBytes) }
-		s.put(q.To, answer{read, q.Copy})
+		s.put(q.To, answer{blocks: read, copy: q.Copy})
 	}
 }
 
-// pass queues a complete answer.
+// pass queues a complete answer. A correct member repeats its pulls of recent blocks while they wait for a full link, so
+// those copies are free, and only copyRate limits them.
 func (s *server) pass(to message.ReplicaID, m *message.Blocks, isCopy bool) {
-	s.put(to, answer{func() (*message.Blocks, error) { return m, nil }, isCopy})
+	s.put(to, answer{blocks: func() (*message.Blocks, error) { return m, nil }, copy: isCopy, free: isCopy})
 }
 
 func (s *server) put(to message.ReplicaID, a answer) {
@@ -105,6 +111,9 @@ func (s *server) run() error {
 		if !ok {
 			return nil
 		}
+		if !a.free && !s.allows(to) {
+			continue
+		}
 		m, err := a.blocks()
 		if errors.Is(err, logstore.ErrTruncated) {
 			continue // the member downloads a snapshot instead (spec C7)
@@ -114,6 +123,9 @@ func (s *server) run() error {
 			continue
 		}
 		size, taken := s.cfg.Peers.Send(&core.Outgoing{To: to, Msg: m, Copy: a.copy})
+		if !a.free {
+			s.rations[to].Charge(size, len(m.Blocks))
+		}
 		if a.copy {
 			s.charge(to, size)
 		}
@@ -121,6 +133,17 @@ func (s *server) run() error {
 			s.refused(to)
 		}
 	}
+}
+
+// allows reports whether a member's ration has room for another answer (spec N9). Its size follows that of the log, so
+// there is no limit if the log does not know its size.
+func (s *server) allows(to message.ReplicaID) bool {
+	if s.rations[to] == nil {
+		s.rations[to] = new(ration.Pulls)
+	}
+	store := s.cfg.Store
+	log := ration.Log{First: store.First(), Last: s.cfg.Exec.Status().Executed, Size: store.Size(), Written: store.Written()}
+	return s.rations[to].Allows(s.Clock.Now(), log) || log.Size == 0
 }
 
 func (s *server) refused(to message.ReplicaID) {
