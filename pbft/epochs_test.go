@@ -2,6 +2,7 @@ package pbft_test
 
 import (
 	"context"
+	"crypto/rand"
 	"log/slog"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/storage"
 	memlog "github.com/twothirds-bft/twothirds/storage/memory"
+	"github.com/twothirds-bft/twothirds/storage/wal"
 	"github.com/twothirds-bft/twothirds/transport"
 	memnet "github.com/twothirds-bft/twothirds/transport/memory"
 )
@@ -430,4 +432,52 @@ func (c *cluster) audit(history *message.Epochs, chain []*pbft.Proven) {
 		require.NoError(c.t, a.check(p, &parent), "block %d", p.Point().Seq)
 		parent = p.Point()
 	}
+}
+
+// A replica reports a new epoch before its history is durable. It must answer 'twothirds status' in between (spec S4,
+// V10).
+func TestHealthBeforeAnEpochIsDurable(t *testing.T) {
+	shortEpochs(t, func(t *testing.T, c *cluster) {
+		var started atomic.Pointer[pbft.Replica]
+		thawed := make(chan struct{})
+		defer close(thawed)
+		log, err := wal.Create(t.TempDir(), wal.Options{SegmentBytes: small.SegmentBytes, FS: frozenDisk{wal.OS, func() {
+			if r := started.Load(); r != nil && r.Status().Epoch > 0 {
+				<-thawed
+			}
+		}}})
+		require.NoError(t, err)
+		c.logs[0] = log
+		c.startAll()
+		started.Store(c.reps[0])
+		require.NoError(t, c.reps[0].SetAvoid(2))
+		c.change(1, "2222")
+		c.rest()
+
+		h := c.askHealth(0)
+
+		require.EqualValues(t, 1, h.Epoch)
+		require.True(t, h.Avoided.Has(2))
+	})
+}
+
+// askHealth asks replica i for its HEALTH, as 'twothirds status' does.
+func (c *cluster) askHealth(i int) *message.Health {
+	key, err := crypto.Generate(rand.Reader)
+	require.NoError(c.t, err)
+	peer, answers := c.keys[i].Public(), make(chan *message.Health, 1)
+	link, err := c.net.Join(key.Public(), transport.Config{Members: map[transport.Peer]string{peer: ""}, Handler: func(_ transport.Peer, data []byte) {
+		if m, err := wire.Decode(data); err == nil && m.Kind() == message.KindHealth {
+			answers <- m.(*message.Health)
+		}
+	}})
+	require.NoError(c.t, err)
+	defer link.Close()
+	frame, err := wire.Append(nil, &message.FetchHealth{Problems: true})
+	require.NoError(c.t, err)
+	synctest.Wait() // for the link
+	require.True(c.t, link.Send(peer, transport.Frame{Data: frame}))
+	synctest.Wait()
+	require.Len(c.t, answers, 1)
+	return <-answers
 }

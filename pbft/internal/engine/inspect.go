@@ -33,7 +33,7 @@ func (e *Engine) ownHealth(q *message.FetchHealth) *message.Health {
 	}
 	if q.Problems {
 		h.Problems = e.Measures.CurrentProblems().Bits()
-		members := e.Epochs().Through(h.Epoch).Members()
+		members := e.Validator().Epochs().Through(h.Epoch).Members() // the durable history may still end before that epoch
 		for _, id := range s.Avoided {
 			h.Avoided.Add(members.Index(id))
 		}
