@@ -120,3 +120,26 @@ func TestRestartsThatWaitForReadinessCauseNoTimeout(t *testing.T) {
 		require.Zero(t, c.timeouts(0))
 	})
 }
+
+// A conviction survives a state transfer (spec V10).
+func TestConvictionSurvivesStateTransfer(t *testing.T) {
+	keeping(t, 4, 4<<10, func(t *testing.T, c *cluster, _ []*snapshotting) {
+		c.startAll()
+		c.blocks(0, 20)
+		require.NoError(t, c.reps[3].Close())
+		c.commitTwice(3)
+		require.Equal(t, []message.ReplicaID{3}, c.reps[1].Status().Avoided)
+		require.NoError(t, c.reps[1].Close())
+		c.start(3, false)
+		for _, i := range []int{0, 2, 3} {
+			c.ended(i, 40)
+		}
+		c.restart(0)
+		c.start(1, false)
+		require.ErrorIs(t, c.stopped(1), pbft.ErrStateFetched)
+
+		c.start(1, false)
+
+		require.Equal(t, []message.ReplicaID{3}, c.reps[1].Status().Avoided)
+	})
+}

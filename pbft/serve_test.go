@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -269,5 +270,22 @@ func TestPullsReadWhatTheyAnswer(t *testing.T) {
 			}
 			require.Less(t, log.bytes.Load(), int64(size+64<<10))
 		}
+	})
+}
+
+// The ration for pulls does not slow a lagging member, however few blocks an answer can hold (spec N9).
+func TestRationCoversShortIntervals(t *testing.T) {
+	longtest.Slow(t)
+	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
+		c.genesis.Interval = 1
+		c.startAll()
+		c.rest()
+		require.NoError(t, c.reps[3].Close())
+		c.blocks(0, 1000)
+
+		c.start(3, false)
+		time.Sleep(time.Second)
+
+		require.GreaterOrEqual(t, c.reps[3].Status().Executed, message.Seq(1000))
 	})
 }

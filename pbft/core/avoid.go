@@ -37,9 +37,11 @@ func (a *avoidance) convict(id message.ReplicaID) {
 	}
 }
 
-// avoidsPrimary reports whether the primary of the target view, which may be this replica, should lose its turn.
+// avoidsPrimary reports whether the primary of the target view, which may be this replica, should lose its turn. A sole
+// voter has no successor.
 func (c *Core) avoidsPrimary() bool {
-	return !c.avoidance.waived && c.avoids(c.members.Primary(c.target))
+	id := c.members.Primary(c.target)
+	return !c.avoidance.waived && c.avoids(id) && id != c.members.Primary(c.target+1)
 }
 
 // suspectsAvoided reports whether this replica suspects the primary because it avoids it. Like V6's timer, that waits

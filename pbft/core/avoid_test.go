@@ -141,3 +141,20 @@ func TestSuspicionsOfFaultyMembersAvoidNobody(t *testing.T) {
 	s.play(t, "expect 0,1,2 view=1!")
 	require.NotContains(t, s.hosts[2].core.Avoided(), message.ReplicaID(1))
 }
+
+// Spec V10: a sole voter leads even if it still lists itself.
+func TestListedSoleVoterRestarts(t *testing.T) {
+	s := play(t, "new n=4 level=1", "epochs spare=0")
+	s.play(t, "change 0 0,1,0,0")
+	s.play(t, "run in=2s")
+	s.play(t, "crash 1 keep=all")
+	s.play(t, "restart 1")
+	h := s.hosts[1]
+	s.play(t, "avoid 1 1")
+
+	for range 50 {
+		s.round()
+	}
+
+	require.Less(t, int(h.core.Progress().Target), 5)
+}

@@ -21,7 +21,7 @@ const (
 	CauseAbsent                // the primary sent no NEW-VIEW (spec V6)
 	CauseProven                // evidence convicted the primary (spec E1)
 	CauseRestart               // the primary resigned before the end of its term as this replica saw it, as it does after a restart (spec R2)
-	CauseMute                  // the primary handed over while a backup was mute, which lets the term of an idle cluster run (spec R2)
+	CauseMute                  // the view ended because a backup was mute, which lets the term of an idle cluster run (spec R2)
 	CauseOthers                // others asked for the view change, and this replica had no suspicion (spec V1)
 	CauseHandover              // this replica resigned because it was shutting down; its peers see CauseRestart (spec V8)
 	CauseBehind                // this replica declined its turn because it was catching up; its peers see CauseRestart (spec V8)
@@ -95,6 +95,8 @@ func (c *Core) recordCause(why *message.Leave) {
 		if t.owed == owedDecision {
 			l.Block = c.decided.Seq + 1
 		}
+	case c.term.overstayed && !c.handoverDue() && mute >= 0:
+		l.Cause, l.Mute = CauseMute, c.members.At(mute).ID
 	case c.term.overstayed:
 		l.Cause = CauseSlow
 	default:
@@ -195,7 +197,7 @@ func (l Left) String() string {
 		}
 		return p + " resigned as primary, which happens when it shuts down, lags or avoids itself, when it has restarted, when its term is shorter than this replica's, or when its view makes no progress"
 	case CauseMute:
-		return fmt.Sprintf("%s resigned as primary so that replica %d, which has crashed or started late, can vote fully", p, l.Mute)
+		return fmt.Sprintf("%s was replaced as primary so that replica %d, which has crashed or started late, can vote fully", p, l.Mute)
 	case CauseHandover:
 		return "this replica handed over as primary because it is shutting down"
 	case CauseBehind:

@@ -43,7 +43,7 @@ func TestWhyViewsAreLeft(t *testing.T) {
 		}},
 		{"new n=4 term=6s, submit 0 a, run in=3s, crash 2, restart 2, run in=5s", map[int]string{
 			0: "this replica handed over at the end of its term",
-			2: "replica 0 resigned as primary so that replica 2, which has crashed or started late, can vote fully",
+			2: "replica 0 was replaced as primary so that replica 2, which has crashed or started late, can vote fully",
 		}},
 		{"new n=4 byz=2,3, run, byz 2 SUSPECT, byz 3 SUSPECT, run", map[int]string{
 			0: "replicas 2 and 3 requested the view change; this replica was the primary",

@@ -254,7 +254,7 @@ func (c *Core) appendRates(e *encoder) {
 func (t *term) appendTime(e *encoder) {
 	e.num(uint64(t.used), uint64(t.borrowed))
 	e.flag(t.overstayed)
-	e.instant(t.counted, t.runsFrom, t.runsTo, t.endedAt)
+	e.instant(t.counted, t.runsFrom, t.runsTo, t.endedAt, t.muteSince)
 }
 
 func (r *reminder) appendTime(e *encoder) {

@@ -11,6 +11,7 @@ type term struct {
 	runsFrom   clock.Instant  // when the present period of load began, perhaps in an earlier view
 	runsTo     clock.Instant  // without further load, the term pauses then
 	endedAt    clock.Instant  // when this replica, as the primary, stopped proposing; otherwise zero
+	muteSince  clock.Instant  // since when this replica, as a backup, has known of a mute voter; otherwise zero
 	overstayed bool           // this replica suspects the primary for not handing over
 }
 
@@ -60,6 +61,22 @@ func (c *Core) runForMuteVoter() {
 	}
 }
 
+// muteForTooLong reports whether a voter has been mute for a whole term and its grace. The primary of an idle cluster may
+// be down or faulty, and only the backups can then end its view (spec R2).
+func (c *Core) muteForTooLong() bool {
+	since := c.term.muteSince
+	return !since.IsZero() && c.now.Sub(since) >= c.termLength()+c.termGrace()
+}
+
+func (c *Core) noteMuteVoter() {
+	switch t := &c.term; {
+	case c.leads() || c.findMuteBackup() < 0:
+		t.muteSince = clock.Instant{}
+	case t.muteSince.IsZero():
+		t.muteSince = c.now
+	}
+}
+
 // checkTerm has the primary hand over at the end of its term or when it avoids itself, and a backup suspect a primary
 // that overstays. It runs once per turn, and pings cause a turn every half of the timeout floor.
 func (c *Core) checkTerm() {
@@ -72,17 +89,19 @@ func (c *Core) checkTerm() {
 		c.noteLoad()
 	}
 	c.runForMuteVoter()
+	c.noteMuteVoter()
 	excess := t.used - c.termLength()
+	slow := excess >= c.termGrace() && c.now.Before(t.runsTo)
 	switch {
 	case c.leads():
 		if (excess >= 0 || c.avoidsPrimary()) && t.endedAt.IsZero() {
 			t.endedAt = c.now
 		}
-	case excess < c.termGrace() || !c.now.Before(t.runsTo):
+	case !slow && !c.muteForTooLong():
 		t.overstayed = false
 	case !t.overstayed && !c.isLearner():
 		t.overstayed = true
-		c.stats.Slow++
+		c.stats.Slow += uint64(btoi(slow))
 		c.suspect()
 	}
 }

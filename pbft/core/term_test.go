@@ -336,3 +336,21 @@ func TestMuteVoterUsesNoLaterTerm(t *testing.T) {
 
 	s.play(t, "expect all view=1! slow=0!")
 }
+
+// Spec R2: a mute backup of an idle cluster reaches a new view even if the primary is down or ignores its claim.
+func TestMuteBackupOutlastsAnIdleFaultyPrimary(t *testing.T) {
+	for name, fault := range map[string]string{"down": "crash 0", "deaf": "mute 2->0 STATUS"} {
+		t.Run(name, func(t *testing.T) {
+			s := play(t, "new n=4 term=3s")
+			s.play(t, "crash 2 keep=all")
+			s.play(t, fault)
+			s.play(t, "restart 2")
+
+			s.play(t, "run in=5s")
+
+			require.False(t, s.hosts[2].core.Progress().Mute)
+			require.Equal(t, core.CauseMute, s.hosts[1].core.Left()[0].Cause)
+			s.play(t, "expect 1 view=1! slow=0! backoff=0!")
+		})
+	}
+}

@@ -6,10 +6,11 @@ import (
 )
 
 // The work of answering a pull is counted in bytes. Reading a block costs about as much as sending blockWork bytes,
-// however small it is. An answer costs at least answerWorkMin, because it needs the headers up to the next checkpoint.
+// however small it is. A short answer still needs the headers up to the next checkpoint, so it costs at least as much as
+// the first headersCharged blocks that it contains or links.
 const (
-	blockWork     = 16 << 10
-	answerWorkMin = 128 << 10
+	blockWork      = 16 << 10
+	headersCharged = 8
 )
 
 // A ration for pulls holds pullBurst more than two whole logs. It grows with the log, and at pullRate.
@@ -49,9 +50,10 @@ func (p *Pulls) Allows(now clock.Instant, log Log) bool {
 	return p.left > 0
 }
 
-// Charge takes an answer of so many bytes and blocks from the ration.
-func (p *Pulls) Charge(bytes, blocks int) {
-	p.left -= max(work(uint64(bytes), message.Seq(blocks)), answerWorkMin)
+// Charge takes an answer from the ration, given its size and the numbers of its blocks and links.
+func (p *Pulls) Charge(bytes, blocks, links int) {
+	least := int64(min(blocks+links, headersCharged)) * blockWork
+	p.left -= max(work(uint64(bytes), message.Seq(blocks)), least)
 }
 
 func work(bytes uint64, blocks message.Seq) int64 { return int64(bytes) + int64(blocks)*blockWork }

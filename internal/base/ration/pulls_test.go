@@ -12,7 +12,7 @@ import (
 // pullAll takes equal answers until the ration is empty, and returns the number of their blocks.
 func pullAll(p *Pulls, now clock.Instant, log Log, blockBytes, perAnswer int) (blocks message.Seq) {
 	for p.Allows(now, log) {
-		p.Charge(perAnswer*blockBytes, perAnswer)
+		p.Charge(perAnswer*blockBytes, perAnswer, 128-perAnswer)
 		blocks += message.Seq(perAnswer)
 	}
 	return blocks

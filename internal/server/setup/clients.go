@@ -208,7 +208,7 @@ func (n *Node) Reload() error {
 	log := g.logger()
 	g.mu.Unlock()
 	if err != nil {
-		log.Error("reload failed; keeping the previous client settings", "err", err)
+		log.Error("reload failed; keeping the previous settings", "err", err)
 		return err
 	}
 	log.Info("client settings reloaded", "client_keys", c.Allowed(), "max_clients", c.Limit, "backup_keys", len(c.Backup), "avoid", says.Avoid)

@@ -124,7 +124,7 @@ func (s *server) run() error {
 		}
 		size, taken := s.cfg.Peers.Send(&core.Outgoing{To: to, Msg: m, Copy: a.copy})
 		if !a.free {
-			s.rations[to].Charge(size, len(m.Blocks))
+			s.rations[to].Charge(size, len(m.Blocks), len(m.Links))
 		}
 		if a.copy {
 			s.charge(to, size)
