@@ -8,7 +8,7 @@ var liveness = []*Attack{
 			"protocol draws no conclusion from silence, so they are late and do no other harm.",
 		Falls:  "leases, fast paths and quorums that assume bounded delays",
 		Source: "Momose, Cruz, Kaji: Hybrid-BFT 2020, on Sync HotStuff", Oracles: []string{"I1", "I14"},
-		Worlds: []World{{File: "a19-just-too-late"}, {File: "a19-late-half"}, {File: "a19-late-new-view", Want: Want{Views: 1}}},
+		Worlds: []World{{File: "a19-just-too-late"}, {File: "a19-late-half"}, {File: "a19-late-new-view", Want: Want{Views: 1, Burned: 3}}}, // two views fail before the backoff rises (T3)
 		Weak:   []string{"M28"},
 	},
 	{

@@ -157,7 +157,7 @@ var load = []*Attack{
 		Source: "spec T3, V10", Oracles: []string{"I13", "I20"},
 		Worlds: []World{
 			{File: "a95-down-in-a-row", Want: Want{Views: 1}},
-			{File: "a95-regain-turn", Seeds: 1, Want: Want{Evidence: 1, Burned: 4, Share: 0.9}},
+			{File: "a95-regain-turn", Seeds: 1, Want: Want{Evidence: 1, Burned: 6, Share: 0.9}}, // four terms and two lost turns
 			{File: "a95-all-avoided", Seeds: 1, Want: Want{Views: 1, Burned: 12, Share: 0.8}},
 		},
 		Weak: []string{"M600", "M601", "M602"},

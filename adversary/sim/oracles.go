@@ -26,7 +26,7 @@ var oracles = []Oracle{
 	{"I10", "every result that a client accepts is decided, and is eventually executed by all correct replicas; only executed operations are reported as forgotten, and only others as postponed or withdrawn", "at each reply and at the end"},
 	{"I11", "the memory and the stored evidence that peers can make a replica hold stay within their limits", "every 16th turn and at each start"},
 	{"I12", "a replica checks no more signatures than a message contains, and none of an obsolete message", "when a message arrives"},
-	{"I13", "after the network heals, every request is decided within the time limit, and correct primaries lose, before the end of their terms, at most one view more than the timeout can double (none in a lightly loaded run without faults)", "at the end and when a replica leaves a view"},
+	{"I13", "after the network heals, every request is decided within the time limit, and correct primaries lose, before the end of their terms, at most f+1 views more than the timeout can double (none in a lightly loaded run without faults)", "at the end and when a replica leaves a view"},
 	{"I17", "evidence never convicts a correct replica, and if more than f replicas violate agreement, their signed messages convict them", "for each piece of evidence and at the end"},
 	{"I18", "no replica panics", "always"},
 	{"I20", "a model of the protocol allows every write and message, and replicas count votes, follow view changes, retransmit and time out when the rules say so", "at each write and message, and after each turn"},

@@ -102,12 +102,13 @@ func TestCostsBound(t *testing.T) {
 	require.LessOrEqual(t, slow.Cost.System.CPU, 4*slow.Window+time.Millisecond, "four cores cannot work more")
 }
 
-// The primary is killed or paused, and then returns. This causes one view change and loses nothing. The gap is the
-// client's timeout (at least 250 ms), the view timeout (500 ms) and a few message delays.
+// The primary is killed or paused, and then returns. This causes one view change and loses nothing. The gap is the view
+// timeout (500 ms) and a few message delays. A paused primary keeps its links, so the client's timeout (at least 250 ms)
+// comes on top.
 func TestPrimaryFails(t *testing.T) {
 	longtest.Slow(t)
 	load := benchmarks.Load{Clients: 8, Outstanding: 64, Payload: 256, Rate: 400, Warm: 300 * time.Millisecond, For: 3 * time.Second}
-	for _, fault := range []string{"killed-primary", "stopped-primary"} {
+	for fault, least := range map[string]time.Duration{"killed-primary": 500 * time.Millisecond, "stopped-primary": 750 * time.Millisecond} {
 		load.Fault = fault
 		r := play(t, virtual.Config{}, load)
 		require.Equal(t, r.Submitted, r.Acknowledged)
@@ -115,8 +116,8 @@ func TestPrimaryFails(t *testing.T) {
 		require.Equal(t, uint64(1), r.Views)
 		require.Positive(t, r.Cost.System.Repeated, "what the primary had been given")
 		require.Less(t, r.Cost.System.Repeated, r.Cost.System.Sent)
-		require.Greater(t, r.Fault.Gap, 750*time.Millisecond)
-		require.Less(t, r.Fault.Gap, 1500*time.Millisecond)
+		require.Greater(t, r.Fault.Gap, least)
+		require.Less(t, r.Fault.Gap, least+200*time.Millisecond)
 	}
 }
 

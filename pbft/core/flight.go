@@ -62,8 +62,9 @@ func (c *Core) growthLimit(f form) int {
 	return int(min(weighted/c.linkWeight(f), 1<<29))
 }
 
-// blockBytes returns how large the next block may be. One request always fits. While nothing is measured, a load that
-// may be in flight at once is divided only if it is dispersed.
+// blockBytes returns how large the next block may be. One request always fits. While nothing is measured, near
+// members get a load that may be in flight at once as one block, which saves them a sync. A link to distant ones may be
+// too narrow to deliver that within a timeout.
 func (c *Core) blockBytes(f form) int {
 	size := min(c.cfg.BlockBytes, c.growthLimit(f))
 	least := 0
@@ -75,7 +76,8 @@ func (c *Core) blockBytes(f form) int {
 	if c.trials.sends(f) {
 		limit = c.delivers(f, c.timing.trialTime())
 	}
-	if limit < c.cfg.WindowBytes && (c.delivery.measured() || c.pool.bytes > limit) {
+	undivided := !c.delivery.measured() && !c.timing.distant && c.pool.bytes <= limit
+	if limit < c.cfg.WindowBytes && !undivided {
 		return min(size, max(limit/flightBlocks, min(least, limit/2)))
 	}
 	return size

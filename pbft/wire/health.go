@@ -19,7 +19,7 @@ func (e *encoder) health(m *message.Health) *wirepb.Health {
 	e.checkCount(len(m.Program), message.HealthProgramMax)
 	return &wirepb.Health{
 		Nonce: m.Nonce, Learner: m.Learner, Newcomer: m.Newcomer, AgeMillis: m.AgeMillis, BusyMillis: m.BusyMillis,
-		Downloaded: m.Downloaded, DownloadSize: m.DownloadSize, Problems: m.Problems, Avoided: bytes.TrimRight(m.Avoided[:], "\x00"),
+		Downloaded: m.Downloaded, DownloadSize: m.DownloadSize, Problems: m.Problems, Avoided: memberSet(&m.Avoided),
 		Progress: wirepb.Progress{
 			Epoch: uint64(m.Epoch), View: uint64(m.View), Target: uint64(m.Target), Decided: uint64(m.Decided), Executed: uint64(m.Executed),
 			Margin: m.Margin, Condition: uint32(m.Condition),
@@ -32,13 +32,26 @@ func (e *encoder) health(m *message.Health) *wirepb.Health {
 
 func toHealth(p *wirepb.Health) *message.Health {
 	at, v := &p.Progress, &p.Versions
-	var avoided message.MemberSet
-	copy(avoided[:], p.Avoided) // a longer field is refused, because it does not encode to the same bytes
 	return &message.Health{
 		Nonce: p.Nonce, Learner: p.Learner, Newcomer: p.Newcomer, AgeMillis: p.AgeMillis, BusyMillis: p.BusyMillis,
-		Downloaded: p.Downloaded, DownloadSize: p.DownloadSize, Problems: p.Problems, Avoided: avoided,
+		Downloaded: p.Downloaded, DownloadSize: p.DownloadSize, Problems: p.Problems, Avoided: toMemberSet(p.Avoided),
 		Epoch: message.Epoch(at.Epoch), View: message.View(at.View), Target: message.View(at.Target),
 		Decided: message.Seq(at.Decided), Executed: message.Seq(at.Executed), Margin: at.Margin, Condition: uint8(at.Condition),
 		Program: v.Program, Level: v.Level, LevelSupported: v.LevelSupported, Application: v.Application, ApplicationSupported: v.ApplicationSupported,
 	}
+}
+
+func memberSet(s *message.MemberSet) *wirepb.MemberSet {
+	bits := bytes.TrimRight(s[:], "\x00")
+	if len(bits) == 0 {
+		return nil
+	}
+	return &wirepb.MemberSet{Bits: bits}
+}
+
+func toMemberSet(p *wirepb.MemberSet) (s message.MemberSet) {
+	if p != nil {
+		copy(s[:], p.Bits) // a longer field is refused, because it does not encode to the same bytes
+	}
+	return s
 }
