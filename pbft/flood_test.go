@@ -68,8 +68,9 @@ func TestMemberFlood(t *testing.T) {
 	})
 }
 
-// 200 new keys send an opening each while an established client is active. Only a ration of them is executed before the
-// client's next operation, and the others are served later (spec D2).
+// 200 new keys send an opening each while an established client is active, and are served at once. That client then
+// slows down. Of 200 further openings, only a ration is executed before its next operation, and the others are served later
+// (spec D2).
 func TestClientFlood(t *testing.T) {
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		c.genesis.Unsigned, c.genesis.Level = false, message.NewestLevel()
@@ -81,7 +82,9 @@ func TestClientFlood(t *testing.T) {
 		regular.send(0, message.Request{Type: message.RequestOpen, Number: 1})
 		time.Sleep(time.Second) // its probation
 		session := (<-regular.replies).Session
-		operate := func(number uint64) uint64 {
+		number := uint64(1)
+		operate := func() uint64 {
+			number++
 			regular.send(0, message.Request{Session: session, Number: number, Op: []byte("operation")})
 			for r := range regular.replies {
 				if r.Number == number {
@@ -96,13 +99,26 @@ func TestClientFlood(t *testing.T) {
 		for range 200 {
 			flood = append(flood, newRemote(t, c))
 		}
-		time.Sleep(time.Second)
-		before := operate(2)
-		for _, r := range flood {
-			r.send(0, message.Request{Type: message.RequestOpen, Number: 1})
+		open := func(number uint64) {
+			for _, r := range flood {
+				r.send(0, message.Request{Type: message.RequestOpen, Number: number})
+			}
 		}
-		require.EqualValues(t, 128+1, operate(3)-before)
 		time.Sleep(time.Second)
-		require.EqualValues(t, 200+2, operate(4)-before)
+		for range 120 {
+			operate()
+		}
+		time.Sleep(600 * time.Millisecond)
+
+		before := operate()
+		open(1)
+		require.EqualValues(t, 200+1, operate()-before)
+
+		time.Sleep(600 * time.Millisecond)
+		before = operate()
+		open(2)
+		require.EqualValues(t, 128+1, operate()-before)
+		time.Sleep(time.Second)
+		require.EqualValues(t, 200+2, operate()-before)
 	})
 }

@@ -31,16 +31,35 @@ func (w *fixture) openings(t *testing.T, first, n int, overdue bool) []byte {
 	return frame
 }
 
-// rationed returns a pool at which an established client has just had one request verified.
+// rationed returns a pool whose established client has just been slowed down by a new one, so that all rations apply.
 func (w *fixture) rationed(t *testing.T, done chan struct{}) *verify.Pool {
 	p := verify.New(w.validator, 2)
 	p.Ration(bubbleClock{time.Now()}, done)
-	for range 2 {
-		time.Sleep(time.Second)
-		_, err := p.Client(w.ring.Signer(10).Public(), w.openings(t, 10, 1, false))
+	opening := w.openings(t, 10, 1, false)
+	w.slowDown(t, p, func() {
+		_, err := p.Client(w.ring.Signer(10).Public(), opening)
 		require.NoError(t, err)
-	}
+	})
 	return p
+}
+
+// slowDown establishes a client that calls send, and then has its rate fall while the ration of new keys is lifted.
+func (w *fixture) slowDown(t *testing.T, p *verify.Pool, send func()) {
+	const period = 500 * time.Millisecond
+	send()
+	time.Sleep(2 * period)
+	for range 200 {
+		send()
+	}
+	time.Sleep(period)
+
+	began := time.Now()
+	_, _ = p.Client(message.PublicKey{9}, w.openings(t, 1000, 2*rationBurst, false))
+	require.Zero(t, time.Since(began), "nobody has suffered yet")
+
+	send()
+	time.Sleep(period)
+	send()
 }
 
 type bubbleClock struct{ start time.Time }

@@ -19,7 +19,7 @@ func frameOf(t *testing.T, m message.Message) []byte {
 	return frame
 }
 
-// The READs of new keys share one ration while an established client reads, and that client never waits. Its READs do
+// The READs of new keys share one ration once an established reader has suffered, and that client never waits. Its READs do
 // not enlarge the ration (spec D2).
 func TestReadsOfNewKeysWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -34,8 +34,7 @@ func TestReadsOfNewKeysWait(t *testing.T) {
 				passed.Add(1)
 			}
 		}
-		read(message.PublicKey{})
-		time.Sleep(time.Second)
+		w.slowDown(t, p, func() { read(message.PublicKey{}) })
 		for range 5000 {
 			read(message.PublicKey{})
 		}

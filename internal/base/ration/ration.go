@@ -3,7 +3,8 @@
 // the time, and waits or drops requests as it is told.
 //
 // Round-robin scheduling alone is not enough. Every replica verifies, logs and executes what the primary admits, so a
-// source that fills all idle time raises the latency of the clients that wait for their replies.
+// source that fills all idle time raises the latency of the clients that wait for their replies. The ration of new keys
+// is lifted for as long as that does not slow those clients down.
 //
 // A [Throttle] limits the bytes of all clients while they crowd the members out of the incoming link (spec D5). [Pulls]
 // limits a member that keeps pulling old blocks (spec N9).
@@ -58,15 +59,21 @@ const keysMax = 1 << 15
 
 // Rations is the state of one replica. Its methods are safe for concurrent use.
 type Rations struct {
-	mu             sync.Mutex
-	members        *message.Members
-	keys, oldKeys  map[message.PublicKey]clock.Instant // when each is established; a key that is used moves to keys
-	probations     []clock.Instant                     // the ends of the current probations, as many as can lengthen a new one
-	since          clock.Instant                       // the start of the current period
-	work, lastWork int                                 // of established clients, in this period and the one before
-	newcomers      bucket
-	forwarded      []forwarded // by member
+	mu            sync.Mutex
+	members       *message.Members
+	keys, oldKeys map[message.PublicKey]clock.Instant // when each is established; a key that is used moves to keys
+	probations    []clock.Instant                     // the ends of the current probations, as many as can lengthen a new one
+	since         clock.Instant                       // the start of the current period
+	current, last activity                            // in this period and the one before
+	newcomers     bucket
+	trial         trial
+	forwarded     []forwarded // by member
 }
+
+// activity counts the units of established clients in a period.
+type activity struct{ requests, reads int }
+
+func (a activity) total() int { return a.requests + a.reads }
 
 // forwarded holds a member's rations. Established keys have one of their own, so that a flood of invented keys at a
 // correct member does not displace their requests.
@@ -85,7 +92,7 @@ func (r *Rations) SetMembers(members *message.Members) {
 }
 
 // FromClient returns how long the link of a client must wait before a message with these requests is verified. All keys
-// that are on probation share one ration, and none waits beyond the end of its probation.
+// that are on probation share one ration, which is lifted on trial. None waits beyond the end of its probation.
 func (r *Rations) FromClient(now clock.Instant, key message.PublicKey, list []message.Request) clock.Duration {
 	units := 0
 	for i := range list {
@@ -97,13 +104,14 @@ func (r *Rations) FromClient(now clock.Instant, key message.PublicKey, list []me
 }
 
 // FromReader is like FromClient for a READ, which costs as much as a request of its size. An established client's READ
-// turns the limits on. It does not enlarge the rations, because it is much cheaper to make than a request.
+// counts as activity. It does not enlarge the rations, because it is much cheaper to make than a request.
 func (r *Rations) FromReader(now clock.Instant, key message.PublicKey, m *message.Read) clock.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	wait := r.fromClient(now, key, costOf(message.BundleSize(m.Queries)))
-	if r.work == 0 && r.established(now, key) {
-		r.work = 1
+	units := costOf(message.BundleSize(m.Queries))
+	wait := r.fromClient(now, key, units)
+	if r.established(now, key) {
+		r.current.reads += units
 	}
 	return wait
 }
@@ -114,13 +122,21 @@ func (r *Rations) fromClient(now clock.Instant, key message.PublicKey, units int
 	if !ok {
 		end = r.beginProbation(now, key)
 	}
-	if !now.Before(end) || !r.active() || units == 0 {
+	if !now.Before(end) || !r.active() || units == 0 || r.trial.running(now) {
 		return 0
 	}
-	start := stepStart(now)
-	wait, _ := r.newcomers.take(start, units, r.rate(), end.Sub(start))
+	start, limit := stepStart(now), end.Sub(now)
+	held := now.Before(r.trial.next)
+	if held {
+		limit = min(limit, r.trial.next.Sub(now))
+	}
+	wait, _ := r.newcomers.take(start, units, r.rate(), now.Sub(start)+limit)
+	if wait > 0 && !held {
+		r.trial, r.newcomers = beginTrial(now, r.last.total()), bucket{}
+		return 0
+	}
 	ready := stepStart(start.Add(wait + step - 1))
-	return max(min(ready.Sub(now), end.Sub(now)), 0)
+	return max(min(ready.Sub(now), limit), 0)
 }
 
 // FromMember removes from m the requests that exceed the rations of the member with index i, and returns how long the
@@ -175,7 +191,7 @@ func (r *Rations) Saw(now clock.Instant, list []message.Request) {
 			counts = r.established(now, q.Client) || r.members.IndexOfKey(q.Client) >= 0
 		}
 		if _, statement := q.Statement(); counts && !statement {
-			r.work += cost(q)
+			r.current.requests += cost(q)
 		}
 	}
 }
@@ -201,19 +217,23 @@ func cost(q *message.Request) int { return costOf(q.Size()) }
 
 func costOf(bytes int) int { return min(1+bytes/unitBytes, costMax) }
 
-func (r *Rations) active() bool { return r.work+r.lastWork > 0 }
+func (r *Rations) active() bool { return r.current.total()+r.last.total() > 0 }
 
 // rate returns the size of a ration in units a second.
 func (r *Rations) rate() int {
-	return max(rateMin, r.lastWork*int(clock.Second/period)/rateDivisor)
+	return max(rateMin, r.last.requests*int(clock.Second/period)/rateDivisor)
 }
 
 // advance begins a new period if it is time.
 func (r *Rations) advance(now clock.Instant) {
 	switch age := now.Sub(r.since); {
 	case age >= 2*period:
-		r.since, r.work, r.lastWork = now, 0, 0
+		r.since, r.current, r.last = now, activity{}, activity{}
 	case age >= period:
-		r.since, r.work, r.lastWork = r.since.Add(period), 0, r.work
+		r.trial.judge(now, r.current.total())
+		r.since, r.current, r.last = r.since.Add(period), activity{}, r.current
+	}
+	if !r.active() && !r.trial.running(now) { // the clients that have suffered are gone
+		r.trial = trial{}
 	}
 }

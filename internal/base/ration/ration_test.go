@@ -49,6 +49,12 @@ func (f *fixture) client(k message.PublicKey, n int) clock.Duration {
 	return f.FromClient(f.now, k, requests(k, n))
 }
 
+// suffer makes the established client active, and the ration apply as it does after a trial has harmed that client.
+func (f *fixture) suffer() {
+	f.client(regular, 1)
+	f.trial = trial{next: f.now.Add(holdTime)}
+}
+
 // kept returns how many of n requests of a client are kept when member i sends them.
 func (f *fixture) kept(i int, k message.PublicKey, n int) int {
 	m := &message.Requests{List: requests(k, n)}
@@ -76,7 +82,7 @@ func TestNoRationsWithoutEstablishedWork(t *testing.T) {
 // New keys share one ration, however many they are, and an established client never waits (spec D2).
 func TestNewKeysShareOneRation(t *testing.T) {
 	f := newFixture(t)
-	f.client(regular, 1)
+	f.suffer()
 	within := map[clock.Duration]int{}
 	for i := range 5000 {
 		wait := f.client(key(i), 1)
@@ -91,12 +97,12 @@ func TestNewKeysShareOneRation(t *testing.T) {
 // A single new client is established after one second, and one of many after ten (spec D2).
 func TestProbation(t *testing.T) {
 	f := newFixture(t)
-	f.client(regular, 1)
+	f.suffer()
 	for i := range 20 {
 		require.Equal(t, min(clock.Duration(i+1)*probationStep, probationMax), f.client(key(i), 4096))
 	}
 	f.pass(probationMax)
-	f.client(regular, 1)
+	f.suffer()
 	require.Zero(t, f.client(key(19), 4096))
 	require.Equal(t, probationStep, f.client(key(20), 4096))
 }

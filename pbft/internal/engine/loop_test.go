@@ -124,16 +124,19 @@ func TestOnlyOwnRequestsCountAsWork(t *testing.T) {
 				v, err = q.Door.VerifyClient(q.Key.Public(), m)
 			}
 			require.NoError(t, err)
-			frame, err := wire.Append(nil, new(message.FetchHealth))
+			invented := new(message.Requests)
+			for i := range 200 {
+				opening := m.List[0]
+				opening.Client = message.PublicKey{7, byte(i)}
+				invented.List = append(invented.List, opening)
+			}
+			frame, err := wire.Append(nil, invented)
 			require.NoError(t, err)
 
 			q.step(v)
 
-			began := time.Now()
-			for range 200 {
-				_, _ = q.pool.Client(message.PublicKey{7}, frame)
-			}
-			require.Equal(t, from == "self", time.Since(began) > 0, from)
+			_, _ = q.pool.Member(1, frame)
+			require.Equal(t, from == "self", q.pool.Counts().Excess > 0, from)
 		})
 	}
 }
