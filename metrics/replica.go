@@ -42,6 +42,7 @@ func NewReplicaCollector(current func() *pbft.Replica) prometheus.Collector {
 		s.collectPeers()
 		s.collectLinks()
 		s.collectDisk()
+		s.collectDatabase()
 	}}
 }
 
@@ -221,9 +222,6 @@ func (s *replicaScrape) collectDisk() {
 	s.out.value(logFirst, float64(s.Room.First))
 	s.out.value(diskUsed, float64(s.Room.Log), "log")
 	s.out.value(diskUsed, float64(s.Room.Snapshots), "snapshots")
-	if m.State != nil {
-		s.out.value(diskUsed, float64(m.State.UsedBytes()), "state")
-	}
 	if free, known := leastFree(m); known {
 		s.out.value(diskFree, float64(free))
 	}
@@ -237,6 +235,20 @@ func (s *replicaScrape) collectDisk() {
 		left = f.Of - f.Bytes
 	}
 	s.out.value(transferLeft, float64(left))
+}
+
+func (s *replicaScrape) collectDatabase() {
+	db := s.measures.State
+	if db == nil {
+		return
+	}
+	s.out.value(diskUsed, float64(db.UsedBytes()), "state")
+	hits, misses := db.Lookups()
+	s.out.value(stateLookups, float64(hits), "hit")
+	s.out.value(stateLookups, float64(misses), "miss")
+	if backlog, known := db.CompactionBacklog(); known {
+		s.out.value(stateBacklog, float64(backlog))
+	}
 }
 
 // leastFree returns the free space of the log's disk or the state's, whichever has less.

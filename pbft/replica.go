@@ -145,7 +145,7 @@ func (r *Replica) open() error {
 		Store: r.store, Files: files, SnapshotEvery: message.Seq(cfg.SnapshotEvery), Again: cfg.Again, Starting: cfg.Context,
 		OnTime: func() { go teller.Run() },
 	})
-	r.life.Measures.State, _ = extension.As[measure.Disk](cfg.Application)
+	r.life.Measures.State, _ = extension.As[measure.State](cfg.Application)
 	r.local = local.New(r.life, int(r.exec.Sessions.Window), func(ctx context.Context, q message.Request) error { return r.engine.Submit(ctx, q) })
 	r.peers = peers.New(r.life, peers.Config{
 		Cluster: cluster, OtherLevels: otherLevels, Self: cfg.Self, Key: cfg.Key.Public(), Unsigned: cfg.Genesis.Unsigned, Local: r.local.OnReply,

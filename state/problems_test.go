@@ -144,3 +144,15 @@ func TestProblemsAreReported(t *testing.T) {
 		})
 	}
 }
+
+func TestMetricsOfTheDatabase(t *testing.T) {
+	withSingle(t, func(t *testing.T, s *single) {
+		s.countTo(9)
+
+		page := s.page("/metrics")
+
+		require.Regexp(t, `twothirds_state_lookups_total\{.*result="hit"\} [1-9]`, page)
+		require.Regexp(t, `twothirds_state_lookups_total\{.*result="miss"\} [1-9]`, page)
+		require.Contains(t, page, "\ntwothirds_state_compaction_backlog_bytes{")
+	})
+}

@@ -47,11 +47,12 @@ type Config struct {
 	// OldestVersion and NewestVersion are the versions of the rules that the functions support (pbft.Versioned).
 	OldestVersion, NewestVersion uint32
 
-	// CacheBytes is the size of Pebble's cache, and may differ between replicas. The default is 64 MiB, but at most a
-	// quarter of the process's limit on memory.
+	// CacheBytes is the size of Pebble's cache, and may differ between replicas. The store also keeps up to half as
+	// many bytes of the entries in use.
 	//
-	// The store also keeps up to half as many bytes of recently used entries on the heap. It is fastest if they all
-	// fit.
+	// Most programs should leave it at 0. The store then divides one budget among its caches and memtables, and
+	// allocates it as the state grows. That budget is state_memory in node.toml. Its default is a tenth of the machine's
+	// memory, or a quarter of the process's limit on memory if there is one.
 	CacheBytes int64
 
 	// Expect may predict the arguments that Apply will pass to Tx.Verify, or return nil. It sees the state before the

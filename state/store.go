@@ -16,8 +16,9 @@ import (
 // Store is the pbft.Application of a Config. The replica calls its methods. Embed it to add others, such as that of
 // pbft.ClientAdmitter. A wrapper that does not embed the *Store itself gets no agreed time and no trials of migrations.
 //
-// After pbft.Config.Again has risen, the replica rebuilds the state if its application is the *Store itself. With a
-// type that embeds it, the replica refuses to start until the directory is deleted.
+// A type that embeds the Store may have storage of its own, so the replica treats it differently in two ways. Each block
+// waits for a second sync of the log. And after pbft.Config.Again has risen, the replica refuses to start until the
+// directory is deleted, instead of rebuilding the state.
 type Store struct {
 	extensionPoint
 
@@ -145,7 +146,8 @@ func (s *Store) Restore(r io.Reader) error {
 	return err
 }
 
-// Close makes all blocks durable and closes the database. Call it after the replica has stopped.
+// Close makes all blocks durable and closes the database. Call it after the replica has stopped. If the replica's log
+// has failed, the last blocks may have been discarded, and the next start executes them again.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

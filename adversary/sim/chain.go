@@ -77,7 +77,8 @@ func (*chainApp) AdmitClient(_ message.PublicKey, op []byte) error {
 type durableChain struct {
 	chainApp
 
-	disk *chainDisk
+	disk  *chainDisk
+	store func(chainApp) // sets disk.saved, perhaps later
 }
 
 // chainDisk is what a durableChain keeps across a crash.
@@ -94,7 +95,7 @@ func (a *durableChain) Execute(b *pbft.Block) [][]byte {
 	results := a.chainApp.Execute(b)
 	a.disk.metas[b.Seq] = b.Meta(results)
 	if b.Seq%chainSyncEvery == 0 {
-		a.disk.saved = a.chainApp
+		a.store(a.chainApp)
 	}
 	return results
 }

@@ -58,7 +58,7 @@ func (h *host) openApp() pbft.Application {
 	case k.chain == nil:
 		k.chain = &chainDisk{metas: map[message.Seq][]byte{}}
 	}
-	return &durableChain{k.chain.saved, k.chain}
+	return &durableChain{k.chain.saved, k.chain, h.store}
 }
 
 // mayResume reports whether a starting process can use the state that its application has kept. An operator discards a

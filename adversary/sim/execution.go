@@ -32,13 +32,18 @@ func (h *host) executeOne() {
 	h.offerVersion()
 	h.wake(0)
 	h.execute()
+	if h.proven.Due() {
+		h.sync()
+	}
 }
 
 // run executes a decided block. At a checkpoint it also begins a snapshot.
 func (h *host) run(b *core.Decided, clients exec.Clients) (e core.Executed, s *snapshot) {
 	h.flipDueBit(b)
 	e = h.app.execute(b, clients)
-	h.highestExecuted = max(h.highestExecuted, e.Seq)
+	if !h.defers() {
+		h.mayHaveStored(e.Seq)
+	}
 	if h.app.AtCheckpoint() {
 		s = h.freeze()
 	}

@@ -116,6 +116,7 @@ func present(sc *sim.Scenario) (out []string) {
 		has("wall", len(c.Wall) > 0)
 	}
 	has("avoid", len(sc.Avoid) > 0)
+	has("defer-writes", sc.DeferWrites)
 	slices.Sort(out)
 	return slices.Compact(out)
 }

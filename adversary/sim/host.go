@@ -70,23 +70,25 @@ type host struct {
 	syncTimes node.SyncTimes
 	syncBegan clock.Instant // on the process's clock
 
-	app             *executor
-	kept            kept
-	frozen          *frozen            // nil if the last snapshot is complete
-	instances       []pbft.Application // not closed yet, oldest first
-	states          states
-	preferring      preferring
-	highestExecuted message.Seq // highest block executed, across restarts
-	versions        offerState
-	snapshots       []*snapshot // the two newest; they survive a crash
-	execQueue       []core.Decided
-	reads           reads.Queue
-	owed            owedReads
-	lastEvent       uint64 // the highest that it has had while it served a WATCH, across restarts
-	executing       bool
-	fix             appFix
-	engine          engine
-	mayLack         bool // it has started at least once without blocks or snapshots that it had before
+	app           *executor
+	kept          kept
+	frozen        *frozen            // nil if the last snapshot is complete
+	instances     []pbft.Application // not closed yet, oldest first
+	states        states
+	preferring    preferring
+	highestStored message.Seq // highest block that a durable application may have stored, across restarts
+	proven        node.Proven
+	deferred      []chainApp // the states that wait for proven
+	versions      offerState
+	snapshots     []*snapshot // the two newest; they survive a crash
+	execQueue     []core.Decided
+	reads         reads.Queue
+	owed          owedReads
+	lastEvent     uint64 // the highest that it has had while it served a WATCH, across restarts
+	executing     bool
+	fix           appFix
+	engine        engine
+	mayLack       bool // it has started at least once without blocks or snapshots that it had before
 }
 
 func (h *host) config() core.Config {
@@ -239,6 +241,7 @@ func (h *host) handleOutput(o core.Output) {
 	h.tickAt = o.Deadline
 	h.timer.Reset(h.node.Deadline(), h.now, h.atDeadline, func() { h.wake(0) })
 	h.unsynced = append(h.unsynced, o.Persist...)
+	h.proven.Take(&o)
 	now := h.release.Take(o)
 	if h.carryOut(&now) {
 		h.execute()
@@ -249,10 +252,15 @@ func (h *host) handleOutput(o core.Output) {
 // sync writes the waiting records to the log. It takes time only if an output depends on their durability. Records that
 // arrive in the meantime go into the next sync.
 func (h *host) sync() {
-	if h.syncing > 0 || h.release.Len() == 0 {
+	if h.syncing > 0 || h.release.Len() == 0 && !h.proven.Due() {
 		return
 	}
-	if _, sync := h.release.Write(); !sync {
+	_, sync := h.release.Write()
+	h.proven.Write()
+	if len(h.unsynced) == 0 {
+		h.proven.Synced()
+	}
+	if !sync && !h.proven.Due() {
 		h.written(false)
 		return
 	}
@@ -264,6 +272,7 @@ func (h *host) sync() {
 func (h *host) synced() {
 	if h.persist() {
 		h.syncTimes.Note(h.now(), h.now().Sub(h.syncBegan))
+		h.proven.Synced()
 		h.written(true)
 	}
 }
@@ -289,6 +298,7 @@ func (h *host) persist() bool {
 // written carries out what had to wait for the records that were written.
 func (h *host) written(synced bool) {
 	h.announce()
+	h.storeProven()
 	free := h.release.Written(synced)
 	for i := range free {
 		if !h.carryOut(&free[i]) {

@@ -157,6 +157,7 @@ var toleratedFaults = []struct {
 	{dispersing, 0, (*gen).withDispersal},
 	{budgeting, 0, (*gen).withBudget},
 	{Fault{"avoid", "processes", "operators list members that should not lead"}, 25, (*gen).avoid},
+	{Fault{"defer-writes", "processes", "durable applications execute before the log has the certificate, and store afterwards"}, 15, (*gen).deferWrites},
 }
 
 var changing = Fault{"members", "members", "members are added, removed and replaced, with crashes around each switch (only on request)"}

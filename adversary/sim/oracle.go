@@ -194,7 +194,7 @@ func (o *oracle) onDecided(h *host, list []core.Decided) {
 	if len(list) > 0 {
 		last := &list[len(list)-1]
 		o.checkCommitQuorum(h, last.Point)
-		if !last.Old || h.durable {
+		if !last.Old || h.needsCertificate() {
 			o.checkDurable(h, last.Point)
 		}
 	}

@@ -67,7 +67,7 @@ var oracles = []Oracle{
 	{"W3", "a watcher skips an event only if f+1 correct voters cannot send it, and finds a last event that exists and covers its own writes", "at each expiry and each search for the last event"},
 	{"X2", "a replica admits no request with an operation that the application rejects, and a client follows the primary that f+1 replicas report", "when a client's request is sent or arrives"},
 	{"X3", "a client gets no proof for an operation that was not executed, and acknowledges no result whose proof it still collects", "at each signature and request, in runs with proofs"},
-	{"X7", "if an application has durable state, the log shows every executed block as decided", "at each start"},
+	{"X7", "if an application has durable state, the log shows every block that it may have stored as decided", "at each start"},
 	{"X8", "each block is executed under the application version that the preceding blocks determine, by a release that supports it", "after each execution, in runs with several releases"},
 	{"X11", "from feature level 1 on, recently used sessions and members' sessions are never evicted, a new session is refused only if none can be evicted, and no replica ends a period early", "when a session is opened and at each tick"},
 	{"X12", "the signature cache accepts no request that verification would refuse", "when a faulty replica's request arrives, in runs with feature levels"},

@@ -32,7 +32,7 @@ func (h *host) boot(first bool) {
 	if err := h.app.ForCore(&r); err != nil {
 		panic(err)
 	}
-	h.release = core.NewRelease(h.id, h.durable, &r)
+	h.release = core.NewRelease(h.id, h.needsCertificate(), &r)
 	h.startEngine()
 	n, err := node.New(h.nodeConfig(), r)
 	if err != nil && h.faulty {
@@ -43,8 +43,8 @@ func (h *host) boot(first bool) {
 		h.w.fail("R1", fmt.Sprintf("replica %d cannot restart: %v", h.at, err))
 		return
 	}
-	if shown := proven(&r); h.durable && !h.faulty && shown < h.highestExecuted && h.w.sc.Keep == 0 && !h.disk.hasLost() {
-		h.w.fail("X7", fmt.Sprintf("replica %d executed up to block %d, but its log shows decisions only up to block %d", h.at, h.highestExecuted, shown))
+	if shown := proven(&r); h.durable && !h.faulty && shown < h.highestStored && h.w.sc.Keep == 0 && !h.disk.hasLost() {
+		h.w.fail("X7", fmt.Sprintf("the application of replica %d may have stored block %d, but its log shows decisions only up to block %d", h.at, h.highestStored, shown))
 	}
 	h.node, h.core = n, n.Core()
 	h.view = h.w.oracle.epochs[h.epoch()].restored(&r).State.View
@@ -175,6 +175,7 @@ func (h *host) endProcess() {
 	h.node, h.core, h.inbox, h.executed, h.execQueue = nil, nil, nil, nil, nil
 	h.filter.marks, h.pieces = core.Marks{}, pieceChecks{}
 	h.release, h.unsynced, h.syncing, h.syncTimes = core.Release{}, nil, 0, node.SyncTimes{}
+	h.proven, h.deferred = node.Proven{}, nil
 	h.turning, h.executing, h.retiring = false, false, false
 	h.versions.until, h.preferring = 0, preferring{}
 	h.tickAt, h.timer, h.pausedTo = clock.Instant{}, events.Timer{}, clock.Instant{}

@@ -49,6 +49,9 @@ type Scenario struct {
 	// ReplyBytes is the capacity of the reply cache; 0 means the default. If it is set, clients may lose results.
 	ReplyBytes int `toml:"reply_bytes,omitempty,omitzero"`
 
+	// DeferWrites has the default application, where it is durable, store blocks as package state does (spec X7).
+	DeferWrites bool `toml:"defer_writes,omitempty,omitzero"`
+
 	// Rations has replicas rate-limit new client keys and the requests that members forward, as real ones do (spec D2).
 	Rations bool `toml:"rations,omitempty,omitzero"`
 

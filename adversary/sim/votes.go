@@ -86,14 +86,14 @@ func (o *oracle) hasCommitQuorum(p message.Point) bool {
 
 // checkDurable checks the disk of a replica that is about to execute blocks up to p. The disk must hold a certificate
 // for p, or the replica must have sent a COMMIT that covers p in a view in which a quorum did so (spec N6). An
-// application with durable state requires the certificate (spec X7).
+// application with durable state requires the certificate, unless it defers its writes (spec X7).
 func (o *oracle) checkDurable(h *host, p message.Point) {
 	if o.references[h.at].provenDecided >= p.Seq || o.w.sc.Beyond {
 		return
 	}
 	e := o.epochAt(p.Seq)
 	for v, own := range e.ledgers[h.at].commits { // order: any view will do
-		if !h.durable && o.onChain(own.Point(), p) && e.commits.count(o, v, p) >= e.quorum() {
+		if !h.needsCertificate() && o.onChain(own.Point(), p) && e.commits.count(o, v, p) >= e.quorum() {
 			return
 		}
 	}

@@ -446,4 +446,5 @@ var all = []Bug{
 	{ID: "M601", Class: Directed, Layer: Core, Rule: "V10", What: "a convicted member keeps its turns"},
 	{ID: "M602", Class: Directed, Layer: Core, Rule: "V10", What: "members are avoided however many views have failed"},
 	{ID: "M603", Class: Directed, Layer: Core, Rule: "V10", What: "an avoided primary is suspected before a quorum has asked for its view"},
+	{ID: "M604", Class: Directed, Layer: Node, Rule: "X7", What: "an application that defers its writes stores a block before the log proves it"},
 }

@@ -18,6 +18,7 @@ func As[T any](application any) (methods T, ok bool) {
 	return methods, ok
 }
 
-// RebuildFollower marks a simulated application that embeds the Store, and notices in Applied that its database has
-// been replaced. The parameter keeps other modules from implementing it.
-type RebuildFollower interface{ FollowsRebuilds(Point) }
+// StandIn marks an application in a test that embeds the Store, and that the replica is to treat like the Store itself.
+// It stores nothing else, and notices in Applied that its database has been replaced. The parameter keeps other modules
+// from implementing it.
+type StandIn interface{ StandsIn(Point) }

@@ -39,8 +39,17 @@ func TestFit(t *testing.T) {
 	require.Contains(t, text.String(), "wanted=400 limit=100")
 }
 
+// restoreHeap undoes the test's calls of limitHeap when it ends.
+func restoreHeap(t *testing.T) {
+	before := debug.SetMemoryLimit(-1)
+	t.Cleanup(func() {
+		debug.SetMemoryLimit(before)
+		heap.limit = 0
+	})
+}
+
 func TestHeapFollowsTheLimit(t *testing.T) {
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	restoreHeap(t)
 	for _, c := range []struct {
 		env                  string
 		program, limit, want int64
@@ -64,4 +73,24 @@ func TestClientBytesFollowTheLimit(t *testing.T) {
 	require.Equal(t, 96<<20, clientBytes(768<<20))
 	require.Equal(t, 256<<20, clientBytes(16<<30))
 	require.Equal(t, 256<<20, clientBytes(unlimited))
+}
+
+func TestStateBytesFollowTheMemory(t *testing.T) {
+	require.EqualValues(t, 2<<30, stateBytes(unlimited, 20<<30))
+	require.EqualValues(t, 2<<30, stateBytes(64<<30, 20<<30))
+	require.EqualValues(t, 192<<20, stateBytes(768<<20, 20<<30))
+}
+
+// The heap, the state and the program's code fit into the limit together.
+func TestHeapMakesRoomForTheState(t *testing.T) {
+	restoreHeap(t)
+	t.Setenv("GOMEMLIMIT", "")
+	debug.SetMemoryLimit(unlimited)
+	limitHeap(1 << 30)
+
+	release := ReserveOutsideHeap(256 << 20)
+	require.EqualValues(t, (1024-256-64)<<20, debug.SetMemoryLimit(-1))
+
+	release()
+	require.EqualValues(t, 896<<20, debug.SetMemoryLimit(-1))
 }

@@ -19,6 +19,15 @@ func readMemoryLimit() int64 {
 	return int64(min(uint64(limit), data.Cur))
 }
 
+// machineMemory returns the size of the machine's memory.
+func machineMemory() int64 {
+	var info syscall.Sysinfo_t
+	if err := syscall.Sysinfo(&info); err != nil {
+		return assumedMemory
+	}
+	return int64(info.Totalram) * int64(info.Unit)
+}
+
 // cgroupLimit reads both versions of cgroups at their usual mount points.
 func cgroupLimit(root fs.FS) int64 {
 	limit := unlimited

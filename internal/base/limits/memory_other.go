@@ -3,3 +3,5 @@
 package limits
 
 func readMemoryLimit() int64 { return unlimited }
+
+func machineMemory() int64 { return assumedMemory }

@@ -55,7 +55,7 @@ type Replica struct {
 	// These do not change once the replica has started.
 	SessionsMax int
 	FreeBytes   func() (free int64, known bool) // of the log's disk
-	State       Disk                            // nil unless the application is on package state
+	State       State                           // nil unless the application is on package state
 }
 
 // Primary holds what a replica has seen under one member as the primary.
@@ -74,10 +74,12 @@ func (r *Replica) Under(id message.ReplicaID) *Primary {
 	return p.(*Primary)
 }
 
-// Disk measures a directory. Its methods are safe for concurrent use.
-type Disk interface {
+// State measures the database of package state. Its methods are safe for concurrent use.
+type State interface {
 	FreeBytes() (free int64, known bool)
 	UsedBytes() int64
+	Lookups() (hits, misses uint64)
+	CompactionBacklog() (bytes uint64, known bool)
 }
 
 // The kinds of reads.

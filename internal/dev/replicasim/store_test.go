@@ -200,7 +200,7 @@ func (s *store) Query(q pbft.Query) ([]byte, error) {
 	return s.model.Query(q)
 }
 
-func (*store) FollowsRebuilds(extension.Point) {}
+func (*store) StandsIn(extension.Point) {}
 
 // Applied lets the model follow a rebuild.
 func (s *store) Applied() (message.Seq, error) {

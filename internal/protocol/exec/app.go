@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -62,6 +63,27 @@ type Snapshotter interface {
 func (a *App) IsDurable() bool {
 	_, ok := a.Value.(Durable)
 	return ok
+}
+
+// Deferrer is a durable application that stores nothing of a block before the log proves it decided. It therefore
+// executes blocks as early as a volatile one (spec N6, X7).
+type Deferrer interface {
+	// Attach has the application call awaitProof before it stores the state after a block, and give up if that fails.
+	Attach(awaitProof func(message.Seq) error)
+	// Detach is called once the replica has stopped. The application discards the blocks that it must not store.
+	Detach() error
+}
+
+// Deferrer returns the application if it defers its writes, and otherwise nil. Only a state.Store itself does.
+func (a *App) Deferrer() Deferrer {
+	store, ok := extension.As[interface {
+		Deferrer
+		Defers(application any) bool
+	}](a.Value)
+	if !ok || !store.Defers(a.Value) {
+		return nil
+	}
+	return store
 }
 
 // Restores reports whether the application has snapshots.

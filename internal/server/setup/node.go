@@ -22,6 +22,7 @@ type NodeFile struct {
 	Join        configfile.Address  `toml:"join,omitempty" comment:"address of any member, from which a new replica learns that it has been added"`
 	Admin       configfile.Address  `toml:"admin" comment:"address that serves /status, /livez, /readyz and /metrics; empty = none"`
 	Keep        configfile.Size     `toml:"keep" comment:"amount of log that compaction retains; 0 = never compact"`
+	StateMemory configfile.Size     `toml:"state_memory,omitzero" comment:"memory for the caches of package state; default: a tenth of the machine's, or a quarter of the process's limit"`
 	Window      int                 `toml:"window" comment:"maximum number of undecided blocks in flight; 0 = default"`
 	TimeoutMin  time.Duration       `toml:"timeout_min" comment:"lower bound of the view timeout; 0s = default"`
 	Term        time.Duration       `toml:"term,omitzero" comment:"time under load after which the primary hands over; use the same value on all members"`
@@ -50,6 +51,9 @@ type NodeFile struct {
 	BackupKeys    []string        `toml:"backup_keys,omitempty" comment:"public keys that may download backups; default: none"`
 	MaxClients    int             `toml:"max_clients,omitzero" comment:"maximum number of client connections; default: sessions in the genesis, and at least 256"`
 }
+
+// stateMemoryMin has space for Pebble's smallest memtables and for some cache.
+const stateMemoryMin = 8 << 20
 
 var nodeRules = configfile.Rules{
 	"genesis": configfile.Need, "log": configfile.Need,
@@ -97,6 +101,9 @@ func ReadNode(path string) (*Node, error) {
 	}
 	if term, least := n.Settings.Term, 4*n.Settings.timeoutMin(); term != 0 && term < least {
 		about.Wrong("term", "term = %q: must be at least %v, which is four times timeout_min; raise term or lower timeout_min", term, least)
+	}
+	if about.Has("state_memory") && n.Settings.StateMemory < stateMemoryMin {
+		about.Wrong("state_memory", "state_memory must be at least \"%dMiB\"; remove it for the default", stateMemoryMin>>20)
 	}
 	n.Settings.AdminSettings().Check(about)
 	if n.Settings.Join != "" && n.Settings.Join.Host() == "" {

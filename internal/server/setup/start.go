@@ -177,6 +177,9 @@ func (n *Node) start(cfg pbft.Config, at *stage) (*pbft.Replica, error) {
 	if n.Settings.SkipTest {
 		cfg.Scratch = nil
 	}
+	if err := n.applyStateMemory(&cfg); err != nil {
+		return nil, err
+	}
 	var err error
 	if cfg.Context, err = record.Attach(cmp.Or(cfg.Context, context.Background()), cfg.Application); err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -19,7 +20,7 @@ func (s *Store) Write(batch []core.Output, members *message.Members, sync bool) 
 	recs, table := s.deferred.take()
 	s.unsynced = s.unsynced || len(recs) > 0
 	recs = s.appendFirst(recs)
-	if _, diverged := errors.AsType[*core.DivergedError](batch[len(batch)-1].Fault); diverged {
+	if slices.ContainsFunc(batch, hasDiverged) {
 		recs = append(recs, storage.Record{Slot: slotProgram}) // its results were wrong, so the next start may have others (spec X9)
 	}
 	checkpoint := false
@@ -46,6 +47,11 @@ func (s *Store) Write(batch []core.Output, members *message.Members, sync bool) 
 		s.savedTable.Store(uint64(table))
 	}
 	return true, err
+}
+
+func hasDiverged(o core.Output) bool {
+	_, diverged := errors.AsType[*core.DivergedError](o.Fault)
+	return diverged
 }
 
 // HasUnsyncedResults reports whether Write has written results and not synced them. Only its goroutine may ask.

@@ -11,39 +11,89 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func testCache(t *testing.T, limit int64) *cache {
+	c := newCache(limit)
+	t.Cleanup(c.release)
+	return &c
+}
+
 func TestCacheMatchesAMap(t *testing.T) {
-	const limit = 15 * overhead                      // not a capacity that append would choose
-	for _, longest := range []int{2, 3 * overhead} { // the index fills first, or the records do
+	const limit = 16 << 10
+	for _, longest := range []int{2, 100, 300} { // the index fills first, the segments do, or some values are too long
 		random := rand.New(rand.NewPCG(1, 0))
-		c := newCache(limit)
-		stored := make(map[string][]byte)
-		for step := range 2000 {
-			key := fmt.Sprint(random.IntN(20))
+		c, stored, hits := testCache(t, limit), make(map[string][]byte), 0
+		for step := range 20_000 {
+			key := fmt.Sprint(random.IntN(1 + random.IntN(2000)))
 			if value, ok := c.find(key); ok {
 				require.Equal(t, stored[key], value)
+				hits++
 			}
+
 			stored[key] = nil
 			if random.IntN(4) > 0 {
 				stored[key] = bytes.Repeat([]byte{byte(step)}, random.IntN(longest))
 			}
 			c.set(key, stored[key])
 
-			value, ok := c.find(key)
-			require.True(t, ok)
-			require.Equal(t, stored[key], value)
-			require.LessOrEqual(t, cap(c.records), limit)
-			require.LessOrEqual(t, len(c.index), limit/overhead)
+			require.LessOrEqual(t, c.bytes(), limit)
 		}
+		require.Greater(t, hits, 1000)
 	}
 }
 
 func TestCacheTellsCollidingKeysApart(t *testing.T) {
-	c := newCache(1 << 10)
+	c := testCache(t, 16<<10)
 	c.set("a", []byte("1"))
-	c.index[maphash.String(cacheSeed, "b")] = 0
+	c.index.add(uint32(maphash.String(cacheSeed, "b")), c.position(0, 0))
 
 	_, ok := c.find("b")
 	require.False(t, ok)
+}
+
+// use reads a key as the database does, and reports whether the cache had it.
+func (c *cache) use(key int, value []byte) bool {
+	_, hit := c.find(fmt.Sprint(key))
+	if !hit {
+		c.set(fmt.Sprint(key), value)
+	}
+	return hit
+}
+
+// A thousand keys in frequent use stay cached while twenty times the cache's size passes through.
+func TestFrequentKeysStayCached(t *testing.T) {
+	const frequent, passing = 1000, 80_000
+	c, value, misses := testCache(t, 1<<20), make([]byte, 240), 0
+	for i := range passing {
+		c.use(frequent+i, value)
+		if !c.use(i%frequent, value) {
+			misses++
+		}
+	}
+	require.Equal(t, frequent, misses)
+}
+
+// The hit rate of uniform keys falls in proportion as they outgrow the cache, whatever the size of their values, and
+// whatever the cache held before.
+func TestCacheHasNoCliff(t *testing.T) {
+	const limit = 1 << 20
+	random, c := rand.New(rand.NewPCG(1, 0)), testCache(t, limit)
+	for _, size := range []int{1000, 8, 240} {
+		keys, value, hits := 2*limit/(recordBytes(5, size)+2*slotBytes), make([]byte, size), 0
+		for step := range 8 * keys {
+			if c.use(size*100_000+random.IntN(keys), value) && step >= 4*keys {
+				hits++
+			}
+		}
+		require.Greater(t, float64(hits)/float64(4*keys), 0.3, "of values with %d bytes, half should fit", size)
+	}
+}
+
+func TestCacheAllocatesAsItFills(t *testing.T) {
+	c := testCache(t, 1<<30)
+	require.Zero(t, c.bytes())
+
+	c.set("key", nil)
+	require.Less(t, c.bytes(), 2*segmentBytesMax)
 }
 
 // cachingFixture has the default cache, whereas that of newFixture holds one entry.

@@ -1,17 +1,16 @@
 // Package statedb keeps the entries of package state in Pebble, with their digest (ADR 067, docs/format.md).
 //
 // Writes stay in memory, where they can be undone, until a commit hashes them and stores them in one batch with the
-// position, the metas and the hash. So the database always has the state after some block.
+// position, the metas and the hash. So the database always has the state after some block. A commit runs in the
+// background, while the next blocks are executed.
 package statedb
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -43,8 +42,8 @@ const (
 	ValueMax = 1 << 20
 )
 
-// DB is an open state. Only Err, Verify and the result of Freeze may be called concurrently with other methods. The
-// first error of the database is permanent, and nothing is committed after it.
+// DB is an open state. Only Err, Verify, the measurements and the result of Freeze may be called concurrently with other
+// methods. The first error of the database is permanent, and nothing is committed after it.
 type DB struct {
 	fs      vfs.FS
 	dir     string
@@ -57,12 +56,21 @@ type DB struct {
 	memory *memory // replaces pebble and batch in a test
 	head
 	batch    *pebble.Batch // the metas that the next commit stores and deletes
+	spare    *pebble.Batch // the batch of the last commit
+	writing  *commit       // the last commit, until awaitCommit has seen its end
 	unsynced bool          // a commit may not be durable
+	flushing flushing
+
+	awaitProof func(message.Seq) error // see Attach; nil without a replica
 
 	pending      btree.Map[string, change]
 	pendingBytes int
 	undo         []undo
+
 	cache        cache
+	lastRead     read
+	hits, misses atomic.Uint64 // of the cache
+	unreserve    func()        // see limits.ReserveOutsideHeap
 
 	scrub   scrub
 	doubted bool
@@ -75,7 +83,7 @@ type DB struct {
 	newest    atomic.Pointer[Summary]
 }
 
-// head is stored by each commit.
+// head is stored by each commit. Its hash and marker are valid only after awaitCommit.
 type head struct {
 	seq, forgotten message.Seq
 	hash           *lattice // of the stored entries
@@ -176,110 +184,3 @@ func (d *DB) stored(key []byte) ([]byte, error) {
 
 // Clone returns a copy that is never nil and has no spare capacity.
 func Clone(value []byte) []byte { return append(make([]byte, 0, len(value)), value...) }
-
-// commitBytes is the size of the pending writes at which a block commits them. It bounds the pause for hashing.
-const commitBytes = 2 << 20
-
-// EndBlock records that the writes so far lead to the state after a block. The methods that commit, which are Digest,
-// Sync, Freeze and Close, must not be called between a write and the end of its block. If split is set, a long meta is
-// stored in pieces, which release 0.4 cannot read.
-func (d *DB) EndBlock(seq message.Seq, meta []byte, split bool) error {
-	d.Keep()
-	d.seq = seq
-	if d.memory != nil {
-		d.memory.metas[seq] = meta
-		return d.Err()
-	}
-	key := numbered(metaPrefix, uint64(seq))
-	if d.pendingBytes+d.batch.Len()+len(meta) < commitBytes {
-		_ = d.batch.Set(key, meta, nil)
-		return d.Err()
-	}
-	return d.do(func() error {
-		if err := d.reserve(len(meta)); err != nil {
-			return err
-		}
-		if split && len(meta) > pieceBytes {
-			d.setPieces(seq, meta)
-		} else {
-			_ = d.batch.Set(key, meta, nil)
-		}
-		return d.commit()
-	})
-}
-
-// reserve makes space in the batch for a meta and a commit. Pebble keeps the buffer of a large batch until it is
-// flushed, and would grow it by doubling, which copies a long meta again and can waste as much memory as it uses.
-func (d *DB) reserve(metaBytes int) error {
-	const framing = 1 + 2*binary.MaxVarintLen32 // the kind of a record, and two lengths
-	size := metaBytes + len(spacer) + sumBytes + overhead*(3+metaBytes/pieceBytes)
-	for key, c := range d.pending.Scan {
-		size += framing + len(key) + len(c.value)
-	}
-	return d.batch.SetRepr(slices.Grow(d.batch.Repr(), size))
-}
-
-// spacer lies between the entries and the metas, and fills a block of Pebble's tables. Otherwise the last entries would
-// share their block with a meta, and each read of them would load and decompress all of it (ADR 079).
-var spacer [tableBlockBytes]byte
-
-func (d *DB) commit() error {
-	if d.memory != nil {
-		d.hashMemory()
-		return nil
-	}
-	if d.batch.Empty() {
-		return nil
-	}
-	d.scrub.mu.Lock()
-	defer d.scrub.mu.Unlock()
-	var key []byte
-	for name, c := range d.pending.Scan {
-		if (c.old == nil) == (c.value == nil) && bytes.Equal(c.old, c.value) {
-			continue
-		}
-		key = append(key[:0], name...)
-		c.applyTo(d.hash, key)
-		d.scrub.follow(key, c)
-		d.cache.set(name, c.value)
-		if c.value == nil {
-			_ = d.batch.Delete(key, nil)
-		} else {
-			_ = d.batch.Set(key, c.value, nil)
-		}
-	}
-	d.dropPending()
-	_ = d.batch.Set([]byte(spacerKey), spacer[:], nil)
-	d.unsynced = true
-	return d.store(d.batch)
-}
-
-// applyTo replaces the old entry in a hash by the new one.
-func (c change) applyTo(hash *lattice, key []byte) {
-	if c.old != nil {
-		hash.remove(key, c.old)
-	}
-	if c.value != nil {
-		hash.add(key, c.value)
-	}
-}
-
-// Seq returns the last block.
-func (d *DB) Seq() message.Seq { return d.seq }
-
-// Digest returns the digest of the entries.
-func (d *DB) Digest() (message.Digest, error) {
-	err := d.do(d.commit)
-	return d.hash.digest(), err
-}
-
-// Sync makes all blocks durable.
-func (d *DB) Sync() error {
-	return d.do(func() error {
-		if err := d.commit(); err != nil || !d.unsynced {
-			return err
-		}
-		d.unsynced = false
-		return d.pebble.LogData(nil, pebble.Sync)
-	})
-}

@@ -32,17 +32,43 @@ func (d *DB) lookUp(key string) (c change, pending bool, err error) {
 	return change{value, value}, false, err
 }
 
-// committed returns a copy of the value that a key had after the last commit, or nil.
+// read is a key with its committed value.
+type read struct {
+	key   string // empty if there is none
+	value []byte
+}
+
+// committed returns the value that a key has after the last commit, or nil. A write usually follows a read of its key,
+// and the two count as one use.
 func (d *DB) committed(key string) ([]byte, error) {
-	if value, ok := d.cache.find(key); ok {
-		return slices.Clip(bytes.Clone(value)), nil
+	if key != "" && key == d.lastRead.key {
+		return d.lastRead.value, nil
 	}
-	value, err := d.stored([]byte(key))
+	value, err := d.fetch(key)
 	if err != nil {
 		return nil, d.Fail(err)
 	}
-	d.cache.set(key, value)
+	d.lastRead = read{key, value}
 	return value, nil
+}
+
+// fetch returns a committed value that nothing overwrites.
+func (d *DB) fetch(key string) ([]byte, error) {
+	if value, ok := d.cache.find(key); ok {
+		d.hits.Add(1)
+		return slices.Clip(bytes.Clone(value)), nil
+	}
+	d.misses.Add(1)
+	if d.writing != nil {
+		if value, ok := d.writing.find(key); ok {
+			return value, nil
+		}
+	}
+	value, err := d.stored([]byte(key))
+	if err == nil {
+		d.cache.set(key, value)
+	}
+	return value, err
 }
 
 // Put sets a key, or deletes it if value is nil. It keeps value, and returns the length of the one before.
@@ -89,4 +115,5 @@ func (d *DB) UndoTo(mark int) {
 func (d *DB) dropPending() {
 	d.pending.Clear()
 	d.pendingBytes = 0
+	d.lastRead = read{}
 }

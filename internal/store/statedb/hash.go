@@ -35,8 +35,12 @@ const highBits = 0x8000_8000_8000_8000
 
 func (l *lattice) add(key, value []byte) {
 	l.expand(key, value)
+	l.addLanes(&l.entry)
+}
+
+func (l *lattice) addLanes(lanes *[sumBytes]byte) {
 	for i := 0; i <= sumBytes-8; i += 8 {
-		a, b := binary.LittleEndian.Uint64(l.sum[i:i+8]), binary.LittleEndian.Uint64(l.entry[i:i+8])
+		a, b := binary.LittleEndian.Uint64(l.sum[i:i+8]), binary.LittleEndian.Uint64(lanes[i:i+8])
 		binary.LittleEndian.PutUint64(l.sum[i:i+8], (a&^highBits+b&^highBits)^((a^b)&highBits))
 	}
 }

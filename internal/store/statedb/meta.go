@@ -74,6 +74,7 @@ func (d *DB) Meta(seq message.Seq) (meta []byte, err error) {
 	if d.memory != nil {
 		return d.memory.metas[seq], d.Err()
 	}
+	d.awaitCommit()
 	err = d.do(func() error {
 		meta, err = d.stored(numbered(metaPrefix, uint64(seq)))
 		if meta == nil && err == nil {
@@ -90,6 +91,7 @@ func (d *DB) Forget(through message.Seq) error {
 		d.forgetInMemory(through)
 		return d.Err()
 	}
+	d.awaitCommit()
 	return d.do(func() error {
 		first, last := d.forgotten+1, min(through, d.seq)
 		if first > last {

@@ -43,7 +43,8 @@ func TestMetaIsCopiedIntoOneBuffer(t *testing.T) {
 
 	require.NoError(t, f.EndBlock(2, meta, false))
 
-	require.InDelta(t, len(meta)+50<<10, cap(f.batch.Repr()), 16<<10)
+	f.awaitCommit()
+	require.InDelta(t, len(meta)+50<<10, cap(f.spare.Repr()), 16<<10)
 	f.restart()
 	short, err := f.Meta(1)
 	require.NoError(t, err)

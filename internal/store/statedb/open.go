@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"strings"
 	"sync"
 	"syscall"
@@ -28,7 +27,8 @@ const (
 
 // Options configure Open.
 type Options struct {
-	CacheBytes int64 // the default is limits.CacheBytes
+	Budget     int64 // the memory for caches and memtables; the default is limits.StateBytes
+	CacheBytes int64 // Pebble's cache; if it is set, values get half as much, and Budget has no effect
 	ReadOnly   bool  // the state must exist, and is not checked
 
 	stepBytes int // of the scrub; the default is scrubStepBytes
@@ -125,17 +125,20 @@ const tableBlockBytes = 4 << 10
 
 // PebbleOptions returns the settings that decide the speed and the memory of a database.
 func PebbleOptions(o Options) *pebble.Options {
+	memory := o.shares()
 	p := &pebble.Options{
 		FormatMajorVersion: pebble.FormatTableFormatV6, // named, so that a newer Pebble does not prevent a downgrade
-		CacheSize:          cmp.Or(o.CacheBytes, limits.CacheBytes()),
-		MemTableSize:       8 << 20,
+		CacheSize:          memory.pebble,
+		MemTableSize:       uint64(memory.memTable),
+		LBaseMaxBytes:      max(8*memory.memTable, 64<<20), // as much as the newest level has when it is compacted
 		// At the default of 4, every second flush rewrites the next level, which costs more than it saves in reads.
-		L0CompactionThreshold: 8,
+		L0CompactionThreshold: 12,
 		// A snapshot competes with flushes and compactions for the disk, and must not make Pebble stall writes.
 		MemTableStopWritesThreshold: 4,
 		L0StopWritesThreshold:       64,
 		ReadOnly:                    o.ReadOnly,
 	}
+	p.TargetFileSizes[0] = 4 << 20
 	p.Levels[0].BlockSize = tableBlockBytes
 	p.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // each new key is looked up before it is written
 	return p
@@ -151,14 +154,21 @@ func (d *DB) pebbleOptions() *pebble.Options {
 	return p
 }
 
-func (d *DB) openCurrent() (err error) {
+func (d *DB) openCurrent() error {
 	o := d.pebbleOptions()
 	o.ErrorIfNotExists = true
-	if d.pebble, err = openPebble(d.path(d.name), o, limits.Descriptors().Tables); err != nil {
+	db, err := openPebble(d.path(d.name), o, limits.Descriptors().Tables)
+	if err != nil {
 		return err
 	}
-	d.batch = d.pebble.NewBatch()
-	d.cache = newCache(int(min(o.CacheSize/2, math.MaxInt)))
+	d.streaming.Lock()
+	d.pebble = db
+	d.streaming.Unlock()
+	memory := d.options.shares()
+	d.batch, d.spare = db.NewBatch(), db.NewBatch()
+	d.cache = newCache(memory.values)
+	d.unreserve = limits.ReserveOutsideHeap(memory.outsideHeap())
+	d.flushing = flushing{}
 	d.unsynced = false // Pebble has flushed what its log had
 	return d.loadHead()
 }
@@ -204,8 +214,10 @@ func (d *DB) switchTo(from, to string) error {
 	return cmp.Or(d.do(d.closeCurrent), d.do(func() error { return d.install(from) }), d.do(d.openCurrent))
 }
 
-// closeCurrent ends the scrub, waits for the snapshots that are being written, and cancels those that have not begun.
+// closeCurrent ends the scrub, waits for the commit and the snapshots that are being written, and cancels the snapshots
+// that have not begun.
 func (d *DB) closeCurrent() (err error) {
+	d.awaitCommit()
 	d.scrub.stop()
 	d.streaming.Lock()
 	defer d.streaming.Unlock()
@@ -215,6 +227,9 @@ func (d *DB) closeCurrent() (err error) {
 	d.frozen.Clear()
 	if db := d.pebble; db != nil {
 		d.pebble = nil
+		d.cache.release()
+		d.lastRead = read{}
+		d.unreserve()
 		err = errors.Join(err, db.Close())
 	}
 	return err

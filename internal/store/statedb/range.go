@@ -13,6 +13,7 @@ func (d *DB) Range(from, to string, yield func(key string, value []byte) bool) (
 	}
 	c := cursor{db: d, state: pebble.IterAtLimit}
 	if d.memory == nil {
+		d.awaitCommit()
 		c.it, err = d.pebble.NewIter(&pebble.IterOptions{LowerBound: []byte(from), UpperBound: []byte(to)})
 		if err != nil {
 			return d.Fail(err)

@@ -65,9 +65,8 @@ func (d *DB) finishRebuild(name string) error {
 
 func (d *DB) abandonRebuild(name string) error {
 	if d.name == name { // the replica is started a second time with this DB
-		d.dropPending()
-		d.gaps, d.name = gaps{}, currentName
-		if err := cmp.Or(d.do(d.closeCurrent), d.do(d.openCurrent), d.do(d.checkOrScrub)); err != nil {
+		d.name = currentName
+		if err := d.reopen(); err != nil {
 			return err
 		}
 	}

@@ -30,6 +30,7 @@ type scrub struct {
 // Scrub starts the scrub from the first key. It takes the first step itself, so a small state is checked when it
 // returns, and needs no goroutine.
 func (d *DB) Scrub(stepBytes int) error {
+	d.awaitCommit()
 	s := &d.scrub
 	s.stop()
 	s.mu.Lock()

@@ -147,6 +147,7 @@ func (d *DB) Check() error { return d.Walk(func(_, _ []byte) error { return nil 
 
 // Walk is like Check, and lends the entries to visit in order. An error of visit is a failure of the database.
 func (d *DB) Walk(visit func(key, value []byte) error) error {
+	d.awaitCommit()
 	return d.do(func() error {
 		hash := newLattice()
 		err := scan(d.pebble, func(key, value []byte) error { hash.add(key, value); return visit(key, value) })

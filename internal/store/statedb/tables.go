@@ -1,7 +1,10 @@
 package statedb
 
 import (
+	"bufio"
+	"cmp"
 	"runtime"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -17,7 +20,7 @@ const tablesMin = 8
 func openPebble(dir string, o *pebble.Options, tables int) (*pebble.DB, error) {
 	tables = max(tables, tablesMin)
 	shards := min(runtime.GOMAXPROCS(0), tables/tablesMin)
-	o.FS = &pacedFS{FS: o.FS, budget: int64(tables + tablesMin)}
+	o.FS = &pacedFS{FS: bufferedFS{o.FS}, budget: int64(tables + tablesMin)}
 	o.FileCache = pebble.NewFileCache(shards, tables-tables%shards) // Pebble would round up
 	defer o.FileCache.Unref()
 	return pebble.Open(dir, o)
@@ -55,4 +58,37 @@ type countedFile struct {
 func (f *countedFile) Close() error {
 	defer f.open.Add(-1)
 	return f.File.Close()
+}
+
+// bufferedFS writes tables in large pieces. Pebble makes a system call for each block, which took a third of a
+// compaction.
+type bufferedFS struct{ vfs.FS }
+
+const tableBufferBytes = 128 << 10
+
+func (b bufferedFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := b.FS.Create(name, c)
+	if err != nil || !strings.HasSuffix(name, ".sst") {
+		return f, err
+	}
+	return bufferedFile{f, bufio.NewWriterSize(f, tableBufferBytes)}, nil
+}
+
+type bufferedFile struct {
+	vfs.File
+
+	buffer *bufio.Writer
+}
+
+func (f bufferedFile) Write(p []byte) (int, error) { return f.buffer.Write(p) }
+
+func (f bufferedFile) Sync() error     { return cmp.Or(f.buffer.Flush(), f.File.Sync()) }
+func (f bufferedFile) SyncData() error { return cmp.Or(f.buffer.Flush(), f.File.SyncData()) }
+func (f bufferedFile) Close() error    { return cmp.Or(f.buffer.Flush(), f.File.Close()) }
+
+func (f bufferedFile) SyncTo(length int64) (full bool, err error) {
+	if err := f.buffer.Flush(); err != nil {
+		return false, err
+	}
+	return f.File.SyncTo(length)
 }

@@ -125,7 +125,9 @@ func New(l *life.Life, cfg Config, from core.Restored) (e *Engine, err error) {
 	if !cfg.Core.Unsigned { // otherwise a backup would suspect the primary of leaving out a client that it delays (spec X6)
 		e.pool.Ration(l.Clock, l.Done())
 	}
-	e.syncer = newSyncer(l, &e.Config, cfg.Exec, core.NewRelease(cfg.Core.Self, cfg.Exec.App.IsDurable(), &from))
+	defers := cfg.Exec.App.Deferrer() != nil
+	e.syncer = newSyncer(l, &e.Config, cfg.Exec, core.NewRelease(cfg.Core.Self, cfg.Exec.App.IsDurable() && !defers, &from))
+	e.syncer.defers = defers
 	e.syncer.onEpochs, e.health = e.announce, e.syncer.health
 	e.certifier = newCertifier(l)
 	e.decoder.jobs = make(chan job, jobsMax)
@@ -163,12 +165,17 @@ func (e *Engine) nodeConfig() node.Config {
 // Start starts the goroutines.
 func (e *Engine) Start() {
 	e.lastTurn.Store(e.Clock.Now().Nanos())
-	loop := e.Go("loop", e.loop)
-	e.running = append(e.running, loop, e.Go("syncer", e.syncer.run), e.Go("server", e.syncer.server.run), e.Go("announcer", e.runAnnouncer),
+	if e.syncer.defers {
+		e.Exec.App.Deferrer().Attach(e.syncer.awaitProof)
+	}
+	loop, syncer := e.Go("loop", e.loop), e.Go("syncer", e.syncer.run)
+	e.running = append(e.running, loop, syncer, e.Go("server", e.syncer.server.run), e.Go("announcer", e.runAnnouncer),
 		e.Go("certifier", e.runCertifier), e.Go("decoder", e.runDecoder))
 	go func() {
 		<-loop // the reason why it has ended is known by now, and the syncer ends for none of its own
 		e.syncer.end()
+		<-syncer
+		e.syncer.leave()
 	}()
 }
 

@@ -28,6 +28,7 @@ type syncer struct {
 
 	cfg    *Config
 	exec   executor
+	defers bool // see exec.Deferrer
 	server *server
 	health *health.Monitor
 	// onEpochs is called when a longer history of the members has become durable.
@@ -39,9 +40,11 @@ type syncer struct {
 	mu      sync.Mutex
 	cond    *sync.Cond
 	release core.Release
+	proven  node.Proven
 	held    int         // the memory of the outputs that are queued or being written
 	keep    message.Seq // the log may give up the blocks below; 0 once it has
 	ended   bool        // the loop puts nothing any more
+	gone    bool        // the syncer writes nothing any more
 
 	// Only the syncer's goroutine uses these.
 	times      node.SyncTimes
@@ -88,6 +91,10 @@ func (s *syncer) put(o core.Output) {
 		s.cond.Wait()
 	}
 	s.held += size
+	s.proven.Take(&o)
+	if o.Fault != nil {
+		s.wantAllProofs()
+	}
 	now := s.release.Take(o)
 	s.exec.Enqueue(&now) // with s.mu held, because blocks are executed in order
 	s.cond.Broadcast()
@@ -106,6 +113,7 @@ func (s *syncer) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ended = true
+	s.wantAllProofs()
 	s.cond.Broadcast()
 }
 
@@ -127,7 +135,7 @@ func (s *syncer) run() error {
 	for {
 		s.mu.Lock()
 		compact := s.compactionStep()
-		for ; compact == nil && s.release.Len() == 0 && !s.ended; compact = s.compactionStep() {
+		for ; compact == nil && s.idle() && !s.ended; compact = s.compactionStep() {
 			s.cond.Wait()
 		}
 		if compact != nil {
@@ -140,14 +148,17 @@ func (s *syncer) run() error {
 			}
 			continue
 		}
-		batch, sync := s.release.Write()
-		size := s.held // the batch is the whole queue
-		s.cond.Broadcast()
-		s.mu.Unlock()
-		if len(batch) == 0 {
+		if s.idle() {
+			s.mu.Unlock()
 			s.sound = true
 			return nil
 		}
+		batch, sync := s.release.Write()
+		sync = sync || s.proven.Due()
+		s.proven.Write()
+		size := s.held // the batch is the whole queue
+		s.cond.Broadcast()
+		s.mu.Unlock()
 		sync, err := s.persist(batch, sync)
 		if err != nil {
 			return err
@@ -156,20 +167,27 @@ func (s *syncer) run() error {
 			s.noteEpochs(batch)
 			s.written(sync)
 		}
-		s.free(size)
-		if fault := batch[len(batch)-1].Fault; fault != nil {
+		s.free(size, sync)
+		if n := len(batch); n > 0 && batch[n-1].Fault != nil {
 			s.sound = true
 			s.cfg.Peers.Drain()
-			return fault
+			return batch[n-1].Fault
 		}
 	}
 }
 
-// free makes space in the queue, once outputs that held size bytes have been carried out.
-func (s *syncer) free(size int) {
+// idle reports whether there is nothing to write or to sync. s.mu is held.
+func (s *syncer) idle() bool { return s.release.Len() == 0 && !s.proven.Due() }
+
+// free wakes those who wait for space in the queue or for a sync, once outputs that held size bytes have been carried
+// out.
+func (s *syncer) free(size int, synced bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.held -= size
+	if synced {
+		s.proven.Synced()
+	}
 	s.cond.Broadcast()
 }
 

@@ -1,0 +1,5 @@
+//go:build !cgo
+
+package statedb
+
+const pebbleOnHeap = true
