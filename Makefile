@@ -233,8 +233,14 @@ compare: $(if $(ARGS),,compare-etcd) ## for the manual: benchmark beside etcd, C
 	go run -C benchmarks/compare . $(ARGS)
 
 .PHONY: compare-etcd
-compare-etcd: ## for the README: benchmark beside the etcd of the PATH or of the full run; ARGS="--loads 16x1"
-	PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/twothirds-ci/conda/bin" go run -C benchmarks/compare ./servers $(ARGS)
+compare-etcd: ## for the README: benchmark beside the etcd of the PATH or of the full run, at three sizes; ARGS="--loads 16x1" has one
+	$(BESIDE_ETCD) $(ARGS)
+ifeq ($(ARGS),)
+	$(BESIDE_ETCD) --keys 1000000 --loads 64x128,64x128/zipf,16x1/reads
+	$(BESIDE_ETCD) --keys 1000000 --loads 64x128,64x128/zipf,16x1/reads --state-memory 24MiB
+endif
+
+BESIDE_ETCD = PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/twothirds-ci/conda/bin" go run -C benchmarks/compare ./servers
 
 ### To release
 

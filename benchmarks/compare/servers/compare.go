@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
@@ -18,8 +20,8 @@ import (
 type store interface {
 	about() string
 	routes(http bool) []route
-	// cpu returns the processor time that each server process has used.
-	cpu() []time.Duration
+	// usage returns what each server process uses.
+	usage() []usage
 	// term returns a number that rises with each change of the leader. Routes then lead to the current leader.
 	term(ctx context.Context) (uint64, error)
 	fill(ctx context.Context, page []entry) error
@@ -29,11 +31,34 @@ type store interface {
 	verify(ctx context.Context, m *model) error
 }
 
+// usage is the processor time that a server has used, and its resident memory in bytes.
+type usage struct {
+	name     string
+	cpu      time.Duration
+	resident uint64
+}
+
 // side is a store with the model of its contents.
 type side struct {
 	title string
 	store store
 	model *model
+	peaks []usage // with the most resident memory that each server had at the end of a turn
+}
+
+func (s *side) cpu() (all []time.Duration) {
+	for _, u := range s.store.usage() {
+		all = append(all, u.cpu)
+	}
+	return all
+}
+
+func (s *side) notePeaks() {
+	now := s.store.usage()
+	for i, earlier := range s.peaks {
+		now[i].resident = max(now[i].resident, earlier.resident)
+	}
+	s.peaks = now
 }
 
 // comparison is one run of the command.
@@ -54,7 +79,7 @@ func compare(ctx context.Context, o *options, out, progress io.Writer) (err erro
 	fmt.Fprint(progress, program.warning())
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	h, err := openHost(ctx, o.dir, abort)
+	h, err := openHost(ctx, o, abort)
 	if err != nil {
 		return err
 	}
@@ -68,6 +93,7 @@ func compare(ctx context.Context, o *options, out, progress io.Writer) (err erro
 	}
 	c.describe(out)
 	c.table.write(out)
+	c.writeMemory(out)
 	fmt.Fprint(out, program.warning())
 	if err != nil {
 		return err
@@ -80,13 +106,13 @@ func (c *comparison) start(ctx context.Context, h *host, program etcdProgram) (e
 	if c.replicas, err = startReplicas(ctx, h); err != nil {
 		return fmt.Errorf("start twothirds: %w", err)
 	}
-	c.sides = []*side{{ourName, c.replicas, newModel(c.keys)}}
+	c.sides = []*side{{title: ourName, store: c.replicas, model: newModel(c.keys)}}
 	if program.path != "" {
 		e, err := startEtcd(ctx, h, program, c.spread)
 		if err != nil {
 			return fmt.Errorf("start etcd: %w", err)
 		}
-		c.sides = append(c.sides, &side{etcdName, e, newModel(c.keys)})
+		c.sides = append(c.sides, &side{title: etcdName, store: e, model: newModel(c.keys)})
 	}
 	for _, s := range c.sides {
 		fmt.Fprintf(c.progress, "filling %s\n", s.store.about())
@@ -136,14 +162,19 @@ func (c *comparison) turn(ctx context.Context, s system, l load, round int) (*be
 	if err != nil {
 		return nil, err
 	}
-	l.Operation = s.model.write
-	l.Query = s.model.read
+	choose := rand.IntN
+	if l.zipf {
+		choose = zipf
+	}
+	l.Operation = func(context.Context) ([]byte, error) { return s.model.write(choose) }
+	l.Query = func(context.Context) ([]byte, error) { return s.model.read(choose), nil }
 	var p profiler
 	if c.profiles != "" && s.title == ourName {
 		l.Progress = p.afterWarmUp(ctx, c.replicas, l, profileDir(c.profiles, l, s, round))
 	}
 	r, err := benchmarks.Run(ctx, s, l.Load)
 	profileErr := p.wait()
+	s.notePeaks()
 	if err := cmp.Or(ctx.Err(), err, profileErr); err != nil {
 		return nil, err
 	}
@@ -170,7 +201,7 @@ func (c *comparison) awaitIdle(ctx context.Context) {
 
 func (c *comparison) cpu() (sum time.Duration) {
 	for _, s := range c.sides {
-		for _, used := range s.store.cpu() {
+		for _, used := range s.cpu() {
 			sum += used
 		}
 	}
@@ -184,6 +215,9 @@ func (c *comparison) describe(w io.Writer) {
 	}
 	fmt.Fprintf(w, "%d keys with values of %d bytes; each turn measures %v after %v, doubled from %d operations in flight\n",
 		c.keys, valueBytes, c.length, c.warm, deepQueue)
+	if c.stateMemory != 0 {
+		fmt.Fprintf(w, "The replicas have a state_memory of %d MiB, for a state of %d MiB.\n", c.stateMemory>>20, c.keys*entryBytes>>20)
+	}
 	for _, name := range []string{"GOGC", "GOMEMLIMIT", "GOMAXPROCS"} {
 		if value := os.Getenv(name); value != "" {
 			fmt.Fprintf(w, "All processes run with %s=%s.\n", name, value)
@@ -192,6 +226,18 @@ func (c *comparison) describe(w io.Writer) {
 	if c.profiles != "" {
 		fmt.Fprintln(w, "Profiling has slowed twothirds down.")
 	}
+}
+
+func (c *comparison) writeMemory(w io.Writer) {
+	fmt.Fprintln(w, "The most resident memory at the end of a turn, in MiB. It includes etcd's mapped file, and not the page cache.")
+	for _, s := range c.sides {
+		var servers []string
+		for _, u := range s.peaks {
+			servers = append(servers, fmt.Sprint(u.name, " ", u.resident>>20))
+		}
+		fmt.Fprintf(w, "%s: %s\n", s.title, strings.Join(servers, ", "))
+	}
+	fmt.Fprintln(w)
 }
 
 func (c *comparison) verify(ctx context.Context, w io.Writer) error {

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -87,10 +86,10 @@ func (e *etcd) routes(http bool) []route {
 	return []route{toLeader, toAll}
 }
 
-func (e *etcd) cpu() (all []time.Duration) {
+func (e *etcd) usage() (all []usage) {
 	for _, m := range e.members {
-		used, _, _ := m.process.Usage()
-		all = append(all, used)
+		cpu, resident, _ := m.process.Usage()
+		all = append(all, usage{m.name, cpu, resident})
 	}
 	return all
 }

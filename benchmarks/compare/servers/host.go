@@ -27,9 +27,9 @@ type host struct {
 	closers []func() error
 }
 
-func openHost(ctx context.Context, parent string, abort func(error)) (*host, error) {
+func openHost(ctx context.Context, o *options, abort func(error)) (*host, error) {
 	cluster, err := harness.Open(ctx, harness.Config{
-		Place: harness.Place{Dir: parent}, Replicas: len(replicaIDs), Prepare: allowProfiles,
+		Place: harness.Place{Dir: o.dir}, Replicas: len(replicaIDs), Prepare: o.configureReplicas,
 		Exited: func(id int, why error) { abort(fmt.Errorf("replica %d stopped: %w", id, why)) },
 	})
 	if err != nil {

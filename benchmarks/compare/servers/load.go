@@ -21,16 +21,17 @@ type load struct {
 	benchmarks.Load
 	name string
 	http bool
+	zipf bool // keys are chosen by Zipf's distribution, and not uniformly
 }
 
-var loadSyntax = regexp.MustCompile(`^(\d{1,7})x(\d{1,7})(/reads|/http)?$`)
+var loadSyntax = regexp.MustCompile(`^(\d{1,7})x(\d{1,7})(/reads|/http)?(/zipf)?$`)
 
 func (o *options) parseLoad(name string) (load, error) {
 	parts := loadSyntax.FindStringSubmatch(name)
 	if parts == nil {
-		return load{}, errors.New("want CLIENTSxOUTSTANDING with an optional /reads or /http, such as 16x1/reads")
+		return load{}, errors.New("want CLIENTSxOUTSTANDING with an optional /reads or /http and an optional /zipf, such as 16x1/reads")
 	}
-	l := load{name: name, http: parts[3] == "/http"}
+	l := load{name: name, http: parts[3] == "/http", zipf: parts[4] != ""}
 	l.Load = benchmarks.Load{Payload: valueBytes, Warm: o.warm, For: o.length}
 	l.Clients, _ = strconv.Atoi(parts[1])
 	l.Outstanding, _ = strconv.Atoi(parts[2])
@@ -77,7 +78,7 @@ type system struct {
 func (s system) Name() string                { return s.name }
 func (s system) Class() string               { return "A" }
 func (s system) About() []string             { return []string{s.store.about()} }
-func (s system) ReplicaCPU() []time.Duration { return s.store.cpu() }
+func (s system) ReplicaCPU() []time.Duration { return s.cpu() }
 func (s system) Close() error                { return nil }
 
 // Check reports only wrong reads. The stored values are checked once, after the last round.

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 	"github.com/twothirds-bft/twothirds/state"
 )
@@ -63,6 +64,7 @@ type options struct {
 	rounds, keys  int
 	warm, length  time.Duration
 	dir, profiles string
+	stateMemory   configfile.Size
 }
 
 func parse(args []string) (*options, error) {
@@ -70,9 +72,10 @@ func parse(args []string) (*options, error) {
 	f := flag.NewFlagSet("servers", flag.ContinueOnError)
 	f.StringVar(&o.etcd, "etcd", "etcd", "etcd's server `program`; if it is empty, only twothirds is measured")
 	f.BoolVar(&o.spread, "spread", false, "also measure etcd with its clients spread over all members, and compare with its better figures")
-	loads := f.String("loads", defaultLoads, "comma-separated loads, as CLIENTSxOUTSTANDING with an optional /reads or /http")
+	loads := f.String("loads", defaultLoads, "comma-separated loads, as CLIENTSxOUTSTANDING with an optional /reads or /http, and an optional /zipf")
 	f.IntVar(&o.rounds, "rounds", 5, "number of rounds; each round measures every system under every load")
 	f.IntVar(&o.keys, "keys", 100_000, "number of keys that each system stores")
+	f.TextVar(&o.stateMemory, "state-memory", configfile.Size(0), "state_memory of the replicas, as a `size` such as 32MiB; 0 is the default of node.toml")
 	f.DurationVar(&o.warm, "warm", time.Second, "duration of each warm-up; doubled from 1,000 operations in flight")
 	f.DurationVar(&o.length, "for", 3*time.Second, "duration of each measurement; doubled from 1,000 operations in flight")
 	f.StringVar(&o.dir, "dir", "", "directory for the servers' files, on the disk to measure (default: the temporary directory)")

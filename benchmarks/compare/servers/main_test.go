@@ -41,7 +41,7 @@ func TestEveryRouteStoresItsWrites(t *testing.T) {
 	if _, err := exec.LookPath("etcd"); err != nil && os.Getenv("CI") == "" {
 		t.Skip(err)
 	}
-	o := small(t, "--for=50ms", "--loads=3x2/reads,3x1/http", "--spread") // A reader begins with a write.
+	o := small(t, "--for=50ms", "--loads=3x2/reads,3x1/http,3x2/zipf", "--spread", "--state-memory=8MiB") // A reader begins with a write.
 	var out strings.Builder
 
 	require.NoError(t, compare(t.Context(), o, &out, t.Output()))
@@ -49,6 +49,8 @@ func TestEveryRouteStoresItsWrites(t *testing.T) {
 	require.Regexp(t, `etcd 3\.\d+\.\d+`, out.String())
 	require.Regexp(t, `3x2/reads +etcd-spread +1 `, out.String())
 	require.Regexp(t, `3x1/http +twothirds-idempotent +1 `, out.String())
+	require.Regexp(t, `3x2/zipf +twothirds +1 `, out.String())
+	require.Regexp(t, `twothirds: replica0 [1-9]\d*, .* gateway [1-9]\d*\netcd: etcd0 [1-9]`, out.String())
 	require.NotContains(t, out.String(), "operations failed")
 	require.Equal(t, 2, strings.Count(out.String(), "all 300 keys have the right values"))
 }

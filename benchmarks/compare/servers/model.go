@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -65,25 +66,37 @@ type keyState struct {
 
 func newModel(keys int) *model { return &model{keys: make([]keyState, keys)} }
 
-// write returns a new value for a random key.
-func (m *model) write(context.Context) ([]byte, error) {
+// choice returns the index of one of n keys.
+type choice func(n int) int
+
+// scatter is a prime above keysMax, so multiplying by it permutes the keys.
+const scatter = 2_654_435_761
+
+// zipf chooses the key of rank r with a probability of about 1/r. The frequent keys are not neighbours.
+func zipf(n int) int {
+	rank := int64(math.Pow(float64(n+1), rand.Float64()))
+	return int(rank * scatter % int64(n))
+}
+
+// drawsMax bounds the search for a key without a write in flight. At least half of the keys have none.
+const drawsMax = 10_000
+
+// write returns a new value for a key. It chooses again while the key has a write in flight.
+func (m *model) write(choose choice) ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	first := rand.IntN(len(m.keys))
-	for step := range m.keys {
-		index := (first + step) % len(m.keys)
+	for range drawsMax {
+		index := choose(len(m.keys))
 		if k := &m.keys[index]; !k.pending {
 			k.pending = true
 			return newEntry(index, k.version+1), nil
 		}
 	}
-	return nil, errors.New("every key has a write that failed or is still in flight")
+	return nil, errors.New("nearly every key has a write that failed or is still in flight")
 }
 
-// read returns a random key.
-func (m *model) read(context.Context) ([]byte, error) {
-	return []byte(keyOf(rand.IntN(len(m.keys)))), nil
-}
+// read returns a key.
+func (m *model) read(choose choice) []byte { return []byte(keyOf(choose(len(m.keys)))) }
 
 func (m *model) acknowledge(e entry) {
 	m.mu.Lock()

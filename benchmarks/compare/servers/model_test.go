@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -11,11 +12,11 @@ func TestOnlyAnUnacknowledgedWriteMayBeLost(t *testing.T) {
 	m := newModel(1)
 	old := newEntry(0, 0)
 
-	op, err := m.write(t.Context())
+	op, err := m.write(rand.IntN)
 	require.NoError(t, err)
 	require.NoError(t, m.check(0, old.value()))
 	require.NoError(t, m.check(0, entry(op).value()))
-	_, err = m.write(t.Context())
+	_, err = m.write(rand.IntN)
 	require.Error(t, err, "the only key has a write in flight")
 
 	m.acknowledge(op)
@@ -47,4 +48,21 @@ func TestVerifyReachesTheLastKey(t *testing.T) {
 		stored[pageKeys] = last
 		require.ErrorContains(t, m.verify(scan), message)
 	}
+}
+
+// Of 10,000 keys, the most frequent hundred get half of the choices, and lie far apart.
+func TestZipfIsSkewed(t *testing.T) {
+	const keys, draws = 10_000, 100_000
+	counts := make([]int, keys)
+	for range draws {
+		counts[zipf(keys)]++
+	}
+
+	hottest := 0
+	for _, count := range slices.Sorted(slices.Values(counts))[keys-100:] {
+		hottest += count
+	}
+	require.InDelta(t, draws/2, hottest, draws/20)
+	first := slices.Index(counts, slices.Max(counts))
+	require.Less(t, counts[first+1], counts[first]/10)
 }

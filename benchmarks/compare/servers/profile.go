@@ -20,22 +20,6 @@ import (
 // profileMax is the longest profile that package admin serves.
 const profileMax = 50 * time.Second
 
-// allowProfiles makes the replicas serve profiles, which costs nothing until one is requested.
-func allowProfiles(dir string) error {
-	for _, id := range replicaIDs {
-		file := filepath.Join(dir, fmt.Sprint("replica", id), "node.toml")
-		settings, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		settings = append([]byte("admin_profiling = true\n"), settings...)
-		if err := os.WriteFile(file, settings, 0o600); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func profileDir(parent string, l load, s system, round int) string {
 	name := strings.ReplaceAll(l.name, "/", "-") + strings.TrimPrefix(s.name, ourName)
 	return filepath.Join(parent, name, fmt.Sprint(round))

@@ -7,7 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
+	"os"
+	"path/filepath"
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/benchmarks"
@@ -48,6 +49,26 @@ func startReplicas(ctx context.Context, h *host) (r *replicas, err error) {
 	return r, err
 }
 
+// configureReplicas adds keys to each node.toml. Serving profiles costs nothing until one is requested.
+func (o *options) configureReplicas(dir string) error {
+	keys := "admin_profiling = true\n"
+	if o.stateMemory != 0 {
+		size, _ := o.stateMemory.MarshalText()
+		keys += fmt.Sprintf("state_memory = %q\n", size)
+	}
+	for _, id := range replicaIDs {
+		file := filepath.Join(dir, fmt.Sprint("replica", id), "node.toml")
+		settings, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(file, append([]byte(keys), settings...), 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (r *replicas) ready(ctx context.Context) error {
 	for _, id := range replicaIDs {
 		if _, err := r.cluster.Admin(ctx, id, http.MethodGet, "/readyz", nil); err != nil {
@@ -68,13 +89,13 @@ func (r *replicas) routes(http bool) []route {
 	return []route{{ourName, r.dial}}
 }
 
-func (r *replicas) cpu() (all []time.Duration) {
+func (r *replicas) usage() (all []usage) {
 	for _, id := range replicaIDs {
-		used, _, _ := r.cluster.Usage(id)
-		all = append(all, used)
+		cpu, resident, _ := r.cluster.Usage(id)
+		all = append(all, usage{fmt.Sprint("replica", id), cpu, resident})
 	}
-	used, _, _ := r.gateway.process.Usage()
-	return append(all, used)
+	cpu, resident, _ := r.gateway.process.Usage()
+	return append(all, usage{"gateway", cpu, resident})
 }
 
 func (r *replicas) term(ctx context.Context) (view uint64, _ error) {
