@@ -207,9 +207,15 @@ func (c *cluster) converged() bool {
 	return c.changed() && !slices.ContainsFunc(states, func(s state) bool { return s.digest() != states[0].digest() })
 }
 
+// cannotBeSaved reports whether no snapshot of a replica's present state would restore.
+func (n *node) cannotBeSaved() bool {
+	p := n.running()
+	return p != nil && n.cluster.config.Lossy && p.app.state().note == binaryNote
+}
+
 func (c *cluster) snapshotsReplaced() bool {
 	return c.count(func(n *node) bool {
-		if n.byzantine || c.config.Lossy && n.running().app.state().note == binaryNote { // no snapshot of it would restore
+		if n.byzantine || n.cannotBeSaved() {
 			return false
 		}
 		first := n.firstBlock()

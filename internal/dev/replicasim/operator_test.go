@@ -165,7 +165,7 @@ func (n *node) adviseOnApplication(p *process, err error) bool {
 		c.reach(reachDiscard)
 		stored := n.database.state.seq
 		n.database = &database{}
-		lostOrigin := n.joiner() && n.snapshotsDamaged && n.first > stored // its log has nothing besides that snapshot
+		lostOrigin := n.snapshotsDamaged && n.first > stored // only its downloaded snapshot has named the block of its state
 		return stored > 0 && (n.again > 0 || lostOrigin || n.logDamaged || n.amnesic || c.mayMangle())
 	case errors.As(err, &n.refusal):
 		return c.mayMangle()

@@ -73,9 +73,12 @@ func saveBackup(c *cluster, _ action) bool {
 	return true
 }
 
-// checkBackup settles the cluster, from which a backup must then succeed.
+// checkBackup settles the cluster, from which a backup must then succeed if the application can make a snapshot.
 func checkBackup(c *cluster, a action) bool {
 	if settle(c, a) && c.failed() {
+		return false
+	}
+	if c.again > 0 && c.count((*node).cannotBeSaved) > 0 { // snapshots of earlier generations are not offered (spec C6)
 		return false
 	}
 	var err *error
