@@ -35,8 +35,8 @@ func (r *Replica) cleanUp() {
 	if err := r.exec.Wait(limit); err != nil {
 		r.closeErr = errors.Join(err, r.closeErr)
 		log.Error("the replica stopped without waiting for the application", "err", r.closeErr)
-	} else if store := r.exec.App.Deferrer(); store != nil {
-		r.closeErr = errors.Join(r.closeErr, store.Detach())
+	} else if !sound {
+		r.closeErr = errors.Join(r.closeErr, r.exec.DiscardUnproven(limit))
 	}
 }
 

@@ -26,7 +26,13 @@ import (
 type slowLog struct {
 	*logs.Log
 
-	syncs atomic.Int64
+	syncs      atomic.Int64
+	closeTakes time.Duration
+}
+
+func (l *slowLog) Close() error {
+	time.Sleep(l.closeTakes)
+	return l.Log.Close()
 }
 
 func (l *slowLog) Sync() error {
@@ -144,5 +150,44 @@ func TestFailedLogDiscardsBlocks(t *testing.T) {
 		m.start(t, log)
 		time.Sleep(2 * time.Second)
 		require.Equal(t, "2", m.sum(t))
+	})
+}
+
+// A program may query its own Store. A failure of the log does not make that panic, because the database is intact.
+func TestQueryWhileTheLogFails(t *testing.T) {
+	withFour(t, itself, func(t *testing.T, all *[4]member) {
+		m := &all[3]
+		m.log.closeTakes = time.Second
+		all[0].write(t)
+		m.log.FailSync(io.ErrShortWrite)
+		_, _, err := m.replica.State(t.Context()) // commits
+		require.Error(t, err)
+		synctest.Wait()
+
+		_, err = m.store.Query(pbft.Query{})
+
+		require.ErrorIs(t, err, pbft.ErrDurability)
+		<-m.replica.Done()
+		log, err := m.log.Reopen()
+		require.NoError(t, err)
+		m.start(t, log)
+	})
+}
+
+// A replica stops although the program itself is stuck in a call of the Store.
+func TestCloseDoesNotWaitForAQueryOfTheProgram(t *testing.T) {
+	withSingle(t, func(t *testing.T, s *single) {
+		rules, stuck := counting(1, ""), make(chan struct{})
+		defer close(stuck)
+		rules.Query = func(*state.View, pbft.Query) ([]byte, error) {
+			<-stuck
+			return nil, nil
+		}
+		require.NoError(t, s.restart(rules, 0))
+		require.NoError(t, s.submit("operation"))
+		go func(store *state.Store) { _, _ = store.Query(pbft.Query{}) }(s.store)
+		synctest.Wait()
+
+		require.NoError(t, s.replica.Close())
 	})
 }

@@ -65,6 +65,11 @@ func (s *Store) Query(q pbft.Query) (answer []byte, err error) {
 	if s.cfg.Query == nil {
 		return nil, errors.New("this application answers no queries")
 	}
+	defer func() {
+		if failed := s.db.Err(); errors.Is(failed, statedb.ErrUnproven) { // the replica is stopping, and the database is intact
+			_, answer, err = recover(), nil, failed
+		}
+	}()
 	s.view(func(v *View) { answer, err = s.cfg.Query(v, q) })
 	return answer, err
 }

@@ -71,7 +71,10 @@ type Rations struct {
 }
 
 // activity counts the units of established clients in a period.
-type activity struct{ requests, reads int }
+type activity struct {
+	requests, reads int
+	watched         int // of both, from the clients that the last trial watches
+}
 
 func (a activity) total() int { return a.requests + a.reads }
 
@@ -113,6 +116,9 @@ func (r *Rations) FromReader(now clock.Instant, key message.PublicKey, m *messag
 	if r.established(now, key) {
 		r.current.reads += units
 	}
+	if r.established(r.trial.began, key) {
+		r.current.watched += units
+	}
 	return wait
 }
 
@@ -122,21 +128,29 @@ func (r *Rations) fromClient(now clock.Instant, key message.PublicKey, units int
 	if !ok {
 		end = r.beginProbation(now, key)
 	}
-	if !now.Before(end) || !r.active() || units == 0 || r.trial.running(now) {
+	held := r.held(now)
+	if !now.Before(end) || !r.active() && !held || units == 0 || r.trial.running(now) {
 		return 0
 	}
 	start, limit := stepStart(now), end.Sub(now)
-	held := now.Before(r.trial.next)
 	if held {
 		limit = min(limit, r.trial.next.Sub(now))
 	}
 	wait, _ := r.newcomers.take(start, units, r.rate(), now.Sub(start)+limit)
 	if wait > 0 && !held {
-		r.trial, r.newcomers = beginTrial(now, r.last.total()), bucket{}
+		r.trial.begin(now, r.last.total())
+		r.newcomers, r.current.watched = bucket{}, r.current.total()
 		return 0
 	}
 	ready := stepStart(start.Add(wait + step - 1))
 	return max(min(ready.Sub(now), limit), 0)
+}
+
+// held reports whether the next trial has to wait. Clients that have suffered may be silent because they still wait for
+// their replies, so they count as gone only once others are active in their place.
+func (r *Rations) held(now clock.Instant) bool {
+	watched := r.current.watched+r.last.watched > 0
+	return now.Before(r.trial.next) && (watched || r.trial.harmful && !r.active())
 }
 
 // FromMember removes from m the requests that exceed the rations of the member with index i, and returns how long the
@@ -184,14 +198,20 @@ func (r *Rations) Saw(now clock.Instant, list []message.Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.advance(now)
-	counts := false
+	counts, watched := false, false
 	for i := range list {
 		q := &list[i]
 		if i == 0 || q.Client != list[i-1].Client {
-			counts = r.established(now, q.Client) || r.members.IndexOfKey(q.Client) >= 0
+			member := r.members.IndexOfKey(q.Client) >= 0
+			counts = member || r.established(now, q.Client)
+			watched = member || r.established(r.trial.began, q.Client)
 		}
-		if _, statement := q.Statement(); counts && !statement {
-			r.current.requests += cost(q)
+		if _, statement := q.Statement(); !counts || statement {
+			continue
+		}
+		r.current.requests += cost(q)
+		if watched {
+			r.current.watched += cost(q)
 		}
 	}
 }
@@ -226,14 +246,14 @@ func (r *Rations) rate() int {
 
 // advance begins a new period if it is time.
 func (r *Rations) advance(now clock.Instant) {
-	switch age := now.Sub(r.since); {
-	case age >= 2*period:
-		r.since, r.current, r.last = now, activity{}, activity{}
-	case age >= period:
-		r.trial.judge(now, r.current.total())
-		r.since, r.current, r.last = r.since.Add(period), activity{}, r.current
+	age := now.Sub(r.since)
+	if age < period {
+		return
 	}
-	if !r.active() && !r.trial.running(now) { // the clients that have suffered are gone
-		r.trial = trial{}
+	r.trial.judge(now, r.current.watched)
+	r.since, r.current, r.last = r.since.Add(period), activity{}, r.current
+	if age >= 2*period {
+		r.trial.judge(now, 0)
+		r.since, r.last = now, activity{}
 	}
 }

@@ -51,8 +51,8 @@ func (f *fixture) client(k message.PublicKey, n int) clock.Duration {
 
 // suffer makes the established client active, and the ration apply as it does after a trial has harmed that client.
 func (f *fixture) suffer() {
+	f.trial = trial{began: f.now, next: f.now.Add(holdTime)}
 	f.client(regular, 1)
-	f.trial = trial{next: f.now.Add(holdTime)}
 }
 
 // kept returns how many of n requests of a client are kept when member i sends them.

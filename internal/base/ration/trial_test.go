@@ -18,7 +18,9 @@ func (f *fixture) crowd(d clock.Duration, work func(lifted bool) int) float64 {
 		if served {
 			lifted++
 		}
-		f.current.requests += work(served)
+		units := work(served)
+		f.current.requests += units
+		f.current.watched += units
 		f.pass(period)
 	}
 	return float64(lifted) / float64(periods)
@@ -81,14 +83,15 @@ func TestClientThatArrivesDuringAFloodIsProtected(t *testing.T) {
 	require.Less(t, f.crowd(100*clock.Second, work), 0.06)
 }
 
-// Clients that have left no longer hold up the next crowd.
+// Clients that have left no longer hold up the crowd that has replaced them.
 func TestHoldEndsWithTheClientsThatSuffered(t *testing.T) {
 	f := newFixture(t)
 	f.suffer()
-	f.pass(2 * period)
-	f.establish(1)
+	f.client(key(1), 0)
+	f.pass(probationStep)
+	f.client(key(1), 1)
 
-	require.Zero(t, f.client(key(1), 4096))
+	require.Zero(t, f.client(key(2), 4096))
 }
 
 // Nobody sleeps through the beginning of the next trial.
@@ -98,6 +101,56 @@ func TestWaitEndsWithTheHold(t *testing.T) {
 	f.trial.next = f.now.Add(period)
 
 	require.Equal(t, period, f.client(key(1), 4096))
+}
+
+// besideFlood runs a flood of new keys for 200 s. Every 10 ms, the established client sends what work returns. Its
+// argument lifted says whether the flood was served at once. The result is the share of the steps with a busy client
+// in which that was so.
+func (f *fixture) besideFlood(work func(tick int, lifted bool) (units int, busy bool)) float64 {
+	const tick = 10 * clock.Millisecond
+	var busyTicks, liftedTicks int
+	for i := range int(200 * clock.Second / tick) {
+		lifted := f.fromClient(f.now, key(i/10), 2000) == 0
+		units, busy := work(i, lifted)
+		f.client(regular, units)
+		if busy {
+			busyTicks++
+			liftedTicks += either(lifted, 1, 0)
+		}
+		f.pass(tick)
+	}
+	return float64(liftedTicks) / float64(busyTicks)
+}
+
+// A flood is held beside a client that pauses between its bursts.
+func TestClientWithPausesIsProtected(t *testing.T) {
+	f := newFixture(t)
+
+	lifted := f.besideFlood(func(tick int, lifted bool) (int, bool) {
+		if tick%1000 >= 850 { // a pause of 1.5 s in every 10 s
+			return 0, false
+		}
+		return either(lifted, 1, 20), true
+	})
+
+	require.Less(t, lifted, 0.2)
+}
+
+// A flood that delays the replies to established clients by more than a second is held like a milder one.
+func TestSevereFloodIsHeld(t *testing.T) {
+	f := newFixture(t)
+	f.establish(1000)
+	replyAt := 0
+
+	lifted := f.besideFlood(func(tick int, lifted bool) (int, bool) {
+		if tick < replyAt {
+			return 0, true
+		}
+		replyAt = tick + either(lifted, 120, 1)
+		return 20, true
+	})
+
+	require.Less(t, lifted, 0.2)
 }
 
 func either(first bool, a, b int) int {

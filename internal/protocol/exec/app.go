@@ -70,7 +70,8 @@ func (a *App) IsDurable() bool {
 type Deferrer interface {
 	// Attach has the application call awaitProof before it stores the state after a block, and give up if that fails.
 	Attach(awaitProof func(message.Seq) error)
-	// Detach is called once the replica has stopped. The application discards the blocks that it must not store.
+	// Detach is called once the replica has stopped, if its log has failed. The application discards the blocks that it
+	// must not store. After any other stop, awaitProof accepts every block at once.
 	Detach() error
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/internal/server/record"
 )
 
@@ -22,6 +23,7 @@ func (n *Node) Effective() NodeFile {
 	f.Window = cmp.Or(f.Window, int(min(64, n.Genesis.Interval)))
 	f.TimeoutMin = f.timeoutMin()
 	f.Term = cmp.Or(f.Term, 60*f.TimeoutMin)
+	f.StateMemory = cmp.Or(f.StateMemory, configfile.Size(limits.StateBytes()>>20<<20))
 	f.MaxClients = n.Clients().Limit
 	logging := f.Logging().WithDefaults()
 	f.LogFormat, f.LogLevel = logging.Format, logging.Level

@@ -72,6 +72,7 @@ func (d *DB) flushEarly(written int) error {
 
 // SetBudget changes Options.Budget, for which it reopens the database. It does not apply if Options.CacheBytes is set.
 func (d *DB) SetBudget(bytes int64) (applies bool, err error) {
+	d.awaitCommit()
 	before := d.options.shares()
 	d.options.Budget = bytes
 	if d.memory != nil || d.options.shares() == before {

@@ -10,13 +10,15 @@ import (
 // costs more than hashing it. The cache lies outside the heap, so its limit is one on resident memory (ADR 104).
 //
 // Records are appended to a ring of segments. When the ring is full, the oldest segment keeps only the records that were
-// used since its last turn, and takes new ones behind them. That is the CLOCK algorithm, with a small counter.
+// used since its last turn, and takes new ones behind them. That is the CLOCK algorithm, with a small counter. Below the
+// limit, the ring grows only if values fill most of it. Otherwise it turns in the same way, but keeps all values.
 type cache struct {
 	limit        int // of the segments and the index together
 	segmentBytes int
 
 	segments [][]byte // their lengths are the bytes in use
 	newest   int      // the segment that takes new records; the next one is the oldest
+	values   int      // the bytes of the records that have the current value of a key
 	index    index
 }
 
@@ -78,7 +80,17 @@ func (r record) value() []byte {
 	return r[recordHeadBytes+len(r.key()):][:length]
 }
 
+func (r record) hash() uint32 { return uint32(maphash.Bytes(cacheSeed, r.key())) }
+
 func (r record) size() int { return recordBytes(len(r.key()), len(r.value())) }
+
+// valueBytes returns the size of a record unless its key is absent.
+func (r record) valueBytes() int {
+	if r.value() == nil {
+		return 0
+	}
+	return r.size()
+}
 
 func (r record) write(key string, value []byte, uses byte) {
 	length := uint32(len(value))
@@ -130,8 +142,10 @@ func (c *cache) set(key string, value []byte) {
 	uses := byte(0)
 	if r, position := c.locate(hash, key); r != nil {
 		uses = r[usesAt]
+		c.values -= r.valueBytes()
 		if r.size() == size {
 			r.write(key, value, uses)
+			c.values += r.valueBytes()
 			return
 		}
 		r[usesAt] = replaced
@@ -142,7 +156,9 @@ func (c *cache) set(key string, value []byte) {
 	}
 	s := c.segments[c.newest]
 	c.segments[c.newest] = s[:len(s)+size]
-	record(s[len(s):][:size]).write(key, value, uses)
+	r := record(s[len(s):][:size])
+	r.write(key, value, uses)
+	c.values += r.valueBytes()
 	c.index.add(hash, c.position(c.newest, len(s)))
 }
 
@@ -152,14 +168,22 @@ func (c *cache) reserve(size int) bool {
 		c.growIndex()
 	}
 	for c.index.full() || len(c.segments) == 0 || len(c.segments[c.newest])+size > c.segmentBytes {
-		if !c.index.full() && c.addSegment() {
-			continue
+		roomy := !c.index.full() && c.bytes()+c.segmentBytes <= c.limit
+		if roomy && c.needsSegment() {
+			if c.addSegment() {
+				continue
+			}
+			roomy = false
 		}
 		if len(c.segments) == 0 {
 			return false
 		}
 		c.newest = (c.newest + 1) % len(c.segments)
-		c.sweep(c.newest, c.segmentBytes-c.segmentBytes/freedDivisor)
+		if roomy {
+			c.sweep(c.newest, c.segmentBytes)
+		} else {
+			c.sweep(c.newest, c.segmentBytes-c.segmentBytes/freedDivisor)
+		}
 	}
 	return true
 }
@@ -182,11 +206,13 @@ func (c *cache) growIndex() {
 	c.index.grow()
 }
 
-// addSegment extends the ring, if the limit allows that and it is at its end.
+// needsSegment reports whether the ring is at its end, and another turn would free less than a third of it.
+func (c *cache) needsSegment() bool {
+	return c.newest >= len(c.segments)-1 && c.values >= len(c.segments)*c.segmentBytes/3*2
+}
+
+// addSegment extends the ring, unless no memory can be allocated.
 func (c *cache) addSegment() bool {
-	if c.newest < len(c.segments)-1 || c.bytes()+c.segmentBytes > c.limit {
-		return false
-	}
 	s := allocate(c.segmentBytes)
 	if s == nil {
 		return false
@@ -197,7 +223,7 @@ func (c *cache) addSegment() bool {
 }
 
 // sweep evicts the records of a segment that have no use left, and moves the others to its beginning with one use less.
-// It keeps at most keptMax bytes.
+// It keeps at most keptMax bytes. If that is the whole segment, it evicts no value.
 func (c *cache) sweep(segment, keptMax int) {
 	s, kept := c.segments[segment], 0
 	for offset := 0; offset < len(s); {
@@ -205,17 +231,19 @@ func (c *cache) sweep(segment, keptMax int) {
 		r = r[:r.size()]
 		position := c.position(segment, offset)
 		offset += len(r)
-		if r[usesAt] == replaced {
+		switch {
+		case r[usesAt] == replaced:
 			continue
-		}
-		hash := uint32(maphash.Bytes(cacheSeed, r.key()))
-		if r[usesAt] == 0 || kept+len(r) > keptMax {
-			c.index.remove(hash, position)
+		case keptMax == c.segmentBytes && r.value() != nil:
+		case r[usesAt] == 0 || kept+len(r) > keptMax:
+			c.values -= r.valueBytes()
+			c.index.remove(r.hash(), position)
 			continue
+		default:
+			r[usesAt]--
 		}
-		r[usesAt]--
 		if to := c.position(segment, kept); to != position {
-			c.index.move(hash, position, to)
+			c.index.move(r.hash(), position, to)
 			copy(s[kept:], r)
 		}
 		kept += len(r)

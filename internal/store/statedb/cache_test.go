@@ -96,6 +96,18 @@ func TestCacheAllocatesAsItFills(t *testing.T) {
 	require.Less(t, c.bytes(), 2*segmentBytesMax)
 }
 
+// Values that change their length leave garbage, which displaces no value while the limit is far away.
+func TestCacheKeepsAllValuesBelowItsLimit(t *testing.T) {
+	const keys = 4000
+	c, random := testCache(t, 4<<20), rand.New(rand.NewPCG(1, 0))
+	for range 50 * keys {
+		c.set(fmt.Sprint(random.IntN(keys)), make([]byte, random.IntN(500)))
+	}
+
+	require.Equal(t, keys, c.index.count)
+	require.Less(t, c.bytes(), 2<<20)
+}
+
 // cachingFixture has the default cache, whereas that of newFixture holds one entry.
 func cachingFixture(t *testing.T) *fixture {
 	Mounts.Store(mountPoint, vfs.NewMem())
@@ -158,4 +170,36 @@ func TestRecentKeysAreNotLookedUp(t *testing.T) {
 	before := lookups()
 	write("new")
 	require.Less(t, lookups()-before, int64(keys/10), "only Pebble's own statistics may read tables")
+}
+
+// The budget is allocated as the state grows (docs/limits.md), so a state that stays small needs a small cache.
+func TestCacheOfASmallStateStaysSmall(t *testing.T) {
+	const keys, rounds, cacheMax = 200, 150, 16 << 20
+	random := rand.New(rand.NewPCG(1, 0))
+	name := func(round, i int) string { return fmt.Sprintf("k%01000d", round*keys+i) }
+	for load, step := range map[string]func(f *fixture, round, i int){
+		"values change their length": func(f *fixture, _, i int) {
+			f.put(fmt.Sprint("k", i), make([]byte, 2000+random.IntN(2000)))
+		},
+		"queue": func(f *fixture, round, i int) {
+			f.put(fmt.Sprint("k", round*keys+i), make([]byte, 3000))
+			f.put(fmt.Sprint("k", (round-1)*keys+i), nil)
+		},
+		"reads of absent keys": func(f *fixture, round, i int) { f.get(name(round, i)) },
+	} {
+		t.Run(load, func(t *testing.T) {
+			f := cachingFixture(t)
+			_, err := f.SetBudget(2 << 30)
+			require.NoError(t, err)
+
+			for round := range rounds {
+				for i := range keys {
+					step(f, round, i)
+				}
+				f.commitBlock()
+			}
+
+			require.LessOrEqual(t, f.cache.bytes(), cacheMax, "the state never had more than 1 MB")
+		})
+	}
 }

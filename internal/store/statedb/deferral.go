@@ -13,8 +13,8 @@ import (
 // The database of a running replica must never be ahead of the replica's log, so each commit waits for that log (spec
 // X7).
 
-// errUnproven is the only failure that is not permanent: Detach ends it.
-var errUnproven = errors.New("the last blocks are not stored")
+// ErrUnproven is the only failure that is not permanent: Detach ends it.
+var ErrUnproven = errors.New("the last blocks are not stored")
 
 // CanDefer reports whether the database keeps the writes of a block from its storage until it commits them.
 func (d *DB) CanDefer() bool { return d.memory == nil }
@@ -28,7 +28,7 @@ func (d *DB) Detach() error {
 	d.awaitCommit()
 	_ = d.failUnlessProven(d.awaitProof, d.seq)
 	d.awaitProof = nil
-	if !errors.Is(d.Err(), errUnproven) || d.lock == nil {
+	if !errors.Is(d.Err(), ErrUnproven) || d.lock == nil {
 		return nil
 	}
 	_ = d.closeCurrent() // after a failure, that leaves the files as a kill would
@@ -42,7 +42,7 @@ func (d *DB) failUnlessProven(awaitProof func(message.Seq) error, seq message.Se
 	}
 	if err := awaitProof(seq); err != nil {
 		_ = d.do(func() error { return d.pebble.LogData(nil, pebble.Sync) }) // a failed database writes nothing more
-		d.failure.CompareAndSwap(nil, new(fmt.Errorf("state in %s: %w: %w", d.dir, errUnproven, err)))
+		d.failure.CompareAndSwap(nil, new(fmt.Errorf("state in %s: %w: %w", d.dir, ErrUnproven, err)))
 	}
 	return d.Err()
 }

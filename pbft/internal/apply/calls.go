@@ -102,6 +102,23 @@ func (x *Executor) stopOnDamage() {
 	})
 }
 
+// DiscardUnproven has an application that defers its writes drop those that a failed log does not prove (spec X7). It is
+// called after Wait. ctx bounds the wait, because the program itself may be calling the application.
+func (x *Executor) DiscardUnproven(ctx context.Context) error {
+	store := x.App.Deferrer()
+	if store == nil {
+		return nil
+	}
+	result := make(chan error, 1)
+	go func() { result <- store.Detach() }()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return x.Stuck()
+	}
+}
+
 // Stuck returns the error for a call of the application that does not return.
 func (x *Executor) Stuck() error {
 	return fmt.Errorf("%w: it has not returned from a call after block %d, although the stopping replica waited for %v", life.ErrApplication, x.callAfter.Load(), life.Patience)
