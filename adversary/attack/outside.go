@@ -63,7 +63,7 @@ var outside = []*Attack{
 			{File: "a63-lost-announcements", Want: Want{Epochs: 3}}, {File: "a63-idle-switch", Want: Want{Epochs: 1, Views: 1}},
 			{File: "a63-between-checkpoints", Seeds: 6}, {File: "a63-old-checkpoints", Seeds: 4, Want: Want{Burned: 4}},
 		},
-		Weak: []string{"M224", "M231", "M232", "M237", "M239", "M247", "M261", "M262", "M306"},
+		Weak: []string{"M224", "M231", "M232", "M237", "M247", "M261", "M262", "M306"},
 	},
 	{
 		ID: "A64", Name: "a long-range attack with old keys",

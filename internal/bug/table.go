@@ -435,7 +435,7 @@ var all = []Bug{
 	{ID: "M590", Class: Directed, Layer: Core, Rule: "T8", What: "backups never suspect a primary that overstays its term"},
 	{ID: "M591", Class: Directed, Layer: Core, Rule: "T8", What: "each decision restarts the term"},
 	{ID: "M592", Class: Directed, Layer: Core, Rule: "T8", What: "the term pauses between blocks"},
-	{ID: "M593", Class: Directed, Layer: Core, Rule: "T8 R2", What: "the term of an idle primary does not run while a voter is mute"},
+	{ID: "M593", Class: Directed, Layer: Core, Rule: "T8 R2", What: "an idle view does not end while a voter is mute"},
 	{ID: "M594", Class: Directed, Layer: Core, Rule: "T8", What: "a primary does not hand over at the end of its term"},
 	{ID: "M595", Class: Directed, Layer: Core, Rule: "T8", What: "the term runs in an idle cluster"},
 	{ID: "M596", Class: Directed, Layer: Core, Rule: "T8", What: "backups give the primary no time to hand over"},
