@@ -42,7 +42,7 @@ func TestSetBudgetKeepsTheState(t *testing.T) {
 	require.Equal(t, "value", string(f.get("key")))
 	require.Equal(t, "value", string(f.get("key")))
 	hits, misses := f.Lookups()
-	require.EqualValues(t, [2]uint64{0, 2}, [2]uint64{hits, misses}, "one lookup before the change, and one after it")
+	require.Equal(t, [2]uint64{0, 2}, [2]uint64{hits, misses}, "one lookup before the change, and one after it")
 }
 
 // A small state has small memtables whatever its budget, and so a short log to replay.
