@@ -60,7 +60,7 @@ func (m *member) start(t *testing.T, log *logs.Log) {
 func (m *member) write(t *testing.T) {
 	_, err := m.replica.Submit(t.Context(), []byte("operation"))
 	require.NoError(t, err)
-	time.Sleep(50 * time.Millisecond)
+	time.Sleep(50*time.Millisecond + time.Microsecond) // a write at the instant of a periodic STATUS may be synced in two parts
 }
 
 func (m *member) sum(t *testing.T) string {

@@ -98,13 +98,13 @@ var load = []*Attack{
 	{
 		ID: "A80", Name: "floods under invented keys",
 		About: "An attacker sends requests under invented keys to all replicas or through the Byzantine one. " +
-			"While established clients are active, both ways are rate-limited, so the flood causes few signature " +
+			"Once it slows the established clients, both ways are rate-limited, so the flood causes few signature " +
 			"checks. An overdue request is exempt, or a flood at the backups would starve their clients (spec D2).",
 		Falls:  "fair shares for each client key, when keys are free",
 		Source: "Douceur: The Sybil Attack, IPTPS 2002", Oracles: []string{"I12", "I13"},
 		Worlds: []World{
 			{File: "a80-new-keys", Seeds: 1, Want: Want{Burned: none, Checks: 2.5}},
-			{File: "a80-forwarded", Seeds: 1, Want: Want{Burned: none, Checks: 3.25}},
+			{File: "a80-forwarded", Seeds: 1, Want: Want{Burned: none, Checks: 2.5}},
 			{File: "a80-overdue", Seeds: 1, Want: Want{Burned: none, Latency: clock.Second}},
 		},
 		Weak: []string{"M207", "M208", "M209"},
@@ -158,7 +158,8 @@ var load = []*Attack{
 		Worlds: []World{
 			{File: "a95-down-in-a-row", Want: Want{Views: 1}},
 			{File: "a95-regain-turn", Seeds: 1, Want: Want{Evidence: 1, Burned: 6, Share: 0.9}}, // four terms and two lost turns
-			{File: "a95-all-avoided", Seeds: 1, Want: Want{Views: 1, Burned: 12, Share: 0.8}},
+			// A view that decides a block delays the waiver, so the number of views varies. Without the waiver, none lasts.
+			{File: "a95-all-avoided", Seeds: 1, Want: Want{Views: 1, Burned: 20, Share: 0.8}},
 		},
 		Weak: []string{"M600", "M601", "M602"},
 	},
