@@ -24,7 +24,8 @@ var (
 	// ErrForged means that a signature is invalid: the operation, the result, the block, a certificate or the signature
 	// was changed.
 	ErrForged = errors.New("cert: forged or damaged proof")
-	// ErrTooFew means that fewer than f+1 members have signed. They could all be Byzantine.
+	// ErrTooFew means that fewer than f+1 members have signed, so that they could all be Byzantine, or fewer than a
+	// quorum where Members.RequireQuorum demands one.
 	ErrTooFew = errors.New("cert: proof has too few signatures")
 )
 
@@ -33,6 +34,7 @@ type Members struct {
 	door     *message.Door // of the newest known epoch
 	keys     message.Verifier
 	unsigned bool
+	quorum   bool           // see RequireQuorum
 	origin   message.Digest // the cluster on whose backup this one was founded, or zero
 
 	otherLevels founding.IDs
@@ -105,8 +107,19 @@ func (m *Members) With(history *message.Epochs) (*Members, error) {
 	return m.in(history), nil
 }
 
+// RequireQuorum returns the same members, for which a proof needs the signatures of a quorum instead of f+1. Verify
+// then refuses other proofs, and a Collector waits for that many. Such a proof is true unless a quorum is faulty, though
+// after a fork only of one branch. A client obtains it with client.Config.QuorumProofs.
+func (m *Members) RequireQuorum() *Members {
+	strict := *m
+	strict.quorum = true
+	return &strict
+}
+
 func (m *Members) in(history *message.Epochs) *Members {
-	return &Members{door: m.door.For(history), keys: m.keys, unsigned: m.unsigned, origin: m.origin, otherLevels: m.otherLevels}
+	later := *m
+	later.door = m.door.For(history)
+	return &later
 }
 
 // signersOf verifies the certificates of a statement, and returns the members of its epoch (spec G13). It begins at the
@@ -146,6 +159,7 @@ func contradicts(history *message.Epochs, block message.Seq, other *message.Epoc
 type Proof struct {
 	statement
 	history  *message.Epochs // up to the epoch of the statement
+	power    uint64          // of the signers
 	unsigned bool
 	encoded  []byte
 }
@@ -181,11 +195,16 @@ func Verify(m *Members, proof []byte) (*Proof, error) {
 			return nil, err
 		}
 	}
-	return &Proof{s, m.door.Epochs(), m.unsigned, encoded}, nil
+	return &Proof{s, m.door.Epochs(), power, m.unsigned, encoded}, nil
 }
 
-// needed returns the voting power, f+1, that always includes a correct member.
-func (m *Members) needed() uint64 { return m.door.Members().Needed(message.KindResult) }
+// needed returns the voting power that must sign a proof.
+func (m *Members) needed() uint64 {
+	if m.quorum {
+		return m.door.Members().Quorums().Quorum()
+	}
+	return m.door.Members().Needed(message.KindResult)
+}
 
 // check verifies that v is a member's signature of r.
 func (m *Members) check(r message.Result, v vote) error {
@@ -207,6 +226,13 @@ func (p *Proof) Block() message.Seq { return p.block }
 
 // Epoch returns the epoch of the block, which is the number of changes of members before it.
 func (p *Proof) Epoch() message.Epoch { return p.epoch }
+
+// Power returns the voting power of the signers, and that of all voters in the proof's epoch. The proof is true unless
+// all of its signers are faulty.
+func (p *Proof) Power() (signed, total uint64) { return p.power, p.history.Members().Quorums().Total() }
+
+// HasQuorum reports whether a quorum has signed the proof.
+func (p *Proof) HasQuorum() bool { return p.power >= p.history.Members().Quorums().Quorum() }
 
 // Contradicts reports whether two proofs disagree on the cluster or on its changes of members. If the cluster is the
 // same, more than f voters of some epoch have signed something false, as retired keys that were not destroyed can.

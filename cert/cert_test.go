@@ -273,3 +273,21 @@ func FuzzVerify(f *testing.F) {
 		}
 	})
 }
+
+// A verifier that requires a quorum refuses the proof of f+1 members, by their voting power.
+func TestRequireQuorum(t *testing.T) {
+	c, r := newCluster(t, "bank", 3, 1, 1, 1, 1), request("pay")
+	weak := c.prove(r, "paid", 0)
+	c.Members = c.Members.RequireQuorum()
+
+	_, err := cert.Verify(c.Members, weak.Bytes())
+	require.ErrorIs(t, err, cert.ErrTooFew)
+	require.False(t, weak.HasQuorum())
+	require.Nil(t, c.prove(r, "paid", 1, 2, 3, 4))
+
+	strong, err := cert.Verify(c.Members, c.prove(r, "paid", 0, 1, 2, 3).Bytes())
+	require.NoError(t, err)
+	require.True(t, strong.HasQuorum())
+	signed, total := strong.Power()
+	require.Equal(t, [2]uint64{5, 7}, [2]uint64{signed, total})
+}

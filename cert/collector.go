@@ -56,7 +56,7 @@ func (c *Collector) Proof() *Proof {
 	if !c.done() {
 		return nil
 	}
-	p := &Proof{history: c.members.door.Epochs(), unsigned: c.members.unsigned, encoded: c.about.encode(c.votes)}
+	p := &Proof{history: c.members.door.Epochs(), power: c.power, unsigned: c.members.unsigned, encoded: c.about.encode(c.votes)}
 	p.statement, _, _ = parse(p.encoded) // so that the proof shares no memory with the caller
 	return p
 }

@@ -19,7 +19,8 @@
 //
 // The operation that Proof.Client sent was executed exactly once, in block Proof.Block, and returned Proof.Result.
 // Members with more than a third of the voting power have signed this statement. At least one of them is correct, so
-// all correct members agree with it (spec X3).
+// all correct members agree with it (spec X3). If you must also allow for more than f faulty members, see
+// [Members.RequireQuorum].
 //
 // A proof does not say that the result is still current. To get a fresh proof, submit a new operation that contains a
 // random number, so that no older proof matches it. A proof also does not say what the result means. If an application

@@ -50,6 +50,15 @@ func (c *Client) DoCertified(ctx context.Context, op []byte) (*cert.Proof, error
 	return p, nil
 }
 
+// signers returns the members of the genesis, who say how many must sign a proof.
+func (c *Config) signers() (*cert.Members, error) {
+	m, err := cert.NewMembers(c.Genesis)
+	if err == nil && c.QuorumProofs {
+		m = m.RequireQuorum()
+	}
+	return m, err
+}
+
 // signatures collects the signatures for one result.
 type signatures struct {
 	founders *cert.Members

@@ -279,3 +279,19 @@ func BenchmarkDoCertified(b *testing.B) {
 		})
 	}
 }
+
+// With QuorumProofs, one member that does not sign is tolerated, and a second one ends the call at once (spec X3).
+func TestQuorumProofs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, cl := certifying(t, 4, func(cfg *client.Config) { cfg.QuorumProofs = true })
+		c.do(func() { c.nodes[0].answers(notSigned["another result"]) })
+		p, err := cl.DoCertified(within(t, time.Minute), []byte("op"))
+		require.NoError(t, err)
+		require.True(t, p.HasQuorum())
+
+		c.do(func() { c.nodes[1].answers(notSigned["forgotten"]) })
+		_, err = cl.DoCertified(within(t, time.Minute), []byte("op"))
+		require.ErrorAs(t, err, new(*client.UnprovenError))
+		require.NotErrorIs(t, err, context.DeadlineExceeded)
+	})
+}

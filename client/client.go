@@ -86,7 +86,7 @@ func assemble(cfg Config) (*Client, error) {
 		wake:        make(chan struct{}, 1),
 		closing:     make(chan struct{}),
 		stopped:     make(chan struct{}),
-		voters:      sync.OnceValues(func() (*cert.Members, error) { return cert.NewMembers(cfg.Genesis) }),
+		voters:      sync.OnceValues(cfg.signers),
 	}
 	c.history.Store(history)
 	c.signer = guard(cfg.Key, c.closing)
@@ -101,7 +101,7 @@ func assemble(cfg Config) (*Client, error) {
 		Key: cfg.Key.Public(), Members: members, Unsigned: cfg.Genesis.Unsigned, Level: cfg.Genesis.Level, Bundle: bundle, Prefer: true,
 		Window: cfg.Window, OpBytesMax: cfg.OpBytesMax, FrameBytesMax: cfg.FrameBytesMax, RetryMin: cfg.RetryMin, RetryMax: retryMax,
 		Nonce: cfg.nonce, Jitter: jitter, Ended: c.ended, Divided: divided, Congested: c.congested,
-		External: !c.sender.prompt, Home: cfg.Home,
+		External: !c.sender.prompt, Home: cfg.Home, QuorumProofs: cfg.QuorumProofs,
 	}, c.clock.Now())
 	c.reading.reader, c.reading.watcher = c.newReader(members), c.newWatcher(members)
 	return c, nil

@@ -114,6 +114,11 @@ type Config struct {
 
 	// Logger receives warnings, for example when too few replicas are connected. The default is slog.Default.
 	Logger *slog.Logger
+
+	// QuorumProofs makes DoCertified collect the signatures of a quorum instead of f+1 members, for verifiers that call
+	// cert.Members.RequireQuorum. Such a proof is harder to get: with f members down, all others must sign. All other
+	// results, including that in an UnprovenError, still rest on f+1 replies.
+	QuorumProofs bool
 }
 
 // Validate returns an error that wraps ErrConfig for the first invalid field.

@@ -70,6 +70,10 @@ type Config struct {
 	// once the replica has a snapshot of the new generation. If KeepBytes is set, the log below that block is
 	// compacted.
 	AcceptSnapshot message.Seq
+	// TrustSnapshot is the root of a snapshot that the replica may download although no checkpoint certificate confirms
+	// its state, so that it rests on the word of f+1 members. Set it only when the problem "untrusted_snapshot" names
+	// it, and you are sure that one of its signers is correct (spec C7).
+	TrustSnapshot message.Digest
 	// AcceptResults lets a replica start whose own earlier results were wrong, while those of the others were right.
 	// Set it to RewrittenError.Seq, on that replica only. If the first changed result is in this block, the new results
 	// replace the logged ones from there on (spec X9). Otherwise the setting has no effect.
@@ -310,7 +314,7 @@ func (cfg *Config) transfer(history *message.Epochs, learner bool, program sessi
 			Interval: cfg.Genesis.Interval, KeepBytes: uint64(cfg.KeepBytes), Every: message.Seq(cfg.SnapshotEvery),
 			Least: max(1, min(uint64(cfg.KeepBytes), transfer.LeastBytes)), // without compaction, SnapshotEvery alone decides
 		},
-		Oldest: program.Oldest, Newest: program.Newest, Again: cfg.Again,
+		Oldest: program.Oldest, Newest: program.Newest, Again: cfg.Again, Confirm: true, Trust: cfg.TrustSnapshot,
 	}
 }
 

@@ -246,7 +246,7 @@ func TestPowerFailsOnTheWayToAState(t *testing.T) {
 		names, err := c.logs[3].(storage.Files).FileNames()
 		require.NoError(t, err)
 		for _, name := range names {
-			require.Regexp(t, "^(snapshot|certificate|note)-", name)
+			require.Regexp(t, "^(snapshot|certificate|checkpoint|note)-", name)
 		}
 		require.NoError(t, c.reps[0].Close())
 		c.load(1, 20)

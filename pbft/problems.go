@@ -68,6 +68,7 @@ func (r *Replica) findProblems() *measure.Problems {
 		measure.ProblemConvicted: r.convicted(),
 		measure.ProblemDisk:      nearlyFull("log", r.store.FreeBytes),
 		measure.ProblemSnapshots: cmp.Or(snapshots.Differ, snapshots.Unrestorable),
+		measure.ProblemUntrusted: snapshots.Distrusted,
 	}
 	switch err := r.teller.Load().Trouble(); {
 	case errors.Is(err, readings.ErrAhead):

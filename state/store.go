@@ -2,6 +2,7 @@ package state
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"sync"
 
@@ -138,7 +139,13 @@ func (s *Store) Snapshot(w io.Writer) error {
 
 // VerifySnapshot implements pbft.SnapshotVerifier. If the snapshot shows that the database is damaged, the replica
 // stops at its next block or query.
-func (s *Store) VerifySnapshot(r io.Reader) (pbft.Digest, error) { return s.db.Verify(r) }
+func (s *Store) VerifySnapshot(r io.Reader) (pbft.Digest, error) {
+	summary, err := s.db.Verify(r)
+	if download, ok := r.(exec.Download); ok && err == nil && summary.Seq != download.Seq { // the digest does not cover it
+		err = fmt.Errorf("state: the snapshot of block %d names block %d", download.Seq, summary.Seq)
+	}
+	return summary.Digest, err
+}
 
 // Restore implements pbft.Snapshotter.
 func (s *Store) Restore(r io.Reader) error {

@@ -69,7 +69,6 @@ func (c *checks) changes(failed []int) {
 	s, epochs := c.s, c.s.epochs()
 	c.key = "heavy"
 	c.replicas("heavy", s.Heavy)
-	c.must(len(s.Heavy) == 0 || !s.Beyond, "a scenario with beyond_f needs equal voting powers; remove heavy")
 	c.key = "joiners"
 	c.must(s.Joiners < s.Replicas, "joiners is %d, so none of the %d replicas is in the genesis; replicas includes the joiners", s.Joiners, s.Replicas)
 	for r := s.founders(); r < s.Replicas; r++ {
@@ -79,7 +78,6 @@ func (c *checks) changes(failed []int) {
 		c.key = fmt.Sprintf("changes[%d]", i)
 		all := slices.Concat(x.Voters, x.Observers)
 		c.must(s.hasLevels(), "members change only from feature level 1 on; set levels.period, and levels.first = 1")
-		c.must(!s.Beyond, "a scenario with beyond_f cannot change its members; remove one of the two")
 		c.must(!x.Forced && !x.Leaked || !x.Plain && s.newestLevel() >= message.PlanLevel, "only a step of a plan can be forced or leak; set levels.first = 2, and remove plain")
 		c.replicas("a change", all)
 		c.must(len(x.Voters) > 0 && len(set(slices.Clone(all))) == len(all), "a change needs at least one voter, and must name each replica once")
@@ -91,7 +89,7 @@ func (c *checks) changes(failed []int) {
 		for _, r := range epochs[i].Voters {
 			c.must(x.lists(r), "replica %d must become an observer in one change before the next removes it (spec G2)", r)
 		}
-		c.must(s.powers(x.Voters).tolerates(failed), "replicas %v are faulty or permanently unavailable, more than f of the voters %v; remove a fault", failed, x.Voters)
+		c.must(s.Beyond || s.powers(x.Voters).tolerates(failed), "replicas %v are faulty or permanently unavailable, more than f of the voters %v; remove a fault", failed, x.Voters)
 	}
 	for i, x := range s.Crashes {
 		c.key = fmt.Sprintf("crashes[%d]", i)

@@ -108,7 +108,6 @@ func TestInvalidChanges(t *testing.T) {
 		"more than f of the voters": func(s *sim.Scenario) { s.Lost = []int{3, 4} },
 		"there are only 3 changes":  func(s *sim.Scenario) { s.Crashes = []sim.Crash{{Epoch: 4, Effect: 1}} },
 		"also needs effect":         func(s *sim.Scenario) { s.Crashes = []sim.Crash{{Epoch: 1}} },
-		"cannot change its members": func(s *sim.Scenario) { s.Beyond = true },
 		"could forge unsigned":      func(s *sim.Scenario) { s.Unsigned, s.Byzantine = true, []sim.Liar{{Behaviour: "silent"}} },
 	} {
 		sc := replacement()

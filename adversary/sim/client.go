@@ -362,7 +362,7 @@ func (c *simClient) submitMore() {
 		}
 		return
 	}
-	for len(c.open) < c.w.sc.Ahead && c.needsMore() && c.w.failure == nil && c.w.broken == nil {
+	for len(c.open) < c.w.sc.Ahead && c.needsMore() && c.w.failure == nil && (c.w.broken == nil || c.w.forked) {
 		c.groups++
 		c.w.submitMemberRequests()
 		for _, data := range c.operations() {

@@ -233,6 +233,9 @@ func (h *host) handleOutput(o core.Output) {
 		h.onRemoved(&o)
 		return
 	}
+	if h.haltedAsForked(&o) {
+		return
+	}
 	if o.Fault != nil {
 		h.onFault(o.Fault)
 		return

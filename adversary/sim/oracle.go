@@ -7,6 +7,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
+	"github.com/twothirds-bft/twothirds/internal/store/forensics"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -14,23 +15,22 @@ import (
 // oracle checks the invariants that Oracles lists for the correct replicas of a run.
 type oracle struct {
 	w              *World
-	chain          map[message.Seq]message.Digest    // decided blocks
-	first          map[execution]*outcome            // outcome of the first execution of each block
-	parents        map[message.Digest]parent         // parents of all proposed blocks, by chain digest
-	learned        [64]learned                       // cache of the headers recently added to parents, by seq
-	links          map[message.Digest]message.Digest // header digests by chain digest; used only with more than f faulty replicas
-	signed         transcripts                       // used only with more than f faulty replicas
-	issued         map[message.Digest]bool           // requests that clients have signed
-	executedAt     map[message.Digest]message.Seq    // block in which a request was executed
-	orderedAt      map[requestKey]message.Seq        // first block that contains a request
-	logged         map[requestKey]bool               // requests in the log of a correct replica
-	numberAt       map[requestKey]message.Seq        // block in which a request number was executed
-	rejected       map[requestKey]bool               // requests that their clients have given up after a rejection
-	ownBusy        map[message.Digest]int            // operations that their own replica has rejected, and its process
-	levelLogged    bool                              // a correct replica has logged a block that begins a level
-	carried        map[message.Digest]carried        // by the requests of correct clients
-	operationsSeen message.Seq                       // last block whose operations were checked
-	acked          map[message.Digest]message.Seq    // acknowledged requests, and the block of each
+	chain          map[message.Seq]message.Digest // decided blocks
+	first          map[execution]*outcome         // outcome of the first execution of each block
+	parents        map[message.Digest]parent      // parents of all proposed blocks, by chain digest
+	learned        [64]learned                    // cache of the headers recently added to parents, by seq
+	signed         forensics.Records              // all votes and headers that were sent; used only with more than f faulty replicas
+	issued         map[message.Digest]bool        // requests that clients have signed
+	executedAt     map[message.Digest]message.Seq // block in which a request was executed
+	orderedAt      map[requestKey]message.Seq     // first block that contains a request
+	logged         map[requestKey]bool            // requests in the log of a correct replica
+	numberAt       map[requestKey]message.Seq     // block in which a request number was executed
+	rejected       map[requestKey]bool            // requests that their clients have given up after a rejection
+	ownBusy        map[message.Digest]int         // operations that their own replica has rejected, and its process
+	levelLogged    bool                           // a correct replica has logged a block that begins a level
+	carried        map[message.Digest]carried     // by the requests of correct clients
+	operationsSeen message.Seq                    // last block whose operations were checked
+	acked          map[message.Digest]message.Seq // acknowledged requests, and the block of each
 	epochs         []*epochModel
 	references     []*reference // by process, like the next field
 	received       []*received
@@ -61,9 +61,6 @@ func newOracle(w *World) *oracle {
 		numberAt: map[requestKey]message.Seq{}, rejected: map[requestKey]bool{}, ownBusy: map[message.Digest]int{}, carried: map[message.Digest]carried{},
 		acked: map[message.Digest]message.Seq{}, orderedAt: map[requestKey]message.Seq{}, logged: map[requestKey]bool{},
 		sessions: newSessionModel(&w.sc), versions: versionModel{offers: map[message.SessionID]uint64{}}, epochs: newEpochModels(w), snapshots: map[execution]*snapshot{}, vouched: map[message.Digest]bool{}, grace: w.sc.grace(), lostViews: newLostViews(&w.sc),
-	}
-	if w.sc.Beyond {
-		o.links, o.signed = map[message.Digest]message.Digest{}, transcripts{}
 	}
 	for range w.sc.Replicas + len(w.sc.Twins) {
 		o.references, o.received = append(o.references, newReference(w.root)), append(o.received, newReceived(o.epochs[0], w.sc.Replicas))
@@ -108,11 +105,10 @@ func (o *oracle) recordParent(below message.Digest, h *message.Header) {
 		return // each replica writes the same block to its log
 	}
 	*last = learned{below, *h}
-	link := h.Digest()
-	chain := below.Extend(link)
+	chain := below.Extend(h.Digest())
 	o.parents[chain] = parent{message.Point{Seq: h.Seq - 1, Chain: below}, h.View}
-	if o.links != nil {
-		o.links[chain] = link
+	if o.w.sc.Beyond {
+		o.signed = append(o.signed, core.Record{Parent: below, Block: &message.Block{Header: *h}})
 	}
 }
 
@@ -138,9 +134,7 @@ func (o *oracle) recordSent(m message.Message) {
 			below = below.Extend(h.Digest())
 		}
 	}
-	if o.signed != nil {
-		o.signed.add(m)
-	}
+	o.keepSigned(m)
 }
 
 // onChain reports whether the chain of p contains q.
@@ -302,9 +296,7 @@ func (o *oracle) onSent(h *host, out *core.Outgoing) {
 	if h.diverged && out.Msg.Kind() == message.KindCheckpoint {
 		return // its state is wrong, but the replica cannot know that
 	}
-	if o.signed != nil {
-		o.signed.add(out.Msg)
-	}
+	o.keepSigned(out.Msg)
 	switch m := out.Msg.(type) {
 	case *message.PrePrepare:
 		o.recordParent(m.Parent, &m.Header)

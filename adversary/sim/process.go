@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -35,12 +36,7 @@ func (h *host) boot(first bool) {
 	h.release = core.NewRelease(h.id, h.needsCertificate(), &r)
 	h.startEngine()
 	n, err := node.New(h.nodeConfig(), r)
-	if err != nil && h.faulty {
-		h.stop(faultyCannotRestart)
-		return
-	}
-	if err != nil {
-		h.w.fail("R1", fmt.Sprintf("replica %d cannot restart: %v", h.at, err))
+	if h.refusesToStart(&r, err) {
 		return
 	}
 	if shown := proven(&r); h.durable && !h.faulty && shown < h.highestStored && h.w.sc.Keep == 0 && !h.disk.hasLost() {
@@ -68,6 +64,21 @@ func (h *host) boot(first bool) {
 	h.app.Offered(h.versions.highest)
 	h.offerVersion()
 	h.turn()
+}
+
+// refusesToStart judges the outcome of creating a core from the disk, and reports whether there is none.
+func (h *host) refusesToStart(r *core.Restored, err error) bool {
+	switch {
+	case errors.As(err, new(*core.ForkedError)):
+		h.stop(forkRemembered)
+	case err != nil && h.faulty:
+		h.stop(faultyCannotRestart)
+	case err != nil:
+		h.w.fail("R1", fmt.Sprintf("replica %d cannot restart: %v", h.at, err))
+	case r.Forked != nil && r.Forked.Epoch == h.epoch():
+		h.w.setFailure("V4", fmt.Sprintf("replica %d starts again after it has halted at a fork", h.at))
+	}
+	return err != nil
 }
 
 // injectCrash crashes a process, or all processes at once.

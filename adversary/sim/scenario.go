@@ -59,8 +59,8 @@ type Scenario struct {
 	Proofs bool `toml:"proofs,omitempty,omitzero"` // clients have each result certified, and try to get false proofs
 	Pool   int  `toml:"pool,omitempty,omitzero"`   // capacity of each replica's request pool; 0 means the default
 
-	// Beyond allows more than f faulty replicas. Agreement may then be violated, and the run checks that the signed
-	// messages convict the replicas responsible (I17).
+	// Beyond allows more than f faulty replicas. Agreement may then be violated. The run continues, and checks that the
+	// correct replicas' logs convict the replicas responsible (I17).
 	Beyond    bool   `toml:"beyond_f,omitempty,omitzero"`
 	Byzantine []Liar `toml:"byzantine,omitempty,omitzero"`
 	// Twins lists replicas that run as two processes with the same key and separate disks. The second processes are

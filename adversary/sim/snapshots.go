@@ -28,6 +28,7 @@ type states struct {
 	unsupported bool              // the application has no snapshots
 	slow        clock.Duration    // maximum time that the disk takes to write a snapshot
 	leastBlocks uint64            // minimum number of blocks between two snapshots
+	trusted     message.Digest    // see transfer.Config.Trust
 	rate        uint64            // upload limit for state transfer, in bytes per second
 }
 
@@ -42,12 +43,13 @@ type stateFiles struct {
 type stateFile struct {
 	*form.Manifest
 
-	stream   []byte
-	cert     *message.SnapshotCert // nil if it is not certified yet
-	mistake  int                   // see executor.mistake
-	damaged  bool                  // it cannot be read
-	aside    bool                  // the recovery plan has set it aside until a newer one is certified
-	restored bool                  // the running process has started from it
+	stream     []byte
+	cert       *message.SnapshotCert   // nil if it is not certified yet
+	checkpoint *message.CheckpointCert // that came with its download, or nil
+	mistake    int                     // see executor.mistake
+	damaged    bool                    // it cannot be read
+	aside      bool                    // the recovery plan has set it aside until a newer one is certified
+	restored   bool                    // the running process has started from it
 }
 
 // writeFactors lists the factors by which writing a snapshot may take longer than a sync.

@@ -18,7 +18,7 @@ func TestStatesMove(t *testing.T) {
 	if testing.Short() {
 		c.To = 60
 	}
-	c.To = longtest.Pick(6, c.To)
+	c.To = longtest.Pick(12, c.To)
 	tally := c.Run()
 
 	require.Empty(t, tally.Failures)

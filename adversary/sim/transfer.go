@@ -23,7 +23,7 @@ func (h *host) startTransfer(low message.Point) {
 			Members: h.validator.Members(), Root: h.validator.Epochs().Root().Seq, Self: h.id, Interval: message.Seq(w.sc.Interval),
 			KeepBytes: uint64(w.sc.Keep) * w.sc.blockBytes(), Least: s.leastBlocks * w.sc.blockBytes(),
 		},
-		Rate: s.rate, Again: h.fix.again,
+		Rate: s.rate, Again: h.fix.again, Confirm: true, Trust: s.trusted,
 	}
 	cfg.Oldest, cfg.Newest = h.app.Program().Oldest, h.app.Program().Newest
 	var here []transfer.Own
@@ -134,7 +134,10 @@ func (h *host) runTransfer() {
 		if !h.carryOutKeeper(&out.KeeperOutput) || !h.cutLog() || !h.sendAll(out.Send) || !h.carryOutFetcher(&out.FetcherOutput) || !h.sendPart(out.Answer) {
 			return
 		}
-		if len(out.Sign) == 0 && out.Open == nil && out.Answer == nil {
+		if h.askOperator() {
+			return
+		}
+		if len(out.Sign)+len(out.Confirm) == 0 && out.Open == nil && out.Answer == nil {
 			h.states.alarm.Set(out.Next, h.atDeadline, func() { h.wake(0) })
 			return
 		}
@@ -153,6 +156,9 @@ func (h *host) carryOutKeeper(o *transfer.KeeperOutput) bool {
 		if !h.faulty {
 			h.w.oracle.onVouched(h, &o.Sign[i])
 		}
+	}
+	for _, seq := range o.Confirm {
+		h.confirmSnapshot(seq)
 	}
 	for _, c := range o.Store {
 		if k := s.find(c.Seq); k != nil && k.Root() == c.Root {
@@ -244,7 +250,8 @@ func (h *host) carryOutFetcher(o *transfer.FetcherOutput) bool {
 // install restarts a replica from a snapshot that it has finished downloading.
 func (h *host) install(s *transfer.State) {
 	h.w.oracle.checkDownloaded(h, &s.Cert)
-	k := &stateFile{Manifest: s.Manifest, cert: &s.Cert}
+	h.checkConfirmed(s)
+	k := &stateFile{Manifest: s.Manifest, cert: &s.Cert, checkpoint: s.Checkpoint}
 	for _, d := range s.Manifest.Chunks {
 		k.stream = append(k.stream, h.states.chunks[d]...)
 	}

@@ -3,7 +3,6 @@ package sim
 import (
 	"cmp"
 	"fmt"
-	"runtime/debug"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/adversary/liar"
@@ -69,6 +68,7 @@ type World struct {
 	workload       func(src Source) []byte // nil for the default one
 	members        memberLoad
 
+	forked         bool // the run continues after agreement was violated
 	faultyTerms    faultyTerms
 	memberRequests []message.Request // requests that members have signed; recorded only if there are floods
 }
@@ -133,12 +133,6 @@ func WithWorkload(f func(Source) []byte) Option { return func(w *World) { w.work
 // WithOpBytes sets the size of the largest operation, in place of Scenario.OpBytes.
 func WithOpBytes(n int) Option { return func(w *World) { w.opBytes = n } }
 
-// Limits that end a run that makes no progress.
-const (
-	eventsMax  = 5_000_000
-	instantMax = 100_000 // far more events at one instant than a message flood causes, so a replica must be looping
-)
-
 // Run runs a scenario to its end or to the first violation. src makes the random choices that the scenario leaves open.
 func Run(src Source, sc Scenario, opts ...Option) *Result {
 	w := &World{sc: sc.withDefaults(), now: clock.At(1), hash: 14695981039346656037, marks: map[string]uint64{}}
@@ -160,9 +154,12 @@ func Run(src Source, sc Scenario, opts ...Option) *Result {
 	defer w.closeApps() // in case an invariant panics
 	w.build(src)
 	isolated(w.loop)
+	if w.broken != nil && w.broken.Oracle == "I1" {
+		isolated(w.continuePastFork)
+	}
 	switch {
 	case w.broken != nil && w.failure == nil:
-		w.oracle.checkConvictions()
+		w.checkConvictions()
 	case w.failure == nil:
 		w.atEnd()
 	}
@@ -172,61 +169,6 @@ func Run(src Source, sc Scenario, opts ...Option) *Result {
 
 // Play runs a scenario with its own seed.
 func Play(sc Scenario, opts ...Option) *Result { return Run(Seed(sc.Seed), sc, opts...) }
-
-func (w *World) loop() {
-	deadline := w.sc.deadline()
-	for w.failure == nil && w.broken == nil {
-		at, ok := w.events.Next()
-		if !ok || w.finished() {
-			return
-		}
-		e := w.events.Pop()
-		w.eventsNow++
-		if at.After(w.now) {
-			w.now, w.eventsNow = at, 0
-		}
-		w.steps++
-		if w.elapsed() > deadline+w.overtime+w.faultyTerms.allowed && !w.mayShrink() || w.steps > eventsMax || w.eventsNow > instantMax {
-			w.blameSnapshots()
-			for _, c := range w.clients {
-				c.blameRejections(rejectedSome)
-			}
-			w.fail("I13", "the cluster did not decide all requests within the time limit: "+w.describeProgress())
-			return
-		}
-		switch h := e.host; {
-		case h == nil:
-			w.run(&e)
-		case h.life != e.life || h.core == nil:
-		case w.now.Before(h.pausedTo):
-			w.events.Push(h.pausedTo, e)
-		default:
-			w.run(&e)
-		}
-	}
-}
-
-// run runs one event. A panic violates invariant I18.
-func (w *World) run(e *event) {
-	returned := false
-	defer func() {
-		if returned {
-			return
-		}
-		switch p := recover().(type) {
-		case nil:
-			w.fail("app", "the application called runtime.Goexit, for example through a failed test assertion")
-		case misuse:
-			w.fail("app", string(p))
-		case wrongProgram:
-			e.host.startProgramFor(p)
-		default:
-			w.fail("I18", fmt.Sprintf("panic: %v\n%s", p, debug.Stack()))
-		}
-	}()
-	e.do()
-	returned = true
-}
 
 func (w *World) atEnd() {
 	w.oracle.atEnd()
@@ -328,6 +270,9 @@ func (w *World) scheduleFaults() {
 	if w.sc.Keep > 0 || len(w.sc.Changes) > 0 {
 		w.after(w.sc.Heal, w.reconnect)
 	}
+	if w.sc.Beyond {
+		w.reconnectAfterRules()
+	}
 	for _, c := range w.sc.Crashes {
 		h := w.hosts[c.Replica]
 		if c.Epoch > 0 {
@@ -412,10 +357,10 @@ func (w *World) hashEvent(vals ...uint64) {
 }
 
 // fail ends the run at its first violation. With more than f faulty replicas some violations are expected: a fork or a
-// stall ends the run without counting as a failure, and the consequences of a fork are ignored.
+// stall does not count as a failure, and after a fork only a panic does.
 func (w *World) fail(oracle, what string) {
 	switch {
-	case w.failure != nil || w.broken != nil:
+	case w.failure != nil || w.broken != nil && oracle != "I18":
 	case w.sc.Beyond && expectedBeyondF(oracle):
 		if oracle != "I1" && oracle != "I13" {
 			return

@@ -67,9 +67,11 @@ compare the checksum with the one that 'backup save' printed.`,
 				return err
 			}
 			name := pathName(args[0], cli.StandardInput)
-			if err := known.judge(&s, newStatusLine(cmd.ErrOrStderr())); err != nil {
+			status := newStatusLine(cmd.ErrOrStderr())
+			if err := known.judge(&s, status); err != nil {
 				return backupFailure(fmt.Errorf("%s: %w", name, err))
 			}
+			warnIfUnconfirmed(&s, status)
 			return printBackup(cmd.OutOrStdout(), name+" is intact.", &s)
 		},
 	}
@@ -108,6 +110,14 @@ func verifyBackup(cmd *cobra.Command, path string, cluster message.Digest) (back
 	return s, nil
 }
 
+// warnIfUnconfirmed says if f+1 members could have invented the state in a backup (spec K1).
+func warnIfUnconfirmed(s *backup.Summary, status *statusLine) {
+	if s.Unconfirmed() {
+		status.warn("no checkpoint certificate follows the snapshot of block %d, so the file proves only that f+1 members vouch for its state; "+
+			"'backup save' checks its digests from release 0.6 on, so compare the checksum with the one that it printed", s.Snapshot.Point.Seq)
+	}
+}
+
 type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
@@ -129,7 +139,7 @@ func printBackup(w io.Writer, verdict string, s *backup.Summary) error {
 	if s.Inherited {
 		fmt.Fprintf(table, "origin\tthe backup up to block %d on which the cluster was founded, %s\n", m.Point.Seq, cli.BytesOf(int64(m.Size)))
 	} else if m != nil {
-		fmt.Fprintf(table, "snapshot\tof block %d, %s\n", m.Point.Seq, cli.BytesOf(int64(m.Size)))
+		fmt.Fprintf(table, "snapshot\tof block %d, %s, signed by the members %v\n", m.Point.Seq, cli.BytesOf(int64(m.Size)), s.Signers)
 	} else {
 		fmt.Fprintf(table, "snapshot\tnone\n")
 	}

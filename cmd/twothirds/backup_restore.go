@@ -99,6 +99,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, path string) error {
 	r := &setup.Restore{Open: func(dir string) io.Reader { return read("writing " + dir) }}
 	r.Founding, err = backup.Found(read("verifying"), cluster)
 	if err == nil {
+		warnIfUnconfirmed(&r.Summary, status)
 		err = f.known.judge(&r.Summary, status)
 	}
 	status.Clear()

@@ -17,16 +17,19 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup/offline"
 	"github.com/twothirds-bft/twothirds/internal/store/backup/online"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
 // saveFlags are the flags of 'backup save'.
 type saveFlags struct {
 	genesis, key, via string
-	tempDir           string
+	tempDir, trust    string
 	timeout           time.Duration
 	force, partial    bool
 	known             knownEpochs
+
+	trusted message.Digest // the value of trust
 }
 
 // backupSource fills a file with a backup.
@@ -45,6 +48,7 @@ backup_keys in the replicas' node.toml. The backup has every operation that was 
 Each DIR is a replica's directory, its node.toml or its log directory. The command only reads them. They may be
 damaged or copied at different moments: the backup has the newest state that they prove together. With the
 directories of a quorum, it has every operation that was acknowledged before the first of them was copied.
+Directories that have decided different blocks are refused; see docs/forks.md.
 
 Keep the epochs.toml beside the genesis current, because it says whose keys are trusted.
 
@@ -86,6 +90,7 @@ verifies the whole backup in --temp-dir before it writes the first byte.`,
 	cmd.Flags().BoolVar(&f.force, "force", false, "replace FILE if it exists")
 	cmd.Flags().BoolVar(&f.partial, "partial", false, "if the directories lack decided blocks, save what precedes them instead of failing")
 	cmd.Flags().StringVar(&f.tempDir, "temp-dir", "", "if FILE is -, a `directory` with space for the backup (default: the temporary directory)")
+	cmd.Flags().StringVar(&f.trust, "trust-snapshot", "", "`root` of a snapshot to use although no quorum confirms its state; pass it only when an error says so")
 	f.known.declare(cmd)
 	return cmd
 }
@@ -118,8 +123,11 @@ func (f *saveFlags) create(path string) (*backup.File, error) {
 	return file, nil
 }
 
-func (f *saveFlags) source(cmd *cobra.Command, dirs []string, status *statusLine) (backupSource, error) {
+func (f *saveFlags) source(cmd *cobra.Command, dirs []string, status *statusLine) (_ backupSource, err error) {
+	f.trusted, err = setup.ParseRoot(f.trust)
 	switch {
+	case err != nil:
+		return nil, fmt.Errorf("--trust-snapshot %q: %w", f.trust, err)
 	case len(dirs) > 0 && (f.key != "" || f.via != "" || cmd.Flags().Changed("timeout")):
 		return nil, errors.New("--key, --via and --timeout are for a running cluster; leave out either them or the directories")
 	case len(dirs) > 0:
@@ -168,14 +176,14 @@ func (f *saveFlags) fromCluster(status *statusLine) (backupSource, error) {
 			}
 		}
 		return online.Save(ctx, file, online.Config{
-			Genesis: &cluster.Genesis, Epochs: cluster.Epochs, Connect: connect, Strict: f.known.required,
+			Genesis: &cluster.Genesis, Epochs: cluster.Epochs, Connect: connect, Strict: f.known.required, Trust: f.trusted,
 			Timeout: f.timeout, After: time.After, Progress: status.show,
 		})
 	}, nil
 }
 
 func (f *saveFlags) fromDirectories(paths []string, status *statusLine) (backupSource, error) {
-	cfg := offline.Config{Partial: f.partial, Progress: status.show, Warn: status.warn}
+	cfg := offline.Config{Partial: f.partial, Trust: f.trusted, Progress: status.show, Warn: status.warn}
 	if f.genesis != "" {
 		g, _, err := setup.ReadGenesis(f.genesis)
 		if err != nil {

@@ -45,6 +45,23 @@ type testCluster struct {
 
 // start writes the configurations and starts all processes. It returns once the gateway answers.
 func (c *testCluster) start(ctx context.Context) error {
+	err := c.configure()
+	for i := 0; err == nil && i < c.replicas; i++ {
+		c.procs[i], err = c.node(i)
+	}
+	if err != nil {
+		return err
+	}
+	// The gateway starts after all replicas are connected. An earlier request could time out and cause a view change
+	// before replica 0 has had a chance to misbehave as the primary.
+	if err := c.linked(ctx); err != nil {
+		return err
+	}
+	return c.startGateway(ctx)
+}
+
+// configure writes the configurations.
+func (c *testCluster) configure() error {
 	var err error
 	if c.exe, err = os.Executable(); err != nil {
 		return err
@@ -73,16 +90,11 @@ func (c *testCluster) start(ctx context.Context) error {
 	}
 	c.door = message.NewDoor(cluster, members, crypto.Ed25519{}, !genesis.Unsigned, genesis.Limits())
 	c.procs = make([]*harness.Process, c.replicas)
-	for i := range c.replicas {
-		if c.procs[i], err = c.node(i); err != nil {
-			return err
-		}
-	}
-	// The gateway starts after all replicas are connected. An earlier request could time out and cause a view change
-	// before replica 0 has had a chance to misbehave as the primary.
-	if err := c.linked(ctx); err != nil {
-		return err
-	}
+	return nil
+}
+
+// startGateway returns once the gateway answers.
+func (c *testCluster) startGateway(ctx context.Context) (err error) {
 	c.gateway, err = c.spawn("gateway", "gateway", "--config", filepath.Join(c.conf.out, "gateway", "gateway.toml"))
 	if err != nil {
 		return err

@@ -85,6 +85,7 @@ The exit status is 0 only if all of these checks pass:
 	f.BoolVar(&d.replace, "replace", false, "replace replica 0 by a new member after a third of the run")
 	f.BoolVar(&d.asJSON, "json", false, "print the summary as JSON")
 	f.BoolVar(&d.keep, "keep", false, "keep the temporary directory with the keys, logs and process output")
+	cmd.AddCommand(forkDemoCommand())
 	return cmd
 }
 

@@ -5,14 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/base/durable"
-	"github.com/twothirds-bft/twothirds/internal/server/audit"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -50,12 +47,16 @@ If FILE is -, the command reads standard input.
 A valid proof shows that the culprit's key has signed the messages. The replica may be malicious, its key may
 be stolen, or it may have run twice or on an old copy of its log. In each case, replace that member.
 
+Most proofs hold however many members are faulty. The command marks the others, which assume that at most f are.
+A faulty quorum can also forge changes of members, so keep epochs.toml beside the genesis. A file that
+contradicts it is refused.
+
 Exit status: 0 if all proofs are valid, 1 if the file is damaged or forged, 2 for a usage error.`,
 		Example:     "  twothirds evidence export net/replica1 --out proofs.json\n  twothirds evidence proofs.json --genesis net/genesis.toml",
 		Args:        cobra.ExactArgs(1),
 		Annotations: map[string]string{cli.FirstArg: cli.StandardInput},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			g, _, err := setup.ReadGenesis(genesis)
+			cluster, err := setup.ReadCluster(genesis)
 			if err != nil {
 				return cli.Usage(err)
 			}
@@ -66,7 +67,7 @@ Exit status: 0 if all proofs are valid, 1 if the file is damaged or forged, 2 fo
 			defer in.Close()
 			f, err := readEvidence(in)
 			if err == nil {
-				err = f.check(cmd.OutOrStdout(), &g)
+				err = f.check(cmd.OutOrStdout(), cluster)
 			}
 			if err != nil {
 				return &cli.ExitError{Code: cli.ExitFailed, Text: fmt.Sprintf("%s is refused: %v", pathName(args[0], cli.StandardInput), err)}
@@ -78,62 +79,6 @@ Exit status: 0 if all proofs are valid, 1 if the file is damaged or forged, 2 fo
 	_ = cmd.MarkFlagRequired("genesis")
 	cmd.AddCommand(evidenceExportCommand())
 	return cmd
-}
-
-func evidenceExportCommand() *cobra.Command {
-	var out string
-	cmd := &cobra.Command{
-		Use:   "export DIR|node.toml",
-		Short: "Write the proofs in a replica's log to a file",
-		Long: `Write the proofs in a replica's log to a file. The command only reads the log, so the replica may be running.
-If the log holds no proof, it writes no file and exits with status 1. Another replica may still hold one.
-
-The file contains no private key. A proof of an invalid block contains that block, with the clients' operations.`,
-		Args:        cobra.ExactArgs(1),
-		Annotations: map[string]string{"out": cli.StandardOutput},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			l, r, err := cli.RunAudit(cmd, args[0], "", (*audit.Auditor).Read)
-			if err != nil {
-				return err
-			}
-			if r.Faults > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "The log is damaged, so proofs may be missing; run 'twothirds log verify %s'.\n", args[0])
-			}
-			if r.Owner == nil || len(r.Evidence) == 0 {
-				return &cli.ExitError{Code: cli.ExitFailed, Text: l.Dir + " holds no proof of misbehaviour; another replica's log may hold one"}
-			}
-			if err := writeEvidence(out, &r); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "wrote %s to %s; check it with 'twothirds evidence %s --genesis FILE'\n",
-				cli.Count(len(r.Evidence), "proof"), pathName(out, cli.StandardOutput), out)
-			return nil
-		},
-	}
-	cmd.Flags().StringVar(&out, "out", "", "file to create, which must not exist, or - for standard output (required)")
-	_ = cmd.MarkFlagRequired("out")
-	return cmd
-}
-
-// writeEvidence writes the proofs of a log to a new file or to standard output.
-func writeEvidence(path string, r *audit.Report) error {
-	f, latest := evidenceFile{Format: evidenceFormat, Cluster: r.Owner.Cluster.Hex()}, message.Epoch(0)
-	for _, e := range r.Evidence {
-		b, err := wire.AppendEvidence(nil, e)
-		if err != nil {
-			return err
-		}
-		f.Proofs, latest = append(f.Proofs, b), max(latest, e.Epoch())
-	}
-	f.Epochs = message.AppendEpochCerts(nil, r.Epochs[:min(latest, r.Epoch())]...)
-	if cli.NamesOutput(path) {
-		return json.NewEncoder(os.Stdout).Encode(&f)
-	}
-	text, err := json.Marshal(&f)
-	if err != nil {
-		return err
-	}
-	return durable.Create(path, append(text, '\n'), 0o600) // an earlier export may be the only copy of a proof
 }
 
 func readEvidence(r io.Reader) (*evidenceFile, error) {
@@ -166,12 +111,13 @@ func readEvidence(r io.Reader) (*evidenceFile, error) {
 
 // check prints the culprits if all proofs are valid. Otherwise it prints nothing, so that no accusation of a forged
 // file is ever shown.
-func (f *evidenceFile) check(w io.Writer, g *message.Genesis) error {
-	door, err := f.validator(g)
+func (f *evidenceFile) check(w io.Writer, cluster *setup.Cluster) error {
+	door, err := f.validator(cluster)
 	if err != nil {
 		return err
 	}
 	var text []byte
+	conditional := 0
 	for i, b := range f.Proofs {
 		e, err := wire.DecodeEvidence(b)
 		if err != nil {
@@ -188,14 +134,25 @@ func (f *evidenceFile) check(w io.Writer, g *message.Genesis) error {
 		members := then.Members()
 		text = fmt.Appendf(text, "replica %d signed %s, in view %d of epoch %d, with key %s\n",
 			id, e.Kind.Proves(), e.View(), e.Epoch(), crypto.FormatPublic(members.At(members.Index(id)).Key))
+		if !e.Unconditional() {
+			conditional++
+			text = append(text, "  This assumes that at most f members are faulty. More than f can make a correct member sign it.\n"...)
+		}
+		if e.Epoch() > cluster.Epochs.Epoch() {
+			text = append(text, "  Only the key is certain. The id rests on changes of members that no epochs.toml confirms.\n"...)
+		}
 	}
-	_, err = fmt.Fprintf(w, "%sVerified %s for cluster %s, id %s.\nIf a culprit is still a member, replace it: see 'twothirds member replace --help'.\n",
-		text, cli.Count(len(f.Proofs), "proof"), g.Name, door.Cluster().Hex())
+	text = fmt.Appendf(text, "Verified %s for cluster %s, id %s.\n", cli.Count(len(f.Proofs), "proof"), cluster.Genesis.Name, door.Cluster().Hex())
+	if conditional == len(f.Proofs) {
+		text = append(text, "No proof convicts unconditionally. Rule out a fork or forged changes of members before you blame anybody.\n"...)
+	}
+	_, err = fmt.Fprintf(w, "%sIf a culprit is still a member, replace it: see 'twothirds member replace --help', or docs/forks.md after a fork.\n", text)
 	return err
 }
 
 // validator returns the validator for the epochs that the file proves.
-func (f *evidenceFile) validator(g *message.Genesis) (*message.Door, error) {
+func (f *evidenceFile) validator(known *setup.Cluster) (*message.Door, error) {
+	g := &known.Genesis
 	cluster, founders, err := g.Cluster()
 	if err != nil {
 		return nil, err
@@ -210,6 +167,9 @@ func (f *evidenceFile) validator(g *message.Genesis) (*message.Door, error) {
 	history, err := g.Epochs(crypto.Ed25519{}, certs)
 	if err != nil {
 		return nil, fmt.Errorf("its epoch certificates are forged or damaged (%w)", err)
+	}
+	if _, err := known.Epochs.Extend(crypto.Ed25519{}, certs...); err != nil {
+		return nil, fmt.Errorf("its changes of members contradict epochs.toml, so a faulty quorum has signed one of the two (%w)", err)
 	}
 	return message.NewDoor(cluster, founders, crypto.Ed25519{}, !g.Unsigned, g.Limits()).For(history), nil
 }

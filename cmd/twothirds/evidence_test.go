@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -158,6 +159,44 @@ func TestEvidenceAcrossEpochs(t *testing.T) {
 		require.ErrorContains(t, err, want)
 		require.Empty(t, out, want)
 	}
+}
+
+// A faulty quorum can forge changes of members, and make a correct member send COMMITs on two chains. The command refuses
+// the first, and marks the second (spec E1).
+func TestEvidenceBeyondF(t *testing.T) {
+	p := newPastMembers(t)
+	verify := func(epochs, proof []byte) (string, error) {
+		b, err := json.Marshal(evidenceFile{Format: evidenceFormat, Cluster: p.door.Cluster().Hex(), Epochs: epochs, Proofs: [][]byte{proof}})
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile("proofs.json", b, 0o600))
+		return runEvidence(t, "proofs.json", "--genesis", "net/genesis.toml")
+	}
+	fork, link := message.Digest{2}, message.Digest{3}
+	apart, err := wire.AppendEvidence(nil, &message.Evidence{
+		Kind: message.EvidenceCommitFork, Culprit: 3, Fork: fork, Links: []message.Digest{link},
+		First:  p.signed(3, &message.Commit{Seq: 4, Chain: message.Digest{1}}),
+		Second: p.signed(3, &message.Commit{Seq: 5, Chain: fork.Extend(link)}),
+	})
+	require.NoError(t, err)
+	out, err := verify(nil, apart)
+	require.NoError(t, err)
+	require.Contains(t, out, "No proof convicts unconditionally")
+
+	out, err = verify(p.certs(1), p.fork(2, 1, 1, 2))
+	require.NoError(t, err)
+	require.Contains(t, out, "Only the key is certain")
+	require.NotContains(t, out, "assumes that at most f")
+
+	end := *p.door.Epochs().Cert(0)
+	end.Stable.Seq, end.Stable.Votes = end.Stable.Seq+8, nil
+	for id := range message.ReplicaID(3) {
+		_, sig := p.signed(id, &message.Checkpoint{CheckpointBody: end.Stable.CheckpointBody}).Author()
+		end.Stable.Votes = append(end.Stable.Votes, message.CertVote{Signer: id, Seq: end.Stable.Seq, Sig: sig})
+	}
+	known := fmt.Sprintf("certificates = [%q]", base64.StdEncoding.EncodeToString(message.AppendEpochCerts(nil, end)))
+	require.NoError(t, os.WriteFile("net/epochs.toml", []byte(known), 0o600))
+	_, err = verify(p.certs(1), p.fork(2, 1, 1, 2))
+	require.ErrorContains(t, err, "contradict epochs.toml")
 }
 
 // The commands for logs check each slot in its own epoch, and know observers and removed members (spec G6 to G8).

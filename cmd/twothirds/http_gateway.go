@@ -45,7 +45,7 @@ type httpGatewayFlags struct {
 	genesis, key, listen, home      string
 	tlsCert, tlsKey, tokens, static string
 	storeMiB                        uint32
-	bundle                          bool
+	bundle, quorumProofs            bool
 	logging                         cli.LogFlags
 }
 
@@ -78,6 +78,7 @@ func (f *httpGatewayFlags) command() *cobra.Command {
 	flags.IntVar(&f.cfg.StreamsMax, "max-streams", 256, "open streams of events; further ones are refused")
 	flags.IntVar(&f.cfg.CallerPercent, "token-share", 100, "percentage of --max-calls, --max-streams and --idempotency-mib that one token may use")
 	flags.BoolVar(&f.bundle, "bundle", false, "let concurrent calls share a request and its signature; not for applications with an admission hook")
+	flags.BoolVar(&f.quorumProofs, "quorum-proofs", false, "have a quorum sign each proof instead of f+1 members")
 	f.logging.Add(cmd)
 	for _, name := range []string{"genesis", "key", "dir"} {
 		_ = cmd.MarkFlagRequired(name)
@@ -129,7 +130,7 @@ func (f *httpGatewayFlags) run(ctx context.Context) error {
 }
 
 func (f *httpGatewayFlags) clientConfig(key *crypto.PrivateKey, home crypto.PublicKey, log *slog.Logger) client.Config {
-	return client.Config{Key: key, Home: home, Logger: log, Unbundled: !f.bundle}
+	return client.Config{Key: key, Home: home, Logger: log, Unbundled: !f.bundle, QuorumProofs: f.quorumProofs}
 }
 
 // prepare checks the flags, and reads the files that concern callers.

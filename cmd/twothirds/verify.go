@@ -22,7 +22,7 @@ const proofBytesMax = 64 << 20
 
 type verifyConfig struct {
 	genesis, operation, operationFile string
-	json                              bool
+	json, quorum                      bool
 }
 
 func verifyCommand() *cobra.Command {
@@ -41,6 +41,9 @@ refused too.
 
 A valid proof may be about anyone's operation. Pass the one that you expect, or read the one that is printed.
 
+A proof is true unless all of its signers are faulty, and the command prints their voting power. With --quorum,
+it refuses a proof that only f+1 members have signed.
+
 Exit status: 0 if the proof is valid, 1 if it is invalid or about another operation, 2 for a usage error.`,
 		Example:     `  twothirds verify receipt.proof --genesis net/genesis.toml --operation "add one"`,
 		Args:        cobra.ExactArgs(1),
@@ -51,6 +54,7 @@ Exit status: 0 if the proof is valid, 1 if it is invalid or about another operat
 	f.StringVar(&c.genesis, "genesis", "", "path of the cluster's genesis.toml (required)")
 	f.StringVar(&c.operation, "operation", "", "refuse the proof unless its operation is this text")
 	f.StringVar(&c.operationFile, "operation-file", "", "refuse the proof unless its operation is the exact content of this file")
+	f.BoolVar(&c.quorum, "quorum", false, "refuse the proof unless a quorum has signed it")
 	f.BoolVar(&c.json, "json", false, "print JSON, with the operation and the result in base64")
 	_ = cmd.MarkFlagRequired("genesis")
 	cmd.MarkFlagsMutuallyExclusive("operation", "operation-file")
@@ -61,6 +65,9 @@ func (c *verifyConfig) run(cmd *cobra.Command, path string) error {
 	members, err := cert.ReadMembers(c.genesis)
 	if err != nil {
 		return cli.Usage(err)
+	}
+	if c.quorum {
+		members = members.RequireQuorum()
 	}
 	// An empty flag, as from an unset variable, must not turn the comparison off.
 	expected, compare := []byte(c.operation), cmd.Flags().Changed("operation")
@@ -135,8 +142,14 @@ func verifyResponse(members *cert.Members, text string) (*cert.Proof, error) {
 
 func (c *verifyConfig) print(w io.Writer, members *cert.Members, p *cert.Proof) error {
 	cluster, request, client := members.Cluster().Hex(), p.RequestDigest().Hex(), "unknown, because this cluster's clients do not sign"
+	power, total := p.Power()
 	fields := map[string]any{
 		"cluster": cluster, "epoch": p.Epoch(), "block": p.Block(), "request_digest": request, "operation": p.Operation(), "result": p.Result(),
+		"power": power, "total_power": total, "quorum": p.HasQuorum(),
+	}
+	strength := "more than f, but no quorum"
+	if p.HasQuorum() {
+		strength = "a quorum"
 	}
 	if p.Client() != (crypto.PublicKey{}) {
 		client = crypto.FormatPublic(p.Client())
@@ -152,6 +165,7 @@ client     %s
 request    %s
 operation  %q
 result     %q
-`, cluster, p.Block(), p.Epoch(), client, request, p.Operation(), p.Result())
+signed by  voting power %d of %d, which is %s
+`, cluster, p.Block(), p.Epoch(), client, request, p.Operation(), p.Result(), power, total, strength)
 	return err
 }

@@ -69,7 +69,8 @@ func verifyReceipt(t *testing.T, status int, flags ...string) string {
 func TestVerifyPrintsWhatIsProven(t *testing.T) {
 	vectors := readProofVectors(t)
 	proof, v := vectors.write(t, "epoch 3"), vectors["epoch 3"]
-	want := fmt.Sprintf(`{"cluster": %q, "epoch": 3, "block": 968, "client": %q, "request_digest": %q, "operation": "bG9jayBkYg==", "result": "MzM="}`,
+	want := fmt.Sprintf(`{"cluster": %q, "epoch": 3, "block": 968, "client": %q, "request_digest": %q, "operation": "bG9jayBkYg==", "result": "MzM=",
+		"power": 2, "total_power": 4, "quorum": false}`,
 		vectors["plain"]["id"], v["client"], v["request_digest"])
 	require.JSONEq(t, want, verifyReceipt(t, 0, "--json"))
 	out, _ := piped(t, 0, base64.StdEncoding.EncodeToString(proof)+" \r\n", "verify - --genesis genesis.toml --json")
@@ -91,6 +92,15 @@ func TestVerifyComparesTheOperation(t *testing.T) {
 		require.Contains(t, verifyReceipt(t, status, "--operation-file", "op"), `"lock db"`)
 	}
 	require.Contains(t, verifyReceipt(t, 2, "--operation-file", ""), "--operation-file")
+}
+
+func TestVerifyRequiresAQuorum(t *testing.T) {
+	vectors := readProofVectors(t)
+	vectors.write(t, "epoch 0")
+	require.Contains(t, verifyReceipt(t, 0), "voting power 2 of 4, which is more than f, but no quorum")
+	require.Contains(t, verifyReceipt(t, 1, "--quorum"), "voting power 2, but 3 is needed")
+	vectors.write(t, "more votes than needed")
+	require.Contains(t, verifyReceipt(t, 0, "--quorum"), "which is a quorum")
 }
 
 func TestVerifyEscapesUnknownKeys(t *testing.T) {

@@ -72,6 +72,8 @@ func (r *Restored) take(rec *Record) {
 		r.NewView = rec.Message.(*message.NewView)
 	case RecordStable:
 		r.Stable = rec.Message.(*message.CheckpointCert)
+	case RecordForked:
+		r.Forked = rec.Forked
 	case RecordForgotten:
 		r.Forgotten = rec.Forgotten
 	case RecordEpochs:

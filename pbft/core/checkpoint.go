@@ -145,11 +145,11 @@ func (c *Core) onStable(m *message.CheckpointCert) {
 	if m.Seq <= c.low.Seq {
 		return
 	}
-	if m.Seq > c.decided.Seq && c.extendTo(m.Point(), nil) {
+	if m.Seq > c.decided.Seq && c.extendTo(m.Point(), m) {
 		c.decide(m.Point(), 0)
 	}
 	if m.Seq <= c.decided.Seq && c.own[m.Seq] != m.Chain {
-		c.halt(&ForkedError{Decided: c.ownPoint(m.Seq), Other: m.Point(), Commit: c.cc})
+		c.haltAsForked(forkAt(c.ownPoint(m.Seq), m.Point(), m))
 		return
 	}
 	if m.Seq > c.applied {

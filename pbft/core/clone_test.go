@@ -44,6 +44,7 @@ func TestCloneIsDeep(t *testing.T) {
 			lengthen(reflect.ValueOf(full).Elem().FieldByName("out"))
 			record := reach(reflect.ValueOf(full).Elem().FieldByName("out").FieldByName("Persist"))
 			record.Index(record.Len() - 1).FieldByName("Forgotten").Set(reflect.ValueOf(&core.ForgottenError{}))
+			record.Index(record.Len() - 1).FieldByName("Forked").Set(reflect.ValueOf(&core.ForkedError{}))
 			lengthen(reflect.ValueOf(full).Elem().FieldByName("pool"))
 			for _, name := range []string{"checkpoints", "computed"} {
 				extend(reflect.ValueOf(full).Elem().FieldByName("outbox").FieldByName(name))
@@ -135,7 +136,8 @@ func (w *walker) note(path string, filled bool) {
 // frozen reports whether values of a type are immutable, and so may be shared.
 func frozen(t reflect.Type) bool {
 	return t.PkgPath() == reflect.TypeFor[message.Prepare]().PkgPath() || t == reflect.TypeFor[quorum.System]() || t == reflect.TypeFor[core.HardState]() ||
-		t == reflect.TypeFor[core.ForgottenError]() || t.String() == "session.cluster" || t.String() == "core.census"
+		t == reflect.TypeFor[core.ForgottenError]() || t == reflect.TypeFor[core.ForkedError]() ||
+		t.String() == "session.cluster" || t.String() == "core.census"
 }
 
 // compare requires a and b to be equal and, frozen things apart, not to share memory.

@@ -105,7 +105,8 @@ type node struct {
 }
 
 // New returns the core of a replica that starts from the durable state r. It returns an error that wraps ErrConfig for
-// an invalid configuration, ErrRestored for an inconsistent state, or a ForgottenError that the log has recorded.
+// an invalid configuration, ErrRestored for an inconsistent state, or a ForgottenError or ForkedError that the log
+// has recorded.
 func New(cfg Config, r Restored) (*Core, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.Validate(); err != nil {

@@ -154,7 +154,7 @@ func (c *Core) adopt(m *message.CommitCert) {
 		}
 		c.decide(p, m.View)
 	case c.own[p.Seq] != p.Chain:
-		c.halt(&ForkedError{Decided: c.ownPoint(p.Seq), Other: p, Commit: c.cc, Conflict: m})
+		c.haltAsForked(&ForkedError{Decided: c.ownPoint(p.Seq), Other: p, Conflict: m})
 		return
 	}
 	if c.wantCC != nil && c.wantCC.Seq <= p.Seq {
@@ -165,21 +165,29 @@ func (c *Core) adopt(m *message.CommitCert) {
 	}
 }
 
+// forkAt describes the conflict of a decided point with another, whose certificate may be nil.
+func forkAt(decided, other message.Point, proof message.Message) *ForkedError {
+	e := &ForkedError{Decided: decided, Other: other}
+	e.Conflict, _ = proof.(*message.CommitCert)
+	e.Stable, _ = proof.(*message.CheckpointCert)
+	return e
+}
+
 // extendTo makes the local chain contain p, which is proven to be decided. It returns false while headers are missing.
 // If p conflicts with a decided block, it halts the replica and returns false.
-func (c *Core) extendTo(p message.Point, m *message.CommitCert) bool {
+func (c *Core) extendTo(p message.Point, proof message.Message) bool {
 	if p.Seq <= c.top && c.own[p.Seq] == p.Chain && !c.mode.gap {
 		return true
 	}
 	blocks := c.path(p, c.decided.Seq)
 	if blocks == nil {
-		if m != nil && (c.wantCC == nil || c.wantCC.Seq < p.Seq) {
+		if m, ok := proof.(*message.CommitCert); ok && m != nil && (c.wantCC == nil || c.wantCC.Seq < p.Seq) {
 			c.wantCC = m
 		}
 		return false
 	}
 	if blocks[0].parent != c.decided.Chain {
-		c.halt(&ForkedError{Decided: c.decided, Other: p, Commit: c.cc, Conflict: m})
+		c.haltAsForked(forkAt(c.decided, p, proof))
 		return false
 	}
 	if c.mode.gap && p.Seq < c.base.Seq {

@@ -7,18 +7,40 @@ import (
 )
 
 // ForkedError reports two conflicting certified decisions, which means that more than f of the voting power is faulty.
-// The replica halts and keeps both certificates (spec V4).
+// The replica halts. If both lie in its epoch, it logs their certificates and refuses later starts in that epoch (spec
+// V4).
 type ForkedError struct {
 	Decided  message.Point        // decided by this replica
 	Other    message.Point        // certified by others
 	Commit   *message.CommitCert  // for Decided, if held
 	Conflict *message.CommitCert  // for Other, if it is a decision
 	Prepare  *message.PrepareCert // for Other, if it is a base
+
+	Epoch   message.Epoch           // of the replica
+	Stable  *message.CheckpointCert // for Other, if it is a checkpoint
+	NewView *message.NewView        // whose base is Other, if held
 }
 
 // Error implements error.
 func (e *ForkedError) Error() string {
-	return fmt.Sprintf("core: forked: this replica decided %v, but others certified %v, so more than f replicas are faulty; stop the cluster and keep all logs as evidence", e.Decided, e.Other)
+	return fmt.Sprintf("core: forked: this replica decided %v, but others certified %v, so more than f replicas are faulty; "+
+		"stop the cluster, copy all logs, and run 'twothirds evidence export' on them (see docs/forks.md); "+
+		"if only this replica has missed a change of members, give it the current epochs.toml instead", e.Decided, e.Other)
+}
+
+// Messages returns the certificates and the NEW-VIEW that are present, with Commit first.
+func (e *ForkedError) Messages() (list []message.Message) {
+	add := func(present bool, m message.Message) {
+		if present {
+			list = append(list, m)
+		}
+	}
+	add(e.Commit != nil, e.Commit)
+	add(e.Conflict != nil, e.Conflict)
+	add(e.Prepare != nil, e.Prepare)
+	add(e.Stable != nil, e.Stable)
+	add(e.NewView != nil, e.NewView)
+	return list
 }
 
 // DivergedError reports that this replica's state or results differ from those of a quorum (spec C2). Its application

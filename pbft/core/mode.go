@@ -160,5 +160,15 @@ func (c *Core) tryJoin() {
 	c.mode.closedThrough = max(c.mode.closedThrough, entered)
 }
 
+// haltAsForked halts the replica, and logs the fork so that later starts fail too (spec V4). A fork up to the root is not
+// logged, because the retired keys of an earlier epoch may have made it.
+func (c *Core) haltAsForked(e *ForkedError) {
+	e.Epoch, e.Commit = c.epoch, c.cc
+	if !c.halted() && e.Decided.Seq > c.cfg.Root.Seq {
+		c.persist(Record{Kind: RecordForked, Forked: e})
+	}
+	c.halt(e)
+}
+
 // halt stops the replica permanently. The first fault is kept.
 func (c *Core) halt(err error) { c.mode.fault = cmp.Or(c.mode.fault, err) }

@@ -206,7 +206,7 @@ func (w *world) logOutput(h *host, o *core.Output) {
 	}
 }
 
-var recordNames = []string{"", "block", "state", "PC", "CC", "own", "own", "", "", "evidence", "", "", "epochs"}
+var recordNames = []string{"", "block", "state", "PC", "CC", "own", "own", "", "", "evidence", "", "", "epochs", "fork"}
 
 func (w *world) record(r *core.Record) string {
 	kind := recordNames[r.Kind]

@@ -96,6 +96,7 @@ const (
 	RecordLeave      RecordKind = 10 // the reason for the target view; the newest counts
 	RecordForgotten  RecordKind = 11 // a vote of this replica that the log does not explain; only a learner starts from such a log
 	RecordEpochs     RecordKind = 12 // the history of the members; the newest counts
+	RecordForked     RecordKind = 13 // conflicting decisions; no replica starts from such a log in their epoch
 )
 
 // Record is one entry of the log. Only the fields for its Kind are set.
@@ -108,6 +109,7 @@ type Record struct {
 	Evidence  *message.Evidence
 	Forgotten *ForgottenError
 	Epochs    *message.Epochs
+	Forked    *ForkedError
 }
 
 // HardState is the voting state that a replica must remember across restarts (spec R1). The target view is not part of
@@ -156,6 +158,8 @@ type Restored struct {
 	Sessions *session.Table
 	// Forgotten is why the replica of this log halted permanently, or nil (spec R6).
 	Forgotten *ForgottenError
+	// Forked is the fork at which the replica of this log halted, or nil (spec V4).
+	Forked *ForkedError
 	// Evidence is the evidence in the log.
 	Evidence []*message.Evidence
 	// Epochs is the newest history among the records that Assemble got, or nil. The driver passes it, or a longer one,

@@ -418,7 +418,7 @@ func (c *Core) applyProof(m *message.Blocks, last message.Point) {
 		}
 	}
 	if m.Stable != nil && m.Stable.Point() == top {
-		if last.Seq > c.decided.Seq && c.extendTo(last, nil) {
+		if last.Seq > c.decided.Seq && c.extendTo(last, m.Stable) {
 			c.decide(last, 0)
 		}
 		c.onStable(m.Stable)

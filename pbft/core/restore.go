@@ -19,6 +19,9 @@ func (c *Core) restore(r Restored) error {
 	if r.Forgotten != nil {
 		return r.Forgotten
 	}
+	if r.Forked != nil && r.Forked.Epoch >= c.epoch { // a replica that has missed a change may have heard retired keys
+		return r.Forked
+	}
 	if r.State.Epoch > c.epoch {
 		return fmt.Errorf("%w: the hard state is of epoch %d, and the members are those of epoch %d", ErrRestored, r.State.Epoch, c.epoch)
 	}

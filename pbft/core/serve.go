@@ -40,13 +40,11 @@ func getsCopy(m *message.Fetch) bool {
 }
 
 // serveDecided answers with the decided blocks above pull.From and their CC. If pull.Want has a seq, the answer ends
-// there. pull.From may lack its digest, because a peer that lags far behind knows only seqs.
+// there. The digest of pull.From is ignored. A peer that lags far behind knows only seqs, and one on another chain must
+// learn of the fork (spec V4).
 func (c *Core) serveDecided(i int, pull *message.Fetch) {
-	from, to := pull.From, pull.Want.Seq
-	if (from.Chain == message.Digest{}) {
-		from = c.ownPoint(from.Seq)
-	}
-	if from.Seq >= c.decided.Seq || c.own[from.Seq] != from.Chain || c.cc == nil || c.cc.Seq <= from.Seq || c.cc.Seq > c.decided.Seq {
+	from, to := c.ownPoint(pull.From.Seq), pull.Want.Seq
+	if from.Seq >= c.decided.Seq || c.cc == nil || c.cc.Seq <= from.Seq || c.cc.Seq > c.decided.Seq {
 		return
 	}
 	blocks := c.path(c.ownPoint(c.cc.Seq), from.Seq)

@@ -202,6 +202,10 @@ func (c *Core) checkBase(m *message.NewView) bool {
 	c.sealPrepareCert()
 	c.sealCommitCert()
 	base := c.baseOf(m)
+	if c.cc != nil && c.cc.View < m.View && base.Seq < c.cc.Seq { // Lemma 5
+		c.haltAsForked(&ForkedError{Decided: c.cc.Point(), Other: base, Prepare: m.Cert, NewView: m})
+		return false
+	}
 	if base.Seq >= c.low.Seq && base.Seq <= c.decided.Seq && c.own[base.Seq] != base.Chain {
 		c.onConflictingBase(c.ownPoint(base.Seq), base, m.View, m.Cert)
 		return false
@@ -248,7 +252,7 @@ func (c *Core) enter(m *message.NewView) {
 // have sent two NEW-VIEWs.
 func (c *Core) onConflictingBase(here, base message.Point, view message.View, cert *message.PrepareCert) {
 	if c.cc != nil && c.cc.View < view && c.cc.Seq >= here.Seq {
-		c.halt(&ForkedError{Decided: here, Other: base, Commit: c.cc, Prepare: cert})
+		c.haltAsForked(&ForkedError{Decided: here, Other: base, Prepare: cert})
 		return
 	}
 	c.drop(DropOldView)

@@ -38,7 +38,8 @@ var proves = [...]string{
 	EvidencePayload:     "an invalid block",
 }
 
-// Evidence proves to anyone who knows the members that Culprit signed messages that no correct replica signs together.
+// Evidence proves to anyone who knows the members that Culprit signed messages that no correct replica signs together,
+// at least while at most f members are faulty: see Unconditional.
 // First and Second have the types that Kind requires, and First.Seq <= Second.Seq if they have a Seq.
 //
 // For forks, Fork is the digest of Second's chain at First's seq, and Links lead from there to Second. For an invalid
@@ -57,6 +58,13 @@ type Evidence struct {
 
 // ErrEvidence reports evidence that does not prove a fault.
 var ErrEvidence = errors.New("message: evidence proves nothing")
+
+// Unconditional reports whether valid evidence convicts its culprit however many members are faulty. The other forms
+// assume at most f: after a fork, a correct replica may send COMMITs on two chains for different seqs, and a block may be
+// invalid only under a forged history of the members (spec E1).
+func (e *Evidence) Unconditional() bool {
+	return e.Kind != EvidencePayload && (e.Kind != EvidenceCommitFork || len(e.Links) == 0)
+}
 
 // View returns the view in which the culprit's first message was signed.
 func (e *Evidence) View() View {

@@ -91,6 +91,11 @@ func ParseManifest(b []byte) (*Manifest, error) {
 // Root returns the digest that identifies the snapshot.
 func (m *Manifest) Root() message.Digest { return sha256.Sum256(m.Append([]byte(rootDomain))) }
 
+// Matches reports whether a checkpoint certificate names the block and the digests of the snapshot.
+func (m *Manifest) Matches(c *message.CheckpointCert) bool {
+	return c.Point() == m.Point && c.State == m.State && c.Clients == m.Clients
+}
+
 // CheckChunk returns nil if b is chunk i, else an error that wraps ErrDamaged.
 func (m *Manifest) CheckChunk(i int, b []byte) error {
 	if i < 0 || i >= len(m.Chunks) || len(b) != m.chunkSize(i) || sha256.Sum256(b) != m.Chunks[i] {

@@ -1,8 +1,10 @@
 package snapshot
 
 import (
+	"bufio"
 	"crypto/sha256"
 	"errors"
+	"io"
 
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
@@ -91,6 +93,11 @@ func (p *Partial) Sync() error {
 		err = errors.Join(err, p.file.Close(), RemovePartial(p.files))
 	}
 	return err
+}
+
+// Reader returns a reader of the whole stream. All chunks must have been written.
+func (p *Partial) Reader() io.Reader {
+	return bufio.NewReaderSize(io.NewSectionReader(p.file, 0, int64(p.manifest.Size)), ChunkBytes)
 }
 
 // Commit turns the file into a snapshot and closes p. All chunks must have been written.

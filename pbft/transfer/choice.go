@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
@@ -88,22 +89,34 @@ func (f *Fetcher) offered(c *message.SnapshotCert) bool {
 	return f.weak(func(s *source) bool { return s.has(c) })
 }
 
-// best returns the index of the source that has been charged least, and the best usable snapshot that it offers above
-// this replica's stable checkpoint. The certificate is nil if there is none.
-func (f *Fetcher) best(now clock.Instant) (from int, best *message.SnapshotCert) {
-	for i := range f.sources {
-		s := &f.sources[i]
-		if !s.usable() || s.holds == nil {
-			continue
-		}
-		for j := range s.holds.Snapshots {
-			c := &s.holds.Snapshots[j]
-			if c.Seq < f.next || slices.Contains(f.unusable, c.Root) || f.refuted(c) || !f.trusts(c) && !f.mayTry(c, now) {
+// offers yields the snapshots above this replica's stable checkpoint that it could use once they are confirmed, each with
+// the index of a source that offers it.
+func (f *Fetcher) offers(now clock.Instant) iter.Seq2[int, *message.SnapshotCert] {
+	return func(yield func(int, *message.SnapshotCert) bool) {
+		for i := range f.sources {
+			s := &f.sources[i]
+			if !s.usable() || s.holds == nil {
 				continue
 			}
-			if best == nil || cmp.Or(cmp.Compare(f.charge(i), f.charge(from)), f.compare(c, best)) < 0 {
-				from, best = i, c
+			for j := range s.holds.Snapshots {
+				c := &s.holds.Snapshots[j]
+				if c.Seq < f.next || slices.Contains(f.unusable, c.Root) || f.refuses(c, now) || f.refuted(c) || !f.trusts(c) && !f.mayTry(c, now) {
+					continue
+				}
+				if !yield(i, c) {
+					return
+				}
 			}
+		}
+	}
+}
+
+// best returns the index of the source that has been charged least, and the best usable snapshot that it offers. The
+// certificate is nil if there is none.
+func (f *Fetcher) best(now clock.Instant) (from int, best *message.SnapshotCert) {
+	for i, c := range f.offers(now) {
+		if f.mayBeConfirmed(c) && (best == nil || cmp.Or(cmp.Compare(f.charge(i), f.charge(from)), f.compare(c, best)) < 0) {
+			from, best = i, c
 		}
 	}
 	return from, best

@@ -41,6 +41,8 @@ type FetcherConfig struct {
 type State struct {
 	Cert     message.SnapshotCert
 	Manifest *snapshot.Manifest
+	// Checkpoint matches the manifest. It may be nil if Config.Confirm is not set, or Config.Trust names the snapshot.
+	Checkpoint *message.CheckpointCert
 }
 
 // Chunk is a verified chunk of a snapshot.
@@ -99,6 +101,17 @@ type Fetcher struct {
 	trials  map[message.ReplicaID]clock.Duration // see Machine.SetTrials
 	onTrial bool                                 // this replica's state is provisional
 
+	confirms      bool           // see Config.Confirm
+	consent       message.Digest // see Config.Trust
+	questions     []message.Seq  // the checkpoints whose certificates were requested last
+	nextQuestions clock.Instant
+	asking        []Outgoing // those requests, until the Machine sends them
+	unmatched     []State    // snapshots whose manifests no certificate has matched, without their chunks
+
+	refused      []message.Digest // the roots of downloads that have failed their test
+	refusedUntil clock.Instant
+	refusalPause clock.Duration
+
 	out FetcherOutput
 }
 
@@ -138,7 +151,7 @@ func (f *Fetcher) source(id message.ReplicaID) *source {
 func (f *Fetcher) Linked(id message.ReplicaID) {
 	if s := f.source(id); s != nil {
 		f.dropRequests(s)
-		*s = source{linked: true, faulty: s.faulty, latency: s.latency, spent: s.spent}
+		*s = source{linked: true, checkpoints: s.checkpoints, faulty: s.faulty, latency: s.latency, spent: s.spent}
 	}
 }
 
@@ -230,6 +243,7 @@ func (f *Fetcher) Output(now clock.Instant) (out FetcherOutput) {
 	case now.Before(f.notBefore):
 		f.out.Next = f.notBefore
 	default:
+		f.askForCheckpoints(now)
 		if f.target != nil || now.Sub(f.missingSince) >= waitForBlocks {
 			f.choose(now)
 		}

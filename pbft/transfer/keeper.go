@@ -40,6 +40,8 @@ type Own struct {
 	Root message.Digest
 	Size uint64
 	Cert *message.SnapshotCert // nil if it is not certified yet
+	// Checkpoint confirms its state. It is nil until Machine.Confirmed is called.
+	Checkpoint *message.CheckpointCert
 
 	// Restored says that the replica has started from this snapshot, so that its state descends from it.
 	Restored bool
@@ -67,6 +69,8 @@ type Keeper struct {
 	lost   bool        // a snapshot was lost, and none has been certified since
 	asked  bool        // this replica's own request for a snapshot is outstanding
 
+	confirms bool // see Config.Confirm
+
 	schedule
 
 	marks []Mark // oldest first, see noteLog
@@ -81,6 +85,8 @@ type KeeperOutput struct {
 	Store  []*message.SnapshotCert // certificates to write beside their snapshots
 	Remove []message.Seq           // snapshots to delete, by their blocks
 	Differ []Difference            // to report to the operator
+	// Confirm has snapshots whose checkpoint certificates the caller looks up, and passes to Machine.Confirmed.
+	Confirm []message.Seq
 }
 
 // Difference reports that members have different snapshots of the same block. Either a member is faulty, or the
@@ -131,21 +137,29 @@ func (k *Keeper) current(s *localSnapshot) bool {
 	return s.Cert != nil && s.Cert.Epoch == k.cfg.Members.Epoch()
 }
 
-// continued counts the snapshots that the log continues, and that have a certificate of an epoch or a later one.
-func (k *Keeper) continued(since message.Epoch) (n int) {
+// continues reports whether a snapshot is certified, and the log has all blocks after it.
+func (k *Keeper) continues(s *localSnapshot) bool { return s.Cert != nil && s.Seq+1 >= k.first }
+
+// continued counts the certified snapshots that the log continues.
+func (k *Keeper) continued() (n int) {
 	for _, s := range k.list {
-		if s.Cert != nil && s.Cert.Epoch >= since && s.Seq+1 >= k.first {
+		if k.continues(s) {
 			n++
 		}
 	}
 	return n
 }
 
+// servable reports whether a snapshot and the log can bring a peer up to date (spec C5).
+func (k *Keeper) servable(s *localSnapshot) bool {
+	return k.continues(s) && k.current(s) && (s.Checkpoint != nil || !k.confirms)
+}
+
 // hasRoom reports whether a requested snapshot may become one of the two certified ones. Requests are free, so a faulty
 // member could otherwise displace each snapshot before a download of it ends (spec C5). A certificate of a past epoch
 // keeps its place until this replica has given up waiting for new votes.
 func (k *Keeper) hasRoom() bool {
-	return k.lost || k.asked || k.continued(0) < 2 || k.overlong()
+	return k.lost || k.asked || k.continued() < 2 || k.overlong()
 }
 
 // overdueBytes is the minimum length of log that justifies filler blocks to get a snapshot certified. It is far more
@@ -200,6 +214,7 @@ func (k *Keeper) Written(seq message.Seq, root message.Digest, size uint64) {
 	k.certify(s)
 	k.removeObsolete()
 	k.signVotes()
+	k.askToConfirm()
 }
 
 // Failed records that the snapshot of block seq could not be written or read.

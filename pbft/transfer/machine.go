@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
@@ -24,6 +25,13 @@ type Config struct {
 	Again uint64
 	// Rate limits the bytes of snapshots that are sent in a second; 0 means TransferRate.
 	Rate uint64
+
+	// Confirm downloads only snapshots that match a checkpoint certificate (spec C7). Without it, f+1 faulty members can
+	// invent a state. The caller must then carry out Output.Confirm, store State.Checkpoint with a download, and pass
+	// FETCH, BLOCKS and checkpoint certificates to Take.
+	Confirm bool
+	// Trust is the root of a snapshot that the operator accepts without such a certificate, or zero.
+	Trust message.Digest
 }
 
 // Machine combines the Keeper, Fetcher and Server of one replica, and says which messages are sent to whom.
@@ -50,7 +58,8 @@ type peer struct {
 	nextHolds clock.Instant // when this replica's HOLDS is sent again; zero: at once
 	told      bool          // it was sent this replica's request for a new snapshot
 
-	request request // its last request for a new snapshot that was honoured
+	request request                 // its last request for a new snapshot that was honoured
+	owed    *message.CheckpointCert // that it has asked for, until it is sent
 }
 
 // Outgoing is a message to a member.
@@ -85,6 +94,7 @@ func NewMachine(cfg Config, here []Own, log []Mark, first message.Seq) *Machine 
 		peers:   make([]peer, cfg.Members.Len()), holds: new(message.Holds), requestRoot: requestRoot(cfg.Again),
 	}
 	m.keeper.first, m.fetcher.own, m.fetcher.root = max(first, 1), cfg.Members.Index(cfg.Self), cfg.Root
+	m.keeper.confirms, m.fetcher.confirms, m.fetcher.consent = cfg.Confirm, cfg.Confirm, cfg.Trust
 	if len(log) > 0 {
 		m.executed = log[len(log)-1].Seq
 	}
@@ -117,8 +127,8 @@ func (m *Machine) Unlinked(id message.ReplicaID) {
 	}
 }
 
-// Take handles a member's STATUS, SNAPSHOT, HOLDS, FETCH-STATE or STATE, and ignores other messages. Verifying a STATE
-// takes about a millisecond.
+// Take handles a member's valid STATUS, SNAPSHOT, HOLDS, FETCH-STATE, STATE, FETCH, BLOCKS or checkpoint certificate,
+// and ignores other messages. Verifying a STATE takes about a millisecond.
 func (m *Machine) Take(id message.ReplicaID, msg message.Message, now clock.Instant) {
 	p := m.peer(id)
 	if p == nil {
@@ -143,6 +153,12 @@ func (m *Machine) Take(id message.ReplicaID, msg message.Message, now clock.Inst
 		}
 	case *message.State:
 		m.fetcher.Take(id, msg, now)
+	case *message.Fetch:
+		p.owed = cmp.Or(m.Checkpoint(msg), p.owed)
+	case *message.Blocks:
+		m.fetcher.takeCheckpoint(id, msg.Stable)
+	case *message.CheckpointCert:
+		m.fetcher.takeCheckpoint(id, msg)
 	}
 }
 
@@ -222,6 +238,7 @@ func (m *Machine) Progress() (s *State, left int) { return m.fetcher.Progress() 
 func (m *Machine) Output(now clock.Instant) Output {
 	out := Output{KeeperOutput: m.keeper.Output(), FetcherOutput: m.fetcher.Output(now)}
 	out.Next = out.FetcherOutput.Next
+	out.Send, m.fetcher.asking = m.fetcher.asking, nil
 	for _, a := range out.Ask {
 		out.Send = append(out.Send, Outgoing{a.To, &a.FetchState})
 	}
@@ -266,6 +283,9 @@ func (m *Machine) advertise(i int, changed bool, now clock.Instant, out *Output)
 	p, to := &m.peers[i], m.cfg.Members.At(i).ID
 	if !p.linked {
 		return
+	}
+	if p.owed != nil {
+		out.Send, p.owed = append(out.Send, Outgoing{to, p.owed}), nil
 	}
 	if h := m.holds; h.First > 1 || m.offered {
 		if changed || !now.Before(p.nextHolds) {

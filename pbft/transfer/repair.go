@@ -3,6 +3,7 @@ package transfer
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -88,7 +89,7 @@ func (m *Machine) compacted() bool { return m.keeper.first > 1 && m.executed+1 >
 
 // stranded reports whether this replica can bring no peer up to date from the start, with blocks or with a snapshot.
 func (m *Machine) stranded() bool {
-	return m.compacted() && m.keeper.continued(m.cfg.Members.Epoch()) == 0
+	return m.compacted() && !slices.ContainsFunc(m.keeper.list, m.keeper.servable)
 }
 
 // needsSnapshot reports whether this replica should ask for a new snapshot, and whether votes that are on their way may
@@ -96,7 +97,7 @@ func (m *Machine) stranded() bool {
 func (m *Machine) needsSnapshot() (needs, mayWait bool) {
 	k := m.keeper
 	if k.lost || m.stranded() {
-		return true, !k.lost && k.continued(0) > 0
+		return true, !k.lost && k.continued() > 0
 	}
 	return k.overlong(), true
 }

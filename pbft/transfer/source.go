@@ -17,6 +17,8 @@ type source struct {
 	holds  *message.Holds // its newest HOLDS on this link, nil if none has come
 	spent  clock.Duration // the time that its turns have taken since this replica fell behind
 
+	checkpoints map[message.Seq]*message.CheckpointCert // that it has sent for offered snapshots
+
 	requests  []partRequest  // outstanding; at most requestsMax
 	misses    int            // consecutive requests that timed out
 	latency   clock.Duration // moving average of its answer times

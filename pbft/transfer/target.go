@@ -134,7 +134,8 @@ func (t *target) check(m *message.State) (*snapshot.Manifest, bool) {
 	return manifest, err == nil && manifest.Root() == t.Cert.Root
 }
 
-// open passes a manifest to the caller, unless its version is unsupported or its recovery generation is outdated.
+// open passes a manifest to the caller, unless its version is unsupported, its recovery generation is outdated, or no
+// checkpoint certificate matches it.
 func (f *Fetcher) open(m *snapshot.Manifest) {
 	t := f.target
 	t.Manifest = m
@@ -148,16 +149,19 @@ func (f *Fetcher) open(m *snapshot.Manifest) {
 		f.noteUnusable()
 		return
 	}
-	f.out.Open = &t.State
+	if f.confirm() {
+		f.out.Open = &t.State
+	}
 }
 
 // Begin starts to download the chunks of Output.Open, or resumes a download after a restart. It skips the chunks for
 // which here returns true, even if they were written for another snapshot. The caller must keep those until the
 // download is done or another snapshot is opened.
 func (f *Fetcher) Begin(s *State, here func(message.Digest) bool, now clock.Instant) {
-	if f.target == nil && s.Cert.Seq >= f.next && s.Manifest.Again >= f.cfg.Again && !f.refuted(&s.Cert) {
+	confirmed := s.Checkpoint != nil || f.exempt(&s.Cert)
+	if f.target == nil && confirmed && s.Cert.Seq >= f.next && s.Manifest.Again >= f.cfg.Again && !f.refuted(&s.Cert) {
 		f.newestCertified, f.target = max(f.newestCertified, s.Cert.Seq), newTarget(s.Cert)
-		f.target.trusted = f.trusts(&s.Cert)
+		f.target.trusted, f.target.Checkpoint = f.trusts(&s.Cert), s.Checkpoint
 	}
 	t := f.target
 	if t == nil || t.Cert.Root != s.Cert.Root || t.begun {

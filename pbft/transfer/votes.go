@@ -12,6 +12,7 @@ func (k *Keeper) Stable(seq message.Seq) {
 	if seq > k.stable {
 		k.stable = seq
 		k.signVotes()
+		k.askToConfirm()
 	}
 }
 

@@ -37,13 +37,13 @@ export function isWeak(key: Uint8Array): boolean {
 export class Members {
   readonly #list: readonly Member[];
   readonly #voters: ReadonlyMap<number, Member>;
-  readonly #total: bigint;
+  readonly total: bigint;
 
   /** The list must be sorted by id. */
   constructor(list: readonly Member[]) {
     this.#list = list;
     this.#voters = new Map(list.filter((m) => m.power > 0n).map((m) => [m.id, m]));
-    this.#total = list.reduce((sum, m) => sum + m.power, 0n);
+    this.total = list.reduce((sum, m) => sum + m.power, 0n);
   }
 
   get valid(): boolean {
@@ -53,18 +53,18 @@ export class Members {
       ascending(list) &&
       new Set(list.map((m) => bytesToHex(m.key))).size === list.length &&
       list.every((m) => m.address.every((c) => c >= 33 && c <= 126)) &&
-      this.#total >= 1n &&
-      this.#total <= 2n ** 53n
+      this.total >= 1n &&
+      this.total <= 2n ** 53n
     );
   }
 
   /** The power f+1, which always includes a correct member. */
   get weakQuorum(): bigint {
-    return (this.#total - 1n) / 3n + 1n;
+    return (this.total - 1n) / 3n + 1n;
   }
 
   get quorum(): bigint {
-    return (2n * this.#total) / 3n + 1n;
+    return (2n * this.total) / 3n + 1n;
   }
 
   digest(epoch: number): Uint8Array {

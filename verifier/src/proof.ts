@@ -18,12 +18,20 @@ export interface Proof {
   readonly client: string | undefined;
   /** Identifies the execution, in hexadecimal. All proofs of one execution have the same. */
   readonly requestDigest: string;
+  /** The voting power of the signers. The proof is true unless all of them are faulty. */
+  readonly power: bigint;
+  /** The voting power of all members in that epoch. */
+  readonly totalPower: bigint;
+  /** Whether the signers are a quorum. */
+  readonly quorum: boolean;
 }
 
 /** What a proof must be about. A string stands for its bytes in UTF-8. */
 export interface Expected {
   readonly operation?: Uint8Array | string;
   readonly result?: Uint8Array | string;
+  /** If true, a quorum must have signed the proof, and f+1 members do not suffice. */
+  readonly quorum?: boolean;
 }
 
 /**
@@ -51,7 +59,8 @@ export function verify(cluster: Cluster, proof: Uint8Array | string, expected: E
 
   const digest = requestDigest(genesis.id, p.request);
   const message = concatBytes(domain("result"), genesis.id, u64(p.epoch), u64(p.block), digest, sha256(p.result));
-  check(members.powerOf(p.votes) >= members.weakQuorum, "power");
+  const power = members.powerOf(p.votes);
+  check(power >= members.weakQuorum, "power");
   check(p.block > 0n && p.block < blockLimit, "block-range");
   check(members.haveSigned(message, p.votes), "signature");
 
@@ -62,6 +71,9 @@ export function verify(cluster: Cluster, proof: Uint8Array | string, expected: E
     result: p.result,
     client: genesis.unsigned ? undefined : bytesToHex(client),
     requestDigest: bytesToHex(digest),
+    power,
+    totalPower: members.total,
+    quorum: power >= members.quorum,
   };
   compare(proven, expected);
   return proven;
@@ -116,9 +128,13 @@ function requestDigest(cluster: Uint8Array, request: Uint8Array): Uint8Array {
 function compare(proof: Proof, expected: Expected): void {
   if (!isPlainObject(expected)) throw new TypeError("expected must be a plain object, such as { operation }");
   for (const [key, value] of Object.entries(expected)) {
+    if (key === "quorum" && typeof value === "boolean") {
+      check(proof.quorum || !value, "power", `voting power ${proof.power} of ${proof.totalPower} is no quorum`);
+      continue;
+    }
     const bytes: unknown = typeof value === "string" ? utf8ToBytes(value) : value;
     if ((key !== "operation" && key !== "result") || !isBytes(bytes)) {
-      throw new TypeError("expected may have the keys operation and result, each with a Uint8Array or a string");
+      throw new TypeError("expected may have operation and result, each a Uint8Array or a string, and quorum, a boolean");
     }
     check(equalBytes(proof[key], bytes), "expected", `it has another ${key}`);
   }

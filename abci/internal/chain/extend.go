@@ -145,7 +145,7 @@ func (x *extension) finalize(h, known *journal.Height) (err error) {
 		return err
 	}
 	if known.Response != nil && !bytes.Equal(h.Response.AppHash, known.Response.AppHash) ||
-		x.reached.Height == x.m.state.Height && !bytes.Equal(x.reached.History, x.m.state.History) {
+		x.reached.Height == x.m.state.Height && (!bytes.Equal(x.reached.History, x.m.state.History) || !bytes.Equal(x.reached.Hash, x.m.state.Hash)) {
 		return x.m.contradiction("the application has computed other app hashes or results than the certified snapshot has, so it has changed or is not deterministic")
 	}
 	return nil

@@ -111,7 +111,27 @@ func (m *Machine) rebuild(r io.Reader, snapshot *abci.Snapshot, info *abci.Respo
 			return err
 		}
 	}
+	if err := m.checkHeights(max(base, m.cfg.Genesis.Doc.InitialHeight)); err != nil {
+		return err
+	}
 	m.caughtUp = m.state.Initialized()
+	return nil
+}
+
+// checkHeights checks that the journal's heights from first on lead to the state, and so does the application, which has
+// the app hash of the last. Only the state has a certified digest, so f+1 members could invent the rest (spec C7).
+func (m *Machine) checkHeights(first int64) error {
+	hash, appHash := m.state.Hash, m.state.AppHash
+	for height := m.state.Height; height >= first; height-- {
+		h, err := m.cfg.Journal.Height(height)
+		if err != nil {
+			return err
+		}
+		if !bytes.Equal(h.Request.Hash, hash) || !bytes.Equal(m.cfg.Genesis.BlockHash(h), hash) || !bytes.Equal(h.Response.AppHash, appHash) {
+			return m.contradiction("the snapshot's height %d does not lead to the certified state, so its signers may have forged it", height)
+		}
+		hash, appHash = h.LastHash, h.LastAppHash
+	}
 	return nil
 }
 
@@ -129,7 +149,8 @@ func (m *Machine) readHead(r io.Reader) (*abci.Snapshot, error) {
 		return nil, err
 	}
 	snapshot := new(abci.Snapshot)
-	if snapshot.Unmarshal(description) != nil || snapshot.Height > uint64(m.state.Height) {
+	if snapshot.Unmarshal(description) != nil || snapshot.Height > uint64(m.state.Height) ||
+		snapshot.Height > 0 && int64(snapshot.Height) < m.cfg.Genesis.Doc.InitialHeight {
 		return nil, errors.New("read the snapshot: the description of the application's snapshot is malformed")
 	}
 	return snapshot, nil

@@ -14,6 +14,7 @@ const (
 	ProblemDisk
 	ProblemSnapshots
 	ProblemPeerClock
+	ProblemUntrusted
 	ProblemKinds
 )
 
@@ -26,6 +27,7 @@ var problemKinds = [ProblemKinds]struct{ name, summary string }{
 	ProblemDisk:      {"disk", "a disk is nearly full"},
 	ProblemSnapshots: {"snapshots", "its snapshots differ or do not restore, so its log is not compacted"},
 	ProblemPeerClock: {"peer_clock", "that the clock of another member is ahead"},
+	ProblemUntrusted: {"untrusted_snapshot", "it is offered a snapshot that no quorum confirms, and does not install it"},
 }
 
 // String returns the name of the kind.

@@ -28,7 +28,7 @@ func falseState(m *snapshot.Manifest, app []byte) {
 	m.State = s.digest()
 }
 
-// No voter has state, so none can vouch for a snapshot, and two founders' keys certify a false one. The voters must
+// No voter has state, so none can vouch for a snapshot, and three founders' keys certify and confirm a false one. The voters must
 // answer nothing from it, and must reach the true state without an operator (spec G9).
 func TestForgedSnapshotInAStuckEpoch(t *testing.T) {
 	longtest.Slow(t)
@@ -128,10 +128,26 @@ func (n *node) forgeSnapshot(forge forgery) (message.SnapshotCert, [][]byte) {
 	return cert, [][]byte{m.Append(nil), stream}
 }
 
+// forgeCheckpoint returns a certificate of the first three founders that confirms a manifest (spec C7).
+func (c *cluster) forgeCheckpoint(m *snapshot.Manifest) *message.CheckpointCert {
+	history := c.history.Through(c.history.Of(m.Point.Seq))
+	door := message.NewDoor(history.Cluster(), history.Members(), crypto.Ed25519{}, false, c.genesis.Limits())
+	cert := &message.CheckpointCert{CheckpointBody: message.CheckpointBody{
+		Epoch: history.Epoch(), Seq: m.Point.Seq, Chain: m.Point.Chain, State: m.State, Clients: m.Clients, Members: history.Members().Digest(),
+	}}
+	for id := range message.ReplicaID(3) {
+		vote := &message.Checkpoint{CheckpointBody: cert.CheckpointBody}
+		must(door.Sign(c.machines[id].key, id, vote))
+		cert.Votes = append(cert.Votes, message.CertVote{Signer: id, Seq: cert.Seq, Sig: vote.Sig})
+	}
+	return cert
+}
+
 // offerForgery takes the place of a replica that is down, and serves a forged snapshot until the run ends.
 func (n *node) offerForgery(forge forgery) {
 	c, members, joined := n.cluster, map[transport.Peer]string{}, make(chan struct{})
 	cert, parts := n.forgeSnapshot(forge)
+	checkpoint := c.forgeCheckpoint(must(snapshot.ParseManifest(parts[0])))
 	for _, other := range c.nodes {
 		members[other.key.Public()] = other.address()
 	}
@@ -141,6 +157,10 @@ func (n *node) offerForgery(forge forgery) {
 		switch m, _ := wire.Decode(bytes.Clone(data)); m := m.(type) {
 		case *message.Status:
 			links.Send(from, transport.Frame{Data: frameOf(&message.Holds{First: cert.Seq, Snapshots: []message.SnapshotCert{cert}})})
+		case *message.Fetch:
+			if m.Want.Seq == cert.Seq {
+				links.Send(from, transport.Frame{Data: frameOf(checkpoint)})
+			}
 		case *message.FetchState:
 			if m.Root == cert.Root {
 				links.Send(from, transport.Frame{Data: frameOf(&message.State{Seq: m.Seq, Root: m.Root, Part: m.Part, Data: parts[m.Part]})})

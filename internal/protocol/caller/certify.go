@@ -25,6 +25,7 @@ type Certification struct {
 	question message.Certify
 	voters   *message.Members // of the epoch of the result's block (spec G13)
 	replicas []signer         // by index in voters
+	needed   uint64           // the voting power that must sign
 	pause    clock.Duration
 	due      clock.Instant
 	err      error
@@ -63,6 +64,10 @@ func (c *Caller) Certify(o *Op, now clock.Instant) *Certification {
 // SetSigners begins a certification anew with the members of the epoch that contains the result's block (spec G13).
 func (c *Caller) SetSigners(k *Certification, voters *message.Members, now clock.Instant) {
 	k.voters, k.replicas, k.pause, k.due, k.err = voters, make([]signer, voters.Len()), certifyPause, now, nil
+	k.needed = voters.Needed(message.KindResult)
+	if c.cfg.QuorumProofs {
+		k.needed = voters.Quorums().Quorum()
+	}
 	c.excuseRemoved(k)
 }
 
@@ -188,7 +193,7 @@ func (k *Certification) noteUnsigned(w *signer, why string) {
 			power += k.voters.At(i).Power
 		}
 	}
-	if k.err == nil && power < k.voters.Needed(message.KindResult) {
+	if k.err == nil && power < k.needed {
 		k.err = errUnsigned
 	}
 }

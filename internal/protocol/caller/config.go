@@ -25,6 +25,8 @@ type Config struct {
 	Prefer   bool              // the driver sends Output.Prefer, so that only f+1 members reply (spec H1)
 	External bool              // the signer may be slow, and may refuse long messages (spec D4, X12)
 
+	QuorumProofs bool // a Certification needs the signatures of a quorum (spec X3)
+
 	Window             int // maximum number of outstanding requests
 	Bundle             int // maximum number of operations in a request; default message.BundleMax
 	OpBytesMax         int // maximum size of the operations in a request; required

@@ -79,6 +79,25 @@ func (s Sections) Decode(limits session.Config, founders *message.Members) (*ses
 	return table, err
 }
 
+// Download is the application's stream of a snapshot that peers have sent, while it is tested (spec C7).
+type Download struct {
+	io.Reader
+
+	Seq message.Seq // of the snapshot
+}
+
+// Check returns an error unless the session table is the one with this digest and version.
+func (s Sections) Check(limits session.Config, founders *message.Members, digest message.Digest, version uint32) error {
+	table, err := s.Decode(limits, founders)
+	if err != nil {
+		return fmt.Errorf("its session table cannot be decoded: %w", err)
+	}
+	if table.Digest() != digest || table.Version() != version {
+		return errors.New("its session table is not the one that its manifest names")
+	}
+	return nil
+}
+
 // Restore has the application restore the state after the block that was loaded, and returns its digest then. The
 // caller has called CheckVersion.
 func (x *Executor) Restore(state io.Reader) (message.Digest, error) {

@@ -148,6 +148,9 @@ func describe(l *pbft.Logged) Record {
 	if e := l.Record.Forgotten; e != nil {
 		r.Note = e.Error()
 	}
+	if e := l.Record.Forked; e != nil {
+		r.Epoch, r.Note = uint64(e.Epoch), e.Error()
+	}
 	r.setMessage(l.Record.Message)
 	return r
 }

@@ -56,6 +56,9 @@ func (a *Auditor) checkSlots() {
 		if err := a.checkSignatures(&l.Record); err != nil {
 			a.note(Faulty, "the newest %s is not valid: %v", l.Name, err)
 		}
+		if e := l.Record.Forked; e != nil && e.Epoch >= a.Epoch() {
+			a.note(Refused, "the replica has stopped permanently: %v", e)
+		}
 		if e := l.Record.Forgotten; e != nil {
 			a.note(Refused, "the replica has stopped permanently: %v", e)
 		}

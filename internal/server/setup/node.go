@@ -35,6 +35,7 @@ type NodeFile struct {
 	AllowFewer  bool                `toml:"allow_fewer,omitempty" comment:"for development, accept a genesis whose members tolerate no fault"`
 	Again       uint64              `toml:"again,omitzero" comment:"recovery generation; increase it on every replica when an error says so"`
 	Accept      uint64              `toml:"accept_snapshot,omitzero" comment:"block of the snapshot from which the recovery generation starts; set it when an error says so"`
+	Trust       string              `toml:"trust_snapshot,omitempty" comment:"root of a snapshot to download although no quorum confirms it; set it when a problem says so"`
 	NewResults  uint64              `toml:"accept_results,omitzero" comment:"block from which this replica replaces its own wrong results; set it when an error says so"`
 	SkipTest    bool                `toml:"skip_snapshot_test,omitempty" comment:"do not test snapshots by restoring them, which holds the state in memory twice"`
 
@@ -104,6 +105,9 @@ func ReadNode(path string) (*Node, error) {
 	}
 	if about.Has("state_memory") && n.Settings.StateMemory < stateMemoryMin {
 		about.Wrong("state_memory", "state_memory must be at least \"%dMiB\"; remove it for the default", stateMemoryMin>>20)
+	}
+	if _, err := ParseRoot(n.Settings.Trust); err != nil {
+		about.Wrong("trust_snapshot", "trust_snapshot = %q: %v", n.Settings.Trust, err)
 	}
 	n.Settings.AdminSettings().Check(about)
 	if n.Settings.Join != "" && n.Settings.Join.Host() == "" {

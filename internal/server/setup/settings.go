@@ -2,6 +2,8 @@ package setup
 
 import (
 	"cmp"
+	"encoding/hex"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -13,6 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/internal/server/record"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // Effective returns the content of node.toml with the values that the replica uses in place of omitted ones. A key
@@ -38,6 +41,16 @@ func (n *Node) trustsClock() bool {
 		}
 	}
 	return true
+}
+
+// ParseRoot decodes the root of a snapshot. The empty string stands for the zero root.
+func ParseRoot(text string) (root message.Digest, err error) {
+	b, err := hex.DecodeString(text)
+	if err != nil || len(b) != 0 && len(b) != len(root) {
+		return root, errors.New("the root of a snapshot has 64 hexadecimal digits; copy it from the message that names it")
+	}
+	copy(root[:], b)
+	return root, nil
 }
 
 func (f *NodeFile) timeoutMin() time.Duration { return cmp.Or(f.TimeoutMin, 500*time.Millisecond) }

@@ -174,6 +174,8 @@ func (n *Node) start(cfg pbft.Config, at *stage) (*pbft.Replica, error) {
 	}
 	cfg.AcceptResults = cmp.Or(cfg.AcceptResults, message.Seq(n.Settings.NewResults))
 	cfg.AcceptSnapshot = cmp.Or(cfg.AcceptSnapshot, message.Seq(n.Settings.Accept))
+	trusted, _ := ParseRoot(n.Settings.Trust) // ReadNode has checked it
+	cfg.TrustSnapshot = cmp.Or(cfg.TrustSnapshot, trusted)
 	if n.Settings.SkipTest {
 		cfg.Scratch = nil
 	}

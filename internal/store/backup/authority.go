@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -73,4 +74,32 @@ func (s *Summary) States() (list []message.CheckpointBody) {
 		}
 	}
 	return list
+}
+
+// Unconfirmed reports whether a complete backup has no quorum's word for the state in its snapshot. That is so if no
+// checkpoint follows the snapshot, because the format has no place for the snapshot's own (spec K1).
+func (s *Summary) Unconfirmed() bool {
+	if s.Snapshot == nil || s.Inherited {
+		return false
+	}
+	return !slices.ContainsFunc(s.States(), func(c message.CheckpointBody) bool {
+		return c != s.claimed && c.Seq >= s.Snapshot.Point.Seq && c.Seq <= s.Last.Seq
+	})
+}
+
+// UnconfirmedError says why a snapshot is not saved: only f+1 members vouch for its state (spec C7).
+type UnconfirmedError struct{ Cert *message.SnapshotCert }
+
+// Error implements error.
+func (e UnconfirmedError) Error() string {
+	return fmt.Sprintf("the members %v have signed a snapshot of block %d, but no checkpoint certificate confirms its state; "+
+		"only if you are sure that one of them is correct, pass --trust-snapshot %s", Signers(e.Cert), e.Cert.Seq, e.Cert.Root.Hex())
+}
+
+// Signers returns the members that have signed a snapshot.
+func Signers(c *message.SnapshotCert) (ids []message.ReplicaID) {
+	for _, v := range c.Votes {
+		ids = append(ids, v.Signer)
+	}
+	return ids
 }

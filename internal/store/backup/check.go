@@ -18,7 +18,8 @@ type Summary struct {
 	Cluster message.Digest
 	Epochs  *message.Epochs
 
-	Snapshot *snapshot.Manifest // nil if the blocks begin at the genesis
+	Snapshot *snapshot.Manifest  // nil if the blocks begin at the genesis
+	Signers  []message.ReplicaID // of the snapshot
 	// Inherited says that the stream of Snapshot is no snapshot, but the backup on which the cluster was founded. The
 	// blocks then begin at the cluster's root (spec K8).
 	Inherited bool
@@ -36,6 +37,7 @@ type Summary struct {
 	snapshotEpoch message.Epoch          // of the snapshot's certificate
 	lastEpoch     message.Epoch          // of the last block's certificate
 	stableAgain   uint64                 // like Again, but without the snapshot
+	claimed       message.CheckpointBody // the state that the snapshot's manifest names
 	newest        message.CheckpointBody // the last state that the snapshot or a checkpoint certifies; zero if there is none
 }
 
@@ -179,7 +181,8 @@ func (c *checker) takeManifest(data []byte) error {
 	if replacesEnd(c.Epochs, m.Point) {
 		return fmt.Errorf("the snapshot of block %d is not of the block that ends its epoch", m.Point.Seq)
 	}
-	c.snapshotEpoch, c.newest = c.certified.Epoch, message.CheckpointBody{Seq: m.Point.Seq, Chain: m.Point.Chain, State: m.State, Clients: m.Clients}
+	c.claimed = message.CheckpointBody{Seq: m.Point.Seq, Chain: m.Point.Chain, State: m.State, Clients: m.Clients}
+	c.snapshotEpoch, c.newest, c.Signers = c.certified.Epoch, c.claimed, Signers(c.certified)
 	c.Snapshot, c.chunks, c.Last, c.Decided, c.Again = m, len(m.Chunks), m.Point, m.Point.Seq, m.Again
 	return nil
 }

@@ -83,7 +83,7 @@ var slotNames = map[uint8]string{
 	slotCheckpoint: "own checkpoint", slotCheckpoint + 1: "own checkpoint", slotChange: "own view change", slotNewView: "new view",
 	slotStable: "stable checkpoint", slotTables: "places of session tables", slotLeave: "reason to leave a view",
 	slotForgotten: "forgotten vote", slotMute: "newcomer", slotProgram: "program", slotAgain: "times that the application was mended",
-	slotFirst: "first block", slotEpochs: "epoch certificates", slotRaised: "generation of cursors",
+	slotFirst: "first block", slotEpochs: "epoch certificates", slotRaised: "generation of cursors", slotForked: "fork",
 }
 
 func decodeSlot(slot uint8, b []byte) (l Record, err error) {
@@ -137,6 +137,9 @@ func decodeProtocolSlot(slot uint8, b []byte) (rec core.Record, err error) {
 	case slot == slotForgotten && len(b) > 0:
 		rec.Kind = core.RecordForgotten
 		rec.Forgotten, err = readForgotten(b)
+	case slot == slotForked:
+		rec.Kind = core.RecordForked
+		rec.Forked, err = readForked(b)
 	case slot >= slotEvidence:
 		rec.Kind = core.RecordEvidence
 		rec.Evidence, err = wire.DecodeEvidence(b)

@@ -30,6 +30,7 @@ const (
 	slotOffer       = 17 // the highest version offer that this replica may have signed
 	slotEpochs      = 18 // the certificates of all epochs that have ended (spec G6)
 	slotRaised      = 19 // like slotAgain, but releases up to 0.4 do not write it (spec W6)
+	slotForked      = 20 // the fork at which the replica has halted (spec V4)
 	slotEvidence    = 32 // and above: one for each culprit and kind
 	evidenceKinds   = 7
 	evidenceSlots   = 256 - slotEvidence
@@ -78,6 +79,9 @@ func (s *Store) encode(recs []storage.Record, rec *core.Record, members *message
 		return appendEpochs(recs, rec.Epochs), nil
 	case core.RecordForgotten:
 		return append(recs, storage.Record{Slot: slotForgotten, Data: appendForgotten(nil, rec.Forgotten)}), nil
+	case core.RecordForked:
+		b, err := appendForked(nil, rec.Forked)
+		return append(recs, storage.Record{Slot: slotForked, Data: b}), err
 	case core.RecordEvidence:
 		b, err := wire.AppendEvidence(nil, rec.Evidence)
 		culprit := members.Index(rec.Evidence.Culprit)

@@ -3,6 +3,7 @@ package logstore
 import (
 	"encoding/binary"
 
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/storage"
@@ -38,6 +39,21 @@ func FactOf(rec storage.Record) (f Fact) {
 		f.Again = binary.BigEndian.Uint64(b)
 	}
 	return f
+}
+
+// Skim is like FactOf, for a tool that compares votes. It returns a record of the core, in which a block has no payload.
+func Skim(rec storage.Record) core.Record {
+	if rec.Slot != 0 {
+		if r, err := decodeProtocolSlot(rec.Slot, rec.Data); err == nil {
+			return r
+		}
+		return core.Record{}
+	}
+	f := FactOf(rec)
+	if f.Block != nil {
+		return core.Record{Kind: core.RecordBlock, Parent: f.Block.Parent, Block: &message.Block{Header: f.Block.Header}}
+	}
+	return core.Record{Message: f.Cert}
 }
 
 // certOf decodes the value of a slot that holds a certificate, or returns nil.

@@ -168,10 +168,12 @@ func IsDamage(err error) bool {
 	return false
 }
 
-// Remove removes a snapshot with its certificate and note. Those go first, so that a crash does not leave them behind
+// Remove removes a snapshot with its certificates and note. Those go first, so that a crash does not leave them behind
 // to suggest that a snapshot was lost.
 func (f Files) Remove(seq message.Seq) error {
-	return errors.Join(f.RemoveFile(fileName(certPrefix, seq)), f.RemoveFile(fileName(notePrefix, seq)), snapshot.Remove(f, seq))
+	return errors.Join(
+		f.RemoveFile(fileName(certPrefix, seq)), f.RemoveFile(fileName(notePrefix, seq)), f.RemoveFile(CheckpointName(seq)), snapshot.Remove(f, seq),
+	)
 }
 
 // WriteCert makes the certificate of a snapshot durable.

@@ -3,6 +3,7 @@ package statedb
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"io/fs"
@@ -184,14 +185,29 @@ func FuzzRestore(f *testing.F) {
 	f.Fuzz(func(t *testing.T, snapshot []byte) {
 		d := openAt(t, vfs.NewMem(), 1)
 		defer d.Close()
-		digest, invalid := d.Verify(bytes.NewReader(snapshot))
+		summary, invalid := d.Verify(bytes.NewReader(snapshot))
 		require.Equal(t, invalid, d.Restore(bytes.NewReader(snapshot)))
 		require.NoError(t, d.Check())
 		if invalid == nil {
-			require.Equal(t, digest, d.hash.digest())
+			require.Equal(t, summary.Digest, d.hash.digest())
 		} else {
 			require.EqualValues(t, 1, d.Seq())
 			require.NoError(t, rangeAll(t, d))
 		}
 	})
+}
+
+// A download that ends like the database's own last snapshot does not condemn it.
+func TestDownloadDamagesNothing(t *testing.T) {
+	d := openAt(t, vfs.NewMem(), 3)
+	write, err := d.Freeze()
+	require.NoError(t, err)
+	var own bytes.Buffer
+	require.NoError(t, write(&own))
+	forged := append(append([]byte(snapshotMagic), 0), own.Bytes()[own.Len()-binary.Size(Summary{}):]...)
+
+	_, err = d.Verify(bytes.NewReader(forged))
+
+	require.ErrorIs(t, err, errMismatch)
+	require.NoError(t, d.Err())
 }

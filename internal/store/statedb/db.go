@@ -78,9 +78,9 @@ type DB struct {
 	gaps  gaps
 	steps int // the keys and gaps that ranges have passed, including deleted keys
 
-	streaming sync.RWMutex // read-locked while a snapshot is written
-	frozen    sync.Map     // has each open *pebble.Snapshot
-	newest    atomic.Pointer[Summary]
+	streaming sync.RWMutex  // read-locked while a snapshot is written
+	frozen    sync.Map      // has each open *pebble.Snapshot
+	newest    atomic.Uint64 // the fingerprint of the last snapshot
 }
 
 // head is stored by each commit. Its hash and marker are valid only after awaitCommit.

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"io/fs"
 	"slices"
@@ -39,7 +40,6 @@ func (d *DB) Freeze() (func(io.Writer) error, error) {
 	}
 	frozen, summary := d.pebble.NewSnapshot(), &Summary{d.seq, digest}
 	d.frozen.Store(frozen, nil)
-	d.newest.Store(summary)
 	return func(w io.Writer) error {
 		d.streaming.RLock()
 		defer d.streaming.RUnlock()
@@ -48,8 +48,20 @@ func (d *DB) Freeze() (func(io.Writer) error, error) {
 		}
 		defer frozen.Close()
 		entries := func(visit func(key, value []byte) error) error { return scan(frozen, visit) }
-		return d.writeSnapshot(w, entries, summary)
+		written := newFingerprint()
+		err := d.writeSnapshot(io.MultiWriter(w, written), entries, summary)
+		d.newest.Store(written.Sum64())
+		return err
 	}, nil
+}
+
+var fingerprintSeed = maphash.MakeSeed()
+
+// newFingerprint returns a hash by which a database recognizes its own snapshot. No peer knows its seed.
+func newFingerprint() *maphash.Hash {
+	h := new(maphash.Hash)
+	h.SetSeed(fingerprintSeed)
+	return h
 }
 
 func (d *DB) writeSnapshot(to io.Writer, entries func(visit func(key, value []byte) error) error, summary *Summary) error {
@@ -118,12 +130,13 @@ func readField(r *bufio.Reader, buffer []byte, most uint64) ([]byte, error) {
 }
 
 // Verify hashes a snapshot. If the newest one of this database does not match its digest, the database is damaged.
-func (d *DB) Verify(r io.Reader) (message.Digest, error) {
-	s, err := readSnapshot(r, newLattice(), func(_, _ []byte) error { return nil })
-	if own := d.newest.Load(); errors.Is(err, errMismatch) && own != nil && *own == s {
-		return s.Digest, d.Fail(fmt.Errorf("%w: %w", ErrDamaged, err))
+func (d *DB) Verify(r io.Reader) (Summary, error) {
+	read := newFingerprint()
+	s, err := readSnapshot(io.TeeReader(r, read), newLattice(), func(_, _ []byte) error { return nil })
+	if errors.Is(err, errMismatch) && d.newest.Load() == read.Sum64() {
+		return s, d.Fail(fmt.Errorf("%w: %w", ErrDamaged, err))
 	}
-	return s.Digest, unreadable(err)
+	return s, unreadable(err)
 }
 
 // WalkSnapshot lends the entries of a snapshot to visit in order, and then checks that they have this digest.

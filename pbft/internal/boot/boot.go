@@ -254,6 +254,7 @@ func (s *startup) tidy() error {
 // snapshots returns what the snapshot service begins with.
 func (s *startup) snapshots() statesync.Start {
 	start := statesync.Start{Executed: s.Point().Seq, Stable: s.res.State.Low.Seq, Durable: s.App.IsDurable()}
+	start.Sessions, start.Founders = s.Sessions, s.Members
 	for _, snapshot := range s.plan.Keep {
 		// The replica never vouches for a provisional snapshot, because later blocks may have overwritten its errors.
 		f := s.disk.file(snapshot.Seq)

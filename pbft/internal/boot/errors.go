@@ -29,7 +29,8 @@ func (e *RestoreError) Error() string {
 		"snapshot files away and delete the storage of a durable application; it will then download theirs. "+
 		"If no replica starts and only the digest differs, you can give up what the snapshot does not restore: "+
 		"set accept_snapshot = %d and again = %d on every replica (AcceptSnapshot and Again in a program). If the replicas name different blocks, "+
-		"take the highest, and copy its files to those that lack it", e.Cause, e.Seq, e.Seq, e.Again)
+		"take the highest, and copy its files to those that lack it. Accept only a snapshot that a correct replica has made itself, "+
+		"because f+1 faulty members can forge a download", e.Cause, e.Seq, e.Seq, e.Again)
 }
 
 // Unwrap returns the cause.

@@ -304,7 +304,8 @@ func (h *heir) compare(certified, table message.Digest) error {
 			life.ErrApplication, errOtherResults, seq)
 	}
 	return fmt.Errorf("%w: its state after block %d is %v, and the old cluster certified %v. Start the program that the old cluster ran, "+
-		"with the same limits of sessions. If this program is meant to change past results, set again = 1 on every replica",
+		"with the same limits of sessions. If this is that program, the signers of the backup's snapshot may have forged it, so use another backup. "+
+		"Only if this program is meant to change past results, set again = 1 on every replica",
 		life.ErrApplication, seq, state, certified)
 }
 

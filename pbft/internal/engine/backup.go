@@ -104,6 +104,9 @@ func (b *backups) take(client transport.Peer, id uint64) (frame []byte) {
 func (e *Engine) backupAnswer(query message.Message) message.Message {
 	switch q := query.(type) {
 	case *message.Fetch:
+		if c := e.Snapshots.Checkpoint(q); c != nil {
+			return c
+		}
 		low, commit := e.syncer.durableProofs()
 		if m, err := e.Store.Proved(q.From.Seq, low, commit, answerBytes); err == nil && m != nil {
 			return m

@@ -30,15 +30,25 @@ func (e *Service) carryOutFetcher(out *transfer.FetcherOutput) (opened bool, err
 		e.Log.Warn("peers offer a snapshot from before the application was fixed; waiting until they have the same recovery generation (again in node.toml)",
 			"block", s.Cert.Seq, "again", s.Manifest.Again)
 	}
-	switch err := e.storeOutput(out); {
+	err = e.storeOutput(out)
+	whole := false
+	if err == nil && out.Done != nil {
+		whole, err = e.verifyDownload(out.Done)
+	}
+	if whole {
+		err = e.complete(out.Done)
+	}
+	switch {
 	case err != nil && e.files.Trial().Phase == Downloaded: // only a start ends that phase
 		return false, fmt.Errorf("pbft: store a provisional snapshot: %w", err)
+	case err != nil && e.Err() != nil:
+		return false, err
 	case err != nil:
 		e.onUnwritten(err)
 	case out.Open != nil:
 		e.beginFetch(out.Open)
 		return true, nil
-	case out.Done != nil:
+	case whole:
 		e.Log.Info("snapshot downloaded", "block", out.Done.Cert.Seq, "bytes", out.Done.Manifest.Size)
 		return false, fmt.Errorf("%w (snapshot of block %d)", life.ErrStateFetched, out.Done.Cert.Seq)
 	}
@@ -77,7 +87,7 @@ func (e *Service) beginFetch(s *transfer.State) bool {
 	return true
 }
 
-// storeOutput carries out an output of a Fetcher on the files beside the log, in the order of its fields.
+// storeOutput carries out an output of a Fetcher on the files beside the log, in the order of its fields up to Open.
 func (e *Service) storeOutput(out *transfer.FetcherOutput) error {
 	if out.Drop {
 		if err := e.removeFetching(); err != nil {
@@ -88,12 +98,7 @@ func (e *Service) storeOutput(out *transfer.FetcherOutput) error {
 		return err
 	}
 	if out.Open != nil {
-		if err := e.storeFetching(out.Open); err != nil {
-			return err
-		}
-	}
-	if out.Done != nil {
-		return e.complete(out.Done)
+		return e.storeFetching(out.Open)
 	}
 	return nil
 }
@@ -126,8 +131,11 @@ func (e *Service) writeChunks(list []transfer.Chunk) error {
 	return e.partial.Sync()
 }
 
-// storeFetching makes the certificate and manifest of a snapshot durable.
+// storeFetching makes the certificates and the manifest of a snapshot durable.
 func (e *Service) storeFetching(x *transfer.State) error {
+	if err := e.files.Dir.WriteCheckpoint(recovery.FetchingCheckpointName, x.Checkpoint); err != nil {
+		return err
+	}
 	cert, err := wire.AppendSnapshotCert(make([]byte, 4), &x.Cert)
 	if err != nil {
 		return err
@@ -151,15 +159,21 @@ func (e *Service) loadFetching() (*transfer.State, error) {
 		return nil, err
 	}
 	m, err := snapshot.ParseManifest(b[4+size:])
-	if err == nil && m.Root() != cert.Root {
-		err = fmt.Errorf("%w: the manifest of the download does not match its certificate", snapshot.ErrDamaged)
+	if err != nil {
+		return nil, err
 	}
-	return &transfer.State{Cert: *cert, Manifest: m}, err
+	if m.Root() != cert.Root {
+		return nil, fmt.Errorf("%w: the manifest of the download does not match its certificate", snapshot.ErrDamaged)
+	}
+	return &transfer.State{Cert: *cert, Manifest: m, Checkpoint: e.files.Dir.ReadCheckpoint(recovery.FetchingCheckpointName, m)}, nil
 }
 
 // complete makes a snapshot of the chunks. The next start finds it by its certificate, which is there before it.
 func (e *Service) complete(x *transfer.State) error {
 	if err := e.markProvisional(x.Cert.Seq); err != nil {
+		return err
+	}
+	if err := e.files.Dir.WriteCheckpoint(recovery.CheckpointName(x.Cert.Seq), x.Checkpoint); err != nil {
 		return err
 	}
 	if err := e.files.Dir.WriteCert(&x.Cert); err != nil {
@@ -176,5 +190,6 @@ func (e *Service) complete(x *transfer.State) error {
 // removeFetching removes the files of a download.
 func (e *Service) removeFetching() error {
 	e.closePartial()
-	return errors.Join(e.files.Dir.RemoveFile(recovery.FetchingName), snapshot.RemovePartial(e.files.Dir))
+	dir := e.files.Dir
+	return errors.Join(dir.RemoveFile(recovery.FetchingName), dir.RemoveFile(recovery.FetchingCheckpointName), snapshot.RemovePartial(dir))
 }

@@ -19,6 +19,7 @@ func (e *Service) carryOutKeeper(out *transfer.KeeperOutput) bool {
 		}
 		e.Update(func(m *transfer.Machine) { m.Signed(v) })
 	}
+	e.confirm(out.Confirm)
 	for i := range out.Differ {
 		text := differing(&out.Differ[i])
 		e.Log.Warn(text)

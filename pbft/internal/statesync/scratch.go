@@ -11,6 +11,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/snapshot"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
 )
 
@@ -79,7 +80,7 @@ func (s *Files) test(seq message.Seq) error {
 	defer f.Close()
 	outcome := recovery.NotTried
 	if s.digestOf != nil {
-		err = s.compareDigest(f)
+		err = s.compareDigest(&f.Manifest, io.TeeReader(f.App, s.unhurried(io.Discard)))
 		switch {
 		case err == nil:
 			outcome = recovery.Restored
@@ -92,13 +93,14 @@ func (s *Files) test(seq message.Seq) error {
 	return errors.Join(err, s.Dir.WriteNote(&f.Manifest, outcome))
 }
 
-func (s *Files) compareDigest(f *File) (err error) {
+// compareDigest tests the application's stream of a snapshot.
+func (s *Files) compareDigest(f *snapshot.Manifest, stream io.Reader) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: panic while snapshot %d was tested: %v (%s)", life.ErrApplication, f.Point.Seq, p, panics.Site())
 		}
 	}()
-	switch got, err := s.digestOf(io.TeeReader(f.App, s.unhurried(io.Discard))); {
+	switch got, err := s.digestOf(stream); {
 	case errors.As(err, new(scratchError)) || errors.As(err, new(exec.Aborted)):
 		return scratchError(err.Error())
 	case err != nil:

@@ -20,6 +20,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
 )
@@ -44,6 +45,10 @@ type Start struct {
 	Executed message.Seq
 	Stable   message.Seq
 	Durable  bool // the application keeps its own state
+
+	// These decode the session table of a download.
+	Sessions session.Config
+	Founders *message.Members
 }
 
 // Service has snapshots certified, serves them to other members, downloads one if this replica needs it, and decides
@@ -58,6 +63,10 @@ type Service struct {
 	resumeAfter atomic.Uint64 // the block after which a durable application would resume; for others the highest number
 	wake        chan struct{} // has an element if there may be something to do
 	ran         <-chan struct{}
+
+	sessions session.Config
+	founders *message.Members
+	verified <-chan struct{} // closed when the last test of a download has ended; nil before the first
 
 	scrubbed <-chan struct{}
 	damaged  chan struct{}  // has an element if a snapshot or blocks were found lost
@@ -81,6 +90,7 @@ type Service struct {
 	members      *message.Members
 	parts        map[message.ReplicaID][]*message.State // downloaded parts that are not checked yet
 	unrestorable string                                 // why the last snapshot failed its test, or empty if it passed
+	refused      *refusal                               // the last download that failed its test
 	differ       string                                 // the last warning about snapshots that differ
 	fetchBegan   clock.Instant                          // when this process began the download
 	bytesBefore  uint64                                 // bytes of it that were here then
@@ -97,7 +107,7 @@ func New(files *Files, store *logstore.Store, cfg transfer.Config, start Start) 
 	e := &Service{
 		Life: files.Life, members: cfg.Members, files: files, store: store, logOffset: marks[len(marks)-1].Bytes - store.Written(),
 		wake: make(chan struct{}, 1), damaged: make(chan struct{}, 1), parts: make(map[message.ReplicaID][]*message.State),
-		machine: transfer.NewMachine(cfg, start.Kept, marks, store.First()),
+		machine: transfer.NewMachine(cfg, start.Kept, marks, store.First()), sessions: start.Sessions, founders: start.Founders,
 	}
 	if !start.Durable {
 		e.resumeAfter.Store(math.MaxUint64) // otherwise 0, until its first session table is durable
@@ -142,6 +152,9 @@ func (e *Service) Wait(ctx context.Context) {
 	case <-ctx.Done():
 	}
 	life.Await(ctx, e.scrubbed)
+	if e.verified != nil {
+		life.Await(ctx, e.verified)
+	}
 }
 
 // logMarks returns the length of the log at the beginning of each of its parts, and at the last executed block.
@@ -231,8 +244,13 @@ func (e *Service) OnExecuted(seq message.Seq) (begin bool) {
 // OnMessage takes a message of a member. It reports whether the message concerns only the service.
 func (e *Service) OnMessage(from message.ReplicaID, m message.Message) bool {
 	switch m := m.(type) {
-	case *message.Status:
-		if e != nil { // without waking run, since a later stable checkpoint is no reason to download anything
+	case *message.Fetch:
+		if !m.Bodies {
+			e.Update(func(x *transfer.Machine) { x.Take(from, m, e.Clock.Now()) })
+		}
+		return false
+	case *message.Status, *message.Blocks, *message.CheckpointCert:
+		if e != nil { // without waking run, which has a timer while it waits for a certificate
 			e.mu.Lock()
 			defer e.mu.Unlock()
 			e.machine.Take(from, m, clock.Instant{})

@@ -12,6 +12,7 @@ import (
 type Status struct {
 	Bytes                       uint64
 	Floor, Differ, Unrestorable string
+	Distrusted                  string    // describes a snapshot that the replica is offered and does not install
 	Download                    *Download // nil if there is none
 }
 
@@ -30,7 +31,10 @@ func (e *Service) Status() Status {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	_, floor := e.machine.Floor(message.Seq(e.resumeAfter.Load()))
-	return Status{Bytes: e.machine.Size(), Floor: floor, Differ: e.differ, Unrestorable: e.unrestorable, Download: e.fetching(e.Clock.Now())}
+	return Status{
+		Bytes: e.machine.Size(), Floor: floor, Differ: e.differ, Unrestorable: e.unrestorable,
+		Distrusted: e.distrusted(), Download: e.fetching(e.Clock.Now()),
+	}
 }
 
 // fetching returns the progress of the download, or nil if there is none. e.mu is held.

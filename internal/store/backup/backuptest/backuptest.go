@@ -23,7 +23,8 @@ type Chain struct {
 	Blocks  []message.BlockData // by block; the first is empty
 	View    message.View        // of the commit and prepare certificates
 
-	keys []*crypto.PrivateKey // of the newest members
+	keys   []*crypto.PrivateKey // of the newest members
+	before *Chain               // in the previous epoch
 }
 
 // Must panics if err is not nil.
@@ -65,6 +66,7 @@ func (c *Chain) generate(first message.ReplicaID) (members []message.Member) {
 // certificates. c does not change, so it can play the retired members.
 func (c *Chain) Replace(end message.Seq) *Chain {
 	next := *c
+	next.before = c
 	members := next.generate(c.Epochs.Members().At(3).ID + 1)
 	body := c.Stable(end).CheckpointBody
 	body.Members = Must(message.NewMembers(c.Epochs.Epoch()+1, members)).Digest()
@@ -115,6 +117,19 @@ func (c *Chain) Snapshot(seq message.Seq, stream []byte, again uint64) (*message
 	for chunk := range slices.Chunk(stream, snapshot.ChunkBytes) {
 		m.Chunks = append(m.Chunks, sha256.Sum256(chunk))
 	}
-	v := &message.Snapshot{Epoch: c.Epochs.Epoch(), Seq: seq, Root: m.Root()}
-	return &message.SnapshotCert{Epoch: v.Epoch, Seq: seq, Root: v.Root, Votes: c.votes(seq, v)}, m
+	return c.Certify(m), m
+}
+
+// Certify returns the certificate of a snapshot.
+func (c *Chain) Certify(m *snapshot.Manifest) *message.SnapshotCert {
+	v := &message.Snapshot{Epoch: c.Epochs.Epoch(), Seq: m.Point.Seq, Root: m.Root()}
+	return &message.SnapshotCert{Epoch: v.Epoch, Seq: v.Seq, Root: v.Root, Votes: c.votes(v.Seq, v)}
+}
+
+// At returns the chain as it was in the epoch of a block.
+func (c *Chain) At(seq message.Seq) *Chain {
+	if c.Epochs.Of(seq) < c.Epochs.Epoch() {
+		return c.before.At(seq)
+	}
+	return c
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore/view"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/storage/wal"
@@ -79,7 +80,7 @@ func (c *chain) load(ctx context.Context) error {
 				continue
 			}
 			c.Progress("searching %s at block %d", l.Dir, max(s.first, c.at.Seq))
-			err := l.scan(ctx, s.number, func(rec *wal.Found) {
+			err := view.ScanSegment(ctx, l.FS, l.Dir, s.number, func(rec *wal.Found) {
 				if c.records() < most {
 					c.add(l, rec)
 				}

@@ -15,12 +15,16 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
+	"github.com/twothirds-bft/twothirds/internal/store/forensics"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage/wal"
 )
 
 // ErrIncomplete means that the directories prove blocks to be decided that cannot be reached from any snapshot.
 var ErrIncomplete = errors.New("decided blocks are missing")
+
+// ErrForked means that the directories hold conflicting decisions (spec K2).
+var ErrForked = errors.New("the cluster has forked")
 
 // Log is the log directory of a replica.
 type Log struct {
@@ -35,6 +39,8 @@ type Config struct {
 	Logs    []Log
 	// Accept is the snapshot with which the operator has begun the current recovery generation, or 0 (spec C6).
 	Accept message.Seq
+	// Trust is the root of a snapshot that is used although no checkpoint certificate confirms it, or zero (spec C7).
+	Trust message.Digest
 	// Partial accepts a backup that ends at a gap, where Save would otherwise fail with ErrIncomplete.
 	Partial bool
 	// Progress gets a line for a status display, and Warn a sentence that the operator should read. Neither may be nil.
@@ -64,6 +70,9 @@ func Save(ctx context.Context, out io.Writer, cfg Config) (backup.Summary, error
 			return backup.Summary{}, err
 		}
 	}
+	if err := s.checkForks(ctx); err != nil {
+		return backup.Summary{}, err
+	}
 	w, err := backup.NewWriter(out, cfg.Genesis)
 	if err != nil {
 		return backup.Summary{}, err
@@ -72,6 +81,24 @@ func Save(ctx context.Context, out io.Writer, cfg Config) (backup.Summary, error
 		err = w.Close()
 	}
 	return w.Summary(), err
+}
+
+// checkForks fails if two directories have decided different blocks, because only the operator can choose a branch.
+func (s *saver) checkForks(ctx context.Context) error {
+	if len(s.logs) < 2 {
+		return nil
+	}
+	s.Progress("comparing the decisions of the directories")
+	var logs []forensics.Log
+	for _, l := range s.logs {
+		logs = append(logs, forensics.Dir(ctx, l.FS, l.Dir))
+	}
+	f, err := forensics.FindFork(s.door, logs)
+	if f == nil {
+		return err
+	}
+	return fmt.Errorf("%w at block %d: %s has decided %v, and %s has decided %v; find the culprits with 'twothirds evidence export', "+
+		"and save from the directories of one branch", ErrForked, f.Parted, s.logs[f.Logs[0]].Dir, f.Points[0], s.logs[f.Logs[1]].Dir, f.Points[1])
 }
 
 func (s *saver) write(ctx context.Context, w *backup.Writer) error {

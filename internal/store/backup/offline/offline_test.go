@@ -2,6 +2,7 @@ package offline_test
 
 import (
 	"bytes"
+	"encoding/hex"
 	"fmt"
 	"io"
 	"os"
@@ -28,7 +29,8 @@ type content struct {
 	first, last, decided message.Seq
 	snapshots            map[message.Seq]uint64
 	again                uint64
-	damage               string // a file, one byte of which is changed
+	state                message.Digest // that the snapshots name; the checkpoints name zero
+	damage               string         // a file, one byte of which is changed
 	at                   int
 	later                []core.Record // written after everything else
 }
@@ -53,11 +55,14 @@ func (d content) write(t *testing.T, c *backuptest.Chain, id message.ReplicaID) 
 	backuptest.Must(s.Write([]core.Output{{Persist: d.later}}, c.Epochs.Members(), true))
 	for seq, again := range d.snapshots {
 		state := make([]byte, snapshot.ChunkBytes+10)
-		cert, m := c.Snapshot(seq, state, again)
-		w := snapshot.NewWriter(log, snapshot.Manifest{Point: m.Point, Again: again})
+		_, m := c.Snapshot(seq, state, again)
+		w := snapshot.NewWriter(log, snapshot.Manifest{Point: m.Point, Again: again, State: d.state})
 		backuptest.Must(w.Write(state))
-		backuptest.Must(w.Commit())
-		require.NoError(t, recovery.Files{Files: log}.WriteCert(cert))
+		require.NoError(t, recovery.Files{Files: log}.WriteCert(c.Certify(backuptest.Must(w.Commit()))))
+		if seq < d.first { // otherwise only the log has it, as in release 0.5
+			signers := c.At(seq)
+			require.NoError(t, recovery.Files{Files: log}.WriteCheckpoint(recovery.CheckpointName(seq), signers.Stable(seq)))
+		}
 	}
 	require.NoError(t, log.Close())
 	if d.damage != "" {
@@ -201,4 +206,23 @@ func TestSnapshotOfAPastEpoch(t *testing.T) {
 		require.Equal(t, old.Points[14], s.Last, name)
 		require.Equal(t, test.want, backuptest.Must(s.Authority(current.Epochs)).Trusted, name)
 	}
+}
+
+// A snapshot whose state no checkpoint confirms is saved only if the operator names it (spec C7).
+func TestInventedSnapshot(t *testing.T) {
+	c := backuptest.New(18, 1)
+	correct := content{first: 9, last: 18, decided: 18, snapshots: map[message.Seq]uint64{8: 0}}.write(t, c, 2)
+	forged := content{first: 9, last: 18, decided: 18, snapshots: map[message.Seq]uint64{16: 0}, state: message.Digest{1}}.write(t, c, 0)
+	var warnings strings.Builder
+	cfg := offline.Config{Genesis: &c.Genesis, Logs: []offline.Log{forged, correct}, Progress: func(string, ...any) {}}
+	cfg.Warn = func(format string, args ...any) { fmt.Fprintf(&warnings, format+"\n", args...) }
+
+	s := backuptest.Must(offline.Save(t.Context(), io.Discard, cfg))
+	require.Equal(t, c.Points[8], s.Snapshot.Point)
+
+	_, root, _ := strings.Cut(warnings.String(), "--trust-snapshot ")
+	cfg.Trust = message.Digest(backuptest.Must(hex.DecodeString(root[:64])))
+	s = backuptest.Must(offline.Save(t.Context(), io.Discard, cfg))
+	require.Equal(t, c.Points[16], s.Snapshot.Point)
+	require.True(t, s.Unconfirmed())
 }

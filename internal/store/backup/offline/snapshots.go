@@ -47,6 +47,9 @@ func (s *saver) writeSnapshot(ctx context.Context, w *backup.Writer) (newest mes
 	if len(starts) > 0 {
 		newest = starts[0].point.Seq
 	}
+	if starts, err = s.confirmed(ctx, starts, dirs); err != nil {
+		return newest, err
+	}
 	genesis := s.genesis(dirs, w.Summary().Last)
 	from, err := s.choose(ctx, starts, genesis)
 	if err == nil && s.ofPastEpoch(from) && from.point.Seq != s.Accept {

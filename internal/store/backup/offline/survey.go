@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
@@ -109,41 +108,6 @@ func (s *saver) decided() message.Seq {
 		}
 	}
 	return seq
-}
-
-// scan calls f for each intact record of one segment.
-func (l *log) scan(ctx context.Context, number uint64, f func(*wal.Found)) error {
-	r, err := wal.NewReader(l.Dir, wal.Options{FS: fromSegment{l.FS, number}, SkipDamaged: true})
-	if err != nil {
-		return err
-	}
-	for rec, err := range r.All() {
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case isFatal(err):
-			return err
-		case err != nil: // the survey has reported it
-		case rec.Segment != number:
-			return nil
-		default:
-			f(&rec)
-		}
-	}
-	return nil
-}
-
-// fromSegment is a file system that lists only one segment and the next, whose header says where the first one ends.
-type fromSegment struct {
-	wal.FS
-
-	number uint64
-}
-
-func (f fromSegment) List(dir string) ([]string, error) {
-	names, err := f.FS.List(dir)
-	this, next := wal.SegmentName(f.number), wal.SegmentName(f.number+1)
-	return slices.DeleteFunc(names, func(name string) bool { return name != this && name != next }), err
 }
 
 // place says where some bytes are in a log.

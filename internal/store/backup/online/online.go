@@ -39,6 +39,8 @@ type Config struct {
 	Connect func(transport.Handler) (transport.Endpoint, error)
 	// Strict refuses a snapshot that only a past epoch has certified, even if the current voters offer it.
 	Strict bool
+	// Trust is the root of a snapshot that is used although no checkpoint certificate confirms it, or zero (spec C7).
+	Trust message.Digest
 	// Timeout is how long the download may make no progress.
 	Timeout time.Duration
 	// After makes timers that follow clock.System, as time.After does. It must not be nil.
@@ -78,6 +80,9 @@ func Save(ctx context.Context, out Output, cfg Config) (backup.Summary, error) {
 		}
 		c.blame(from, s.Last.Seq)
 		failure = fmt.Errorf("%w, and no other offer is left; increase keep in node.toml, or save from directories", err)
+		if e, ok := errors.AsType[unconfirmed](err); ok {
+			failure = fmt.Errorf("no offer is left: %w", e)
+		}
 		c.supplier, c.progressed = nil, c.clock.Now()
 		if err := out.Reset(); err != nil {
 			return s, err
@@ -99,8 +104,11 @@ func (c *cluster) download(ctx context.Context, out io.Writer, from *offer) (bac
 	case err != nil:
 	case from.Seq > 0:
 		err = c.downloadSnapshot(ctx, w, from.Seq, from.Root, func(m *snapshot.Manifest) error {
-			if !from.shared && m.Root() == from.Root && c.outdated(m.Again) { // a faulty replica may offer it (spec C6)
+			if !from.shared && c.outdated(m.Again) { // a faulty replica may offer it (spec C6)
 				return errUnavailable
+			}
+			if err := c.confirm(ctx, &from.SnapshotCert, m); err != nil {
+				return err
 			}
 			return w.Snapshot(&from.SnapshotCert, m)
 		})
@@ -119,25 +127,27 @@ func (c *cluster) download(ctx context.Context, out io.Writer, from *offer) (bac
 
 // downloadSnapshot gives the manifest of a snapshot to begin, and copies its chunks.
 func (c *cluster) downloadSnapshot(ctx context.Context, w *backup.Writer, seq message.Seq, root message.Digest, begin func(*snapshot.Manifest) error) error {
-	part := func(i int, take func([]byte) error) (err error) {
-		query := &message.FetchState{Seq: seq, Root: root, Part: uint32(i)}
-		for done := false; !done && err == nil; {
-			done, err = c.fetch(ctx, query, true, func(answer message.Message) error {
-				if m, ok := answer.(*message.State); ok {
-					return take(m.Data)
-				}
-				return backup.ErrInvalid
-			})
-		}
-		return err
+	part := func(i int, take func([]byte) error) error {
+		return c.insist(ctx, &message.FetchState{Seq: seq, Root: root, Part: uint32(i)}, func(answer message.Message) error {
+			if m, ok := answer.(*message.State); ok {
+				return take(m.Data)
+			}
+			return backup.ErrInvalid
+		})
 	}
 	var m *snapshot.Manifest
 	err := part(0, func(data []byte) (err error) {
-		if m, err = snapshot.ParseManifest(data); err != nil {
+		if m, err = snapshot.ParseManifest(data); err != nil || m.Root() != root {
 			return backup.ErrInvalid
 		}
-		return begin(m)
+		return nil
 	})
+	if err == nil {
+		err = begin(m)
+	}
+	if errors.Is(err, backup.ErrInvalid) { // no other copy of this manifest is better
+		err = errUnavailable
+	}
 	for i := 0; err == nil && i < len(m.Chunks); i++ {
 		c.Progress("saving the snapshot of block %d: %d of %d MiB", seq, i, len(m.Chunks))
 		err = part(i+1, w.Chunk)
@@ -147,6 +157,42 @@ func (c *cluster) downloadSnapshot(ctx context.Context, w *backup.Writer, seq me
 	}
 	return err
 }
+
+// insist repeats a query for something that exists, until take has accepted an answer or it proves unavailable.
+func (c *cluster) insist(ctx context.Context, query message.Message, take func(message.Message) error) (err error) {
+	for done := false; !done && err == nil; {
+		done, err = c.fetch(ctx, query, true, take)
+	}
+	return err
+}
+
+// confirm fails unless a member shows a checkpoint certificate that matches a manifest (spec C7). Releases up to 0.5 send
+// it with its block.
+func (c *cluster) confirm(ctx context.Context, cert *message.SnapshotCert, m *snapshot.Manifest) error {
+	if cert.Root == c.Trust {
+		return nil
+	}
+	query := &message.Fetch{From: message.Point{Seq: cert.Seq - 1}, Want: message.Point{Seq: cert.Seq}}
+	err := c.insist(ctx, query, func(answer message.Message) error {
+		stable, _ := answer.(*message.CheckpointCert)
+		if blocks, ok := answer.(*message.Blocks); ok {
+			stable = blocks.Stable
+		}
+		if stable == nil || !m.Matches(stable) || c.door.CheckpointCert(stable) != nil {
+			return backup.ErrInvalid
+		}
+		return nil
+	})
+	if errors.Is(err, errUnavailable) {
+		err = unconfirmed{backup.UnconfirmedError{Cert: cert}}
+	}
+	return err
+}
+
+// unconfirmed counts as errUnavailable, so that the next offer is tried.
+type unconfirmed struct{ backup.UnconfirmedError }
+
+func (unconfirmed) Unwrap() error { return errUnavailable }
 
 // downloadBlocks tries to add the next blocks. It fails with errUnavailable only if they have long been decided,
 // because otherwise the members may just not have a certificate yet.

@@ -15,6 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/backup/backuptest"
 	"github.com/twothirds-bft/twothirds/internal/store/backup/online"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/snapshot"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/transport"
 )
@@ -74,7 +75,7 @@ func (r *replicas) Send(to transport.Peer, f transport.Frame) bool {
 }
 
 func (r *replicas) answer(query message.Message) message.Message {
-	if r.compact && query.Kind() == message.KindFetch {
+	if q, ok := query.(*message.Fetch); ok && q.Bodies && r.compact {
 		r.base.Store(32)
 	}
 	signers := r.Chain
@@ -90,12 +91,11 @@ func (r *replicas) answer(query message.Message) message.Message {
 			return &message.State{Data: [][]byte{manifest.Append(nil), []byte("state")}[q.Part]}
 		}
 	case *message.Fetch:
+		if seq := q.Want.Seq; seq > 0 && seq <= top {
+			return r.At(seq).Stable(seq)
+		}
 		if next := q.From.Seq + 1; next > cert.Seq && next <= top {
-			signers = r.Chain
-			if r.Epochs.Of(next) < r.Epochs.Epoch() {
-				signers = r.retired
-			}
-			return &message.Blocks{Blocks: r.Blocks[next : next+1], Commit: signers.Commit(next)}
+			return &message.Blocks{Blocks: r.Blocks[next : next+1], Commit: r.At(next).Commit(next)}
 		}
 	}
 	return nil
@@ -188,7 +188,12 @@ func encode(m message.Message) []byte { return backuptest.Must(wire.Append(nil, 
 
 // offers returns a replica that offers a snapshot of some signers and serves it, unless its stream is nil.
 func offers(signers *backuptest.Chain, seq message.Seq, stream []byte) fault {
-	cert, manifest := signers.Snapshot(seq, stream, 0)
+	_, manifest := signers.Snapshot(seq, stream, 0)
+	return offersManifest(signers, manifest, stream)
+}
+
+func offersManifest(signers *backuptest.Chain, manifest *snapshot.Manifest, stream []byte) fault {
+	cert := signers.Certify(manifest)
 	return func(query message.Message, m *message.Backup) bool {
 		if q, ok := query.(*message.FetchState); ok && q.Root == cert.Root {
 			m.Code, m.Data = message.BackupOK, encode(&message.State{Data: [][]byte{manifest.Append(nil), stream}[q.Part]})
@@ -239,7 +244,7 @@ func TestRetiredKeysForgeNothing(t *testing.T) {
 	forksAt := func(seq message.Seq) fault {
 		fork := founders.Fork(seq)
 		return func(query message.Message, m *message.Backup) bool {
-			if q, ok := query.(*message.Fetch); ok && q.From.Seq < 20 {
+			if q, ok := query.(*message.Fetch); ok && q.Bodies && q.From.Seq < 20 {
 				m.Code, m.Data = message.BackupOK, encode(&message.Blocks{Blocks: fork.Blocks[q.From.Seq+1 : q.From.Seq+2], Commit: fork.Commit(q.From.Seq + 1)})
 			}
 			return true
@@ -265,4 +270,26 @@ func TestRetiredKeysForgeNothing(t *testing.T) {
 	}
 	_, err = (&replicas{retired: founders, faults: alone, lagging: founders.Replace(20).Epochs.Members().At(1).Key}).save(t)
 	require.ErrorContains(t, err, "no other offer is left")
+}
+
+// Two members offer a newer snapshot of an invented state. It gets into no backup, even if there is no other (spec C7).
+func TestColludersInventNoBackup(t *testing.T) {
+	c := backuptest.New(top, 1)
+	_, manifest := c.Snapshot(36, []byte("false"), 0)
+	manifest.State[0]++
+	colludes := offersManifest(c, manifest, []byte("false"))
+
+	s, err := (&replicas{faults: map[message.ReplicaID]fault{0: colludes, 1: colludes}}).save(t)
+	require.NoError(t, err)
+	require.Equal(t, c.Points[8], s.Snapshot.Point)
+
+	noGenesis := func(query message.Message, m *message.Backup) bool {
+		colludes(query, m)
+		if query.Kind() == message.KindHello {
+			m.Data = encode(&message.Holds{First: top, Snapshots: []message.SnapshotCert{*c.Certify(manifest)}})
+		}
+		return true
+	}
+	_, err = (&replicas{faults: map[message.ReplicaID]fault{0: noGenesis, 1: noGenesis, 2: noGenesis, 3: noGenesis}}).save(t)
+	require.ErrorContains(t, err, "--trust-snapshot "+manifest.Root().Hex())
 }

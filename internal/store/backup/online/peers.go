@@ -322,7 +322,7 @@ func (c *cluster) askEach(ctx context.Context, query message.Message, take func(
 		}
 		if err = take(answer); !errors.Is(err, backup.ErrInvalid) {
 			c.progressed = c.clock.Now()
-			if query.Kind() == message.KindFetch {
+			if q, ok := query.(*message.Fetch); ok && q.Bodies {
 				c.supplier = p
 			}
 			return true, err

@@ -1,0 +1,167 @@
+package transfer
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/snapshot"
+)
+
+// A weak quorum certifies the bytes of a snapshot, and a checkpoint certificate confirms the state in them. Without the
+// latter, f+1 faulty members could invent a state (spec C7).
+
+const (
+	// repeatCheckpoints is the interval at which a missing checkpoint certificate is requested again.
+	repeatCheckpoints = 2 * clock.Second
+	// unconfirmedAfter is how long a lagging replica waits for a checkpoint certificate before it tells its operator.
+	unconfirmedAfter = 5 * clock.Second
+
+	refusalPauseMin = 60 * clock.Second
+	refusalPauseMax = 60 * refusalPauseMin
+)
+
+// Confirmed records the checkpoint certificate of a snapshot in Output.Confirm. It must match the manifest.
+func (m *Machine) Confirmed(c *message.CheckpointCert) {
+	if s := m.keeper.find(c.Seq); s != nil && s.complete {
+		s.Checkpoint = c
+	}
+}
+
+// Unconfirmed returns a snapshot that this replica would download if it had a matching checkpoint certificate. It
+// returns nil unless the replica has waited for some time, and has no other way to catch up.
+func (m *Machine) Unconfirmed(now clock.Instant) (best *message.SnapshotCert) {
+	f := m.fetcher
+	if f.target != nil || f.missingSince.IsZero() || now.Sub(f.missingSince) < unconfirmedAfter {
+		return nil
+	}
+	for _, c := range f.offers(now) {
+		if !f.mayBeConfirmed(c) && (best == nil || f.compare(c, best) < 0) {
+			best = c
+		}
+	}
+	return best
+}
+
+// Needs reports whether a block lies above this replica's stable checkpoint.
+func (m *Machine) Needs(seq message.Seq) bool { return seq >= m.fetcher.next }
+
+// Refuse records that the chunks of Output.Done have failed their test. That may be this machine's fault, so the snapshot
+// is downloaded again after a pause, which doubles with each refusal.
+func (m *Machine) Refuse(now clock.Instant) {
+	f := m.fetcher
+	if f.target != nil {
+		f.refused = append(f.refused[max(0, len(f.refused)+1-unusableMax):], f.target.Cert.Root)
+	}
+	f.refusalPause = min(max(2*f.refusalPause, refusalPauseMin), refusalPauseMax)
+	f.refusedUntil = now.Add(f.refusalPause)
+	f.cancel()
+}
+
+func (f *Fetcher) refuses(c *message.SnapshotCert, now clock.Instant) bool {
+	return now.Before(f.refusedUntil) && slices.Contains(f.refused, c.Root)
+}
+
+// askToConfirm has the caller look for the certificates of stable checkpoints. It repeats that with each checkpoint,
+// because the log may have been behind.
+func (k *Keeper) askToConfirm() {
+	k.out.Confirm = nil
+	for _, s := range k.list {
+		if k.confirms && s.complete && s.Checkpoint == nil && s.Seq <= k.stable {
+			k.out.Confirm = append(k.out.Confirm, s.Seq)
+		}
+	}
+}
+
+// checkpointQuestion returns the FETCH that asks for the certificate of a checkpoint. Every release answers it from its
+// log, with one header and that certificate.
+func checkpointQuestion(seq message.Seq) *message.Fetch {
+	return &message.Fetch{From: message.Point{Seq: seq - 1}, Want: message.Point{Seq: seq}}
+}
+
+// Checkpoint returns the certificate that a FETCH asks for, if this replica has it with a certified snapshot. Its log
+// may lack that certificate, for example if it has downloaded the snapshot.
+func (m *Machine) Checkpoint(q *message.Fetch) *message.CheckpointCert {
+	if s := m.keeper.find(q.Want.Seq); s != nil && s.Cert != nil && *q == *checkpointQuestion(s.Seq) {
+		return s.Checkpoint
+	}
+	return nil
+}
+
+// askForCheckpoints asks all members for the certificates that offered snapshots lack. One that does not have a snapshot
+// may still have its checkpoint in the log.
+func (f *Fetcher) askForCheckpoints(now clock.Instant) {
+	if now.Before(f.nextQuestions) {
+		return
+	}
+	f.questions = nil
+	offered := make(map[message.Seq]bool)
+	for _, c := range f.offers(now) {
+		offered[c.Seq] = true
+		if !f.mayBeConfirmed(c) && !slices.Contains(f.questions, c.Seq) {
+			f.questions = append(f.questions, c.Seq)
+			f.nextQuestions = now.Add(repeatCheckpoints)
+		}
+	}
+	for i := range f.sources {
+		s := &f.sources[i]
+		maps.DeleteFunc(s.checkpoints, func(seq message.Seq, _ *message.CheckpointCert) bool { return !offered[seq] })
+		for k := 0; s.usable() && k < len(f.questions); k++ {
+			f.asking = append(f.asking, Outgoing{f.cfg.Members.At(i).ID, checkpointQuestion(f.questions[k])})
+		}
+	}
+}
+
+// takeCheckpoint handles a valid certificate, or nil. Each source has its own place for it, so that one which retired
+// keys have forged displaces no other.
+func (f *Fetcher) takeCheckpoint(id message.ReplicaID, c *message.CheckpointCert) {
+	s := f.source(id)
+	if c == nil || s == nil || !slices.Contains(f.questions, c.Seq) {
+		return
+	}
+	if s.checkpoints == nil {
+		s.checkpoints = make(map[message.Seq]*message.CheckpointCert)
+	}
+	s.checkpoints[c.Seq] = c
+}
+
+// mayBeConfirmed reports whether a snapshot needs no further checkpoint certificate, as far as its manifest is known.
+func (f *Fetcher) mayBeConfirmed(c *message.SnapshotCert) bool {
+	if t := f.target; f.exempt(c) || t != nil && t.Cert.Root == c.Root && t.Checkpoint != nil {
+		return true
+	}
+	var manifest *snapshot.Manifest
+	if i := slices.IndexFunc(f.unmatched, func(s State) bool { return s.Cert.Root == c.Root }); i >= 0 {
+		manifest = f.unmatched[i].Manifest
+	}
+	return f.checkpointFor(c.Seq, manifest) != nil
+}
+
+// exempt reports whether a snapshot may be downloaded without a checkpoint certificate.
+func (f *Fetcher) exempt(c *message.SnapshotCert) bool { return !f.confirms || c.Root == f.consent }
+
+// checkpointFor returns a certificate of a checkpoint, or nil. Unless the manifest is nil, it must match.
+func (f *Fetcher) checkpointFor(seq message.Seq, manifest *snapshot.Manifest) *message.CheckpointCert {
+	for i := range f.sources {
+		if c := f.sources[i].checkpoints[seq]; c != nil && (manifest == nil || manifest.Matches(c)) {
+			return c
+		}
+	}
+	return nil
+}
+
+// confirm gives the target its checkpoint certificate once the manifest has arrived. If none matches, it ends the
+// download and returns false. A certificate of a later recovery generation may still come.
+func (f *Fetcher) confirm() bool {
+	t := f.target
+	t.Checkpoint = f.checkpointFor(t.Cert.Seq, t.Manifest)
+	if t.Checkpoint != nil || f.exempt(&t.Cert) {
+		return true
+	}
+	head := *t.Manifest
+	head.Chunks = nil
+	f.unmatched = append(f.unmatched[max(0, len(f.unmatched)+1-unusableMax):], State{Cert: t.Cert, Manifest: &head})
+	f.target = nil
+	return false
+}
