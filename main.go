@@ -40,7 +40,7 @@ import (
 // signer, belongs in [OnConfig].
 //
 // With --check, a program that imports package state gets one call of open with a temporary directory, to try the
-// initial data.
+// initial data. Its subcommand state history also calls open with one.
 func Main(open func(dir string) (pbft.Config, error), options ...Option) {
 	name := filepath.Base(os.Args[0])
 	program := cli.Program{Of: name, Open: open, Hooks: hooks}
@@ -60,7 +60,8 @@ var hooks []cli.Hook
 type Option struct{ apply func(*cli.Program) }
 
 // OnConfig makes [Main] call f once, after it has read the flags and node.toml and before it opens the application.
-// With --check it calls f too. If f returns an error, the program prints it and fails.
+// With --check it calls f too. If f returns an error, the program prints it and fails. The subcommand state history
+// calls f with a Node that describes only the cluster, and continues after an error.
 func OnConfig(f func(*Node) error) Option {
 	return Option{func(p *cli.Program) {
 		p.Prepare = append(p.Prepare, func(n *setup.Node) error { return f(describe(n)) })

@@ -40,6 +40,7 @@ var (
 	operations = replicaMetrics.add(counter, "operations_total", "Operations that the application has executed.")
 	postponed  = replicaMetrics.add(counter, "postponed_operations_total", "Operations that did not fit into the budget of their block, and that clients must submit again.")
 	throttled  = replicaMetrics.add(counter, "client_throttled_seconds_total", "Time for which connections of clients were not read because they crowded out blocks. Its rate is the number of paused connections.")
+	held       = replicaMetrics.add(counter, "held_requests_total", "Requests of clients that were held back because the agreed time was behind.")
 	requests   = replicaMetrics.add(counter, "requests_total", "Requests in executed blocks, including duplicates. One request can hold several operations.")
 	stages     = replicaMetrics.add(histogram, "request_stage_duration_seconds", "Time that requests spend in a stage: propose (sampled), agree, wait or execute.", "stage")
 	pending    = replicaMetrics.add(gauge, "pending_requests", "Requests in the pool.")

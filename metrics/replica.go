@@ -123,6 +123,7 @@ func (s *replicaScrape) collectRequests() {
 		s.out.value(rejections, float64(m.Rejections[i].Load()), reason)
 	}
 	s.out.value(throttled, float64(m.ClientPauses.Load())/1e6)
+	s.out.value(held, float64(m.HeldRequests.Load()))
 	s.out.value(busy, s.Busy.Seconds())
 	s.out.value(sessions, float64(m.Sessions.Load()))
 	s.out.value(sessionsMax, float64(m.SessionsMax))

@@ -60,7 +60,10 @@ func (b *Block) original() *Block { return cmp.Or(b.lent, b) }
 // stack by a panic, which the application must not recover.
 func (b *Block) Abort(err error) { panic(exec.Aborted{Seq: b.Seq, Cause: err}) }
 
-func init() { exec.Bind = func(app any) exec.App { return bind(app.(Application)) } }
+func init() {
+	exec.Bind = func(app any) exec.App { return bind(app.(Application)) }
+	exec.MembersOf = func(block any) *message.Members { return block.(*Block).batch.Members }
+}
 
 // bind returns an application as package exec calls it.
 func bind(app Application) exec.App {

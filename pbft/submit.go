@@ -34,7 +34,7 @@ func (r *Replica) submit(ctx context.Context, op []byte, send func(context.Conte
 		return nil, ErrReentrant
 	}
 	own := bytes.Clone(op) // the pool, blocks and the log may hold it for longer than the caller waits
-	if _, ok := readings.Parse(own); ok {
+	if _, ok := readings.Parse(own); ok || string(own) == readings.Request {
 		return nil, errReading
 	}
 	if a, ok := r.cfg.Application.(Admitter); ok {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -25,11 +26,22 @@ func init() {
 
 // newTeller returns what submits this member's readings once an application on package state uses the time (spec X16).
 func (r *Replica) newTeller() *readings.Teller {
+	wall := r.cfg.Wall
+	if wall == nil {
+		wall = clock.SystemWall{}
+	}
 	return &readings.Teller{
-		Replica: r, Self: r.cfg.Self, Wall: r.cfg.Wall, Logger: r.life.Log, Quiet: true,
-		Source: func() readings.Source { return agendaSource{r.exec.Agenda(), r.Members()} },
+		Replica: r, Self: r.cfg.Self, Wall: wall, Logger: r.life.Log, Quiet: true,
+		Source: r.agendaSource,
 		Submit: r.submitReading,
 	}
+}
+
+func (r *Replica) agendaSource() readings.Source {
+	s := agendaSource{members: r.Members()}
+	s.busy, s.holding = r.engine.TakeDemand()
+	s.Agenda = r.exec.Agenda()
+	return s
 }
 
 // submitReading returns an error only if the next attempt would fail too.
@@ -46,6 +58,21 @@ type agendaSource struct {
 	*readings.Agenda
 
 	members *message.Members
+	busy    bool // clients have sent requests since the last look
+	holding bool // some wait for a reading of this member (spec X19)
+}
+
+func (s agendaSource) Due(key message.PublicKey, members *message.Members, now *readings.Reading) []byte {
+	op := s.Agenda.Due(key, members, now)
+	switch {
+	case op != nil || now == nil:
+		return op
+	case s.busy && s.Requests(key, now.Earliest):
+		return []byte(readings.Request)
+	case s.holding:
+		return readings.Reading{Earliest: now.Earliest, Latest: now.Latest, Block: s.Block}.Op()
+	}
+	return nil
 }
 
 func (s agendaSource) Agreed() uint64 { return s.Now }

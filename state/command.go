@@ -2,12 +2,14 @@ package state
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/history"
 )
 
 func init() { cli.Subcommands = append(cli.Subcommands, command) }
@@ -22,9 +24,9 @@ A state is named by one of these paths, and is only read:
 // The exit statuses of diff(1).
 const exitDifferent, exitTrouble = 1, 2
 
-func command() *cobra.Command {
+func command(program *cli.Program, own *flag.FlagSet) *cobra.Command {
 	root := &cobra.Command{
-		Use: "state", Short: "Verify and compare the states of replicas",
+		Use: "state", Short: "Print the history of the state, and verify and compare states",
 		Args: cobra.NoArgs, RunE: cli.ShowHelp, PersistentPreRunE: cli.CheckPaths(),
 	}
 	root.AddCommand(&cobra.Command{
@@ -48,7 +50,7 @@ func command() *cobra.Command {
 		}
 		return exit(cmd, exitTrouble, err)
 	}
-	root.AddCommand(compare)
+	root.AddCommand(compare, history.Command(program, own))
 	return root
 }
 

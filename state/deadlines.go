@@ -93,17 +93,30 @@ func (v *View) Deadline(name string) (at time.Time, ok bool) {
 	return at, true
 }
 
-// queue yields the deadlines of a queue in order. The loop's body may write, as that of Range may.
-func (v *View) queue(prefix string) iter.Seq[deadline] {
-	return func(yield func(deadline) bool) {
-		end := prefix + string(numbers(readings.None))
-		v.store.must(v.db().Range(prefix, end, func(key string, value []byte) bool { return yield(parseDeadline(key, value)) }))
+// Deadlines yields the names and times of the deadlines at or after from, in the order in which they would expire. It
+// leaves out durations that have not started. The loop's body may write, as that of [View.Range] may.
+func (v *View) Deadlines(from time.Time) iter.Seq2[string, time.Time] {
+	return func(yield func(string, time.Time) bool) {
+		for d := range v.queue(scheduledPrefix, readings.Nanos(from)) {
+			if !yield(d.name, readings.Time(d.awaits)) {
+				return
+			}
+		}
 	}
 }
 
-// awaited returns what the head of a queue awaits, or readings.None.
-func (v *View) awaited(queue string) uint64 {
-	for d := range v.queue(queue) {
+// queue yields the deadlines of a queue that await at least from, in order. The loop's body may write, as that of Range
+// may.
+func (v *View) queue(prefix string, from uint64) iter.Seq[deadline] {
+	return func(yield func(deadline) bool) {
+		start, end := prefix+string(numbers(from)), prefix+string(numbers(readings.None))
+		v.store.must(v.db().Range(start, end, func(key string, value []byte) bool { return yield(parseDeadline(key, value)) }))
+	}
+}
+
+// awaited returns the least value from a given one on that a deadline of a queue awaits, or readings.None.
+func (v *View) awaited(queue string, from uint64) uint64 {
+	for d := range v.queue(queue, from) {
 		return d.awaits
 	}
 	return readings.None

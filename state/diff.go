@@ -10,6 +10,8 @@ import (
 	"io"
 	"iter"
 	"strings"
+
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 )
 
 const blocksDiffer = `The states are of different blocks, %d and %d, so the list includes the effects of the blocks between them.
@@ -81,7 +83,11 @@ func describe(key string, value, other []byte, full bool) string {
 	var l [5]uint64 // the fields of an eventLog
 	switch {
 	case strings.HasPrefix(key, userPrefix):
-		return fmt.Sprintf("key %+q = %s", key[len(userPrefix):], excerpt(value, other, full))
+		name, record := storeprobe.Entry(key[len(userPrefix):], value)
+		if record != nil {
+			return fmt.Sprintf("key %s = %s", name, record)
+		}
+		return fmt.Sprintf("key %s = %s", name, excerpt(value, other, full))
 	case strings.HasPrefix(key, eventPrefix) && len(key) == len(eventKey(0)) && len(value) >= blockBytes:
 		return fmt.Sprintf("event %d of block %d = %s", binary.BigEndian.Uint64([]byte(key[len(eventPrefix):])), binary.BigEndian.Uint64(value),
 			excerpt(value[blockBytes:], other[min(blockBytes, len(other)):], full))

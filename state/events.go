@@ -94,7 +94,9 @@ func (s *Store) AdmitWatcher(client message.PublicKey) (err error) {
 	if s.cfg.AdmitWatcher == nil {
 		return errors.New("state.Config.AdmitWatcher is not set")
 	}
-	s.view(func(v *View) { err = s.cfg.AdmitWatcher(v, client) })
+	s.view(func(v *View) {
+		err = v.catch(func() error { return s.cfg.AdmitWatcher(v, client) })
+	})
 	return err
 }
 

@@ -1,10 +1,12 @@
 package state
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/internal/server/history"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -24,7 +26,8 @@ func (s *Store) Execute(b *pbft.Block) [][]byte {
 	}()
 	x := &execution{View: View{store: s}, block: b}
 	x.migrate()
-	x.predictions = s.predict(b.Ops)
+	x.signedFor = x.deployment()
+	x.predictions = s.predict(b.Ops, x.signedFor)
 	defer x.predictions.wait()
 	results := b.Each(x.apply)
 	x.passTime()
@@ -46,13 +49,22 @@ var postponedResult = failure(errPostponed)
 
 func failure(err error) []byte { return append([]byte{result.Failed}, err.Error()...) }
 
+// outcome returns the result of a call that returns only an error.
+func outcome(err error) []byte {
+	if err != nil {
+		return failure(err)
+	}
+	return []byte{result.Succeeded}
+}
+
 // execution is the state of one block while it is executed.
 type execution struct {
 	View
 
 	block       *pbft.Block
 	predictions *predictions
-	written     int64 // by the finished transactions, as WritesMax counts
+	signedFor   string // the deployment, if operations are envelopes
+	written     int64  // by the finished transactions, as WritesMax counts
 
 	readings map[message.PublicKey]readings.Reading // the last one of each member
 	members  *message.Members                       // set together with readings
@@ -64,7 +76,16 @@ func (x *execution) apply(op pbft.Op, budget *pbft.Budget) (encoded []byte) {
 		return []byte{result.Succeeded}
 	}
 	tx := x.begin(budget)
-	err := tx.run(func() error {
+	data := op.Data
+	if x.store.onCall != nil {
+		op.Data = bytes.Clone(data) // the application may decode it in place
+	}
+	err := tx.run(func() (err error) {
+		if x.signedFor != "" {
+			if op.Data, err = tx.authenticate(x.signedFor, op.Data); err != nil {
+				return err
+			}
+		}
 		value, err := x.store.cfg.Apply(tx, op)
 		if err == nil {
 			tx.spend(0, 1+len(value))
@@ -80,6 +101,7 @@ func (x *execution) apply(op pbft.Op, budget *pbft.Budget) (encoded []byte) {
 		}
 		x.db().UndoTo(tx.kept)
 	}
+	x.trace(history.Call{Kind: history.Operation, Client: op.Client, User: tx.user, Data: data, Result: encoded}, tx.began)
 	x.finish(tx)
 	return encoded
 }
@@ -99,19 +121,16 @@ func (x *execution) finish(tx *Tx) {
 
 // run calls the application's function, after which the Tx is invalid. A limit or a failure of the database counts even
 // if that function recovers.
-func (tx *Tx) run(f func() error) (err error) {
+func (tx *Tx) run(f func() error) error {
 	s := tx.store
 	defer func() {
 		tx.store = nil
 		if s.onCharge != nil {
 			s.onCharge(storeprobe.Charge{Written: tx.written, Spent: tx.spent})
 		}
-		if tx.exceeded != nil {
-			_, err = recover(), tx.exceeded
-		}
 		s.must(s.db.Err())
 	}()
-	return f()
+	return tx.catch(f)
 }
 
 // OnFailure sets who is told of the errors of Config.Expire and Config.Migrate, which no client gets. The subject is

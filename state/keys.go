@@ -14,12 +14,15 @@ const (
 	versionKey      = "a"
 	eventsKey       = "b"
 	timeKey         = "c"
+	freshKey        = "cf"
 	deadlinePrefix  = "d" // and the name
 	eventPrefix     = "e" // and the number
 	scheduledPrefix = "f" // and the time and the serial number
 	unstartedPrefix = "g" // and the block and the serial number
 	serialKey       = "h"
 	failedKey       = "i"
+	deploymentKey   = "j"
+	noncePrefix     = "j" // and the user
 	userPrefix      = "k" // and the application's key
 )
 
@@ -43,7 +46,7 @@ func numberAt(b []byte, index int) uint64 {
 	return binary.BigEndian.Uint64(b[numberBytes*index:])
 }
 
-// describeBookkeeping returns an entry about the time, a deadline or a failed migration in printable ASCII, or "" if it
+// describeBookkeeping returns an entry about the time, a deadline, a user or a failed migration in printable ASCII, or "" if it
 // is none of these. The entry may have any form.
 func describeBookkeeping(key string, value []byte) string {
 	format := func(ns uint64) string { return readings.Time(ns).Format(time.RFC3339Nano) }
@@ -51,6 +54,13 @@ func describeBookkeeping(key string, value []byte) string {
 	case key == timeKey:
 		m := readings.DecodeMarks(value)
 		return fmt.Sprintf("agreed time %s (read after block %d)", format(m.Now), m.Answered)
+	case key == freshKey:
+		return "the agreed time is kept fresh"
+	case key == deploymentKey:
+		return fmt.Sprintf("users sign for the deployment %+q", value)
+	case strings.HasPrefix(key, noncePrefix):
+		count := len(value) / numberBytes
+		return fmt.Sprintf("user %+q has %d nonces from %d to %d", key[len(noncePrefix):], count, numberAt(value, 0), numberAt(value, max(count-1, 0)))
 	case key == serialKey:
 		return fmt.Sprint("deadlines set so far: ", numberAt(value, 0))
 	case key == failedKey:

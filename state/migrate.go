@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/twothirds-bft/twothirds/internal/base/panics"
+	"github.com/twothirds-bft/twothirds/internal/server/history"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
@@ -72,16 +73,26 @@ func (x *execution) advance() (version uint32, err error) {
 // migrateTo runs one migration. If that fails or panics, it has no effect at all.
 func (x *execution) migrateTo(version uint32) error {
 	tx := x.begin(new(pbft.Budget)) // nobody could submit a migration again
+	tx.migrating = true
 	tx.put(versionKey, binary.BigEndian.AppendUint32(nil, version))
 	if x.store.cfg.Migrate == nil {
 		return nil
 	}
-	if err := x.attempt(tx, x.store.cfg.Migrate); err != nil {
+	err := x.attempt(tx, x.store.cfg.Migrate)
+	if err != nil {
 		x.db().UndoTo(tx.began)
-		return err
+	} else {
+		x.usedTime = x.usedTime || tx.usedTime
 	}
-	x.usedTime = x.usedTime || tx.usedTime
-	return nil
+	x.trace(history.Call{Kind: history.Migration, Data: fmt.Append(nil, version), Result: outcome(err)}, tx.began)
+	return err
+}
+
+// requireMigration ends any other transaction than that of Config.Migrate. The text is a result, so it must never change.
+func (tx *Tx) requireMigration(method string) {
+	if !tx.migrating {
+		tx.end(fmt.Errorf("state: only Config.Migrate may call %s", method))
+	}
 }
 
 // attempt is like Tx.run, but returns a panic of the application as an error.

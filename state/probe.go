@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -89,7 +88,8 @@ func (extended) Differences(one, two map[string][]byte) []storeprobe.Difference 
 		}
 		switch key[:1] {
 		case userPrefix:
-			own = append(own, difference(fmt.Sprintf("key %+q", key[1:]), key, values))
+			name, _ := storeprobe.Entry(key[1:], nil)
+			own = append(own, difference("key "+name, key, values))
 		case eventPrefix:
 			effects = append(effects, difference("event", key, values))
 		case scheduledPrefix, unstartedPrefix:

@@ -5,7 +5,8 @@
 //
 // The package provides the digest, snapshots that do not pause execution, durability and closing. The state may be
 // larger than memory. Transactions can read an agreed time and set deadlines. A program that imports the package and
-// calls twothirds.Main also has the subcommand state.
+// calls twothirds.Main also has the subcommand state, which prints the history of a backup. Package state/table stores
+// typed records with indexes, and package state/signed has the envelope in which end users sign operations.
 //
 // An error of the application's function is a result: the operation has no effect beyond [Tx.Keep], and its client gets
 // the text. Clients decode results with package state/result. An error of the database never reaches that function, and
@@ -58,7 +59,7 @@ type Config struct {
 	// Expect may predict the arguments that Apply will pass to Tx.Verify, or return nil. It sees the state before the
 	// operation's block, and is not called for every operation. The store verifies the predictions in batches, on all
 	// processors. A wrong prediction or a panic only costs time, so Expect may be added or changed without a new
-	// version.
+	// version. After Tx.RequireSignatures, the store predicts the envelopes' signatures instead.
 	Expect func(v *View, op pbft.Op) *Signature
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/server/history"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -31,6 +32,7 @@ type Store struct {
 	asked     message.Seq // the last block that has used the time; no part of the state, so that Now only reads
 	onFailure func(function, subject string, err error)
 	onCharge  func(storeprobe.Charge)
+	onCall    func(*history.Call)
 	expiring  *string // the deadline for which Config.Expire was called and has not returned
 }
 
@@ -71,7 +73,12 @@ func (s *Store) Query(q pbft.Query) (answer []byte, err error) {
 			_, answer, err = recover(), nil, failed
 		}
 	}()
-	s.view(func(v *View) { answer, err = s.cfg.Query(v, q) })
+	s.view(func(v *View) {
+		err = v.catch(func() (err error) {
+			answer, err = s.cfg.Query(v, q)
+			return err
+		})
+	})
 	return answer, err
 }
 

@@ -5,13 +5,16 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/server/history"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Now returns the agreed time in UTC, which has certainly passed and never decreases. It can be far behind: the members
-// read their clocks only when a deadline is due, and after a transaction has called Now or set a deadline. It is the
-// beginning of 1970 until then. So do not add a duration to it, but use [Tx.SetDeadlineAfter].
+// Now returns the agreed time in UTC, which has certainly passed. Only [Tx.ResetTime] lowers it. Without
+// [Tx.RequireFreshNow] it can be far behind: the members read their clocks only when a deadline is due, and after a
+// transaction has called Now or set a deadline. It is the beginning of 1970 until then. So do not add a duration to it,
+// but use [Tx.SetDeadlineAfter].
 //
 // The first such transaction adds the time to the state, and so a deployed application needs a new version for it.
 func (v *View) Now() time.Time {
@@ -19,13 +22,46 @@ func (v *View) Now() time.Time {
 	return readings.Time(v.marks().Now)
 }
 
+// RequireFreshNow makes [View.Now] at most about five seconds old in the operations that clients send after this block.
+// If it is older, the voters hold such an operation back until they have read their clocks. Only Config.Migrate may call
+// this method.
+//
+// Queries and the operations of members do not wait. A faulty member, or one whose clock is wrong or unsynchronized, can
+// let an operation pass.
+func (tx *Tx) RequireFreshNow() {
+	tx.requireMigration("RequireFreshNow")
+	tx.usedTime = true
+	tx.put(freshKey, []byte{})
+}
+
+// ResetTime sets the agreed time back to what the members' newest readings show. It repairs a time that more than f wrong
+// clocks have moved into the future, once they are right again. Existing deadlines keep their times; see
+// [View.Deadlines]. Only Config.Migrate may call this method.
+func (tx *Tx) ResetTime() {
+	tx.requireMigration("ResetTime")
+	tx.usedTime = true
+	if stored := tx.get(timeKey); stored != nil {
+		a := readings.Decode(stored)
+		a.Reset(exec.MembersOf(tx.block))
+		tx.put(timeKey, a.Bytes())
+	}
+}
+
 func (v *View) marks() readings.Marks { return readings.DecodeMarks(v.get(timeKey)) }
 
-// takeReading reports whether an operation is a member's reading, and keeps it for the end of the block. A store that
-// has never used the time knows no readings, so that its results stay those of release 0.4.
+// takeReading reports whether an operation is a member's reading or request for readings, and keeps it for the end of the
+// block. A store that has never used the time knows neither, so that its results stay those of release 0.4.
 func (x *execution) takeReading(op pbft.Op) bool {
-	r, ok := readings.Parse(op.Data)
-	if !ok || op.Members == nil || op.Members.IndexOfKey(op.Client) < 0 || x.get(timeKey) == nil {
+	r, isReading := readings.Parse(op.Data)
+	if !isReading && string(op.Data) != readings.Request || op.Members == nil || op.Members.IndexOfKey(op.Client) < 0 {
+		return false
+	}
+	if !isReading {
+		fresh := x.get(freshKey) != nil
+		x.usedTime = x.usedTime || fresh
+		return fresh
+	}
+	if x.get(timeKey) == nil {
 		return false
 	}
 	if x.readings == nil {
@@ -71,7 +107,7 @@ func (x *execution) passTime() {
 func (x *execution) drain(queue string, reached uint64, allowance int64, step func(*Tx, deadline)) {
 	last := x.lastSerial()
 	end := x.written + allowance
-	for d := range x.queue(queue) {
+	for d := range x.queue(queue, 0) {
 		if d.awaits > reached || d.serial > last || x.written >= end {
 			return
 		}
@@ -88,6 +124,7 @@ func (x *execution) expire(tx *Tx, d deadline) {
 	}
 	tx.CancelDeadline(d.name)
 	tx.Keep()
+	began := tx.kept
 	x.store.expiring = &d.name
 	err := tx.run(func() error { return x.store.cfg.Expire(tx, d.name) })
 	x.store.expiring = nil
@@ -95,6 +132,7 @@ func (x *execution) expire(tx *Tx, d deadline) {
 		x.db().UndoTo(tx.kept)
 		x.store.reportFailure("Expire", d.name, err)
 	}
+	x.trace(history.Call{Kind: history.Deadline, Data: []byte(d.name), Result: outcome(err)}, began)
 }
 
 // Agenda returns what the store waits for, or nil if it has never used the time.
@@ -103,7 +141,11 @@ func (s extended) Agenda() (agenda *readings.Agenda) {
 		if stored := v.get(timeKey); stored != nil {
 			agenda = &readings.Agenda{
 				Agreement: readings.Decode(stored), Block: s.db.Seq(), Asked: min(s.asked, s.db.Seq()),
-				Deadline: v.awaited(scheduledPrefix), Unstarted: v.awaited(unstartedPrefix),
+				Deadline: v.awaited(scheduledPrefix, 0), Unstarted: v.awaited(unstartedPrefix, 0), Fresh: v.get(freshKey) != nil,
+			}
+			agenda.Coming = agenda.Deadline
+			if agenda.Deadline <= agenda.Now {
+				agenda.Coming = v.awaited(scheduledPrefix, agenda.Now+1)
 			}
 		}
 	})

@@ -61,7 +61,7 @@ func (x *execution) tryVersion() error {
 // tryFirstSteps runs the deadlines after a serial number that are due at once, with which a long migration continues.
 func (x *execution) tryFirstSteps(older uint64) error {
 	now, last, written := x.marks().Now, x.lastSerial(), 0
-	for d := range x.queue(scheduledPrefix) {
+	for d := range x.queue(scheduledPrefix, 0) {
 		if d.awaits > now || d.serial > last || written >= stepBytes {
 			break
 		}

@@ -28,6 +28,7 @@ const (
 type View struct {
 	store    *Store
 	usedTime bool
+	ended    error // see end
 }
 
 func (v *View) db() *statedb.DB {
@@ -86,11 +87,13 @@ func (v *View) Version() uint32 {
 type Tx struct {
 	View
 
-	block    *pbft.Block
-	budget   *pbft.Budget
-	written  int // as WritesMax counts
-	spent    int // as the budget counts, without the result
-	exceeded error
+	block   *pbft.Block
+	budget  *pbft.Budget
+	written int // as WritesMax counts
+	spent   int // as the budget counts, without the result
+
+	migrating bool
+	user      string
 
 	predictions *predictions
 
@@ -104,12 +107,12 @@ func (tx *Tx) Block() message.Seq { return tx.block.Seq }
 func (tx *Tx) InitialData() []byte { return []byte(tx.block.InitialData) }
 
 // Keep keeps the writes, events and deadlines so far, even if the function then returns an error or exceeds a limit.
-// Call it once a signature is verified and its nonce is recorded, so that a refusal is final: nobody can submit the
+// If you verify signatures yourself, call it once the nonce is recorded, so that a refusal is final: nobody can submit the
 // same bytes again when they would succeed.
 //
 // An operation that the block's budget postpones keeps nothing, because it comes again. Nor does a failed migration.
 func (tx *Tx) Keep() {
-	if tx.exceeded == nil {
+	if tx.ended == nil {
 		tx.kept = tx.db().Mark()
 	}
 }
@@ -152,16 +155,26 @@ func (tx *Tx) spend(written, result int) {
 // limit ends the operation if it exceeds this limit, or has recovered from an earlier one. The text is a result, so it
 // must never change.
 func (tx *Tx) limit(what string, size, most int) {
-	if size > most || tx.exceeded != nil {
+	if size > most || tx.ended != nil {
 		tx.end(fmt.Errorf("state: %s exceeds %d bytes", what, most))
 	}
 }
 
-// end fails the operation with its first such error. It panics, because a loop might not end if its writes were
+// end fails the operation or query with its first such error. It panics, because a loop might not end if its writes were
 // ignored.
-func (tx *Tx) end(err error) {
-	if tx.exceeded == nil {
-		tx.exceeded = err
+func (v *View) end(err error) {
+	if v.ended == nil {
+		v.ended = err
 	}
-	panic(tx.exceeded)
+	panic(v.ended)
+}
+
+// catch calls the application's function. An error of end counts even if that function recovers.
+func (v *View) catch(f func() error) (err error) {
+	defer func() {
+		if v.ended != nil {
+			_, err = recover(), v.ended
+		}
+	}()
+	return f()
 }

@@ -65,8 +65,8 @@ type batch struct {
 func (s Signature) identity() []byte { return slices.Concat(s.Key[:], s.Bytes, s.Message) }
 
 // predict begins to verify the signatures that the operations will probably need. The caller must call wait.
-func (s *Store) predict(ops []pbft.Op) *predictions {
-	if s.cfg.Expect == nil || len(ops) < 2 {
+func (s *Store) predict(ops []pbft.Op, deployment string) *predictions {
+	if s.cfg.Expect == nil && deployment == "" || len(ops) < 2 {
 		return nil
 	}
 	batches := (len(ops) + batchMax - 1) / batchMax
@@ -82,7 +82,7 @@ func (s *Store) predict(ops []pbft.Op) *predictions {
 	}
 	open, room := new(batch), predictedBytesMax
 	for _, op := range ops {
-		expected := s.expect(op)
+		expected := s.expect(op, deployment)
 		if expected == nil || len(expected.Bytes) != crypto.SignatureSize {
 			continue
 		}
@@ -100,8 +100,11 @@ func (s *Store) predict(ops []pbft.Op) *predictions {
 	return p
 }
 
-// expect calls Config.Expect so that it cannot affect the state or a result.
-func (s *Store) expect(op pbft.Op) *Signature {
+// expect predicts the signature of an envelope, or calls Config.Expect so that it cannot affect the state or a result.
+func (s *Store) expect(op pbft.Op, deployment string) *Signature {
+	if deployment != "" {
+		return expectEnvelope(deployment, op.Data)
+	}
 	v := &View{store: s}
 	defer func() {
 		v.store = nil

@@ -59,7 +59,7 @@ var styles = [16]style{plain, plain, plain, plain, plain, plain, unwelcome, holl
 // operation draws one of n operations of a request.
 func (c *simClient) operation(s style, index, n int) []byte {
 	if c.w.workload != nil {
-		if op := c.w.workload(c.src); op != nil {
+		if op := c.w.workload(clientSource{c.src, c.w}); op != nil {
 			return op
 		}
 	}

@@ -53,6 +53,8 @@ type memberLoad struct {
 	number uint64 // of the last request of any member
 	last   map[int]memberRequest
 	clock  time.Time // that the members read for an application on package state
+
+	jumpPercent uint64 // the chance that a reading moves the clock to the next deadline; 0 for the default
 }
 
 // memberRequest is the last request that a member has submitted.

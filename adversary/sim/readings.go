@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 )
@@ -11,6 +12,23 @@ func WithInitialData(data string) Option { return func(w *World) { w.initialData
 
 // InitialData returns what [WithInitialData] has set.
 func (w *World) InitialData() string { return w.initialData }
+
+// clientSource is the Source of a workload. Its other methods let package statetest draw from a replica's state.
+type clientSource struct {
+	Source
+
+	w *World
+}
+
+// World returns the run.
+func (s clientSource) World() *World { return s.w }
+
+// Clock returns the time that the members read. Once a workload depends on it, it jumps rarely, so that several operations
+// fit between two deadlines.
+func (s clientSource) Clock() time.Time {
+	s.w.members.jumpPercent = 1
+	return cmp.Or(s.w.members.clock, storeprobe.Start)
+}
 
 // timedStore returns the store of a correct, running process if that uses the agreed time, and otherwise nil.
 func (h *host) timedStore() storeprobe.Store {
@@ -32,7 +50,7 @@ func (h *host) dueReading() []byte {
 	}
 	m := &h.w.members
 	m.clock = cmp.Or(m.clock, storeprobe.Start)
-	if chance(m.src, "deadline", 25) {
+	if chance(m.src, "deadline", cmp.Or(m.jumpPercent, 25)) {
 		m.clock = storeprobe.ToDeadline(s, m.clock)
 	}
 	now := uint64(m.clock.UnixNano())

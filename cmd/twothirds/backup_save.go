@@ -27,6 +27,7 @@ type saveFlags struct {
 	tempDir, trust    string
 	timeout           time.Duration
 	force, partial    bool
+	oldest            bool
 	known             knownEpochs
 
 	trusted message.Digest // the value of trust
@@ -89,6 +90,7 @@ verifies the whole backup in --temp-dir before it writes the first byte.`,
 	cli.Number(cmd, &f.timeout, "timeout", time.Minute, time.Millisecond, cli.Forever, "how long the download may make no progress")
 	cmd.Flags().BoolVar(&f.force, "force", false, "replace FILE if it exists")
 	cmd.Flags().BoolVar(&f.partial, "partial", false, "if the directories lack decided blocks, save what precedes them instead of failing")
+	cmd.Flags().BoolVar(&f.oldest, "oldest", false, "begin with the oldest state that the directories have, for 'state history'")
 	cmd.Flags().StringVar(&f.tempDir, "temp-dir", "", "if FILE is -, a `directory` with space for the backup (default: the temporary directory)")
 	cmd.Flags().StringVar(&f.trust, "trust-snapshot", "", "`root` of a snapshot to use although no quorum confirms its state; pass it only when an error says so")
 	f.known.declare(cmd)
@@ -136,6 +138,8 @@ func (f *saveFlags) source(cmd *cobra.Command, dirs []string, status *statusLine
 		return nil, errors.New("pass --key to save from a running cluster, or name replicas' directories after the file")
 	case f.partial:
 		return nil, errors.New("--partial is for directories; a backup of a running cluster is always complete")
+	case f.oldest:
+		return nil, errors.New("--oldest is for directories; name that of a replica which keeps its log")
 	}
 	return f.fromCluster(status)
 }
@@ -183,7 +187,7 @@ func (f *saveFlags) fromCluster(status *statusLine) (backupSource, error) {
 }
 
 func (f *saveFlags) fromDirectories(paths []string, status *statusLine) (backupSource, error) {
-	cfg := offline.Config{Partial: f.partial, Trust: f.trusted, Progress: status.show, Warn: status.warn}
+	cfg := offline.Config{Partial: f.partial, Oldest: f.oldest, Trust: f.trusted, Progress: status.show, Warn: status.warn}
 	if f.genesis != "" {
 		g, _, err := setup.ReadGenesis(f.genesis)
 		if err != nil {

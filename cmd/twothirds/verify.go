@@ -2,23 +2,17 @@ package main
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
-
-// proofBytesMax is the size beyond which an input is refused. It is far above that of any proof, even in base64.
-const proofBytesMax = 64 << 20
 
 type verifyConfig struct {
 	genesis, operation, operationFile string
@@ -82,7 +76,7 @@ func (c *verifyConfig) run(cmd *cobra.Command, path string) error {
 		return cli.Usage(err)
 	}
 	defer in.Close()
-	proof, err := readProof(members, in)
+	proof, err := cli.ReadProof(members, in)
 	if err == nil && compare && !bytes.Equal(proof.Operation(), expected) {
 		err = fmt.Errorf("it proves the operation %.200q, and not %.200q", proof.Operation(), expected)
 	}
@@ -90,54 +84,6 @@ func (c *verifyConfig) run(cmd *cobra.Command, path string) error {
 		return &cli.ExitError{Code: cli.ExitFailed, Text: fmt.Sprintf("%s is refused: %v", pathName(path, cli.StandardInput), err)}
 	}
 	return c.print(cmd.OutOrStdout(), members, proof)
-}
-
-// readProof reads and verifies a proof. A binary proof is never valid base64, because of its version byte.
-func readProof(members *cert.Members, r io.Reader) (*cert.Proof, error) {
-	b, err := io.ReadAll(io.LimitReader(r, proofBytesMax+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(b) > proofBytesMax {
-		return nil, fmt.Errorf("%w: it is longer than %d MiB", cert.ErrMalformed, proofBytesMax>>20)
-	}
-	if text, err := configfile.Text(b); err == nil { // a Windows shell saves text as UTF-16
-		text = strings.TrimSpace(text)
-		if strings.HasPrefix(text, "{") {
-			return verifyResponse(members, text)
-		}
-		if decoded, err := base64.StdEncoding.DecodeString(text); err == nil {
-			b = decoded
-		}
-	}
-	return cert.Verify(members, b)
-}
-
-// verifyResponse verifies the proof in a response of the HTTP gateway. A reader would also believe the result beside
-// the proof, so that must be the proven one.
-func verifyResponse(members *cert.Members, text string) (*cert.Proof, error) {
-	var r struct {
-		Text       *string `json:"text"`
-		Base64     []byte  `json:"base64"`
-		Proof      []byte  `json:"proof"`
-		ProofError string  `json:"proof_error"`
-	}
-	switch err := json.Unmarshal([]byte(text), &r); {
-	case err != nil:
-		return nil, fmt.Errorf("%w: it is not a response of the HTTP gateway: %w", cert.ErrMalformed, err)
-	case len(r.Proof) == 0 && r.ProofError != "":
-		return nil, fmt.Errorf("%w: the response has no proof, but the error %.200q", cert.ErrMalformed, r.ProofError)
-	case len(r.Proof) == 0:
-		return nil, fmt.Errorf("%w: the response has no proof; submit operations with ?proof=true", cert.ErrMalformed)
-	}
-	proof, err := cert.Verify(members, r.Proof)
-	if err != nil {
-		return nil, err
-	}
-	if r.Text != nil && *r.Text != string(proof.Result()) || r.Base64 != nil && !bytes.Equal(r.Base64, proof.Result()) {
-		return nil, fmt.Errorf("it proves the result %.200q, but the response states another", proof.Result())
-	}
-	return proof, nil
 }
 
 func (c *verifyConfig) print(w io.Writer, members *cert.Members, p *cert.Proof) error {

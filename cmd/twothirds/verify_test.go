@@ -121,7 +121,7 @@ func TestVerifyRefusesInvalidProofs(t *testing.T) {
 	}
 	require.NoError(t, os.WriteFile("receipt.proof", []byte(`{"proof": ""}`), 0o600))
 	require.Contains(t, verifyReceipt(t, 1), "?proof=true")
-	require.NoError(t, os.Truncate("receipt.proof", proofBytesMax+1))
+	require.NoError(t, os.Truncate("receipt.proof", cli.ProofBytesMax+1))
 	require.Contains(t, verifyReceipt(t, 1), "longer than")
 }
 

@@ -1,13 +1,20 @@
 package guides_test
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/result"
+	"github.com/twothirds-bft/twothirds/state/signed"
 	"github.com/twothirds-bft/twothirds/state/statetest"
 )
 
@@ -38,4 +45,34 @@ func TestCorrectedMigration(t *testing.T) {
 	}
 
 	statetest.Check(t, rules, statetest.Test{Runs: 2, Workload: func(*statetest.Draw, *state.View) []byte { return []byte("fee") }})
+}
+
+func offerVase(ctx context.Context, c *client.Client, user crypto.Signer) ([]byte, error) {
+	nonce := uint64(time.Now().UnixMicro())
+	op, err := signed.Sign(user, "auction.example.com", nonce, []byte(`{"title": "vase"}`))
+	if err != nil {
+		return nil, err
+	}
+	return result.Decode(c.Do(ctx, op))
+}
+
+func TestSignedOperation(t *testing.T) {
+	longtest.Slow(t)
+	rules := state.Config{
+		Migrate: func(tx *state.Tx) error { tx.RequireSignatures("auction.example.com"); return nil },
+		Apply:   func(tx *state.Tx, op pbft.Op) ([]byte, error) { return append([]byte(tx.User()), op.Data...), nil },
+	}
+	ctx := startCluster(t, func(ctx context.Context, file string) error {
+		s, err := rules.Open(file + ".state")
+		if err != nil {
+			return err
+		}
+		defer s.Close()
+		return twothirds.Run(ctx, file, func() (pbft.Config, error) { return pbft.Config{Application: s}, nil }, nil)
+	})
+
+	got, err := offerVase(ctx, dial(t), statetest.Key("alice"))
+
+	require.NoError(t, err)
+	require.Equal(t, statetest.User("alice")+`{"title": "vase"}`, string(got))
 }

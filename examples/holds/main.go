@@ -1,6 +1,6 @@
 // Command holds runs one replica of a service in which users hold a seat for ten minutes, and may buy it meanwhile. It
-// shows initial data, operations that end users sign, deadlines, and a migration in steps. docs/application.md explains
-// it.
+// shows initial data, operations that end users sign, deadlines, and a migration in steps. It encodes its keys
+// and signatures by hand. For a new service, begin with examples/auction.
 package main
 
 import (

@@ -20,8 +20,9 @@ const (
 	userKeys     = "k"
 	timeKey      = "c"
 	deadlineKeys = "d"
-	workKeys     = "keh"  // the application's keys, the events, and the count of deadlines that were set
-	effectKeys   = "kefg" // the application's keys, the events, and the two queues of deadlines
+	workKeys     = "keh"           // the application's keys, the events, and the count of deadlines that were set
+	shownKeys    = "kefg"          // the application's keys, the events, and the two queues of deadlines
+	effectKeys   = shownKeys + "j" // and the nonces
 )
 
 // call is one call of the application's functions, or a step of the test between such calls.

@@ -35,6 +35,10 @@ type Test struct {
 	// Steps is the number of operations and pauses in each run. The default is 80.
 	Steps int
 
+	// LateOperations also executes operations after a deadline has passed on all clocks but before it expires, and with
+	// an old View.Now. A faulty member can cause both. Draw.Now has the true time.
+	LateOperations bool
+
 	// RefusalsNotFinal permits a signed operation to be refused and to succeed later.
 	RefusalsNotFinal bool
 	// LazyDeadlines permits an operation to delete a key and to leave its deadline, which then expires without effect.

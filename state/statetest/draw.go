@@ -5,12 +5,16 @@ import (
 	"cmp"
 	"fmt"
 	"hash/crc32"
+	"iter"
 	"math"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/internal/access"
+	"github.com/twothirds-bft/twothirds/state/signed"
 )
 
 // Draw makes the random choices for one operation or query, and records what the workload says about it. It is valid
@@ -63,6 +67,19 @@ func (d *Draw) Pick(prefix string) (rest string, value []byte) {
 	return rest, value
 }
 
+// Choose returns one of the values, such as the records that a table's All yields, and whether there is any.
+func Choose[T any](d *Draw, values iter.Seq[T]) (value T, ok bool) {
+	seed := d.choices.Draw("", math.MaxUint64)
+	var best, position uint64
+	for candidate := range values {
+		if r := rank(seed, position); r >= best {
+			best, value = r, candidate
+		}
+		position++
+	}
+	return value, position > 0
+}
+
 // rank orders candidates at random. The highest one stays the same when reduction removes others.
 func rank(seed, candidate uint64) uint64 { return sim.Seed(seed^candidate).Draw("", math.MaxUint64) }
 
@@ -71,6 +88,33 @@ func (d *Draw) Now() time.Time { return d.now }
 
 // From sets the client that sends the operation or query. The default is Key("client").
 func (d *Draw) From(client message.PublicKey) { d.out.client = client }
+
+// Sign returns the envelope of a payload that Key(user) has signed with a new nonce, for rules that have called
+// Tx.RequireSignatures. It includes [Draw.Damage] and [Draw.Signature], so the test also damages, forges and replays it.
+func (d *Draw) Sign(user string, payload []byte) []byte {
+	return envelope(d.view, forger{Key(user), d}, d.Damage(payload))
+}
+
+// forger passes its signatures through Draw.Signature.
+type forger struct {
+	crypto.Signer
+
+	draw *Draw
+}
+
+// Sign implements crypto.Signer.
+func (f forger) Sign(text []byte) ([]byte, error) {
+	signature, err := f.Signer.Sign(text)
+	return f.draw.Signature(signature), err
+}
+
+// envelope signs a payload for the deployment of a state, with the user's next nonce.
+func envelope(v *state.View, key crypto.Signer, payload []byte) []byte {
+	users := access.Of(v)
+	op, err := signed.Sign(key, cmp.Or(users.Deployment(), "none"), users.HighestNonce(crypto.FormatPublic(key.Public()))+1, payload)
+	must(err)
+	return op
+}
 
 // Damage usually returns the payload, and sometimes a copy with an extreme number, a missing field or arbitrary bytes.
 // Call it before you sign, so that bad input reaches the code behind the signature check.

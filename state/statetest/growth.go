@@ -108,7 +108,7 @@ func (c *checker) migrateGrown(g *migration) (added int, err error) {
 // its length.
 func copyOfKey(key string, n int) string {
 	suffix := strconv.Itoa(100_000 + n)
-	if len(key)-strings.LastIndexByte(key, '/') > 32 {
+	if len(key)-strings.LastIndexAny(key, "/\x00") > 32 {
 		key = key[:len(key)-len(suffix)]
 	}
 	return key + suffix

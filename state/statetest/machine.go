@@ -90,6 +90,9 @@ func (m *machine) perform(s step) {
 	switch {
 	case s.has(asQuery):
 		m.ask(s)
+	case s.has(outage):
+		m.rushed = 0
+		m.act((*replica).missDeadline)
 	case s.kind == passTime:
 		m.pause(s)
 	case s.kind == restart:
@@ -101,8 +104,10 @@ func (m *machine) perform(s step) {
 	case s.kind == nextVersion:
 		m.nextVersion()
 	case s.kind == replayed:
+		m.act((*replica).keepFresh)
 		m.replay(s)
 	default:
+		m.act((*replica).keepFresh)
 		s = m.insist(s)
 		m.submit(s, m.draw(s, m.main, m.digest))
 	}
@@ -157,17 +162,23 @@ func (m *machine) draw(s step, r *replica, digest pbft.Digest) *input {
 	if s.has(asQuery) && m.Queries != nil {
 		name, workload = "Queries", m.Queries
 	}
-	in := &input{client: defaultClient()}
 	m.calling = name
+	in := r.draw(s, workload)
+	m.calling = ""
+	m.drawn[key] = in
+	return in
+}
+
+// draw calls a workload with the replica's state.
+func (r *replica) draw(s step, workload func(*Draw, *state.View) []byte) *input {
+	in := &input{client: defaultClient()}
 	r.Read(func(v *state.View) {
 		in.data = bytes.Clone(workload(&Draw{step: s, choices: sim.Seed(s.seed), view: v, now: r.clock, out: in}, v))
 	})
-	m.calling = ""
 	if in.data != nil && (s.kind == altered || s.kind == damaged && !in.damaged) {
 		in.original = in.data
 		in.data = s.damage(in.data)
 	}
-	m.drawn[key] = in
 	return in
 }
 

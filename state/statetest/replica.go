@@ -21,6 +21,7 @@ import (
 // internals has the methods of a state.Store that are no part of its API.
 type internals interface {
 	storeprobe.Store
+	Agenda() *readings.Agenda
 	Database() *statedb.DB
 	Read(func(*state.View))
 	TryVersions(initialData string) (newest uint32, why error)
@@ -40,6 +41,7 @@ type replica struct {
 	version  uint32
 	number   uint64 // of the last request
 	open     bool   // the next operation joins the block of the last one
+	late     bool   // the members owe readings, which the next operation overtakes
 	expiries int    // since the last operation or change of the clock
 
 	logging bool
@@ -181,7 +183,7 @@ func (r *replica) query(client message.PublicKey, data []byte, text string) *cal
 
 // settle submits the readings that the members owe, until no deadline is due.
 func (r *replica) settle() {
-	r.open = false
+	r.open, r.late = false, false
 	for r.failure == nil {
 		due := storeprobe.Readings(r, members(), r.clock)
 		if len(due) == 0 {
@@ -200,6 +202,21 @@ func (r *replica) idle(until time.Time, delay time.Duration, stops int) {
 			r.clock = at.Add(delay)
 		}
 		r.settle()
+	}
+}
+
+// missDeadline moves the clock beyond the next deadline, or by a minute, while no readings are executed.
+func (r *replica) missDeadline() {
+	r.settle()
+	r.clock = storeprobe.ToDeadline(r, r.clock).Add(time.Minute)
+	r.late, r.expiries = true, 0
+	r.note("", fmt.Sprintf("the time is %s, but a faulty member delays the members' readings", formatTime(r.clock)))
+}
+
+// keepFresh does what correct members do before an operation, if the rules have called Tx.RequireFreshNow.
+func (r *replica) keepFresh() {
+	if a := r.Agenda(); a != nil && a.Fresh && !r.late && a.Behind(readings.Nanos(r.clock)) {
+		r.refresh()
 	}
 }
 

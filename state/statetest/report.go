@@ -165,25 +165,12 @@ func (c *checker) writeCalls(b *strings.Builder, log []*call) {
 			b.WriteString("   -> " + abbreviate(describeResult(call.result)))
 		}
 		b.WriteString("\n")
-		writes := c.differences(call.before, call.after, effectKeys)
+		writes := c.differences(call.before, call.after, shownKeys)
 		for _, d := range writes[:min(len(writes), valuesShown)] {
-			b.WriteString(deeper + abbreviate(describeWrite(d)) + "\n")
+			b.WriteString(deeper + abbreviate(d.Write()) + "\n")
 		}
 		b.WriteString(more(deeper, len(writes)))
 	}
-}
-
-func describeWrite(d storeprobe.Difference) string {
-	isKey, gone := strings.HasPrefix(d.Name, "key "), d.Sides[1] == "missing"
-	switch {
-	case isKey && gone:
-		return "deletes " + d.Name
-	case isKey:
-		return "sets " + d.Name + " = " + d.Sides[1]
-	case gone:
-		return "removes " + d.Sides[0]
-	}
-	return "adds " + d.Sides[1]
 }
 
 func describeResult(encoded []byte) string {

@@ -40,6 +40,7 @@ const (
 	emptySignature                  // for forged
 	insists                         // the operation is drawn again while it would be refused
 	longIdle                        // for passTime: the agreed time becomes very old
+	outage                          // for passTime: the next operation comes before the members' readings
 )
 
 func (s step) has(f flag) bool { return s.flags&f != 0 }
@@ -104,6 +105,10 @@ func (c *checker) script(run int) (blocks [][]solo.Op) {
 	}
 	for range c.Steps {
 		add(len(blocks), choose(src, kinds), choose(src, []flag{0, 0, sharesBlock, emptySignature}))
+		if c.LateOperations && src.Draw("", 8) == 0 {
+			add(len(blocks), passTime, outage)
+			add(len(blocks), plain, insists)
+		}
 		if c.rules.Query != nil && src.Draw("", 3) == 0 {
 			add(len(blocks), choose(src, []kind{plain, plain, plain, damaged}), asQuery)
 		}

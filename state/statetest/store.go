@@ -2,7 +2,8 @@
 // without a cluster, and with a time that the test controls.
 //
 // [Open] returns a store for unit tests. [Check] draws operations from a workload, and looks for broken invariants,
-// nondeterminism and common mistakes with signatures, deadlines and migrations. [Upgrade] also compares two releases.
+// nondeterminism and common mistakes with signatures, deadlines and migrations. [Upgrade] also compares two releases,
+// and [CheckCluster] runs the same workload in simulated clusters with Byzantine replicas.
 // docs/testing.md is the guide.
 package statetest
 
@@ -80,6 +81,9 @@ func Key(name string) *crypto.PrivateKey {
 	return key
 }
 
+// User returns what Tx.User returns for the operations that Key(name) has signed.
+func User(name string) string { return crypto.FormatPublic(Key(name).Public()) }
+
 // keys has the results of Key, which workloads call for each operation.
 var keys sync.Map
 
@@ -98,10 +102,20 @@ func (s *Store) Apply(op []byte) (string, error) {
 // ApplyAs is like Apply for another client.
 func (s *Store) ApplyAs(client message.PublicKey, op []byte) (string, error) {
 	s.t.Helper()
+	s.replica.keepFresh()
 	value, err := result.Decode(s.replica.apply(client, op, "").result, nil)
 	s.replica.settle()
 	s.check()
 	return string(value), err
+}
+
+// ApplySigned is like Apply for an envelope that Key(user) has signed with a new nonce. Use it if the rules have called
+// Tx.RequireSignatures.
+func (s *Store) ApplySigned(user string, payload []byte) (string, error) {
+	s.t.Helper()
+	var op []byte
+	s.View(func(v *state.View) { op = envelope(v, Key(user), payload) })
+	return s.Apply(op)
 }
 
 // Query returns the answer to a query of the client Key("client").
@@ -140,7 +154,7 @@ func (s *Store) Advance(d time.Duration) {
 }
 
 // Idle is like Advance, but the agreed time moves only for deadlines, as in a cluster without clients. The next
-// operation therefore sees an old View.Now.
+// operation therefore sees an old View.Now, unless the rules have called Tx.RequireFreshNow.
 func (s *Store) Idle(d time.Duration) {
 	s.t.Helper()
 	until := s.Now().Add(d)

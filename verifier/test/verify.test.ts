@@ -3,7 +3,7 @@ import { createPublicKey } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { bytesToHex } from "@noble/hashes/utils.js";
-import { type Expected, readCluster, VerificationError, verify } from "../src/index.js";
+import { type Expected, keySigner, readCluster, signOperation, VerificationError, verify } from "../src/index.js";
 
 interface Vector {
   name: string;
@@ -130,4 +130,19 @@ test("a proof says who has signed it, and may need a quorum", () => {
   for (const mistake of [{ quorum: "true" }, { quorum: 1 }, { quorum: undefined }]) {
     assert.throws(() => verify(cluster, proof, mistake as unknown as Expected), TypeError);
   }
+});
+
+test("envelopes are those of package state/signed", async () => {
+  const envelopes: Record<"deployment" | "nonce" | "payload" | "envelope", string>[] = JSON.parse(
+    readFileSync("../state/signed/testdata/vectors.json", "utf8"),
+  );
+  const signer = keySigner(new Uint8Array(32).fill(7));
+  for (const v of envelopes) {
+    const got = await signOperation(signer, v.deployment, BigInt(v.nonce), Buffer.from(v.payload, "base64"));
+    assert.equal(Buffer.from(got).toString("base64"), v.envelope);
+  }
+  await assert.rejects(signOperation(signer, "a b", 1n, ""), TypeError);
+  await assert.rejects(signOperation(signer, "shop\n", 1n, ""), TypeError);
+  await assert.rejects(signOperation(signer, "shop", -1n, ""), RangeError);
+  await assert.rejects(signOperation(signer, "shop", 1n << 64n, ""), RangeError);
 });

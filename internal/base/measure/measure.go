@@ -32,6 +32,7 @@ type Replica struct {
 	BodiesWhole, BodiesDecoded atomic.Uint64 // received in one frame, and in pieces
 
 	ClientPauses atomic.Int64 // microseconds for which the throttle has paused links, summed over all clients
+	HeldRequests atomic.Int64 // that have waited for the agreed time
 
 	// The stages of a request: from its arrival to a block, from there to the decision, from there to the start of the
 	// block's execution, and from there to the replies.

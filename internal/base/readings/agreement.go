@@ -8,7 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/quorum"
 )
 
-// Marks are what the readings have shown so far. None of them ever decreases.
+// Marks are what the readings have shown so far. Only Reset lowers any of them.
 type Marks struct {
 	Now      uint64      // the agreed time, which has certainly passed
 	Start    uint64      // a time that had certainly not passed when block Answered was decided
@@ -84,6 +84,21 @@ func (a *Agreement) Take(members *message.Members, fresh map[message.PublicKey]R
 	a.Answered = max(a.Answered, message.Seq(answered.Point()))
 }
 
+// Reset sets the times back to what the newest readings show. If members is nil, all readings have equal weight.
+func (a *Agreement) Reset(members *message.Members) {
+	if members == nil {
+		var list []message.Member
+		for i, e := range a.newest {
+			list = append(list, message.Member{ID: message.ReplicaID(i), Key: e.Key, Power: 1})
+		}
+		members, _ = message.NewMembers(0, list) // it fails only if there are no readings
+	}
+	a.Now, a.Start = 0, 0
+	if members != nil {
+		a.Take(members, nil)
+	}
+}
+
 // None is the value in an Agenda of a queue that is empty.
 const None = math.MaxUint64
 
@@ -94,7 +109,9 @@ type Agenda struct {
 	Block     message.Seq
 	Asked     message.Seq // the last block that has used the time in this process
 	Deadline  uint64      // the earliest one
+	Coming    uint64      // the earliest one after the agreed time
 	Unstarted uint64      // the block that has set the oldest duration that has not started
+	Fresh     bool        // the application wants the agreed time to be fresh
 }
 
 // Due returns the reading that a voter should submit, or nil. now is nil if its clock is not synchronized (spec X16).

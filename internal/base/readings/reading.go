@@ -20,17 +20,23 @@ type Reading struct {
 
 // A reading is text, so that it is legible wherever operations are shown.
 const (
-	prefix   = "twothirds clock reading: "
-	form     = prefix + "%d to %d ns, after block %d"
-	bytesMax = 128
+	prefix = "twothirds clock reading: "
+	form   = prefix + "%d to %d ns, after block %d"
 )
+
+// BytesMax bounds the length of a reading.
+const BytesMax = 128
+
+// Request is the operation with which a member makes all voters read their clocks. Only a store that keeps its time fresh
+// knows it (spec X19).
+const Request = "twothirds clock request"
 
 // Op returns the operation that carries the reading.
 func (r Reading) Op() []byte { return fmt.Appendf(nil, form, r.Earliest, r.Latest, r.Block) }
 
 // Parse accepts exactly what Op returns. What else package fmt accepts may differ between versions of Go.
 func Parse(op []byte) (Reading, bool) {
-	if len(op) > bytesMax || !bytes.HasPrefix(op, []byte(prefix)) {
+	if len(op) > BytesMax || !bytes.HasPrefix(op, []byte(prefix)) {
 		return Reading{}, false
 	}
 	var r Reading

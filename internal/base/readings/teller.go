@@ -19,7 +19,7 @@ var (
 )
 
 // ErrAhead means that more than f members have reported a time that has not come, or that this member's clock is behind.
-// The agreed time never goes back, so the first outlasts the fault. It matches ErrApart.
+// The agreed time does not go back by itself, so the first outlasts the fault. It matches ErrApart.
 var ErrAhead error = aheadError{}
 
 type aheadError struct{}
@@ -28,7 +28,7 @@ func (aheadError) Unwrap() error { return ErrApart }
 
 func (aheadError) Error() string {
 	return "the agreed time is ahead of this member's clock; check the time service here. If this clock is right, several others have been wrong, " +
-		"and until the agreed time has come, earlier deadlines expire at once and durations do not end"
+		"and until the agreed time has come, earlier deadlines expire at once and durations do not end; docs/time.md has the repair"
 }
 
 // Attach has a *pbft.Replica report the time and the trouble of a Teller. It returns a function like Replica.Submit,

@@ -29,7 +29,7 @@ func checkPebble(all []*file) (chains []string) {
 	}
 	for _, f := range all {
 		command := inside(f.dir(), "cmd") || inside(f.dir(), adapter+"/cmd") || f.dir() == "examples/registry/registryctl"
-		if (command || isPublic(f)) && f.dir() != "state" && f.dir() != "state/statetest" && via[f.dir()] != "" {
+		if (command || isPublic(f)) && !slices.Contains([]string{"state", "state/statetest", "state/table"}, f.dir()) && via[f.dir()] != "" {
 			chains = append(chains, via[f.dir()])
 		}
 	}

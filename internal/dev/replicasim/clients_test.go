@@ -31,8 +31,9 @@ type call struct {
 	id     uint32
 	op     byte
 	crowd  bool // its client does not read, because it is one of the crowd or of a burst
-	after  int  // so many calls had returned when it was submitted
-	order  int  // it was the order-th call to return; 0 while it is outstanding
+	sent   time.Time
+	after  int // so many calls had returned when it was submitted
+	order  int // it was the order-th call to return; 0 while it is outstanding
 	result []byte
 	err    error
 	idle   time.Duration // how long its client's session had gone unused when it returned, at most
@@ -144,7 +145,7 @@ func (cs *clients) step(op byte, padding int) {
 func (cs *clients) do(cl *client.Client, op byte, padding int) {
 	cs.mu.Lock()
 	id := uint32(len(cs.calls) + 1)
-	cs.calls = append(cs.calls, call{id: id, op: op, crowd: cl != nil, after: cs.returned})
+	cs.calls = append(cs.calls, call{id: id, op: op, crowd: cl != nil, sent: time.Now(), after: cs.returned})
 	cs.mu.Unlock()
 
 	data := append(append(binary.BigEndian.AppendUint32(nil, id), op), make([]byte, padding)...)

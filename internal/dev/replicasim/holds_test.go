@@ -16,11 +16,13 @@ import (
 	kv "github.com/twothirds-bft/twothirds/state"
 )
 
-// This file has the deadlines and migrations of the application on package state (spec X16, X17).
+// This file has the deadlines and migrations of the application on package state (spec X16, X17, X19).
 
 const (
 	reachDeadline        = "(deadline)"
 	reachFailedMigration = "(operation after a failed migration)"
+	reachLate            = "(operation that has overtaken a deadline)"
+	reachStale           = "(operation with an old time)"
 
 	holdPrefix = "hold/"
 )
@@ -34,6 +36,7 @@ func (s *store) hold(tx *kv.Tx, e entry) {
 		return
 	}
 	s.checkVersion(tx)
+	s.noteLateness(tx, e)
 	if name := string(firstHold(&tx.View)); e.Position%9 == 1 && name != "" {
 		tx.Delete(name)
 		tx.CancelDeadline(name)
@@ -47,6 +50,23 @@ func (s *store) hold(tx *kv.Tx, e entry) {
 	tx.SetDeadlineAfter(name, d)
 	if origin := c.genesis.Origin; origin == nil || e.Block > origin.Block {
 		c.heldSince.LoadOrStore(name, time.Now())
+	}
+}
+
+// noteLateness counts the operations that holding requests is meant to prevent. Faults can cause them all the same.
+func (s *store) noteLateness(tx *kv.Tx, e entry) {
+	c := s.model.cluster
+	c.clients.mu.Lock()
+	long := c.clients.calls[e.ID-1].sent.Add(-4 * time.Second) // before the operation was sent
+	c.clients.mu.Unlock()
+	for _, at := range tx.Deadlines(time.Time{}) {
+		if at.Before(long) {
+			c.reach(reachLate)
+		}
+		break
+	}
+	if c.config.Fresh && tx.Now().Before(long) {
+		c.reach(reachStale)
 	}
 }
 
@@ -86,6 +106,9 @@ func (s *store) migrate(tx *kv.Tx) error {
 	if !s.model.cluster.config.Holds {
 		return nil
 	}
+	if s.model.cluster.config.Fresh {
+		tx.RequireFreshNow()
+	}
 	tx.Set("version", fmt.Append(nil, tx.Version()))
 	if tx.Version() > 0 && tx.Block()%2 == 0 {
 		return errors.New("the block is even")
@@ -105,7 +128,7 @@ func (s *store) checkVersion(tx *kv.Tx) {
 
 func isReading(op pbft.Op) bool {
 	_, ok := readings.Parse(op.Data)
-	return ok && op.Members.IndexOfKey(op.Client) >= 0
+	return (ok || string(op.Data) == readings.Request) && op.Members.IndexOfKey(op.Client) >= 0
 }
 
 // wall is a clock whose interval has these offsets from the true time.
@@ -133,7 +156,7 @@ func TestFalseClocksMoveNoDeadline(t *testing.T) {
 	load := action{Do: "load", N: 6}
 	for i := range falseWalls {
 		s := schedule{config{
-			Seed: uint64(4 * i), Replicas: 4, Interval: 8, Segment: 4 << 10, Level: message.NewestLevel(), App: appStore, Holds: true,
+			Seed: uint64(4 * i), Replicas: 4, Interval: 8, Segment: 4 << 10, Level: message.NewestLevel(), App: appStore, Holds: true, Fresh: true,
 			Byzantine: []int{0}, Behaviour: "censor",
 		}, []action{load, {Do: "wait", Ms: 150_000}, load, {Do: "power-failure", On: []int{1, 2, 3}}}}
 
@@ -141,5 +164,22 @@ func TestFalseClocksMoveNoDeadline(t *testing.T) {
 
 		require.True(t, passed(t, s, r))
 		require.Positive(t, r.reached[reachDeadline])
+	}
+}
+
+// Clients wait through an outage that is longer than any hold (spec X19).
+func TestNoOperationIsLateAfterAnOutage(t *testing.T) {
+	longtest.Slow(t)
+	load := action{Do: "load", N: 12}
+	for i, down := range [][]int{{0, 1, 2, 3}, {2, 3}, {0, 1, 2, 3}, {0, 1}} {
+		s := schedule{config{
+			Seed: uint64(i), Replicas: 4, Interval: 8, Segment: 4 << 10, Level: message.NewestLevel(), App: appStore, Holds: true, Fresh: i >= 2,
+		}, []action{load, {Do: "wait", Ms: 1000}, {Do: "stop", On: down}, {Do: "wait", Ms: 90_000}, load, {Do: "start", On: down}, load}}
+
+		r := run(t, s)
+
+		require.True(t, passed(t, s, r))
+		require.Positive(t, r.reached[reachDeadline])
+		require.Zero(t, r.reached[reachLate]+r.reached[reachStale], down)
 	}
 }

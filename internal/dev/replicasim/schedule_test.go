@@ -43,6 +43,7 @@ type config struct {
 
 	App     appKind `json:"app"`
 	Holds   bool    `json:"holds,omitempty"`   // on package state, operations set deadlines, and migrations may fail
+	Fresh   bool    `json:"fresh,omitempty"`   // with Holds, the application asks for a fresh time
 	Flush   int     `json:"flush,omitempty"`   // a durable application flushes after every this many blocks
 	Phase   int     `json:"phase,omitempty"`   // the remainder of the blocks after which it flushes
 	Lossy   bool    `json:"lossy,omitempty"`   // snapshots replace bytes that are not UTF-8

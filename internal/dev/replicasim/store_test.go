@@ -34,7 +34,7 @@ const reachRebuild = "(store rebuilt for a new generation)"
 func drawStore(seed uint64, s schedule) schedule {
 	if c := &s.config; *stateFlag || c.App == appDurableSnapshotter && !c.Lossy && seed%4 == 0 {
 		c.useStore()
-		c.Holds = seed%3 != 0
+		c.Holds, c.Fresh = seed%3 != 0, seed%3 == 2
 	}
 	return s
 }

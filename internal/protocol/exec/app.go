@@ -46,6 +46,9 @@ type Operation struct {
 // Bind returns the App for a pbft.Application. Package pbft sets it, because only that can construct a pbft.Block.
 var Bind func(application any) App
 
+// MembersOf returns the members of a *pbft.Block, or nil if no replica has made it. Package pbft sets it.
+var MembersOf func(block any) *message.Members
+
 // Durable has the methods that pbft.Durable adds to an application.
 type Durable interface {
 	Applied() (message.Seq, error)

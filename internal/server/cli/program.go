@@ -32,8 +32,8 @@ type Program struct {
 type Hook func(cmd *cobra.Command) func(*setup.Node) error
 
 // Subcommands has further subcommands for twothirds.Main. A package that the root package must not import adds its own
-// in an init function.
-var Subcommands []func() *cobra.Command
+// in an init function. own has the program's flags.
+var Subcommands []func(p *Program, own *flag.FlagSet) *cobra.Command
 
 // Command returns the whole command line of a program that calls twothirds.Main. Without a subcommand it runs the
 // replica. It also accepts the program's own flags, and panics as package flag does if one of their names is taken.
@@ -55,7 +55,7 @@ func (p *Program) Command(name string, own *flag.FlagSet) *cobra.Command {
 		root.AddCommand(cmd)
 	}
 	for _, command := range Subcommands {
-		root.AddCommand(command())
+		root.AddCommand(command(p, own))
 	}
 	root.AddCommand(node)
 	return root

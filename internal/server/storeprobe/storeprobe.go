@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
@@ -88,6 +89,20 @@ func OnFailedMigration(app any, failed func(error)) {
 type Difference struct {
 	Name  string
 	Sides [2]string // "missing" for an absent entry
+}
+
+// Write words the difference as a write that leads from the first side to the second.
+func (d Difference) Write() string {
+	isKey, gone := strings.HasPrefix(d.Name, "key "), d.Sides[1] == "missing"
+	switch {
+	case isKey && gone:
+		return "deletes " + d.Name
+	case isKey:
+		return "sets " + d.Name + " = " + d.Sides[1]
+	case gone:
+		return "removes " + d.Sides[0]
+	}
+	return "adds " + d.Sides[1]
 }
 
 // The members' clocks in a test begin at Start, and do not pass End. The simulated clock of the host is either before

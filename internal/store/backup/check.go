@@ -47,6 +47,7 @@ type Block struct {
 
 	Parent message.Digest
 	Point  message.Point
+	Stable *message.CheckpointBody // the state after it, if the backup has that checkpoint
 }
 
 // Bounds of the records that stay in memory. Epoch certificates never exceed 3 MiB (spec G6).
@@ -249,6 +250,7 @@ func (c *checker) takeBlocks(data []byte) ([]Block, error) {
 	}
 	if stable, ok := c.proof.(*message.CheckpointCert); ok && len(m.Links) == 0 {
 		c.newest = stable.CheckpointBody
+		list[len(list)-1].Stable = &stable.CheckpointBody
 	}
 	if c.proof.Kind() != message.KindPrepareCert {
 		c.Decided = c.Last.Seq

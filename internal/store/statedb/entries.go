@@ -95,6 +95,25 @@ func (d *DB) Keep() {
 // Mark returns the number of writes since Keep.
 func (d *DB) Mark() int { return len(d.undo) }
 
+// Write is the effect of some writes on a key. A nil value means that the key is absent.
+type Write struct {
+	Key      string
+	Old, New []byte
+}
+
+// Writes lends the effects of the writes after a Mark, in the order of their first writes.
+func (d *DB) Writes(mark int) (list []Write) {
+	seen := make(map[string]bool)
+	for _, u := range d.undo[mark:] {
+		if !seen[u.key] {
+			seen[u.key] = true
+			now, _ := d.pending.Get(u.key)
+			list = append(list, Write{u.key, u.change.value, now.value})
+		}
+	}
+	return list
+}
+
 // UndoTo takes back the writes after a Mark.
 func (d *DB) UndoTo(mark int) {
 	for i := len(d.undo) - 1; i >= mark; i-- {

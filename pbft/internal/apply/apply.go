@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/protocol/preference"
@@ -82,6 +83,7 @@ type Executor struct {
 	lastState      atomic.Pointer[State]           // the last digest that was computed
 	versions       atomic.Pointer[Versions]        // as of the last block
 	agenda         atomic.Pointer[readings.Agenda] // likewise
+	awaitsAgenda   atomic.Bool                     // likewise
 	failedDeadline atomic.Pointer[failedDeadline]
 	level          atomic.Uint32 // the feature level after the last block
 	snapshotPause  atomic.Int64  // the longest time that execution has waited for a snapshot
@@ -118,6 +120,8 @@ func New(l *life.Life, cfg Config) *Executor {
 		x.App.Query = x.guardQuery(cfg.App.Query)
 	}
 	x.Executor = exec.New(x.Config.Config)
+	_, keepsTime := extension.As[timekeeper](x.App.Value)
+	x.awaitsAgenda.Store(keepsTime)
 	x.Sessions, x.cond = x.Table().Config(), l.NewCond(&x.mu)
 	x.Measures.SessionsMax = x.Sessions.Sessions
 	x.lastState.Store(new(State))

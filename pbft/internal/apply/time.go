@@ -17,6 +17,9 @@ type timekeeper interface {
 // Agenda returns what the application waits for after the last block, or nil if it does not use the time (spec X16).
 func (x *Executor) Agenda() *readings.Agenda { return x.agenda.Load() }
 
+// KnowsAgenda reports whether Agenda reflects block 1, or the application cannot have one.
+func (x *Executor) KnowsAgenda() bool { return !x.awaitsAgenda.Load() }
+
 // publishAgenda is called before the first block and after each one.
 func (x *Executor) publishAgenda() error {
 	store, ok := extension.As[timekeeper](x.App.Value)
@@ -24,12 +27,13 @@ func (x *Executor) publishAgenda() error {
 		return nil
 	}
 	var agenda *readings.Agenda
-	if err := x.call(func() { agenda = store.Agenda() }); err != nil || agenda == nil {
+	if err := x.call(func() { agenda = store.Agenda() }); err != nil {
 		return err
 	}
-	if x.agenda.Swap(agenda) == nil {
+	if agenda != nil && x.agenda.Swap(agenda) == nil {
 		x.OnTime()
 	}
+	x.awaitsAgenda.Store(x.Point().Seq == 0)
 	return nil
 }
 

@@ -7,15 +7,14 @@ import (
 	"io/fs"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
+	"github.com/twothirds-bft/twothirds/internal/store/backup/replay"
 	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
 )
 
@@ -97,7 +96,8 @@ func (s *startup) inherit() error {
 	}
 	s.Log.Info("executing the backup on which the cluster was founded", "to", g.Origin.Block, "bytes", f.Size, "applied", s.disk.App.Applied)
 	h := &heir{startup: s, applied: s.disk.App.Applied, certified: old.States()}
-	if err := h.found(g, s.withProgress("executing the backup", f)); err != nil {
+	r := replay.Replay{Executor: s.Executor.Executor, Sessions: s.Sessions, Steps: h}
+	if err := r.Found(g, s.withProgress("executing the backup", f)); err != nil {
 		return fmt.Errorf("pbft: execute the backup on which the cluster was founded: %w", err)
 	}
 	state, err := s.Digest()
@@ -110,7 +110,7 @@ func (s *startup) inherit() error {
 	return err
 }
 
-// heir executes a backup, and those that it contains.
+// heir has the steps with which a starting replica executes a backup.
 type heir struct {
 	*startup
 
@@ -119,102 +119,11 @@ type heir struct {
 	skipped   bool                     // the session table lacks results, so its digest is not the old cluster's
 }
 
-// found brings the executor to the root of the cluster g, given the backup on which that was founded.
-func (h *heir) found(g *message.Genesis, in io.Reader) error {
-	r, err := backup.NewReader(in, g.Origin.Cluster)
-	if err != nil {
-		return err
-	}
-	if err := h.begin(r); err != nil {
-		return err
-	}
-	if err := h.executeBlocks(r); err != nil {
-		return err
-	}
-	history, err := g.Epochs(crypto.Ed25519{}, nil)
-	if err != nil {
-		return err
-	}
-	limits, err := h.limits(g)
-	if err != nil {
-		return err
-	}
-	root := history.Root()
-	h.Load(h.Table().Successor(limits), h.Point())
-	for seq := g.Origin.Block + 1; seq <= root.Seq && err == nil; seq++ {
-		err = h.execute(message.Point{Seq: seq, Chain: root.Chain}, nil)
-	}
-	return err
-}
-
-// limits returns the limits of a cluster's session table. A limit that its genesis leaves open was set in the
-// configuration of its replicas, and is taken to be the one that this cluster has. compare notices if it was not.
-func (h *heir) limits(g *message.Genesis) (session.Config, error) {
-	own, cfg := h.Sessions, session.Config{Replies: true}
-	if g.Sessions == 0 {
-		cfg.Sessions = own.Sessions
-	}
-	if g.SessionWindow == 0 {
-		cfg.Window = own.Window
-	}
-	if g.ReplyBytes == 0 {
-		cfg.ReplyBytes = own.ReplyBytes
-	}
-	return cfg.Agreed(g)
-}
-
-// begin loads the state before the first block of a backup.
-func (h *heir) begin(r *backup.Reader) error {
-	old := r.Summary()
-	if old.Inherited {
-		return h.found(&old.Genesis, r.Snapshot())
-	}
-	if old.Snapshot != nil {
-		return h.restore(&old, r.Snapshot())
-	}
-	limits, err := h.limits(&old.Genesis)
-	if err != nil {
-		return err
-	}
-	h.Load(session.New(limits), old.Last)
-	return h.Table().Follow(old.Epochs.Through(0).Members(), nil)
-}
-
-// decode returns the session table of a backup's snapshot. The snapshot shows whether a guess of its limits is right,
-// so each open limit is tried with its default too.
-func (h *heir) decode(old *backup.Summary, sections exec.Sections) (table *session.Table, err error) {
-	guess, err := h.limits(&old.Genesis)
-	if err != nil {
-		return nil, err
-	}
-	for _, sessions := range []int{guess.Sessions, 0} {
-		for _, window := range []uint64{guess.Window, 0} {
-			for _, replyBytes := range []int{guess.ReplyBytes, 0} {
-				limits, _ := session.Config{Sessions: sessions, Window: window, ReplyBytes: replyBytes, Replies: true}.Agreed(&old.Genesis) // as valid as guess
-				if table, err = sections.Decode(limits, old.Epochs.Through(0).Members()); !errors.Is(err, session.ErrOtherConfig) {
-					return table, err
-				}
-			}
-		}
-	}
-	return nil, err
-}
-
-// restore loads the snapshot of a backup.
-func (h *heir) restore(old *backup.Summary, stream io.Reader) error {
-	m := old.Snapshot
+// Restore implements replay.Steps.
+func (h *heir) Restore(m *snapshot.Manifest, state io.Reader) error {
 	if !h.disk.App.Restores {
 		return fmt.Errorf("%w: the backup begins with a snapshot, and the application does not implement Snapshotter", life.ErrConfig)
 	}
-	sections, err := exec.ReadSections(stream, m.Size)
-	if err != nil {
-		return err
-	}
-	table, err := h.decode(old, sections)
-	if err != nil {
-		return fmt.Errorf("session table %d: %w", m.Point.Seq, err)
-	}
-	h.Load(table, m.Point)
 	if h.applied > m.Point.Seq {
 		return nil
 	}
@@ -222,28 +131,18 @@ func (h *heir) restore(old *backup.Summary, stream io.Reader) error {
 	if err := h.CheckVersion(); err != nil {
 		return err
 	}
-	if _, err := h.Restore(stream); err != nil {
+	if _, err := h.startup.Restore(state); err != nil {
 		return err
 	}
 	return h.check()
 }
 
-func (h *heir) executeBlocks(r *backup.Reader) error {
-	for {
-		b, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err == nil {
-			err = h.execute(b.Point, b.Payload.Requests)
-		}
-		if err == nil {
-			err = h.check()
-		}
-		if err != nil {
-			return err
-		}
+// Execute implements replay.Steps.
+func (h *heir) Execute(b *backup.Block) error {
+	if err := h.execute(b.Point, b.Payload.Requests); err != nil {
+		return err
 	}
+	return h.check()
 }
 
 // execute executes one block, unless the durable application has it already.

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/ration"
 	"github.com/twothirds-bft/twothirds/internal/protocol/node"
@@ -53,6 +54,8 @@ type Config struct {
 	KnownClient func(client message.PublicKey) bool
 	// Avoid is the first list of SetAvoid.
 	Avoid []message.ReplicaID
+	// Wall is needed if the application keeps time.
+	Wall clock.Wall
 
 	Store     *logstore.Store
 	Exec      *apply.Executor
@@ -69,6 +72,7 @@ type Engine struct {
 
 	pool      *verify.Pool
 	throttle  ration.Throttle
+	held      held
 	inbox     chan message.Verified
 	epochs    epochs
 	syncer    *syncer

@@ -58,6 +58,9 @@ func (e *Engine) handleFrame(from transport.Peer, id message.ReplicaID, member b
 		if !member {
 			e.Exec.Enqueue(&core.Output{Answer: e.Peers.OnRequests(from, m.List)})
 		}
+		if !member && e.holdBack(v, m, size) {
+			return
+		}
 	case *message.Body:
 		e.Measures.BodiesWhole.Add(1)
 	case *message.Hello:

@@ -41,6 +41,8 @@ type Config struct {
 	Accept message.Seq
 	// Trust is the root of a snapshot that is used although no checkpoint certificate confirms it, or zero (spec C7).
 	Trust message.Digest
+	// Oldest begins the backup with the oldest state from which the logs lead as far, so that it has more history.
+	Oldest bool
 	// Partial accepts a backup that ends at a gap, where Save would otherwise fail with ErrIncomplete.
 	Partial bool
 	// Progress gets a line for a status display, and Warn a sentence that the operator should read. Neither may be nil.

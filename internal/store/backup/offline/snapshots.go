@@ -53,7 +53,10 @@ func (s *saver) writeSnapshot(ctx context.Context, w *backup.Writer) (newest mes
 	genesis := s.genesis(dirs, w.Summary().Last)
 	from, err := s.choose(ctx, starts, genesis)
 	if err == nil && s.ofPastEpoch(from) && from.point.Seq != s.Accept {
-		from, err = s.preferCurrent(ctx, from, slices.DeleteFunc(starts, s.ofPastEpoch), genesis)
+		from, err = s.preferCurrent(ctx, from, slices.DeleteFunc(slices.Clone(starts), s.ofPastEpoch), genesis)
+	}
+	if err == nil && s.Oldest {
+		from, err = s.oldest(ctx, from, append(starts, genesis))
 	}
 	if err != nil {
 		return newest, err
@@ -165,6 +168,27 @@ func (s *saver) preferCurrent(ctx context.Context, past start, current []start, 
 		return past, err
 	}
 	return s.furthest(ctx, []start{past, other})
+}
+
+// oldest returns the last of the intact states, listed newest first, that lead as far as a chosen one. Blocks before an
+// accepted snapshot do not lead to the cluster's state (spec C6).
+func (s *saver) oldest(ctx context.Context, chosen start, starts []start) (start, error) {
+	list := []start{chosen}
+	for _, from := range starts {
+		if from.point.Seq >= chosen.point.Seq || from.point.Seq < s.Accept || s.outdated(from) {
+			continue
+		}
+		var err error
+		if from.cert != nil || s.Genesis.Origin != nil {
+			err = s.readChunks(ctx, from, "checking", func([]byte) error { return nil })
+		}
+		if err == nil {
+			list = append(list, from)
+		} else if !errors.Is(err, snapshot.ErrDamaged) {
+			return start{}, err
+		}
+	}
+	return s.furthest(ctx, list)
 }
 
 // furthest returns the state from which the logs lead furthest, and among equals the last in the list.

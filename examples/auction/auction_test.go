@@ -1,0 +1,100 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/statetest"
+	"github.com/twothirds-bft/twothirds/state/table"
+)
+
+func TestAuctionLastsAnHour(t *testing.T) {
+	s := statetest.Open(t, rules, "auction.example.com") // the initial data
+	_, err := s.ApplySigned("alice", []byte(`{"title": "vase"}`))
+	require.NoError(t, err)
+
+	s.Advance(time.Hour - time.Second)
+	_, err = s.ApplySigned("bob", []byte(`{"lot": 1, "amount": 30}`))
+	require.NoError(t, err)
+	require.Empty(t, s.Events())
+	s.Advance(time.Second)
+
+	require.Equal(t, []string{"lot 1 has closed at 30"}, s.Events())
+}
+
+func TestOfferIsDatedAfterAnIdleHour(t *testing.T) {
+	s := statetest.Open(t, rules, "auction.example.com")
+	s.Idle(time.Hour)
+
+	_, err := s.ApplySigned("alice", []byte(`{"title": "vase"}`))
+
+	require.NoError(t, err)
+	s.View(func(v *state.View) {
+		l, _ := lots.Get(v, 1)
+		require.Equal(t, s.Now(), l.Opened)
+	})
+}
+
+const lateAmount = 1_000_003 // only late bids have it
+
+func workload(d *statetest.Draw, v *state.View) []byte {
+	c := command{Title: fmt.Sprint("title ", d.Int(200))}
+	if l, ok := statetest.Choose(d, openTitles.All(v)); ok && d.Int(4) > 0 {
+		c = command{Lot: l.ID, Amount: l.Price + uint64(d.Int(20))}
+		if end, _ := v.Deadline(fmt.Sprint("close ", l.ID)); !end.IsZero() && d.Now().After(end) {
+			c.Amount = lateAmount
+		}
+		if c.Amount <= l.Price {
+			d.MustFail("the amount is too low")
+		}
+	}
+	payload, _ := json.Marshal(c)
+	return d.Sign(d.OneOf("alice", "bob", "carol"), payload)
+}
+
+func queries(d *statetest.Draw, _ *state.View) []byte {
+	ask := question{Cursor: table.Cursor{Descending: d.Int(2) == 0}, Lot: uint64(d.Int(3)), Leader: d.OneOf("", statetest.User("bob"))}
+	q, _ := json.Marshal(ask)
+	return q
+}
+
+func invariant(v *state.View) error {
+	for l := range lots.All(v) {
+		var highest uint64
+		for b := range bids.All(v, l.ID) {
+			if b.Status == "accepted" {
+				highest = max(highest, b.Amount)
+			}
+		}
+		if l.Price != highest || l.Price == lateAmount {
+			return fmt.Errorf("lot %d has the price %d, which is late or not its highest bid", l.ID, l.Price)
+		}
+	}
+	return nil
+}
+
+var test = statetest.Test{Workload: workload, Queries: queries, Invariant: invariant, InitialData: "auction.example.com", LateOperations: true}
+
+func TestRules(t *testing.T) {
+	longtest.Slow(t)
+	statetest.Check(t, rules, test)
+}
+
+func TestCluster(t *testing.T) {
+	longtest.Slow(t)
+	statetest.CheckCluster(t, rules, test)
+}
+
+// A real project keeps a copy of the released code. Here, both releases share their functions.
+func TestUpgrade(t *testing.T) {
+	longtest.Slow(t)
+	released, test := rules, test
+	released.NewestVersion, test.Runs = 0, 4
+	statetest.Upgrade(t, released, rules, test)
+}

@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/cert"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+)
+
+// ProofBytesMax is the size beyond which an input is refused. It is far above that of any proof, even in base64.
+const ProofBytesMax = 64 << 20
+
+// ReadProof reads and verifies a proof. A binary proof is never valid base64, because of its version byte.
+func ReadProof(members *cert.Members, r io.Reader) (*cert.Proof, error) {
+	b, err := io.ReadAll(io.LimitReader(r, ProofBytesMax+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(b) > ProofBytesMax {
+		return nil, fmt.Errorf("%w: it is longer than %d MiB", cert.ErrMalformed, ProofBytesMax>>20)
+	}
+	if text, err := configfile.Text(b); err == nil { // a Windows shell saves text as UTF-16
+		text = strings.TrimSpace(text)
+		if strings.HasPrefix(text, "{") {
+			return verifyResponse(members, text)
+		}
+		if decoded, err := base64.StdEncoding.DecodeString(text); err == nil {
+			b = decoded
+		}
+	}
+	return cert.Verify(members, b)
+}
+
+// verifyResponse verifies the proof in a response of the HTTP gateway. A reader would also believe the result beside
+// the proof, so that must be the proven one.
+func verifyResponse(members *cert.Members, text string) (*cert.Proof, error) {
+	var r struct {
+		Text       *string `json:"text"`
+		Base64     []byte  `json:"base64"`
+		Proof      []byte  `json:"proof"`
+		ProofError string  `json:"proof_error"`
+	}
+	switch err := json.Unmarshal([]byte(text), &r); {
+	case err != nil:
+		return nil, fmt.Errorf("%w: it is not a response of the HTTP gateway: %w", cert.ErrMalformed, err)
+	case len(r.Proof) == 0 && r.ProofError != "":
+		return nil, fmt.Errorf("%w: the response has no proof, but the error %.200q", cert.ErrMalformed, r.ProofError)
+	case len(r.Proof) == 0:
+		return nil, fmt.Errorf("%w: the response has no proof; submit operations with ?proof=true", cert.ErrMalformed)
+	}
+	proof, err := cert.Verify(members, r.Proof)
+	if err != nil {
+		return nil, err
+	}
+	if r.Text != nil && *r.Text != string(proof.Result()) || r.Base64 != nil && !bytes.Equal(r.Base64, proof.Result()) {
+		return nil, fmt.Errorf("it proves the result %.200q, but the response states another", proof.Result())
+	}
+	return proof, nil
+}

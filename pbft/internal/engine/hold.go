@@ -1,0 +1,128 @@
+package engine
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/pbft/internal/sleep"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+const (
+	// heldBytesMax bounds the memory of held requests. Further ones are dropped, and their clients send them again.
+	heldBytesMax = 16 << 20
+	// heldEvery is how often a hold is reconsidered.
+	heldEvery = 10 * clock.Millisecond
+)
+
+// held has the requests of clients that wait for the agreed time (spec X19). They do not wait in the reader of their link,
+// because that would also delay reads.
+type held struct {
+	busy atomic.Bool // see TakeDemand
+
+	mu      sync.Mutex
+	rule    readings.Holder
+	unknown clock.Instant // when a request first came before the agenda was known
+	frames  []heldFrame
+	bytes   int
+}
+
+type heldFrame struct {
+	message.Verified
+
+	size int
+}
+
+// TakeDemand reports whether requests of clients have arrived or waited since its last call, and whether a hold needs a
+// reading of this replica.
+func (e *Engine) TakeDemand() (busy, reading bool) {
+	h := &e.held
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.busy.Swap(false), h.rule.AwaitsReading()
+}
+
+// holdBack reports whether it has taken a client's requests, which must not reach the core yet.
+func (e *Engine) holdBack(v message.Verified, m *message.Requests, size int) bool {
+	executes := func(q message.Request) bool {
+		return q.Type == message.RequestOperation || q.Type == message.RequestBundle
+	}
+	if !slices.ContainsFunc(m.List, executes) || !e.mustHold() {
+		return false
+	}
+	e.Measures.HeldRequests.Add(int64(len(m.List)))
+	h := &e.held
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.bytes+size > heldBytesMax {
+		return true
+	}
+	if h.frames == nil {
+		go e.releaseHeld()
+	}
+	h.frames, h.bytes = append(h.frames, heldFrame{v, size}), h.bytes+size
+	return true
+}
+
+func (e *Engine) mustHold() bool {
+	h := &e.held
+	known := e.Exec.KnowsAgenda() // first, because the agenda is published before it
+	a := e.Exec.Agenda()
+	if !known {
+		return h.awaitsAgenda(e.Clock.Now())
+	}
+	if a == nil {
+		return false
+	}
+	h.busy.Store(true)
+	earliest := e.earliest(a)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.rule.Holds(a, e.Key.Public(), earliest, e.Clock.Now())
+}
+
+// earliest returns a time that has passed by this replica's clock. It returns 0 if the time does not matter, or if no
+// reading could end a hold.
+func (e *Engine) earliest(a *readings.Agenda) uint64 {
+	if !a.Fresh && a.Coming == readings.None || e.Door.Limits().OpBytes < readings.BytesMax {
+		return 0
+	}
+	now, err := e.Wall.Now()
+	if err != nil {
+		return 0
+	}
+	return readings.Nanos(now.Earliest)
+}
+
+// awaitsAgenda reports whether to wait for the executor. A client can have its session from others before this replica has
+// executed block 1, which may ask for a fresh time.
+func (h *held) awaitsAgenda(now clock.Instant) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.unknown.IsZero() {
+		h.unknown = now
+	}
+	return now.Sub(h.unknown) < readings.Patience
+}
+
+// releaseHeld gives the held requests to the loop once the hold has ended. They count against the bound until then.
+func (e *Engine) releaseHeld() {
+	for e.Err() == nil && e.mustHold() {
+		sleep.For(heldEvery, e.Done(), nil)
+	}
+	h := &e.held
+	h.mu.Lock()
+	frames := h.frames
+	h.frames = nil
+	h.mu.Unlock()
+	for i, f := range frames {
+		e.deliverFrame(f.Verified, f.size)
+		frames[i] = heldFrame{}
+		h.mu.Lock()
+		h.bytes -= f.size
+		h.mu.Unlock()
+	}
+}

@@ -1,0 +1,37 @@
+package state
+
+import (
+	"iter"
+
+	"github.com/twothirds-bft/twothirds/state/internal/access"
+)
+
+func init() {
+	access.Of = func(view any) access.View { return view.(interface{ accessed() accessedView }).accessed() }
+}
+
+// accessedView implements access.View.
+type accessedView struct{ *View }
+
+func (v *View) accessed() accessedView { return accessedView{v} }
+
+// Fail implements access.View.
+func (v accessedView) Fail(err error) { v.end(err) }
+
+// Descend implements access.View.
+func (v accessedView) Descend(from, to string) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		v.store.must(v.db().Descend(userPrefix+from, userPrefix+to, func(key string, value []byte) bool { return yield(key[len(userPrefix):], value) }))
+	}
+}
+
+// Deployment implements access.View.
+func (v accessedView) Deployment() string { return v.deployment() }
+
+// HighestNonce implements access.View.
+func (v accessedView) HighestNonce(user string) uint64 {
+	if list := v.nonces(user); len(list) > 0 {
+		return list[len(list)-1]
+	}
+	return 0
+}

@@ -1,0 +1,31 @@
+// Package table stores records of a Go type in the state of package state, with ordered keys, indexes and pages.
+//
+// Declare tables and their indexes as package variables. They hold no data: each call takes the transaction or view.
+//
+//	var (
+//		lots     = table.New("lots", func(l Lot) uint64 { return l.ID })
+//		bySeller = table.NewIndex(lots, "seller", func(l Lot) string { return l.Seller })
+//	)
+//
+// # Keys
+//
+// A key is a string, an integer, a bool, a time.Time, an array or slice of bytes, or a struct of such fields. Structs are
+// ordered by their fields, first to last. A function that computes a key must depend only on the record. A table uses the
+// state's key with its name, and those that continue with "/" or ".". An encoded key must fit into state.KeyMax, so limit
+// the length of the strings in it.
+//
+// # Records
+//
+// A record is stored as deterministic CBOR (RFC 8949, section 4.2.1). Its type may consist of the types of keys, big.Int,
+// pointers, arrays, slices, structs, and maps with keys that are strings or integers. All fields must be exported. They
+// are stored under the names in their json or cbor tags, or else under their own. Times are stored in UTC.
+//
+// The stored bytes are part of the rules. To add a field in a new version, give it the tag option omitzero, and leave it
+// zero in earlier versions. Never rename or remove a field, change its type, or change what a key function returns.
+//
+// # Errors
+//
+// The constructors panic if a name or a type is unfit. A read that cannot be answered ends the operation or query with an
+// error, as a limit of package state does. That happens if an index is not ready, a prefix does not match the key's
+// type, or a stored record does not match the record's.
+package table

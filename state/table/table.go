@@ -1,0 +1,153 @@
+package table
+
+import (
+	"fmt"
+	"iter"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/internal/access"
+	"github.com/twothirds-bft/twothirds/state/result"
+)
+
+// These errors become results, so their texts never change. They are wrapped with the name of the table or index.
+const (
+	ErrDuplicate result.Error = "table: another record has this key"
+	ErrNotReady  result.Error = "table: the index is not built yet"
+	ErrCursor    result.Error = "table: the cursor is invalid"
+
+	errTime   result.Error = "table: a time is outside the years 0 to 9999"
+	errStored result.Error = "table: a stored record does not match its Go type"
+	errPrefix result.Error = "table: the prefix does not match the type of the keys"
+)
+
+func in(name string, err error) error { return fmt.Errorf("%w (%s)", err, name) }
+
+// Reader is a *state.View or a *state.Tx. Other implementations are not supported.
+type Reader interface {
+	// Get is state.View.Get.
+	Get(key string) []byte
+	// Range is state.View.Range.
+	Range(from, to string) iter.Seq2[string, []byte]
+	// Version is state.View.Version.
+	Version() uint32
+}
+
+// Table describes records of type R, which are ordered by a primary key of type K. It is safe for concurrent use once
+// its indexes are declared.
+type Table[K, R any] struct {
+	space   space[R]
+	key     func(R) K
+	inexact bool // see survey
+	indexes []*index[R]
+}
+
+// New declares a table. Its name has letters, digits, "_" and "-", and must be unique in the application.
+func New[K, R any](name string, key func(R) K) *Table[K, R] {
+	mustName(name)
+	var s survey
+	if err := s.check(nil, reflect.TypeFor[R]()); err != nil {
+		panic(fmt.Sprintf("table: the records of %s: %v", name, err))
+	}
+	t := &Table[K, R]{key: key, inexact: s.inexact}
+	t.space = space[R]{name: name, shape: mustShape[K](name), load: func(v Reader, value []byte) (R, int) { return t.decode(v, value), len(value) }}
+	declared.Store(name, nil)
+	return t
+}
+
+func mustName(name string) {
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+	if name == "" || strings.Trim(name, allowed) != "" {
+		panic(fmt.Sprintf("table: the name %q must consist of letters, digits, \"_\" and \"-\"", name))
+	}
+}
+
+func (t *Table[K, R]) decode(v Reader, value []byte) (r R) {
+	if decoder.Unmarshal(value, &r) != nil {
+		access.Of(v).Fail(in(t.space.name, errStored))
+	}
+	return r
+}
+
+// find returns the record with an encoded key, or nil.
+func (t *Table[K, R]) find(v Reader, key string) *R {
+	value := v.Get(t.space.at(key))
+	if value == nil {
+		return nil
+	}
+	return new(t.decode(v, value))
+}
+
+// Get returns the record with a key, and whether there is one.
+func (t *Table[K, R]) Get(v Reader, key K) (r R, ok bool) {
+	if found := t.find(v, encodeKey(key)); found != nil {
+		return *found, true
+	}
+	return r, false
+}
+
+// All yields the records in the order of their keys. With a prefix, it yields those whose keys begin with exactly these
+// fields. The loop's body may write, and each step goes to the next key that exists at that time.
+func (t *Table[K, R]) All(v Reader, prefix ...any) iter.Seq[R] { return t.space.all(v, prefix) }
+
+// Page returns a part of what [Table.All] yields. It fails with ErrCursor if the cursor is invalid.
+func (t *Table[K, R]) Page(v Reader, c Cursor, prefix ...any) (Page[R], error) {
+	return t.space.page(v, c, prefix)
+}
+
+// Put stores a record, which replaces any other with its primary key, and updates the indexes. It fails with
+// ErrDuplicate if a unique index has the record's key for another record. After an error, it has written nothing.
+func (t *Table[K, R]) Put(tx *state.Tx, r R) error {
+	value, err := encoder.Marshal(r)
+	if err == nil && t.inexact { // keys must be computed from the record as it comes back
+		var stored R
+		err = decoder.Unmarshal(value, &stored)
+		r = stored
+	}
+	if err != nil { // New has ruled out the other causes
+		return in(t.space.name, errTime)
+	}
+	key := encodeKey(t.key(r))
+	if err := t.reindex(tx, key, &r); err != nil {
+		return err
+	}
+	tx.Set(t.space.at(key), value)
+	return nil
+}
+
+// Delete removes a record and its entries in the indexes, if it exists.
+func (t *Table[K, R]) Delete(tx *state.Tx, key K) {
+	encoded := encodeKey(key)
+	_ = t.reindex(tx, encoded, nil) // only a new entry can be refused
+	tx.Delete(t.space.at(encoded))
+}
+
+// reindex moves the entries of the stored record with a key to those of another, which is nil for none.
+func (t *Table[K, R]) reindex(tx *state.Tx, key string, r *R) error {
+	if len(t.indexes) == 0 {
+		return nil
+	}
+	old := t.find(tx, key)
+	moves := make([]move, 0, len(t.indexes))
+	for _, x := range t.indexes {
+		m, err := x.plan(tx, key, old, r)
+		if err != nil {
+			return err
+		}
+		moves = append(moves, m)
+	}
+	for _, m := range moves {
+		m.apply(tx, key)
+	}
+	return nil
+}
+
+// Next returns the next number of the table's sequence, which begins at 1. A number is not used again after its record
+// is deleted, but it is if the operation fails.
+func (t *Table[K, R]) Next(tx *state.Tx) uint64 {
+	last, _ := strconv.ParseUint(string(tx.Get(t.space.name)), 10, 64) // 0 at first
+	tx.Set(t.space.name, strconv.AppendUint(nil, last+1, 10))
+	return last + 1
+}
