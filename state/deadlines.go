@@ -109,6 +109,9 @@ func (v *View) Deadlines(from time.Time) iter.Seq2[string, time.Time] {
 // may.
 func (v *View) queue(prefix string, from uint64) iter.Seq[deadline] {
 	return func(yield func(deadline) bool) {
+		if v.lastSerial() == 0 { // no deadline was ever set, and a scan would wait for the last commit
+			return
+		}
 		start, end := prefix+string(numbers(from)), prefix+string(numbers(readings.None))
 		v.store.must(v.db().Range(start, end, func(key string, value []byte) bool { return yield(parseDeadline(key, value)) }))
 	}

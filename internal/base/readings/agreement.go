@@ -34,15 +34,20 @@ func (a *Agreement) Bytes() []byte {
 	return b
 }
 
+const marksBytes = 3 * 8
+
 // DecodeMarks is like Decode, but skips the readings.
-func DecodeMarks(b []byte) (m Marks) {
-	_, _ = binary.Decode(b, binary.BigEndian, &m)
-	return m
+func DecodeMarks(b []byte) Marks {
+	if len(b) < marksBytes {
+		return Marks{}
+	}
+	number := binary.BigEndian.Uint64 // binary.Decode is too slow for each operation
+	return Marks{Now: number(b), Start: number(b[8:]), Answered: message.Seq(number(b[16:]))}
 }
 
 // Decode is the inverse of Bytes. It ignores an incomplete part, so nil gives the agreement of a new store.
 func Decode(b []byte) Agreement {
-	rest := b[min(len(b), binary.Size(Marks{})):]
+	rest := b[min(len(b), marksBytes):]
 	a := Agreement{Marks: DecodeMarks(b), newest: make([]entry, len(rest)/binary.Size(entry{}))}
 	_, _ = binary.Decode(rest, binary.BigEndian, a.newest)
 	return a
