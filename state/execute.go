@@ -26,7 +26,7 @@ func (s *Store) Execute(b *pbft.Block) [][]byte {
 	}()
 	x := &execution{View: View{store: s}, block: b}
 	x.migrate()
-	x.signedFor = x.deployment()
+	x.signedFor, x.agreed = x.deployment(), x.marks().Now
 	x.predictions = s.predict(b.Ops, x.signedFor)
 	defer x.predictions.wait()
 	results := b.Each(x.apply)
@@ -64,6 +64,7 @@ type execution struct {
 	block       *pbft.Block
 	predictions *predictions
 	signedFor   string // the deployment, if operations are envelopes
+	agreed      uint64 // the time that all operations see
 	written     int64  // by the finished transactions, as WritesMax counts
 
 	readings map[message.PublicKey]readings.Reading // the last one of each member
@@ -76,6 +77,7 @@ func (x *execution) apply(op pbft.Op, budget *pbft.Budget) (encoded []byte) {
 		return []byte{result.Succeeded}
 	}
 	tx := x.begin(budget)
+	tx.now = &x.agreed
 	data := op.Data
 	if x.store.onCall != nil {
 		op.Data = bytes.Clone(data) // the application may decode it in place

@@ -19,6 +19,9 @@ import (
 // The first such transaction adds the time to the state, and so a deployed application needs a new version for it.
 func (v *View) Now() time.Time {
 	v.usedTime = true
+	if v.now != nil {
+		return readings.Time(*v.now)
+	}
 	return readings.Time(v.marks().Now)
 }
 

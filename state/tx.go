@@ -29,6 +29,8 @@ type View struct {
 	store    *Store
 	usedTime bool
 	ended    error // see end
+
+	now *uint64 // the agreed time, if the caller has read it already
 }
 
 func (v *View) db() *statedb.DB {
