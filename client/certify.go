@@ -16,8 +16,8 @@ import (
 // It fails like Do. If the operation was executed but no proof could be collected, it returns an *UnprovenError, which
 // holds the result. An unknown outcome can be passed to Resolve, which returns the result without a proof.
 //
-// The operation keeps its number in the session's window until DoCertified returns. If that number alone blocks other
-// operations and the replicas have been silent for several seconds, DoCertified gives up with ErrUnanswered.
+// The operation keeps its number in the session's window until DoCertified returns. If that number blocks other
+// operations or keeps them postponed, and the replicas have been silent for several seconds, DoCertified gives up with ErrUnanswered.
 func (c *Client) DoCertified(ctx context.Context, op []byte) (*cert.Proof, error) {
 	founders, err := c.voters()
 	if err != nil {

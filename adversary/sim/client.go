@@ -111,6 +111,9 @@ func (c *simClient) start() {
 // turn sends what is due.
 func (c *simClient) turn() {
 	next := c.caller.Turn(c.w.now, c)
+	if c.releaseProofs((*proof).failed) { // the caller has given them up
+		next = c.caller.Turn(c.w.now, c)
+	}
 	c.checkTargets()
 	c.recordOutcomes()
 	if c.openingSince != nil {

@@ -76,14 +76,23 @@ func (c *simClient) onSigned(from message.ReplicaID, p *proof, m *message.Result
 		c.caller.Signed(p.k, c.index(from), right)
 	}
 	c.w.Sometimes(resultProven, complete)
-	c.proofs = slices.DeleteFunc(c.proofs, func(o *proof) bool {
-		over := o == p && complete || o.k.Err() != nil
-		if over {
-			c.caller.Release(o.k)
-		}
-		return over
-	})
+	c.releaseProofs(func(o *proof) bool { return o == p && complete || o.failed() })
 	c.turn()
+}
+
+func (p *proof) failed() bool { return p.k.Err() != nil }
+
+// releaseProofs ends the certifications that are over, and reports whether there was any.
+func (c *simClient) releaseProofs(over func(*proof) bool) bool {
+	before := len(c.proofs)
+	c.proofs = slices.DeleteFunc(c.proofs, func(p *proof) bool {
+		if !over(p) {
+			return false
+		}
+		c.caller.Release(p.k)
+		return true
+	})
+	return len(c.proofs) < before
 }
 
 // checkAwaited checks that a request lets the replicas drop no reply whose proof the client still collects.

@@ -29,6 +29,8 @@ type Certification struct {
 	pause    clock.Duration
 	due      clock.Instant
 	err      error
+
+	postponements int // of the session's later requests since it began
 }
 
 // signer is the state of one member in a Certification.
@@ -47,6 +49,10 @@ type Question struct {
 
 // certifyPause is the first delay before lagging members are asked again. It doubles each time.
 const certifyPause = 10 * clock.Millisecond
+
+// postponementsMax is how many later requests may be postponed beside a certification that gets no answers. The replicas
+// keep all results from its number on, so an operation with a long result may wait for its end (spec X14).
+const postponementsMax = 64
 
 // errUnsigned reports that a proof has become impossible.
 var errUnsigned = errors.New("too few replicas can sign it")
@@ -104,7 +110,7 @@ func (c *Caller) ask(now, next clock.Instant) (list []Question, ended []*Certifi
 		case k.err != nil:
 			continue
 		case now.Before(k.due):
-		case k.pause >= c.cfg.RetryMax && c.blocks(k.op.call):
+		case k.pause >= c.cfg.RetryMax && (c.blocks(k.op.call) || k.postponements >= postponementsMax):
 			k.err = ErrUnanswered
 			ended = append(ended, k)
 			continue

@@ -56,6 +56,9 @@ func (x *Call) Executed() int {
 // reply cache, so the client's own load cannot starve it.
 func (c *Caller) resubmit(x *Call) {
 	c.cfg.Postponed(x)
+	for _, k := range c.certifying {
+		k.postponements++
+	}
 	c.seen = max(c.seen, x.seq)
 	c.session.release(x)
 	delete(c.expired, x.digest)
