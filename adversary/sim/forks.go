@@ -21,7 +21,7 @@ const afterFork = 2 * clock.Second
 // invariants, such as those about what one correct replica signs, must hold with any number of faulty replicas.
 func expectedBeyondF(oracle string) bool {
 	switch oracle {
-	case "I1", "I2", "I6", "I8", "I9", "I10", "I13", "W2", "W3", "X3", "halt":
+	case "I1", "I2", "I6", "I8", "I9", "I10", "I13", "G6", "W2", "W3", "X3", "halt":
 		return true
 	}
 	return false
@@ -64,7 +64,7 @@ func (h *host) haltedAsForked(o *core.Output) bool {
 		h.w.Sometimes(forkNoticed, true)
 	}
 	for _, r := range slices.Concat(h.unsynced, o.Persist) {
-		h.disk.write(r)
+		h.write(r)
 	}
 	h.disk.sync(h)
 	h.restart(clock.Second, false)

@@ -362,7 +362,7 @@ func (w *World) fail(oracle, what string) {
 	switch {
 	case w.failure != nil || w.broken != nil && oracle != "I18":
 	case w.sc.Beyond && expectedBeyondF(oracle):
-		if oracle != "I1" && oracle != "I13" {
+		if oracle != "I1" && oracle != "I13" && oracle != "G6" { // the model cannot follow an epoch that only a faulty quorum has ended
 			return
 		}
 		w.broken = &Failure{Oracle: oracle, At: w.elapsed(), What: what}
