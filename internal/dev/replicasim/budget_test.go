@@ -72,13 +72,33 @@ func (n *node) loseBlocks() { n.everDamaged, n.logDamaged, n.dependent = true, t
 
 func (n *node) loseVotes() { n.amnesic = true }
 
+// needsSnapshot reports whether a running replica lags behind the compacted logs of all correct peers that are ahead of it.
+// It then lacks the state, and cannot help to certify a snapshot.
+func (n *node) needsSnapshot() bool {
+	p := n.running()
+	if p == nil || p.replica == nil {
+		return false
+	}
+	decided, lags := p.replica.Status().Decided.Seq, false
+	for _, other := range n.cluster.nodes {
+		if q := other.running(); q != nil && q.replica != nil && !other.faulty() {
+			s := q.replica.Status()
+			if s.Decided.Seq > decided && s.Room.First <= decided+1 {
+				return false
+			}
+			lags = lags || s.Decided.Seq > decided
+		}
+	}
+	return lags
+}
+
 // recoverable reports whether the cluster can recover from all injuries in principle, in every epoch that still
 // matters. Either f+1 correct voters have all their files, so that the others can fetch what they lack, or a quorum has
 // its state and can certify new snapshots.
 func (c *cluster) recoverable() bool {
 	return !slices.ContainsFunc(c.lists, func(list *message.Members) bool {
 		f := list.Quorums().F()
-		impaired := c.power(list, func(n *node) bool { return n.faulty() || n.dependent })
+		impaired := c.power(list, func(n *node) bool { return n.faulty() || n.dependent || n.needsSnapshot() })
 		intact := c.power(list, func(n *node) bool { return !n.faulty() && !n.dependent && !n.snapshotsDamaged })
 		onlyWrong := !c.config.Changes && c.count(func(n *node) bool { return n.byzantine || n.amnesic }) == 0
 		return c.power(list, (*node).faulty) > f && !onlyWrong || intact <= f && (impaired > f || c.outrun)
