@@ -71,7 +71,7 @@ func TestSearchTriesMembersInARow(t *testing.T) {
 }
 
 // A hand-over overlaps with the last block, so it delays a light load by less than three message delays (spec T8, X2).
-func TestHandOverIsCheap(t *testing.T) {
+func TestHandOverCostsLittle(t *testing.T) {
 	longtest.Slow(t)
 	cfg := Config{Signed: true, Term: 5 * time.Second, Regions: regions.Config{Map: "50ms"}}
 

@@ -134,7 +134,9 @@ function compare(proof: Proof, expected: Expected): void {
     }
     const bytes: unknown = typeof value === "string" ? utf8ToBytes(value) : value;
     if ((key !== "operation" && key !== "result") || !isBytes(bytes)) {
-      throw new TypeError("expected may have operation and result, each a Uint8Array or a string, and quorum, a boolean");
+      throw new TypeError(
+        "expected may have operation and result, each a Uint8Array or a string, and quorum, a boolean",
+      );
     }
     check(equalBytes(proof[key], bytes), "expected", `it has another ${key}`);
   }

@@ -125,7 +125,9 @@ test("a proof says who has signed it, and may need a quorum", () => {
   const weak = verify(cluster, proof, { quorum: false });
   assert.deepEqual([weak.power, weak.totalPower, weak.quorum], [2n, 4n, false]);
   assert.throws(() => verify(cluster, proof, { quorum: true }), { code: "too_few" });
-  const strong = verify(cluster, Buffer.from(named(vectors.proofs, "more votes than needed").proof, "hex"), { quorum: true });
+  const strong = verify(cluster, Buffer.from(named(vectors.proofs, "more votes than needed").proof, "hex"), {
+    quorum: true,
+  });
   assert.equal(strong.quorum, true);
   for (const mistake of [{ quorum: "true" }, { quorum: 1 }, { quorum: undefined }]) {
     assert.throws(() => verify(cluster, proof, mistake as unknown as Expected), TypeError);
