@@ -33,7 +33,8 @@
 //   - An application on package state, whose Pebble files crash with the log, loses a block that it has reported as
 //     durable, or differs from a model in memory.
 //   - A deadline runs early, twice, after it was canceled, or never, although a Byzantine member reports false times. A
-//     failed migration leaves a write behind.
+//     failed migration leaves a write behind. Without a faulty member, an operation that has waited through an outage
+//     overtakes a deadline.
 //   - A replica that has just started claims blocks that its log lacks.
 //   - After the faults have ended, the cluster does not answer, the replicas do not reach the same state, or a replica
 //     with a compacted log does not get a whole snapshot again.
