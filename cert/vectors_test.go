@@ -221,6 +221,9 @@ func TestJavaScript(t *testing.T) {
 	file := filepath.Join(dir, "vectors.json")
 	require.NoError(t, os.WriteFile(file, all.encode(t), 0o600))
 	t.Setenv("VECTORS", file)
+	envelopes, err := filepath.Abs("../state/signed/testdata/vectors.json")
+	require.NoError(t, err)
+	t.Setenv("ENVELOPES", envelopes)
 
 	npmtest.Run(t, dir, "run", "lint")
 	require.Contains(t, npmtest.Run(t, dir, "test"), fmt.Sprint(len(all.Proofs), " proofs"))

@@ -136,7 +136,7 @@ test("a proof says who has signed it, and may need a quorum", () => {
 
 test("envelopes are those of package state/signed", async () => {
   const envelopes: Record<"deployment" | "nonce" | "payload" | "envelope", string>[] = JSON.parse(
-    readFileSync("../state/signed/testdata/vectors.json", "utf8"),
+    readFileSync(process.env.ENVELOPES ?? "../state/signed/testdata/vectors.json", "utf8"),
   );
   const signer = keySigner(new Uint8Array(32).fill(7));
   for (const v of envelopes) {
