@@ -36,14 +36,16 @@ type starver struct {
 	answer        uint64
 	votes, blocks bool // it votes for scheduled snapshots, and it claims to have all blocks
 
-	stable   map[message.ReplicaID]message.Seq
-	held     map[message.ReplicaID][]message.SnapshotCert
-	asked    message.Seq           // the snapshot that it has requested last
-	signed   []message.CertVote    // the votes for it
-	private  *message.SnapshotCert // the newest certificate that it has kept to itself
-	manifest *message.State        // of that snapshot
-	turn     int
-	openings uint64
+	stable      map[message.ReplicaID]message.Seq
+	held        map[message.ReplicaID][]message.SnapshotCert
+	asked       message.Seq                             // the snapshot that it has requested last
+	signed      []message.CertVote                      // the votes for it
+	private     *message.SnapshotCert                   // the newest certificate that it has kept to itself
+	earlier     *message.SnapshotCert                   // the one before, which a lagging member has already had confirmed
+	manifest    *message.State                          // of that snapshot
+	checkpoints map[message.Seq]*message.CheckpointCert // of the snapshots that it has requested
+	turn        int
+	openings    uint64
 }
 
 func newStarve(e *Env) Sender {
@@ -51,11 +53,14 @@ func newStarve(e *Env) Sender {
 		Env: e, period: clock.Duration(1000+e.Draw("period", 4000)) * clock.Millisecond, delay: clock.Duration(e.Draw("delay", 60)) * clock.Second,
 		answer: e.Draw("answer", partTactics), votes: e.Draw("votes", 2) == 1, blocks: e.Draw("blocks", 2) == 1,
 		stable: map[message.ReplicaID]message.Seq{}, held: map[message.ReplicaID][]message.SnapshotCert{},
+		checkpoints: map[message.Seq]*message.CheckpointCert{},
 	}
 	e.OnReceive(s.receive)
 	e.After(s.period, s.request)
 	return func(to message.ReplicaID, m message.Message) {
-		switch m.(type) {
+		switch m := m.(type) {
+		case *message.Checkpoint:
+			s.noteCheckpoint(m)
 		case *message.Holds:
 			s.offer(to)
 			return
@@ -109,6 +114,12 @@ func (s *starver) receive(from message.ReplicaID, m message.Message) bool {
 		s.held[from] = m.Snapshots
 	case *message.Snapshot:
 		s.collect(m)
+	case *message.Checkpoint:
+		s.noteCheckpoint(m)
+	case *message.Fetch:
+		if c := s.checkpoints[m.Want.Seq]; c != nil && s.lags(from) && s.Door.CheckpointCert(c) == nil {
+			s.Send(from, new(*c))
+		}
 	case *message.State:
 		if s.private != nil && m.Root == s.private.Root {
 			s.manifest = m
@@ -118,6 +129,20 @@ func (s *starver) receive(from message.ReplicaID, m message.Message) bool {
 		return true
 	}
 	return false
+}
+
+// noteCheckpoint keeps a vote for the checkpoint of the requested snapshot, without which nobody would download it (spec
+// C7).
+func (s *starver) noteCheckpoint(v *message.Checkpoint) {
+	if v.Seq != s.asked {
+		return
+	}
+	c := cmp.Or(s.checkpoints[v.Seq], &message.CheckpointCert{CheckpointBody: v.CheckpointBody})
+	at, known := slices.BinarySearchFunc(c.Votes, v.Signer, func(o message.CertVote, id message.ReplicaID) int { return cmp.Compare(o.Signer, id) })
+	if !known && c.CheckpointBody == v.CheckpointBody {
+		c.Votes = slices.Insert(slices.Clone(c.Votes), at, message.CertVote{Signer: v.Signer, Seq: v.Seq, Sig: v.Sig})
+	}
+	s.checkpoints[v.Seq] = c
 }
 
 // collect counts a vote for the requested snapshot, and completes the certificate with its own.
@@ -133,7 +158,7 @@ func (s *starver) collect(v *message.Snapshot) {
 	}
 	s.asked = 0
 	if s.private == nil || !s.shares(v.Signer) || s.Draw("keep", 8) == 0 {
-		s.private = c
+		s.earlier, s.private = s.private, c
 		s.Send(v.Signer, &message.FetchState{Seq: c.Seq, Root: c.Root})
 		return
 	}
@@ -170,12 +195,15 @@ func (e *Env) complete(c *message.SnapshotCert, keys map[message.ReplicaID]messa
 	return e.Door.SnapshotCert(c) == nil
 }
 
-// offer offers a lagging member the newest private certificate.
+// offer offers a lagging member the two newest private certificates.
 func (s *starver) offer(to message.ReplicaID) {
 	if s.private == nil || !s.lags(to) {
 		return
 	}
 	h := &message.Holds{First: s.private.Seq, Snapshots: []message.SnapshotCert{*s.private}}
+	if s.earlier != nil {
+		h.Snapshots = slices.Insert(h.Snapshots, 0, *s.earlier)
+	}
 	if s.blocks {
 		h.First = 1
 	}
