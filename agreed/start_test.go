@@ -262,7 +262,7 @@ func TestIdleCluster(t *testing.T) {
 				c := start(t, walls, 0)
 				ends := time.Now().Add(time.Minute)
 				c.submit(t, ends)
-				time.Sleep(time.Until(ends))
+				time.Sleep(time.Until(ends) - time.Millisecond) // at that instant, one correct clock already shows the end
 				for i, a := range c.apps {
 					require.False(t, a.over(), "member %d", i)
 					require.False(t, a.Time.Now().After(time.Now()))

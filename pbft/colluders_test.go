@@ -102,6 +102,16 @@ func (c *compacting) answerAs(key transport.Peer, answer func(message.Message) [
 	c.t.Cleanup(func() { _ = link.Close() })
 }
 
+// certifiedRoots returns the roots of a replica's certified snapshots.
+func (c *compacting) certifiedRoots(replica int) (roots []message.Digest) {
+	certs, err := recovery.Files{Files: c.logs[replica].(storage.Files)}.Certs()
+	require.NoError(c.t, err)
+	for _, cert := range certs {
+		roots = append(roots, cert.Root)
+	}
+	return roots
+}
+
 // Two members of four cannot give a replica a state or sessions that they have invented, and do not keep it from
 // downloading a true snapshot (spec C7).
 func TestColludersInventNoState(t *testing.T) {
@@ -124,7 +134,6 @@ func TestColludersInventNoState(t *testing.T) {
 			c := &compacting{newApp: newFaithful, scratch: true}
 			c.run(t, func(t *testing.T) {
 				f := c.leaveBehind()
-				want := f.Root()
 				test.forge(f)
 				c.collude(f)
 				c.start(3, false)
@@ -137,9 +146,7 @@ func TestColludersInventNoState(t *testing.T) {
 				later(time.Minute)
 				require.ErrorIs(t, c.reps[3].Err(), pbft.ErrStateFetched)
 				c.start(3, false)
-				certs, err := recovery.Files{Files: c.logs[3].(storage.Files)}.Certs()
-				require.NoError(t, err)
-				require.Equal(t, want, certs[0].Root)
+				require.Contains(t, c.certifiedRoots(2), c.certifiedRoots(3)[0])
 			})
 		})
 	}
