@@ -108,13 +108,13 @@ func TestClientFlood(t *testing.T) {
 		for range 120 {
 			operate()
 		}
-		time.Sleep(600 * time.Millisecond)
+		time.Sleep(600 * time.Millisecond) // longer than one period in which the ration measures the load
 
 		before := operate()
 		open(1)
 		require.EqualValues(t, 200+1, operate()-before)
 
-		time.Sleep(600 * time.Millisecond)
+		time.Sleep(600 * time.Millisecond) // a period with fewer operations ends
 		before = operate()
 		open(2)
 		require.EqualValues(t, 128+1, operate()-before)

@@ -17,9 +17,9 @@ const (
 
 var memoryLimit = sync.OnceValue(readMemoryLimit)
 
-// StateBytes returns the default budget for the caches and memtables of package state. It is a quarter of the limit on
-// memory, which leaves room for the clients and the heap. Without a limit, other processes may need the machine, so it is
-// a tenth of the machine's memory.
+// StateBytes returns the default budget for the caches and memtables of package state. It is a quarter of the memory
+// limit, because the clients and the rest of the heap need the remainder. Without a limit, it is a tenth of the machine's
+// memory, because other processes may run there.
 func StateBytes() int64 { return stateBytes(memoryLimit(), machineMemory()) }
 
 // MemoryBytes returns the limit on the process's memory, or the machine's memory if that is less.

@@ -96,7 +96,8 @@ type offence struct {
 	kind    message.EvidenceKind
 }
 
-// Analyse compares all that some logs hold. door must know the epochs in question. The error is one of a Log.
+// Analyse compares the records of the logs, and returns the fork and the proofs of misbehaviour that they contain.
+// The validator must know the epochs of the records. An error means that a log could not be read.
 func Analyse(door *message.Door, logs []Log) (*Findings, error) {
 	return (&analysis{door: door, logs: logs}).run()
 }
