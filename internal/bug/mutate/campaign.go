@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/bug/mutate/removed"
@@ -20,7 +21,7 @@ import (
 
 // A profile describes a run of one check without any mutation.
 type profile struct {
-	CPU     time.Duration
+	cost
 	Changed []int // in order, the conditions that had another value than their constant at least once
 }
 
@@ -34,27 +35,65 @@ type result struct {
 type state struct {
 	Source   string             // the digest of the source that Profiles describes
 	Profiles map[string]profile // by the key of the check
-	Results  map[string]*result // by the name of the mutation
+	Results  map[string]result  // by the name of the mutation
 }
+
+// explainedBudget is the processor time for a mutation that has a reason. Its checks can only show that the reason is
+// obsolete, which the cheap tests of its own package usually do.
+const explainedBudget = time.Second
 
 // A campaign runs checks on mutations.
 type campaign struct {
-	root   string
-	dir    string        // holds the programs and the state
-	budget time.Duration // the processor time for the checks of one mutation
-	checks []*check
-	state  state
+	root    string
+	dir     string        // holds the programs and the state
+	budget  time.Duration // the processor time for the checks of one mutation
+	workers int
+	overlay string // the path of the overlay with the mutations
+	checks  []*check
+
+	mu    sync.Mutex // guards state
+	state state
 }
 
-// start builds the suites with all mutations, loads the saved state, and profiles the checks that it lacks.
-func (c *campaign) start(ctx context.Context, all []*mutation, suites []*suite) error {
+// mutate gives each chosen mutation its verdict. Only the packages of these mutations are instrumented. Their own tests
+// find nearly all of them, so the other suites are built and profiled only for the survivors.
+func (c *campaign) mutate(ctx context.Context, all, chosen []*mutation, suites []*suite) (err error) {
+	mutated := map[string]bool{}
+	for _, m := range chosen {
+		mutated[m.pkg] = true
+	}
+	if err := c.start(slices.DeleteFunc(slices.Clone(all), func(m *mutation) bool { return !mutated[m.pkg] })); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.save()) }()
+
+	own := slices.DeleteFunc(slices.Clone(suites), func(s *suite) bool { return !mutated[s.pkg] })
+	others := slices.DeleteFunc(slices.Clone(suites), func(s *suite) bool { return mutated[s.pkg] })
+	open := slices.Clone(chosen)
+	for _, stage := range [][]*suite{own, others} {
+		if len(open) == 0 {
+			break
+		}
+		if err := c.add(ctx, stage); err != nil {
+			return err
+		}
+		if err := each(ctx, c.workers, open, c.judge); err != nil {
+			return err
+		}
+		open = slices.DeleteFunc(open, func(m *mutation) bool { return m.verdict.foundBy != nil || m.reason != "" })
+	}
+	return nil
+}
+
+// start numbers the mutations, puts them into an overlay, and loads the saved state.
+func (c *campaign) start(all []*mutation) error {
 	if len(all) > removed.Limit {
 		return fmt.Errorf("%d conditions are more than the switch has numbers for; raise removed.Limit", len(all))
 	}
 	if err := os.MkdirAll(c.dir, 0o750); err != nil {
 		return err
 	}
-	c.state = state{Profiles: map[string]profile{}, Results: map[string]*result{}}
+	c.state = state{Profiles: map[string]profile{}, Results: map[string]result{}}
 	saved, err := os.ReadFile(c.statePath())
 	if err == nil {
 		err = json.Unmarshal(saved, &c.state)
@@ -62,40 +101,79 @@ func (c *campaign) start(ctx context.Context, all []*mutation, suites []*suite) 
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read %s: %w; remove the file to begin again", c.statePath(), err)
 	}
+	for i, m := range all {
+		m.number = i + 1
+	}
 	texts := instrument(all)
 	if source := digest(slices.Sorted(maps.Values(texts))); source != c.state.Source {
 		c.state.Source = source
 		clear(c.state.Profiles)
 	}
-	if err := build(ctx, c.root, c.dir, texts, suites); err != nil {
-		return err
-	}
+	c.overlay, err = writeOverlay(c.dir, texts)
+	return err
+}
+
+// add builds suites, and profiles those of their checks that the state lacks.
+func (c *campaign) add(ctx context.Context, suites []*suite) error {
 	for _, s := range suites {
-		for _, k := range s.checks {
-			if err := c.profile(ctx, k); err != nil {
-				return err
-			}
-			c.checks = append(c.checks, k)
+		if err := s.compile(ctx, c.root, c.overlay); err != nil {
+			return err
 		}
+		if err := each(ctx, c.workers, s.checks, c.profile); err != nil {
+			return err
+		}
+		c.checks = append(c.checks, s.checks...)
 	}
-	return c.save()
+	return nil
+}
+
+// each calls f for each element of a list, in several goroutines, until a call fails.
+func each[T any](ctx context.Context, workers int, list []T, f func(context.Context, T) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	queue := make(chan T, len(list))
+	for _, v := range list {
+		queue <- v
+	}
+	close(queue)
+	var wg sync.WaitGroup
+	for range workers {
+		wg.Go(func() {
+			for v := range queue {
+				if err := f(ctx, v); err != nil {
+					cancel(err)
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return context.Cause(ctx)
 }
 
 func (c *campaign) statePath() string { return filepath.Join(c.dir, "state.json") }
 
-func (c *campaign) save() error { return writeJSON(c.statePath(), c.state) }
+func (c *campaign) save() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return writeJSON(c.statePath(), c.state)
+}
 
 // profile fills in the profile of a check, which must pass without a mutation.
 func (c *campaign) profile(ctx context.Context, k *check) error {
 	var known bool
-	if k.profile, known = c.state.Profiles[k.key()]; known {
+	c.mu.Lock()
+	k.profile, known = c.state.Profiles[k.key()]
+	c.mu.Unlock()
+	if known {
 		return nil
 	}
-	path := filepath.Join(c.dir, "record")
+	path := filepath.Join(c.dir, "record-"+digest(k.key()))
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		return err
 	}
-	o, err := execute(ctx, c.root, []*check{k}, maxWait, removed.Record+"="+path)
+	defer os.Remove(path)
+	o, err := execute(ctx, c.root, []*check{k}, ceiling, removed.Record+"="+path)
 	if err != nil {
 		return err
 	}
@@ -114,7 +192,9 @@ func (c *campaign) profile(ctx context.Context, k *check) error {
 		k.Changed = append(k.Changed, n)
 	}
 	slices.Sort(k.Changed)
-	k.CPU = o.cpu
+	k.cost = o.cost
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.state.Profiles[k.key()] = k.profile
 	return nil
 }
@@ -138,15 +218,31 @@ type verdict struct {
 	passed, relevant int    // numbers of checks, which differ for a survivor only if the budget was too small
 }
 
+// judge tries a mutation, sets its verdict, and keeps the result for later campaigns.
+func (c *campaign) judge(ctx context.Context, m *mutation) (err error) {
+	c.mu.Lock()
+	r := c.state.Results[m.name]
+	c.mu.Unlock()
+	m.verdict, err = c.try(ctx, m, &r)
+	c.mu.Lock()
+	c.state.Results[m.name] = r
+	c.mu.Unlock()
+	if err == nil && m.number%100 == 0 { // An interrupt saves too, but a killed process cannot.
+		return c.save()
+	}
+	return err
+}
+
 // try runs the relevant checks on a mutation until one fails. It skips those that have missed it before. If a check has
 // found it before, that check runs first, because anything that it depends on may have changed since.
-func (c *campaign) try(ctx context.Context, m *mutation) (verdict, error) {
-	r := cmp.Or(c.state.Results[m.name], &result{})
-	c.state.Results[m.name] = r
+func (c *campaign) try(ctx context.Context, m *mutation, r *result) (verdict, error) {
 	relevant := c.relevant(m)
 	v := verdict{relevant: len(relevant)}
 	var queue []*check
 	left := c.budget
+	if m.reason != "" {
+		left = min(left, explainedBudget)
+	}
 	for _, k := range relevant {
 		left -= k.CPU
 		switch key := k.key(); {
@@ -184,20 +280,18 @@ func (c *campaign) try(ctx context.Context, m *mutation) (verdict, error) {
 		}
 		for _, k := range queue[:n] {
 			r.Passed = append(r.Passed, k.key())
+			if r.FoundBy == k.key() {
+				r.FoundBy = ""
+			}
 		}
 		v.passed, queue = v.passed+n, queue[n:]
 	}
-	r.FoundBy = ""
 	return v, nil
 }
 
 // run runs checks of one suite with a mutation, or with none if the number is 0.
 func (c *campaign) run(ctx context.Context, batch []*check, mutation int) (outcome, error) {
-	limit := time.Second
-	for _, k := range batch {
-		limit += 5 * k.CPU
-	}
-	return execute(ctx, c.root, batch, limit, fmt.Sprint(removed.Switch, "=", mutation))
+	return execute(ctx, c.root, batch, limitOf(batch), fmt.Sprint(removed.Switch, "=", mutation))
 }
 
 // confirm reports whether a check has failed because of the mutation. It must fail a second time, unless it has found
@@ -208,7 +302,7 @@ func (c *campaign) confirm(ctx context.Context, k *check, m *mutation, r *result
 			return false, err
 		}
 	}
-	if !k.sound {
+	if !k.sound.Load() {
 		o, err := c.run(ctx, []*check{k}, 0)
 		if err != nil {
 			return false, err
@@ -216,7 +310,7 @@ func (c *campaign) confirm(ctx context.Context, k *check, m *mutation, r *result
 		if o.failed {
 			return false, k.broken(o)
 		}
-		k.sound = true
+		k.sound.Store(true)
 	}
 	return true, nil
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/adversary/attack"
@@ -19,9 +20,27 @@ const (
 	switchPackage = "github.com/twothirds-bft/twothirds/internal/bug/mutate/removed"
 
 	seedsPerCheck = 20
-	maxWait       = 90 * time.Second // a process that blocks for this long hangs
-	maxMemoryKiB  = 3 << 20          // a process that needs more crashes
+	maxMemoryKiB  = 3 << 20 // a process that needs more crashes
 )
+
+// A cost is the processor time and the real time of a process.
+type cost struct {
+	CPU, Wall time.Duration
+}
+
+// ceiling is the most that a check may cost when it is profiled.
+var ceiling = cost{CPU: 90 * time.Second, Wall: 5 * time.Minute}
+
+// limitOf returns the cost at which a process with these checks counts as hung. The limit of real time is for a
+// process that blocks, and is generous because the machine may be busy.
+func limitOf(batch []*check) cost {
+	limit := cost{CPU: time.Second, Wall: 10 * time.Second}
+	for _, k := range batch {
+		limit.CPU += 5 * k.CPU
+		limit.Wall += 10 * k.Wall
+	}
+	return limit
+}
 
 // A suite is a program that runs checks.
 type suite struct {
@@ -38,8 +57,8 @@ type suite struct {
 type check struct {
 	suite   *suite
 	name    string
-	version string // a digest of a test's source, so that a test runs again after it has changed
-	sound   bool   // in this campaign, it has passed without a mutation and within its limit
+	version string      // a digest of a test's source, so that a test runs again after it has changed
+	sound   atomic.Bool // in this campaign, it has passed without a mutation and within its limit
 	profile
 }
 
@@ -64,7 +83,7 @@ var testName = regexp.MustCompile(`^(Test|Fuzz)[A-Z]`)
 
 // packageTests returns a suite with a check for each test of a package.
 func packageTests(root, pkg string) (*suite, error) {
-	all, err := functions(filepath.Join(root, pkg), true)
+	all, err := functions(root, pkg, true)
 	s := testSuite(pkg, "")
 	for _, f := range all {
 		if testName.MatchString(f.name()) {
@@ -90,26 +109,27 @@ func simulatorSuites(seeds int) []*suite {
 	return []*suite{attacks, random}
 }
 
-// build builds the program of each suite in dir, from the module at root with the given files replaced.
-func build(ctx context.Context, root, dir string, texts map[string]string, suites []*suite) error {
+// writeOverlay writes an overlay for the go command into dir, which replaces files by the given texts. It returns the
+// overlay's path.
+func writeOverlay(dir string, texts map[string]string) (string, error) {
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
 	for path, text := range texts {
 		overlay.Replace[path] = filepath.Join(dir, fmt.Sprint(len(overlay.Replace), ".go"))
 		if err := os.WriteFile(overlay.Replace[path], []byte(text), 0o600); err != nil {
-			return err
+			return "", err
 		}
 	}
 	path := filepath.Join(dir, "overlay.json")
-	if err := writeJSON(path, overlay); err != nil {
-		return err
-	}
-	for i, s := range suites {
-		s.program = filepath.Join(dir, fmt.Sprint("suite", i))
-		cmd := exec.CommandContext(ctx, "go", append(s.build, "-ldflags=-s", "-overlay", path, "-o", s.program, "./"+s.pkg)...)
-		cmd.Dir = root
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("build %s: %w\n%s", s.pkg, err, out)
-		}
+	return path, writeJSON(path, overlay)
+}
+
+// compile builds the suite's program next to the overlay, from the module at root.
+func (s *suite) compile(ctx context.Context, root, overlay string) error {
+	s.program = filepath.Join(filepath.Dir(overlay), strings.ReplaceAll(s.pkg, "/", "-")+".test")
+	cmd := exec.CommandContext(ctx, "go", append(s.build, "-ldflags=-s", "-overlay", overlay, "-o", s.program, "./"+s.pkg)...)
+	cmd.Dir = root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("build %s: %w\n%s", s.pkg, err, out)
 	}
 	return nil
 }
@@ -130,25 +150,33 @@ func writeJSON(path string, v any) error {
 type outcome struct {
 	failed bool
 	output string
-	cpu    time.Duration
+	cost   cost
 }
 
 // execute runs checks of one suite in one process, with one more environment variable. The process fails if it exceeds
-// its processor time, which unlike real time does not depend on the machine's load.
-func execute(ctx context.Context, root string, batch []*check, limit time.Duration, variable string) (outcome, error) {
+// the limit.
+func execute(ctx context.Context, root string, batch []*check, limit cost, variable string) (outcome, error) {
 	s := batch[0].suite
 	var names []string
 	for _, c := range batch {
 		names = append(names, c.name)
 	}
-	bounded, cancel := context.WithTimeout(ctx, maxWait)
+	bounded, cancel := context.WithTimeout(ctx, limit.Wall)
 	defer cancel()
-	script := fmt.Sprintf(`ulimit -t %d; ulimit -d %d; exec "$0" "$@"`, int(limit.Seconds())+1, maxMemoryKiB)
+	script := fmt.Sprintf(`ulimit -t %d; ulimit -d %d; exec "$0" "$@"`, int(limit.CPU.Seconds())+1, maxMemoryKiB)
 	cmd := exec.CommandContext(bounded, "sh", append([]string{"-c", script, s.program}, s.args(names)...)...)
 	cmd.Dir = filepath.Join(root, s.pkg)
+	// A process that is killed leaves its temporary files, so they get a directory that is removed here.
+	temporary, err := os.MkdirTemp("", "")
+	if err != nil {
+		return outcome{}, err
+	}
+	defer os.RemoveAll(temporary)
 	// Property tests get a fixed seed, so that they run as they were profiled.
-	cmd.Env = append(os.Environ(), variable, "TWOTHIRDS_LONG=", "GOMAXPROCS=1", "GOGC=400",
+	cmd.Env = append(os.Environ(), variable, "TMPDIR="+temporary, "TWOTHIRDS_LONG=", "GOMAXPROCS=1", "GOGC=400",
 		"RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ns")
+	cmd.WaitDelay = time.Second // A process that the test has started may keep the output open.
+	start := time.Now()
 	out, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {
 		return outcome{}, ctx.Err()
@@ -156,7 +184,8 @@ func execute(ctx context.Context, root string, batch []*check, limit time.Durati
 	if cmd.ProcessState == nil {
 		return outcome{}, err
 	}
-	return outcome{err != nil, string(out), cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}, nil
+	used := cost{CPU: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), Wall: time.Since(start)}
+	return outcome{!cmd.ProcessState.Success(), string(out), used}, nil
 }
 
 var progress = regexp.MustCompile(`(?m)^\s*(=== RUN|=== CONT|--- FAIL:) +(\S+)`)

@@ -1,9 +1,18 @@
-// Command mutate removes the conditions of the protocol one at a time, and reports those whose removal no test and no
-// simulation run detects. Run it in the root of the module:
+// Command mutate removes conditions one at a time, and reports those whose removal no test and no simulation run
+// detects. Run it in the root of the module:
 //
-//	go run ./internal/bug/mutate                          # every condition of a safety rule
+//	go run ./internal/bug/mutate                          # every condition of the set
 //	go run ./internal/bug/mutate -match certifiedAmong -v # the conditions of one function, and what finds each
-//	go run ./internal/bug/mutate -rules all -match '^pbft/core ' -sample 50 -seed 7
+//	go run ./internal/bug/mutate -rules other -sample 100 -seed 7 # a sample of the conditions outside the set
+//
+// # The set
+//
+// The set has the functions that protect against a faulty replica or client, or that keep a replica from contradicting
+// itself. The files in the directory set name them by package, file or function, and the most specific entry decides.
+// An entry that begins with "except" takes code out. A function of these packages that no entry selects is in the set
+// if it cites one of the rules N, V, R, C1 or G5 to G9 of docs/protocol/spec.md.
+//
+// The command fails if a mutation of the set survives, and no file in the directory survivors gives a reason for it.
 //
 // # Mutations
 //
@@ -19,52 +28,40 @@
 // name of a mutation consists of the package, the function and the text of the condition. If a function has the same
 // text again, the names continue with #2, #3 and so on.
 //
-// A condition is part of a safety rule if its function cites one of the rules N, V, R, C1 or G5 to G9 of
-// docs/protocol/spec.md, or if it cites no rule and these rules are most of the citations in its file.
-//
 // # Checks
 //
-// All mutations are compiled in at once, behind a switch. A check is a test of a mutated package, an attack of the
+// All mutations are compiled in at once, behind a switch. A check is a test of one of the set's packages, an attack of the
 // catalogue, or 20 seeds of "twothirds simulate". Each check first runs without a mutation, and records the conditions
 // that differed from their constants. No other mutation could change its course, so it runs only for those. A mutation
 // is found if a check fails, crashes, or takes five times its usual processor time and another second. The check must
-// do so twice, and pass without the mutation.
+// do so twice, and pass without the mutation. The packages that have no chosen mutation, and the simulator, are built
+// only if a mutation without a reason survives the others.
 //
 // Results are saved in the directory .mutate. The next run repeats the check that has found a mutation, and tries a
 // survivor only with tests that are new or have changed. To try the survivors again after any other change, such as one
 // of a test helper or of the simulator, remove the directory.
-//
-// The command fails if the mutation of a safety rule survives and survivors.txt gives no reason for it.
 package main
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 )
 
-// packages are those that implement the safety rules.
-var packages = []string{
-	"pbft/core", "pbft/message", "pbft/quorum", "pbft/session", "pbft/verify", "pbft/transfer",
-	"internal/store/recovery", "internal/protocol/node", "internal/protocol/exec",
-	"storage", "storage/wal", "internal/store/logstore",
-	"pbft", "pbft/internal/boot", "pbft/internal/engine", "pbft/internal/statesync",
-}
-
 type options struct {
 	rules, match, dir string
-	tests             string
+	tests, part       string
 	sample, seeds     int
+	workers           int
 	seed              uint64
 	budget            time.Duration
 	list, verbose     bool
@@ -73,9 +70,11 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.rules, "rules", "safety", "which conditions to remove: safety, other or all")
+	flag.StringVar(&o.rules, "rules", "safety", "which conditions to remove: safety (those of the set), other or all")
 	flag.StringVar(&o.match, "match", "", "remove only conditions whose names match this regular expression")
-	flag.StringVar(&o.tests, "tests", "", "run only the tests whose names match this regular expression, to try new ones quickly")
+	flag.StringVar(&o.tests, "tests", "", "run only the tests whose package and name, as in \"pbft/core TestTraces\", match this regular expression")
+	flag.StringVar(&o.part, "part", "1/1", "divide the conditions into parts, and remove only those of one, such as 2/3")
+	flag.IntVar(&o.workers, "workers", runtime.GOMAXPROCS(0), "the number of checks that run at the same time")
 	flag.IntVar(&o.sample, "sample", 0, "remove only this many of them, drawn at random; 0 means all")
 	flag.Uint64Var(&o.seed, "seed", 1, "the seed of -sample")
 	flag.IntVar(&o.seeds, "runs", 600, "the number of simulation runs; 0 also leaves out the attacks")
@@ -100,27 +99,18 @@ func run(ctx context.Context, o options) error {
 		return fmt.Errorf("-runs is %d; want 0 or more", o.seeds)
 	case o.budget <= 0:
 		return fmt.Errorf("-budget is %v; want a positive duration", o.budget)
+	case o.workers < 1:
+		return fmt.Errorf("-workers is %d; want 1 or more", o.workers)
 	}
-	text, err := os.ReadFile(reasonsPath)
-	if err != nil {
-		return fmt.Errorf("%w; run this command in the root of the module", err)
-	}
-	c := &campaign{budget: o.budget}
-	if c.root, err = os.Getwd(); err != nil {
-		return err
-	}
-	if c.dir, err = filepath.Abs(o.dir); err != nil {
-		return err
-	}
-	all, err := mutations(c.root, packages)
+	root, err := os.Getwd()
 	if err != nil {
 		return err
 	}
-	reasons, err := parseReasons(string(text), all)
+	p, err := load(root)
 	if err != nil {
 		return err
 	}
-	chosen, err := choose(all, o)
+	chosen, err := choose(p.mutations, o)
 	if err != nil {
 		return err
 	}
@@ -130,18 +120,22 @@ func run(ctx context.Context, o options) error {
 		}
 		return nil
 	}
-	suites, err := chooseSuites(c.root, o)
+	suites, err := chooseSuites(root, p.set.packages(), o)
 	if err != nil {
 		return err
 	}
-	if err := c.start(ctx, all, suites); err != nil {
+	c := &campaign{root: root, budget: o.budget, workers: o.workers}
+	if c.dir, err = filepath.Abs(o.dir); err != nil {
 		return err
 	}
-	return errors.Join(c.report(ctx, os.Stdout, chosen, reasons, o.verbose), c.save())
+	if err := c.mutate(ctx, p.mutations, chosen, suites); err != nil {
+		return err
+	}
+	return report(os.Stdout, chosen, o.verbose)
 }
 
 // chooseSuites returns the checks that the options select.
-func chooseSuites(root string, o options) (suites []*suite, err error) {
+func chooseSuites(root string, packages []string, o options) (suites []*suite, err error) {
 	match, err := regexp.Compile(o.tests)
 	if err != nil {
 		return nil, fmt.Errorf("-tests: %w", err)
@@ -151,7 +145,7 @@ func chooseSuites(root string, o options) (suites []*suite, err error) {
 		if err != nil {
 			return nil, err
 		}
-		s.checks = slices.DeleteFunc(s.checks, func(k *check) bool { return !match.MatchString(k.name) })
+		s.checks = slices.DeleteFunc(s.checks, func(k *check) bool { return !match.MatchString(pkg + " " + k.name) })
 		if len(s.checks) > 0 {
 			suites = append(suites, s)
 		}
@@ -175,6 +169,10 @@ func choose(all []*mutation, o options) ([]*mutation, error) {
 	if err != nil {
 		return nil, fmt.Errorf("-match: %w", err)
 	}
+	var part, parts int
+	if _, err := fmt.Sscanf(o.part+"\n", "%d/%d\n", &part, &parts); err != nil || part < 1 || part > parts {
+		return nil, fmt.Errorf("-part is %q; want the number of a part and the number of parts, such as 2/3", o.part)
+	}
 	chosen := slices.DeleteFunc(slices.Clone(all), func(m *mutation) bool {
 		return !match.MatchString(m.name) || o.rules != "all" && m.safety != (o.rules == "safety")
 	})
@@ -185,56 +183,11 @@ func choose(all []*mutation, o options) ([]*mutation, error) {
 		return nil, fmt.Errorf("-sample is %d; want 0 to %d, the number of matching conditions", o.sample, len(chosen))
 	}
 	if o.sample > 0 {
-		slices.SortStableFunc(chosen, func(a, b *mutation) int { return cmp.Compare(digest(o.seed, a.name), digest(o.seed, b.name)) })
-		chosen = chosen[:o.sample]
-		slices.SortFunc(chosen, func(a, b *mutation) int { return a.number - b.number })
+		drawn := slices.SortedStableFunc(slices.Values(chosen), func(a, b *mutation) int {
+			return cmp.Compare(digest(o.seed, a.name), digest(o.seed, b.name))
+		})
+		chosen = slices.DeleteFunc(chosen, func(m *mutation) bool { return !slices.Contains(drawn[:o.sample], m) })
 	}
-	return chosen, nil
-}
-
-// report tries each mutation and prints the survivors and a summary. It fails if a mutation of a safety rule survives
-// without a reason.
-func (c *campaign) report(ctx context.Context, w io.Writer, chosen []*mutation, reasons map[string]string, verbose bool) error {
-	var byTests, bySimulator, explained, unexplained, unsafe int
-	for i, m := range chosen {
-		v, err := c.try(ctx, m)
-		if err == nil && i%100 == 99 { // an interrupt saves too, but a killed process cannot
-			err = c.save()
-		}
-		if err != nil {
-			return err
-		}
-		line, notable := fmt.Sprintf("survived %d of %d relevant checks", v.passed, v.relevant), reasons[m.name] != ""
-		switch {
-		case v.foundBy != nil:
-			line = fmt.Sprint("found by ", v.foundBy.suite.pkg, " ", v.foundBy.name)
-			if notable {
-				line += ", so its reason is obsolete"
-			}
-			if v.foundBy.suite.simulator {
-				bySimulator++
-			} else {
-				byTests++
-			}
-		case reasons[m.name] != "":
-			line, notable = line+", with a reason", false
-			explained++
-		default:
-			notable = true
-			unexplained++
-			if m.safety {
-				unsafe++
-			}
-		}
-		if notable || verbose {
-			fmt.Fprintf(w, "%s\n\t-> %t: %s\n", m.name, m.constant, line)
-		}
-	}
-	fmt.Fprintf(w, "%d mutations: tests found %d, the simulator found %d more, %d survived with a reason and %d without\n",
-		len(chosen), byTests, bySimulator, explained, unexplained)
-	fmt.Fprintln(w, "Not checked: other packages, whole conditions of cases and loops, other kinds of mutation, the long campaigns, and whether the reasons are true.")
-	if unsafe > 0 {
-		return fmt.Errorf("%d mutations of safety rules survived; add a test for each, or a reason to %s", unsafe, reasonsPath)
-	}
-	return nil
+	// A part has consecutive conditions, so that it needs the tests of few packages.
+	return chosen[len(chosen)*(part-1)/parts : len(chosen)*part/parts], nil
 }

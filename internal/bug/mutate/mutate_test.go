@@ -14,36 +14,6 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
-// This test fails when a condition that has a recorded reason is changed or removed.
-func TestReasonsNameConditions(t *testing.T) {
-	all, err := mutations("../../..", packages)
-	require.NoError(t, err)
-	text, err := os.ReadFile(filepath.Base(reasonsPath))
-	require.NoError(t, err)
-
-	_, err = parseReasons(string(text), all)
-
-	require.NoError(t, err)
-}
-
-func TestParseReasons(t *testing.T) {
-	all := []*mutation{{name: "p f: a"}, {name: "p f: b"}}
-
-	reasons, err := parseReasons("# comment\n\np f: a\np f: b\n\tOne\n\treason.\n", all)
-
-	require.NoError(t, err)
-	require.Equal(t, map[string]string{"p f: a": "One reason.", "p f: b": "One reason."}, reasons)
-	for text, want := range map[string]string{
-		"p f: c\n\tWhy.\n":                   `there is no condition "p f: c"`,
-		"p f: a\n":                           `"p f: a" has no reason`,
-		"p f: a\n\tWhy.\n\np f: a\n\tWhy.\n": `"p f: a" has two reasons`,
-		"p f: a\n\tWhy.\np f: b\n\tWhy.\n":   `an empty line must precede "p f: b"`,
-	} {
-		_, err := parseReasons(text, all)
-		require.ErrorContains(t, err, want)
-	}
-}
-
 // plant writes files, given as pairs of a path and a text, into a directory.
 func plant(t *testing.T, root string, files ...string) {
 	t.Helper()
@@ -54,12 +24,12 @@ func plant(t *testing.T, root string, files ...string) {
 	}
 }
 
-// parsed returns the mutations of a package p with the given declarations.
-func parsed(t *testing.T, declarations string) []*mutation {
+// parsed returns the functions of a package p with the given declarations.
+func parsed(t *testing.T, declarations string) []function {
 	t.Helper()
 	root := t.TempDir()
 	plant(t, root, "p/p.go", "package p\n"+declarations)
-	all, err := mutations(root, []string{"p"})
+	all, err := functions(root, "p", false)
 	require.NoError(t, err)
 	return all
 }
@@ -80,7 +50,7 @@ func TestConditions(t *testing.T) {
 	} {
 		var got []string
 
-		for _, m := range parsed(t, "func (t *T) f() { "+body+" }") {
+		for _, m := range mutations(parsed(t, "func (t *T) f() { "+body+" }"), nil) {
 			got = append(got, fmt.Sprint(strings.TrimPrefix(m.name, "p T.f: "), "=", m.constant))
 		}
 
@@ -88,28 +58,34 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-func TestSafetyRules(t *testing.T) {
-	const uncited = "func f() { if a {} }\n"
-	for declarations, want := range map[string]bool{
-		"// f is (spec T1, N3).\n" + uncited:                  true,
-		"// f is (spec G4-G6).\n" + uncited:                   true,
-		"// f is (spec C2).\n" + uncited + "// spec N1, V1\n": false,
-		uncited + "// spec N1, V1, T1\n":                      true,
-		uncited + "// spec N1, T1\n":                          false,
-		uncited:                                               false,
-	} {
-		all := parsed(t, declarations)
+// numbered returns n mutations without code.
+func numbered(n int) (all []*mutation) {
+	for i := range n {
+		all = append(all, &mutation{name: fmt.Sprint(i), number: i})
+	}
+	return all
+}
 
-		require.Equal(t, want, all[0].safety, declarations)
+func TestPartsCoverEachMutationOnce(t *testing.T) {
+	all := numbered(100)
+	var joined []*mutation
+
+	for _, part := range []string{"1/3", "2/3", "3/3"} {
+		chosen, err := choose(all, options{rules: "all", part: part})
+		require.NoError(t, err)
+		joined = append(joined, chosen...)
+	}
+
+	require.Equal(t, all, joined)
+	for _, part := range []string{"", "2", "0/3", "4/3", "1/3x"} {
+		_, err := choose(all, options{rules: "all", part: part})
+		require.ErrorContains(t, err, "-part is", part)
 	}
 }
 
 func TestSampleIsStable(t *testing.T) {
-	var all []*mutation
-	for i := range 100 {
-		all = append(all, &mutation{name: fmt.Sprint(i), number: i})
-	}
-	o := options{rules: "all", sample: 10, seed: 1}
+	all := numbered(100)
+	o := options{rules: "all", part: "1/1", sample: 10, seed: 1}
 	sample, err := choose(all, o)
 	require.NoError(t, err)
 	fewer := slices.DeleteFunc(slices.Clone(all), func(m *mutation) bool { return m.number%2 == 0 && !slices.Contains(sample, m) })
@@ -153,7 +129,7 @@ func TestCall(t *testing.T) {
 `
 
 // planted returns the root of a module with a package p, and a function that runs a campaign on that package.
-func planted(t *testing.T, code, tests string) (root string, mutate func(reasons map[string]string) (string, error)) {
+func planted(t *testing.T, code, tests string) (root string, mutate func(reasons remarks) (string, error)) {
 	t.Helper()
 	longtest.Only(t)
 	root = t.TempDir()
@@ -162,16 +138,23 @@ func planted(t *testing.T, code, tests string) (root string, mutate func(reasons
 	module, path, _ := strings.Cut(switchPackage, "/internal/")
 	plant(t, root, "go.mod", "module "+module+"\ngo 1.26\n", "internal/"+path+"/removed.go", string(theSwitch))
 	plant(t, root, "p/p.go", code, "p/p_test.go", tests)
-	return root, func(reasons map[string]string) (string, error) {
-		all, err := mutations(root, []string{"p"})
+	return root, func(reasons remarks) (string, error) {
+		code, err := functions(root, "p", false)
 		require.NoError(t, err)
-		tests, err := packageTests(root, "p")
-		require.NoError(t, err)
-		c := &campaign{root: root, dir: filepath.Join(root, ".mutate"), budget: time.Minute}
-		require.NoError(t, c.start(t.Context(), all, []*suite{tests}))
+		all := mutations(code, nil)
+		require.NoError(t, explain(all, reasons))
+		var suites []*suite
+		for _, pkg := range []string{"p", "user"} {
+			if tests, err := packageTests(root, pkg); err == nil {
+				suites = append(suites, tests)
+			}
+		}
+		c := &campaign{root: root, dir: filepath.Join(root, ".mutate"), budget: time.Minute, workers: 2}
+		if err := c.mutate(t.Context(), all, all, suites); err != nil {
+			return "", err
+		}
 		var out strings.Builder
-		err = c.report(t.Context(), &out, all, reasons, true)
-		require.NoError(t, c.save())
+		err = report(&out, all, true)
 		return out.String(), err
 	}
 }
@@ -183,7 +166,7 @@ func TestCampaign(t *testing.T) {
 
 	out, err := mutate(nil)
 
-	require.ErrorContains(t, err, "3 mutations of safety rules survived")
+	require.ErrorContains(t, err, "3 mutations of the set survived")
 	require.Contains(t, out, "i == n\n\t-> false: found by p TestCall", "a hang")
 	require.Contains(t, out, "p != nil\n\t-> true: found by p TestCall", "a crash")
 	require.Contains(t, out, "p != nil && *p > 0\n\t-> false: found by p TestCall", "a wrong result")
@@ -191,7 +174,8 @@ func TestCampaign(t *testing.T) {
 	require.Contains(t, out, "n > 100\n\t-> false: survived 0 of 0 relevant checks")
 
 	plant(t, root, "p/p_test.go", plantedTests+"func TestTwo(t *testing.T) { if F(2, nil) != 0 { t.Fail() } }\n")
-	out, err = mutate(map[string]string{"p F: n > 100": "Why.", "p F: *p > 0": "Why.", "p F: i == n": "Why."})
+	why := remark{reason: "Why."}
+	out, err = mutate(remarks{"p F: n > 100": why, "p F: *p > 0": why, "p F: i == n": why})
 
 	require.NoError(t, err)
 	require.Contains(t, out, "n == 2\n\t-> false: found by p TestTwo")
@@ -250,11 +234,31 @@ func TestWeakenedHelperIsNoticed(t *testing.T) {
 	require.Contains(t, out, "survived 1 of 1 relevant checks")
 }
 
+func TestOtherPackagesRunOnlyForSurvivors(t *testing.T) {
+	root, mutate := planted(t, oneCondition, scriptedTest)
+	plant(t, root, "user/user_test.go", `package user
+
+import ("testing"; "github.com/twothirds-bft/twothirds/p")
+
+func TestUse(t *testing.T) { if p.F(-1) != 0 { t.Fail() } }
+`)
+
+	_, err := mutate(remarks{"p F: n < 0": {reason: "Why."}})
+	require.NoError(t, err)
+	require.NoFileExists(t, filepath.Join(root, ".mutate", "user.test"))
+	out, err := mutate(nil)
+
+	require.NoError(t, err)
+	require.Contains(t, out, "found by user TestUse")
+	require.FileExists(t, filepath.Join(root, ".mutate", "user.test"))
+}
+
 func TestBadOptions(t *testing.T) {
 	for want, o := range map[string]options{
 		`unexpected argument "adopt"; use -match`: {args: []string{"adopt"}, budget: time.Second},
 		"-runs is -1":   {seeds: -1, budget: time.Second},
 		"-budget is 0s": {},
+		"-workers is 0": {budget: time.Second},
 	} {
 		require.ErrorContains(t, run(t.Context(), o), want)
 	}

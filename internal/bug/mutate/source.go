@@ -9,17 +9,13 @@ import (
 	"go/types"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/twothirds-bft/twothirds/internal/dev/lint"
 )
-
-var safetyRule = regexp.MustCompile(`^([NVR]\d+|C1|G[5-9])$`)
 
 // A file is a parsed Go file.
 type file struct {
+	name string // without the directory
 	path string
 	text string
 	ast  *ast.File
@@ -31,6 +27,7 @@ func (f *file) source(from, to token.Pos) string { return f.text[from-1 : to-1] 
 // A function is a declared function or method, including the function literals in it.
 type function struct {
 	*ast.FuncDecl
+	pkg  string // the directory of the package
 	file *file
 }
 
@@ -41,11 +38,15 @@ func (f function) name() string {
 	return strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*") + "." + f.Name.Name
 }
 
+// fullName returns the package and the name, as in "pbft/core Core.adopt".
+func (f function) fullName() string { return f.pkg + " " + f.name() }
+
 // text returns the source of the function and its doc comment.
 func (f function) text() string { return f.Doc.Text() + f.file.source(f.Pos(), f.End()) }
 
-// functions returns the functions of the package in dir, either of its test files or of the others.
-func functions(dir string, tests bool) (list []function, err error) {
+// functions returns the functions of a package, either of its test files or of the others.
+func functions(root, pkg string, tests bool) (list []function, err error) {
+	dir := filepath.Join(root, pkg)
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -54,7 +55,7 @@ func functions(dir string, tests bool) (list []function, err error) {
 		if !strings.HasSuffix(e.Name(), ".go") || strings.HasSuffix(e.Name(), "_test.go") != tests {
 			continue
 		}
-		f := &file{path: filepath.Join(dir, e.Name())}
+		f := &file{name: e.Name(), path: filepath.Join(dir, e.Name())}
 		text, err := os.ReadFile(f.path)
 		if err != nil {
 			return nil, err
@@ -65,7 +66,7 @@ func functions(dir string, tests bool) (list []function, err error) {
 		}
 		for _, d := range f.ast.Decls {
 			if d, ok := d.(*ast.FuncDecl); ok && d.Body != nil {
-				list = append(list, function{d, f})
+				list = append(list, function{d, pkg, f})
 			}
 		}
 	}
@@ -76,34 +77,30 @@ func functions(dir string, tests bool) (list []function, err error) {
 type mutation struct {
 	name     string // such as "pbft/core Core.votePrepare: c.over"
 	pkg      string
-	safety   bool // the condition is part of a safety rule
-	number   int  // the value of the switch, which changes with the source
+	safety   bool   // the function is in the set
+	reason   string // why the mutation may survive
+	number   int    // the value of the switch, which a campaign assigns
 	constant bool
 	file     *file
 	expr     ast.Expr
+	verdict  verdict
 }
 
-// mutations returns all mutations of the packages, whose directories are relative to root, in the order of the source.
-func mutations(root string, packages []string) (list []*mutation, err error) {
-	for _, pkg := range packages {
-		all, err := functions(filepath.Join(root, pkg), false)
-		if err != nil {
-			return nil, err
-		}
-		count := map[string]int{}
-		for _, f := range all {
-			safety := f.keepsSafety()
-			conditions(f.Body, func(e ast.Expr, constant bool) {
-				name := fmt.Sprintf("%s %s: %s", pkg, f.name(), types.ExprString(ast.Unparen(e)))
-				count[name]++
-				if count[name] > 1 {
-					name += fmt.Sprint(" #", count[name])
-				}
-				list = append(list, &mutation{name, pkg, safety, len(list) + 1, constant, f.file, e})
-			})
-		}
+// mutations returns all mutations of the functions, in the order of the source.
+func mutations(all []function, s set) (list []*mutation) {
+	count := map[string]int{}
+	for _, f := range all {
+		safety := s.has(f)
+		conditions(f.Body, func(e ast.Expr, constant bool) {
+			name := f.fullName() + ": " + types.ExprString(ast.Unparen(e))
+			count[name]++
+			if count[name] > 1 {
+				name += fmt.Sprint(" #", count[name])
+			}
+			list = append(list, &mutation{name: name, pkg: f.pkg, safety: safety, constant: constant, file: f.file, expr: e})
+		})
 	}
-	return list, nil
+	return list
 }
 
 // conditions calls yield for each condition in a function's body, with the constant that removes it.
@@ -147,16 +144,6 @@ func leaves(b *ast.BlockStmt) bool {
 		return ok && types.ExprString(call.Fun) == "panic"
 	}
 	return false
-}
-
-// keepsSafety reports whether a function cites a safety rule. A function that cites no rule at all goes with the
-// majority of the citations in its file.
-func (f function) keepsSafety() bool {
-	if rules := lint.Cited(f.text()); len(rules) > 0 {
-		return slices.ContainsFunc(rules, safetyRule.MatchString)
-	}
-	rules := lint.Cited(f.file.text)
-	return len(rules) > 2*len(slices.DeleteFunc(rules, safetyRule.MatchString))
 }
 
 // instrument returns the text of each file, by path, with its mutations behind the switch. Lines keep their numbers.
