@@ -36,8 +36,8 @@ func (w *fixture) signedAs(byDigest bool, size int) Request {
 	return r
 }
 
-func (w *fixture) payloadOf(kind PayloadKind, r Request) (*Payload, error) {
-	raw := AppendBatch(nil, []Request{r})
+func (w *fixture) payloadOf(kind PayloadKind, list ...Request) (*Payload, error) {
+	raw := AppendBatch(nil, list)
 	h := Header{Epoch: w.epoch, Seq: 1, PayloadKind: kind}
 	h.SetPayload(raw)
 	return w.validator.Payload(&h, raw)
