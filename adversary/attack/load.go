@@ -41,10 +41,15 @@ var load = []*Attack{
 		ID: "A47", Name: "requests that only some replicas accept",
 		About: "Whether a request is valid follows from its bytes and the key in them, so it is the same for all " +
 			"replicas (spec N1). The Byzantine replica forwards corrupted copies beside good ones and, as " +
-			"primary, signs blocks whose payload is not a batch.",
+			"primary, signs blocks whose payload is not a batch, or hides a forged request among hundreds of valid ones.",
 		Falls:  "MACs that only the primary can verify; one verdict per batch",
-		Source: "Aardvark, the big MAC attack", Oracles: []string{"I13", "I16"},
-		Worlds: []World{{File: "a47-half-valid", Want: Want{Burned: none, Share: 0.9, Traffic: 1.3}}, {File: "a47-bad-payload", Want: Want{Views: 1, Evidence: 1}}},
+		Source: "Aardvark, the big MAC attack", Oracles: []string{"I3", "I13", "I16"},
+		Worlds: []World{
+			{File: "a47-half-valid", Want: Want{Burned: none, Share: 0.9, Traffic: 1.3}},
+			{File: "a47-bad-payload", Want: Want{Views: 1, Evidence: 1}},
+			{File: "a47-smuggle", Want: Want{Views: 1, Evidence: 1}},
+		},
+		Weak: []string{"M606"},
 	},
 	{
 		ID: "A48", Name: "floods that crowd out clients",

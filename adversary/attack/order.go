@@ -9,9 +9,9 @@ var order = []*Attack{
 		Falls:  "using an index before validating it",
 		Source: "CometBFT ASA-2024-011, ASA-2025-002, ASA-2025-003", Oracles: []string{"I18", "I22"},
 		Worlds: []World{
-			{File: "a24-odd-header"}, {File: "a24-false-proof"}, {File: "a24-mutations", Seeds: 10},
+			{File: "a24-odd-header"}, {File: "a24-false-proof"}, {File: "a24-borrowed-checkpoint"}, {File: "a24-mutations", Seeds: 10},
 		},
-		Weak: []string{"M10", "M57"},
+		Weak: []string{"M10", "M57", "M605"},
 	},
 	{
 		ID: "A39", Name: "a catch-up source that turns faulty",

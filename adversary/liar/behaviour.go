@@ -49,6 +49,8 @@ var Directed = []Behaviour{
 	{"bait", "closes outstanding pulls just before a replica needs a block; breaks replicas that keep asking the only peer that seems free", "A44, spec N9", newBait},
 	{"feign-lag", "claims to fall slowly behind, and pulls what it claims to lack; breaks primaries that wait for a lagging voter without a limit", "spec B6", newFeignLag},
 	{"bequeath", "as primary, keeps undecided blocks from one victim, resigns and stops voting; breaks views that time out while a voter pulls inherited blocks", "spec N9, T1", newBequeath},
+	{"borrowed-checkpoint", "answers pulls with an invented block under a valid checkpoint certificate; breaks replicas that do not compare the certificate with the blocks", "A24, spec C4", newBorrowedCheckpoint},
+	{"smuggle", "as primary, hides a forged request in a long block; breaks validators that lose the verdict of one batch of signatures", "A47, spec N1", newSmuggle},
 }
 
 // independent lists the behaviours that need no collusion.

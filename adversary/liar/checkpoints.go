@@ -81,3 +81,42 @@ func newEarlyCheckpoint(e *Env) Sender {
 		e.Send(to, m)
 	}
 }
+
+// newBorrowedCheckpoint claims to be one block ahead. It answers each pull with an invented block that has a valid body,
+// under the newest checkpoint certificate that it can build. It breaks replicas that verify a certificate, but not that
+// the blocks lead to it (A24).
+func newBorrowedCheckpoint(e *Env) Sender {
+	var stable *message.CheckpointCert
+	var body *message.Body
+	heard := make(map[message.CheckpointBody][]message.CertVote)
+	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
+		switch m := m.(type) {
+		case *message.Body:
+			body = m
+		case *message.Checkpoint:
+			votes := append(heard[m.CheckpointBody], message.CertVote{Signer: m.Signer, Seq: m.Seq, Sig: m.Sig})
+			putBounded(heard, m.CheckpointBody, votes)
+			cert := &message.CheckpointCert{CheckpointBody: m.CheckpointBody, Votes: sorted(votes)}
+			if e.Door.CheckpointCert(cert) == nil {
+				stable = cert
+			}
+		case *message.Fetch:
+			if stable == nil || body == nil {
+				return false
+			}
+			h, raw := doubled(e, body)
+			h.Seq = m.From.Seq + 1
+			e.Send(from, &message.Blocks{From: m.From, Blocks: []message.BlockData{{Header: h, Raw: raw}}, Stable: stable})
+			return true
+		}
+		return false
+	})
+	return func(to message.ReplicaID, m message.Message) {
+		if s, ok := m.(*message.Status); ok {
+			c := *s
+			c.Decided, c.Tip = c.Decided+1, max(c.Tip, c.Decided+1)
+			m = &c
+		}
+		e.Send(to, m)
+	}
+}

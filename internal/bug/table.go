@@ -447,4 +447,6 @@ var all = []Bug{
 	{ID: "M602", Class: Directed, Layer: Core, Rule: "V10", What: "members are avoided however many views have failed"},
 	{ID: "M603", Class: Directed, Layer: Core, Rule: "V10", What: "an avoided primary is suspected before a quorum has asked for its view"},
 	{ID: "M604", Class: Directed, Layer: Node, Rule: "X7", What: "an application that defers its writes stores a block before the log proves it"},
+	{ID: "M605", Class: Directed, Layer: Core, Rule: "C4", What: "pulled blocks are decided under a checkpoint certificate that they do not lead to"},
+	{ID: "M606", Class: Directed, Layer: Message, Rule: "D3 N1", What: "only the last batch of a block's signatures counts"},
 }
