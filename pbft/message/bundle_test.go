@@ -132,3 +132,35 @@ func TestOpsOfEveryRequestType(t *testing.T) {
 		require.Equal(t, want, r.Count())
 	}
 }
+
+// A loop over the operations of a bundle may end early.
+func TestOpsStopsWhenTheLoopEnds(t *testing.T) {
+	r := Request{Type: RequestBundle, Op: AppendBundle(nil, [][]byte{{1}, {2}})}
+	calls := 0
+
+	r.Ops()(func([]byte) bool {
+		calls++
+		return false
+	})
+
+	require.Equal(t, 1, calls)
+}
+
+// Ordered queries have the form of a bundle, and belong to a session (spec Q3, N1).
+func TestFormOfOrderedQueries(t *testing.T) {
+	queries := AppendBundle(nil, [][]byte{[]byte("query")})
+	for name, row := range map[string]struct {
+		r    Request
+		want error
+	}{
+		"valid":      {Request{Session: SessionID{Seq: 1}, Op: queries}, nil},
+		"no bundle":  {Request{Session: SessionID{Seq: 1}, Op: queries[1:]}, ErrBatch},
+		"no session": {Request{Op: queries}, ErrBatch},
+	} {
+		row.r.Type, row.r.Number = RequestQuery, 1
+
+		_, err := ParseFlat(row.r.AppendFlat(nil))
+
+		require.ErrorIs(t, err, row.want, name)
+	}
+}

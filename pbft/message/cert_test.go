@@ -388,3 +388,12 @@ func TestCheckpointCert(t *testing.T) {
 	body.SnapshotSeq, body.Seq = 0, 0
 	requireRefused(t, w.validator.CheckpointCert(certOf(0, 1, 3)), "genesis is no checkpoint")
 }
+
+// Nobody can vote for a checkpoint at the genesis, and not even a quorum can certify one (spec C1).
+func TestGenesisIsNoCheckpoint(t *testing.T) {
+	w := newFixture(t, 1, 1, 1, 1)
+	body := CheckpointBody{Epoch: w.epoch}
+
+	require.ErrorIs(t, w.validator.Signature(w.checkpoint(0, body)), ErrForm)
+	require.ErrorIs(t, w.validator.CheckpointCert(new(w.stable(body, 0, 1, 2))), ErrCert)
+}

@@ -144,3 +144,59 @@ func TestRequestsLimit(t *testing.T) {
 	_, err = w.validator.Verify(memberID(0), requestsOf(list...))
 	require.ErrorIs(t, err, ErrForm)
 }
+
+// Frames that are verified together get the checks of a single frame, whether or not clients sign (spec D2, X6).
+func TestVerifyClients(t *testing.T) {
+	for _, signed := range []bool{true, false} {
+		w := newFixtureOf(t, Digest{1}, 7, signed, Limits{}, 1, 1, 1, 1)
+		keys := []PublicKey{w.client(0).Public(), w.client(1).Public()}
+		for name, row := range map[string]struct {
+			second *Requests
+			want   error
+		}{
+			"its own request":   {requestsOf(w.request(1, 1)), nil},
+			"another's request": {requestsOf(w.request(0, 2)), ErrSender},
+			"marked as overdue": {&Requests{List: []Request{w.request(1, 1)}, Overdue: true}, ErrSender},
+			"no requests":       {requestsOf(), ErrForm},
+		} {
+			_, alone := w.validator.VerifyClient(keys[1], row.second)
+			verified, together := w.validator.VerifyClients(keys, []*Requests{requestsOf(w.request(0, 1)), row.second})
+
+			require.ErrorIs(t, alone, row.want, name)
+			require.ErrorIs(t, together, row.want, name)
+			require.Equal(t, row.want != nil, verified == nil, name)
+		}
+	}
+}
+
+// A READ has from 1 to BundleMax queries, which together are no longer than an operation (spec D1, Q1).
+func TestBoundsOfARead(t *testing.T) {
+	w := newFixtureOf(t, Digest{1}, 7, true, Limits{OpBytes: 4}, 1, 1, 1, 1)
+	for name, row := range map[string]struct {
+		queries [][]byte
+		want    error
+	}{
+		"no query":           {nil, ErrForm},
+		"the most queries":   {make([][]byte, BundleMax), nil},
+		"one query too many": {make([][]byte, BundleMax+1), ErrForm},
+		"the most bytes":     {[][]byte{{1, 2}, {3, 4}}, nil},
+		"one byte too many":  {[][]byte{{1, 2}, {3, 4, 5}}, ErrForm},
+	} {
+		_, err := w.validator.VerifyClient(PublicKey{1}, &Read{Queries: row.queries})
+
+		require.ErrorIs(t, err, row.want, name)
+	}
+}
+
+// A BODY whose payload is not the one in its header is refused. It is no evidence against the primary, because anybody
+// can make one (spec N1, E1).
+func TestBodyWithAnotherPayload(t *testing.T) {
+	w := newFixture(t, 1, 1, 1, 1)
+	h := Header{Epoch: w.epoch, Seq: 1, PayloadKind: PayloadBatch}
+	h.SetPayload(AppendBatch(nil, []Request{w.request(0, 1)}))
+	for _, raw := range [][]byte{nil, []byte("no batch"), AppendBatch(nil, []Request{w.request(0, 2)})} {
+		_, err := w.validator.Verify(memberID(0), &Body{Header: h, Raw: raw})
+
+		require.ErrorIs(t, err, ErrForm)
+	}
+}

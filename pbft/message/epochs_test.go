@@ -2,6 +2,7 @@ package message_test
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -340,4 +341,70 @@ func FuzzParseMembers(f *testing.F) {
 			require.Equal(t, b, m.AppendFlat(nil))
 		}
 	})
+}
+
+// A change counts as signed by a member only with that member's signature under that member's id (spec G1).
+func TestChangeSignedBy(t *testing.T) {
+	w := founded(t)
+	for name, row := range map[string]struct {
+		id, key int
+		want    bool
+	}{
+		"its id and its key": {0, 0, true},
+		"another id":         {1, 0, false},
+		"another key":        {0, 1, false},
+	} {
+		c := w.change(w.members.List())
+		require.NoError(t, c.Sign(w.cluster, memberID(row.id), w.signer(row.key)))
+
+		signed := c.SignedBy(w.cluster, w.members.At(0), w.ring.Verifier())
+
+		require.Equal(t, row.want, signed, name)
+	}
+}
+
+// If the signer fails, the change keeps its votes.
+func TestChangeWithABrokenSigner(t *testing.T) {
+	w := founded(t)
+	c := w.change(w.members.List(), 0)
+	before := slices.Clone(c.Votes)
+	broken := errors.New("remote signer is gone")
+
+	err := c.Sign(w.cluster, memberID(0), brokenSigner{broken})
+
+	require.ErrorIs(t, err, broken)
+	require.Equal(t, before, c.Votes)
+}
+
+// A change without a plan is valid exactly if its block is within the size limit (spec G3).
+func TestLargestChangeFitsIntoBlock(t *testing.T) {
+	w := founded(t)
+	c := w.change(w.members.List(), 0, 1, 2)
+	size := len(w.block(1, c).Raw)
+	for limit, want := range map[int]error{size: nil, size - 1: ErrChange} {
+		validator := NewDoor(w.cluster, w.members, w.ring.Verifier(), true, Limits{PayloadBytes: limit})
+
+		_, err := validator.Change(c)
+
+		require.ErrorIs(t, err, want, "limit %d", limit)
+	}
+}
+
+// Follow returns the same validator unless the history grows. Callers compare the two, so that a peer cannot make them
+// set up an epoch again by repeating a message (spec G11).
+func TestFollowKeepsTheValidatorWithoutNews(t *testing.T) {
+	w := founded(t).after(8, 1, 1, 1, 1)
+	for name, m := range map[string]*EpochStatus{
+		"a known certificate":    w.validator.Epochs().Announce(),
+		"an invalid certificate": {Epoch: 2, Cert: new(w.epochCert(16, w.members.List(), 0))},
+		"no certificate":         {Epoch: 9},
+	} {
+		next, _, _ := w.validator.Follow(m)
+
+		require.Same(t, w.validator, next, name)
+	}
+}
+
+func TestEpochZeroIsNotAnnounced(t *testing.T) {
+	require.Nil(t, founded(t).validator.Epochs().Announce())
 }

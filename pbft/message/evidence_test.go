@@ -232,3 +232,85 @@ func TestForgedRequestIsNoPayload(t *testing.T) {
 	require.ErrorIs(t, err, ErrSignature)
 	require.Nil(t, p)
 }
+
+// Two votes on one chain convict nobody, from whichever point of that chain the links lead to the second (spec E1).
+func TestVotesOnOneChainAreNoFork(t *testing.T) {
+	w := newEvidenceFixture(t)
+	const last = 5
+	for first := range Seq(last + 1) {
+		for second := range Seq(last + 1) {
+			for from := range second + 1 {
+				a, b := w.a.at(first), w.a.at(second)
+				prepares := w.fork(EvidencePrepareFork, w.prepare(0, 2, 0, a), w.prepare(0, 2, 0, b), w.a, from, second)
+				commits := w.fork(EvidenceCommitFork, w.commit(0, 2, a), w.commit(0, 2, b), w.a, from, second)
+
+				for _, e := range []*Evidence{prepares, commits} {
+					_, err := w.validator.Evidence(e)
+					require.ErrorIs(t, err, ErrEvidence, "votes for %d and %d, links from %d", first, second, from)
+				}
+			}
+		}
+	}
+}
+
+// evidenceOfEachKind returns valid evidence of each kind. The votes of the forks are for different seqs.
+func (w *evidenceFixture) evidenceOfEachKind() []*Evidence {
+	low, high := w.a.at(5), w.b.at(9)
+	return []*Evidence{
+		w.fork(EvidencePrepareFork, w.prepare(0, 2, 1, low), w.prepare(0, 2, 1, high), w.b, 5, 9),
+		w.fork(EvidenceCommitFork, w.commit(0, 2, low), w.commit(0, 2, high), w.b, 5, 9),
+		w.proof(EvidenceBase, w.prepare(0, 2, 1, low), w.prepare(0, 2, 2, low)),
+		w.proof(EvidenceLowReport, w.commit(0, 2, high), w.viewChange(0, 3, w.rank(2, 5), low.Chain)),
+		w.proof(EvidenceViewChange, w.viewChange(0, 3, w.rank(1, 5), low.Chain), w.viewChange(0, 3, w.rank(2, 5), low.Chain)),
+		w.proof(EvidenceNewView, w.newView(0, 4, 5), w.newView(0, 4, 6)),
+		w.payload([]byte("no batch"), unchanged, 8),
+	}
+}
+
+// Every field of evidence is checked, even if its kind does not use the field. Replicas store and forward evidence, so
+// it must not carry arbitrary data (spec D1, E1).
+func TestEachFieldOfEvidenceIsChecked(t *testing.T) {
+	w := newEvidenceFixture(t)
+	for _, valid := range w.evidenceOfEachKind() {
+		_, err := w.validator.Evidence(valid)
+		require.NoError(t, err, valid.Kind.Proves())
+
+		for name, alter := range map[string]func(*Evidence){
+			"another culprit":        func(e *Evidence) { e.Culprit = memberID(1) },
+			"no first message":       func(e *Evidence) { e.First = nil },
+			"no messages":            func(e *Evidence) { e.First, e.Second = nil, nil },
+			"another second message": func(e *Evidence) { e.Second = new(w.suspect(0, 2)) },
+			"another fork":           func(e *Evidence) { e.Fork[0]++ },
+			"one more link":          func(e *Evidence) { e.Links = append(e.Links, Digest{}) },
+			"another header":         func(e *Evidence) { e.Header.PayloadSize++ },
+			"another payload":        func(e *Evidence) { e.Raw = []byte("data") },
+		} {
+			e := *valid
+			alter(&e)
+
+			_, err := w.validator.Evidence(&e)
+
+			require.ErrorIs(t, err, ErrEvidence, "%s: %s", valid.Kind.Proves(), name)
+		}
+	}
+}
+
+// With more than f faulty members, a correct replica may sign an invalid block, or COMMITs on two chains for different
+// seqs. All other evidence convicts unconditionally (spec E1).
+func TestUnconditionalEvidence(t *testing.T) {
+	w := newEvidenceFixture(t)
+	for _, e := range w.evidenceOfEachKind() {
+		conditional := e.Kind == EvidencePayload || e.Kind == EvidenceCommitFork
+		require.Equal(t, !conditional, e.Unconditional(), e.Kind.Proves())
+	}
+
+	oneSeq := w.fork(EvidenceCommitFork, w.commit(0, 2, w.a.at(7)), w.commit(0, 2, w.b.at(7)), w.b, 7, 7)
+	require.True(t, oneSeq.Unconditional())
+}
+
+// Any kind that a peer sends can be described.
+func TestDescriptionOfEvidence(t *testing.T) {
+	require.Equal(t, "an invalid block", EvidencePayload.Proves())
+	require.Equal(t, "evidence of kind 0", EvidenceKind(0).Proves())
+	require.Equal(t, "evidence of kind 255", EvidenceKind(255).Proves())
+}

@@ -1,6 +1,7 @@
 package message_test
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
@@ -65,5 +66,88 @@ func TestForgedRequestAtEachPosition(t *testing.T) {
 			}
 			require.NoError(t, verify(list))
 		})
+	}
+}
+
+// signaturesIn returns all signatures within a value. They alias the value's.
+func signaturesIn(v reflect.Value) (list [][]byte) {
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		return signaturesIn(v.Elem())
+	case reflect.Slice:
+		for i := range v.Len() {
+			list = append(list, signaturesIn(v.Index(i))...)
+		}
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if field.Name == "Sig" {
+				list = append(list, value.Bytes())
+				continue
+			}
+			list = append(list, signaturesIn(value)...)
+		}
+	}
+	return list
+}
+
+// Every signature within a message is verified, however deeply it is nested (spec D1). A signature cache that has seen
+// the valid message, or the forged one, does not change the result.
+func TestForgedSignatureAnywhereInAMessage(t *testing.T) {
+	w, messages := eachKind(t)
+	w.validator.Remember(names{})
+	at := Point{Seq: 5}
+	proof := &Evidence{Kind: EvidenceBase, Culprit: memberID(2), First: w.prepare(2, 2, 1, at), Second: w.prepare(2, 2, 2, at)}
+	ended := w.epochCert(8, w.members.List(), 0, 1, 2, 3)
+	messages = append(messages, &Leave{Epoch: 7, View: 3, Proof: proof}, &EpochStatus{Cert: &ended})
+	verify := func(m Message) error {
+		_, err := w.validator.Verify(memberID(0), m)
+		return err
+	}
+
+	kinds := map[Kind]bool{}
+	for _, m := range messages {
+		for i, sig := range signaturesIn(reflect.ValueOf(m)) {
+			kinds[m.Kind()] = true
+			sig[0] ^= 1
+			require.Error(t, verify(m), "%v, signature %d", m.Kind(), i)
+			require.Error(t, verify(m), "%v, signature %d, repeated", m.Kind(), i)
+			sig[0] ^= 1
+			require.NoError(t, verify(m), m.Kind())
+		}
+	}
+	require.Len(t, kinds, 16, "the kinds that carry signatures")
+}
+
+// credulous is a Verifier that accepts every signature, and counts its calls.
+type credulous struct{ calls int }
+
+func (v *credulous) Verify(PublicKey, []byte, []byte) bool {
+	v.calls++
+	return true
+}
+
+func (v *credulous) VerifyAll([]PublicKey, [][]byte, [][]byte) bool {
+	v.calls++
+	return true
+}
+
+// The length of a signature is checked here, whatever the Verifier accepts. The flat encodings rely on it (spec D3).
+func TestSignatureOfAnotherLength(t *testing.T) {
+	w, keys := founded(t), new(credulous)
+	validator := NewDoor(w.cluster, w.members, keys, true, Limits{})
+	vote, request := w.commit(0, 0, Point{Seq: 5}), w.request(0, 1)
+	change := w.change(w.members.List(), 0, 1, 2)
+	for _, length := range []int{0, SignatureSize - 1, SignatureSize, SignatureSize + 1} {
+		sig, valid := make([]byte, length), length == SignatureSize
+		vote.Sig, request.Sig, change.Votes[0].Sig = sig, sig, sig
+
+		voteErr := validator.Signature(vote)
+		_, requestErr := validator.VerifyClient(request.Client, requestsOf(request))
+		_, changeErr := validator.Change(change)
+
+		require.Equal(t, valid, voteErr == nil, "vote, %d bytes", length)
+		require.Equal(t, valid, requestErr == nil, "request, %d bytes", length)
+		require.Equal(t, valid, changeErr == nil, "change, %d bytes", length)
+		require.Equal(t, valid, change.SignedBy(w.cluster, w.members.At(0), keys), "signer of a change, %d bytes", length)
 	}
 }

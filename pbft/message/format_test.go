@@ -69,3 +69,16 @@ func TestFormatOfLevelThree(t *testing.T) {
 	require.Equal(t, []byte{5, 0}, message.Postponement{Executed: 5}.Append(nil))
 	require.Equal(t, []byte{5, 1}, message.Postponement{Executed: 5, Forgotten: true}.Append(nil))
 }
+
+// The id of a restored cluster covers the session limits and the level even if they are 0. It must never change (spec
+// K5).
+func TestFormatOfARestoredClusterID(t *testing.T) {
+	members := []message.Member{{ID: 1, Key: message.PublicKey{2}, Power: 3}}
+	origin := &message.Origin{Cluster: message.Digest{4}, Block: 5, Backup: message.Digest{6}, Nonce: message.Digest{7}, Founders: members}
+	g := message.Genesis{Name: "restored", Interval: 128, Members: members, Origin: origin}
+
+	cluster, _, err := g.Cluster()
+
+	require.NoError(t, err)
+	require.Equal(t, "9b9631f44222abd9eee405913bd4b96a107a29027519de259e41df4ead9d82cb", cluster.Hex())
+}

@@ -52,3 +52,12 @@ func TestHelloIsChecked(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, v.FromClient())
 }
+
+// A nil vote removes the kept vote of its kind.
+func TestHelloKeepsANilVote(t *testing.T) {
+	h := Hello{Commit: &Commit{Epoch: 3}}
+
+	h.Keep((*Commit)(nil))
+
+	require.Empty(t, h.Votes())
+}

@@ -152,6 +152,7 @@ func TestNames(t *testing.T) {
 	}
 	require.Len(t, names, int(KindCount)-1)
 	require.Equal(t, "KIND-0 KIND-40 KIND-255", fmt.Sprint(Kind(0), " ", KindCount, " ", Kind(255)))
+	require.Equal(t, "PRE-PREPARE", KindPrePrepare.String())
 	require.Equal(t, "7/2/9", Rank{Epoch: 7, View: 2, Seq: 9}.String())
 	require.Equal(t, "9:0102000000000000", Point{Seq: 9, Chain: Digest{1, 2}}.String())
 }
@@ -176,4 +177,29 @@ func TestChain(t *testing.T) {
 		change(&h)
 		require.NotEqual(t, d, h.Digest(), name)
 	}
+}
+
+// A genesis with a negative limit is refused.
+func TestNegativeLimits(t *testing.T) {
+	for _, g := range []Genesis{{OpBytes: -1}, {BlockBytes: -1}, {Sessions: -1}, {ReplyBytes: -1}} {
+		g.Interval, g.Members = 128, []Member{{ID: 1, Power: 1}}
+
+		_, _, err := g.Cluster()
+
+		require.ErrorContains(t, err, "must not be negative")
+	}
+}
+
+// Two cluster ids tell whether their geneses differ in nothing but the initial data.
+func TestOtherInitialData(t *testing.T) {
+	id := func(name, data string) Digest {
+		g := Genesis{Name: name, Interval: 128, Members: []Member{{ID: 1, Power: 1}}, InitialData: data}
+		id, _, err := g.Cluster()
+		require.NoError(t, err)
+		return id
+	}
+
+	require.True(t, OtherInitialData(id("bank", "a"), id("bank", "b")))
+	require.False(t, OtherInitialData(id("bank", "a"), id("bank", "a")))
+	require.False(t, OtherInitialData(id("bank", "a"), id("shop", "b")))
 }

@@ -40,3 +40,33 @@ func TestOrigin(t *testing.T) {
 		require.ErrorIs(t, err, ErrMembers)
 	}
 }
+
+// An origin must name both the cluster and the backup (spec K5).
+func TestIncompleteOrigin(t *testing.T) {
+	members := []Member{{Power: 1}}
+	for _, o := range []*Origin{{Cluster: Digest{1}, Founders: members}, {Backup: Digest{2}, Founders: members}} {
+		g := Genesis{Interval: 8, Members: members, Origin: o}
+
+		_, _, err := g.Cluster()
+
+		require.ErrorIs(t, err, ErrMembers)
+	}
+}
+
+// Only a restored cluster has founders other than its members, and a root above block 0 (spec K6, K7).
+func TestFoundersAndRoot(t *testing.T) {
+	members, founders := []Member{{ID: 1}}, []Member{{ID: 2}}
+	origin := &Origin{Block: 8, Founders: founders}
+	for name, row := range map[string]struct {
+		genesis  Genesis
+		founders []Member
+		root     Seq
+	}{
+		"new":                   {Genesis{Interval: 8, Members: members}, members, 0},
+		"restored":              {Genesis{Interval: 8, Members: members, Origin: origin}, founders, 16},
+		"restored, no interval": {Genesis{Members: members, Origin: origin}, founders, 0},
+	} {
+		require.Equal(t, row.founders, row.genesis.Founders(), name)
+		require.Equal(t, row.root, row.genesis.RootSeq(), name)
+	}
+}

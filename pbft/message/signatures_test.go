@@ -92,3 +92,58 @@ func TestUnsignedRequestHasNoForm(t *testing.T) {
 	_, err := w.payloadOf(PayloadBatch+DigestLevel, newFixture(t, 1).signedAs(true, 300))
 	require.ErrorIs(t, err, ErrForm)
 }
+
+// The digest that a reply must name is the same whether or not the signature was made or verified here (spec X2).
+func TestSignedDigestOfAnUnverifiedRequest(t *testing.T) {
+	w := newFixture(t, 1, 1, 1, 1)
+	for _, byDigest := range []bool{false, true} {
+		r := w.signedAs(byDigest, 300)
+
+		parsed, err := ParseFlat(r.AppendFlat(nil))
+
+		require.NoError(t, err)
+		require.Equal(t, r.Digest(w.cluster), parsed.SignedDigest(w.cluster))
+	}
+}
+
+// Neither signing nor verifying leaves anything in a plain request that its encoding lacks.
+func TestPlainRequestEqualsItsEncoding(t *testing.T) {
+	w := newFixture(t, 1, 1, 1, 1)
+	w.validator.Remember(names{})
+	signed := w.signedAs(false, 300)
+
+	parsed, err := ParseFlat(signed.AppendFlat(nil))
+	require.NoError(t, err)
+	verified, err := w.payloadOf(PayloadBatch, signed)
+	require.NoError(t, err)
+
+	require.Equal(t, parsed, signed)
+	require.Equal(t, parsed, verified.Requests[0])
+}
+
+// A request without a signature has one encoding, whatever form its client would have chosen (spec X6, X12).
+func TestMissingSignatureHasNoForm(t *testing.T) {
+	plain := Request{Session: SessionID{Seq: 1}, Number: 1}
+	byDigest := plain
+	byDigest.ByDigest = true
+
+	require.Equal(t, plain.AppendFlat(nil), byDigest.AppendFlat(nil))
+}
+
+// A peer that repeats a request or a checkpoint certificate causes no further verification (spec D2).
+func TestRememberedSignaturesAreNotVerifiedAgain(t *testing.T) {
+	w := newFixture(t, 1, 1, 1, 1)
+	stable := w.stable(CheckpointBody{Epoch: w.epoch, Seq: 8}, 0, 1, 2)
+	for _, m := range []Message{requestsOf(w.request(0, 1)), &stable} {
+		keys := new(credulous)
+		validator := NewDoor(w.cluster, w.members, keys, true, Limits{})
+		validator.Remember(names{})
+
+		for range 3 {
+			_, err := validator.Verify(memberID(0), m)
+			require.NoError(t, err)
+		}
+
+		require.Equal(t, 1, keys.calls, m.Kind())
+	}
+}

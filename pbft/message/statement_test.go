@@ -36,23 +36,27 @@ func TestLevelRequestNeedsConfirmations(t *testing.T) {
 	valid, forged := with(w.statements(confirms, 3)...), w.signedBy(2, confirms.Request(w.signer(3).Public()))
 	longer, strangers := valid, LevelRequest(w.signer(outsider).Public(), w.statements(confirms, 0, 1, 2, 3))
 	longer.Number++
+	operation, noBatch := confirms.Request(w.signer(3).Public()), valid
+	operation.Session, noBatch.Op = SessionID{Seq: 1}, valid.Op[1:]
 	for name, c := range map[string]struct {
 		r    Request
 		want error
 	}{
-		"all members":                  {valid, nil},
-		"a quorum that goes on alone":  {w.levelRequest(w.statements(alone, 0, 1, 3)...), nil},
-		"a quorum":                     {with(), ErrForm},
-		"a quorum, of which two alone": {w.levelRequest(append(three[:1:1], w.statements(alone, 1, 2)...)...), ErrForm},
-		"one member twice":             {with(three[2]), ErrForm},
-		"a stranger":                   {with(w.statements(confirms, outsider)...), ErrForm},
-		"support without confirmation": {with(w.statements(supports, 3)...), ErrForm},
-		"different levels":             {w.levelRequest(append(w.statements(second, 0), w.statements(confirms, 1, 2, 3)...)...), ErrForm},
-		"an unknown level":             {w.levelRequest(w.statements(second, 0, 1, 2, 3)...), ErrBatch},
-		"a forged confirmation":        {with(forged), ErrSignature},
-		"a level request inside":       {with(valid), ErrForm},
-		"beyond its confirmations":     {w.signedBy(0, longer), ErrForm},
-		"submitted by a stranger":      {w.signedBy(outsider, strangers), ErrForm},
+		"all members":                   {valid, nil},
+		"a quorum that goes on alone":   {w.levelRequest(w.statements(alone, 0, 1, 3)...), nil},
+		"a quorum":                      {with(), ErrForm},
+		"a quorum, of which two alone":  {w.levelRequest(append(three[:1:1], w.statements(alone, 1, 2)...)...), ErrForm},
+		"one member twice":              {with(three[2]), ErrForm},
+		"a stranger":                    {with(w.statements(confirms, outsider)...), ErrForm},
+		"support without confirmation":  {with(w.statements(supports, 3)...), ErrForm},
+		"different levels":              {w.levelRequest(append(w.statements(second, 0), w.statements(confirms, 1, 2, 3)...)...), ErrForm},
+		"an unknown level":              {w.levelRequest(w.statements(second, 0, 1, 2, 3)...), ErrBatch},
+		"a forged confirmation":         {with(forged), ErrSignature},
+		"a level request inside":        {with(valid), ErrForm},
+		"beyond its confirmations":      {w.signedBy(0, longer), ErrForm},
+		"an operation that looks alike": {with(w.signedBy(3, operation)), ErrForm},
+		"no batch of confirmations":     {w.signedBy(0, noBatch), ErrBatch},
+		"submitted by a stranger":       {w.signedBy(outsider, strangers), ErrForm},
 	} {
 		_, err := w.validator.Verify(memberID(1), requestsOf(c.r))
 		require.ErrorIs(t, err, c.want, name)
@@ -104,4 +108,43 @@ func TestLevelIsPartOfTheCluster(t *testing.T) {
 	g.Level++
 	_, _, err = g.Cluster()
 	require.ErrorContains(t, err, "upgrade the program")
+}
+
+// A request carries a statement only in exactly the form that Statement.Request gives it (spec F2, X11).
+func TestFormOfAStatement(t *testing.T) {
+	for _, kind := range []StatementKind{StatementSupports, StatementConfirms, StatementTick} {
+		s := Statement{Kind: kind, Level: 1, Alone: true, Number: 20}
+		valid := s.Request(PublicKey{1})
+		parsed, ok := valid.Statement()
+		require.True(t, ok)
+		require.Equal(t, s, parsed)
+
+		for name, alter := range map[string]func(*Request){
+			"another type":           func(r *Request) { r.Type = RequestBundle },
+			"a session of a block":   func(r *Request) { r.Session.Seq++ },
+			"an ordinary position":   func(r *Request) { r.Session.Pos = 0 },
+			"another kind's session": func(r *Request) { r.Session.Pos ^= 1 },
+			"no operation":           func(r *Request) { r.Op = nil },
+			"a longer operation":     func(r *Request) { r.Op = append(r.Op, 0) },
+			"kind 0":                 func(r *Request) { r.Op = []byte{0} },
+			"an unknown kind":        func(r *Request) { r.Op = []byte{byte(StatementTick) + 1} },
+			"a level above 32 bits":  func(r *Request) { r.Awaited += 1 << 32 },
+		} {
+			r := valid
+			alter(&r)
+
+			_, ok := r.Statement()
+
+			require.False(t, ok, "kind %d: %s", kind, name)
+		}
+	}
+}
+
+// A request is identified by session and number, so no other statement may share the session of a tick (spec T1).
+func TestTicksHaveTheirOwnSession(t *testing.T) {
+	tick := Statement{Kind: StatementTick}.Request(PublicKey{})
+	for _, kind := range []StatementKind{StatementSupports, StatementConfirms} {
+		other := Statement{Kind: kind}.Request(PublicKey{})
+		require.NotEqual(t, tick.Session, other.Session)
+	}
 }

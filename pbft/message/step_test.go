@@ -157,3 +157,72 @@ func TestCorruptStep(t *testing.T) {
 		}
 	}
 }
+
+// Only the first step of a plan may take effect in an epoch that its predecessor did not begin (spec G15).
+func TestStepFollowsItsPredecessor(t *testing.T) {
+	plan, other := Digest{1}, Digest{2}
+	first, third := StepID{Plan: plan}, StepID{Plan: plan, Index: 2}
+	for began, want := range map[StepID]bool{
+		{Plan: plan, Index: 1}:  true,
+		{Plan: plan, Index: 0}:  false,
+		{Plan: plan, Index: 2}:  false,
+		{Plan: other, Index: 1}: false,
+		{}:                      false,
+	} {
+		require.Equal(t, want, third.Follows(began), began)
+		require.True(t, first.Follows(began), began)
+	}
+}
+
+// The voters' signatures on a change without a plan cover no index, so it must have none (spec G15).
+func TestChangeWithoutAPlanHasNoIndex(t *testing.T) {
+	w := founded(t)
+	c := w.change(w.members.List(), 0, 1, 2)
+	c.Step.Index = 1
+
+	_, err := w.validator.Change(c)
+
+	require.ErrorIs(t, err, ErrChange)
+}
+
+// A step travels only in a request of type RequestStep, and a change without a plan only in one of type RequestChange.
+// The type decides the feature level, and whether the order of the plan is checked (spec G15).
+func TestRequestTypeMatchesTheChange(t *testing.T) {
+	w := newStepFixture(t, true)
+	client := w.signer(outsider).Public()
+	plain := w.change(w.step.To, 0, 1, 2)
+	require.NoError(t, w.verify(w.step.Request(client, w.epoch)))
+	require.NoError(t, w.verify(plain.Request(client, w.epoch)))
+
+	stepAsChange := plain.Request(client, w.epoch)
+	stepAsChange.Op = w.step.AppendFlat(nil)
+	changeAsStep := plain.ConfirmedRequest(client, w.epoch, nil)
+
+	require.ErrorIs(t, w.verify(stepAsChange), ErrForm)
+	require.ErrorIs(t, w.verify(changeAsStep), ErrForm)
+}
+
+// A request has a place in a plan only if it carries a step, whatever its last bytes are (spec G15).
+func TestOtherRequestsHaveNoStep(t *testing.T) {
+	step := newStepFixture(t, true).request(nil)
+	for _, r := range []Request{{Type: RequestChange, Op: step.Op}, {Type: RequestStep, Op: []byte("short")}} {
+		require.Zero(t, r.Step())
+	}
+}
+
+// A step may add an observer, which need not confirm it (spec G2, G14).
+func TestStepThatAddsAnObserver(t *testing.T) {
+	w := newStepFixture(t, false)
+	w.step.To = w.listOf(1, 1, 1, 1, 0, 0, 0)
+	for i := range 3 {
+		require.NoError(t, w.step.Sign(w.cluster, memberID(i), w.signer(i)))
+	}
+
+	require.NoError(t, w.verify(w.request(w.confirm(nil, 0, 1, 2))))
+}
+
+func TestFetchConfirmationWithoutAStep(t *testing.T) {
+	_, err := founded(t).validator.VerifyClient(PublicKey{}, &FetchConfirmation{})
+
+	require.ErrorIs(t, err, ErrForm)
+}

@@ -122,6 +122,7 @@ func TestNewRefuses(t *testing.T) {
 		{"nil", nil, quorum.ErrNoMembers},
 		{"none", []uint64{}, quorum.ErrNoMembers},
 		{"one too many", equalPowers(quorum.MembersMax + 1), quorum.ErrTooManyMembers},
+		{"too many, without power", make([]uint64, quorum.MembersMax+1), quorum.ErrTooManyMembers},
 		{"zero", []uint64{1, 0, 1}, quorum.ErrZeroPower},
 		{"one too heavy", []uint64{quorum.PowerMax + 1}, quorum.ErrTotalPower},
 		{"sum too heavy", []uint64{quorum.PowerMax, 1}, quorum.ErrTotalPower},
