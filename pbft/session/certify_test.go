@@ -40,6 +40,7 @@ func TestCertify(t *testing.T) {
 		"not executed":                          {alice, ask(s, 4, 4), message.RefusalUnexecuted},
 		"another client's":                      {bob, ask(s, 2, 2), message.RefusalForgotten},
 		"of no session":                         {alice, ask(id(2, 7), 2, 2), message.RefusalForgotten},
+		"a number that no session will have":    {alice, ask(id(w.seq+1, 0), 0, 2), message.RefusalForgotten},
 		"of a session that is not yet executed": {alice, ask(id(w.seq+1, 0), 2, 2), message.RefusalUnexecuted},
 	} {
 		r, refusal := w.Certify(row.client, row.q)

@@ -51,3 +51,21 @@ func TestExecuteRefusesOtherResults(t *testing.T) {
 		}, none), why)
 	}
 }
+
+// A repeated request gets its cached reply even if a later request of the same block drops that reply (spec X2).
+func TestRepeatedRequestKeepsItsReplyWithinABlock(t *testing.T) {
+	w := newFixture(t, small)
+	s := w.open(alice, 1)
+	require.Equal(t, session.Execute, w.verdict(operation(alice, s, 1, 1)))
+	first := session.Reply{Seq: w.seq}
+	w.Store(s, 1, first)
+	reqs := []message.Request{*operation(alice, s, 1, 1), *opening(alice, 2)}
+	none := func([]session.Outcome) ([][]byte, error) { return nil, nil }
+
+	var told []session.Outcome
+	err := w.Execute(w.seq+1, reqs, none, func(_ int, o session.Outcome) { told = append(told, o) })
+
+	require.NoError(t, err)
+	require.Equal(t, session.Outcome{Verdict: session.Duplicate, Session: s, Cached: true, Reply: first}, told[0])
+	require.Zero(t, w.CachedBytes(s), "the session has ended")
+}

@@ -96,3 +96,33 @@ func TestVerdictString(t *testing.T) {
 		require.Equal(t, name, v.String())
 	}
 }
+
+// A replica may repeat a limit of the genesis or leave it unset, but not choose another (spec X1).
+func TestConfigMustAgreeWithTheGenesis(t *testing.T) {
+	g := &message.Genesis{Sessions: small.Sessions, SessionWindow: small.Window, ReplyBytes: small.ReplyBytes}
+	for _, own := range []session.Config{{Replies: true}, small} {
+		agreed, err := own.Agreed(g)
+		require.NoError(t, err)
+		require.Equal(t, small, agreed)
+	}
+	for _, own := range []session.Config{{Sessions: 4}, {Window: 128}, {ReplyBytes: 1}} {
+		_, err := own.Agreed(g)
+		require.ErrorIs(t, err, session.ErrConfig, "%+v", own)
+	}
+}
+
+// A table that has no valid genesis stays at level 0, and knows no members.
+func TestLevelsNeedAGenesis(t *testing.T) {
+	for name, g := range map[string]message.Genesis{
+		"no members":  {Level: 1, Interval: 4},
+		"no interval": {Level: 1, Members: []message.Member{{Key: memberKey(0), Power: 1}}},
+	} {
+		cfg, err := small.Agreed(&g)
+		require.NoError(t, err, name)
+		w := newFixture(t, cfg)
+
+		require.Equal(t, session.Refused, w.verdict(levelRequest), name)
+		require.Zero(t, w.Level(), name)
+		require.Nil(t, w.Members(), name)
+	}
+}

@@ -245,3 +245,37 @@ func TestCheckpointsCoverVersionAndOffers(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEqual(t, w.Digest(), restored.Digest())
 }
+
+// A member's other requests and statements do not count as its tick, and level 0 has no periods (spec X11).
+func TestOnlyTicksCount(t *testing.T) {
+	w := atLevel(t, 1)
+	elsewhere := tick(memberKey(0), 1)
+	elsewhere.Session.Pos--
+	supported := message.Statement{Kind: message.StatementSupports, Level: 1, Number: 1}.Request(memberKey(0))
+
+	require.Equal(t, session.Expired, w.verdict(elsewhere))
+	require.Equal(t, session.Expired, w.verdict(&supported))
+	require.Equal(t, session.Noted, w.verdict(tick(memberKey(0), 1)))
+	period, _ := atLevel(t, 0).Period()
+	require.Zero(t, period)
+}
+
+// Only an offer that is made after its cluster has left level 0 needs the mark (spec X10).
+func TestOffersWithoutTheMark(t *testing.T) {
+	offer := session.Offer{Newest: 1}
+	unmarked := opening(memberKey(0), 1)
+	unmarked.Awaited = offer.Awaited()
+	for first := range uint32(2) {
+		w := atLevel(t, first)
+		w.order(unmarked)
+		w.order(levelRequest)
+		restored, err := session.Restore(w.Config(), w.AppendSnapshot(nil))
+		require.NoError(t, err)
+
+		err = restored.Follow(w.Members(), func(message.SessionID) (*message.Request, error) { return unmarked, nil })
+
+		require.NoError(t, err)
+		require.Equal(t, offer, restored.Offer(memberKey(0)), "from level %d", first)
+		require.Zero(t, restored.Awaited(session.Offer{}), "an opening without an offer has no mark")
+	}
+}

@@ -218,3 +218,15 @@ func FuzzRestoreMembers(f *testing.F) {
 		c.Digest()
 	})
 }
+
+// A table that does not follow the offers keeps its version, also after a change of members.
+func TestChangeStartsNoVersionUnlessOffersAreFollowed(t *testing.T) {
+	w := changingTable{fixture: atLevel(t, 1)}
+	w.block(w.change(1), w.offer(0, 1, 1))
+
+	w.finish()
+	w.block()
+
+	require.EqualValues(t, 1, w.Members().Epoch())
+	require.Zero(t, w.Version())
+}

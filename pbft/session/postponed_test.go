@@ -92,3 +92,38 @@ func TestBudgetLevelHashesSessionsAgain(t *testing.T) {
 
 	require.Equal(t, w.Clone().Digest(), w.Digest())
 }
+
+// A postponement leaves no trace in the session if a later request of the same block has withdrawn its number or ended
+// its session (spec X15).
+func TestPostponementThatNobodyAwaits(t *testing.T) {
+	for _, later := range []*message.Request{query(alice, id(1, 0), 2), opening(alice, 2)} {
+		p := newPostponing(t)
+		later.Awaited = 2
+		run := func(outcomes []session.Outcome) ([][]byte, error) {
+			outcomes[0].Postponed = true
+			return nil, nil
+		}
+
+		err := p.Execute(2, []message.Request{*p.request(1, 1), *later}, run, func(int, session.Outcome) {})
+
+		require.NoError(t, err)
+		requireEqualTables(t, p.Table, p.Clone())
+		require.False(t, p.Judge(p.request(1, 1)).Postponed)
+	}
+}
+
+// Results and postponements do not change a mirror, so it stays equal to one that is restored from the executor's table.
+func TestMirrorKeepsNoResults(t *testing.T) {
+	executor, mirror := newPostponing(t), newPostponing(t)
+	cfg := mirrorOf(executor.Config())
+	var err error
+	mirror.Table, err = session.Restore(cfg, executor.AppendSnapshot(nil))
+	require.NoError(t, err)
+
+	executor.execute(executor.request(1, 1), 1, 5)
+	mirror.execute(mirror.request(1, 1), 1, 5)
+
+	restored, err := session.Restore(cfg, executor.AppendSnapshot(nil))
+	require.NoError(t, err)
+	requireEqualTables(t, restored, mirror.Table)
+}

@@ -125,3 +125,22 @@ func TestShareOfARemovedMember(t *testing.T) {
 	require.Equal(t, 4, w.Len())
 	require.Equal(t, w.Digest(), w.Clone().Digest())
 }
+
+// A new session takes the slot of an idle one in its own part or share, even if older ones are elsewhere (spec X13).
+func TestEvictionPassesOverOtherParts(t *testing.T) {
+	w := atLevel(t, 2)
+	w.reserve(1, key(10))
+	w.open(key(11), 1)
+	w.open(key(12), 1)
+	w.open(key(13), 1)
+	w.reserve(0, key(14))
+	w.endPeriod()
+	w.endPeriod()
+
+	require.Equal(t, session.Noted, w.reserve(0, alice))
+	w.open(bob, 1)
+
+	for i, live := range []bool{true, false, true, true, false} {
+		require.Equal(t, live, w.Admissible(operation(key(10+i), id(message.Seq(1+i), 0), 1, 1)), "session %d", i)
+	}
+}

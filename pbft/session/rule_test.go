@@ -92,6 +92,7 @@ func TestAtMostOnceInAnyOrder(t *testing.T) {
 		require.Equal(t, session.Duplicate, w.verdict(operation(alice, s, n, 1)), "%d", n)
 	}
 	require.False(t, w.Executed(id(99, 0), 1), "no such session")
+	require.Equal(t, session.Execute, w.verdict(operation(alice, s, 65, 2)), "it takes over the bit of number 1")
 }
 
 // The window starts at the request's own Awaited, so a refusal depends only on the request's bytes. Otherwise a refused
@@ -116,6 +117,7 @@ func TestMalformedRequestIsRefused(t *testing.T) {
 	for _, r := range []*message.Request{
 		operation(alice, s, 0, 0), operation(alice, s, 3, 4), operation(alice, s, 1, math.MaxUint64), opening(alice, 0), opening(bob, 0),
 		{Type: 3, Client: alice, Session: s, Number: 1},
+		{Type: message.RequestReserve + 1, Client: alice, Session: s, Number: 1},
 	} {
 		require.False(t, w.Admissible(r))
 		require.Equal(t, session.Refused, w.verdict(r), "%+v", r)
@@ -323,4 +325,24 @@ func TestAdmissible(t *testing.T) {
 			require.Equal(t, before, w.AppendSnapshot(nil))
 		}
 	}
+}
+
+// Recent begins with the newest reply of the session that was used last, and ends when its caller does.
+func TestRecentReplies(t *testing.T) {
+	w := newFixture(t, small)
+	a, b := w.open(alice, 1), w.open(bob, 1)
+	w.execute(alice, a, 1, 1, "fourth")
+	w.execute(alice, a, 2, 1, "third")
+	w.execute(bob, b, 2, 1, "first")
+	w.execute(bob, b, 1, 1, "second")
+
+	var results []string
+	for _, answer := range w.Recent() {
+		results = append(results, string(answer.Result))
+		if len(results) == 3 {
+			break
+		}
+	}
+
+	require.Equal(t, []string{"first", "second", "third"}, results)
 }

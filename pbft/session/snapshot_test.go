@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"bytes"
+	"io"
 	"math"
 	"testing"
 
@@ -144,6 +145,27 @@ func TestFrozenTable(t *testing.T) {
 	require.Equal(t, before, b.Bytes())
 	require.Len(t, before, frozen.Size())
 	require.EqualValues(t, len(before), n)
+}
+
+// failingWriter fails only one write, after this many others.
+type failingWriter int
+
+func (w *failingWriter) Write(b []byte) (int, error) {
+	*w--
+	if *w == -1 {
+		return 0, io.ErrShortWrite
+	}
+	return len(b), nil
+}
+
+// WriteTo fails if any of its writes does, even if later ones would succeed.
+func TestFrozenTableReportsEachFailedWrite(t *testing.T) {
+	w := history(t, small)
+
+	for writer := range failingWriter(1 + w.Len()) {
+		_, err := w.Freeze().WriteTo(&writer)
+		require.ErrorIs(t, err, io.ErrShortWrite)
+	}
 }
 
 func TestSnapshotIsNotAliased(t *testing.T) {

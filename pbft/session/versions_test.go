@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"bytes"
+	"io"
 	"math/rand/v2"
 	"testing"
 
@@ -190,4 +191,20 @@ func TestPlayable(t *testing.T) {
 	require.Error(t, c.Playable(program, 5, false))
 	require.EqualError(t, c.Playable(old, 5, true),
 		"the state after block 5 is of version 4 of the application, but this program supports only version 0; start a program that supports version 4")
+}
+
+// A table does not go on with offers that it could not read, because its versions would differ from the others' (spec
+// X8).
+func TestUnreadableOffersAreReported(t *testing.T) {
+	c := newMemberTable(t, 1, 1)
+	c.block(says(1, 1, supports(1)))
+	offers := c.AppendOffers(nil)
+	lost := func(message.SessionID) (*message.Request, error) { return nil, io.ErrUnexpectedEOF }
+
+	require.ErrorIs(t, c.Follow(c.members, lost), io.ErrUnexpectedEOF)
+	for n := range offers {
+		require.Error(t, c.FollowOffers(c.members, offers[:n:n]), "cut at %d", n)
+	}
+	require.Error(t, c.FollowOffers(c.members, append(offers, 0)))
+	require.NoError(t, c.FollowOffers(c.members, offers))
 }
