@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -51,4 +52,22 @@ func TestOrdersQueries(t *testing.T) {
 	require.True(t, willing.OrdersQueries(message.ReadLevel))
 	require.False(t, willing.OrdersQueries(message.ReadLevel-1))
 	require.False(t, unwilling.OrdersQueries(message.ReadLevel))
+}
+
+// deferring is the extension of a store that defers its writes, unless another application embeds it.
+type deferring struct{ exec.Deferrer }
+
+func (deferring) Defers(application any) bool {
+	_, itself := application.(extension.Point)
+	return itself
+}
+
+// Any other application than the store itself could keep effects of a block that the log does not prove yet (spec N6).
+func TestOnlyTheStoreItselfDefersItsWrites(t *testing.T) {
+	store := extension.New(deferring{})
+	deferrer := func(application any) exec.Deferrer { return (&exec.App{Value: application}).Deferrer() }
+
+	require.NotNil(t, deferrer(store))
+	require.Nil(t, deferrer(struct{ extension.Point }{store}))
+	require.Nil(t, deferrer(picky{}))
 }

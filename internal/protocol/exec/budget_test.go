@@ -114,3 +114,12 @@ func TestOrderedQueriesHaveABudget(t *testing.T) {
 	require.Equal(t, map[message.ReplyCode]int{message.ReplyOK: 34, message.ReplyForgotten: 66}, codes)
 	require.Equal(t, message.ReplyOK, r.replies[len(flood)].Code)
 }
+
+// An operation stays postponed whatever it charges afterwards, because its writes may have been undone (spec X14).
+func TestRefusedOperationStaysPostponed(t *testing.T) {
+	b := budgetOf(1, 0, crampedCache{10_001})
+	require.False(t, fits(b, 0, 0, allowance+1))
+
+	require.False(t, b.Charge(0, 0))
+	require.True(t, b.Postponed())
+}

@@ -98,3 +98,18 @@ func TestRequestDigestsAreKeptForSigning(t *testing.T) {
 	require.NoError(t, r.Apply(old, nil, nil))
 	require.Equal(t, []message.Digest{{}}, digests())
 }
+
+// A replica that executes its log again must reach both digests of a stable checkpoint of its generation (spec C2, C6).
+func TestDiverged(t *testing.T) {
+	own := core.Executed{Seq: 2, State: message.Digest{1}, Clients: message.Digest{2}}
+	stable := func(state, clients message.Digest) *message.CheckpointCert {
+		return &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: own.Seq, State: state, Clients: clients}}
+	}
+	var diverged *core.DivergedError
+
+	require.NoError(t, exec.Diverged(own, nil, 0))
+	require.NoError(t, exec.Diverged(own, stable(own.State, own.Clients), 0))
+	require.ErrorAs(t, exec.Diverged(own, stable(message.Digest{3}, own.Clients), 0), &diverged)
+	require.ErrorAs(t, exec.Diverged(own, stable(own.State, message.Digest{3}), 0), &diverged)
+	require.NoError(t, exec.Diverged(own, stable(message.Digest{3}, own.Clients), 1))
+}

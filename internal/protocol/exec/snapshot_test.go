@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
@@ -104,4 +105,20 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 	r.app.broken = "Restore"
 	_, err = r.Restore(stream)
 	require.ErrorIs(t, err, errBroken)
+}
+
+// A peer's session table counts only with the digest and the version that its manifest names (spec C7).
+func TestSectionsMustMatchTheManifest(t *testing.T) {
+	r := opened(t)
+	table := r.Table()
+	sections := exec.Sections{Table: table.AppendSnapshot(nil), Offers: table.AppendOffers(nil)}
+	check := func(s exec.Sections, digest message.Digest, version uint32) error {
+		return s.Check(r.cfg.Sessions, r.cfg.Members, digest, version)
+	}
+
+	require.NoError(t, check(sections, table.Digest(), 0))
+	require.Error(t, check(sections, message.Digest{1}, 0))
+	require.Error(t, check(sections, table.Digest(), 1))
+	require.Error(t, check(exec.Sections{Table: sections.Table}, table.Digest(), 0))
+	require.Error(t, check(exec.Sections{Offers: sections.Offers}, table.Digest(), 0))
 }

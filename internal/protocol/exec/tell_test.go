@@ -33,3 +33,13 @@ func TestPostponementIsRepeatedAlone(t *testing.T) {
 	require.Equal(t, []message.ReplyCode{message.ReplyOK, message.ReplyPostponed}, lacksResult.codes)
 	require.Equal(t, []message.ReplyCode{message.ReplyPostponed}, hasResults.codes)
 }
+
+// If the results of a partly executed bundle have been dropped, its client gets one postponement (spec X15).
+func TestPostponementWithoutResultsIsToldOnce(t *testing.T) {
+	o := &session.Outcome{Verdict: session.Duplicate, Postponed: true, Executed: 2}
+	var client told
+
+	tell(&client, &message.Request{Type: message.RequestBundle}, o, 0, 0)
+
+	require.Equal(t, []message.ReplyCode{message.ReplyPostponed}, client.codes)
+}

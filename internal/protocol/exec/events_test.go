@@ -1,0 +1,94 @@
+package exec_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// journal has the events 11 to 200, and admits only alice. Each event names the block with its own number.
+type journal struct {
+	size     int    // of each event's data
+	damaged  uint64 // the event that cannot be read
+	rangeErr error
+}
+
+func (journal) AdmitWatcher(client message.PublicKey) error {
+	if client != alice {
+		return errBroken
+	}
+	return nil
+}
+
+func (j journal) EventRange() (removed, last uint64, err error) { return 10, 200, j.rangeErr }
+
+func (j journal) Event(number uint64) (message.Event, error) {
+	if number == j.damaged {
+		return message.Event{}, errBroken
+	}
+	return message.Event{Block: message.Seq(number), Data: make([]byte, j.size)}, nil
+}
+
+func watch(source exec.EventSource, client message.PublicKey, m message.Watch, more bool) (*message.Events, error) {
+	x := exec.New(exec.Config{App: exec.App{Events: source}})
+	return x.AnswerWatch(client, &m, reads.Generation{}, func() bool { return more })
+}
+
+// A watcher gets the events that follow its own without a gap, as many as can be read and fit (spec W1).
+func TestWatchIsAnswered(t *testing.T) {
+	for name, c := range map[string]struct {
+		journal       journal
+		watch         message.Watch
+		hurried, logs bool
+		want          int
+	}{
+		"all":               {watch: message.Watch{After: 10}, want: 190},
+		"no need to wait":   {watch: message.Watch{After: 199, Wait: true}, want: 1},
+		"none yet":          {watch: message.Watch{After: 200}},
+		"the next is gone":  {watch: message.Watch{After: 9}},
+		"out of time":       {watch: message.Watch{After: 10}, hurried: true, want: 64},
+		"a full message":    {journal: journal{size: message.EventMax}, watch: message.Watch{After: 10}, want: 1},
+		"a later one fails": {journal: journal{damaged: 13}, watch: message.Watch{After: 10}, logs: true, want: 2},
+	} {
+		answer, err := watch(c.journal, alice, c.watch, !c.hurried)
+
+		require.Equal(t, c.logs, err != nil, name)
+		require.Zero(t, answer.Refusal, name)
+		require.Len(t, answer.List, c.want, name)
+		for i, event := range answer.List {
+			require.EqualValues(t, int(c.watch.After)+1+i, event.Block, name)
+		}
+	}
+}
+
+func TestWatchWaitsForTheNextEvent(t *testing.T) {
+	answer, err := watch(journal{}, alice, message.Watch{After: 200, Wait: true}, true)
+
+	require.NoError(t, err)
+	require.Nil(t, answer)
+}
+
+// A refusal has no events, and only a failure of the application is an error (spec W1).
+func TestWatchIsRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		source exec.EventSource
+		client message.PublicKey
+		want   message.WatchRefusal
+	}{
+		"no events":         {nil, alice, message.WatchUnsupported},
+		"another client":    {journal{}, bob, message.WatchDenied},
+		"no range":          {journal{rangeErr: errBroken}, alice, message.WatchFailed},
+		"the next fails":    {journal{damaged: 11}, alice, message.WatchFailed},
+		"the next too long": {journal{size: message.EventMax + 1}, alice, message.WatchFailed},
+	} {
+		answer, err := watch(c.source, c.client, message.Watch{After: 10}, true)
+
+		require.Equal(t, c.want == message.WatchFailed, err != nil, name)
+		require.Equal(t, c.want, answer.Refusal, name)
+		require.Empty(t, answer.List, name)
+	}
+}
