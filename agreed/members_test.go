@@ -57,6 +57,17 @@ func TestRetiredKeysDoNotCount(t *testing.T) {
 	require.Equal(t, later, now.Now())
 }
 
+// An operation with the members of an earlier epoch does not bring them back (spec G12).
+func TestEarlierEpochDoesNotReturn(t *testing.T) {
+	now := newTime(t)
+	now.sayIn(listed(t, 2, "--1111"), 2, noon)
+	before := encoded(t, now)
+
+	require.False(t, now.sayIn(listed(t, 1, "1111"), 0, noon))
+
+	require.Equal(t, before, encoded(t, now))
+}
+
 // A voter that stays keeps its own reading, wherever it is in the new list (spec G12).
 func TestReadingsGoByKey(t *testing.T) {
 	now := newTime(t)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -44,4 +45,16 @@ func TestTimeInRestoredCluster(t *testing.T) {
 		require.True(t, now.sayIn(members, 5+member, later))
 	}
 	require.Equal(t, later, now.Now())
+}
+
+// In a restored cluster, an equal list of members is no change, so a voter that has reported a time does not repeat it.
+func TestEqualMembersNeedNoNewReading(t *testing.T) {
+	genesis := four()
+	genesis.Origin = &message.Origin{Cluster: message.Digest{1}, Block: 9, Backup: message.Digest{2}, Founders: four().Members}
+	now, err := New(genesis)
+	require.NoError(t, err)
+	now.say(0, noon)
+	require.False(t, now.Reached(noon))
+
+	require.False(t, now.due(message.PublicKey{1}, listed(t, 0, "1111"), readings.Nanos(noon), readings.Nanos(noon)))
 }

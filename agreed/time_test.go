@@ -1,6 +1,8 @@
 package agreed
 
 import (
+	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"math"
 	"strings"
@@ -107,4 +109,42 @@ func TestRestoreRefuses(t *testing.T) {
 // Trouble reports that Start was not called.
 func TestStartWasForgotten(t *testing.T) {
 	require.ErrorContains(t, newTime(t).Trouble(), "Start was not called")
+}
+
+// Only a digit may differ from the layout of a reading, although time.Parse accepts more.
+func TestReadingHasOneLayout(t *testing.T) {
+	good := Reading(noon)
+	isDigit := func(c byte) bool { return '0' <= c && c <= '9' }
+	for i, original := range good {
+		for c := range 256 {
+			changed := bytes.Clone(good)
+			changed[i] = byte(c)
+			if changed[i] != original && IsReading(changed) {
+				require.True(t, isDigit(original) && isDigit(changed[i]), "%q", changed)
+			}
+		}
+	}
+}
+
+// An application that has not created its Time can pass it other operations than readings during the first epoch.
+func TestUninitializedTimeLeavesOtherOperations(t *testing.T) {
+	for _, uninitialized := range []*Time{nil, {}} {
+		require.False(t, uninitialized.Tick(pbft.Op{Data: []byte("bid"), Members: listed(t, 0, "1111")}))
+	}
+}
+
+// A saved Time that is wrong in one field is refused, and changes nothing.
+func TestDamagedTimeIsRefused(t *testing.T) {
+	now := newTime(t)
+	now.say(1, noon)
+	good := encoded(t, now)
+	founders := base64.StdEncoding.EncodeToString(listed(t, 0, "2111").AppendFlat(nil))
+
+	for _, field := range []string{`"Awaited":7`, `"Members":"` + founders + `"`} {
+		damaged := strings.TrimSuffix(good, "}") + "," + field + "}"
+		other := newTime(t)
+
+		require.Error(t, json.Unmarshal([]byte(damaged), other), field)
+		require.Equal(t, encoded(t, newTime(t)), encoded(t, other), field)
+	}
 }
