@@ -104,3 +104,14 @@ func TestPostponedOperationKeepsNothing(t *testing.T) {
 		require.True(t, b.Postponed(int(nonce[0])+1))
 	}
 }
+
+// The value of an operation that fails is no result, so it postpones nothing (spec X14).
+func TestDiscardedValueIsNotCharged(t *testing.T) {
+	long := make([]byte, state.ValueMax)
+	s := openStore(t, state.Config{Apply: func(*state.Tx, pbft.Op) ([]byte, error) { return long, errors.New("refused") }}, memoryDir(t))
+	b := &pbft.Block{Seq: 1, Level: message.BudgetLevel, Ops: make([]pbft.Op, 20)}
+
+	results := s.Execute(b)
+
+	require.Equal(t, "-refused", string(results[len(results)-1]))
+}

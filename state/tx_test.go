@@ -66,6 +66,33 @@ func TestLimitsFailOnlyTheirOperation(t *testing.T) {
 	}
 }
 
+// A function that recovers from a limit can neither write nor keep anything, and still fails with that limit's error.
+func TestRecoveredLimitStillEndsTheOperation(t *testing.T) {
+	s := newScripted(t, state.Config{})
+
+	err := s.do(func(tx *state.Tx) {
+		tx.Set("key", []byte("half"))
+		require.Panics(t, func() { tx.Emit(make([]byte, state.EventMax+1)) })
+		require.Panics(t, func() { tx.Set("other", nil) })
+		tx.Keep()
+	})
+
+	require.EqualError(t, err, "state: an event exceeds 65536 bytes")
+	require.NoError(t, s.do(func(tx *state.Tx) { require.Nil(t, tx.Get("key")) }))
+}
+
+// Any client can send a query or watch from any number, also if the application offers neither.
+func TestUnsupportedReadsAreErrors(t *testing.T) {
+	s := newScripted(t, state.Config{})
+
+	_, eventErr := s.Event(1)
+	_, queryErr := s.Query(pbft.Query{})
+
+	require.ErrorContains(t, eventErr, "not retained")
+	require.ErrorContains(t, queryErr, "answers no queries")
+	require.ErrorContains(t, s.AdmitWatcher(memberKey(0)), "AdmitWatcher is not set")
+}
+
 func TestEventsAreRetainedAsConfigured(t *testing.T) {
 	require.NoError(t, newScripted(t, state.Config{}).do(func(tx *state.Tx) {
 		emit := func(count, size int) []uint64 {

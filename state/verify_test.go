@@ -16,6 +16,7 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/state/signed"
 )
 
 type countingVerifier struct {
@@ -87,6 +88,57 @@ func TestPredictedSignaturesAreVerifiedInBatches(t *testing.T) {
 	ops[0][96]++
 	executeSigned(t, expectRightly, ops)
 	require.EqualValues(t, batchMax, counted.singles.Load(), "a forgery spoils only its own batch")
+}
+
+func TestRepeatedForgeryIsVerifiedOnce(t *testing.T) {
+	counted := countVerifications(t)
+	forged := signedOps(t, 1)[0]
+	forged[96]++
+
+	results, _ := executeSigned(t, expectRightly, [][]byte{forged, forged})
+
+	require.Equal(t, [][]byte{[]byte("+false"), []byte("+false")}, results)
+	require.EqualValues(t, 1, counted.singles.Load())
+}
+
+// envelopes returns the envelopes of one user for some deployments.
+func envelopes(t *testing.T, deployments ...string) (ops []pbft.Op) {
+	key, err := crypto.Generate(rand.NewChaCha8([32]byte{}))
+	require.NoError(t, err)
+	for nonce, deployment := range deployments {
+		op, err := signed.Sign(key, deployment, uint64(nonce), []byte("pay 5"))
+		require.NoError(t, err)
+		ops = append(ops, pbft.Op{Data: op})
+	}
+	return ops
+}
+
+// A block's envelopes are verified together. A forgery at any position is refused alone, and one for another deployment
+// does not even spoil the batch (spec X18, X20).
+func TestEnvelopesAreVerifiedInABatch(t *testing.T) {
+	for forged, want := range []struct {
+		results string
+		singles int64
+	}{{"-+-+", 3}, {"+--+", 3}, {"++-+", 0}, {"++--", 3}} {
+		counted := countVerifications(t)
+		store, err := Config{
+			Migrate: func(tx *Tx) error { tx.RequireSignatures("shop"); return nil },
+			Apply:   func(*Tx, pbft.Op) ([]byte, error) { return nil, nil },
+		}.Open(statedb.InMemory)
+		require.NoError(t, err)
+		ops := envelopes(t, "shop", "shop", "test", "shop")
+		ops[forged].Data = bytes.Replace(ops[forged].Data, []byte("pay 5"), []byte("pay 6"), 1)
+
+		var results []byte
+		for _, result := range store.Execute(&pbft.Block{Seq: 1, Ops: ops}) {
+			results = append(results, result[0])
+		}
+
+		require.NoError(t, store.Close())
+		require.Equal(t, want.results, string(results))
+		require.EqualValues(t, 1, counted.batches.Load())
+		require.Equal(t, want.singles, counted.singles.Load())
+	}
 }
 
 // Spec X18.

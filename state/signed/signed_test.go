@@ -72,6 +72,19 @@ func TestFieldsHaveOneSpelling(t *testing.T) {
 	}
 }
 
+// What a user has signed for another purpose is no envelope, even if it has the same fields.
+func TestOtherSignedTextIsRefused(t *testing.T) {
+	for magic, want := range map[string]error{"twothirds-user-1": nil, "twothirds-user-2": signed.ErrMalformed} {
+		text := fmt.Appendf(nil, "%s shop %x 1 pay", magic, key(t).Public())
+		signature, err := key(t).Sign(text)
+		require.NoError(t, err)
+
+		_, err = signed.Parse(fmt.Appendf(text, " %x", signature))
+
+		require.ErrorIs(t, err, want, magic)
+	}
+}
+
 func TestNamesOfDeployments(t *testing.T) {
 	for _, name := range []string{"", "a b", "a\n", "é", strings.Repeat("a", 129)} {
 		_, err := signed.Sign(key(t), name, 1, nil)
