@@ -154,3 +154,43 @@ func TestLateManifestIsNotBlamedForAnotherBlock(t *testing.T) {
 	require.Empty(t, out.Liars)
 	require.Nil(t, out.Open)
 }
+
+// A source may name the root for another block while the caller is still storing the manifest. The download for that
+// block must not get this manifest (spec G9).
+func TestOpenedManifestBeginsNoDownloadOfAnotherBlock(t *testing.T) {
+	j, s := newJoiner(nextEpoch(t, members(t, 4))), stateAt(4)
+	relabeled := s.Cert
+	relabeled.Seq += interval
+	j.hear(s.Cert, 11)
+	j.Take(12, &message.Status{}, j.now)
+	require.True(t, j.asks(60*second))
+
+	j.Take(11, manifestOf(s), j.now)
+	j.hear(relabeled, 11)
+	j.Begin(j.Output(j.now).Open, allHere, j.now)
+
+	require.Nil(t, j.Output(j.now).Done)
+}
+
+// A voter vouches for a snapshot only on a link that is up (spec G9).
+func TestUnlinkedVoterDoesNotVouch(t *testing.T) {
+	j := newJoiner(nextEpoch(t, members(t, 4)))
+	j.hear(*certBy(8*interval, 11, 12), 11, 12)
+
+	j.Unlinked(12)
+
+	require.False(t, j.asks(60*second))
+}
+
+// A trial ends at the root, so a replica that is stuck in a later epoch may begin another (spec G9).
+func TestTrialEndsAtTheRoot(t *testing.T) {
+	j := newJoiner(nextEpoch(t, members(t, 4)))
+	j.SetTrials(nil, true)
+	j.Stable(joinerRoot)
+	j.SetEpoch(nextEpoch(t, j.members), epochRoot)
+
+	j.hear(message.SnapshotCert{Epoch: 1, Seq: joinerRoot + interval}, 11)
+	j.Take(12, &message.Status{}, j.now)
+
+	require.True(t, j.asks(60*second))
+}

@@ -163,8 +163,9 @@ func (f *Fetcher) Begin(s *State, here func(message.Digest) bool, now clock.Inst
 		f.newestCertified, f.target = max(f.newestCertified, s.Cert.Seq), newTarget(s.Cert)
 		f.target.trusted, f.target.Checkpoint = f.trusts(&s.Cert), s.Checkpoint
 	}
+	// The Output that opened s may have passed to another snapshot, or to the same root for another block (spec G9).
 	t := f.target
-	if t == nil || t.Cert.Root != s.Cert.Root || t.begun {
+	if t == nil || t.Cert.Root != s.Cert.Root || t.Cert.Seq != s.Cert.Seq || t.begun {
 		return
 	}
 	t.begun = true
