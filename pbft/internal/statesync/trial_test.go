@@ -136,9 +136,7 @@ func TestUnreadableTrial(t *testing.T) {
 	}
 }
 
-// downloadingIn returns a service in the given epoch that downloads a snapshot of block 8, which epoch 0 has certified.
-// It can remove no file.
-func downloadingIn(t *testing.T, epoch message.Epoch) *Service {
+func fourMembers(t *testing.T, epoch message.Epoch) *message.Members {
 	t.Helper()
 	var list []message.Member
 	for id := range message.ReplicaID(4) {
@@ -146,6 +144,14 @@ func downloadingIn(t *testing.T, epoch message.Epoch) *Service {
 	}
 	members, err := message.NewMembers(epoch, list)
 	require.NoError(t, err)
+	return members
+}
+
+// downloadingIn returns a service in the given epoch that downloads a snapshot of block 8, which epoch 0 has certified.
+// It can remove no file.
+func downloadingIn(t *testing.T, epoch message.Epoch) *Service {
+	t.Helper()
+	members := fourMembers(t, epoch)
 	cfg := transfer.KeeperConfig{Members: members, Interval: parttest.Interval, Root: 100 * message.Seq(epoch)}
 	m := transfer.NewMachine(transfer.Config{KeeperConfig: cfg}, nil, nil, 1)
 	m.Stable(0)
@@ -183,4 +189,31 @@ func TestRecordOutlastsItsSnapshot(t *testing.T) {
 	require.Error(t, e.markProvisional(8))
 
 	require.Equal(t, old, e.files.Trial())
+}
+
+func TestTrialOutlastsARestart(t *testing.T) {
+	n := parttest.NewNode(t)
+	tried := Trial{Phase: Tried, Seq: 8, Source: 1}
+	require.NoError(t, NewFiles(n.Life, recovery.Files{Files: n.Log}, nil).storeTrial(tried))
+	files := NewFiles(n.Life, recovery.Files{Files: n.Log}, nil)
+
+	require.NoError(t, files.LoadTrial())
+
+	require.Equal(t, tried, files.Trial())
+}
+
+// A snapshot that is made during a trial would outlive its failure. The existing snapshots stay (spec G9).
+func TestNoSnapshotIsMadeDuringATrial(t *testing.T) {
+	for phase, makes := range map[Phase]bool{NoTrial: true, Tried: false, Confirmed: true} {
+		r := newReplica(t, 0, nil)
+		cfg := transfer.KeeperConfig{Members: r.members, Interval: parttest.Interval, Every: 1}
+		r.machine = transfer.NewMachine(transfer.Config{KeeperConfig: cfg}, []transfer.Own{{Seq: 4}}, nil, 1)
+		require.NoError(t, r.files.SetPhase(phase))
+		require.False(t, r.OnExecuted(4))
+
+		r.logOffset += transfer.LeastBytes
+
+		require.Equal(t, makes, r.OnExecuted(8), phase)
+		require.Equal(t, []message.Seq{4}, r.relied(), phase)
+	}
 }
