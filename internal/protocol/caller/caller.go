@@ -222,6 +222,7 @@ func (c *Caller) requeue(x *Call) {
 	c.numberedBytes -= x.weight()
 	x.state, x.broadcast, x.denied, x.timedOut, x.busyReplies, x.votes = queued, false, false, false, 0, nil
 	x.askedRest = false
+	x.answers = nil // like votes, they name members by index, and SetMembers does not look at the queue
 	c.queue.insertByAge(x)
 }
 

@@ -146,3 +146,51 @@ func TestSignersOutlastTheirEpoch(t *testing.T) {
 	require.ErrorIs(t, k.Err(), errUnsigned)
 	require.Contains(t, b.Why(k), "replica 10, 11, 12: has been removed")
 }
+
+// The members of an earlier epoch do not come back, and a link stays with its member (spec G11).
+func TestMembersOnlyAdvance(t *testing.T) {
+	b := newBench(t, config(1, 1, 1, 1))
+	b.LinkUp(2, b.now)
+	b.change("-1111")
+
+	b.SetMembers(b.cfg.Members, b.now)
+
+	require.EqualValues(t, 1, b.Members().Epoch())
+	for member := range 4 {
+		require.Equal(t, member == 1, b.distance.linked.Has(member), member)
+	}
+}
+
+// A member whose index changes does not count twice, even for a call that is in the queue during the change (spec G11).
+func TestChangeDiscardsAnswersToQueuedCalls(t *testing.T) {
+	b, _ := opened(t, config(1, 1, 1, 1))
+	b.queriesDiffer = true
+	for range windowMin {
+		x := b.submitted("widens the window")
+		b.turn()
+		b.agree(done(x, ""))
+	}
+	x := b.submitAs(true).call
+	b.turn()
+	b.answer(3, part(x, 0, "forged"))
+	b.agree(coded(x, message.ReplyRefused))
+	require.Equal(t, queued, x.state)
+
+	b.change("-1111")
+	b.agree(done(b.inFlight.front, ""))
+	require.Equal(t, []*Call{x}, b.launched())
+	b.answer(2, part(x, 0, "forged"))
+
+	require.False(t, x.Ended(), "one member has answered")
+}
+
+// A member that has joined since a result's block is not asked to sign it, and its signature does not count (spec G13).
+func TestNewMemberIsNoSigner(t *testing.T) {
+	b, k := certification(t)
+	b.change("11111")
+
+	b.LinkUp(4, b.now)
+	b.Signed(k, 4, true)
+
+	require.Equal(t, []int{0, 1, 2, 3}, b.asked())
+}

@@ -82,5 +82,5 @@ func (x *Call) dropExecuted() {
 	}
 	x.results = make([][]byte, len(x.ops))
 	x.missing = len(x.ops)
-	x.failed, x.answers = nil, nil
+	x.failed = nil
 }

@@ -1,0 +1,92 @@
+package caller
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// submitAs submits a query or an operation.
+func (b *bench) submitAs(query bool) *Op {
+	o := &Op{Data: []byte("data"), Query: query}
+	require.NoError(b.t, b.Submit(o))
+	return o
+}
+
+// A query never joins a request of operations, where it would be executed as one (spec Q3).
+func TestQueryJoinsNoOperations(t *testing.T) {
+	b, _ := opened(t, config(1, 1, 1, 1))
+	b.cfg.Bundle = message.BundleMax
+	b.submitAs(false)
+	b.keep("kept")
+
+	query := b.submitAs(true)
+	b.turn()
+
+	require.Equal(t, message.RequestQuery, query.call.req.Type)
+}
+
+// Accepted answers to queries stand if the rest of their request fails. Operations share its error (spec Q3).
+func TestAnswersOutlastTheirRequest(t *testing.T) {
+	for query, want := range map[bool]string{true: "a", false: ErrForgotten.Error()} {
+		b, _ := opened(t, config(1, 1, 1, 1))
+		b.cfg.Bundle = message.BundleMax
+		x := b.submitAs(query).call
+		b.submitAs(query)
+		b.turn()
+
+		b.agree(part(x, 0, "a"))
+		b.agree(coded(x, message.ReplyForgotten))
+
+		require.Equal(t, []string{want, ErrForgotten.Error()}, outcomesOf(x))
+	}
+}
+
+func TestQueuedQueryEndsWithTheClient(t *testing.T) {
+	b := newBench(t, config(1, 1, 1, 1))
+	o := b.submitAs(true)
+
+	b.Shut()
+
+	_, err := o.Outcome()
+	require.Equal(t, ErrClosed, err)
+}
+
+// roundsToDiffer submits a query or an operation, and returns how often all members must send different results for it
+// to fail.
+func (b *bench) roundsToDiffer(query bool) (rounds int) {
+	x := b.submitAs(query).call
+	for ; !x.Ended() && rounds < 3; rounds++ {
+		b.turn()
+		for member := range 4 {
+			b.answer(member, part(x, 0, fmt.Sprint(member)))
+		}
+	}
+	return rounds
+}
+
+// Replicas cannot send answers again. Once answers have differed, those to all later queries are therefore compared in
+// the first round (spec Q3).
+func TestAnswersThatDifferAreRemembered(t *testing.T) {
+	b, _ := opened(t, config(1, 1, 1, 1))
+
+	require.Equal(t, 2, b.roundsToDiffer(false))
+	require.Equal(t, 2, b.roundsToDiffer(true))
+	require.Equal(t, 1, b.roundsToDiffer(true))
+	require.Equal(t, 2, b.roundsToDiffer(false))
+	require.Equal(t, 1, b.roundsToDiffer(true))
+}
+
+// An ordered read is repeated only if its error may not occur again (spec Q3).
+func TestRepeatable(t *testing.T) {
+	for _, err := range []error{ErrForgotten, ErrSessionExpired, ErrUnanswered, ErrRefused, ErrBundleRejected} {
+		require.True(t, Repeatable(&UnknownError{err}), err)
+	}
+	for _, err := range []error{nil, tooLong(1), ErrRejected, ErrReply, ErrClosed, context.Canceled} {
+		require.False(t, Repeatable(err), err)
+	}
+}
