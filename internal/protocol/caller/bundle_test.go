@@ -150,7 +150,7 @@ func TestLongResultsAreBounded(t *testing.T) {
 // A malformed part is counted against its sender only (spec D1).
 func TestMalformedParts(t *testing.T) {
 	b, x := bundled(t, "a", "b")
-	for i, result := range []string{"", "abc", "\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00\x00", "\xff\xff\xff\xff\x00\x00\x00\x00"} {
+	for i, result := range []string{"", "abc", "\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00\x00", "\xff\xff\xff\xff\x00\x00\x00\x00", string(make([]byte, 8))} {
 		r := done(x, "")
 		r.Result = []byte(result)
 		b.answer(1, r)
@@ -196,4 +196,41 @@ func TestCancelOneOfSeveral(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "r0", string(result))
 	require.EqualValues(t, 2, b.stats.Done)
+}
+
+// Of two accepted parts that overlap, the first one stands, and no result counts twice (spec X2).
+func TestOverlappingParts(t *testing.T) {
+	b, x := bundled(t, "a", "b", "c", "d")
+
+	b.agree(part(x, 0, "a", "b"))
+	b.agree(part(x, 1, "other", "c"))
+	require.False(t, x.Ended())
+
+	b.agree(part(x, 3, "d"))
+	require.Equal(t, []string{"a", "b", "c", "d"}, outcomes(t, x))
+}
+
+// A request that was signed once takes no further operation, although it waits in the queue again.
+func TestSealedRequestTakesNoOperation(t *testing.T) {
+	b, x := alone(t, "a", "b")
+	b.agree(postponed(x, message.Postponement{}))
+
+	require.NotSame(t, x, b.submitted("later"))
+}
+
+// If one operation of a bundle is canceled while the bundle is being signed, the others are still sent (spec X5).
+func TestCancelWhileABundleIsSigned(t *testing.T) {
+	b, _ := opened(t, config(1, 1, 1, 1))
+	b.cfg.Bundle = message.BundleMax
+	x, canceled := b.submit([]byte("canceled"))
+	b.submit([]byte("other"))
+	b.stage(b.now, 1)
+
+	for range 2 {
+		_, err := b.Cancel(canceled, errors.New("late"))
+		require.ErrorAs(t, err, new(*UnknownError))
+	}
+
+	require.True(t, b.launch(x, x.req.Digest(cluster), nil, b.now))
+	require.EqualValues(t, 1, b.stats.Abandoned)
 }

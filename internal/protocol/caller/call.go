@@ -200,7 +200,7 @@ func (x *Call) part(r *message.Reply) (from, to int, ok bool) {
 // has reports whether the call already has all the results in a reply.
 func (x *Call) has(r *message.Reply) bool {
 	from, to, ok := x.part(r)
-	return ok && from < to && x.results[from] != nil && !slices.ContainsFunc(x.results[from:to], absent)
+	return ok && from < to && !slices.ContainsFunc(x.results[from:to], absent)
 }
 
 func absent(result []byte) bool { return result == nil }

@@ -150,3 +150,29 @@ func TestTooFewCanSign(t *testing.T) {
 	b.pass(60 * clock.Second)
 	require.Empty(t, b.asked())
 }
+
+// The number of an operation whose result is too long is not kept, because nobody will ask for a proof.
+func TestNumberIsReleasedAfterALongResult(t *testing.T) {
+	b, first := opened(t, config(1, 1, 1, 1))
+	b.agree(done(first, ""))
+	kept := b.keep("kept")
+	b.turn()
+	long := done(kept.call, string(make([]byte, 500)))
+	long.Cut()
+
+	b.agree(long)
+
+	require.Equal(t, b.session.Next, b.session.Base)
+}
+
+// Late refusals do not change why a certification was given up.
+func TestCertificationKeepsItsError(t *testing.T) {
+	b, k := certification(t)
+	k.err = ErrUnanswered
+
+	for member := range 4 {
+		b.Refused(k, member, message.RefusalForgotten)
+	}
+
+	require.Equal(t, ErrUnanswered, k.Err())
+}

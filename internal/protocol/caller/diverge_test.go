@@ -177,3 +177,89 @@ func members(n int) (list []int) {
 	}
 	return list
 }
+
+// diverging returns a bench whose members have disagreed on the second result of a bundle, and are about to be asked
+// again.
+func diverging(t *testing.T) (*bench, *Call) {
+	b, x := alone(t, "a", "clock")
+	for member := range 3 {
+		b.answer(member, part(x, 0, "a", fmt.Sprint(member)))
+	}
+	require.NotNil(t, x.answers)
+	return b, x
+}
+
+// After results have diverged, f+1 equal replies of every kind still have their usual effect (spec X2).
+func TestOtherRepliesBesideResultsThatDiffer(t *testing.T) {
+	t.Run("too long", func(t *testing.T) {
+		b, x := diverging(t)
+		long := part(x, 1, string(make([]byte, 1000)))
+		long.Cut()
+
+		b.agree(part(x, 0, "a"))
+		b.agree(long)
+
+		require.Equal(t, []string{"a", "too long"}, outcomesOf(x))
+		require.ErrorContains(t, x.failed[1], "1000 bytes")
+	})
+	t.Run("postponed", func(t *testing.T) {
+		b, x := diverging(t)
+
+		b.agree(postponed(x, message.Postponement{}))
+
+		require.Equal(t, []*Call{x}, b.launched())
+	})
+	t.Run("expired", func(t *testing.T) {
+		b, x := diverging(t)
+
+		b.agree(coded(x, message.ReplyExpired))
+
+		require.ErrorIs(t, x.err, ErrSessionExpired)
+	})
+}
+
+// After results have diverged, a faulty member can still neither crash the client nor choose the block that it has
+// seen. Only that member is blamed (spec D1, Q5).
+func TestFaultyMemberBesideResultsThatDiffer(t *testing.T) {
+	b, x := diverging(t)
+	truncated, forged := part(x, 0, "a", "b"), part(x, 0, "forged", "forged")
+	truncated.Result = truncated.Result[:9]
+	forged.Seq = 1 << 60
+
+	b.answer(3, truncated)
+	b.answer(3, forged)
+	b.agree(part(x, 0, "a"))
+	b.answer(3, forged)
+	require.EqualValues(t, 7, x.Seq())
+
+	require.EqualValues(t, 1, b.reports[3].Malformed)
+	require.EqualValues(t, 1, b.reports[3].Disagreed)
+	require.Zero(t, b.reports[1].Disagreed+b.reports[2].Disagreed)
+}
+
+// A timeout fails an operation only if the members were asked again, and two correct ones disagree.
+func TestTimeoutAfterResultsHaveDiverged(t *testing.T) {
+	for name, tc := range map[string]struct {
+		askedAgain bool
+		results    []string
+	}{
+		"not asked again":    {false, []string{"0", "1", "2"}},
+		"one may be correct": {true, []string{"0", "1"}},
+	} {
+		b, x := diverging(t)
+		b.agree(part(x, 0, "a"))
+		if tc.askedAgain {
+			b.turn()
+		}
+		for member, result := range tc.results {
+			b.answer(member, part(x, 0, "a", result))
+		}
+
+		b.pass(b.cfg.RetryMax)
+		_, again := b.turn()
+		require.Equal(t, []*Call{x}, again, name)
+
+		b.answer(3, part(x, 0, "a", "0"))
+		require.Equal(t, []string{"a", "0"}, outcomesOf(x), name)
+	}
+}

@@ -146,3 +146,30 @@ func TestPostponementBesideResultsThatDiffer(t *testing.T) {
 	require.True(t, x.Ended())
 	requireResult(t, "B", x.Ops()[1])
 }
+
+// A postponed operation that had a request of its own is sent again unchanged (spec X15).
+func TestSingleOperationIsSubmittedAgain(t *testing.T) {
+	b, x := opened(t, config(1, 1, 1, 1))
+
+	b.agree(postponed(x, message.Postponement{}))
+
+	require.Equal(t, []*Call{x}, b.launched())
+	require.Equal(t, "op", string(x.req.Op))
+}
+
+// A correct member may have forgotten the results that another sends. Its postponement is no different result, so a
+// faulty member cannot use it to have all members asked again. Nor does it count towards the expected size of results.
+func TestPostponementIsNoResult(t *testing.T) {
+	b, x := alone(t, "a", "b")
+	size := b.resultBytes
+	forgotten := postponed(x, message.Postponement{Executed: 1, Forgotten: true})
+
+	b.answer(0, part(x, 0, "A"))
+	b.answer(3, part(x, 0, "forged"))
+	b.answer(1, forgotten)
+	_, again := b.turn()
+	require.Empty(t, again)
+
+	b.answer(2, forgotten)
+	require.Equal(t, size, b.resultBytes)
+}

@@ -110,3 +110,19 @@ func TestOpeningPassesUnansweredCalls(t *testing.T) {
 	}
 	require.True(t, opening.broadcast)
 }
+
+// While the opening is repeated, both its answers and the replies to operations count.
+func TestRepliesBesideARecheck(t *testing.T) {
+	b, x, _ := rechecking(t)
+	refusal := message.Reply{Request: b.session.recheck.digest, Code: message.ReplyRefused}
+
+	for member := range 2 {
+		b.hear(member, done(x, "result"))
+	}
+	require.True(t, x.Ended())
+
+	for member := range 2 {
+		b.hear(member, refusal)
+	}
+	require.False(t, b.session.live())
+}

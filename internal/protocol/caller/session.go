@@ -52,7 +52,7 @@ func (s *session) number(x *Call) {
 
 // release stops awaiting a call's number.
 func (s *session) release(x *Call) {
-	if x.req.Session == s.id && s.At(x.req.Number) == x {
+	if s.At(x.req.Number) == x {
 		s.Release(x.req.Number)
 	}
 }

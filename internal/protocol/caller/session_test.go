@@ -171,3 +171,54 @@ func TestShortSessions(t *testing.T) {
 	require.Zero(t, wait())
 	require.Equal(t, RetryMin, wait())
 }
+
+// A number outside the awaited range has no value, although it shares its slot with one inside.
+func TestNumbersOutsideTheWindow(t *testing.T) {
+	n := NewNumbers[string](3, 2)
+	n.Issue("three")
+	n.Issue("four")
+
+	for number, want := range []string{3: "three", 4: "four", 6: ""} {
+		require.Equal(t, want, n.At(uint64(number)), number)
+	}
+}
+
+// Only a successful reply that names a session opens one. After any other, the client pauses and tries again (spec X1).
+func TestOpeningThatFails(t *testing.T) {
+	for name, r := range map[string]message.Reply{
+		"no session": {},
+		"full":       {Code: message.ReplyFull, Session: session1()},
+		"rejected":   {Code: message.ReplyRejected},
+	} {
+		b := newBench(t, config(1, 1, 1, 1))
+		b.submitted("op")
+		r.Request = b.launched()[0].digest
+
+		b.agree(r)
+		require.Empty(t, b.launched(), name)
+
+		b.pass(b.cfg.RetryMax)
+		b.openSession(session1())
+	}
+}
+
+// A call of an ended session does not release its number in the next one, and neither does a gap stop the expiry.
+func TestNumbersBelongToTheirSession(t *testing.T) {
+	b, old := opened(t, config(1, 1, 1, 1))
+	b.submitted("gap")
+	b.submitted("expired")
+	later := b.launched()
+	b.pass(sessionShort)
+	b.agree(done(later[0], ""))
+	b.agree(coded(later[1], message.ReplyExpired))
+	x := b.submitted("new")
+	b.openSession(message.SessionID{Seq: 9})
+	b.turn()
+	require.Equal(t, old.req.Number, x.req.Number)
+
+	b.agree(done(old, "old"))
+	b.agree(done(x, "new"))
+
+	require.Equal(t, []string{"old"}, outcomesOf(old))
+	require.Equal(t, []string{"new"}, outcomesOf(x))
+}
