@@ -143,3 +143,18 @@ func TestRetransmissionsShareAnAnswer(t *testing.T) {
 		require.Empty(t, q.clients)
 	}
 }
+
+// A client's limit holds whatever other clients do, and although its stale reads are answered meanwhile (spec D1).
+func TestWaitingReadsStayCounted(t *testing.T) {
+	var q Queue
+	q.SetPoint(Point{Seq: 1, Tip: 1})
+
+	for range 2 * clientReadsMax {
+		q.Add(key(0), new(message.Read))
+		q.Add(key(0), &message.Read{Stale: true})
+		q.Add(key(1), &message.Read{Stale: true})
+		drain(&q)
+	}
+
+	require.Len(t, q.waiting, clientReadsMax)
+}

@@ -337,3 +337,96 @@ func TestAnswerKeepsNoFrame(t *testing.T) {
 
 	require.Equal(t, Encode([]byte("a"), nil), x.Answer())
 }
+
+// A member's further answers in the same round are ignored, so it cannot fill the client's memory (spec D1).
+func TestMemberAnswersOncePerRound(t *testing.T) {
+	f := newFixture(t, 1, 1, 1, 1)
+	x := f.submit(Read{})
+	m := f.next()
+
+	for _, answer := range []string{"a", "b", "c"} {
+		f.say(0, m, 0, answer)
+	}
+
+	require.Len(t, x.heard, 1)
+}
+
+// An answer becomes an operation only if it asks for one and the driver has one. An empty answer is none (spec Q3).
+func TestOutcomeOfAnAnswer(t *testing.T) {
+	for name, tc := range map[string]struct {
+		answer     []byte
+		operations bool
+		want       Outcome
+	}{
+		"data":         {Encode([]byte("a"), nil), true, Answered},
+		"unsupported":  {Unsupported(nil), true, Operation},
+		"no operation": {Unsupported(nil), false, Answered},
+		"empty":        {nil, true, Open},
+	} {
+		f := newFixture(t, 1)
+		f.cfg.Operations = tc.operations
+		x := f.submit(Read{})
+
+		f.Hear(0, &message.Answers{ID: f.next().ID, List: [][]byte{tc.answer}}, f.now)
+
+		require.Equal(t, tc.want, x.Outcome(), name)
+	}
+}
+
+// A block that the client has seen needs no new witnesses, even after a change of members (spec Q5).
+func TestSeenBlockNeedsNoWitness(t *testing.T) {
+	f := newFixture(t, 1)
+	f.submit(Read{})
+	f.say(0, f.next(), 5, "a")
+	f.SetMembers(membersOf(t, 2, 1, 1, 1, 1))
+	x := f.submit(Read{Stale: true})
+	m := f.next()
+
+	f.say(0, m, 4, "a")
+	f.say(1, m, 5, "a")
+
+	require.Equal(t, Answered, x.Outcome())
+}
+
+// Reads share a message only if they trust the same members, and within the limits that replicas enforce (spec Q5).
+func TestReadsShareMessages(t *testing.T) {
+	from := func(id message.ReplicaID) Read { return Read{Stale: true, From: []message.ReplicaID{id}} }
+	long := Read{Query: make([]byte, 1500)}
+	for name, tc := range map[string]struct {
+		reads []Read
+		want  []int // the number of queries in each message
+	}{
+		"same members":  {[]Read{from(0), from(0)}, []int{2}},
+		"other members": {[]Read{from(0), from(1), {Stale: true}}, []int{1, 1, 1}},
+		"too long":      {[]Read{long, long}, []int{1, 1}},
+		"too many":      {make([]Read, message.BundleMax+1), []int{message.BundleMax, 1}},
+	} {
+		f := newFixture(t, 1, 1, 1, 1)
+		f.cfg.QueryBytes = 2000
+		for _, x := range tc.reads {
+			f.submit(x)
+		}
+
+		var got []int
+		for _, p := range f.Output(f.now).Send {
+			got = append(got, len(p.Read.Queries))
+		}
+
+		require.Equal(t, tc.want, got, name)
+	}
+}
+
+// A read that is canceled between two rounds is not sent again.
+func TestCanceledReadIsNotRepeated(t *testing.T) {
+	f := newFixture(t, 1, 1, 1, 1)
+	x := f.submit(Read{})
+	f.next()
+	f.SetMembers(membersOf(t, 2, 1, 1, 1, 1))
+	other := f.submit(Read{})
+	f.Cancel(x)
+	require.Len(t, f.next().Queries, 1)
+
+	f.Cancel(other)
+	f.SetMembers(membersOf(t, 3, 1, 1, 1, 1))
+	require.Nil(t, f.next())
+}

@@ -42,3 +42,18 @@ func TestWatchesAreBounded(t *testing.T) {
 	}
 	require.Equal(t, most, q.Ready())
 }
+
+// A client has one WATCH in the queue, whatever reads it sends beside it and whatever other clients do (spec W4).
+func TestWatchBesideReads(t *testing.T) {
+	var q Queue
+	q.Add(key(0), &message.Read{ID: 1})
+	q.AddWatch(key(0), &message.Watch{ID: 2})
+	q.Add(key(0), &message.Read{ID: 3})
+	require.EqualValues(t, 1, q.Next().Read.ID)
+	q.AddWatch(key(1), &message.Watch{ID: 4})
+
+	q.AddWatch(key(0), &message.Watch{ID: 5})
+
+	require.Equal(t, 3, q.Ready())
+	require.EqualValues(t, 5, q.Next().Watch.ID)
+}

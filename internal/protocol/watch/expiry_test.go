@@ -2,6 +2,7 @@ package watch
 
 import (
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -82,4 +83,85 @@ func TestLeadNeedsExpiries(t *testing.T) {
 	r.serve(150, creeping, correct, correct, correct)
 	require.Equal(t, Confirmed, x.Outcome)
 	require.EqualValues(t, 600, x.After)
+}
+
+// A fetch that accepts a gap moves on at a tick if f+1 members of its generation have removed the next event, and fewer
+// claim to have it (spec W8).
+func TestEventOutOfReach(t *testing.T) {
+	answers := map[string]message.Events{
+		"gone": stating(1, 5, 9), "has": stating(1, 0, 9), "lags": stating(1, 0, 0),
+		"old-gone": stating(0, 5, 9), "old-has": stating(0, 0, 9),
+	}
+	for script, want := range map[string]uint64{
+		"gone gone":             5,
+		"gone old-gone":         0,
+		"gone gone has has":     0,
+		"gone gone has lags":    5,
+		"gone gone has old-has": 5,
+	} {
+		r := newRig(t)
+		x := r.submit(Fetch{Pinned: true, Again: 1, OrOldest: true})
+		for i, name := range strings.Fields(script) {
+			r.answer(answers[name], i)
+		}
+
+		r.sleep(r.cfg.Timeout)
+
+		require.Equal(t, want, x.After, script)
+	}
+}
+
+// A second skip passes over no event that has yet to be emitted, and ends although a member takes removals back (spec
+// W8).
+func TestSecondSkip(t *testing.T) {
+	for name, tc := range map[string]struct {
+		first  uint64 // what member 0 claims to have removed at the first skip
+		second message.Events
+		want   uint64
+	}{
+		"leads":       {5, message.Events{Removed: 10, Last: 200}, 11},
+		"all removed": {5, message.Events{Removed: 10, Last: 10}, 10},
+		"taken back":  {100, message.Events{Removed: 10, Last: 200}, 10},
+	} {
+		r := newRig(t)
+		x := r.submit(Fetch{OrOldest: true})
+		r.answer(message.Events{Removed: tc.first, Last: 200}, 0)
+		r.answer(message.Events{Removed: 5, Last: 9}, 1)
+		r.sleep(r.cfg.Timeout)
+		require.EqualValues(t, 5, x.After, name)
+
+		r.answer(tc.second, 0, 1)
+		r.sleep(r.cfg.Timeout)
+
+		require.Equal(t, tc.want, x.After, name)
+	}
+}
+
+// At a tick, a check needs f+1 members of its generation that can continue its cursor. Any other survey needs their
+// last event (spec W3).
+func TestWeakSurveyCountsOnlyServingMembers(t *testing.T) {
+	check := Fetch{Survey: true, Check: true, Pinned: true, Again: 1, After: 5}
+	gap, last := check, check
+	gap.OrOldest, last.Check = true, false
+	for name, tc := range map[string]struct {
+		fetch  Fetch
+		second message.Events
+		want   Outcome
+	}{
+		"continues":        {check, stating(1, 5, 8), Confirmed},
+		"removed":          {check, stating(1, 6, 8), Open},
+		"accepts a gap":    {gap, stating(1, 6, 8), Confirmed},
+		"other generation": {check, stating(0, 5, 8), Open},
+		"refuses":          {check, message.Events{Refusal: message.WatchFailed}, Open},
+		"other last event": {last, stating(1, 5, 8), Open},
+	} {
+		r := newRig(t)
+		x := r.submit(tc.fetch)
+		r.answer(stating(1, 0, 9), 0)
+		r.answer(tc.second, 1)
+
+		r.sleep(r.cfg.Timeout)
+
+		require.Equal(t, tc.want, x.Outcome, name)
+	}
 }

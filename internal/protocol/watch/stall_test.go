@@ -94,3 +94,17 @@ func TestQueuedFetchesDoNotStall(t *testing.T) {
 	r.serve(30, correct, always(message.Events{Last: 1000}))
 	require.Equal(t, Stalled, line[59].Outcome)
 }
+
+// Only confirmed events renew the patience of the fetches that wait for their turn (spec W7).
+func TestExpiryRenewsNoPatience(t *testing.T) {
+	r := newRig(t)
+	expired := r.submit(Fetch{})
+	x := r.submit(Fetch{After: 7, Patience: clock.Second})
+	deadline := x.deadline
+	r.sleep(clock.Millisecond)
+
+	r.answer(message.Events{Removed: 5, Last: 9}, 0, 1, 2)
+
+	require.Equal(t, Expired, expired.Outcome)
+	require.Equal(t, deadline, x.deadline)
+}

@@ -273,3 +273,50 @@ func TestWhenNotToWait(t *testing.T) {
 	r.Cancel(survey)
 	require.Zero(t, r.Output(r.next))
 }
+
+// The last event is the highest that f+1 members have reached, whichever member lags (spec W3).
+func TestLaggingMemberDoesNotLowerTheLastEvent(t *testing.T) {
+	r := newRig(t)
+	x := r.submit(Fetch{Survey: true})
+
+	r.answer(message.Events{Last: 9}, 0, 1)
+	r.answer(message.Events{Last: 5}, 2)
+
+	require.EqualValues(t, 9, x.Last)
+}
+
+// Events in the answer to a survey follow the highest possible number, so they are not the first events (spec W2).
+func TestEventNumbersDoNotWrap(t *testing.T) {
+	r := newRig(t)
+	r.submit(Fetch{Survey: true})
+	r.answer(events("ab"), 0, 1, 2)
+
+	x := r.submit(Fetch{})
+
+	require.Equal(t, Open, x.Outcome)
+}
+
+// Answers that nobody has asked for are ignored, and so are the links of observers (spec D1).
+func TestUnaskedAnswers(t *testing.T) {
+	r := newRig(t)
+	for member := range 5 {
+		r.LinkUp(member)
+		r.Hear(member, new(events("a")))
+	}
+
+	x := r.submit(Fetch{})
+
+	require.Equal(t, Open, x.Outcome)
+}
+
+// A fetch gets the events that another has received, without waiting for its own turn (spec W5).
+func TestEventsAreSharedOutOfTurn(t *testing.T) {
+	r := newRig(t)
+	r.submit(Fetch{})
+	r.submit(Fetch{After: 50})
+	x := r.submit(Fetch{After: 1})
+
+	r.answer(message.Events{Last: 99, List: events("ab").List}, 0, 1)
+
+	require.Equal(t, "b", letters(x))
+}
