@@ -117,3 +117,31 @@ func TestFullTableIsAskedAgainAfterABlock(t *testing.T) {
 		require.Len(t, b.sent, 1)
 	})
 }
+
+// A replica also executes requests from before its restart. Their outcomes are ignored.
+func TestOutcomesThatNobodyAwaits(t *testing.T) {
+	run(t, 8, func(t *testing.T, b bench) {
+		b.OnReply(&message.Request{Type: message.RequestOpen, Number: 1}, &message.Reply{Session: message.SessionID{Seq: 1}})
+		b.OnReply(&message.Request{Session: message.SessionID{Seq: 1}, Number: 1}, &message.Reply{Code: message.ReplyExpired})
+
+		b.submit()
+
+		require.Equal(t, message.RequestOpen, (<-b.sent).Type)
+	})
+}
+
+// An operation that is canceled after it was sent has an unknown outcome, and never a result (spec X5).
+func TestCanceledOperationIsUnknown(t *testing.T) {
+	run(t, 8, func(t *testing.T, b bench) {
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			b.accept(3)
+			cancel()
+		}()
+
+		_, unknown, err := b.Submit(ctx, nil)
+
+		require.ErrorIs(t, err, context.Canceled)
+		require.Equal(t, ID{Session: message.SessionID{Seq: 3}, Number: 1}, unknown)
+	})
+}
