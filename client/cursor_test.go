@@ -122,3 +122,42 @@ func TestWatchAfterPermission(t *testing.T) {
 		require.ErrorIs(t, <-ended, ErrWatchDenied)
 	})
 }
+
+// answerWatches acts as the sender of a client with one member, which answers the next WATCHes in turn.
+func answerWatches(c *Client, answers ...message.Events) {
+	for _, m := range answers {
+		synctest.Wait()
+		for _, s := range c.reading.watcher.Output(c.clock.Now()).Send {
+			m.ID = s.Watch.ID
+			c.onEvents(c.Members().At(0).Key, &m)
+		}
+		c.reading.watcher.Output(c.clock.Now())
+	}
+}
+
+// A search for the last common event ends with the error of its first failed step, and guesses no boundary (spec W2).
+func TestSearchForTheBoundaryFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := unconnected(t)
+		c.cfg.Genesis.Origin = new(message.Origin)
+		go answerWatches(c, message.Events{Removed: 4, Last: 12}, message.Events{Refusal: message.WatchDenied})
+
+		_, err := c.lastInherited(t.Context(), 10)
+
+		require.ErrorIs(t, err, ErrWatchDenied)
+	})
+}
+
+// A cursor with a cluster id is returned unchanged. One that accepts a gap needs no event to exist.
+func TestCompleteCursorIsResolvedToItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := unconnected(t)
+		cursor := Cursor{Cluster: c.validator.Cluster(), Event: 1, OrOldest: true}
+		go answerWatches(c, message.Events{Removed: 5, Last: 5, Reason: reads.Generation{Again: 2, Legacy: true}.Encode()})
+
+		resolved, err := c.ResolveCursor(t.Context(), cursor)
+
+		require.NoError(t, err)
+		require.Equal(t, cursor, resolved)
+	})
+}

@@ -41,3 +41,19 @@ func TestReadiness(t *testing.T) {
 		require.Contains(t, list[3].Why, row.want)
 	}
 }
+
+// Peers that are no members cannot change what the members are compared with, however many they are (spec G14).
+func TestStrangersSetNoNorm(t *testing.T) {
+	history := certtest.New("test", 1).Epochs
+	s := &survey{history: history, answers: make(map[transport.Peer]message.EpochStatus)}
+	s.add(history.Members().At(0).Key, message.EpochStatus{Executed: 100, Again: 1})
+	for i := range 200 {
+		s.add(transport.Peer{byte(i)}, message.EpochStatus{Executed: 999, Again: 9})
+	}
+
+	for range 10 { // the answers are visited in a random order
+		executed, again := s.norm()
+		require.EqualValues(t, 100, executed)
+		require.EqualValues(t, 1, again)
+	}
+}
