@@ -201,3 +201,25 @@ func TestEncodedBodyIsRefused(t *testing.T) {
 		r.send(operations, "a", "Content-Encoding: Identity").gets("a")
 	})
 }
+
+// An operation that times out before it is sent was not executed, so its key is free again.
+func TestTimeoutBeforeSendingFreesTheKey(t *testing.T) {
+	simulate(t, Config{}, func(_ *testing.T, r *rig) {
+		r.keyed("k", "unsent").fails(unavailable)
+		r.keyed("k", "a").gets("a")
+	})
+}
+
+// A response explains a missing proof only if the caller has asked for one and the operation has a result.
+func TestProofIsMissingOnlyIfItWasAskedFor(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		require.Empty(t, r.send(operations+"?proof=false", "a").gets("a").Unproven)
+
+		r.keyed("k", "slow").fails(unknownOutcome)
+		close(r.decided)
+		require.Empty(t, r.keyed("k", "slow").gets("slow").Unproven)
+
+		r.fail(client.ErrTooLarge)
+		r.send(operations+"?proof=true", "a").fails(tooLarge)
+	})
+}

@@ -225,3 +225,65 @@ func TestSizeOfTheStoreIsKnownAtTheStart(t *testing.T) {
 		require.Equal(t, r.g.stats().KeyBytes, start(t, r.g.cfg, nil).g.stats().KeyBytes)
 	})
 }
+
+// storeWithKey returns a store in which one key is pending.
+func storeWithKey(t *testing.T) (*keyStore, *reservation) {
+	s, err := openKeys(Config{Dir: t.TempDir(), KeyTTL: time.Hour, KeyBytesMax: 1 << 20, CallerPercent: 100}, message.Digest{1})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = s.file.close() })
+	r := new(reservation)
+	_, err = s.reserve(t.Context(), r)
+	require.NoError(t, err)
+	require.NoError(t, s.begin(r))
+	return s, r
+}
+
+// overwrite replaces the bytes of the only record.
+func overwrite(tx *bbolt.Tx, value string) error {
+	id, _ := tx.Bucket(recordBucket).Cursor().First()
+	return tx.Bucket(recordBucket).Put(id, []byte(value))
+}
+
+// A key whose record cannot be read does not pass for a new one.
+func TestUnreadableKeyIsNotReserved(t *testing.T) {
+	s, r := storeWithKey(t)
+	s.release(r)
+	require.NoError(t, s.file.write(func(tx *bbolt.Tx) error { return overwrite(tx, "no JSON") }))
+
+	_, err := s.reserve(t.Context(), r)
+
+	require.ErrorIs(t, err, errDamaged)
+	require.Empty(t, s.reserved)
+}
+
+// A commit fails if any of its steps does. Otherwise an operation could be submitted although its key is not stored.
+func TestEveryStepOfACommitCanFail(t *testing.T) {
+	s, r := storeWithKey(t)
+	tooLong := strings.Repeat("a", bbolt.MaxKeySize+1)
+
+	err := s.file.read(func(tx *bbolt.Tx) error { return s.apply(tx, nil, nil) })
+	require.Error(t, err, "sweep")
+
+	err = s.file.write(func(tx *bbolt.Tx) error { return s.apply(tx, map[keyHash]*record{r.key: {Caller: tooLong}}, nil) })
+	require.Error(t, err, "outcome")
+
+	err = s.begin(&reservation{key: keyHash{1}, caller: tooLong})
+	require.Error(t, err, "new key")
+
+	require.NoError(t, s.file.write(func(tx *bbolt.Tx) error { return overwrite(tx, `{"caller":""}`) }))
+	require.Error(t, s.begin(r), "removal of the former record")
+}
+
+// Neither a key that was just stored nor a commit that has ended is written again.
+func TestNothingIsStoredTwice(t *testing.T) {
+	s, _ := storeWithKey(t)
+	ended := s.next
+	require.NoError(t, s.commit())
+	newest := s.file.newest.Load()
+
+	s.renewPending()
+	s.run(ended)
+
+	require.False(t, s.hasUnsaved())
+	require.Equal(t, newest, s.file.newest.Load())
+}

@@ -46,6 +46,10 @@ func (f *fake) Do(ctx context.Context, op []byte) ([]byte, error) {
 	if string(op) == "slow" {
 		return f.Resolve(ctx, nil)
 	}
+	if string(op) == "unsent" {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	return f.Read(ctx, op)
 }
 
