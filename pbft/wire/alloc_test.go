@@ -82,6 +82,7 @@ func TestAllocation(t *testing.T) {
 		{"full of numbers", message.KindStatus, full(number(1, 1)), false},
 		{"growing bytes", message.KindReply, [][]byte{growing(1, 2_000)}, false},
 		{"an empty batch that claims much", message.KindRequests, [][]byte{octets(3, bytes.Repeat([]byte{0xff}, 1<<20))}, false},
+		{"too many events", message.KindEvents, [][]byte{octets(7, make([]byte, 12*message.EventsMax))}, false},
 		{"unknown bytes", message.KindPrepare, full(octets(9, digest)), false},
 	} {
 		t.Run(row.name, func(t *testing.T) {

@@ -118,6 +118,7 @@ func TestAlteredFrame(t *testing.T) {
 	}
 	fork := octets(5, d)
 	one := message.AppendReplies(nil, make([]message.Reply, 1))
+	epochCert := message.AppendEpochCerts(nil, message.EpochCert{})
 	for _, row := range []struct {
 		name, reason string
 		kind         message.Kind
@@ -159,6 +160,20 @@ func TestAlteredFrame(t *testing.T) {
 		{"state without data", "not canonical", message.KindState, [][]byte{octets(2, d)}},
 		{"something behind the state", "not canonical", message.KindState, [][]byte{octets(2, d), octets(4, d), number(5, 1)}},
 		{"certificate twice", "not canonical", message.KindNewView, [][]byte{octets(4, octets(5, d)), octets(4, octets(5, d)), octets(6, sig)}},
+		{"field number 0", "malformed: tag", message.KindStatus, [][]byte{number(0, 1)}},
+		{"unknown field beside requests", "malformed: tag", message.KindRequests, [][]byte{octets(3, batch()), number(12, 1)}},
+		{"unknown field beside replies", "malformed: tag", message.KindReply, [][]byte{octets(2, one), number(12, 1)}},
+		{"number as requests", "wireType", message.KindRequests, [][]byte{number(3, 1)}},
+		{"number as replies", "wireType", message.KindReply, [][]byte{number(2, 1)}},
+		{"epoch certificate cut off", "epoch certificate", message.KindEpoch, [][]byte{octets(2, epochCert[1:])}},
+		{"two epoch certificates", "epoch certificate", message.KindEpoch, [][]byte{octets(2, epochCert, epochCert)}},
+		{"step cut off", "malformed: step", message.KindFetchConfirmation, [][]byte{octets(1, d)}},
+		{"obstacle beyond 255", "obstacle", message.KindConfirmation, [][]byte{octets(1, d), number(2, 256)}},
+		{"confirmation with a long signature", "too many", message.KindConfirmation, [][]byte{octets(1, d), octets(6, sig, []byte{0})}},
+		{"refusal beyond 255", "refusal", message.KindCertify, [][]byte{octets(4, d), number(5, 256)}},
+		{"list of no queries", "malformed: queries", message.KindRead, [][]byte{octets(5, d), octets(6, make([]byte, 4))}},
+		{"list of no answers", "malformed: answers", message.KindAnswers, [][]byte{octets(4, make([]byte, 4))}},
+		{"long query for a backup", "too many", message.KindFetchBackup, [][]byte{octets(3, make([]byte, message.BackupQueryMax+1))}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			m, err := wire.Decode(append([]byte{byte(row.kind)}, bytes.Join(row.fields, nil)...))
@@ -169,6 +184,82 @@ func TestAlteredFrame(t *testing.T) {
 	}
 	_, err := wire.Decode(nil)
 	require.ErrorIs(t, err, wire.ErrMalformed)
+}
+
+// TestAlteredRecord checks the same for the encodings that are stored. Each row adds fields to a valid record, and must
+// fail for its own reason.
+func TestAlteredRecord(t *testing.T) {
+	d := make([]byte, 32)
+	block := func(fields []byte) []byte {
+		return slices.Concat(octets(1, d), octets(2, fields, octets(7, d)), octets(3))
+	}
+	for name, decode := range map[string]func(fields []byte) error{
+		"block": func(fields []byte) error {
+			_, _, _, err := wire.DecodeBlock(block(fields))
+			return err
+		},
+		"head of a block": func(fields []byte) error {
+			_, _, err := wire.DecodeBlockHead(block(fields))
+			return err
+		},
+		"evidence": func(fields []byte) error {
+			_, err := wire.DecodeEvidence(slices.Concat(fields, octets(5, d)))
+			return err
+		},
+		"certificate of a snapshot": func(fields []byte) error {
+			_, err := wire.DecodeSnapshotCert(slices.Concat(fields, octets(3, d)))
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.NoError(t, decode(nil))
+			require.ErrorContains(t, decode(number(12, 1)), "malformed: tag")
+			require.ErrorContains(t, decode(octets(1)), "wireType")
+			require.ErrorContains(t, decode(number(1, 0)), "not canonical")
+		})
+	}
+}
+
+// Protobuf merges a message that occurs twice, which must not lift the limit on its votes.
+func TestMergedCertificatesInEvidence(t *testing.T) {
+	d, sig := make([]byte, 32), make([]byte, 64)
+	half := octets(4, octets(5, d), bytes.Repeat(octets(7, octets(3, sig)), wire.MembersMax/2+1))
+	newView := octets(8, half, half, octets(6, sig))
+
+	_, err := wire.DecodeEvidence(slices.Concat(octets(3, newView), octets(5, d)))
+
+	require.ErrorContains(t, err, "too many")
+}
+
+// TestLengthLimits checks that each decoder accepts the longest encoding, and refuses a canonical one that has one byte
+// more (spec D1).
+func TestLengthLimits(t *testing.T) {
+	d, zeros := make([]byte, 32), make([]byte, wire.FrameMax)
+	filled := func(head []byte, field, size int) []byte {
+		const tagAndLength = 1 + 4
+		return append(head, octets(field, zeros[:size-len(head)-tagAndLength])...)
+	}
+	for name, decode := range map[string]func(excess int) error{
+		"frame": func(excess int) error {
+			_, err := wire.Decode(filled([]byte{byte(message.KindBackup)}, 8, wire.FrameMax+excess))
+			return err
+		},
+		"block": func(excess int) error {
+			_, _, _, err := wire.DecodeBlock(filled(slices.Concat(octets(1, d), octets(2, octets(7, d))), 3, wire.FrameMax-1+excess))
+			return err
+		},
+		"evidence": func(excess int) error {
+			_, err := wire.DecodeEvidence(filled(octets(5, d), 8, wire.FrameMax+excess))
+			return err
+		},
+	} {
+		require.NoError(t, decode(0), name)
+		require.ErrorIs(t, decode(1), wire.ErrMalformed, name)
+	}
+
+	frame, err := wire.Append(nil, &message.Backup{Data: zeros[:wire.FrameMax-6]})
+	require.NoError(t, err)
+	require.Len(t, frame, wire.FrameMax)
 }
 
 // TestEveryByteCounts checks that flipping a bit, or removing or adding bytes, never leaves a frame that decodes to the

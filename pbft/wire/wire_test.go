@@ -246,6 +246,11 @@ func TestRetainsBlock(t *testing.T) {
 	require.Same(t, &b[len(b)-1], &raw[len(raw)-1])
 }
 
+// unknownKind is a message of a kind that has no format.
+type unknownKind message.Kind
+
+func (k unknownKind) Kind() message.Kind { return message.Kind(k) }
+
 // TestUnencodable checks that Append refuses messages without an encoding, and then leaves dst unchanged.
 func TestUnencodable(t *testing.T) {
 	vote := func(n int) *message.Prepare { return &message.Prepare{Sig: make([]byte, n)} }
@@ -279,6 +284,11 @@ func TestUnencodable(t *testing.T) {
 		"state that is longer": &message.State{Data: make([]byte, wire.FrameMax)},
 		"no requests":          &message.Requests{},
 		"signature of request": &message.Requests{List: []message.Request{long}},
+		"kind 0":               unknownKind(0),
+		"kind after the last":  unknownKind(message.KindCount),
+		"no queries":           &message.Read{},
+		"too many queries":     &message.Read{Queries: make([][]byte, message.BundleMax+1)},
+		"no step":              &message.FetchConfirmation{},
 	} {
 		b, err := wire.Append([]byte("before"), m)
 		require.ErrorIs(t, err, wire.ErrMalformed, name)
