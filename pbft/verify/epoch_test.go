@@ -106,3 +106,24 @@ func TestEpochCertsOfNewClientsAreRationed(t *testing.T) {
 		require.Positive(t, time.Since(start))
 	})
 }
+
+// Only a certificate that ends the current epoch is verified, so no other status costs a new client anything (spec D2).
+func TestOtherEpochStatusesAreNotRationed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFixture(t)
+		p, start := w.rationed(t, nil), time.Now()
+		later := &message.EpochCert{Stable: message.CheckpointCert{Votes: make([]message.CertVote, 4)}}
+		later.Stable.Epoch = 1
+		checks := w.keys.count()
+
+		for _, cert := range []*message.EpochCert{nil, later} {
+			frame := w.frame(t, 0, &message.EpochStatus{Cert: cert})
+			for i := range rationBurst {
+				_, _ = p.Client(w.ring.Signer(100+i).Public(), frame)
+			}
+		}
+
+		require.Zero(t, time.Since(start))
+		require.Equal(t, checks, w.keys.count())
+	})
+}

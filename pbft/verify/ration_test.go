@@ -143,3 +143,17 @@ func TestRefusedFramesDoNotEnlargeRations(t *testing.T) {
 		require.Len(t, v.Message().(*message.Requests).List, rationBurst)
 	})
 }
+
+// Rations apply only to the requests that members forward. A vote passes, and a replica that is no member has no ration
+// to look up (spec D2).
+func TestRationsLeaveOtherFramesToValidation(t *testing.T) {
+	w := newFixture(t)
+	p := verify.New(w.validator, 1)
+	p.Ration(bubbleClock{time.Now()}, nil)
+
+	_, err := p.Member(1, w.frame(t, 1, &message.Suspect{View: 1}))
+	require.NoError(t, err)
+
+	_, err = p.Member(7, w.openings(t, 100, 1, false))
+	require.ErrorIs(t, err, message.ErrSender)
+}
