@@ -194,6 +194,24 @@ func everyBitCounts(t *testing.T, members *cert.Members, good []byte) {
 	}
 }
 
+// The error says that a proof is truncated, wherever it was cut after the version. A cut between two signatures leaves
+// too few of them.
+func TestTruncatedProof(t *testing.T) {
+	const versionEnd, voteBytes = 10, 68
+	c := newCluster(t, "bank", 1, 1, 1, 1)
+	good := c.prove(request("op"), "33", 0, 1).Bytes()
+
+	for n := versionEnd; n < len(good); n++ {
+		_, err := cert.Verify(c.Members, good[:n])
+
+		if missing := len(good) - n; missing == voteBytes || missing == 2*voteBytes {
+			require.ErrorIs(t, err, cert.ErrTooFew, "the first %d bytes", n)
+		} else {
+			require.ErrorContains(t, err, "truncated", "the first %d bytes", n)
+		}
+	}
+}
+
 // A Collector uses only valid signatures.
 func TestCollectorTakesSignaturesOfThisResultAlone(t *testing.T) {
 	c := newCluster(t, "bank", 1, 1, 1, 1)

@@ -112,3 +112,27 @@ func TestKnownHistoryRefutesRetiredKeys(t *testing.T) {
 		require.ErrorIs(t, err, cert.ErrEpoch, name)
 	}
 }
+
+// Proofs of two clusters contradict each other, even if the members have the same keys.
+func TestProofsOfTwoClustersContradict(t *testing.T) {
+	bank := newCluster(t, "bank", 1).prove(request("op"), "33", 0)
+	shop := newCluster(t, "shop", 1).prove(request("op"), "33", 0)
+
+	require.True(t, bank.Contradicts(shop))
+}
+
+// A new validator's history does not know where a restored cluster begins. That is no disagreement with the genesis.
+func TestFoundersOfARestoredClusterAgree(t *testing.T) {
+	c := certtest.New("bank", 1).Restore(128)
+	history := message.NewDoor(c.ID, c.Epochs.Members(), nil, true, message.Limits{}).Epochs()
+	other, err := c.Members.With(history)
+	require.NoError(t, err)
+	proof := c.Prove(200, "op", "33")
+
+	p, err := cert.Verify(c.Members, proof)
+	require.NoError(t, err)
+	q, err := cert.Verify(other, proof)
+	require.NoError(t, err)
+
+	require.False(t, p.Contradicts(q))
+}
