@@ -54,6 +54,8 @@ func TestPublicForms(t *testing.T) {
 		require.ErrorIs(t, err, crypto.ErrPublicKey, name)
 		require.Zero(t, back, name)
 	}
+	_, err = crypto.ParsePublic(text[:63] + "g")
+	require.ErrorIs(t, err, hex.InvalidByteError('g'), "the error names the character")
 }
 
 // Under a key of small order one signature is valid for every message: if a cluster had such a member, anyone could

@@ -1,9 +1,12 @@
 package crypto_test
 
 import (
+	stdcrypto "crypto"
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
+	"io"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,4 +38,36 @@ func TestExternalSigner(t *testing.T) {
 		_, err = s.Sign(msg)
 		require.ErrorIs(t, err, crypto.ErrSigner)
 	}
+}
+
+// unreachableSigner reports any public key, and fails to sign.
+type unreachableSigner ed25519.PublicKey
+
+func (s unreachableSigner) Public() stdcrypto.PublicKey { return ed25519.PublicKey(s) }
+
+func (unreachableSigner) Sign(io.Reader, []byte, stdcrypto.SignerOpts) ([]byte, error) {
+	return nil, io.ErrClosedPipe
+}
+
+func TestExternalSignerNeedsAValidKey(t *testing.T) {
+	key := generate(t).Public()
+	for name, public := range map[string][]byte{
+		"short":          key[:31],
+		"long":           append(key[:], 0),
+		"of small order": neutral.bytes(),
+	} {
+		_, err := crypto.NewExternalSigner(unreachableSigner(public))
+
+		require.ErrorIs(t, err, crypto.ErrPublicKey, name)
+	}
+}
+
+func TestExternalSignerReportsTheCause(t *testing.T) {
+	key := generate(t).Public()
+	s, err := crypto.NewExternalSigner(unreachableSigner(key[:]))
+	require.NoError(t, err)
+
+	_, err = s.Sign([]byte("a vote"))
+
+	require.ErrorIs(t, err, io.ErrClosedPipe)
 }

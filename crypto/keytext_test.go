@@ -162,14 +162,30 @@ func TestReadPublicRefuses(t *testing.T) {
 		digits + "00":           "66 characters",
 		strings.Repeat("0", 64): "small order",
 		digits[:63] + "g":       "openssl pkey -pubout",
-		string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: x25519})): "an ECDH key",
-		"-----BEGIN PRIVATE KEY-----\nMC4C\n-----END PRIVATE KEY-----":            "a private key",
-		"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 me":                                     "an OpenSSH public key",
+		string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: x25519})):      "an ECDH key",
+		string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: x25519[:20]})): "asn1",
+		"-----BEGIN PRIVATE KEY-----\nMC4C\n-----END PRIVATE KEY-----":                 "a private key",
+		"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 me":                                          "an OpenSSH public key",
 	} {
 		key, err := crypto.ReadPublic(text)
 		require.ErrorIs(t, err, crypto.ErrPublicKey, text)
 		require.ErrorContains(t, err, want, text)
 		require.Zero(t, key, text)
+	}
+}
+
+// A key in base64 counts only if the whole text decodes.
+func TestReadPublicRefusesDamagedBase64(t *testing.T) {
+	der, err := x509.MarshalPKIXPublicKey(generate(t).TLSKey().Public())
+	require.NoError(t, err)
+	for _, content := range [][]byte{der, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})} {
+		text := base64.StdEncoding.EncodeToString(content)
+		_, err = crypto.ReadPublic(text)
+		require.NoError(t, err)
+
+		_, err = crypto.ReadPublic(text + "-")
+
+		require.ErrorIs(t, err, crypto.ErrPublicKey)
 	}
 }
 

@@ -95,14 +95,7 @@ func (c *vectorBuilder) invalid() {
 	c.add(false, c.encR, noPoint, c.r, "A is no point")
 }
 
-func verifyAll(vs ...vector) bool {
-	var keys []crypto.PublicKey
-	var msgs, sigs [][]byte
-	for _, v := range vs {
-		keys, msgs, sigs = append(keys, v.key), append(msgs, v.msg), append(sigs, v.sig)
-	}
-	return crypto.Ed25519{}.VerifyAll(keys, msgs, sigs)
-}
+func verifyAll(vs ...vector) bool { return crypto.Ed25519{}.VerifyAll(columns(vs...)) }
 
 func TestCurveOfTheTest(t *testing.T) {
 	require.Nil(t, recoverX(big.NewInt(2), 0))
