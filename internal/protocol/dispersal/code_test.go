@@ -131,6 +131,13 @@ func TestBodyOfAnotherEpochIsSentWhole(t *testing.T) {
 	require.Nil(t, Split(newCluster(t, equal(4)...).Members, b))
 }
 
+func TestBodyWithoutAFrameHasNoPieces(t *testing.T) {
+	b := body(0, 1, 0)
+	b.Raw = make([]byte, wire.FrameMax)
+
+	require.Nil(t, Split(newCluster(t, equal(4)...).Members, b))
+}
+
 // Only what the primary has done makes a job invalid (spec P3).
 func TestInvalidPieces(t *testing.T) {
 	c := newCluster(t, equal(4)...)

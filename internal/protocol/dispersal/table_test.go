@@ -205,3 +205,78 @@ func TestForwardingFollowsDecisions(t *testing.T) {
 	r.move(func(w *Window) { w.View = 4 })
 	require.Equal(t, 3, forwarded(4), "each view begins anew")
 }
+
+// A faulty member may send pieces in a view that has no usable code (spec P1).
+func TestPiecesWithoutACodeAreIgnored(t *testing.T) {
+	for _, powers := range [][]uint64{{9, 1, 1, 1}, equal(3)} {
+		r := newCluster(t, powers...).backup(1)
+
+		r.Add(0, &message.Piece{Epoch: 1, Seq: 1, Size: 100, Data: make([]byte, 64)})
+
+		require.Zero(t, r.Take(everybody), powers)
+		require.Zero(t, r.Bytes(), powers)
+	}
+}
+
+// The primary of view 3 is faulty, and gives its backups any roots. That must not get the correct primary of view 0
+// blamed (spec P3).
+func TestLaterViewDoesNotBlameThePrimary(t *testing.T) {
+	c := newCluster(t, equal(4)...)
+	current := c.pieces(body(0, 1, 1000))
+	later := c.pieces(body(3, 1, 1000))
+
+	t.Run("it repeats its root in this view", func(t *testing.T) {
+		r, repeated := c.backup(1), *later[2]
+		repeated.View = 0
+		r.from(later, 2)
+
+		r.Add(3, &repeated)
+
+		require.Zero(t, r.Take(everybody))
+	})
+	t.Run("a weak quorum is ahead", func(t *testing.T) {
+		r := c.backup(1)
+		r.from(later, 2, 3)
+
+		require.False(t, r.from(current, 0).Equivocated)
+	})
+	t.Run("the primary relays another root", func(t *testing.T) {
+		c := newCluster(t, equal(7)...)
+		r := c.backup(1)
+		r.from(c.pieces(body(3, 1, 1000)), 0)
+		r.from(c.pieces(body(3, 1, 999)), 2, 4, 5)
+
+		require.False(t, r.from(c.pieces(body(0, 1, 1000)), 6).Equivocated)
+	})
+}
+
+// A sender's piece of a later view replaces its earlier one, because pieces may overtake a NEW-VIEW (spec P4).
+func TestLaterPieceReplacesAnEarlierOne(t *testing.T) {
+	c := newCluster(t, equal(4)...)
+	r := c.backup(1)
+	r.from(c.pieces(body(0, 1, 1000)), 2)
+	r.from(c.pieces(body(3, 1, 1000)), 2, 3)
+
+	work := r.move(func(w *Window) { w.View = 3 })
+
+	require.Len(t, work.Decode, 1)
+}
+
+// Within a view, moving the window neither loses work nor repeats it (spec P3, P4).
+func TestMovingTheWindowKeepsWhatWasDone(t *testing.T) {
+	c := newCluster(t, equal(4)...)
+	r := c.backup(1)
+	for _, s := range []message.Seq{1, 12} { // below and above both windows
+		r.from(c.pieces(body(0, s, 1000)), 0)
+		r.from(c.pieces(body(0, s, 999)), 2)
+		require.True(t, r.from(c.pieces(body(0, s, 998)), 3).Equivocated)
+	}
+	list := c.pieces(body(0, 2, 1000))
+	r.Add(0, list[0])
+
+	work := r.move(func(w *Window) { w.High = 9 })
+
+	require.Len(t, work.Forward, 1)
+	require.False(t, work.Equivocated)
+	require.Zero(t, r.from(list, 0))
+}
