@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"net"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -71,6 +72,7 @@ func TestFramingErrors(t *testing.T) {
 		{"largest that can be said", header(true, 1<<31-1), transport.ReasonOversize},
 		{"rest repeats the whole", bytes.Join([][]byte{header(true, 100_000), part, header(true, 100_000)}, nil), transport.ReasonMalformed},
 		{"rest too short", bytes.Join([][]byte{header(true, 100_000), part, header(true, 1)}, nil), transport.ReasonMalformed},
+		{"rest beyond the limit", bytes.Join([][]byte{header(true, 100_000), part, header(true, 1<<20+1)}, nil), transport.ReasonMalformed},
 		{"ends within a header", header(false, 5)[:3], io.ErrUnexpectedEOF},
 		{"ends within a frame", append(header(false, 5), 1, 2), io.ErrUnexpectedEOF},
 		{"ends between slices", append(header(true, 100_000), part...), io.EOF},
@@ -95,6 +97,37 @@ func TestAnnouncementCostsLittle(t *testing.T) {
 	_, err := f.next()
 	require.Error(t, err)
 	require.LessOrEqual(t, cap(f.partial[1].data), f.allocMax)
+}
+
+// The buffer of an unfinished frame has at most four times the bytes received (spec D1).
+func TestBufferGrowsWithTheBytesReceived(t *testing.T) {
+	const size, count = 1 << 20, 4
+	var wire [][]byte
+	for i := range count {
+		wire = append(wire, header(true, size-i*links.SliceBytes), make([]byte, links.SliceBytes))
+	}
+	f := readerOf(wire...)
+
+	for range count {
+		_, err := f.next()
+
+		require.NoError(t, err)
+		require.LessOrEqual(t, cap(f.partial[1].data), 4*int(f.consumed))
+	}
+}
+
+// The memory of a client whose link has ended is outside the budget, so nothing more is allocated for it (spec D2).
+func TestEndedLinkAllocatesNothing(t *testing.T) {
+	l, err := arrive(plainVictim(t), scripted(helloOf(attacker)))
+	require.NoError(t, err)
+	f := readerOf(whole)
+	f.intake = links.NewIntake(l.queue, l.done, timeTurn)
+	l.end(transport.ReasonCut)
+
+	_, err = f.next()
+
+	require.ErrorIs(t, err, net.ErrClosed)
+	require.Zero(t, cap(f.partial[1].data))
 }
 
 // The buffer for a large frame is allocated in one step if recent frames were as large, even if small frames came in

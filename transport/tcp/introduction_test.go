@@ -1,7 +1,11 @@
 package tcp
 
 import (
+	"bytes"
+	"io"
 	"testing"
+	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -67,4 +71,52 @@ func TestIntroductionTimesOut(t *testing.T) {
 	s, _ := refusing(t, 1, func(c *Config) { c.HandshakeTimeout = time.Second })
 	s.requireClosed(s.connectClient())
 	s.requireRefused(transport.ReasonNotAdmitted, 1)
+}
+
+// turnOf returns a turn of an introduction as it is on the wire.
+func turnOf(text string) []byte { return append(header(false, len(text)), text...) }
+
+// Only a complete turn of a permitted length counts (spec G11).
+func TestInvalidTurns(t *testing.T) {
+	const most = 256
+	longest := turnOf(string(make([]byte, most)))
+	require.Len(t, readTurn(bytes.NewReader(longest), most), most)
+
+	for name, r := range map[string]io.Reader{
+		"empty":                bytes.NewReader(turnOf("")),
+		"too long":             bytes.NewReader(turnOf(string(make([]byte, most+1)))),
+		"cut off":              bytes.NewReader(longest[:most]),
+		"error in the header":  iotest.TimeoutReader(io.MultiReader(bytes.NewReader(longest[:3]), bytes.NewReader(longest[3:]))),
+		"error after the data": iotest.DataErrReader(io.MultiReader(bytes.NewReader(longest), iotest.ErrReader(io.ErrClosedPipe))),
+	} {
+		require.Nil(t, readTurn(r, most), name)
+	}
+}
+
+// The end that refuses begins an introduction. It ends as soon as either end has no turn, or a write fails (spec G11).
+func TestEndOfAnIntroduction(t *testing.T) {
+	replies := map[string]string{"": "who?", "a member": "prove it"}
+	for name, row := range map[string]struct {
+		conn    *scriptedConn
+		heard   []string
+		written []byte
+	}{
+		"the peer hangs up":     {scripted(turnOf("a member")), []string{"", "a member"}, append(turnOf("who?"), turnOf("prove it")...)},
+		"this end has no reply": {scripted(turnOf("nobody"), turnOf("a member")), []string{"", "nobody"}, turnOf("who?")},
+		"a write fails":         {&scriptedConn{input: [][]byte{turnOf("a member")}, failAt: 1}, []string{""}, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			e := plainVictim(t)
+			var heard []string
+			e.SetIntroducer(func(_ transport.Peer, received []byte) []byte {
+				heard = append(heard, string(received))
+				return []byte(replies[string(received)])
+			})
+
+			e.introduce(newSocket(row.conn), transporttest.PeerOf(larger), transport.ReasonNotAdmitted, true)
+
+			require.Equal(t, row.heard, heard, name)
+			require.Equal(t, row.written, row.conn.written, name)
+		})
+	}
 }

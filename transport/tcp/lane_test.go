@@ -53,6 +53,58 @@ func TestExcessConnectionsAreShedBeforeHandshake(t *testing.T) {
 	})
 }
 
+// A connection that was evicted before its first message takes no other's place, and cannot be renewed.
+func TestEvictedConnectionStaysOut(t *testing.T) {
+	l, awaitingHello := newLane(1, 1), &stage{max: 0}
+	waiting, evicted := pendingFrom("192.0.2.1:1"), pendingFrom("192.0.2.2:1")
+	l.waiting.add(waiting)
+	awaitingHello.add(evicted)
+
+	err := l.begin(t.Context(), evicted, time.Second)
+
+	require.ErrorIs(t, err, transport.ReasonPending)
+	require.True(t, l.waiting.holds(waiting))
+	require.True(t, awaitingHello.renew(evicted))
+}
+
+// A connection that loses its place while it waits begins no handshake. It keeps no permit, and releases no other's.
+func TestWaitingConnectionGivesUp(t *testing.T) {
+	begin := func(ctx context.Context, l *lane, a *pendingConn) <-chan error {
+		result := make(chan error, 1)
+		(&stage{max: 1}).add(a)
+		go func() { result <- l.begin(ctx, a, time.Second) }()
+		synctest.Wait()
+		return result
+	}
+
+	t.Run("it times out behind another", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLane(1, 1)
+			l.front <- struct{}{}
+			ctx, cancel := context.WithCancel(t.Context())
+			result := begin(ctx, l, pendingFrom("192.0.2.1:1"))
+
+			cancel()
+
+			require.ErrorIs(t, <-result, transport.ReasonPending)
+			require.Len(t, l.front, 1)
+		})
+	})
+	t.Run("it is evicted as it gets a permit", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			l, a := newLane(1, 1), pendingFrom("192.0.2.1:1")
+			l.permits <- struct{}{}
+			result := begin(t.Context(), l, a)
+
+			l.waiting.remove(a) // the first step of an eviction
+			<-l.permits
+
+			require.ErrorIs(t, <-result, transport.ReasonPending)
+			require.Empty(t, l.permits)
+		})
+	})
+}
+
 // A connection waits for one handshake of each other source address, however many connections that has (spec D2).
 func TestSourcesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -123,6 +175,9 @@ func TestForgedPasses(t *testing.T) {
 		"for another member":    passOf(friend, transporttest.PeerOf(larger)),
 		"signed by another key": valid[:keyEnd] + passOf(attacker, e.self)[keyEnd:],
 		"truncated":             valid[:keyEnd],
+		"shorter than a key":    valid[:keyEnd-2],
+		"without the prefix":    valid[len(passPrefix):],
+		"with more behind it":   valid + "zz",
 		"empty":                 "",
 	} {
 		require.Same(t, e.clientLane, e.laneOf([]string{alpn, pass}), name)

@@ -69,3 +69,8 @@ func TestProbeNeedsTheCurrentToken(t *testing.T) {
 		require.Error(t, e.Reachable(), token)
 	}
 }
+
+// While no probe is in flight, no connection passes for one.
+func TestNoProbeWithoutAToken(t *testing.T) {
+	require.False(t, new(prober).arrived([]string{""}))
+}

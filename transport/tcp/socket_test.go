@@ -148,3 +148,45 @@ func TestRecordsOfTheReader(t *testing.T) {
 	_, err = s.Write([]byte{0})
 	require.ErrorIs(t, err, errKeyUpdates)
 }
+
+// Answers to key updates are bounded while a batch is being encrypted too (spec D1).
+func TestRecordsDuringABatch(t *testing.T) {
+	s := newSocket(nil)
+	s.establish(false, new(new(Config).withDefaults()))
+
+	_, err := s.seal(s, make([]byte, sealedBytesMax), []byte{0})
+
+	require.ErrorIs(t, err, errKeyUpdates)
+}
+
+// A link reads only under a deadline, or a silent peer could hold it permanently.
+func TestNoReadWithoutADeadline(t *testing.T) {
+	s := newSocket(&scriptedConn{input: [][]byte{ping}, failAt: 1})
+	s.establish(true, new(new(Config).withDefaults()))
+
+	_, err := s.Read(make([]byte, headerBytes))
+
+	require.Error(t, err)
+}
+
+// A read that fails returns its error, and not the outcome of the read before it.
+func TestReadAfterClose(t *testing.T) {
+	l := listen(t)
+	defer l.Close()
+	far, err := net.Dial("tcp", l.Addr().String())
+	require.NoError(t, err)
+	defer far.Close()
+	near, err := l.Accept()
+	require.NoError(t, err)
+	s := newSocket(near)
+	s.establish(true, new(new(Config).withDefaults()))
+	_, err = far.Write([]byte{1})
+	require.NoError(t, err)
+	_, err = s.Read(make([]byte, 1))
+	require.NoError(t, err)
+
+	require.NoError(t, s.Close())
+	_, err = s.Read(make([]byte, 1))
+
+	require.ErrorIs(t, err, net.ErrClosed)
+}
