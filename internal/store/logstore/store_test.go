@@ -111,3 +111,112 @@ func TestAdoptedLogRestartsAsAfterACrash(t *testing.T) {
 		}
 	}
 }
+
+// A log is adopted only if it is known what it holds, and never by a learner (spec R4, R6).
+func TestDoubtfulLogIsNotAdopted(t *testing.T) {
+	o, mistaken := newOwner(message.Digest{1}, 2), Config{Cluster: message.Digest{31: 9}, Self: 2, Bootstrap: true}
+	later := o
+	later.Version++
+	for name, rec := range map[string]storage.Record{
+		"a damaged owner":      {Slot: slotOwner, Data: []byte("short")},
+		"a damaged hard state": {Slot: slotState, Data: []byte("short")},
+		"another version":      {Slot: slotOwner, Data: later.encode()},
+	} {
+		_, err := Open(logOf(t, o, idleState(o), rec), mistaken)
+		require.Equal(t, ErrWrongCluster, err, name)
+	}
+
+	mistaken.Learn = true
+	_, err := Open(logOf(t, o, idleState(o)), mistaken)
+	require.Equal(t, ErrWrongCluster, err)
+}
+
+func TestOtherInitialDataIsNamed(t *testing.T) {
+	g := message.Genesis{Interval: 2, Members: []message.Member{{Power: 1}}, InitialData: "first"}
+	first, _, err := g.Cluster()
+	require.NoError(t, err)
+	g.InitialData = "second"
+	second, _, err := g.Cluster()
+	require.NoError(t, err)
+
+	_, err = Open(logOf(t, newOwner(first, 0), new(core.HardState)), Config{Cluster: second})
+
+	require.ErrorIs(t, err, ErrInitialData)
+}
+
+// Once an adopted log has a hard state of its new cluster, that counts and stays (spec R6).
+func TestAdoptedLogKeepsItsNewState(t *testing.T) {
+	o := newOwner(message.Digest{1}, 2)
+	s, err := Open(logOf(t, o, idleState(o)), Config{Cluster: message.Digest{31: 9}, Self: 2, Bootstrap: true})
+	require.NoError(t, err)
+	s.SetFirst(1)
+	require.NoError(t, s.SaveOwner())
+	persist(t, s, stateRecord(core.HardState{View: 5}))
+
+	require.NoError(t, s.SaveOwner())
+	restored, err := s.Load()
+
+	require.NoError(t, err)
+	require.EqualValues(t, 5, restored.State.View)
+	require.False(t, restored.Newcomer)
+}
+
+// A forgotten vote stops every start of a voter, and none of the learner that it becomes (spec R4, R6).
+func TestForgottenVoteBindsOnlyTheVoter(t *testing.T) {
+	o := newOwner(message.Digest{1}, 2)
+	forgotten := storage.Record{Slot: slotForgotten, Data: appendForgotten(nil, new(core.ForgottenError))}
+	log := logOf(t, o, idleState(o), forgotten, numberRecord(slotOffer, 1))
+	for learn, want := range map[bool][]core.RecordKind{false: {core.RecordState, core.RecordForgotten}, true: {core.RecordState}} {
+		s, err := Open(log, Config{Cluster: o.Cluster, Self: 2, Learn: learn})
+		require.NoError(t, err)
+
+		states, err := s.States()
+		require.NoError(t, err)
+		restored, err := s.Load()
+		require.NoError(t, err)
+
+		var kinds []core.RecordKind
+		for _, rec := range states {
+			kinds = append(kinds, rec.Kind)
+		}
+		require.Equal(t, want, kinds)
+		require.False(t, restored.Newcomer)
+	}
+}
+
+// Formatting writes only the owner, and never replaces one (spec R2).
+func TestFormatNamesTheOwnerOnce(t *testing.T) {
+	log, own, other := memory.New(), message.Digest{1}, message.Digest{2}
+	require.False(t, OfOtherCluster(log.State, own))
+
+	require.NoError(t, Format(log, own, 2))
+	require.ErrorIs(t, Format(log, other, 2), ErrBootstrapped)
+
+	require.False(t, OfOtherCluster(log.State, own))
+	require.True(t, OfOtherCluster(log.State, other))
+	require.Nil(t, log.State(slotState))
+	require.Nil(t, log.State(slotForgotten))
+}
+
+// Spec X10.
+func TestOfferNeverFalls(t *testing.T) {
+	s, _ := newStore(t)
+	for _, c := range []struct{ offer, highest uint64 }{{2, 2}, {1, 2}, {0, 2}, {3, 3}} {
+		highest, err := s.RaiseOffer(c.offer)
+
+		require.NoError(t, err)
+		require.Equal(t, c.highest, highest)
+	}
+}
+
+// A restart of the same program writes nothing, so a generation that an earlier release began stays marked (spec W6).
+func TestSameProgramAndGeneration(t *testing.T) {
+	s, log := newStore(t)
+	require.NoError(t, log.Write([]storage.Record{numberRecord(slotAgain, 1), {Slot: slotProgram, Data: []byte("program")}}))
+
+	require.NoError(t, s.SetProgram("program", 1))
+	require.NoError(t, s.Flush())
+
+	require.True(t, s.AgainIsLegacy())
+	require.Zero(t, s.Written())
+}

@@ -68,3 +68,35 @@ func TestParticularDisks(t *testing.T) {
 		require.Equal(t, c.want, recovery.Decide(c.disk), name)
 	}
 }
+
+// Spec C7: a replica claims exactly the blocks that it holds without a gap.
+func TestFirstBlockOfEveryLog(t *testing.T) {
+	for d := range logs {
+		for last := range d.Decided + 2 {
+			want := last + 1
+			for want > 1 && holds(&d, want-2, last) {
+				want--
+			}
+
+			require.Equal(t, want, d.First(last), "block %d of %+v", last, d)
+		}
+	}
+}
+
+// Spec C6: the operator is asked to accept only a snapshot that a start could then use.
+func TestWhichSnapshotsNeedAccepting(t *testing.T) {
+	d := recovery.Disk{Again: 1}
+
+	require.True(t, d.NeedsAccepting(&recovery.Snapshot{}))
+	require.False(t, d.NeedsAccepting(&recovery.Snapshot{InLog: true}))
+	require.False(t, d.NeedsAccepting(&recovery.Snapshot{Condition: recovery.Damaged}))
+}
+
+// The core takes no executed blocks beyond its window of two intervals.
+func TestReplayEndsWithinTheWindow(t *testing.T) {
+	for decided, want := range map[message.Seq]message.Seq{12: 12, 13: 4} {
+		d := recovery.Disk{Interval: 4, Stable: 4, Decided: decided}
+
+		require.Equal(t, want, d.ReplayEnd(&recovery.StartPlan{Low: 4}))
+	}
+}

@@ -83,6 +83,8 @@ func TestVerifyComparesTheRoot(t *testing.T) {
 	f, m := withSnapshot(t)
 
 	require.NoError(t, f.Verify(8, m.Root(), io.Discard))
+	require.NoError(t, f.Verify(8, message.Digest{}, io.Discard))
+	require.ErrorIs(t, f.Verify(16, m.Root(), io.Discard), fs.ErrNotExist)
 	require.ErrorIs(t, f.Verify(8, message.Digest{1}, io.Discard), snapshot.ErrDamaged)
 }
 
@@ -170,6 +172,9 @@ func TestDownloadExcusesNoDamage(t *testing.T) {
 
 	require.NoError(t, snapshot.Remove(f, 8))
 	require.ErrorIs(t, surveyOne(t, f, nil).Problem, ErrInterrupted)
+
+	require.NoError(t, snapshot.WriteFile(f, FetchingName, []byte("another download")))
+	require.ErrorIs(t, surveyOne(t, f, nil).Problem, fs.ErrNotExist)
 }
 
 func TestMalformedCertReplacesNone(t *testing.T) {
