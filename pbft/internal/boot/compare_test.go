@@ -1,12 +1,17 @@
 package boot
 
 import (
+	"io"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // siteThatTold returns a site that has decided block 7, with a stable checkpoint at 4. For the given blocks, its log
@@ -129,4 +134,97 @@ func TestFixThatExecutesOtherOperationsIsRefused(t *testing.T) {
 
 		require.Contains(t, d.corrections.String(), "clients were told that it was postponed")
 	}
+}
+
+// An operation must not be added either (spec X9).
+func TestAdditionalResultIsRefused(t *testing.T) {
+	d := newSite(t, message.Request{Number: 20, Op: []byte("x")})
+	d.blocks(1, 6)
+	d.decided(6)
+	d.Store.PutResults(6, [][]byte{[]byte(letters(6))})
+	require.NoError(t, d.Store.SetProgram("unknown", 0))
+	require.NoError(t, d.Store.Flush())
+
+	d.refusesAt(6, d.volatile())
+}
+
+// A block's results bind if no certificate covers them, or if a fix has voided the certificates (spec X9, C6).
+func TestWhichBlocksAreCompared(t *testing.T) {
+	d := newSite(t)
+	postponed := func(message.Seq) ([]logstore.Result, error) { return []logstore.Result{{0xff}}, nil }
+	for _, c := range []struct {
+		seq                 message.Seq
+		corrected, compared bool
+	}{{seq: 4}, {seq: 4, corrected: true, compared: true}, {seq: 5, compared: true}, {seq: 8, compared: true}, {seq: 9}} {
+		results := &comparison{Executor: d.executor(d.volatile()), logged: postponed, certified: 4, last: 8, corrected: c.corrected}
+		b := exec.Batch{Point: message.Point{Seq: c.seq}, Requests: make([]message.Request, 1), Outcomes: []session.Outcome{{Verdict: session.Execute}}}
+
+		err := results.check(b, [][]byte{nil})
+
+		require.Equal(t, c.compared, err != nil, "%+v", c)
+	}
+}
+
+// A setting that names a difference which needs no acceptance accepts no later one (spec X9, C6).
+func TestNeedlessAcceptanceHidesNothing(t *testing.T) {
+	for name, c := range map[string]struct {
+		again                      uint64
+		changed, postponed, accept message.Seq
+	}{
+		"below the stable checkpoint": {changed: 7, postponed: 3, accept: 3},
+		"a corrected result":          {again: 1, changed: 6, postponed: 7, accept: 6},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := siteThatTold(t, c.changed)
+			d.Store.PutResults(c.postponed, nil, 0)
+			require.NoError(t, d.Store.Flush())
+			d.again, d.results = c.again, c.accept
+
+			d.refusesAt(7, d.volatile())
+		})
+	}
+}
+
+// The operator gets the list of corrections even if the replica has diverged, and the start fails without it (spec C6).
+func TestCorrectionsAreNotLost(t *testing.T) {
+	d := siteThatTold(t, 6)
+	_, err := d.Store.Write([]core.Output{{Fault: new(core.DivergedError)}}, nil, true)
+	require.NoError(t, err)
+	d.again = 1
+	reader, closed := io.Pipe()
+	require.NoError(t, reader.Close())
+
+	_, err = Run(d.executor(d.volatile()), Options{Corrections: closed})
+
+	require.ErrorIs(t, err, io.ErrClosedPipe)
+}
+
+// Results of a block that a start has not executed bind the next one (spec X9).
+func TestResultsOfLaterBlocksStay(t *testing.T) {
+	d := siteThatTold(t, 8)
+	d.startsAt(7, d.volatile())
+	require.NoError(t, d.Store.Flush())
+
+	d.blocks(8, 8)
+	d.decided(8)
+
+	d.refusesAt(8, d.volatile())
+}
+
+// Void results are erased even if the start has skipped their blocks with a snapshot (spec X9).
+func TestVoidResultsBelowASnapshotAreErased(t *testing.T) {
+	d := newSite(t)
+	d.compacted(4)
+	d.blocks(5, 7)
+	d.decided(7)
+	d.snapshot(6, recovery.NotTried)
+	d.Store.PutResults(6, [][]byte{[]byte("other")})
+	require.NoError(t, d.Store.Flush())
+
+	d.startsAt(7, d.volatile())
+
+	require.NoError(t, d.Store.Flush())
+	logged, err := d.Store.Results(6)
+	require.NoError(t, err)
+	require.Empty(t, logged)
 }

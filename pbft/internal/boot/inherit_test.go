@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"runtime/debug"
 	"slices"
 	"testing"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/backup/backuptest"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/internal/store/recovery"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
@@ -35,6 +37,8 @@ type restored struct {
 	again   uint64
 	noFiles bool // the log does not implement storage.Files
 	install func(*memory.Log) error
+	site    *site           // says which calls of the log fail, and which versions the application supports
+	store   *logstore.Store // of the last start
 }
 
 // past describes the old cluster, and what its backup shows of it.
@@ -101,7 +105,7 @@ func (h past) restored(t *testing.T) *restored {
 	must(w.Close())
 
 	f := backuptest.Must(backup.Found(bytes.NewReader(file.Bytes()), epochs.Cluster()))
-	r := &restored{genesis: old, log: memory.New(), key: key.Public()}
+	r := &restored{genesis: old, log: memory.New(), key: key.Public(), site: new(site)}
 	r.genesis.SessionWindow, r.genesis.Origin = 1024, f.Origin
 	r.install = func(log *memory.Log) error { return f.Install(log, bytes.NewReader(file.Bytes())) }
 	must(r.install(r.log))
@@ -112,20 +116,22 @@ func (r *restored) start(t *testing.T, app interface{ Digest() message.Digest },
 	history, err := r.genesis.Epochs(nil, nil)
 	require.NoError(t, err)
 	l := parttest.NewLife(t)
-	store, err := logstore.Open(r.log, logstore.Config{Cluster: history.Cluster(), Root: history.Root(), Interval: 4, Bootstrap: true, Logger: l.Log})
+	log := faultyLog{r.log, r.site}
+	_, used := logstore.UsedBy(log.State)
+	r.store, err = logstore.Open(log, logstore.Config{Cluster: history.Cluster(), Root: history.Root(), Interval: 4, Bootstrap: !used, Logger: l.Log})
 	require.NoError(t, err)
 	limits, err := session.Config{}.Agreed(&r.genesis)
 	require.NoError(t, err)
-	files := statesync.NewFiles(l, recovery.Files{Files: r.log}, nil)
+	files := statesync.NewFiles(l, recovery.Files{Files: log}, nil)
 	if r.noFiles {
 		files = nil
 	}
 	return Run(apply.New(l, apply.Config{
 		Config: exec.Config{
-			App:     exec.App{Value: app, Execute: execute, Digest: app.Digest},
+			App:     exec.App{Value: app, Execute: execute, Digest: app.Digest, Versions: r.site.versions},
 			Cluster: history.Cluster(), Members: history.Members(), Key: r.key, Interval: 4, Sessions: limits,
 		},
-		Store: store, Files: files, Again: r.again, Starting: t.Context(),
+		Store: r.store, Files: files, Again: r.again, Starting: t.Context(),
 	}), Options{Genesis: &r.genesis})
 }
 
@@ -135,9 +141,10 @@ func (r *restored) startTape(t *testing.T, app *parttest.Tape) (*Result, error) 
 
 // The old blocks are executed under the old limits, and the new cluster begins at its root without sessions (spec K7).
 func TestInheritsTheBackup(t *testing.T) {
-	app := new(parttest.Tape)
-	from, err := newRestored(t).startTape(t, app)
+	r, app := newRestored(t), new(parttest.Tape)
+	from, err := r.startTape(t, app)
 	require.NoError(t, err)
+	require.Empty(t, r.store.Tables())
 	require.Equal(t, "ab", string(app.Data))
 	require.EqualValues(t, 8, from.Core.Executed.Seq)
 	require.EqualValues(t, 8, from.Core.State.Low.Seq)
@@ -336,4 +343,136 @@ func TestStartWithoutTheBackup(t *testing.T) {
 		require.Zero(t, from.Core.State.Low.Seq, name)
 		require.Empty(t, app.Data, name)
 	}
+}
+
+// reinstall gives the founder a new log with the backup.
+func (r *restored) reinstall(t *testing.T) {
+	r.log = memory.New()
+	require.NoError(t, r.install(r.log))
+}
+
+// Each call of the storage or the application fails in turn, and the start reports that (spec K7).
+func TestEachCallOfAnInheritanceFails(t *testing.T) {
+	r := past{snapshot: true}.restored(t)
+	r.site, r.again = newSite(t), 1
+	for n := 1; ; n++ {
+		r.site.fail = nil
+		r.reinstall(t)
+		calls, stack, app := 0, "", r.site.durable(0)
+		r.site.fail = func(string) error {
+			calls++
+			if calls != n {
+				return nil
+			}
+			stack = string(debug.Stack())
+			return errInjected
+		}
+
+		_, err := r.start(t, app, app.execute)
+
+		if calls < n {
+			require.NoError(t, err)
+			return
+		}
+		if !dispensable.MatchString(stack) {
+			require.ErrorContains(t, err, errInjected.Error(), stack)
+			require.NotContains(t, err.Error(), "internal error", stack)
+			require.NotContains(t, err.Error(), "needs it for its first start", stack)
+		}
+	}
+}
+
+// A backup is executed only by a program that can, and with the initial data of the old cluster (spec K7, X10).
+func TestBackupThatDoesNotFit(t *testing.T) {
+	r := past{snapshot: true}.restored(t)
+	_, err := r.start(t, new(ledger), nil)
+	require.ErrorContains(t, err, "does not implement Snapshotter")
+
+	app := new(parttest.Tape)
+	r.site.versions = func() (uint32, uint32) { return 1, 1 }
+	_, err = r.startTape(t, app)
+	require.ErrorContains(t, err, "version 0")
+	require.Empty(t, app.Data)
+
+	r.site.versions, r.genesis.InitialData = nil, "other"
+	_, err = r.startTape(t, app)
+	require.ErrorContains(t, err, "other initial data")
+}
+
+// A block of the backup with the wrong number of results ends the start, at a checkpoint too.
+func TestBackupWithMissingResults(t *testing.T) {
+	app := new(ledger)
+
+	_, err := newRestored(t).start(t, app, func(b exec.Batch) [][]byte {
+		if results := app.execute(b); b.Point.Seq != 4 {
+			return results
+		}
+		return nil
+	})
+
+	require.ErrorIs(t, err, session.ErrResults)
+	require.Len(t, app.metas, 4)
+}
+
+// A durable application that is beyond the backup's snapshot does not go back to it (spec K7).
+func TestSnapshotOfTheBackupIsRestoredOnce(t *testing.T) {
+	r, d := past{snapshot: true}.restored(t), newSite(t)
+	app := d.durable(0)
+	_, err := r.start(t, app, app.execute)
+	require.NoError(t, err)
+	r.reinstall(t)
+	d.failing("Restore")
+
+	_, err = r.start(t, app, app.execute)
+
+	require.NoError(t, err)
+}
+
+// A failed start lets the operator go back to the earlier generation, unless it has left a durable state of the new one
+// on a new log (spec C6).
+func TestFailedInheritanceKeepsTheGeneration(t *testing.T) {
+	for name, prepare := range map[string]func(*restored, *site) application{
+		"volatile":  func(_ *restored, d *site) application { return d.volatile() },
+		"a rebuild": func(_ *restored, d *site) application { return newRebuildable(d.durable(2)) },
+		"a used log": func(r *restored, d *site) application {
+			_, err := r.startTape(t, new(parttest.Tape))
+			require.NoError(t, err)
+			require.NoError(t, r.store.SaveOwner())
+			state := &core.HardState{Low: r.store.Root()}
+			_, err = r.store.Write([]core.Output{{Persist: []core.Record{{Kind: core.RecordState, State: state}}}}, nil, true)
+			require.NoError(t, err)
+			return d.durable(0)
+		},
+	} {
+		r, d := newRestored(t), newSite(t)
+		app := prepare(r, d)
+		r.again = 1
+		d.failing("Digest")
+
+		_, err := r.start(t, app, app.execute)
+
+		require.ErrorContains(t, err, errInjected.Error(), name)
+		require.Zero(t, r.store.Again(), name)
+	}
+}
+
+// The state must equal each one that the backup certifies for its block, whether or not the session table does (spec
+// K7).
+func TestEveryCertifiedStateIsCompared(t *testing.T) {
+	d := newSite(t)
+	x := d.executor(d.volatile())
+	right := message.CheckpointBody{Chain: x.Point().Chain, State: d.volatile().Digest(), Clients: x.Table().Digest()}
+	wrong := right
+	wrong.State[0]++
+	check := func(certified ...message.CheckpointBody) error {
+		return (&heir{startup: &startup{Executor: x}, certified: certified}).check()
+	}
+
+	require.NoError(t, check(right, right))
+	require.ErrorIs(t, check(wrong, right), life.ErrApplication)
+	require.ErrorIs(t, check(right, wrong), life.ErrApplication)
+
+	x.Again = 1
+	d.failing("Digest")
+	require.ErrorContains(t, check(right), errInjected.Error())
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 )
@@ -26,7 +27,7 @@ func TestReplayIsLoggedOnlyIfItHasBlocks(t *testing.T) {
 
 // The error for a wrong state at the stable checkpoint names the first result that has changed (spec C2, X9).
 func TestChangedResultExplainsADivergence(t *testing.T) {
-	d := siteThatTold(t, 3)
+	d := siteThatTold(t, 3, 4)
 	app := d.volatile()
 	app.Data = []byte("?")
 
@@ -77,5 +78,46 @@ func TestReplayFindsAGap(t *testing.T) {
 
 		require.EqualValues(t, 4, from.Core.State.Low.Seq, name)
 		require.EqualValues(t, 9, d.Store.First(), name)
+	}
+}
+
+// rebuildable is a durable application that can build its state anew beside the old one.
+type rebuildable struct {
+	*durable
+	extension.Point
+}
+
+func newRebuildable(app *durable) *rebuildable {
+	a := &rebuildable{durable: app}
+	a.Point = extension.New(a)
+	return a
+}
+
+func (*rebuildable) Directory() string          { return "state" }
+func (*rebuildable) MayRebuild(any) bool        { return true }
+func (*rebuildable) HasSealed(uint64) bool      { return false }
+func (*rebuildable) SettleRebuild(uint64) error { return nil }
+func (a *rebuildable) SealRebuild(uint64) error { return a.site.call("SealRebuild") }
+
+func (a *rebuildable) BeginRebuild() error {
+	a.applied, a.Data = 0, nil
+	return nil
+}
+
+// The new generation is logged only once a rebuilt state is complete and sealed, because the old state is then given up
+// (spec C6).
+func TestFailedRebuildKeepsTheGeneration(t *testing.T) {
+	for want, write := range map[string]func(*site){
+		"the log lacks block 1": func(d *site) { d.compacted(8) },
+		"injected fault":        func(d *site) { d.blocks(1, 8); d.stable(4, 8); d.failing("SealRebuild") },
+	} {
+		d := newSite(t)
+		write(d)
+		d.again = 1
+
+		_, err := d.start(newRebuildable(d.durable(8)))
+
+		require.ErrorContains(t, err, want)
+		require.Zero(t, d.Store.Again(), want)
 	}
 }

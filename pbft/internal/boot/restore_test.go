@@ -231,3 +231,17 @@ func TestUnclaimedBlocksAreUsed(t *testing.T) {
 	d.table(4)
 	d.startsAt(8, d.durable(6))
 }
+
+// The snapshot service learns from which snapshot the state descends, and which have never been restored (spec C3, C5).
+func TestWhatIsKnownOfKeptSnapshots(t *testing.T) {
+	d := newSite(t)
+	d.blocks(1, 8)
+	d.stable(4, 8)
+	d.certified(4, recovery.NotTried)
+	d.certified(8, recovery.NotTried)
+
+	require.Len(t, d.startsAt(8, d.durable(8)).Snapshots.Untested, 2)
+
+	kept := d.startsAt(8, d.volatile()).Snapshots.Kept
+	require.Equal(t, []bool{false, true}, []bool{kept[0].Restored, kept[1].Restored})
+}

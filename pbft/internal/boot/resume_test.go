@@ -181,3 +181,43 @@ func TestTableWithoutOffers(t *testing.T) {
 	require.ErrorIs(t, err, exec.ErrDiscardState)
 	require.Contains(t, d.warnings.String(), "is not in the log")
 }
+
+// The core gets the digests of a checkpoint at which the application stands, unless that is stable (spec C1).
+func TestResumedCheckpointIsPassedOn(t *testing.T) {
+	d := newSite(t)
+	d.blocks(1, 8)
+	d.stable(4)
+	d.decided(8)
+	d.table(4)
+	_, want := d.after(8, d.volatile())
+
+	from := d.startsAt(8, d.durable(8))
+
+	require.Equal(t, []core.Executed{want}, from.Core.Passed)
+}
+
+// If the log lacks the next blocks, the window begins at the application's state, which need not be a checkpoint (spec
+// R7).
+func TestResumeBetweenCheckpoints(t *testing.T) {
+	d := newSite(t)
+	d.compacted(8)
+	d.snapshot(6, recovery.NotTried)
+	d.table(6)
+
+	from := d.startsAt(6, d.durable(6))
+
+	require.EqualValues(t, 6, from.Core.State.Low.Seq)
+	require.EqualValues(t, 6, from.Origin.resumed)
+}
+
+// The log keeps what clients were told of certified blocks, whatever the application has stored (spec X9).
+func TestResumeKeepsCertifiedResults(t *testing.T) {
+	d := siteThatTold(t, 3)
+
+	d.startsAt(7, d.durable(7))
+
+	require.NoError(t, d.Store.Flush())
+	logged, err := d.Store.Results(3)
+	require.NoError(t, err)
+	require.True(t, logged[0].Equal([]byte("other")))
+}
