@@ -23,6 +23,7 @@ func (s *syncer) proofOf(seq message.Seq) <-chan error {
 // A block is executed after one sync. Storing it takes another, which an idle log makes on request (spec X7).
 func TestStoringWaitsForTheCertificate(t *testing.T) {
 	syncing(t, false, func(s *syncer, log *gatedLog, _ *post) {
+		s.defers = true
 		s.put(committed(0, 1))
 		synctest.Wait()
 		s.put(decided(0, 1))
@@ -83,4 +84,23 @@ func TestStoppingProvesAllBlocks(t *testing.T) {
 			require.NoError(t, s.awaitProof(1))
 		})
 	}
+}
+
+// An application may not store a block whose certificate the log has failed to take (spec X7).
+func TestFailedLogProvesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := memory.New()
+		s := idleSyncer(t, false, log, new(post))
+		ended := s.Go("syncer", s.run)
+		s.put(committed(0, 1))
+		synctest.Wait()
+		log.FailSync(errDisk)
+		s.put(decided(0, 1))
+		proven := s.proofOf(1)
+
+		<-ended
+		s.leave()
+
+		require.ErrorIs(t, <-proven, errDisk)
+	})
 }

@@ -26,19 +26,24 @@ type rig struct {
 	*parttest.Node
 
 	app    parttest.Tape
+	out    mailbox
 	cfg    Config
 	engine *Engine
 }
 
-func newRig(t *testing.T) (*rig, core.Restored) {
+func newRig(t *testing.T) (*rig, core.Restored) { return newRigOf(t, func(*exec.App) {}) }
+
+// newRigOf returns a rig whose application tune has changed.
+func newRigOf(t *testing.T, tune func(*exec.App)) (*rig, core.Restored) {
 	r := &rig{Node: parttest.NewNode(t)}
-	members := r.Door.Members()
-	x := apply.New(r.Life, apply.Config{Config: r.Config(&r.app, r.execute), Store: r.Store, Starting: t.Context()})
+	members, cfg := r.Door.Members(), r.Config(&r.app, r.execute)
+	tune(&cfg.App)
+	x := apply.New(r.Life, apply.Config{Config: cfg, Store: r.Store, Starting: t.Context()})
 	from, err := boot.Run(x, boot.Options{})
 	require.NoError(t, err)
 	own := local.New(r.Life, 64, func(ctx context.Context, q message.Request) error { return r.engine.Submit(ctx, q) })
-	set := peers.New(r.Life, peers.Config{Key: r.Key.Public(), Local: own.OnReply}, members)
-	set.Connect(new(post))
+	set := peers.New(r.Life, peers.Config{Cluster: r.Door.Cluster(), Key: r.Key.Public(), Local: own.OnReply}, members)
+	set.Connect(&r.out)
 	x.Start(set.NewReplies(), own, nil)
 	r.cfg = Config{Key: r.Key, Store: r.Store, Exec: x, Peers: set, Local: own, Origin: from.Origin}
 	return r, from.Core

@@ -44,3 +44,17 @@ func TestHealthShowsItsAge(t *testing.T) {
 		assert.EqualValues(t, core.Stopped, r.engine.ownHealth(&message.FetchHealth{Nonce: 9}).Condition)
 	})
 }
+
+// The executor has no status before the start, so a client that asks then gets no answer (spec S4).
+func TestHealthIsAnsweredAfterTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, out := newLinkedQuartet(t, nil)
+		q.receive(t, q.key(client), new(message.FetchHealth))
+		assert.Empty(t, out.kinds())
+
+		q.Start()
+		q.receive(t, q.key(client), new(message.FetchHealth))
+
+		assert.Contains(t, out.kinds(), message.KindHealth)
+	})
+}

@@ -32,6 +32,11 @@ type quartet struct {
 // newQuartet returns the primary of view 0. tune, unless it is nil, changes its configuration.
 func newQuartet(t *testing.T, tune func(*Config)) *quartet {
 	r, from := newRig(t)
+	return r.quartet(t, from, tune)
+}
+
+// quartet is like newQuartet, with the executor and the log of a rig.
+func (r *rig) quartet(t *testing.T, from core.Restored, tune func(*Config)) *quartet {
 	q := &quartet{ring: cryptotest.NewRing(4)}
 	cfg, door := r.cfg, q.door(t, r.Door, 0)
 	cfg.Key, cfg.Door, cfg.Peers = q.ring.Signer(0), door, peers.New(r.Life, peers.Config{}, door.Members())
@@ -71,6 +76,10 @@ func (q *quartet) Links() (list []transport.Link) {
 func (q *quartet) stopsGracefully(reason error) bool {
 	q.Stop(reason)
 	_ = q.loop()
+	return q.recordsGracefulStop()
+}
+
+func (q *quartet) recordsGracefulStop() bool {
 	batch, _ := q.syncer.release.Write()
 	for _, o := range batch {
 		for _, r := range o.Persist {
@@ -106,6 +115,31 @@ func TestWhichStopsAreGraceful(t *testing.T) {
 		}
 		require.False(t, halted.stopsGracefully(nil), "the members disagree")
 	})
+}
+
+// A replica that stops while a vote waits for its signer restarts as after a crash (spec R2, D4).
+func TestStopWithAnUnsignedVoteIsNotGraceful(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQuartet(t, func(cfg *Config) { cfg.Key = failingKey{cfg.Key} })
+		ended := q.Go("loop", q.loop)
+		synctest.Wait()
+		q.receive(t, q.key(1), q.requests(t, message.Request{Type: message.RequestOpen, Number: 1}))
+		require.NotEmpty(t, q.signer.waiting())
+
+		q.Stop(nil)
+		<-ended
+
+		require.False(t, q.recordsGracefulStop())
+	})
+}
+
+// An empty place in the inbox only wakes the loop, although it reads as a message of member 0.
+func TestWakingIsNoMessage(t *testing.T) {
+	q := newQuartet(t, nil)
+
+	q.wake()
+
+	require.NotPanics(t, q.drain)
 }
 
 // Only requests of this process turn on the rate limit for new clients. The pool judges all others itself, so that a

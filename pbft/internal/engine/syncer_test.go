@@ -337,3 +337,22 @@ func TestResultsAreSyncedAfterAWhile(t *testing.T) {
 		require.EqualValues(t, 2, syncsAfter(accepted()))
 	})
 }
+
+// Nothing that waits for a sync is sent or executed if that sync fails (spec N7, R3).
+func TestFailedSyncReleasesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, out := memory.New(), new(post)
+		s := idleSyncer(t, false, log, out)
+		log.FailSync(errDisk)
+		s.put(committed(0, 1))
+		s.put(decided(0, 1))
+		s.end()
+
+		err := s.run()
+
+		require.ErrorIs(t, err, errDisk)
+		require.False(t, s.sound)
+		require.Zero(t, out.sent.Load())
+		require.Empty(t, s.executed())
+	})
+}
