@@ -91,6 +91,20 @@ func TestFaultyMemberCannotSpoilASubmission(t *testing.T) {
 		"another generation": func(c *collection) { c.confirm(3, 1, 999) },
 		"void":               func(c *collection) { c.refuse(3, message.ObstacleVoid) },
 		"another's":          func(c *collection) { c.Add(c.keys[3].Public(), c.signed(2, 0, 999)) },
+		"a stranger's":       func(c *collection) { c.Add(message.PublicKey{9}, c.signed(3, 0, 999)) },
+		"in another's name": func(c *collection) {
+			m := c.signed(3, 0, 999)
+			m.Signer = 2
+			c.Add(c.keys[3].Public(), m)
+		},
+		"for another step": func(c *collection) {
+			m := &message.Confirmation{Step: message.Digest{2}, Last: 999, Signer: 3}
+			m.Sig, _ = c.keys[3].Sign(m.AppendSigned(nil))
+			c.Add(c.keys[3].Public(), m)
+		},
+		"an unsigned refusal with a lifetime": func(c *collection) {
+			c.Add(c.keys[3].Public(), &message.Confirmation{Step: message.Digest{1}, Obstacle: message.ObstacleBehind, Last: 999, Signer: 3})
+		},
 		"forged": func(c *collection) {
 			m := c.signed(3, 0, 998)
 			m.Last++
@@ -104,6 +118,39 @@ func TestFaultyMemberCannotSpoilASubmission(t *testing.T) {
 		}
 		require.Equal(t, []message.ReplicaID{1, 2, 4}, c.best(), name)
 		require.False(t, c.Void(), name)
+	}
+}
+
+// A submission is invalid if it has the confirmation of a member that gives up its power, or if one lasts no further
+// than the number of the next epoch (spec G14).
+func TestUselessConfirmationsAreLeftOut(t *testing.T) {
+	c := newCollection(t)
+	c.confirm(0, 0, 999)
+	c.confirm(1, 0, 100)
+	c.confirm(4, 0, 100)
+
+	c.confirm(3, 0, 2)
+	require.Nil(t, c.Best())
+
+	c.confirm(3, 0, 3)
+	require.Equal(t, []message.ReplicaID{1, 3, 4}, c.best())
+}
+
+// lenientVerifier accepts every signature.
+type lenientVerifier struct{ message.Verifier }
+
+func (lenientVerifier) Verify(message.PublicKey, []byte, []byte) bool { return true }
+
+// A request has room only for signatures of the usual length, whatever the verifier accepts (spec D3).
+func TestSignatureOfAnotherLengthIsIgnored(t *testing.T) {
+	members, err := message.NewMembers(0, []message.Member{{Power: 1}})
+	require.NoError(t, err)
+	for _, size := range []int{message.SignatureSize - 1, message.SignatureSize, message.SignatureSize + 1} {
+		c := confirm.NewCollector(message.Digest{}, members, members, lenientVerifier{})
+
+		c.Add(message.PublicKey{}, &message.Confirmation{Last: 100, Sig: make([]byte, size)})
+
+		require.Equal(t, size == message.SignatureSize, c.Best() != nil, size)
 	}
 }
 

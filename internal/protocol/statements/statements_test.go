@@ -243,3 +243,67 @@ func TestFlappingMemberIsNotAmplified(t *testing.T) {
 	}
 	require.Less(t, c.signed, 20, "signatures, each broadcast, at one instant")
 }
+
+// say has a member send statements to member 0 in one message, and reports whether that is kept from the core.
+func (c *cluster) say(from int, list ...message.Statement) bool {
+	m := new(message.Requests)
+	for _, s := range list {
+		m.List = append(m.List, s.Request(c.members.At(from).Key))
+	}
+	return c.running[0].Hear(c.now, message.ReplicaID(from), m)
+}
+
+// Ticks and longer lists are requests for the core, and say nothing about a level (spec F2, X11).
+func TestOnlySingleStatementsAboutALevelAreHeard(t *testing.T) {
+	c := newCluster(t, 0)
+	c.upgrade(0)
+	supports := message.Statement{Kind: message.StatementSupports, Level: 1, Number: 1}
+
+	require.False(t, c.say(1))
+	require.False(t, c.say(1, supports, supports))
+	require.False(t, c.say(1, message.Statement{Kind: message.StatementTick, Number: 1}))
+	require.True(t, c.say(1, supports))
+}
+
+// The primary submits a level only with confirmations of that level which will not lapse on their way (spec F3).
+func TestWhichStatementsBeginALevel(t *testing.T) {
+	for name, last := range map[string]message.Statement{
+		"valid":          {Kind: message.StatementConfirms, Level: 1, Number: 32},
+		"only support":   {Kind: message.StatementSupports, Level: 1, Number: 32},
+		"another level":  {Kind: message.StatementConfirms, Level: 2, Number: 32},
+		"about to lapse": {Kind: message.StatementConfirms, Level: 1, Number: 31},
+	} {
+		c := newCluster(t, 0)
+		c.upgrade(0, 1, 2)
+		c.broadcast(3, &message.Requests{List: []message.Request{last.Request(c.members.At(3).Key)}})
+
+		c.pass(2 * clock.Second)
+
+		require.Equal(t, name == "valid", len(c.submitted) > 0, name)
+	}
+}
+
+// Between its repetitions a member speaks once at most: when it begins to confirm. A faulty member can cause no more
+// by giving and withdrawing its support (spec F2).
+func TestStatementsBetweenRepetitions(t *testing.T) {
+	c := newCluster(t, 0)
+	c.upgrade(0)
+	speaks := func(level uint32) bool {
+		for i := 1; i < 4; i++ {
+			c.say(i, message.Statement{Kind: message.StatementSupports, Level: level, Number: 2})
+		}
+		out, err := c.running[0].Step(c.now, c.table, 0, false)
+		require.NoError(t, err)
+		return out.Broadcast != nil
+	}
+	require.False(t, speaks(1), "before its first repetition")
+	c.now = c.now.Add(clock.Second)
+	require.True(t, speaks(1), "it confirms in the repetition")
+	require.False(t, speaks(1), "it has confirmed already")
+	require.False(t, speaks(2), "it has nothing to confirm")
+
+	c.now = c.now.Add(clock.Second)
+	require.True(t, speaks(2), "it only supports in the repetition")
+	require.True(t, speaks(1), "it begins to confirm")
+	require.False(t, speaks(1))
+}
