@@ -3,6 +3,7 @@ package pbft_test
 import (
 	"context"
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -141,6 +142,10 @@ func TestBlocksEnd(t *testing.T) {
 		n, err := read(ctx, c.reps[0])
 		require.Equal(t, 3, n)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
+
+		for _, err := range c.reps[0].Blocks(ctx, math.MaxUint64) {
+			require.ErrorIs(t, err, context.DeadlineExceeded, "no block is missing")
+		}
 
 		time.AfterFunc(time.Second, func() { _ = c.reps[0].Close() })
 		n, err = read(t.Context(), c.reps[0])

@@ -42,6 +42,10 @@ func TestBudgetAppliesOnlyToTheReplicasBlock(t *testing.T) {
 			b.Ops = b.Ops[:2]
 			return append(costly(b), []byte("executed"))
 		}, 3},
+		"a copy of the operations": {func(b *pbft.Block) [][]byte {
+			b.Ops = slices.Clone(b.Ops)
+			return costly(b)
+		}, 3},
 		"a block for a module":              {func(b *pbft.Block) [][]byte { return costly(&pbft.Block{Level: b.Level, Ops: b.Ops}) }, 3},
 		"after a module had the first":      {afterModule(func(ops []pbft.Op) []pbft.Op { return ops[:1] }), 1},
 		"after a module had the last":       {afterModule(func(ops []pbft.Op) []pbft.Op { return ops[2:] }), 3},
@@ -68,11 +72,7 @@ func TestBudgetAppliesOnlyToTheReplicasBlock(t *testing.T) {
 			return costly(b)
 		}, 3},
 	} {
-		batch := exec.Batch{
-			Level:    message.BudgetLevel,
-			Requests: []message.Request{{Type: message.RequestBundle, Session: message.SessionID{Seq: 1}, Op: message.AppendBundle(nil, make([][]byte, 3))}},
-			Outcomes: []session.Outcome{{Verdict: session.Execute}},
-		}
+		batch := bundleOf(message.BudgetLevel)
 
 		results := exec.Bind(c.execute).Execute(batch)
 
@@ -230,4 +230,64 @@ func wasRight(batch exec.Batch, arranged []pbft.Op, skipped []bool) bool {
 		}
 	}
 	return true
+}
+
+// bundleOf returns a batch with one bundle of three operations.
+func bundleOf(level uint32) exec.Batch {
+	return exec.Batch{
+		Level:    level,
+		Requests: []message.Request{{Type: message.RequestBundle, Session: message.SessionID{Seq: 1}, Op: message.AppendBundle(nil, [][]byte{{0}, {1}, {2}})}},
+		Outcomes: []session.Outcome{{Verdict: session.Execute}},
+	}
+}
+
+// Nothing is postponed below the level of the budget, in a replica's block or in one that a test has built (spec X14).
+func TestBudgetNeedsItsLevel(t *testing.T) {
+	for level, executed := range map[uint32]int{message.BudgetLevel - 1: 3, message.BudgetLevel: 1} {
+		lent, built := map[byte]int{}, map[byte]int{}
+
+		exec.Bind(chargeAll(lent)).Execute(bundleOf(level))
+		chargeAll(built)(&pbft.Block{Level: level, Ops: []pbft.Op{{Data: []byte{0}}, {Data: []byte{1}}, {Data: []byte{2}}}})
+
+		require.Len(t, lent, executed)
+		require.Len(t, built, executed)
+	}
+}
+
+// A faulty primary can order a block without operations.
+func TestEachOfAnEmptyBlock(t *testing.T) {
+	require.Empty(t, exec.Bind(chargeAll(nil)).Execute(exec.Batch{Level: message.BudgetLevel}))
+}
+
+func TestPanicInABuiltBlockKeepsItsValue(t *testing.T) {
+	b := &pbft.Block{Ops: make([]pbft.Op, 1)}
+
+	require.PanicsWithValue(t, "bug", func() { b.Each(func(pbft.Op, *pbft.Budget) []byte { panic("bug") }) })
+}
+
+// After Each, a postponed operation is known by its identity, or else by its position in a list of the same length.
+func TestPostponedOperationsInAChangedList(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func([]pbft.Op) []pbft.Op
+		want   []bool // for positions 0 to 3
+	}{
+		"the same":           {slices.Clone[[]pbft.Op], []bool{false, true, true, false}},
+		"other identities":   {func([]pbft.Op) []pbft.Op { return make([]pbft.Op, 3) }, []bool{false, true, true, false}},
+		"shorter":            {func(ops []pbft.Op) []pbft.Op { return ops[1:] }, []bool{true, true, true, false}},
+		"shorter and others": {func([]pbft.Op) []pbft.Op { return make([]pbft.Op, 2) }, []bool{false, false, true, false}},
+	} {
+		var got []bool
+		app := func(b *pbft.Block) [][]byte {
+			results := chargeAll(map[byte]int{})(b)
+			b.Ops = c.change(b.Ops)
+			for i := range c.want {
+				got = append(got, b.Postponed(i))
+			}
+			return results
+		}
+
+		exec.Bind(executeFunc(app)).Execute(bundleOf(message.BudgetLevel))
+
+		require.Equal(t, c.want, got, name)
+	}
 }

@@ -36,6 +36,7 @@ func TestMargin(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.ErrorAs(t, err, new(*pbft.UnknownOutcomeError))
 		require.Equal(t, decided, c.reps[0].Status().Decided)
+		require.NoError(t, pbft.SubmitExecuted(ctx, c.reps[0]), "a result that comes as ctx ends is no failure")
 		c.heal(2)
 		require.EqualValues(t, 0, margin())
 		c.heal(3)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -190,6 +191,8 @@ func TestSubmitRefused(t *testing.T) {
 		require.ErrorContains(t, err, "101 bytes, limit 100")
 		_, err = c.reps[0].Submit(t.Context(), []byte("twothirds clock reading: 1 to 2 ns, after block 3"))
 		require.ErrorContains(t, err, "only the replica itself", "a user of the program could set the time")
+		_, err = c.reps[0].Submit(t.Context(), []byte(readings.Request))
+		require.ErrorContains(t, err, "only the replica itself")
 		_, err = c.reps[0].Submit(t.Context(), make([]byte, 100))
 		require.NoError(t, err)
 	})
