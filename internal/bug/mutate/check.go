@@ -172,6 +172,9 @@ func execute(ctx context.Context, root string, batch []*check, limit cost, varia
 		return outcome{}, err
 	}
 	defer os.RemoveAll(temporary)
+	if err := os.Chmod(temporary, 0o711); err != nil { // A test may use its files as another user.
+		return outcome{}, err
+	}
 	// Property tests get a fixed seed, so that they run as they were profiled.
 	cmd.Env = append(os.Environ(), variable, "TMPDIR="+temporary, "TWOTHIRDS_LONG=", "GOMAXPROCS=1", "GOGC=400",
 		"RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ns")

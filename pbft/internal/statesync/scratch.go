@@ -80,8 +80,11 @@ func (s *Files) test(seq message.Seq) error {
 	defer f.Close()
 	outcome := recovery.NotTried
 	if s.digestOf != nil {
-		err = s.compareDigest(&f.Manifest, io.TeeReader(f.App, s.unhurried(io.Discard)))
+		stream := &faultReader{Reader: io.TeeReader(f.App, s.unhurried(io.Discard))}
+		err = s.compareDigest(&f.Manifest, stream)
 		switch {
+		case stream.fault != nil:
+			return errors.Join(s.Err(), stream.fault)
 		case err == nil:
 			outcome = recovery.Restored
 		case s.Err() != nil || !errors.Is(err, life.ErrApplication):

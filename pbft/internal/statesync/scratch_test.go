@@ -2,12 +2,14 @@ package statesync
 
 import (
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/recovery"
+	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
@@ -54,18 +56,20 @@ func TestSnapshotsAreTestedAtTheStart(t *testing.T) {
 
 // A test that fails because the replica stops says nothing about the snapshot.
 func TestInterruptedTestCondemnsNoSnapshot(t *testing.T) {
-	var r *replica
-	stopping := func(stream io.Reader) (message.Digest, error) {
-		r.Stop(nil)
-		return restoring(stream)
+	for _, test := range []Test{restoring, failingWith(io.ErrClosedPipe)} {
+		var r *replica
+		stopping := func(stream io.Reader) (message.Digest, error) {
+			r.Stop(nil)
+			return test(stream)
+		}
+		r = newReplica(t, 0, stopping, newSample(t, 8, "state"))
+
+		r.checkUntested()
+
+		require.Equal(t, []message.Seq{8}, r.relied())
+		require.Equal(t, recovery.Whole, r.conditions(t)[8])
+		require.False(t, r.tested.Load(), "nothing may be removed")
 	}
-	r = newReplica(t, 0, stopping, newSample(t, 8, "state"))
-
-	r.checkUntested()
-
-	require.Equal(t, []message.Seq{8}, r.relied())
-	require.Equal(t, recovery.Whole, r.conditions(t)[8])
-	require.False(t, r.tested.Load(), "nothing may be removed")
 }
 
 func TestMissingSnapshotIsReportedAsLost(t *testing.T) {
@@ -93,4 +97,20 @@ func TestSnapshotIsReadBackWithoutATest(t *testing.T) {
 		}
 		require.ErrorIs(t, err, errFlaky, "call %d", failing)
 	}
+}
+
+// The application sees a failed read as a broken stream, but the fault is the disk's (spec C3).
+func TestFailedReadCondemnsNoSnapshot(t *testing.T) {
+	var r *replica
+	unlucky := func(stream io.Reader) (message.Digest, error) {
+		r.disk.failCall(1)
+		return restoring(stream)
+	}
+	r = newReplica(t, 0, unlucky, newSample(t, 8, strings.Repeat("s", 2*snapshot.ChunkBytes)))
+
+	err := r.files.test(8)
+
+	require.ErrorIs(t, err, errFlaky)
+	require.NotErrorIs(t, err, life.ErrApplication)
+	require.Equal(t, recovery.Whole, r.conditions(t)[8])
 }

@@ -21,16 +21,29 @@ const (
 
 var (
 	active, _ = strconv.Atoi(os.Getenv(Switch))
-	record    = os.Getenv(Record)
+	record    = openRecord()
 	recorded  [Limit + 1]atomic.Bool
 )
+
+// openRecord returns the file to record in, or nil. It is opened at the start, because a test may give up its privileges.
+func openRecord() *os.File {
+	path := os.Getenv(Record)
+	if path == "" {
+		return nil
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		panic(err)
+	}
+	return f
+}
 
 // Or returns the value of condition n, or the constant if that condition is removed.
 func Or(n int, constant, value bool) bool {
 	if n == active {
 		return constant
 	}
-	if record != "" && value != constant {
+	if record != nil && value != constant {
 		note(n)
 	}
 	return value
@@ -41,12 +54,7 @@ func note(n int) {
 	if recorded[n].Load() || recorded[n].Swap(true) {
 		return
 	}
-	f, err := os.OpenFile(record, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if err != nil {
-		panic(err)
-	}
-	defer f.Close()
-	if _, err := fmt.Fprintln(f, n); err != nil {
+	if _, err := fmt.Fprintln(record, n); err != nil {
 		panic(err)
 	}
 }
