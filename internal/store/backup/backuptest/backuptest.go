@@ -1,4 +1,4 @@
-// Package backuptest makes the blocks, snapshots and certificates of a cluster of four for tests of backups.
+// Package backuptest makes the blocks, snapshots, certificates and logs of a cluster of four for tests of backups.
 package backuptest
 
 import (
@@ -14,7 +14,7 @@ import (
 // Interval is the cluster's checkpoint interval.
 const Interval = 4
 
-// Chain is a decided chain. All blocks have the same payload.
+// Chain is a decided chain.
 type Chain struct {
 	Genesis message.Genesis
 	Cluster message.Digest
@@ -37,19 +37,42 @@ func Must[T any](v T, err error) T {
 
 // New returns a chain of blocks with one operation of the given size each.
 func New(blocks, opBytes int) *Chain {
-	c := &Chain{Genesis: message.Genesis{Name: "test", Interval: Interval, Unsigned: true, OpBytes: 1 << 19}}
-	c.Genesis.Members = c.generate(0)
-	c.Epochs = Must(c.Genesis.Epochs(crypto.Ed25519{}, nil))
-	c.Cluster, c.Points, c.Blocks = c.Epochs.Cluster(), []message.Point{c.Epochs.Root()}, make([]message.BlockData, 1)
-	raw := message.AppendBatch(nil, []message.Request{{Session: message.SessionID{Seq: 1}, Number: 1, Awaited: 1, Op: make([]byte, opBytes)}})
-	h := message.Header{PayloadKind: message.PayloadBatch}
-	h.SetPayload(raw)
-	for i := range blocks {
-		h.Seq++
-		c.Blocks = append(c.Blocks, message.BlockData{Header: h, Raw: raw})
-		c.Points = append(c.Points, message.Point{Seq: h.Seq, Chain: c.Points[i].Chain.Extend(h.Digest())})
+	return Begin(message.Genesis{OpBytes: 1 << 19}).Grow(blocks, opBytes)
+}
+
+// Begin returns a chain without blocks. It sets the name, the interval and the members in the genesis, and lets
+// clients go without signatures. The chain of a restored cluster has only zero values below its root.
+func Begin(g message.Genesis) *Chain {
+	c := new(Chain)
+	g.Name, g.Interval, g.Unsigned, g.Members = "test", Interval, true, c.generate(0)
+	c.Genesis, c.Epochs = g, Must(g.Epochs(crypto.Ed25519{}, nil))
+	root := c.Epochs.Root()
+	c.Cluster, c.Points, c.Blocks = c.Epochs.Cluster(), append(make([]message.Point, root.Seq, root.Seq+1), root), make([]message.BlockData, root.Seq+1)
+	return c
+}
+
+// Grow appends blocks with one operation of the given size each, and returns c.
+func (c *Chain) Grow(blocks, opBytes int) *Chain {
+	b := BlockOf(message.Request{Session: message.SessionID{Seq: 1}, Number: 1, Awaited: 1, Op: make([]byte, opBytes)})
+	for range blocks {
+		c.Append(b)
 	}
 	return c
+}
+
+// BlockOf returns a block with some requests, for Append.
+func BlockOf(requests ...message.Request) message.BlockData {
+	b := message.BlockData{Header: message.Header{PayloadKind: message.PayloadBatch}, Raw: message.AppendBatch(nil, requests)}
+	b.Header.SetPayload(b.Raw)
+	return b
+}
+
+// Append gives a block the next seq, and appends it.
+func (c *Chain) Append(b message.BlockData) {
+	last := c.Points[len(c.Points)-1]
+	b.Header.Seq = last.Seq + 1
+	c.Blocks = append(c.Blocks, b)
+	c.Points = append(c.Points, message.Point{Seq: b.Header.Seq, Chain: last.Chain.Extend(b.Header.Digest())})
 }
 
 // generate gives the chain four new keys, and returns their members.
@@ -64,13 +87,27 @@ func (c *Chain) generate(first message.ReplicaID) (members []message.Member) {
 
 // Replace returns the chain after its epoch has ended at a block, and four new members have taken over. They sign its
 // certificates. c does not change, so it can play the retired members.
-func (c *Chain) Replace(end message.Seq) *Chain {
+func (c *Chain) Replace(end message.Seq) *Chain { return c.ReplaceAt(c.Stable(end).CheckpointBody) }
+
+// ReplaceAt is like Replace, for an epoch that ends with the given checkpoint.
+func (c *Chain) ReplaceAt(body message.CheckpointBody) *Chain {
+	successor := *c
+	next := c.change(body, successor.generate(c.Epochs.Members().At(3).ID+1))
+	next.keys = successor.keys
+	return next
+}
+
+// Change returns the chain after its epoch has ended at a block. The first three of the new members must be the same as
+// before, because they go on signing.
+func (c *Chain) Change(end message.Seq, members []message.Member) *Chain {
+	return c.change(c.Stable(end).CheckpointBody, members)
+}
+
+func (c *Chain) change(body message.CheckpointBody, members []message.Member) *Chain {
 	next := *c
 	next.before = c
-	members := next.generate(c.Epochs.Members().At(3).ID + 1)
-	body := c.Stable(end).CheckpointBody
 	body.Members = Must(message.NewMembers(c.Epochs.Epoch()+1, members)).Digest()
-	stable := message.CheckpointCert{CheckpointBody: body, Votes: c.votes(end, &message.Checkpoint{CheckpointBody: body})}
+	stable := message.CheckpointCert{CheckpointBody: body, Votes: c.Votes(body.Seq, &message.Checkpoint{CheckpointBody: body})}
 	next.Epochs = Must(c.Epochs.Extend(crypto.Ed25519{}, message.EpochCert{Stable: stable, Members: members}))
 	return &next
 }
@@ -86,7 +123,8 @@ func (c *Chain) Fork(seq message.Seq) *Chain {
 	return &f
 }
 
-func (c *Chain) votes(seq message.Seq, m message.Signed) (votes []message.CertVote) {
+// Votes returns the signatures of the first three members under a message about a block.
+func (c *Chain) Votes(seq message.Seq, m message.Signed) (votes []message.CertVote) {
 	for i, key := range c.keys[:3] {
 		votes = append(votes, message.CertVote{Signer: c.Epochs.Members().At(i).ID, Seq: seq, Sig: Must(key.Sign(m.AppendSigned(nil, c.Cluster)))})
 	}
@@ -95,20 +133,26 @@ func (c *Chain) votes(seq message.Seq, m message.Signed) (votes []message.CertVo
 
 // Stable returns the checkpoint certificate of a block.
 func (c *Chain) Stable(seq message.Seq) *message.CheckpointCert {
-	body := message.CheckpointBody{Epoch: c.Epochs.Epoch(), Seq: seq, Chain: c.Points[seq].Chain}
-	return &message.CheckpointCert{CheckpointBody: body, Votes: c.votes(seq, &message.Checkpoint{CheckpointBody: body})}
+	return c.Checkpoint(seq, message.Digest{}, message.Digest{}, 0)
+}
+
+// Checkpoint is like Stable, with the digests of the application and the session table, and a recovery generation.
+func (c *Chain) Checkpoint(seq message.Seq, state, clients message.Digest, again uint64) *message.CheckpointCert {
+	body := message.CheckpointBody{Epoch: c.Epochs.Epoch(), Seq: seq, Chain: c.Points[seq].Chain, State: state, Clients: clients}
+	body.SetAgain(again)
+	return &message.CheckpointCert{CheckpointBody: body, Votes: c.Votes(seq, &message.Checkpoint{CheckpointBody: body})}
 }
 
 // Commit returns the commit certificate of a block.
 func (c *Chain) Commit(seq message.Seq) *message.CommitCert {
 	v := &message.Commit{Epoch: c.Epochs.Epoch(), View: c.View, Seq: seq, Chain: c.Points[seq].Chain}
-	return &message.CommitCert{Epoch: v.Epoch, View: v.View, Seq: seq, Chain: v.Chain, Votes: c.votes(seq, v)}
+	return &message.CommitCert{Epoch: v.Epoch, View: v.View, Seq: seq, Chain: v.Chain, Votes: c.Votes(seq, v)}
 }
 
 // Prepare returns the prepare certificate of a block.
 func (c *Chain) Prepare(seq message.Seq) *message.PrepareCert {
 	v := &message.Prepare{Epoch: c.Epochs.Epoch(), View: c.View, Seq: seq, Chain: c.Points[seq].Chain}
-	return &message.PrepareCert{Epoch: v.Epoch, View: v.View, Seq: seq, Chain: v.Chain, Votes: c.votes(seq, v)}
+	return &message.PrepareCert{Epoch: v.Epoch, View: v.View, Seq: seq, Chain: v.Chain, Votes: c.Votes(seq, v)}
 }
 
 // Snapshot returns the certified snapshot of a block, with the given stream and recovery generation.
@@ -123,7 +167,7 @@ func (c *Chain) Snapshot(seq message.Seq, stream []byte, again uint64) (*message
 // Certify returns the certificate of a snapshot.
 func (c *Chain) Certify(m *snapshot.Manifest) *message.SnapshotCert {
 	v := &message.Snapshot{Epoch: c.Epochs.Epoch(), Seq: m.Point.Seq, Root: m.Root()}
-	return &message.SnapshotCert{Epoch: v.Epoch, Seq: v.Seq, Root: v.Root, Votes: c.votes(v.Seq, v)}
+	return &message.SnapshotCert{Epoch: v.Epoch, Seq: v.Seq, Root: v.Root, Votes: c.Votes(v.Seq, v)}
 }
 
 // At returns the chain as it was in the epoch of a block.
