@@ -3,6 +3,7 @@ package backup_test
 import (
 	"bytes"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,6 +11,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup/backuptest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/snapshot"
 )
 
 // A backup rests on the older of two epochs: that of its snapshot's certificate, and the one that it ends in (spec
@@ -81,5 +83,58 @@ func TestWhichEndsAreCompared(t *testing.T) {
 			s := w.Summary()
 			require.Len(t, s.States(), want[again])
 		}
+	}
+}
+
+// summaryOf verifies a backup with some records after the genesis.
+func summaryOf(c *backuptest.Chain, list ...[]byte) backup.Summary {
+	return backuptest.Must(backup.Verify(bytes.NewReader(fileOf(genesisOf(c), slices.Concat(list...))), c.Cluster))
+}
+
+// A block that is only prepared may differ from the end of its epoch. The backup then rests on that epoch (spec K10).
+func TestAbandonedPreparedBlock(t *testing.T) {
+	old := backuptest.New(4, 1)
+	fork := old.Fork(4)
+	s := summaryOf(old, proofOf(fork.Prepare(4)), blockOf(fork, 1, func(m *message.Blocks) { m.Blocks = fork.Blocks[1:] }))
+
+	a, err := s.Authority(old.Replace(4).Epochs)
+
+	require.NoError(t, err)
+	require.Equal(t, backup.Authority{Trusted: 0, Newest: 1}, a)
+}
+
+// A backup is compared with the states of the newest recovery generation that a quorum has certified. A snapshot is
+// confirmed only by one of them that executing the backup reaches (spec K1, K7).
+func TestCertifiedStates(t *testing.T) {
+	old, state := backuptest.New(12, 1), message.Digest{1}
+	current := old.Replace(8)
+	epochs := epochsOf(current.Epochs.Certs()...)
+	snapshotAt := func(seq message.Seq) []byte {
+		m := &snapshot.Manifest{Point: old.Points[seq], State: state}
+		return snapshotOf(current.At(seq).Certify(m), m)
+	}
+	blocksTo := func(cert *message.CheckpointCert) []byte {
+		return slices.Concat(proofOf(cert), blockOf(old, cert.Seq-3, func(m *message.Blocks) { m.Blocks = old.Blocks[cert.Seq-3 : cert.Seq+1] }))
+	}
+	for name, test := range map[string]struct {
+		list        records
+		states      []message.Seq
+		unconfirmed bool
+	}{
+		"no snapshot":                 {records{epochs}, []message.Seq{8}, false},
+		"only a snapshot":             {records{snapshotAt(4)}, []message.Seq{4}, true},
+		"a later checkpoint":          {records{snapshotAt(4), blocksTo(old.Checkpoint(8, state, state, 0))}, []message.Seq{8}, false},
+		"an end after the last block": {records{epochs, snapshotAt(4)}, []message.Seq{4, 8}, true},
+		"an end before the snapshot":  {records{epochs, snapshotAt(12)}, []message.Seq{12, 8}, true},
+		"a later generation":          {records{epochs, snapshotAt(8), blocksTo(current.Checkpoint(12, state, state, 1))}, []message.Seq{12}, false},
+	} {
+		s := summaryOf(old, test.list...)
+
+		var states []message.Seq
+		for _, c := range s.States() {
+			states = append(states, c.Seq)
+		}
+		require.Equal(t, test.states, states, name)
+		require.Equal(t, test.unconfirmed, s.Unconfirmed(), name)
 	}
 }
