@@ -131,7 +131,11 @@ func certified(dirs []recovery.Files) (list []start, err error) {
 	return list, nil
 }
 
-func (s *saver) outdated(from start) bool { return from.cert != nil && from.copies[0].Again < s.again }
+// outdated reports whether a state is a snapshot of an earlier recovery generation. Only its file shows that, so a lost
+// snapshot is not outdated.
+func (s *saver) outdated(from start) bool {
+	return from.cert != nil && len(from.copies) > 0 && from.copies[0].Again < s.again
+}
 
 // choose returns the newest intact snapshot, which leads at least as far as any other. If that is of an earlier
 // recovery generation, it follows the order of a starting replica among the states that lead as far (spec C6).
