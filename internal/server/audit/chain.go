@@ -53,6 +53,9 @@ func (c *decidedChain) add(chain message.Digest, b chainLink) {
 // certify records a point that a certificate proves to be decided. It returns an error if two certificates contradict
 // each other.
 func (c *decidedChain) certify(p message.Point) error {
+	if p.Seq == c.top.Seq && p != c.top { // no span may be left in which trace would notice it
+		return contradiction(p.Seq)
+	}
 	if p.Seq > c.top.Seq {
 		c.spans, c.top = append(c.spans, span{c.top, p}), p
 	} else if i := c.spanOf(p.Seq); i >= 0 {
@@ -70,12 +73,16 @@ func (c *decidedChain) trace() (err error) {
 			c.operations += b.operations
 		}
 		if s.to.Seq == s.from.Seq && s.to != s.from && !s.from.Chain.IsZero() {
-			err = fmt.Errorf("the certificates contradict each other: they name two chains for block %d", s.from.Seq)
+			err = contradiction(s.from.Seq)
 		}
 	}
 	c.spans = slices.DeleteFunc(c.spans, func(s span) bool { return s.to.Seq == s.from.Seq })
 	maps.DeleteFunc(c.links, func(_ message.Digest, b chainLink) bool { return !c.wants(b.seq) })
 	return err
+}
+
+func contradiction(seq message.Seq) error {
+	return fmt.Errorf("the certificates contradict each other: they name two chains for block %d", seq)
 }
 
 // gaps returns the decided blocks that cannot be traced, together with all blocks below first.
