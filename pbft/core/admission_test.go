@@ -214,3 +214,59 @@ func TestShortRequestInABlockProtectsNoLongOne(t *testing.T) {
 	require.True(t, c.evictable(longer))
 	require.EqualValues(t, 1, longer.block, "the timers must not blame the primary for a client that signs two")
 }
+
+// Spec X1: a pending opening keeps out only another opening, and a pending operation keeps out neither.
+func TestOpeningsAndOperationsDoNotExcludeEachOther(t *testing.T) {
+	c := rated(t, 4, 1)
+	addOpening(c, 1, true)
+	addObligations(c, 2, 1, 0)
+
+	require.True(t, c.withinLimits(operationOf(1, 1, 0), ownLink))
+	require.True(t, c.withinLimits(openingOf(2, 1), openings))
+}
+
+// Spec B5, T10: a member's own operations are exempt from its share of the backlog, but not from that of a full pool.
+func TestWhichSharesApplyToOwnOperations(t *testing.T) {
+	c := rated(t, 4, 1)
+	own := func(number int) *message.Request {
+		r := operationOf(0, number, 0)
+		r.Client = c.members.At(c.self).Key
+		return r
+	}
+	c.pool.cfg.ClientRequests = 2 * admittedMin
+	for i := range admittedMin {
+		x := c.pool.add(own(i+1), ownLink, true, c.now)
+		x.age = c.pool.byAge.PushBack(x)
+	}
+	require.True(t, c.withinLimits(own(admittedMin+1), ownLink))
+
+	c.pool.cfg.PoolRequests = admittedMin
+	require.False(t, c.withinLimits(own(admittedMin+1), ownLink))
+}
+
+// Spec T10: shares apply only to a full pool, which evicts no more than the new request needs.
+func TestPoolEvictsNoMoreThanItMust(t *testing.T) {
+	c := rated(t, 4, 1)
+	c.pool.cfg.PoolRequests = 10
+	addObligations(c, 1, 8, 0)
+	addObligations(c, 2, 1, 0)
+	require.True(t, c.withinLimits(operationOf(1, 9, 0), ownLink))
+
+	addObligations(c, 3, 1, 0)
+	require.True(t, c.withinLimits(operationOf(4, 1, 0), ownLink))
+	require.Equal(t, 9, c.pool.live)
+}
+
+// Spec D1: the reserve bounds the number of requests, however many new sources there are.
+func TestReserveBoundsTheRequests(t *testing.T) {
+	c := rated(t, 4, 1)
+	c.pool.cfg.PoolRequests = 1
+
+	for client := range byte(100) {
+		if c.withinLimits(operationOf(client, 1, 0), ownLink) {
+			addObligations(c, client, 1, 0)
+		}
+	}
+
+	require.Equal(t, 1+poolReserve(4, 0), c.pool.live)
+}

@@ -90,6 +90,7 @@ func TestAnswersThatLeaveAPullOpen(t *testing.T) {
 	}{
 		"a range":                 {1, func(*message.Blocks) {}, true},
 		"a range without a proof": {2, func(m *message.Blocks) { m.Commit = nil }, false},
+		"a range without a body":  {2, func(m *message.Blocks) { m.Blocks[0].Raw = nil }, false},
 		"an unsolicited range":    {0, func(*message.Blocks) {}, false},
 		"no blocks":               {1, func(m *message.Blocks) { m.Blocks = nil }, false},
 	} {
@@ -158,7 +159,9 @@ func TestAnswerFromTheLogIsBounded(t *testing.T) {
 	logged := make([]core.RestoredBlock, 200)
 	for i := range logged {
 		logged[i].Block.Header = message.Header{Seq: message.Seq(i + 1), PayloadSize: 10}
+		logged[i].Block.Payload = &message.Payload{Raw: make([]byte, 10)}
 	}
+	logged[1].Block.Payload = nil // the caller fills it in
 	for name, c := range map[string]struct {
 		serve         core.Serve
 		bytes, blocks int
@@ -172,6 +175,7 @@ func TestAnswerFromTheLogIsBounded(t *testing.T) {
 
 		require.Len(t, m.Blocks, c.blocks, name)
 		require.Len(t, m.Links, len(logged)-c.blocks, name)
+		require.Equal(t, c.serve.Bodies, m.Blocks[0].Raw != nil, name)
 	}
 }
 
@@ -187,7 +191,7 @@ func TestAnswerWithoutTheBody(t *testing.T) {
 	require.Equal(t, []message.BlockData{{Header: a.body.Header}}, r.sentKind(message.KindBlocks)[0].(*message.Blocks).Blocks)
 }
 
-// Spec S3, D2: a peer gets the NEW-VIEW once in a turn, and only if it asks for no later view.
+// Spec S3, D2: a peer gets the NEW-VIEW once in a turn, and only if it asks for no later view and no other epoch.
 func TestNewViewIsServedOnce(t *testing.T) {
 	r := newLone(t, 4, 3)
 	r.receive(1, r.newView(1, nil, 0, 1, 2))
@@ -195,6 +199,7 @@ func TestNewViewIsServedOnce(t *testing.T) {
 	r.receive(0, &message.FetchView{View: 1})
 	r.receive(0, &message.FetchView{View: 1})
 	r.receive(2, &message.FetchView{View: 2})
+	r.receive(2, &message.FetchView{Epoch: 1, View: 1})
 	r.finishTurn()
 
 	require.Equal(t, 1, r.asked(0, message.KindNewView))

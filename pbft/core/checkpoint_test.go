@@ -26,6 +26,7 @@ func TestCheckpointBelowASignedOne(t *testing.T) {
 	}{
 		"block 16 in this generation":      {map[int]uint64{16: 1}, false},
 		"block 16 in an earlier one":       {map[int]uint64{16: 0}, true},
+		"block 8 in this generation":       {map[int]uint64{8: 1, 16: 1}, false},
 		"block 8 in an earlier generation": {map[int]uint64{8: 0, 16: 1}, true},
 	} {
 		r := newLone(t, 4, 3)
@@ -173,4 +174,41 @@ func TestOutdated(t *testing.T) {
 	require.False(t, core.Outdated(8, 8, false))
 	require.True(t, core.Outdated(8, 8, true))
 	require.True(t, core.Outdated(9, 8, false))
+}
+
+// Spec C1: anyone can replay the certificate of an earlier checkpoint. It is no fork, although its block is forgotten.
+func TestOldCheckpointCertChangesNothing(t *testing.T) {
+	r := newLone(t, 4, 3)
+	chain := r.blocksFromRoot("a", 16)
+	r.decideBlocks(chain...)
+	r.receive(0, r.stableAt(chain[15], 0))
+
+	r.receive(0, r.stableAt(chain[7], 0))
+	r.finishTurn()
+
+	require.NoError(t, r.fault)
+	require.Equal(t, chain[15].Point, r.progress().Stable)
+}
+
+// Spec C2, C6: a checkpoint of the replica's generation confirms it only if both digests agree.
+func TestConfirmsComparesBothDigests(t *testing.T) {
+	state, clients, other := message.Digest{1}, message.Digest{2}, message.Digest{3}
+	stable := &message.CheckpointBody{State: state, Clients: clients}
+
+	require.True(t, core.Confirms(stable, state, clients, 0))
+	require.False(t, core.Confirms(stable, other, clients, 0))
+	require.False(t, core.Confirms(stable, state, other, 0))
+}
+
+// Spec C2, C6: different states are a dispute only within the replica's generation.
+func TestDisputeNeedsOneGeneration(t *testing.T) {
+	for generation, disputed := range map[uint64]message.Seq{0: 8, 1: 0} {
+		r := newLone(t, 4, 3)
+		b := pointAt(8, message.Digest{8})
+
+		r.receive(0, r.checkpointOf(b, 1, 0))
+		r.receive(1, r.checkpointOf(b, 2, generation))
+
+		require.Equal(t, disputed, r.progress().Disputed)
+	}
 }

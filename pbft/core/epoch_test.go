@@ -126,3 +126,52 @@ func TestSkippedPrimaryThatDecidesIsNotDown(t *testing.T) {
 
 	require.Equal(t, []core.Cause{core.CauseOthers}, r.causes())
 }
+
+// Spec G7, N7: a block that was never logged does not pass for a logged one in the next epoch.
+func TestUnloggedBlockIsNotInherited(t *testing.T) {
+	s := changing(t, 0, "cut 0,1,2", "change 0 2,2,2,2", "run")
+	r := &lone{s.hosts[3], t, s}
+	r.receiveHeadersOf(r.block(0, r.root(), "a"))
+	require.Equal(t, 1, r.core.BlocksKnown())
+
+	r.onEpochMessage(0, s.hosts[0].epochs.Announce())
+
+	require.Zero(t, r.core.BlocksKnown())
+}
+
+// Spec Q2: a replica that knows the end of its epoch answers linearizable reads until it has executed the last block.
+func TestReadsGoOnUntilTheEpochEnds(t *testing.T) {
+	s := changing(t, 0, "change 0 2,2,2,2", "busy 3", "mute *->3 EPOCH", "run")
+	h := s.hosts[3]
+	h.busy, h.run = false, h.run[:1]
+
+	h.execute()
+
+	require.NotZero(t, h.core.End())
+	require.False(t, h.core.ReadPoint().Abstains)
+}
+
+// Spec V4: a conflict with the root halts a replica but is not logged, because retired keys may have made it.
+func TestForkAtTheRootIsNotLogged(t *testing.T) {
+	r := newLone(t, 4, 3)
+	m := headerOnly(r.block(0, r.root(), "a"))
+	m.Parent = message.Digest{1}
+	r.receive(0, m)
+
+	r.receive(0, r.commitCert(0, block{Point: m.Point()}, 0, 1, 2))
+	out := r.core.Output()
+
+	require.ErrorAs(t, out.Fault, new(*core.ForkedError))
+	require.Zero(t, forksLogged(out))
+}
+
+// Spec V4: a fork that was logged in an earlier epoch does not prevent a start, for the same reason.
+func TestForkOfAnEarlierEpochIsForgotten(t *testing.T) {
+	s := changing(t, 0, "change 0 2,2,2,2", "run", "stop 3")
+	h := s.hosts[3]
+	h.disk = append(h.disk, core.Record{Kind: core.RecordForked, Forked: &core.ForkedError{Epoch: 0}})
+
+	s.play(t, "restart 3")
+
+	s.play(t, "expect 3 epoch=1!")
+}

@@ -39,7 +39,13 @@ func rated(t *testing.T, n, self int) *Core {
 // dispersing returns one of seven cores at the feature level of dispersal.
 func dispersing(t *testing.T, self int) *Core {
 	t.Helper()
-	c, g := rated(t, 7, self), message.Genesis{Interval: 128, Level: message.PieceLevel}
+	return startedAtLevel(t, 7, self, message.PieceLevel)
+}
+
+// startedAtLevel is like rated, for a cluster that begins at a feature level.
+func startedAtLevel(t *testing.T, n, self int, level uint32) *Core {
+	t.Helper()
+	c, g := rated(t, n, self), message.Genesis{Interval: 128, Level: level}
 	for i := range c.n {
 		g.Members = append(g.Members, c.members.At(i))
 	}

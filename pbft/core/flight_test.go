@@ -68,3 +68,27 @@ func TestSmallBlocksThatDoNotWait(t *testing.T) {
 	c.noteOverdue(1, &x.req)
 	require.False(t, waits())
 }
+
+// Spec B4: the next block waits only while the measured links still carry the pieces of the last one.
+func TestWhenABlockWaitsForPieces(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(c *Core)
+		waits  bool
+	}{
+		"pieces in flight": {func(*Core) {}, true},
+		"no block":         {func(c *Core) { c.delivery.blocks = nil }, false},
+		"a whole block":    {func(c *Core) { c.delivery.blocks[0].form = formWhole }, false},
+		"no measurement":   {func(c *Core) { c.delivery.gauges[formPieces] = gauge{} }, false},
+		"a second later":   {func(c *Core) { c.now = second(2) }, false},
+	} {
+		c := dispersing(t, 0)
+		c.delivery.gauges[formPieces].note(msec)
+		c.delivery.blocks = []sentBlock{{seq: 1, form: formPieces, bytes: rateBlock, at: c.now}}
+		addOpening(c, 1, true)
+		tc.change(c)
+
+		c.propose()
+
+		require.Equal(t, tc.waits, c.top == 0, name)
+	}
+}

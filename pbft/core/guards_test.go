@@ -332,3 +332,84 @@ func TestForeignCommitReleasesNoBlock(t *testing.T) {
 		require.Len(t, now.Execute, released, "%+v", commit)
 	}
 }
+
+// Spec N4: a quorum of PREPAREs yields no PC while the replica holds none of the blocks.
+func TestNoCertificateWithoutAHeldBlock(t *testing.T) {
+	r := newLone(t, 4, 3)
+	a := r.block(0, r.root(), "a")
+	r.receiveHeadersOf(a)
+
+	r.receiveFromEach(prepareFor(0, 0, a), 0, 1, 2)
+	r.finishTurn()
+
+	require.Empty(t, r.written(core.RecordPrepare))
+}
+
+// Spec D1: a backup may supply a body only once a signature covers its header. Nothing else would bound such bodies.
+func TestBackupSuppliesOnlyCoveredBodies(t *testing.T) {
+	r := newLone(t, 4, 3)
+	a := r.block(0, r.root(), "a")
+	r.receiveHeadersOf(a)
+
+	r.receive(1, a.body)
+	require.Zero(t, r.core.Footprint().Bytes)
+
+	r.receive(0, prepareFor(0, 0, a))
+	r.receive(1, a.body)
+	require.Positive(t, r.core.Footprint().Bytes)
+}
+
+// Spec D1: the limit on uncovered blocks counts each of them once, and no covered one. A count that is too high would
+// drop correct proposals, and one that is too low would let a faulty primary use up memory.
+func TestUncoveredBlocksAreCountedExactly(t *testing.T) {
+	r := newLone(t, 4, 3)
+	chain := r.blocksFromRoot("a", 9)
+	requireLoose := func(blocks, bytes int) {
+		t.Helper()
+		_, loose, looseBytes := r.core.Footing()
+		require.Equal(t, []int{blocks, bytes}, []int{loose, looseBytes})
+	}
+	r.receiveBodies(chain[8])
+	bytes := r.core.Footprint().Bytes
+
+	r.receiveBodies(chain[8])
+	requireLoose(1, bytes)
+
+	r.receiveHeadersOf(chain[:8]...)
+	r.receive(0, prepareFor(0, 0, chain[7]))
+	r.decideBlocks(chain[:8]...)
+	requireLoose(1, bytes)
+
+	r.receive(0, r.stableAt(chain[7], 0))
+	requireLoose(1, bytes)
+}
+
+// Spec N7: a CC that follows another record does not free a message from waiting for that record.
+func TestCommitCertHidesNoEarlierRecord(t *testing.T) {
+	release := core.NewRelease(3, false, &core.Restored{})
+	release.Take(core.Output{
+		Persist: []core.Record{{Kind: core.RecordState}, {Kind: core.RecordCommit, Message: &message.CommitCert{}}},
+		Send:    []core.Outgoing{{All: true, Msg: &message.Commit{}}},
+	})
+
+	_, sync := release.Write()
+
+	require.True(t, sync)
+}
+
+// Spec V4, V5: a base replaces the replica's block of the same height, so a proposal that extends that block gets no
+// vote.
+func TestBaseReplacesABlockOfItsHeight(t *testing.T) {
+	r := newLone(t, 4, 3)
+	abandoned, base := r.block(0, r.root(), "a"), r.block(0, r.root(), "b")
+	r.receiveProposal(abandoned)
+	r.finishTurn()
+	r.enterWithBase(1, base)
+	child := r.block(1, abandoned, "c")
+
+	r.receiveBodies(child)
+	r.receive(1, prepareFor(1, base.Seq, child))
+	r.finishTurn()
+
+	require.Equal(t, []message.Point{abandoned.Point, base.Point}, r.votedFor(message.KindPrepare))
+}

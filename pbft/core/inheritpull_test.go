@@ -270,3 +270,13 @@ func TestFormOfAServedRange(t *testing.T) {
 	require.NotNil(t, m.Prepare)
 	require.False(t, h.holder.out.Send[0].Copy)
 }
+
+// Spec D2: however many headers a peer asks for, an answer has at most answerBlocks, and links for the others.
+func TestServedHeadersAreBounded(t *testing.T) {
+	h := newHeir(t, answerBlocks+2)
+
+	m := h.answerTo(sentPull{Fetch: &message.Fetch{Want: h.cert.Point()}})
+
+	require.Len(t, m.Blocks, answerBlocks)
+	require.Equal(t, h.cert.Point(), topOf(m))
+}

@@ -141,6 +141,7 @@ var tests = map[string]string{
 	"M601": "TestConvictedMemberLosesItsTurns",
 	"M602": "TestSomebodyLeadsIfAllAreAvoided",
 	"M603": "TestAvoidingWaitsForAQuorum",
+	"M605": "TestCertificateDecidesOnlyTheBlocksThatLeadToIt",
 }
 
 // TestSeededBugs runs each trace with the seeded bugs that its header names, and requires the violation that the header

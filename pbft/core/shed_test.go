@@ -53,3 +53,13 @@ func TestFormerPrimaryKeepsItsOldestRequest(t *testing.T) {
 	require.Equal(t, 1, c.pool.live)
 	require.False(t, c.reminder.reported)
 }
+
+// A former primary keeps a small backlog, which its clients would not send again at once (spec T10).
+func TestFormerPrimaryKeepsASmallBacklog(t *testing.T) {
+	c := rated(t, 4, 0)
+	addObligations(c, 1, 3, 0)
+
+	c.enter(&message.NewView{View: 1})
+
+	require.Equal(t, 3, c.pool.live)
+}

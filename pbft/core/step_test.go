@@ -58,6 +58,8 @@ func TestHaltedReplicaStopsPrefetching(t *testing.T) {
 	r.tick(200 * clock.Millisecond)
 	pulls := r.progress().Stats.Fetches
 	require.Positive(t, pulls)
+	r.now = r.now.Add(clock.Second) // the pulls time out
+	r.receiveFromEach(&message.Status{Decided: 100}, 1, 2)
 
 	r.receive(0, r.commitCert(0, b, 0, 1, 2))
 	r.core.Output()
@@ -80,4 +82,25 @@ func TestNextPrimaryForwardsNothingToItself(t *testing.T) {
 
 	require.NotEmpty(t, r.sentKind(message.KindRequests))
 	require.Zero(t, r.asked(1, message.KindRequests))
+}
+
+// Spec N6: a driver that reports a block out of order, or one that it was never given, has a bug and stops the replica.
+func TestExecutionOutOfOrderPanics(t *testing.T) {
+	for name, tc := range map[string]struct {
+		dispatched int
+		reported   message.Seq
+	}{
+		"a skipped block":    {dispatched: 2, reported: 2},
+		"an undecided block": {dispatched: 0, reported: 1},
+	} {
+		r := newLone(t, 4, 3)
+		r.busy = true
+		chain := r.blocksFromRoot("a", 2)
+		r.commitBlocks(chain...)
+		if tc.dispatched > 0 {
+			r.decideBlocks(chain[:tc.dispatched]...)
+		}
+
+		require.Panics(t, func() { r.core.Executed(r.now, core.Executed{Seq: tc.reported}) }, name)
+	}
 }

@@ -68,3 +68,26 @@ func TestSuccessfulOpeningNeedsNoReservation(t *testing.T) {
 
 	require.Zero(t, r.requests)
 }
+
+// A member that knows no clients orders an opening like any other request (spec X13).
+func TestOpeningWithoutKnownClients(t *testing.T) {
+	r := start(t, genesis(9, 1), 0)
+	r.receive(1, r.openingOf(stranger))
+
+	r.decide(node.Input{})
+
+	require.Equal(t, 1, r.Core().Sessions().Len())
+}
+
+// If the signer fails on a reservation, the turn ends with its error (spec D4).
+func TestUnsignedReservationEndsTheTurn(t *testing.T) {
+	r := withOneSession(t)
+	r.receive(1, r.openingOf(stranger))
+	r.receive(1, r.openingOf(knownClient))
+	r.decide(node.Input{})
+	r.broken = errBroken
+
+	err := r.Begin(r.now, node.Input{})
+
+	require.ErrorIs(t, err, errBroken)
+}
