@@ -48,5 +48,6 @@ func TestSeededBugs(t *testing.T) {
 		"M463": "TestBlockWithAStep",
 		"M464": "TestStepNeedsConfirmations",
 		"M320": "TestOrigin",
+		"M606": "TestForgedRequestAtEachPosition",
 	})
 }

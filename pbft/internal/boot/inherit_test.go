@@ -404,7 +404,8 @@ func TestBackupWithMissingResults(t *testing.T) {
 	app := new(ledger)
 
 	_, err := newRestored(t).start(t, app, func(b exec.Batch) [][]byte {
-		if results := app.execute(b); b.Point.Seq != 4 {
+		results := app.execute(b)
+		if b.Point.Seq != 4 {
 			return results
 		}
 		return nil
