@@ -12,8 +12,7 @@ import (
 
 // run executes one block of a running replica, and records its results in the log (spec X9).
 func (x *Executor) run(d *core.Decided) (core.Executed, error) {
-	table := x.Table()
-	version, level, members, opened := table.Version(), table.Level(), x.CurrentMembers(), false
+	before, opened := x.rules(), false
 	var clients exec.Clients
 	if !x.Files.Trial().Pending() {
 		clients = x.replies
@@ -34,17 +33,8 @@ func (x *Executor) run(d *core.Decided) (core.Executed, error) {
 		return e, err
 	}
 	x.Publish() // before the digests, which may take long, because clients have their results already
-	if level != table.Level() {
-		x.Log.Info("feature level has begun", "feature_level", table.Level(), "block", e.Seq)
-	}
-	offer := x.Offer()
-	if version != table.Version() || x.retryDue() {
-		if err := x.TryMigrations(); err != nil {
-			return e, err
-		}
-	}
-	if opened || offer != x.Offer() || version != table.Version() || level != table.Level() || members != x.CurrentMembers() {
-		x.noteVersions()
+	if err := x.followVersions(before, opened); err != nil {
+		return e, err
 	}
 	if x.AtCheckpoint() {
 		if e, err = x.Digests(); err != nil {

@@ -43,6 +43,33 @@ func (x *Executor) retryDue() bool {
 	return x.Offer().Newest < x.Program().Newest && !x.Clock.Now().Before(x.migration.retryAt)
 }
 
+// rules is what the offers of versions depend on.
+type rules struct {
+	version, level uint32
+	members        *message.Members
+}
+
+func (x *Executor) rules() rules {
+	return rules{x.Table().Version(), x.Table().Level(), x.CurrentMembers()}
+}
+
+// followVersions updates the offer and the status after a block. opened says that the block has opened a session.
+func (x *Executor) followVersions(before rules, opened bool) error {
+	now, offer := x.rules(), x.Offer()
+	if now.level != before.level {
+		x.Log.Info("feature level has begun", "feature_level", now.level, "block", x.Point().Seq)
+	}
+	if now.version != before.version || x.retryDue() {
+		if err := x.TryMigrations(); err != nil {
+			return err
+		}
+	}
+	if opened || offer != x.Offer() || now != before {
+		x.noteVersions()
+	}
+	return nil
+}
+
 // noteVersions is called after the start, and after each block that may have changed the offers or the version. If the
 // session table has another offer of this replica than its current one, and that matters, it opens a session.
 func (x *Executor) noteVersions() {
