@@ -97,3 +97,18 @@ func TestKnownEpochDecides(t *testing.T) {
 		require.NoError(t, g.Close())
 	}
 }
+
+// A rejected token does not teach the Guard its epoch, so it shuts nobody out (spec G13).
+func TestStaleTokenChangesNothing(t *testing.T) {
+	c := newCluster(t, "locks")
+	g := c.open(t.TempDir())
+	defer g.Close()
+	_, err := try(g, c.grant(33))
+	require.NoError(t, err)
+
+	_, err = try(g, c.Replace(128, 1).Prove(129, "lock db 10000 0 0", "granted 32"))
+	require.ErrorIs(t, err, ErrStale)
+
+	_, err = try(g, c.grant(34))
+	require.NoError(t, err)
+}

@@ -173,3 +173,53 @@ func TestDiskFails(t *testing.T) {
 	require.NoError(t, err, "nobody came after it")
 	require.True(t, ran)
 }
+
+// failingLog fails only one kind of call.
+type failingLog struct {
+	storage.Log
+	write, sync error
+}
+
+func (l failingLog) Write([]storage.Record) error { return l.write }
+func (l failingLog) Sync() error                  { return l.sync }
+
+// The Guard does not rely on a later call to report a failed write or sync.
+func TestEachStepOfSavingMayFail(t *testing.T) {
+	c, failure := newCluster(t, "locks"), errors.New("I/O error")
+	g := c.open(t.TempDir())
+	defer g.Close()
+	log := g.log
+	for _, failing := range []failingLog{{log, failure, nil}, {log, nil, failure}} {
+		g.log = failing
+
+		ran, err := try(g, c.grant(33))
+
+		require.ErrorIs(t, err, failure)
+		require.False(t, ran)
+	}
+}
+
+func TestFirstGrantMayBeZero(t *testing.T) {
+	c := newCluster(t, "locks")
+	g, err := Open(t.TempDir(), c.Members, func(_, _ []byte) (uint64, error) { return 0, nil })
+	require.NoError(t, err)
+	defer g.Close()
+
+	ran, err := try(g, c.grant(1))
+
+	require.NoError(t, err)
+	require.True(t, ran)
+}
+
+// A Guard that has accepted no token belongs to no cluster yet. One that has stored zeros is damaged.
+func TestOpenWithoutAToken(t *testing.T) {
+	c, dir := newCluster(t, "locks"), t.TempDir()
+	require.NoError(t, newCluster(t, "others").open(dir).Close())
+	g := c.open(dir)
+	require.NoError(t, g.save(make([]byte, len(c.ID))))
+	require.NoError(t, g.Close())
+
+	_, err := Open(dir, c.Members, lock.Grant("db"))
+
+	require.ErrorIs(t, err, cert.ErrCluster)
+}

@@ -43,3 +43,27 @@ func TestGuardPassesToRestoredCluster(t *testing.T) {
 	require.ErrorIs(t, err, ErrStale, "only the first Open forgets the number")
 	require.NoError(t, g.Close())
 }
+
+// A Guard follows a second restore even if it has seen no token since the first (spec K9).
+func TestGuardPassesTwice(t *testing.T) {
+	first, dir := &cluster{newCluster(t, "locks").Restore(10), t}, t.TempDir()
+	second := &cluster{first.Restore(20), t}
+	require.NoError(t, first.open(dir).Close())
+
+	require.NoError(t, second.open(dir).Close())
+
+	_, err := Open(dir, first.Members, lock.Grant("db"))
+	require.ErrorIs(t, err, cert.ErrCluster)
+}
+
+// A damaged token is not taken for one of the old cluster, whose number the Guard would forget.
+func TestDamagedTokenDoesNotPass(t *testing.T) {
+	old, dir := newCluster(t, "locks"), t.TempDir()
+	g, token := old.open(dir), old.grant(40)
+	require.NoError(t, g.save(token[:len(token)-1]))
+	require.NoError(t, g.Close())
+
+	_, err := Open(dir, old.Restore(10).Members, lock.Grant("db"))
+
+	require.ErrorIs(t, err, cert.ErrMalformed)
+}

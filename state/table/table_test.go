@@ -243,3 +243,34 @@ func TestIndexOfRecordThatComesBackChanged(t *testing.T) {
 	require.NoError(t, s.do(func(tx *state.Tx) error { docs.Delete(tx, 1); return nil }))
 	require.NoError(t, s.read(func(v *state.View) { require.Empty(t, slices.Collect(tagged.All(v))) }))
 }
+
+// A faulty member's entry is shown as a record only as far as it is one.
+func TestMalformedEntryIsNoRecord(t *testing.T) {
+	for _, c := range []struct{ key, value, want string }{
+		{"wides/n\x01\x01", "\x01", "wides(1) 1"},
+		{"wides/n\x01\x01", "\x82\x01\xc0\x01", "wides(1) "},
+		{"wides/n\x01\x01", "\xa2\x01\x01\x80\x01", "wides(1) "},
+		{"wides/n\x01\x01?", "\x01", `"wides/n\x01\x01?" `},
+		{"wides.time/n\x01\x01", "?", "wides.time(1) "},
+	} {
+		name, record := storeprobe.Entry(c.key, []byte(c.value))
+
+		require.Equal(t, c.want, name+" "+string(record), "%q = %q", c.key, c.value)
+	}
+}
+
+// A client's cursor cannot lift the limit of a page.
+func TestLimitOfAPage(t *testing.T) {
+	s, numbers := inMemory(t), table.New("numbers", func(n int) int { return n })
+	for n := range 3 {
+		require.NoError(t, s.do(func(tx *state.Tx) error { return numbers.Put(tx, n) }))
+	}
+	require.NoError(t, s.read(func(v *state.View) {
+		p, err := numbers.Page(v, table.Cursor{Limit: 2})
+		require.NoError(t, err)
+		require.Equal(t, []int{0, 1}, p.Records)
+
+		_, err = numbers.Page(v, table.Cursor{Limit: -1})
+		require.ErrorIs(t, err, table.ErrCursor)
+	}))
+}

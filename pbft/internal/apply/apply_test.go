@@ -19,16 +19,17 @@ import (
 // clients stands for the clients and for the replica's own session.
 type clients struct {
 	replies []message.Reply
+	answers int
 	quiet   bool
 }
 
-func (c *clients) Add(_ *message.Request, r message.Reply, _ int) { c.replies = append(c.replies, r) }
-func (*clients) Answer(message.PublicKey, message.Message, bool)  {}
-func (c *clients) Wanted(*message.Request) bool                   { return !c.quiet }
-func (*clients) Connected(key message.PublicKey) bool             { return key != message.PublicKey{'z'} }
-func (*clients) Flush()                                           {}
-func (*clients) SetOffer(uint64)                                  {}
-func (*clients) Reopen(bool)                                      {}
+func (c *clients) Add(_ *message.Request, r message.Reply, _ int)  { c.replies = append(c.replies, r) }
+func (c *clients) Answer(message.PublicKey, message.Message, bool) { c.answers++ }
+func (c *clients) Wanted(*message.Request) bool                    { return !c.quiet }
+func (*clients) Connected(key message.PublicKey) bool              { return key != message.PublicKey{'z'} }
+func (*clients) Flush()                                            {}
+func (*clients) SetOffer(uint64)                                   {}
+func (*clients) Reopen(bool)                                       {}
 
 func start(t *testing.T, app interface{ Digest() message.Digest }, execute func(exec.Batch) [][]byte) (*Executor, *clients) {
 	n, out := parttest.NewNode(t), new(clients)
@@ -73,12 +74,7 @@ func TestExecutesOnce(t *testing.T) {
 // that was left out is sent on request, and its result can be signed (spec H2).
 func TestQuietClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, out := start(t, new(parttest.Tape), func(b exec.Batch) (results [][]byte) {
-			for r := range b.Executed {
-				results = append(results, r.Op)
-			}
-			return results
-		})
+		x, out := start(t, new(parttest.Tape), echo)
 		out.quiet = true
 		var openings, operations []message.Request
 		for i := range uint32(preference.FewClients + 2) {

@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"io/fs"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -144,4 +145,70 @@ func TestAbortedQuery(t *testing.T) {
 	require.NotContains(t, string(m.List[0]), cause.Path)
 	require.ErrorIs(t, x.Err(), exec.ErrApplication)
 	require.ErrorIs(t, x.Err(), cause)
+}
+
+// A query that panics fails alone, and a flood of them writes one line to the log (spec Q4).
+func TestPanickingQuery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, new(parttest.Tape), func(cfg *Config) {
+			cfg.App.Query = func(_ message.PublicKey, q []byte) ([]byte, error) { return q[1:], nil }
+		})
+		var log strings.Builder
+		r.Log = slog.New(slog.NewTextHandler(&log, nil))
+		r.play()
+
+		for range 3 {
+			_, err := r.QueryLocally(t.Context(), nil)
+			require.ErrorIs(t, err, errQueryPanic)
+		}
+		answer, err := r.QueryLocally(t.Context(), []byte("ab"))
+
+		require.NoError(t, err)
+		require.Equal(t, "b", string(answer))
+		require.Equal(t, 1, strings.Count(log.String(), "the application panicked"))
+	})
+}
+
+// A replica that a query has stopped gives no answer, because its state may be damaged (spec Q4).
+func TestNoAnswerAfterAbortedQuery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, new(parttest.Tape), func(cfg *Config) {
+			cfg.App.Query = func(message.PublicKey, []byte) ([]byte, error) { panic(exec.Aborted{Cause: fs.ErrInvalid}) }
+		})
+		r.play()
+
+		ask(r.Executor, "a")
+		synctest.Wait()
+
+		require.Zero(t, r.out.answers)
+		_, err := r.QueryLocally(t.Context(), nil)
+		require.ErrorIs(t, err, fs.ErrInvalid)
+		_, err = r.App.Query(message.PublicKey{}, nil)
+		require.ErrorIs(t, err, errQueryStopped)
+	})
+}
+
+func TestLocalQueryNeedsTheMethod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _ := start(t, new(parttest.Tape), echo)
+
+		_, err := x.QueryLocally(t.Context(), nil)
+
+		require.ErrorIs(t, err, ErrNoQuery)
+	})
+}
+
+// The application is not asked a query whose caller has given up.
+func TestAbandonedLocalQuery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, trace := startSlow(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+
+		_, err := x.QueryLocally(ctx, []byte("a"))
+		synctest.Wait()
+
+		require.ErrorIs(t, err, context.Canceled)
+		require.Empty(t, trace.String())
+	})
 }
