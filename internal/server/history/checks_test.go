@@ -237,6 +237,7 @@ func TestComparedStates(t *testing.T) {
 		"a fixed program":        {[]part{c.upTo(c.wrong(4, 0)), c.upTo(c.right(8, 1))}, passes("cached results after block 8")},
 		"a true end of an epoch": {[]part{c.endsWith(c.right(8, 0)), c.upTo(c.Commit(8))}, passes("cached results after block 8")},
 		"a false end":            {[]part{c.endsWith(c.wrong(8, 0)), c.upTo(c.Commit(8))}, fails(otherRules)},
+		"an end after a fix":     {[]part{c.endsWith(c.wrong(8, 1)), c.upTo(c.right(8, 0))}, fails(otherRules)},
 		"an end after the last":  {[]part{c.endsWith(c.right(8, 0)), c.upTo(c.Commit(7))}, passes("UNCONFIRMED")},
 		"only a snapshot":        {[]part{c.snapshot(stream, at4.State, at4.Clients)}, passes(unchecked)},
 		"a false state":          {[]part{c.snapshot(stream, message.Digest{1}, at4.Clients)}, fails("are faulty")},

@@ -152,8 +152,9 @@ func (r *run) reached(stable *message.CheckpointBody) error {
 	if err := r.checkCheckpoint(at.Seq, stable); err != nil {
 		return err
 	}
+	// A checkpoint that has just matched excuses none of these, because it may be of an earlier generation (spec K7).
 	for i := range r.certified {
-		if c := &r.certified[i]; c.Point() == at && at.Seq > r.compared && at.Seq > r.base {
+		if c := &r.certified[i]; c.Point() == at && at.Seq > r.base {
 			if err := r.compare(c); err != nil {
 				return err
 			}

@@ -320,6 +320,20 @@ func TestWindowHasOnlyItsBlocks(t *testing.T) {
 	require.Len(t, w.proofs, 1)
 }
 
+// A log that a faulty member has filled with certificates takes only its share of memory.
+func TestWindowIsBounded(t *testing.T) {
+	c := bt.New(1, 1)
+	forged := c.Commit(1)
+	forged.Votes = nil
+	const written = 64
+	w := windowAfter(t, c, 0, slices.Repeat([]bt.Step{bt.Cert(forged)}, written)...)
+	w.logs[0].segments = slices.Repeat(w.logs[0].segments, windowRecords/written+1) // faster than writing them
+
+	require.NoError(t, w.load(t.Context()))
+
+	require.Equal(t, windowRecords, w.records())
+}
+
 // A certificate is read twice, and a running replica may have put another one in its place.
 func TestCertificateChangesBetweenReadings(t *testing.T) {
 	c := bt.New(2, 1)
