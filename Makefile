@@ -169,7 +169,7 @@ exhaust: ## for a rule of safety: explore every execution of a small cluster
 	go run ./cmd/twothirds exhaust
 
 .PHONY: mutate
-mutate: ## for a check against a faulty party: remove it, and check that a test notices; ARGS="-match Core.adopt -v"
+mutate: ## for a check against a faulty party: remove it, and check that a test notices; ARGS="-match Core.adopt: -v"
 	go run ./internal/bug/mutate $(ARGS)
 
 .PHONY: loads

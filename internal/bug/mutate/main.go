@@ -2,7 +2,7 @@
 // detects. Run it in the root of the module:
 //
 //	go run ./internal/bug/mutate                          # every condition of the set
-//	go run ./internal/bug/mutate -match certifiedAmong -v # the conditions of one function, and what finds each
+//	go run ./internal/bug/mutate -match certifiedAmong: -v # the conditions of one function, and what finds each
 //	go run ./internal/bug/mutate -rules other -sample 100 -seed 7 # a sample of the conditions outside the set
 //
 // # The set
@@ -13,6 +13,7 @@
 // if it cites one of the rules N, V, R, C1 or G5 to G9 of docs/protocol/spec.md.
 //
 // The command fails if a mutation of the set survives, and no file in the directory survivors gives a reason for it.
+// It also fails if a mutation with a reason is found, because that reason could later hide the loss of the test.
 //
 // # Mutations
 //
@@ -22,7 +23,8 @@
 //   - The condition of an if statement becomes false if the statement's block ends with return, break, continue, goto or
 //     panic, so that the early exit is never taken. Otherwise it becomes true, so that the block always runs.
 //
-// Other conditions, such as that of a case or of a loop, are mutated only through their operands.
+// Other conditions, such as that of a case or of a loop, are mutated only through their operands. A block without an
+// early exit is never skipped, so a check that only changes a variable is not removed.
 //
 // An expression a && b is never replaced by true, nor a || b by false, because that would remove two conditions. The
 // name of a mutation consists of the package, the function and the text of the condition. If a function has the same
@@ -101,6 +103,8 @@ func run(ctx context.Context, o options) error {
 		return fmt.Errorf("-budget is %v; want a positive duration", o.budget)
 	case o.workers < 1:
 		return fmt.Errorf("-workers is %d; want 1 or more", o.workers)
+	case filepath.Clean(o.dir) == ".":
+		return fmt.Errorf("-dir is %q; want a directory of its own, because it gets Go files and programs", o.dir)
 	}
 	root, err := os.Getwd()
 	if err != nil {
@@ -187,6 +191,9 @@ func choose(all []*mutation, o options) ([]*mutation, error) {
 			return cmp.Compare(digest(o.seed, a.name), digest(o.seed, b.name))
 		})
 		chosen = slices.DeleteFunc(chosen, func(m *mutation) bool { return !slices.Contains(drawn[:o.sample], m) })
+	}
+	if parts > len(chosen) {
+		return nil, fmt.Errorf("-part is %q; want at most %d parts, the number of chosen conditions", o.part, len(chosen))
 	}
 	// A part has consecutive conditions, so that it needs the tests of few packages.
 	return chosen[len(chosen)*(part-1)/parts : len(chosen)*part/parts], nil

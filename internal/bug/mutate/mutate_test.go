@@ -77,7 +77,7 @@ func TestPartsCoverEachMutationOnce(t *testing.T) {
 	}
 
 	require.Equal(t, all, joined)
-	for _, part := range []string{"", "2", "0/3", "4/3", "1/3x"} {
+	for _, part := range []string{"", "2", "0/3", "4/3", "1/3x", "1/101"} {
 		_, err := choose(all, options{rules: "all", part: part})
 		require.ErrorContains(t, err, "-part is", part)
 	}
@@ -177,7 +177,7 @@ func TestCampaign(t *testing.T) {
 	why := remark{reason: "Why."}
 	out, err = mutate(remarks{"p F: n > 100": why, "p F: *p > 0": why, "p F: i == n": why})
 
-	require.NoError(t, err)
+	require.ErrorContains(t, err, "1 reasons are obsolete")
 	require.Contains(t, out, "n == 2\n\t-> false: found by p TestTwo")
 	require.Contains(t, out, "i == n\n\t-> false: found by p TestCall, so its reason is obsolete")
 	require.Contains(t, out, "6 mutations: tests found 4, the simulator found 0 more, 2 survived with a reason and 0 without")
@@ -259,6 +259,7 @@ func TestBadOptions(t *testing.T) {
 		"-runs is -1":   {seeds: -1, budget: time.Second},
 		"-budget is 0s": {},
 		"-workers is 0": {budget: time.Second},
+		`-dir is ""`:    {budget: time.Second, workers: 1},
 	} {
 		require.ErrorContains(t, run(t.Context(), o), want)
 	}

@@ -3,8 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -29,7 +29,7 @@ func (s set) packages() (list []string) {
 		if path.Ext(name) == ".go" {
 			name = path.Dir(name)
 		}
-		list = append(list, name)
+		list = append(list, path.Clean(name))
 	}
 	slices.Sort(list)
 	return slices.Compact(list)
@@ -90,7 +90,7 @@ func load(root string) (*project, error) {
 	p := &project{set: set(entries)}
 	for _, pkg := range p.set.packages() {
 		list, err := functions(root, pkg, false)
-		if err != nil && !errors.Is(err, os.ErrNotExist) { // For a missing package, check names the entry.
+		if err != nil && !errors.As(err, new(*fs.PathError)) { // If there is no such directory, check names the entry.
 			return nil, err
 		}
 		p.functions = append(p.functions, list...)

@@ -26,30 +26,43 @@ func repository(t *testing.T) *project {
 }
 
 var (
-	tableCell  = regexp.MustCompile(`\]\(\.\./\.\./(\S+\.go)\): ([^;|]+)`)
-	quotedName = regexp.MustCompile("`(\\w+)`")
+	overviewTable = regexp.MustCompile(`(?m)^\| rules \| what must hold \| where \|\n\|[-|]+\n((?:\|.*\n)+)`)
+	fileFunctions = regexp.MustCompile("^\\[\\S+\\]\\(\\.\\./\\.\\./(\\S+\\.go)\\): `(\\w+(?:`, `\\w+)*)`$")
 )
+
+// overviewFunctions returns the paths and names of the functions in the overview's table. It refuses any text in the
+// last column that it does not understand.
+func overviewFunctions(t *testing.T) (list [][2]string) {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join(moduleRoot, "docs/protocol/overview.md"))
+	require.NoError(t, err)
+	table := overviewTable.FindStringSubmatch(string(page))
+	require.NotNil(t, table, "the overview has no table of functions")
+	for row := range strings.Lines(table[1]) {
+		cells := strings.Split(strings.Trim(row, "| \n"), " | ")
+		for place := range strings.SplitSeq(cells[len(cells)-1], "; ") {
+			match := fileFunctions.FindStringSubmatch(place)
+			require.NotNil(t, match, "write %q as a link to a file, a colon, and bare names in backquotes", place)
+			for name := range strings.SplitSeq(match[2], "`, `") {
+				list = append(list, [2]string{match[1], name})
+			}
+		}
+	}
+	return list
+}
 
 // The overview's table shows auditors the functions on which agreement rests.
 func TestSetHasTheOverviewsFunctions(t *testing.T) {
 	p := repository(t)
-	page, err := os.ReadFile(filepath.Join(moduleRoot, "docs/protocol/overview.md"))
-	require.NoError(t, err)
-	table := regexp.MustCompile(`(?m)^\| rules \| what must hold \| where \|\n(\|.*\n)+`).FindString(string(page))
-	cells := tableCell.FindAllStringSubmatch(table, -1)
-	require.NotEmpty(t, cells)
-	require.Len(t, cells, strings.Count(table, "]("), "each link of the table precedes a list of functions")
 
-	for _, cell := range cells {
-		for _, name := range quotedName.FindAllStringSubmatch(cell[2], -1) {
-			listed := slices.DeleteFunc(slices.Clone(p.functions), func(f function) bool {
-				return path.Join(f.pkg, f.file.name) != cell[1] || f.Name.Name != name[1]
-			})
+	for _, place := range overviewFunctions(t) {
+		listed := slices.DeleteFunc(slices.Clone(p.functions), func(f function) bool {
+			return place != [2]string{path.Join(f.pkg, f.file.name), f.Name.Name}
+		})
 
-			require.NotEmpty(t, listed, "%s has no function %s, or the set has nothing of its package", cell[1], name[1])
-			for _, f := range listed {
-				require.True(t, p.set.has(f), "add %s to a file in %s", f.fullName(), setDir)
-			}
+		require.NotEmpty(t, listed, "%s has no function %s, or the set has nothing of its package", place[0], place[1])
+		for _, f := range listed {
+			require.True(t, p.set.has(f), "the files in %s must select %s, and must not except it", setDir, f.fullName())
 		}
 	}
 }
@@ -103,10 +116,16 @@ func TestEntriesMustNameCode(t *testing.T) {
 	all := parsed(t, "func f() {}")
 
 	require.NoError(t, setOf("p", "p/p.go", "except p f").check(all))
-	for _, entry := range []string{"q", "p/q.go", "p g", "except p g"} {
+	for _, entry := range []string{"q", "p/q.go", "p g", "except p g", "p/", "./p"} {
 		require.ErrorContains(t, setOf(entry).check(all), `set.txt: "`+entry+`" names no code`)
 	}
 	require.ErrorContains(t, setOf("p f", "except p f").check(all), "both in the set and excepted")
+}
+
+func TestEachPackageIsLoadedOnce(t *testing.T) {
+	s := setOf("p", "p/", "./p f", "except p/p.go", "q/r g")
+
+	require.Equal(t, []string{"p", "q/r"}, s.packages())
 }
 
 func TestReasonsMustNameConditions(t *testing.T) {
