@@ -49,3 +49,35 @@ func TestReadFromUnknownObserver(t *testing.T) {
 		require.ErrorIs(t, err, client.ErrNotMember)
 	})
 }
+
+// After a timeout the client orders reads at once. If it can get no session, they wait for answers instead, and never
+// end without an answer or an error (spec Q3, X11).
+func TestUnansweredReadWithoutSession(t *testing.T) {
+	withOracles(t, func(f *fleet, cfg *pbft.Config) {
+		f.genesis.Sessions, cfg.Genesis.Sessions = 1, 1
+	}, func(t *testing.T, f *fleet) {
+		_, err := f.admin.Do(within(t, time.Minute), nil)
+		require.NoError(t, err)
+		late := f.dial(0, 1, 2, 3)
+		counted(t)(late.Read(within(t, time.Minute), nil))
+		late.dropping(func(m message.Message) bool { return m.Kind() == message.KindRead })
+
+		answer, err := late.Read(within(t, time.Second), nil)
+
+		require.ErrorIs(t, err, context.DeadlineExceeded, "answer %q", answer)
+		require.Positive(t, late.Status().Reads.Ordered)
+	})
+}
+
+// If no replica says who the members are, a read from an unknown replica fails with that cause (spec Q5, G11).
+func TestReadFromUnknownReplicaNamesCause(t *testing.T) {
+	inOneFleet(t, nil, func(t *testing.T, f *fleet) {
+		cl := f.dial(0, 1, 2, 3)
+		cl.dropping(isEpoch)
+
+		_, err := cl.ReadStale(within(t, 100*time.Millisecond), nil, client.Stale{From: []message.ReplicaID{4}})
+
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorContains(t, err, "no replica has answered")
+	})
+}

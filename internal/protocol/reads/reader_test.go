@@ -430,3 +430,90 @@ func TestCanceledReadIsNotRepeated(t *testing.T) {
 	f.SetMembers(membersOf(t, 3, 1, 1, 1, 1))
 	require.Nil(t, f.next())
 }
+
+// A read that the policy would order at once is still sent if it is stale, or if nothing can be ordered. It ends only
+// with its answer (spec Q3, Q5).
+func TestReadThatCannotBeOrderedIsAttempted(t *testing.T) {
+	for name, tc := range map[string]struct {
+		stale  bool
+		change func(*fixture)
+	}{
+		"stale":       {true, func(*fixture) {}},
+		"suspended":   {false, func(f *fixture) { f.SuspendOrdering(f.now.Add(clock.Second)) }},
+		"new members": {false, func(f *fixture) { f.SetMembers(membersOf(t, 2, 1, 1, 1, 1)) }},
+	} {
+		f := newOrderingFixture(t)
+		f.reads(1, "    ")
+		require.True(t, f.policy.atOnce(), name)
+		tc.change(f)
+		before := f.ended
+
+		x := f.submit(Read{Stale: tc.stale})
+		require.Equal(t, before, f.ended, name)
+		f.round(f.next(), "aaa ")
+
+		require.Equal(t, Answered, x.Outcome(), name)
+		require.Equal(t, before+1, f.ended, name)
+	}
+}
+
+// A read ends once, so canceling it afterwards leaves its answer in place.
+func TestCancelKeepsOutcome(t *testing.T) {
+	f := newFixture(t, 1)
+	x := f.submit(Read{})
+	f.round(f.next(), "a")
+
+	f.Cancel(x)
+
+	require.Equal(t, Answered, x.Outcome())
+	require.Equal(t, 1, f.ended)
+}
+
+// A message whose reads are all canceled is not sent again, even if its timeout has passed.
+func TestCanceledMessageDoesNotTimeOut(t *testing.T) {
+	f := newFixture(t, 1, 1, 1, 1)
+	x := f.submit(Read{})
+	f.next()
+
+	f.Cancel(x)
+
+	require.Zero(t, f.Output(f.now.Add(timeout)))
+}
+
+// If too few members answer any one message, the epoch may have ended, and the client asks for the next (spec G11).
+func TestSilenceFetchesEpoch(t *testing.T) {
+	for _, tc := range []struct {
+		first, second string
+		want          bool
+	}{
+		{"abcd", "abcd", false},
+		{"a   ", "abcd", true},
+		{"abcd", "a   ", true},
+	} {
+		f := newFixture(t, 1, 1, 1, 1)
+		f.submit(Read{})
+		first := f.next()
+		f.submit(Read{})
+		second := f.next()
+
+		f.round(first, tc.first)
+		f.round(second, tc.second)
+
+		require.Equal(t, tc.want, f.Output(f.now.Add(timeout)).Fetch, "%+v", tc)
+	}
+}
+
+// Nobody cancels a probe, so it ends after two rounds, even if reads can no longer be ordered (spec Q3).
+func TestProbeEndsWhileOrderingIsSuspended(t *testing.T) {
+	f := newOrderingFixture(t)
+	f.reads(1, "    ")
+	require.Equal(t, Order, f.submit(Read{}).Outcome())
+	before := f.ended
+
+	f.SuspendOrdering(f.now.Add(60 * clock.Second))
+	f.round(f.next(), "abcd")
+	f.round(f.next(), "efgh")
+
+	require.Nil(t, f.next())
+	require.Equal(t, before, f.ended)
+}
