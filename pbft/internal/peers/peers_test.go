@@ -36,7 +36,8 @@ func TestOnHello(t *testing.T) {
 
 		require.Equal(t, c.accepted, accepted, name)
 		require.Equal(t, c.told, net.sent[from] != nil, name)
-		if wrong := s.health.of(0).wrong; c.reported == "" {
+		wrong := s.health.of(0).wrong
+		if c.reported == "" {
 			require.NoError(t, wrong, name)
 		} else {
 			require.ErrorContains(t, wrong, c.reported, name)
