@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
 	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
+	"github.com/twothirds-bft/twothirds/internal/protocol/watch"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -125,13 +126,18 @@ func TestWatchAfterPermission(t *testing.T) {
 
 // answerWatches acts as the sender of a client with one member, which answers the next WATCHes in turn.
 func answerWatches(c *Client, answers ...message.Events) {
+	output := func() watch.Output {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.reading.watcher.Output(c.clock.Now())
+	}
 	for _, m := range answers {
 		synctest.Wait()
-		for _, s := range c.reading.watcher.Output(c.clock.Now()).Send {
+		for _, s := range output().Send {
 			m.ID = s.Watch.ID
 			c.onEvents(c.Members().At(0).Key, &m)
 		}
-		c.reading.watcher.Output(c.clock.Now())
+		output()
 	}
 }
 
