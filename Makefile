@@ -183,6 +183,10 @@ loads: ## for timers or flow control: simulate random loads for SEEDS (1..200); 
 crash: ## for the log: real replicas through ROUNDS (33) of FAULTS (crash,power,break); power needs root
 	go run ./cmd/twothirds chaos --faults $(FAULTS) --rounds $(ROUNDS) --seed $(SEED) $(ARGS)
 
+.PHONY: soak
+soak: ## for each release: an hour of load and restarts on real replicas, whose resources must level off; ARGS="-for 5m"
+	TWOTHIRDS_LONG=1 go test ./internal/dev/soak -run Soak -v -count 1 -timeout 0 -for 1h $(ARGS)
+
 .PHONY: large-state
 large-state: ## for package state: more state than memory; needs root and 30 GB; ARGS="-state 800 -memory 384"
 	MALLOC_ARENA_MAX=1 go test ./internal/dev/largestate -run Life -v -count 1 -timeout 0 -state 800 -rounds 3 -scatter $(ARGS)

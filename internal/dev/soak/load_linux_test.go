@@ -1,0 +1,98 @@
+package soak
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/state/result"
+)
+
+const (
+	users           = 32
+	accountsPerUser = 300
+	operationPeriod = 100 * time.Millisecond // of each user
+	noteBytes       = 256
+	// A client lives for up to this many operations. So many clients fill the session table in the hour's first third.
+	visitMax = 30
+)
+
+func dial(genesis string) (*client.Client, error) {
+	return twothirds.Dial(genesis, client.Config{Logger: slog.New(slog.DiscardHandler)})
+}
+
+// A user updates its own accounts in turn, through one short-lived client after another. Nobody else writes these
+// accounts, so it knows each result in advance.
+type user struct {
+	id           int
+	random       *rand.ChaCha8
+	due          time.Time // of the next operation
+	acknowledged int
+	observe      func(latency time.Duration)
+}
+
+func (u *user) account(i int) string { return fmt.Sprintf("account/%d/%d", u.id, i%accountsPerUser) }
+
+// count returns how many of the acknowledged operations have updated an account.
+func (u *user) count(i int) int {
+	return (u.acknowledged + accountsPerUser - 1 - i%accountsPerUser) / accountsPerUser
+}
+
+// run submits operations until a time.
+func (u *user) run(ctx context.Context, genesis string, until time.Time) error {
+	for u.due.Before(until) {
+		if err := u.visit(ctx, genesis); err != nil {
+			return fmt.Errorf("user %d after %d operations: %w", u.id, u.acknowledged, err)
+		}
+	}
+	return nil
+}
+
+// visit connects a client with a new key, submits some operations, and reads the last account back.
+func (u *user) visit(ctx context.Context, genesis string) error {
+	c, err := dial(genesis)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for range 1 + u.random.Uint64()%visitMax {
+		if err := u.update(ctx, c); err != nil {
+			return err
+		}
+	}
+	return u.check(ctx, c, u.acknowledged-1)
+}
+
+// update submits the next operation when it is due. Its latency counts from then, so a pause is not hidden.
+func (u *user) update(ctx context.Context, c *client.Client) error {
+	i, note := u.acknowledged, make([]byte, noteBytes)
+	_, _ = u.random.Read(note)
+	<-time.After(time.Until(u.due))
+	count, err := result.Decode(c.Do(ctx, fmt.Appendf(nil, "%s %s", u.account(i), note)))
+	if err != nil {
+		return err
+	}
+	u.observe(time.Since(u.due))
+	u.due = u.due.Add(operationPeriod)
+	u.acknowledged++
+	return u.compare(i, count)
+}
+
+func (u *user) check(ctx context.Context, c *client.Client, i int) error {
+	count, err := c.Read(ctx, []byte(u.account(i)))
+	if err != nil {
+		return err
+	}
+	return u.compare(i, count)
+}
+
+func (u *user) compare(i int, count []byte) error {
+	if decimal(count) != u.count(i) {
+		return fmt.Errorf("%s has the count %q after %d acknowledged updates", u.account(i), count, u.count(i))
+	}
+	return nil
+}
