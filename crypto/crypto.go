@@ -6,9 +6,10 @@
 //
 // A signer can craft signatures on which the standard library's Verify and batch verification disagree, because one
 // compares points and the other compares them times eight. If both were in use, one correct replica could count a vote
-// that another drops, and replicas could disagree on whether a certificate is valid. So nothing in this module verifies
-// with crypto/ed25519, which is used for TLS certificates alone ([PrivateKey.TLSKey]). Signing is not affected: both
-// produce the same bytes, and every verifier accepts an honest signer's signatures.
+// that another drops, and replicas could disagree on whether a certificate is valid. So replicas and clients verify
+// votes, requests and proofs only with this package. They use crypto/ed25519 for TLS handshakes ([PrivateKey.TLSKey]),
+// including the pass that a member shows in them, where a verdict affects only one connection. Signing is not affected:
+// both produce the same bytes, and every verifier accepts an honest signer's signatures.
 //
 // # What a public key proves
 //
@@ -18,9 +19,8 @@
 // # Cost
 //
 // Curve arithmetic is that of curve25519-voi. The process caches up to 16,384 keys in expanded form, at 1.5 KB each.
-// For a cached key, verification takes half the time of crypto/ed25519, and in batches of seven or more about a third.
-// Batches with repeated keys, such as the requests of one block, take a third less than that. A [Keyring] is given its
-// keys in advance, and verifies single signatures under them in two thirds of the time.
+// Verification is faster for a cached key, and faster still in a batch, above all if keys repeat in it. A [Keyring] is
+// given its keys in advance, which speeds up single signatures under them.
 package crypto
 
 import (
