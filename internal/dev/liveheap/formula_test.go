@@ -33,13 +33,15 @@ type term struct {
 	example float64
 }
 
-// readFormula reads the rows of the manual's tables that end with a number.
+// readFormula reads the rows that end with a number from the tables in the manual's last section.
 func readFormula(t *testing.T) *formula {
 	t.Helper()
-	text, err := os.ReadFile(manual)
+	page, err := os.ReadFile(manual)
 	require.NoError(t, err)
+	_, text, found := strings.Cut(string(page), "\n## The formula\n")
+	require.True(t, found, "%s has no heading for the formula", manual)
 	f := &formula{variables: make(map[string]float64), terms: make(map[string]term)}
-	for _, row := range regexp.MustCompile(`(?m)^\| (.+?) \|(?:.*\|)?(.*)\| ([\d.]+) \|$`).FindAllStringSubmatch(string(text), -1) {
+	for _, row := range regexp.MustCompile(`(?m)^\| (.+?) \|(?:.*\|)?(.*)\| ([\d.]+) \|$`).FindAllStringSubmatch(text, -1) {
 		example, err := strconv.ParseFloat(row[3], 64)
 		require.NoError(t, err)
 		switch name := row[1]; {
