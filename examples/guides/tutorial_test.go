@@ -17,6 +17,9 @@ import (
 // savedFile matches a Go block and the name under which the reader is told to save it.
 var savedFile = regexp.MustCompile("(?s)`([\\w/]+\\.go)`:\n\n```go\n(.*?)```")
 
+// gitCommands matches the alternative to a clone, which changes the user's git configuration.
+var gitCommands = regexp.MustCompile("```sh\ngit config --global [^`]*```")
+
 // The test saves each file of the tutorial, runs each command and compares each output.
 func TestTutorial(t *testing.T) {
 	longtest.Only(t)
@@ -24,6 +27,8 @@ func TestTutorial(t *testing.T) {
 	require.NoError(t, err)
 
 	page := read(t, "../../docs/tutorial.md")
+	page = gitCommands.ReplaceAllString(page, "") // examples/tally runs them with a configuration of its own
+	require.NotContains(t, page, "--global")
 	page = savedFile.ReplaceAllString(page, "```sh\nmkdir -p $$(dirname $1)\ncat >$1 <<'EOF'\n${2}EOF\n```")
 	require.NotContains(t, page, "```go", "each Go block must follow the name of its file")
 	page = strings.ReplaceAll(page, "/path/to/clone", `"$CLONE"`)
