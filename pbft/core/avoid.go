@@ -11,6 +11,7 @@ type avoidance struct {
 	listed    []message.ReplicaID // by the operator
 	convicted []message.ReplicaID // by evidence of this epoch or an earlier one
 	waived    bool                // so many views have failed that the primary of the target view gets its turn anyway
+	left      int                 // views that this replica has left since one has succeeded, up to the number of members
 }
 
 // Avoid replaces the operator's list of the members that should not lead (spec V10). The core keeps the slice.

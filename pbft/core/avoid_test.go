@@ -130,6 +130,24 @@ func TestSomebodyLeadsIfAllAreAvoided(t *testing.T) {
 	s.play(t, "expect all view=3! pending=0!")
 }
 
+// Spec V10: replicas that have just started count no view as failed (T3), and must not pass on their turns endlessly.
+func TestSomebodyLeadsIfAllAreAvoidedAtTheStart(t *testing.T) {
+	s := play(t, "new n=4 term=3s")
+	s.play(t, "submit 0 a")
+	s.play(t, "run")
+	for _, id := range []string{"1", "2", "3", "0"} {
+		s.play(t, "crash "+id)
+		s.play(t, "restart "+id)
+		s.play(t, "avoid "+id+" "+id)
+	}
+
+	s.play(t, "submit 0,1,2,3 b")
+	s.play(t, "run in=2s")
+
+	s.play(t, "expect all pending=0!")
+	require.LessOrEqual(t, s.hosts[0].core.Progress().View, message.View(8))
+}
+
 // Spec V10: f faulty members that suspect every view have nobody avoided.
 func TestSuspicionsOfFaultyMembersAvoidNobody(t *testing.T) {
 	s := play(t, "new n=4 term=3s byz=3")
