@@ -3,7 +3,7 @@
 //
 // You provide the rules of a state machine, whose operations all replicas execute in the same order. Package state
 // stores its data. To use other storage, implement [pbft.Application]. This module is not on a public module proxy;
-// README.md shows how to add it and its command to your module. Then
+// docs/tutorial.md shows how to add it and its command to your module. Then
 //
 //	go tool twothirds testnet --out net
 //

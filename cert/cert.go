@@ -108,8 +108,9 @@ func (m *Members) With(history *message.Epochs) (*Members, error) {
 }
 
 // RequireQuorum returns the same members, for which a proof needs the signatures of a quorum instead of f+1. Verify
-// then refuses other proofs, and a Collector waits for that many. Such a proof is true unless a quorum is faulty, though
-// after a fork only of one branch. A client obtains it with client.Config.QuorumProofs.
+// then refuses other proofs, and a Collector waits for that many. From feature level 2 on, such a proof is true unless
+// a quorum is faulty, within the limits of docs/forks.md, and after a fork only of one branch.
+// A client obtains it with client.Config.QuorumProofs.
 func (m *Members) RequireQuorum() *Members {
 	strict := *m
 	strict.quorum = true
@@ -227,8 +228,8 @@ func (p *Proof) Block() message.Seq { return p.block }
 // Epoch returns the epoch of the block, which is the number of changes of members before it.
 func (p *Proof) Epoch() message.Epoch { return p.epoch }
 
-// Power returns the voting power of the signers, and that of all voters in the proof's epoch. The proof is true unless
-// all of its signers are faulty.
+// Power returns the voting power of the signers, and that of all voters in the proof's epoch. The proof is true while
+// at most f members are faulty. docs/certified-results.md says when more signers withstand more.
 func (p *Proof) Power() (signed, total uint64) { return p.power, p.history.Members().Quorums().Total() }
 
 // HasQuorum reports whether a quorum has signed the proof.

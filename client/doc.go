@@ -143,8 +143,4 @@
 // *crypto.PrivateKey, Do signs and sends them itself. A client's replies share one queue at each replica
 // (transport.Limits.ClientQueueBytesMax), so many large results at once can make replicas drop some, which costs a
 // retry.
-//
-// With four replicas, an operation of 256 bytes takes about 2 us of CPU in calls of DoAll with hundreds of operations.
-// That covers encoding, hashing, decoding, counting and the benchmark's mock replicas, but not links or signatures.
-// With Do it takes about 6 us, most of it for scheduling the goroutines.
 package client

@@ -11,8 +11,8 @@
 //	...
 //	err = guard.Do(token, func() error { return write(file) })
 //
-// The token is a proof that the cluster granted the lock with that number (see package cert). The faulty replicas
-// cannot forge one, even together. Only the application that implements the locks knows which results are grants, so it
+// The token is a proof that the cluster granted the lock with that number (see package cert). Up to f faulty
+// replicas cannot forge one. Only the application that implements the locks knows which results are grants, so it
 // provides a [Grant]. examples/lockservice has such an application.
 //
 // # Guarantees

@@ -90,30 +90,13 @@
 // violation is replayed on cores that forget nothing (Violation.Confirmed). The reductions assume that votes are
 // idempotent and cumulative, so a bug that breaks this assumption can remain hidden.
 //
-// # Figures
+// # What the search finds
 //
-// These searches of an earlier revision of the core all completed without a violation. The counts in this comment
-// change with the core; "twothirds exhaust" prints the current ones. The first column is World.Byzantine, and the time
-// is in seconds of user time on one core of a small virtual machine.
-//
-//	byz.   slots  crashes       states    boxes  depth    local states      steps  time
-//	0     1,1    0             79,544    3,737     15             987     23,775   0.7
-//	1     1,1    0            330,523   24,941     16           1,750     56,936   2.3
-//	2, 3  1,1    0             47,312    1,795     15             455      9,962   0.3
-//	0     1,1    1          1,033,944   47,062     16           5,357    126,557   6.4
-//	1     1,1    1          6,266,175  348,553     17          10,449    356,692  32
-//	3     1,1    1            446,273   19,305     16           1,916     41,309   2.4
-//	3     2,0    0         20,359,236   59,133     21           3,839    172,288  11
-//	2, 3  2,1    0         20,463,460   64,286     21           4,313    186,326  14
-//	1     2,1    0         34,508,125  536,309     21          15,379    812,186  75
-//	0     2,1    0        315,935,330  463,206     21          45,043  3,101,069 254
-//
-// Depth counts the moves that send a message. Small models spend most of their time in the cores, at 25 microseconds
-// per step. The last row needs 3.3 GB of memory.
+// The number of states grows steeply with slots and crashes; "twothirds exhaust" prints it.
 //
 // The search finds each of these seeded bugs (internal/bug) within seconds, with a short sequence of actions: M01, M02,
-// M05, M06, M07, M09, M11 to M23, M32, M36, M37, M38, M55, M57, M60 and M63 to M66. With replica 3 Byzantine, M63 takes
-// 8 moves and 31,849 states (slots 2,0), and M64 takes 10 moves and 1,282,754 states (slots 2,0,0).
+// M05, M06, M07, M09, M11 to M23, M32, M36, M37, M38, M55, M57, M60 and M63 to M66. With replica 3 Byzantine, M63 needs
+// the slots 2,0, and M64 the slots 2,0,0.
 //
 // # Limits
 //

@@ -114,7 +114,7 @@ func verifyBackup(cmd *cobra.Command, path string, cluster message.Digest) (back
 func warnIfUnconfirmed(s *backup.Summary, status *statusLine) {
 	if s.Unconfirmed() {
 		status.warn("no checkpoint certificate follows the snapshot of block %d, so the file proves only that f+1 members vouch for its state; "+
-			"'backup save' checks its digests from release 0.6 on, so compare the checksum with the one that it printed", s.Snapshot.Point.Seq)
+			"'backup save' checks its digests in releases after 0.5, so compare the checksum with the one that it printed", s.Snapshot.Point.Seq)
 	}
 }
 

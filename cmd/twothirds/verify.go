@@ -35,7 +35,7 @@ refused too.
 
 A valid proof may be about anyone's operation. Pass the one that you expect, or read the one that is printed.
 
-A proof is true unless all of its signers are faulty, and the command prints their voting power. With --quorum,
+A proof is true while at most f members are faulty, and the command prints its signers' voting power. With --quorum,
 it refuses a proof that only f+1 members have signed.
 
 Exit status: 0 if the proof is valid, 1 if it is invalid or about another operation, 2 for a usage error.`,

@@ -15,16 +15,16 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/setup/setuptest"
 )
 
-// readmeCommands returns the README's block of shell commands that contains mark.
-func readmeCommands(t *testing.T, mark string) string {
-	readme, err := os.ReadFile("../../README.md")
+// commands returns a page's block of shell commands that contains mark.
+func commands(t *testing.T, page, mark string) string {
+	text, err := os.ReadFile(filepath.Join("../..", page))
 	require.NoError(t, err)
-	for _, rest := range strings.Split(string(readme), "```sh\n")[1:] {
+	for _, rest := range strings.Split(string(text), "```sh\n")[1:] {
 		if block, _, _ := strings.Cut(rest, "```"); strings.Contains(block, mark) {
 			return block
 		}
 	}
-	require.FailNow(t, "the README has no commands with "+mark)
+	require.FailNow(t, page+" has no commands with "+mark)
 	return ""
 }
 
@@ -38,7 +38,7 @@ func shell(t *testing.T, dir, script string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// newProject returns a new directory with the README's two programs. It also has this module's go.sum, so that the test
+// newProject returns a new directory with the replica and its client. It also has this module's go.sum, so that the test
 // needs no checksum database.
 func newProject(t *testing.T) (dir, root string) {
 	root, err := filepath.Abs("../..")
@@ -54,10 +54,8 @@ func newProject(t *testing.T) (dir, root string) {
 func TestInstallFromClone(t *testing.T) {
 	longtest.Only(t)
 	dir, _ := newProject(t)
-	shell(t, dir, strings.ReplaceAll(readmeCommands(t, "-replace"), "/path/to/clone", `"$ROOT"`))
-	build, _, found := strings.Cut(readmeCommands(t, "go tool twothirds testnet"), "pids=") // the rest needs fixed ports
-	require.True(t, found)
-	shell(t, dir, build+"go build -o add/add ./add")
+	shell(t, dir, strings.ReplaceAll(commands(t, "README.md", "-replace"), "/path/to/clone", `"$ROOT"`))
+	shell(t, dir, "go tool twothirds testnet --out net; go build .; go build -o add/add ./add")
 	require.FileExists(t, filepath.Join(dir, "tally"))
 	require.FileExists(t, filepath.Join(dir, "net", "replica3", "node.toml"))
 
@@ -79,7 +77,7 @@ func TestInstallFromClone(t *testing.T) {
 	}
 }
 
-// The README's commands fetch the library from a git URL. A local repository with the working tree stands for that URL.
+// The tutorial's commands fetch the library from a git URL. A local repository with the working tree stands for that URL.
 func TestInstallFromGit(t *testing.T) {
 	longtest.Only(t)
 	dir, root := newProject(t)
@@ -98,7 +96,7 @@ func TestInstallFromGit(t *testing.T) {
 	t.Setenv("GOFLAGS", env[2]+" -modcacherw")
 	t.Setenv("GOMODCACHE", filepath.Join(scratch, "modules"))
 
-	shell(t, dir, strings.ReplaceAll(readmeCommands(t, "insteadOf"), "https://git.example.com/twothirds.git", `"file://$REPO"`))
+	shell(t, dir, strings.ReplaceAll(commands(t, "docs/tutorial.md", "insteadOf"), "https://git.example.com/twothirds.git", `"file://$REPO"`))
 	require.Regexp(t, `^v0\.0\.0-\d{14}-`, shell(t, dir, "go list -m -f '{{.Version}}' github.com/twothirds-bft/twothirds"))
 	shell(t, dir, "go list -deps . ./add tool") // every import resolves; TestInstallFromClone compiles them
 
@@ -108,15 +106,15 @@ func TestInstallFromGit(t *testing.T) {
 	require.NotRegexp(t, pebbleSource, withoutState, "Main, the client and the tool do not need Pebble")
 }
 
-// The README shows these programs in full, and they are short.
+// The README shows the replica in full, and it is short.
 func TestReadmeHasThePrograms(t *testing.T) {
 	readme, err := os.ReadFile("../../README.md")
 	require.NoError(t, err)
-	for _, file := range []string{"main.go", "add/main.go"} {
-		source, err := os.ReadFile(file)
-		require.NoError(t, err)
-		_, program, _ := strings.Cut(string(source), "\npackage main\n")
-		require.Contains(t, string(readme), "```go\npackage main\n"+program+"```", file)
-		require.LessOrEqual(t, 1+strings.Count(program, "\n"), 30, file)
-	}
+	source, err := os.ReadFile("main.go")
+	require.NoError(t, err)
+
+	_, program, _ := strings.Cut(string(source), "\npackage main\n")
+
+	require.Contains(t, string(readme), "```go\npackage main\n"+program+"```")
+	require.LessOrEqual(t, 1+strings.Count(program, "\n"), 30)
 }

@@ -64,8 +64,8 @@
 //
 // A link to a member has a reading and a writing goroutine. A link to a client has only a reading one, and shares the
 // endpoint's writers. Buffers are borrowed for one read or write. A link with a client at either end uses TLS records
-// of 3 KiB, because crypto/tls never shrinks its own buffer. An idle client thus costs about 21 KB besides the kernel's
-// memory, or up to 30 KB more if it sends larger records, as releases 0.1 and 0.2 do. Frames belong to the Handler, and
+// of 3 KiB, because crypto/tls never shrinks its own buffer. A client that sends larger records, as releases 0.1 and
+// 0.2 do, can make that buffer take up to 30 KB more. Frames belong to the Handler, and
 // are allocated one by one. On Windows, and if a Listener wraps its connections, a link also keeps a read buffer: 64
 // KiB between members, and 2 KiB otherwise.
 //
@@ -74,11 +74,4 @@
 //
 // On Linux the kernel takes no more data while 16 KiB are unsent, so that the order of the queues is the order on the
 // wire.
-//
-// Measured on two cores of a busy AMD EPYC 2.6 GHz, over loopback, both ends in one process, with go test -bench .
-// ./transport/tcp. CPU time is that of both ends and the runtime together:
-//
-//	frames of 200 bytes, flood   TLS 0.65-1.05 us CPU, 0.6-1.5 M/s     plain 0.5-0.7 us CPU, 0.5-2.0 M/s
-//	frames of 128 KiB, flood     TLS 0.25-0.41 ms CPU, 210-480 MB/s    plain 0.16-0.29 ms CPU, 210-760 MB/s
-//	one frame at a time          TLS 26-36 us to the other Handler     plain 23-30 us
 package tcp

@@ -18,7 +18,7 @@ export interface Proof {
   readonly client: string | undefined;
   /** Identifies the execution, in hexadecimal. All proofs of one execution have the same. */
   readonly requestDigest: string;
-  /** The voting power of the signers. The proof is true unless all of them are faulty. */
+  /** The voting power of the signers. It exceeds that of f members. */
   readonly power: bigint;
   /** The voting power of all members in that epoch. */
   readonly totalPower: bigint;

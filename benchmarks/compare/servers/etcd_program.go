@@ -30,7 +30,7 @@ func findEtcd(ctx context.Context, name string) (p etcdProgram, err error) {
 		return p, nil
 	}
 	if p.path, err = exec.LookPath(name); err != nil {
-		return p, fmt.Errorf("%w; install etcd as docs/benchmarking.md describes, or name it with --etcd", err)
+		return p, fmt.Errorf("%w; install etcd as benchmarks/compare/README.md describes, or name it with --etcd", err)
 	}
 	if p.path, err = filepath.Abs(p.path); err != nil {
 		return p, err
@@ -63,10 +63,10 @@ func (p *etcdProgram) warning() string {
 	if !p.old {
 		return ""
 	}
-	return fmt.Sprintf("warning: etcd %s is old, so its figures may be too low; use 3.%d or later (docs/benchmarking.md)\n", p.version, currentMinor)
+	return fmt.Sprintf("warning: etcd %s is old, so its figures may be too low; use 3.%d or later (benchmarks/compare/README.md)\n", p.version, currentMinor)
 }
 
-// args returns the flags of one member. docs/comparison.md gives the reasons for them.
+// args returns the flags of one member. ../README.md gives the reasons for them.
 func (p *etcdProgram) args(m *member, all []*member) []string {
 	var peers []string
 	for _, peer := range all {

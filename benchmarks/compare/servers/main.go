@@ -1,6 +1,6 @@
 // Command servers measures a key-value store on twothirds beside a real etcd. Four replicas, an HTTP gateway and three
 // etcd servers run as processes on this machine. Both clusters are filled once, take turns under each load, and are
-// checked at the end. docs/comparison.md lists the settings and what each side does.
+// checked at the end. ../README.md lists the settings, and docs/comparison.md says what each side does.
 //
 //	go run -C benchmarks/compare ./servers
 //	go run -C benchmarks/compare ./servers --etcd= --loads 16x1 --rounds 1 --for 10s --profiles /tmp/profiles

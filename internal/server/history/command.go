@@ -30,7 +30,7 @@ the state with each checkpoint that a quorum has certified. At the end, it says 
 begins and what it has not checked.
 
 The output is printed before the next checkpoint confirms it, so rely on it only if the exit status is 0. The status is 1
-if the source is damaged, a checkpoint shows that this program has other rules, or a receipt does not match. Calls after
+if damage breaks the history, a checkpoint shows that this program has other rules, or a receipt does not match. Calls after
 the last checkpoint are marked as unconfirmed, whatever the status. docs/audit.md is the guide.`
 
 // options are the flags.
