@@ -78,7 +78,7 @@ func TestEachHoldExpires(t *testing.T) {
 	for _, want := range []string{"1", "2"} {
 		count, err := s.Apply([]byte("a note"))
 		require.NoError(t, err)
-		require.Equal(t, want, string(count))
+		require.Equal(t, want, count)
 	}
 
 	s.Advance(2 * holdTime)
