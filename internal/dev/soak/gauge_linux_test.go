@@ -31,6 +31,7 @@ type gauge struct {
 	mu        sync.Mutex
 	peaks     map[string][3]float64
 	latencies [3][]time.Duration
+	longest   [3]struct{ call, at time.Duration }
 }
 
 func newGauge(length time.Duration) *gauge {
@@ -47,11 +48,16 @@ func (g *gauge) note(resource string, value float64) {
 	g.peaks[resource] = peaks
 }
 
-func (g *gauge) observe(latency time.Duration) {
+// observe notes an operation. Its latency includes the wait behind the user's earlier operations, and its call does not.
+// So the two tell a pause of the cluster from a machine that cannot keep up.
+func (g *gauge) observe(latency, call time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	i := g.third()
 	g.latencies[i] = append(g.latencies[i], latency)
+	if l := &g.longest[i]; call > l.call {
+		l.call, l.at = call, time.Since(g.began)
+	}
 }
 
 // replicaMetrics are the resources that a replica reports. The goal of the garbage collector follows the live heap, so
@@ -122,6 +128,11 @@ func (g *gauge) table() string {
 	row("latency ms, median", g.quantile(0.5))
 	row("latency ms, p99", g.quantile(0.99))
 	row("latency ms, longest", g.quantile(1))
+	fmt.Fprint(w, "longest call")
+	for _, l := range g.longest {
+		fmt.Fprintf(w, "\t%v at %v", l.call.Round(time.Millisecond), l.at.Round(time.Second))
+	}
+	fmt.Fprintln(w)
 	_ = w.Flush()
 	return text.String()
 }

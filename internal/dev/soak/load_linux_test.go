@@ -32,7 +32,7 @@ type user struct {
 	random       *rand.ChaCha8
 	due          time.Time // of the next operation
 	acknowledged int
-	observe      func(latency time.Duration)
+	observe      func(latency, call time.Duration)
 }
 
 func (u *user) account(i int) string { return fmt.Sprintf("account/%d/%d", u.id, i%accountsPerUser) }
@@ -72,11 +72,12 @@ func (u *user) update(ctx context.Context, c *client.Client) error {
 	i, note := u.acknowledged, make([]byte, noteBytes)
 	_, _ = u.random.Read(note)
 	<-time.After(time.Until(u.due))
+	sent := time.Now()
 	count, err := result.Decode(c.Do(ctx, fmt.Appendf(nil, "%s %s", u.account(i), note)))
 	if err != nil {
 		return err
 	}
-	u.observe(time.Since(u.due))
+	u.observe(time.Since(u.due), time.Since(sent))
 	u.due = u.due.Add(operationPeriod)
 	u.acknowledged++
 	return u.compare(i, count)
