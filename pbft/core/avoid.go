@@ -3,6 +3,7 @@ package core
 import (
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -10,8 +11,9 @@ import (
 type avoidance struct {
 	listed    []message.ReplicaID // by the operator
 	convicted []message.ReplicaID // by evidence of this epoch or an earlier one
-	waived    bool                // so many views have failed that the primary of the target view gets its turn anyway
-	left      int                 // views that this replica has left since one has succeeded, up to the number of members
+	waived    bool                // so many views have failed or were brief that the primary of the target view gets its turn anyway
+	brief     int                 // how many of the last views in a row were brief, up to the number of members
+	leftAt    clock.Instant       // when this replica last left a view
 }
 
 // Avoid replaces the operator's list of the members that should not lead (spec V10). The core keeps the slice.
@@ -36,6 +38,17 @@ func (a *avoidance) convict(id message.ReplicaID) {
 	if !slices.Contains(a.convicted, id) {
 		a.convicted = append(a.convicted, id)
 	}
+}
+
+// countBriefView notes whether the view that this replica leaves was brief. The lack of a success does not show that,
+// because no view succeeds at a replica that is far behind.
+func (c *Core) countBriefView() {
+	a := &c.avoidance
+	a.brief = min(a.brief+1, c.n)
+	if c.timing.succeeded || c.now.Sub(a.leftAt) >= c.timing.floor {
+		a.brief = 0
+	}
+	a.leftAt = c.now
 }
 
 // avoidsPrimary reports whether the primary of the target view, which may be this replica, should lose its turn. A sole

@@ -148,6 +148,21 @@ func TestSomebodyLeadsIfAllAreAvoidedAtTheStart(t *testing.T) {
 	require.LessOrEqual(t, s.hosts[0].core.Progress().View, message.View(8))
 }
 
+// Spec V10: no view succeeds at a replica that stays far behind. It goes on avoiding, because the views last.
+func TestLaggingReplicaGoesOnAvoiding(t *testing.T) {
+	s := play(t, "new n=4 term=3s interval=4")
+	s.play(t, "avoid 0,2 1")
+	s.play(t, "submit 0 a")
+	s.play(t, "run")
+	s.play(t, "busy 2")
+
+	for s.hosts[0].core.Progress().View < 10 {
+		s.play(t, "load 0 every=100ms in=500ms")
+		view := s.hosts[0].core.Progress().View
+		require.NotEqualValues(t, 1, view%4, "the avoided member leads view %d", view)
+	}
+}
+
 // Spec V10: f faulty members that suspect every view have nobody avoided.
 func TestSuspicionsOfFaultyMembersAvoidNobody(t *testing.T) {
 	s := play(t, "new n=4 term=3s byz=3")

@@ -187,11 +187,12 @@ func (c *Core) appendPool(e *encoder) {
 func (c *Core) appendTime(e *encoder) {
 	t := &c.timing
 	e.num(uint64(t.backoff), uint64(t.target), uint64(t.decidedIn), t.nonce, uint64(t.postponed), uint64(t.length), uint64(t.syncCost), uint64(t.extra))
-	e.num(uint64(t.owed), uint64(t.calm.blocks), uint64(t.calm.slow), uint64(c.avoidance.left))
+	e.num(uint64(t.owed), uint64(t.calm.blocks), uint64(t.calm.slow), uint64(c.avoidance.brief))
 	e.key(t.inherited)
 	e.flag(t.suspected, t.succeeded, t.heldUp, t.distant, t.invalidPieces, c.avoidance.waived)
 	e.flag(t.failed...)
 	e.instant(t.since, t.heldUpTo, t.progress, t.newView, t.repeatAt, t.statusAt, t.suspectedAt, t.entered, t.armed, t.calm.from)
+	e.instant(c.avoidance.leftAt)
 	e.instant(t.pinged[:]...)
 	c.term.appendTime(e)
 	c.reminder.appendTime(e)

@@ -60,12 +60,9 @@ func (c *Core) judgeView(left message.View) {
 	if failed && correctFailed {
 		t.raiseBackoff(c.now)
 	}
-	c.avoidance.left = min(c.avoidance.left+1, c.n)
-	if t.succeeded {
-		c.avoidance.left = 0
-	}
+	c.countBriefView()
 	// Replicas that have just started count no failure. If each declined its turn, they would pass it on without a pause.
-	c.avoidance.waived = correctFailed || c.avoidance.left == c.n
+	c.avoidance.waived = correctFailed || c.avoidance.brief == c.n
 }
 
 // missedViews reports whether this replica cannot judge the views that it leaves, because it is catching up, or because
