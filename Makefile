@@ -204,13 +204,13 @@ score: ## for the simulator: check that it finds the easy seeded bugs and a samp
 
 SCORE = $(SEEDED) run ./cmd/twothirds score --missing --add docs/score.json
 
+# Each strategy has one budget. The passes only put the cheap and successful strategies first.
 .PHONY: score-full
 score-full: ## for new seeded bugs: search for each one that docs/score.json does not list as found
-	-$(SCORE) --first-kill --cpu 500ms --strategies medley,logs,levels,clients,features >/dev/null
-	-$(SCORE) --first-kill --cpu 1s --strategies watches,homes,plans,dispersal,budgets >/dev/null
+	-$(SCORE) --first-kill --cpu 1s --strategies medley,features,levels,clients,reads,watches,dispersal,budgets >/dev/null
 	-$(SCORE) --first-kill --cpu 30s --strategies attacks >/dev/null
-	-$(SCORE) --first-kill --cpu 1s --strategies features,random,states,programs,reads,levels,clients,floods,edges,sweep,twins,exhaustive >/dev/null
-	-$(SCORE) --first-kill --cpu 30s --strategies goals,dispersal,budgets,reads,features,states,levels,medley >/dev/null
+	-$(SCORE) --first-kill --cpu 10s --strategies goals >/dev/null
+	-$(SCORE) --first-kill --cpu 1s >/dev/null
 	$(SCORE) --bugs none --cpu 5s --worlds 100000 --doc docs/internals/score.md >/dev/null
 
 .PHONY: figures
