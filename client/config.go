@@ -103,8 +103,10 @@ type Config struct {
 	// outstanding than usual. The defaults are 250 ms and 5 s.
 	//
 	// If RetryMax is zero, timeouts exceed 5 s where the latency or the size of the requests calls for it, so that
-	// copies cannot fill the replicas' links. Any other value is a strict bound, which gives up that protection. Four
-	// times RetryMin is also how long the client lets its requests queue in the cluster (spec X2).
+	// copies cannot fill the replicas' links. Any other value does not stretch, which gives up that protection. If
+	// several requests are unanswered, their copies are paced, so some wait longer than RetryMax.
+	//
+	// Four times RetryMin is also how long the client lets its requests queue in the cluster (spec X2).
 	RetryMin, RetryMax clock.Duration
 
 	// Nonce is the nonce for the first session, and must be higher than any that this key has used before. Later

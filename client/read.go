@@ -51,15 +51,16 @@ func (c *Client) ReadAll(ctx context.Context, queries [][]byte) (answers [][]byt
 
 // Stale says which answer ReadStale accepts.
 type Stale struct {
-	// AtLeast is a block that the answer must reflect. Client.Seen applies in any case, so the client sees its own
-	// writes and never an older state than before. To continue from another client, pass the result of its Seen.
+	// AtLeast is a block that the answer must reflect. Client.Seen applies in any case, so the client sees the
+	// writes whose results it has returned, and never an older state than before. To continue from another client, pass
+	// the result of its Seen.
 	AtLeast message.Seq
 	// From lists the replicas to ask, which may be observers. All of them must give the same answer, so it is right if
 	// you can trust any one of them. If From is empty, the client asks the voters and needs f+1 equal answers.
 	From []message.ReplicaID
 }
 
-// ReadStale is like Read, but accepts an answer that may lack other clients' recent writes (spec Q5). It is never
+// ReadStale is like Read, but accepts an answer that may lack the writes after Seen (spec Q5). It is never
 // ordered, and works while the cluster has no quorum. It can also fail with ErrNotMember.
 func (c *Client) ReadStale(ctx context.Context, query []byte, s Stale) ([]byte, error) {
 	if slices.ContainsFunc(s.From, func(id message.ReplicaID) bool { return c.Members().Index(id) < 0 }) {

@@ -189,4 +189,9 @@ func TestNoResult(t *testing.T) {
 		_, err = cl.Do(within(t, time.Minute), []byte("later"))
 		require.NoError(t, err)
 	}
+
+	before := cl.Seen()
+	_, err := cl.Do(within(t, time.Minute), []byte("long"))
+	require.ErrorIs(t, err, client.ErrResultTooLong)
+	require.Greater(t, cl.Seen(), before, "a stale read must reflect that operation")
 }

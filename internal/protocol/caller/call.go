@@ -219,6 +219,7 @@ func (x *Call) fill(r *message.Reply, from, to int) error {
 		x.fillPostponed(r, from, to)
 		return nil
 	}
+	x.seq = r.Seq
 	if r.Code != message.ReplyOK {
 		_, _, size, _ := r.Lost(x.req.Type, len(x.ops))
 		for at := from; at < to; at++ {
@@ -226,7 +227,6 @@ func (x *Call) fill(r *message.Reply, from, to int) error {
 		}
 		return nil
 	}
-	x.seq = r.Seq
 	if !x.req.Type.Bundled() {
 		x.setResult(0, bytes.Clone(r.Result)) // the frame also holds the results of other calls
 		return nil

@@ -115,8 +115,8 @@ func (c *Caller) countAnswer(x *Call, at, member int, r *message.Reply, result [
 	total, most := weigh(q, x.answers[at])
 	switch silent := q.Total() - total; {
 	case most >= q.Weak(): // this answer has completed the group
+		x.seq = r.Seq
 		if r.Code == message.ReplyOK {
-			x.seq = r.Seq
 			x.setResult(at, bytes.Clone(result))
 		} else {
 			x.fail(at, tooLong(s.Size))
