@@ -46,7 +46,7 @@ type Config struct {
 	// against DNS rebinding, so it must not rely on the caller's address alone.
 	Authorize func(*http.Request) bool
 	// Static, unless it is nil, is served at all other paths, except names that begin with a dot, symbolic links and
-	// private keys in PEM format. Only these pages can use the gateway from a browser, because requests from other
+	// PEM files with a private key. Only these pages can use the gateway from a browser, because requests from other
 	// origins are refused.
 	Static fs.FS
 

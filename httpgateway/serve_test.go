@@ -107,10 +107,12 @@ func TestStaticHidesKeysAndLinks(t *testing.T) {
 		".git/config": {}, "file": link(".git/config"), "dir": link(".git"), "sub/index.html": link("../.git/config"),
 		"replica0/key.pem": {Data: []byte("-----BEGIN PRIVATE KEY-----\n")},
 		"bundle":           {Data: []byte(strings.Repeat("certificate\r\n", 500) + "-----BEGIN EC PRIVATE KEY-----\r\n")},
+		"marked.pem":       {Data: []byte("\ufeff-----BEGIN PRIVATE KEY-----\n")},
+		"utf16.pem":        {Data: []byte("\xff\xfe" + strings.Join(strings.Split("-----BEGIN PRIVATE KEY-----\r\n", ""), "\x00") + "\x00")},
 		"parse.js":         {Data: []byte(`const begin = "-----BEGIN PRIVATE KEY-----";`)},
 	}
 	simulate(t, Config{Static: files}, func(t *testing.T, r *rig) {
-		for _, path := range []string{"/file", "/dir/config", "/sub/", "/replica0/key.pem", "/bundle"} {
+		for _, path := range []string{"/file", "/dir/config", "/sub/", "/replica0/key.pem", "/bundle", "/marked.pem", "/utf16.pem"} {
 			r.send("GET "+path, "").fails(notFound)
 		}
 		require.Contains(t, r.send("GET /parse.js", "").reply().body, "const begin")

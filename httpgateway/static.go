@@ -54,9 +54,18 @@ func keyless(files fs.FS, name string) bool {
 	defer f.Close()
 	lines := bufio.NewScanner(io.LimitReader(f, pemBytesMax))
 	for lines.Scan() {
-		if line := bytes.TrimSpace(lines.Bytes()); bytes.HasPrefix(line, []byte("-----")) && bytes.HasSuffix(line, []byte("PRIVATE KEY-----")) {
+		line := bytes.TrimSpace(bytes.Map(printable, lines.Bytes()))
+		if bytes.HasPrefix(line, []byte("-----")) && bytes.HasSuffix(line, []byte("PRIVATE KEY-----")) {
 			return false
 		}
 	}
 	return lines.Err() == nil
+}
+
+// printable drops all but printable ASCII, and so the byte-order marks and zero bytes of UTF-16.
+func printable(r rune) rune {
+	if r < ' ' || r > '~' {
+		return -1
+	}
+	return r
 }
