@@ -1,10 +1,8 @@
 package statesync
 
 import (
-	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
@@ -21,11 +19,10 @@ func (e *Service) carryOutKeeper(out *transfer.KeeperOutput) bool {
 	}
 	e.confirm(out.Confirm)
 	for i := range out.Differ {
-		text := differing(&out.Differ[i])
-		e.Log.Warn(text)
-		e.mu.Lock()
-		e.differ = text
-		e.mu.Unlock()
+		e.noteDifference(&out.Differ[i])
+	}
+	for _, cert := range out.Store {
+		e.endDifference(cert.Seq)
 	}
 	e.unsavedCerts, e.obsolete = append(e.unsavedCerts, out.Store...), append(e.obsolete, out.Remove...)
 	if e.storeCerts(len(out.Store) > 0) && e.tested.Load() {
@@ -84,25 +81,6 @@ func (e *Service) removeObsolete() {
 			"an ABCI replica cannot run this test, so test its application's snapshots separately (docs/abci.md)")
 	}
 	e.host.Compact(first)
-}
-
-// differing returns the warning about snapshots that differ: which members have which one, and what to do.
-func differing(d *transfer.Difference) string {
-	var roots []message.Digest
-	who := map[message.Digest][]string{}
-	for _, v := range d.Votes {
-		if who[v.Root] == nil {
-			roots = append(roots, v.Root)
-		}
-		who[v.Root] = append(who[v.Root], fmt.Sprint(v.Signer))
-	}
-	slices.SortStableFunc(roots, func(a, b message.Digest) int { return len(who[b]) - len(who[a]) })
-	text := make([]string, len(roots))
-	for i, root := range roots {
-		text[i] = fmt.Sprintf("%v at replica %s", root, strings.Join(who[root], ", "))
-	}
-	return fmt.Sprintf("snapshots of block %d differ: %s; either a replica is faulty, or Snapshot encodes equal states differently, "+
-		"for example because it iterates over a map or because the replicas run different builds", d.Seq, strings.Join(text, "; "))
 }
 
 // VerifyNewest reads the snapshots from which a restart could begin, the newest first, and reports whether one is

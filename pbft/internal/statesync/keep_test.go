@@ -100,3 +100,27 @@ func TestUntestedCompactionWarnsOnce(t *testing.T) {
 		require.Equal(t, want, strings.Count(warnings.String(), "without testing"))
 	}
 }
+
+// Spec S6: faulty members alone cannot give a replica the problem snapshots, and a newer certificate ends it.
+func TestProblemOfDifferentSnapshots(t *testing.T) {
+	e, _ := readyToCompact(t, nil)
+	own := e.snapshots()[0]
+	votes := []message.Snapshot{{Signer: 0, Root: own.Root}}
+	differ := func(signer message.ReplicaID) {
+		votes = append(votes, message.Snapshot{Signer: signer, Root: message.Digest{byte(signer)}})
+		e.carryOutKeeper(&transfer.KeeperOutput{Differ: []transfer.Difference{{Seq: own.Seq, Votes: votes}}})
+	}
+	e.members = fourMembers(t, 0)
+
+	differ(1)
+	require.Empty(t, e.Status().Differ)
+
+	differ(2)
+	require.Contains(t, e.Status().Differ, "snapshots of block 4 differ")
+
+	e.carryOutKeeper(&transfer.KeeperOutput{Store: []*message.SnapshotCert{own.Cert}})
+	require.NotEmpty(t, e.Status().Differ)
+
+	e.carryOutKeeper(&transfer.KeeperOutput{Store: []*message.SnapshotCert{e.snapshots()[1].Cert}})
+	require.Empty(t, e.Status().Differ)
+}

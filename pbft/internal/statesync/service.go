@@ -91,7 +91,8 @@ type Service struct {
 	parts        map[message.ReplicaID][]*message.State // downloaded parts that are not checked yet
 	unrestorable string                                 // why the last snapshot failed its test, or empty if it passed
 	refused      *refusal                               // the last download that failed its test
-	differ       string                                 // the last warning about snapshots that differ
+	differ       string                                 // the warning about a snapshot that differs from those of f+1 members
+	differAt     message.Seq                            // the block of that snapshot
 	fetchBegan   clock.Instant                          // when this process began the download
 	bytesBefore  uint64                                 // bytes of it that were here then
 	lastReport   clock.Instant                          // when its progress was logged last

@@ -1,0 +1,62 @@
+package statesync
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/transfer"
+)
+
+// noteDifference warns of snapshots that differ. The warning becomes a problem of this replica only if a correct member
+// is among those with another snapshot (spec S6).
+func (e *Service) noteDifference(d *transfer.Difference) {
+	text := differing(d)
+	e.Log.Warn(text)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, own := range e.machine.Snapshots() {
+		if own.Seq == d.Seq && dissent(e.members, d.Votes, own.Root) >= e.members.Quorums().Weak() {
+			e.differ, e.differAt = text, d.Seq
+		}
+	}
+}
+
+// endDifference ends that problem if a newer snapshot is certified.
+func (e *Service) endDifference(certified message.Seq) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if certified > e.differAt {
+		e.differ = ""
+	}
+}
+
+// dissent returns the power of the members that have voted for another root.
+func dissent(members *message.Members, votes []message.Snapshot, root message.Digest) (power uint64) {
+	for _, v := range votes {
+		if i := members.Index(v.Signer); i >= 0 && v.Root != root {
+			power += members.At(i).Power
+		}
+	}
+	return power
+}
+
+// differing returns the warning about snapshots that differ: which members have which one, and what to do.
+func differing(d *transfer.Difference) string {
+	var roots []message.Digest
+	who := map[message.Digest][]string{}
+	for _, v := range d.Votes {
+		if who[v.Root] == nil {
+			roots = append(roots, v.Root)
+		}
+		who[v.Root] = append(who[v.Root], fmt.Sprint(v.Signer))
+	}
+	slices.SortStableFunc(roots, func(a, b message.Digest) int { return len(who[b]) - len(who[a]) })
+	text := make([]string, len(roots))
+	for i, root := range roots {
+		text[i] = fmt.Sprintf("%v at replica %s", root, strings.Join(who[root], ", "))
+	}
+	return fmt.Sprintf("snapshots of block %d differ: %s; either a replica is faulty, or Snapshot encodes equal states differently, "+
+		"for example because it iterates over a map or because the replicas run different builds", d.Seq, strings.Join(text, "; "))
+}
