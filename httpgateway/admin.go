@@ -26,10 +26,19 @@ func (g *Gateway) adminRoutes() http.Handler {
 		Metrics: metrics.Handler(collectors...),
 		Ready: []admin.Check{
 			{Name: "shutdown", Run: adminserver.Running(g.running)},
-			{Name: "accepted", Run: func(context.Context) error { return c.Status().Refusal }},
+			{Name: "accepted", Run: func(context.Context) error { return checkAccepted(c) }},
 			{Name: "quorum", Run: adminserver.Shared(func(ctx context.Context) error { return checkQuorum(ctx, c) })},
 		},
 	})
+}
+
+// checkAccepted ignores a full session table. Only another operation would show that it has a vacancy again, and a load
+// balancer sends none to a gateway that is not ready.
+func checkAccepted(c *client.Client) error {
+	if err := c.Status().Refusal; !errors.Is(err, client.ErrSessionsFull) {
+		return err
+	}
+	return nil
 }
 
 // checkQuorum needs nothing of the application. Its errors name no addresses, because anyone may see them.

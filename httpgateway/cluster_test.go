@@ -6,7 +6,9 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -43,26 +45,62 @@ func (*echo) AdmitWatcher(message.PublicKey) error    { return nil }
 func (a *echo) EventRange() (uint64, uint64, error)   { return 0, uint64(len(a.events)), nil }
 func (a *echo) Event(n uint64) (message.Event, error) { return a.events[n-1], nil }
 
-// The handler serves a real cluster from another server, over HTTP/2.
-func TestRealCluster(t *testing.T) {
+var quiet = slog.New(slog.DiscardHandler)
+
+// startCluster runs four replicas. edit changes the text of their genesis.
+func startCluster(t *testing.T, edit func(string) string) (dir string, replicas [4]*pbft.Replica) {
 	ports, err := loopback.Listen(4)
 	require.NoError(t, err)
 	ports.Close()
-	dir, quiet := filepath.Join(t.TempDir(), "net"), slog.New(slog.DiscardHandler)
+	dir = filepath.Join(t.TempDir(), "net")
 	net := setup.Testnet{Dir: dir, Interval: 128, Level: message.NewestLevel()}
 	for _, l := range ports {
 		net.Listen = append(net.Listen, configfile.Address(l.Addr().String()))
 	}
 	require.NoError(t, net.Write())
-	var replicas [4]*pbft.Replica
+	genesis, err := os.ReadFile(filepath.Join(dir, "genesis.toml"))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "genesis.toml"), []byte(edit(string(genesis))), 0o600))
 	for i := range replicas {
-		replicas[i], err = twothirds.Start(filepath.Join(dir, fmt.Sprint("replica", i), "node.toml"), pbft.Config{Application: new(echo), Logger: quiet})
+		cfg := pbft.Config{Application: new(echo), Logger: quiet, Bootstrap: true}
+		replicas[i], err = twothirds.Start(filepath.Join(dir, fmt.Sprint("replica", i), "node.toml"), cfg)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = replicas[i].Close() })
 	}
+	return dir, replicas
+}
+
+func dialCluster(t *testing.T, dir string) *client.Client {
 	c, err := twothirds.Dial(filepath.Join(dir, "genesis.toml"), client.Config{Logger: quiet})
 	require.NoError(t, err)
-	defer c.Close()
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// Only an operation makes the client try again, and a load balancer sends none to a gateway that is not ready.
+func TestReadyWhileSessionsAreFull(t *testing.T) {
+	dir, _ := startCluster(t, func(genesis string) string {
+		return regexp.MustCompile(`(?m)^sessions = \d+`).ReplaceAllString(genesis, "sessions = 1")
+	})
+	_, err := dialCluster(t, dir).Do(t.Context(), []byte("takes the only session"))
+	require.NoError(t, err)
+	c := dialCluster(t, dir)
+	g, err := New(Config{Client: c, Dir: filepath.Join(dir, "http"), Logger: quiet})
+	require.NoError(t, err)
+	defer g.Close()
+	_, err = c.Do(t.Context(), []byte("finds none"))
+	require.ErrorIs(t, err, client.ErrSessionsFull)
+
+	response := httptest.NewRecorder()
+	g.adminRoutes().ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz?exclude=quorum", nil))
+
+	require.Equal(t, http.StatusOK, response.Code, response.Body.String())
+}
+
+// The handler serves a real cluster from another server, over HTTP/2.
+func TestRealCluster(t *testing.T) {
+	dir, replicas := startCluster(t, strings.Clone)
+	c := dialCluster(t, dir)
 	g, err := New(Config{Client: c, Dir: filepath.Join(dir, "http"), Timeout: time.Minute})
 	require.NoError(t, err)
 	server := httptest.NewUnstartedServer(g)
