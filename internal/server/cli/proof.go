@@ -48,6 +48,8 @@ func verifyResponse(members *cert.Members, text string) (*cert.Proof, error) {
 	switch err := json.Unmarshal([]byte(text), &r); {
 	case err != nil:
 		return nil, fmt.Errorf("%w: it is not a response of the HTTP gateway: %w", cert.ErrMalformed, err)
+	case occurrences(text, "text") > 1 || occurrences(text, "base64") > 1:
+		return nil, fmt.Errorf("%w: the response states its result more than once", cert.ErrMalformed)
 	case len(r.Proof) == 0 && r.ProofError != "":
 		return nil, fmt.Errorf("%w: the response has no proof, but the error %.200q", cert.ErrMalformed, r.ProofError)
 	case len(r.Proof) == 0:
@@ -61,4 +63,19 @@ func verifyResponse(members *cert.Members, text string) (*cert.Proof, error) {
 		return nil, fmt.Errorf("it proves the result %.200q, but the response states another", proof.Result())
 	}
 	return proof, nil
+}
+
+// occurrences counts the keys of a valid JSON object that package json takes for a name. It ignores their case and
+// keeps the last, whereas another reader may believe the first.
+func occurrences(object, name string) (n int) {
+	d := json.NewDecoder(strings.NewReader(object))
+	_, _ = d.Token() // the opening brace
+	for d.More() {
+		token, _ := d.Token()
+		if key, _ := token.(string); strings.EqualFold(key, name) {
+			n++
+		}
+		_ = d.Decode(new(json.RawMessage))
+	}
+	return n
 }

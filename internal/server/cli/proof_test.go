@@ -22,9 +22,11 @@ func TestResponseMustStateTheProvenResult(t *testing.T) {
 		proof + `, "proof_error": "late"`:                "",
 		proof + `, "text": "void"`:                       "states another",
 		proof + `, "base64": "dm9pZA=="`:                 "states another",
-		foreign:                                          "cluster",
-		`"proof_error": "late"`:                          `the error "late"`,
-		`"text": "paid"`:                                 "?proof=true",
+		proof + `, "text": "void", "Text": "paid"`:       "more than once",
+		proof + `, "base64": "", "baſe64": "cGFpZA=="`:   "more than once",
+		foreign:                 "cluster",
+		`"proof_error": "late"`: `the error "late"`,
+		`"text": "paid"`:        "?proof=true",
 	} {
 		_, err := ReadProof(c.Members, strings.NewReader("{"+fields+"}"))
 
