@@ -97,7 +97,7 @@ func Start(file string, cfg pbft.Config) (*pbft.Replica, error) {
 // database, close the previous instance at the beginning of configure, and the last one after Run has returned. Their
 // replicas have stopped by then. The replica itself closes the instances that Config.Scratch returns.
 //
-// If a failed write stops the replica (pbft.ErrDurability) and /metrics was scraped in the last two minutes, Run keeps
+// If a fault such as a failed write stops the replica, and /metrics was scraped in the last two minutes, Run keeps
 // the admin address open so that an alert can name the cause. It returns the error after two more scrapes, after two
 // minutes, or when ctx ends, whichever comes first. The log is already closed during that wait.
 //

@@ -3,7 +3,7 @@
 // twothirds.Start and twothirds.Run serve these routes at the admin address of node.toml. Use this package if your
 // program calls pbft.Start, or has an HTTP server of its own.
 //
-//	/livez         200 unless a restart would help, and otherwise 503
+//	/livez         200 unless the replica has stopped or hangs, and otherwise 503
 //	/readyz        200 if the replica has caught up and can serve clients, and otherwise 503
 //	/status        the replica's status as JSON, as soon as it has started; / redirects to it
 //	/metrics       metrics in the format of Prometheus

@@ -236,7 +236,8 @@ const form = "agreed.Time is at least 2006-01-02T15:04:05.000000000Z"
 func Reading(at time.Time) []byte { return readings.Time(readings.Nanos(at)).AppendFormat(nil, form) }
 
 // IsReading reports whether op has the format of a reading. An application that implements pbft.Admitter or
-// pbft.ClientAdmitter must admit such operations.
+// pbft.ClientAdmitter must admit such operations. A program must not pass them from its users to Replica.Submit,
+// because they would count as this member's readings.
 func IsReading(op []byte) bool {
 	_, ok := parse(op)
 	return ok

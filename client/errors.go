@@ -24,7 +24,8 @@ var (
 	// ErrClosed means that the Client was closed.
 	ErrClosed = caller.ErrClosed
 
-	// ErrTooLarge means that the operation is longer than Genesis.OpBytes or Config.OpBytesMax allows.
+	// ErrTooLarge means that the operation is longer than Genesis.OpBytes or Config.OpBytesMax allows. The limit for a
+	// query is 8 bytes lower.
 	ErrTooLarge = errors.New("client: operation too large")
 
 	// ErrRefused means that the cluster can never execute the request, because its session window is smaller than any
@@ -48,7 +49,7 @@ var (
 
 	// ErrUnanswered means that replicas answered later operations but not this one, despite many retransmissions, until
 	// it blocked the session's window. It comes in an *UnknownOutcomeError. The Client has withdrawn the operation,
-	// which cannot be executed any more once a later one has been.
+	// which cannot be executed any more once all earlier ones and a later one have been.
 	ErrUnanswered = caller.ErrUnanswered
 
 	// ErrOtherGenesis means that f+1 replicas have a different genesis than this Client. The operation was not
@@ -108,8 +109,9 @@ func (e *ResultsDifferError) Error() string {
 func (e *ResultsDifferError) Unwrap() error { return ErrForgotten }
 
 // UnknownOutcomeError reports that an operation was sent and that its outcome is not known: it was executed either once
-// or not at all. Unless the error wraps ErrSessionExpired, ErrUnanswered, ErrRejected, ErrBundleRejected, ErrReply or
-// ErrClosed, the operation may still be executed, and Client.Resolve returns its outcome (spec X5).
+// or not at all. Unless the error wraps ErrSessionExpired, the operation may still be executed. Client.Resolve returns
+// its outcome, unless the error wraps ErrSessionExpired, ErrUnanswered, ErrRejected, ErrBundleRejected, ErrReply or
+// ErrClosed (spec X5).
 //
 // Once the outcome is known, it stays in memory for as long as the error does.
 type UnknownOutcomeError struct {

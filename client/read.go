@@ -38,6 +38,7 @@ var (
 // A read changes nothing, so it is always safe to repeat, and its errors are never an *UnknownOutcomeError. It fails
 // with ErrQuery, ErrNoQuery, ErrAnswerTooLong, ErrTooLarge, ErrClosed or the error of ctx. It fails as Do does if the
 // replicas refuse this client's connections, and may fail with a *ResultsDifferError if Query is not deterministic.
+// If Config.QueryOperation stands in for the query, it can also fail with ErrRejected.
 func (c *Client) Read(ctx context.Context, query []byte) ([]byte, error) {
 	return c.readOne(ctx, &reads.Read{Query: query, AtLeast: c.Seen()})
 }

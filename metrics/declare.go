@@ -98,7 +98,7 @@ var (
 	snapshots        = replicaMetrics.add(histogram, "snapshot_duration_seconds", "Time to write a snapshot.")
 	snapshotPauses   = replicaMetrics.add(histogram, "snapshot_pause_duration_seconds", "Time for which a snapshot pauses execution.")
 	snapshotFailures = replicaMetrics.add(counter, "snapshot_failures_total", "Snapshots that could not be written or failed their test.")
-	snapshotsBlocked = replicaMetrics.add(gauge, "compaction_blocked", "1 if snapshots hold up log compaction, by reason: differ or unrestorable.", "reason")
+	snapshotsBlocked = replicaMetrics.add(gauge, "compaction_blocked", "1 if snapshots differ or do not restore, which can hold up log compaction, by reason: differ or unrestorable.", "reason")
 	transferLeft     = replicaMetrics.add(gauge, "state_transfer_remaining_bytes", "Bytes of a snapshot that the replica has yet to download.")
 )
 

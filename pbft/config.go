@@ -111,7 +111,7 @@ type Config struct {
 	// has forgotten. So it counts as one of the f faulty replicas until it is replaced (spec R4). If the log has all
 	// its votes, Start returns ErrHasVotes. A Durable application must begin empty too.
 	Learn bool
-	// AllowFewer permits a cluster that tolerates no fault, such as one of fewer than four replicas (spec M1).
+	// AllowFewer permits founders whose total voting power is below 4, so that f is 0 (spec M1).
 	AllowFewer bool
 
 	// Window is how many undecided blocks the primary may have in flight. The default is 64, and it must not exceed

@@ -23,8 +23,8 @@ func (o *memberOptions) applyCommand() *cobra.Command {
 each COPY of the plan are added to PLAN first.
 
 Before each step, the command waits until the ready members are a quorum both before and after it, and until
-each member that gains power is ready. From feature level 2 on, the replicas check that too. The command refuses
-a plan after which the failure of one member would stop a cluster that survives it now.
+each member that gains power is ready. From feature level 2 on, the replicas check that too. If the cluster now
+survives the failure of any one member, the command refuses a plan after which it would not.
 It is safe to interrupt the command. Run it again to continue.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

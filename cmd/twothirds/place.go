@@ -81,7 +81,8 @@ func cleanCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "clean", Short: "Remove what killed runs of bench and chaos have left", Args: cobra.NoArgs,
 		Long: `Remove the processes, mounts, control groups and files that your killed runs of bench and chaos have left.
-Pass the same --hosts and --temp-dir as to those runs. Live runs, and the data that a failed run has kept, stay.`,
+Pass the same --hosts, --ssh, --agent and --temp-dir as to those runs, and the --dir of bench as --temp-dir.
+Live runs, and the data that a failed run has kept, stay.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cfg, err := p.config(cmd, args)
 			if err != nil {

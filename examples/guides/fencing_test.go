@@ -16,7 +16,7 @@ import (
 
 func withLock(ctx context.Context, c *client.Client, work func(token []byte) error) error {
 	db := lock.New(c, "db", 10*time.Second)
-	token, err := db.Lock(ctx) // the lease is renewed until Unlock
+	token, err := db.Lock(ctx) // the lease is renewed until Unlock, or until a renewal fails
 	if err != nil {
 		return err
 	}

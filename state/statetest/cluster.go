@@ -25,7 +25,9 @@ import (
 // succeeds or if no operation does. It logs the share of refusals.
 //
 // Operations of several clients can overtake each other, so it ignores Draw.MustFail and Draw.Expect. It also ignores
-// Draw.From. The functions of test are called concurrently. The options may be those of package adversary that size the
+// Draw.From, and all fields of test except Workload, Invariant and InitialData.
+//
+// The functions of test are called concurrently. The options may be those of package adversary that size the
 // runs, such as Worlds and Replicas.
 func CheckCluster(t testing.TB, rules state.Config, test Test, options ...adversary.Option) {
 	t.Helper()

@@ -35,7 +35,7 @@ persistent_kvstore run CometBFT's example in this process; the second keeps its 
 CometBFT's defaults: --app ` + appAddress + ` and --rpc ` + clientAddress + `.
 
 The replica serves /status, /livez, /readyz and /metrics at the admin address in node.toml. SIGHUP reloads
-client_keys, client_keys_dir, backup_keys and max_clients. The flags for logging take precedence over log_format
+client_keys, client_keys_dir, backup_keys, max_clients and avoid. The flags for logging take precedence over log_format
 and log_level in node.toml.
 
 'twothirds-abci testnet' creates a log for each member. Any other replica needs --bootstrap at its first start, and

@@ -22,7 +22,7 @@ const (
 	codeParams  = -32602
 	// CodeFailed is CometBFT's code for any error of a route.
 	CodeFailed = -32603
-	// CodeUnavailable says that the server has done nothing, and may be able to answer later.
+	// CodeUnavailable says that the server may be able to answer later. A broadcast that gets it causes no execution.
 	CodeUnavailable = -32000
 )
 

@@ -28,7 +28,7 @@ const (
 	// closes the connection.
 	IdleTimeout = 10 * time.Second
 	// BodyBytesMax bounds the body of a request. A larger one gets status 413. It allows for a transaction of 1 MiB in
-	// any encoding.
+	// base64 or hex.
 	BodyBytesMax = 3_200_000
 	// ReplyBytesMax bounds a result, and allows for the largest block. A larger result is replaced by an error.
 	ReplyBytesMax = 64 << 20

@@ -66,8 +66,8 @@ func Ends(asked clock.Instant, length time.Duration) clock.Instant {
 }
 
 // Lock waits until it acquires the lock, and returns a fencing token for the guard of the protected resource. The lease
-// is renewed in the background until Unlock. If Lock returns an error, the lock may have been granted anyway; its lease
-// then expires.
+// is renewed in the background until Unlock, or until a renewal fails; see Done. If Lock returns an error, the lock may
+// have been granted anyway; its lease then expires.
 //
 // A holder may call Lock again for a new token, as it must if a guard rejects the old one after a change of members.
 // The new grant replaces its own without waiting for the lease.

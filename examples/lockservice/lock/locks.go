@@ -3,7 +3,7 @@
 // resource.
 //
 //	db := lock.New(c, "db", 10*time.Second)
-//	token, err := db.Lock(ctx) // renews itself until Unlock
+//	token, err := db.Lock(ctx) // renews itself until Unlock, or until a renewal fails
 //	...
 //	err = db.Unlock(ctx)
 package lock

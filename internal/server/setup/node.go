@@ -29,7 +29,7 @@ type NodeFile struct {
 	Avoid       []message.ReplicaID `toml:"avoid,omitempty" comment:"ids of members that should not lead; use the same list on all members"`
 	Alone       bool                `toml:"upgrade_without_others,omitempty" comment:"activate the next application version or feature level once a quorum supports it"`
 	HoldLevel   bool                `toml:"hold_level,omitempty" comment:"do not agree to a higher feature level, so that the cluster can go back to an older release"`
-	BlockBudget bool                `toml:"block_budget,omitempty" comment:"agree to feature level 3, which bounds the work of each block and needs clients newer than release 0.4"`
+	BlockBudget bool                `toml:"block_budget,omitempty" comment:"agree to feature level 3, which bounds the writes and results of each block and needs clients newer than release 0.4"`
 	TrustClock  bool                `toml:"trust_clock,omitempty" comment:"use the clock for deadlines even if the kernel does not report it as synchronized"`
 	NoDispersal bool                `toml:"no_dispersal,omitempty" comment:"as the primary, send every block whole instead of in erasure-coded pieces"`
 	AllowFewer  bool                `toml:"allow_fewer,omitempty" comment:"for development, accept a genesis whose members tolerate no fault"`
