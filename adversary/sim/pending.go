@@ -25,6 +25,7 @@ type requestKey struct {
 	client  message.PublicKey
 	session message.SessionID
 	number  uint64
+	op      string // only of a request that is bound to its epoch, because successive ones may share the other fields
 }
 
 type pendingRequest struct {
@@ -40,7 +41,13 @@ func (a *pendingRequests) reset(executed message.Seq) {
 	clear(a.received)
 }
 
-func keyOf(r *message.Request) requestKey { return requestKey{r.Client, r.Session, r.Number} }
+func keyOf(r *message.Request) requestKey {
+	k := requestKey{client: r.Client, session: r.Session, number: r.Number}
+	if r.EpochBound() {
+		k.op = string(r.Op)
+	}
+	return k
+}
 
 // onRequests records requests that reach a correct replica. If each client opens only one session and the pool has its
 // default capacity, the replica is certain to admit a request from a correct client whose session it knows.

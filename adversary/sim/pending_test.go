@@ -61,3 +61,19 @@ func TestProgressIsWatched(t *testing.T) {
 	require.Empty(t, wait(0))
 	require.Empty(t, wait(2*most), "it may not know the session yet")
 }
+
+// An operator submits two steps of a plan under one key. The second is pending although the first was served. Otherwise
+// the oracle takes a younger request for the oldest, and misses its reports.
+func TestStepsUnderOneKeyAreSeparateRequests(t *testing.T) {
+	w := still()
+	o, h := w.oracle, w.hosts[1]
+	step := func(op string) *message.Requests {
+		return &message.Requests{List: []message.Request{{Type: message.RequestStep, Client: w.clients[0].key, Op: []byte(op)}}}
+	}
+
+	o.onRequests(h, step("first"))
+	o.onRequests(h, step("first"))
+	o.onRequests(h, step("second"))
+
+	require.Len(t, o.received[1].requests.list, 2)
+}
