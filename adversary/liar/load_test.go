@@ -54,7 +54,7 @@ var loads = []struct {
 	{"cross-kind", "backup", refused(message.ErrSignature), 300, 1000},
 	{"other-cluster", "backup", refused(message.ErrSignature), 300, 1000},
 	{"amplify", "backup", refused(message.ErrCert), 30, 1000},
-	{"thin", "next", refused(message.ErrCert), 30, 1000},
+	{"thin", "next", refused(message.ErrCert), 15, 1000}, // its empty report convicts it, so it soon loses its turn (V10)
 	{"mixed", "views", refused(message.ErrCert), 1, 1000},
 	{"framer", "voter", refused(message.ErrEvidence), 20, 1000},
 }

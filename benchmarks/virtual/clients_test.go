@@ -48,7 +48,7 @@ func TestBacklogCausesNoCollapse(t *testing.T) {
 		{4, 64, 1000, 256, 950, 1},
 		{10, 200, 1, 32 << 10, 15, 4},
 		{10, 64, 512, 256, 2600, 0},
-		{4, 1000, 1, 1 << 10, 190, 5},
+		{4, 1000, 1, 1 << 10, 180, 5}, // the first primary may find pieces no faster, and send whole blocks for its term (P2)
 	}
 	for _, c := range longtest.Pick(cases[:2], cases) {
 		t.Run(fmt.Sprintf("%d x %d", c.clients, c.outstanding), func(t *testing.T) {
