@@ -214,11 +214,21 @@ func TestHandoversAreCounted(t *testing.T) {
 
 	c.await(map[string]float64{"term_handovers_total{replica=2}": positive, "ready{replica=2}": 1})
 	require.NoError(t, c.replicas[2].Load().SetAvoid(3))
-	c.await(map[string]float64{
-		"primary_operations_total{primary=0,replica=2}": positive, "primary_seconds_total{primary=0,replica=2}": positive,
-		"primary_longest_wait_seconds{primary=0,replica=0}": positive, "primary_operations_total{primary=3,replica=2}": 0,
-		"primary_avoided{primary=3,replica=2}": 1, "primary_avoided{primary=3,replica=1}": 0,
-	})
+	c.await(map[string]float64{"primary_avoided{primary=3,replica=2}": 1, "primary_avoided{primary=3,replica=1}": 0})
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		got := scrape(t, c.handler)
+		var operations, longestWait float64
+		for p := range 4 { // on a busy machine, views can fail, so any member may have led
+			of := func(name string, replica int) float64 {
+				return got[fmt.Sprintf("primary_%s{primary=%d,replica=%d}", name, p, replica)]
+			}
+			operations += of("operations_total", 2)
+			longestWait = max(longestWait, of("longest_wait_seconds", p))
+			assert.True(t, of("operations_total", 2) == 0 || of("seconds_total", 2) > 0, "the time of primary %d", p)
+		}
+		assert.Equal(t, got["operations_total{replica=2}"], operations)
+		assert.Positive(t, longestWait)
+	}, time.Minute, 50*time.Millisecond)
 }
 
 func TestPrimaryStopsAndReturns(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
@@ -96,4 +97,21 @@ func TestMeterKeepsEvidenceOnce(t *testing.T) {
 	fork, base := &message.Evidence{Culprit: 2, Kind: message.EvidencePrepareFork}, &message.Evidence{Culprit: 2, Kind: message.EvidenceBase}
 	m.onEvidence([]*message.Evidence{fork, base, fork})
 	assert.Equal(t, []measure.Offence{{Culprit: 2, Kind: fork.Kind}, {Culprit: 2, Kind: base.Kind}}, *m.Evidence.Load())
+}
+
+// Time, waits and operations count for the member that has led, and not for its successor.
+func TestMeterChargesThePrimary(t *testing.T) {
+	m, began := meter{Replica: new(measure.Replica)}, clock.At(1)
+	block := message.Block{Header: message.Header{View: 5}, Payload: &message.Payload{Requests: []message.Request{{Type: message.RequestOperation}}}}
+	members, err := message.NewMembers(0, []message.Member{{ID: 0, Key: message.PublicKey{1}, Power: 1}, {ID: 1, Key: message.PublicKey{2}, Power: 1}})
+	require.NoError(t, err)
+
+	m.onTurn(began, &core.Status{Target: 5, Primary: 1})
+	m.onTurn(began.Add(3*clock.Second), &core.Status{Target: 6, Primary: 0, Waited: clock.Second})
+	m.onDecided(members, []core.Decided{{Block: block}})
+
+	assert.EqualValues(t, 3*clock.Second, m.Under(1).Led.Load())
+	assert.EqualValues(t, clock.Second, m.Under(1).LongestWait.Load())
+	assert.EqualValues(t, 1, m.Under(1).Operations.Load())
+	assert.Zero(t, m.Under(0))
 }
