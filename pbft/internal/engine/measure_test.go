@@ -113,5 +113,5 @@ func TestMeterChargesThePrimary(t *testing.T) {
 	assert.EqualValues(t, 3*clock.Second, m.Under(1).Led.Load())
 	assert.EqualValues(t, clock.Second, m.Under(1).LongestWait.Load())
 	assert.EqualValues(t, 1, m.Under(1).Operations.Load())
-	assert.Zero(t, m.Under(0))
+	assert.Equal(t, new(measure.Primary), m.Under(0))
 }
