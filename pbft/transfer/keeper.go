@@ -94,6 +94,8 @@ type KeeperOutput struct {
 type Difference struct {
 	Seq   message.Seq
 	Votes []message.Snapshot // the first vote of each member, in order of arrival
+	// Outvoted says that f+1 members, and so a correct one, differ from this replica.
+	Outvoted bool
 }
 
 // NewKeeper returns the Keeper of a starting replica. here lists the local snapshots. log gives the length of the log

@@ -286,6 +286,25 @@ func TestTwoProgramsWriteOneStateDifferently(t *testing.T) {
 	require.Len(t, k.Holds(1).Snapshots, 1, "both are certified")
 }
 
+// Spec S6: the vote with which f+1 members differ from this replica is reported, even if they differ from each other.
+func TestScatteredDissentIsReported(t *testing.T) {
+	k := newKeeper(t, 7, 0, transfer.KeeperConfig{})
+	k.make(transfer.Mark{Seq: interval, Bytes: unit})
+	k.Stable(3 * interval)
+	k.turn()
+	k.vote(3, interval, message.Digest{77})
+	k.vote(4, interval, message.Digest{78})
+	require.Len(t, k.differ, 2)
+	require.False(t, k.differ[1].Outvoted)
+
+	k.vote(5, interval, message.Digest{77})
+	require.Len(t, k.differ, 3)
+	require.True(t, k.differ[2].Outvoted)
+
+	k.vote(6, interval, message.Digest{78})
+	require.Len(t, k.differ, 3, "nothing new")
+}
+
 // Whatever faulty members send, the Keeper stores one vote per member for each local snapshot.
 func TestVotesOfFaultyMembersAreBounded(t *testing.T) {
 	k := newKeeper(t, 4, 0, transfer.KeeperConfig{})

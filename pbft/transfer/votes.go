@@ -44,11 +44,11 @@ func (k *Keeper) Vote(v *message.Snapshot) {
 	if s == nil || v.Epoch != m.Epoch() || m.Index(v.Signer) < 0 || slices.ContainsFunc(s.votes, signer) {
 		return
 	}
-	before := k.power(s, v.Root)
+	before, outvoted := k.power(s, v.Root), k.outvoted(s)
 	s.votes = append(s.votes, *v)
 	after, weak := k.power(s, v.Root), m.Quorums().Weak()
-	if differ(s.votes) && (before == 0 || before < weak && weak <= after) {
-		k.out.Differ = append(k.out.Differ, Difference{s.Seq, slices.Clone(s.votes)})
+	if differ(s.votes) && (before == 0 || before < weak && weak <= after) || k.outvoted(s) && !outvoted {
+		k.out.Differ = append(k.out.Differ, Difference{s.Seq, slices.Clone(s.votes), k.outvoted(s)})
 	}
 	k.certify(s)
 	k.removeObsolete()
@@ -64,6 +64,17 @@ func (k *Keeper) Certificate(c *message.SnapshotCert) {
 // differ reports whether votes are for different snapshots.
 func differ(votes []message.Snapshot) bool {
 	return slices.ContainsFunc(votes, func(v message.Snapshot) bool { return v.Root != votes[0].Root })
+}
+
+// outvoted reports whether f+1 members have voted for other roots than this replica's.
+func (k *Keeper) outvoted(s *localSnapshot) bool {
+	m, power := k.cfg.Members, uint64(0)
+	for _, v := range s.votes {
+		if s.complete && v.Root != s.Root {
+			power += m.At(m.Index(v.Signer)).Power
+		}
+	}
+	return power >= m.Quorums().Weak()
 }
 
 // power returns the power of the members that voted for a root.

@@ -48,8 +48,8 @@ func verifyResponse(members *cert.Members, text string) (*cert.Proof, error) {
 	switch err := json.Unmarshal([]byte(text), &r); {
 	case err != nil:
 		return nil, fmt.Errorf("%w: it is not a response of the HTTP gateway: %w", cert.ErrMalformed, err)
-	case occurrences(text, "text") > 1 || occurrences(text, "base64") > 1:
-		return nil, fmt.Errorf("%w: the response states its result more than once", cert.ErrMalformed)
+	case max(occurrences(text, "text"), occurrences(text, "base64"), occurrences(text, "proof")) > 1:
+		return nil, fmt.Errorf("%w: the response states its result or its proof more than once", cert.ErrMalformed)
 	case len(r.Proof) == 0 && r.ProofError != "":
 		return nil, fmt.Errorf("%w: the response has no proof, but the error %.200q", cert.ErrMalformed, r.ProofError)
 	case len(r.Proof) == 0:

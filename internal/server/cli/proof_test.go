@@ -24,9 +24,10 @@ func TestResponseMustStateTheProvenResult(t *testing.T) {
 		proof + `, "base64": "dm9pZA=="`:                 "states another",
 		proof + `, "text": "void", "Text": "paid"`:       "more than once",
 		proof + `, "base64": "", "baſe64": "cGFpZA=="`:   "more than once",
-		foreign:                 "cluster",
-		`"proof_error": "late"`: `the error "late"`,
-		`"text": "paid"`:        "?proof=true",
+		foreign + "," + proof:                            "more than once",
+		foreign:                                          "cluster",
+		`"proof_error": "late"`:                          `the error "late"`,
+		`"text": "paid"`:                                 "?proof=true",
 	} {
 		_, err := ReadProof(c.Members, strings.NewReader("{"+fields+"}"))
 

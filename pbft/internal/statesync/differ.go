@@ -16,10 +16,9 @@ func (e *Service) noteDifference(d *transfer.Difference) {
 	e.Log.Warn(text)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, own := range e.machine.Snapshots() {
-		if own.Seq == d.Seq && dissent(e.members, d.Votes, own.Root) >= e.members.Quorums().Weak() {
-			e.differ, e.differAt = text, d.Seq
-		}
+	superseded := func(own transfer.Own) bool { return own.Seq > d.Seq && own.Cert != nil }
+	if d.Outvoted && !slices.ContainsFunc(e.machine.Snapshots(), superseded) {
+		e.differ, e.differAt = text, max(e.differAt, d.Seq)
 	}
 }
 
@@ -30,16 +29,6 @@ func (e *Service) endDifference(certified message.Seq) {
 	if certified > e.differAt {
 		e.differ = ""
 	}
-}
-
-// dissent returns the power of the members that have voted for another root.
-func dissent(members *message.Members, votes []message.Snapshot, root message.Digest) (power uint64) {
-	for _, v := range votes {
-		if i := members.Index(v.Signer); i >= 0 && v.Root != root {
-			power += members.At(i).Power
-		}
-	}
-	return power
 }
 
 // differing returns the warning about snapshots that differ: which members have which one, and what to do.

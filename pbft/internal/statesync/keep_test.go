@@ -104,23 +104,23 @@ func TestUntestedCompactionWarnsOnce(t *testing.T) {
 // Spec S6: faulty members alone cannot give a replica the problem snapshots, and a newer certificate ends it.
 func TestProblemOfDifferentSnapshots(t *testing.T) {
 	e, _ := readyToCompact(t, nil)
-	own := e.snapshots()[0]
-	votes := []message.Snapshot{{Signer: 0, Root: own.Root}}
-	differ := func(signer message.ReplicaID) {
-		votes = append(votes, message.Snapshot{Signer: signer, Root: message.Digest{byte(signer)}})
-		e.carryOutKeeper(&transfer.KeeperOutput{Differ: []transfer.Difference{{Seq: own.Seq, Votes: votes}}})
+	older, newest := e.snapshots()[0], e.snapshots()[1]
+	report := func(d transfer.Difference) {
+		e.carryOutKeeper(&transfer.KeeperOutput{Differ: []transfer.Difference{d}})
 	}
-	e.members = fourMembers(t, 0)
 
-	differ(1)
+	report(transfer.Difference{Seq: newest.Seq})
 	require.Empty(t, e.Status().Differ)
 
-	differ(2)
-	require.Contains(t, e.Status().Differ, "snapshots of block 4 differ")
+	report(transfer.Difference{Seq: older.Seq, Outvoted: true})
+	require.Empty(t, e.Status().Differ, "a newer snapshot is certified")
 
-	e.carryOutKeeper(&transfer.KeeperOutput{Store: []*message.SnapshotCert{own.Cert}})
+	report(transfer.Difference{Seq: newest.Seq, Outvoted: true})
+	require.Contains(t, e.Status().Differ, "snapshots of block 8 differ")
+
+	e.endDifference(newest.Seq)
 	require.NotEmpty(t, e.Status().Differ)
 
-	e.carryOutKeeper(&transfer.KeeperOutput{Store: []*message.SnapshotCert{e.snapshots()[1].Cert}})
+	e.carryOutKeeper(&transfer.KeeperOutput{Store: []*message.SnapshotCert{{Seq: newest.Seq + 4}}})
 	require.Empty(t, e.Status().Differ)
 }
