@@ -116,9 +116,9 @@ type Room struct {
 	Pause time.Duration
 	// Floor says in words why the log is not compacted further.
 	Floor string
-	// Differ says which replicas have different snapshots of one block, and what to do. It is empty unless f+1 members
-	// differ from this replica, and again once a newer snapshot is certified. A replica compacts its log only if f+1
-	// members have produced its snapshots.
+	// Differ says which replicas have different snapshots of one block, and what to do. It is set once f+1 members
+	// differ from this replica, and is cleared when a newer snapshot is certified. A replica compacts its log only if
+	// f+1 members have produced its snapshots.
 	Differ string
 	// Unrestorable says why the last snapshot failed its test (Config.Scratch, SnapshotVerifier), and is empty if it
 	// passed. The log is not compacted until snapshots pass.

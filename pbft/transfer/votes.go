@@ -44,11 +44,13 @@ func (k *Keeper) Vote(v *message.Snapshot) {
 	if s == nil || v.Epoch != m.Epoch() || m.Index(v.Signer) < 0 || slices.ContainsFunc(s.votes, signer) {
 		return
 	}
-	before, outvoted := k.power(s, v.Root), k.outvoted(s)
+	before, wasOutvoted := k.power(s, v.Root), k.outvoted(s)
 	s.votes = append(s.votes, *v)
-	after, weak := k.power(s, v.Root), m.Quorums().Weak()
-	if differ(s.votes) && (before == 0 || before < weak && weak <= after) || k.outvoted(s) && !outvoted {
-		k.out.Differ = append(k.out.Differ, Difference{s.Seq, slices.Clone(s.votes), k.outvoted(s)})
+	after, outvoted := k.power(s, v.Root), k.outvoted(s)
+	weak := m.Quorums().Weak()
+	newRoot, newlyWeak := before == 0, before < weak && weak <= after
+	if differ(s.votes) && (newRoot || newlyWeak) || outvoted && !wasOutvoted {
+		k.out.Differ = append(k.out.Differ, Difference{s.Seq, slices.Clone(s.votes), outvoted})
 	}
 	k.certify(s)
 	k.removeObsolete()

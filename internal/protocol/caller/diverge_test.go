@@ -53,6 +53,26 @@ func TestResultsThatDiffer(t *testing.T) {
 	require.Equal(t, 1, b.numberedOps, "the one before")
 }
 
+// A stale read must reflect a bundle in which the members agree only that one result is too long.
+func TestSeenAfterResultsThatDiffer(t *testing.T) {
+	b, x := bundled(t, "clock", "long")
+	long := part(x, 1, string(make([]byte, 1000)))
+	long.Cut()
+	for range 2 {
+		b.turn()
+		for i := range 4 {
+			b.answer(i, part(x, 0, fmt.Sprint("now ", i)))
+		}
+	}
+	require.Zero(t, b.Seen())
+
+	b.answer(0, long)
+	b.answer(1, long)
+
+	require.Equal(t, []string{"differ 4", "too long"}, outcomesOf(x))
+	require.Equal(t, long.Seq, b.Seen())
+}
+
 // Results of different lengths may come in parts that begin at different operations.
 func TestPartsThatDiffer(t *testing.T) {
 	b, x := bundled(t, "a", "b", "c", "d")

@@ -65,8 +65,8 @@ func verifyResponse(members *cert.Members, text string) (*cert.Proof, error) {
 	return proof, nil
 }
 
-// occurrences counts the keys of a valid JSON object that package json takes for a name. It ignores their case and
-// keeps the last, whereas another reader may believe the first.
+// occurrences counts the keys of a valid JSON object that equal name, in any case. Package json keeps the last of
+// such keys, whereas another reader may believe the first.
 func occurrences(object, name string) (n int) {
 	d := json.NewDecoder(strings.NewReader(object))
 	_, _ = d.Token() // the opening brace
