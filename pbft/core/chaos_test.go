@@ -54,6 +54,7 @@ func newChaos(draw func(n uint64) uint64) *chaos {
 func (c *chaos) step() error {
 	h := c.h
 	c.log.Reset()
+	sends, records, _ := h.core.Pending()
 	switch c.draw(20) {
 	case 16, 17, 18:
 		c.support()
@@ -96,7 +97,7 @@ func (c *chaos) step() error {
 		c.names = newNames(c.root)
 		h.boot(false)
 	}
-	return c.bounded()
+	return c.bounded(sends, records)
 }
 
 // give delivers a message if it passes validation.
@@ -191,15 +192,16 @@ func (c *chaos) enter() {
 	}
 }
 
-// bounded checks the core's memory. Faulty peers with a quorum can make it hold many chains.
-func (c *chaos) bounded() error {
+// bounded checks the core's memory. Faulty peers with a quorum can make it hold many chains. The output grows until a
+// turn drains it, and a replica limits the steps of a turn, so the bounds apply to what one step adds.
+func (c *chaos) bounded(sendsBefore, recordsBefore int) error {
 	const k = chaosInterval
 	held, loose, looseBytes := c.h.core.Footing()
 	sends, records, _ := c.h.core.Pending()
 	switch {
 	case held.Loose != loose || held.LooseBytes != looseBytes:
 		return fmt.Errorf("%d blocks of %d bytes are loose, the core counts %d of %d", held.Loose, held.LooseBytes, loose, looseBytes)
-	case held.Blocks > 16*k, sends > 64, records > 64+4*k:
+	case held.Blocks > 16*k, sends > sendsBefore+8*k, records > recordsBefore+8*k:
 		return fmt.Errorf("%d sends, %d records, and held: %+v, %s", sends, records, held, c.h.status())
 	}
 	return held.Within(c.cfg, len(c.hosts))
