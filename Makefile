@@ -105,12 +105,18 @@ verifier: ## after a change of proofs: test the TypeScript verifier; ARGS="-muta
 	go test ./cert -run 'Vectors|JavaScript' $(ARGS) $(SOME_RAN)
 	go test -C internal/dev/heavytests -run VerifierInABrowser . $(SOME_RAN)
 
+# When its time is up, the fuzzer of Go 1.26 sometimes fails without a failing input (go.dev/issue/75804).
+FUZZ_TIME_IS_UP = grep -qx '    context deadline exceeded'
+
 .PHONY: fuzz
 fuzz: ## after a change of a parser: run each fuzz target for FUZZTIME (10s)
 	@git grep -oE '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' ':!tools' ':!benchmarks/compare' | \
 	while IFS=: read -r file target; do \
 		echo "--- $${target#func } in $$(dirname $$file)"; \
-		go test -C $$(dirname $$file) -run '^$$' -fuzz "^$${target#func }$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x . || exit 1; \
+		output=$$(go test -C $$(dirname $$file) -run '^$$' -fuzz "^$${target#func }$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x . 2>&1); \
+		status=$$?; \
+		printf '%s\n' "$$output"; \
+		[ $$status = 0 ] || printf '%s\n' "$$output" | $(FUZZ_TIME_IS_UP) || exit 1; \
 	done
 
 .PHONY: vulncheck
