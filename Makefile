@@ -220,7 +220,7 @@ score-full: ## for new seeded bugs: search for each one that docs/score.json doe
 	$(SCORE) --bugs none --cpu 5s --worlds 100000 --doc docs/internals/score.md >/dev/null
 
 .PHONY: figures
-figures: ## for the manual: print the speed of the simulator and the figures of docs/score.json
+figures: ## after a change of the simulator: print the speed of the simulator and the figures of docs/score.json
 	go run ./cmd/twothirds score figures
 
 .PHONY: misuse
