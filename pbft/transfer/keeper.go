@@ -213,6 +213,9 @@ func (k *Keeper) Written(seq message.Seq, root message.Digest, size uint64) {
 		return
 	}
 	s.Root, s.Size, s.complete, k.size = root, size, true, size
+	if k.outvoted(s) {
+		k.report(s)
+	}
 	k.certify(s)
 	k.removeObsolete()
 	k.signVotes()

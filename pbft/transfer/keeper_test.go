@@ -305,6 +305,22 @@ func TestScatteredDissentIsReported(t *testing.T) {
 	require.Len(t, k.differ, 3, "nothing new")
 }
 
+// Spec S6: dissent that arrives while the snapshot is written is reported too. A faulty member has voted for this
+// replica's root, so that the replica's own vote is nothing new.
+func TestEarlyDissentIsReported(t *testing.T) {
+	k := newKeeper(t, 7, 0, transfer.KeeperConfig{})
+	require.True(t, k.Checkpoint(transfer.Mark{Seq: interval, Bytes: unit}))
+	for i := 1; i <= 5; i++ {
+		k.vote(i, interval, message.Digest{77})
+	}
+	k.vote(6, interval, rootOf(interval))
+
+	k.Written(interval, rootOf(interval), 1)
+	k.turn()
+
+	require.True(t, k.differ[len(k.differ)-1].Outvoted)
+}
+
 // Whatever faulty members send, the Keeper stores one vote per member for each local snapshot.
 func TestVotesOfFaultyMembersAreBounded(t *testing.T) {
 	k := newKeeper(t, 4, 0, transfer.KeeperConfig{})

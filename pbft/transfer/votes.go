@@ -50,7 +50,7 @@ func (k *Keeper) Vote(v *message.Snapshot) {
 	weak := m.Quorums().Weak()
 	newRoot, newlyWeak := before == 0, before < weak && weak <= after
 	if differ(s.votes) && (newRoot || newlyWeak) || outvoted && !wasOutvoted {
-		k.out.Differ = append(k.out.Differ, Difference{s.Seq, slices.Clone(s.votes), outvoted})
+		k.report(s)
 	}
 	k.certify(s)
 	k.removeObsolete()
@@ -66,6 +66,11 @@ func (k *Keeper) Certificate(c *message.SnapshotCert) {
 // differ reports whether votes are for different snapshots.
 func differ(votes []message.Snapshot) bool {
 	return slices.ContainsFunc(votes, func(v message.Snapshot) bool { return v.Root != votes[0].Root })
+}
+
+// report tells the caller about the votes for a snapshot.
+func (k *Keeper) report(s *localSnapshot) {
+	k.out.Differ = append(k.out.Differ, Difference{s.Seq, slices.Clone(s.votes), k.outvoted(s)})
 }
 
 // outvoted reports whether f+1 members have voted for other roots than this replica's.

@@ -1,6 +1,7 @@
 package statesync
 
 import (
+	"fmt"
 	"io"
 	"log/slog"
 	"strings"
@@ -123,4 +124,22 @@ func TestProblemOfDifferentSnapshots(t *testing.T) {
 
 	e.carryOutKeeper(&transfer.KeeperOutput{Store: []*message.SnapshotCert{{Seq: newest.Seq + 4}}})
 	require.Empty(t, e.Status().Differ)
+
+	report(transfer.Difference{Seq: newest.Seq + 8, Outvoted: true})
+	report(transfer.Difference{Seq: newest.Seq, Outvoted: true})
+	require.Contains(t, e.Status().Differ, "snapshots of block 16 differ", "a late report does not replace a newer one")
+}
+
+// A learner never votes, and a member votes only two checkpoints after its snapshot.
+func TestDifferenceNamesTheRootWithoutAVote(t *testing.T) {
+	e, _ := readyToCompact(t, nil)
+	own, other := e.snapshots()[1], message.Digest{77}
+	report := func(votes ...message.Snapshot) string {
+		e.noteDifference(&transfer.Difference{Seq: own.Seq, Votes: votes, Outvoted: true})
+		return e.Status().Differ
+	}
+	first, second := message.Snapshot{Signer: 1, Root: other}, message.Snapshot{Signer: 2, Root: other}
+
+	require.Contains(t, report(first, second), fmt.Sprintf("%v at replica 1, 2; %v at this replica; either", other, own.Root))
+	require.Contains(t, report(first, second, message.Snapshot{Root: own.Root}), fmt.Sprintf("; %v at replica 0; either", own.Root))
 }
