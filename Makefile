@@ -105,8 +105,14 @@ verifier: ## after a change of proofs: test the TypeScript verifier; ARGS="-muta
 	go test ./cert -run 'Vectors|JavaScript' $(ARGS) $(SOME_RAN)
 	go test -C internal/dev/heavytests -run VerifierInABrowser . $(SOME_RAN)
 
-# When its time is up, the fuzzer of Go 1.26 sometimes fails without a failing input (go.dev/issue/75804).
-FUZZ_TIME_IS_UP = grep -qx '    context deadline exceeded'
+# When its time is up, the fuzzer of Go 1.26 sometimes fails without a failing input (go.dev/issue/75804). It prints the
+# same message if the time is up while it minimizes a real failure.
+FUZZ_TIME_IS_UP = awk ' \
+	/^fuzz: minimizing/ { other = 1 } \
+	/^--- FAIL/ { failed = 1; next } \
+	failed && /^    context deadline exceeded$$/ { late = 1; next } \
+	failed && !/^(FAIL|exit status 1$$)/ { other = 1 } \
+	END { exit other || !late }'
 
 .PHONY: fuzz
 fuzz: ## after a change of a parser: run each fuzz target for FUZZTIME (10s)
