@@ -15,10 +15,11 @@ import (
 const (
 	users           = 32
 	accountsPerUser = 300
-	operationPeriod = 100 * time.Millisecond // of each user
 	noteBytes       = 256
+	// Each user submits an operation this often. Two cores must keep up easily, or the latency only measures a queue.
+	operationPeriod = 400 * time.Millisecond
 	// A client lives for up to this many operations. So many clients fill the session table in the hour's first third.
-	visitMax = 30
+	visitMax = 8
 )
 
 func dial(genesis string) (*client.Client, error) {
