@@ -43,9 +43,9 @@ func differing(d *transfer.Difference, local []transfer.Own) string {
 		who[v.Root] = append(who[v.Root], fmt.Sprint(v.Signer))
 	}
 	slices.SortStableFunc(roots, func(a, b message.Digest) int { return len(who[b]) - len(who[a]) })
-	text := make([]string, len(roots))
-	for i, root := range roots {
-		text[i] = fmt.Sprintf("%v at replica %s", root, strings.Join(who[root], ", "))
+	var text []string
+	for _, root := range roots {
+		text = append(text, fmt.Sprintf("%v at replica %s", root, strings.Join(who[root], ", ")))
 	}
 	for _, own := range local {
 		if own.Seq == d.Seq && who[own.Root] == nil {
