@@ -34,8 +34,10 @@ type fetcher struct {
 	cluster *Cluster
 	net     *Links
 	via     transport.Peer // the key that answers at Via, or zero before one has
-	wrong   string         // what is wrong with the answers from there
 	current bool           // a replica has said that it knows no later epoch
+
+	// wrong says what is wrong with the answers of each source. A member may answer before it turns out to be at Via.
+	wrong map[transport.Peer]string
 
 	pinned atomic.Value // a copy of via for the transport, because no override may replace Via
 }
@@ -43,7 +45,7 @@ type fetcher struct {
 // Fetch extends the history until a replica says that it knows no later epoch, and f.Until agrees. If ctx ends first,
 // the error says why that did not happen.
 func (c *Cluster) Fetch(ctx context.Context, f Fetch) error {
-	x := &fetcher{Fetch: f, cluster: c}
+	x := &fetcher{Fetch: f, cluster: c, wrong: make(map[transport.Peer]string)}
 	override := c.Override(f.Log)
 	dial := TCP(f.Key, func(key transport.Peer) string {
 		if key == x.pinned.Load() {
@@ -94,8 +96,8 @@ func (x *fetcher) review() string {
 	link, _ := x.net.Link(x.via)
 	other, mismatch := errors.AsType[*transport.IdentityError](link.LastErr)
 	switch {
-	case link.Connected && x.wrong != "":
-		return x.Via + " " + x.wrong
+	case link.Connected && x.wrong[x.via] != "":
+		return x.complaint()
 	case x.current && (link.Connected || link.LastErr == nil):
 		return fmt.Sprintf("the cluster is in epoch %d", x.cluster.Epochs.Epoch())
 	case link.Connected || link.LastErr == nil:
@@ -103,10 +105,11 @@ func (x *fetcher) review() string {
 	case mismatch && other.Peer == x.Key.Public():
 		return x.Via + " is a process with the same key as this one"
 	case mismatch:
-		x.via, x.wrong = other.Peer, ""
+		delete(x.wrong, x.via)
+		x.via = other.Peer
 		x.pinned.Store(x.via)
 		_ = x.net.SetMembers(x.sources()) // fails only for the own key
-		return ""
+		return x.complaint()
 	case errors.Is(link.LastErr, crypto.ErrSigner):
 		return fmt.Sprintf("no connection to %s: %v", x.Via, link.LastErr)
 	case errors.Is(link.LastErr, transport.ReasonNotAdmitted):
@@ -120,13 +123,19 @@ func (x *fetcher) review() string {
 	return "no connection to " + x.Via
 }
 
+// complaint returns what is wrong with the answers from Via, or "".
+func (x *fetcher) complaint() string {
+	if x.wrong[x.via] == "" {
+		return ""
+	}
+	return x.Via + " " + x.wrong[x.via]
+}
+
 func (x *fetcher) handle(from transport.Peer, m message.Message) {
 	history, wrong := x.cluster.Epochs, ""
 	switch m := m.(type) {
 	case nil:
-		if from == x.via {
-			x.wrong = "" // it may be another process than before
-		}
+		delete(x.wrong, from) // it may be another process than before
 		x.net.Tell(from, &message.Hello{Cluster: history.Cluster()})
 		x.net.Tell(from, &message.FetchEpoch{Epoch: history.Epoch()})
 	case *message.Hello:
@@ -143,7 +152,7 @@ func (x *fetcher) handle(from transport.Peer, m message.Message) {
 			wrong = "sent a certificate that is not valid for " + x.cluster.GenesisFile
 			break
 		}
-		if from == x.via && x.wrong != "" {
+		if x.wrong[from] != "" {
 			return
 		}
 		x.current = ask == nil
@@ -151,7 +160,7 @@ func (x *fetcher) handle(from transport.Peer, m message.Message) {
 			x.net.Tell(from, ask)
 		}
 	}
-	if from == x.via && x.wrong == "" {
-		x.wrong = wrong
+	if wrong != "" && x.wrong[from] == "" {
+		x.wrong[from] = wrong
 	}
 }
