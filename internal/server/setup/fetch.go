@@ -148,19 +148,19 @@ func (x *fetcher) handle(from transport.Peer, m message.Message) {
 		}
 	case *message.EpochStatus:
 		ask, err := x.cluster.Follow(m)
+		if x.wrong[from] != "" {
+			return
+		}
 		if err != nil {
 			wrong = "sent a certificate that is not valid for " + x.cluster.GenesisFile
 			break
-		}
-		if x.wrong[from] != "" {
-			return
 		}
 		x.current = ask == nil
 		if ask != nil {
 			x.net.Tell(from, ask)
 		}
 	}
-	if wrong != "" && x.wrong[from] == "" {
+	if wrong != "" {
 		x.wrong[from] = wrong
 	}
 }

@@ -26,21 +26,54 @@ func (a answering) Link(expected transport.Peer) (transport.Link, bool) {
 
 func (answering) SetMembers(map[transport.Peer]string) error { return nil }
 
-// The link to a member can be up before the attempt at Via has shown that the member is there.
-func TestMemberOfAnotherClusterAnswersEarly(t *testing.T) {
+func (answering) Send(transport.Peer, transport.Frame) bool { return true }
+
+// fetching returns a fetcher that does not know yet that the first member is at Via.
+func fetching(t *testing.T) (*fetcher, *message.Members) {
 	key, err := NewKey(filepath.Join(t.TempDir(), "key"))
 	require.NoError(t, err)
 	c, err := ReadCluster(filepath.Join(written(t), "genesis.toml"))
 	require.NoError(t, err)
-	member := c.Epochs.Members().At(0).Key
-	x := &fetcher{
+	members := c.Epochs.Members()
+	return &fetcher{
 		Fetch: Fetch{Key: key, Via: "there:1", Members: true}, cluster: c,
-		net: &Links{Endpoint: answering{key: member}}, wrong: make(map[transport.Peer]string),
-	}
+		net: &Links{Endpoint: answering{key: members.At(0).Key}}, wrong: make(map[transport.Peer]string),
+	}, members
+}
 
-	x.handle(member, &message.Hello{Cluster: message.Digest{1}})
-	x.handle(member, &message.EpochStatus{Answer: true})
+var otherHello = &message.Hello{Cluster: message.Digest{1}}
+
+// The link to a member can be up before the attempt at Via has shown that the member is there.
+func TestMemberOfAnotherClusterAnswersEarly(t *testing.T) {
+	x, members := fetching(t)
+
+	x.handle(members.At(0).Key, otherHello)
+	x.handle(members.At(0).Key, &message.EpochStatus{Answer: true})
 
 	require.Contains(t, x.review(), "there:1 belongs to cluster")
 	require.False(t, x.current, "the epoch of another cluster says nothing about this one")
+}
+
+// A replica announces its epoch before it answers a HELLO.
+func TestAnotherClusterExplainsAnInvalidCertificate(t *testing.T) {
+	x, members := fetching(t)
+	invalid := &message.EpochStatus{Epoch: 1, Cert: &message.EpochCert{}}
+
+	x.handle(members.At(0).Key, invalid)
+	require.Contains(t, x.review(), "not valid")
+
+	x.handle(members.At(0).Key, otherHello)
+	x.handle(members.At(0).Key, invalid)
+	require.Contains(t, x.review(), "belongs to cluster")
+}
+
+func TestComplaintConcernsOneLink(t *testing.T) {
+	x, members := fetching(t)
+	x.handle(members.At(0).Key, otherHello)
+
+	x.handle(members.At(1).Key, &message.EpochStatus{Answer: true})
+	require.True(t, x.current, "another member is still believed")
+
+	x.handle(members.At(0).Key, nil)
+	require.Empty(t, x.review(), "a new link may lead to another process")
 }
