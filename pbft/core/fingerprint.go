@@ -226,7 +226,7 @@ func (c *Core) appendTime(e *encoder) {
 		e.flag(a.open, a.want.Bodies)
 		e.num(uint64(a.kind))
 		e.point(a.want.From, a.want.Want)
-		e.instant(a.due, a.sent)
+		e.instant(a.due, a.first, a.sent)
 	}
 	e.instant(c.pulls.due, c.pulls.pushedAt)
 	e.flag(c.pulls.continues)
@@ -247,7 +247,7 @@ func (c *Core) appendRates(e *encoder) {
 	c.trials.appendTime(e)
 	for i := range c.peers {
 		p := &c.peers[i]
-		e.num(uint64(p.least), uint64(p.pulled.took))
+		e.num(uint64(p.least), uint64(p.pulled.took), uint64(p.answerTime))
 		e.instant(p.pulled.at)
 	}
 }

@@ -21,6 +21,7 @@ type peer struct {
 	trip        clock.Duration // shortest round trip that ended since the last ping, 0 if none
 	least       clock.Duration // shortest recent round trip
 	pulled      pullSample
+	answerTime  clock.Duration // how long its last answer to an ordinary pull took, from the first attempt
 }
 
 // onStatus records a peer's status, answers a ping, and measures the round trip of a pong.

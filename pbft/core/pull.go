@@ -59,11 +59,12 @@ type pullState struct {
 
 // openPull is a pull that a member has not answered yet.
 type openPull struct {
-	open bool
-	kind needKind
-	want message.Fetch
-	sent clock.Instant
-	due  clock.Instant // after this time, the member may get another pull
+	open  bool
+	kind  needKind
+	want  message.Fetch
+	first clock.Instant // since when the member has been asked from want.From
+	sent  clock.Instant
+	due   clock.Instant // after this time, the member may get another pull
 }
 
 // need returns the pull for kind k, or false if nothing of that kind is missing.
@@ -261,6 +262,9 @@ func (c *Core) choosePeer(x *pullState, n *need) (i int, free clock.Instant) {
 			}
 			continue
 		}
+		if c.answerIsComing(i, n.want.From) {
+			continue // this counts as a try, so a slow peer cannot put off asking all members
+		}
 		x.next += j
 		return i, clock.Instant{}
 	}
@@ -281,7 +285,11 @@ func (c *Core) sendPull(i int, k needKind, want message.Fetch) {
 		// round starts lower, because a short answer from there may hold nothing new.
 		want.From = c.ownPoint(c.complete())
 	}
-	c.pulls.byPeer[i] = openPull{open: true, kind: k, want: want, sent: c.now, due: x.due}
+	a := &c.pulls.byPeer[i]
+	if !a.open || a.want.From != want.From {
+		a.first = c.now
+	}
+	*a = openPull{open: true, kind: k, want: want, first: a.first, sent: c.now, due: x.due}
 	c.send(i, &want)
 	c.stats.Fetches++
 }
@@ -295,6 +303,7 @@ func (c *Core) onBlocks(i int, m *message.Blocks) {
 	owed := c.prefetch.pullsTo(i)[0].open
 	if a.open && m.From == a.want.From {
 		c.notePullTime(i, a.sent, m)
+		c.peers[i].answerTime = c.now.Sub(a.first)
 	}
 	if _, ok := provenEnd(m); ok { // an unproven answer counts as none, so the member times out (spec N9)
 		c.noteRangeAnswer(i, m)
@@ -303,7 +312,9 @@ func (c *Core) onBlocks(i int, m *message.Blocks) {
 		c.prefetch.helped = c.now
 		return
 	}
-	if !a.open || len(m.Blocks) == 0 {
+	// A second answer to the previous pull must not close this one, whose own answer would then be dropped.
+	outdated := c.pullsFromLog(i) && m.From.Seq < a.want.From.Seq
+	if !a.open || len(m.Blocks) == 0 || outdated {
 		c.drop(DropUnasked)
 		return
 	}

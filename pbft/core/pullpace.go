@@ -51,6 +51,26 @@ func (c *Core) pullInterval(s message.Seq) clock.Duration {
 	return t.repeatInterval() + wait
 }
 
+// pullsFromLog reports whether member i has an unanswered pull that begins below its stable checkpoint. It answers such a
+// pull from its log, with the same blocks whatever the goal is.
+func (c *Core) pullsFromLog(i int) bool {
+	a := &c.pulls.byPeer[i]
+	return a.open && a.want.From.Seq < c.peers[i].status.Stable
+}
+
+// answerIsComing reports whether member i is probably still sending the blocks above from out of its log. pullInterval
+// follows the pace of several members, so it can be far too short for the only one that has the blocks. Each repetition
+// would cost a part of this replica's ration there (spec N9).
+func (c *Core) answerIsComing(i int, from message.Point) bool {
+	a := &c.pulls.byPeer[i]
+	if !c.pullsFromLog(i) || a.want.From != from {
+		return false
+	}
+	expected := min(2*c.peers[i].answerTime, c.timing.cap)
+	backoff := min(a.sent.Sub(a.first), c.timing.timeout())
+	return c.now.Sub(a.sent) < max(expected, backoff)
+}
+
 // notePushed records that a body has arrived from the primary, whole or in pieces. Small bodies do not queue for long.
 func (c *Core) notePushed(h *message.Header) {
 	if p := &c.pulls; h.Seq > p.pushed && h.Seq <= c.high() && h.PayloadSize >= largeBytes {
