@@ -16,6 +16,7 @@ type Fact struct {
 	Owner  *Owner
 	Epochs []message.EpochCert
 	Again  uint64 // the recovery generation
+	Forked *core.ForkedError
 }
 
 // FactOf reads a record for a tool that collects the chain from damaged logs. Unlike Decode it neither hashes nor
@@ -35,6 +36,8 @@ func FactOf(rec storage.Record) (f Fact) {
 		f.Owner, _ = readOwner(b)
 	case rec.Slot == slotEpochs:
 		f.Epochs, _ = message.ParseEpochCerts(b)
+	case rec.Slot == slotForked:
+		f.Forked, _ = readForked(b)
 	case rec.Slot == slotAgain && len(b) == 8:
 		f.Again = binary.BigEndian.Uint64(b)
 	}

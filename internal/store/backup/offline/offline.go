@@ -75,6 +75,7 @@ func Save(ctx context.Context, out io.Writer, cfg Config) (backup.Summary, error
 	if err := s.checkForks(ctx); err != nil {
 		return backup.Summary{}, err
 	}
+	s.warnOfForks()
 	w, err := backup.NewWriter(out, cfg.Genesis)
 	if err != nil {
 		return backup.Summary{}, err
@@ -101,6 +102,18 @@ func (s *saver) checkForks(ctx context.Context) error {
 	}
 	return fmt.Errorf("%w at block %d: %s has decided %v, and %s has decided %v; find the culprits with 'twothirds evidence export', "+
 		"and save from the directories of one branch", ErrForked, f.Parted, s.logs[f.Logs[0]].Dir, f.Points[0], s.logs[f.Logs[1]].Dir, f.Points[1])
+}
+
+// warnOfForks names the logs whose replicas have halted as forked. The save goes on, because the operator may have chosen
+// this branch, and because one faulty member can make up such a record. A later epoch excuses none, since one branch may
+// have changed its members.
+func (s *saver) warnOfForks() {
+	for _, l := range s.logs {
+		if e := l.forked; e != nil {
+			s.Warn("%s has recorded a fork in epoch %d: its replica decided %v, but others certified %v; "+
+				"the backup holds only one branch, so read docs/forks.md before you restore it", l.Dir, e.Epoch, e.Decided, e.Other)
+		}
+	}
 }
 
 func (s *saver) write(ctx context.Context, w *backup.Writer) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
 	"github.com/twothirds-bft/twothirds/storage/wal"
@@ -21,6 +22,7 @@ type log struct {
 	owner    *logstore.Owner
 	segments []segment
 	newest   [message.KindCount]message.Message // certificates, not verified
+	forked   *core.ForkedError                  // the fork at which its replica has halted, not verified
 	damaged  bool
 }
 
@@ -77,6 +79,8 @@ func (s *saver) note(l *log, number uint64, f logstore.Fact) {
 	switch {
 	case f.Owner != nil:
 		l.owner = f.Owner
+	case f.Forked != nil:
+		l.forked = f.Forked
 	case f.Epochs != nil:
 		if history, err := s.door.Epochs().Extend(crypto.Ed25519{}, f.Epochs...); err == nil {
 			s.door = s.door.For(history)

@@ -15,6 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/disk"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	bt "github.com/twothirds-bft/twothirds/internal/store/backup/backuptest"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage/wal"
 )
@@ -91,6 +92,22 @@ func TestForkedDirectories(t *testing.T) {
 	_, err := Save(t.Context(), io.Discard, cfg)
 
 	require.ErrorIs(t, err, ErrForked)
+}
+
+// The record of a fork gets one warning, and prevents no backup, because its member may be faulty (spec K2).
+func TestRecordedFork(t *testing.T) {
+	c := bt.New(2, 1)
+	forked := bt.Persist(core.Record{Kind: core.RecordForked, Forked: &core.ForkedError{Decided: c.Points[2], Other: c.Fork(2).Points[2]}})
+	all := quorum(c, decided(c, 1, 2), forked, forked)
+	for _, list := range []dirs{all[:1], all} {
+		cfg, warnings := configOf(t, c, list)
+
+		s, err := Save(t.Context(), io.Discard, cfg)
+
+		require.NoError(t, err)
+		require.Equal(t, c.Points[2], s.Last)
+		require.Equal(t, 1, strings.Count(warnings.String(), "/log0 has recorded a fork"))
+	}
 }
 
 func TestUnusableDirectories(t *testing.T) {
