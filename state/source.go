@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
@@ -57,6 +58,9 @@ func openSource(path string) (*source, error) {
 	} else if !info.IsDir() {
 		return nil, err
 	}
+	if err := checkRegular(path); err != nil {
+		return nil, err
+	}
 	db, err := statedb.Open(path, statedb.Options{ReadOnly: true, CacheBytes: 1 << 20})
 	if errors.Is(err, os.ErrNotExist) && !errors.Is(err, statedb.ErrDamaged) {
 		return nil, fmt.Errorf("%w; pass a replica's node.toml, or its --app-dir if it has one", err)
@@ -70,10 +74,32 @@ func openSource(path string) (*source, error) {
 	return &source{Closer: db, Summary: statedb.Summary{Seq: db.Seq(), Digest: digest}, path: path, walk: db.Walk}, nil
 }
 
+// checkRegular refuses a state with a file that is not regular, because somebody else may have supplied it. Pebble would
+// wait for the writer of a pipe, and truncate the target of a link in the place of a lock.
+func checkRegular(dir string) error {
+	entries, err := os.ReadDir(filepath.Join(dir, "db"))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	paths := []string{filepath.Join(dir, "LOCK")}
+	for _, e := range entries {
+		paths = append(paths, filepath.Join(dir, "db", e.Name()))
+	}
+	for _, path := range paths {
+		if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
+			return fmt.Errorf("%w: %s is not a regular file", statedb.ErrDamaged, path)
+		}
+	}
+	return nil
+}
+
 func openSnapshot(path string) (*source, error) {
 	blocks, _ := snapshot.List(oneFile{path: path}) // FileNames does not fail
 	if len(blocks) == 0 {
 		return nil, fmt.Errorf("%s is neither a node.toml nor a snapshot file, whose name is snapshot- and 16 hexadecimal digits", path)
+	}
+	if err := configfile.CheckRegular(path); err != nil {
+		return nil, err
 	}
 	file, err := snapshot.Open(oneFile{path: path}, blocks[0])
 	if err != nil {

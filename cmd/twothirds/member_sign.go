@@ -123,7 +123,7 @@ func signWith(p *setup.Plan, path string) error {
 	if entries, err := os.ReadDir(path); err == nil {
 		paths = nil
 		for _, e := range entries {
-			if info, err := os.Stat(filepath.Join(path, e.Name(), "key.pem")); err == nil && !info.IsDir() {
+			if info, err := os.Stat(filepath.Join(path, e.Name(), "key.pem")); err == nil && info.Mode().IsRegular() {
 				paths = append(paths, filepath.Join(path, e.Name(), "key.pem"))
 			}
 		}

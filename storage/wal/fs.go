@@ -58,7 +58,8 @@ type File interface {
 	SyncData() error
 }
 
-// OS is the file system of the operating system.
+// OS is the file system of the operating system. If a file to be opened is not regular, such as a named pipe, the error
+// matches storage.ErrCorrupt.
 var OS FS = osFS{}
 
 type osFS struct{}
@@ -77,11 +78,27 @@ func (osFS) OpenDir(name string) (File, error) {
 	return osDir{osFile{f}}, nil
 }
 
-func (osFS) Open(name string) (File, error)              { return asFile(openFile(name, os.O_RDONLY)) }
-func (osFS) OpenReadWrite(name string) (File, error)     { return asFile(openFile(name, os.O_RDWR)) }
+func (osFS) Open(name string) (File, error)              { return openRegular(name, os.O_RDONLY) }
+func (osFS) OpenReadWrite(name string) (File, error)     { return openRegular(name, os.O_RDWR) }
 func (osFS) Remove(name string) error                    { return os.Remove(name) }
 func (osFS) Rename(oldname, newname string) error        { return os.Rename(oldname, newname) }
 func (osFS) MkdirAll(dir string, perm os.FileMode) error { return os.MkdirAll(dir, perm) }
+
+// errIrregular is the error for a pipe, a device, a socket or a directory in the place of a file. It counts as damage.
+var errIrregular error = irregularError{}
+
+type irregularError struct{}
+
+func (irregularError) Error() string { return "not a regular file" }
+func (irregularError) Unwrap() error { return storage.ErrCorrupt }
+
+// openRegular opens only a regular file. Anybody may have supplied the directory, and opening a pipe waits for a writer.
+func openRegular(name string, flag int) (File, error) {
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: errIrregular}
+	}
+	return asFile(openFile(name, flag))
+}
 
 func (osFS) Lock(name string) (io.Closer, error) {
 	for {

@@ -60,12 +60,17 @@ func (l *Log) layout(numbers []uint64, live bool) ([]segmentInfo, error) {
 	return infos, nil
 }
 
-const reasonMissing = "the segment is missing"
+const (
+	reasonMissing   = "the segment is missing"
+	reasonIrregular = "the segment is not a regular file"
+)
 
 // readSegmentInfo reads the header of one segment.
 func (l *Log) readSegmentInfo(number uint64, newest bool) (segmentInfo, error) {
 	h, reason, err := l.readHeader(number)
 	switch {
+	case errors.Is(err, errIrregular):
+		reason, err = reasonIrregular, nil
 	case !newest && l.isDamage(err):
 		reason, err = reasonUnreadable(err), nil
 	case reason == "" && h.number != number:

@@ -33,7 +33,7 @@ func lock(name string) (io.Closer, error) {
 // isLocked reports whether the file is locked. It briefly takes a shared lock, which can make a concurrent call of lock
 // fail.
 func isLocked(name string) (bool, error) {
-	f, err := os.Open(name)
+	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0) // it may be a pipe
 	if err != nil {
 		return false, err
 	}

@@ -78,7 +78,7 @@ func (r *Reader) All() iter.Seq2[Found, error] {
 			if d := p.damage(); d != nil && !r.report(d, yield) {
 				return
 			}
-			if !p.absent && !r.read(p, yield) {
+			if !p.absent && p.reason != reasonIrregular && !r.read(p, yield) {
 				return
 			}
 		}

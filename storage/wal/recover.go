@@ -61,6 +61,9 @@ func (l *Log) skip(d *damage) error {
 func (l *Log) replay(p segmentInfo) (*walk, error) {
 	seg := &segment{number: p.number, key: newKey(l.id, p.number)}
 	l.segments = append(l.segments, seg)
+	if p.reason == reasonIrregular { // it is listed only so that Truncate removes it
+		return nil, nil
+	}
 	w, err := l.newWalk(p, false)
 	if d := l.openDamage(p, err); d != nil {
 		return nil, l.skip(d)

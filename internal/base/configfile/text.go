@@ -59,6 +59,15 @@ func Open(name string) ([]byte, error) {
 	return os.ReadFile(name)
 }
 
+// CheckRegular returns an error if a file exists and is not regular. Call it before Open unless the user has named the
+// file, because a pipe or a device in somebody else's directory may never end.
+func CheckRegular(name string) error {
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+		return &Error{File: name, What: "expected a regular file, but this is a directory, a pipe or a device"}
+	}
+	return nil
+}
+
 // Text converts the content of a file to UTF-8 with "\n" line endings and no byte-order mark. It accepts UTF-16, which
 // Windows shells write, and rejects other encodings.
 func Text(b []byte) (string, error) {

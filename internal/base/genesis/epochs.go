@@ -22,7 +22,11 @@ func EpochsFile(genesisFile string) string {
 // ReadEpochs returns the history that the epochs.toml beside a genesis.toml proves. Without that file, the history has
 // only the founders.
 func ReadEpochs(genesisFile string, g *message.Genesis) (*message.Epochs, error) {
-	history, err := ReadEpochsFile(EpochsFile(genesisFile), g)
+	path := EpochsFile(genesisFile)
+	if err := configfile.CheckRegular(path); err != nil {
+		return nil, err
+	}
+	history, err := ReadEpochsFile(path, g)
 	if errors.Is(err, fs.ErrNotExist) {
 		return g.Epochs(crypto.Ed25519{}, nil)
 	}

@@ -180,7 +180,8 @@ func TestUnreadableFiles(t *testing.T) {
 		if name == "" {
 			require.NoError(t, os.WriteFile(path, nil, 0o600))
 		} else {
-			require.NoError(t, os.MkdirAll(filepath.Join(path, "entry"), 0o700))
+			require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+			require.NoError(t, os.Symlink(path, path))
 		}
 
 		require.Error(t, a.Verify(t.Context()), name)

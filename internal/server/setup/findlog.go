@@ -63,6 +63,9 @@ func FindLog(path string) (*FoundLog, error) {
 
 // logOf finds the log that a node.toml names. It does not read the replica's key, so a log can be inspected without it.
 func logOf(node string) (*FoundLog, error) {
+	if err := configfile.CheckRegular(node); err != nil {
+		return nil, err
+	}
 	var says NodeFile
 	about, err := Read(node, nodeRules, &says)
 	if about != nil && !about.Has("log") {
@@ -75,7 +78,9 @@ func logOf(node string) (*FoundLog, error) {
 	if about.Has("self") {
 		l.Self = new(message.ReplicaID(says.Self))
 	}
-	if genesis, _, err := ReadGenesis(string(says.Genesis)); err != nil {
+	if err := configfile.CheckRegular(string(says.Genesis)); err != nil {
+		l.Without = err
+	} else if genesis, _, err := ReadGenesis(string(says.Genesis)); err != nil {
 		l.Without = err
 	} else {
 		l.Genesis, l.GenesisFile = &genesis, string(says.Genesis)
