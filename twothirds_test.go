@@ -73,9 +73,11 @@ func TestStartErrors(t *testing.T) {
 	cfg := pbft.Config{Application: &counter{}, Logger: slog.New(slog.DiscardHandler)}
 	fails := func(file string, cfg pbft.Config, want ...string) {
 		t.Helper()
-		_, err := twothirds.Start(file, cfg)
-		for _, w := range want {
-			require.ErrorContains(t, err, w)
+		for range 2 { // a supervisor tries again
+			_, err := twothirds.Start(file, cfg)
+			for _, w := range want {
+				require.ErrorContains(t, err, w)
+			}
 		}
 	}
 	fails("other/replica9/node.toml", cfg, "other/replica9/node.toml in ", "does not exist", "testnet")

@@ -1,6 +1,7 @@
 package pbft_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -142,6 +143,28 @@ func (c *cluster) start(i int, bootstrap bool) {
 	c.reps[i] = r
 	c.t.Cleanup(func() { _ = r.Close() })
 }
+
+// refuses requires that a stopped replica does not start, even if a supervisor tries again (spec R7). It returns the first
+// error. The changes apply to the configuration of each start.
+func (c *cluster) refuses(i int, changes ...func(*pbft.Config)) error {
+	c.t.Helper()
+	var first error
+	for range 2 {
+		cfg := c.config(i, false)
+		for _, change := range changes {
+			change(&cfg)
+		}
+		r, err := pbft.Start(cfg)
+		if err == nil {
+			_ = r.Close()
+		}
+		require.Error(c.t, err, "the error of an earlier start: %v", first)
+		first = cmp.Or(first, err)
+	}
+	return first
+}
+
+func withBootstrap(cfg *pbft.Config) { cfg.Bootstrap = true }
 
 // startAll starts a new cluster. In a bubble it lets the replicas greet each other, because the primary resigns for a
 // replica that finds blocks decided at its first start (spec R6).

@@ -87,20 +87,14 @@ func TestBootstrap(t *testing.T) {
 	c.submit(0, "one")
 	require.NoError(t, c.reps[0].Close())
 
-	cfg = c.config(0, false)
-	cfg.Bootstrap = true
-	_, err = pbft.Start(cfg)
+	err = c.refuses(0, withBootstrap)
 	require.ErrorIs(t, err, pbft.ErrBootstrapped)
 	require.ErrorContains(t, err, "start the replica without Bootstrap")
 
-	cfg = c.config(0, false)
-	cfg.Genesis.Name = "another"
-	_, err = pbft.Start(cfg)
+	err = c.refuses(0, func(cfg *pbft.Config) { cfg.Genesis.Name = "another" })
 	require.ErrorIs(t, err, pbft.ErrWrongCluster)
 
-	cfg = c.config(0, false)
-	cfg.Self, cfg.Key = 1, c.keys[1]
-	_, err = pbft.Start(cfg)
+	err = c.refuses(0, func(cfg *pbft.Config) { cfg.Self, cfg.Key = 1, c.keys[1] })
 	require.ErrorIs(t, err, pbft.ErrWrongCluster)
 	require.ErrorContains(t, err, "check Genesis, Self")
 

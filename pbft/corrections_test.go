@@ -36,7 +36,7 @@ func TestAllGoOnFromTwoVersions(t *testing.T) {
 				}
 
 				c.tune = sell(versions)
-				_, err := pbft.Start(c.config(map[string]int{"1111": 0, "2222": 3}[versions], false))
+				err := c.refuses(map[string]int{"1111": 0, "2222": 3}[versions])
 				require.ErrorContains(t, err, "with again = 1")
 
 				lists := make([]strings.Builder, 4)
@@ -275,7 +275,7 @@ func TestFixRepeatsNoOperation(t *testing.T) {
 			c.closeAll()
 
 			c.tune = program(1, 1)
-			_, err := pbft.Start(c.config(0, false))
+			err := c.refuses(0)
 			require.ErrorAs(t, err, new(*pbft.RewrittenError))
 			require.ErrorContains(t, err, "changes which operations are postponed")
 

@@ -104,9 +104,7 @@ func TestApplicationAhead(t *testing.T) {
 	c.startAll()
 	c.load(0, 40)
 	require.NoError(t, c.reps[3].Close())
-	cfg := c.config(3, false)
-	cfg.Application = open(&image{seq: 1 << 40}, 1)
-	_, err := pbft.Start(cfg)
+	err := c.refuses(3, func(cfg *pbft.Config) { cfg.Application = open(&image{seq: 1 << 40}, 1) })
 	require.ErrorIs(t, err, pbft.ErrApplicationAhead)
 }
 

@@ -106,7 +106,7 @@ func TestWipedJoinerStops(t *testing.T) {
 		require.ErrorAs(t, c.stopped(4), &forgotten)
 		require.Equal(t, message.KindPrepare, forgotten.Kind)
 		require.Zero(t, c.reps[4].Status().Stats.Prepares)
-		_, err = pbft.Start(c.config(4, false))
+		err = c.refuses(4)
 		require.ErrorAs(t, err, &forgotten)
 	})
 }

@@ -224,9 +224,7 @@ func TestReplayDiverges(t *testing.T) {
 		c.blocks(0, 20)
 		c.await("a checkpoint", func() bool { return c.reps[2].Status().Stable.Seq == 16 })
 		require.NoError(t, c.reps[2].Close())
-		cfg := c.config(2, false)
-		cfg.Application = &rogue{from: 3, digest: flip(4)}
-		_, err := pbft.Start(cfg)
+		err := c.refuses(2, func(cfg *pbft.Config) { cfg.Application = &rogue{from: 3, digest: flip(4)} })
 		var diverged *core.DivergedError
 		require.ErrorAs(t, err, &diverged)
 		require.Equal(t, message.Seq(16), diverged.Seq)

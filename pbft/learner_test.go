@@ -123,8 +123,7 @@ func TestWhoMayLearn(t *testing.T) {
 			require.NotEmpty(t, c.reps[3].Status().Learner)
 		}
 		require.NoError(t, c.reps[3].Close())
-		c.logs[3] = c.nextLog(3)
-		_, err := pbft.Start(c.config(3, true))
+		err := c.refuses(3, withBootstrap)
 		require.ErrorIs(t, err, pbft.ErrBootstrapped)
 
 		c.logs[3] = memlog.New()

@@ -239,8 +239,7 @@ func TestLevelOfTheLogIsAdopted(t *testing.T) {
 		c.genesis.Level = message.NewestLevel()
 
 		require.NoError(t, c.reps[0].Close())
-		c.logs[0] = c.nextLog(0)
-		_, err := pbft.Start(c.config(0, true))
+		err := c.refuses(0, withBootstrap)
 		require.ErrorIs(t, err, pbft.ErrBootstrapped, "a program may try Bootstrap first")
 		c.start(0, false)
 		c.start(3, true)
@@ -262,7 +261,7 @@ func TestLevelOfAnUnusedLogIsNamed(t *testing.T) {
 		require.NoError(t, c.logs[0].Close())
 		c.genesis.Level = message.NewestLevel()
 
-		_, err = pbft.Start(c.config(0, false))
+		err = c.refuses(0)
 
 		require.ErrorIs(t, err, pbft.ErrWrongCluster)
 		require.ErrorContains(t, err, "write Level: 0")

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
-	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
@@ -41,7 +40,7 @@ func TestLostLog(t *testing.T) {
 					require.ErrorAs(t, c.reps[lost].Err(), &forgotten)
 					require.Zero(t, c.reps[lost].Status().Stats.Prepares+c.reps[lost].Status().Stats.Commits)
 
-					_, err := pbft.Start(c.config(lost, false))
+					err := c.refuses(lost)
 					require.ErrorAs(t, err, &forgotten)
 					busy.Wait()
 					c.submit(other, "the others go on")

@@ -139,7 +139,7 @@ func TestAllFoundersAreReplaced(t *testing.T) {
 			require.ErrorIs(t, r.Err(), pbft.ErrRemoved)
 		}
 		require.Error(t, c.reps[0].Close())
-		_, err := pbft.Start(c.config(0, false))
+		err := c.refuses(0)
 		require.ErrorIs(t, err, pbft.ErrRemoved)
 		for _, r := range c.reps[4:] {
 			require.Zero(t, r.Status().Stats.Views)

@@ -75,7 +75,8 @@ func (c *compacting) compact(seq message.Seq) {
 	c.rest()
 }
 
-// tryStart starts a replica, repeats that after ErrStartAgain as twothirds.Run does, and returns the last error.
+// tryStart starts a replica, repeats that after ErrStartAgain as twothirds.Run does, and returns the last error. A
+// refusal must last.
 func (c *compacting) tryStart(i int) error {
 	err := pbft.ErrStartAgain
 	for tries := 0; tries < 5 && errors.Is(err, pbft.ErrStartAgain); tries++ {
@@ -85,6 +86,9 @@ func (c *compacting) tryStart(i int) error {
 			c.reps[i] = r
 			c.t.Cleanup(func() { _ = r.Close() })
 		}
+	}
+	if err != nil {
+		_ = c.refuses(i)
 	}
 	return err
 }

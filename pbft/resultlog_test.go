@@ -67,7 +67,7 @@ func TestToldResultsStay(t *testing.T) {
 
 				c.tune = sell("2222")
 				for i := range c.reps {
-					_, err := pbft.Start(c.config(i, false))
+					err := c.refuses(i)
 					var told *pbft.RewrittenError
 					require.ErrorAs(t, err, &told)
 					require.Equal(t, `block 3, operation 1 ("raise"): clients were told "refused", this program says "price 1"`,
@@ -98,7 +98,7 @@ func TestIdleReplicaSyncsItsResults(t *testing.T) {
 			_ = c.reps[0].Close() // its log has failed
 
 			c.tune = sell("2222")
-			_, err := pbft.Start(c.config(0, false))
+			err := c.refuses(0)
 
 			require.ErrorAs(t, err, new(*pbft.RewrittenError))
 		})
@@ -150,7 +150,7 @@ func TestLastResultsBeforeAStopStay(t *testing.T) {
 		require.ErrorIs(t, c.reps[1].Err(), pbft.ErrApplication)
 
 		c.tune = sell("2222")
-		_, err := pbft.Start(c.config(1, false))
+		err := c.refuses(1)
 		require.ErrorContains(t, err, `("raise"): clients were told "refused", this program says "price 1"`)
 	})
 }
@@ -220,7 +220,7 @@ func TestOwnWrongResultsAreReplaced(t *testing.T) {
 		require.NoError(t, c.reps[3].Close())
 
 		c.tune = sellAlike("1111")
-		_, err := pbft.Start(c.config(3, false))
+		err := c.refuses(3)
 		var changed *pbft.RewrittenError
 		require.ErrorAs(t, err, &changed)
 		require.ErrorContains(t, err, fmt.Sprintf("set accept_results = %d on this replica", changed.Seq))
@@ -289,7 +289,7 @@ func TestToldResultsThatAreLong(t *testing.T) {
 		c.rest()
 		c.closeAll()
 		c.tune = tell("other", 41)
-		_, err := pbft.Start(c.config(0, false))
+		err := c.refuses(0)
 		require.ErrorContains(t, err, "clients were told a longer result, with the SHA-256 ")
 		c.tune = tell("equal", 40)
 		c.start(0, false)

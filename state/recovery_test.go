@@ -80,7 +80,16 @@ func (s *single) stop() {
 	s.log, s.store = log, nil
 }
 
-func (s *single) restart(rules state.Config, again uint64) (err error) {
+// restart repeats a refused start as a supervisor does, and requires it to be refused again (spec R7).
+func (s *single) restart(rules state.Config, again uint64) error {
+	err := s.restartOnce(rules, again)
+	if err != nil && !errors.Is(err, pbft.ErrStartAgain) && !errors.Is(err, pbft.ErrDurability) {
+		require.Error(s.t, s.restartOnce(rules, again), "the second start accepts what the first has refused: %v", err)
+	}
+	return err
+}
+
+func (s *single) restartOnce(rules state.Config, again uint64) (err error) {
 	s.stop()
 	s.store, err = rules.Open(s.dir)
 	require.NoError(s.t, err)
@@ -184,7 +193,7 @@ func TestNoRebuildOfEmbeddedStore(t *testing.T) {
 		s.stop()
 		require.NoError(t, s.files.Rename(s.dir+"/db", s.dir+"/db.again-1")) // as after a crash before the last step
 		s.embeds = true
-		require.ErrorContains(t, s.restart(counting(2, ""), 1), "restart the program")
+		require.ErrorContains(t, s.restartOnce(counting(2, ""), 1), "restart the program")
 		require.NoError(t, s.restart(counting(2, ""), 1))
 		require.Equal(t, 26, s.sum())
 	})

@@ -96,7 +96,7 @@ func TestExtensionIsRefused(t *testing.T) {
 		r, source := lagging(t, c.first)
 		c.fault(r)
 		for range 2 {
-			err := r.open().restore(source.snapshot())
+			err := r.refusesSnapshot(source.snapshot())
 			says(t, err, c.want)
 			require.ErrorIs(t, err, pbft.ErrDiscardState)
 			require.Equal(t, c.height, r.app.height)

@@ -60,7 +60,7 @@ func TestFormatsAreStable(t *testing.T) {
 func TestStateOfALaterReleaseIsRefused(t *testing.T) {
 	r := sample(t)
 	require.NoError(t, r.cfg.Journal.SaveState(bytes.Replace(r.savedState(), []byte(`"Format":1`), []byte(`"Format":2`), 1)))
-	says(t, r.tryOpen(), "written by a later release")
+	says(t, r.refuses((*rig).CatchUp), "written by a later release")
 }
 
 func TestMalformedProposals(t *testing.T) {

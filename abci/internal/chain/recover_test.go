@@ -38,7 +38,7 @@ func TestWrongGenesisDoesNotEmptyTheJournal(t *testing.T) {
 	r := newRig(t).open()
 	require.NoError(t, r.restore(newRig(t).open().heights("a", "b", "c", "d").snapshot()))
 	r.app, r.doc.AppState = newHashApp(), []byte("{}")
-	says(t, r.tryOpen(), "use the chain's own genesis file. If .* delete")
+	says(t, r.refuses((*rig).CatchUp), "use the chain's own genesis file. If .* delete")
 	_, last := r.cfg.Journal.Range()
 	require.EqualValues(t, 4, last)
 }

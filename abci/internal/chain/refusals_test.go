@@ -25,10 +25,10 @@ func TestRefusedAtTheStart(t *testing.T) {
 	} {
 		r := newRig(t)
 		spoil(r)
-		err := r.tryOpen()
-		if err == nil {
-			_, err = r.try(proposal(0, "a"))
-		}
+		err := r.refuses(func(r *rig) error {
+			_, err := r.try(proposal(0, "a"))
+			return err
+		})
 		says(t, err, want)
 		require.Nil(t, r.app.processed)
 	}
@@ -46,7 +46,7 @@ func TestJournalThatContradictsInfo(t *testing.T) {
 		r.checkpoint()
 		spoil(r.app)
 		r.app.onCommit = func() { t.Error("committed") }
-		err := r.open().CatchUp()
+		err := r.refuses((*rig).CatchUp)
 		says(t, err, want+".*delete its data and the journal")
 		require.ErrorIs(t, err, pbft.ErrDiscardState)
 		require.False(t, r.View().Ready)
@@ -56,7 +56,7 @@ func TestJournalThatContradictsInfo(t *testing.T) {
 func TestJournalOfAnotherGenesis(t *testing.T) {
 	r := newRig(t).open().heights("a")
 	r.doc.AppState = []byte("{}")
-	says(t, r.tryOpen(), "genesis has the hash [0-9A-F]{64}.*use the chain's own genesis file")
+	says(t, r.refuses((*rig).CatchUp), "genesis has the hash [0-9A-F]{64}.*use the chain's own genesis file")
 }
 
 func TestStopsBeforeCommit(t *testing.T) {
@@ -122,7 +122,7 @@ func TestSnapshotThatDoesNotRestoreIsBlamed(t *testing.T) {
 	snapshot := newRig(t).open().heights("a", "b", "c", "d").snapshot()
 	r := newRig(t).open()
 	r.app.hashes[3] = []byte("left over")
-	err := r.restore(snapshot)
+	err := r.refusesSnapshot(snapshot)
 	says(t, err, "does not reach the state of the snapshot: the application reports height 3 and app hash")
 	require.NotErrorIs(t, err, pbft.ErrDiscardState)
 }
@@ -136,7 +136,7 @@ func TestRefusedSnapshots(t *testing.T) {
 		"reports height 4 and app hash .*delete its data":                 {"a", "b", "c", "x"},
 	} {
 		r := newRig(t).open().heights(txs...).open()
-		err := r.restore(snapshot)
+		err := r.refusesSnapshot(snapshot)
 		says(t, err, want)
 		require.ErrorIs(t, err, pbft.ErrDiscardState)
 		require.Nil(t, r.app.offer)
@@ -147,8 +147,8 @@ func TestRefusedSnapshots(t *testing.T) {
 		b, _ := (&abci.Snapshot{Height: 3, Format: format, Chunks: 2}).Marshal()
 		return b
 	}
-	says(t, newRig(t).open().restore(bytes.Replace(snapshot, description(1), description(2), 1)), "REJECT_FORMAT for the snapshot of height 3 in format 2; check")
+	says(t, newRig(t).refusesSnapshot(bytes.Replace(snapshot, description(1), description(2), 1)), "REJECT_FORMAT for the snapshot of height 3 in format 2; check")
 	for size := 0; size < len(snapshot); size += 97 {
-		require.Error(t, newRig(t).open().restore(snapshot[:size]), size)
+		require.Error(t, newRig(t).refusesSnapshot(snapshot[:size]), size)
 	}
 }

@@ -268,6 +268,28 @@ func (r *rig) restore(snapshot []byte) error {
 	return r.Application().(pbft.Snapshotter).Restore(bytes.NewReader(snapshot))
 }
 
+// refuses requires a start to fail, and to fail again if a supervisor repeats it (spec R7). A start opens the machine
+// and calls step. refuses returns the first error.
+func (r *rig) refuses(step func(*rig) error) (first error) {
+	r.t.Helper()
+	seq := r.seq
+	for range 2 {
+		r.seq = seq
+		err := r.tryOpen()
+		if err == nil {
+			err = step(r)
+		}
+		require.Error(r.t, err, "the error of an earlier start: %v", first)
+		first = cmp.Or(first, err)
+	}
+	return first
+}
+
+func (r *rig) refusesSnapshot(snapshot []byte) error {
+	r.t.Helper()
+	return r.refuses(func(r *rig) error { return r.restore(snapshot) })
+}
+
 // says checks an error's text against a regular expression.
 func says(t *testing.T, err error, pattern string) {
 	t.Helper()

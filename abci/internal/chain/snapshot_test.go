@@ -41,7 +41,7 @@ func TestSplicedSnapshotIsRefused(t *testing.T) {
 	} {
 		head, tail := newRig(t).open().heights(heights[0]...).snapshot(), newRig(t).open().heights(heights[1]...).snapshot()
 
-		err := newRig(t).open().restore(slices.Concat(head[:4+binary.BigEndian.Uint32(head)], tail[4+binary.BigEndian.Uint32(tail):]))
+		err := newRig(t).refusesSnapshot(slices.Concat(head[:4+binary.BigEndian.Uint32(head)], tail[4+binary.BigEndian.Uint32(tail):]))
 
 		require.ErrorContains(t, err, "does not lead to the certified state", name)
 	}

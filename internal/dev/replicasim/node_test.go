@@ -220,11 +220,7 @@ func (n *node) stop() {
 
 // bury cleans up after a process that has ended, and has the operator deal with its error.
 func (n *node) bury(p *process, err error) {
-	p.closeStore()
-	crashed := p.dead.Load()
-	p.kill()
-	n.process.Store(nil)
-	n.disk.Kill()
+	crashed := n.clearAway(p)
 	if p.replica != nil {
 		n.first = p.replica.Status().Room.First
 		n.cluster.learn(p.replica.Epochs())
@@ -237,6 +233,16 @@ func (n *node) bury(p *process, err error) {
 		n.cluster.advise(p, err)
 	}
 	n.noticeCrash()
+}
+
+// clearAway frees what a process has held, and reports whether it has crashed.
+func (n *node) clearAway(p *process) bool {
+	p.closeStore()
+	crashed := p.dead.Load()
+	p.kill()
+	n.process.Store(nil)
+	n.disk.Kill()
+	return crashed
 }
 
 // noticeCrash applies a crash that has struck to the disk of a replica that is down.

@@ -47,7 +47,7 @@ func (n *node) tend() bool {
 		return false
 	}
 	offered := n.snapshots()
-	p, err := n.start()
+	p, err := n.supervise()
 	if err != nil {
 		n.bury(p, err)
 		return true
@@ -60,6 +60,29 @@ func (n *node) tend() bool {
 	n.bootstrap, n.learn, n.startedAgain = false, false, n.again
 	n.cluster.checkStart(p, offered)
 	return true
+}
+
+// supervise is like start, but repeats a refused start before the operator sees it. The refusal must last (spec R7).
+func (n *node) supervise() (*process, error) {
+	p, refusal := n.start()
+	if p.dead.Load() || n.byzantine || !needsOperator(refusal) {
+		return p, refusal
+	}
+	if n.clearAway(p) {
+		return p, refusal
+	}
+	n.noteStop(false)
+	p, err := n.start()
+	if err == nil && !p.dead.Load() {
+		n.cluster.fail("forgotten refusal", "%v starts, although nothing has changed since: %v", n, refusal)
+	}
+	return p, err
+}
+
+// needsOperator reports whether an error of a start has a cause that no further start removes.
+func needsOperator(err error) bool {
+	return isDiscardState(err) || errors.Is(err, pbft.ErrConfig) || errors.Is(err, pbft.ErrApplicationAhead) || is[*restoreError](err) ||
+		is[*pbft.VersionError](err) || is[*pbft.RewrittenError](err) || is[*core.DivergedError](err) || is[*core.ForgottenError](err)
 }
 
 // advise follows the advice of the error with which a replica has stopped or refused to start. The run fails if the
@@ -151,11 +174,8 @@ func (n *node) adviseOnApplication(p *process, err error) bool {
 		return version.Version > p.app.program.version && version.Version <= c.version
 	case errors.Is(err, pbft.ErrConfig) && n.accept > 0:
 		return n.supplyAccepted()
-	case isDiscardState(err) && strings.Contains(err.Error(), "interrupted restore"): // spec K7
-		c.reach(reachLostCache)
-		stored := n.database.state.seq
-		n.database = &database{}
-		return c.config.Bursts && c.ancestry != nil && 0 < stored && stored < c.genesis.Origin.Block
+	case isDiscardState(err) && strings.Contains(err.Error(), "interrupted restore"):
+		return false // it must continue (spec K7)
 	case isDiscardState(err) && c.config.App == appStore && strings.Contains(err.Error(), "Config.Again was increased"):
 		return false // it must rebuild itself
 	case isDiscardState(err) && strings.Contains(err.Error(), "cannot be rebuilt"):

@@ -40,13 +40,12 @@ const (
 	reachSplitBundle = "(partly executed bundle)"
 	reachRaised      = "(postponement after a rolling restart)"
 	reachOldBlock    = "(postponement in the block of a backup)"
-	reachLostCache   = "(state of an interrupted restore discarded)"
 )
 
 var (
 	pathMilestones  = []string{reachDo, reachDoAll, reachResolve, reachProof, reachSubmit, reachKey, reachSplitBundle}
 	burstMilestones = []string{
-		reachUnproven, reachWithdrawn, reachForgotten, reachRaised, reachOldBlock, reachLostCache,
+		reachUnproven, reachWithdrawn, reachForgotten, reachRaised, reachOldBlock,
 		reachStateTransfer, reachCrashInStart, reachByzantine, reachAgain, reachRemoved, reachRestoreState,
 	}
 )

@@ -105,7 +105,7 @@ func (x *Executor) Apply(d *core.Decided, clients Clients, observe Observer) err
 func (x *Executor) run(d *core.Decided, outcomes []session.Outcome, observe Observer) (results [][]byte, err error) {
 	b := Batch{
 		Point: d.Point, Before: x.checkpoint, Version: x.table.Version(), Members: x.CurrentMembers(), InitialData: x.cfg.InitialData,
-		Level: x.table.Level(), Cache: x.replyCache(), Requests: d.Block.Payload.Requests, Outcomes: outcomes,
+		Level: x.table.Level(), Cache: x.table, Requests: d.Block.Payload.Requests, Outcomes: outcomes,
 	}
 	if !d.Old { // otherwise other replicas sign the results
 		x.noteDigests(b)

@@ -111,25 +111,11 @@ func (x *Executor) Forget(through message.Seq) error {
 // returns the digests of the checkpoints on the way, both ends included, because they may not have been signed yet.
 func (x *Executor) Resume(blocks func(visit func(*core.Decided) error) error, observe Observer) (passed []core.Executed, err error) {
 	err = blocks(func(b *core.Decided) error {
-		m, err := x.storedMeta(b.Point)
-		if err != nil {
-			return err
+		checkpoint, err := x.Recall(b, observe)
+		if checkpoint != nil {
+			passed = append(passed, *checkpoint)
 		}
-		if x.AtCheckpoint() {
-			passed = append(passed, core.Executed{Seq: x.point.Seq, State: m.before, Clients: x.table.Digest()})
-		}
-		var refused error
-		stored := func(outcomes []session.Outcome) ([][]byte, error) { // a crash may have come before the block was recorded
-			batch := Batch{Point: b.Point, Before: m.before, Requests: b.Block.Payload.Requests, Outcomes: outcomes}
-			results := batch.Postpone(m.results, m.postponed)
-			refused = x.record(batch, results, observe)
-			return results, refused
-		}
-		if err := x.table.Execute(b.Point.Seq, b.Block.Payload.Requests, stored, func(int, session.Outcome) {}); err != nil {
-			return cmp.Or(refused, fmt.Errorf("%w: meta: %w", ErrApplication, err))
-		}
-		x.Load(x.table, b.Point)
-		return nil
+		return err
 	})
 	if err == nil {
 		err = x.CheckVersion()
@@ -139,6 +125,30 @@ func (x *Executor) Resume(blocks func(visit func(*core.Decided) error) error, ob
 	}
 	last, err := x.Digests()
 	return append(passed, last), err
+}
+
+// Recall takes the session table through the next block, with the results that the application has stored for it. If
+// the block follows a checkpoint, Recall returns the digests of that checkpoint.
+func (x *Executor) Recall(b *core.Decided, observe Observer) (checkpoint *core.Executed, err error) {
+	m, err := x.storedMeta(b.Point)
+	if err != nil {
+		return nil, err
+	}
+	if x.AtCheckpoint() {
+		checkpoint = &core.Executed{Seq: x.point.Seq, State: m.before, Clients: x.table.Digest()}
+	}
+	var refused error
+	stored := func(outcomes []session.Outcome) ([][]byte, error) { // a crash may have come before the block was recorded
+		batch := Batch{Point: b.Point, Before: m.before, Requests: b.Block.Payload.Requests, Outcomes: outcomes}
+		results := batch.Postpone(m.results, m.postponed)
+		refused = x.record(batch, results, observe)
+		return results, refused
+	}
+	if err := x.table.Execute(b.Point.Seq, b.Block.Payload.Requests, stored, func(int, session.Outcome) {}); err != nil {
+		return nil, cmp.Or(refused, fmt.Errorf("%w: meta: %w", ErrApplication, err))
+	}
+	x.Load(x.table, b.Point)
+	return checkpoint, nil
 }
 
 // CheckRestored returns an error unless the application says that the snapshot that it has restored is durable.

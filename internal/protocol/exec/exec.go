@@ -45,7 +45,6 @@ type Executor struct {
 	point      message.Point  // the last executed block; its chain digest may be zero for a durable application
 	checkpoint message.Digest // the digest of the application's state if the last block was a checkpoint, else zero
 	tables     []message.Seq  // the blocks after which the log has a session table, for a durable application
-	skipped    *session.Table // a table that Skip has left without results
 
 	program  session.Program // the versions that the application supports
 	offered  uint32          // the newest of them that TryVersions has not ruled out

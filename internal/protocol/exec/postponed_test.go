@@ -82,20 +82,3 @@ func TestPostponeLeavesOtherResults(t *testing.T) {
 	require.Len(t, b.Postpone(make([][]byte, 3), []bool{false, true, true}), 3)
 	require.Empty(t, b.Postponed())
 }
-
-// A table that has passed operations without their results refuses to decide a budget, because it could postpone other
-// operations than the cluster has (spec K7).
-func TestSkippedResultsDecideNoBudget(t *testing.T) {
-	r := opened(t, func(cfg *exec.Config) {
-		cfg.App.Execute = func(b exec.Batch) [][]byte {
-			b.Cache.ReplyRoom()
-			return nil
-		}
-	})
-	skip := func(reqs ...message.Request) { r.Skip(r.decide(reqs...).Point, reqs) }
-
-	skip(opening(absent, 1))
-	require.NoError(t, r.Apply(r.decide(), r, nil))
-	skip(operation(alice, 1, "a"))
-	require.ErrorIs(t, r.Apply(r.decide(), r, nil), exec.ErrDiscardState)
-}

@@ -1,7 +1,10 @@
 // Package boot carries out the plan of package recovery when a real replica starts: it restores the application and
 // replays the log (spec R7). It surveys the disk (survey.go), has recovery.Decide choose a snapshot or another source,
 // and carries out that plan: it restores a snapshot (restore.go), resumes a durable application (resume.go) or executes
-// the backup on which the cluster was founded (inherit.go), and then replays the log (replay.go).
+// the backup on which the cluster was founded (inherit.go, heir.go), and then replays the log (replay.go).
+//
+// A supervisor repeats a start that has failed, and a durable application keeps what that start has executed. So no check
+// may be left out because the application already has the block that it concerns.
 //
 // Run owns one goroutine, which calls the application. It ends before Run returns, unless the application hangs.
 package boot

@@ -52,9 +52,10 @@ func newDisk(t *testing.T) disk {
 }
 
 func (d disk) start(t *testing.T, app interface{ Digest() message.Digest }) (*Result, error) {
-	return Run(apply.New(parttest.NewLife(t), apply.Config{
-		Config: d.Config(app, nil), Store: d.Store, Files: d.files, Starting: t.Context(),
-	}), Options{})
+	return (&site{t: t}).supervise(app, func() (*Result, error) {
+		cfg := apply.Config{Config: d.Config(app, nil), Store: d.Store, Files: d.files, Starting: t.Context()}
+		return Run(apply.New(parttest.NewLife(t), cfg), Options{})
+	})
 }
 
 // A volatile application starts from the snapshot that the stable checkpoint confirms (spec R7).

@@ -42,21 +42,21 @@ func (d *site) refusesAt(seq message.Seq, app application) {
 // A supervisor repeats a start that has failed, and by then a durable application has stored the block (spec X9).
 func TestChangedResultIsRefusedAtEveryStart(t *testing.T) {
 	d := siteThatTold(t, 3, 6)
-	app := d.durable(0)
-	for range 2 {
-		d.refusesAt(6, d.volatile())
-		d.refusesAt(6, app)
-	}
+	d.refusesAt(6, d.volatile())
+	d.refusesAt(6, d.durable(0))
 }
 
-// The same holds if the stable checkpoint shows the change (spec C2).
+// The same holds if the stable checkpoint shows the change, however far the application has got (spec C2).
 func TestChangedStateIsRefusedAtEveryStart(t *testing.T) {
-	d := siteThatTold(t)
-	app := d.durable(0)
-	app.Data = []byte("?")
-	for range 2 {
+	for applied := range message.Seq(8) {
+		d := siteThatTold(t)
+		app := d.durable(0)
+		app.Data = []byte("?")
+		d.after(applied, app)
+
 		_, err := d.start(app)
-		require.ErrorAs(t, err, new(*core.DivergedError))
+
+		require.ErrorAs(t, err, new(*core.DivergedError), "after block %d", applied)
 	}
 }
 

@@ -46,7 +46,14 @@ type past struct {
 	configured bool // its window of 64 is in the replicas' configuration, and not in the genesis
 	snapshot   bool // the backup is a snapshot of the last block
 	ended      bool // that block ends an epoch, and the backup has no checkpoint of it beside the epoch certificate
+	tail       bool // a block with a repeated request follows the checkpoint
+
+	// forge, unless it is nil, makes the backup begin with a snapshot of block 2, and may change its stream.
+	forge func(stream []byte)
 }
+
+// idleClient has a session in the old cluster, and submits nothing.
+var idleClient = message.PublicKey{9, 9, 9, 9}
 
 func newRestored(t *testing.T) *restored { return past{}.restored(t) }
 
@@ -68,19 +75,42 @@ func (h past) restored(t *testing.T) *restored {
 		return message.Request{Client: message.PublicKey{7}, Session: message.SessionID{Seq: 1}, Number: number, Op: []byte(text)}
 	}
 	at := w.Summary().Last
-	var blocks []message.BlockData
-	for _, requests := range [][]message.Request{
-		{{Client: message.PublicKey{7}, Type: message.RequestOpen, Number: 1}}, {op(1, "a")}, {op(1, "a"), op(100, "x")}, {op(2, "b")},
-	} {
+	sign := func(m message.Signed) []message.CertVote {
+		return []message.CertVote{{Seq: at.Seq, Sig: backuptest.Must(key.Sign(m.AppendSigned(nil, epochs.Cluster())))}}
+	}
+	writeSnapshot := func(forge func([]byte)) {
+		var stream []byte
+		for _, section := range [][]byte{table.AppendSnapshot(nil), table.AppendOffers(nil)} {
+			stream = append(binary.BigEndian.AppendUint32(stream, uint32(len(section))), section...)
+		}
+		stream = append(stream, app.Data...)
+		forge(stream)
+		m := &snapshot.Manifest{Point: at, State: app.Digest(), Clients: table.Digest(), Size: uint64(len(stream)), Chunks: []message.Digest{sha256.Sum256(stream)}}
+		must(w.Snapshot(&message.SnapshotCert{Seq: at.Seq, Root: m.Root(), Votes: sign(&message.Snapshot{Seq: at.Seq, Root: m.Root()})}, m))
+		must(w.Chunk(stream))
+	}
+	nextBlock := func(requests []message.Request) message.BlockData {
 		b := message.BlockData{Header: message.Header{Seq: at.Seq + 1, PayloadKind: message.PayloadBatch}, Raw: message.AppendBatch(nil, requests)}
 		b.Header.SetPayload(b.Raw)
-		blocks, at = append(blocks, b), message.Point{Seq: b.Header.Seq, Chain: at.Chain.Extend(b.Header.Digest())}
+		at = message.Point{Seq: b.Header.Seq, Chain: at.Chain.Extend(b.Header.Digest())}
+		return b
+	}
+	commit := func() *message.CommitCert {
+		return &message.CommitCert{Seq: at.Seq, Chain: at.Chain, Votes: sign(&message.Commit{Seq: at.Seq, Chain: at.Chain})}
+	}
+	var blocks []message.BlockData
+	for _, requests := range [][]message.Request{
+		{{Client: message.PublicKey{7}, Type: message.RequestOpen, Number: 1}, {Client: idleClient, Type: message.RequestOpen, Number: 1}},
+		{op(1, "a")}, {op(1, "a"), op(100, "x")}, {op(2, "b")},
+	} {
+		blocks = append(blocks, nextBlock(requests))
 		must(table.Execute(at.Seq, requests, func(outcomes []session.Outcome) ([][]byte, error) {
 			return app.Append(exec.Batch{Requests: requests, Outcomes: outcomes}.Executed), nil
 		}, func(int, session.Outcome) {}))
-	}
-	sign := func(m message.Signed) []message.CertVote {
-		return []message.CertVote{{Seq: at.Seq, Sig: backuptest.Must(key.Sign(m.AppendSigned(nil, epochs.Cluster())))}}
+		if at.Seq == 2 && h.forge != nil {
+			writeSnapshot(h.forge)
+			blocks = nil
+		}
 	}
 	body := message.CheckpointBody{
 		Seq: at.Seq, Chain: at.Chain, State: app.Digest(), Clients: table.Digest(), Members: backuptest.Must(message.NewMembers(1, old.Members)).Digest(),
@@ -88,24 +118,21 @@ func (h past) restored(t *testing.T) *restored {
 	stable := (message.CheckpointCert{CheckpointBody: body, Votes: sign(&message.Checkpoint{CheckpointBody: body})})
 	switch {
 	case h.snapshot:
-		var stream []byte
-		for _, section := range [][]byte{table.AppendSnapshot(nil), table.AppendOffers(nil)} {
-			stream = append(binary.BigEndian.AppendUint32(stream, uint32(len(section))), section...)
-		}
-		stream = append(stream, app.Data...)
-		m := &snapshot.Manifest{Point: at, State: body.State, Clients: body.Clients, Size: uint64(len(stream)), Chunks: []message.Digest{sha256.Sum256(stream)}}
-		must(w.Snapshot(&message.SnapshotCert{Seq: at.Seq, Root: m.Root(), Votes: sign(&message.Snapshot{Seq: at.Seq, Root: m.Root()})}, m))
-		must(w.Chunk(stream))
+		writeSnapshot(func([]byte) {})
 	case h.ended:
 		must(w.Epochs(backuptest.Must(epochs.Extend(crypto.Ed25519{}, message.EpochCert{Stable: stable, Members: old.Members}))))
-		must(w.Blocks(blocks, nil, &message.CommitCert{Seq: at.Seq, Chain: at.Chain, Votes: sign(&message.Commit{Seq: at.Seq, Chain: at.Chain})}))
+		must(w.Blocks(blocks, nil, commit()))
 	default:
 		must(w.Blocks(blocks, nil, &stable))
+	}
+	if h.tail {
+		blocks = []message.BlockData{nextBlock([]message.Request{op(2, "b")})}
+		must(w.Blocks(blocks, nil, commit()))
 	}
 	must(w.Close())
 
 	f := backuptest.Must(backup.Found(bytes.NewReader(file.Bytes()), epochs.Cluster()))
-	r := &restored{genesis: old, log: memory.New(), key: key.Public(), site: new(site)}
+	r := &restored{genesis: old, log: memory.New(), key: key.Public(), site: &site{t: t, ctx: t.Context()}}
 	r.genesis.SessionWindow, r.genesis.Origin = 1024, f.Origin
 	r.install = func(log *memory.Log) error { return f.Install(log, bytes.NewReader(file.Bytes())) }
 	must(r.install(r.log))
@@ -113,6 +140,10 @@ func (h past) restored(t *testing.T) *restored {
 }
 
 func (r *restored) start(t *testing.T, app interface{ Digest() message.Digest }, execute func(exec.Batch) [][]byte) (*Result, error) {
+	return r.site.supervise(app, func() (*Result, error) { return r.startOnce(t, app, execute) })
+}
+
+func (r *restored) startOnce(t *testing.T, app interface{ Digest() message.Digest }, execute func(exec.Batch) [][]byte) (*Result, error) {
 	history, err := r.genesis.Epochs(nil, nil)
 	require.NoError(t, err)
 	l := parttest.NewLife(t)
@@ -131,7 +162,7 @@ func (r *restored) start(t *testing.T, app interface{ Digest() message.Digest },
 			App:     exec.App{Value: app, Execute: execute, Digest: app.Digest, Versions: r.site.versions},
 			Cluster: history.Cluster(), Members: history.Members(), Key: r.key, Interval: 4, Sessions: limits,
 		},
-		Store: r.store, Files: files, Again: r.again, Starting: t.Context(),
+		Store: r.store, Files: files, Again: r.again, Starting: r.site.ctx,
 	}), Options{Genesis: &r.genesis})
 }
 
@@ -223,7 +254,7 @@ func (a *ledger) execute(b exec.Batch) [][]byte {
 	results := a.tape.Append(b.Executed)
 	a.metas = append(a.metas, exec.Meta(b.Point, b.Before, results, nil))
 	if b.Point.Seq == a.crash {
-		panic("the process ends")
+		panic(errInjected)
 	}
 	return results
 }
@@ -250,35 +281,16 @@ func TestDurableApplicationContinuesTheBackup(t *testing.T) {
 	}
 }
 
-// After an interrupted restore, the session table lacks results, so it must not decide about a long one (spec K7).
+// After an interrupted restore, the session table has the results on which a budget depends (spec K7).
 func TestLongResultAfterAnInterruptedRestore(t *testing.T) {
-	for name, tc := range map[string]struct {
-		crash, long message.Seq
-		want        error
-	}{
-		"before the first result":        {crash: 1, long: 2},
-		"after a result":                 {crash: 2, long: 4, want: exec.ErrDiscardState},
-		"after a block without a result": {crash: 3, long: 4, want: exec.ErrDiscardState},
-		"after the long result":          {crash: 2, long: 2},
-		"before the new cluster's table": {crash: 4, long: 8},
-		"with the new cluster's table":   {crash: 6, long: 8},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r, app := newRestored(t), &ledger{crash: tc.crash, long: tc.long}
-			_, err := r.start(t, app, app.execute)
-			require.ErrorIs(t, err, life.ErrApplication)
+	r, app := newRestored(t), &ledger{crash: 2, long: 4}
+	_, err := r.start(t, app, app.execute)
+	require.ErrorIs(t, err, life.ErrApplication)
 
-			_, err = r.start(t, app, app.execute)
-			require.ErrorIs(t, err, tc.want)
+	_, err = r.start(t, app, app.execute)
 
-			if err != nil { // the operator follows the advice
-				app = &ledger{long: tc.long}
-				_, err = r.start(t, app, app.execute)
-				require.NoError(t, err)
-			}
-			require.Equal(t, "ab", string(app.tape.Data))
-		})
-	}
+	require.NoError(t, err)
+	require.Equal(t, "ab", string(app.tape.Data))
 }
 
 // The old cluster's database is refused if it has blocks that the backup lacks, or if the restore deploys a fix, which
@@ -351,7 +363,7 @@ func (r *restored) reinstall(t *testing.T) {
 	require.NoError(t, r.install(r.log))
 }
 
-// Each call of the storage or the application fails in turn, and the start reports that (spec K7).
+// Each call of the storage or the application fails in turn, the start reports that, and the next one succeeds (spec K7).
 func TestEachCallOfAnInheritanceFails(t *testing.T) {
 	r := past{snapshot: true}.restored(t)
 	r.site, r.again = newSite(t), 1
@@ -379,6 +391,9 @@ func TestEachCallOfAnInheritanceFails(t *testing.T) {
 			require.NotContains(t, err.Error(), "internal error", stack)
 			require.NotContains(t, err.Error(), "needs it for its first start", stack)
 		}
+		r.site.fail = nil
+		_, err = r.start(t, app, app.execute)
+		require.NoError(t, err, stack)
 	}
 }
 
@@ -408,6 +423,7 @@ func TestBackupWithMissingResults(t *testing.T) {
 		if b.Point.Seq != 4 {
 			return results
 		}
+		app.metas[3] = exec.Meta(b.Point, b.Before, nil, nil)
 		return nil
 	})
 

@@ -122,6 +122,6 @@ func NameStorage(application any, err error) error {
 }
 
 func asksForDeletion(err error) bool {
-	return errors.Is(err, exec.ErrDiscardState) || errors.Is(err, exec.ErrAhead) || errors.Is(err, errOtherResults) ||
+	return errors.Is(err, exec.ErrDiscardState) || errors.Is(err, exec.ErrAhead) || errors.Is(err, errOtherResults) || errors.Is(err, errOtherState) ||
 		errors.As(err, new(*RestoreError)) || errors.As(err, new(*RewrittenError)) || errors.As(err, new(*core.DivergedError))
 }

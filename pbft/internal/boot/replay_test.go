@@ -85,10 +85,12 @@ func TestReplayFindsAGap(t *testing.T) {
 type rebuildable struct {
 	*durable
 	extension.Point
+
+	old durable
 }
 
 func newRebuildable(app *durable) *rebuildable {
-	a := &rebuildable{durable: app}
+	a := &rebuildable{durable: app, old: *app}
 	a.Point = extension.New(a)
 	return a
 }
@@ -96,8 +98,14 @@ func newRebuildable(app *durable) *rebuildable {
 func (*rebuildable) Directory() string          { return "state" }
 func (*rebuildable) MayRebuild(any) bool        { return true }
 func (*rebuildable) HasSealed(uint64) bool      { return false }
-func (*rebuildable) SettleRebuild(uint64) error { return nil }
 func (a *rebuildable) SealRebuild(uint64) error { return a.site.call("SealRebuild") }
+
+func (a *rebuildable) SettleRebuild(logged uint64) error {
+	if logged == 0 {
+		*a.durable = a.old
+	}
+	return nil
+}
 
 func (a *rebuildable) BeginRebuild() error {
 	a.applied, a.Data = 0, nil

@@ -41,8 +41,11 @@ func (s *startup) resume() error {
 	if err := s.checkResumed(); err != nil {
 		return err
 	}
-	if s.plan.Base == s.plan.Low && s.AtCheckpoint() {
-		return s.checkStable(passed[len(passed)-1])
+	// A replica that has diverged may have executed further blocks before it stopped.
+	if i := slices.IndexFunc(passed, func(e core.Executed) bool { return e.Seq == s.plan.Low }); i >= 0 {
+		if err := s.checkStable(passed[i]); err != nil {
+			return err
+		}
 	}
 	s.res.Passed = slices.DeleteFunc(passed, func(e core.Executed) bool { return e.Seq <= s.plan.Low })
 	return nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -194,7 +195,36 @@ func (d *site) executor(app application) *apply.Executor {
 }
 
 func (d *site) start(app application) (*Result, error) {
-	return Run(d.executor(app), Options{Accept: d.accept, AcceptResults: d.results, Compacts: d.compacts, Corrections: &d.corrections})
+	return d.supervise(app, func() (*Result, error) {
+		return Run(d.executor(app), Options{Accept: d.accept, AcceptResults: d.results, Compacts: d.compacts, Corrections: &d.corrections})
+	})
+}
+
+// supervise repeats a refused start as a supervisor does, and requires it to be refused again (spec R7). It returns the
+// outcome of the first start. A start is not repeated if it asks for another, or if the test has injected a fault.
+func (d *site) supervise(app any, start func() (*Result, error)) (*Result, error) {
+	d.t.Helper()
+	tape := volatileState(app)
+	initial := slices.Clone(tape.Data)
+	from, err := start()
+	if err == nil || d.fail != nil || errors.Is(err, ErrStartAgain) || strings.Contains(err.Error(), errInjected.Error()) {
+		return from, err
+	}
+	tape.Data = initial
+	_, second := start()
+	require.Error(d.t, second, "the second start accepts what the first has refused: %v", err)
+	return nil, err
+}
+
+// volatileState returns what an application loses when its process ends.
+func volatileState(app any) *parttest.Tape {
+	switch a := app.(type) {
+	case *volatile:
+		return &a.Tape
+	case *parttest.Tape:
+		return a
+	}
+	return new(parttest.Tape)
 }
 
 // startsAt requires a start to succeed with the state after a block.
