@@ -105,6 +105,19 @@ func TestWhichAnswersAreTimed(t *testing.T) {
 	}
 }
 
+// Spec N9: an answer to an earlier pull closes the open one, unless the peer will answer that from its log.
+func TestWhichLateAnswersAreDropped(t *testing.T) {
+	for stable, dropped := range map[message.Seq]bool{0: false, 128: true} {
+		c := rated(t, 4, 3)
+		c.onStatus(1, &message.Status{Stable: stable})
+		c.sendPull(1, needPeerDecided, message.Fetch{From: message.Point{Seq: 1}})
+
+		c.onBlocks(1, committedRange(0, 1))
+
+		require.Equal(t, dropped, c.pulls.byPeer[1].open)
+	}
+}
+
 // Spec N9, D2: a pull from a digest uses up the peer's answers of this turn, and a pull of a range does not.
 func TestOnlyRangesShareATurn(t *testing.T) {
 	named := message.Point{Chain: message.Digest{1}}
