@@ -16,22 +16,26 @@ func (e *Engine) admit(m *message.Requests) (left bool) {
 	if !e.Peers.AwaitConnect() {
 		return false
 	}
-	returned := false
+	inApplication := true
 	defer func() {
-		p := recover()
-		if !returned {
+		switch p := recover(); {
+		case inApplication: // p is nil after runtime.Goexit
 			e.Stop(fmt.Errorf("%w: AdmitClient did not return: %v\n%s", life.ErrApplication, p, debug.Stack()))
+		case p != nil:
+			e.Stop(life.InternalError(p))
 		}
 	}()
 	var rejections *peers.Replies
 	e.Exec.App.Admit(m, func(q *message.Request, reply message.Reply) {
+		inApplication = false
 		if rejections == nil {
 			rejections = e.Peers.NewReplies()
 		}
 		e.Measures.Rejections[measure.RejectedByApplication].Add(1)
 		rejections.Add(q, reply, 0)
+		inApplication = true
 	})
-	returned = true
+	inApplication = false
 	if rejections != nil {
 		rejections.Flush()
 	}

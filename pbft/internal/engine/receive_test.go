@@ -193,6 +193,24 @@ func TestRejectedRequestsAreRemoved(t *testing.T) {
 	})
 }
 
+// brokenEndpoint panics when it should send.
+type brokenEndpoint struct{ mailbox }
+
+func (*brokenEndpoint) Send(transport.Peer, transport.Frame) bool { panic("in the endpoint") }
+
+// A panic while a rejection is sent stops the replica, and is not blamed on the application.
+func TestPanicAfterAdmissionIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, _ := newLinkedQuartet(t, nil)
+		q.Peers = peers.New(q.Life, peers.Config{}, q.Door.Members())
+		q.Peers.Connect(new(brokenEndpoint))
+
+		q.receive(t, q.key(client), q.operations(t, "no"))
+
+		require.ErrorContains(t, q.Err(), "internal error, please report it: in the endpoint")
+	})
+}
+
 // Requests of clients wait for the agreed time. Those that a member forwards have waited there (spec X19).
 func TestOnlyClientsWaitForTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

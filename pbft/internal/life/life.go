@@ -143,13 +143,18 @@ func Guard(name string, run func() error, end func(error)) {
 	err := fmt.Errorf("pbft: the %s was ended by runtime.Goexit", name)
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("pbft: internal error, please report it: %v\n%s", p, debug.Stack())
+			err = InternalError(p)
 		}
 		end(err)
 	}()
 	// Databases map their files into memory. A fault there then stops this replica instead of the whole process.
 	debug.SetPanicOnFault(true)
 	err = run()
+}
+
+// InternalError describes a panic outside the application. Call it in the function that has recovered p.
+func InternalError(p any) error {
+	return fmt.Errorf("pbft: internal error, please report it: %v\n%s", p, debug.Stack())
 }
 
 // Patience bounds how long a replica that stops waits for the application.
