@@ -17,7 +17,8 @@ import (
 
 const year = 365 * 24 * time.Hour
 
-// seatRules execute "hold NAME DURATION", "buy NAME", "order NAME", "crowd" and "now". Other operations have no effect.
+// seatRules execute "hold NAME DURATION", "buy NAME", "order NAME", "crowd", "series INTERVAL" and "now". Other operations
+// have no effect.
 func seatRules(migrate func(*state.Tx)) state.Config {
 	return state.Config{
 		Migrate: func(tx *state.Tx) error {
@@ -56,6 +57,11 @@ func applySeats(tx *state.Tx, op pbft.Op) ([]byte, error) {
 	case "crowd":
 		for i := range 20_000 {
 			tx.SetDeadlineAfter(fmt.Sprint("crowd", i), time.Minute)
+		}
+	case "series":
+		interval, _ := time.ParseDuration(words[1])
+		for d := interval; d < time.Minute; d += interval {
+			tx.SetDeadlineAfter(fmt.Sprint("series", d), d)
 		}
 	case "now":
 		return tx.Now().MarshalText()

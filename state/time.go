@@ -27,7 +27,7 @@ func (v *View) Now() time.Time {
 
 // RequireFreshNow makes [View.Now] at most about five seconds old in the operations that clients send after this block.
 // If it is older, the voters hold such an operation back until they have read their clocks. Only Config.Migrate may call
-// this method.
+// this method. The limit grows if ordering is slow or the members' clocks differ (docs/time.md).
 //
 // Queries and the operations of members do not wait. A faulty member, or one whose clock is wrong or unsynchronized, can
 // let an operation pass.

@@ -32,6 +32,7 @@ type virtualCluster struct {
 	net     *links.Network
 	hosts   [4]virtualHost
 	client  *client.Client
+	delay   time.Duration // of each frame to the replicas that start afterwards
 }
 
 // virtualHost is the machine of a replica, and its wall clock.
@@ -101,10 +102,40 @@ func (c *virtualCluster) start(ids ...int) {
 			Genesis: c.genesis, Self: message.ReplicaID(i), Key: h.key, Log: lastingLog{h.log}, Bootstrap: first, Program: "virtual",
 			Application: h.store, Wall: h, Logger: slog.New(slog.DiscardHandler),
 			Connect: func(handler transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
-				return c.net.Join(h.key.Public(), transport.Config{Members: c.peers, Handler: handler, OnUp: up})
+				return c.net.Join(h.key.Public(), transport.Config{Members: c.peers, Handler: c.delayed(handler), OnUp: up})
 			},
 		})
 		require.NoError(c.t, err)
+	}
+}
+
+// delayed returns a handler that passes frames to h in order, after the cluster's delay.
+func (c *virtualCluster) delayed(h transport.Handler) transport.Handler {
+	delay := c.delay
+	if delay == 0 {
+		return h
+	}
+	ended := c.t.Context().Done()
+	queue := make(chan func(), 1<<12)
+	go func() {
+		for {
+			select {
+			case deliver := <-queue:
+				deliver()
+			case <-ended:
+				return
+			}
+		}
+	}()
+	return func(from transport.Peer, frame []byte) {
+		arrived := time.After(delay)
+		queue <- func() {
+			select {
+			case <-arrived:
+				h(from, frame)
+			case <-ended:
+			}
+		}
 	}
 }
 

@@ -37,11 +37,14 @@ type heldFrame struct {
 }
 
 // TakeDemand reports whether requests of clients have arrived or waited since its last call, and whether a hold needs a
-// reading of this replica.
+// reading of this replica. It must be called regularly once the application uses the time.
 func (e *Engine) TakeDemand() (busy, reading bool) {
 	h := &e.held
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if a := e.Exec.Agenda(); a != nil {
+		h.rule.Observe(a, e.earliest())
+	}
 	return h.busy.Swap(false), h.rule.AwaitsReading()
 }
 
@@ -69,25 +72,26 @@ func (e *Engine) holdBack(v message.Verified, m *message.Requests, size int) boo
 
 func (e *Engine) mustHold() bool {
 	h := &e.held
-	known := e.Exec.KnowsAgenda() // first, because the agenda is published before it
-	a := e.Exec.Agenda()
-	if !known {
+	if !e.Exec.KnowsAgenda() { // first, because the agenda is published before it
 		return h.awaitsAgenda(e.Clock.Now())
 	}
-	if a == nil {
+	if e.Exec.Agenda() == nil {
 		return false
 	}
 	h.busy.Store(true)
-	earliest := e.earliest(a)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	a := e.Exec.Agenda() // under the lock, because the rule would take an older agenda for another reading
+	var earliest uint64
+	if a.Fresh || a.Coming != readings.None {
+		earliest = e.earliest()
+	}
 	return h.rule.Holds(a, e.Key.Public(), earliest, e.Clock.Now())
 }
 
-// earliest returns a time that has passed by this replica's clock. It returns 0 if the time does not matter, or if no
-// reading could end a hold.
-func (e *Engine) earliest(a *readings.Agenda) uint64 {
-	if !a.Fresh && a.Coming == readings.None || e.Door.Limits().OpBytes < readings.BytesMax {
+// earliest returns a time that has passed by this replica's clock. It returns 0 if no reading could end a hold.
+func (e *Engine) earliest() uint64 {
+	if e.Door.Limits().OpBytes < readings.BytesMax {
 		return 0
 	}
 	now, err := e.Wall.Now()
