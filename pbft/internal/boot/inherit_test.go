@@ -484,12 +484,16 @@ func TestEveryCertifiedStateIsCompared(t *testing.T) {
 	check := func(certified ...message.CheckpointBody) error {
 		return (&heir{startup: &startup{Executor: x}, certified: certified}).check()
 	}
+	later := message.CheckpointBody{Seq: 4}
 
-	require.NoError(t, check(right, right))
+	require.NoError(t, check(right, right, later))
 	require.ErrorIs(t, check(wrong, right), life.ErrApplication)
 	require.ErrorIs(t, check(right, wrong), life.ErrApplication)
 
 	x.Again = 1
 	d.failing("Digest")
 	require.ErrorContains(t, check(right), errInjected.Error())
+	require.NoError(t, check(later), "other blocks need no digest")
+	ahead := &heir{startup: &startup{Executor: x}, certified: []message.CheckpointBody{right}, applied: 1}
+	require.NoError(t, ahead.check(), "the application's digest is that of a later block")
 }
