@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -224,4 +225,37 @@ func TestFailingScratchStallsNoTransfer(t *testing.T) {
 			require.ErrorIs(t, c.reps[3].Err(), pbft.ErrStateFetched, err)
 		})
 	}
+}
+
+// restoreCounter counts the calls of Restore in all of its instances.
+type restoreCounter struct {
+	snapshotting
+
+	calls *atomic.Int64
+}
+
+func (a *restoreCounter) Restore(r io.Reader) error {
+	a.calls.Add(1)
+	return a.snapshotting.Restore(r)
+}
+
+// The protection against colluders costs no second restore if all peers offer the snapshot (spec C7).
+func TestDownloadIsRestoredOnce(t *testing.T) {
+	c := &compacting{newApp: newFaithful, scratch: true}
+	c.run(t, func(t *testing.T) {
+		require.NoError(t, c.reps[3].Close())
+		c.blocks(0, 60)
+		c.rest()
+		var calls atomic.Int64
+		c.newApp = func() pbft.Application { return &restoreCounter{calls: &calls} }
+
+		c.start(3, false)
+		later(time.Minute)
+		require.ErrorIs(t, c.reps[3].Err(), pbft.ErrStateFetched)
+		c.cut(3) // further blocks would lead to a snapshot of its own, which it tests
+		c.start(3, false)
+		later(time.Minute)
+
+		require.EqualValues(t, 1, calls.Load())
+	})
 }

@@ -153,3 +153,32 @@ func TestNoLastSnapshotAfterAPanicInAdmitClient(t *testing.T) {
 		require.ErrorIs(t, c.reps[0].Close(), pbft.ErrApplication)
 	})
 }
+
+// If all snapshots are lost and a new one needs the vote of a lagging member, that member and its peers list a problem.
+// It ends when the fourth member returns (spec C8, S6).
+func TestLossOfAllSnapshotsIsAProblem(t *testing.T) {
+	longtest.Slow(t)
+	c := &compacting{newApp: newFaithful}
+	c.run(t, func(t *testing.T) {
+		require.NoError(t, c.reps[3].Close())
+		c.blocks(0, 60)
+		c.rest()
+		require.NoError(t, c.reps[2].Close())
+		c.deleteFiles(0, "snapshot-")
+		c.deleteFiles(1, "snapshot-")
+
+		c.start(3, false)
+		later(time.Minute)
+		require.Regexp(t, `^\[{snapshots this replica cannot catch up`, c.reps[3].Status().Problems)
+		require.Regexp(t, `^\[{snapshots this replica cannot help`, c.reps[0].Status().Problems)
+
+		c.start(2, false)
+		for range 3 {
+			later(time.Minute)
+			c.restartFetchers()
+		}
+		for i, r := range c.reps {
+			require.Empty(t, r.Status().Problems, "replica %d", i)
+		}
+	})
+}

@@ -67,7 +67,7 @@ func (r *Replica) findProblems() *measure.Problems {
 		measure.ProblemDeadline:  r.exec.FailedDeadline(),
 		measure.ProblemConvicted: r.convicted(),
 		measure.ProblemDisk:      nearlyFull("log", r.store.FreeBytes),
-		measure.ProblemSnapshots: cmp.Or(snapshots.Differ, snapshots.Unrestorable),
+		measure.ProblemSnapshots: cmp.Or(snapshots.Differ, snapshots.Unrestorable, snapshots.Shortage),
 		measure.ProblemUntrusted: snapshots.Distrusted,
 	}
 	switch err := r.teller.Load().Trouble(); {

@@ -449,4 +449,5 @@ var all = []Bug{
 	{ID: "M604", Class: Directed, Layer: Node, Rule: "X7", What: "an application that defers its writes stores a block before the log proves it"},
 	{ID: "M605", Class: Directed, Layer: Core, Rule: "C4", What: "pulled blocks are decided under a checkpoint certificate that they do not lead to"},
 	{ID: "M606", Class: Directed, Layer: Message, Rule: "D3 N1", What: "only the last batch of a block's signatures counts"},
+	{ID: "M607", Class: Directed, Layer: Transfer, Rule: "C5", What: "blocks and snapshots are given up for a snapshot without a checkpoint certificate"},
 }

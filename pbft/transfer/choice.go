@@ -144,17 +144,20 @@ func (f *Fetcher) rank(c *message.SnapshotCert) int {
 }
 
 // trusts reports whether a snapshot may be relied on. Anybody may hold the keys of past epochs, so the current voters
-// must vouch for it, with their signatures or on their own links (spec G9). An offer counts only from a voter that has
-// reached the root, where one that was misled stops.
+// must vouch for it, with their signatures or on their own links (spec G9).
 func (f *Fetcher) trusts(c *message.SnapshotCert) bool {
-	vouches := func(s *source) bool { return s.has(c) && s.stable >= f.root }
-	return c.Epoch == f.cfg.Members.Epoch() || f.weak(vouches)
+	return c.Epoch == f.cfg.Members.Epoch() || f.weak(func(s *source) bool { return f.vouches(s, c) })
+}
+
+// vouches reports whether a source offers a snapshot and has reached the root, where a voter that was misled stops.
+func (f *Fetcher) vouches(s *source, c *message.SnapshotCert) bool {
+	return s.has(c) && s.stable >= f.root
 }
 
 // mayTry reports whether a snapshot may be downloaded provisionally, to be checked at the root. None may during a
 // trial, or a faulty source could end each trial of a true snapshot with a later forged one (spec G9).
 func (f *Fetcher) mayTry(c *message.SnapshotCert, now clock.Instant) bool {
-	return !f.onTrial && c.Seq < f.root && !f.stuckSince.IsZero() && now.Sub(f.stuckSince) >= stuckAfter
+	return !f.onTrial && c.Seq < f.root && f.stuck.lasted(stuckAfter, now)
 }
 
 // refuted reports whether a past epoch has certified a block above the root. Such a certificate is forged, but was
@@ -167,23 +170,15 @@ func (f *Fetcher) refuted(c *message.SnapshotCert) bool {
 // no certificate of the current epoch. Too few voters may have a common snapshot, and they may need this replica's vote
 // to decide the blocks for a new one.
 func (f *Fetcher) noteStuck(now clock.Instant) {
-	m := f.cfg.Members
-	without := f.power(func(s *source) bool { return s.heard && newestOf(s.holds, m.Epoch()) == nil })
-	if f.own >= 0 {
-		without += m.At(f.own).Power
-	}
-	if f.missingSince.IsZero() || without < m.Quorums().Quorum() {
-		f.stuckSince = clock.Instant{}
-	} else if f.stuckSince.IsZero() {
-		f.stuckSince = now
-	}
+	without := func(s *source) bool { return s.heard && newestOf(s.holds, f.cfg.Members.Epoch()) == nil }
+	f.stuck.note(!f.missingSince.IsZero() && f.quorumWithSelf(without), now)
 }
 
 // onEpoch suspends the download until the members of a new epoch vouch for its snapshot.
 func (f *Fetcher) onEpoch() {
-	f.stuckSince, f.newestCertified = clock.Instant{}, min(f.newestCertified, f.root)
+	f.stuck, f.newestCertified = condition{}, min(f.newestCertified, f.root)
 	if t := f.target; t != nil && !t.done {
-		t.trusted = false
+		t.trusted, t.vouched = false, false
 		if f.refuted(&t.Cert) {
 			f.cancel()
 		}

@@ -130,11 +130,11 @@ func TestOnlyMissingBlocksMakeAReplicaStuck(t *testing.T) {
 	}
 
 	f.noteStuck(turnStart)
-	require.Zero(t, f.stuckSince)
+	require.Zero(t, f.stuck.since)
 
 	f.missingSince = turnStart
 	f.noteStuck(turnStart)
-	require.Equal(t, turnStart, f.stuckSince)
+	require.Equal(t, turnStart, f.stuck.since)
 }
 
 // Spec G9: a new epoch does not take back a download that the caller is installing.

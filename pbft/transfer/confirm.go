@@ -15,34 +15,10 @@ import (
 const (
 	// repeatCheckpoints is the interval at which a missing checkpoint certificate is requested again.
 	repeatCheckpoints = 2 * clock.Second
-	// unconfirmedAfter is how long a lagging replica waits for a checkpoint certificate before it tells its operator.
-	unconfirmedAfter = 5 * clock.Second
 
 	refusalPauseMin = 60 * clock.Second
 	refusalPauseMax = 60 * refusalPauseMin
 )
-
-// Confirmed records the checkpoint certificate of a snapshot in Output.Confirm. It must match the manifest.
-func (m *Machine) Confirmed(c *message.CheckpointCert) {
-	if s := m.keeper.find(c.Seq); s != nil && s.complete {
-		s.Checkpoint = c
-	}
-}
-
-// Unconfirmed returns a snapshot that this replica would download if it had a matching checkpoint certificate. It
-// returns nil unless the replica has waited for some time, and has no other way to catch up.
-func (m *Machine) Unconfirmed(now clock.Instant) (best *message.SnapshotCert) {
-	f := m.fetcher
-	if f.target != nil || f.missingSince.IsZero() || now.Sub(f.missingSince) < unconfirmedAfter {
-		return nil
-	}
-	for _, c := range f.offers(now) {
-		if !f.mayBeConfirmed(c) && (best == nil || f.compare(c, best) < 0) {
-			best = c
-		}
-	}
-	return best
-}
 
 // Needs reports whether a block lies above this replica's stable checkpoint.
 func (m *Machine) Needs(seq message.Seq) bool { return seq >= m.fetcher.next }
@@ -63,30 +39,10 @@ func (f *Fetcher) refuses(c *message.SnapshotCert, now clock.Instant) bool {
 	return now.Before(f.refusedUntil) && slices.Contains(f.refused, c.Root)
 }
 
-// askToConfirm has the caller look for the certificates of stable checkpoints. It repeats that with each checkpoint,
-// because the log may have been behind.
-func (k *Keeper) askToConfirm() {
-	k.out.Confirm = nil
-	for _, s := range k.list {
-		if k.confirms && s.complete && s.Checkpoint == nil && s.Seq <= k.stable {
-			k.out.Confirm = append(k.out.Confirm, s.Seq)
-		}
-	}
-}
-
 // checkpointQuestion returns the FETCH that asks for the certificate of a checkpoint. Every release answers it from its
 // log, with one header and that certificate.
 func checkpointQuestion(seq message.Seq) *message.Fetch {
 	return &message.Fetch{From: message.Point{Seq: seq - 1}, Want: message.Point{Seq: seq}}
-}
-
-// Checkpoint returns the certificate that a FETCH asks for, if this replica has it with a certified snapshot. Its log
-// may lack that certificate, for example if it has downloaded the snapshot.
-func (m *Machine) Checkpoint(q *message.Fetch) *message.CheckpointCert {
-	if s := m.keeper.find(q.Want.Seq); s != nil && s.Cert != nil && *q == *checkpointQuestion(s.Seq) {
-		return s.Checkpoint
-	}
-	return nil
 }
 
 // askForCheckpoints asks all members for the certificates that offered snapshots lack. One that does not have a snapshot
@@ -164,4 +120,16 @@ func (f *Fetcher) confirm() bool {
 	f.unmatched = append(f.unmatched[max(0, len(f.unmatched)+1-unusableMax):], State{Cert: t.Cert, Manifest: &head})
 	f.target = nil
 	return false
+}
+
+// noteVouched notes whether a quorum offers the target. One of its members is correct unless the faulty ones could
+// forge a checkpoint certificate too. That stays true when they pass to newer snapshots during a long download.
+func (f *Fetcher) noteVouched() {
+	t := f.target
+	if t == nil {
+		return
+	}
+	if f.power(func(s *source) bool { return f.vouches(s, &t.Cert) }) >= f.cfg.Members.Quorums().Quorum() {
+		t.vouched = true
+	}
 }

@@ -237,50 +237,33 @@ func TestRefusalDelaysNoOtherSnapshot(t *testing.T) {
 	require.True(t, j.asks(3*second))
 }
 
-// ownOf returns a snapshot as a local one that is certified and confirmed.
-func ownOf(s *transfer.State) transfer.Own {
-	return transfer.Own{Seq: s.Cert.Seq, Root: s.Cert.Root, Cert: &s.Cert, Checkpoint: s.Checkpoint}
-}
+// A download needs no test once a quorum of the newest epoch has offered it (spec C7).
+func TestWhichDownloadsAreVouchedFor(t *testing.T) {
+	s := stateAt(8)
+	for name, c := range map[string]struct {
+		offerers []message.ReplicaID
+		then     func(*joiner)
+		want     bool
+	}{
+		"f+1 members":      {[]message.ReplicaID{11, 12}, func(*joiner) {}, false},
+		"a quorum":         {[]message.ReplicaID{11, 12, 13}, func(*joiner) {}, true},
+		"one has moved on": {[]message.ReplicaID{11, 12, 13}, func(j *joiner) { j.hear(stateAt(9).Cert, 13) }, true},
+		"a quorum of a past epoch": {[]message.ReplicaID{11, 12, 13}, func(j *joiner) {
+			j.SetEpoch(nextEpoch(t, members(t, 7)), 8*interval)
+			j.Output(j.now)
+		}, false},
+	} {
+		j := joinerWith(t, transfer.Config{})
+		j.hear(s.Cert, c.offerers...)
+		require.True(t, j.asks(3*second))
+		j.Take(11, manifestOf(s), j.now)
+		require.NotNil(t, j.Output(j.now).Open)
 
-// A replica looks for the certificates that its snapshots lack, once their checkpoints are stable.
-func TestWhichLocalSnapshotsAreConfirmed(t *testing.T) {
-	here := []transfer.Own{ownOf(stateAt(7)), ownOf(stateAt(8)), {Seq: 9 * interval}}
-	here[1].Checkpoint = nil
-	for confirm, want := range map[bool][]message.Seq{true: {8 * interval}, false: nil} {
-		j := joinerWith(t, transfer.Config{Confirm: confirm}, here...)
+		c.then(j)
+		j.Begin(s, allHere, j.now)
 
-		j.Stable(8 * interval)
-
-		require.Equal(t, want, j.Output(j.now).Confirm)
+		out := j.Output(j.now)
+		require.NotNil(t, out.Done, name)
+		require.Equal(t, c.want, out.Vouched, name)
 	}
-}
-
-// A certificate counts only for a snapshot that is written, because only then can it have been compared with it.
-func TestUnwrittenSnapshotIsNotConfirmed(t *testing.T) {
-	j, s := confirming(t), stateAt(8)
-	j.Confirmed(s.Checkpoint)
-	require.True(t, j.Executed(transfer.Mark{Seq: s.Cert.Seq, Bytes: transfer.LeastBytes}))
-	j.Stable(s.Cert.Seq)
-	require.Empty(t, j.Output(j.now).Confirm)
-
-	j.Confirmed(s.Checkpoint)
-	j.Written(s.Cert.Seq, s.Cert.Root, 1)
-
-	require.Equal(t, []message.Seq{s.Cert.Seq}, j.Output(j.now).Confirm)
-}
-
-// A replica answers only the question for the checkpoint of one of its certified snapshots.
-func TestWhichCheckpointCertificatesAreServed(t *testing.T) {
-	certified, uncertified := ownOf(stateAt(8)), ownOf(stateAt(9))
-	uncertified.Cert = nil
-	j := confirming(t, certified, uncertified)
-	answers := func(from, want message.Seq) []*message.CheckpointCert {
-		j.Take(11, &message.Fetch{From: message.Point{Seq: from}, Want: message.Point{Seq: want}}, j.now)
-		return sent[*message.CheckpointCert](j.Output(j.now))
-	}
-
-	require.Equal(t, []*message.CheckpointCert{certified.Checkpoint}, answers(certified.Seq-1, certified.Seq))
-	require.Empty(t, answers(certified.Seq-2, certified.Seq), "it asks for blocks")
-	require.Empty(t, answers(uncertified.Seq-1, uncertified.Seq))
-	require.Empty(t, answers(interval-1, interval))
 }

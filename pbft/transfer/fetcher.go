@@ -69,6 +69,8 @@ type FetcherOutput struct {
 	Open *State
 	// Done is a snapshot whose chunks have all arrived. The caller must ask Machine.Provisional before it relies on it.
 	Done *State
+	// Vouched says that a quorum has offered Done, so that the caller need not test its state before it restores it.
+	Vouched bool
 	// Other is a snapshot of an application version that this program does not support. An older snapshot is downloaded
 	// instead, if there is one.
 	Other *State
@@ -92,7 +94,7 @@ type Fetcher struct {
 	newestCertified message.Seq      // block of the newest certified snapshot that members have reported
 	behindSince     clock.Instant    // since when peers have had a snapshot at or above next while no checkpoint was executed; zero if they have none
 	missingSince    clock.Instant    // since when blocks have not been enough to catch up; zero if they are
-	stuckSince      clock.Instant    // see noteStuck
+	stuck           condition        // see noteStuck
 	target          *target          // the snapshot that is being downloaded, or nil
 	turn            turn             // on whose offer
 	notBefore       clock.Instant    // no download starts earlier, because a write has failed
@@ -197,7 +199,7 @@ func (f *Fetcher) noteMissing(now clock.Instant) {
 		f.behindSince = now
 	}
 	switch {
-	case f.blocksOffered() && now.Sub(f.behindSince) < blocksTimeout:
+	case f.blocksOffered() && f.believesOffers(now):
 		f.missingSince = clock.Instant{}
 	case f.missingSince.IsZero():
 		f.missingSince = now
@@ -210,6 +212,20 @@ func (f *Fetcher) noteMissing(now clock.Instant) {
 // checkpoint, they could feed blocks slowly to two lagging replicas, which would keep offering them to each other.
 func (f *Fetcher) blocksOffered() bool {
 	return f.weak(func(s *source) bool { return s.offersBlocks(f.next, f.newestCertified) })
+}
+
+// believesOffers reports whether offers of blocks still count. They do not once they have long led to no checkpoint.
+func (f *Fetcher) believesOffers(now clock.Instant) bool {
+	return now.Sub(f.behindSince) < blocksTimeout
+}
+
+// quorumWithSelf reports whether this replica and the usable sources for which a condition holds are a quorum.
+func (f *Fetcher) quorumWithSelf(holds func(*source) bool) bool {
+	power := f.power(holds)
+	if f.own >= 0 {
+		power += f.cfg.Members.At(f.own).Power
+	}
+	return power >= f.cfg.Members.Quorums().Quorum()
 }
 
 // weak reports whether a condition holds for a weak quorum of usable sources, and thus for a correct one.
@@ -233,6 +249,7 @@ func (f *Fetcher) Output(now clock.Instant) (out FetcherOutput) {
 	f.noteMissing(now)
 	f.noteStuck(now)
 	f.expireRequests(now)
+	f.noteVouched()
 	f.finish()
 	switch {
 	case f.target != nil && f.target.done: // the download is complete

@@ -87,6 +87,9 @@ type KeeperOutput struct {
 	Differ []Difference            // to report to the operator
 	// Confirm has snapshots whose checkpoint certificates the caller looks up, and passes to Machine.Confirmed.
 	Confirm []message.Seq
+	// Received has checkpoint certificates from peers. The caller stores each one that matches its snapshot, and then
+	// passes it to Machine.Confirmed.
+	Received []*message.CheckpointCert
 }
 
 // Difference reports that members have different snapshots of the same block. Either a member is faulty, or the
@@ -154,7 +157,16 @@ func (k *Keeper) continued() (n int) {
 
 // servable reports whether a snapshot and the log can bring a peer up to date (spec C5).
 func (k *Keeper) servable(s *localSnapshot) bool {
-	return k.continues(s) && k.current(s) && (s.Checkpoint != nil || !k.confirms)
+	return k.continues(s) && k.current(s) && k.confirmed(s)
+}
+
+// admits reports whether a snapshot may become one of the two certified ones, and so displace an older one (spec C5).
+// An unconfirmed one may only if this replica has nothing else for a lagging peer, whose operator can then consent to it.
+func (k *Keeper) admits(s *localSnapshot) bool {
+	if !k.confirmed(s) {
+		return k.first > 1 && k.continued() == 0
+	}
+	return !s.extra || k.hasRoom()
 }
 
 // hasRoom reports whether a requested snapshot may become one of the two certified ones. Requests are free, so a faulty
@@ -297,6 +309,8 @@ func (k *Keeper) Floor(applied message.Seq) (from message.Seq, why string) {
 		return 0, "compaction is off, because keep is not set"
 	case len(k.out.Store) > 0 || len(k.list) < 2 || k.list[1].Cert == nil:
 		return 0, "compaction waits for two certified snapshots"
+	case !k.confirmed(k.list[0]) && !k.confirmed(k.list[1]):
+		return 0, "compaction waits for a snapshot that a checkpoint certificate confirms"
 	case len(k.marks) == 0 || k.marks[len(k.marks)-1].Bytes-k.marks[0].Bytes < k.cfg.KeepBytes:
 		return 0, "the log is within its size limit (keep)"
 	}

@@ -27,8 +27,8 @@ type Config struct {
 	Rate uint64
 
 	// Confirm downloads only snapshots that match a checkpoint certificate (spec C7). Without it, f+1 faulty members can
-	// invent a state. The caller must then carry out Output.Confirm, store State.Checkpoint with a download, and pass
-	// FETCH, BLOCKS and checkpoint certificates to Take.
+	// invent a state. The caller must then carry out Output.Confirm and Output.Received, store State.Checkpoint with a
+	// download, and pass FETCH, BLOCKS and checkpoint certificates to Take.
 	Confirm bool
 	// Trust is the root of a snapshot that the operator accepts without such a certificate, or zero.
 	Trust message.Digest
@@ -47,6 +47,9 @@ type Machine struct {
 	executed    message.Seq    // the last block that was executed
 	repair      repair         // see Lost
 	requestRoot message.Digest // of requests for a new snapshot
+
+	nextQuestions clock.Instant // see askPeersToConfirm
+	problems      problems
 }
 
 // peer holds what is known of a member, and the timers of the messages to it.
@@ -58,8 +61,9 @@ type peer struct {
 	nextHolds clock.Instant // when this replica's HOLDS is sent again; zero: at once
 	told      bool          // it was sent this replica's request for a new snapshot
 
-	request request                 // its last request for a new snapshot that was honoured
-	owed    *message.CheckpointCert // that it has asked for, until it is sent
+	request   request                 // its last request for a new snapshot that was honoured
+	owed      *message.CheckpointCert // that it has asked for, until it is sent
+	questions []message.Seq           // the checkpoints of local snapshots whose certificates it was asked for
 }
 
 // Outgoing is a message to a member.
@@ -157,6 +161,7 @@ func (m *Machine) Take(id message.ReplicaID, msg message.Message, now clock.Inst
 		p.owed = cmp.Or(m.Checkpoint(msg), p.owed)
 	case *message.Blocks:
 		m.fetcher.takeCheckpoint(id, msg.Stable)
+		m.takeAnswer(p, msg.Stable)
 	case *message.CheckpointCert:
 		m.fetcher.takeCheckpoint(id, msg)
 	}
@@ -178,6 +183,7 @@ func (m *Machine) Executed(at Mark) (begin bool) {
 		return false
 	}
 	m.fetcher.Executed()
+	m.problems.unserved = condition{} // some member has the blocks
 	return m.makes() && m.keeper.Checkpoint(at) || m.requested(at.Seq) && m.keeper.begin(at.Seq, true)
 }
 
@@ -247,6 +253,8 @@ func (m *Machine) Output(now clock.Instant) Output {
 		m.onCertified()
 	}
 	m.request(now, &out)
+	m.askPeersToConfirm(now, &out)
+	m.noteProblems(now)
 	out.Fill, m.keeper.asked = m.fill(), m.repair.seq != 0
 	for i := range m.peers {
 		m.advertise(i, changed, now, &out)

@@ -37,5 +37,7 @@ func TestSeededBugs(t *testing.T) {
 		"M520": "TestFailedTrialCountsAgainstItsSource",
 		"M521": "TestFailedTrialCountsAgainstItsSource",
 		"M522": "TestProvisionalSnapshotEndsNoTrial",
+
+		"M607": "TestOnlyAConfirmedSnapshotDisplacesAnother",
 	})
 }

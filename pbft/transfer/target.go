@@ -15,6 +15,7 @@ type target struct {
 
 	trusted     bool // it may be downloaded in the current epoch
 	provisional bool // that epoch does not vouch for it, see Fetcher.mayTry
+	vouched     bool // a quorum has offered it, see Fetcher.noteVouched
 	begun       bool // the chunks that are here have been ticked off
 	done        bool
 
@@ -194,7 +195,8 @@ func (f *Fetcher) Unwritten(now clock.Instant) {
 // finish completes the download if no chunk is missing.
 func (f *Fetcher) finish() {
 	if t := f.target; t != nil && t.trusted && t.begun && !t.done && t.wantedCount == 0 {
-		t.done, f.out.Done = true, &t.State
+		t.done = true
+		f.out.Done, f.out.Vouched = &t.State, t.vouched
 	}
 }
 

@@ -102,7 +102,7 @@ func (k *Keeper) certify(s *localSnapshot) {
 		return
 	}
 	if s.Cert == nil {
-		if s.extra && !k.hasRoom() {
+		if !k.admits(s) {
 			return
 		}
 		k.lost = false

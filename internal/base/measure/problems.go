@@ -25,7 +25,7 @@ var problemKinds = [ProblemKinds]struct{ name, summary string }{
 	ProblemDeadline:  {"deadline", "a deadline has failed within the last hour"},
 	ProblemConvicted: {"convicted", "evidence against a member, which 'twothirds evidence' can check"},
 	ProblemDisk:      {"disk", "a disk is nearly full"},
-	ProblemSnapshots: {"snapshots", "its snapshots differ or do not restore, so its log is not compacted"},
+	ProblemSnapshots: {"snapshots", "snapshots differ, do not restore or are missing, which stops log compaction or state transfer"},
 	ProblemPeerClock: {"peer_clock", "that the clock of another member is ahead"},
 	ProblemUntrusted: {"untrusted_snapshot", "it is offered a snapshot that no quorum confirms, and does not install it"},
 }

@@ -30,6 +30,17 @@ func (e *Service) confirm(list []message.Seq) {
 	}
 }
 
+// confirmWith gives the machine those certificates from peers that match its snapshots. The log does not have them, so
+// they count only once they are stored.
+func (e *Service) confirmWith(received []*message.CheckpointCert) {
+	for _, c := range received {
+		stored, err := e.files.Dir.Confirm(c.Seq, c)
+		if stored != nil && err == nil { // otherwise the machine asks again
+			e.Update(func(m *transfer.Machine) { m.Confirmed(stored) })
+		}
+	}
+}
+
 // Checkpoint is transfer.Machine.Checkpoint.
 func (e *Service) Checkpoint(q *message.Fetch) *message.CheckpointCert {
 	if e == nil {

@@ -31,8 +31,8 @@ func (e *Service) carryOutFetcher(out *transfer.FetcherOutput) (opened bool, err
 			"block", s.Cert.Seq, "again", s.Manifest.Again)
 	}
 	err = e.storeOutput(out)
-	whole := false
-	if err == nil && out.Done != nil {
+	whole := err == nil && out.Done != nil
+	if whole && !out.Vouched { // the test can take as long as the restore, while the peers go on compacting
 		whole, err = e.verifyDownload(out.Done)
 	}
 	if whole {

@@ -18,6 +18,7 @@ func (e *Service) carryOutKeeper(out *transfer.KeeperOutput) bool {
 		e.Update(func(m *transfer.Machine) { m.Signed(v) })
 	}
 	e.confirm(out.Confirm)
+	e.confirmWith(out.Received)
 	for i := range out.Differ {
 		e.noteDifference(&out.Differ[i])
 	}

@@ -143,3 +143,22 @@ func TestDifferenceNamesTheRootWithoutAVote(t *testing.T) {
 	require.Contains(t, report(first, second), fmt.Sprintf("%v at replica 1, 2; %v at this replica; either", other, own.Root))
 	require.Contains(t, report(first, second, message.Snapshot{Root: own.Root}), fmt.Sprintf("; %v at replica 0; either", own.Root))
 }
+
+// A peer's checkpoint certificate counts only if it matches the snapshot, and only once it is stored (spec C5).
+func TestCertificateFromAPeer(t *testing.T) {
+	s := newSample(t, 8, "state")
+	r := newReplica(t, 0, nil, s)
+	received := []*message.CheckpointCert{s.Checkpoint}
+
+	r.confirmWith([]*message.CheckpointCert{newSample(t, 8, "other").Checkpoint})
+	require.Nil(t, r.snapshots()[0].Checkpoint)
+
+	for failing := 1; r.snapshots()[0].Checkpoint == nil; failing++ {
+		require.Less(t, failing, 20)
+		require.NoError(t, r.files.Dir.RemoveFile(recovery.CheckpointName(8)))
+		r.disk.failCall(failing)
+		r.confirmWith(received)
+	}
+	r.disk.failCall(0)
+	require.NotNil(t, r.files.Dir.ReadCheckpoint(recovery.CheckpointName(8), s.Manifest))
+}

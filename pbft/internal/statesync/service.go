@@ -250,7 +250,12 @@ func (e *Service) OnMessage(from message.ReplicaID, m message.Message) bool {
 			e.Update(func(x *transfer.Machine) { x.Take(from, m, e.Clock.Now()) })
 		}
 		return false
-	case *message.Status, *message.Blocks, *message.CheckpointCert:
+	case *message.Blocks:
+		if m.Stable != nil {
+			e.Update(func(x *transfer.Machine) { x.Take(from, m, e.Clock.Now()) })
+		}
+		return false
+	case *message.Status, *message.CheckpointCert:
 		if e != nil { // without waking run, which has a timer while it waits for a certificate
 			e.mu.Lock()
 			defer e.mu.Unlock()

@@ -13,6 +13,7 @@ type Status struct {
 	Bytes                       uint64
 	Floor, Differ, Unrestorable string
 	Distrusted                  string    // describes a snapshot that the replica is offered and does not install
+	Shortage                    string    // describes a lasting lack of snapshots
 	Download                    *Download // nil if there is none
 }
 
@@ -33,8 +34,17 @@ func (e *Service) Status() Status {
 	_, floor := e.machine.Floor(message.Seq(e.resumeAfter.Load()))
 	return Status{
 		Bytes: e.machine.Size(), Floor: floor, Differ: e.differ, Unrestorable: e.unrestorable,
-		Distrusted: e.distrusted(), Download: e.fetching(e.Clock.Now()),
+		Distrusted: e.distrusted(), Shortage: e.shortage(), Download: e.fetching(e.Clock.Now()),
 	}
+}
+
+// shortage describes a lasting lack of snapshots, or returns "". e.mu is held.
+func (e *Service) shortage() string {
+	text := e.machine.Shortage(e.Clock.Now())
+	if text == "" || e.distrusted() != "" { // that problem names the cause
+		return ""
+	}
+	return text + "; certifying a new snapshot needs a quorum, so start any members that are down (see docs/recovery.md)"
 }
 
 // fetching returns the progress of the download, or nil if there is none. e.mu is held.
