@@ -26,7 +26,7 @@ type Behaviour struct {
 
 // Find returns the behaviour with this name, or nil.
 func Find(name string) *Behaviour {
-	for _, list := range [][]Behaviour{Behaviours, Sources, Changing, Repliers, Reading, Watching, Levels, Stalling, Misleading, Dispersing, Postponing, Directed} {
+	for _, list := range [][]Behaviour{Behaviours, Sources, Changing, Repliers, Reading, Watching, Levels, Stalling, Misleading, Dispersing, Postponing, Omitting, Directed} {
 		for i := range list {
 			if list[i].Name == name {
 				return &list[i]
@@ -37,7 +37,7 @@ func Find(name string) *Behaviour {
 }
 
 // Behaviours lists the built-in behaviours, except for those in Sources, Changing, Repliers, Reading, Watching, Levels,
-// Stalling, Misleading, Dispersing, Postponing and Directed.
+// Stalling, Misleading, Dispersing, Postponing, Omitting and Directed.
 var Behaviours = slices.Concat(independent, []Behaviour{
 	{"kaleidoscope", "picks a random behaviour for each message; breaks defences that were built against single behaviours", "", newKaleidoscope},
 }, colluding)

@@ -12,22 +12,34 @@ import (
 
 // confirmSnapshot gives the machine the checkpoint certificate of a snapshot, if the disk has one that matches.
 func (h *host) confirmSnapshot(seq message.Seq) {
-	k := h.states.find(seq)
-	if k == nil {
-		return
-	}
-	for _, c := range []*message.CheckpointCert{h.disk.indexed().Certificate(seq), k.checkpoint} {
-		if c != nil && k.Matches(c) {
-			h.states.machine.Confirmed(c)
-		}
+	if k := h.states.find(seq); k != nil && k.checkpoint != nil {
+		h.states.machine.Confirmed(k.checkpoint)
+	} else if c := h.disk.indexed().Certificate(seq); c != nil {
+		h.storeCheckpoint(c)
 	}
 }
 
-// askOperator restarts a replica with the consent to a snapshot that no certificate confirms, if a correct replica has
-// signed it. It reports whether it has done so.
+// storeCheckpoint stores a checkpoint certificate beside the snapshot that it matches, if any, and tells the machine.
+func (h *host) storeCheckpoint(c *message.CheckpointCert) {
+	if k := h.states.find(c.Seq); k != nil && k.Matches(c) {
+		k.checkpoint = c
+		h.states.machine.Confirmed(c)
+	}
+}
+
+// askOperator handles a replica's request for consent to a snapshot that no certificate confirms. Within the fault
+// model, only a new recovery generation may lead to one (C7). If a correct replica has signed the snapshot, askOperator
+// restarts the replica with the consent, and reports true.
 func (h *host) askOperator() bool {
 	c := h.states.machine.Unconfirmed(h.now())
-	if c == nil || !h.w.oracle.vouched[c.Root] || !h.w.healed() {
+	if c == nil || !h.w.healed() {
+		return false
+	}
+	if !h.faulty && !h.w.sc.Beyond && h.fix.again == 0 {
+		h.w.fail("C7", fmt.Sprintf("replica %d cannot catch up without its operator's consent to the snapshot of block %d: %s", h.at, c.Seq, h.w.describeProgress()))
+		return false
+	}
+	if !h.w.oracle.vouched[c.Root] {
 		return false
 	}
 	h.w.Sometimes(snapshotTrusted, true)

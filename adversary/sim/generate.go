@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/adversary/liar"
@@ -82,7 +83,23 @@ func (g *gen) behaviour() string {
 	if g.s.Watch > 0 {
 		text = g.eventLiar(text)
 	}
-	return text
+	return g.omitter(text)
+}
+
+// omitter sometimes replaces a behaviour with one that only withholds messages, more often if logs are compacted. Half
+// of these replicas fall silent at Heal, so that the others must go on with what they have.
+func (g *gen) omitter(text string) string {
+	percent := uint64(5)
+	if g.s.Keep > 0 {
+		percent = 40
+	}
+	switch {
+	case !chance(g.src, "omit", percent):
+		return text
+	case chance(g.src, "falls-silent", 50):
+		return fmt.Sprintf("compose(omit,after(%v,silent))", g.s.Heal)
+	}
+	return "omit"
 }
 
 // attackOnOrdering draws a behaviour that needs no reads.

@@ -21,3 +21,19 @@ func TestSeededRepair(t *testing.T) {
 		require.Equal(t, "R2", tally.Failures[0].Oracle, id)
 	}
 }
+
+// A replica that withholds random kinds of messages finds compaction for a snapshot that nobody can download (spec C5).
+func TestSeededOmissions(t *testing.T) {
+	t.Cleanup(func() { bug.Set() })
+	bug.Set("M607")
+	options := sim.Options{Only: []string{"keep", "liar"}, Behaviours: []string{"omit"}}
+
+	for seed := range uint64(300) {
+		if failure := sim.Play(sim.Generate(sim.Seed(seed), options)).Failure; failure != nil {
+			require.Equal(t, "C5", failure.Oracle, "seed %d", seed)
+			return
+		}
+	}
+
+	t.Fatal("no run finds the bug")
+}

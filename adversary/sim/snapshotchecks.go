@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -53,8 +54,8 @@ func (o *oracle) onOffered(h *host, m *message.Holds) {
 }
 
 // onCut checks that a correct replica can bring any other replica up to date by itself after log compaction, even if
-// its newest snapshot is lost. It must have two snapshots certified by f+1 replicas, and all blocks above the older one
-// (C5).
+// its newest snapshot is lost. It must have two snapshots certified by f+1 replicas, and all blocks above the older one.
+// A checkpoint certificate must confirm one of them (C5).
 func (o *oracle) onCut(h *host) {
 	certified, low := 0, message.Seq(0)
 	for _, k := range h.states.certified() {
@@ -68,6 +69,9 @@ func (o *oracle) onCut(h *host) {
 	}
 	if certified < 2 || h.disk.first > low+1 {
 		o.w.fail("C5", fmt.Sprintf("replica %d compacts its log below block %d, but it has %d certified snapshots and the oldest is of block %d", h.at, h.disk.first, certified, low))
+	}
+	if !slices.ContainsFunc(h.states.certified(), func(k *stateFile) bool { return k.checkpoint != nil }) {
+		o.w.fail("C5", fmt.Sprintf("replica %d compacts its log below block %d, but peers could download none of its snapshots, which lack checkpoint certificates", h.at, h.disk.first))
 	}
 }
 

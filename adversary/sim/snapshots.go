@@ -45,7 +45,7 @@ type stateFile struct {
 
 	stream     []byte
 	cert       *message.SnapshotCert   // nil if it is not certified yet
-	checkpoint *message.CheckpointCert // that came with its download, or nil
+	checkpoint *message.CheckpointCert // that confirms it, or nil
 	mistake    int                     // see executor.mistake
 	damaged    bool                    // it cannot be read
 	aside      bool                    // the recovery plan has set it aside until a newer one is certified

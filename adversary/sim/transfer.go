@@ -137,7 +137,7 @@ func (h *host) runTransfer() {
 		if h.askOperator() {
 			return
 		}
-		if len(out.Sign)+len(out.Confirm) == 0 && out.Open == nil && out.Answer == nil {
+		if len(out.Sign)+len(out.Confirm)+len(out.Received) == 0 && out.Open == nil && out.Answer == nil {
 			h.states.alarm.Set(out.Next, h.atDeadline, func() { h.wake(0) })
 			return
 		}
@@ -159,6 +159,9 @@ func (h *host) carryOutKeeper(o *transfer.KeeperOutput) bool {
 	}
 	for _, seq := range o.Confirm {
 		h.confirmSnapshot(seq)
+	}
+	for _, c := range o.Received {
+		h.storeCheckpoint(c)
 	}
 	for _, c := range o.Store {
 		if k := s.find(c.Seq); k != nil && k.Root() == c.Root {

@@ -186,6 +186,9 @@ func (g *generator) drawFaultyMembers() {
 		if c.Keep > 0 && g.percent(40) {
 			c.Behaviour = pick(g, liar.Sources...).Name
 		}
+		if g.percent(25) {
+			c.Behaviour = "omit"
+		}
 	}
 }
 
