@@ -53,7 +53,8 @@ type Config struct {
 	//
 	// Most programs should leave it at 0. The store then divides one budget among its caches and memtables, and
 	// allocates it as the state grows. That budget is state_memory in node.toml. Its default is a tenth of the machine's
-	// memory, or a quarter of the process's limit on memory if there is one.
+	// memory, or a quarter of the process's limit on memory if there is one. The default is also at most a quarter of
+	// Go's soft memory limit, if GOMEMLIMIT or the program has set that before Open.
 	CacheBytes int64
 
 	// Expect may predict the arguments that Apply will pass to Tx.Verify, or return nil. It sees the state before the

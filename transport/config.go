@@ -76,8 +76,8 @@ type Limits struct {
 	// Frames in Handlers are counted separately, and end no link. While they exceed the budget, package tcp reads no
 	// further frames of more than 16 KiB from clients, and no shorter ones from a client that has begun such a frame.
 	//
-	// The default is 256 MiB, or an eighth of the process's limit on memory (on Linux) if that is less. It is at least
-	// four times ClientQueueBytesMax and four times ClientFrameBytesMax.
+	// The default is 256 MiB, or an eighth of the process's limit on memory (on Linux) or of GOMEMLIMIT if that is
+	// less. It is at least four times ClientQueueBytesMax and four times ClientFrameBytesMax.
 	ClientBacklogBytesMax int
 
 	// QueueFramesMax bounds each queue in frames. Default 4096.

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/twothirds-bft/twothirds/examples/kv"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
@@ -44,6 +45,18 @@ func textOf(t *testing.T, path string) string {
 	b, err := os.ReadFile(path)
 	require.NoError(t, err)
 	return string(b)
+}
+
+// docs/memory.md asks for 1 GiB, and for two copies of a state that is kept in memory.
+func TestDeploymentsLimitTheMemory(t *testing.T) {
+	const gib = 1 + 2*kv.DefaultBytesMax>>30
+	for file, format := range map[string]string{
+		"kubernetes/twothirds.yaml": " limits: {memory: %dGi}",
+		"compose/compose.yaml":      " mem_limit: %dg",
+		"systemd/twothirds.service": "\nMemoryMax=%dG",
+	} {
+		require.Contains(t, textOf(t, deployDir+file), fmt.Sprintf(format, gib))
+	}
 }
 
 // stage runs the commands of a deployment as plain processes. Each machine or container is a directory that stands for

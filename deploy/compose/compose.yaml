@@ -15,6 +15,7 @@ x-genesis: &genesis {source: genesis, target: /etc/twothirds/genesis.toml}
 
 x-replica: &replica
   <<: *container
+  mem_limit: 3g # see docs/memory.md
   # Never add --bootstrap: a replica that has lost its volume would vote again, and could contradict its earlier votes.
   command: [node, --config, /etc/twothirds/node.toml]
   configs: [*genesis, {source: node, target: /etc/twothirds/node.toml}]

@@ -109,7 +109,9 @@ spec:
             # The container sees only its own key. The node that runs it holds the whole Secret.
             - {name: keys, mountPath: /etc/twothirds-key/key.pem, subPathExpr: $(POD_NAME), readOnly: true}
           resources: &resources
-            requests: {cpu: "1", memory: 1Gi}
+            # The replica sizes its caches by the limit. For your own application, see docs/memory.md.
+            requests: {cpu: "1", memory: 3Gi}
+            limits: {memory: 3Gi}
           securityContext: &confined
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

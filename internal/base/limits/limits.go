@@ -1,5 +1,4 @@
-// Package limits derives resource budgets from the operating system's limits on the process's open files and memory
-// (ADR 096).
+// Package limits derives resource budgets from the limits on the process's open files and memory (ADR 096).
 package limits
 
 // reserve returns the part of a limit that load must not take. It is the usual need or a sixteenth of the limit,

@@ -94,3 +94,55 @@ func TestHeapMakesRoomForTheState(t *testing.T) {
 	release()
 	require.EqualValues(t, 896<<20, debug.SetMemoryLimit(-1))
 }
+
+// setLimits replaces the limits of the operating system, and removes Go's, until the test ends.
+func setLimits(t *testing.T, enforced, reclaim int64) {
+	restoreHeap(t)
+	t.Setenv("GOMEMLIMIT", "")
+	debug.SetMemoryLimit(unlimited)
+	realEnforced, realReclaim := enforcedLimit, reclaimLimit
+	t.Cleanup(func() { enforcedLimit, reclaimLimit = realEnforced, realReclaim })
+	enforcedLimit = func() int64 { return enforced }
+	reclaimLimit = func() int64 { return reclaim }
+}
+
+func TestBudgetsFollowTheLeastLimit(t *testing.T) {
+	for _, c := range []struct{ enforced, reclaim, chosen, state, clients int64 }{
+		{unlimited, unlimited, 200 << 20, 50 << 20, 25 << 20},
+		{unlimited, 200 << 20, unlimited, 50 << 20, 25 << 20},
+		{400 << 20, 200 << 20, unlimited, 50 << 20, 25 << 20},
+		{400 << 20, unlimited, 200 << 20, 50 << 20, 25 << 20},
+		{200 << 20, unlimited, 400 << 20, 50 << 20, 25 << 20},
+		{200 << 20, unlimited, unlimited, 50 << 20, 25 << 20}, // the soft limit of LimitHeap does not count
+		{unlimited, unlimited, 16 << 20, StateBytesMin, 2 << 20},
+	} {
+		setLimits(t, c.enforced, c.reclaim)
+		debug.SetMemoryLimit(c.chosen)
+
+		LimitHeap()
+
+		require.Equal(t, c.state, StateBytes(), "%+v", c)
+		require.EqualValues(t, c.clients, ClientBytes(), "%+v", c)
+	}
+}
+
+func TestAdvisoryLimitRaisesNoBudget(t *testing.T) {
+	setLimits(t, unlimited, unlimited)
+	before := StateBytes()
+
+	debug.SetMemoryLimit(machineMemory() - 1)
+
+	require.Equal(t, before, StateBytes())
+}
+
+// A program may choose its limit in a function that twothirds.Main calls.
+func TestLaterChoiceOfTheProgramStays(t *testing.T) {
+	setLimits(t, 1<<30, unlimited)
+	LimitHeap()
+
+	debug.SetMemoryLimit(200 << 20)
+	require.EqualValues(t, 50<<20, StateBytes())
+
+	t.Cleanup(ReserveOutsideHeap(50 << 20))
+	require.EqualValues(t, 200<<20, debug.SetMemoryLimit(-1))
+}

@@ -3,24 +3,42 @@ package limits
 import (
 	"io/fs"
 	"os"
-	"path"
 	"strconv"
 	"strings"
 	"syscall"
 )
 
-// readMemoryLimit returns the least of the limits on the process's cgroups and on its data segment.
-func readMemoryLimit() int64 {
-	limit := cgroupLimit(os.DirFS("/"))
-	var data syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_DATA, &data); err != nil || data.Cur == 0 { // Linux ignores 0
-		return limit
+func readEnforcedLimit() int64 { return enforcedIn(os.DirFS("/")) }
+
+// enforcedIn returns the least of the limits on the process's cgroups, its data segment and its address space.
+func enforcedIn(root fs.FS) int64 {
+	return min(cgroupLimit(root), rlimit(syscall.RLIMIT_DATA), addressSpaceLeft(root, rlimit(syscall.RLIMIT_AS)))
+}
+
+func readReclaimLimit() int64 { return cgroupSoftLimit(os.DirFS("/")) }
+
+func rlimit(resource int) int64 {
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(resource, &limit); err != nil || limit.Cur == 0 { // Linux ignores 0
+		return unlimited
 	}
-	return int64(min(uint64(limit), data.Cur))
+	return int64(min(limit.Cur, uint64(unlimited)))
+}
+
+// addressSpaceLeft subtracts the addresses that hold no data from a limit. Go's runtime reserves about a gigabyte.
+func addressSpaceLeft(root fs.FS, limit int64) int64 {
+	if limit == unlimited {
+		return unlimited
+	}
+	kib := number(root, "proc/self/status", "VmSize:") - number(root, "proc/self/status", "VmData:")
+	return max(limit-kib<<10, 1)
 }
 
 // machineMemory returns the size of the machine's memory.
 func machineMemory() int64 {
+	if kib := number(os.DirFS("/"), "proc/meminfo", "MemTotal:"); kib != unlimited {
+		return kib << 10 // LXC shows a container's size here, but not in the system call
+	}
 	var info syscall.Sysinfo_t
 	if err := syscall.Sysinfo(&info); err != nil {
 		return assumedMemory
@@ -28,33 +46,17 @@ func machineMemory() int64 {
 	return int64(info.Totalram) * int64(info.Unit)
 }
 
-// cgroupLimit reads both versions of cgroups at their usual mount points.
-func cgroupLimit(root fs.FS) int64 {
-	limit := unlimited
-	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
-	for line := range strings.Lines(string(groups)) {
-		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
-		controller, group, _ := strings.Cut(line, ":")
-		switch controller {
-		case "":
-			limit = min(limit, inherited(root, "sys/fs/cgroup", group, "memory.max"))
-		case "memory":
-			limit = min(limit, inherited(root, "sys/fs/cgroup/memory", group, "memory.limit_in_bytes"))
+// number returns the positive number that follows a prefix on a line of a file. If there is none, for example because
+// the file is missing or says "max", it returns unlimited.
+func number(root fs.FS, file, prefix string) int64 {
+	text, _ := fs.ReadFile(root, file)
+	for line := range strings.Lines(string(text)) {
+		rest, found := strings.CutPrefix(line, prefix)
+		digits, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
+		n, err := strconv.ParseInt(digits, 10, 64)
+		if found && err == nil && n > 0 {
+			return n
 		}
 	}
-	return limit
-}
-
-// inherited returns the least number in a file of a cgroup and its ancestors. A container may see only the last one.
-func inherited(root fs.FS, mount, group, file string) int64 {
-	text, _ := fs.ReadFile(root, path.Join(mount, group, file))
-	limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	if err != nil { // the file is missing, or says "max"
-		limit = unlimited
-	}
-	parent := path.Dir(group)
-	if parent == group {
-		return limit
-	}
-	return min(limit, inherited(root, mount, parent, file))
+	return unlimited
 }

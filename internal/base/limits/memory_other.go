@@ -2,6 +2,8 @@
 
 package limits
 
-func readMemoryLimit() int64 { return unlimited }
+func readEnforcedLimit() int64 { return unlimited }
+
+func readReclaimLimit() int64 { return unlimited }
 
 func machineMemory() int64 { return assumedMemory }

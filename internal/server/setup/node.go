@@ -8,6 +8,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -52,9 +53,6 @@ type NodeFile struct {
 	BackupKeys    []string        `toml:"backup_keys,omitempty" comment:"public keys that may download backups; default: none"`
 	MaxClients    int             `toml:"max_clients,omitzero" comment:"maximum number of client connections; default: sessions in the genesis, and at least 256"`
 }
-
-// stateMemoryMin has space for Pebble's smallest memtables and for some cache.
-const stateMemoryMin = 8 << 20
 
 var nodeRules = configfile.Rules{
 	"genesis": configfile.Need, "log": configfile.Need,
@@ -103,8 +101,8 @@ func ReadNode(path string) (*Node, error) {
 	if term, least := n.Settings.Term, 4*n.Settings.timeoutMin(); term != 0 && term < least {
 		about.Wrong("term", "term = %q: must be at least %v, which is four times timeout_min; raise term or lower timeout_min", term, least)
 	}
-	if about.Has("state_memory") && n.Settings.StateMemory < stateMemoryMin {
-		about.Wrong("state_memory", "state_memory must be at least \"%dMiB\"; remove it for the default", stateMemoryMin>>20)
+	if about.Has("state_memory") && n.Settings.StateMemory < limits.StateBytesMin {
+		about.Wrong("state_memory", "state_memory must be at least \"%dMiB\"; remove it for the default", limits.StateBytesMin>>20)
 	}
 	if _, err := ParseRoot(n.Settings.Trust); err != nil {
 		about.Wrong("trust_snapshot", "trust_snapshot = %q: %v", n.Settings.Trust, err)

@@ -2,6 +2,7 @@ package statedb
 
 import (
 	"math/rand/v2"
+	"runtime/debug"
 	"testing"
 	"time"
 
@@ -16,6 +17,18 @@ func TestSharesFitTheBudget(t *testing.T) {
 		require.Greater(t, s.pebble, 3*s.memTable, "two memtables must leave space for indexes and filters")
 		require.GreaterOrEqual(t, s.values, budget/8)
 	}
+}
+
+func TestDefaultBudgetFollowsTheLimitAtOpen(t *testing.T) {
+	before := debug.SetMemoryLimit(200 << 20)
+	d, err := Open(t.TempDir(), Options{})
+	debug.SetMemoryLimit(before)
+	require.NoError(t, err)
+	defer d.Close()
+
+	want := Options{Budget: 50 << 20}.shares()
+	require.EqualValues(t, want.values, d.cache.limit)
+	require.Equal(t, want, d.options.shares())
 }
 
 func TestCacheBytesOverridesTheBudget(t *testing.T) {

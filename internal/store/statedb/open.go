@@ -44,6 +44,7 @@ func Open(dir string, o Options) (d *DB, err error) {
 	if dir == InMemory {
 		return openMemory(), nil
 	}
+	o.Budget = cmp.Or(o.Budget, limits.StateBytes()) // the default may change while the database is open
 	d = &DB{fs: vfs.Default, dir: dir, name: currentName, options: o}
 	if mounted, ok := Mounts.Load(dir); ok {
 		d.fs = mounted.(vfs.FS)
