@@ -34,8 +34,8 @@ func bytesMax[T any]() int64 {
 // decode passes the result in a reply to use.
 func decode[T any](body []byte, use func(*T) error) (err error) {
 	defer func() {
-		if recover() != nil { // CometBFT's codecs use reflection, and panic on some values
-			err = errMalformed
+		if p := recover(); p != nil { // CometBFT's codecs use reflection, and panic on some values
+			err = fmt.Errorf("%w: reading it has caused the panic %.200q", errMalformed, fmt.Sprint(p))
 		}
 	}()
 	result := new(T)

@@ -470,6 +470,14 @@ func TestEmptyListsSurvive(t *testing.T) {
 	}))
 }
 
+// The panic may be the gateway's own fault, so the error must not only blame the reply.
+func TestPanicWhileDecodingIsNamed(t *testing.T) {
+	err := decode([]byte(`{"result":{}}`), func(*ctypes.ResultTx) error { panic("in the gateway") })
+
+	require.ErrorIs(t, err, errMalformed)
+	require.ErrorContains(t, err, "in the gateway")
+}
+
 func TestHostileReplies(t *testing.T) {
 	text := func(s string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, s) }
