@@ -31,16 +31,20 @@ func TestHoldsDoNotRepeat(t *testing.T) {
 	}{
 		"a fast clock":               {rules: plainSeats, first: "series 1s", ahead: time.Hour},
 		"deadlines on slow links":    {rules: plainSeats, first: "series 200ms", delay: 401 * time.Millisecond},
-		"a fresh time on slow links": {rules: freshSeats, first: "nothing", delay: 401 * time.Millisecond},
+		"a fresh time on slow links": {rules: freshSeats, first: "nothing", delay: 341 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualCluster(t, tc.rules, func(c *virtualCluster) {
 				c.delay = tc.delay
+				c.term = time.Hour // the next primary has a tolerance of its own
 				c.setClocks(tc.ahead, 0)
 				c.start(allFour...)
 				c.do("hold seat 70s")
 				c.do(tc.first)
-				c.longestWait("nothing", 15*time.Second)
+				for range 75 { // so often that a request arrives whenever the agreed time is at its oldest
+					c.later("nothing")
+					time.Sleep(200 * time.Millisecond)
+				}
 				before := c.heldRequests()
 
 				c.longestWait("nothing", 10*time.Second)

@@ -33,6 +33,7 @@ type virtualCluster struct {
 	hosts   [4]virtualHost
 	client  *client.Client
 	delay   time.Duration // of each frame to the replicas that start afterwards
+	term    time.Duration // of those replicas, or 0 for the default
 }
 
 // virtualHost is the machine of a replica, and its wall clock.
@@ -100,7 +101,7 @@ func (c *virtualCluster) start(ids ...int) {
 		require.NoError(c.t, err)
 		h.replica, err = pbft.Start(pbft.Config{
 			Genesis: c.genesis, Self: message.ReplicaID(i), Key: h.key, Log: lastingLog{h.log}, Bootstrap: first, Program: "virtual",
-			Application: h.store, Wall: h, Logger: slog.New(slog.DiscardHandler),
+			Application: h.store, Wall: h, Term: c.term, Logger: slog.New(slog.DiscardHandler),
 			Connect: func(handler transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 				return c.net.Join(h.key.Public(), transport.Config{Members: c.peers, Handler: c.delayed(handler), OnUp: up})
 			},
