@@ -15,6 +15,8 @@ const (
 	requestAge = uint64(clock.Second)
 	// swingMax bounds by how much a voter lets the agreed time grow older than it was at its youngest.
 	swingMax = uint64(10 * clock.Second)
+	// staleAge is the age beyond which the agreed time no longer shows how slow ordering is.
+	staleAge = uint64(60 * clock.Second)
 	// Patience is how long a hold outlasts the voter's own readings.
 	Patience = clock.Second
 )
@@ -33,6 +35,7 @@ type Holder struct {
 	hold  *hold  // nil if there is none
 	extra uint64 // the tolerance beyond grace, or None from giving up until the agreed time changes
 	stuck uint64 // the agreed time when the voter last gave up
+	ahead bool   // extra stems from a clock that seems to be ahead
 }
 
 type hold struct {
@@ -45,7 +48,7 @@ type hold struct {
 // Holds reports whether requests must wait. earliest is from the member's synchronized clock, or 0.
 func (h *Holder) Holds(a *Agenda, key message.PublicKey, earliest uint64, now clock.Instant) bool {
 	h.Observe(a, earliest)
-	if !a.Behind(minus(earliest, h.extra)) {
+	if !a.Behind(minus(earliest, h.allowance(a, earliest))) {
 		if h.hold != nil && h.hold.agreed < a.Now {
 			h.extra += min(grace+h.extra, swingMax)
 		}
@@ -64,8 +67,19 @@ func (h *Holder) Holds(a *Agenda, key message.PublicKey, earliest uint64, now cl
 	if h.AwaitsReading() || now.Sub(h.hold.readAt) < Patience {
 		return true
 	}
-	*h = Holder{extra: None, stuck: a.Now}
+	// Slow ordering puts a reading ahead of the agreed time too, but by no more than the time that it has taken.
+	ahead := minus(said.Earliest, a.Now) > minus(earliest, said.Earliest)
+	*h = Holder{extra: None, stuck: a.Now, ahead: ahead}
 	return false
+}
+
+// allowance returns the tolerance beyond grace that applies now. Between distant deadlines nobody orders readings, so a
+// voter would not notice that ordering has become fast again.
+func (h *Holder) allowance(a *Agenda, earliest uint64) uint64 {
+	if !h.ahead && h.extra != None && minus(earliest, a.Now) > staleAge {
+		return 0
+	}
+	return h.extra
 }
 
 // Observe lowers the tolerance to what the age of the agreed time justifies. The voter must call it regularly, so that it
@@ -78,6 +92,7 @@ func (h *Holder) Observe(a *Agenda, earliest uint64) {
 	age := minus(earliest, a.Now)
 	swing := 3 * min(age, swingMax/3)
 	h.extra = min(h.extra, minus(age+swing, grace))
+	h.ahead = h.ahead && h.extra > 0
 }
 
 // AwaitsReading reports whether a hold lasts until the voter submits a reading. An older one would not show that the

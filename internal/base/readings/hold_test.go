@@ -193,3 +193,27 @@ func TestToleranceIsRestored(t *testing.T) {
 		require.True(t, m.holding, name)
 	}
 }
+
+// Slow ordering long ago lets no request overtake a distant deadline, although no reading has come since (spec X19).
+func TestToleranceDoesNotOutlastSlowOrdering(t *testing.T) {
+	m := &model{interval: time.Second, ordering: 3 * time.Second}
+	m.start(t)
+	m.run(30 * time.Second)
+	m.interval = 3 * time.Minute
+	m.run(2 * time.Minute)
+	m.ordering, m.late = Every, 0
+
+	m.outage()
+
+	require.LessOrEqual(t, m.late, time.Second)
+}
+
+// A fast clock causes one hold, however far apart the deadlines are (spec X19).
+func TestFastClockAndDistantDeadlines(t *testing.T) {
+	m := &model{interval: 2 * time.Minute, ordering: Every, ahead: func(time.Duration) time.Duration { return 5 * time.Second }}
+	m.start(t)
+
+	m.run(7 * time.Minute)
+
+	require.Equal(t, 1, m.holds)
+}
