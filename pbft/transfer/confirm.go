@@ -63,6 +63,9 @@ func (f *Fetcher) askForCheckpoints(now clock.Instant) {
 	for i := range f.sources {
 		s := &f.sources[i]
 		maps.DeleteFunc(s.checkpoints, func(seq message.Seq, _ *message.CheckpointCert) bool { return !offered[seq] })
+		if len(f.questions) > 0 {
+			s.silence++
+		}
 		for k := 0; s.usable() && k < len(f.questions); k++ {
 			f.asking = append(f.asking, Outgoing{f.cfg.Members.At(i).ID, checkpointQuestion(f.questions[k])})
 		}

@@ -138,6 +138,7 @@ func (m *Machine) Take(id message.ReplicaID, msg message.Message, now clock.Inst
 	if p == nil {
 		return
 	}
+	m.fetcher.source(id).silence = 0
 	switch msg := msg.(type) {
 	case *message.Status:
 		m.fetcher.Stable(id, msg.Stable)
@@ -162,7 +163,7 @@ func (m *Machine) Take(id message.ReplicaID, msg message.Message, now clock.Inst
 	case *message.Blocks:
 		m.fetcher.takeCheckpoint(id, msg.Stable)
 		m.takeAnswer(p, msg.Stable)
-	case *message.CheckpointCert:
+	case *message.CheckpointCert: // a replica drops those below its stable checkpoint, so none is for a local snapshot
 		m.fetcher.takeCheckpoint(id, msg)
 	}
 }

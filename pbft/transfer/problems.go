@@ -13,6 +13,9 @@ import (
 const (
 	// unconfirmedAfter is how long a lagging replica waits for a checkpoint certificate before it tells its operator.
 	unconfirmedAfter = 5 * clock.Second
+	// silenceMax is for how many rounds of questions a silent member's last offers count. They end before
+	// unconfirmedAfter, because a member that is cut off may have something better by now.
+	silenceMax = int(unconfirmedAfter / repeatCheckpoints)
 	// shortageAfter is how long a replica waits for a new snapshot before it tells its operator.
 	shortageAfter = 30 * clock.Second
 )
@@ -37,13 +40,13 @@ func (c *condition) lasted(d clock.Duration, now clock.Instant) bool {
 type problems struct {
 	unconfirmed condition // see Fetcher.needsConsent
 	unserved    condition // see Fetcher.unserved
-	stranded    condition // see Machine.stranded
+	scarce      condition // see Machine.scarce
 }
 
 func (m *Machine) noteProblems(now clock.Instant) {
 	m.problems.unconfirmed.note(m.fetcher.needsConsent(now), now)
 	m.problems.unserved.note(m.fetcher.unserved(now), now)
-	m.problems.stranded.note(m.stranded(), now)
+	m.problems.scarce.note(m.scarce(), now)
 }
 
 // Unconfirmed returns a snapshot that this replica would download if it had a matching checkpoint certificate. It
@@ -63,7 +66,7 @@ func (m *Machine) Unconfirmed(now clock.Instant) (best *message.SnapshotCert) {
 
 // needsConsent reports whether this replica lacks a checkpoint certificate, and a quorum that includes it has no better
 // offer. Each quorum has a correct member that has passed the snapshot, and that keeps either the blocks or a confirmed
-// snapshot (spec C5). So faulty members cannot cause this, even if they are the only ones that are linked.
+// snapshot (spec C5). So faulty members cannot cause this, even if they are the only ones that it hears.
 func (f *Fetcher) needsConsent(now clock.Instant) bool {
 	if f.target != nil || f.missingSince.IsZero() || len(f.questions) == 0 {
 		return false
@@ -71,10 +74,10 @@ func (f *Fetcher) needsConsent(now clock.Instant) bool {
 	return f.quorumWithSelf(func(s *source) bool { return f.exhausted(s, now) })
 }
 
-// exhausted reports whether a source has said what it has, and that is neither the missing blocks nor a snapshot that
-// this replica may yet download without consent.
+// exhausted reports whether a source has recently said what it has, and that is neither the missing blocks nor a
+// snapshot that this replica may yet download without consent.
 func (f *Fetcher) exhausted(s *source, now clock.Instant) bool {
-	if s.offersBlocks(f.next, f.newestCertified) && f.believesOffers(now) {
+	if s.silence > silenceMax || s.offersBlocks(f.next, f.newestCertified) && f.believesOffers(now) {
 		return false
 	}
 	if s.holds == nil {
@@ -95,13 +98,22 @@ func (f *Fetcher) unserved(now clock.Instant) bool {
 	return offer == nil
 }
 
+// scarce reports whether this replica is stranded, and no correct peer is known to have a snapshot either. The log of a
+// restored cluster begins above block 1, but its founders have the backup.
+func (m *Machine) scarce() bool {
+	k := m.keeper
+	wholeLog := k.cfg.Members.Epoch() == 0 && k.first <= k.cfg.Root+1
+	hasSnapshot := func(s *source) bool { return s.holds != nil && len(s.holds.Snapshots) > 0 }
+	return m.stranded() && !wholeLog && !m.fetcher.weak(hasSnapshot)
+}
+
 // Shortage describes a lasting lack of snapshots, because of which this replica or its peers cannot catch up. It returns
 // "" if there is none.
 func (m *Machine) Shortage(now clock.Instant) string {
 	switch {
 	case m.problems.unserved.lasted(shortageAfter, now):
 		return "this replica cannot catch up, because its peers have compacted their logs and offer no snapshot that it can use"
-	case m.problems.stranded.lasted(shortageAfter, now):
+	case m.problems.scarce.lasted(shortageAfter, now):
 		return "this replica cannot help a lagging peer, because its log is compacted and it has no snapshot that a peer could download"
 	}
 	return ""

@@ -10,12 +10,29 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
 )
 
-// wait lets time pass, in which no member answers.
-func (j *joiner) wait(d clock.Duration) {
+// wait lets time pass, in which the given members answer without a certificate, and the others are silent.
+func (j *joiner) wait(d clock.Duration, answering ...message.ReplicaID) {
 	j.Output(j.now)
 	for end := j.now.Add(d); j.now.Before(end); {
 		j.now = j.now.Add(second)
+		for _, id := range answering {
+			j.Take(id, &message.Blocks{}, j.now)
+		}
 		j.Output(j.now)
+	}
+}
+
+// The last words of members that are cut off do not support one faulty member's offer (spec C7).
+func TestSilentMembersCauseNoRequestForConsent(t *testing.T) {
+	j := confirming(t)
+	j.Take(12, &message.Status{}, j.now)
+	j.Take(13, &message.Status{}, j.now)
+
+	j.hear(stateAt(8).Cert, 11)
+
+	for range 20 {
+		j.wait(second, 11)
+		require.Nil(t, j.Unconfirmed(j.now))
 	}
 }
 
@@ -45,12 +62,12 @@ func TestOneMemberCannotCauseARequestForConsent(t *testing.T) {
 		j := confirming(t)
 		j.SetEpoch(nextEpoch(t, members(t, 4)), 7*interval)
 		j.hear(offer, 11)
-		j.wait(10 * second)
+		j.wait(10*second, 11)
 
 		for _, m := range c.says {
 			j.Take(12, m, j.now)
 		}
-		j.wait(c.waits)
+		j.wait(c.waits, 11, 12)
 
 		require.Equal(t, c.asks, j.Unconfirmed(j.now) != nil, name)
 	}
@@ -77,4 +94,60 @@ func TestShortageOfALaggingReplica(t *testing.T) {
 	j.show(stateAt(8), 11)
 	j.wait(40 * second)
 	require.Empty(t, j.Shortage(j.now))
+}
+
+// A replica reports that it has no snapshot only if a lagging member may have no other source (spec C8).
+func TestShortageOfAnUpToDateReplica(t *testing.T) {
+	const root = 4 * interval
+	s, founders := stateAt(8), members(t, 4)
+	for name, c := range map[string]struct {
+		members  *message.Members
+		first    message.Seq
+		here     []transfer.Own
+		offerers []message.ReplicaID
+		reports  bool
+	}{
+		"it has a snapshot":            {founders, root + 2, []transfer.Own{ownOf(s)}, nil, false},
+		"one peer claims to have one":  {founders, root + 2, nil, []message.ReplicaID{11}, true},
+		"a correct peer has one":       {founders, root + 2, nil, []message.ReplicaID{11, 12}, false},
+		"its log begins at the backup": {founders, root + 1, nil, nil, false},
+		"its log begins with an epoch": {nextEpoch(t, founders), root + 1, nil, nil, true},
+	} {
+		cfg := transfer.KeeperConfig{Members: c.members, Self: 10, Interval: interval, Root: root}
+		log := []transfer.Mark{{Seq: 10 * interval}}
+		j := &joiner{transfer.NewMachine(transfer.Config{KeeperConfig: cfg}, c.here, log, c.first), c.members, clock.At(1)}
+		j.Stable(10 * interval)
+		for _, m := range c.members.List() {
+			j.Linked(m.ID)
+		}
+		j.Take(13, &message.Holds{First: root}, j.now)
+		j.hear(s.Cert, c.offerers...)
+
+		j.wait(30 * second)
+
+		require.Equal(t, c.reports, j.Shortage(j.now) != "", name)
+	}
+}
+
+// The wait for a certificate begins with the question, however long the replica has lacked a snapshot before.
+func TestWaitForConsentBeginsWithTheQuestion(t *testing.T) {
+	j, offer := confirming(t), stateAt(8).Cert
+	j.hear(offer, 11, 12)
+	j.Take(11, &message.Holds{First: offer.Seq}, j.now)
+	j.Take(12, &message.Holds{First: offer.Seq}, j.now)
+	j.wait(10*second, 11, 12)
+
+	j.hear(offer, 11)
+	j.wait(4*second, 11, 12)
+	require.Nil(t, j.Unconfirmed(j.now))
+	j.wait(second, 11, 12)
+	require.NotNil(t, j.Unconfirmed(j.now))
+
+	j.Stable(offer.Seq) // blocks have brought it there
+	j.Take(11, &message.Holds{First: offer.Seq + 2}, j.now)
+	j.Take(12, &message.Holds{First: offer.Seq + 2}, j.now)
+	j.wait(10*second, 11, 12)
+	j.Take(11, &message.Holds{First: offer.Seq + 2, Snapshots: []message.SnapshotCert{stateAt(12).Cert}}, j.now)
+	j.wait(second, 11, 12)
+	require.Nil(t, j.Unconfirmed(j.now), "the earlier question does not count")
 }

@@ -18,6 +18,7 @@ type source struct {
 	spent  clock.Duration // the time that its turns have taken since this replica fell behind
 
 	checkpoints map[message.Seq]*message.CheckpointCert // that it has sent for offered snapshots
+	silence     int                                     // rounds of questions for those since its last message
 
 	requests  []partRequest  // outstanding; at most requestsMax
 	misses    int            // consecutive requests that timed out

@@ -145,7 +145,7 @@ func (h *heir) compareAll(at message.Point, computed core.Executed) (err error) 
 }
 
 // otherBackupAdvice ends the errors about a backup that does not lead to the certified digests.
-const otherBackupAdvice = "If you have done so, the signers of the backup's snapshot may have forged it, so use another backup. " +
+const otherBackupAdvice = "If you have done so and the backup has a snapshot, its signers may have forged it, so use another backup. " +
 	"Only if this program is meant to change past results, set again = 1 on every replica. " +
 	"In each case, first delete what a durable application has stored"
 

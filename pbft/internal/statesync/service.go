@@ -251,9 +251,7 @@ func (e *Service) OnMessage(from message.ReplicaID, m message.Message) bool {
 		}
 		return false
 	case *message.Blocks:
-		if m.Stable != nil {
-			e.Update(func(x *transfer.Machine) { x.Take(from, m, e.Clock.Now()) })
-		}
+		e.Update(func(x *transfer.Machine) { x.Take(from, m, e.Clock.Now()) })
 		return false
 	case *message.Status, *message.CheckpointCert:
 		if e != nil { // without waking run, which has a timer while it waits for a certificate
