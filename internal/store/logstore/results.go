@@ -60,6 +60,17 @@ func (s *Store) PutResults(seq message.Seq, results [][]byte, postponed ...int) 
 	b.recs = append(b.recs, storage.Record{Index: uint64(seq), Data: slices.Clip(b.buf[from:])})
 }
 
+// PutBackResults is like PutResults for a list that Results has returned.
+func (s *Store) PutBackResults(seq message.Seq, list []Result) {
+	data := []byte{entryResults}
+	for _, r := range list {
+		data = append(data, r...)
+	}
+	s.deferred.mu.Lock()
+	defer s.deferred.mu.Unlock()
+	s.deferred.next.recs = append(s.deferred.next.recs, storage.Record{Index: uint64(seq), Data: data})
+}
+
 // Results returns the results of a block. There are none if they were lost or erased, or release 0.1 wrote the log.
 func (s *Store) Results(seq message.Seq) (list []Result, err error) {
 	entries, err := s.log.Entries(uint64(seq), entryResults)

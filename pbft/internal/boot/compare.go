@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -78,7 +79,11 @@ func (c *comparison) compare(b exec.Batch, results [][]byte) error {
 	}
 	for _, e := range c.differences(b, results, told) {
 		e.Seq, e.Again = b.Point.Seq, c.Again+1
-		if err := c.report(e); err != nil || c.first != nil {
+		err := c.report(e)
+		if errors.As(err, new(fixError)) { // finish may have erased them, and the next start must refuse this block too
+			c.Store.PutBackResults(e.Seq, told)
+		}
+		if err != nil || c.first != nil {
 			return err
 		}
 	}

@@ -136,6 +136,27 @@ func TestFixThatExecutesOtherOperationsIsRefused(t *testing.T) {
 	}
 }
 
+// A replica that finds such a difference only in a block that it has fetched refuses the next start too (spec C6, R7).
+func TestFixThatStopsARunningReplicaIsRefusedAgain(t *testing.T) {
+	d := siteThatTold(t)
+	d.Store.PutResults(8, nil, 0)
+	require.NoError(t, d.Store.Flush())
+	d.again = 1
+	running := d.executor(d.volatile())
+	_, err := Run(running, Options{})
+	require.NoError(t, err)
+
+	fetched := exec.Batch{Point: message.Point{Seq: 8}, Requests: make([]message.Request, 1), Outcomes: []session.Outcome{{Verdict: session.Execute}}}
+	require.ErrorAs(t, running.LogResults(fetched, [][]byte{nil}), new(fixError))
+	require.NoError(t, d.Store.Flush())
+	d.blocks(8, 8)
+	d.decided(8)
+
+	d.refusesAt(8, d.volatile())
+	d.results = 8
+	d.startsAt(8, d.volatile())
+}
+
 // An operation must not be added either (spec X9).
 func TestAdditionalResultIsRefused(t *testing.T) {
 	d := newSite(t, message.Request{Number: 20, Op: []byte("x")})
