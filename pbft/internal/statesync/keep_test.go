@@ -146,19 +146,19 @@ func TestDifferenceNamesTheRootWithoutAVote(t *testing.T) {
 
 // A peer's checkpoint certificate counts only if it matches the snapshot, and only once it is stored (spec C5).
 func TestCertificateFromAPeer(t *testing.T) {
-	s := newSample(t, 8, "state")
-	r := newReplica(t, 0, nil, s)
-	received := []*message.CheckpointCert{s.Checkpoint}
-
-	r.confirmWith([]*message.CheckpointCert{newSample(t, 8, "other").Checkpoint})
-	require.Nil(t, r.snapshots()[0].Checkpoint)
-
-	for failing := 1; r.snapshots()[0].Checkpoint == nil; failing++ {
-		require.Less(t, failing, 20)
-		require.NoError(t, r.files.Dir.RemoveFile(recovery.CheckpointName(8)))
+	s, other := newSample(t, 8, "state"), newSample(t, 8, "other")
+	for failing := 1; ; failing++ {
+		r := newReplica(t, 0, nil, s)
 		r.disk.failCall(failing)
-		r.confirmWith(received)
+
+		r.confirmWith([]*message.CheckpointCert{other.Checkpoint, s.Checkpoint})
+
+		confirmed := r.snapshots()[0].Checkpoint
+		if !r.disk.hasFailed() {
+			require.Equal(t, s.Checkpoint, confirmed)
+			return
+		}
+		stored := r.files.Dir.ReadCheckpoint(recovery.CheckpointName(8), s.Manifest)
+		require.Equal(t, stored != nil, confirmed != nil, "call %d", failing)
 	}
-	r.disk.failCall(0)
-	require.NotNil(t, r.files.Dir.ReadCheckpoint(recovery.CheckpointName(8), s.Manifest))
 }
