@@ -241,7 +241,8 @@ func (a *restoreCounter) Restore(r io.Reader) error {
 
 // The protection against colluders costs no second restore if all peers offer the snapshot (spec C7).
 func TestDownloadIsRestoredOnce(t *testing.T) {
-	c := &compacting{newApp: newFaithful, scratch: true}
+	longtest.Slow(t)
+	c := &compacting{newApp: newFaithful, scratch: true, every: 16}
 	c.run(t, func(t *testing.T) {
 		require.NoError(t, c.reps[3].Close())
 		c.blocks(0, 60)

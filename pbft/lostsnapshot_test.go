@@ -158,7 +158,7 @@ func TestNoLastSnapshotAfterAPanicInAdmitClient(t *testing.T) {
 // It ends when the fourth member returns (spec C8, S6).
 func TestLossOfAllSnapshotsIsAProblem(t *testing.T) {
 	longtest.Slow(t)
-	c := &compacting{newApp: newFaithful}
+	c := &compacting{newApp: newFaithful, every: 16}
 	c.run(t, func(t *testing.T) {
 		require.NoError(t, c.reps[3].Close())
 		c.blocks(0, 60)

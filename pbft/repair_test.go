@@ -42,6 +42,7 @@ type compacting struct {
 	scratch bool
 	again   uint64
 	accept  message.Seq
+	every   int // blocks between snapshots; with 16, each is certified before the next, and all replicas choose the same
 }
 
 // run starts the cluster in virtual time and calls f.
@@ -58,6 +59,7 @@ func (c *compacting) configure(cfg *pbft.Config) {
 	newApp := c.newApp
 	cfg.Application, cfg.KeepBytes, cfg.Program = newApp(), 1<<10, "test"
 	cfg.Again, cfg.AcceptSnapshot = c.again, c.accept
+	cfg.SnapshotEvery = c.every
 	if c.scratch {
 		cfg.Scratch = func() (pbft.Application, error) { return newApp(), nil }
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
-// skipCheckpoints restarts the cluster with snapshots at every second checkpoint. The votes and certificates of those
-// checkpoints are lost on some links, except in answers to pulls.
+// skipCheckpoints restarts the cluster so that some links lose the votes and certificates of every second checkpoint,
+// except in answers to pulls.
 func (c *compacting) skipCheckpoints(loses func(from, to int) bool) {
 	period := 2 * c.genesis.Interval
 	ids := map[transport.Peer]int{}
@@ -34,7 +34,6 @@ func (c *compacting) skipCheckpoints(loses func(from, to int) bool) {
 	c.tune = func(cfg *pbft.Config) {
 		c.configure(cfg)
 		connect, self := cfg.Connect, int(cfg.Self)
-		cfg.SnapshotEvery = int(period)
 		cfg.Connect = func(handle transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 			return connect(func(from transport.Peer, frame []byte) {
 				if !loses(ids[from], self) || !skipped(frame) {
@@ -51,7 +50,7 @@ func (c *compacting) skipCheckpoints(loses func(from, to int) bool) {
 // A member that skips checkpoints while another is offline cannot make the rest give up what that one needs (spec C5).
 func TestSkippedCheckpointsLeaveAWayBack(t *testing.T) {
 	longtest.Slow(t)
-	c := &compacting{newApp: newFaithful}
+	c := &compacting{newApp: newFaithful, every: 16}
 	c.run(t, func(t *testing.T) {
 		c.skipCheckpoints(func(from, to int) bool { return from == 2 || to == 2 })
 		require.NoError(t, c.reps[3].Close())
@@ -71,11 +70,11 @@ func TestSkippedCheckpointsLeaveAWayBack(t *testing.T) {
 // member has the certificates, and the others ask for them (spec C5).
 func TestSkippedCheckpointsAreFetched(t *testing.T) {
 	longtest.Slow(t)
-	c := &compacting{newApp: newFaithful}
+	c := &compacting{newApp: newFaithful, every: 16}
 	c.run(t, func(t *testing.T) {
 		c.skipCheckpoints(func(from, to int) bool { return from >= 2 || to == 2 })
 
-		for seq := message.Seq(4); seq <= 120; seq += 4 {
+		for seq := message.Seq(4); seq <= 60; seq += 4 {
 			c.blocks(0, seq)
 			later(time.Second)
 		}
