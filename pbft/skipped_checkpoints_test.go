@@ -74,7 +74,7 @@ func TestSkippedCheckpointsAreFetched(t *testing.T) {
 	c.run(t, func(t *testing.T) {
 		c.skipCheckpoints(func(from, to int) bool { return from >= 2 || to == 2 })
 
-		for seq := message.Seq(4); seq <= 60; seq += 4 {
+		for seq := message.Seq(4); seq <= 60; seq += 8 { // a pause at a skipped checkpoint would let the core pull its certificate
 			c.blocks(0, seq)
 			later(time.Second)
 		}
