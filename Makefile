@@ -6,7 +6,7 @@ SIMTIME  ?= 60s
 COUNT    ?= 6
 SHELL    := bash -o pipefail
 
-# The faults of `make crash`. SEED=0 chooses a seed at random.
+# The faults of `make crash`. SEED is also the first seed of the score, and 0 chooses one at random.
 FAULTS ?= crash,power,break
 ROUNDS ?= 33
 SEED   ?= 0
@@ -25,6 +25,7 @@ MODULES = . $(patsubst %/go.mod,%,$(shell $(FILES) '*/go.mod' ':!.ci'))
 
 # The go command on the source with the seeded bugs in it, as in $(SEEDED) test ./pbft/core.
 SEEDED := go run ./internal/bug/overlay
+SCORE   = $(SEEDED) run ./cmd/twothirds score --seed $(SEED)
 
 # Appended to a `go test -run` command, this fails if the pattern selects no test in a package, as after a rename.
 SOME_RAN := | awk '{ print } /no tests to run/ { none = 1 } END { exit none }'
@@ -164,9 +165,10 @@ seeded-tests:
 	$(SEEDED) test -run '^($(call any,$(SEEDED_TESTS)))$$' $(SEEDED_PACKAGES) $(SOME_RAN)
 
 .PHONY: seeded
-seeded: seeded-tests ## to test the tests: they must find the easy seeded bugs, and raise no false alarm
-	$(SEEDED) run ./cmd/twothirds score --quick --class E
-	$(SEEDED) run ./cmd/twothirds score --quick --bugs none
+seeded: SEED = 1
+seeded: seeded-tests ## to test the tests: they must find the easy seeded bugs from any SEED (1), and raise no false alarm
+	$(SCORE) --quick --class E
+	$(SCORE) --quick --bugs none --strategies swarm,logs,attacks
 
 .PHONY: vet-seeded
 vet-seeded:
@@ -211,19 +213,14 @@ abci-crash: ## for the ABCI adapter: CometBFT's applications and tools, with KIL
 ### After a change of the adversary
 
 .PHONY: score
-score: ## for the simulator: check that it finds the easy seeded bugs and a sample of the others
-	$(SEEDED) run ./cmd/twothirds score --quick
+score: ## for the simulator: search for the easy seeded bugs and a sample of the others, from SEED (random)
+	$(SCORE) --quick
 
-SCORE = $(SEEDED) run ./cmd/twothirds score --missing --add docs/score.json
-
-# Each strategy has one budget. The passes only put the cheap and successful strategies first.
+# The regression tests get only the bugs that the default search misses.
 .PHONY: score-full
-score-full: ## for new seeded bugs: search for each one that docs/score.json does not list as found
-	-$(SCORE) --first-kill --cpu 1s --strategies medley,features,levels,clients,reads,watches,dispersal,budgets >/dev/null
-	-$(SCORE) --first-kill --cpu 30s --strategies attacks >/dev/null
-	-$(SCORE) --first-kill --cpu 10s --strategies goals >/dev/null
-	-$(SCORE) --first-kill --cpu 1s >/dev/null
-	$(SCORE) --bugs none --cpu 5s --worlds 100000 --doc docs/internals/score.md >/dev/null
+score-full: ## for the published score: search for every seeded bug from SEED (random), and rewrite the results in docs
+	rm -f docs/score.json
+	$(SCORE) --cpu 30s --first-kill --strategies swarm,logs,attacks --add docs/score.json --doc docs/internals/score.md $(ARGS) >/dev/null
 
 .PHONY: figures
 figures: ## after a change of the simulator: print the speed of the simulator and the figures of docs/score.json

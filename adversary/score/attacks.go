@@ -1,54 +1,51 @@
 package score
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/adversary/attack"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 )
 
+// entry is one scenario of the catalogue.
+type entry struct {
+	world    *attack.World
+	scenario *sim.Scenario
+	round    int // its index among the scenarios of its file
+}
+
+func catalogue() (list []entry) {
+	for _, a := range attack.All() {
+		for i := range a.Worlds {
+			for round, sc := range a.Worlds[i].Scenarios() {
+				list = append(list, entry{&a.Worlds[i], &sc, round})
+			}
+		}
+	}
+	return list
+}
+
 // attacks runs the catalogue in rounds: the first scenario of each file, then the second of each file that has one, and
 // so on. In each round, the files that measure throughput come last, because they need long runs and a baseline.
 func attacks() Search {
-	type play struct {
-		world *attack.World
-		list  []sim.Scenario
-	}
-	var worlds, compared []play
-	for _, a := range attack.All() {
-		for i := range a.Worlds {
-			if w := &a.Worlds[i]; w.Want.Share > 0 {
-				compared = append(compared, play{w, w.Scenarios()})
-			} else {
-				worlds = append(worlds, play{w, w.Scenarios()})
-			}
+	list := catalogue()
+	slices.SortStableFunc(list, func(a, b entry) int {
+		return cmp.Or(cmp.Compare(a.round, b.round), cmp.Compare(a.world.Want.Share, b.world.Want.Share))
+	})
+	return func(i uint64) *sim.Result {
+		if i >= uint64(len(list)) {
+			return nil
 		}
-	}
-	worlds = append(worlds, compared...)
-	round, next := 0, 0
-	return func(uint64) *sim.Result {
-		for range 2 * len(worlds) {
-			if next == len(worlds) {
-				round, next = round+1, 0
-			}
-			w := worlds[next]
-			next++
-			if round < len(w.list) {
-				return w.world.Play(w.list[round])
-			}
-		}
-		return nil
+		return list[i].world.Play(*list[i].scenario)
 	}
 }
 
 // withWant returns a Player that also checks the scenario's Want from the catalogue.
 func withWant(r *sim.Result) Player {
-	for _, a := range attack.All() {
-		for i := range a.Worlds {
-			w := &a.Worlds[i]
-			if slices.ContainsFunc(w.Scenarios(), func(sc sim.Scenario) bool { return sc.Name == r.Scenario.Name }) {
-				return w.Play
-			}
+	for _, e := range catalogue() {
+		if e.scenario.Name == r.Scenario.Name {
+			return e.world.Play
 		}
 	}
 	return sim.Play

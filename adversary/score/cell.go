@@ -33,6 +33,10 @@ type Cell struct {
 	Scenario string        `json:"scenario,omitempty"`  // the failing scenario as TOML, or its steps; shrunk if Shrink is set
 	Events   int           `json:"events,omitempty"`    // events of the shrunk scenario, as package shrink counts them; may be 0 for liveness
 	Shrink   time.Duration `json:"shrink_ns,omitempty"` // processor time for shrinking; 0 = the scenario was not shrunk
+	// Only 'twothirds score' sets the remaining fields.
+	Seed    uint64 `json:"seed,omitempty"`    // of the last run, if the strategy has seeds
+	Reached uint64 `json:"reached,omitempty"` // runs that reached the bug's code
+	Changed uint64 `json:"changed,omitempty"` // runs whose trace or verdict the bug changed
 }
 
 // Play measures one cell in this process.

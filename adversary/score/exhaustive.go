@@ -31,10 +31,8 @@ func exhaustive() Search {
 			return nil
 		}
 		r, err := explore.Run(smallWorlds[i], explore.Options{States: statesMost})
-		if err != nil {
-			panic(err) // the models above are valid
-		}
-		out := &sim.Result{Events: r.Transitions}
+		must(err)
+		out := &sim.Result{Events: r.Transitions, Hash: r.Transitions}
 		if v := r.Violation; v != nil {
 			out.Failure = &sim.Failure{Oracle: v.Oracle, What: v.What}
 		}

@@ -126,18 +126,12 @@ func (t *Table) Figures() (list []Figure) {
 	const how = "make score-full"
 	for _, g := range Goals {
 		all := len(Bugs(g.Class))
-		n := t.killed(g, t.used())
+		n := all - len(t.Survivors(g))
 		list = append(list, Figure{
 			fmt.Sprintf("bugs of class %v found", g.Class), g.String(), fmt.Sprintf("%d of %d, %.0f %%", n, all, 100*float64(n)/float64(max(all, 1))), how,
 		})
 	}
-	worlds := uint64(0)
-	for i := range t.Cells {
-		if t.Cells[i].Bug == Clean {
-			worlds += t.Cells[i].Worlds
-		}
-	}
-	list = append(list, Figure{"false alarms of all strategies", "0", fmt.Sprintf("%d in %s runs", len(t.FalseAlarms()), grouped(float64(worlds))), how})
+	list = append(list, Figure{"false alarms of all strategies", "0", t.alarms(), how})
 	return append(list, t.shrunk(how))
 }
 
@@ -163,10 +157,9 @@ func (t *Table) shrunk(how string) Figure {
 // FigureTable formats figures as a Markdown table.
 func FigureTable(list []Figure) string {
 	var b strings.Builder
-	row(&b, []string{"figure", "goal", "measured", "command"})
-	rule(&b, 4)
+	header(&b, "figure", "goal", "measured", "command")
 	for _, f := range list {
-		row(&b, []string{f.What, f.Goal, f.Measured, "`" + f.How + "`"})
+		row(&b, f.What, f.Goal, f.Measured, "`"+f.How+"`")
 	}
 	return b.String()
 }

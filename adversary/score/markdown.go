@@ -10,98 +10,70 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/bug"
 )
 
-// Markdown returns the results as tables: the number of bugs that each strategy kills, and for each bug the quickest
-// strategy and the smallest scenario. JSON has all cells.
+// Markdown returns the Summary, followed by a table of the results for each bug.
 func (t *Table) Markdown() string {
 	var b strings.Builder
-	used := t.used()
-	t.totals(&b, used)
-	b.WriteString("\n")
-	row(&b, []string{"bug", "class", "description", "found fastest by", "strategies that found it", "smallest reproduction"})
-	rule(&b, 6)
+	b.WriteString(t.Summary() + "\n")
+	header(&b, "bug", "class", "description", "strategy", "result", "smallest reproduction")
 	for _, x := range Bugs(0) {
-		soonest, kills := t.kills(x.ID)
-		row(&b, []string{x.ID, x.Class.String(), x.What, soonest, kills, t.smallest(x.ID)})
+		for _, c := range t.Cells {
+			if c.Bug == x.ID {
+				row(&b, x.ID, x.Class.String(), x.What, c.Strategy, c.String(), c.size())
+			}
+		}
 	}
 	return b.String()
 }
 
-// Summary returns a short Markdown report: how many seeded bugs the table covers, how many of them were found within
-// the budget of their class, and which ones no strategy found.
+// Summary returns a short Markdown report: how many of the bugs that each strategy searched for it found, and which ones
+// no strategy found within the limit of their class.
 func (t *Table) Summary() string {
 	var b strings.Builder
-	seeded := slices.DeleteFunc(bug.All(), func(x bug.Bug) bool { return x.Waits != "" })
-	fmt.Fprintf(&b, "There are %d seeded bugs, of which `score` can measure %d. These results cover %d.\n\n",
-		len(seeded), len(Bugs(0)), len(t.measured(0)))
-	row(&b, []string{"class", "bugs", "found"})
-	rule(&b, 3)
-	used := t.used()
-	for _, g := range Goals {
-		row(&b, []string{g.Class.String(), fmt.Sprint(len(t.measured(g.Class))), fmt.Sprint(t.killed(g, used))})
+	header(&b, "strategy", "description", "found", "class E", "class M", "class D")
+	for _, s := range Strategies() {
+		if slices.ContainsFunc(t.Cells, func(c Cell) bool { return c.Strategy == s.Name }) {
+			row(&b, s.Name, s.About, t.found(s, 0), t.found(s, bug.Easy), t.found(s, bug.Medium), t.found(s, bug.Directed))
+		}
 	}
 	var missed []string
-	for _, x := range t.measured(0) {
-		if !t.Killed(x) {
+	for _, x := range Bugs(0) {
+		if !t.Killed(x) && slices.ContainsFunc(t.Cells, func(c Cell) bool { return c.Bug == x.ID }) {
 			missed = append(missed, x.ID)
 		}
 	}
 	fmt.Fprintf(&b, "\n- Not found by any strategy: %s.\n", cmp.Or(strings.Join(missed, ", "), "none"))
-	fmt.Fprintf(&b, "- False alarms: %s.\n", t.alarms(used))
+	fmt.Fprintf(&b, "- False alarms: %s.\n", t.alarms())
 	return b.String()
 }
 
-// measured returns the bugs of a class, or of all classes if class is 0, for which the table has a result.
-func (t *Table) measured(class bug.Class) []bug.Bug {
-	return slices.DeleteFunc(Bugs(class), func(x bug.Bug) bool {
-		return !slices.ContainsFunc(t.Cells, func(c Cell) bool { return c.Bug == x.ID })
-	})
-}
-
-// alarms formats how often these strategies failed on the engine without a seeded bug.
-func (t *Table) alarms(list []Strategy) string {
-	alarms, runs := 0, uint64(0)
-	for _, s := range list {
-		if c := t.Get(Clean, s.Name); c != nil {
-			runs += c.Worlds
+// found formats how many bugs of a class, or of all classes if class is 0, a strategy found and searched for.
+func (t *Table) found(s Strategy, class bug.Class) string {
+	found, tried := 0, 0
+	for _, x := range Bugs(class) {
+		if c := t.Get(x.ID, s.Name); c != nil {
+			tried++
 			if c.Killed {
-				alarms++
+				found++
 			}
 		}
 	}
-	return fmt.Sprintf("%d in %s runs", alarms, grouped(float64(runs)))
+	return fmt.Sprintf("%d of %d", found, tried)
 }
 
-// kills returns the strategy that killed a bug in the least time, and how many strategies did.
-func (t *Table) kills(name string) (soonest, kills string) {
-	var first *Cell
-	tried, n := 0, 0
-	for i := range t.Cells {
-		c := &t.Cells[i]
-		if c.Bug != name {
-			continue
-		}
-		tried++
-		if !c.Killed {
-			continue
-		}
-		n++
-		if first == nil || c.CPU < first.CPU {
-			first = c
+// alarms formats how often the engine failed without a seeded bug.
+func (t *Table) alarms() string {
+	var runs uint64
+	for _, c := range t.Cells {
+		if c.Bug == Clean {
+			runs += c.Worlds
 		}
 	}
-	switch {
-	case tried == 0:
-		return "not measured", ""
-	case first == nil:
-		return "not found", fmt.Sprintf("0 of %d", tried)
-	}
-	return fmt.Sprintf("%s, %s, %s", first.Strategy, seconds(first.CPU), first.Oracle), fmt.Sprintf("%d of %d", n, tried)
+	return fmt.Sprintf("%d in %s runs", len(t.FalseAlarms()), grouped(float64(runs)))
 }
 
-// smallest formats the size of a bug's smallest scenario.
-func (t *Table) smallest(name string) string {
-	c := t.least(name)
-	if c == nil {
+// size formats the size of the scenario, if it was shrunk.
+func (c *Cell) size() string {
+	if c.Shrink == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%d events", c.Events)
@@ -117,50 +89,29 @@ func (t *Table) least(name string) (least *Cell) {
 	return least
 }
 
-// totals writes, for each strategy, the number of bugs killed within the goal of their class, and the false alarms.
-func (t *Table) totals(b *strings.Builder, used []Strategy) {
-	head := []string{"strategy", "description"}
-	for _, g := range Goals {
-		head = append(head, fmt.Sprintf("%v: %d bugs, goal %v", g.Class, len(Bugs(g.Class)), g))
-	}
-	row(b, append(head, "false alarms"))
-	rule(b, len(head)+1)
-	line := func(name, about string, list []Strategy) {
-		cells := []string{name, about}
-		for _, g := range Goals {
-			cells = append(cells, fmt.Sprint(t.killed(g, list)))
-		}
-		row(b, append(cells, t.alarms(list)))
-	}
-	line("all", "", used)
-	for i, s := range used {
-		line(s.Name, s.About, used[i:i+1])
-	}
+func row(b *strings.Builder, cells ...string) { fmt.Fprintf(b, "| %s |\n", strings.Join(cells, " | ")) }
+
+func header(b *strings.Builder, titles ...string) {
+	row(b, titles...)
+	fmt.Fprintf(b, "|%s\n", strings.Repeat("---|", len(titles)))
 }
-
-// used returns the strategies that have cells.
-func (t *Table) used() []Strategy {
-	return slices.DeleteFunc(Strategies(), func(s Strategy) bool {
-		return !slices.ContainsFunc(t.Cells, func(c Cell) bool { return c.Strategy == s.Name })
-	})
-}
-
-func row(b *strings.Builder, cells []string) { fmt.Fprintf(b, "| %s |\n", strings.Join(cells, " | ")) }
-
-func rule(b *strings.Builder, n int) { fmt.Fprintf(b, "|%s\n", strings.Repeat("---|", n)) }
 
 // String returns the number of runs, the processor time and, if the bug was found, the violated invariant.
 func (c *Cell) String() string {
 	switch {
 	case c == nil:
 		return ""
+	case c.Killed && c.Seed != 0:
+		return fmt.Sprintf("found in run %d (seed %d, %s, %s)", c.Worlds, c.Seed, seconds(c.CPU), c.Oracle)
 	case c.Killed:
 		return fmt.Sprintf("found in run %d (%s, %s)", c.Worlds, seconds(c.CPU), c.Oracle)
+	case c.Bug != Clean && (c.Seed != 0 || c.Reached != 0):
+		return fmt.Sprintf("missed in %d runs (%s): reached in %d, changed %d traces", c.Worlds, seconds(c.CPU), c.Reached, c.Changed)
 	}
 	return fmt.Sprintf("no failure in %d runs (%s)", c.Worlds, seconds(c.CPU))
 }
 
-func seconds(d time.Duration) string { return fmt.Sprintf("%.2g s", d.Seconds()) }
+func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
 
 // Insert replaces the text between the lines <!-- NAME: begin --> and <!-- NAME: end --> of a document.
 func Insert(doc, name, text string) (string, error) {

@@ -111,15 +111,15 @@ func TestTable(t *testing.T) {
 	all := score.Bugs(bug.Easy)
 	table := &score.Table{}
 	for i, x := range all {
-		table.Put(score.Cell{Bug: x.ID, Strategy: "swarm", Killed: true, Worlds: uint64(20 + i), CPU: time.Second, Scenario: "long"})
+		table.Put(score.Cell{Bug: x.ID, Strategy: "swarm", Killed: true, Worlds: easy.Within.Worlds + uint64(i), CPU: time.Second, Scenario: "long"})
 	}
-	require.Len(t, table.Survivors(easy), len(all)-1, "the goal is 20 runs")
+	require.Len(t, table.Survivors(easy), len(all)-1, "only one is within the limit")
 	table.Put(score.Cell{Bug: all[1].ID, Strategy: "random", Killed: true, Worlds: 2, CPU: time.Second / 2, Oracle: "I4", Events: 9, Shrink: time.Second})
 	require.Len(t, table.Survivors(easy), len(all)-2, "any strategy will do")
 	table.Put(score.Cell{Bug: score.Clean, Strategy: "swarm", Worlds: 7})
 	require.Empty(t, table.FalseAlarms())
-	require.Contains(t, table.Markdown(), "| 0 in 7 runs |\n")
-	require.Contains(t, table.Markdown(), "| "+all[1].ID+" | E | "+all[1].What+" | random, 0.5 s, I4 | 2 of 2 | 9 events |\n")
+	require.Contains(t, table.Markdown(), "False alarms: 0 in 7 runs")
+	require.Contains(t, table.Markdown(), "| "+all[1].ID+" | E | "+all[1].What+" | random | found in run 2 (0.50 s, I4) | 9 events |\n")
 	table.Put(score.Cell{Bug: score.Clean, Strategy: "swarm", Worlds: 7, Killed: true})
 	require.Len(t, table.FalseAlarms(), 1, "a newer cell takes the place of the older")
 
@@ -149,8 +149,8 @@ func TestSummary(t *testing.T) {
 	table.Put(score.Cell{Bug: easy[1].ID, Strategy: "random", Worlds: 20})
 	table.Put(score.Cell{Bug: score.Clean, Strategy: "swarm", Worlds: 7})
 	text := table.Summary()
-	require.Contains(t, text, fmt.Sprintf("can measure %d. These results cover 2.", len(score.Bugs(0))))
-	require.Contains(t, text, "| E | 2 | 1 |\n| M | 0 | 0 |\n")
+	require.Contains(t, text, "'twothirds simulate' | 1 of 1 | 1 of 1 | 0 of 0 | 0 of 0 |\n| random |")
+	require.Contains(t, text, "| 0 of 1 | 0 of 1 | 0 of 0 | 0 of 0 |\n\n")
 	require.Contains(t, text, "Not found by any strategy: "+easy[1].ID+".\n- False alarms: 0 in 7 runs.")
 	require.NotContains(t, text, easy[0].ID)
 }
@@ -175,7 +175,7 @@ func TestFigures(t *testing.T) {
 	table.Put(score.Cell{Bug: "M01", Strategy: "swarm", Killed: true, Worlds: 1, Events: 9, Shrink: time.Second})
 	table.Put(score.Cell{Bug: score.Clean, Strategy: "swarm", Worlds: 12345})
 	text := score.FigureTable(append(score.Speeds(time.Nanosecond), table.Figures()...))
-	require.Regexp(t, `\| bugs of class E found \| 100 % in 20 runs \| 1 of \d+, \d %`+" \\| `make score-full` \\|\n", text)
+	require.Regexp(t, `\| bugs of class E found \| 100 % in 2000 runs \| 1 of \d+, \d %`+" \\| `make score-full` \\|\n", text)
 	require.Contains(t, text, "| 0 in 12,345 runs |")
 	require.Contains(t, text, "median 9 events over 1 bugs")
 	require.Contains(t, text, "| Twins scenarios")

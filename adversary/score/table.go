@@ -11,7 +11,8 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/bug"
 )
 
-// Table holds all results, one Cell per bug and strategy.
+// Table holds all results, one Cell per bug and strategy. A search that continues after a false alarm adds another
+// cell for Clean.
 type Table struct {
 	Cells []Cell `json:"cells"`
 }
@@ -25,7 +26,7 @@ type Goal struct {
 
 // Goals holds the goal of each class.
 var Goals = []Goal{
-	{bug.Easy, 100, Budget{Worlds: 20}},
+	{bug.Easy, 100, Budget{Worlds: 2000}},
 	{bug.Medium, 95, Budget{Worlds: 2000}},
 	{bug.Directed, 80, Budget{CPU: 10 * time.Minute}},
 }
@@ -52,18 +53,14 @@ func ParseTable(b []byte) (*Table, error) {
 	return t, nil
 }
 
-// JSON returns the sorted table. It omits the scenarios, which can be reproduced from the strategy and the run number.
+// JSON returns the sorted table. It omits the scenarios, which can be reproduced from the strategy and the seed or run.
 func (t *Table) JSON() []byte {
 	out := Table{Cells: slices.Clone(t.Cells)}
 	for i := range out.Cells {
 		out.Cells[i].Scenario = ""
 	}
-	order := map[string]int{}
-	for i, s := range Strategies() {
-		order[s.Name] = i
-	}
-	slices.SortFunc(out.Cells, func(a, b Cell) int {
-		return cmp.Or(cmp.Compare(a.Bug, b.Bug), cmp.Compare(order[a.Strategy], order[b.Strategy]))
+	slices.SortStableFunc(out.Cells, func(a, b Cell) int {
+		return cmp.Or(cmp.Compare(a.Bug, b.Bug), cmp.Compare(a.Strategy, b.Strategy))
 	})
 	b, err := json.MarshalIndent(out, "", " ")
 	if err != nil {
@@ -111,16 +108,6 @@ func Bugs(class bug.Class) []bug.Bug {
 	return slices.DeleteFunc(bug.All(), func(b bug.Bug) bool {
 		return b.Waits != "" || b.Layer.Surrounds() || class != 0 && b.Class != class
 	})
-}
-
-// killed counts the bugs of a class that one of these strategies killed within the goal.
-func (t *Table) killed(g Goal, list []Strategy) (n int) {
-	for _, x := range Bugs(g.Class) {
-		if slices.ContainsFunc(list, func(s Strategy) bool { return g.Within.within(t.Get(x.ID, s.Name)) }) {
-			n++
-		}
-	}
-	return n
 }
 
 // Survivors returns the bugs of a class that no strategy killed within the goal.

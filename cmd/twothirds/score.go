@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +21,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/score"
 	"github.com/twothirds-bft/twothirds/internal/bug"
+	"github.com/twothirds-bft/twothirds/internal/bug/search"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
@@ -27,38 +30,39 @@ type scoring struct {
 	bugs, strategies []string
 	class            string
 	budget           score.Budget
-	runner           score.Runner
+	seed             uint64
+	workers          int
 	quick, asJSON    bool
 	firstKill        bool
-	missing          bool
 	add, doc, cases  string
-	table            *score.Table
+	table            score.Table  // the results of this command
+	earlier          []score.Cell // the content of the --add file
 }
 
 func scoreCommand() *cobra.Command {
 	var s scoring
 	cmd := &cobra.Command{
 		Use:   "score",
-		Short: "Measure which seeded bugs each testing strategy finds",
-		Long: `Measure which seeded bugs each testing strategy finds (mutation testing).
+		Short: "Measure which seeded bugs the simulator finds",
+		Long: `Measure which seeded bugs the simulator finds (mutation testing).
 
-Each seeded bug is enabled on its own, in a separate process. Each strategy then runs simulations
-until one fails, which kills the bug, or until its budget is spent. The strategies also run against
-the unmodified engine (--bugs none), where any failure is a false alarm.
+The command runs the scenarios of 'twothirds simulate', beginning at --seed, until each bug has made
+one fail or has spent its budget. It tests bugs in groups to save time, but only a failure with a
+single bug counts. For a missed bug, it prints how many runs reached its code and how many traces it
+changed. Each scenario also runs without a bug, where a failure is a false alarm.
 
 This command needs a binary that contains the seeded bugs. In a source checkout, run:
 
   go run ./internal/bug/overlay run ./cmd/twothirds score --quick
 
 Exit status: 0 if each class of bugs meets its goal, 1 if too many bugs were missed or there was a
-false alarm, 2 for a usage error.`,
-		Example: "  twothirds score --quick\n  twothirds score --class D --strategies twins --cpu 10m\n  twothirds score --bugs M63 --cases found/",
+false alarm, 2 for a usage error, 130 if it was interrupted.`,
+		Example: "  twothirds score --quick\n  twothirds score --seed 100001 --cpu 30s\n  twothirds score --bugs M63 --cases found/",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !bug.Built {
 				return &cli.ExitError{Code: cli.ExitUsage, Text: "this binary was built without the seeded bugs; to build one that has them, run this in a source checkout:\n" +
 					"  go run ./internal/bug/overlay build -o twothirds-faults ./cmd/twothirds"}
-
 			}
 			return s.run(cmd)
 		},
@@ -67,18 +71,19 @@ false alarm, 2 for a usage error.`,
 	f.BoolVar(&s.quick, "quick", false, "measure all easy bugs and a sample of the others, each until one strategy finds it")
 	cli.List(cmd, &s.bugs, "bugs", nil, "bugs to measure, such as M01,M63; none is the unmodified engine (default all bugs and none)")
 	f.StringVar(&s.class, "class", "", "measure only this class of bugs: E (easy), M (medium) or D (needs a directed search)")
-	cli.List(cmd, &s.strategies, "strategies", nil, "strategies to measure (default all):\n"+strategyList())
+	cli.List(cmd, &s.strategies, "strategies", nil, "strategies to measure, in this order (default swarm):\n"+strategyList())
+	cli.Number(cmd, &s.seed, "seed", 1, 0, math.MaxInt64, "first seed of the search; 0 chooses one at random")
 	cli.Number(cmd, &s.budget.Worlds, "worlds", 2000, 0, math.MaxUint64, "maximum number of simulation runs per strategy and bug")
 	cli.Number(cmd, &s.budget.CPU, "cpu", time.Minute, 0, cli.Forever, "maximum CPU time per strategy and bug")
 	cli.Number(cmd, &s.budget.Shrink, "shrink", 0, 0, cli.Forever, "CPU time to spend on minimizing each failing scenario (default no minimizing)")
-	cli.Number(cmd, &s.runner.Workers, "workers", runtime.GOMAXPROCS(0), 0, 1<<10, "number of measurements to run in parallel")
-	f.BoolVar(&s.firstKill, "first-kill", false, "stop at the first strategy that finds a bug, allow easy bugs 20 runs, and skip the unmodified engine")
-	f.BoolVar(&s.missing, "missing", false, "skip measurements that the --add file already has; with --first-kill, also skip bugs already found")
-	f.StringVar(&s.add, "add", "", "JSON results file to create or update")
+	cli.Number(cmd, &s.workers, "workers", runtime.GOMAXPROCS(0), 0, 1<<10, "number of runs to execute in parallel")
+	f.BoolVar(&s.firstKill, "first-kill", false, "give each strategy only the bugs that the strategies before it missed")
+	f.Bool("missing", false, "has no effect: an earlier result never replaces a search")
+	f.StringVar(&s.add, "add", "", "JSON results file to create or update; its earlier results do not count in the report")
 	f.StringVar(&s.doc, "doc", "", "Markdown file in which to write a summary, between its 'score: begin' and 'score: end' markers")
 	f.StringVar(&s.cases, "cases", "", "directory in which to save failing scenarios; replay them with TWOTHIRDS_BUG set")
 	f.BoolVar(&s.asJSON, "json", false, "print the result as JSON")
-	cmd.AddCommand(scoreCellCommand(), scoreFiguresCommand())
+	cmd.AddCommand(scoreCellCommand(), scoreWorkerCommand(), scoreFiguresCommand())
 	return cmd
 }
 
@@ -90,7 +95,7 @@ func strategyList() string {
 	return b.String()
 }
 
-// scoreCellCommand is the hidden command that score runs in separate processes.
+// scoreCellCommand is the hidden command for a score.Runner. It searches for one bug without groups.
 func scoreCellCommand() *cobra.Command {
 	var b score.Budget
 	cmd := &cobra.Command{
@@ -109,113 +114,133 @@ func scoreCellCommand() *cobra.Command {
 	return cmd
 }
 
+// scoreWorkerCommand is the hidden command that score runs in separate processes.
+func scoreWorkerCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "worker STRATEGY", Short: "Perform the runs that standard input asks for", Hidden: true, Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			st, err := score.Find(args[0])
+			if err != nil {
+				return &cli.ExitError{Code: cli.ExitUsage, Text: err.Error()}
+			}
+			search.Serve(cmd.InOrStdin(), cmd.OutOrStdout(), st)
+			return nil
+		},
+	}
+}
+
 func (s *scoring) run(cmd *cobra.Command) error {
+	strategies, err := s.used()
+	if err != nil {
+		return err
+	}
+	if len(s.chosen()) == 0 {
+		return &cli.ExitError{Code: cli.ExitUsage, Text: "no such bugs: nothing that score can measure matches --bugs and --class; see 'twothirds list bugs'"}
+	}
 	if err := s.load(); err != nil {
 		return err
 	}
-	s.runner.FirstKill = s.quick || s.firstKill
-	rows, err := s.rows()
-	if err != nil {
+	if s.seed == 0 {
+		s.seed = 1 + rand.Uint64N(1e9)
+	}
+	fmt.Fprint(os.Stderr, s.heading())
+	for _, st := range strategies {
+		err := s.measure(cmd.Context(), st)
+		if cmd.Context().Err() != nil {
+			if err := s.print(cmd); err != nil {
+				return err
+			}
+			return &cli.ExitError{Code: cli.ExitInterrupted, Text: "interrupted"}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := insert(s.doc, "score", s.heading()+s.table.Summary()); err != nil {
 		return err
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return err
+	return errors.Join(s.print(cmd), s.verdict())
+}
+
+// heading returns the settings that a reader needs to repeat the search.
+func (s *scoring) heading() string {
+	if s.quick || s.budget.CPU == 0 {
+		return fmt.Sprintf("The first seed is %d.\n\n", s.seed)
 	}
-	s.runner.Command = func(ctx context.Context, j score.Job) *exec.Cmd {
-		c := exec.CommandContext(ctx, self, "score", "cell", j.Bug, j.Strategy,
-			"--worlds", fmt.Sprint(j.Budget.Worlds), "--cpu", j.Budget.CPU.String(), "--shrink", j.Budget.Shrink.String())
-		c.Env = append(os.Environ(), "GOMAXPROCS=1", "TWOTHIRDS_BUG=")
-		return c
-	}
-	var failed error
-	s.runner.Run(cmd.Context(), rows, func(c score.Cell) {
-		s.table.Put(c)
-		fmt.Fprintf(os.Stderr, "%s %s: %v\n", c.Bug, c.Strategy, &c)
-		failed = errors.Join(failed, s.save(&c))
-	})
-	if err := errors.Join(failed, insert(s.doc, "score", s.table.Summary())); err != nil {
-		return err
-	}
+	return fmt.Sprintf("The first seed is %d, and each strategy has %v of CPU time for each bug.\n\n", s.seed, s.budget.CPU)
+}
+
+func (s *scoring) print(cmd *cobra.Command) (err error) {
 	if s.asJSON {
 		_, err = cmd.OutOrStdout().Write(s.table.JSON())
 	} else {
 		_, err = fmt.Fprint(cmd.OutOrStdout(), s.table.Markdown())
 	}
-	return errors.Join(err, s.verdict())
+	return err
 }
 
-// Budgets of --quick for one strategy and one bug.
-var (
-	quickClean = score.Budget{Worlds: 200, CPU: time.Second} // simulate tests the unmodified engine more thoroughly
-	quickEasy  = score.Budget{Worlds: 20, CPU: 2 * time.Second}
-	quickMore  = score.Budget{Worlds: 40, CPU: time.Second / 2}
+// measure adds the results of one strategy to the table.
+func (s *scoring) measure(ctx context.Context, st score.Strategy) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	pool := search.NewPool(max(s.workers, 1), func() *exec.Cmd {
+		c := exec.Command(self, "score", "worker", st.Name)
+		c.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "TWOTHIRDS_BUG=") // simulate has the same GOGC
+		return c
+	})
+	defer pool.Close()
+	var unsaved error
+	report := func(c score.Cell) {
+		s.table.Cells = append(s.table.Cells, c)
+		fmt.Fprintln(os.Stderr, cellLine(&c))
+		unsaved = cmp.Or(unsaved, s.save(&c))
+	}
+	grouped := search.Search{Strategy: st, Seed: s.seed, Play: pool.Play, Report: report}
+	err = grouped.Run(ctx, s.jobs())
+	return errors.Join(err, unsaved)
+}
+
+// cellLine describes one result.
+func cellLine(c *score.Cell) string {
+	switch {
+	case c.Bug != score.Clean || !c.Killed:
+		return fmt.Sprintf("%s %s: %v", c.Bug, c.Strategy, c)
+	case c.Seed != 0:
+		return fmt.Sprintf("false alarm: seed %d of strategy %s failed without a seeded bug: %s %s", c.Seed, c.Strategy, c.Oracle, c.What)
+	}
+	return fmt.Sprintf("false alarm: strategy %s failed without a seeded bug: %s %s", c.Strategy, c.Oracle, c.What)
+}
+
+const (
+	quickSample = 5   // --quick measures every fifth bug that is not easy
+	quickRuns   = 100 // its budget for these bugs, and for the unmodified engine
 )
 
-const quickSample = 5 // --quick measures every fifth bug that is not easy
-
-// quickStrategies find most bugs in few runs. The quickest come first.
-var quickStrategies = []string{"random", "floods", "medley", "logs", "attacks", "twins", "exhaustive"}
-
-// rows returns the jobs to run. If one kill per bug is enough, each bug has one row.
-func (s *scoring) rows() (rows [][]score.Job, err error) {
-	strategies, err := s.used()
-	if err != nil {
-		return nil, err
-	}
-	chosen := s.chosen()
-	if len(chosen) == 0 {
-		return nil, &cli.ExitError{Code: cli.ExitUsage, Text: "no such bugs: nothing that score can measure matches --bugs and --class; see 'twothirds list bugs'"}
-	}
-	for _, x := range chosen {
-		if s.firstKill && (x.ID == score.Clean || s.missing && s.table.Killed(x)) {
+// jobs returns the bugs for the next strategy, with their budgets.
+func (s *scoring) jobs() (list []score.Job) {
+	for _, x := range s.chosen() {
+		j := score.Job{Bug: x.ID, Budget: s.budget}
+		switch {
+		case (s.quick || s.firstKill) && s.table.Killed(x):
 			continue
+		case s.quick && x.Class == bug.Easy:
+			j.Budget = score.Goals[0].Within
+		case s.quick:
+			j.Budget = score.Budget{Worlds: quickRuns}
 		}
-		var row []score.Job
-		for _, st := range strategies {
-			j := score.Job{Bug: x.ID, Strategy: st.Name, Budget: s.allowed(x)}
-			switch {
-			case s.missing && s.table.Has(j):
-			case s.runner.FirstKill:
-				row = append(row, j)
-			default:
-				rows = append(rows, []score.Job{j}) // a row of its own, so that any worker can run it
-			}
-		}
-		if len(row) > 0 {
-			rows = append(rows, row)
-		}
+		list = append(list, j)
 	}
-	return rows, nil
-}
-
-// allowed returns a strategy's budget for a bug.
-func (s *scoring) allowed(x bug.Bug) score.Budget {
-	b := s.budget
-	switch {
-	case s.quick && x.ID == score.Clean:
-		return quickClean
-	case s.quick && x.Class == bug.Easy:
-		return quickEasy
-	case s.quick:
-		return quickMore
-	case s.firstKill && x.Class == bug.Easy:
-		b.Worlds = min(b.Worlds, quickEasy.Worlds)
-	}
-	return b
+	return list
 }
 
 // used returns the strategies to measure.
 func (s *scoring) used() (list []score.Strategy, err error) {
-	names := s.strategies
-	switch {
-	case len(names) > 0:
-	case s.quick:
-		names = quickStrategies
-	default:
-		return score.Strategies(), nil
+	if len(s.strategies) == 0 {
+		return score.Strategies()[:1], nil
 	}
-	for _, name := range names {
+	for _, name := range s.strategies {
 		st, err := score.Find(name)
 		if err != nil {
 			return nil, &cli.ExitError{Code: cli.ExitUsage, Text: err.Error()}
@@ -245,8 +270,7 @@ func (s *scoring) chosen() (list []bug.Bug) {
 }
 
 // load reads earlier results.
-func (s *scoring) load() (err error) {
-	s.table = &score.Table{}
+func (s *scoring) load() error {
 	if s.add == "" {
 		return nil
 	}
@@ -254,16 +278,23 @@ func (s *scoring) load() (err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err == nil {
-		s.table, err = score.ParseTable(b)
+	if err != nil {
+		return err
 	}
-	return err
+	table, err := score.ParseTable(b)
+	if err != nil {
+		return err
+	}
+	s.earlier = table.Cells
+	return nil
 }
 
 // save writes all results after each new cell.
 func (s *scoring) save(c *score.Cell) error {
 	if s.add != "" {
-		if err := os.WriteFile(s.add, s.table.JSON(), 0o644); err != nil {
+		s.earlier = slices.DeleteFunc(s.earlier, func(old score.Cell) bool { return old.Bug == c.Bug && old.Strategy == c.Strategy })
+		all := score.Table{Cells: slices.Concat(s.earlier, s.table.Cells)}
+		if err := os.WriteFile(s.add, all.JSON(), 0o644); err != nil {
 			return err
 		}
 	}
@@ -280,7 +311,7 @@ func (s *scoring) save(c *score.Cell) error {
 func (s *scoring) verdict() error {
 	var bad []string
 	for _, c := range s.table.FalseAlarms() {
-		bad = append(bad, fmt.Sprintf("false alarm: strategy %s failed without a seeded bug: %s %s", c.Strategy, c.Oracle, c.What))
+		bad = append(bad, cellLine(&c))
 	}
 	for _, g := range score.Goals {
 		if s.quick && g.Class != bug.Easy {

@@ -11,6 +11,7 @@ package bug
 import (
 	"os"
 	"strings"
+	"sync/atomic"
 )
 
 func init() {
@@ -19,17 +20,42 @@ func init() {
 	}
 }
 
+// Switch enables one bug. The overlay turns each bug.M63 of an edit into bug.M63.On().
+type Switch struct {
+	on   bool
+	read atomic.Bool
+}
+
+// On reports whether the bug is enabled, and records that its code was reached.
+func (s *Switch) On() bool {
+	if !s.read.Load() { // a load is much cheaper than a store
+		s.read.Store(true)
+	}
+	return s.on
+}
+
+// Reached returns the bugs whose switches were read since the last call of Set. No other bug could have had an effect.
+func Reached() (names []string) {
+	for _, b := range all {
+		if s := switches[b.ID]; s != nil && s.read.Load() {
+			names = append(names, b.ID)
+		}
+	}
+	return names
+}
+
 // Set enables the named bugs and disables all others. It panics if a name is unknown, as every name is in a build
 // without the seeded bugs. It must not be called while the engine is running.
 func Set(names ...string) {
-	for _, on := range switches {
-		*on = false
+	for _, s := range switches {
+		s.on = false
+		s.read.Store(false)
 	}
 	for _, name := range names {
-		on := switches[name]
-		if on == nil {
+		s := switches[name]
+		if s == nil {
 			panic("bug: this build has no seeded bug " + name + "; check the name, and build with internal/bug/overlay")
 		}
-		*on = true
+		s.on = true
 	}
 }

@@ -4,4 +4,4 @@ package bug
 // variable for each bug.
 const Built = false
 
-var switches map[string]*bool
+var switches map[string]*Switch

@@ -31,6 +31,7 @@ func write(root, dir string) (string, error) {
 	files["internal/bug/switches.go"] = declare()
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
 	for name, text := range files {
+		text = switches.ReplaceAllString(text, "${0}.On()")
 		path := filepath.Join(dir, strings.ReplaceAll(name, "/", "_"))
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			return "", err
@@ -50,11 +51,11 @@ func declare() string {
 	var vars, entries strings.Builder
 	for _, b := range bug.All() {
 		if b.Waits == "" {
-			fmt.Fprintf(&vars, "var %s bool\n", b.ID)
+			fmt.Fprintf(&vars, "var %s Switch\n", b.ID)
 			fmt.Fprintf(&entries, "\t%q: &%s,\n", b.ID, b.ID)
 		}
 	}
-	return "package bug\n\nconst Built = true\n\n" + vars.String() + "\nvar switches = map[string]*bool{\n" + entries.String() + "}\n"
+	return "package bug\n\nconst Built = true\n\n" + vars.String() + "\nvar switches = map[string]*Switch{\n" + entries.String() + "}\n"
 }
 
 // source is a Go file of a package.

@@ -16,6 +16,7 @@ var starters = map[string]string{
 	"internal/lab/harness":                       "it is the supervisor",
 	"internal/lab/workload":                      "a program that prints operations",
 	"adversary/internal/child":                   "a simulation in a second process",
+	"internal/bug/search":                        "simulations with seeded bugs",
 	"examples/lockservice/story.go":              "clients of the lock service",
 	"signer_test.go":                             "a signer",
 	"transport/tcp/kernel_linux_test.go":         "a bare endpoint",
