@@ -3,6 +3,7 @@
 package shrink_test
 
 import (
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,8 +19,12 @@ func TestSeededBugs(t *testing.T) {
 	for _, id := range []string{"M02", "M15", "M16", "M24", "M32", "M40"} {
 		t.Run(id, func(t *testing.T) {
 			bug.Set(id)
-			sc := find(t)
-			r := shrink.Run(sc, shrink.Options{Plays: 3000})
+			text, err := os.ReadFile("testdata/" + id + ".toml")
+			require.NoError(t, err)
+			sc, err := sim.ParseScenario(text)
+			require.NoError(t, err)
+
+			r := shrink.Run(failing(t, sc), shrink.Options{Plays: 3000})
 			require.NotNil(t, r.Failure)
 			t.Logf("%d events to %d in %d runs and %v: %v", r.Before, r.Events, r.Plays, r.Elapsed, r.Failure)
 			require.True(t, r.Minimal)
@@ -32,16 +37,15 @@ func TestSeededBugs(t *testing.T) {
 	}
 }
 
-// find returns the scenario of the first seed that fails. It passes over convictions of correct replicas (I17): the
-// shrinker keeps the invariant, and a conviction needs the messages of a whole view change and of a witness.
-func find(t *testing.T) sim.Scenario {
-	for seed := uint64(1); seed <= 2000; seed++ {
-		sc := sim.Generate(sim.Seed(seed), sim.Options{})
-		f := sim.Play(sc).Failure
-		if f != nil && f.Oracle != "I17" {
+// failing returns the scenario with the first schedule that fails. It passes over convictions of correct replicas (I17):
+// the shrinker keeps the invariant, and a conviction needs the messages of a whole view change and of a witness.
+func failing(t *testing.T, sc sim.Scenario) sim.Scenario {
+	for range 200 {
+		if f := sim.Play(sc).Failure; f != nil && f.Oracle != "I17" {
 			return sc
 		}
+		sc.Seed++
 	}
-	t.Fatal("no seed finds it")
-	return sim.Scenario{}
+	t.Fatal("no schedule fails")
+	return sc
 }

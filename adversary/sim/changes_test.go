@@ -23,25 +23,12 @@ func replacement() sim.Scenario {
 // to G12).
 func TestMembersChange(t *testing.T) {
 	longtest.Slow(t)
-	marks := map[string]uint64{}
-	for i, with := range [][]string{{}, {"keep"}, {"swap"}, {"mend"}, {"levels"}} {
-		c := sim.Campaign{From: 1, To: longtest.Pick[uint64](1, 8), Workers: 2, Twice: 8, Options: sim.Options{With: append(with, "members")}}
-		if i == 0 {
-			c.To *= 5
-		}
-		tally := c.Run()
-		require.Empty(t, tally.Failures, "%v", with)
-		for mark, n := range tally.Marks {
-			marks[mark] += n
-		}
+	marks := []string{"next epoch", "switched before executing the last block"}
+	if longtest.Enabled() {
+		marks = append(marks, "second change of an epoch ordered", "removed member stopped", "removed member keeps sending",
+			"restarted between the writes of a switch", "switched during a view change", "state of others installed")
 	}
-	want := []string{
-		"next epoch", "switched before executing the last block", "second change of an epoch ordered", "removed member stopped",
-		"removed member keeps sending", "restarted between the writes of a switch", "switched during a view change", "state of others installed",
-	}
-	for _, mark := range longtest.Pick(want[:2], want) {
-		require.NotZero(t, marks[mark], mark)
-	}
+	search(t, including("members"), marks...)
 }
 
 // A crash after any write, sync or send around the switch breaks nothing, whether it stops the leaving primary, a voter

@@ -16,19 +16,8 @@ var budgetLevel = sim.Levels{Period: clock.Second, First: message.BudgetLevel}
 // All invariants hold while blocks postpone operations (spec X14, X15).
 func TestPostponements(t *testing.T) {
 	longtest.Slow(t)
-	marks := map[string]uint64{}
-	beside := []string{"power", "keep", "reads", "upgrade", "members", "loss", "home", "evict"}
-	for seed := range longtest.Pick(8, 32) {
-		with := []string{"budget", beside[seed%len(beside)]}
-		r := sim.RunSeed(uint64(seed), sim.Options{With: with})
-		require.Nil(t, r.Failure, "seed %d with %v", seed, with)
-		for mark, n := range r.Marks {
-			marks[mark] += min(n, r.Marks["request postponed"]) // only runs with postponements count
-		}
-	}
-	for _, mark := range []string{"bundle executed in part", "next feature level"} {
-		require.Positive(t, marks[mark], mark)
-	}
+	search(t, including("budget"), "request postponed", "bundle executed in part")
+	search(t, including("budget", "upgrade"), "request postponed", "next feature level")
 }
 
 // forgetful loses many replies, and its cache drops most of them before their clients ask again.

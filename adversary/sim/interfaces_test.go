@@ -175,7 +175,7 @@ func (*choosy) AdmitClient(_ message.PublicKey, op []byte) error {
 func TestForwardedRejectionIsNoObligation(t *testing.T) {
 	workload := sim.WithWorkload(func(src sim.Source) []byte { return []byte{byte(src.Draw("op", 8))} })
 
-	r := sim.Play(sim.Generate(sim.Seed(481), sim.Options{}), workload, withApp(func() *choosy { return new(choosy) }))
+	r := sim.Play(saved(t, "forwarded-rejection"), workload, withApp(func() *choosy { return new(choosy) }))
 
 	require.Nil(t, r.Failure)
 	require.Positive(t, r.Marks["request rejected by the application"])
@@ -185,7 +185,7 @@ func TestForwardedRejectionIsNoObligation(t *testing.T) {
 // limit on latency allows for.
 func TestRejectionDoesNotRaiseTheLoad(t *testing.T) {
 	longtest.Slow(t)
-	r := sim.Play(sim.Generate(sim.Seed(3375), sim.Options{}))
+	r := sim.Play(saved(t, "rejection-under-load"))
 
 	require.Nil(t, r.Failure)
 	require.Positive(t, r.Marks["request rejected by the application"])

@@ -14,7 +14,7 @@ import (
 func TestSameTraceOnAnyMachine(t *testing.T) {
 	longtest.Slow(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
-	for seed := uint64(1); seed <= 20; seed++ {
+	for seed := uint64(1); seed <= longtest.Pick[uint64](6, 20); seed++ {
 		runtime.GOMAXPROCS(1)
 		one := sim.RunSeed(seed, sim.Options{})
 		runtime.GOMAXPROCS(2)

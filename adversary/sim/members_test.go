@@ -40,14 +40,13 @@ func (m memberSenders) OnEvent(w *sim.World, e sim.Event) error {
 func TestMemberWorkload(t *testing.T) {
 	longtest.Slow(t)
 	work := sim.WithMemberWorkload(func(_ sim.Source, member int) []byte { return []byte{'m', byte(member)} })
-	for _, with := range [][]string{nil, {"swap"}, {"levels"}} {
+	for _, with := range [][]string{nil, {"swap"}, {"upgrade"}} {
 		senders := memberSenders{t, map[byte]bool{}}
-		for seed := range uint64(longtest.Pick(8, 100)) {
-			r := sim.RunSeed(seed+1, sim.Options{Replicas: 4, With: with}, work, sim.WithInvariant(senders))
-			require.Nil(t, r.Failure, "seed %d with %v", seed+1, with)
-		}
-		if !slices.Contains(with, "levels") { // most of those runs limit the number of sessions
-			require.Len(t, senders.seen, 4, "with %v", with)
+		o := sim.Options{Replicas: 4, With: with, Without: []string{"members"}}
+		for seed := uint64(1); seed <= longtest.Pick[uint64](4, 100) || len(senders.seen) < 4; seed++ {
+			require.Less(t, seed, uint64(200), "with %v, only these members have sent operations: %v", with, senders.seen)
+			r := sim.RunSeed(seed, o, work, sim.WithInvariant(senders))
+			require.Nil(t, r.Failure, "seed %d with %v", seed, with)
 		}
 	}
 }

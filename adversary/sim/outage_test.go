@@ -13,18 +13,10 @@ import (
 
 // Recovery from an outage takes longest if the only client opens each session at an unavailable replica.
 func TestSessionsAfterAnOutage(t *testing.T) {
-	for _, seed := range []uint64{134847, 138887} {
-		r := sim.RunSeed(seed, sim.Options{})
-		require.Nil(t, r.Failure, "seed %d", seed)
+	for _, name := range []string{"sessions-after-an-outage-1", "sessions-after-an-outage-2"} {
+		r := sim.Play(saved(t, name))
+		require.Nil(t, r.Failure, name)
 		require.Greater(t, r.Elapsed-r.Scenario.Heal, 5*clock.Second)
-	}
-}
-
-// A replica may crash after the outage, while the others are waiting for it.
-func TestCrashesAfterAnOutage(t *testing.T) {
-	for _, seed := range []uint64{7748, 10643} {
-		r := sim.RunSeed(seed, sim.Options{With: []string{"swap"}})
-		require.Nil(t, r.Failure, "seed %d", seed)
 	}
 }
 

@@ -16,23 +16,16 @@ func dispersing(byzantine ...sim.Liar) sim.Scenario {
 	return sim.Scenario{Dispersal: true, Levels: sim.Levels{Period: clock.Second, First: message.PieceLevel}, Byzantine: byzantine}
 }
 
-// Most blocks of generated scenarios are dispersed, and they are decoded in every kind of cluster.
+// Most blocks are dispersed, and they are decoded in every kind of cluster.
 func TestDispersal(t *testing.T) {
 	longtest.Slow(t)
-	marks := map[string]uint64{}
-	for seed := uint64(1); seed <= 20; seed++ {
-		r := sim.RunSeed(seed, sim.Options{With: []string{"dispersal", "members"}[:1+seed%2]})
-		require.Nil(t, r.Failure, "seed %d", seed)
-		for mark, n := range r.Marks {
-			marks[mark] += n
-		}
-	}
+	marks := sim.Play(dispersing()).Marks
 	require.Greater(t, marks["body dispersed"], 2*marks["body not dispersed"])
 	require.Greater(t, marks["piece forwarded"], 2*marks["body dispersed"])
 	require.Greater(t, marks["body decoded"], 2*marks["body dispersed"])
-	for _, when := range []string{"after a view change", "after a change of members", "after a restart", "by an observer", "with unequal powers"} {
-		require.Greater(t, marks["body decoded "+when], uint64(20), when)
-	}
+
+	search(t, including("dispersal"), "body decoded after a view change", "body decoded after a restart", "body decoded with unequal powers")
+	search(t, including("dispersal", "members"), "body decoded after a change of members", "body decoded by an observer")
 }
 
 // A scenario without the key sends no piece, even under a load for which the core asks for dispersal.

@@ -17,19 +17,11 @@ import (
 // X8).
 func TestProgramsChange(t *testing.T) {
 	longtest.Slow(t)
-	c := sim.Campaign{From: 1, To: 300, Workers: 2, Twice: 50, Options: sim.Options{With: []string{"swap"}}}
-	if testing.Short() {
-		c.To = 60
+	marks := []string{"next version of the application"}
+	if longtest.Enabled() {
+		marks = append(marks, "program that does not play the next version replaced")
 	}
-	c.To = longtest.Pick(5, c.To)
-	tally := c.Run()
-	require.Empty(t, tally.Failures)
-	if !longtest.Enabled() {
-		return // a small sample does not reach every mark
-	}
-	for _, mark := range []string{"next version of the application", "program that does not play the next version replaced"} {
-		require.Greater(t, tally.Marks[mark], c.To/20, mark)
-	}
+	search(t, including("swap"), marks...)
 }
 
 // An application that panics while its replica starts is reported with the panic.

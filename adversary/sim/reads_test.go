@@ -37,23 +37,9 @@ func emptyVoters(seed uint64) sim.Scenario {
 // applications (spec Q1, Q2, Q3, Q5).
 func TestReads(t *testing.T) {
 	longtest.Slow(t)
-	marks := map[string]uint64{}
-	for i, with := range [][]string{{}, {"members"}, {"levels"}, {"keep", "mend"}} {
-		c := sim.Campaign{From: 1, To: longtest.Pick([]uint64{8, 2, 1, 1}, []uint64{50, 15, 5, 3})[i], Workers: 2, Twice: 8}
-		c.Options.With = append(with, "reads")
-		tally := c.Run()
-		require.Empty(t, tally.Failures, "%v", with)
-		for mark, n := range tally.Marks {
-			marks[mark] += n
-		}
-	}
-	want := []string{
-		"linearizable read answered without ordering", "stale read answered", "stale read answered by named replicas", "read waited for a block",
-		"replica abstained from a read", "read continued in the next epoch", "ordered query answered",
-	}
-	for _, mark := range longtest.Pick(want[:6], want) {
-		require.NotZero(t, marks[mark], mark)
-	}
+	search(t, including("reads"), "linearizable read answered without ordering", "stale read answered",
+		"stale read answered by named replicas", "read waited for a block", "ordered query answered")
+	search(t, including("reads", "members"), "replica abstained from a read", "read continued in the next epoch")
 }
 
 // Replicas do not keep the answer to an ordered query, so a client that has lost it reads again (spec Q3). Only about

@@ -61,17 +61,8 @@ func TestAllRestartFromLocalSnapshots(t *testing.T) {
 // Spec R2: replicas lose ranges of blocks and keep their hard state, among crashes and lost messages.
 func TestLostBlocksAreFetchedAgain(t *testing.T) {
 	longtest.Slow(t)
-	c := sim.Campaign{From: 1, To: longtest.Pick[uint64](10, 200), Workers: 2, Twice: 50, Options: sim.Options{Only: []string{"lost-blocks", "crash", "loss"}}}
-
-	tally := c.Run()
-
-	require.Empty(t, tally.Failures)
-	if !longtest.Enabled() {
-		return // a small sample does not reach every mark
-	}
-	for _, mark := range []string{"view left without the blocks of the own certificate", "started below its stable checkpoint"} {
-		require.Positive(t, tally.Marks[mark], mark)
-	}
+	marks := longtest.Pick(nil, []string{"view left without the blocks of the own certificate", "started below its stable checkpoint"})
+	search(t, sim.Options{Only: []string{"lost-blocks", "crash", "loss"}}, marks...)
 }
 
 // upgradedFirst returns a scenario in which replica 3 is offline while the others compact their logs. It comes back

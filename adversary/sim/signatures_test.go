@@ -15,8 +15,13 @@ import (
 // floods are the Byzantine behaviours that try to overload other replicas.
 var floods = []string{"bad-signatures", "masks", "replay", "future", "amplify", "ask-all", "reflect", "half-valid", "overflow"}
 
+// flooded runs a cluster in which one replica has one of the behaviours.
 func flooded(seed uint64, behaviours ...string) *Result {
-	return RunSeed(seed, Options{Behaviours: behaviours, Only: []string{"liar"}})
+	return Play(Scenario{
+		Seed: seed, Interval: 2, Burst: seed%2 == 0, SyncMax: 2 * clock.Millisecond,
+		Links:     Links{DelayMin: clock.Millisecond / 5, DelayMax: 10 * clock.Millisecond},
+		Byzantine: []Liar{{Replica: int(seed % 4), Behaviour: behaviours[int(seed)%len(behaviours)]}},
+	})
 }
 
 // Floods cost correct replicas no more than I12 allows, and do not stop them.

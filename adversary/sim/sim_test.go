@@ -27,16 +27,13 @@ func TestWorlds(t *testing.T) {
 		t.Run(fmt.Sprint("n=", n), func(t *testing.T) {
 			t.Parallel()
 			o := sim.Options{Replicas: n}
-			seeds, decisions, lying := longtest.Pick(2, 30), 0, 0
-			for seed := uint64(1); seed <= uint64(seeds); seed++ {
+			lying := 0
+			for seed := uint64(1); seed <= longtest.Pick[uint64](2, 30) || n > 1 && lying == 0; seed++ {
+				require.Less(t, seed, uint64(100), "no run has a Byzantine replica")
 				r := sim.RunSeed(seed, o)
 				forwarding(t, seed, o, r)
-				decisions += r.Decisions
+				require.GreaterOrEqual(t, r.Decisions, max(r.Scenario.Decisions, 1))
 				lying += len(r.Scenario.Byzantine)
-			}
-			require.GreaterOrEqual(t, decisions, seeds*20)
-			if n > 1 {
-				require.Positive(t, lying)
 			}
 		})
 	}

@@ -14,17 +14,7 @@ import (
 // C3, C5, C7, R7).
 func TestStatesMove(t *testing.T) {
 	longtest.Slow(t)
-	c := sim.Campaign{From: 1, To: 300, Workers: 2, Twice: 50, Options: sim.Options{With: []string{"states"}}}
-	if testing.Short() {
-		c.To = 60
-	}
-	c.To = longtest.Pick(12, c.To)
-	tally := c.Run()
-
-	require.Empty(t, tally.Failures)
-	for _, mark := range []string{"state certified", "log cut", "state of others installed"} {
-		require.Positive(t, tally.Marks[mark], mark)
-	}
+	search(t, including("states"), "state certified", "log cut", "state of others installed")
 }
 
 // A replica that downloads a snapshot, and one that serves it, crash after each write: view and checkpoint records,

@@ -15,28 +15,21 @@ import (
 func TestGoalsAreNotReached(t *testing.T) {
 	longtest.Slow(t)
 	for _, goal := range []string{"keep-seat", "censor-one", "hold-level", "lock-out", "starve-latecomer", "forge-past"} {
-		tally := sim.Campaign{From: 1, To: longtest.Pick[uint64](3, 60), Options: sim.Options{With: []string{goal}}}.Run()
-
-		require.Empty(t, tally.Failures, goal)
-		require.Equal(t, goal == "keep-seat", tally.Replacement > 0, goal)
+		search(t, including(goal))
 	}
+
+	tally := sim.Campaign{From: 1, To: 3, Options: sim.Options{Replicas: 4, Only: []string{"keep-seat"}}}.Run()
+	require.Empty(t, tally.Failures)
+	require.Positive(t, tally.Replacement)
+	require.Zero(t, sim.Play(replacement()).Replacement, "no voter is Byzantine")
 }
 
-// No Byzantine replica changes the length of a term. Each run has several terms, so there are fewer of them.
+// No Byzantine replica changes the length of a term.
 func TestTermsWithstandAttacks(t *testing.T) {
 	longtest.Slow(t)
-	for goal, mark := range map[string]string{
-		"overstay":     "primary suspected after its term",
-		"stretch-term": "primary handed over after its term",
-		"cut-terms":    "primary handed over after its term",
-		"regain-turn":  "primary handed over after its term",
-	} {
-		tally := sim.Campaign{From: 1, To: longtest.Pick[uint64](2, 12), Options: sim.Options{With: []string{goal}}}.Run()
-
-		require.Empty(t, tally.Failures, goal)
-		if longtest.Enabled() {
-			require.Positive(t, tally.Marks[mark], goal)
-		}
+	search(t, including("overstay"), "primary suspected after its term")
+	for _, goal := range []string{"stretch-term", "cut-terms", "regain-turn"} {
+		search(t, including(goal), "primary handed over after its term")
 	}
 }
 

@@ -14,18 +14,8 @@ import (
 // Watches get exactly the cluster's events under all other faults (spec W1, W2, W3, W4, W5).
 func TestWatchers(t *testing.T) {
 	longtest.Slow(t)
-	marks := map[string]uint64{}
-	for seed := range longtest.Pick[uint64](5, 30) {
-		with := []string{"watch", []string{"reads", "members", "keep", "reopen", "levels"}[seed%5]}
-		r := sim.RunSeed(seed, sim.Options{With: with})
-		require.Nil(t, r.Failure, "seed %d with %v", seed, with)
-		for mark, n := range r.Marks {
-			marks[mark] += n
-		}
-	}
-	for _, mark := range []string{"watch waited for an event", "cursor expired", "last event found", "event confirmed in a later epoch"} {
-		require.Positive(t, marks[mark], mark)
-	}
+	search(t, including("watch"), "watch waited for an event", "cursor expired", "last event found")
+	search(t, including("watch", "members"), "event confirmed in a later epoch")
 }
 
 // Colluding replicas neither mislead a watcher, nor make it wait until it repeats an idle WATCH (spec W2, W3, W5).

@@ -17,7 +17,7 @@ import (
 // Text folds the routine steps of a long run and accounts for each of them. FullText folds nothing. Neither suggests
 // shrinking a scenario that does not fail.
 func TestLongTimeline(t *testing.T) {
-	s, short := told(t, sim.Generate(sim.Seed(42), sim.Options{Replicas: 4, Decisions: 20}))
+	s, short := told(t, sim.Scenario{Decisions: 30, Interval: 2, Byzantine: []sim.Liar{{Behaviour: "slow-drip"}}})
 	require.Nil(t, s.Broken())
 	var b bytes.Buffer
 	require.NoError(t, s.FullText(&b))
