@@ -3,7 +3,7 @@
 // the engine's state, so the same code runs against simulated replicas (adversary/sim) and against real processes
 // (adversary/host).
 //
-// A Behaviour is one way of misbehaving. Behaviours lists the built-in ones, Compose, When and others combine them, and
+// A Behaviour is one way of misbehaving. All returns the built-in ones, Compose, When and others combine them, and
 // Parse reads such a combination from text. To write your own, set New to a function that returns a Sender for an Env.
 //
 // The Brain is shared by all corrupted replicas of a simulation run. Colluding behaviours use it to share information
@@ -24,9 +24,17 @@ type Behaviour struct {
 	New    func(*Env) Sender
 }
 
+// lists has every list of built-in behaviours.
+func lists() [][]Behaviour {
+	return [][]Behaviour{Behaviours, Sources, Changing, Repliers, Reading, Watching, Levels, Stalling, Misleading, Dispersing, Postponing, omitting, Directed}
+}
+
+// All returns all built-in behaviours.
+func All() []Behaviour { return slices.Concat(lists()...) }
+
 // Find returns the behaviour with this name, or nil.
 func Find(name string) *Behaviour {
-	for _, list := range [][]Behaviour{Behaviours, Sources, Changing, Repliers, Reading, Watching, Levels, Stalling, Misleading, Dispersing, Postponing, Omitting, Directed} {
+	for _, list := range lists() {
 		for i := range list {
 			if list[i].Name == name {
 				return &list[i]
@@ -36,14 +44,12 @@ func Find(name string) *Behaviour {
 	return nil
 }
 
-// Behaviours lists the built-in behaviours, except for those in Sources, Changing, Repliers, Reading, Watching, Levels,
-// Stalling, Misleading, Dispersing, Postponing, Omitting and Directed.
+// Behaviours lists the built-in behaviours that apply to every cluster. [All] also returns those of the other lists.
 var Behaviours = slices.Concat(independent, []Behaviour{
 	{"kaleidoscope", "picks a random behaviour for each message; breaks defences that were built against single behaviours", "", newKaleidoscope},
 }, colluding)
 
-// Directed lists the behaviours that have an effect only under a precise schedule or load. Scenario files name them,
-// and generated scenarios do not draw them.
+// Directed lists the behaviours that have an effect only under a precise schedule or load.
 var Directed = []Behaviour{
 	{"headers-only", "answers pulls with headers and no bodies; breaks new primaries that take headers for progress", "A44, spec V3", newHeadersOnly},
 	{"bait", "closes outstanding pulls just before a replica needs a block; breaks replicas that keep asking the only peer that seems free", "A44, spec N9", newBait},

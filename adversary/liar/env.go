@@ -22,7 +22,7 @@ type Env struct {
 	Brain *Brain                              // set before New is called
 
 	// Interval is the cluster's checkpoint interval, and Invent returns the key of the i-th client that the replica
-	// invents. A host may leave both zero, which weakens the behaviours in Stalling, Misleading and Omitting.
+	// invents. A host may leave both zero, which weakens omit and the behaviours in Stalling and Misleading.
 	Interval message.Seq
 	Invent   func(i int) message.Signer
 	// Retired returns the stolen key of a member that has been removed. A host may leave it nil.

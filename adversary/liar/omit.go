@@ -2,8 +2,8 @@ package liar
 
 import "github.com/twothirds-bft/twothirds/pbft/message"
 
-// Omitting lists the behaviours that only leave messages out, and aim at no particular rule.
-var Omitting = []Behaviour{
+// omitting lists the behaviours that only leave messages out, and aim at no particular rule.
+var omitting = []Behaviour{
 	{"omit", "withholds random kinds of messages in a regular pattern; breaks replicas that take progress as proof that every step has happened", "spec C5", newOmit},
 }
 

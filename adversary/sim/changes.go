@@ -261,7 +261,7 @@ func (w *World) awaitsChange() bool {
 		slices.ContainsFunc(w.hosts, func(h *host) bool { return h.available() && h.epoch() < last })
 }
 
-// planChanges draws the changes of members. It runs before all faults are drawn, because it adds replicas.
+// planChanges draws the changes of members.
 func (g *gen) planChanges() {
 	s := &g.s
 	now := s.epochs()[0]
@@ -269,7 +269,7 @@ func (g *gen) planChanges() {
 		now = Change{Voters: set(slices.Clone(voters)), Observers: set(slices.Clone(observers)), Rival: chance(g.src, "rival", 25)}
 		s.Changes = append(s.Changes, now)
 	}
-	for range 1 + g.draw("plans", 5)/4 {
+	for range 1 + g.upTo("plans", 0, 1) {
 		join, leave := g.drawMove(now.Voters)
 		var added []int
 		for range min(join, replicasMost-s.Replicas) {
@@ -293,14 +293,11 @@ func (g *gen) planChanges() {
 			change(stay, nil)
 		}
 	}
-	if s.Interval > 4 && chance(g.src, "short", 85) { // each change costs up to two intervals
+	if s.Interval > 4 && chance(g.src, "short", 90) { // each change costs up to two intervals
 		s.Interval = 1 + int(g.draw("interval", 4))
 		s.Window = min(s.Window, s.Interval)
 	}
-	s.Levels = Levels{Period: clock.Duration(100+g.draw("period", 900)) * clock.Millisecond, First: 1}
-	if chance(g.src, "level", 10) {
-		s.Levels.First, s.Levels.Alone = 0, true
-	}
+	g.supportLevel(message.ChangeLevel)
 }
 
 // replicasMost is the number of replicas at which the generator adds no more.
@@ -308,17 +305,17 @@ const replicasMost = 100
 
 // drawMove draws how many replicas become voters, and which voters lose their power.
 func (g *gen) drawMove(voters []int) (join int, leave []int) {
-	switch g.draw("move", 8) {
+	switch g.upTo("move", 5, 8) {
 	case 0:
-		return 1 + int(g.draw("grow", 3)), nil
+		return 1 + g.upTo("grow", 0, 2), nil
 	case 1:
-		return 0, []int{voters[g.draw("who", uint64(len(voters)))]}
-	case 2:
-		return min(len(voters), 4), voters
-	case 3, 4, 5:
+		return 0, []int{oneOf(g.src, "who", voters...)}
+	case 2, 3:
 		return 1, voters[:1] // the primary of view 0
+	case 4, 5:
+		return 1, []int{oneOf(g.src, "who", voters...)}
 	}
-	return 1, []int{voters[g.draw("who", uint64(len(voters)))]}
+	return min(len(voters), 4), voters
 }
 
 // disturbChanges draws the times of the changes, crashes around the switches, and a replica that sleeps through them.
@@ -329,8 +326,7 @@ func (g *gen) disturbChanges() {
 			s.Changes[i].At = g.time() / 2
 		}
 	}
-	g.unsigned = chance(g.src, "unsigned", 40)
-	if len(g.o.Only) > 0 {
+	if g.barred["crash"] {
 		return
 	}
 	for range g.draw("crashes", 4) {
@@ -349,15 +345,5 @@ func (g *gen) disturbChanges() {
 	if chance(g.src, "sleep", 25) {
 		at := g.time() / 4
 		s.Crashes = append(s.Crashes, Crash{Replica: g.replica(), At: at, Down: s.Heal - at})
-	}
-}
-
-// chooseFailing moves the replicas that may fail to the front of mayFail, as many as every epoch tolerates together.
-func (g *gen) chooseFailing() {
-	for i, r := range g.mayFail {
-		if g.s.overwhelmed(append(g.mayFail[:g.f:g.f], r)) < 0 {
-			g.mayFail[g.f], g.mayFail[i] = r, g.mayFail[g.f]
-			g.f++
-		}
 	}
 }

@@ -5,35 +5,29 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"time"
 
-	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // This file has operations that use up the budgets of their blocks, and checks those budgets (spec X14).
 
-var budgeting = Fault{"budget", "budget", "operations use up the budgets of their blocks, and the reply cache is small (only on request)"}
-
 // withBudget makes operations costly. It leaves out runs with Mistakes, whose wrong results change what is postponed
 // (spec C6).
 func (g *gen) withBudget() {
 	s := &g.s
-	g.supportNewestLevel(70)
-	if s.newestLevel() < message.BudgetLevel || len(s.Mistakes) > 0 {
+	if s.Costly || len(s.Mistakes) > 0 {
 		return
 	}
+	g.supportLevel(message.BudgetLevel)
 	s.Costly = true
 	s.OpsBlock += int(g.draw("ops", 6))
 	if chance(g.src, "small", 70) {
-		s.ReplyBytes = 256 << g.draw("reply-bytes", 10)
+		s.ReplyBytes = 256 << g.upTo("reply-bytes", 3, 9)
 	}
-	switch {
-	case s.Bundle > 0:
-	case len(s.Changes) == 0 && chance(g.src, "proofs", 20):
-		s.Proofs = true
-	default:
-		s.Bundle = 1 << g.draw("bundle", 5)
+	if s.Bundle == 0 && !g.barred["bundle"] {
+		s.Bundle = 1 << g.upTo("bundle", 3, 4)
 	}
 	if s.Sessions == 0 && chance(g.src, "greedy", 25) {
 		const every = 20 * clock.Millisecond
@@ -43,12 +37,14 @@ func (g *gen) withBudget() {
 	}
 }
 
-// budgetLiar draws a behaviour that attacks the budget or the backlog, or returns the other one.
-func (g *gen) budgetLiar(other string) string {
-	if chance(g.src, "postponing", 50) {
-		return liar.Postponing[g.draw("behaviour", uint64(len(liar.Postponing)))].Name
+// spendBudget has a primary use up the budget of each block. If no other replica may fail, its term outlasts the run,
+// so that it has to serve the clients itself.
+func (g *gen) spendBudget(r int) {
+	g.withBudget()
+	pursue("spend-budget")(g, r)
+	if g.f == 1 {
+		g.s.Term = time.Hour
 	}
-	return other
 }
 
 // cost is what the default application charges for an operation, in bytes. It returns that many, and writes nothing.

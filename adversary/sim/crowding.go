@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -92,5 +93,26 @@ func (o *oracle) onBusy(h *host, list []message.Request) {
 func (o *oracle) checkNotBusy(request message.Digest, seq message.Seq) {
 	if at, ok := o.ownBusy[request]; ok {
 		o.w.fail("T1", fmt.Sprintf("block %d executes an operation of replica %d, which that replica has rejected as busy", seq, at))
+	}
+}
+
+// crowd adds a short and dense flood of one kind, mostly at the first primary.
+func (g *gen) crowd() {
+	f := Flood{
+		Kind: oneOf(g.src, "kind", FloodOpenings, FloodOperations, FloodEarly, FloodOwn), Replica: oneOf(g.src, "target", 0, g.replica()),
+		Keys: 1 << g.draw("keys", 6), Bytes: int(g.draw("bytes", opBytesLeast)), Every: clock.Millisecond << g.draw("every", 3), From: g.time() / 8,
+	}
+	f.To = f.From + 40*f.Every
+	g.s.Floods = append(g.s.Floods, f)
+}
+
+// forwardFloods has a Byzantine replica forward some of the floods.
+func (g *gen) forwardFloods() {
+	for i := range g.s.Floods {
+		f := &g.s.Floods[i]
+		if f.Kind != "" && f.Kind != FloodOwn && len(g.s.Byzantine) > 0 && g.s.Byzantine[0].Replica != f.Replica {
+			f.Forwarded = chance(g.src, "forwarded", 50)
+			f.Overdue = f.Forwarded && chance(g.src, "overdue", 50)
+		}
 	}
 }

@@ -5,8 +5,6 @@ import "github.com/twothirds-bft/twothirds/pbft/message"
 // This file simulates durable applications that defer their writes until the log proves them, as package state does
 // (spec X7).
 
-func (g *gen) deferWrites() { g.s.DeferWrites = true }
-
 // defers reports whether the application of this process defers its writes.
 func (h *host) defers() bool { return h.w.sc.DeferWrites && h.kept.chain != nil }
 

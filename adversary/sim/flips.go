@@ -83,3 +83,16 @@ func (h *host) checkDiverged(o *core.Output) {
 		}
 	}
 }
+
+// flip flips a bit of a replica's state or, if checkpoints cover results, of one block's results. That replica may then
+// miss some checkpoints, so that a later one has to show the difference.
+func (g *gen) flip(r int) {
+	f := Flip{Replica: r, At: g.time(), Result: g.s.Levels.First > 0 && chance(g.src, "result", 60)}
+	if f.Result {
+		f.At /= 4
+	}
+	if f.Result && !g.barred["mute"] {
+		g.s.Rules = append(g.s.Rules, Rule{Do: Drop, To: []int{r}, Kinds: []string{message.KindCheckpoint.String()}, Percent: 50})
+	}
+	g.s.Flips = append(g.s.Flips, f)
+}

@@ -104,12 +104,12 @@ func (f *flood) request(liar *host) message.Request {
 
 // flood adds a Flood against a small session table.
 func (g *gen) flood() {
-	g.withLevels()
+	g.supportLevel(1)
 	if g.s.Sessions == 0 {
 		g.s.Sessions = g.s.Clients + int(g.draw("spare", 4))
 	}
 	f := Flood{Keys: 2 + int(g.draw("keys", 20)), Every: clock.Duration(10+g.draw("every", 50)) * clock.Millisecond, From: g.time()}
-	f.To = f.From + 2*g.duration()
+	f.To = f.From + min(2*g.duration(), f.Every*clock.Duration(20+g.upTo("requests", 30, 200)))
 	g.s.Floods, g.s.Burst = append(g.s.Floods, f), false
-	g.s.Until = max(g.s.Until, g.s.withDefaults().Decisions+int((f.To-f.From)/f.Every)) // the flood alone decides that many blocks
+	g.s.Until = max(g.s.Until, g.s.Decisions+int((f.To-f.From)/f.Every)) // the flood alone decides that many blocks
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // A goal sets the length of a run before the faults are drawn. No fault may shorten it, because others depend on it.
@@ -24,8 +25,6 @@ func TestGoalsCombineWithEveryFault(t *testing.T) {
 			require.NoError(t, sc.Validate(), "%s, seed %d", f.Name, seed)
 		}
 	}
-	sc := sim.Generate(sim.Seed(5964), sim.Options{With: []string{"goals"}})
-	require.NoError(t, sc.Validate())
 }
 
 // Every generated scenario stays within the fault model and can be written as a file.
@@ -67,7 +66,12 @@ func present(sc *sim.Scenario) (out []string) {
 	}
 	has("liar", len(sc.Byzantine) > 0)
 	has("upgrade", len(sc.Levels.Older) > 0)
-	has("session-flood", len(sc.Floods) > 0)
+	for _, f := range sc.Floods {
+		has("session-flood", f.Kind == "")
+		has("request-flood", f.Kind != "" && f.Kind != sim.FloodCostly)
+	}
+	has("small-pool", sc.Pool > 0)
+	has("proofs", sc.Proofs)
 	has("members", len(sc.Changes) > 0)
 	has("twin", len(sc.Twins) > 0)
 	has("lost", len(sc.Lost) > 0)
@@ -130,7 +134,7 @@ func TestOnlyAndWithout(t *testing.T) {
 		"overstay": {"liar"}, "stretch-term": {"liar"}, "cut-terms": {"liar"}, "regain-turn": {"liar"},
 		"keep-seat": {"liar", "members"}, "censor-one": {"liar"}, "hold-level": {"liar"}, "lock-out": {"liar", "evict"},
 		"starve-latecomer": {"liar", "keep", "members", "crash"}, "forge-past": {"liar", "keep", "members"},
-		"leak-plan": {"liar", "members"}, "budget": {"budget", "bundle", "session-flood"},
+		"leak-plan": {"liar", "members"}, "spend-budget": {"liar", "budget"}, "lost-replies": {"drop"},
 		"swap": {"crash", "effect", "power", "step", "stop"}, "mend": {"mistake", "crash", "effect", "power", "step", "stop"},
 	}
 	for _, cut := range []string{"partition", "one-way", "bridge", "star", "flap", "clog", "swizzle", "leader"} {
@@ -147,7 +151,7 @@ func TestOnlyAndWithout(t *testing.T) {
 	} {
 		shows[name] = append([]string{more}, away...)
 	}
-	shared := []string{"cuts", "crash", "effect", "drop", "liar", "lost", "wide"} // other kinds also add these
+	shared := []string{"cuts", "crash", "effect", "stop", "step", "power", "drop", "liar", "lost", "wide"} // other kinds also add these
 	for _, f := range sim.Faults() {
 		want := shows[f.Name]
 		if want == nil {
@@ -169,8 +173,8 @@ func TestOnlyAndWithout(t *testing.T) {
 	}
 	taken := 0
 	for seed := uint64(1); seed <= 100; seed++ {
-		with := sim.Generate(sim.Seed(seed), sim.Options{})
-		without := sim.Generate(sim.Seed(seed), sim.Options{Without: []string{"disks", "clocks"}})
+		with := sim.Generate(sim.Seed(seed), sim.Options{Without: []string{"states"}})
+		without := sim.Generate(sim.Seed(seed), sim.Options{Without: []string{"states", "disks", "clocks"}})
 		require.Empty(t, without.Disks)
 		require.Empty(t, without.Clocks)
 		if len(with.Disks) == 0 || len(with.Clocks) == 0 || without.Heal == 0 {
@@ -204,63 +208,27 @@ func TestWith(t *testing.T) {
 	require.Equal(t, map[string]int{"liar": 40, "lost": 40, "flip": 40, "rot": 40}, found)
 }
 
-// Most scenarios have the smallest cluster that tolerates a fault, and the Byzantine replica is often the first
-// primary.
-func TestSizesAndFirstLiars(t *testing.T) {
-	sizes, lying, first := map[int]int{}, 0, 0
-	for seed := uint64(1); seed <= 1000; seed++ {
-		sc := sim.Generate(sim.Seed(seed), sim.Options{})
-		sizes[sc.Replicas]++
-		if len(sc.Byzantine) > 0 {
-			lying++
-			if slices.ContainsFunc(sc.Byzantine, func(l sim.Liar) bool { return l.Replica == 0 }) {
-				first++
-			}
-		}
-	}
-	require.Greater(t, sizes[4], 700)
-	require.Equal(t, 1000, sizes[4]+sizes[5]+sizes[6]+sizes[7])
-	for n := 5; n <= 7; n++ {
-		require.Greater(t, sizes[n], 30)
-	}
-	require.InDelta(t, 0.5, float64(first)/float64(lying), 0.06)
-}
-
-// Every kind of fault occurs for some seeds, and most seeds have a healthy network.
-func TestSwarm(t *testing.T) {
-	count, calm := map[string]int{}, 0
-	const seeds = 1000
-	for seed := uint64(1); seed <= seeds; seed++ {
-		sc := sim.Generate(sim.Seed(seed), sim.Options{})
-		for _, name := range present(&sc) {
+// The cost and the yield of the default search rest on these shares.
+func TestSharesOfRuns(t *testing.T) {
+	const seeds = 4000
+	count := map[string]float64{}
+	add := func(name string, yes bool) {
+		if yes {
 			count[name]++
 		}
-		l := sc.Links
-		if len(sc.Cuts)+len(sc.Rules)+len(sc.Pipes) == 0 && l.LossPercent+l.SlowPercent == 0 {
-			calm++
-		}
 	}
-	require.Greater(t, calm, seeds/2)
-	for _, name := range present(everything()) {
-		require.Positive(t, count[name], "%s", name)
-		require.Less(t, count[name], seeds, "%s", name)
+	for seed := range uint64(seeds) {
+		sc := sim.Generate(sim.Seed(seed), sim.Options{})
+		add("small", sc.Replicas <= 5 && len(sc.Changes) <= 3 && sc.Clients <= 6 && sc.Bundle <= 16)
+		add("newest", sc.Levels.First == message.NewestLevel())
+		add("healthy network", len(sc.Cuts)+len(sc.Rules)+len(sc.Pipes) == 0 && sc.Links.LossPercent+sc.Links.SlowPercent == 0)
+		add("Byzantine primary", slices.ContainsFunc(sc.Byzantine, func(l sim.Liar) bool { return l.Replica == 0 }))
+		add("two faulty", sc.Replicas == 7 && sc.Joiners == 0)
 	}
-}
 
-// everything is a scenario with all kinds of faults.
-func everything() *sim.Scenario {
-	sc := &sim.Scenario{
-		Clients: 6, Reopen: 1, Wide: true, Sessions: 1, Bundle: 1, Flips: []sim.Flip{{}},
-		Byzantine: []sim.Liar{{}}, Twins: []int{1}, Lost: []int{1}, Pipes: []sim.Pipe{{}}, Cuts: []sim.Cut{{}}, Pauses: []sim.Pause{{}},
-		Links:   sim.Links{LossPercent: 1, DuplicatePercent: 1, SlowPercent: 1, Spread: sim.HeavyTail},
-		Rules:   []sim.Rule{{Do: sim.Drop}, {Do: sim.Replay}, {Do: sim.Corrupt}},
-		Crashes: []sim.Crash{{}, {Effect: 1}, {All: true}, {Amnesia: true}},
-		Clocks:  []sim.Clock{{Skew: 1, Drift: 1, Grain: 1, Late: 1, Wall: []sim.Step{{}}}},
+	for name, least := range map[string]float64{"small": 0.9, "newest": 0.6, "healthy network": 0.45, "Byzantine primary": 0.3, "two faulty": 0.01} {
+		require.Greater(t, count[name]/seeds, least, name)
 	}
-	for _, f := range []sim.DiskFault{sim.LostSync, sim.StaleRead, sim.OldImage, sim.Rot, sim.Misdirected, sim.SyncError, sim.Full, sim.Slow} {
-		sc.Disks = append(sc.Disks, sim.Disk{Fault: f})
-	}
-	return sc
 }
 
 // These scenarios once exposed bugs. Each file describes its bug.

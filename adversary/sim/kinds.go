@@ -29,12 +29,6 @@ func Faults() (out []Fault) {
 	return out
 }
 
-// groupChances lists, for each group, the percentage of runs in which its faults may occur.
-var groupChances = []struct {
-	group   string
-	percent uint64
-}{{"clients", 25}, {"delays", 100}, {"links", 40}, {"processes", 45}, {"disks", 30}, {"clocks", 35}, {"bundles", 20}, {"execution", 10}}
-
 // toleratedFaults are the faults that do not make a replica faulty. percent is the probability of the fault in a run in
 // which its group is enabled.
 var toleratedFaults = []struct {
@@ -42,7 +36,7 @@ var toleratedFaults = []struct {
 	percent uint64
 	add     func(*gen)
 }{
-	{Fault{"crowd", "clients", "many clients send requests"}, 25, func(g *gen) { g.s.Clients = 6 + int(g.draw("crowd", 7)) }},
+	{Fault{"crowd", "clients", "many clients send requests"}, 25, func(g *gen) { g.s.Clients = 6 + g.upTo("crowd", 0, 6) }},
 	{Fault{"wide", "clients", "clients send to all replicas at once"}, 40, func(g *gen) { g.s.Wide = true }},
 	{Fault{"reopen", "clients", "clients repeatedly open new sessions and resend old requests"}, 60, func(g *gen) {
 		g.s.Reopen = 1 + int(g.draw("reopen", 8))
@@ -50,7 +44,7 @@ var toleratedFaults = []struct {
 	{Fault{"evict", "clients", "the session table is so small that new sessions evict others"}, 50, func(g *gen) {
 		g.s.Sessions = 1 + int(g.draw("sessions", uint64(g.s.Clients)))
 	}},
-	{Fault{"reorder", "delays", "messages on a link are reordered"}, 50, func(g *gen) { g.reorder = true }},
+	{Fault{"reorder", "delays", "messages on a link are reordered"}, 50, func(g *gen) { g.s.Links.InOrder = false }},
 	{Fault{"spread", "delays", "message delays are exponential or heavy-tailed"}, 30, func(g *gen) {
 		g.s.Links.Spread = []Spread{Exponential, HeavyTail}[g.draw("spread", 2)]
 	}},
@@ -62,7 +56,7 @@ var toleratedFaults = []struct {
 		g.s.Rules = append(g.s.Rules, Rule{Do: Corrupt, Percent: 1 + g.draw("corrupt", 4), End: g.time()})
 	}},
 	{Fault{"mute", "links", "messages of one type are dropped: from one replica, to one replica, among all but one, or among all"}, 40, (*gen).mute},
-	{Fault{"faint", "links", "half of all PREPAREs or COMMITs are dropped, even after the network heals"}, 30, func(g *gen) {
+	{Fault{"faint", "links", "half of all PREPAREs or COMMITs are dropped, even after the network heals"}, 12, func(g *gen) {
 		g.s.Rules, g.timed = append(g.s.Rules, Rule{Do: Drop, Kinds: []string{g.vote()}, Percent: 50, Always: true}), true
 		g.s.Limit = max(g.s.Limit, 80*clock.Second) // each block may wait for one or two retransmissions, and there may be sixty blocks
 	}},
@@ -128,39 +122,44 @@ var toleratedFaults = []struct {
 			g.crash(Crash{Replica: g.replica(), Step: 1 + int(g.draw("step", 6))})
 		}
 	}},
-	{Fault{"slow-app", "execution", "execution is slow and falls behind consensus"}, 100, func(g *gen) {
+	{Fault{"slow-app", "execution", "execution is slow and falls behind consensus"}, 10, func(g *gen) {
 		g.s.ExecMax = clock.Duration(5+g.draw("exec", 25)) * clock.Millisecond
 	}},
-	{Fault{"bundle", "bundles", "clients send several operations in one request"}, 100, (*gen).bundles},
+	{Fault{"bundle", "bundles", "clients send several operations in one request"}, 20, (*gen).bundles},
 	{Fault{"delay", "clients", "some clients have a high latency to all replicas"}, 60, (*gen).far},
-	{Fault{"swap", "programs", "replicas restart with another release of the application (only on request)"}, 0, (*gen).swaps},
-	{Fault{"keep", "states", "logs are compacted, so lagging replicas need state transfer (only on request)"}, 0, (*gen).cutLogs},
-	{Fault{"break", "states", "processes crash while saving, downloading or installing a snapshot"}, 0, (*gen).crashBetweenWrites},
-	{Fault{string(BadState), "states", "the newest snapshot is unreadable at startup"}, 0, func(g *gen) {
+	{Fault{"swap", "programs", "replicas restart with another release of the application"}, 12, (*gen).swaps},
+	{Fault{"keep", "states", "logs are compacted, so lagging replicas need state transfer"}, 100, (*gen).cutLogs},
+	{Fault{"break", "states", "processes crash while saving, downloading or installing a snapshot"}, 25, (*gen).crashBetweenWrites},
+	{Fault{string(BadState), "states", "the newest snapshot is unreadable at startup"}, 12, func(g *gen) {
 		for range 1 + g.draw("bad", 2) {
 			g.loseStates(g.replica(), BadState)
 		}
 	}},
-	{Fault{"mend", "programs", "the application has a bug that is fixed while the cluster runs (only on request)"}, 0, (*gen).mistakes},
-	{Fault{string(RottenState), "states", "a running replica finds that a snapshot is damaged"}, 0, func(g *gen) {
+	{Fault{"mend", "programs", "the application has a bug that is fixed while the cluster runs"}, 7, (*gen).mistakes},
+	{Fault{string(RottenState), "states", "a running replica finds that a snapshot is damaged"}, 12, func(g *gen) {
 		for range 1 + g.draw("rotten", 2) {
 			g.loseStatesWhileRunning(g.replica(), RottenState)
 		}
 	}},
-	{Fault{"upgrade", "levels", "replicas are upgraded to a release with feature levels, and some are downgraded (only on request)"}, 0, (*gen).upgrades},
-	{Fault{"session-flood", "levels", "an attacker fills the session table and replays members' requests (only on request)"}, 0, (*gen).flood},
-	{changing, 0, (*gen).disturbChanges},
-	{Fault{"prefer", "repliers", "each client asks only f+1 replicas to reply, and Byzantine replicas fail it (only on request)"}, 0, (*gen).prefer},
-	{Fault{"reads", "reads", "clients also read without ordering, and Byzantine replicas attack the reads (only on request)"}, 0, (*gen).withReads},
-	{Fault{"home", "home", "each client accepts the results of one correct replica alone (only on request)"}, 0, func(g *gen) { g.s.Home = true }},
-	{Fault{"watch", "watch", "clients watch events, and Byzantine replicas lie about them (only on request)"}, 0, (*gen).withWatches},
-	{dispersing, 0, (*gen).withDispersal},
-	{budgeting, 0, (*gen).withBudget},
+	{Fault{"upgrade", "levels", "replicas are upgraded to a release with feature levels, and some are downgraded"}, 6, (*gen).upgrades},
+	{Fault{"session-flood", "levels", "an attacker fills the session table and replays members' requests"}, 6, (*gen).flood},
+	{Fault{"members", "members", "members are added, removed and replaced, with crashes around each switch"}, 20, (*gen).disturbChanges},
+	{Fault{"prefer", "repliers", "each client asks only f+1 replicas to reply, and Byzantine replicas fail it"}, 15, (*gen).prefer},
+	{Fault{"reads", "reads", "clients also read without ordering, and Byzantine replicas attack the reads"}, 25, func(g *gen) { g.s.Reads, g.timed = true, true }},
+	{Fault{"home", "home", "each client accepts the results of one correct replica alone"}, 12, func(g *gen) { g.s.Home = true }},
+	{Fault{"watch", "watch", "clients watch events, and Byzantine replicas lie about them"}, 7, (*gen).withWatches},
+	{Fault{"dispersal", "dispersal", "blocks are sent in pieces, which Byzantine primaries and relays attack"}, 20, (*gen).withDispersal},
+	{Fault{"budget", "budget", "operations use up the budgets of their blocks, and the reply cache is small"}, 18, (*gen).withBudget},
 	{Fault{"avoid", "processes", "operators list members that should not lead"}, 25, (*gen).avoid},
-	{Fault{"defer-writes", "processes", "durable applications execute before the log has the certificate, and store afterwards"}, 15, (*gen).deferWrites},
+	{Fault{"defer-writes", "processes", "durable applications execute before the log has the certificate, and store afterwards"}, 40, func(g *gen) { g.s.DeferWrites = true }},
+	{Fault{"proofs", "proofs", "clients have each result certified, and try to get false proofs"}, 10, func(g *gen) { g.s.Proofs = len(g.s.Changes) == 0 }},
+	{Fault{"lost-replies", "links", "up to half of all replies to clients are lost"}, 30, func(g *gen) {
+		g.timed = true
+		g.s.Rules = append(g.s.Rules, Rule{Do: Drop, Kinds: []string{message.KindReply.String()}, Percent: 20 + g.draw("loss", 31)})
+	}},
+	{Fault{"small-pool", "pools", "the request pools are so small that they fill up"}, 75, func(g *gen) { g.s.Pool = 2 << g.draw("pool", 4) }},
+	{Fault{"request-flood", "pools", "an attacker competes with the clients for space in pools and blocks"}, 75, (*gen).crowd},
 }
-
-var changing = Fault{"members", "members", "members are added, removed and replaced, with crashes around each switch (only on request)"}
 
 // noFaultWeight is the weight with which a replica that may fail stays correct.
 const noFaultWeight = 6
@@ -168,15 +167,13 @@ const noFaultWeight = 6
 // replicaFault is a fault that makes its replica count as one of the f that may fail.
 type replicaFault struct {
 	Fault
-	weight uint64
+	weight int
 	add    func(g *gen, r int)
 }
 
 var replicaFaults = []replicaFault{
 	{Fault{string(LostBlocks), "disks", "blocks are missing from a log whose hard state is intact"}, 4, (*gen).loseBlocks},
-	{Fault{"liar", "liars", "a replica is Byzantine"}, 90, func(g *gen, r int) {
-		g.s.Byzantine = append(g.s.Byzantine, Liar{Replica: r, Behaviour: g.behaviour()})
-	}},
+	{Fault{"liar", "liars", "a replica is Byzantine"}, 90, (*gen).corrupt},
 	{Fault{"slow-primary", "liars", "a Byzantine primary censors requests or proposes slowly under load"}, 3, (*gen).underLoad},
 	{Fault{"outage", "outages", "votes are dropped for a long time, and then a replica is permanently disconnected"}, 2, (*gen).outage},
 	{Fault{"twin", "twins", "two processes run with the same replica key"}, 4, (*gen).twin},
@@ -187,9 +184,7 @@ var replicaFaults = []replicaFault{
 	{Fault{"amnesia", "disks", "a disk is replaced with an empty one"}, 3, func(g *gen, r int) {
 		g.crash(Crash{Replica: r, At: g.time(), Amnesia: true})
 	}},
-	{Fault{"flip", "apps", "a bit flips in the state of an application"}, 4, func(g *gen, r int) {
-		g.s.Flips = append(g.s.Flips, Flip{Replica: r, At: g.time()})
-	}},
+	{Fault{"flip", "apps", "a bit flips in the state or the results of an application"}, 6, (*gen).flip},
 	{Fault{string(LostSync), "disks", "syncs are silently skipped before a power failure"}, 4, diskFault(LostSync)},
 	{Fault{string(StaleRead), "disks", "a restart does not see the last log records"}, 3, diskFault(StaleRead)},
 	{Fault{string(OldImage), "disks", "a disk is restored from an old backup"}, 4, diskFault(OldImage)},
@@ -197,12 +192,12 @@ var replicaFaults = []replicaFault{
 	{Fault{string(Misdirected), "disks", "a write overwrites another log record"}, 2, diskFault(Misdirected)},
 	{Fault{string(SyncError), "disks", "a sync fails"}, 2, diskFault(SyncError)},
 	{Fault{string(Full), "disks", "a disk is full"}, 2, diskFault(Full)},
-	{Fault{"source", "states", "a Byzantine replica sabotages state transfer"}, 0, func(g *gen, r int) {
+	{Fault{"source", "states", "a Byzantine replica sabotages state transfer"}, 60, func(g *gen, r int) {
 		g.cutLogs()
 		g.s.Byzantine = append(g.s.Byzantine, Liar{Replica: r, Behaviour: liar.RandomSource(g.src.Draw)})
 	}},
-	{Fault{string(NoStates), "states", "all snapshots of a replica are missing at startup"}, 0, func(g *gen, r int) { g.loseStates(r, NoStates) }},
-	{Fault{string(GoneStates), "states", "all snapshots of a running replica are deleted"}, 0, func(g *gen, r int) {
+	{Fault{string(NoStates), "states", "all snapshots of a replica are missing at startup"}, 15, func(g *gen, r int) { g.loseStates(r, NoStates) }},
+	{Fault{string(GoneStates), "states", "all snapshots of a running replica are deleted"}, 15, func(g *gen, r int) {
 		at := g.loseStatesWhileRunning(r, GoneStates)
 		if g.draw("restart", 2) == 1 {
 			g.crash(Crash{Replica: r, At: at + g.duration()/8, Orderly: g.draw("orderly", 2) == 1})
@@ -210,12 +205,14 @@ var replicaFaults = []replicaFault{
 	}},
 }
 
-// weight returns the weight of a fault. Snapshot faults are frequent in runs with log compaction and do not occur in
-// other runs. Lost blocks are also more frequent with compaction.
-func (g *gen) weight(i int) uint64 {
-	k := &replicaFaults[i]
-	if k.Group == "states" && (g.s.Keep > 0 || k.in(g.o.Only)) || k.Name == string(LostBlocks) && g.s.Keep > 0 {
-		return 60
+// weight returns the weight of a fault. Snapshot faults are drawn only in runs with log compaction, in which lost blocks
+// are also more frequent.
+func (g *gen) weight(k *replicaFault) int {
+	switch {
+	case k.Group == "states" && g.s.Keep == 0 && !g.has[k.Name]:
+		return 0
+	case k.Name == string(LostBlocks) && g.s.Keep > 0:
+		return 4 * k.weight
 	}
 	return k.weight
 }
@@ -240,19 +237,23 @@ func diskFault(f DiskFault) func(*gen, int) {
 	}
 }
 
-// compactLogs enables log compaction.
+// compactLogs enables log compaction. A small run decides its blocks quickly, so that logs are compacted before Heal.
 func (g *gen) compactLogs() {
 	s := &g.s
 	g.timed = true
-	s.Keep, s.Interval = 1+int(g.draw("keep", 16)), 1+int(g.draw("interval", 4))
+	s.Keep, s.Interval = 1+g.upTo("keep", 3, 15), 1+g.upTo("interval", 1, 3)
 	s.Window = min(s.Window, s.Interval)
-	s.Until = 60 + int(g.draw("until", 140))
+	s.Until = max(s.Decisions, 24+s.Keep+6*s.Interval) + g.upTo("until", 10, 100)
 	s.Heal = max(s.Heal, 2*clock.Second)
+	if !g.large {
+		s.SyncMax /= 8 // it also determines how long a snapshot takes
+		s.Links.DelayMax = min(s.Links.DelayMax, 5*clock.Millisecond)
+	}
 	s.Limit = max(s.Limit, 2*60*clock.Second) // a peer that serves a snapshot may be silent for a long time
 }
 
-// cutLogs enables log compaction, and takes some replicas offline until the others have compacted the blocks that they
-// lack.
+// cutLogs enables log compaction, and takes a correct replica offline until the others have compacted the blocks that it
+// lacks. Sometimes any other replica is offline for a part of that time.
 func (g *gen) cutLogs() {
 	s := &g.s
 	if s.Keep > 0 {
@@ -260,14 +261,23 @@ func (g *gen) cutLogs() {
 	}
 	g.compactLogs()
 	g.separateMistakes()
-	for range 1 + g.draw("away", 2) {
-		r, from := g.replica(), g.time()/4
-		to := from + (s.Heal-from)*clock.Duration(1+g.draw("back", 4))/4
-		if g.draw("how", 2) == 0 {
-			s.Crashes = append(s.Crashes, Crash{Replica: r, At: from, Down: to - from, Orderly: g.draw("orderly", 2) == 1})
-		} else {
-			s.Cuts = append(s.Cuts, Cut{Side: []int{r}, From: from, To: to})
-		}
+	g.offline(g.mayFail[len(g.mayFail)-1], g.time()/16, s.Heal)
+	if chance(g.src, "another", 20) {
+		from := g.time() / 2
+		g.offline(g.replica(), from, from+g.duration())
+	}
+}
+
+// offline stops or disconnects a replica for a while.
+func (g *gen) offline(r int, from, to clock.Duration) {
+	stop := g.draw("how", 2) == 0
+	if g.barred["crash"] != g.barred["partition"] {
+		stop = g.barred["partition"]
+	}
+	if stop {
+		g.s.Crashes = append(g.s.Crashes, Crash{Replica: r, At: from, Down: to - from, Orderly: g.draw("orderly", 2) == 1})
+	} else {
+		g.s.Cuts = append(g.s.Cuts, Cut{Side: []int{r}, From: from, To: to})
 	}
 }
 
@@ -275,7 +285,7 @@ func (g *gen) cutLogs() {
 func (g *gen) crashBetweenWrites() {
 	g.cutLogs()
 	for range 1 + g.draw("breaks", 3) {
-		g.crash(Crash{Replica: g.replica(), Step: 1 + int(g.draw("step", 150))})
+		g.crash(Crash{Replica: g.replica(), Step: 1 + int(g.draw("step", uint64(g.s.Until)))})
 	}
 }
 
@@ -457,7 +467,7 @@ func (g *gen) vote() string {
 // bundles makes clients send several operations per request. It varies the number of operations and the size limit of a
 // request.
 func (g *gen) bundles() {
-	g.s.Bundle = 2 << g.draw("bundle", 8)
+	g.s.Bundle = 2 << g.upTo("bundle", 3, 7)
 	if g.draw("long", 32) > 0 {
 		g.s.OpBytes = opBytesLeast + int(g.draw("op-bytes", 1<<(1+g.draw("op-bits", 12))))
 	}

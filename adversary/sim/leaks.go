@@ -88,7 +88,3 @@ func (h *host) distort(a *message.Confirmation) {
 		*a = message.Confirmation{Step: a.Step, Obstacle: message.ObstacleVoid}
 	}
 }
-
-// pursueAnyhow makes a replica Byzantine with any behaviour, because the adversary abuses plans from outside its
-// process.
-func pursueAnyhow(g *gen, r int) { pursue(g.behaviour())(g, r) }

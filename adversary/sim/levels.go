@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -164,31 +165,34 @@ func (w *World) awaitsLevel() bool {
 	return enough && w.oracle.sessions.level < w.sc.newestLevel()
 }
 
-// withLevels turns feature levels on.
-func (g *gen) withLevels() {
-	if !g.s.hasLevels() {
-		g.s.Levels = Levels{Period: clock.Duration(100+g.draw("period", 900)) * clock.Millisecond, First: uint32(g.draw("first", 2))}
+// drawLevels lets most clusters begin at the newest feature level, as a new one does. Of the others, most rise during
+// the run, and some have a release that supports few levels or none.
+func (g *gen) drawLevels() {
+	newest := message.NewestLevel()
+	l := Levels{Period: clock.Duration(100+g.draw("period", 900)) * clock.Millisecond, First: newest, Newest: newest}
+	if chance(g.src, "lower", 28) {
+		l.First = oneOf(g.src, "first", 0, uint32(g.draw("level", uint64(newest))))
+		l.Newest = oneOf(g.src, "newest", newest, newest, l.First+1, l.First)
+		l.Alone = chance(g.src, "alone", 30)
+	}
+	if l.Newest > 0 {
+		g.s.Levels = l
 	}
 }
 
-// supportNewestLevel lets the replicas support the newest level, unless a goal has chosen one. The cluster begins at
-// that level in the given percentage of runs.
-func (g *gen) supportNewestLevel(born uint64) {
-	g.withLevels()
+// supportLevel makes sure that the replicas support a feature level. If the cluster begins below it, no single member
+// can hold it back.
+func (g *gen) supportLevel(level uint32) {
 	l := &g.s.Levels
-	if l.Newest > 0 {
-		return
-	}
-	l.Newest = message.NewestLevel()
-	if len(l.Older) == 0 && (g.unsigned || chance(g.src, "born", born)) {
-		l.First = l.Newest
-	}
+	l.Period = cmp.Or(l.Period, clock.Second)
+	l.Newest = max(l.Newest, level)
+	l.Alone = l.Alone || l.First < level
 }
 
 // upgrades starts the replicas on a release without levels and upgrades them. Some are downgraded, and perhaps upgraded
 // again.
 func (g *gen) upgrades() {
-	g.withLevels()
+	g.supportLevel(1)
 	g.s.Levels.First, g.s.Levels.Alone, g.s.Levels.Older = 0, g.draw("alone", 3) == 0, set(permutation(g.src, g.s.Replicas))
 	g.startAgain(Crash{Upgrade: true})
 }

@@ -16,7 +16,7 @@ import (
 // a while.
 func (g *gen) planLatecomer() {
 	s := &g.s
-	s.Heal = clock.Duration(20+g.draw("heal", 40)) * clock.Second
+	s.Heal = clock.Duration(5+g.upTo("heal", 15, 55)) * clock.Second
 	g.compactLogs()
 	s.Limit += clock.Duration((s.Replicas-1)/3) * 60 * clock.Second // each faulty source gets one turn (spec C7)
 	if g.draw("joins", 2) == 0 || !g.addObserver(s.Heal) {
@@ -28,7 +28,7 @@ func (g *gen) planLatecomer() {
 // replica joins.
 func (g *gen) planRetirement() {
 	s := &g.s
-	s.Heal = clock.Duration(6+g.draw("heal", 6)) * clock.Second
+	s.Heal = clock.Duration(4+g.upTo("heal", 2, 7)) * clock.Second
 	g.compactLogs()
 	if founders := s.epochs()[0].Voters; len(s.Changes) == 0 && len(founders) >= 4 && s.Replicas < replicasMost/2 {
 		stay := len(founders) - (len(founders)-1)/3
@@ -52,9 +52,7 @@ func (g *gen) addObserver(at clock.Duration) bool {
 	last := s.epochs()[len(s.Changes)]
 	s.Changes = append(s.Changes, Change{Voters: slices.Clone(last.Voters), Observers: append(slices.Clone(last.Observers), s.Replicas), At: at})
 	s.Replicas, s.Joiners = s.Replicas+1, s.Joiners+1
-	if !s.hasLevels() {
-		s.Levels = Levels{Period: clock.Second, First: 1}
-	}
+	g.supportLevel(message.ChangeLevel)
 	return true
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/protocol/dispersal"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -14,41 +13,14 @@ import (
 
 // This file disperses blocks, and checks what replicas do with the pieces (spec P1 to P4).
 
-var dispersing = Fault{"dispersal", "dispersal", "blocks are sent in pieces, which Byzantine primaries and relays attack (only on request)"}
-
-// planPowers gives some runs with dispersal unequal powers, so that the code depends on the primary (spec P1). The
-// tasks of goals assume equal ones.
-func (g *gen) planPowers(src Source, goal *goal) {
-	g.src = src
-	if goal == nil && g.o.requests(&dispersing) && chance(src, "heavy", 25) {
-		g.s.Heavy = g.replicas(40)
-	}
-}
-
-// withDispersal turns dispersal on, unless a goal keeps the cluster below its feature level.
+// withDispersal turns dispersal on.
 func (g *gen) withDispersal() {
-	g.supportNewestLevel(90)
+	g.supportLevel(message.PieceLevel)
 	s := &g.s
-	s.Dispersal = s.newestLevel() >= message.PieceLevel
+	s.Dispersal = true
 	if s.OpBytes == 0 && chance(g.src, "large", 10) { // so that the core asks for dispersal
 		s.OpSize = 4 << 10 << g.draw("size", 3)
 	}
-}
-
-// pieceLiar draws a behaviour that attacks dispersal, another one, or both.
-func (g *gen) pieceLiar(other string) string {
-	one := liar.Dispersing[g.draw("dispersing", uint64(len(liar.Dispersing)))].Name
-	switch g.draw("beside", 6) {
-	case 0:
-		return other
-	case 1:
-		return "compose(" + other + ",in-pieces)"
-	case 2:
-		return "compose(" + other + "," + one + ")"
-	case 3:
-		return "towards(" + []string{"upper", "victim", "others"}[g.draw("to", 3)] + "," + one + ")"
-	}
-	return one
 }
 
 // disperse sends a proposal's body in pieces, and reports whether it has. The core asks for that only under a load that

@@ -205,22 +205,14 @@ func (o *oracle) checkEnd(h *host, seq message.Seq) {
 	}
 }
 
-// useNewestLevel lets the replicas of some runs support the newest level, and draws the forms of their changes.
-func (g *gen) useNewestLevel(src Source) {
-	s := &g.s
-	if !s.hasLevels() || s.Levels.Newest == 0 && chance(src, "previous", 50) {
-		return
-	}
-	if s.Levels.Newest == 0 {
-		s.Levels.Newest = message.NewestLevel()
-		if s.Levels.First > 0 && (s.Unsigned || chance(src, "born", 70)) {
-			s.Levels.First = s.Levels.Newest
-		}
-	}
-	for i := range s.Changes {
-		if c := &s.Changes[i]; !c.Leaked && s.Levels.Newest >= message.PlanLevel {
-			c.Plain = chance(src, "plain", 15)
-			c.Forced, c.Leaked = !c.Plain && chance(src, "forced", 20), !c.Plain && chance(src, "leaked", 50)
+// drawFormsOfChanges draws how the changes are submitted, if the replicas support plans.
+func (g *gen) drawFormsOfChanges() {
+	for i := range g.s.Changes {
+		c := &g.s.Changes[i]
+		if !c.Leaked && g.s.Levels.Newest >= message.PlanLevel {
+			c.Plain = chance(g.src, "plain", 15)
+			c.Forced = !c.Plain && chance(g.src, "forced", 20)
+			c.Leaked = !c.Plain && chance(g.src, "leaked", 50)
 		}
 	}
 }
@@ -231,7 +223,8 @@ func (g *gen) planLeak() {
 	if len(s.Changes) == 0 {
 		g.planChanges()
 	}
-	s.Levels.First, s.Levels.Newest = message.PlanLevel, message.PlanLevel
+	s.Levels.First = max(s.Levels.First, message.PlanLevel)
+	g.supportLevel(message.PlanLevel)
 	for i := range s.Changes {
 		c := &s.Changes[i]
 		c.Leaked, c.Late = true, clock.Duration(g.draw("late", 4))*floor

@@ -43,14 +43,6 @@ const (
 	readDeadline = clock.Second
 )
 
-// withReads has clients read. Half of the runs get feature levels, without which no query can be ordered.
-func (g *gen) withReads() {
-	g.s.Reads, g.timed = true, true
-	if chance(g.src, "levels", 50) {
-		g.withLevels()
-	}
-}
-
 // startReading gives a new client process its reader.
 func (c *simClient) startReading() {
 	if !c.w.sc.Reads {

@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 
-	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/internal/protocol/preference"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -24,16 +23,7 @@ type preferring struct {
 }
 
 // prefer draws a run in which clients state preferences, and stay long enough for them to matter.
-func (g *gen) prefer() { g.s.Prefer, g.s.Until = true, max(g.s.Until, 40) }
-
-// replier draws the behaviour of a replica that fails its clients, at times beside another one.
-func (g *gen) replier() string {
-	one := liar.Repliers[g.draw("replier", uint64(len(liar.Repliers)))].Name
-	if g.draw("beside", 3) == 0 {
-		return "compose(" + one + "," + liar.Random(g.src.Draw) + ")"
-	}
-	return one
-}
+func (g *gen) prefer() { g.s.Prefer, g.s.Until = true, max(g.s.Until, g.s.Decisions, 30) }
 
 // Prefer sends a PREFER. Package caller calls it.
 func (c *simClient) Prefer(p caller.Preference) {

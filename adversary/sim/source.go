@@ -94,3 +94,8 @@ func (r *Recorder) Tape() []byte { return r.tape }
 func chance(src Source, label string, percent uint64) bool {
 	return percent > 0 && src.Draw(label, 100) >= 100-percent
 }
+
+// oneOf draws an element of a list.
+func oneOf[T any](src Source, label string, list ...T) T {
+	return list[src.Draw(label, uint64(len(list)))]
+}

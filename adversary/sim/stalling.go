@@ -21,8 +21,8 @@ func (g *gen) planReplacement() {
 	after := append(slices.Clone(before[1:]), s.Replicas)
 	s.Changes = []Change{{Voters: before, Observers: []int{s.Replicas}}, {Voters: after, Observers: []int{0}}, {Voters: slices.Clone(after)}}
 	s.Replicas, s.Joiners = s.Replicas+1, 1
-	s.Levels = Levels{Period: clock.Second, First: 1}
-	if chance(g.src, "long", 30) { // many filler blocks end each epoch
+	g.supportLevel(message.ChangeLevel)
+	if g.large || chance(g.src, "long", 10) { // many filler blocks end each epoch
 		s.Interval = 16 + int(g.draw("interval", 32))
 		s.Window = s.Interval / 2
 	}
@@ -42,7 +42,7 @@ func (g *gen) planLevel() {
 // planSmallTable gives the clients a session table that a few invented ones can fill.
 func (g *gen) planSmallTable() {
 	s := &g.s
-	s.Levels = Levels{Period: clock.Second, First: message.NewestLevel()}
+	s.Levels = Levels{Period: clock.Second, First: message.NewestLevel(), Newest: message.NewestLevel()}
 	s.Clients, s.Sessions = 3, 1+int(g.draw("sessions", 3))
 }
 
@@ -50,6 +50,7 @@ func (g *gen) planSmallTable() {
 func (g *gen) planTerms() {
 	g.s.Load = 3 * termTimeouts * floor
 	g.s.Burst = false
+	g.s.Ahead = 1
 }
 
 // timeouts is a duration in units of the longest timeout that a correct replica had at each moment.

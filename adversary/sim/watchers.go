@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/lab/events"
 	"github.com/twothirds-bft/twothirds/internal/protocol/watch"
@@ -43,15 +42,6 @@ type watching struct {
 
 // withWatches has clients watch, often with a retention that is shorter than the events of one block.
 func (g *gen) withWatches() { g.s.Watch = 1 << g.draw("retention", 8) }
-
-// eventLiar draws a behaviour that lies about events, mostly beside another one.
-func (g *gen) eventLiar(other string) string {
-	one := liar.Watching[g.draw("watching", uint64(len(liar.Watching)))].Name
-	if g.draw("beside", 4) == 0 {
-		return one
-	}
-	return "compose(" + other + "," + one + ")"
-}
 
 // startWatching resumes the watches in a new client process.
 func (c *simClient) startWatching() {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -85,8 +84,7 @@ func printItems(w io.Writer, items []item, asJSON bool) error {
 }
 
 func listBehaviours() (out []item) {
-	for _, b := range slices.Concat(liar.Behaviours, liar.Sources, liar.Changing, liar.Repliers, liar.Reading, liar.Watching, liar.Levels,
-		liar.Stalling, liar.Misleading, liar.Dispersing, liar.Postponing, liar.Omitting, liar.Directed) {
+	for _, b := range liar.All() {
 		out = append(out, item{Name: b.Name, About: b.About, Source: b.Source})
 	}
 	return out

@@ -1,0 +1,82 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/adversary/liar"
+)
+
+// This file draws what a Byzantine replica does. Most combine several behaviours, so that few runs cover them all.
+
+// behaviour draws the behaviour of a Byzantine replica, in the syntax of liar.Parse.
+func (g *gen) behaviour() string {
+	if len(g.o.Behaviours) > 0 {
+		return oneOf(g.src, "behaviour", g.o.Behaviours...)
+	}
+	if chance(g.src, "omit", 3) || g.s.Keep > 0 && chance(g.src, "omit", 35) {
+		// The replica may fall silent at Heal, so that the others must go on with what they have.
+		return oneOf(g.src, "falls-silent", "omit", fmt.Sprintf("compose(omit,after(%v,silent))", g.s.Heal))
+	}
+	parts := g.attacksOnFeatures()
+	if len(parts) == 0 || chance(g.src, "beside", 65) {
+		parts = append(g.attacksOnOrdering(), parts...)
+	}
+	if len(parts) == 1 {
+		return parts[0]
+	}
+	return "compose(" + strings.Join(parts, ",") + ")"
+}
+
+// attacksOnOrdering draws behaviours that apply to every cluster: either one or two, or several that each change only
+// some messages.
+func (g *gen) attacksOnOrdering() (parts []string) {
+	switch g.draw("medley", 16) {
+	case 0, 1, 2, 3, 4, 5, 6:
+		return []string{liar.Random(g.src.Draw)}
+	case 7:
+		return []string{g.nameIn(liar.Directed)}
+	}
+	for range 3 + g.draw("behaviours", 4) {
+		parts = append(parts, fmt.Sprintf("sometimes(40,%s)", g.nameIn(slices.Concat(liar.Behaviours, liar.Directed))))
+	}
+	return parts
+}
+
+// attacksOnFeatures draws a behaviour for some of the features that the run has.
+func (g *gen) attacksOnFeatures() (parts []string) {
+	s := &g.s
+	for _, feature := range []struct {
+		present bool
+		percent uint64
+		attacks []liar.Behaviour
+	}{
+		{s.hasLevels(), 4, liar.Levels},
+		{s.hasLevels() && s.Levels.First < s.newestLevel(), 50, liar.Levels},
+		{len(s.Changes) > 0, 50, liar.Changing},
+		{s.Costly, 50, liar.Postponing},
+		{s.Prefer, 50, liar.Repliers},
+		{s.Reads, 70, liar.Reading},
+		{s.Watch > 0, 90, liar.Watching},
+		{s.Dispersal, 80, liar.Dispersing},
+	} {
+		if !feature.present || !chance(g.src, "feature", feature.percent) {
+			continue
+		}
+		name := g.nameIn(feature.attacks)
+		if chance(g.src, "towards", 10) {
+			name = fmt.Sprintf("towards(%s,%s)", oneOf(g.src, "to", "upper", "victim", "others"), name)
+		}
+		parts = append(parts, name)
+	}
+	if s.Reads && chance(g.src, "hide", 15) { // a read can miss a decision only while few replicas know of it
+		parts = append(parts, "bury", "laggard")
+	}
+	return parts
+}
+
+func (g *gen) nameIn(list []liar.Behaviour) string { return oneOf(g.src, "behaviour", list...).Name }
+
+// corrupt makes a replica Byzantine.
+func (g *gen) corrupt(r int) { pursue(g.behaviour())(g, r) }
