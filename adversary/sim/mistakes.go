@@ -57,7 +57,7 @@ func (s *Scenario) mistakenAlone(r int) bool {
 // checkpoint in the new recovery generation.
 func (w *World) awaitsFix() bool {
 	return len(w.sc.Mistakes) > 0 && slices.ContainsFunc(w.hosts, func(h *host) bool {
-		return h.available() && (h.mayBeWrong() || w.oracle.references[h.at].again < w.sc.again())
+		return h.available() && (h.mayBeWrong() || w.oracle.references[h.at].again < w.fixedAgain)
 	})
 }
 
@@ -74,9 +74,9 @@ func (w *World) scheduleFixes() {
 		return
 	}
 	for _, h := range w.hosts {
-		h.fix.due = w.sc.again() > 0 || w.sc.mistakeOf(h.id) > 0
+		h.fix.due = w.fixedAgain > 0 || w.sc.mistakeOf(h.id) > 0
 	}
-	if w.sc.again() > 0 {
+	if w.fixedAgain > 0 {
 		w.after(w.sc.Heal, w.fixRest)
 	}
 }
@@ -98,7 +98,7 @@ func (w *World) fixRest() {
 // taken effect.
 func (h *host) fixApp() {
 	if h.fix.due && h.w.mistaken {
-		h.fix.due, h.fix.again = false, h.w.sc.again()
+		h.fix.due, h.fix.again = false, h.w.fixedAgain
 		h.w.Sometimes(applicationMended, true)
 	}
 }
@@ -114,7 +114,7 @@ func (h *host) stoppedByMistake(why error) bool {
 	switch {
 	case errors.As(why, &diverged):
 		seq = diverged.Seq
-	case errors.As(why, &nondeterministic) && nondeterministic.Again == h.w.sc.again():
+	case errors.As(why, &nondeterministic) && nondeterministic.Again == h.w.fixedAgain:
 		seq = nondeterministic.Seq
 	}
 	if !h.fix.due || !slices.ContainsFunc(h.w.sc.Mistakes, func(m Mistake) bool { return seq >= message.Seq(m.Block) }) {

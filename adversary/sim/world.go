@@ -64,6 +64,7 @@ type World struct {
 	initialData    string
 	programs       *programs               // nil if all replicas run the same release of the application
 	mistaken       bool                    // a Mistake has taken effect
+	fixedAgain     uint64                  // the recovery generation of fixed replicas
 	fixes          []Crash                 // restarts that deploy the fix, timed from that moment
 	workload       func(src Source) []byte // nil for the default one
 	members        memberLoad
@@ -183,6 +184,7 @@ func (w *World) build(src Source) {
 	ring := cryptotest.NewRing(1)
 	w.genesis, w.members.src = w.sc.Genesis(), split(src, 40)
 	w.genesis.InitialData = w.initialData
+	w.fixedAgain = w.sc.again()
 	cluster, members, err := w.genesis.Cluster()
 	if err != nil {
 		panic(err)
