@@ -37,6 +37,27 @@ func TestLossesAreCounted(t *testing.T) {
 	require.Equal(t, "I13", w.failure.Oracle)
 }
 
+// An epoch is stuck only while it needs a voter that cannot reach its root without a snapshot (spec G9).
+func TestStuckEpoch(t *testing.T) {
+	w := still()
+	e := w.oracle.epochs[0]
+	e.root.Seq = 8
+	for _, r := range []int{0, 1, 3} {
+		w.hosts[r].app.seq = 8
+	}
+	require.False(t, w.stuck(e), "replica 2 can pull the blocks")
+
+	w.hosts[0].disk.first = 2
+	require.True(t, w.stuck(e))
+
+	w.hosts[3].faulty = false
+	require.False(t, w.stuck(e), "the others are a quorum")
+
+	w.hosts[3].faulty = true
+	e.root.Seq = 0
+	require.False(t, w.stuck(e), "replica 2 has reached the root")
+}
+
 // Lightly loaded runs without faults lose no view.
 func TestCalmWorldsLoseNothing(t *testing.T) {
 	longtest.Slow(t)
