@@ -67,19 +67,25 @@ func (t *targets) onOffered(member int, m *message.Requests) {
 	last.to = append(last.to, member)
 }
 
-// checkTargets checks the new requests that the client has sent to a single member in this turn.
+// checkTargets checks the new requests that the client has addressed to a single member in this turn. The primary gets
+// a copy of each, which does not excuse a wrong target.
 func (c *simClient) checkTargets() {
 	t := &c.targets
+	if c.openingSince != nil { // its answer may count against the new primary, although it was sent before the view change
+		t.replaced = 0
+	}
 	for _, o := range t.offers {
+		primary := int(c.w.oracle.epochs[0].primary(t.view))
 		fresh := slices.ContainsFunc(o.m.List, func(r message.Request) bool { return slices.Contains(t.fresh, r.Number) })
-		switch primary := int(c.w.oracle.epochs[0].primary(t.view)); {
-		case len(o.to) > 1: // after a timeout or a closed link, the client may try any member
+		copied := fresh && len(o.to) < len(t.views) && slices.Equal(o.to[1:], []int{primary}) && c.w.hosts[o.to[0]].core != nil
+		switch {
+		case len(o.to) > 1 && !copied: // after a timeout or a closed link, the client may try any member
 			t.replaced = 0
 		case !fresh:
 		case c.w.sc.Unsigned && o.to[0] != primary:
-			c.w.fail("X2", fmt.Sprintf("client %d sends a request only to replica %d, which cannot forward it, although f+1 members report view %d", c.id, o.to[0], t.view))
+			c.w.fail("X2", fmt.Sprintf("client %d addresses a request to replica %d, which cannot forward it, although f+1 members report view %d", c.id, o.to[0], t.view))
 		case o.to[0] == t.replaced-1:
-			c.w.fail("X2", fmt.Sprintf("client %d sends a request only to the former primary %d, which has been silent since f+1 members reported view %d", c.id, o.to[0], t.view))
+			c.w.fail("X2", fmt.Sprintf("client %d addresses a request to the former primary %d, which has been silent since f+1 members reported view %d", c.id, o.to[0], t.view))
 		}
 	}
 	t.offers, t.fresh = nil, nil
