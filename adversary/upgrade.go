@@ -173,7 +173,10 @@ func (r releases) play(steps []step, oldest uint32, initialData string) error {
 // state, that includes the writes of each deadline and migration.
 func executeCharging(app pbft.Application, b *pbft.Block) (results [][]byte, charged string) {
 	var written, returned int
-	exec.WatchCharges(b, func(w, r int) { written, returned = written+max(w, 0), returned+max(r, 0) })
+	exec.FilterCharges(b, func(_, w, r int) (int, int) {
+		written, returned = written+max(w, 0), returned+max(r, 0)
+		return w, r
+	})
 	var calls strings.Builder
 	if store := storeprobe.Of(app); store != nil {
 		store.OnCharge(func(c storeprobe.Charge) {

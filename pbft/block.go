@@ -30,7 +30,7 @@ type Block struct {
 	inModules  []exec.Identity // the operations that Each has executed in blocks that the application has built
 	unfinished *exec.Operation // at which a panic has ended Each
 
-	watch func(written, result int) // see exec.WatchCharges
+	filter exec.ChargeFilter // nil outside tests
 }
 
 // Op is one operation, which is executed exactly once. Session, Number and Index identify it. An operation that a

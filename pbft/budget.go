@@ -14,13 +14,13 @@ type Budget struct {
 	accounts exec.Budget
 	block    *Block // nil if nothing is postponed
 	current  int    // the position of the operation in block.Ops
-	watch    func(written, result int)
+	filter   exec.ChargeFilter
 
 	postponable []bool // by position in block.Ops; nil until an operation does not fit
 }
 
 func init() {
-	exec.WatchCharges = func(block any, watch func(written, result int)) { block.(*Block).watch = watch }
+	exec.FilterCharges = func(block any, filter exec.ChargeFilter) { block.(*Block).filter = filter }
 }
 
 // Charge adds to the bytes that the current operation writes or deletes, and to the length of its result. It may be
@@ -30,8 +30,8 @@ func init() {
 // If Charge returns false, the operation is postponed. The application must then leave its state as it was before the
 // operation, so it must either charge before it writes, or undo its writes.
 func (b *Budget) Charge(written, result int) bool {
-	if b.watch != nil {
-		b.watch(written, result)
+	if b.filter != nil {
+		written, result = b.filter(b.current, written, result)
 	}
 	if b.block == nil || b.accounts.Charge(written, result) {
 		return true
@@ -76,7 +76,7 @@ func (op *Op) identity() exec.Identity {
 // submission would repeat. An operation that was moved within Ops is postponed only if that leaves the beginning of each
 // bundle executed. A Block that a test builds postpones operations unless a replica in the process is executing one.
 func (b *Block) Each(execute func(op Op, budget *Budget) []byte) [][]byte {
-	budget := &Budget{accounts: exec.NewBudget(b.batch), watch: b.watch}
+	budget := &Budget{accounts: exec.NewBudget(b.batch), filter: b.filter}
 	if b.takeBudget() {
 		budget.block = b
 	}

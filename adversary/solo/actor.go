@@ -26,6 +26,7 @@ type actor struct {
 	buffer  []byte      // in which queries are lent
 	doing   string      // the method that was called last
 	seq     message.Seq // of the last block
+	budget  *budget     // of the current block; nil if it has none
 
 	restarted bool
 }
@@ -101,8 +102,13 @@ func (a *actor) execute(seq message.Seq, ops []step, lends bool) [][]byte {
 	a.call("Execute")
 	a.seq = seq
 	before := len(a.lent)
-	out := exec.Bind(lender{a.app, a}).Execute(a.batch(ops))
+	batch := a.batch(ops)
+	out := exec.Bind(lender{a.app, a}).Execute(batch)
 	data := a.lent[before:]
+	if batch.Postponed() != nil {
+		a.budget.postponed = true
+		out = append(out, nil)
+	}
 	if len(out) != len(ops) {
 		panic(misuse{what: fmt.Sprintf("Execute returns %s for %s", count(len(out), "result"), count(len(ops), "operation")), rule: resultForEach})
 	}
@@ -126,6 +132,9 @@ func (a *actor) execute(seq message.Seq, ops []step, lends bool) [][]byte {
 func (a *actor) batch(ops []step) exec.Batch {
 	b := exec.Batch{Point: message.Point{Seq: a.seq, Chain: sha256.Sum256(fmt.Append(nil, a.seq))}}
 	b.InitialData = a.tester.InitialData
+	if a.budget != nil {
+		b.Level, b.Cache = message.BudgetLevel, a.budget
+	}
 	for i := range ops {
 		op := &ops[i].op
 		key, id := op.sender()
@@ -147,6 +156,9 @@ type lender struct {
 func (l lender) Execute(b *pbft.Block) [][]byte {
 	for i := range b.Ops {
 		l.actor.lent = append(l.actor.lent, b.Ops[i].Data)
+	}
+	if l.actor.budget != nil {
+		exec.FilterCharges(b, l.actor.budget.filter(b.Ops))
 	}
 	results := l.Application.Execute(b)
 	if is[pbft.Durable](l.Application) {

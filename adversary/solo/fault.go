@@ -99,6 +99,8 @@ func (r *report) contract() string {
 		return doc + "EventSource"
 	}
 	switch r.cause {
+	case postponed:
+		return doc + "Budget"
 	case Frozen, Abandoned:
 		return doc + "Freezer"
 	case Recorded, Forgotten, Reopened, Replaced, Killed:

@@ -28,7 +28,8 @@ const (
 	restoreKills = 5
 	longRun      = 200 // blocks before the kill is timed
 	spareBlocks  = 40  // that a child may execute if the kill is late
-	reserve      = 64  // blocks that no child gets, because the parent also advances between the kills
+	lagBlocks    = 32  // that a replica has missed when it restores a peer's snapshot
+	reserve      = 100 // blocks that no child gets, because the parent also advances between the kills
 )
 
 // KillBlocks is how many blocks a round of [Tester.Kill] needs.
@@ -112,8 +113,11 @@ func (k *killer) round(round uint64) {
 	for i := range executeKills - 1 {
 		k.interruptExecute(job{Safe: 1 + k.lost + k.rand.IntN(3), Fraction: k.rand.Float64(), Every: []int{0, 0, 0, 1, 0, 0, 2}[i]})
 	}
-	for i := 0; i < restoreKills && is[pbft.Snapshotter](k.two.app); i++ {
-		k.interruptRestore(i, round)
+	if is[pbft.Snapshotter](k.two.app) {
+		k.catchUp()
+		for i := range restoreKills {
+			k.interruptRestore(i, round)
+		}
 	}
 	k.interruptExecute(job{Safe: longRun, Fraction: k.rand.Float64()})
 }
@@ -150,6 +154,16 @@ func (k *killer) interruptExecute(j job) {
 	k.lost = max(k.lost, int(got.Seq)-int(k.two.seq))
 	k.follow(o)
 	k.follow(o)
+}
+
+// catchUp restores a much later snapshot over the state that the kills have left, as a state transfer does.
+func (k *killer) catchUp() {
+	seq := k.two.seq + lagBlocks
+	k.story = []string{fmt.Sprintf("the application is reopened at block %d, and restores a peer's snapshot of block %d", k.two.seq, seq)}
+	k.moveReference(seq)
+	k.openAgain(k.two.dir)
+	k.replace(k.imageOf(k.one), seq)
+	k.follow(afterReplacing)
 }
 
 // interruptRestore has a child restore a later snapshot, and then restores it again, as a replica does after a crash.

@@ -44,11 +44,12 @@ type tally struct {
 
 // The events that are counted.
 const (
-	reopenings   = "reopenings"
-	replacements = "replacements" // calls of Restore that have replaced a state
-	refusals     = "refusals"     // calls of Restore that have returned ErrDiscardState
-	lateWriters  = "late writers" // writers of Freeze that began after a further block
-	killsIn      = "kills in "    // followed by the method
+	postponements = "postponements"
+	reopenings    = "reopenings"
+	replacements  = "replacements" // calls of Restore that have replaced a state
+	refusals      = "refusals"     // calls of Restore that have returned ErrDiscardState
+	lateWriters   = "late writers" // writers of Freeze that began after a further block
+	killsIn       = "kills in "    // followed by the method
 )
 
 func (t *tally) add(what string) {

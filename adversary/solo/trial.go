@@ -46,6 +46,7 @@ type trial struct {
 	tries  int                // runs, if the failure depends on chance
 	needs  func(*search) bool // reports whether the trial applies to the application; nil means always
 	every  int                // the treatment applies to one block in so many; 0 means all
+	refuse int                // see budget
 	change func([][]Op) [][]Op
 	before func(*play, []step)
 	after  func(*play, []step)
@@ -81,6 +82,9 @@ var trials = []trial{
 	{cause: Reopened, needs: inDir, change: withEmptyBlocks, after: (*play).reopen},
 	{cause: Replaced, needs: replaces, before: (*play).saveImage, after: (*play).rollBack},
 	{cause: Omitted, needs: has[pbft.Snapshotter], before: (*play).save, after: (*play).omit},
+	{cause: postponed, refuse: 1},
+	{cause: postponed, needs: postpones, refuse: 2},
+	{cause: postponed, needs: postpones, refuse: 3},
 	{cause: Damaged, change: damaged},
 	{cause: Admitted, needs: admits, change: damaged, before: (*play).callAdmit},
 }
@@ -254,6 +258,8 @@ func (p *play) execute(ops []step) {
 	p.history = append(p.history, ops)
 	p.at = p.one
 	switch {
+	case p.cause == postponed:
+		results = p.postponeLast(ops)
 	case p.early != nil:
 		results[0] = p.early[p.block].results
 	case p.cause == Shared:
@@ -272,7 +278,9 @@ func (p *play) execute(ops []step) {
 		p.before(p, ops)
 	}
 	p.at = p.two
-	p.whileFrozen(func() { results[1] = p.two.execute(p.seq, ops, p.cause == Borrowed) })
+	if p.cause != postponed {
+		p.whileFrozen(func() { results[1] = p.two.execute(p.seq, ops, p.cause == Borrowed) })
+	}
 	p.compareResults(results)
 	if p.cause != Asked && p.cause != Shared {
 		p.compareStates()

@@ -89,6 +89,10 @@ var wordings = map[Cause]Wording{
 		[]string{"Digest"}, "$ omits a part of the state", [2]string{"before the operation", "after it"}, "compare Snapshot and Digest with those of a replica that skips the operations of this block",
 		"Replicas compare digests, so they would not notice a divergence in this part of the state. Include it in the digest.",
 	},
+	postponed: {
+		[]string{"Execute"}, "a postponed operation has an effect", [2]string{"without it", "postponed"}, "Budget.Charge postpones the block's last operation on one replica, and the other never gets it",
+		"The client submits a postponed operation again, so its effects would be repeated. Charge before you write, or undo the writes if Charge returns false. Outside Block.Each, skip the operations for which Block.Postponed is true.",
+	},
 	Damaged: {Methods: []string{"Execute"}},
 	Queried: {
 		[]string{"Query"}, "$ changes the state", [2]string{"not queried", "queried"}, "",

@@ -22,8 +22,11 @@ const (
 	chargeMax   = 1 << 30 // a larger charge has no other effect, and could overflow the sums
 )
 
-// WatchCharges has watch called with each charge in a *pbft.Block. Package pbft sets it, for the tests of upgrades.
-var WatchCharges func(block any, watch func(written, result int))
+// ChargeFilter gets a charge of the operation at a position of its block, and returns the amounts that count instead.
+type ChargeFilter func(position, written, result int) (int, int)
+
+// FilterCharges passes each charge in a *pbft.Block through a filter. Package pbft sets it, for package adversary.
+var FilterCharges func(block any, filter ChargeFilter)
 
 // ReplyCache is the part of session.Table that a Budget reads.
 type ReplyCache interface {
