@@ -18,10 +18,11 @@ type executor struct {
 	*exec.Executor
 	lastBlock
 
-	host  *host
-	app   pbft.Application
-	bound exec.App
-	seq   message.Seq // of Point; 0 before the process's first start
+	host   *host
+	app    pbft.Application
+	bound  exec.App
+	seq    message.Seq // of Point; 0 before the process's first start
+	opened message.Seq // what a durable application had stored when it was opened
 
 	memory    memoryRules
 	wrongFrom message.Seq // first block affected by a bit flip, or 0
@@ -130,6 +131,9 @@ func (a intercepted) Execute(b *pbft.Block) [][]byte {
 		x.given[i].Op = op
 	}
 	storeprobe.OnFailedMigration(x.app, b.Abort)
+	if w := x.host.w; w.sc.ChargeFactor > 1 && !w.runsChainApp() {
+		exec.FilterCharges(b, w.sc.inflate)
+	}
 	results := x.memory.execute(x.app, b, x.host.id)
 	x.lastOps = make([]pbft.Op, 0, len(x.given))
 	for i := range x.given {

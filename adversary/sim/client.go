@@ -294,7 +294,8 @@ func (c *simClient) recordOutcome(x *call) {
 	c.w.oracle.onSeen(c, c.reply.Seq)
 	c.w.provokeReads()
 	if c.w.sc.Proofs {
-		c.certify(x.call, x.operations[0].Output)
+		result, _ := x.call.Ops()[0].Outcome()
+		c.certify(x.call, result)
 	}
 	c.acked += len(x.operations)
 	c.ackedInSession++
@@ -311,7 +312,7 @@ func (c *simClient) recordResults(x *call) bool {
 		switch {
 		case err == nil:
 			c.w.oracle.checkResult(x, i, result)
-			op.Return, op.Output, op.Done = c.w.elapsed(), result, true
+			op.Return, op.Output, op.Done = c.w.elapsed(), c.w.oracle.withoutMistake(x, i, result), true
 		case errors.Is(err, caller.ErrForgotten) && executed && c.w.sc.ReplyBytes > 0:
 			c.w.Sometimes(resultForgotten, true)
 		case errors.Is(err, errWithdrawn) && !executed:

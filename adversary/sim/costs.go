@@ -22,6 +22,7 @@ func (g *gen) withBudget() {
 	}
 	g.supportLevel(message.BudgetLevel)
 	s.Costly = true
+	s.ChargeFactor = sharedBytes >> g.draw("charge-factor", 5)
 	s.OpsBlock += int(g.draw("ops", 6))
 	if chance(g.src, "small", 70) {
 		s.ReplyBytes = 256 << g.upTo("reply-bytes", 3, 9)
@@ -85,6 +86,15 @@ func drawCostly(src Source) []byte {
 		c.result = int(src.Draw("result", 1<<(9+src.Draw("result-bits", 8))))
 	}
 	return c.operation()
+}
+
+// inflate is the exec.ChargeFilter for ChargeFactor. It is linear up to a charge that exceeds any budget, so it does not
+// matter how an application divides its charges.
+func (s *Scenario) inflate(_, written, result int) (int, int) {
+	most := 1 << 30 / s.ChargeFactor
+	written = min(max(written, 0), most)
+	returned := min(max(result, 0), most)
+	return written*s.ChargeFactor + returned*(s.ChargeFactor-1), result
 }
 
 // checkBudget checks the first execution of a block by the default application. Beyond their allowances, all operations

@@ -115,6 +115,7 @@ func (h *host) describeApp() (app recovery.App) {
 		k.tables = nil
 	}
 	must(err)
+	x.opened = app.Applied
 	var all []message.Seq
 	for _, t := range k.tables {
 		all = append(all, t.point.Seq)

@@ -131,7 +131,11 @@ func (x *executor) restore(s *snapshot) error {
 	x.mistake = s.mistake
 	got, err := x.Restore(bytes.NewReader(s.app))
 	if err == nil && got != s.state {
-		return fmt.Errorf("the state digest after Restore is %v, but it was %v when the snapshot was taken%s", got, s.state, x.freezeHint())
+		hint := x.freezeHint()
+		if x.opened > 0 {
+			hint = fmt.Sprintf("; Restore must replace the state of block %d, which the application had stored, and not merge the snapshot into it", x.opened) + hint
+		}
+		return fmt.Errorf("the state digest after Restore is %v, but it was %v when the snapshot was taken%s", got, s.state, hint)
 	}
 	if err == nil && x.bound.IsDurable() {
 		x.host.adopt(x)

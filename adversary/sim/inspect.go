@@ -38,7 +38,13 @@ func (w *World) App(process int) (pbft.Application, message.Seq) {
 // ones. The caller must not change them.
 func (w *World) Executed(process int) (ops []pbft.Op, results [][]byte) {
 	x := w.hosts[process].app
-	return x.lastOps, x.lastResults
+	if x.mistake == 0 {
+		return x.lastOps, x.lastResults
+	}
+	for _, r := range x.lastResults {
+		results = append(results, r[1:]) // see withoutMistake
+	}
+	return x.lastOps, results
 }
 
 // Members returns the members of the newest epoch that a correct replica has begun.

@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"fmt"
 	"maps"
+	"strings"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -30,6 +32,7 @@ const (
 	tornLog             = "log torn"
 	crashedProposing    = "crashed with a proposal that is not durable"
 	powerLost           = "power lost everywhere"
+	restarted           = "replica restarted"
 	stoppedOrderly      = "stopped in good order"
 	diskWiped           = "disk wiped"
 	logRefused          = "damaged log refused"
@@ -63,6 +66,7 @@ const (
 	localSnapshot       = "local snapshot saved"
 	snapshotReplaced    = "lost snapshot replaced"
 	fillerExecuted      = "filler block executed"
+	newestLevelFirst    = "begun at the newest feature level"
 	levelRisen          = "next feature level"
 	levelRefused        = "feature level refused by an older release"
 	tableFull           = "opening refused by a full session table"
@@ -169,6 +173,35 @@ func (t *Tally) Unreached() (out []string) {
 		}
 	}
 	return out
+}
+
+// milestones are the states that Reached reports.
+var milestones = []struct{ mark, text string }{
+	{newestLevelFirst, "a start at the newest feature level"},
+	{levelRisen, "a rise of the feature level"},
+	{viewEntered, "a view change"},
+	{restarted, "a restart"},
+	{stateInstalled, "a snapshot installed from a peer"},
+	{requestPostponed, "a postponed operation"},
+	{epochBegun, "a change of members"},
+	{versionRisen, "a new version of the application"},
+}
+
+// Reached describes, in a few lines for people, how many runs had a view change, a state transfer and so on, and which
+// of these no run had.
+func (t *Tally) Reached() string {
+	var lines, never []string
+	for _, m := range milestones {
+		if n := t.Marks[m.mark]; n > 0 {
+			lines = append(lines, fmt.Sprintf("%6d with %s", n, m.text))
+		} else {
+			never = append(never, m.text)
+		}
+	}
+	if never != nil {
+		lines = append(lines, "  none with "+strings.Join(never, ", or "))
+	}
+	return strings.Join(lines, "\n")
 }
 
 // addMarks counts the runs that reached each rare state. It builds a new map, because Progress may still be reading the

@@ -167,6 +167,19 @@ func (x *executor) withMistake(list [][]byte) [][]byte {
 	return list
 }
 
+// withoutMistake returns the application's own result, given the one that a client has accepted. A user's invariant
+// must not blame the application for what the simulator has injected.
+func (o *oracle) withoutMistake(x *call, operation int, result []byte) []byte {
+	if len(result) == 0 || result[0] == 0 || operation >= len(x.effects) {
+		return result
+	}
+	at := x.effects[operation]
+	if e := o.first[execution{at.seq, int(result[0])}]; e != nil && at.index < len(e.results) && slices.Equal(e.results[at.index], result) {
+		return result[1:]
+	}
+	return result
+}
+
 // confirmed reports whether the replica's state at startup matches its stable checkpoint, or a new recovery generation
 // excuses the difference (spec C2, C6). Only a Mistake may cause a mismatch at a correct replica.
 func (h *host) confirmed(r *core.Restored) bool {

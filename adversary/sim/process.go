@@ -56,6 +56,7 @@ func (h *host) boot(first bool) {
 	}
 	missed := len(h.w.oracle.chain) - int(h.app.seq)
 	h.w.missed = max(h.w.missed, missed)
+	h.w.Sometimes(restarted, !first)
 	h.w.Sometimes(missedWindow, missed > 2*h.w.sc.Interval)
 	h.w.hashEvent(1, uint64(h.at), uint64(h.life))
 	h.w.emit(Event{Kind: EventBoot, Replica: h.at, View: h.view, Point: r.State.Low})

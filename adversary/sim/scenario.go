@@ -46,6 +46,9 @@ type Scenario struct {
 	// Costly has clients and members submit operations for which the default application charges up to 48 MiB. From
 	// feature level 3 on, blocks then postpone operations.
 	Costly bool `toml:"costly,omitempty,omitzero"`
+	// ChargeFactor multiplies what a user's application charges to the budget of a block, so that blocks also postpone
+	// cheap operations; 0 means 1.
+	ChargeFactor int `toml:"charge_factor,omitempty,omitzero"`
 	// ReplyBytes is the capacity of the reply cache; 0 means the default. If it is set, clients may lose results.
 	ReplyBytes int `toml:"reply_bytes,omitempty,omitzero"`
 

@@ -428,6 +428,7 @@ func (w *World) result(sc Scenario) *Result {
 	for _, c := range w.clients {
 		r.Requests += c.acked
 	}
+	w.Sometimes(newestLevelFirst, sc.Levels.First == message.NewestLevel())
 	r.Marks = w.marks
 	return r
 }

@@ -257,6 +257,7 @@ func TestSimulate(t *testing.T) {
 	out, errs, code := program(t, "simulate", "--seeds", "1..10", "--twice", "5")
 	require.Zero(t, code, "%s\n%s", out, errs)
 	require.Contains(t, out, "10 runs")
+	require.Regexp(t, `\d with a view change`, out)
 	out, _, code = program(t, "simulate", "--seeds", "1..5", "--json")
 	require.Zero(t, code)
 	require.True(t, json.Valid([]byte(out)))

@@ -29,11 +29,6 @@ func worldFlags(cmd *cobra.Command, o *sim.Options) {
 	cli.List(cmd, &o.Only, "only", nil, "inject only these faults, given by name or group (see 'twothirds list faults')")
 	cli.List(cmd, &o.Without, "without", nil, "never inject these faults")
 	cli.List(cmd, &o.With, "with", nil, "inject these faults in every run, in addition to the random ones; of those that count against f, each faulty replica gets one")
-	cmd.PreRun = func(*cobra.Command, []string) {
-		if len(o.Only)+len(o.With) == 0 { // otherwise no run would have feature levels, epochs, queries, pieces or postponements
-			o.Sometimes = []string{"members", "reads", "dispersal", "budget"}
-		}
-	}
 }
 
 func replayLine(seed uint64, o sim.Options) string {
@@ -69,7 +64,10 @@ func simulateCommand() *cobra.Command {
 
 Each seed determines one simulation run. A run executes the real consensus code in virtual time and
 injects faults: up to f Byzantine replicas, crashes with torn disk writes, message loss, partitions
-and pauses. Safety invariants are checked after every event, and liveness at the end of the run.
+and pauses. Each run also draws its own features, such as state transfer and changes of members.
+Safety invariants are checked after every event, and liveness at the end of the run. The summary
+says how many runs reached a view change, a state transfer and so on.
+
 For each failure, the command prints a 'twothirds replay' command that reproduces it. It stops early
 after five failures. If you interrupt it, it prints the results so far.
 
@@ -270,6 +268,7 @@ func (r *verdicts) finish(w io.Writer, t *sim.Tally, replay func(*sim.SeedFailur
 		fmt.Fprintf(w, "seed %d: %s %s\n  %s\n", f.Seed, f.Oracle, f.What, replay(f))
 	}
 	fmt.Fprintln(w, summary(t))
+	fmt.Fprintln(w, t.Reached())
 	if rare := t.Unreached(); len(rare) > 0 && t.Worlds >= 1000 {
 		fmt.Fprintln(w, "never reached:", strings.Join(rare, ", "))
 	}
