@@ -62,6 +62,17 @@ func (c *config) sample(sc Scenario, f func(pbft.Application)) (err error) {
 	return nil
 }
 
+// closedSample returns a closed instance that shows the application's type, or nil. The simulator reports a
+// constructor that fails or ends its goroutine.
+func (c *config) closedSample(replicas int) (closed pbft.Application) {
+	var done sync.WaitGroup
+	done.Go(func() {
+		_ = c.sample(Scenario{Replicas: replicas}, func(app pbft.Application) { closed = app })
+	})
+	done.Wait()
+	return closed
+}
+
 // tester returns a tester for the application of a scenario's cluster.
 func (c *config) tester(t testing.TB, sc Scenario) *solo.Tester {
 	open := func(dir string) (pbft.Application, error) { return c.open(sc, dir) }

@@ -72,7 +72,7 @@ func TestBudgetRaisesNoFalseAlarm(t *testing.T) {
 	})
 }
 
-// All replicas agree on the writes of a postponed operation, so only the user's invariant finds them.
+// All replicas agree on the writes of a postponed operation, so in a cluster only an invariant finds them.
 func TestInvariantFindsWritesOfPostponedOperations(t *testing.T) {
 	play := func(careless bool) *adversary.Failure {
 		begin := func(int) pbft.Application { return &spender{careless: careless} }

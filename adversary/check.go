@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/solo"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -54,7 +56,7 @@ type Failure = sim.Failure
 // Search runs one simulation per seed and returns the first that violates an invariant, or nil. Unlike [Check], it
 // needs no test, does not test the application without a cluster, and neither shrinks nor saves the finding.
 func Search(opts ...Option) *Finding {
-	found, _ := newConfig(opts).search(func(sim.Tally, int) {})
+	found, _ := newConfig(opts).search(func(string) {})
 	return found
 }
 
@@ -85,8 +87,9 @@ func (f *Finding) Shrink() *Finding {
 //     step also calls the methods of the optional interfaces; see [QueryWorkload] and [ForDir]. It logs which of them
 //     it has exercised, and what it could not test.
 //  2. It replays the failures that earlier runs of the test have saved under testdata/adversary.
-//  3. It runs one simulation per seed, until an invariant is violated or all seeds have passed. In one run of eight
-//     the members change. It saves the scenario of a failure.
+//  3. It runs one simulation per seed, until an invariant is violated or all seeds have passed. The runs include changes
+//     of members, state transfer if the application has snapshots, and postponed operations if it charges a
+//     [pbft.Budget]. It logs what the runs have reached, or saves the scenario of a failure.
 //
 // For a bug in the application, the report lists the steps that reproduce it. For a bug in the protocol, it shows the
 // timeline of the smallest failing scenario found.
@@ -134,10 +137,7 @@ func (c *config) check(t *testing.T) {
 	var found *Finding
 	var err error
 	c.mustWatch(t, func() {
-		found, err = c.search(func(tally sim.Tally, n int) {
-			clean = append(clean, fmt.Sprintf("%d runs of %d replicas (%d with a Byzantine replica): %d blocks decided, %d views, %d crashes, no violations",
-				tally.Worlds, n, tally.Lying, tally.Decisions, tally.Views, tally.Crashes))
-		})
+		found, err = c.search(func(summary string) { clean = append(clean, summary) })
 	})
 	for _, line := range clean { // logged here and not in search, so that the log names the caller's line
 		t.Log(line)
@@ -152,7 +152,7 @@ func (c *config) check(t *testing.T) {
 
 // search runs a campaign for each cluster size, or only the seed that the environment names. It calls clean for each
 // campaign that finds no violation.
-func (c *config) search(clean func(t sim.Tally, replicas int)) (*Finding, error) {
+func (c *config) search(clean func(summary string)) (*Finding, error) {
 	from, to := uint64(1), max(c.worlds/uint64(len(c.sizes)), 1)
 	if c.limit > 0 {
 		to = 1 << 62
@@ -166,9 +166,8 @@ func (c *config) search(clean func(t sim.Tally, replicas int)) (*Finding, error)
 	}
 	for _, n := range c.sizes {
 		k := sim.Campaign{
-			From: from, To: to, For: c.limit, Options: c.world, With: c.with, Workers: runtime.GOMAXPROCS(0), Twice: 50,
+			From: from, To: to, For: c.limit, Options: c.options(n), With: c.with, Workers: runtime.GOMAXPROCS(0), Twice: 50,
 		}
-		k.Options.Replicas, k.Options.Sometimes = n, []string{"members"}
 		tally := k.Run()
 		if len(tally.Failures) > 0 {
 			first := &tally.Failures[0]
@@ -179,7 +178,10 @@ func (c *config) search(clean func(t sim.Tally, replicas int)) (*Finding, error)
 			}
 			return &Finding{Seed: first.Seed, Scenario: sc, Failure: failure, config: c}, nil
 		}
-		clean(tally, n)
+		summary := fmt.Sprintf("%d runs of %d replicas (%d with a Byzantine replica): %d blocks decided, %d views, %d crashes, no violations\n%s",
+			tally.Worlds, n, tally.Lying, tally.Decisions, tally.Views, tally.Crashes, tally.Reached())
+		clean(summary)
+		c.onPass(summary)
 	}
 	return nil, nil
 }
@@ -263,12 +265,39 @@ func (c *deferredPanic) Draw(label string, n uint64) (v uint64) {
 
 // generate draws a scenario for one of the configured cluster sizes.
 func (c *config) generate(src Source) Scenario {
-	o := c.world
-	o.Replicas = c.sizes[0]
+	n := c.sizes[0]
 	if len(c.sizes) > 1 {
-		o.Replicas = c.sizes[src.Draw("size", uint64(len(c.sizes)))]
+		n = c.sizes[src.Draw("size", uint64(len(c.sizes)))]
 	}
-	return sim.Generate(src, o)
+	return sim.Generate(src, c.options(n))
+}
+
+// engineOnly lists the faults that make runs longer, but show an application nothing that other faults do not. For
+// example, the simulator makes up the events that its clients watch.
+var engineOnly = []string{"mend", "goals", "slow-primary", "watch", "dispersal", "proofs", "pools", "session-flood"}
+
+// options returns the generator's options for one cluster size, without the faults that cannot test the application.
+func (c *config) options(replicas int) sim.Options {
+	o := c.world
+	o.Replicas = replicas
+	if o.Behaviours != nil {
+		o.Without = append(o.Without, "source") // it brings its own behaviours
+	}
+	if c.app == nil {
+		return o
+	}
+	o.Without = append(o.Without, engineOnly...)
+	if !slices.Contains(o.With, "swap") {
+		o.Without = append(o.Without, "swap")
+	}
+	app := c.closedSample(replicas)
+	if _, ok := app.(pbft.Snapshotter); !ok {
+		o.Without = append(o.Without, "keep")
+	}
+	if _, ok := app.(pbft.Querier); !ok {
+		o.Without = append(o.Without, "reads")
+	}
+	return o
 }
 
 // Fuzz runs simulations under Go's fuzzer. The fuzzer's bytes are the random choices of a run, so it mutates scenarios

@@ -21,6 +21,7 @@ type config struct {
 	limit  time.Duration
 	shrink time.Duration
 	sizes  []int
+	onPass func(summary string)
 
 	app        opener                   // nil: the simulator's default application
 	inDir      bool                     // app keeps its state in the directory
@@ -50,7 +51,7 @@ func (open opener) must(w *sim.World, dir string) pbft.Application {
 }
 
 func newConfig(opts []Option) *config {
-	c := &config{shrink: 30 * time.Second}
+	c := &config{shrink: 30 * time.Second, onPass: func(string) {}}
 	for _, o := range opts {
 		o(c)
 	}
@@ -163,7 +164,7 @@ func Holds(begin func() []Invariant) Option {
 // Linearizable checks that the clients' history is linearizable with respect to a model of the application (invariant
 // I14). Histories that are too expensive to check are skipped.
 func Linearizable(m linear.Model) Option {
-	return Holds(func() []Invariant { return []Invariant{linearizable{m}} })
+	return Holds(func() []Invariant { return []Invariant{&linearizable{model: m}} })
 }
 
 // Liars sets the behaviours of the Byzantine replicas, in place of those of package liar.
@@ -193,3 +194,7 @@ func For(d time.Duration) Option { return func(c *config) { c.limit = d } }
 // ShrinkFor limits the time for shrinking a failure. The default is 30 s. A run that has begun is completed, and
 // confirming the result takes a few more runs.
 func ShrinkFor(d time.Duration) Option { return func(c *config) { c.shrink = d } }
+
+// OnPass has [Search] call f for each cluster size whose runs have all passed. The summary says what they have reached,
+// in the words that [Check] logs.
+func OnPass(f func(summary string)) Option { return func(c *config) { c.onPass = f } }

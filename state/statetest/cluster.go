@@ -22,7 +22,7 @@ import (
 // CheckCluster runs the rules in simulated clusters with Byzantine replicas, crashes and network faults, as
 // adversary.Check does. It draws each operation from Test.Workload, with the state of a correct replica after the
 // operations that are still in flight. It calls Test.Invariant on the states of correct replicas, and fails if a forgery
-// succeeds or if no operation does. It logs the share of refusals.
+// succeeds or if no operation does. It logs what the runs have reached, and the share of refusals.
 //
 // Operations of several clients can overtake each other, so it ignores Draw.MustFail and Draw.Expect. It also ignores
 // Draw.From, and all fields of test except Workload, Invariant and InitialData.
@@ -39,9 +39,10 @@ func CheckCluster(t testing.TB, rules state.Config, test Test, options ...advers
 		t.Fatal("statetest: Test.Workload must be set")
 	}
 	c := &clusterCheck{Test: test, rules: rules}
+	var reached string
 	options = append([]adversary.Option{
 		adversary.ForDir(rules.Open), adversary.InitialData(test.InitialData), adversary.Workload(c.draw),
-		adversary.Worlds(10), adversary.Decisions(100),
+		adversary.Worlds(10), adversary.Decisions(100), adversary.OnPass(func(summary string) { reached += summary + "\n" }),
 		adversary.Holds(func() []adversary.Invariant { return []adversary.Invariant{c} }),
 	}, options...)
 	if f := adversary.Search(options...); f != nil {
@@ -53,8 +54,8 @@ func CheckCluster(t testing.TB, rules state.Config, test Test, options ...advers
 	if warning := work.Warning(); warning != "" {
 		t.Fatalf("%s\n%v", warning, work)
 	}
-	t.Logf("%d runs passed, with %d further operations that were damaged or forged, or that stood in while the time was behind.\n%v\nnot tested: Queries, Transition, MustFail, Expect and From, which Check uses",
-		c.passed, c.hostile, work)
+	t.Logf("%d runs passed, with %d further operations that were damaged or forged, or that stood in while the time was behind.\n%s%v\nnot tested: Queries, Transition, MustFail, Expect and From, which Check uses",
+		c.passed, c.hostile, reached, work)
 }
 
 // clusterCheck is one call of CheckCluster. It is also the sim.Invariant of all its runs.
