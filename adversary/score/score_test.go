@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,14 +42,11 @@ func TestStrategies(t *testing.T) {
 			if s.Name == "exhaustive" {
 				t.Skip("adversary/explore tests these models itself")
 			}
-			if s.Name == "random" || s.Name == "states" {
+			if !slices.Contains([]string{"swarm", "logs", "attacks", "twins"}, s.Name) {
 				longtest.Only(t)
 			}
 			one, two := s.Start(), s.Start()
 			worlds := longtest.Pick[uint64](1, 4)
-			if s.Name == "exhaustive" {
-				worlds = 1 // it has hundreds of thousands of states
-			}
 			for i := range worlds {
 				a, b := one(i), two(i)
 				require.Nil(t, a.Failure, "world %d", i)
@@ -58,6 +57,19 @@ func TestStrategies(t *testing.T) {
 	}
 	_, err := score.Find("guess")
 	require.ErrorContains(t, err, "swarm")
+}
+
+func TestReleasedNames(t *testing.T) {
+	const names = `random swarm medley mutate floods edges states programs reads features levels clients homes watches plans
+		dispersal budgets goals novelty twins twins-shared sweep logs attacks exhaustive`
+	for name := range strings.FieldsSeq(names) {
+		s, err := score.Find(name)
+		require.NoError(t, err)
+		if faults, ok := strings.CutPrefix(s.About, "simulate --with "); ok {
+			o := sim.Options{With: strings.Split(faults, ",")}
+			require.NoError(t, o.Validate(), name)
+		}
+	}
 }
 
 // A panic in a scenario counts as a kill. A search ends when it has no more scenarios.

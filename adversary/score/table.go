@@ -63,9 +63,7 @@ func (t *Table) JSON() []byte {
 		return cmp.Or(cmp.Compare(a.Bug, b.Bug), cmp.Compare(a.Strategy, b.Strategy))
 	})
 	b, err := json.MarshalIndent(out, "", " ")
-	if err != nil {
-		panic(err) // plain data
-	}
+	must(err)
 	return append(b, '\n')
 }
 

@@ -304,7 +304,11 @@ func (s *scoring) save(c *score.Cell) error {
 	if err := os.MkdirAll(s.cases, 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(s.cases, c.Bug+"-"+c.Strategy+".toml"), []byte(c.Scenario), 0o644)
+	name := c.Bug + "-" + c.Strategy
+	if c.Bug == score.Clean && len(s.table.FalseAlarms()) > 1 {
+		name += fmt.Sprint("-", len(s.table.FalseAlarms()))
+	}
+	return os.WriteFile(filepath.Join(s.cases, name+".toml"), []byte(c.Scenario), 0o644)
 }
 
 // verdict returns an error if the measured bugs miss their goals. A quick run checks only the goal for easy ones.

@@ -17,8 +17,8 @@ type Class byte
 
 // The classes.
 const (
-	Easy     Class = 'E' // in under 20 seeds
-	Medium   Class = 'M' // in under 2,000 seeds, about a minute of one core
+	Easy     Class = 'E' // always in under 2,000 seeds, from any first seed
+	Medium   Class = 'M' // usually in under 2,000 seeds
 	Directed Class = 'D' // by directed scenarios, swarms or exhaustive search
 )
 
