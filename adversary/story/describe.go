@@ -1,6 +1,7 @@
 package story
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -75,7 +76,7 @@ func (s *Story) describeUnsigned(m message.Message) string {
 		return events(m)
 	case *message.Reply:
 		if m.Code != message.ReplyOK {
-			return [...]string{"", "session expired", "refused", "busy", "result no longer stored"}[m.Code]
+			return cmp.Or(replyCodes[m.Code], fmt.Sprintf("code %d", m.Code))
 		}
 		if len(m.Result) == 0 {
 			return "from block " + seqName(m.Seq)
@@ -83,6 +84,16 @@ func (s *Story) describeUnsigned(m message.Message) string {
 		return fmt.Sprintf("%s from block %s", readable(m.Result), seqName(m.Seq))
 	}
 	return ""
+}
+
+var replyCodes = map[message.ReplyCode]string{
+	message.ReplyExpired:   "session expired",
+	message.ReplyRefused:   "refused",
+	message.ReplyBusy:      "busy",
+	message.ReplyForgotten: "result no longer stored",
+	message.ReplyFull:      "session table full",
+	message.ReplyRejected:  "rejected by the application",
+	message.ReplyPostponed: "postponed",
 }
 
 func leave(m *message.Leave) string {

@@ -63,6 +63,9 @@ const rulesMax = 8
 func members(sc *sim.Scenario) []string {
 	n := sc.Replicas - sc.Joiners
 	out := []string{fmt.Sprintf("%d replicas, of which %d may be faulty; a quorum is %d", n, (n-1)/3, 2*n/3+1)}
+	if len(sc.Heavy) > 0 {
+		out[0] = fmt.Sprintf("%d replicas; quorums count the votes of %v twice", n, sc.Heavy)
+	}
 	for i, c := range sc.Changes {
 		line := fmt.Sprintf("epoch %d has the voters %v", i+1, c.Voters)
 		if len(c.Observers) > 0 {
