@@ -122,8 +122,8 @@ const (
 	evidenceKept  = "evidence kept"
 )
 
-// Expected returns the names of the rare states that a campaign of several hundred seeds must reach when all faults are
-// enabled. See Result.Marks and [Tally.Unreached].
+// Expected returns the names of the rare states that a campaign of a thousand seeds must reach with the default
+// Options. See Result.Marks and [Tally.Unreached].
 func Expected() []string {
 	return []string{
 		lostCut, lostLoss, lostRule, lostQueue, lostConnection, lostCorrupt, corruptDecoded, messageHeldBack, messageQueued,
@@ -132,6 +132,11 @@ func Expected() []string {
 		viewEntered, viewInherited, viewDecided, viewLost, missedWindow, evidenceKept, termEnded, termEndedInFlight, termOverstayed,
 		string(LostSync), string(StaleRead), string(OldImage), string(Rot), string(Misdirected), string(SyncError), string(Full), string(Slow),
 		string(LostBlocks), changeWithheld, stateResumed, frozenWrittenLater, requestRejected,
+		newestLevelFirst, levelRisen, tableFull, idleEvicted, versionRisen, programReplaced, mistakeStopped, applicationMended,
+		stateCertified, logCut, stateInstalled, startedAbove, snapshotReplaced, fillerExecuted, requestPostponed, bundleDivided, resultProven,
+		epochBegun, stepApplied, changeIgnored, memberRemoved, removedStays, switchedBehind, switchedInViewChange,
+		readAnswered, readOrdered, readStale, readFrom, readWaited, readAbstained, readSwitched, watchParked, watchExpired, watchSurveyed,
+		dispersalAsked, bodyDecoded, decodedInLaterView, decodedInLaterEpoch, decodedAfterRestart, decodedByObserver, replyLeftOut,
 	}
 }
 
