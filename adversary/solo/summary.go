@@ -81,6 +81,7 @@ func (x *Tester) gaps(app pbft.Application) (list []string) {
 		applies bool
 		text    string
 	}{
+		{n(lowerLevel) > 0, "feature level 3, at which this application is wrong: it wraps a state.Store, and must skip the operations for which Block.Postponed is true"},
 		{durable && !x.InDir, "reopening and crashes, because every instance starts empty; open the application with adversary.ForDir"},
 		{durable && n("Meta") == 0, "Meta and Forget, because Applied always returned 0; make blocks durable sooner in the test"},
 		{durable && x.InDir, "power failures; the operating system keeps what a killed process has written, so a missing sync can go unnoticed"},

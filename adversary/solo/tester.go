@@ -45,6 +45,8 @@ type tally struct {
 // The events that are counted.
 const (
 	postponements = "postponements"
+	storeCharges  = "store charges" // refused charges of package state
+	lowerLevel    = "lower level"   // effects of the operations that package state has postponed
 	reopenings    = "reopenings"
 	replacements  = "replacements" // calls of Restore that have replaced a state
 	refusals      = "refusals"     // calls of Restore that have returned ErrDiscardState
