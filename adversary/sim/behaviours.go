@@ -15,7 +15,7 @@ func (g *gen) behaviour() string {
 	if len(g.o.Behaviours) > 0 {
 		return oneOf(g.src, "behaviour", g.o.Behaviours...)
 	}
-	if chance(g.src, "omit", 3) || g.s.Keep > 0 && chance(g.src, "omit", 35) {
+	if chance(g.src, "omit", 3) || g.s.Keep > 0 && chance(g.src, "omit", 50) {
 		// The replica may fall silent at Heal, so that the others must go on with what they have.
 		return oneOf(g.src, "falls-silent", "omit", fmt.Sprintf("compose(omit,after(%v,silent))", g.s.Heal))
 	}
@@ -32,19 +32,16 @@ func (g *gen) behaviour() string {
 // attacksOnOrdering draws behaviours that apply to every cluster: either one or two, or several that each change only
 // some messages.
 func (g *gen) attacksOnOrdering() (parts []string) {
-	switch g.draw("medley", 16) {
-	case 0, 1, 2, 3, 4, 5, 6:
+	if g.s.Keep > 0 || !chance(g.src, "medley", 65) { // a medley would leave too few blocks to compact
 		return []string{liar.Random(g.src.Draw)}
-	case 7:
-		return []string{g.nameIn(liar.Directed)}
 	}
-	for range 3 + g.draw("behaviours", 4) {
+	for range 4 + g.draw("behaviours", 6) {
 		parts = append(parts, fmt.Sprintf("sometimes(40,%s)", g.nameIn(slices.Concat(liar.Behaviours, liar.Directed))))
 	}
 	return parts
 }
 
-// attacksOnFeatures draws a behaviour for some of the features that the run has.
+// attacksOnFeatures draws one or two behaviours for some of the features that the run has.
 func (g *gen) attacksOnFeatures() (parts []string) {
 	s := &g.s
 	for _, feature := range []struct {
@@ -52,6 +49,7 @@ func (g *gen) attacksOnFeatures() (parts []string) {
 		percent uint64
 		attacks []liar.Behaviour
 	}{
+		{true, 4, liar.Directed},
 		{s.hasLevels(), 4, liar.Levels},
 		{s.hasLevels() && s.Levels.First < s.newestLevel(), 50, liar.Levels},
 		{len(s.Changes) > 0, 50, liar.Changing},
@@ -69,8 +67,11 @@ func (g *gen) attacksOnFeatures() (parts []string) {
 			name = fmt.Sprintf("towards(%s,%s)", oneOf(g.src, "to", "upper", "victim", "others"), name)
 		}
 		parts = append(parts, name)
+		if chance(g.src, "another", 40) {
+			parts = append(parts, g.nameIn(feature.attacks))
+		}
 	}
-	if s.Reads && chance(g.src, "hide", 15) { // a read can miss a decision only while few replicas know of it
+	if s.Reads && chance(g.src, "hide", 20) { // a read can miss a decision only while few replicas know of it
 		parts = append(parts, "bury", "laggard")
 	}
 	return parts

@@ -74,13 +74,14 @@ func (w *World) assignBehaviours(src Source, ring *cryptotest.Ring) {
 	if len(w.sc.Byzantine) == 0 {
 		return
 	}
-	w.brain, w.invented = &brain{liar.NewBrain(), w}, map[message.PublicKey]bool{}
+	w.brain, w.corruptKeys = &brain{liar.NewBrain(), w}, map[message.PublicKey]bool{}
 	for i, l := range w.sc.Byzantine {
 		b, err := w.behaviour(l.Behaviour)
 		if err != nil {
 			panic(err) // the scenario has been validated
 		}
 		h, src := w.hosts[l.Replica], split(src, 3, uint64(i))
+		w.corruptKeys[h.signer.Public()] = true
 		h.liar = &liarCore{name: l.Behaviour, env: &liar.Env{
 			Self: h.id, Door: w.validator, Key: h.signer, After: w.after, Draw: src.Draw,
 			Now:  func() clock.Instant { return w.now },
@@ -88,7 +89,7 @@ func (w *World) assignBehaviours(src Source, ring *cryptotest.Ring) {
 			Retired: func(id message.ReplicaID) message.Signer { return w.hosts[id].signer },
 			Invent: func(k int) message.Signer {
 				key := ring.Signer(firstInventedKey*(i+1) + k)
-				w.invented[key.Public()] = true
+				w.corruptKeys[key.Public()] = true
 				return key
 			},
 		}}
@@ -100,7 +101,6 @@ func (w *World) assignBehaviours(src Source, ring *cryptotest.Ring) {
 func (h *host) forge(to message.ReplicaID, m message.Message) {
 	w := h.w
 	w.oracle.recordSent(m)
-	w.oracle.onForged(h.signer.Public(), m)
 	if r, ok := m.(*message.Requests); ok && int(to) < w.sc.Replicas && h.own(r) && h.src.Draw("direct", 2) == 1 {
 		x := w.hosts[to] // it treats the requests as a client's and replies on the client link
 		w.links.send(h.at, x.at, r, action{run: func() {
@@ -129,28 +129,6 @@ func (h *host) forge(to message.ReplicaID, m message.Message) {
 // own reports whether all requests are signed with the replica's own key.
 func (h *host) own(r *message.Requests) bool {
 	return !slices.ContainsFunc(r.List, func(q message.Request) bool { return q.Client != h.signer.Public() })
-}
-
-// onForged records the requests that a Byzantine replica sends or proposes under its own key or an invented one. A
-// replica may also act as a client, so executing them is not a violation.
-func (o *oracle) onForged(key message.PublicKey, m message.Message) {
-	var list []message.Request
-	switch m := m.(type) {
-	case *message.Requests:
-		list = m.List
-	case *message.Body:
-		if m.Payload != nil {
-			return // the block comes from its correct core
-		}
-		if p, err := message.ParseBatch(m.Raw); err == nil {
-			list = p.Requests
-		}
-	}
-	for i := range list {
-		if q := &list[i]; q.Client == key || o.w.invented[q.Client] {
-			o.issued[q.Digest(o.w.validator.Cluster())] = true
-		}
-	}
 }
 
 // passesLiar shows an incoming message to the replica's Byzantine behaviour, if it has one, and reports whether the

@@ -103,6 +103,9 @@ func (g *gen) finish() {
 	if g.loaded && !g.timed {
 		g.load()
 	}
+	if s.Load > 0 { // fast links would only fill that time with more blocks
+		s.Links.DelayMax = max(s.Links.DelayMax, 15*clock.Millisecond)
+	}
 	if slices.ContainsFunc(s.Rules, losesVotes) {
 		// Each block may have to wait for a retransmitted vote, and each operation may get a block of its own.
 		s.Limit = cmp.Or(s.Limit, defaultLimit+clock.Duration(s.Clients*s.Ahead)*clock.Second)
@@ -131,11 +134,11 @@ func (g *gen) drawTerm() {
 func losesVotes(r Rule) bool { return r.Do == Drop && r.Always }
 
 // chooseFailing draws the replicas that may fail, as many as every epoch tolerates together. With four replicas, the
-// primary of view 0 is one of them in about half of the runs, and it pursues the goal. It can do the most harm, and
+// primary of view 0 is one of them in most runs, and it pursues the goal. It can do the most harm, and
 // many runs end before another replica becomes primary.
 func (g *gen) chooseFailing(src Source) {
 	g.mayFail = permutation(src, g.s.Replicas)
-	if g.goal != nil || chance(src, "first", 33) {
+	if g.goal != nil || chance(src, "first", 50) {
 		i := slices.Index(g.mayFail, 0)
 		g.mayFail[0], g.mayFail[i] = 0, g.mayFail[0]
 	}
@@ -195,7 +198,7 @@ func (g *gen) drawSize(src Source) int {
 // largePercent is the percentage of runs that may be large. The others have at most five replicas, three changes of
 // members, six clients and bundles of 16, unless their goal needs more. Size decides what a run costs, and few bugs
 // need it.
-const largePercent = 5
+const largePercent = 4
 
 // upTo draws a number up to small, or up to large in a large run.
 func (g *gen) upTo(label string, small, large uint64) int {
@@ -225,7 +228,7 @@ func (g *gen) makeFaulty(r int) {
 	free := len(g.o.Only) == 0 && !g.o.namesReplicaFault()
 	var urn []*replicaFault
 	if free {
-		urn = make([]*replicaFault, noFaultWeight)
+		urn = make([]*replicaFault, g.noFaultWeight())
 	}
 	for i := range replicaFaults {
 		k := &replicaFaults[i]

@@ -125,9 +125,9 @@ var toleratedFaults = []struct {
 	{Fault{"slow-app", "execution", "execution is slow and falls behind consensus"}, 10, func(g *gen) {
 		g.s.ExecMax = clock.Duration(5+g.draw("exec", 25)) * clock.Millisecond
 	}},
-	{Fault{"bundle", "bundles", "clients send several operations in one request"}, 20, (*gen).bundles},
+	{Fault{"bundle", "bundles", "clients send several operations in one request"}, 15, (*gen).bundles},
 	{Fault{"delay", "clients", "some clients have a high latency to all replicas"}, 60, (*gen).far},
-	{Fault{"swap", "programs", "replicas restart with another release of the application"}, 12, (*gen).swaps},
+	{Fault{"swap", "programs", "replicas restart with another release of the application"}, 18, (*gen).swaps},
 	{Fault{"keep", "states", "logs are compacted, so lagging replicas need state transfer"}, 100, (*gen).cutLogs},
 	{Fault{"break", "states", "processes crash while saving, downloading or installing a snapshot"}, 25, (*gen).crashBetweenWrites},
 	{Fault{string(BadState), "states", "the newest snapshot is unreadable at startup"}, 12, func(g *gen) {
@@ -135,24 +135,24 @@ var toleratedFaults = []struct {
 			g.loseStates(g.replica(), BadState)
 		}
 	}},
-	{Fault{"mend", "programs", "the application has a bug that is fixed while the cluster runs"}, 7, (*gen).mistakes},
+	{Fault{"mend", "programs", "the application has a bug that is fixed while the cluster runs"}, 8, (*gen).mistakes},
 	{Fault{string(RottenState), "states", "a running replica finds that a snapshot is damaged"}, 12, func(g *gen) {
 		for range 1 + g.draw("rotten", 2) {
 			g.loseStatesWhileRunning(g.replica(), RottenState)
 		}
 	}},
 	{Fault{"upgrade", "levels", "replicas are upgraded to a release with feature levels, and some are downgraded"}, 6, (*gen).upgrades},
-	{Fault{"session-flood", "levels", "an attacker fills the session table and replays members' requests"}, 6, (*gen).flood},
+	{Fault{"session-flood", "levels", "an attacker fills the session table and replays members' requests"}, 8, (*gen).flood},
 	{Fault{"members", "members", "members are added, removed and replaced, with crashes around each switch"}, 20, (*gen).disturbChanges},
 	{Fault{"prefer", "repliers", "each client asks only f+1 replicas to reply, and Byzantine replicas fail it"}, 15, (*gen).prefer},
-	{Fault{"reads", "reads", "clients also read without ordering, and Byzantine replicas attack the reads"}, 25, func(g *gen) { g.s.Reads, g.timed = true, true }},
-	{Fault{"home", "home", "each client accepts the results of one correct replica alone"}, 12, func(g *gen) { g.s.Home = true }},
-	{Fault{"watch", "watch", "clients watch events, and Byzantine replicas lie about them"}, 7, (*gen).withWatches},
+	{Fault{"reads", "reads", "clients also read without ordering, and Byzantine replicas attack the reads"}, 22, func(g *gen) { g.s.Reads, g.timed = true, true }},
+	{Fault{"home", "home", "each client accepts the results of one correct replica alone"}, 22, func(g *gen) { g.s.Home = true }},
+	{Fault{"watch", "watch", "clients watch events, and Byzantine replicas lie about them"}, 5, (*gen).withWatches},
 	{Fault{"dispersal", "dispersal", "blocks are sent in pieces, which Byzantine primaries and relays attack"}, 20, (*gen).withDispersal},
-	{Fault{"budget", "budget", "operations use up the budgets of their blocks, and the reply cache is small"}, 18, (*gen).withBudget},
+	{Fault{"budget", "budget", "operations use up the budgets of their blocks, and the reply cache is small"}, 15, (*gen).withBudget},
 	{Fault{"avoid", "processes", "operators list members that should not lead"}, 25, (*gen).avoid},
 	{Fault{"defer-writes", "processes", "durable applications execute before the log has the certificate, and store afterwards"}, 40, func(g *gen) { g.s.DeferWrites = true }},
-	{Fault{"proofs", "proofs", "clients have each result certified, and try to get false proofs"}, 10, func(g *gen) { g.s.Proofs = len(g.s.Changes) == 0 }},
+	{Fault{"proofs", "proofs", "clients have each result certified, and try to get false proofs"}, 7, func(g *gen) { g.s.Proofs = len(g.s.Changes) == 0 }},
 	{Fault{"lost-replies", "links", "up to half of all replies to clients are lost"}, 30, func(g *gen) {
 		g.timed = true
 		g.s.Rules = append(g.s.Rules, Rule{Do: Drop, Kinds: []string{message.KindReply.String()}, Percent: 20 + g.draw("loss", 31)})
@@ -161,8 +161,14 @@ var toleratedFaults = []struct {
 	{Fault{"request-flood", "pools", "an attacker competes with the clients for space in pools and blocks"}, 75, (*gen).crowd},
 }
 
-// noFaultWeight is the weight with which a replica that may fail stays correct.
-const noFaultWeight = 6
+// noFaultWeight returns the weight with which a replica that may fail stays correct. With log compaction, another one is
+// already offline, so that most faults stop the cluster until Heal.
+func (g *gen) noFaultWeight() int {
+	if g.s.Keep > 0 {
+		return 45
+	}
+	return 6
+}
 
 // replicaFault is a fault that makes its replica count as one of the f that may fail.
 type replicaFault struct {
@@ -174,7 +180,7 @@ type replicaFault struct {
 var replicaFaults = []replicaFault{
 	{Fault{string(LostBlocks), "disks", "blocks are missing from a log whose hard state is intact"}, 4, (*gen).loseBlocks},
 	{Fault{"liar", "liars", "a replica is Byzantine"}, 90, (*gen).corrupt},
-	{Fault{"slow-primary", "liars", "a Byzantine primary censors requests or proposes slowly under load"}, 3, (*gen).underLoad},
+	{Fault{"slow-primary", "liars", "a Byzantine primary censors requests or proposes slowly under load"}, 2, (*gen).underLoad},
 	{Fault{"outage", "outages", "votes are dropped for a long time, and then a replica is permanently disconnected"}, 2, (*gen).outage},
 	{Fault{"twin", "twins", "two processes run with the same replica key"}, 4, (*gen).twin},
 	{Fault{"lost", "lost", "a replica is permanently disconnected"}, 5, func(g *gen, r int) {
@@ -184,7 +190,7 @@ var replicaFaults = []replicaFault{
 	{Fault{"amnesia", "disks", "a disk is replaced with an empty one"}, 3, func(g *gen, r int) {
 		g.crash(Crash{Replica: r, At: g.time(), Amnesia: true})
 	}},
-	{Fault{"flip", "apps", "a bit flips in the state or the results of an application"}, 6, (*gen).flip},
+	{Fault{"flip", "apps", "a bit flips in the state or the results of an application"}, 8, (*gen).flip},
 	{Fault{string(LostSync), "disks", "syncs are silently skipped before a power failure"}, 4, diskFault(LostSync)},
 	{Fault{string(StaleRead), "disks", "a restart does not see the last log records"}, 3, diskFault(StaleRead)},
 	{Fault{string(OldImage), "disks", "a disk is restored from an old backup"}, 4, diskFault(OldImage)},
@@ -192,12 +198,12 @@ var replicaFaults = []replicaFault{
 	{Fault{string(Misdirected), "disks", "a write overwrites another log record"}, 2, diskFault(Misdirected)},
 	{Fault{string(SyncError), "disks", "a sync fails"}, 2, diskFault(SyncError)},
 	{Fault{string(Full), "disks", "a disk is full"}, 2, diskFault(Full)},
-	{Fault{"source", "states", "a Byzantine replica sabotages state transfer"}, 60, func(g *gen, r int) {
+	{Fault{"source", "states", "a Byzantine replica sabotages state transfer"}, 40, func(g *gen, r int) {
 		g.cutLogs()
 		g.s.Byzantine = append(g.s.Byzantine, Liar{Replica: r, Behaviour: liar.RandomSource(g.src.Draw)})
 	}},
-	{Fault{string(NoStates), "states", "all snapshots of a replica are missing at startup"}, 15, func(g *gen, r int) { g.loseStates(r, NoStates) }},
-	{Fault{string(GoneStates), "states", "all snapshots of a running replica are deleted"}, 15, func(g *gen, r int) {
+	{Fault{string(NoStates), "states", "all snapshots of a replica are missing at startup"}, 8, func(g *gen, r int) { g.loseStates(r, NoStates) }},
+	{Fault{string(GoneStates), "states", "all snapshots of a running replica are deleted"}, 8, func(g *gen, r int) {
 		at := g.loseStatesWhileRunning(r, GoneStates)
 		if g.draw("restart", 2) == 1 {
 			g.crash(Crash{Replica: r, At: at + g.duration()/8, Orderly: g.draw("orderly", 2) == 1})
@@ -212,7 +218,7 @@ func (g *gen) weight(k *replicaFault) int {
 	case k.Group == "states" && g.s.Keep == 0 && !g.has[k.Name]:
 		return 0
 	case k.Name == string(LostBlocks) && g.s.Keep > 0:
-		return 4 * k.weight
+		return 2 * k.weight
 	}
 	return k.weight
 }
@@ -246,6 +252,7 @@ func (g *gen) compactLogs() {
 	s.Until = max(s.Decisions, 24+s.Keep+6*s.Interval) + g.upTo("until", 10, 100)
 	s.Heal = max(s.Heal, 2*clock.Second)
 	if !g.large {
+		s.Clients, s.Ahead = max(s.Clients, 2), max(s.Ahead, 3)
 		s.SyncMax /= 8 // it also determines how long a snapshot takes
 		s.Links.DelayMax = min(s.Links.DelayMax, 5*clock.Millisecond)
 	}
@@ -451,7 +458,10 @@ func (g *gen) underLoad(r int) {
 func (g *gen) load() {
 	g.s.Rules = slices.DeleteFunc(g.s.Rules, isFar) // Limit is too short for distant clients
 	g.s.Decisions, g.s.Until = min(g.s.Decisions, 20), 0
-	g.s.Load, g.s.Limit = 3*clock.Second, 2500*clock.Millisecond*clock.Duration(len(g.s.Faulty())) // each may lead for a term
+	g.s.Load = 3 * clock.Second
+	if g.s.Keep == 0 { // state transfer may take longer
+		g.s.Limit = 2500 * clock.Millisecond * clock.Duration(len(g.s.Faulty())) // each may lead for a term
+	}
 	g.s.Burst, g.s.Wide = false, true
 	g.s.Clients, g.s.Ahead = 4, 2
 	if g.s.hasLevels() { // a full table keeps new clients waiting for as long as its sessions are in use (spec X11)
@@ -468,7 +478,7 @@ func (g *gen) vote() string {
 // request.
 func (g *gen) bundles() {
 	g.s.Bundle = 2 << g.upTo("bundle", 3, 7)
-	if g.draw("long", 32) > 0 {
-		g.s.OpBytes = opBytesLeast + int(g.draw("op-bytes", 1<<(1+g.draw("op-bits", 12))))
+	if !g.large || chance(g.src, "short", 50) {
+		g.s.OpBytes = opBytesLeast + int(g.draw("op-bytes", 1<<(1+g.upTo("op-bits", 8, 11))))
 	}
 }

@@ -134,14 +134,15 @@ func (o *oracle) onViewLeft(h *host, old, w message.View) {
 // stuck reports whether an epoch lacks a quorum of correct voters, because some need a snapshot to reach its root. They
 // may have to wait for a trial, and no primary can decide a block meanwhile (spec G9). The time limit bounds that wait.
 func (w *World) stuck(e *epochModel) bool {
-	needsSnapshot := func(r int) bool {
-		executed := w.hosts[r].app.seq
-		compacted := func(peer *host) bool { return peer.available() && peer.disk.first > executed+1 }
-		return executed < e.root.Seq && slices.ContainsFunc(w.hosts, compacted)
-	}
 	correct := e.powerIf(func(r int) bool { return w.hosts[r].available() })
-	waiting := e.powerIf(func(r int) bool { return w.hosts[r].available() && needsSnapshot(r) })
+	waiting := e.powerIf(func(r int) bool { return w.hosts[r].app.seq < e.root.Seq && w.hosts[r].needsSnapshot() })
 	return waiting > 0 && correct-waiting < e.quorum()
+}
+
+// needsSnapshot reports whether a correct replica lacks a block that a correct peer has compacted.
+func (h *host) needsSnapshot() bool {
+	compacted := func(peer *host) bool { return peer.available() && peer.disk.first > h.app.seq+1 }
+	return h.available() && slices.ContainsFunc(h.w.hosts, compacted)
 }
 
 // endedTerm reports whether the replica has just left a view at the end of its term. checkLeave verifies that reason.

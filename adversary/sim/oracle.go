@@ -232,7 +232,7 @@ func (o *oracle) onExecuted(h *host, d *core.Decided, state message.Digest, repl
 	for i := range replies {
 		r := &replies[i]
 		o.w.Sometimes(fillerExecuted, isFiller(&d.Block.Payload.Requests[i]))
-		if !o.issued[r.Request] {
+		if !o.issued[r.Request] && !o.w.corruptKeys[d.Block.Payload.Requests[i].Client] {
 			o.w.fail("I3", fmt.Sprintf("replica %d executes a request in block %d that no client sent", h.at, d.Point.Seq))
 		}
 	}

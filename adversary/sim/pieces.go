@@ -95,7 +95,9 @@ func (h *host) decode(j *dispersal.Job) {
 		return
 	}
 	w, e := h.w, h.w.oracle.epochs[j.Epoch]
-	w.oracle.onDecoded(j.Primary, p.msg)
+	if w.hosts[j.Primary].liar != nil { // it may have made the body up, and sent it only in pieces
+		w.oracle.recordSent(p.msg)
+	}
 	w.Sometimes(bodyDecoded, true)
 	w.Sometimes(decodedInLaterView, j.View > 0)
 	w.Sometimes(decodedInLaterEpoch, j.Epoch > 0)
@@ -103,14 +105,6 @@ func (h *host) decode(j *dispersal.Job) {
 	w.Sometimes(decodedByObserver, !e.votes(h.id))
 	w.Sometimes(decodedWithPowers, e.total()%len(e.Voters) > 0)
 	h.arrive(p)
-}
-
-// onDecoded records a body that a behaviour may have made up and sent only in pieces.
-func (o *oracle) onDecoded(primary message.ReplicaID, body message.Message) {
-	if h := o.w.hosts[primary]; h.liar != nil {
-		o.recordSent(body)
-		o.onForged(h.signer.Public(), body)
-	}
 }
 
 // pieceChecks is the state of the checks since the replica last started. Its maps are nil until a piece arrives.

@@ -104,6 +104,8 @@ func (w *World) checkStalls() {
 	for _, h := range w.hosts {
 		switch {
 		case !h.available():
+		case h.core != nil && h.needsSnapshot(): // a task may need it, and timeouts do not bound a download (spec C7)
+			return
 		case h.core != nil:
 			longest = max(longest, h.core.Status().Timeout)
 		case h.life > 0: // it has crashed

@@ -10,7 +10,7 @@ import "slices"
 var groupChances = []struct {
 	group   string
 	percent uint64
-}{{"clients", 25}, {"links", 35}, {"processes", 45}, {"disks", 20}, {"clocks", 25}, {"states", 22}, {"pools", 8}}
+}{{"clients", 25}, {"links", 40}, {"processes", 50}, {"disks", 20}, {"clocks", 25}, {"states", 22}, {"pools", 8}}
 
 // goalPercent is the percentage of runs that have a goal.
 const goalPercent = 10
@@ -66,6 +66,10 @@ func drawSwarm(src Source, o *Options) swarm {
 	disabled := map[string]bool{}
 	for i, x := range groupChances {
 		disabled[x.group] = !chance(split(src, 1, uint64(i)), x.group, x.percent)
+	}
+	if (s.goal != nil || !disabled["states"]) && chance(split(src, 3), "undisturbed", 60) {
+		// A goal or a state transfer comes about only if the cluster makes progress before Heal.
+		disabled["links"], disabled["processes"] = true, true
 	}
 	for i := range toleratedFaults {
 		k := &toleratedFaults[i]

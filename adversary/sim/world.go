@@ -36,8 +36,7 @@ type World struct {
 	oracle    *oracle
 	operator  operator
 	stalls    stalls
-	invented  map[message.PublicKey]bool // the keys of the clients that Byzantine replicas have invented
-	scratch   []byte                     // buffer for recheck
+	scratch   []byte // buffer for recheck
 	failure   *Failure
 	broken    *Failure // the expected violation in a run with more than f faulty replicas
 	convicted int
@@ -71,7 +70,8 @@ type World struct {
 
 	forked         bool // the run continues after agreement was violated
 	faultyTerms    faultyTerms
-	memberRequests []message.Request // requests that members have signed; recorded only if there are floods
+	corruptKeys    map[message.PublicKey]bool // of Byzantine replicas and of the clients that they invent; these may sign any request
+	memberRequests []message.Request          // requests that members have signed; recorded only if there are floods
 }
 
 // Failure is a violated invariant.
