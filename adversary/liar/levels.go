@@ -33,7 +33,7 @@ func newLapsedLevel(e *Env) Sender {
 	return func(to message.ReplicaID, m message.Message) {
 		e.Send(to, m)
 		p, ok := m.(*message.Prepare)
-		if !ok || p.Seq <= last || p.Epoch > 0 {
+		if !ok || p.Seq <= last || e.Members().Epoch() > 0 || !e.member(e.Self) {
 			return
 		}
 		last = p.Seq
