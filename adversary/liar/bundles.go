@@ -116,11 +116,7 @@ func (b *bundler) operations() []byte {
 // clients that join parts before enough replicas agree on them, or that trust their numbers (A73).
 func newFalseParts(e *Env) Sender {
 	cluster := e.Door.Cluster()
-	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
-		r, ok := m.(*message.Requests)
-		if !ok || e.member(from) {
-			return false
-		}
+	e.onRequests(func(from message.ReplicaID, r *message.Requests) {
 		for i := range r.List {
 			q := &r.List[i]
 			if q.Type != message.RequestBundle {
@@ -131,7 +127,6 @@ func newFalseParts(e *Env) Sender {
 				Session: q.Session, Number: q.Number, Result: falsePart(e, message.AppendParts(nil, make([][]byte, q.Count()))),
 			})
 		}
-		return false
 	})
 	return func(to message.ReplicaID, m message.Message) {
 		switch r := m.(type) {

@@ -5,17 +5,14 @@ import "github.com/twothirds-bft/twothirds/pbft/message"
 // newFalseCheckpoint signs states that it does not have. It breaks replicas that treat f+1 signatures as a quorum
 // (A03).
 func newFalseCheckpoint(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		if cp, ok := m.(*message.Checkpoint); ok {
-			c := *cp
-			c.State = e.randomDigest()
-			if e.Draw("far", 3) == 0 {
-				c.Seq = message.Seq(e.anyNumber(uint64(cp.Seq)))
-			}
-			m = e.signed(&c)
+	return insteadOf(e, func(to message.ReplicaID, cp *message.Checkpoint) {
+		c := *cp
+		c.State = e.randomDigest()
+		if e.Draw("far", 3) == 0 {
+			c.Seq = message.Seq(e.anyNumber(uint64(cp.Seq)))
 		}
-		e.Send(to, m)
-	}
+		e.Send(to, e.signed(&c))
+	})
 }
 
 // newTwoCheckpoints signs different states for the two halves of the replicas. It breaks replicas that count
@@ -111,12 +108,9 @@ func newBorrowedCheckpoint(e *Env) Sender {
 		}
 		return false
 	})
-	return func(to message.ReplicaID, m message.Message) {
-		if s, ok := m.(*message.Status); ok {
-			c := *s
-			c.Decided, c.Tip = c.Decided+1, max(c.Tip, c.Decided+1)
-			m = &c
-		}
-		e.Send(to, m)
-	}
+	return insteadOf(e, func(to message.ReplicaID, s *message.Status) {
+		c := *s
+		c.Decided, c.Tip = c.Decided+1, max(c.Tip, c.Decided+1)
+		e.Send(to, &c)
+	})
 }

@@ -31,11 +31,7 @@ func newCensor(e *Env) Sender {
 // accept the first reply, or that combine a reply with the digests of others that belong to another result (A73).
 func newFalseReplies(e *Env) Sender {
 	cluster := e.Door.Cluster()
-	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
-		r, ok := m.(*message.Requests)
-		if !ok || e.member(from) {
-			return false
-		}
+	e.onRequests(func(from message.ReplicaID, r *message.Requests) {
 		for i := range r.List {
 			q := &r.List[i]
 			e.Send(from, &message.Reply{
@@ -43,7 +39,6 @@ func newFalseReplies(e *Env) Sender {
 				Code: message.ReplyCode(e.Draw("code", 5)), Session: q.Session, Number: q.Number, Result: []byte("forged"),
 			})
 		}
-		return false
 	})
 	return forgeReplies(e)
 }
@@ -83,11 +78,7 @@ func forge(e *Env, r message.Reply) message.Reply {
 // operation under a good one. It breaks batch verification with one verdict for all, and replicas that suspect a
 // primary for not ordering a request that only they consider valid (A47; Aardvark's big MAC attack).
 func newHalfValid(e *Env) Sender {
-	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
-		r, ok := m.(*message.Requests)
-		if !ok || len(r.List) == 0 || e.member(from) { // otherwise Byzantine replicas would forward each other's messages endlessly
-			return false
-		}
+	e.onRequests(func(_ message.ReplicaID, r *message.Requests) {
 		bad := r.List[e.Draw("which", uint64(len(r.List)))]
 		switch e.Draw("what", 3) {
 		case 0:
@@ -102,7 +93,6 @@ func newHalfValid(e *Env) Sender {
 				e.Send(to, &message.Requests{List: append(r.List[:len(r.List):len(r.List)], bad)})
 			}
 		})
-		return false
 	})
 	return e.Send
 }
@@ -119,11 +109,7 @@ func flip(b []byte) []byte {
 // newReplayRequests repeats requests that were executed long ago. It breaks deduplication that forgets too early (A62).
 func newReplayRequests(e *Env) Sender {
 	var old []message.Request
-	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
-		r, ok := m.(*message.Requests)
-		if !ok || len(r.List) == 0 || e.member(from) {
-			return false
-		}
+	e.onRequests(func(_ message.ReplicaID, r *message.Requests) {
 		if old = append(old, r.List...); len(old) > 256 {
 			old = old[len(old)-256:]
 		}
@@ -131,7 +117,6 @@ func newReplayRequests(e *Env) Sender {
 		e.After(clock.Duration(e.Draw("again-after", 400))*clock.Millisecond, func() {
 			e.Broadcast(&message.Requests{List: []message.Request{again}})
 		})
-		return false
 	})
 	return e.Send
 }
@@ -140,10 +125,8 @@ func newReplayRequests(e *Env) Sender {
 // session tables without a limit, and session ids that are not unique (A62).
 func newSessions(e *Env) Sender {
 	nonce := uint64(0)
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		s, ok := m.(*message.Status)
-		if !ok || nonce > uint64(s.Decided)*4+16 {
+	return alongWith(e, func(to message.ReplicaID, s *message.Status) {
+		if nonce > uint64(s.Decided)*4+16 {
 			return
 		}
 		nonce++
@@ -158,5 +141,5 @@ func newSessions(e *Env) Sender {
 			}
 		}
 		e.Send(to, &message.Requests{List: list})
-	}
+	})
 }

@@ -44,6 +44,25 @@ type coreState struct {
 // Messages are shared, so it must copy a message before changing it.
 type Sender func(to message.ReplicaID, m message.Message)
 
+// insteadOf returns a Sender that passes the core's messages of one type to f, and sends all others unchanged.
+func insteadOf[M message.Message](e *Env, f func(to message.ReplicaID, m M)) Sender {
+	return func(to message.ReplicaID, m message.Message) {
+		if typed, ok := m.(M); ok {
+			f(to, typed)
+			return
+		}
+		e.Send(to, m)
+	}
+}
+
+// alongWith returns a Sender that sends all messages unchanged, and calls f after each one of a type.
+func alongWith[M message.Message](e *Env, f func(to message.ReplicaID, m M)) Sender {
+	return insteadOf(e, func(to message.ReplicaID, m M) {
+		e.Send(to, m)
+		f(to, m)
+	})
+}
+
 // Members returns the cluster's members.
 func (e *Env) Members() *message.Members { return e.Door.Members() }
 
@@ -66,6 +85,17 @@ func (e *Env) signed(m message.Signed) message.Message {
 // OnReceive calls f with each message that reaches the corrupted replica, before its own core gets it. If any such f
 // returns true, the core does not get the message. The validator has not checked these messages.
 func (e *Env) OnReceive(f func(from message.ReplicaID, m message.Message) bool) { e.onReceive(f) }
+
+// onRequests calls f with each batch of requests from a client, which the core also gets. It leaves out those from
+// members, because Byzantine replicas would forward each other's messages endlessly.
+func (e *Env) onRequests(f func(from message.ReplicaID, r *message.Requests)) {
+	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
+		if r, ok := m.(*message.Requests); ok && len(r.List) > 0 && !e.member(from) {
+			f(from, r)
+		}
+		return false
+	})
+}
 
 // Watch calls f with each message between members before its delivery, whoever sends it. Only simulations can do this:
 // with real processes f is never called. f must not change m.

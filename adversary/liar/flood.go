@@ -44,12 +44,7 @@ func newReplay(e *Env) Sender {
 // and as primary many blocks without a signature. It breaks unbounded buffers for future messages (A51, Spam of go-f3).
 func newFuture(e *Env) Sender {
 	next := uint64(0)
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		p, ok := m.(*message.Prepare)
-		if !ok {
-			return
-		}
+	return alongWith(e, func(to message.ReplicaID, p *message.Prepare) {
 		for range 8 {
 			next++
 			v, s := p.View+message.View(1+next%7), p.Seq+message.Seq(next)
@@ -62,7 +57,7 @@ func newFuture(e *Env) Sender {
 		if e.Members().Primary(p.View) == e.Self {
 			e.proposeUnsigned(to, p)
 		}
-	}
+	})
 }
 
 // proposeUnsigned proposes blocks within the window of the current view, and never signs them.
@@ -127,16 +122,13 @@ func newMasks(e *Env) Sender {
 		}
 		return false
 	})
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		if p, ok := m.(*message.Prepare); ok {
-			c := *p
-			c.Chain = c.Chain.Extend(c.Chain)
-			e.Sign(&c)
-			c.Signer = e.victim()
-			e.Send(to, &c)
-		}
-	}
+	return alongWith(e, func(to message.ReplicaID, p *message.Prepare) {
+		c := *p
+		c.Chain = c.Chain.Extend(c.Chain)
+		e.Sign(&c)
+		c.Signer = e.victim()
+		e.Send(to, &c)
+	})
 }
 
 // newOverflow sends votes, reports and claims with numbers close to 0, 2^62, 2^63 and 2^64. It breaks sums that

@@ -30,10 +30,8 @@ func newLapsedLevel(e *Env) Sender {
 		return ok && s.Kind != message.StatementTick
 	})
 	var last message.Seq
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		p, ok := m.(*message.Prepare)
-		if !ok || p.Seq <= last || e.Members().Epoch() > 0 || !e.member(e.Self) {
+	return alongWith(e, func(_ message.ReplicaID, p *message.Prepare) {
+		if p.Seq <= last || e.Members().Epoch() > 0 || !e.member(e.Self) {
 			return
 		}
 		last = p.Seq
@@ -43,7 +41,7 @@ func newLapsedLevel(e *Env) Sender {
 		if !slices.ContainsFunc(confirmations, func(r message.Request) bool { return r.Sig == nil }) {
 			e.Broadcast(&message.Requests{List: []message.Request{e.signedRequest(message.LevelRequest(own.Client, confirmations))}})
 		}
-	}
+	})
 }
 
 // prematureBlocks is the number of blocks for which newPremature attacks. Its requests would keep a run from ending.
@@ -77,14 +75,11 @@ func newPremature(e *Env) Sender {
 // newRelabel forwards each request of a client twice, the second time with the other form of signature. A replica that
 // takes the copy for the original would propose or accept a block that the others refuse.
 func newRelabel(e *Env) Sender {
-	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
-		if r, ok := m.(*message.Requests); ok && len(r.List) > 0 && !e.member(from) {
-			other := r.List[0]
-			other.ByDigest = !other.ByDigest
-			e.Broadcast(&message.Requests{List: r.List[:1]})
-			e.Broadcast(&message.Requests{List: []message.Request{other}})
-		}
-		return false
+	e.onRequests(func(_ message.ReplicaID, r *message.Requests) {
+		other := r.List[0]
+		other.ByDigest = !other.ByDigest
+		e.Broadcast(&message.Requests{List: r.List[:1]})
+		e.Broadcast(&message.Requests{List: []message.Request{other}})
 	})
 	return e.Send
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/adversary/internal/syntax"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -52,39 +53,15 @@ func parse(text string, depth int) (*Behaviour, error) {
 	if !ok || !strings.HasSuffix(rest, ")") || depth == 0 {
 		return nil, fmt.Errorf("%w: unknown name %q; see 'twothirds list behaviours'", ErrSyntax, text)
 	}
-	args, err := split(strings.TrimSuffix(rest, ")"))
-	if err != nil {
-		return nil, err
+	rest = strings.TrimSuffix(rest, ")")
+	args, balanced := syntax.Split(rest)
+	if !balanced {
+		return nil, fmt.Errorf("%w: unbalanced parentheses in %q", ErrSyntax, rest)
 	}
 	if b, err := parseWithArgument(name, args); b != nil || err != nil {
 		return b, err
 	}
 	return parseCombined(name, args, depth-1)
-}
-
-// split cuts s at the commas outside parentheses.
-func split(s string) ([]string, error) {
-	var out []string
-	depth, from := 0, 0
-	for i := range len(s) {
-		switch s[i] {
-		case '(':
-			depth++
-		case ')':
-			depth--
-		case ',':
-			if depth == 0 {
-				out, from = append(out, s[from:i]), i+1
-			}
-		}
-		if depth < 0 {
-			break
-		}
-	}
-	if depth != 0 {
-		return nil, fmt.Errorf("%w: unbalanced parentheses in %q", ErrSyntax, s)
-	}
-	return append(out, s[from:]), nil
 }
 
 // parseWithArgument returns a behaviour that takes a number or a duration, or nil if none has this name.

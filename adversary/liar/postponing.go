@@ -21,14 +21,11 @@ func newFalsePostponed(e *Env) Sender {
 		p := message.Postponement{Executed: uint8(e.Draw("executed", uint64(operations))), Forgotten: e.Draw("forgotten", 2) == 1}
 		return message.Reply{Replica: e.Self, Request: r.Request, Session: r.Session, Number: r.Number, Code: message.ReplyPostponed, Result: p.Append(nil)}
 	}
-	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
-		if m, ok := m.(*message.Requests); ok && !e.member(from) {
-			for _, q := range m.List {
-				r := message.Reply{Request: q.Digest(e.Door.Cluster()), Session: q.Session, Number: q.Number}
-				e.Send(from, new(postpone(r, q.Count())))
-			}
+	e.onRequests(func(from message.ReplicaID, m *message.Requests) {
+		for _, q := range m.List {
+			r := message.Reply{Request: q.Digest(e.Door.Cluster()), Session: q.Session, Number: q.Number}
+			e.Send(from, new(postpone(r, q.Count())))
 		}
-		return false
 	})
 	return changeReplies(e, func(r message.Reply) message.Reply {
 		if r.Code == message.ReplyPostponed && e.Draw("deny", 2) == 1 {
@@ -40,14 +37,11 @@ func newFalsePostponed(e *Env) Sender {
 }
 
 func newFalseBehind(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		if s, ok := m.(*message.Status); ok {
-			claim := *s
-			claim.Behind = true
-			m = &claim
-		}
-		e.Send(to, m)
-	}
+	return insteadOf(e, func(to message.ReplicaID, s *message.Status) {
+		claim := *s
+		claim.Behind = true
+		e.Send(to, &claim)
+	})
 }
 
 // spenders is the number of invented clients. One would leave half of the budget to the others.

@@ -71,12 +71,7 @@ func newTease(e *Env) Sender {
 // newBeyond proposes blocks above the window, with gaps, or on chains that do not exist. It breaks replicas that
 // allocate memory by the sequence number of a header (A11, A12; Castro and Liskov, section 4.2).
 func newBeyond(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		p, ok := m.(*message.PrePrepare)
-		if !ok {
-			return
-		}
+	return alongWith(e, func(to message.ReplicaID, p *message.PrePrepare) {
 		c := *p
 		c.Header.Seq = message.Seq(e.anyNumber(uint64(p.Header.Seq)))
 		if e.Draw("parent", 2) == 0 {
@@ -87,7 +82,7 @@ func newBeyond(e *Env) Sender {
 		if at := c.Point(); at.Seq > 0 && at.Seq < 1<<62 && e.Draw("sign", 3) == 0 {
 			e.Send(to, e.signed(&message.Prepare{View: p.Header.View, Base: e.base(p.Header.View), Seq: at.Seq, Chain: at.Chain}))
 		}
-	}
+	})
 }
 
 // newUsurp proposes signed blocks in views that others lead, on top of the block that it voted for. Half of them have
@@ -97,10 +92,8 @@ func newUsurp(e *Env) Sender {
 	b := newHistory(e)
 	var last *message.Prepare
 	var block message.Body
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		p, ok := m.(*message.Prepare)
-		if !ok || b.body == nil || e.Members().Primary(p.View) == e.Self {
+	return alongWith(e, func(to message.ReplicaID, p *message.Prepare) {
+		if b.body == nil || e.Members().Primary(p.View) == e.Self {
 			return
 		}
 		if p != last {
@@ -114,7 +107,7 @@ func newUsurp(e *Env) Sender {
 			block.Header.SetPayload(b.body)
 		}
 		e.proposeTo(to, p.Base, block)
-	}
+	})
 }
 
 // proposeTo sends a block with the Byzantine replica's signature. It sends the body only if b.Raw is not nil.
@@ -132,10 +125,8 @@ func (e *Env) proposeTo(to message.ReplicaID, base message.Seq, b message.Body) 
 // breaks replicas that move their tip to the newest proposal (A13).
 func newBackStep(e *Env) Sender {
 	var last *message.Body
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		x, ok := m.(*message.Body)
-		if !ok || last == x {
+	return alongWith(e, func(_ message.ReplicaID, x *message.Body) {
+		if last == x {
 			return
 		}
 		if last != nil && last.Header.View == x.Header.View && e.Draw("back", 4) == 0 {
@@ -145,7 +136,7 @@ func newBackStep(e *Env) Sender {
 			})
 		}
 		last = x
-	}
+	})
 }
 
 // newOverfill, at a random block of a view that it leads, proposes blocks up to the high watermark and beyond, ignoring
@@ -215,11 +206,7 @@ func slowDrip(d clock.Duration) func(*Env) Sender {
 // newLateBodies signs headers at once and sends the bodies much later. It breaks replicas that wait for a single source
 // of a body.
 func newLateBodies(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		if b, ok := m.(*message.Body); ok {
-			e.After(clock.Duration(50+e.Draw("late", 200))*clock.Millisecond, func() { e.Send(to, b) })
-			return
-		}
-		e.Send(to, m)
-	}
+	return insteadOf(e, func(to message.ReplicaID, b *message.Body) {
+		e.After(clock.Duration(50+e.Draw("late", 200))*clock.Millisecond, func() { e.Send(to, b) })
+	})
 }

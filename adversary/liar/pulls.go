@@ -9,12 +9,7 @@ import (
 // single source (A39, A44).
 func newStaleAnswers(e *Env) Sender {
 	var old *message.Blocks
-	return func(to message.ReplicaID, m message.Message) {
-		b, ok := m.(*message.Blocks)
-		if !ok {
-			e.Send(to, m)
-			return
-		}
+	return insteadOf(e, func(to message.ReplicaID, b *message.Blocks) {
 		for k := e.Draw("answers", 4); k > 0; k-- {
 			e.Send(to, e.spoil(b))
 		}
@@ -25,7 +20,7 @@ func newStaleAnswers(e *Env) Sender {
 		if e.Draw("honest", 4) == 0 {
 			e.Send(to, b)
 		}
-	}
+	})
 }
 
 // spoil returns a copy of an answer with wrong headers.
@@ -51,10 +46,9 @@ func (e *Env) spoil(b *message.Blocks) *message.Blocks {
 // covers (A42).
 func newOldProof(e *Env) Sender {
 	var first *message.Blocks
-	return func(to message.ReplicaID, m message.Message) {
-		b, ok := m.(*message.Blocks)
-		if !ok || b.Stable == nil && b.Commit == nil {
-			e.Send(to, m)
+	return insteadOf(e, func(to message.ReplicaID, b *message.Blocks) {
+		if b.Stable == nil && b.Commit == nil {
+			e.Send(to, b)
 			return
 		}
 		if first == nil {
@@ -66,19 +60,14 @@ func newOldProof(e *Env) Sender {
 		c := *b
 		c.Links, c.Commit, c.Stable = first.Links, first.Commit, first.Stable
 		e.Send(to, &c)
-	}
+	})
 }
 
 // newFalseProof answers pulls with certificates, links or votes of the primary that do not belong to the blocks. It
 // breaks replicas that check the proof and the blocks, but not that they belong together (A24).
 func newFalseProof(e *Env) Sender {
 	var last message.Blocks // the previous answer, for its proofs
-	return func(to message.ReplicaID, m message.Message) {
-		b, ok := m.(*message.Blocks)
-		if !ok {
-			e.Send(to, m)
-			return
-		}
+	return insteadOf(e, func(to message.ReplicaID, b *message.Blocks) {
 		c := *b
 		switch e.Draw("false", 4) {
 		case 0:
@@ -92,7 +81,7 @@ func newFalseProof(e *Env) Sender {
 		}
 		last = *b
 		e.Send(to, &c)
-	}
+	})
 }
 
 // newMadeUp answers pulls of decided blocks with invented blocks under the real certificate. It claims to have one
@@ -142,16 +131,13 @@ func newDrip(e *Env) Sender {
 // newHeadersOnly answers pulls with nothing but headers. It breaks new primaries that take headers for progress, and
 // then ask other members only for the blocks above them (spec V3).
 func newHeadersOnly(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		if b, ok := m.(*message.Blocks); ok {
-			c := &message.Blocks{From: b.From, Links: b.Links}
-			for i := range b.Blocks {
-				c.Blocks = append(c.Blocks, message.BlockData{Header: b.Blocks[i].Header})
-			}
-			m = c
+	return insteadOf(e, func(to message.ReplicaID, b *message.Blocks) {
+		c := &message.Blocks{From: b.From, Links: b.Links}
+		for i := range b.Blocks {
+			c.Blocks = append(c.Blocks, message.BlockData{Header: b.Blocks[i].Header})
 		}
-		e.Send(to, m)
-	}
+		e.Send(to, c)
+	})
 }
 
 // newBait sends everyone an answer with the header of each block that is proposed, which closes their outstanding
@@ -170,26 +156,18 @@ func newBait(e *Env) Sender {
 // newUnasked sends its answers to everyone. It breaks replicas that process answers to requests that they did not send
 // (A44).
 func newUnasked(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		if b, ok := m.(*message.Blocks); ok {
-			e.each(func(other message.ReplicaID) {
-				if other != to {
-					e.Send(other, b)
-				}
-			})
-		}
-	}
+	return alongWith(e, func(to message.ReplicaID, b *message.Blocks) {
+		e.each(func(other message.ReplicaID) {
+			if other != to {
+				e.Send(other, b)
+			}
+		})
+	})
 }
 
 // newStatusLiar claims to be far ahead or far behind at random. It breaks replicas that trust such claims (A40).
 func newStatusLiar(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		s, ok := m.(*message.Status)
-		if !ok {
-			e.Send(to, m)
-			return
-		}
+	return insteadOf(e, func(to message.ReplicaID, s *message.Status) {
 		for k := e.Draw("statuses", 4); k > 0; k-- {
 			c := *s
 			c.Entered, c.Target = message.View(e.anyNumber(uint64(s.Entered))), message.View(e.anyNumber(uint64(s.Target)))
@@ -201,7 +179,7 @@ func newStatusLiar(e *Env) Sender {
 			}
 			e.Send(to, &c)
 		}
-	}
+	})
 }
 
 // newHeightLie mostly claims to have decided a little more than it has, sometimes less, and answers no pull. It breaks
@@ -230,28 +208,18 @@ func newHeightLie(e *Env) Sender {
 // newFeignLag claims three quarters of the cluster's pace, at which the primary rests for it. Its goal is to slow the
 // cluster down, or to have the primary replaced for resting (spec B6).
 func newFeignLag(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		s, ok := m.(*message.Status)
-		if !ok {
-			e.Send(to, m)
-			return
-		}
+	return insteadOf(e, func(to message.ReplicaID, s *message.Status) {
 		c := *s
 		c.Tip = s.Decided * 3 / 4
 		e.Send(to, &c)
 		e.Send(to, &message.Fetch{From: message.Point{Seq: c.Tip}, Bodies: true})
-	}
+	})
 }
 
 // newAskAll keeps asking everyone for blocks and views, most of which do not exist. It breaks replicas that answer
 // without a limit (A44, A52).
 func newAskAll(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		s, ok := m.(*message.Status)
-		if !ok {
-			return
-		}
+	return alongWith(e, func(to message.ReplicaID, s *message.Status) {
 		for k := e.Draw("asks", 8); k > 0; k-- {
 			from := message.Point{Seq: message.Seq(e.anyNumber(uint64(s.Decided))), Chain: e.randomDigest()}
 			want := message.Point{Seq: message.Seq(e.anyNumber(uint64(s.Tip))), Chain: e.randomDigest()}
@@ -261,21 +229,18 @@ func newAskAll(e *Env) Sender {
 			e.Send(to, &message.Fetch{From: from, Want: want, Bodies: e.Draw("bodies", 2) == 0})
 			e.Send(to, &message.FetchView{View: message.View(e.Draw("view", uint64(s.Entered)+1))})
 		}
-	}
+	})
 }
 
 // newReflect keeps asking for the largest possible answers: all blocks from the root on with their bodies, and the
 // newest NEW-VIEW. It breaks replicas that answer small requests with large answers without a limit (A69).
 func newReflect(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		if _, ok := m.(*message.Status); ok {
-			for range 8 {
-				e.Send(to, &message.Fetch{From: e.Root(), Bodies: true})
-			}
-			e.Send(to, &message.FetchView{Epoch: e.Members().Epoch()})
+	return alongWith(e, func(to message.ReplicaID, _ *message.Status) {
+		for range 8 {
+			e.Send(to, &message.Fetch{From: e.Root(), Bodies: true})
 		}
-	}
+		e.Send(to, &message.FetchView{Epoch: e.Members().Epoch()})
+	})
 }
 
 // newMirage claims to have decided blocks that nobody has, and occasionally answers a pull, late, with the header of
@@ -295,13 +260,10 @@ func newMirage(e *Env) Sender {
 		}
 		return true
 	})
-	return func(to message.ReplicaID, m message.Message) {
-		if s, ok := m.(*message.Status); ok {
-			c := *s
-			c.Decided += 8
-			c.Tip, c.Certified = max(c.Tip, c.Decided), max(c.Certified, c.Decided)
-			m = &c
-		}
-		e.Send(to, m)
-	}
+	return insteadOf(e, func(to message.ReplicaID, s *message.Status) {
+		c := *s
+		c.Decided += 8
+		c.Tip, c.Certified = max(c.Tip, c.Decided), max(c.Certified, c.Decided)
+		e.Send(to, &c)
+	})
 }

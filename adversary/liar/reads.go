@@ -33,13 +33,7 @@ func RandomReading(draw func(label string, n uint64) uint64, other string) strin
 
 // answering returns a Sender that passes the core's answers to f, and sends all other messages unchanged.
 func answering(e *Env, f func(to message.ReplicaID, m message.Answers)) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		if a, ok := m.(*message.Answers); ok {
-			f(to, *a)
-		} else {
-			e.Send(to, m)
-		}
-	}
+	return insteadOf(e, func(to message.ReplicaID, a *message.Answers) { f(to, *a) })
 }
 
 // newOldAnswers remembers one answer of its core to each query, and rarely replaces it. It claims that the answer is

@@ -49,10 +49,9 @@ func newHoard(e *Env) Sender {
 // newBadChunks changes a bit or the length of some chunks. It breaks replicas that verify a snapshot only when they
 // have all of it (A39).
 func newBadChunks(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		s, ok := m.(*message.State)
-		if !ok || s.Part == 0 || len(s.Data) == 0 {
-			e.Send(to, m)
+	return insteadOf(e, func(to message.ReplicaID, s *message.State) {
+		if s.Part == 0 || len(s.Data) == 0 {
+			e.Send(to, s)
 			return
 		}
 		c := *s
@@ -66,7 +65,7 @@ func newBadChunks(e *Env) Sender {
 			c.Data[e.Draw("byte", uint64(len(c.Data)))] ^= 1 << e.Draw("bit", 8)
 		}
 		e.Send(to, &c)
-	}
+	})
 }
 
 // newMadeUpState serves the manifest and the chunk of a fabricated snapshot. It breaks replicas that check chunks

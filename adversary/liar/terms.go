@@ -46,10 +46,9 @@ func newCutTerms(e *Env) Sender {
 
 // nag claims to be mute and suspects the primary, unless the replica leads. It calls pinged after each ping.
 func nag(e *Env, pinged func(to message.ReplicaID)) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		s, ok := m.(*message.Status)
-		if !ok || e.Leads() {
-			e.Send(to, m)
+	return insteadOf(e, func(to message.ReplicaID, s *message.Status) {
+		if e.Leads() {
+			e.Send(to, s)
 			return
 		}
 		claim := *s
@@ -59,7 +58,7 @@ func nag(e *Env, pinged func(to message.ReplicaID)) Sender {
 			e.Send(to, e.signed(&message.Suspect{Epoch: s.Epoch, View: s.Target, Decided: s.Decided}))
 			pinged(to)
 		}
-	}
+	})
 }
 
 // newRegainTurn gets itself convicted, and then tries to make the views of others fail, because nobody is avoided after

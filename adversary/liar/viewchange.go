@@ -8,13 +8,10 @@ import (
 // newLowReport hides its certificates from each new primary. It breaks primaries that use the first summaries to arrive
 // (A04).
 func newLowReport(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		if vc, ok := m.(*message.ViewChange); ok {
-			c := e.emptyReport(vc.View)
-			m = &c
-		}
-		e.Send(to, m)
-	}
+	return insteadOf(e, func(to message.ReplicaID, vc *message.ViewChange) {
+		c := e.emptyReport(vc.View)
+		e.Send(to, &c)
+	})
 }
 
 // newHighReport reports certificates that it does not have. It breaks primaries that wait for the certificate of the
@@ -204,12 +201,7 @@ func newSuspicious(e *Env) Sender {
 // newStorm asks for the next four views with each STATUS, and sends a LEAVE that consists of its own SUSPECTs. It
 // breaks replicas that join at f instead of f+1, that count messages and not signers, or that store them all (A49).
 func newStorm(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		s, ok := m.(*message.Status)
-		if !ok {
-			return
-		}
+	return alongWith(e, func(to message.ReplicaID, s *message.Status) {
 		l := &message.Leave{Epoch: s.Epoch, View: s.Target + 1}
 		for v := s.Target; v < s.Target+4; v++ {
 			x := message.Suspect{Epoch: s.Epoch, View: v}
@@ -223,7 +215,7 @@ func newStorm(e *Env) Sender {
 			l.Changes = append(l.Changes[:0], c)
 		}
 		e.Send(to, l)
-	}
+	})
 }
 
 // newLure is a slow primary that sends a SUSPECT to one victim only. It breaks view changes in which one replica can be
@@ -242,10 +234,8 @@ func newLure(e *Env) Sender {
 // (spec V1).
 func newResign(e *Env) Sender {
 	proposals := 0
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		p, ok := m.(*message.Prepare)
-		if !ok || e.Members().Primary(p.View) != e.Self {
+	return alongWith(e, func(_ message.ReplicaID, p *message.Prepare) {
+		if e.Members().Primary(p.View) != e.Self {
 			return
 		}
 		proposals++
@@ -257,7 +247,7 @@ func newResign(e *Env) Sender {
 				}
 			})
 		}
-	}
+	})
 }
 
 // newWhisper sends its resignation from a view that it leads to one replica only, and goes on leading the others. It
@@ -265,13 +255,11 @@ func newResign(e *Env) Sender {
 // the Byzantine replica (spec V1).
 func newWhisper(e *Env) Sender {
 	told := make(map[message.View]bool)
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		p, ok := m.(*message.Prepare)
-		if !ok || e.Members().Primary(p.View) != e.Self || told[p.View] || e.Draw("whisper", 8) > 0 {
+	return alongWith(e, func(to message.ReplicaID, p *message.Prepare) {
+		if e.Members().Primary(p.View) != e.Self || told[p.View] || e.Draw("whisper", 8) > 0 {
 			return
 		}
 		putBounded(told, p.View, true)
 		e.Send(to, new(e.emptyReport(p.View+1)))
-	}
+	})
 }

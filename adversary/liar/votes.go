@@ -52,12 +52,7 @@ func newHideVote(e *Env) Sender {
 // votes below their base, or that count votes of different bases together.
 func newLowVote(e *Env) Sender {
 	past := map[message.Seq]message.Digest{}
-	return func(to message.ReplicaID, m message.Message) {
-		p, ok := m.(*message.Prepare)
-		if !ok {
-			e.Send(to, m)
-			return
-		}
+	return insteadOf(e, func(to message.ReplicaID, p *message.Prepare) {
 		putBounded(past, p.Seq, p.Chain)
 		low := *p
 		for s, d := range past { // order: a maximum
@@ -69,21 +64,20 @@ func newLowVote(e *Env) Sender {
 			low.Base = min(low.Base, low.Seq)
 		}
 		e.Send(to, e.signed(&low))
-	}
+	})
 }
 
 // newOtherBase votes with wrong bases. It breaks replicas that count votes by sequence number alone (spec N3).
 func newOtherBase(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		p, ok := m.(*message.Prepare)
-		if !ok || e.Draw("true", 3) == 0 {
-			e.Send(to, m)
+	return insteadOf(e, func(to message.ReplicaID, p *message.Prepare) {
+		if e.Draw("true", 3) == 0 {
+			e.Send(to, p)
 			return
 		}
 		c := *p
 		c.Base = message.Seq(e.Draw("base", uint64(p.Seq)+1))
 		e.Send(to, e.signed(&c))
-	}
+	})
 }
 
 // newFarVotes adds votes for distant sequence numbers and views, on chains that do not exist. It breaks replicas that
@@ -160,12 +154,9 @@ func newLateCommit(e *Env) Sender {
 // newHastyCommit sends a COMMIT with each PREPARE, without a certificate. It breaks replicas that decide on fewer
 // COMMITs than a quorum.
 func newHastyCommit(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		e.Send(to, m)
-		if p, ok := m.(*message.Prepare); ok {
-			e.Send(to, e.signed(&message.Commit{Epoch: p.Epoch, View: p.View, Seq: p.Seq, Chain: p.Chain}))
-		}
-	}
+	return alongWith(e, func(to message.ReplicaID, p *message.Prepare) {
+		e.Send(to, e.signed(&message.Commit{Epoch: p.Epoch, View: p.View, Seq: p.Seq, Chain: p.Chain}))
+	})
 }
 
 // newYesMan sends all replicas a vote for every block that any replica votes for, in addition to its core's votes. It

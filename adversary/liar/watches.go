@@ -25,13 +25,7 @@ var eventLies = []Behaviour{
 
 // withEvents returns a Sender that passes the core's EVENTS to f, and sends all other messages unchanged.
 func withEvents(e *Env, f func(to message.ReplicaID, m message.Events)) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		if a, ok := m.(*message.Events); ok {
-			f(to, *a)
-		} else {
-			e.Send(to, m)
-		}
-	}
+	return insteadOf(e, func(to message.ReplicaID, a *message.Events) { f(to, *a) })
 }
 
 // newFalseEvents tells the same lie as every other replica with this behaviour that answers from the same block. If it

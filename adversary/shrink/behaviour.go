@@ -1,6 +1,10 @@
 package shrink
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/adversary/internal/syntax"
+)
 
 // parts returns simpler behaviours than the one that text names, simplest first: its parts, text without one part, and
 // text with a simpler part. Some of them may be invalid.
@@ -9,7 +13,7 @@ func parts(text string) []string {
 	if !ok || !strings.HasSuffix(rest, ")") {
 		return nil
 	}
-	args := arguments(strings.TrimSuffix(rest, ")"))
+	args, _ := syntax.Split(strings.TrimSuffix(rest, ")"))
 	var out, inner []string
 	form := func(args []string) string { return name + "(" + strings.Join(args, ",") + ")" }
 	for i, a := range args {
@@ -22,23 +26,4 @@ func parts(text string) []string {
 		}
 	}
 	return append(out, inner...)
-}
-
-// arguments splits s at the commas outside parentheses.
-func arguments(s string) []string {
-	var out []string
-	depth, from := 0, 0
-	for i, r := range s {
-		switch r {
-		case '(':
-			depth++
-		case ')':
-			depth--
-		case ',':
-			if depth == 0 {
-				out, from = append(out, s[from:i]), i+1
-			}
-		}
-	}
-	return append(out, s[from:])
 }
