@@ -36,6 +36,11 @@ func closeApp(app pbft.Application) {
 	}
 }
 
+func hasSnapshots(app pbft.Application) bool {
+	_, ok := app.(pbft.Snapshotter)
+	return ok
+}
+
 // sample calls f with an instance for the cluster of a scenario. The instance is not under test, so a Close that panics
 // is ignored. The test without a cluster and the simulator report that.
 func (c *config) sample(sc Scenario, f func(pbft.Application)) (err error) {

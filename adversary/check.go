@@ -56,7 +56,7 @@ type Failure = sim.Failure
 // Search runs one simulation per seed and returns the first that violates an invariant, or nil. Unlike [Check], it
 // needs no test, does not test the application without a cluster, and neither shrinks nor saves the finding.
 func Search(opts ...Option) *Finding {
-	found, _ := newConfig(opts).search(func(string) {})
+	found, _ := newConfig(opts).search()
 	return found
 }
 
@@ -136,9 +136,8 @@ func (c *config) check(t *testing.T) {
 	var clean []string
 	var found *Finding
 	var err error
-	c.mustWatch(t, func() {
-		found, err = c.search(func(summary string) { clean = append(clean, summary) })
-	})
+	OnPass(func(summary string) { clean = append(clean, summary) })(c)
+	c.mustWatch(t, func() { found, err = c.search() })
 	for _, line := range clean { // logged here and not in search, so that the log names the caller's line
 		t.Log(line)
 	}
@@ -150,9 +149,8 @@ func (c *config) check(t *testing.T) {
 	}
 }
 
-// search runs a campaign for each cluster size, or only the seed that the environment names. It calls clean for each
-// campaign that finds no violation.
-func (c *config) search(clean func(summary string)) (*Finding, error) {
+// search runs a campaign for each cluster size, or only the seed that the environment names.
+func (c *config) search() (*Finding, error) {
 	from, to := uint64(1), max(c.worlds/uint64(len(c.sizes)), 1)
 	if c.limit > 0 {
 		to = 1 << 62
@@ -180,8 +178,9 @@ func (c *config) search(clean func(summary string)) (*Finding, error) {
 		}
 		summary := fmt.Sprintf("%d runs of %d replicas (%d with a Byzantine replica): %d blocks decided, %d views, %d crashes, no violations\n%s",
 			tally.Worlds, n, tally.Lying, tally.Decisions, tally.Views, tally.Crashes, tally.Reached())
-		clean(summary)
-		c.onPass(summary)
+		for _, f := range c.onPass {
+			f(summary)
+		}
 	}
 	return nil, nil
 }
@@ -291,7 +290,7 @@ func (c *config) options(replicas int) sim.Options {
 		o.Without = append(o.Without, "swap")
 	}
 	app := c.closedSample(replicas)
-	if _, ok := app.(pbft.Snapshotter); !ok {
+	if !hasSnapshots(app) {
 		o.Without = append(o.Without, "keep")
 	}
 	if _, ok := app.(pbft.Querier); !ok {

@@ -56,7 +56,7 @@ type (
 //	Correct(process int) bool                         false for a faulty process, which invariants should skip
 //	Up(process int) bool                              whether it is running
 //	Processes() int                                   the number of processes
-//	History() []*sim.Op                               all operations, as their clients saw them
+//	History() []*sim.Op                               the workload's operations, as their clients saw them
 //	Members() *message.Members                        the members of the newest epoch
 //	Now() clock.Duration                              the virtual time since the start of the run
 type World = sim.World

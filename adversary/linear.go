@@ -31,17 +31,34 @@ func (l *linearizable) AtEnd(w *World) error {
 	}
 
 	// An attacker's operations are in no client's history, and may explain the results. They are added only now, because
-	// a model may panic on bytes that the workload never draws.
+	// operations without results make the check expensive.
 	for _, op := range l.operations() {
 		submitted[string(op)]--
 		if submitted[string(op)] < 0 {
 			history = append(history, linear.Op{Input: op, Unknown: true})
 		}
 	}
-	explained := false
-	catch(func() { explained = linear.Check(history, l.model).Verdict != linear.Broken })
-	if explained {
+	if linear.Check(history, tolerant(l.model)).Verdict != linear.Broken {
 		return nil
 	}
 	return errors.New(r.String())
+}
+
+// tolerant returns a model in which an operation has no effect if m panics on it. A model need not expect bytes that the
+// workload never draws.
+func tolerant(m linear.Model) linear.Model {
+	return linear.Model{
+		Key: func(input []byte) (key string) {
+			catch(func() { key = m.Key(input) })
+			return key
+		},
+		Step: func(state string, input []byte) (next string, output []byte) {
+			catch(func() { state, output = m.Step(state, input) })
+			return state, output
+		},
+		ReadOnly: func(input []byte) (reads bool) {
+			catch(func() { reads = m.ReadOnly != nil && m.ReadOnly(input) })
+			return reads
+		},
+	}
 }

@@ -21,7 +21,7 @@ type config struct {
 	limit  time.Duration
 	shrink time.Duration
 	sizes  []int
-	onPass func(summary string)
+	onPass []func(summary string)
 
 	app        opener                   // nil: the simulator's default application
 	inDir      bool                     // app keeps its state in the directory
@@ -51,7 +51,7 @@ func (open opener) must(w *sim.World, dir string) pbft.Application {
 }
 
 func newConfig(opts []Option) *config {
-	c := &config{shrink: 30 * time.Second, onPass: func(string) {}}
+	c := &config{shrink: 30 * time.Second}
 	for _, o := range opts {
 		o(c)
 	}
@@ -162,7 +162,8 @@ func Holds(begin func() []Invariant) Option {
 }
 
 // Linearizable checks that the clients' history is linearizable with respect to a model of the application (invariant
-// I14). Histories that are too expensive to check are skipped.
+// I14). Histories that are too expensive to check are skipped. The model may also get the operations of attackers, and
+// one on which it panics counts as having no effect.
 func Linearizable(m linear.Model) Option {
 	return Holds(func() []Invariant { return []Invariant{&linearizable{model: m}} })
 }
@@ -197,4 +198,6 @@ func ShrinkFor(d time.Duration) Option { return func(c *config) { c.shrink = d }
 
 // OnPass has [Search] call f for each cluster size whose runs have all passed. The summary says what they have reached,
 // in the words that [Check] logs.
-func OnPass(f func(summary string)) Option { return func(c *config) { c.onPass = f } }
+func OnPass(f func(summary string)) Option {
+	return func(c *config) { c.onPass = append(c.onPass, f) }
+}

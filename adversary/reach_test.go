@@ -114,3 +114,33 @@ func TestInvariantsDoNotBlameTheApplication(t *testing.T) {
 		})
 	}
 }
+
+// The attacker's copies change the sum. Its bundles contain only zeros, which this model does not expect.
+func TestModelMayPanicOnOperationsOfAttackers(t *testing.T) {
+	panics := 0
+	model := sumModel
+	model.Step = func(state string, input []byte) (string, []byte) {
+		if len(input) != 1 {
+			panics++
+			panic("not an operation of the workload")
+		}
+		return sumModel.Step(state, input)
+	}
+	sc := adversary.Scenario{Byzantine: []sim.Liar{{Replica: 0, Behaviour: "compose(spend-budget,bundles)"}}, Decisions: 12}
+	adversary.Run(t, sc, adversary.ForApp(func() *sum { return new(sum) }), adversary.Workload(add), adversary.Linearizable(model))
+	require.Positive(t, panics)
+}
+
+func TestEveryOnPassIsCalled(t *testing.T) {
+	var first string
+	last := summaryOf(t, adversary.Worlds(1), adversary.OnPass(func(s string) { first = s }))
+	require.NotEmpty(t, first)
+	require.Equal(t, last, first)
+}
+
+func TestUpgradeThatAddsSnapshots(t *testing.T) {
+	longtest.Slow(t)
+	old := func() pbft.Application { return struct{ pbft.Application }{bank.New()} }
+	next := func() pbft.Application { return bank.New() }
+	adversary.Upgrade(t, old, next, adversary.Workload(transfer), adversary.Worlds(longtest.Pick(1, 40)))
+}

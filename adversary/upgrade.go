@@ -40,6 +40,13 @@ func Upgrade(t *testing.T, begin, next func() pbft.Application, opts ...Option) 
 			t.Fatal(err)
 		}
 	}
+	c.mustWatch(t, func() {
+		old := begin()
+		defer closeApp(old)
+		if !hasSnapshots(old) { // check looks only at the next release
+			c.world.Without = append(c.world.Without, "keep")
+		}
+	})
 	c.check(t)
 }
 
@@ -79,7 +86,7 @@ func (r releases) compare(c *config) error {
 		return fmt.Errorf("the old program supports %v and the new one %v; the new one must also support version %d, which the cluster uses while any member runs the old one",
 			was, is, was.Newest)
 	}
-	_, snapshots := next.(pbft.Snapshotter)
+	snapshots := hasSnapshots(old) && hasSnapshots(next)
 	for seed := range uint64(soloRounds) {
 		var steps []step
 		blocks := c.draw(sim.Seed(seed+1), soloBlocks)
