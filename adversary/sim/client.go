@@ -139,7 +139,7 @@ func (c *simClient) Sign(x *caller.Call) (message.Digest, error) {
 	} else if c.w.sc.Reopen > 0 {
 		c.lastSigned = append(c.lastSigned[max(0, len(c.lastSigned)+1-resentMost):len(c.lastSigned):len(c.lastSigned)], *r)
 	}
-	if o := c.callOf(x); o != nil && c.w.sc.evicts() {
+	if o := c.callOf(x); o != nil && c.w.evicts() {
 		o.at = c.w.elapsed() // the time before was the client's own backoff after losing its session, not a delay of the cluster
 	}
 	digest := r.Digest(c.w.validator.Cluster())
@@ -317,7 +317,7 @@ func (c *simClient) recordResults(x *call) bool {
 			c.w.Sometimes(resultForgotten, true)
 		case errors.Is(err, errWithdrawn) && !executed:
 			c.w.Sometimes(postponedWithdrawn, true)
-		case errors.Is(err, caller.ErrSessionExpired) && c.w.sc.evicts():
+		case errors.Is(err, caller.ErrSessionExpired) && c.w.evicts():
 			c.w.Sometimes(sessionExpired, true)
 			return false
 		case errors.Is(err, caller.ErrRejected) || errors.Is(err, caller.ErrBundleRejected):

@@ -23,7 +23,7 @@ type reference struct {
 	mute          bool                            // the replica has crashed in its view, and may send no PREPARE there (R2)
 	changeView    message.View                    // highest view for which a VIEW-CHANGE was sent
 	provenDecided message.Seq                     // a written certificate proves that blocks up to this one are decided
-	again         uint64                          // recovery generation of the last stable checkpoint (spec C6)
+	again         uint64                          // recovery generation of the last stable checkpoint or download (spec C6)
 	root          message.Point                   // of the epoch of the hard state
 	logged        message.Epoch                   // newest epoch whose certificate is written
 	earlier       *reference                      // the model as it was at the end of the previous epoch, or nil

@@ -21,10 +21,10 @@ func (c *simClient) onOpened(x *caller.Call) {
 	c.checkWait(*c.openingSince, 0)
 	c.openingSince = nil
 	switch {
-	case c.reply.Code == message.ReplyExpired && c.w.sc.evicts():
+	case c.reply.Code == message.ReplyExpired && c.w.evicts():
 		c.w.Sometimes(sessionExpired, true)
 		return
-	case c.reply.Code == message.ReplyFull && c.w.sc.evicts():
+	case c.reply.Code == message.ReplyFull && c.w.evicts():
 		c.w.after(floor, func() { c.caller.Open(); c.turn() })
 		return
 	case c.reply.Code != message.ReplyOK:
@@ -56,4 +56,9 @@ func (s *Scenario) evicts() bool {
 		others += f.Keys
 	}
 	return s.Sessions > 0 && s.Sessions < s.Clients+others
+}
+
+// evicts is like Scenario.evicts, but also allows for the clients that Byzantine replicas have invented.
+func (w *World) evicts() bool {
+	return w.sc.evicts() || w.sc.Sessions > 0 && len(w.corruptKeys) > len(w.sc.Byzantine)
 }

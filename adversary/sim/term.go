@@ -146,7 +146,7 @@ func (x *received) checkTermEnds(o *oracle, h *host) string {
 	t.overAt = cmp.Or(t.overAt, now)
 	late := now.Sub(t.overAt)
 	switch {
-	case leads && late > timeout:
+	case leads && late > timeout+o.grace: // the core learns the time only with an input
 		return fmt.Sprintf("still leads view %d, %v after the end of its term", t.view, late)
 	case leads:
 	case late > o.grace && x.suspects[h.id].next <= t.view:

@@ -267,6 +267,7 @@ func (h *host) install(s *transfer.State) {
 		return
 	}
 	h.w.Sometimes(stateInstalled, true)
+	h.w.oracle.references[h.at].again = k.Again
 	h.stopOrderly()
 	h.restart(clock.Duration(1+h.src.Draw("again", 20))*clock.Millisecond, false)
 }

@@ -149,3 +149,17 @@ func TestWhatIsForwardedAgain(t *testing.T) {
 
 	require.Equal(t, []requestKey{waiting.key}, c.pool.toForward)
 }
+
+// Spec T9: a primary sends itself no report, so no pause keeps it from calling witnesses afterwards.
+func TestPrimaryPausesOnlyAfterItHasReported(t *testing.T) {
+	c := rated(t, 4, 0)
+	addObligations(c, 1, 1, rateBlock)
+	c.remind()
+	require.Empty(t, c.out.Send)
+
+	c.timing.suspected = true
+	c.remind()
+
+	all, _ := takeRequests(c)
+	require.Equal(t, 1, all)
+}

@@ -44,7 +44,7 @@ func (c *Core) remind() {
 	switch {
 	case !paused && c.needsWitnesses():
 		c.broadcast(m)
-	case x.block == 0 && (!paused || !r.reported):
+	case x.block == 0 && c.primary(c.target) != c.self && (!paused || !r.reported):
 		c.send(c.primary(c.target), m)
 	default:
 		return
