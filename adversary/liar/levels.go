@@ -31,13 +31,14 @@ func newLapsedLevel(e *Env) Sender {
 	})
 	var last message.Seq
 	return alongWith(e, func(_ message.ReplicaID, p *message.Prepare) {
-		if p.Seq <= last || e.Members().Epoch() > 0 || !e.member(e.Self) {
+		self := e.Members().Index(e.Self)
+		if p.Seq <= last || p.Epoch > 0 || self < 0 || self >= len(confirmations) { // p.Epoch may be forged
 			return
 		}
 		last = p.Seq
 		until := max(uint64(p.Seq)+1-e.Draw("lapsed", 3), uint64(level))
 		own := message.Statement{Kind: message.StatementConfirms, Level: level, Number: until}.Request(e.Key.Public())
-		confirmations[e.Members().Index(e.Self)] = e.signedRequest(own)
+		confirmations[self] = e.signedRequest(own)
 		if !slices.ContainsFunc(confirmations, func(r message.Request) bool { return r.Sig == nil }) {
 			e.Broadcast(&message.Requests{List: []message.Request{e.signedRequest(message.LevelRequest(own.Client, confirmations))}})
 		}

@@ -74,6 +74,9 @@ func (g *gen) attacksOnFeatures() (parts []string) {
 	if s.Reads && chance(g.src, "hide", 20) { // a read can miss a decision only while few replicas know of it
 		parts = append(parts, "bury", "laggard")
 	}
+	if g.barred["spend-budget"] { // it has the clients' operations executed again, under other keys
+		parts = slices.DeleteFunc(parts, func(part string) bool { return strings.Contains(part, "spend-budget") })
+	}
 	return parts
 }
 

@@ -87,7 +87,8 @@ func (h *host) checkDiverged(o *core.Output) {
 // flip flips a bit of a replica's state or, if checkpoints cover results, of one block's results. That replica may then
 // miss some checkpoints, so that a later one has to show the difference.
 func (g *gen) flip(r int) {
-	f := Flip{Replica: r, At: g.time(), Result: g.s.Levels.First > 0 && chance(g.src, "result", 60)}
+	compared := g.s.Levels.First > 0 && len(g.s.Mistakes) == 0 // a fixed replica ignores earlier checkpoints (spec C6)
+	f := Flip{Replica: r, At: g.time(), Result: compared && chance(g.src, "result", 60)}
 	if f.Result {
 		f.At /= 4
 	}

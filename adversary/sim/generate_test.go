@@ -57,6 +57,16 @@ func TestGenerated(t *testing.T) {
 	}
 }
 
+// The tasks of goals name replicas, of which a cluster may have only one.
+func TestGoalsFitEverySize(t *testing.T) {
+	for _, n := range []int{1, 2, 3, 100} {
+		for seed := range uint64(60) {
+			sc := sim.Generate(sim.Seed(seed), sim.Options{Replicas: n, With: []string{"goals"}})
+			require.NoError(t, sc.Validate(), "n = %d, seed %d", n, seed)
+		}
+	}
+}
+
 // present returns the kinds of faults that can be recognized in a scenario.
 func present(sc *sim.Scenario) (out []string) {
 	has := func(name string, yes bool) {

@@ -217,6 +217,8 @@ func (g *gen) weight(k *replicaFault) int {
 	switch {
 	case k.Group == "states" && g.s.Keep == 0 && !g.has[k.Name]:
 		return 0
+	case k.Name == "slow-primary" && len(g.o.With) > 0 && !g.has[k.Name]: // it would remove the requested faults
+		return 0
 	case k.Name == string(LostBlocks) && g.s.Keep > 0:
 		return 2 * k.weight
 	}

@@ -20,7 +20,7 @@ func (g *gen) planLatecomer() {
 	g.compactLogs()
 	s.Limit += clock.Duration((s.Replicas-1)/3) * 60 * clock.Second // each faulty source gets one turn (spec C7)
 	if g.draw("joins", 2) == 0 || !g.addObserver(s.Heal) {
-		s.Crashes = append(s.Crashes, Crash{Replica: 1 + int(g.draw("who", uint64(s.Replicas-1))), Down: s.Heal})
+		s.Crashes = append(s.Crashes, Crash{Replica: s.Replicas - 1 - int(g.draw("who", uint64(max(s.Replicas-1, 1)))), Down: s.Heal})
 	}
 }
 

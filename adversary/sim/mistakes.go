@@ -197,9 +197,12 @@ func (h *host) confirmed(r *core.Restored) bool {
 // mistakes adds a bug to one replica or to all. In the second case they all have the same bug, split into two groups,
 // or each have a different bug.
 func (g *gen) mistakes() {
+	if g.s.Keep > 0 && slices.ContainsFunc(g.s.epochs(), func(c Change) bool { return len(c.Voters) == 1 }) {
+		return // a sole voter is a quorum for its wrong state; see separateMistakes
+	}
 	n, block := g.s.Replicas, 1+int(g.draw("block", uint64(3*g.s.Interval)))
 	ways := min(n, [...]int{0, 1, 2, n}[g.draw("ways", 4)])
-	if ways == 0 && g.f > 0 {
+	if ways == 0 && g.f > 0 && g.goal == nil && !g.o.namesReplicaFault() {
 		g.timed = true
 		g.s.Mistakes = []Mistake{{Replicas: g.mayFail[:1:1], Block: block}}
 		return

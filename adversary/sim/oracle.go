@@ -22,6 +22,7 @@ type oracle struct {
 	signed         forensics.Records              // all votes and headers that were sent; used only with more than f faulty replicas
 	issued         map[message.Digest]bool        // requests that clients have signed
 	executedAt     map[message.Digest]message.Seq // block in which a request was executed
+	releasedBlocks map[message.Point]bool         // that correct replicas have released for execution
 	orderedAt      map[requestKey]message.Seq     // first block that contains a request
 	logged         map[requestKey]bool            // requests in the log of a correct replica
 	numberAt       map[requestKey]message.Seq     // block in which a request number was executed
@@ -60,7 +61,8 @@ func newOracle(w *World) *oracle {
 		parents: map[message.Digest]parent{}, issued: map[message.Digest]bool{}, executedAt: map[message.Digest]message.Seq{},
 		numberAt: map[requestKey]message.Seq{}, rejected: map[requestKey]bool{}, ownBusy: map[message.Digest]int{}, carried: map[message.Digest]carried{},
 		acked: map[message.Digest]message.Seq{}, orderedAt: map[requestKey]message.Seq{}, logged: map[requestKey]bool{},
-		sessions: newSessionModel(&w.sc), versions: versionModel{offers: map[message.SessionID]uint64{}}, epochs: newEpochModels(w), snapshots: map[execution]*snapshot{}, vouched: map[message.Digest]bool{}, grace: w.sc.grace(), lostViews: newLostViews(&w.sc),
+		releasedBlocks: map[message.Point]bool{},
+		sessions:       newSessionModel(&w.sc), versions: versionModel{offers: map[message.SessionID]uint64{}}, epochs: newEpochModels(w), snapshots: map[execution]*snapshot{}, vouched: map[message.Digest]bool{}, grace: w.sc.grace(), lostViews: newLostViews(&w.sc),
 	}
 	for range w.sc.Replicas + len(w.sc.Twins) {
 		o.references, o.received = append(o.references, newReference(w.root)), append(o.received, newReceived(o.epochs[0], w.sc.Replicas))

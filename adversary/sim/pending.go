@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
@@ -78,10 +79,14 @@ func (o *oracle) onReleased(h *host, list []core.Decided) {
 	for i := range list {
 		seq := list[i].Point.Seq
 		o.received[h.at].requests.released = seq
-		if seq <= o.released {
+		if o.releasedBlocks[list[i].Point] {
 			continue
 		}
-		o.released = seq
+		if seq <= o.released { // a sole voter has crashed before its decision was durable
+			maps.DeleteFunc(o.orderedAt, func(_ requestKey, at message.Seq) bool { return at >= seq })
+			maps.DeleteFunc(o.releasedBlocks, func(p message.Point, _ bool) bool { return p.Seq >= seq })
+		}
+		o.released, o.releasedBlocks[list[i].Point] = max(o.released, seq), true
 		o.w.allowForTerm(h, list[i].Block.Header.Epoch, list[i].Block.Header.View)
 		for k := range list[i].Block.Payload.Requests {
 			if k := keyOf(&list[i].Block.Payload.Requests[k]); o.orderedAt[k] == 0 {

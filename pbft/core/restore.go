@@ -177,13 +177,7 @@ func (c *Core) resume(r Restored, first bool) {
 	c.timing.succeeded = true
 	c.mode.away = !r.Bootstrap
 	c.pipeline.since, c.pool.pace.from = c.now, c.now
-	for _, m := range c.outbox.checkpoints {
-		c.onCheckpoint(c.self, m)
-		c.broadcast(m)
-	}
-	for _, e := range r.Passed {
-		c.signCheckpoint(e)
-	}
+	c.resumeCheckpoints(r)
 	switch {
 	case c.changingView():
 		c.restartTimers()
@@ -208,6 +202,20 @@ func (c *Core) resume(r Restored, first bool) {
 	c.awaitNewView()
 	c.tryNewView()
 	c.advanceChain()
+}
+
+// resumeCheckpoints repeats the logged CHECKPOINTs, and signs those that the start has passed. The logged ones are counted
+// last. They may be a quorum, and the core forgets what it has signed for a stable checkpoint (spec C1).
+func (c *Core) resumeCheckpoints(r Restored) {
+	for _, m := range r.Checkpoints {
+		c.broadcast(m)
+	}
+	for _, e := range r.Passed {
+		c.signCheckpoint(e)
+	}
+	for _, m := range r.Checkpoints {
+		c.onCheckpoint(c.self, m)
+	}
 }
 
 // repeatChange sends the VIEW-CHANGE that was signed before the restart.
