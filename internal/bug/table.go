@@ -450,4 +450,12 @@ var all = []Bug{
 	{ID: "M605", Class: Directed, Layer: Core, Rule: "C4", What: "pulled blocks are decided under a checkpoint certificate that they do not lead to"},
 	{ID: "M606", Class: Directed, Layer: Message, Rule: "D3 N1", What: "only the last batch of a block's signatures counts"},
 	{ID: "M607", Class: Directed, Layer: Transfer, Rule: "C5", What: "blocks and snapshots are given up for a snapshot without a checkpoint certificate"},
+	{ID: "M608", Class: Medium, Layer: Core, Rule: "N9", What: "a body that is longer than the limit of an answer is never served from memory"},
+	{ID: "M609", Class: Medium, Layer: Core, Rule: "R1", What: "a restart drops the last block of the window"},
+	{ID: "M610", Class: Medium, Layer: Session, Rule: "X2", What: "the reply to the lowest awaited request is dropped"},
+	{ID: "M611", Class: Medium, Layer: Session, Rule: "X1 X7", What: "a restored table orders its sessions by their opening instead of their last use"},
+	{ID: "M612", Class: Medium, Layer: Transfer, Rule: "C7", What: "of several parts that must be requested again, only the last one is"},
+	{ID: "M613", Class: Medium, Layer: Transfer, Rule: "C3", What: "a snapshot's certificate has the votes that match the first vote instead of the snapshot"},
+	{ID: "M614", Class: Medium, Layer: Exec, Rule: "X7 C1", What: "a resuming replica takes a checkpoint's session digest after the next block"},
+	{ID: "M615", Class: Medium, Layer: Client, Rule: "X2 X5", What: "the oldest request of an expired session never ends"},
 }
