@@ -119,13 +119,14 @@ func (c *simClient) watchTurn(input func(*watch.Watcher)) {
 func (c *simClient) onFetched(x *watch.Fetch) {
 	w, i := c.w, x.Tag.(int)
 	cursor := &c.watching.cursors[i]
-	last, keepers := uint64(0), 0 // the last event of a correct replica; the correct voters that never removed the next one
+	last, keepers := uint64(0), 0 // the last event of a correct replica; the correct voters that can still send the next one
 	for _, h := range w.hosts {
 		if h.faulty {
 			continue
 		}
 		last = max(last, h.lastEvent)
-		if c.model().votes(h.id) && w.removedBy(h.lastEvent) <= x.After {
+		withdrawn := x.Pinned && h.fix.again > x.Again
+		if c.model().votes(h.id) && w.removedBy(h.lastEvent) <= x.After && !withdrawn {
 			keepers += c.model().powers[h.id]
 		}
 	}
@@ -140,6 +141,7 @@ func (c *simClient) onFetched(x *watch.Fetch) {
 	c.checkGeneration(x)
 	switch {
 	case x.Outcome == watch.Withdrawn: // the simulated events are the same in each generation
+	case x.Outcome == watch.Failed && w.mistaken && keepers < c.model().weak(): // neither expiry nor withdrawal has f+1
 	case x.Outcome == watch.Confirmed && !x.Survey:
 		w.Sometimes(watchSwitched, c.epochs.Epoch() > 0)
 		for _, e := range x.Events {

@@ -2,6 +2,7 @@ package core_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -237,4 +238,31 @@ func TestMuteReplicaSuspectsAnOverstayingPrimary(t *testing.T) {
 	s.play(t, "load 0 every=250ms in=4500ms")
 
 	s.play(t, "expect 1 slow=1! view=1!")
+}
+
+// Spec C1, C6: a sole voter's logged CHECKPOINT is a quorum. A start that has executed that block again signs no second
+// one, and compares its state with the first.
+func TestSoleVoterResumesItsCheckpoint(t *testing.T) {
+	s := play(t, "new n=1 interval=1")
+	s.play(t, "submit 0 a")
+	s.play(t, "run")
+	log := s.hosts[0].disk
+	last := slices.IndexFunc(log, func(r core.Record) bool { return r.Kind == core.RecordCheckpoint })
+	signed := log[last].Message.(*message.Checkpoint)
+	restart := func(state message.Digest) core.Output {
+		r := core.Assemble(log[:last+1], s.root)
+		r.Now = s.hosts[0].now
+		r.Executed = core.Executed{Seq: signed.Seq, State: state, Clients: signed.Clients}
+		r.Passed = []core.Executed{r.Executed}
+		c, err := core.New(s.cfg, r)
+		require.NoError(t, err)
+		return c.Output()
+	}
+
+	same := restart(signed.State)
+	other := restart(message.Digest{1})
+
+	require.NoError(t, same.Fault)
+	require.False(t, slices.ContainsFunc(same.Sign, func(m message.Signed) bool { return m.Kind() == message.KindCheckpoint }))
+	require.ErrorAs(t, other.Fault, new(*core.DivergedError))
 }

@@ -142,6 +142,8 @@ var tests = map[string]string{
 	"M602": "TestSomebodyLeadsIfAllAreAvoided",
 	"M603": "TestAvoidingWaitsForAQuorum",
 	"M605": "TestCertificateDecidesOnlyTheBlocksThatLeadToIt",
+	"M608": "TestRestOfAnInheritedRange",
+	"M609": "TestLoggedBlockAboveTheWindowIsNotAccepted",
 }
 
 // TestSeededBugs runs each trace with the seeded bugs that its header names, and requires the violation that the header

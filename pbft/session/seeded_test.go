@@ -38,5 +38,7 @@ func TestSeededBugs(t *testing.T) {
 		"M461": "TestStepContinuesItsOwnPlan",
 		"M465": "TestLevelTwoKeepsOffersAndPeriods",
 		"M501": "TestEachMemberHasItsShare",
+		"M610": "TestRepliesAgainstMap",
+		"M611": "TestLevelsAcrossSnapshots",
 	}, "M46", "M62", "M582", "M583")
 }

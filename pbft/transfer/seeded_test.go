@@ -39,5 +39,7 @@ func TestSeededBugs(t *testing.T) {
 		"M522": "TestProvisionalSnapshotEndsNoTrial",
 
 		"M607": "TestOnlyAConfirmedSnapshotDisplacesAnother",
+		"M612": "TestRequestsThatWereLostAreRepeated",
+		"M613": "TestCertificateLeavesOutOtherRoots",
 	})
 }

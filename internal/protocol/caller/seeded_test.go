@@ -26,5 +26,6 @@ func TestSeededBugs(t *testing.T) {
 		"M294": "TestDifferingRepliesAskTheRest",
 		"M530": "TestOnlyTheHomeIsTrusted",
 		"M531": "TestTrustFollowsTheKey",
+		"M615": "TestExpiredSession",
 	}, "M580", "M581") // adversary/sim finds these
 }

@@ -10,6 +10,6 @@ import (
 )
 
 func TestSeededBugs(t *testing.T) {
-	bugtest.Find(t, bug.Exec, map[string]string{"M341": "TestForgetWaitsForStateAndTable"},
+	bugtest.Find(t, bug.Exec, map[string]string{"M341": "TestForgetWaitsForStateAndTable", "M614": "TestResumeRepeatsTheCheckpoints"},
 		"M584", "M585", "M586") // adversary/sim finds these
 }
