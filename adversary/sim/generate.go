@@ -228,7 +228,7 @@ func (g *gen) makeFaulty(r int) {
 	free := len(g.o.Only) == 0 && !g.o.namesReplicaFault()
 	var urn []*replicaFault
 	if free {
-		urn = make([]*replicaFault, g.noFaultWeight())
+		urn = slices.Repeat([]*replicaFault{nil}, g.noFaultWeight())
 	}
 	for i := range replicaFaults {
 		k := &replicaFaults[i]
