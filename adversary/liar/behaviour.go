@@ -24,22 +24,16 @@ type Behaviour struct {
 	New    func(*Env) Sender
 }
 
-// lists has every list of built-in behaviours.
-func lists() [][]Behaviour {
-	return [][]Behaviour{Behaviours, Sources, Changing, Repliers, Reading, Watching, Levels, Stalling, Misleading, Dispersing, Postponing, omitting, Directed}
-}
-
 // All returns all built-in behaviours.
-func All() []Behaviour { return slices.Concat(lists()...) }
+func All() []Behaviour {
+	return slices.Concat(Behaviours, Sources, Changing, Repliers, Reading, Watching, Levels, Stalling, Misleading, Dispersing, Postponing, omitting, Directed)
+}
 
 // Find returns the behaviour with this name, or nil.
 func Find(name string) *Behaviour {
-	for _, list := range lists() {
-		for i := range list {
-			if list[i].Name == name {
-				return &list[i]
-			}
-		}
+	all := All()
+	if i := slices.IndexFunc(all, func(b Behaviour) bool { return b.Name == name }); i >= 0 {
+		return &all[i]
 	}
 	return nil
 }

@@ -38,12 +38,12 @@ func (g *gen) withBudget() {
 	}
 }
 
-// spendBudget has a primary use up the budget of each block. If no other replica may fail, its term outlasts the run,
-// so that it has to serve the clients itself.
+// spendBudget has a primary use up the budget of each block. Its term outlasts the run, so that it has to serve the
+// clients itself, unless another fault may give it an excuse to wait for a whole term (spec V6).
 func (g *gen) spendBudget(r int) {
 	g.withBudget()
 	pursue("spend-budget")(g, r)
-	if g.f == 1 {
+	if g.f == 1 && g.s.faults()-len(g.s.Clocks) == 1 {
 		g.s.Term = time.Hour
 	}
 }

@@ -33,15 +33,13 @@ const (
 
 // watching is what a client has for its watches.
 type watching struct {
-	watcher *watch.Watcher // of the current process; nil if the scenario has no watches
-	src     Source
-	alarm   events.Alarm
-	cursors [watchCount]uint64  // they outlast a process
-	pinned  [watchCount]*uint64 // the generation of each cursor, or nil
+	watcher  *watch.Watcher // of the current process; nil if the scenario has no watches
+	src      Source
+	alarm    events.Alarm
+	cursors  [watchCount]uint64  // they outlast a process
+	pinned   [watchCount]*uint64 // the generation of each cursor, or nil
+	skipping *watch.Fetch        // the last fetch of slowWatch that accepts a gap, or nil
 }
-
-// withWatches has clients watch, often with a retention that is shorter than the events of one block.
-func (g *gen) withWatches() { g.s.Watch = 1 << g.draw("retention", 8) }
 
 // startWatching resumes the watches in a new client process.
 func (c *simClient) startWatching() {
@@ -77,6 +75,7 @@ func (c *simClient) fetchEvents(i int) {
 		}
 		if i == slowWatch && x.After%2 == 1 {
 			x.OrOldest, x.Patience = true, 2*clock.Second
+			s.skipping = x
 		}
 		if i == fickleWatch && chance(s.src, "survey", 50) {
 			x.Survey, x.AtLeast = true, c.ackedAt
@@ -185,5 +184,15 @@ func (c *simClient) checkGeneration(x *watch.Fetch) {
 // release without events.
 func (w *World) awaitsWatchers(s message.Seq) bool {
 	return w.sc.Watch > 0 && !slices.ContainsFunc(w.hosts, func(h *host) bool { return h.engine.older }) &&
-		slices.ContainsFunc(w.clients, func(c *simClient) bool { return slices.Min(c.watching.cursors[:]) < emittedBy(s) })
+		slices.ContainsFunc(w.clients, func(c *simClient) bool { return c.watchedTo() < emittedBy(s) })
+}
+
+// watchedTo returns the event that all watches have passed. Late in a run, skipped events count too: under an attacker's
+// endless load, each event may be removed before a distant client can ask for it (spec W8).
+func (c *simClient) watchedTo() uint64 {
+	cursors := c.watching.cursors
+	if x := c.watching.skipping; x != nil && c.w.elapsed() > c.w.sc.deadline()-c.w.sc.Limit/4 {
+		cursors[slowWatch] = max(cursors[slowWatch], x.After)
+	}
+	return slices.Min(cursors[:])
 }
