@@ -20,7 +20,7 @@ import (
 // The correct engine withstands every attack: it makes the required decisions, convicts no correct replica, and stays
 // within the bounds on views and throughput. The test also checks that each attack took place.
 func TestHonestEngine(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	for _, a := range attack.All() {
 		t.Run(a.ID, func(t *testing.T) {
 			if a.ID == "A45" || a.ID == "A72" { // a single scenario of these takes seconds

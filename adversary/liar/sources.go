@@ -28,7 +28,9 @@ func RandomSource(draw func(label string, n uint64) uint64) string {
 	one := Sources[draw("source", uint64(len(Sources)))].Name
 	switch draw("beside", 4) {
 	case 0:
-		return "compose(" + one + "," + Sources[draw("source", uint64(len(Sources)))].Name + ")"
+		if other := Sources[draw("source", uint64(len(Sources)))].Name; other != one { // two of fetch-all double every request
+			return "compose(" + one + "," + other + ")"
+		}
 	case 1:
 		return "compose(" + one + "," + Behaviours[draw("behaviour", uint64(len(Behaviours)))].Name + ")"
 	}

@@ -40,6 +40,7 @@ func TestRandomSource(t *testing.T) {
 	src, seen := sim.Seed(1), map[string]bool{}
 	for range 500 {
 		text := liar.RandomSource(src.Draw)
+		require.NotEqual(t, "compose(fetch-all,fetch-all)", text, "it would flood an accomplice that answers without a limit")
 		_, err := liar.Parse(text)
 		require.NoError(t, err, text)
 		seen[text] = true

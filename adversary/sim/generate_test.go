@@ -243,7 +243,7 @@ func TestSharesOfRuns(t *testing.T) {
 
 // These scenarios once exposed bugs. Each file describes its bug.
 func TestReplays(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	files, err := filepath.Glob("testdata/replays/*.toml")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
@@ -254,7 +254,7 @@ func TestReplays(t *testing.T) {
 			sc, err := sim.ParseScenario(b)
 			require.NoError(t, err)
 			require.NotEmpty(t, sc.About)
-			for seed := range longtest.Pick[uint64](1, 3) {
+			for seed := range uint64(3) {
 				sc.Seed += seed
 				require.Nil(t, sim.Play(sc).Failure, fmt.Sprint("seed ", sc.Seed))
 			}

@@ -144,7 +144,9 @@ var toleratedFaults = []struct {
 	{Fault{"upgrade", "levels", "replicas are upgraded to a release with feature levels, and some are downgraded"}, 6, (*gen).upgrades},
 	{Fault{"session-flood", "levels", "an attacker fills the session table and replays members' requests"}, 8, (*gen).flood},
 	{Fault{"members", "members", "members are added, removed and replaced, with crashes around each switch"}, 20, (*gen).disturbChanges},
-	{Fault{"prefer", "repliers", "each client asks only f+1 replicas to reply, and Byzantine replicas fail it"}, 15, (*gen).prefer},
+	{Fault{"prefer", "repliers", "each client asks only f+1 replicas to reply, and Byzantine replicas fail it"}, 15, func(g *gen) {
+		g.s.Prefer, g.s.Until = true, max(g.s.Until, g.s.Decisions, 30) // preferences matter only after a while
+	}},
 	{Fault{"reads", "reads", "clients also read without ordering, and Byzantine replicas attack the reads"}, 22, func(g *gen) { g.s.Reads, g.timed = true, true }},
 	{Fault{"home", "home", "each client accepts the results of one correct replica alone"}, 22, func(g *gen) { g.s.Home = true }},
 	{Fault{"watch", "watch", "clients watch events, and Byzantine replicas lie about them"}, 5, func(g *gen) { g.s.Watch = 1 << g.draw("retention", 8) }},

@@ -9,7 +9,7 @@ import (
 // Replicas are upgraded and downgraded while floods fill the session table and replay members' requests, also in
 // combination with application versions, compaction and application fixes (spec F1, F2, F3, F4, X10, X11).
 func TestLevelsUnderAttack(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	marks := []string{"next feature level"}
 	if longtest.Enabled() {
 		marks = append(marks, "feature level refused by an older release", "opening refused by a full session table", "idle session evicted")

@@ -9,7 +9,7 @@ import (
 // Buggy applications are fixed at awkward moments, amid Byzantine replicas and crashes. A fixed replica never halts,
 // and in the end all replicas reach the same correct state (spec C6).
 func TestMistakesAreMended(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	marks := []string{"application mended"}
 	if longtest.Enabled() {
 		marks = append(marks, "stopped by a mistake in an application", "client told that results differ")

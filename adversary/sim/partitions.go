@@ -34,7 +34,7 @@ func (c *cut) between(w *World, from, to int) bool {
 func (w *World) leader() int {
 	v, members := message.View(0), w.operator.epochs.Members()
 	for _, h := range w.hosts {
-		if !h.faulty && h.epoch() == members.Epoch() {
+		if !h.faulty && !h.absent && h.epoch() == members.Epoch() {
 			v = max(v, h.view)
 		}
 	}

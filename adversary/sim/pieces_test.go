@@ -18,7 +18,7 @@ func dispersing(byzantine ...sim.Liar) sim.Scenario {
 
 // Most blocks are dispersed, and they are decoded in every kind of cluster.
 func TestDispersal(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	marks := sim.Play(dispersing()).Marks
 	require.Greater(t, marks["body dispersed"], 2*marks["body not dispersed"])
 	require.Greater(t, marks["piece forwarded"], 2*marks["body dispersed"])

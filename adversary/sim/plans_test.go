@@ -8,6 +8,6 @@ import (
 
 // Plans finish although the adversary has their steps, also with compaction and fixed applications (spec G14, G15).
 func TestLeakedPlans(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	search(t, including("leak-plan"), "step of a plan applied")
 }

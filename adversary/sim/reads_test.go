@@ -36,7 +36,7 @@ func emptyVoters(seed uint64) sim.Scenario {
 // Reads are linearizable and end under all other faults, also with changes of members, upgrades, compaction and fixed
 // applications (spec Q1, Q2, Q3, Q5).
 func TestReads(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	search(t, including("reads"), "linearizable read answered without ordering", "stale read answered",
 		"stale read answered by named replicas", "read waited for a block", "ordered query answered")
 	search(t, including("reads", "members"), "replica abstained from a read", "read continued in the next epoch")

@@ -22,9 +22,6 @@ type preferring struct {
 	asked map[message.Digest]message.PublicKey // the requests that have arrived on the clients' current links
 }
 
-// prefer draws a run in which clients state preferences, and stay long enough for them to matter.
-func (g *gen) prefer() { g.s.Prefer, g.s.Until = true, max(g.s.Until, g.s.Decisions, 30) }
-
 // Prefer sends a PREFER. Package caller calls it.
 func (c *simClient) Prefer(p caller.Preference) {
 	c.following.quiet[c.epochs.Members().At(p.To).ID] = p.Quiet

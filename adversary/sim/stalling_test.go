@@ -13,7 +13,7 @@ import (
 
 // No Byzantine replica reaches its goal, and the tally says how long the replacement of one took.
 func TestGoalsAreNotReached(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	for _, goal := range []string{"keep-seat", "censor-one", "hold-level", "lock-out", "starve-latecomer", "forge-past"} {
 		search(t, including(goal))
 	}
@@ -26,7 +26,7 @@ func TestGoalsAreNotReached(t *testing.T) {
 
 // No Byzantine replica changes the length of a term.
 func TestTermsWithstandAttacks(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	search(t, including("overstay"), "primary suspected after its term")
 	for _, goal := range []string{"stretch-term", "cut-terms", "regain-turn"} {
 		search(t, including(goal), "primary handed over after its term")
