@@ -11,8 +11,6 @@ import (
 func TestLevelsUnderAttack(t *testing.T) {
 	longtest.Only(t)
 	marks := []string{"next feature level"}
-	if longtest.Enabled() {
-		marks = append(marks, "feature level refused by an older release", "opening refused by a full session table", "idle session evicted")
-	}
+	marks = append(marks, "feature level refused by an older release", "opening refused by a full session table", "idle session evicted")
 	search(t, including("levels"), marks...)
 }

@@ -11,8 +11,6 @@ import (
 func TestMistakesAreMended(t *testing.T) {
 	longtest.Only(t)
 	marks := []string{"application mended"}
-	if longtest.Enabled() {
-		marks = append(marks, "stopped by a mistake in an application", "client told that results differ")
-	}
+	marks = append(marks, "stopped by a mistake in an application", "client told that results differ")
 	search(t, including("mend"), marks...)
 }

@@ -12,7 +12,7 @@ import (
 // Each replica crashes after every single effect: alone, together with all others, and in random pairs. No acknowledged
 // operation is lost, no replica contradicts what it signed, and the cluster makes progress.
 func TestSweep(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	sc := sim.Scenario{Seed: 3, Decisions: 4, Interval: 2, Window: 2, Clients: 1, Ahead: 1, OpsBlock: 1, SyncMax: ms, Burst: true}
 	o := sim.SweepOptions{Power: true, Pairs: 50, Workers: 2}
 	full := longtest.Enabled() && !testing.Short()
