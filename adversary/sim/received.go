@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -115,7 +116,8 @@ func (o *oracle) onReceived(h *host, v message.Verified) {
 		return // it holds too many messages already, and drops this one (R6)
 	}
 	o.received[h.at].noteBodies(m)
-	if list, ok := m.(*message.Requests); ok && current {
+	bound := func(r message.Request) bool { return r.EpochBound() } // other requests outlast their epoch
+	if list, ok := m.(*message.Requests); ok && (current || !slices.ContainsFunc(list.List, bound)) {
 		o.onRequests(h, list)
 	} else if current && !v.FromClient() {
 		o.onMessage(h, v.From(), m)

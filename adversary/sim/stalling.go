@@ -161,7 +161,13 @@ func (w *World) checkHeldRequests(h *host) {
 
 // viewsBound returns how long it may take until a correct primary has served a task.
 func (s *Scenario) viewsBound() timeouts {
-	return s.faultyBound() + failedTimeouts*timeouts(len(s.Faulty())+len(s.Gone())) + serveTimeouts
+	round := s.faultyBound() + failedTimeouts*timeouts(len(s.Faulty())+len(s.Gone())) + serveTimeouts
+	if s.Answer > 0 && !s.Links.InOrder {
+		// Blocks that overtake their NEW-VIEW are pulled in many small answers, at the pace of N9. Correct primaries
+		// fail until the timeout has grown to that time (T2), so the faulty ones may lead again.
+		return 2 * round
+	}
+	return round
 }
 
 // faultyBound returns how long faulty primaries can lead in a row: a term and three timeouts each (spec T8).
