@@ -35,6 +35,7 @@ type release struct {
 	out, version, commit string
 	time                 time.Time // of the commit, and of every file in the archives
 	shipped              []string  // the files that accompany the programs
+	tracked              []string  // all files of the commit
 	quick                bool
 }
 
@@ -89,7 +90,8 @@ func (r *release) describe() (err error) {
 	if git("status", "--porcelain") != "" {
 		r.commit += "-dirty"
 	}
-	r.shipped = strings.Split(git("ls-files", "LICENSE", "NOTICE", "deploy"), "\n")
+	r.shipped = strings.Split(git("ls-files", "LICENSE", "NOTICE", ":(glob)*.md", "deploy", "docs"), "\n")
+	r.tracked = strings.Split(git("ls-files"), "\n")
 	committed := git("log", "-1", "--no-show-signature", "--format=%ct")
 	if err != nil {
 		return fmt.Errorf("git: %w; build a release in a git checkout", err)
@@ -133,7 +135,7 @@ func (r *release) archive(system string) (string, []byte, error) {
 		if err != nil {
 			return "", nil, err
 		}
-		entries = append(entries, entry{top + "/" + name, 0o644, data})
+		entries = append(entries, entry{top + "/" + name, 0o644, r.relink(name, data)})
 	}
 	archive, err := pack(entries, r.time)
 	return top + extension, archive, err

@@ -44,7 +44,7 @@ func TestArchiveRunsTheDemo(t *testing.T) {
 	run(dist, nil, "tar", "xzf", top+".tar.gz")
 	dir := filepath.Join(dist, top)
 	commit, committed, _ := strings.Cut(strings.TrimSpace(run(".", nil, "git", "log", "-1", "--no-show-signature", "--format=%H %ct")), " ")
-	for _, name := range []string{"twothirds", "LICENSE", "NOTICE", "deploy/systemd/twothirds.service", "deploy/kubernetes/twothirds.yaml"} {
+	for _, name := range []string{"twothirds", "LICENSE", "NOTICE", "docs/recovery.md", "deploy/systemd/twothirds.service", "deploy/kubernetes/twothirds.yaml"} {
 		info, err := os.Stat(filepath.Join(dir, name))
 		require.NoError(t, err)
 		require.Equal(t, committed, strconv.FormatInt(info.ModTime().Unix(), 10), "the archive must not depend on when it was built")
@@ -54,6 +54,9 @@ func TestArchiveRunsTheDemo(t *testing.T) {
 		require.NoError(t, err)
 		require.NotEmpty(t, found, pattern)
 	}
+	page, err := os.ReadFile(filepath.Join(dir, "docs/internals/architecture.md"))
+	require.NoError(t, err)
+	require.Contains(t, string(page), "/blob/"+commit+"/internal/")
 	bare := []string{"PATH=" + dir, "TMPDIR=" + t.TempDir()}
 	require.Contains(t, run(dir, bare, "./twothirds", "version"), "twothirds v9.8.7 "+commit)
 	require.Contains(t, run(dir, bare, "./twothirds", "demo", "--for", "3s"), "all correct replicas have the state digest")
