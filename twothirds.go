@@ -14,11 +14,13 @@
 //
 // # Packages for applications
 //
-// Most applications import only the first five of these packages. The public packages that are not listed here are
+// Most applications import only the first seven of these packages. The public packages that are not listed here are
 // parts of the engine, tools for tests and benchmarks, and examples.
 //
 //	twothirds        start a replica or a client from configuration files
 //	state            an ordered key-value state on disk, with transactions and events
+//	state/table      typed records in that state, with indexes and pages
+//	state/signed     operations that end users have signed
 //	state/result     decode the results of such an application in its clients
 //	state/statetest  test the rules of such an application in memory
 //	pbft             the Application interface, and a running replica

@@ -49,7 +49,7 @@ func scrape(t require.TestingT, address string) string {
 
 // The metrics are those of the guide, and are served while the application hangs.
 func TestMetrics(t *testing.T) {
-	guide, err := os.ReadFile("../docs/monitoring.md")
+	guide, err := os.ReadFile("../docs/metrics.md")
 	require.NoError(t, err)
 	for _, interval := range []int64{0, 1e9} {
 		t.Run(fmt.Sprint("snapshot interval ", interval), func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 )
 
 // This file declares every metric. A label's values come from a fixed list or are the ids of current members. The
-// tables in docs/monitoring.md are generated from it: go test ./metrics -run Tables -rewrite.
+// tables in docs/metrics.md are generated from it: go test ./metrics -run Tables -rewrite.
 
 var (
 	buildMetrics   = &group{prefix: "twothirds_"}

@@ -16,9 +16,12 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-var rewrite = flag.Bool("rewrite", false, "rewrite the tables of metrics in docs/monitoring.md")
+var rewrite = flag.Bool("rewrite", false, "rewrite the tables of metrics in docs/metrics.md")
 
-const guide = "../docs/monitoring.md"
+const (
+	guide     = "../docs/monitoring.md"
+	reference = "../docs/metrics.md"
+)
 
 var groups = map[string]*group{"build": buildMetrics, "replica": replicaMetrics, "client": clientMetrics, "gateway": gatewayMetrics, "http": httpMetrics, "certificate": certificateMetrics}
 
@@ -43,7 +46,7 @@ func table(g *group) string {
 }
 
 func TestTablesOfTheGuide(t *testing.T) {
-	text := read(t, guide)
+	text := read(t, reference)
 	want := text
 	for name, g := range groups {
 		place := regexp.MustCompile(`(?s)<!-- ` + name + ` -->\n.*?<!-- end -->`)
@@ -51,12 +54,12 @@ func TestTablesOfTheGuide(t *testing.T) {
 		want = place.ReplaceAllLiteralString(want, "<!-- "+name+" -->\n"+table(g)+"<!-- end -->")
 	}
 	if *rewrite {
-		require.NoError(t, os.WriteFile(guide, []byte(want), 0o644))
+		require.NoError(t, os.WriteFile(reference, []byte(want), 0o644))
 		return
 	}
 	assert.Equal(t, want, text, "run go test ./metrics -run Tables -rewrite")
 	for _, reason := range viewChangeReasons {
-		assert.Contains(t, text, "| `"+reason+"` |")
+		assert.Contains(t, read(t, guide), "| `"+reason+"` |")
 	}
 }
 
@@ -69,11 +72,11 @@ func TestShippedFilesUseDeclaredMetrics(t *testing.T) {
 			declared[m.name+"_bucket"], declared[m.name+"_count"] = m.kind == histogram, m.kind == histogram
 		}
 	}
-	for _, path := range []string{guide, "../deploy/prometheus/alerts.yml", "../deploy/grafana/twothirds.json"} {
+	for _, path := range []string{guide, reference, "../deploy/prometheus/alerts.yml", "../deploy/grafana/twothirds.json"} {
 		names := regexp.MustCompile(`twothirds_\w+`).FindAllString(read(t, path), -1)
 		require.NotEmpty(t, names)
 		for _, name := range names {
-			adapter := path == guide && strings.HasPrefix(name, "twothirds_abci_") // the module abci tests these
+			adapter := path == reference && strings.HasPrefix(name, "twothirds_abci_") // the module abci tests these
 			assert.True(t, declared[name] || adapter, "%s uses %s", path, name)
 		}
 	}

@@ -1,5 +1,5 @@
 // Package metrics exports the metrics of replicas, clients and gateways to Prometheus. Packages pbft and client do not
-// import the Prometheus client. docs/monitoring.md lists the metrics and the alerts.
+// import the Prometheus client. docs/metrics.md lists the metrics, and docs/monitoring.md the alerts.
 //
 // Register the collectors with your own registry, or pass them to [Handler]. A collector reads its values when it is
 // scraped, and never waits for the protocol, a write to the disk or the application.

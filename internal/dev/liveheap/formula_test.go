@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	manual = "../../../docs/memory.md"
+	manual = "../../../docs/memory-bound.md"
 	mib    = 1 << 20
 )
 
