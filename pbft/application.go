@@ -51,7 +51,7 @@ type Admitter interface {
 // Op.Client. For the same reason a client reports a rejection as an unknown outcome that wraps client.ErrRejected.
 //
 // A request is signed as a whole, so one rejected operation rejects the others in its bundle. See
-// client.Config.Unbundled.
+// client.Config.Unbundled. An application on package state sets state.Config.AdmitClient instead.
 type ClientAdmitter interface {
 	// AdmitClient returns why op should not be ordered, or nil. The client has proved that it holds its key. It is told
 	// the first 200 bytes of the error's text, if f+1 replicas give the same text.

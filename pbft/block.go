@@ -63,12 +63,25 @@ func (b *Block) Abort(err error) { panic(exec.Aborted{Seq: b.Seq, Cause: err}) }
 func init() {
 	exec.Bind = func(app any) exec.App { return bind(app.(Application)) }
 	exec.MembersOf = func(block any) *message.Members { return block.(*Block).batch.Members }
+	exec.AnnounceStore = func(block, store any) { block.(*Block).announceStore(store) }
+}
+
+// announceStore tells the maker of the block that a state.Store executes it.
+func (b *Block) announceStore(store any) {
+	lent := b.lent
+	if lent == nil { // the application may have built b for a module
+		lent, _ = findLent()
+	}
+	if lent != nil && lent.batch.OnStore != nil {
+		lent.batch.OnStore(store, b == lent && b.unspent != nil)
+	}
 }
 
 // bind returns an application as package exec calls it.
 func bind(app Application) exec.App {
 	runner := &blockRunner{app: app}
-	a := exec.App{Value: app, Execute: runner.execute, Unfinished: func() *exec.Operation { return runner.unfinished }, Digest: app.Digest}
+	a := exec.App{Execute: runner.execute, Unfinished: func() *exec.Operation { return runner.unfinished }, Digest: app.Digest}
+	a.Resolve(app)
 	if v, ok := app.(Versioned); ok {
 		a.Versions = v.Versions
 	}

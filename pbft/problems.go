@@ -63,12 +63,13 @@ func (r *Replica) publishProblems(found *measure.Problems) {
 func (r *Replica) findProblems() *measure.Problems {
 	executor, snapshots := r.exec.Status(), r.snapshots.Status()
 	found := &measure.Problems{
-		measure.ProblemMigration: executor.Versions.Problem,
-		measure.ProblemDeadline:  r.exec.FailedDeadline(),
-		measure.ProblemConvicted: r.convicted(),
-		measure.ProblemDisk:      nearlyFull("log", r.store.FreeBytes),
-		measure.ProblemSnapshots: cmp.Or(snapshots.Differ, snapshots.Unrestorable, snapshots.Shortage),
-		measure.ProblemUntrusted: snapshots.Distrusted,
+		measure.ProblemMigration:   executor.Versions.Problem,
+		measure.ProblemDeadline:    r.exec.FailedDeadline(),
+		measure.ProblemConvicted:   r.convicted(),
+		measure.ProblemDisk:        nearlyFull("log", r.store.FreeBytes),
+		measure.ProblemSnapshots:   cmp.Or(snapshots.Differ, snapshots.Unrestorable, snapshots.Shortage),
+		measure.ProblemUntrusted:   snapshots.Distrusted,
+		measure.ProblemHiddenStore: r.hiddenStore(),
 	}
 	switch err := r.teller.Load().Trouble(); {
 	case errors.Is(err, readings.ErrAhead):
@@ -82,6 +83,15 @@ func (r *Replica) findProblems() *measure.Problems {
 		found[measure.ProblemDisk] = cmp.Or(found[measure.ProblemDisk], nearlyFull("state", state.FreeBytes))
 	}
 	return found
+}
+
+// hiddenStore describes an application whose state.Store the replica cannot reach, or returns "".
+func (r *Replica) hiddenStore() string {
+	if !r.exec.HidesStore() {
+		return ""
+	}
+	return fmt.Sprintf("the application %T hides a *state.Store from the replica, so its deadlines may never expire, its migrations are not tried, "+
+		"and its AdmitClient and Metrics are ignored; use the store itself as the application, or embed it (docs/own-storage.md#embed-the-store)", r.cfg.Application)
 }
 
 // convicted describes the current members against which the replica holds evidence, or returns "".

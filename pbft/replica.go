@@ -8,9 +8,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/founding"
-	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
@@ -145,7 +143,7 @@ func (r *Replica) open() error {
 		Store: r.store, Files: files, SnapshotEvery: message.Seq(cfg.SnapshotEvery), Again: cfg.Again, Starting: cfg.Context,
 		OnTime: func() { go teller.Run() },
 	})
-	r.life.Measures.State, _ = extension.As[measure.State](cfg.Application)
+	r.life.Measures.State = app.Store
 	r.local = local.New(r.life, int(r.exec.Sessions.Window), func(ctx context.Context, q message.Request) error { return r.engine.Submit(ctx, q) })
 	r.peers = peers.New(r.life, peers.Config{
 		Cluster: cluster, OtherLevels: otherLevels, Self: cfg.Self, Key: cfg.Key.Public(), Unsigned: cfg.Genesis.Unsigned, Local: r.local.OnReply,
@@ -171,7 +169,7 @@ func (r *Replica) recover() error {
 	r.life.Explain = func(err error) error {
 		r.exec.ShowResults(err)
 		err = from.Origin.BlameTrial(from.Origin.Explain(exportStartError(err)))
-		return boot.NameStorage(cfg.Application, err)
+		return boot.NameStorage(r.exec.App.Store, err)
 	}
 	if err := r.exec.TryMigrations(); err != nil {
 		return from.Origin.BlameTrial(err)

@@ -43,10 +43,8 @@ func (r *Replica) submit(ctx context.Context, op []byte, send func(context.Conte
 		}
 		copy(own, op) // Admit may have decoded it in place
 	}
-	if a, ok := r.cfg.Application.(ClientAdmitter); ok {
-		if err := a.AdmitClient(r.cfg.Key.Public(), own); err != nil {
-			return nil, err
-		}
+	if err := r.exec.App.AdmitClient(r.cfg.Key.Public(), own); err != nil {
+		return nil, err
 	}
 	result, unknown, err := send(ctx, own)
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) && r.engine.LacksQuorum() {

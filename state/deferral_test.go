@@ -86,7 +86,7 @@ func withFour(t *testing.T, wrap func(*state.Store) pbft.Application, test func(
 			m, dir := &all[i], "/"+t.Name()
 			statedb.Mounts.Store(dir, vfs.NewMem())
 			var err error
-			m.store, err = counting(1, "").Open(dir)
+			m.store, err = serving().Open(dir)
 			statedb.Mounts.Delete(dir)
 			require.NoError(t, err)
 			m.cfg.Genesis, m.cfg.Application = genesis, wrap(m.store)
@@ -108,8 +108,8 @@ func withFour(t *testing.T, wrap func(*state.Store) pbft.Application, test func(
 func itself(s *state.Store) pbft.Application   { return s }
 func embedded(s *state.Store) pbft.Application { return struct{ *state.Store }{s} }
 
-// A write costs each replica one sync. A type that embeds the Store may store something itself, so it also waits for
-// the certificate (spec N6, X7).
+// A write costs each replica one sync, although the rules have AdmitClient and Metrics. A type that embeds the Store may
+// store something itself, so it also waits for the certificate (spec N6, X7).
 func TestOneSyncForAWrite(t *testing.T) {
 	const writes = 10
 	for want, wrap := range map[int64]func(*state.Store) pbft.Application{1: itself, 2: embedded} {

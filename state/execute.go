@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/server/history"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -15,6 +16,7 @@ import (
 
 // Execute implements pbft.Application.
 func (s *Store) Execute(b *pbft.Block) [][]byte {
+	exec.AnnounceStore(b, s)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.must(s.db.Err())
@@ -135,8 +137,7 @@ func (tx *Tx) run(f func() error) error {
 	return tx.catch(f)
 }
 
-// OnFailure sets who is told of the errors of Config.Expire and Config.Migrate, which no client gets. The subject is
-// the name of the deadline, or the version.
+// OnFailure implements extension.Store.
 func (s extended) OnFailure(report func(function, subject string, err error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

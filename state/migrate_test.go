@@ -14,9 +14,7 @@ import (
 )
 
 func (s *scripted) tryVersions() (uint32, error) {
-	store, _ := extension.As[interface {
-		TryVersions(initialData string) (uint32, error)
-	}](s)
+	store, _ := extension.As[extension.Store](s)
 	return store.TryVersions("")
 }
 

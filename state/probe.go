@@ -16,8 +16,6 @@ import (
 
 func init() { cli.ImportsState = true }
 
-var _ storeprobe.Store = extended{}
-
 // Database returns the store's database.
 func (s extended) Database() *statedb.DB { return s.db }
 
@@ -27,7 +25,9 @@ func (s extended) Read(f func(*View)) { s.view(f) }
 // Function implements storeprobe.Store.
 func (s extended) Function(name string) any {
 	c := &s.cfg
-	return map[string]any{"Apply": c.Apply, "Query": c.Query, "AdmitWatcher": c.AdmitWatcher, "Migrate": c.Migrate, "Expire": c.Expire}[name]
+	return map[string]any{
+		"Apply": c.Apply, "Query": c.Query, "AdmitClient": c.AdmitClient, "AdmitWatcher": c.AdmitWatcher, "Migrate": c.Migrate, "Expire": c.Expire,
+	}[name]
 }
 
 // InMemory implements storeprobe.Store.

@@ -17,13 +17,16 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Config has an application's rules. Only Apply is required. The functions must be deterministic, including the texts
-// of their errors, and must keep no state of their own. One Store never calls them concurrently.
+// Config has an application's rules. Only Apply is required. Except for AdmitClient, the functions must be
+// deterministic, including the texts of their errors, and must keep no state of their own. One Store never calls those
+// functions concurrently.
 type Config struct {
 	// Apply executes an operation, which may have any bytes. If it returns an error, its writes and events are
 	// discarded, except for those before Tx.Keep. A panic stops every replica that executes the operation. If the
@@ -62,6 +65,15 @@ type Config struct {
 	// processors. A wrong prediction or a panic only costs time, so Expect may be added or changed without a new
 	// version. After Tx.RequireSignatures, the store predicts the envelopes' signatures instead.
 	Expect func(v *View, op pbft.Op) *Signature
+
+	// AdmitClient may reject an operation before it is ordered, as pbft.ClientAdmitter describes. A faulty replica can
+	// bypass it, so permissions belong in Apply too. It is called concurrently with itself and the other functions, and
+	// may change without a new version. After Tx.RequireSignatures, op is an envelope that has not been verified. If it
+	// is nil, all operations are admitted.
+	AdmitClient func(client message.PublicKey, op []byte) error
+	// Metrics, if it is not nil, is served with the replica's metrics at the admin address in node.toml. To serve several
+	// collectors, pass a prometheus.Registry. It is collected concurrently with the functions and with Store.Close.
+	Metrics prometheus.Collector
 }
 
 // Open opens the state in a directory, or creates an empty one there. The caller must close it.

@@ -15,12 +15,13 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Store is the pbft.Application of a Config. The replica calls its methods. Embed it to add others, such as that of
-// pbft.ClientAdmitter. A wrapper that does not embed the *Store itself gets no agreed time and no trials of migrations.
+// Store is the pbft.Application of a Config. The replica calls its methods.
 //
-// A type that embeds the Store may have storage of its own, so the replica treats it differently in two ways. Each block
-// waits for a second sync of the log. And after pbft.Config.Again has risen, the replica refuses to start until the
-// directory is deleted, instead of rebuilding the state.
+// To add methods, such as that of pbft.UnorderedQuerier, embed the *Store, and do not replace it while a replica uses it.
+// Such a type may have storage of its own, so each block waits for a second sync of the log, and the replica does not
+// rebuild the state by itself after pbft.Config.Again has risen.
+//
+// A replica cannot reach a Store in a named field or an interface, and reports the problem "hidden_store".
 type Store struct {
 	extensionPoint
 
@@ -35,11 +36,6 @@ type Store struct {
 	onCall    func(*history.Call)
 	expiring  *string // the deadline for which Config.Expire was called and has not returned
 }
-
-type extensionPoint = extension.Point
-
-// extended has the methods that the replica and the test tools reach through package extension.
-type extended struct{ *Store }
 
 func newStore(cfg Config, db *statedb.DB) *Store {
 	s := &Store{cfg: cfg, db: db}

@@ -138,7 +138,7 @@ func (x *execution) expire(tx *Tx, d deadline) {
 	x.trace(history.Call{Kind: history.Deadline, Data: []byte(d.name), Result: outcome(err)}, began)
 }
 
-// Agenda returns what the store waits for, or nil if it has never used the time.
+// Agenda implements extension.Store.
 func (s extended) Agenda() (agenda *readings.Agenda) {
 	s.view(func(v *View) {
 		if stored := v.get(timeKey); stored != nil {

@@ -59,7 +59,7 @@ func (s *timed) setPowers(powers ...uint64) {
 func (s *timed) must(f func(*state.Tx)) { require.NoError(s.t, s.do(f)) }
 
 func agendaOf(s *state.Store) *readings.Agenda {
-	store, _ := extension.As[interface{ Agenda() *readings.Agenda }](s)
+	store, _ := extension.As[extension.Store](s)
 	return store.Agenda()
 }
 

@@ -14,8 +14,6 @@ import (
 
 // This file has the methods for the subcommand history.
 
-var _ history.Store = extended{}
-
 // OnCall implements history.Store.
 func (s extended) OnCall(report func(*history.Call)) {
 	s.mu.Lock()

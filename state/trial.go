@@ -7,8 +7,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
-// TryVersions runs the migrations to the versions that have not begun, and discards their writes. It returns the newest
-// version that the replica may offer, and why the state cannot reach Config.NewestVersion (spec X17).
+// TryVersions implements extension.Store (spec X17).
 func (s extended) TryVersions(initialData string) (newest uint32, why error) {
 	s.view(func(v *View) {
 		defer s.db.UndoTo(0)

@@ -56,7 +56,8 @@ func (h *host) newExecutor() *executor {
 	x := &executor{host: h, app: h.openApp(), memory: memoryRules{off: w.ownsOperations}}
 	h.instances = append(h.instances, x.app)
 	x.bound = exec.Bind(intercepted{x})
-	x.bound.Value, x.bound.Query, x.bound.OrderQueries, x.bound.Versions = x.app, x.query, true, x.versions
+	x.bound.Resolve(x.app)
+	x.bound.Query, x.bound.OrderQueries, x.bound.Versions = x.query, true, x.versions
 	x.bound.Events = x
 	x.Executor = exec.New(exec.Config{
 		App: x.bound, Cluster: w.validator.Cluster(), Members: w.validator.Members(), Key: h.signer.Public(), InitialData: w.genesis.InitialData,

@@ -74,7 +74,7 @@ type Envelope struct {
 }
 
 // Parse splits an envelope, or returns ErrMalformed. It does not verify the signature. Use it to read the operation in a
-// receipt, or in pbft.ClientAdmitter.
+// receipt, or in state.Config.AdmitClient.
 func Parse(op []byte) (Envelope, error) {
 	end := len(op) - suffixBytes
 	if end < 0 || op[end] != ' ' {

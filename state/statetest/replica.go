@@ -16,16 +16,11 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/internal/access"
 )
 
 // internals has the methods of a state.Store that are no part of its API.
-type internals interface {
-	storeprobe.Store
-	Agenda() *readings.Agenda
-	Database() *statedb.DB
-	Read(func(*state.View))
-	TryVersions(initialData string) (newest uint32, why error)
-}
+type internals = access.Store[*state.View]
 
 // replica is a store in memory, with the blocks and clock readings that a cluster would give it.
 type replica struct {

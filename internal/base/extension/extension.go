@@ -10,7 +10,8 @@ func New(value any) Point { return Point{value} }
 
 func (p Point) extension() any { return p.value }
 
-// As returns the extension of an application, if it has one that implements T. Each caller declares its own interface.
+// As returns the extension of an application, if it has one that implements T. Package state must assert at compile
+// time that it implements T, because a mismatch looks like an application without a store.
 func As[T any](application any) (methods T, ok bool) {
 	if p, extended := application.(interface{ extension() any }); extended {
 		methods, ok = p.extension().(T)

@@ -18,9 +18,13 @@ var (
 
 // App is an application, without the types of package pbft.
 type App struct {
-	// Value is the application itself. It may have the methods of pbft.Durable, Snapshotter, Freezer and
-	// ClientAdmitter.
+	// Value is the application itself. It may have the methods of pbft.Durable, Snapshotter and Freezer.
 	Value any
+	// Store is the state.Store that the application is or embeds, or nil. OnlyStore says that it is that store.
+	Store     extension.Store
+	OnlyStore bool
+
+	admitters []func(client message.PublicKey, op []byte) error
 
 	// Execute executes the operations of a batch, and returns one result for each. It may call Batch.Postpone.
 	Execute func(Batch) [][]byte
@@ -68,28 +72,6 @@ func (a *App) IsDurable() bool {
 	return ok
 }
 
-// Deferrer is a durable application that stores nothing of a block before the log proves it decided. It therefore
-// executes blocks as early as a volatile one (spec N6, X7).
-type Deferrer interface {
-	// Attach has the application call awaitProof before it stores the state after a block, and give up if that fails.
-	Attach(awaitProof func(message.Seq) error)
-	// Detach is called once the replica has stopped, if its log has failed. The application discards the blocks that it
-	// must not store. After any other stop, awaitProof accepts every block at once.
-	Detach() error
-}
-
-// Deferrer returns the application if it defers its writes, and otherwise nil. Only a state.Store itself does.
-func (a *App) Deferrer() Deferrer {
-	store, ok := extension.As[interface {
-		Deferrer
-		Defers(application any) bool
-	}](a.Value)
-	if !ok || !store.Defers(a.Value) {
-		return nil
-	}
-	return store
-}
-
 // Restores reports whether the application has snapshots.
 func (a *App) Restores() bool {
 	_, ok := a.Value.(Snapshotter)
@@ -117,6 +99,19 @@ func (a Aborted) Error() string {
 // Unwrap returns the cause.
 func (a Aborted) Unwrap() error { return a.Cause }
 
+// AdmitsClients reports whether AdmitClient has anything to call.
+func (a *App) AdmitsClients() bool { return len(a.admitters) > 0 }
+
+// AdmitClient returns the error of state.Config.AdmitClient, or else that of a pbft.ClientAdmitter.
+func (a *App) AdmitClient(client message.PublicKey, op []byte) error {
+	for _, admit := range a.admitters {
+		if err := admit(client, op); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Admit removes the requests that the application rejects from a client's message, and calls reject with the reply to
 // each (spec X2). Unlike the methods of an Executor, it may be called concurrently with any other call.
 func (a *App) Admit(m *message.Requests, reject func(*message.Request, message.Reply)) {
@@ -140,15 +135,12 @@ func (a *App) rejection(q *message.Request) []byte {
 	if q.Type == message.RequestQuery && !a.OrderQueries { // they would only fill the log (spec Q3)
 		return message.AppendRejection(nil, 0, "the application does not answer ordered queries")
 	}
-	app, ok := a.Value.(interface {
-		AdmitClient(client message.PublicKey, op []byte) error
-	})
-	if !ok {
+	if !a.AdmitsClients() {
 		return nil
 	}
 	index := 0
 	for op := range q.Ops() {
-		if err := app.AdmitClient(q.Client, op); err != nil {
+		if err := a.AdmitClient(q.Client, op); err != nil {
 			return message.AppendRejection(nil, index, err.Error())
 		}
 		index++

@@ -1,6 +1,7 @@
 package exec_test
 
 import (
+	"io/fs"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,7 +38,7 @@ func TestAdmitRemovesRejectedRequests(t *testing.T) {
 		return m.List, rejections
 	}
 
-	kept, rejections := admit(exec.App{Value: picky{}, OrderQueries: true})
+	kept, rejections := admit(*resolved(picky{}))
 	require.Equal(t, []message.Request{good, read}, kept)
 	require.Equal(t, map[uint64][]byte{2: message.AppendRejection(nil, 1, "broken")}, rejections)
 	kept, rejections = admit(exec.App{})
@@ -54,20 +55,64 @@ func TestOrdersQueries(t *testing.T) {
 	require.False(t, unwilling.OrdersQueries(message.ReadLevel))
 }
 
-// deferring is the extension of a store that defers its writes, unless another application embeds it.
-type deferring struct{ exec.Deferrer }
-
-func (deferring) Defers(application any) bool {
-	_, itself := application.(extension.Point)
-	return itself
+func resolved(application any) *exec.App {
+	app := &exec.App{OrderQueries: true}
+	app.Resolve(application)
+	return app
 }
+
+// fakeStore stands for a state.Store.
+type fakeStore struct {
+	extension.Point
+	extension.Store
+
+	inMemory bool
+	admit    func(message.PublicKey, []byte) error
+}
+
+func newFakeStore() *fakeStore {
+	s := new(fakeStore)
+	s.Point = extension.New(s)
+	return s
+}
+
+func (s *fakeStore) Application() any                                 { return s }
+func (s *fakeStore) CanDefer() bool                                   { return !s.inMemory }
+func (s *fakeStore) Admission() func(message.PublicKey, []byte) error { return s.admit }
+
+type standIn struct{ *fakeStore }
+
+func (standIn) StandsIn(extension.Point) {}
 
 // Any other application than the store itself could keep effects of a block that the log does not prove yet (spec N6).
 func TestOnlyTheStoreItselfDefersItsWrites(t *testing.T) {
-	store := extension.New(deferring{})
-	deferrer := func(application any) exec.Deferrer { return (&exec.App{Value: application}).Deferrer() }
+	store, volatile := newFakeStore(), newFakeStore()
+	volatile.inMemory = true
 
-	require.NotNil(t, deferrer(store))
-	require.Nil(t, deferrer(struct{ extension.Point }{store}))
-	require.Nil(t, deferrer(picky{}))
+	require.True(t, resolved(store).DefersWrites())
+	require.True(t, resolved(standIn{store}).DefersWrites())
+	require.False(t, resolved(volatile).DefersWrites())
+	require.False(t, resolved(struct{ *fakeStore }{store}).DefersWrites())
+	require.False(t, resolved(picky{}).DefersWrites())
+}
+
+// A type that embeds the store adds its AdmitClient to that of the rules, and does not replace it.
+func TestBothAdmittersAreAsked(t *testing.T) {
+	store, stranger := newFakeStore(), message.PublicKey{1}
+	require.False(t, resolved(store).AdmitsClients())
+	store.admit = func(client message.PublicKey, _ []byte) error {
+		if client == stranger {
+			return fs.ErrPermission
+		}
+		return nil
+	}
+
+	app := resolved(struct {
+		*fakeStore
+		picky
+	}{fakeStore: store})
+
+	require.NoError(t, app.AdmitClient(message.PublicKey{}, []byte("good")))
+	require.ErrorIs(t, app.AdmitClient(message.PublicKey{}, []byte("bad")), errBroken)
+	require.ErrorIs(t, app.AdmitClient(stranger, []byte("bad")), fs.ErrPermission)
 }

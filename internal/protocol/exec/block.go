@@ -24,6 +24,10 @@ type Batch struct {
 
 	Requests []message.Request
 	Outcomes []session.Outcome // one for each request, without its result
+
+	// OnStore, if it is not nil, is called when the application passes the block or a part of it to a *state.Store.
+	// budgeted says that the store, and not the application's own code, is about to spend the block's Budget.
+	OnStore func(store any, budgeted bool)
 }
 
 // Executed yields the requests that the application executes. The session table has answered the others (spec X1).

@@ -3,7 +3,6 @@ package exec
 import (
 	"fmt"
 
-	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
@@ -27,10 +26,8 @@ func (x *Executor) AskVersions() error {
 // TryVersions limits the offer to the versions to which an application on package state can migrate (spec X17). problem
 // says why that application cannot reach its newest version, and is empty if it can.
 func (x *Executor) TryVersions() (problem string, err error) {
-	store, ok := extension.As[interface {
-		TryVersions(initialData string) (newest uint32, why error)
-	}](x.cfg.App.Value)
-	if !ok || x.program.Newest == 0 {
+	store := x.cfg.App.Store
+	if store == nil || x.program.Newest == 0 {
 		return "", nil
 	}
 	err = x.call(func() {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
-	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
 	"github.com/twothirds-bft/twothirds/internal/protocol/plan"
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
@@ -106,7 +105,7 @@ func tryInitialData(open func(dir string) (pbft.Config, error), data string) (tr
 		return false, nil // open may need what only a running replica has
 	}
 	defer func() { _ = closeInstance(cfg.Application) }() // it has stored nothing
-	store, ok := extension.As[interface{ TryInitialData(data string) error }](cfg.Application)
+	store, ok := setup.StoreOf(cfg.Application)
 	if !ok {
 		return false, nil
 	}

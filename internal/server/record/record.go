@@ -61,7 +61,7 @@ func Attach(ctx context.Context, app Application) (context.Context, error) {
 		return nil, fmt.Errorf("%s: %w", Env, err)
 	}
 	observe := observer(f)
-	if _, onState := extension.As[any](app); onState {
+	if _, onState := extension.As[extension.Store](app); onState {
 		observe = markChange(f, app, observe)
 		err = writeMark(f, OnState)
 	}

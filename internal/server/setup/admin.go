@@ -77,7 +77,7 @@ func (s *stage) describe() string {
 	return fmt.Sprintf("%s (for %v)", now.what, clock.System().Now().Sub(now.since).Round(clock.Second))
 }
 
-// applicationMetrics collects the metrics of a running replica's application, if that is a prometheus.Collector.
+// applicationMetrics collects the metrics of a running replica's application.
 type applicationMetrics struct{ at *stage }
 
 // Describe leaves the collector unchecked, because the application does not exist yet.
@@ -88,7 +88,11 @@ func (m applicationMetrics) Collect(out chan<- prometheus.Metric) {
 	if r := m.at.replica.Load(); r == nil || r.Err() != nil {
 		return
 	}
-	if c, ok := (*m.at.app.Load()).(prometheus.Collector); ok {
+	app := *m.at.app.Load()
+	if store, ok := StoreOf(app); ok && store.Metrics() != nil {
+		store.Metrics().Collect(out)
+	}
+	if c, ok := app.(prometheus.Collector); ok {
 		c.Collect(out)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"log/slog"
 
-	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
@@ -15,11 +14,9 @@ func (n *Node) applyStateMemory(cfg *pbft.Config) error {
 	if bytes == 0 {
 		return nil
 	}
-	store, ok := extension.As[interface {
-		SetBudget(bytes int64) (applies bool, err error)
-	}](cfg.Application)
+	store, ok := StoreOf(cfg.Application)
 	if !ok {
-		log.Warn("state_memory has no effect, because the application does not use package state")
+		log.Warn("state_memory has no effect, because the application does not use package state, or hides its store")
 		return nil
 	}
 	applies, err := store.SetBudget(bytes)

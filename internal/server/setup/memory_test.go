@@ -18,6 +18,8 @@ type budgeted struct {
 }
 
 type budget struct {
+	Store
+
 	bytes    int64
 	explicit bool
 }

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/protocol/preference"
@@ -85,6 +84,7 @@ type Executor struct {
 	agenda         atomic.Pointer[readings.Agenda] // likewise
 	awaitsAgenda   atomic.Bool                     // likewise
 	failedDeadline atomic.Pointer[failedDeadline]
+	hidesStore     atomic.Bool
 	level          atomic.Uint32 // the feature level after the last block
 	snapshotPause  atomic.Int64  // the longest time that execution has waited for a snapshot
 
@@ -103,7 +103,9 @@ type Executor struct {
 func New(l *life.Life, cfg Config) *Executor {
 	x := &Executor{Life: l, Config: cfg, finished: make(chan []core.Executed, 16)}
 	x.Guard, x.FewClients = x.call, preference.FewClients
+	onStore := x.noteStore // allocated once
 	x.App.Execute = func(b exec.Batch) [][]byte {
+		b.OnStore = onStore
 		offered := b.Operations()
 		x.executing = b.Point.Seq
 		results := cfg.App.Execute(b)
@@ -120,8 +122,7 @@ func New(l *life.Life, cfg Config) *Executor {
 		x.App.Query = x.guardQuery(cfg.App.Query)
 	}
 	x.Executor = exec.New(x.Config.Config)
-	_, keepsTime := extension.As[timekeeper](x.App.Value)
-	x.awaitsAgenda.Store(keepsTime)
+	x.awaitsAgenda.Store(x.App.Store != nil)
 	x.Sessions, x.cond = x.Table().Config(), l.NewCond(&x.mu)
 	x.Measures.SessionsMax = x.Sessions.Sessions
 	x.lastState.Store(new(State))

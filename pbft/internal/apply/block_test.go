@@ -69,6 +69,7 @@ func (r *rig) loggedResults(t *testing.T, seq message.Seq) int {
 // timed is an application that uses the time.
 type timed struct {
 	parttest.Tape
+	parttest.Store
 	extension.Point
 	agenda func() *readings.Agenda
 }
@@ -78,8 +79,6 @@ func newTimed(agenda func() *readings.Agenda) *timed {
 	a.Point = extension.New(a)
 	return a
 }
-
-func (*timed) OnFailure(func(function, subject string, err error)) {}
 
 func (a *timed) Agenda() *readings.Agenda { return a.agenda() }
 
@@ -253,6 +252,7 @@ func TestSavedTableStays(t *testing.T) {
 // migrating is an application whose first trial of a migration fails, and whose second one panics.
 type migrating struct {
 	parttest.Tape
+	parttest.Store
 	extension.Point
 	tried bool
 }

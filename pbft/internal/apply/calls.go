@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/panics"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
@@ -93,11 +92,10 @@ func (x *Executor) call(f func()) (err error) {
 // stopOnDamage stops even an idle replica when package state finds damage in the background. Damage that it has found
 // already fails the executor's first call.
 func (x *Executor) stopOnDamage() {
-	store, ok := extension.As[interface{ OnScrubFailure(func(error)) }](x.App.Value)
-	if !ok {
+	if x.App.Store == nil {
 		return
 	}
-	store.OnScrubFailure(func(err error) {
+	x.App.Store.OnScrubFailure(func(err error) {
 		x.Stop(fmt.Errorf("%w: %w", life.ErrApplication, exec.Aborted{Cause: err}))
 	})
 }
@@ -105,12 +103,11 @@ func (x *Executor) stopOnDamage() {
 // DiscardUnproven has an application that defers its writes drop those that a failed log does not prove (spec X7). It is
 // called after Wait. ctx bounds the wait, because the program itself may be calling the application.
 func (x *Executor) DiscardUnproven(ctx context.Context) error {
-	store := x.App.Deferrer()
-	if store == nil {
+	if !x.App.DefersWrites() {
 		return nil
 	}
 	result := make(chan error, 1)
-	go func() { result <- store.Detach() }()
+	go func() { result <- x.App.Store.Detach() }()
 	select {
 	case err := <-result:
 		return err

@@ -3,7 +3,6 @@ package apply
 import (
 	"fmt"
 
-	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 )
 
@@ -22,8 +21,8 @@ func (x *Executor) panicError(value any, line string) error {
 // unfinished names the deadline or the operation that has panicked, if that is known. It does not call DescribeOp,
 // because the application may still hold its locks.
 func (x *Executor) unfinished() string {
-	if store, ok := extension.As[interface{ Expiring() *string }](x.App.Value); ok {
-		if name := store.Expiring(); name != nil {
+	if x.App.Store != nil {
+		if name := x.App.Store.Expiring(); name != nil {
 			return ", deadline " + quote([]byte(*name))
 		}
 	}

@@ -4,15 +4,8 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 )
-
-// timekeeper is the extension of an application on package state.
-type timekeeper interface {
-	Agenda() *readings.Agenda
-	OnFailure(report func(function, subject string, err error))
-}
 
 // Agenda returns what the application waits for after the last block, or nil if it does not use the time (spec X16).
 func (x *Executor) Agenda() *readings.Agenda { return x.agenda.Load() }
@@ -22,12 +15,11 @@ func (x *Executor) KnowsAgenda() bool { return !x.awaitsAgenda.Load() }
 
 // publishAgenda is called before the first block and after each one.
 func (x *Executor) publishAgenda() error {
-	store, ok := extension.As[timekeeper](x.App.Value)
-	if !ok || x.Files.Trial().Pending() {
+	if x.App.Store == nil || x.Files.Trial().Pending() {
 		return nil
 	}
 	var agenda *readings.Agenda
-	if err := x.call(func() { agenda = store.Agenda() }); err != nil {
+	if err := x.call(func() { agenda = x.App.Store.Agenda() }); err != nil {
 		return err
 	}
 	if agenda != nil && x.agenda.Swap(agenda) == nil {
@@ -57,13 +49,12 @@ func (x *Executor) FailedDeadline() string {
 // logFailures logs the errors of deadlines and migrations, which reach no client. Any number of deadlines may fail at
 // once, so each function gets one line in a second.
 func (x *Executor) logFailures() {
-	store, ok := extension.As[timekeeper](x.App.Value)
-	if !ok {
+	if x.App.Store == nil {
 		return
 	}
 	quietUntil := make(map[string]clock.Instant)
 	failures := 0
-	store.OnFailure(func(function, subject string, err error) {
+	x.App.Store.OnFailure(func(function, subject string, err error) {
 		failures++
 		if now := x.Clock.Now(); !now.Before(quietUntil[function]) {
 			quietUntil[function] = now.Add(clock.Second)

@@ -73,7 +73,7 @@ func Run(x *apply.Executor, opts Options) (*Result, error) {
 		}
 	}
 	if err != nil {
-		return nil, NameStorage(x.App.Value, err)
+		return nil, NameStorage(x.App.Store, err)
 	}
 	return &Result{Core: s.res, Snapshots: s.snapshots(), Origin: s.origin}, nil
 }

@@ -157,9 +157,11 @@ func (r *restored) startOnce(t *testing.T, app interface{ Digest() message.Diges
 	if r.noFiles {
 		files = nil
 	}
+	bound := exec.App{Execute: execute, Digest: app.Digest, Versions: r.site.versions}
+	bound.Resolve(app)
 	return Run(apply.New(l, apply.Config{
 		Config: exec.Config{
-			App:     exec.App{Value: app, Execute: execute, Digest: app.Digest, Versions: r.site.versions},
+			App:     bound,
 			Cluster: history.Cluster(), Members: history.Members(), Key: r.key, Interval: 4, Sessions: limits,
 		},
 		Store: r.store, Files: files, Again: r.again, Starting: r.site.ctx,

@@ -15,26 +15,16 @@ import (
 // In a new recovery generation, package state builds its state anew beside the old one. Until the generation is logged,
 // the start changes nothing that the old state needs, so the operator can go back (spec C6).
 
-// rebuilder is the extension of state.Store.
-type rebuilder interface {
-	Directory() string
-	MayRebuild(application any) bool
-	BeginRebuild() error
-	SealRebuild(again uint64) error
-	HasSealed(again uint64) bool
-	SettleRebuild(logged uint64) error
-}
-
 // rebuilding reports whether the application has a new state that does not count yet.
 func (s *startup) rebuilding() bool { return s.outdated > 0 && s.Store.Again() < s.Again }
 
 // settleRebuild has the application keep only the state that belongs to the log's generation.
 func (s *startup) settleRebuild() error {
-	app, ok := extension.As[rebuilder](s.App.Value)
-	if !ok {
+	app := s.App.Store
+	if app == nil {
 		return nil
 	}
-	stale := !app.MayRebuild(s.App.Value) && app.HasSealed(s.Store.Again()) // the program was changed after a crash
+	stale := !s.App.OnlyStore && app.HasSealed(s.Store.Again()) // the program was changed after a crash
 	if err := app.SettleRebuild(s.Store.Again()); err != nil {
 		return fmt.Errorf("%w: %w", life.ErrApplication, err)
 	}
@@ -44,15 +34,15 @@ func (s *startup) settleRebuild() error {
 	return nil
 }
 
-// beginRebuild sets a state of an earlier generation aside, if the application can do that.
+// beginRebuild sets a state of an earlier generation aside, if the application is only a store. Not even Restore can
+// be used to reset one that has more.
 func (s *startup) beginRebuild() error {
-	app, ok := extension.As[rebuilder](s.App.Value)
-	if !ok || !app.MayRebuild(s.App.Value) || recovery.Decide(s.disk.Disk).Refusal != recovery.Outdated {
+	if !s.App.OnlyStore || recovery.Decide(s.disk.Disk).Refusal != recovery.Outdated {
 		return nil
 	}
 	s.outdated = s.disk.App.Applied
-	s.Log.Info("rebuilding the state for a new recovery generation", "again", s.Again, "dir", app.Directory())
-	if err := app.BeginRebuild(); err != nil {
+	s.Log.Info("rebuilding the state for a new recovery generation", "again", s.Again, "dir", s.App.Store.Directory())
+	if err := s.App.Store.BeginRebuild(); err != nil {
 		return fmt.Errorf("%w: %w", life.ErrApplication, err)
 	}
 	s.Store.StageTable(0, nil)
@@ -76,8 +66,8 @@ func (s *startup) checkRebuilt() error {
 
 // sealRebuild is the last step before the generation is logged. After an earlier failure, the new state is removed.
 func (s *startup) sealRebuild() error {
-	if app, ok := extension.As[rebuilder](s.App.Value); ok && s.rebuilding() {
-		if err := app.SealRebuild(s.Again); err != nil {
+	if s.rebuilding() {
+		if err := s.App.Store.SealRebuild(s.Again); err != nil {
 			return fmt.Errorf("%w: %w", life.ErrApplication, err)
 		}
 	}
@@ -113,12 +103,11 @@ func (s *startup) saveTable(seq message.Seq) error {
 }
 
 // NameStorage adds the application's directory, if that is known, to an error that may ask for its deletion.
-func NameStorage(application any, err error) error {
-	app, ok := extension.As[rebuilder](application)
-	if !ok || !asksForDeletion(err) {
+func NameStorage(store extension.Store, err error) error {
+	if store == nil || !asksForDeletion(err) {
 		return err
 	}
-	return fmt.Errorf("%w. To discard the application's state, delete the directory %s", err, app.Directory())
+	return fmt.Errorf("%w. To discard the application's state, delete the directory %s", err, store.Directory())
 }
 
 func asksForDeletion(err error) bool {

@@ -9,6 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
 )
 
 func TestReplayIsLoggedOnlyIfItHasBlocks(t *testing.T) {
@@ -84,6 +85,7 @@ func TestReplayFindsAGap(t *testing.T) {
 // rebuildable is a durable application that can build its state anew beside the old one.
 type rebuildable struct {
 	*durable
+	parttest.Store
 	extension.Point
 
 	old durable
@@ -96,8 +98,7 @@ func newRebuildable(app *durable) *rebuildable {
 }
 
 func (*rebuildable) Directory() string          { return "state" }
-func (*rebuildable) MayRebuild(any) bool        { return true }
-func (*rebuildable) HasSealed(uint64) bool      { return false }
+func (a *rebuildable) Application() any         { return a }
 func (a *rebuildable) SealRebuild(uint64) error { return a.site.call("SealRebuild") }
 
 func (a *rebuildable) SettleRebuild(logged uint64) error {

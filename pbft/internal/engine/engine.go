@@ -129,7 +129,7 @@ func New(l *life.Life, cfg Config, from core.Restored) (e *Engine, err error) {
 	if !cfg.Core.Unsigned { // otherwise a backup would suspect the primary of leaving out a client that it delays (spec X6)
 		e.pool.Ration(l.Clock, l.Done())
 	}
-	defers := cfg.Exec.App.Deferrer() != nil
+	defers := cfg.Exec.App.DefersWrites()
 	e.syncer = newSyncer(l, &e.Config, cfg.Exec, core.NewRelease(cfg.Core.Self, cfg.Exec.App.IsDurable() && !defers, &from))
 	e.syncer.defers = defers
 	e.syncer.onEpochs, e.health = e.announce, e.syncer.health
@@ -170,7 +170,7 @@ func (e *Engine) nodeConfig() node.Config {
 func (e *Engine) Start() {
 	e.lastTurn.Store(e.Clock.Now().Nanos())
 	if e.syncer.defers {
-		e.Exec.App.Deferrer().Attach(e.syncer.awaitProof)
+		e.Exec.App.Store.Attach(e.syncer.awaitProof)
 	}
 	loop, syncer := e.Go("loop", e.loop), e.Go("syncer", e.syncer.run)
 	e.running = append(e.running, loop, syncer, e.Go("server", e.syncer.server.run), e.Go("announcer", e.runAnnouncer),

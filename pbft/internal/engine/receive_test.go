@@ -10,8 +10,8 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
-	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
 	"github.com/twothirds-bft/twothirds/pbft/internal/peers"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/verify"
@@ -88,15 +88,9 @@ func (doorkeeper) AdmitClient(_ message.PublicKey, op []byte) error {
 	return nil
 }
 
-// timekeeper is the extension of an application that may ask for the time in block 1.
-type timekeeper struct{}
-
-func (timekeeper) Agenda() *readings.Agenda              { return nil }
-func (timekeeper) OnFailure(func(string, string, error)) {}
-
 // newLinkedQuartet returns a quartet whose application is a doorkeeper with an extension, and all that it sends.
 func newLinkedQuartet(t *testing.T, ext any) (*quartet, *mailbox) {
-	r, from := newRigOf(t, func(app *exec.App) { app.Value = doorkeeper{extension.New(ext)} })
+	r, from := newRigOf(t, func(app *exec.App) { app.Resolve(doorkeeper{extension.New(ext)}) })
 	return r.quartet(t, from, func(cfg *Config) {
 		cfg.Peers = peers.New(r.Life, peers.Config{Cluster: cfg.Door.Cluster()}, cfg.Door.Members())
 		cfg.Peers.Connect(&r.out)
@@ -214,7 +208,7 @@ func TestPanicAfterAdmissionIsReported(t *testing.T) {
 // Requests of clients wait for the agreed time. Those that a member forwards have waited there (spec X19).
 func TestOnlyClientsWaitForTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, _ := newLinkedQuartet(t, timekeeper{})
+		q, _ := newLinkedQuartet(t, parttest.Store{})
 
 		q.receive(t, q.key(client), q.operations(t, "a"))
 		require.Empty(t, q.delivered())

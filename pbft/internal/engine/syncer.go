@@ -28,7 +28,7 @@ type syncer struct {
 
 	cfg    *Config
 	exec   executor
-	defers bool // see exec.Deferrer
+	defers bool // see extension.Deferrer
 	server *server
 	health *health.Monitor
 	// onEpochs is called when a longer history of the members has become durable.

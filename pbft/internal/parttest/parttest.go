@@ -63,8 +63,10 @@ func NewLife(t testing.TB) *life.Life {
 
 // Config returns the configuration of the node's executor for an application, whose blocks execute runs.
 func (n *Node) Config(app interface{ Digest() message.Digest }, execute func(exec.Batch) [][]byte) exec.Config {
+	bound := exec.App{Execute: execute, Digest: app.Digest}
+	bound.Resolve(app)
 	return exec.Config{
-		App:     exec.App{Value: app, Execute: execute, Digest: app.Digest},
+		App:     bound,
 		Cluster: n.Door.Cluster(), Members: n.Door.Members(), Key: n.Key.Public(), Interval: Interval,
 	}
 }

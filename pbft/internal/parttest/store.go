@@ -1,0 +1,34 @@
+package parttest
+
+import (
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// Store is an extension.Store that does nothing. A test embeds it, and adds the methods that it is about.
+type Store struct{ extension.Store }
+
+// Application implements extension.Store.
+func (Store) Application() any { return nil }
+
+// Admission implements extension.Store.
+func (Store) Admission() func(message.PublicKey, []byte) error { return nil }
+
+// Agenda implements extension.Store.
+func (Store) Agenda() *readings.Agenda { return nil }
+
+// Expiring implements extension.Store.
+func (Store) Expiring() *string { return nil }
+
+// OnFailure implements extension.Store.
+func (Store) OnFailure(func(function, subject string, err error)) {}
+
+// OnScrubFailure implements extension.Store.
+func (Store) OnScrubFailure(func(error)) {}
+
+// HasSealed implements extension.Store.
+func (Store) HasSealed(uint64) bool { return false }
+
+// SettleRebuild implements extension.Store.
+func (Store) SettleRebuild(uint64) error { return nil }
