@@ -1,6 +1,9 @@
 package core
 
-import "github.com/twothirds-bft/twothirds/pbft/message"
+import (
+	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
 
 // withinLimits reports whether admission control allows a request (spec T10). It may evict other requests from a full
 // pool.
@@ -95,7 +98,7 @@ func (c *Core) evict(x *pending) {
 // successor, whose link would otherwise carry them twice (spec T10, X2).
 func (c *Core) shedBacklog() {
 	p := &c.pool
-	if p.bytes <= flightBytesCold {
+	if p.bytes <= flow.ColdBytes {
 		return
 	}
 	for e := p.byAge.Back(); e != p.byAge.Front(); {

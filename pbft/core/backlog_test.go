@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -17,7 +18,7 @@ type flooded struct {
 
 func newFlooded(t *testing.T, kind message.RequestType) *flooded {
 	f := &flooded{Core: rated(t, 4, 0)}
-	f.backlog.quickest = 1
+	f.flow.OnExecuted(f.now, 0, flow.Execution{Dispatched: f.now, HasOperations: true}) // a block can take no time
 	for range 500 {
 		f.add(kind)
 	}
@@ -33,7 +34,7 @@ func (f *flooded) add(kind message.RequestType) *message.Request {
 }
 
 // order proposes and decides what the limits allow, and returns the backlog.
-func (f *flooded) order() int {
+func (f *flooded) order() (backlog int) {
 	f.propose()
 	for s := f.decided.Seq + 1; s <= f.top; s++ {
 		n := f.ownBlock(s)
@@ -41,7 +42,10 @@ func (f *flooded) order() int {
 		f.pool.markDecided(n)
 		f.decided, f.held = n.point, s
 	}
-	return f.backlog.operations
+	for s := f.applied + 1; s <= f.top; s++ {
+		backlog += totalWork(f.ownBlock(s).payload.Requests)
+	}
+	return backlog
 }
 
 // execute reports all decided blocks as executed, after some time.
@@ -49,7 +53,7 @@ func (f *flooded) execute(after clock.Duration) {
 	f.now = f.now.Add(after)
 	for f.applied < f.decided.Seq {
 		f.applied++
-		f.measureBacklog(f.ownBlock(f.applied))
+		f.flow.OnExecuted(f.now, f.timing.flightTime(), f.ownBlock(f.applied).execution())
 	}
 }
 
@@ -61,7 +65,7 @@ func TestBacklogFollowsExecution(t *testing.T) {
 		require.Equal(t, 2048, f.order())
 		f.execute(msec)
 		require.Equal(t, 8192, f.order())
-		f.execute(2 * f.backlogTime())
+		f.execute(2 * f.flow.BacklogTime(f.timing.flightTime()))
 		require.Equal(t, 4096, f.order())
 		f.execute(msec)
 		f.execute(60 * clock.Second)
@@ -79,18 +83,18 @@ func TestOverdueRequestsAddLittleBacklog(t *testing.T) {
 		f.noteOverdue(3, f.add(message.RequestBundle))
 		f.order()
 	}
-	require.EqualValues(t, overdueBlocks, f.top)
+	require.EqualValues(t, 8, f.top)
 }
 
 // Only a weak quorum that answers pings can hold the primary back (spec B5).
 func TestOneMemberCannotFeignABacklog(t *testing.T) {
 	f := newFlooded(t, message.RequestBundle)
 	f.peers[1].status.Behind = true
-	require.Positive(t, f.blockOperations())
+	require.True(t, flowAllows(f.Core))
 	f.peers[2].status.Behind = true
-	require.Zero(t, f.blockOperations())
+	require.False(t, flowAllows(f.Core))
 	f.execute(60 * clock.Second)
-	require.Positive(t, f.blockOperations())
+	require.True(t, flowAllows(f.Core))
 }
 
 // Below the budget's level, a STATUS has no flag that release 0.4 would refuse (spec B5, F1).

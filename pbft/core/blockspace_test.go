@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -14,7 +15,7 @@ func TestBlockSpaceIsSharedOnNarrowLinks(t *testing.T) {
 	for name, overdue := range map[string]bool{"overdue": true, "ordinary": false} {
 		t.Run(name, func(t *testing.T) {
 			c := rated(t, 4, 0)
-			measuredAt(c, formWhole, 6*msec)
+			measuredAt(c, flow.Whole, 6*msec)
 			client, member := message.PublicKey{1}, c.members.At(3).Key
 			number := uint64(0)
 			add := func(key message.PublicKey, size int) {

@@ -26,7 +26,7 @@ func (c *Core) onExecuted(e Executed) {
 		c.sessions.Apply(e.Seq, uint32(i), r)
 	}
 	c.sessions.EndBlock(e.Seq)
-	c.measureBacklog(n)
+	c.flow.OnExecuted(c.now, c.timing.flightTime(), n.execution())
 	c.noteEnd()
 	c.pool.markExecuted(n)
 	c.readmit()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/quorum"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -56,14 +57,10 @@ type Core struct {
 	changes     changes
 	newView     *message.NewView // the NEW-VIEW of the entered view, nil in view 0
 	pool        pool
-	pipeline    pipeline
+	flow        flow.Controller
 	forwarding  forwarding
 	reminder    reminder
-	throughput  pace // of the decided bytes
-	rest        rest
-	delivery    delivery
-	trials      trials
-	backlog     backlog
+	throughput  pace           // of the decided bytes
 	sessions    *session.Table // a copy of the executor's table, as of applied
 
 	peers    []peer

@@ -95,7 +95,7 @@ func (c *Core) decide(p message.Point, view message.View) {
 	c.timing.onDecided(c.now, c.view, p.Seq-from.Seq)
 	c.noteProgress()
 	c.noteLoad()
-	c.pipeline.onDecided(c.now, p.Seq)
+	c.flow.OnDecided(c.now, p.Seq)
 	c.extendHeld()
 	if view > c.branchesDropped {
 		c.dropBranches(view)

@@ -1,7 +1,7 @@
 // Package core implements the PBFT protocol of one replica as a deterministic state machine, without goroutines,
 // clocks, randomness or I/O. Package pbft, the simulators and the model checker drive it, and applications use package
 // pbft. The rules that the core follows are numbered in spec.md, timers.md and policy.md under docs/protocol, and the
-// code cites them as in (spec N3).
+// code cites them as in (spec N3). Package internal/protocol/flow decides when a primary proposes, and how much.
 //
 // # Starting a core
 //

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -196,12 +197,8 @@ func (c *Core) appendTime(e *encoder) {
 	e.instant(t.pinged[:]...)
 	c.term.appendTime(e)
 	c.reminder.appendTime(e)
-	w := &c.pipeline
-	e.num(uint64(w.depth), uint64(w.sample), uint64(w.undecided), uint64(w.least), uint64(w.next))
-	e.instant(w.sent, w.since, w.heldSince, w.until)
+	c.flow.Encode(flow.Encoder{Num: e.num, Flag: e.flag, Instant: e.instant})
 	c.appendRates(e)
-	c.backlog.appendTime(e)
-	c.rest.appendTime(e)
 	for i := range c.peers {
 		p := &c.peers[i]
 		s := &p.status
@@ -243,8 +240,6 @@ func (c *Core) appendRates(e *encoder) {
 			e.instant(x.forwarded)
 		}
 	}
-	c.delivery.appendTime(e)
-	c.trials.appendTime(e)
 	for i := range c.peers {
 		p := &c.peers[i]
 		e.num(uint64(p.least), uint64(p.pulled.took), uint64(p.answerTime))
@@ -262,45 +257,6 @@ func (r *reminder) appendTime(e *encoder) {
 	e.key(r.key)
 	e.flag(r.reported)
 	e.instant(r.at, r.pausedTo)
-}
-
-func (d *delivery) appendTime(e *encoder) {
-	e.num(uint64(d.delays[0]), uint64(d.delays[1]), uint64(d.peak), uint64(d.inherited), uint64(len(d.blocks)))
-	e.instant(d.lastAt, d.piecesAt)
-	for _, b := range d.blocks {
-		e.num(uint64(b.seq), uint64(b.form), uint64(b.bytes), uint64(b.inFlight))
-		e.instant(b.at)
-	}
-	for _, g := range d.gauges {
-		for _, s := range g.samples {
-			e.num(uint64(s))
-		}
-		e.flag(g.settled)
-		e.num(uint64(g.round.bytes), uint64(g.round.busy))
-		e.instant(g.round.began)
-	}
-}
-
-func (t *trials) appendTime(e *encoder) {
-	e.num(uint64(t.form), uint64(t.left), uint64(t.last), uint64(t.backlog), uint64(t.wholePerKB))
-	e.flag(t.running)
-	e.instant(t.lastAt)
-	for f := range formCount {
-		e.num(uint64(t.unused[f]), uint64(t.pause[f]))
-	}
-}
-
-func (b *backlog) appendTime(e *encoder) {
-	e.num(uint64(b.operations), uint64(b.limit), uint64(b.quickest), uint64(len(b.blocks)))
-	e.instant(b.confirmed)
-	for _, p := range b.blocks {
-		e.num(uint64(p.seq), uint64(p.operations), uint64(p.backlog))
-	}
-}
-
-func (r *rest) appendTime(e *encoder) {
-	e.num(uint64(r.phase), uint64(r.last), uint64(r.owed))
-	e.instant(r.until, r.counted, r.busyAt)
 }
 
 func (h *lag) appendTime(e *encoder) {

@@ -6,7 +6,32 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
 )
+
+// measuredAt gives a primary the measurement of a long and heavy load in one form.
+func measuredAt(c *Core, f flow.Form, perKB clock.Duration) {
+	in := c.conditions()
+	in.Floor = 0
+	in.Cap = 3600 * clock.Second
+	in.RoundTrip = 1
+	turn := c.flow.Begin(in)
+	turn.OnProposed(flow.Plan{Form: f}, 1, in.WindowBytes, 1)
+	in.Now = in.Now.Add(in.RoundTrip + perKB*clock.Duration(in.WindowBytes)/1024)
+	c.flow.OnDelivered(in, 1)
+	c.flow.Restart(c.now, 0)
+}
+
+// nextPlan returns what flow control allows now.
+func nextPlan(c *Core) (flow.Plan, bool) {
+	turn := c.flow.Begin(c.conditions())
+	return turn.Next()
+}
+
+func flowAllows(c *Core) bool {
+	_, ok := nextPlan(c)
+	return ok
+}
 
 // The primary has 256 KB in flight while it knows nothing of its links, and then what its deliveries allow (spec B4).
 func TestBytesInFlightFollowTheRate(t *testing.T) {
@@ -16,7 +41,7 @@ func TestBytesInFlightFollowTheRate(t *testing.T) {
 	}{{0, 4, 4}, {6 * msec, 2, 2}, {clock.Microsecond, 3, 40}} {
 		c := rated(t, 4, 0)
 		if tc.perKB > 0 {
-			measuredAt(c, formWhole, tc.perKB)
+			measuredAt(c, flow.Whole, tc.perKB)
 		}
 		submitSized(c, 40)
 		c.propose()
@@ -25,25 +50,11 @@ func TestBytesInFlightFollowTheRate(t *testing.T) {
 	}
 }
 
-// Blocks are made smaller only if the links, and not WindowBytes, limit the bytes in flight (spec B4).
-func TestOnlyNarrowLinksShrinkBlocks(t *testing.T) {
-	c := rated(t, 4, 0)
-	c.cfg.WindowBytes = 2 << 20
-	c.timing.floor = 2048 * msec
-	for _, tc := range []struct {
-		perKB clock.Duration
-		bytes int
-	}{{msec, 256 << 10}, {msec / 2, c.cfg.BlockBytes}} {
-		measuredAt(c, formWhole, tc.perKB)
-		require.Equal(t, tc.bytes, c.blockBytes(formWhole))
-	}
-}
-
 // The default limits allow the 40 MB that fill wide links between continents (spec P9).
 func TestWindowFillsLongLinks(t *testing.T) {
 	c := dispersing(t, 0)
-	measuredAt(c, formWhole, 4*clock.Microsecond)
-	measuredAt(c, formPieces, clock.Microsecond)
+	measuredAt(c, flow.Whole, 4*clock.Microsecond)
+	measuredAt(c, flow.Pieces, clock.Microsecond)
 	addObligations(c, 1, 640, rateBlock)
 
 	c.propose()
@@ -55,40 +66,37 @@ func TestWindowFillsLongLinks(t *testing.T) {
 // A small block does not wait if it has an overdue request, or if the epoch is ending (spec B4, T9, G5).
 func TestSmallBlocksThatDoNotWait(t *testing.T) {
 	c := rated(t, 4, 0)
-	c.top = 1
-	c.pipeline.depth = 1
+	c.flow.OnFiller(c.conditions(), 1, 100)
+	c.flow.OnDecided(c.now, 1) // two blocks may now be undecided
+	c.top = 2
 	x := addOpening(c, 1, true)
-	waits := func() bool { return c.holdBack(1, 100, rateBlock, clock.Instant{}) }
-	require.True(t, waits())
+	require.False(t, flowAllows(c))
 
 	c.end = 256
-	require.False(t, waits())
+	require.True(t, flowAllows(c))
 
 	c.end = 0
 	c.noteOverdue(1, &x.req)
-	require.False(t, waits())
+	require.True(t, flowAllows(c))
 }
 
-// Spec B4: the next block waits only while the measured links still carry the pieces of the last one.
-func TestWhenABlockWaitsForPieces(t *testing.T) {
-	for name, tc := range map[string]struct {
-		change func(c *Core)
-		waits  bool
-	}{
-		"pieces in flight": {func(*Core) {}, true},
-		"no block":         {func(c *Core) { c.delivery.blocks = nil }, false},
-		"a whole block":    {func(c *Core) { c.delivery.blocks[0].form = formWhole }, false},
-		"no measurement":   {func(c *Core) { c.delivery.gauges[formPieces] = gauge{} }, false},
-		"a second later":   {func(c *Core) { c.now = second(2) }, false},
-	} {
-		c := dispersing(t, 0)
-		c.delivery.gauges[formPieces].note(msec)
-		c.delivery.blocks = []sentBlock{{seq: 1, form: formPieces, bytes: rateBlock, at: c.now}}
-		addOpening(c, 1, true)
-		tc.change(c)
-
+// A replica keeps its samples for its next term, unless its own view has ended early (spec B7).
+func TestSamplesOutlastATerm(t *testing.T) {
+	for _, planned := range []bool{true, false} {
+		c := rated(t, 4, 0)
+		measuredAt(c, flow.Whole, clock.Microsecond)
+		submitSized(c, 1)
 		c.propose()
+		require.True(t, c.flow.Undelivered(1))
+		if planned {
+			c.term.endedAt = c.now
+		}
 
-		require.Equal(t, tc.waits, c.top == 0, name)
+		c.leave(c.view+1, nil)
+		c.leave(c.view+2, nil)
+
+		plan, _ := nextPlan(c)
+		require.Equal(t, planned, plan.Bytes > flow.ColdBytes)
+		require.False(t, c.flow.Undelivered(1))
 	}
 }

@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -71,7 +72,7 @@ func (c *Core) forwardCost(r *message.Request) int {
 	if c.ownRequest(r) {
 		return r.Size()
 	}
-	return min(r.Size(), flightBytesCold) * copyGain * (c.n - 1)
+	return min(r.Size(), flow.ColdBytes) * copyGain * (c.n - 1)
 }
 
 // drainForwarded reduces the charge by one limit for each flight time that has passed.
@@ -119,7 +120,7 @@ func (p *pool) forwardAgain() {
 // forwardIfSmall queues the requests that a resigning primary has not proposed, so that its successor has them for its
 // first block. The clients send a larger backlog themselves (spec T8, T10).
 func (p *pool) forwardIfSmall() {
-	if p.bytes > flightBytesCold {
+	if p.bytes > flow.ColdBytes {
 		return
 	}
 	each(p.byAge, func(x *pending) {

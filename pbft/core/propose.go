@@ -1,43 +1,31 @@
 package core
 
 import (
-	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// propose builds blocks from the pending requests while the limits allow it (spec B4, B5). The batch size follows the
-// load, and an idle cluster proposes a single request at once. A large batch waits only for the links.
+// propose builds blocks from the pending requests while the window and flow control allow it (spec B4, B5).
 func (c *Core) propose() {
-	since := c.pipeline.heldSince
-	c.pipeline.heldSince, c.pipeline.until = clock.Instant{}, clock.Instant{}
-	c.planRest()
-	defer c.noteWork()
 	if !c.mayPropose() {
+		c.flow.Skip()
 		return
 	}
-	requests, bytes := c.undecided()
-	for c.pool.rotation.Len() > 0 && bytes.total() <= c.cfg.WindowBytes && c.windowOpen() && !c.linksFull(bytes) {
-		operations := min(c.blockOperations(), c.restOperations())
-		if operations == 0 {
-			return
+	turn := c.flow.Begin(c.conditions())
+	for c.pool.rotation.Len() > 0 && c.windowOpen() {
+		plan, ok := turn.Next()
+		if !ok {
+			break
 		}
-		waiting := c.pool.bytes - bytes.total()
-		f := c.nextForm(max(waiting, 0))
-		size := c.blockBytes(f)
-		if c.trialWaits() || c.awaitsPieces() || c.holdBack(c.pool.live-requests, waiting, size, since) {
-			return
+		reqs := c.withoutLapsed(c.pool.take(plan.Bytes, c.cfg.BlockRequests, plan.Operations))
+		if len(reqs) > 0 {
+			n := c.appendBlock(reqs)
+			form := turn.OnProposed(plan, n.point.Seq, int(n.header.PayloadSize), totalWork(reqs))
+			c.sendBlock(n, form)
 		}
-		reqs := c.withoutLapsed(c.pool.take(c.rest.lower(size), c.cfg.BlockRequests, operations))
-		if len(reqs) == 0 {
-			continue
-		}
-		n := c.proposeBlock(reqs, f)
-		bytes[n.form()] += int(n.header.PayloadSize)
-		requests += len(reqs)
-		c.noteSent(n, bytes)
-		c.backlog.onProposed(c.top, reqs)
-		since = clock.Instant{}
+		turn.Conditions = c.conditions()
 	}
+	turn.End(c.acceptedAt)
 }
 
 // Fill has a primary with nothing pending propose blocks that consist of the request filler, up to block through or as
@@ -52,7 +40,9 @@ func (c *Core) Fill(through message.Seq, filler *message.Request) {
 		c.propose()
 	}
 	for c.top < through && (c.end != 0 || c.pool.rotation.Len() == 0) && c.windowOpen() {
-		c.proposeBlock([]message.Request{*filler}, formWhole)
+		n := c.appendBlock([]message.Request{*filler})
+		form := c.flow.OnFiller(c.conditions(), n.point.Seq, int(n.header.PayloadSize))
+		c.sendBlock(n, form)
 	}
 }
 
@@ -64,20 +54,8 @@ func (c *Core) windowOpen() bool {
 	return ready && next-c.decided.Seq <= c.cfg.Window && next <= c.high() && c.branchesFit(0)
 }
 
-// undecided returns the number of requests and bytes in the undecided blocks.
-func (c *Core) undecided() (requests int, bytes formBytes) {
-	for s := c.decided.Seq + 1; s <= c.top; s++ {
-		if n := c.ownBlock(s); n != nil {
-			requests += requestsOf(n)
-			bytes[n.form()] += int(n.header.PayloadSize)
-		}
-	}
-	return requests, bytes
-}
-
-// proposeBlock appends a block with reqs to the local chain, accepts it, and sends its header and then its body (spec
-// B2). Both may be sent before the sync, and the PREPARE of this turn signs them (spec N7).
-func (c *Core) proposeBlock(reqs []message.Request, planned form) *node {
+// appendBlock appends a block with reqs to the local chain, and accepts it.
+func (c *Core) appendBlock(reqs []message.Request) *node {
 	p, err := message.NewBatch(reqs)
 	c.assert(err == nil, "own batch does not parse")
 	h := message.Header{
@@ -85,18 +63,21 @@ func (c *Core) proposeBlock(reqs []message.Request, planned form) *node {
 		PayloadKind: p.Kind(),
 	}
 	h.SetPayload(p.Raw)
-	parent := c.own[c.top]
-	c.pipeline.onProposed(c.now, h.Seq, c.decided.Seq)
-	n := c.learn(parent, &h)
+	n := c.learn(c.own[c.top], &h)
 	c.assert(n != nil, "own block is outside the window")
 	c.setPayload(n, p)
 	c.grow([]*node{n})
 	c.accept(n)
-	c.sendEarly(&message.PrePrepare{Parent: parent, Header: h})
-	c.sendEarly(&message.Body{Parent: parent, Header: h, Raw: p.Raw, Payload: p})
-	n.whole = c.settleForm(planned, &h) == formWhole
+	return n
+}
+
+// sendBlock sends the header of a new block, and then its body (spec B2). Both may be sent before the sync, and the
+// PREPARE of this turn signs them (spec N7).
+func (c *Core) sendBlock(n *node, form flow.Form) {
+	c.sendEarly(&message.PrePrepare{Parent: n.parent, Header: n.header})
+	c.sendEarly(&message.Body{Parent: n.parent, Header: n.header, Raw: n.payload.Raw, Payload: n.payload})
+	n.whole = form == flow.Whole
 	if !n.whole {
 		c.out.Early[len(c.out.Early)-1].Disperse = true
 	}
-	return n
 }

@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -69,7 +70,7 @@ func (c *Core) needsWitnesses() bool {
 // reminderPause leaves most of a narrow link to the blocks. All backups may repeat the same request, so even one for
 // the primary alone costs a link n-1 times its size.
 func (c *Core) reminderPause(r *message.Request) clock.Duration {
-	transfer := assumedPerKB * clock.Duration(r.Size()) / 1024 * clock.Duration(c.n-1)
+	transfer := flow.AssumedPerKB * clock.Duration(r.Size()) / 1024 * clock.Duration(c.n-1)
 	return min(copyGain*transfer, c.timing.cap)
 }
 

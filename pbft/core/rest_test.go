@@ -24,50 +24,11 @@ func TestRestHoldsAllButOverdueRequests(t *testing.T) {
 	f.execute(60 * clock.Second)
 	require.Zero(t, f.order())
 	end := f.now.Add(f.timing.timeout() / 4)
-	require.Equal(t, end, f.rest.deadline())
+	require.Equal(t, end, f.flow.Deadline())
 
 	f.noteOverdue(3, f.add(message.RequestBundle))
 	require.Equal(t, 2*message.BundleMax, f.order())
 
 	f.now = end
 	require.Greater(t, f.order(), 2*message.BundleMax)
-}
-
-// A member cannot cause more rests by withdrawing its claim during each (spec B6).
-func TestRestIsCountedAfterTheLagHasEnded(t *testing.T) {
-	f := helping(t)
-	f.execute(clock.Second)
-	f.order()
-	f.peers[2].lag = lag{}
-
-	for range 2 {
-		f.execute(clock.Second)
-		f.order()
-	}
-
-	require.Negative(t, f.rest.owed)
-}
-
-// A primary whose blocks only travel is not saturated, although some are always undecided (spec B6).
-func TestTravelIsNotWork(t *testing.T) {
-	f := helping(t)
-	for i := range f.peers {
-		f.peers[i].least = 100 * msec
-	}
-	f.order()
-
-	for range 5 {
-		f.execute(200 * msec)
-		f.order()
-		require.Equal(t, working, f.rest.phase)
-	}
-}
-
-// Idle time pays for earlier work, but not for later work (spec B6).
-func TestIdleTimeIsNotSavedUp(t *testing.T) {
-	r := rest{counted: second(1), owed: clock.Second, busyAt: second(100)}
-
-	r.count(second(100 + workPerRest))
-
-	require.Equal(t, clock.Second, r.owed)
 }

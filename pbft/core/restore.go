@@ -176,7 +176,8 @@ func (c *Core) resume(r Restored, first bool) {
 	c.timing.target = c.view
 	c.timing.succeeded = true
 	c.mode.away = !r.Bootstrap
-	c.pipeline.since, c.pool.pace.from = c.now, c.now
+	c.flow.Restart(c.now, 0)
+	c.pool.pace.from = c.now
 	c.resumeCheckpoints(r)
 	switch {
 	case c.changingView():

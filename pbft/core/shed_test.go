@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -44,7 +45,7 @@ func TestPrimaryKeepsWhatClientsWillNotResend(t *testing.T) {
 // A former primary keeps its oldest request however long that is, and has yet to report it to its successor (spec T10).
 func TestFormerPrimaryKeepsItsOldestRequest(t *testing.T) {
 	c := rated(t, 4, 0)
-	addObligations(c, 1, 2, 2*flightBytesCold)
+	addObligations(c, 1, 2, 2*flow.ColdBytes)
 	each(c.pool.byAge, func(x *pending) { x.direct = true })
 	c.reminder.reported = true
 

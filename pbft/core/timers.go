@@ -35,11 +35,7 @@ func (c *Core) restartTimers() {
 	c.timing.onTarget(c.target)
 	c.allowWarmUp()
 	c.term.restart(c.now)
-	c.rest = rest{}
-	c.pipeline = pipeline{since: c.now}
-	c.delivery.restart(c.throughput.within(c.timing.flightTime()))
-	c.trials.running, c.trials.left = false, 0
-	c.backlog = backlog{quickest: c.backlog.quickest}
+	c.flow.Restart(c.now, c.throughput.within(c.timing.flightTime()))
 	c.awaitNewView()
 }
 
@@ -47,7 +43,7 @@ func (c *Core) restartTimers() {
 func (c *Core) judgeView(left message.View) {
 	t := &c.timing
 	if c.primary(left) == c.self && !c.termEnded() {
-		c.delivery, c.trials = delivery{}, trials{} // wrong measurements may have cost the view (spec B7)
+		c.flow.Forget() // wrong measurements may have cost the view (spec B7)
 	}
 	failed := !t.succeeded && !c.missedViews()
 	if failed {
@@ -168,7 +164,7 @@ func (c *Core) armRepeatTimer() {
 func (c *Core) deadline() clock.Instant {
 	t := &c.timing
 	first := clock.Instant{}
-	for _, d := range []clock.Instant{t.statusAt, c.reminder.at, t.progress, t.newView, t.repeatAt, c.pulls.due, c.pipeline.until, c.rest.deadline(), c.resignsAt()} {
+	for _, d := range []clock.Instant{t.statusAt, c.reminder.at, t.progress, t.newView, t.repeatAt, c.pulls.due, c.flow.Deadline(), c.resignsAt()} {
 		if !d.IsZero() && (first.IsZero() || d.Before(first)) {
 			first = d
 		}

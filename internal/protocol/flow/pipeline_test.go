@@ -1,14 +1,12 @@
-package core
+package flow
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/quorum"
 )
 
 // play measures n blocks in a cluster that handles capacity blocks at once, each with a latency of least. Further
@@ -69,10 +67,12 @@ func TestWindowOfSmallBlocks(t *testing.T) {
 		n, bytes int
 		waits    bool
 	}{{4, 4*smallBytes - 1, true}, {4, 4 * smallBytes, false}, {31, 31*smallBytes - 1, true}, {31, 31 * smallBytes, false}, {100, 1<<20 - 1, true}, {100, 1 << 20, false}} {
-		sys, err := quorum.New(slices.Repeat([]uint64{1}, tc.n))
-		require.NoError(t, err)
-		c := &Core{n: tc.n, sys: sys, now: clock.At(1e9), cfg: Config{}.withDefaults(), top: 1}
-		c.timing.floor, c.pipeline.depth = clock.Second, 1
-		require.Equal(t, tc.waits, c.holdBack(1, tc.bytes, c.cfg.BlockBytes, clock.Instant{}), "%d members, %d bytes", tc.n, tc.bytes)
+		c := newPrimary()
+		c.Members = tc.n
+		c.PoolBytes = tc.bytes
+		c.Top = 1
+		c.pipeline.depth = 1
+
+		require.Equal(t, tc.waits, c.holdBack(c.BlockBytes), "%d members, %d bytes", tc.n, tc.bytes)
 	}
 }

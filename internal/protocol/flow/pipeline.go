@@ -1,4 +1,4 @@
-package core
+package flow
 
 import (
 	"github.com/twothirds-bft/twothirds/clock"
@@ -30,27 +30,33 @@ const (
 	smallBytes     = 32 << 10          // per member; a batch of this size justifies a block of its own
 )
 
-// holdBack reports whether a small batch should wait for undecided blocks. since is when it started to wait, or zero.
-// It waits for at most floor/64, and not at all if a request is overdue or a filler block would take its place (spec
-// B4, T9, G5).
+// holdBack reports whether a small batch should wait for undecided blocks. It waits for at most floor/64, and not at
+// all if a request is overdue or a filler block would take its place (spec B4, T9, G5).
 //
 // The size that justifies a block grows with the cluster, because the number of votes does. The votes on a block cost
 // each replica about 25 us per member, and 32 KB of requests cost about twice that.
-func (c *Core) holdBack(requests, bytes, blockBytes int, since clock.Instant) bool {
-	w := &c.pipeline
-	small := requests < c.cfg.BlockRequests && bytes < min(smallBytes*c.n, blockBytes) && !c.pool.hasOverdue()
-	if !small || c.end != 0 || w.depth == 0 || c.top-c.decided.Seq < w.depth {
+func (t *Turn) holdBack(blockBytes int) bool {
+	w := &t.pipeline
+	small := t.Waiting < t.BlockRequests && t.waitingBytes() < min(smallBytes*t.Members, blockBytes) && !t.Overdue
+	if !small || t.EpochEnds || w.depth == 0 || t.Top-t.Decided < w.depth {
 		return false
 	}
+	since := t.heldSince
 	if since.IsZero() {
-		since = c.now
+		since = t.Now
 	}
-	until := since.Add(c.timing.floor / 64)
-	if !c.now.Before(until) {
+	until := since.Add(t.Floor / 64)
+	if !t.Now.Before(until) {
 		return false
 	}
 	w.heldSince, w.until = since, until
 	return true
+}
+
+// release ends the wait of a block. Each turn decides anew whether it waits.
+func (w *pipeline) release() {
+	w.heldSince = clock.Instant{}
+	w.until = clock.Instant{}
 }
 
 // onProposed begins to measure a block if none is being measured.

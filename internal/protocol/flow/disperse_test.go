@@ -1,4 +1,4 @@
-package core
+package flow
 
 import (
 	"testing"
@@ -21,11 +21,11 @@ var (
 )
 
 // run sends and delivers one block at a time, and returns how many were dispersed.
-func (l busyLoad) run(c *Core, blocks int) (dispersed int) {
+func (l busyLoad) run(c *Turn, blocks int) (dispersed int) {
 	for range blocks {
 		f := sendBlock(c, c.nextForm(l.backlog), rateBlock)
 		took := l.whole
-		if f == formPieces {
+		if f == Pieces {
 			took = l.pieces
 			dispersed++
 		}
@@ -39,14 +39,15 @@ func TestPrimaryFindsTheFasterForm(t *testing.T) {
 	loads := []busyLoad{narrowLink, busyProcessors, slowRelay}
 	for _, before := range loads {
 		for _, after := range loads {
-			c := newPrimary(t)
+			c := newPrimary()
 			narrowLink.run(c, 20)
 			before.run(c, 100)
 			after.run(c, 300)
 
 			dispersed := after.run(c, 200)
 
-			require.InDelta(t, 200*btoi(after == narrowLink), dispersed, 8, "%v, then %v", before, after)
+			want := map[busyLoad]int{narrowLink: 200}
+			require.InDelta(t, want[after], dispersed, 8, "%v, then %v", before, after)
 		}
 	}
 }
@@ -61,21 +62,21 @@ func TestDispersalResumesSoon(t *testing.T) {
 		"everything was slow":           {busyLoad{whole: 900 * msec, pieces: 900 * msec, backlog: 1 << 20}, 30},
 		"the load was lighter":          {busyLoad{whole: 120 * msec, pieces: 135 * msec, backlog: 128 << 10}, 30},
 	} {
-		c := newPrimary(t)
-		c.trials.pause[formPieces] = trialPauseMax
+		c := newPrimary()
+		c.trials.pause[Pieces] = trialPauseMax
 		narrowLink.run(c, 150)
 		tc.load.run(c, tc.blocks)
-		require.Equal(t, formWhole, c.fasterForm(), name)
+		require.Equal(t, Whole, c.fasterForm(), name)
 
 		narrowLink.run(c, 14)
 
-		require.Equal(t, formPieces, c.fasterForm(), name)
+		require.Equal(t, Pieces, c.fasterForm(), name)
 	}
 }
 
 // The pace of busy processors varies, and a few slow rounds do not make them look like a narrow link (spec P2).
 func TestUnevenProcessorsCauseNoDispersal(t *testing.T) {
-	c := newPrimary(t)
+	c := newPrimary()
 	narrowLink.run(c, 20)
 	busyProcessors.run(c, 200)
 	slower := busyLoad{whole: 300 * msec, pieces: 300 * msec, backlog: 1 << 20}
@@ -85,7 +86,7 @@ func TestUnevenProcessorsCauseNoDispersal(t *testing.T) {
 
 // A request that would take longer than the timeout is dispersed from the first block on, and in trials (spec P2).
 func TestLargeRequestsAreNotTriedWhole(t *testing.T) {
-	c := newPrimary(t)
+	c := newPrimary()
 	load := busyLoad{whole: 800 * msec, pieces: 200 * msec, backlog: rateBlock}
 
 	require.Equal(t, 100, load.run(c, 100))
@@ -93,24 +94,21 @@ func TestLargeRequestsAreNotTriedWhole(t *testing.T) {
 
 // Spec P2.
 func TestTrialOfWholeBlocksWaitsForPieces(t *testing.T) {
-	c := newPrimary(t)
-	submitSized(c, 1)
-	c.propose()
-	c.beginTrial(formWhole, rateBlock)
-	addObligations(c, 2, 1, 100)
+	c := newPrimary()
+	sendBlock(c, Pieces, rateBlock)
+	require.False(t, waits(c))
 
-	c.propose()
-	require.EqualValues(t, 1, c.top)
+	c.beginTrial(Whole, rateBlock)
+	require.True(t, waits(c))
 
 	deliverAfter(c, nearTrip)
-	c.propose()
-	require.EqualValues(t, 2, c.top)
+	require.False(t, waits(c))
 }
 
 // Spec P2.
 func TestTrialEndsUnderALightLoad(t *testing.T) {
-	c := newPrimary(t)
-	c.beginTrial(formPieces, rateBlock)
+	c := newPrimary()
+	c.beginTrial(Pieces, rateBlock)
 
 	for range 2 {
 		sendBlock(c, c.nextForm(100), 100)
@@ -118,7 +116,7 @@ func TestTrialEndsUnderALightLoad(t *testing.T) {
 	}
 
 	require.False(t, c.trials.running)
-	require.Equal(t, formWhole, c.nextForm(100))
+	require.Equal(t, Whole, c.nextForm(100))
 }
 
 // A trial that expects far too high a cost sends too little to show the pace of whole blocks (spec P2).
@@ -127,15 +125,15 @@ func TestShortTrialIsRepeated(t *testing.T) {
 		expected clock.Duration
 		repeated bool
 	}{"as expected": {4 * msec, false}, "much faster": {40 * msec, true}} {
-		c := newPrimary(t)
-		measuredAt(c, formPieces, msec)
-		measuredAt(c, formWhole, tc.expected)
-		c.beginTrial(formWhole, rateBlock)
-		c.delivery.gauges[formWhole].round = round{bytes: 10 << 10, busy: 50 * msec}
+		c := newPrimary()
+		measuredAt(c, Pieces, msec)
+		measuredAt(c, Whole, tc.expected)
+		c.beginTrial(Whole, rateBlock)
+		c.delivery.gauges[Whole].round = round{bytes: 10 << 10, busy: 50 * msec}
 
 		c.endTrial()
-		c.trials.onRound(formPieces, formPieces)
+		c.trials.onRound(Pieces, Pieces)
 
-		require.Equal(t, tc.repeated, c.trialDue(formWhole, rateBlock), name)
+		require.Equal(t, tc.repeated, c.trialDue(Whole, rateBlock), name)
 	}
 }

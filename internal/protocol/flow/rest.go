@@ -1,4 +1,4 @@
-package core
+package flow
 
 import (
 	"math"
@@ -35,11 +35,11 @@ const workPerRest = 10
 
 // restOperations is like blockOperations, for the limit that a rest sets. Overdue requests pass, because they have
 // waited for half a timeout already (spec T9).
-func (c *Core) restOperations() int {
+func (t *Turn) restOperations() int {
 	switch {
-	case c.rest.phase == working, c.rest.phase == refilling:
+	case t.rest.phase == working, t.rest.phase == refilling:
 		return math.MaxInt
-	case c.pool.hasOverdue():
+	case t.Overdue:
 		return 1
 	}
 	return 0
@@ -62,6 +62,9 @@ func (r *rest) deadline() clock.Instant {
 	return r.until
 }
 
+// stop ends the accounting, but remembers if the last rest took more than its share.
+func (r *rest) stop() { *r = rest{owed: min(r.owed, 0)} }
+
 // count adds the time since the last call to the balance. Idle time pays what is owed, but cannot be saved up.
 func (r *rest) count(now clock.Instant) {
 	var busy clock.Duration
@@ -77,57 +80,43 @@ func (r *rest) count(now clock.Instant) {
 }
 
 // planRest moves the primary through the phases of a rest. It runs before the proposals of each turn.
-func (c *Core) planRest() {
-	r, t := &c.rest, &c.timing
+func (t *Turn) planRest() {
+	r := &t.rest
 	// A rest that has begun runs to its end, or a member could withdraw its claim before the cost is counted.
-	if !c.mayPropose() || r.phase == working && !c.voterNeedsRest() {
-		*r = rest{owed: min(r.owed, 0)}
+	if r.phase == working && !t.VoterLags {
+		r.stop()
 		return
 	}
-	r.count(c.now)
-	if r.phase == refilling && c.decided.Seq > r.last {
+	r.count(t.Now)
+	if r.phase == refilling && t.Decided > r.last {
 		// The links were idle while the first block travelled, and each was idle for one of its two transfers.
-		r.owed -= (c.now.Sub(r.until) + c.travelTime()) / 2
+		r.owed -= (t.Now.Sub(r.until) + t.travelTime()) / 2
 		r.phase = working
 	}
-	if r.phase == working && r.owed >= t.floor/32 && !c.trials.running { // a rest would spoil the trial (spec P2)
+	if r.phase == working && r.owed >= t.Floor/32 && !t.trials.running { // a rest would spoil the trial (spec P2)
 		r.phase = draining
-		r.last = c.top
+		r.last = t.Top
 	}
-	if r.phase == draining && c.finished() >= r.last {
+	if r.phase == draining && t.finished() >= r.last {
 		r.phase = pausing
-		pause := max(r.owed-c.travelTime(), 0) // the links stay idle while the next block travels
-		r.until = c.now.Add(min(pause, t.timeout()/4))
+		pause := max(r.owed-t.travelTime(), 0) // the links stay idle while the next block travels
+		r.until = t.Now.Add(min(pause, t.Timeout/4))
 	}
-	if r.phase == pausing && c.due(r.until) {
+	if r.phase == pausing && t.due(r.until) {
 		r.phase = refilling
-		r.last = c.top
-		r.owed = min(r.owed, c.travelTime())
-	}
-}
-
-// noteWork records whether the primary is busy until its next turn. It runs after the proposals of each turn.
-func (c *Core) noteWork() {
-	r := &c.rest
-	r.busyAt = clock.Instant{}
-	if !r.counted.IsZero() && c.finished() < c.top {
-		r.busyAt = c.acceptedAt(c.finished() + 1).Add(c.travelTime())
+		r.last = t.Top
+		r.owed = min(r.owed, t.travelTime())
 	}
 }
 
 // travelTime returns the four message delays of a dispersed block, during which it occupies no link or processor.
-func (c *Core) travelTime() clock.Duration { return 2 * c.shortestRoundTrip() }
+func (t *Turn) travelTime() clock.Duration { return 2 * t.RoundTrip }
 
 // finished returns the last block that a rest does not have to wait for. If clients do not sign, nothing bounds the
 // executor's backlog, and backups would depose a primary that waited for it (spec B5).
-func (c *Core) finished() message.Seq {
-	if c.cfg.Unsigned {
-		return c.decided.Seq
+func (t *Turn) finished() message.Seq {
+	if t.Unsigned {
+		return t.Decided
 	}
-	return c.applied
-}
-
-// voterNeedsRest reports whether a rest would help some voter to catch up.
-func (c *Core) voterNeedsRest() bool {
-	return c.peerPower(func(p *peer) bool { return p.lag.needsRest() && !c.silent(p) }) > 0
+	return t.Applied
 }

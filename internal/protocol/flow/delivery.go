@@ -1,4 +1,4 @@
-package core
+package flow
 
 import (
 	"slices"
@@ -7,32 +7,25 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// form is how a primary sends the body of a block.
-type form uint8
+// Form is how a primary sends the body of a block.
+type Form uint8
 
+// A block goes to each backup whole, or in pieces that the backups forward to each other (spec P1).
 const (
-	formWhole form = iota
-	formPieces
+	Whole Form = iota
+	Pieces
 	formCount
 )
 
-func (f form) other() form { return formPieces - f }
+func (f Form) other() Form { return Pieces - f }
 
 // hops returns how many links a block crosses on its way to a backup.
-func (f form) hops() clock.Duration { return 1 + clock.Duration(f) }
+func (f Form) hops() clock.Duration { return 1 + clock.Duration(f) }
 
-// formBytes counts the bytes of blocks by their form.
-type formBytes [formCount]int
+// Bytes counts the bytes of blocks by their form.
+type Bytes [formCount]int
 
-func (b formBytes) total() int { return b[formWhole] + b[formPieces] }
-
-// form returns how a block was sent. An inherited block counts as dispersed.
-func (n *node) form() form {
-	if n.whole {
-		return formWhole
-	}
-	return formPieces
-}
+func (b Bytes) total() int { return b[Whole] + b[Pieces] }
 
 // delivery measures how fast a primary's blocks reach a quorum, in each form (spec B7). A block is delivered once a
 // quorum has prepared it. The measurement thus includes whatever is slowest: the primary's link, the backups that
@@ -58,7 +51,7 @@ func (d *delivery) restart(inherited int) {
 // sentBlock is a block that this replica has proposed.
 type sentBlock struct {
 	seq      message.Seq
-	form     form
+	form     Form
 	bytes    int
 	inFlight int64 // undecided bytes when it was proposed, including its own, by their linkWeight
 	at       clock.Instant
@@ -79,9 +72,9 @@ type round struct {
 }
 
 const (
-	// assumedPerKB is the time per KB of a link that is not measured yet: 16 Mbit/s. It is low, because needless
+	// AssumedPerKB is the time per KB of a link that is not measured yet: 16 Mbit/s. It is low, because needless
 	// dispersal costs one message delay, but whole blocks on a narrow link may cost the view.
-	assumedPerKB = 500 * clock.Microsecond
+	AssumedPerKB = 500 * clock.Microsecond
 
 	roundBytesMin = 4 << 10 // the transfer time of less would be hidden by jitter
 )
@@ -102,10 +95,10 @@ func (g *gauge) note(perKB clock.Duration) {
 
 // measured reports whether either form has a sample.
 func (d *delivery) measured() bool {
-	return d.gauges[formWhole].perKB() > 0 || d.gauges[formPieces].perKB() > 0
+	return d.gauges[Whole].perKB() > 0 || d.gauges[Pieces].perKB() > 0
 }
 
-func bytesOf(blocks []sentBlock) (bytes formBytes) {
+func bytesOf(blocks []sentBlock) (bytes Bytes) {
 	for _, b := range blocks {
 		bytes[b.form] += b.bytes
 	}
@@ -114,50 +107,51 @@ func bytesOf(blocks []sentBlock) (bytes formBytes) {
 
 // costPerKB returns how long the delivery of 1 KB takes in a form. Until that is measured, it assumes that the
 // primary's link is the limit. The result is positive.
-func (c *Core) costPerKB(f form) clock.Duration {
-	g := &c.delivery.gauges
+func (t *Turn) costPerKB(f Form) clock.Duration {
+	g := &t.delivery.gauges
 	if g[f].perKB() > 0 {
 		return g[f].perKB()
 	}
-	gain := clock.Duration(c.dispersalGain())
-	whole := max(g[formWhole].perKB(), gain*g[formPieces].perKB())
+	gain := clock.Duration(t.dispersalGain())
+	whole := max(g[Whole].perKB(), gain*g[Pieces].perKB())
 	if whole == 0 {
-		whole = assumedPerKB * clock.Duration(c.n-1)
+		whole = AssumedPerKB * clock.Duration(t.Members-1)
 	}
-	if f == formPieces {
+	if f == Pieces {
 		return max(whole/gain, 1)
 	}
 	return max(whole, 1)
 }
 
 // cost returns how long the delivery of so many bytes takes in a form, without the message delays.
-func (c *Core) cost(f form, bytes int) clock.Duration {
-	return c.costPerKB(f) * clock.Duration(bytes) / 1024
+func (t *Turn) cost(f Form, bytes int) clock.Duration {
+	return t.costPerKB(f) * clock.Duration(bytes) / 1024
 }
 
 // delivers is the inverse of cost.
-func (c *Core) delivers(f form, d clock.Duration) int {
-	return int(min(min(d, 3600*clock.Second)*1024/c.costPerKB(f), 1<<29))
+func (t *Turn) delivers(f Form, d clock.Duration) int {
+	return int(min(min(d, 3600*clock.Second)*1024/t.costPerKB(f), 1<<29))
 }
 
 // fixedDelay returns how much longer than its size explains a block takes that has no other ahead of it. A slow signer
 // causes such a delay, and fewer bytes in flight would not shorten it.
-func (c *Core) fixedDelay() clock.Duration {
-	return min(c.delivery.delays[0], c.delivery.delays[1], c.timing.floor/2)
+func (t *Turn) fixedDelay() clock.Duration {
+	return min(t.delivery.delays[0], t.delivery.delays[1], t.Floor/2)
 }
 
 // noteSent begins to measure a block that was just proposed.
-func (c *Core) noteSent(n *node, undecided formBytes) {
-	c.delivery.blocks = append(c.delivery.blocks, sentBlock{
-		seq: n.point.Seq, form: n.form(), bytes: int(n.header.PayloadSize), at: c.now,
-		inFlight: int64(undecided[formWhole])*c.linkWeight(formWhole) + int64(undecided[formPieces]),
+func (t *Turn) noteSent(s message.Seq, f Form, bytes int) {
+	undecided := t.Undecided
+	undecided[f] += bytes
+	t.delivery.blocks = append(t.delivery.blocks, sentBlock{
+		seq: s, form: f, bytes: bytes, at: t.Now,
+		inFlight: int64(undecided[Whole])*t.linkWeight(Whole) + int64(undecided[Pieces]),
 	})
 }
 
 // measureDelivery measures the blocks that a quorum has prepared in this turn.
-func (c *Core) measureDelivery() {
-	d := &c.delivery
-	through := max(c.prepares.certified(), c.decided.Seq)
+func (t *Turn) measureDelivery(through message.Seq) {
+	d := &t.delivery
 	count := 0
 	for count < len(d.blocks) && d.blocks[count].seq <= through {
 		d.peak = max(d.peak, d.blocks[count].inFlight)
@@ -166,41 +160,41 @@ func (c *Core) measureDelivery() {
 	if count == 0 {
 		return
 	}
-	trip := c.shortestRoundTrip()
+	trip := t.RoundTrip
 	first := d.blocks[0]
 	alone := !first.at.Before(d.lastAt)
-	f, late := d.deliver(c.now, count, trip)
+	f, late := d.deliver(t.Now, count, trip)
 	if alone && trip > 0 {
 		d.delays[1] = d.delays[0]
-		d.delays[0] = max(late-f.hops()*c.cost(f, first.bytes), 0)
+		d.delays[0] = max(late-f.hops()*t.cost(f, first.bytes), 0)
 	}
 	r := &d.gauges[f].round
 	switch {
-	case c.trials.endsWith(through):
-		c.endTrial()
-	case !c.trials.tries(f) && r.bytes >= roundBytesMin && c.now.Sub(r.began) >= c.timing.floor/4+trip:
-		c.endRound(f, late > trip+c.timing.floor/64)
+	case t.trials.endsWith(through):
+		t.endTrial()
+	case !t.trials.tries(f) && r.bytes >= roundBytesMin && t.Now.Sub(r.began) >= t.Floor/4+trip:
+		t.endRound(f, late > trip+t.Floor/64)
 	}
 }
 
 // deliver moves the oldest blocks to the round of their form. It returns that form, and how much longer than its
 // message delays the first block has taken. Blocks are prepared in order, so a whole block that may have waited for
 // earlier pieces says nothing about its own form.
-func (d *delivery) deliver(now clock.Instant, count int, trip clock.Duration) (f form, late clock.Duration) {
+func (d *delivery) deliver(now clock.Instant, count int, trip clock.Duration) (f Form, late clock.Duration) {
 	bytes := bytesOf(d.blocks[:count])
 	sent := d.blocks[0].at
 	due := sent.Add(trip)
 	free := d.lastAt // from then on, these blocks were the oldest
-	if bytes[formPieces] > 0 {
-		f = formPieces
+	if bytes[Pieces] > 0 {
+		f = Pieces
 		due = due.Add(trip / 2)
 		if d.lastAt.After(d.piecesAt) {
 			free = free.Add(trip / 2)
 		}
 		d.piecesAt = now
-		d.gauges[formWhole].round = round{} // small blocks in the gaps between pieces would look too fast
+		d.gauges[Whole].round = round{} // small blocks in the gaps between pieces would look too fast
 	}
-	if trip > 0 && (f == formPieces || !d.piecesAt.After(due)) {
+	if trip > 0 && (f == Pieces || !d.piecesAt.After(due)) {
 		r := &d.gauges[f].round
 		if r.bytes == 0 {
 			r.began = latest(sent, d.lastAt)
@@ -215,19 +209,26 @@ func (d *delivery) deliver(now clock.Instant, count int, trip clock.Duration) (f
 
 // endRound takes a sample. If the round's last blocks have not queued, their time was mostly jitter and fixed costs, so
 // the sample is only an upper bound.
-func (c *Core) endRound(f form, queued bool) {
-	g := &c.delivery.gauges[f]
+func (t *Turn) endRound(f Form, queued bool) {
+	g := &t.delivery.gauges[f]
 	if g.round.bytes == 0 {
 		return
 	}
-	busy := g.round.busy + c.shortestRoundTrip()/16 // the round trip is not known more exactly
-	perKB := max(min(busy, c.timing.cap)*1024/clock.Duration(g.round.bytes), 1)
-	if queued || perKB < c.costPerKB(f) {
+	busy := g.round.busy + t.RoundTrip/16 // the round trip is not known more exactly
+	perKB := max(min(busy, t.Cap)*1024/clock.Duration(g.round.bytes), 1)
+	if queued || perKB < t.costPerKB(f) {
 		g.note(perKB)
 	}
-	if queued && !c.trials.tries(f) {
+	if queued && !t.trials.tries(f) {
 		g.settled = true
 	}
 	g.round = round{}
-	c.trials.onRound(f, c.fasterForm())
+	t.trials.onRound(f, t.fasterForm())
+}
+
+func latest(a, b clock.Instant) clock.Instant {
+	if a.After(b) {
+		return a
+	}
+	return b
 }

@@ -1,7 +1,6 @@
-package core
+package flow
 
 import (
-	"encoding/binary"
 	"math"
 	"slices"
 
@@ -35,7 +34,7 @@ type proposal struct {
 const (
 	backlogCold     = 2048 // the limit without a recent measurement
 	backlogGrowth   = 4    // the limit is at most this many times a backlog that was measured
-	backlogLifetime = 4    // of a measurement, in units of backlogTime: the next operations may cost more
+	backlogLifetime = 4    // of a measurement, in units of BacklogTime: the next operations may cost more
 
 	// backlogBlocks blocks are always allowed, so that one is agreed while another is executed. Each takes at most its
 	// part of the limit.
@@ -45,92 +44,69 @@ const (
 	overdueBlocks = 8
 )
 
-// workOf returns the number of operations or queries in a request, and 1 for any other request.
-func workOf(r *message.Request) int {
-	if !r.Type.Bundled() {
-		return 1
-	}
-	return int(binary.BigEndian.Uint32(r.Op))
-}
-
-func hasOperations(r message.Request) bool { return r.Count() > 0 }
-
 // blockOperations returns the number of operations at which the next block is full, not counting overdue requests. It
 // returns 0 if the primary must wait for execution.
-func (c *Core) blockOperations() int {
-	if c.cfg.Unsigned {
+func (t *Turn) blockOperations() int {
+	if t.Unsigned {
 		return math.MaxInt // backups could not report a request as overdue, and would depose the primary (spec X6)
 	}
-	b := &c.backlog
-	if len(b.blocks) == 0 && c.backlogLapsed() {
+	b := &t.backlog
+	if len(b.blocks) == 0 && t.backlogLapsed(t.Now, t.FlightTime) {
 		b.limit = backlogCold
 	}
 	full := len(b.blocks) >= backlogBlocks && b.operations >= b.limit
 	switch {
-	case !full && !c.backupsBehind():
+	case !full && !t.BackupsBehind:
 		return max(b.limit/backlogBlocks, message.BundleMax)
-	case c.pool.hasOverdue() && c.decided.Seq < c.applied+overdueBlocks:
+	case t.Overdue && t.Decided < t.Applied+overdueBlocks:
 		return message.BundleMax
 	}
 	return 0
 }
 
-// backlogTime is how long a block may take from its decision to the end of its execution.
-func (c *Core) backlogTime() clock.Duration {
-	return c.timing.flightTime() + 2*backlogBlocks*c.backlog.quickest
+// BacklogTime returns how long a block may take from its decision to the end of its execution.
+func (c *Controller) BacklogTime(flightTime clock.Duration) clock.Duration {
+	return flightTime + 2*backlogBlocks*c.backlog.quickest
 }
 
-func (c *Core) backlogLapsed() bool {
-	return c.backlog.limit == 0 || c.now.Sub(c.backlog.confirmed) > backlogLifetime*c.backlogTime()
+func (c *Controller) backlogLapsed(now clock.Instant, flightTime clock.Duration) bool {
+	return c.backlog.limit == 0 || now.Sub(c.backlog.confirmed) > backlogLifetime*c.BacklogTime(flightTime)
 }
 
-func (b *backlog) onProposed(s message.Seq, reqs []message.Request) {
-	operations := 0
-	for i := range reqs {
-		operations += workOf(&reqs[i])
-	}
+func (b *backlog) onProposed(s message.Seq, operations int) {
 	b.operations += operations
 	b.blocks = append(b.blocks, proposal{seq: s, operations: operations, backlog: b.operations})
 }
 
-// measureBacklog scales the backlog behind which an executed block was proposed to the one that would have taken
-// backlogTime. A block that was executed in time is no reason to lower the limit.
-func (c *Core) measureBacklog(n *node) {
+// Execution describes a block that the application has finished.
+type Execution struct {
+	Seq           message.Seq
+	Dispatched    clock.Instant // when it was handed to the executor
+	HasOperations bool
+}
+
+// OnExecuted scales the backlog behind which an executed block was proposed to the one that would have taken
+// BacklogTime. A block that was executed in time is no reason to lower the limit.
+func (c *Controller) OnExecuted(now clock.Instant, flightTime clock.Duration, e Execution) {
 	b := &c.backlog
-	took := max(c.now.Sub(n.dispatched), 1)
-	if (b.quickest == 0 || took < b.quickest) && slices.ContainsFunc(n.payload.Requests, hasOperations) {
+	took := max(now.Sub(e.Dispatched), 1)
+	if (b.quickest == 0 || took < b.quickest) && e.HasOperations {
 		b.quickest = took
 	}
-	if len(b.blocks) == 0 || b.blocks[0].seq != n.point.Seq {
+	if len(b.blocks) == 0 || b.blocks[0].seq != e.Seq {
 		return
 	}
 	p := b.blocks[0]
 	b.blocks = slices.Delete(b.blocks, 0, 1)
 	b.operations -= p.operations
 
-	within := c.backlogTime()
+	within := c.BacklogTime(flightTime)
 	took = max(took, within/backlogGrowth)
 	limit := max(int(int64(p.backlog)*int64(within)/int64(took)), 1)
 	switch {
 	case took > within || limit >= b.limit:
-		b.limit, b.confirmed = limit, c.now
-	case c.backlogLapsed():
-		b.limit, b.confirmed = max(limit, min(b.limit, backlogCold)), c.now
+		b.limit, b.confirmed = limit, now
+	case c.backlogLapsed(now, flightTime):
+		b.limit, b.confirmed = max(limit, min(b.limit, backlogCold)), now
 	}
-}
-
-// behind reports whether a decided block has waited for the executor for backlogTime. Older releases refuse a STATUS
-// that says so.
-func (c *Core) behind() bool {
-	waiting := c.applied + 2 // the block before it is being executed
-	if waiting > c.dispatched || c.sessions.Level() < message.BudgetLevel {
-		return false
-	}
-	return c.now.Sub(c.ownBlock(waiting).dispatched) > c.backlogTime()
-}
-
-// backupsBehind reports whether no quorum keeps up with the primary's execution. Faulty members alone cannot feign
-// that.
-func (c *Core) backupsBehind() bool {
-	return c.peerPower(func(p *peer) bool { return p.status.Behind && !c.silent(p) }) >= c.sys.Weak()
 }
