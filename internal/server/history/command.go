@@ -130,6 +130,10 @@ func (o *options) run(cmd *cobra.Command, p *cli.Program, path string) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
+	if o.genesis == "" && s.log != nil && s.log.GenesisFile != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the directory is checked against its own genesis, %+q, so its owner could have made up "+
+			"the whole history. Unless you trust the owner, pass your own copy with --genesis.\n", s.GenesisFile)
+	}
 	given, err := readReceipts(s.GenesisFile, o.receiptFiles)
 	if err != nil {
 		return err

@@ -183,13 +183,21 @@ func TestHistory(t *testing.T) {
 	second := record(t)
 	for name, test := range map[string]func(*testing.T, *cert.Proof){
 		"selections": testSelections, "JSON": testJSON, "states": testStates, "damage": testDamage, "other rules": testOtherRules,
-		"from a snapshot": testFromSnapshot,
+		"from a snapshot": testFromSnapshot, "own genesis": testOwnGenesis,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, second) })
 	}
 	left, err := os.ReadDir(os.TempDir())
 	require.NoError(t, err)
 	require.Empty(t, left)
+}
+
+func testOwnGenesis(t *testing.T, _ *cert.Proof) {
+	_, implied := runState(t, right, 0, "history", "net/replica0")
+	_, named := runState(t, right, 0, "history", "net/replica0", "--genesis", "net/genesis.toml")
+
+	require.Contains(t, implied, "its own genesis")
+	require.NotContains(t, named, "its own genesis")
 }
 
 func testSelections(t *testing.T, second *cert.Proof) {
