@@ -59,6 +59,11 @@ func TestDeploymentsLimitTheMemory(t *testing.T) {
 	}
 }
 
+// Only the unit can run a program that uses glibc, because the image is built without cgo.
+func TestUnitKeepsTheCacheFromFragmenting(t *testing.T) {
+	require.Contains(t, textOf(t, deployDir+"systemd/twothirds.service"), "\nEnvironment=MALLOC_ARENA_MAX=1\n")
+}
+
 // stage runs the commands of a deployment as plain processes. Each machine or container is a directory that stands for
 // its root, and its ports are free ones on loopback. If the test runs as root, the processes do not.
 type stage struct {
