@@ -166,6 +166,11 @@ func clusterOf(t *testing.T, dir string) message.Digest {
 func emptyBackup(t *testing.T, flags ...string) {
 	t.Chdir(t.TempDir())
 	says(t, 0, "testnet --out net "+strings.Join(flags, " "))
+	writeEmptyBackup(t)
+}
+
+// writeEmptyBackup writes net.backup for the cluster in the directory net.
+func writeEmptyBackup(t *testing.T) {
 	g, _, err := setup.ReadGenesis("net/genesis.toml")
 	require.NoError(t, err)
 	var file bytes.Buffer
@@ -280,7 +285,6 @@ func TestRestoreFromCopiesOfDifferentMoments(t *testing.T) {
 	require.NotEqual(t, abandoned, founded, "a second restore with the same backup, name and keys")
 	for i := 1; i < 4; i++ {
 		require.NoError(t, os.RemoveAll(fmt.Sprint("net/replica", i)))
-		require.NoError(t, os.RemoveAll(fmt.Sprintf("next/replica%d/log", i)))
 		says(t, 0, fmt.Sprintf("%snext/replica%d/node.toml --join", restore, i), founded.String())
 		says(t, 0, fmt.Sprintf("log init next/replica%d/node.toml", i))
 	}

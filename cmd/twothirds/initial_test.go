@@ -59,7 +59,11 @@ func TestRestoreKeepsInitialData(t *testing.T) {
 	require.Equal(t, longest, initialDataOf(t, "whole"))
 
 	says(t, 0, "testnet --out without")
-	says(t, 1, restore+"--config without/replica0/node.toml", "initial_data")
+	says(t, 0, restore+"--config without/replica0/node.toml")
+	require.Equal(t, longest, initialDataOf(t, "without"))
+
+	says(t, 0, "testnet --out other"+initialDataFlag(t, "other"))
+	says(t, 1, restore+"--config other/replica0/node.toml", "initial_data")
 
 	says(t, 0, "testnet --out with"+flag)
 	says(t, 0, restore+"--config with/replica0/node.toml")

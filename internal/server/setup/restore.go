@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/BurntSushi/toml"
+
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
@@ -49,6 +51,32 @@ type Target struct {
 	genesis     message.Genesis
 	genesisFile string
 	logDir      string
+	sets        func(key string) bool // reports whether the genesis file has a key
+}
+
+// complete returns the target's genesis with the old cluster's level, limits and initial data wherever the file omits
+// them, and the keys that the file must get for that. The defaults could silently weaken the cluster, or make it refuse
+// operations that the old one took. A genesis with an origin is final.
+func (t *Target) complete(old *message.Genesis) (g message.Genesis, added map[string]any) {
+	g, added = t.genesis, make(map[string]any)
+	if g.Origin != nil {
+		return g, added
+	}
+	inheritKey(t, added, "level", &g.Level, old.Level)
+	inheritKey(t, added, "op_bytes", &g.OpBytes, old.OpBytes)
+	inheritKey(t, added, "block_bytes", &g.BlockBytes, old.BlockBytes)
+	inheritKey(t, added, "sessions", &g.Sessions, old.Sessions)
+	inheritKey(t, added, "session_window", &g.SessionWindow, old.SessionWindow)
+	inheritKey(t, added, "reply_bytes", &g.ReplyBytes, old.ReplyBytes)
+	inheritKey(t, added, "initial_data", &g.InitialData, old.InitialData)
+	return g, added
+}
+
+func inheritKey[T comparable](t *Target, added map[string]any, key string, field *T, old T) {
+	if !t.sets(key) && *field != old {
+		*field = old
+		added[key] = old
+	}
 }
 
 // ReadTarget reads the node.toml of a replica that is to be restored from a backup of the cluster old. With join, its
@@ -64,6 +92,11 @@ func ReadTarget(nodeFile string, old message.Digest, join bool) (*Target, error)
 	if t.genesis, _, err = ReadGenesis(t.genesisFile); err != nil {
 		return nil, err
 	}
+	file, err := genesis.ReadFile(t.genesisFile, nil, new(genesis.File))
+	if err != nil {
+		return nil, err
+	}
+	t.sets = file.Has
 	var what string
 	switch cluster, _, _ := t.genesis.Cluster(); { // ReadGenesis has validated it
 	case cluster == old:
@@ -79,23 +112,24 @@ func ReadTarget(nodeFile string, old message.Digest, join bool) (*Target, error)
 	return nil, &configfile.Error{File: t.genesisFile, What: what}
 }
 
-// Replica prepares a replica, and returns the new genesis. It stores the backup in the log directory, and then adds a
-// new origin to the genesis file unless that has one. It can be repeated after any failure.
+// Replica prepares a replica, and returns the new genesis. It stores the backup in the log directory, and then
+// completes the genesis file and adds a new origin, unless it has one. It can be repeated after any failure.
 //
 // It writes no identity into the log, so the first start needs Bootstrap or Learn. It cannot know whether the replica
 // has voted in the new cluster with a disk that is lost (spec R4).
 func (r *Restore) Replica(t *Target) (*message.Genesis, error) {
-	if t.genesis.InitialData != r.Genesis.InitialData {
+	g, added := t.complete(&r.Genesis)
+	if g.InitialData != r.Genesis.InitialData {
 		return nil, &configfile.Error{File: t.genesisFile, What: "the initial data differs from that of the cluster that was backed up; set initial_data exactly as in the old genesis"}
 	}
-	g, had := t.genesis, t.genesis.Origin != nil
+	had := g.Origin != nil
 	g.Origin = r.newOrigin()
 	if had {
 		g.Origin.Nonce = t.genesis.Origin.Nonce
 	}
 	cluster, _, err := g.Cluster()
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s, with the old cluster's values for the keys that it omits: %w", t.genesisFile, err)
 	}
 	if before, _, _ := t.genesis.Cluster(); had && before != cluster {
 		return nil, &configfile.Error{File: t.genesisFile, What: "this cluster was founded on another backup; pass the file that the first host was restored from"}
@@ -103,7 +137,7 @@ func (r *Restore) Replica(t *Target) (*message.Genesis, error) {
 	if err := r.install(t.logDir, cluster); err != nil || had {
 		return &g, err
 	}
-	return &g, r.addOrigin(t.genesisFile, g.Origin)
+	return &g, r.addOrigin(t.genesisFile, g.Origin, added)
 }
 
 // install stores the backup in a log, which it creates if there is none. It never changes a record of the log.
@@ -127,9 +161,9 @@ func (r *Restore) install(dir string, cluster message.Digest) (err error) {
 	return errors.Join(r.Install(log, r.Open(dir)), log.Close())
 }
 
-// addOrigin appends the origin to a genesis file, and keeps the rest of its text. The checksum is a comment, because
-// release 0.3 rejects unknown keys.
-func (r *Restore) addOrigin(path string, o *message.Origin) error {
+// addOrigin appends the origin to a genesis file, puts the added keys at its top, and keeps the rest of its text. The
+// checksum is a comment, because release 0.3 rejects unknown keys.
+func (r *Restore) addOrigin(path string, o *message.Origin, added map[string]any) error {
 	table, err := encode(struct {
 		Origin *genesis.Origin `toml:"origin"`
 	}{genesis.OriginOf(o)})
@@ -146,6 +180,13 @@ func (r *Restore) addOrigin(path string, o *message.Origin) error {
 	text, err := configfile.Text(raw) // the table cannot be appended to UTF-16
 	if err != nil {
 		return err
+	}
+	if len(added) > 0 {
+		lines, err := toml.Marshal(added)
+		if err != nil {
+			return err
+		}
+		text = fmt.Sprintf("# As in the cluster that was backed up:\n%s\n%s", lines, text)
 	}
 	head, keys, _ := strings.Cut(string(table), "\n")
 	text += fmt.Sprintf("\n%s # The backup on which this cluster was founded. Do not edit.\n"+

@@ -93,7 +93,7 @@ func (t *Testnet) Write() error {
 		return err
 	}
 	if r := t.Restore; r != nil {
-		if err := r.addOrigin(path, r.newOrigin()); err != nil {
+		if err := r.addOrigin(path, r.newOrigin(), nil); err != nil {
 			return err
 		}
 	}
