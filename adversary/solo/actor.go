@@ -134,6 +134,11 @@ func (a *actor) batch(ops []step) exec.Batch {
 	b.InitialData = a.tester.InitialData
 	if a.budget != nil {
 		b.Level, b.Cache = message.BudgetLevel, a.budget
+		b.OnStore = func(_ any, budgeted bool) {
+			if budgeted {
+				a.tester.tally.add(storeBudgets)
+			}
+		}
 	}
 	for i := range ops {
 		op := &ops[i].op
@@ -254,7 +259,7 @@ func (a *actor) admit(op *Op) {
 	if x, ok := a.app.(pbft.Admitter); ok {
 		ask("Admit", x.Admit)
 	}
-	if x, ok := a.app.(pbft.ClientAdmitter); ok {
+	if x := exec.Bind(a.app); x.AdmitsClients() {
 		key, _ := op.sender()
 		ask("AdmitClient", func(data []byte) error { return x.AdmitClient(key, data) })
 	}

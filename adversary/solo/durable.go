@@ -113,7 +113,7 @@ type image struct {
 
 func (p *play) imageOf(a *actor) image {
 	p.at = a
-	return image{a.digest(), a.snapshot(), a.events(0), entriesOf(a.app)}
+	return image{a.digest(), a.snapshot(), a.events(0), storeprobe.Entries(a.app)}
 }
 
 // checkState checks that the second replica has the state after a block.

@@ -44,7 +44,7 @@ func newFault(d *difference) *Fault {
 	r := &report{difference: d, Wording: wordings[d.cause]}
 	f := &Fault{Cause: d.cause}
 	if d.cause == Admitted && d.describer != nil {
-		r.Methods = slices.DeleteFunc(slices.Clone(r.Methods), func(name string) bool { return !reflect.ValueOf(d.describer).MethodByName(name).IsValid() })
+		r.Methods = slices.DeleteFunc(slices.Clone(r.Methods), func(name string) bool { return !storeprobe.Has(d.describer, name) })
 	}
 	switch {
 	case d.what == nothing && d.restarted && d.cause != Killed && d.method != "Restore" && d.method != reopening && d.methods == nil:

@@ -1,10 +1,8 @@
 package solo
 
 import (
-	"bytes"
 	"maps"
 	"math"
-	"runtime/debug"
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -26,9 +24,6 @@ func (p *play) postponeLast(ops []step) [2][][]byte {
 	}
 	p.at = p.two
 	two := p.two.execute(p.seq, ops, false)
-	if p.two.budget.inStore {
-		p.tally.add(storeCharges)
-	}
 	kept := len(ops)
 	if p.two.budget.postponed {
 		p.tally.add(postponements)
@@ -44,7 +39,6 @@ func (p *play) postponeLast(ops []step) [2][][]byte {
 type budget struct {
 	refuse    int // which of the last operation's charges, counted from 1; 0 means none
 	postponed bool
-	inStore   bool // package state has made that charge
 }
 
 func (*budget) ReplyRoom() int                    { return 0 }
@@ -61,7 +55,6 @@ func (b *budget) filter(ops []pbft.Op) exec.ChargeFilter {
 		if charges != b.refuse {
 			return 0, 0
 		}
-		b.inStore = bytes.Contains(debug.Stack(), []byte("twothirds/state.(*Store).Execute"))
 		return 0, math.MaxInt
 	}
 }

@@ -86,7 +86,7 @@ func (s *search) find(trials []trial, blocks [][]Op) *Fault {
 		if first == nil && x.cause == Chance && !s.late() && s.started(script) > 0 {
 			first = s.try(x, script, 10*controls) // goroutines run in the same order most of the time
 		}
-		if first != nil && x.cause == postponed && s.tally.get(storeCharges) > 0 {
+		if first != nil && x.cause == postponed && s.tally.get(storeBudgets) > 0 {
 			s.tally.add(lowerLevel) // unlike code that charges by itself, a store's wrapper may be meant for a level without budgets
 			continue
 		}

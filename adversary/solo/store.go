@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
-	"github.com/twothirds-bft/twothirds/pbft"
 )
 
 // This file has what is special about applications on package state.
@@ -168,28 +167,20 @@ func (r *report) nameRules(f *Fault) {
 	if r.what != nothing {
 		r.Advice = cmp.Or(storeAdvice[r.cause], r.Advice)
 	}
-	var names []string
+	names := []string{"Apply", "Expire", "Migrate"}
 	switch {
 	case r.what == answer || slices.Contains(r.Methods, "Query"):
 		names = []string{"Query"}
 	case r.method == "AdmitWatcher":
 		names = []string{r.method}
-	default:
-		names = []string{"Apply", "Expire", "Migrate"}
+	case slices.Contains(r.Methods, "AdmitClient"):
+		names = []string{"AdmitClient"}
 	}
 	r.functions = slices.DeleteFunc(names, func(name string) bool { return storeprobe.Locate(store.Function(name)) == "" })
 	r.onlyRules = store.InMemory(r.describer) != nil
 	if rest, ok := strings.CutPrefix(f.What, "Execute "); ok && r.onlyRules {
 		f.What = strings.Join(r.functions, " or ") + " " + rest
 	}
-}
-
-// entriesOf returns the database of an application on package state, or nil.
-func entriesOf(app pbft.Application) map[string][]byte {
-	if s := storeprobe.Of(app); s != nil {
-		return s.Entries()
-	}
-	return nil
 }
 
 // compareEntries returns the keys that differ. s may be nil.

@@ -43,7 +43,7 @@ func (x *Tester) Summary() (tested, untested []string) {
 	}
 	var names []string
 	for _, o := range optional {
-		if reflect.TypeOf(app).Implements(o.iface) && o.counted != nil {
+		if o.counted != nil && (reflect.TypeOf(app).Implements(o.iface) || x.tally.get(o.counted[0]) > 0) { // a state.Config may have it
 			var calls []string
 			for _, method := range o.counted {
 				calls = append(calls, fmt.Sprint(x.tally.get(method), " ", method))

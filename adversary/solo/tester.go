@@ -45,7 +45,7 @@ type tally struct {
 // The events that are counted.
 const (
 	postponements = "postponements"
-	storeCharges  = "store charges" // refused charges of package state
+	storeBudgets  = "store budgets" // blocks whose budget package state has spent
 	lowerLevel    = "lower level"   // effects of the operations that package state has postponed
 	reopenings    = "reopenings"
 	replacements  = "replacements" // calls of Restore that have replaced a state

@@ -92,7 +92,7 @@ var trials = []trial{
 func has[I any](s *search) bool { return is[I](s.sample) }
 func hasClock(s *search) bool   { return s.t != nil }
 func inDir(s *search) bool      { return s.InDir }
-func admits(s *search) bool     { return has[pbft.Admitter](s) || has[pbft.ClientAdmitter](s) }
+func admits(s *search) bool     { return has[pbft.Admitter](s) || storeprobe.Has(s.sample, "AdmitClient") }
 func replaces(s *search) bool   { return s.InDir && has[pbft.Durable](s) && has[pbft.Snapshotter](s) }
 
 func (*play) waitADay([]step)       { time.Sleep(25 * time.Hour) }

@@ -47,7 +47,7 @@ type view struct {
 
 func viewOf(a pbft.Application) *view {
 	_, adapted := a.(Adapter)
-	return &view{pbft.DescribeState(a), newParts(a), adapted, storeprobe.Of(a), entriesOf(a)}
+	return &view{pbft.DescribeState(a), newParts(a), adapted, storeprobe.Of(a), storeprobe.Entries(a)}
 }
 
 // compareValues returns the differences between two states: lines of their descriptions if those differ, and otherwise

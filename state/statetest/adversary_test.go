@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,9 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary"
+	"github.com/twothirds-bft/twothirds/adversary/solo"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
 )
 
@@ -54,16 +57,42 @@ func inMemory(rules state.Config) func() pbft.Application {
 
 func TestDeadlinesFireInSimulatedClusters(t *testing.T) {
 	longtest.Slow(t)
-	var fired atomic.Int64
+	var fired, admitted atomic.Int64
 	counting := timers(func(*state.Tx, string) error {
 		fired.Add(1)
 		return nil
 	})
+	counting.AdmitClient = func(_ message.PublicKey, op []byte) error {
+		admitted.Add(1)
+		_, err := strconv.Atoi(string(op)) // a clock reading would fail
+		return err
+	}
 
 	found := adversary.Search(adversary.ForApp(inMemory(counting)), verbs, adversary.InitialData("open"), adversary.Worlds(6))
 
 	require.Nil(t, found)
 	require.Positive(t, fired.Load())
+	require.Positive(t, admitted.Load())
+}
+
+func TestAdmitClientOfTheRulesIsChecked(t *testing.T) {
+	x := solo.Tester{Open: func(string) (pbft.Application, error) {
+		admitted := 0
+		rules := storing(func() any { return admitted })
+		rules.AdmitClient = func(message.PublicKey, []byte) error {
+			admitted++
+			return nil
+		}
+		return rules.Open(statedb.InMemory)
+	}}
+
+	fault := x.Find(twoOperations, 0)
+
+	require.NotNil(t, fault)
+	require.Regexp(t, "^AdmitClient changes the state", fault.What)
+	require.Regexp(t, `AdmitClient +\S*adversary_test.go:\d+`, fault.Text)
+	tested, _ := x.Summary()
+	require.Contains(t, tested[0], "ClientAdmitter")
 }
 
 func storing(value func() any) state.Config {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"reflect"
 	"strings"
 	"time"
 
@@ -66,6 +67,22 @@ func InMemory(app any) func() pbft.Application {
 		return s.InMemory(app)
 	}
 	return nil
+}
+
+// Entries is Store.Entries for any application.
+func Entries(app any) map[string][]byte {
+	if s := Of(app); s != nil {
+		return s.Entries()
+	}
+	return nil
+}
+
+// Has reports whether an application has a method with a name, or has set that function in its state.Config.
+func Has(app any, name string) bool {
+	if s := Of(app); s != nil && Locate(s.Function(name)) != "" {
+		return true
+	}
+	return app != nil && reflect.ValueOf(app).MethodByName(name).IsValid()
 }
 
 // ErrPastFailure is state.ErrPastFailure.
