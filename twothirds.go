@@ -70,7 +70,7 @@ import (
 // then fetches and verifies the changes of members, and waits until the key is a member or cfg.Context ends. For a
 // replica that has been removed, it returns pbft.ErrRemoved. docs/members.md has the steps.
 //
-// If the Application is a prometheus.Collector, /metrics includes its metrics while the replica runs.
+// While the replica runs, /metrics includes state.Config.Metrics, and the Application if that is a prometheus.Collector.
 //
 // Call Close to stop the replica. If it stops by itself, Done is closed and Err returns the reason.
 func Start(file string, cfg pbft.Config) (*pbft.Replica, error) {

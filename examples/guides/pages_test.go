@@ -16,11 +16,11 @@ import (
 var sources = map[string][]string{
 	"README.md":                 {"examples/tally/*.go"},
 	"docs/application.md":       {"examples/tally/*.go", "examples/tally/add/main.go", "examples/auction/*.go", "examples/guides/*.go"},
-	"docs/own-storage.md":       {"examples/notes/*.go", "examples/seats/seats.go", "examples/guides/application_test.go"},
+	"docs/own-storage.md":       {"examples/notes/*.go", "examples/seats/seats.go", "examples/guides/application_test.go", "examples/guides/time_test.go"},
 	"docs/client.md":            {"examples/guides/client_test.go"},
 	"docs/certified-results.md": {"examples/counter/receipt/main.go", "examples/counter/check/main.go"},
 	"docs/events.md":            {"examples/guides/events_test.go"},
-	"docs/time.md":              {"examples/guides/time_test.go", "state/late_test.go"},
+	"docs/time.md":              {"state/late_test.go"},
 	"docs/fencing.md":           {"examples/guides/fencing_test.go", "fence/example_test.go"},
 }
 

@@ -1,0 +1,66 @@
+package guides_test
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/base/loopback"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/state"
+)
+
+func admitting(rules state.Config) state.Config {
+	rejected := prometheus.NewCounter(prometheus.CounterOpts{Name: "auction_rejected_total"})
+	rules.Metrics = rejected
+	rules.AdmitClient = func(_ message.PublicKey, op []byte) error {
+		if len(op) > 1000 {
+			rejected.Inc()
+			return errors.New("the operation is too long")
+		}
+		return nil
+	}
+	return rules
+}
+
+// startAlone starts a cluster of one replica in net, and returns its admin address.
+func startAlone(t *testing.T, rules state.Config) (admin string) {
+	t.Chdir(t.TempDir())
+	ports, err := loopback.Listen(2)
+	require.NoError(t, err)
+	admin = ports[1].Addr().String()
+	cluster := twothirds.Testnet{Addresses: []string{ports[0].Addr().String()}, Admin: []string{admin}}
+	require.NoError(t, cluster.Write("net"))
+	store, err := rules.Open("state")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, store.Close()) })
+	ports.Close()
+	replica, err := twothirds.Start("net/replica0/node.toml", pbft.Config{Application: store, AllowFewer: true})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, replica.Close()) })
+	return admin
+}
+
+func TestRejectionIsCounted(t *testing.T) {
+	longtest.Slow(t)
+	admin := startAlone(t, admitting(state.Config{Apply: apply}))
+
+	_, err := dial(t).Do(t.Context(), make([]byte, 1001))
+
+	require.ErrorIs(t, err, client.ErrRejected)
+	require.ErrorContains(t, err, "the operation is too long")
+	response, err := http.Get("http://" + admin + "/metrics")
+	require.NoError(t, err)
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
+	require.NoError(t, err)
+	require.Regexp(t, `\nauction_rejected_total [1-9]`, string(page))
+}
