@@ -138,7 +138,7 @@ func TestPreparedBlocks(t *testing.T) {
 		warning string
 	}{
 		"a quorum":             {[]content{lagging, lagging, prepared}, 19, "^$"},
-		"no quorum":            {[]content{lagging, lagging}, 9, "directories of a quorum"},
+		"no quorum":            {[]content{lagging, lagging}, 9, "directories of a quorum.*leave out all suspected members"},
 		"left by a later view": {[]content{lagging, lagging, learns(prepared, core.RecordPrepare, fork.Prepare(17))}, 17, "^$"},
 		"another block is decided": {
 			[]content{lagging, prepared, learns(lagging, core.RecordCommit, fork.Commit(19))}, 18, "block 19 is decided",

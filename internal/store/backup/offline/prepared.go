@@ -13,8 +13,9 @@ import (
 // and the blocks that it covers (spec K2).
 func (c *chain) writePrepared(ctx context.Context, w *backup.Writer) error {
 	if !c.hasQuorum() {
-		c.Warn("the backup may lack acknowledged operations after block %d; to include them, pass the directories of a quorum of the members of epoch %d",
-			c.at.Seq, c.door.Members().Epoch())
+		// The logs of one branch need not show a fork, so the advice must be right without knowing of one.
+		c.Warn("the backup may lack acknowledged operations after block %d; to include them, pass the directories of a quorum of the members of epoch %d, "+
+			"but after a fork leave out all suspected members and the other branch, even if no quorum remains", c.at.Seq, c.door.Members().Epoch())
 		return nil
 	}
 	newest := c.newestPrepared()
