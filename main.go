@@ -39,8 +39,11 @@ import (
 // elsewhere, such as in a database server, must set Scratch. Work that is needed only once, such as connecting to a
 // signer, belongs in [OnConfig].
 //
-// With --check, a program that imports package state gets one call of open with a temporary directory, to try the
-// initial data. Its subcommand state history also calls open with one.
+// With --check, a program that imports package state gets one call of open with a temporary directory, to validate its
+// Config together with node.toml and to try the initial data. Its subcommand state history also calls open with one.
+//
+// The subcommand version prints the version of twothirds, and then that of the program; see [WithVersion]. The flag
+// --version does the same, unless the program declares a flag of that name.
 func Main(open func(dir string) (pbft.Config, error), options ...Option) {
 	name := filepath.Base(os.Args[0])
 	program := cli.Program{Of: name, Open: open, Hooks: hooks}
@@ -73,4 +76,10 @@ func OnConfig(f func(*Node) error) Option {
 // so its Close must wait for any goroutine that still uses it.
 func OnStart(f func(*pbft.Replica, pbft.Application)) Option {
 	return Option{func(p *cli.Program) { p.Started = append(p.Started, f) }}
+}
+
+// WithVersion sets the version that [Main] prints for the program. The default is the version and the commit that the
+// go command has recorded for the main module. It has no effect on the replica.
+func WithVersion(version string) Option {
+	return Option{func(p *cli.Program) { p.Version = version }}
 }

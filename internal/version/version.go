@@ -20,7 +20,7 @@ const module = "github.com/twothirds-bft/twothirds"
 // The linker sets these.
 var version, commit string
 
-// Info identifies a build of twothirds. In a program that imports the library, it describes the library.
+// Info identifies a build of a module.
 type Info struct {
 	Version string // such as "v1.2.3", or "(devel)" if it is unknown
 	Commit  string // empty if it is unknown
@@ -29,7 +29,7 @@ type Info struct {
 // String returns the version, followed by the commit if that is known.
 func (i Info) String() string { return strings.TrimSpace(i.Version + " " + i.Commit) }
 
-// Get returns the version of the running program.
+// Get returns the version of twothirds. In a program that imports the library, it describes the library.
 func Get() Info { return current() }
 
 var current = sync.OnceValue(func() Info {
@@ -52,6 +52,19 @@ func recorded(build *debug.BuildInfo) Info {
 			return Info{Version: cmp.Or(dep.Replace, dep).Version}
 		}
 	}
+	return ofMain(build)
+}
+
+// Program returns the version of the main module, as the go command has recorded it.
+func Program() Info {
+	var found Info
+	if build, ok := debug.ReadBuildInfo(); ok {
+		found = ofMain(build)
+	}
+	return resolve(found, nil)
+}
+
+func ofMain(build *debug.BuildInfo) Info {
 	found := Info{Version: build.Main.Version}
 	for _, s := range build.Settings {
 		if s.Key == "vcs.revision" {

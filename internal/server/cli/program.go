@@ -17,6 +17,7 @@ type Program struct {
 	Of      string                                // what the help calls the application
 	Open    func(dir string) (pbft.Config, error) // as for twothirds.Main
 	Builtin bool                                  // the application is known to need no directory, and gets ""
+	Version string                                // the program's own; "" means the one that the go command has recorded
 
 	Hooks   []Hook
 	Prepare []func(*setup.Node) error               // called once, before the first Open and before --check
@@ -50,7 +51,7 @@ func (p *Program) Command(name string, own *flag.FlagSet) *cobra.Command {
 		cmd.Flags().AddGoFlagSet(own)
 		cmd.PersistentPreRunE = CheckPaths("config", "dev", "app-dir")
 	}
-	for _, cmd := range []*cobra.Command{LogCommand(), KeyCommand(), VersionCommand()} {
+	for _, cmd := range []*cobra.Command{LogCommand(), KeyCommand()} {
 		cmd.PersistentPreRunE = CheckPaths("genesis", "out")
 		root.AddCommand(cmd)
 	}
@@ -58,6 +59,7 @@ func (p *Program) Command(name string, own *flag.FlagSet) *cobra.Command {
 		root.AddCommand(command(p, own))
 	}
 	root.AddCommand(node)
+	p.addVersion(root)
 	return root
 }
 

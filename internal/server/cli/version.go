@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -21,5 +22,30 @@ func VersionCommand() *cobra.Command {
 		Run: func(cmd *cobra.Command, _ []string) {
 			fmt.Fprintf(cmd.OutOrStdout(), "twothirds %v, protocol %d\n", Version(), message.Version)
 		},
+	}
+}
+
+// addVersion adds the subcommand version, which prints the program's version below the library's. It also adds the flag
+// --version, unless the program has its own.
+func (p *Program) addVersion(root *cobra.Command) {
+	sub := VersionCommand()
+	printLibrary := sub.Run
+	sub.Short = "Print the versions of twothirds and of this program"
+	sub.Run = func(cmd *cobra.Command, args []string) {
+		printLibrary(cmd, args)
+		fmt.Fprintln(cmd.OutOrStdout(), root.Name(), cmp.Or(p.Version, version.Program().String()))
+	}
+	root.AddCommand(sub)
+	if root.Flag("version") != nil {
+		return
+	}
+	wanted := root.Flags().Bool("version", false, "print the versions of twothirds and of this program, and exit")
+	runReplica := root.RunE
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if !*wanted {
+			return runReplica(cmd, args)
+		}
+		sub.Run(cmd, args)
+		return nil
 	}
 }
