@@ -6,6 +6,7 @@ import "github.com/twothirds-bft/twothirds/pbft/quorum"
 type FetchHealth struct {
 	Nonce    uint64
 	Problems bool // asks for Health.Problems and Avoided; releases up to 0.5 can decode none of the three
+	Mute     bool // asks for Health.Mute; releases up to 0.6 can decode neither
 }
 
 // HealthProgramMax is the length in bytes of the longest Health.Program.
@@ -38,6 +39,7 @@ type Health struct {
 	// These are sent only on request.
 	Problems uint32    // a bit for each kind of problem that it has (spec S6)
 	Avoided  MemberSet // the members of Epoch that it does not want as its primary (spec V10)
+	Mute     bool      // it is a voter that sends no PREPAREs before the next view, as after a crash (spec R2)
 }
 
 // MemberSet has a bit for each index of the members of an epoch.

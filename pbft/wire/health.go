@@ -8,11 +8,11 @@ import (
 )
 
 func (*encoder) fetchHealth(m *message.FetchHealth) *wirepb.FetchHealth {
-	return &wirepb.FetchHealth{Nonce: m.Nonce, Problems: m.Problems}
+	return &wirepb.FetchHealth{Nonce: m.Nonce, Problems: m.Problems, Mute: m.Mute}
 }
 
 func toFetchHealth(p *wirepb.FetchHealth) *message.FetchHealth {
-	return &message.FetchHealth{Nonce: p.Nonce, Problems: p.Problems}
+	return &message.FetchHealth{Nonce: p.Nonce, Problems: p.Problems, Mute: p.Mute}
 }
 
 func (e *encoder) health(m *message.Health) *wirepb.Health {
@@ -22,7 +22,7 @@ func (e *encoder) health(m *message.Health) *wirepb.Health {
 		Downloaded: m.Downloaded, DownloadSize: m.DownloadSize, Problems: m.Problems, Avoided: memberSet(&m.Avoided),
 		Progress: wirepb.Progress{
 			Epoch: uint64(m.Epoch), View: uint64(m.View), Target: uint64(m.Target), Decided: uint64(m.Decided), Executed: uint64(m.Executed),
-			Margin: m.Margin, Condition: uint32(m.Condition),
+			Margin: m.Margin, Condition: uint32(m.Condition), Mute: m.Mute,
 		},
 		Versions: wirepb.Versions{
 			Program: m.Program, Level: m.Level, LevelSupported: m.LevelSupported, Application: m.Application, ApplicationSupported: m.ApplicationSupported,
@@ -36,7 +36,7 @@ func toHealth(p *wirepb.Health) *message.Health {
 		Nonce: p.Nonce, Learner: p.Learner, Newcomer: p.Newcomer, AgeMillis: p.AgeMillis, BusyMillis: p.BusyMillis,
 		Downloaded: p.Downloaded, DownloadSize: p.DownloadSize, Problems: p.Problems, Avoided: toMemberSet(p.Avoided),
 		Epoch: message.Epoch(at.Epoch), View: message.View(at.View), Target: message.View(at.Target),
-		Decided: message.Seq(at.Decided), Executed: message.Seq(at.Executed), Margin: at.Margin, Condition: uint8(at.Condition),
+		Decided: message.Seq(at.Decided), Executed: message.Seq(at.Executed), Margin: at.Margin, Condition: uint8(at.Condition), Mute: at.Mute,
 		Program: v.Program, Level: v.Level, LevelSupported: v.LevelSupported, Application: v.Application, ApplicationSupported: v.ApplicationSupported,
 	}
 }

@@ -92,6 +92,9 @@ func (c *cluster) describedBy(view *overview.Overview) bool {
 		if got := view.Members[i]; got.Role != role || got.State != state || !slices.Equal(got.Report.Problems, kinds) {
 			return false
 		}
+		if view.Members[i].Report.Mute != (p.replica.Health().Voting != nil) {
+			return false
+		}
 	}
 	return view.Margin == margin
 }

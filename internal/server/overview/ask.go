@@ -128,11 +128,13 @@ func (a *asker) round(ctx context.Context, timeout time.Duration) error {
 }
 
 // question asks one replica. Every release that knows HELLO answers one of another cluster with its own id. The answers
-// come in the same order, so HEALTH is the last. Releases up to 0.5 drop the question about problems, and answer the
-// next one.
+// come in the same order, so HEALTH is the last. A replica drops the forms of FETCH-HEALTH that are newer than its
+// release, and its first answer counts.
 func (a *asker) question(key transport.Peer) {
 	a.links.Tell(key, &message.FetchEpoch{Epoch: a.cluster.Epochs.Epoch()}, &message.Hello{},
-		&message.FetchHealth{Nonce: a.nonce, Problems: true}, &message.FetchHealth{Nonce: a.nonce})
+		&message.FetchHealth{Nonce: a.nonce, Problems: true, Mute: true},
+		&message.FetchHealth{Nonce: a.nonce, Problems: true}, // for release 0.6
+		&message.FetchHealth{Nonce: a.nonce})
 }
 
 // awaited notes the state of the links, and returns the replicas whose answer may still come.

@@ -89,3 +89,24 @@ func TestAvoidedAmongFailures(t *testing.T) {
 	require.NotContains(t, notes(avoiding, plain, plain, plain), warning)
 	require.NotContains(t, notes(plain, plain), warning)
 }
+
+// A mute voter is named, and changes nothing that the overview says about the cluster or the others (spec S4).
+func TestMuteVoterIsNamed(t *testing.T) {
+	voting, mute := message.Health{Margin: 1}, message.Health{Margin: 1, Mute: true}
+	want := judgeFour(t, voting, voting, voting, voting)
+	want.Members[2].Report.Mute = true
+
+	got := judgeFour(t, voting, voting, mute, voting)
+
+	require.Len(t, got.Notes, 1)
+	require.Contains(t, got.Notes[0], "Replica 2 does not vote fully")
+	want.Notes = got.Notes
+	require.Equal(t, want, got)
+}
+
+// Waiting does not help a member that has failed.
+func TestOnlyWorkingVotersAreNamedAsMute(t *testing.T) {
+	got := judgeFour(t, message.Health{Mute: true, Learner: true})
+
+	require.Empty(t, got.Notes)
+}

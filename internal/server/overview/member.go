@@ -37,7 +37,7 @@ func describe(m message.Member, address string, h *message.Health) Member {
 	out.Report = &Report{
 		Epoch: h.Epoch, View: h.View, Decided: h.Decided, Executed: h.Executed, Margin: h.Margin, Condition: core.Condition(h.Condition).String(),
 		Problems: namesOf(h), Program: printable(h.Program), Level: h.Level, LevelSupported: h.LevelSupported,
-		Application: h.Application, ApplicationSupported: h.ApplicationSupported,
+		Application: h.Application, ApplicationSupported: h.ApplicationSupported, Mute: h.Mute,
 	}
 	return out
 }
@@ -92,6 +92,16 @@ func (j *judge) noteBlame() (blamed bool) {
 		}
 	}
 	return blamed
+}
+
+// noteMute names the working voters that say that they do not vote fully yet. They count towards the margin, because the
+// view change that a further failure would cause also ends their muteness (spec R2, S4).
+func (j *judge) noteMute() {
+	for i, m := range j.Members {
+		if m.Report != nil && m.Report.Mute && j.works(i) {
+			j.notef("Replica %d does not vote fully until the next view, which begins within a term. Wait for that before you restart another voter.", m.Replica)
+		}
+	}
 }
 
 // printable replaces everything that a terminal might interpret.

@@ -79,6 +79,7 @@ type Report struct {
 	Executed             message.Seq   `json:"executed"`
 	Margin               int64         `json:"margin"`
 	Condition            string        `json:"condition"`
+	Mute                 bool          `json:"mute,omitempty"`     // it does not vote fully before the next view
 	Problems             []string      `json:"problems,omitempty"` // the kinds
 	Program              string        `json:"program"`
 	Level                uint32        `json:"level"`

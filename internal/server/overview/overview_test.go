@@ -181,6 +181,12 @@ func TestAsk(t *testing.T) {
 		}
 		return idle(m)
 	}
+	withoutMute := func(m message.Message) message.Message {
+		if q, ok := m.(*message.FetchHealth); ok && q.Mute {
+			return nil
+		}
+		return troubled(1)(m)
+	}
 	silent := func(message.Message) message.Message { return nil }
 	for name, c := range map[string]struct {
 		others, last replica
@@ -194,6 +200,7 @@ func TestAsk(t *testing.T) {
 		"problem":         {idle, troubled(1), Degraded, stateDegraded, pause},
 		"blame":           {troubled(1 << measure.ProblemPeerClock), idle, Degraded, stateHealthy, pause},
 		"unknown problem": {idle, troubled(1 << 31), Degraded, stateDegraded, pause},
+		"problem of 0.6":  {idle, withoutMute, Degraded, stateDegraded, pause},
 		"0.5":             {idle, withoutProblems, Healthy, stateHealthy, 0},
 		"0.2":             {idle, older(cluster), Healthy, stateReachable, 0},
 		"0.1":             {idle, silent, Healthy, stateReachable, 3 * time.Second},

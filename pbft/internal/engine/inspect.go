@@ -38,6 +38,9 @@ func (e *Engine) ownHealth(q *message.FetchHealth) *message.Health {
 			h.Avoided.Add(members.Index(id))
 		}
 	}
+	if q.Mute {
+		h.Mute = s.Core.Mute
+	}
 	if e.Err() != nil {
 		h.Condition = uint8(core.Stopped)
 	}

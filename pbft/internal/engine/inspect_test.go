@@ -58,3 +58,21 @@ func TestHealthIsAnsweredAfterTheStart(t *testing.T) {
 		assert.Contains(t, out.kinds(), message.KindHealth)
 	})
 }
+
+// Release 0.6 cannot decode an answer that says that the replica is mute (spec S4).
+func TestHealthShowsMutenessOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, from := newRig(t)
+		r.run(t, from)
+		synctest.Wait()
+		r.engine.mu.Lock()
+		r.engine.published.Core.Mute = true
+		r.engine.mu.Unlock()
+
+		asked := r.engine.ownHealth(&message.FetchHealth{Mute: true})
+		unasked := r.engine.ownHealth(&message.FetchHealth{Problems: true})
+
+		assert.True(t, asked.Mute)
+		assert.False(t, unasked.Mute)
+	})
+}

@@ -47,7 +47,7 @@ func Header() *rapid.Generator[message.Header] { return rapid.Custom(header) }
 
 var generators = map[message.Kind]func(*rapid.T) message.Message{
 	message.KindFetchHealth: func(t *rapid.T) message.Message {
-		return &message.FetchHealth{Nonce: number(t), Problems: octet(t)%2 == 1}
+		return &message.FetchHealth{Nonce: number(t), Problems: octet(t)%2 == 1, Mute: boolean(t)}
 	},
 	message.KindHealth: func(t *rapid.T) message.Message { return health(t) },
 	message.KindFetchConfirmation: func(t *rapid.T) message.Message {
@@ -196,7 +196,7 @@ func health(t *rapid.T) *message.Health {
 		Avoided: avoided, Nonce: number(t), Epoch: epoch(t), View: view(t), Target: view(t), Decided: seq(t), Executed: seq(t), Margin: int64(number(t)),
 		Condition: octet(t), Learner: boolean(t), Newcomer: boolean(t), AgeMillis: small(), BusyMillis: small(),
 		Problems: uint32(number(t)), Downloaded: number(t), DownloadSize: number(t), Program: string(octets(t, int(octet(t))%(message.HealthProgramMax+1))),
-		Level: small(), LevelSupported: small(), Application: small(), ApplicationSupported: small(),
+		Level: small(), LevelSupported: small(), Application: small(), ApplicationSupported: small(), Mute: boolean(t),
 	}
 }
 
