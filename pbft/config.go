@@ -253,7 +253,7 @@ func (cfg *Config) checkLimits() error {
 	case cfg.Bootstrap && cfg.Learn:
 		return errors.New("set Bootstrap for a new replica, or Learn for one that lost its log, not both")
 	case cfg.AcceptSnapshot != 0 && cfg.Again == 0:
-		return errors.New("AcceptSnapshot begins a new recovery generation: increase Again as well")
+		return errors.New("AcceptSnapshot begins a new recovery generation: increase Again as well (in node.toml, accept_snapshot needs again)")
 	case k == 0:
 		return errors.New("Genesis.Interval is 0; set the checkpoint interval, for example to 128")
 	case cfg.Window < 0 || uint64(cfg.Window) > uint64(k):

@@ -90,3 +90,18 @@ func TestGatewayCheck(t *testing.T) {
 	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, errs, "twothirds key --out")
 }
+
+func TestGatewayCheckRefusesWhatTheStartRefuses(t *testing.T) {
+	for lines, want := range map[string]string{
+		`key = "../replica1/key.pem"`:               "belongs to replica 1",
+		"key = 'key.pem'\nadmin = '127.0.0.1:7379'": "different ports",
+	} {
+		file := filepath.Join(written(t), "gateway", "gateway.toml")
+		edit(t, file, `key = "key.pem"`, lines)
+
+		_, errs, code := program(t, "gateway", "--check", "--config", file)
+
+		require.Equal(t, cli.ExitUsage, code)
+		require.Contains(t, errs, want)
+	}
+}

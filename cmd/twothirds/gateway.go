@@ -22,6 +22,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/transport"
 )
 
 const gatewayHelp = `Run a Redis-compatible gateway to a key-value cluster until interrupted.
@@ -65,14 +66,14 @@ func gatewayCommand() *cobra.Command {
 			}
 			logging.Merge(&f.LogFormat, &f.LogLevel)
 			log := logging.Logger()
-			cluster, err := loadServed(string(f.Genesis), string(f.Key))
+			cluster, err := f.resolve(file)
 			if err != nil {
 				return err
 			}
 			if check {
 				return cluster.report(cmd.OutOrStdout(), file, &f)
 			}
-			c, err := f.dial(file, cluster.key, log)
+			c, err := twothirds.Dial(string(f.Genesis), f.clientConfig(cluster.key, log))
 			if err != nil {
 				return err
 			}
@@ -139,14 +140,35 @@ func (f *gatewayFile) listen(file string) (net.Listener, error) {
 	return l, nil
 }
 
-// dial returns a client of all replicas. A query of the store is also an operation, which older replicas need.
-func (f *gatewayFile) dial(file string, key *crypto.PrivateKey, log *slog.Logger) (*client.Client, error) {
+// clientConfig describes the gateway's client. A query of the store is also an operation, which older replicas need.
+func (f *gatewayFile) clientConfig(key *crypto.PrivateKey, log *slog.Logger) client.Config {
 	home, _ := readHome(f.Home) // loadGateway has checked it
-	c, err := twothirds.Dial(string(f.Genesis), client.Config{Key: key, Home: home, Logger: log, QueryOperation: func(query []byte) []byte { return query }})
-	if errors.Is(err, client.ErrConfig) {
-		err = &cli.ExitError{Code: cli.ExitUsage, Text: fmt.Sprintf("%s: %v", file, err)}
+	return client.Config{Key: key, Home: home, Logger: log, QueryOperation: func(query []byte) []byte { return query }}
+}
+
+// resolve reads the files that the settings name, and validates the whole for both --check and the start.
+func (f *gatewayFile) resolve(file string) (served, error) {
+	s, err := loadServed(string(f.Genesis), string(f.Key))
+	if err != nil {
+		return s, err
 	}
-	return c, err
+	if err := f.validate(s); err != nil {
+		return s, cli.Usage(fmt.Errorf("%s: %w", file, err))
+	}
+	return s, nil
+}
+
+// validate checks that the settings fit each other and the cluster.
+func (f *gatewayFile) validate(s served) error {
+	if err := f.adminSettings().CheckApart(f.Listen); err != nil {
+		return err
+	}
+	cfg := f.clientConfig(s.key, nil)
+	cfg.Genesis, cfg.Epochs = s.Genesis, s.Epochs.Certs()
+	cfg.Connect = func(transport.Handler, func(transport.Peer)) (client.Endpoint, error) {
+		return nil, errors.ErrUnsupported
+	}
+	return cfg.Validate()
 }
 
 // saveEpochs keeps epochs.toml up to date until ctx ends, so that the gateway finds the members after a restart.

@@ -113,7 +113,7 @@ func TestGatewayPassesItsHome(t *testing.T) {
 	f := gatewayFile{Genesis: configfile.Path(filepath.Join(dir, "genesis.toml")), Home: crypto.FormatPublic(key.Public())}
 
 	var log strings.Builder
-	c, err := f.dial("gateway.toml", key, slog.New(slog.NewTextHandler(&log, nil)))
+	c, err := twothirds.Dial(string(f.Genesis), f.clientConfig(key, slog.New(slog.NewTextHandler(&log, nil))))
 	require.NoError(t, err)
 	require.NoError(t, c.Close())
 	require.Contains(t, log.String(), "home="+f.Home)

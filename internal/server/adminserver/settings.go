@@ -2,6 +2,7 @@ package adminserver
 
 import (
 	"fmt"
+	"net"
 
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/server/tlsfiles"
@@ -26,6 +27,20 @@ func (s Settings) Check(about *configfile.TOML) {
 	case s.Cert == "" && s.ClientCA != "":
 		about.Wrong("admin_client_ca", "admin_client_ca needs TLS; set admin_tls_cert and admin_tls_key too")
 	}
+}
+
+// CheckApart refuses an admin address that overlaps the process's other address. The start would find that one in use,
+// and a service manager would retry it without end.
+func (s Settings) CheckApart(listen configfile.Address) error {
+	admin := s.Address
+	if admin == "" || admin.Port() == "0" || admin.Port() != listen.Port() {
+		return nil
+	}
+	everywhere := func(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+	if admin.Host() == listen.Host() || everywhere(admin.Host()) || everywhere(listen.Host()) {
+		return fmt.Errorf("admin = %q overlaps listen = %q; give them different ports", admin, listen)
+	}
+	return nil
 }
 
 // TLS reads the certificates. It returns nil if the server speaks plain HTTP.

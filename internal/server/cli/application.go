@@ -54,8 +54,8 @@ func (a *application) reopen(cause error) (pbft.Config, error) {
 		return cfg, fmt.Errorf("open the application in %s: %w", a.dir, errors.Join(err, creating))
 	}
 	a.current = cfg.Application
-	if len(cfg.Genesis.Members) > 0 || cfg.Log != nil || cfg.Bootstrap || cfg.Learn {
-		return cfg, fmt.Errorf("%w: Genesis, Log, Bootstrap and Learn come from node.toml and the command line; leave them empty", pbft.ErrConfig)
+	if err := checkReserved(&cfg); err != nil {
+		return cfg, err
 	}
 	_, verifies := cfg.Application.(pbft.SnapshotVerifier)
 	if _, ok := cfg.Application.(pbft.Snapshotter); ok && !verifies && cfg.Scratch == nil {
@@ -66,6 +66,14 @@ func (a *application) reopen(cause error) (pbft.Config, error) {
 		cfg.Scratch = func() (pbft.Application, error) { return a.scratch(cfg.Application, empty) }
 	}
 	return cfg, nil
+}
+
+// checkReserved refuses the fields that a program must leave to its files and flags.
+func checkReserved(cfg *pbft.Config) error {
+	if len(cfg.Genesis.Members) > 0 || cfg.Log != nil || cfg.Bootstrap || cfg.Learn {
+		return fmt.Errorf("%w: Genesis, Log, Bootstrap and Learn come from node.toml and the command line; leave them empty", pbft.ErrConfig)
+	}
+	return nil
 }
 
 // createDir creates the directory durably. Except at a first start, a missing parent means that a disk is not mounted.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/twothirds-bft/twothirds/crypto"
@@ -14,7 +15,6 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/protocol/plan"
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
-	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
@@ -60,56 +60,14 @@ func (f *Facts) AddCluster(c *setup.Cluster) error {
 }
 
 // addWarnings adds the mistakes in a genesis that show only together with a replica's own files.
-func (f *Facts) addWarnings(n *setup.Node) {
-	if n.Genesis.Level < message.BudgetLevel && !n.Settings.BlockBudget {
+func (f *Facts) addWarnings(n *setup.Node, settings *setup.Effective) {
+	if n.Genesis.Level < message.BudgetLevel && !settings.BlockBudget {
 		f.Add("warning", "blocks have no budget below feature level %[1]d, so one client could exhaust the replicas; "+
 			"write level = %[1]d in the genesis of a new cluster, or set block_budget on all members of one that has run", message.BudgetLevel)
 	}
 	if n.HasLogOfOtherCluster() {
 		f.Add("warning", "the log was created with another genesis; see 'Correct a wrong genesis' in docs/configuration.md")
 	}
-}
-
-// ImportsState says that the program imports package state, which sets it in an init function.
-var ImportsState bool
-
-// addTrial runs the application's first migration on the initial data. It returns an error if that fails, because block
-// 1 would then stop every replica.
-func (f *Facts) addTrial(c *setup.Cluster, open func(dir string) (pbft.Config, error)) error {
-	data := c.Genesis.InitialData
-	switch tried, err := tryInitialData(open, data); {
-	case err != nil:
-		return Usage(&configfile.Error{File: c.GenesisFile, What: fmt.Sprintf("block 1 would stop every replica: %v; correct initial_data or the application", err)})
-	case data == "":
-	case tried:
-		f.Add("initial data", "%d bytes", len(data))
-	default:
-		f.Add("initial data", "%d bytes, not tried, because the application is not on package state or does not open in a temporary directory", len(data))
-	}
-	return nil
-}
-
-// tryInitialData opens the application in a temporary directory, and returns the error of its first migration. It does
-// not open one that cannot be on package state, because that may write wherever it keeps its state.
-func tryInitialData(open func(dir string) (pbft.Config, error), data string) (tried bool, failure error) {
-	if !ImportsState {
-		return false, nil
-	}
-	dir, err := os.MkdirTemp("", "twothirds-check-")
-	if err != nil {
-		return false, nil // the summary says that nothing was tried
-	}
-	defer os.RemoveAll(dir)
-	cfg, err := open(dir)
-	if err != nil {
-		return false, nil // open may need what only a running replica has
-	}
-	defer func() { _ = closeInstance(cfg.Application) }() // it has stored nothing
-	store, ok := setup.StoreOf(cfg.Application)
-	if !ok {
-		return false, nil
-	}
-	return true, store.TryInitialData(data)
 }
 
 // Tolerance says how many members there are, and how many may be faulty.
@@ -182,18 +140,16 @@ func PrintSettings(w io.Writer, file, settings, genesisFile string) error {
 	return nil
 }
 
-// report prints the settings in a node.toml.
-func (p *Program) report(w io.Writer, n *setup.Node, appDir string) error {
-	var f Facts
-	switch {
-	case n.Removed():
-		return removed(n)
-	case n.Joining():
+// addReplica adds the settings of a node.toml.
+func (f *Facts) addReplica(n *setup.Node, settings *setup.Effective, appDir string) error {
+	if n.Joining() {
 		f.Add("this replica", "joins through %s, once key %s is a member", n.Settings.Join, crypto.FormatPublic(n.Public))
-	default:
+	} else {
 		f.Add("this replica", "%d", n.Settings.Self)
 	}
-	f.Add("listens on", "%s", cmp.Or(n.Address(), "the address with which it is added"))
+	if !slices.Contains(settings.Unused, "listen") {
+		f.Add("listens on", "%s", cmp.Or(n.Address(), "the address with which it is added"))
+	}
 	f.addClients(n)
 	if err := f.AddAdmin(n.File, n.Settings.AdminSettings()); err != nil {
 		return err
@@ -207,24 +163,17 @@ func (p *Program) report(w io.Writer, n *setup.Node, appDir string) error {
 	if appDir != "" {
 		f.Add("application", "%s", appDir)
 	}
-	if n.Settings.Keep == 0 {
+	if settings.Keep == 0 {
 		f.Add("keep", "0 (the log is never compacted)")
 	} else {
-		f.Add("keep", "%s of log after compaction", BytesOf(int64(n.Settings.Keep)))
+		f.Add("keep", "%s of log after compaction", BytesOf(int64(settings.Keep)))
 	}
 	if err := f.AddCluster(&n.Cluster); err != nil {
 		return err
 	}
-	f.addWarnings(n)
-	if !p.Builtin {
-		if err := f.addTrial(&n.Cluster, p.Open); err != nil {
-			return err
-		}
+	f.addWarnings(n, settings)
+	if len(settings.Unused) > 0 {
+		f.Add("unused keys", "%s, which the program replaces", strings.Join(settings.Unused, ", "))
 	}
-	f.Print(w, n.File)
-	var unknown []string
-	if n.Joining() {
-		unknown = append(unknown, "self")
-	}
-	return PrintSettings(w, n.File, setup.Settings(n.Effective(), unknown...), n.GenesisFile)
+	return nil
 }

@@ -52,9 +52,8 @@ func TestOnlyProgramsWithPackageStateAreOpened(t *testing.T) {
 	}
 
 	for _, ImportsState = range []bool{false, true} {
-		tried, err := tryInitialData(failing, "data")
-		require.False(t, tried)
-		require.NoError(t, err)
+		_, _, err := (&Program{Open: failing}).openTrial()
+		require.Error(t, err)
 	}
 
 	require.Len(t, dirs, 1)

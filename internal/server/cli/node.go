@@ -129,7 +129,7 @@ func (p *Program) node(cmd *cobra.Command, o *nodeFlags) (err error) {
 		}
 	}
 	if o.check {
-		return p.report(cmd.OutOrStdout(), n, o.appDir)
+		return p.check(cmd.OutOrStdout(), n, o)
 	}
 	go func() {
 		for range hangups {

@@ -49,24 +49,18 @@ func (n *Node) update(c Cluster) error {
 	return n.checkSelf()
 }
 
-// enter chooses the signer and completes the history before a start. If the key is no member yet, it waits until it is.
-func (n *Node) enter(cfg *pbft.Config) error {
+// identify chooses the signer, and completes the history with what the program knows.
+func (n *Node) identify(cfg *pbft.Config) error {
 	if err := n.useSigner(cfg.Key); err != nil {
 		return err
 	}
-	c, key := n.Cluster, n.Public
+	c := n.Cluster
 	_ = c.ReloadOverrides() // for a restart within the process; the endpoint logs a file that has become invalid
 	if err := c.Learn(cfg.Epochs); err != nil {
 		return fmt.Errorf("%w: Epochs: %w", pbft.ErrConfig, err)
 	}
 	if !missing(cfg.Log) {
 		learnFromLog(&c, cfg.Log.State)
-	}
-	if _, known := c.Find(key); !known {
-		if err := n.join(cfg, &c); err != nil {
-			return err
-		}
-		_ = c.ReloadOverrides() // the wait may have taken days
 	}
 	if err := n.update(c); err != nil {
 		return err
@@ -75,6 +69,21 @@ func (n *Node) enter(cfg *pbft.Config) error {
 		return pbft.ErrRemoved
 	}
 	return nil
+}
+
+// enter waits until the replica's key is a member.
+func (n *Node) enter(cfg *pbft.Config) error {
+	if err := n.identify(cfg); err != nil || !n.Joining() {
+		return err
+	}
+	c := n.Cluster
+	if err := n.join(cfg, &c); err != nil {
+		return err
+	}
+	if err := n.update(c); err != nil {
+		return err
+	}
+	return n.identify(cfg) // the wait may have taken days
 }
 
 // join fetches certificates until one lists the replica's key. It connects with that key, which members accept from

@@ -13,45 +13,106 @@ import (
 )
 
 // NodeFile is one replica's own configuration, node.toml. Paths are relative to the file.
+//
+// The comments of the fields are the rows of the table in docs/configuration.md, which TestTableOfKeys generates. A last
+// sentence that begins with "Default:" or "Required" fills the last column. A comment tag is a hint in generated files.
 type NodeFile struct {
-	Genesis     configfile.Path     `toml:"genesis"`
-	Self        uint32              `toml:"self"`
-	Key         configfile.Path     `toml:"key"`
-	PublicKey   string              `toml:"public_key,omitempty" comment:"in place of key, if a program passes a signer"`
-	Log         configfile.Path     `toml:"log" comment:"directory of the log and the snapshots"`
-	Listen      configfile.Address  `toml:"listen" comment:"address to listen on; empty = this replica's address among the members"`
-	Join        configfile.Address  `toml:"join,omitempty" comment:"address of any member, from which a new replica learns that it has been added"`
-	Admin       configfile.Address  `toml:"admin" comment:"address that serves /status, /livez, /readyz and /metrics; empty = none"`
-	Keep        configfile.Size     `toml:"keep" comment:"amount of log that compaction retains; 0 = never compact"`
-	StateMemory configfile.Size     `toml:"state_memory,omitzero" comment:"memory for the caches of package state; default: a tenth of the machine's, or a quarter of the process's limit"`
-	Window      int                 `toml:"window" comment:"maximum number of undecided blocks in flight; 0 = default"`
-	TimeoutMin  time.Duration       `toml:"timeout_min" comment:"lower bound of the view timeout; 0s = default"`
-	Term        time.Duration       `toml:"term,omitzero" comment:"time under load after which the primary hands over; use the same value on all members"`
-	Avoid       []message.ReplicaID `toml:"avoid,omitempty" comment:"ids of members that should not lead; use the same list on all members"`
-	Alone       bool                `toml:"upgrade_without_others,omitempty" comment:"activate the next application version or feature level once a quorum supports it"`
-	HoldLevel   bool                `toml:"hold_level,omitempty" comment:"do not agree to a higher feature level, so that the cluster can go back to an older release"`
-	BlockBudget bool                `toml:"block_budget,omitempty" comment:"agree to feature level 3, which bounds the writes and results of each block and needs clients newer than release 0.4"`
-	TrustClock  bool                `toml:"trust_clock,omitempty" comment:"use the clock for deadlines even if the kernel does not report it as synchronized"`
-	NoDispersal bool                `toml:"no_dispersal,omitempty" comment:"as the primary, send every block whole instead of in erasure-coded pieces"`
-	AllowFewer  bool                `toml:"allow_fewer,omitempty" comment:"for development, accept a genesis whose members tolerate no fault"`
-	Again       uint64              `toml:"again,omitzero" comment:"recovery generation; increase it on every replica when an error says so"`
-	Accept      uint64              `toml:"accept_snapshot,omitzero" comment:"block of the snapshot from which the recovery generation starts; set it when an error says so"`
-	Trust       string              `toml:"trust_snapshot,omitempty" comment:"root of a snapshot to download although no quorum confirms it; set it when a problem says so"`
-	NewResults  uint64              `toml:"accept_results,omitzero" comment:"block from which this replica replaces its own wrong results; set it when an error says so"`
-	SkipTest    bool                `toml:"skip_snapshot_test,omitempty" comment:"do not test snapshots by restoring them, which holds the state in memory twice"`
+	// Path of `genesis.toml`. Required.
+	Genesis configfile.Path `toml:"genesis"`
+	// The replica's member id. Default: The member with this key.
+	Self uint32 `toml:"self"`
+	// Path of the replica's private key. Required, unless a program passes a signer ([keys.md](keys.md)).
+	Key configfile.Path `toml:"key"`
+	// The replica's public key, in place of `key`. Default: The key of the member `self`.
+	PublicKey string `toml:"public_key,omitempty" comment:"in place of key, if a program passes a signer"`
+	// Directory of the [log and snapshots](format.md). Required.
+	Log configfile.Path `toml:"log" comment:"directory of the log and the snapshots"`
+	// Address to listen on for members and clients. Default: Its address as a member, or its [override](#addressestoml).
+	Listen configfile.Address `toml:"listen" comment:"address to listen on; empty = this replica's address among the members"`
+	// Address of any member. A [new replica](members.md) asks there until its key has been added. It is ignored
+	// afterwards.
+	Join configfile.Address `toml:"join,omitempty" comment:"address of any member, from which a new replica learns that it has been added"`
+	// Address that serves [health checks, status and metrics](status.md). It needs a host, such as `127.0.0.1` or
+	// `0.0.0.0`.
+	Admin configfile.Address `toml:"admin" comment:"address that serves /status, /livez, /readyz and /metrics; empty = none"`
+	// Amount of log that [compaction](operations.md#size-the-disk) retains, with a unit. `testnet` writes `"1GiB"`.
+	// Default: 0: never compact.
+	Keep configfile.Size `toml:"keep" comment:"amount of log that compaction retains; 0 = never compact"`
+	// The [budget for the caches](memory.md#the-budget-for-the-state) of package `state`, with a unit, and at least
+	// `"8MiB"`. It is ignored if the program sets `CacheBytes`. Default: A quarter of the lowest
+	// [limit on memory](memory.md#limit-the-memory), or else a tenth of the machine's memory.
+	StateMemory configfile.Size `toml:"state_memory,omitzero"`
+	// Maximum number of undecided blocks that the primary has in flight, up to `interval`. Default: 64, or `interval` if
+	// less.
+	Window int `toml:"window" comment:"maximum number of undecided blocks in flight; 0 = default"`
+	// Lower bound of the adaptive view timeout, up to `"30s"`. If it differs between members, also set `term`.
+	// Default: `"500ms"`.
+	TimeoutMin time.Duration `toml:"timeout_min" comment:"lower bound of the view timeout; 0s = default"`
+	// Time under load after which the primary [hands over](operations.md#rotate-the-primary), from four times
+	// `timeout_min` to `"8760h"`. Use the same value on all members. Default: 60 times `timeout_min`: `"30s"`.
+	Term time.Duration `toml:"term,omitzero"`
+	// List of the ids of members that [should not lead](operations.md#avoid-a-member), with a voting power of at most f.
+	// Use the same list on all members. A reload applies a list that has changed, even if the program has set its own.
+	Avoid []message.ReplicaID `toml:"avoid,omitempty"`
+	// If a quorum sets this, the next feature level or [application version](application.md) activates without the members
+	// that do not support it.
+	Alone bool `toml:"upgrade_without_others,omitempty"`
+	// Prevents the next feature level, so that you can
+	// [go back to an older release](upgrading.md#go-back-to-an-older-release). A quorum that sets `upgrade_without_others`
+	// overrides it.
+	HoldLevel bool `toml:"hold_level,omitempty"`
+	// Agrees to [feature level 3](upgrading.md#feature-levels), which bounds the writes and results of each block. Upgrade
+	// all clients first. A cluster whose genesis has `level = 3`, as `testnet` writes it, does not need this key.
+	BlockBudget bool `toml:"block_budget,omitempty"`
+	// Uses the clock for [deadlines](time.md#configure-the-clock) even if the kernel does not report it as synchronized.
+	// That is implied if all members have loopback addresses.
+	TrustClock bool `toml:"trust_clock,omitempty"`
+	// As the primary, sends every block whole instead of [in pieces](operations.md#dispersal-of-blocks). The primary
+	// rotates, so set it on all members or on none.
+	NoDispersal bool `toml:"no_dispersal,omitempty"`
+	// Accepts a genesis whose members tolerate no fault. `--dev` sets it.
+	AllowFewer bool `toml:"allow_fewer,omitempty" comment:"for development, accept a genesis whose members tolerate no fault"`
+	// The recovery generation. Increase it on every replica when you
+	// [deploy a fix that changes past results](operations.md#recover-a-diverged-replica). Default: 0.
+	Again uint64 `toml:"again,omitzero"`
+	// The block of the snapshot from which the recovery generation in `again` starts. Set it only
+	// [when an error says so](recovery.md#no-snapshot-restores).
+	Accept uint64 `toml:"accept_snapshot,omitzero"`
+	// The root of a snapshot to download although no quorum confirms it. Set it only
+	// [when a problem says so](recovery.md#no-quorum-confirms-a-snapshot).
+	Trust string `toml:"trust_snapshot,omitempty"`
+	// The block from which this replica replaces its own wrong results. Set it only
+	// [when an error says so](recovery.md#a-restart-changes-a-result).
+	NewResults uint64 `toml:"accept_results,omitzero"`
+	// Turns off the [snapshot test](recovery.md#have-snapshots-tested), except for a `pbft.SnapshotVerifier` such as
+	// package `state`.
+	SkipTest bool `toml:"skip_snapshot_test,omitempty"`
 
-	LogFormat string `toml:"log_format,omitempty" comment:"text or json"`
-	LogLevel  string `toml:"log_level,omitempty" comment:"debug, info, warn or error"`
+	// `"text"` or `"json"`, for the messages on standard error. `--log-format` overrides it, and so does a program's
+	// `Config.Logger`. Default: `"text"`.
+	LogFormat string `toml:"log_format,omitempty"`
+	// The least severe messages to write: `"debug"`, `"info"`, `"warn"` or `"error"`. `--log-level` overrides it.
+	// Default: `"info"`.
+	LogLevel string `toml:"log_level,omitempty"`
 
-	AdminCert      configfile.Path `toml:"admin_tls_cert,omitempty" comment:"certificate with which the admin address serves HTTPS"`
-	AdminKey       configfile.Path `toml:"admin_tls_key,omitempty" comment:"private key of that certificate"`
-	AdminClientCA  configfile.Path `toml:"admin_client_ca,omitempty" comment:"authorities whose client certificates all routes but /livez and /readyz require"`
-	AdminProfiling bool            `toml:"admin_profiling,omitempty" comment:"serve /debug/pprof/ at the admin address"`
+	// Path of a certificate in PEM format, with which the `admin` address serves HTTPS. Default: Plain HTTP.
+	AdminCert configfile.Path `toml:"admin_tls_cert,omitempty"`
+	// Path of that certificate's private key.
+	AdminKey configfile.Path `toml:"admin_tls_key,omitempty"`
+	// Path of the authorities whose client certificates all routes except `/livez` and `/readyz` require.
+	AdminClientCA configfile.Path `toml:"admin_client_ca,omitempty"`
+	// Serves `/debug/pprof/` at the `admin` address.
+	AdminProfiling bool `toml:"admin_profiling,omitempty"`
 
-	ClientKeys    []string        `toml:"client_keys,omitempty" comment:"public keys of the clients that may connect; default: any"`
-	ClientKeysDir configfile.Path `toml:"client_keys_dir,omitempty" comment:"directory with one file for each further key that may connect"`
-	BackupKeys    []string        `toml:"backup_keys,omitempty" comment:"public keys that may download backups; default: none"`
-	MaxClients    int             `toml:"max_clients,omitzero" comment:"maximum number of client connections; default: sessions in the genesis, and at least 256"`
+	// List of the public keys that [may connect](#choose-who-may-connect) as clients. Default: Any key.
+	ClientKeys []string `toml:"client_keys,omitempty"`
+	// Directory with one file for each further key that may connect.
+	ClientKeysDir configfile.Path `toml:"client_keys_dir,omitempty"`
+	// List of the public keys that may [download backups](backup.md#back-up-a-running-cluster).
+	BackupKeys []string `toml:"backup_keys,omitempty"`
+	// Maximum number of [client connections](#serve-many-clients). A low [limit on open files](memory.md#open-files)
+	// lowers it. Default: 256, or `sessions` if the genesis sets a larger value.
+	MaxClients int `toml:"max_clients,omitzero"`
 }
 
 var nodeRules = configfile.Rules{

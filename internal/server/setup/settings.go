@@ -12,36 +12,8 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"github.com/twothirds-bft/twothirds/internal/base/configfile"
-	"github.com/twothirds-bft/twothirds/internal/base/limits"
-	"github.com/twothirds-bft/twothirds/internal/server/record"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
-
-// Effective returns the content of node.toml with the values that the replica uses in place of omitted ones. A key
-// whose default is not its zero value needs a line here, or a default tag.
-func (n *Node) Effective() NodeFile {
-	f := n.Settings
-	f.Listen = configfile.Address(n.Address())
-	f.Window = cmp.Or(f.Window, int(min(64, n.Genesis.Interval)))
-	f.TimeoutMin = f.timeoutMin()
-	f.Term = cmp.Or(f.Term, 60*f.TimeoutMin)
-	f.StateMemory = cmp.Or(f.StateMemory, configfile.Size(limits.StateBytes()>>20<<20))
-	f.MaxClients = n.Clients().Limit
-	logging := f.Logging().WithDefaults()
-	f.LogFormat, f.LogLevel = logging.Format, logging.Level
-	return f
-}
-
-// trustsClock reports whether the clock needs no synchronization. Members that all run on this machine share it.
-func (n *Node) trustsClock() bool {
-	for _, address := range n.Members {
-		if !configfile.Address(address).Loopback() {
-			return n.Settings.TrustClock || record.Enabled() // a harness cannot set the key, which older programs refuse
-		}
-	}
-	return true
-}
 
 // ParseRoot decodes the root of a snapshot. The empty string stands for the zero root.
 func ParseRoot(text string) (root message.Digest, err error) {

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/server/record"
@@ -55,13 +54,20 @@ func (n *Node) Start(cfg pbft.Config, names OptionNames) (*pbft.Replica, error) 
 
 // launch starts the replica and announces each step at the stage. If server is not nil, the replica closes it when it
 // stops.
-func (n *Node) launch(cfg pbft.Config, at *stage, server *adminserver.Server) (*pbft.Replica, error) {
+func (n *Node) launch(given pbft.Config, at *stage, server *adminserver.Server) (*pbft.Replica, error) {
 	if n.Joining() {
+		if _, err := n.resolve(given); err != nil { // a mistake must show before the members count on this replica
+			return nil, closeLog(given.Log, err)
+		}
 		at.begin("waiting until its key is a member; add it with 'twothirds member add' or 'twothirds member replace'")
+		if err := n.enter(&given); err != nil {
+			return nil, err
+		}
 	}
-	err := n.enter(&cfg)
+	avoided := n.avoided()
+	cfg, err := n.resolve(given)
 	if err != nil {
-		return nil, err
+		return nil, closeLog(given.Log, err)
 	}
 	var links net.Listener
 	if cfg.Connect == nil {
@@ -74,10 +80,6 @@ func (n *Node) launch(cfg pbft.Config, at *stage, server *adminserver.Server) (*
 	cfg.Connect = n.gated(cfg.Connect, cfg.Logger)
 	if server != nil {
 		cfg.Connect = withPage(cfg.Connect, server)
-	}
-	avoided := n.avoided()
-	if cfg.Avoid == nil {
-		cfg.Avoid = avoided
 	}
 	r, err := n.start(cfg, at)
 	if err != nil {
@@ -99,6 +101,14 @@ func (n *Node) launch(cfg pbft.Config, at *stage, server *adminserver.Server) (*
 	}
 	log.Info("replica started", "replica", n.Settings.Self, "listen", n.Address(), "admin", n.Settings.Admin)
 	return r, nil
+}
+
+// closeLog closes the program's own log after an invalid configuration, as pbft.Start does, and returns the cause.
+func closeLog(log storage.Log, cause error) error {
+	if missing(log) {
+		return cause
+	}
+	return errors.Join(cause, log.Close())
 }
 
 // Run runs the replica until ctx ends or the replica stops permanently, and returns the cause. It restarts the replica
@@ -150,34 +160,12 @@ func (n *Node) Run(ctx context.Context, configure func() (pbft.Config, error), r
 
 // start opens the log last, so that other mistakes are reported before a long log is replayed.
 func (n *Node) start(cfg pbft.Config, at *stage) (*pbft.Replica, error) {
-	cfg.Genesis, cfg.Epochs, cfg.Self, cfg.Key = n.Genesis, n.Epochs.Certs(), message.ReplicaID(n.Settings.Self), n.signer
-	cfg.Window, cfg.TimeoutMin = cmp.Or(cfg.Window, n.Settings.Window), cmp.Or(cfg.TimeoutMin, n.Settings.TimeoutMin)
-	cfg.Term = cmp.Or(cfg.Term, n.Settings.Term)
-	if cfg.KeepBytes == 0 {
-		cfg.KeepBytes = int64(n.Settings.Keep)
-		if _, ok := cfg.Application.(pbft.Snapshotter); !ok && cfg.KeepBytes > 0 && cfg.Application != nil {
-			cfg.KeepBytes = 0
-			cmp.Or(cfg.Logger, slog.Default()).Info("log compaction is off because the application does not implement pbft.Snapshotter", "keep", n.Settings.Keep)
-		}
+	cfg.Epochs = n.Epochs.Certs() // listenForLinks may have learned of a move
+	if cfg.KeepBytes == 0 && n.Settings.Keep > 0 {
+		cmp.Or(cfg.Logger, slog.Default()).Info("log compaction is off because the application does not implement pbft.Snapshotter", "keep", n.Settings.Keep)
 	}
-	cfg.UpgradeWithoutOthers = cfg.UpgradeWithoutOthers || n.Settings.Alone
-	cfg.AllowFewer = cfg.AllowFewer || n.Settings.AllowFewer
-	cfg.HoldLevel = cfg.HoldLevel || n.Settings.HoldLevel
-	cfg.BlockBudget = cfg.BlockBudget || n.Settings.BlockBudget
-	if cfg.Wall == nil {
-		cfg.Wall = clock.SystemWall{Vouched: n.trustsClock()}
-	}
-	cfg.NoDispersal = cfg.NoDispersal || n.Settings.NoDispersal
-	cfg.Again = max(cfg.Again, n.Settings.Again)
 	if cfg.Corrections == nil {
 		cfg.Corrections = &lateFile{fmt.Sprintf("corrections-%d.txt", cfg.Again), filepath.Dir(n.File), filepath.Dir(string(n.Settings.Log))}
-	}
-	cfg.AcceptResults = cmp.Or(cfg.AcceptResults, message.Seq(n.Settings.NewResults))
-	cfg.AcceptSnapshot = cmp.Or(cfg.AcceptSnapshot, message.Seq(n.Settings.Accept))
-	trusted, _ := ParseRoot(n.Settings.Trust) // ReadNode has checked it
-	cfg.TrustSnapshot = cmp.Or(cfg.TrustSnapshot, trusted)
-	if n.Settings.SkipTest {
-		cfg.Scratch = nil
 	}
 	if err := n.applyStateMemory(&cfg); err != nil {
 		return nil, err

@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/pbft"
+)
+
+// ImportsState says that the program imports package state, which sets it in an init function.
+var ImportsState bool
+
+// check implements --check. It prints the settings with which the replica would run, or fails as its start would.
+func (p *Program) check(w io.Writer, n *setup.Node, o *nodeFlags) error {
+	cfg, discard, unopened := p.openTrial()
+	if unopened == nil {
+		defer discard()
+	} else {
+		cfg = n.FileOnly()
+	}
+	if err := checkReserved(&cfg); err != nil {
+		return NotStarted(err, false)
+	}
+	cfg.Bootstrap, cfg.Learn = o.bootstrap, o.learn
+	settings, err := n.Check(cfg)
+	if errors.Is(err, pbft.ErrRemoved) {
+		return removed(n)
+	}
+	if err != nil {
+		return NotStarted(err, false)
+	}
+
+	var f Facts
+	if err := f.addReplica(n, &settings, o.appDir); err != nil {
+		return err
+	}
+	if !p.Builtin {
+		if unopened != nil {
+			f.Add("settings", "only those of the file, which the program may override: %v", unopened)
+		}
+		if err := f.addTrial(&n.Cluster, cfg.Application); err != nil {
+			return err
+		}
+	}
+	f.Print(w, n.File)
+	omitted := settings.Unused
+	if n.Joining() {
+		omitted = append(omitted, "self")
+	}
+	return PrintSettings(w, n.File, setup.Settings(settings.NodeFile, omitted...), n.GenesisFile)
+}
+
+// openTrial opens the application in a temporary directory, or says why it cannot. It does not open one that cannot be
+// on package state, because that may write wherever it keeps its state.
+func (p *Program) openTrial() (cfg pbft.Config, discard func(), err error) {
+	if p.Builtin || !ImportsState {
+		return cfg, nil, errors.New("the application is not on package state")
+	}
+	dir, err := os.MkdirTemp("", "twothirds-check-")
+	if err != nil {
+		return cfg, nil, err
+	}
+	cfg, err = p.Open(dir)
+	if err != nil { // Open may need what only a running replica has
+		_ = os.RemoveAll(dir)
+		return cfg, nil, fmt.Errorf("the application does not open in a temporary directory: %w", err)
+	}
+	return cfg, func() {
+		_ = closeInstance(cfg.Application) // it has stored nothing
+		_ = os.RemoveAll(dir)
+	}, nil
+}
+
+// addTrial runs the application's first migration on the initial data. It returns an error if that fails, because block
+// 1 would then stop every replica.
+func (f *Facts) addTrial(c *setup.Cluster, app pbft.Application) error {
+	data, remark := c.Genesis.InitialData, ""
+	store, ok := setup.StoreOf(app)
+	if !ok {
+		remark = ", not tried, because the application is not on package state or does not open in a temporary directory"
+	} else if err := store.TryInitialData(data); err != nil {
+		return Usage(&configfile.Error{File: c.GenesisFile, What: fmt.Sprintf("block 1 would stop every replica: %v; correct initial_data or the application", err)})
+	}
+	if data != "" {
+		f.Add("initial data", "%d bytes%s", len(data), remark)
+	}
+	return nil
+}
