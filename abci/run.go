@@ -186,13 +186,13 @@ func (x *runner) explain(err error) error {
 	case x.adapter.HoldVersion && errors.As(err, new(*pbft.VersionError)):
 		return fmt.Errorf("%w\nThe chain has already switched to turns, so remove hold_level from node.toml", err)
 	case errors.Is(err, pbft.ErrDiscardState), errors.Is(err, pbft.ErrApplicationAhead):
-		return fmt.Errorf("%w\nThe application's state consists of its own data and the journal %v. Delete both", err, x.adapter.Journal)
+		return fmt.Errorf("%w\nThe application's state consists of its own data and the journal %v", err, x.adapter.Journal)
 	case errors.As(err, new(*core.DivergedError)), errors.As(err, new(*core.NondeterministicError)):
 		return fmt.Errorf("%w\nThe state covers the app hash, the transactions' results and genesis.json, whose hash here is %X. "+
 			"Compare the replicas' genesis files and the versions of their applications, and check that each has its own copy of the application. "+
-			"Before you start this replica again, delete the application's data and the journal %v", err, x.adapter.Genesis.Hash, x.adapter.Journal)
+			"If you move the application's data aside, also move the journal %v", err, x.adapter.Genesis.Hash, x.adapter.Journal)
 	case errors.As(err, new(*pbft.RewrittenError)):
-		return fmt.Errorf("%w\nThe storage to delete consists of the application's data and the journal %v", err, x.adapter.Journal)
+		return fmt.Errorf("%w\nThe application's storage consists of its own data and the journal %v", err, x.adapter.Journal)
 	}
 	return err
 }

@@ -169,7 +169,7 @@ func (r *Replica) recover() error {
 	r.life.Explain = func(err error) error {
 		r.exec.ShowResults(err)
 		err = from.Origin.BlameTrial(from.Origin.Explain(exportStartError(err)))
-		return boot.NameStorage(r.exec.App.Store, err)
+		return from.Origin.Advise(err)
 	}
 	if err := r.exec.TryMigrations(); err != nil {
 		return from.Origin.BlameTrial(err)
@@ -185,7 +185,7 @@ func (r *Replica) recover() error {
 		AllowBackup: cfg.AllowBackup, KnownClient: cfg.KnownClient, Avoid: cfg.Avoid, Wall: r.teller.Load().Wall,
 	}
 	r.engine, err = engine.New(r.life, parts, from.Core)
-	return from.Origin.BlameTrial(err)
+	return from.Origin.Advise(from.Origin.BlameTrial(err))
 }
 
 // connect makes the endpoint, and writes to the log what must be durable before the first message is sent.

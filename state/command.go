@@ -26,7 +26,7 @@ const exitDifferent, exitTrouble = 1, 2
 
 func command(program *cli.Program, own *flag.FlagSet) *cobra.Command {
 	root := &cobra.Command{
-		Use: "state", Short: "Print the history of the state, and verify and compare states",
+		Use: "state", Short: "Verify, compare and reset states, and print their history",
 		Args: cobra.NoArgs, RunE: cli.ShowHelp, PersistentPreRunE: cli.CheckPaths(),
 	}
 	root.AddCommand(&cobra.Command{
@@ -50,7 +50,7 @@ func command(program *cli.Program, own *flag.FlagSet) *cobra.Command {
 		}
 		return exit(cmd, exitTrouble, err)
 	}
-	root.AddCommand(compare, history.Command(program, own))
+	root.AddCommand(compare, resetCommand(), history.Command(program, own))
 	return root
 }
 

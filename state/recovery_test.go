@@ -185,7 +185,7 @@ func TestNoRebuildOfEmbeddedStore(t *testing.T) {
 	withSingle(t, func(t *testing.T, s *single) {
 		s.embeds = true
 		s.countTo(13)
-		require.ErrorContains(t, s.restart(counting(2, ""), 1), "delete the directory "+s.dir)
+		require.ErrorContains(t, s.restart(counting(2, ""), 1), "move the directory "+s.dir)
 		require.Equal(t, 13, s.sum())
 
 		s.embeds = false

@@ -56,8 +56,7 @@ type DivergedError struct {
 // Error implements error.
 func (e *DivergedError) Error() string {
 	if n := e.Stable.Again(); n > e.Own.Again() {
-		return fmt.Sprintf("core: diverged at seq %d: a quorum runs a fixed application in a later recovery generation; "+
-			"restart this replica with their program and with again = %d in its configuration%s", e.Seq, n, e.Results)
+		return fmt.Sprintf("core: diverged at seq %d: a quorum runs a fixed application in recovery generation %d%s", e.Seq, n, e.Results)
 	}
 	if e.Own.State == e.Stable.State && e.Own.Clients != e.Stable.Clients {
 		return fmt.Sprintf("core: diverged at seq %d: the state matches the quorum's, but the results of operations or the session limits differ; "+
@@ -67,7 +66,7 @@ func (e *DivergedError) Error() string {
 		e.Seq, e.Own.State, e.Own.Clients, e.Stable.State, e.Stable.Clients)
 }
 
-const whyDiverged = "the application is not deterministic, this replica runs a different build, or its memory or disk is faulty. Fix the cause and restart the replica"
+const whyDiverged = "the application is not deterministic, this replica runs a different build, or its memory or disk is faulty"
 
 // NondeterministicError reports that no checkpoint at Seq can reach a quorum any more. The application is not
 // deterministic, or the replicas run different versions of it (spec C2). A view change cannot fix that.
@@ -83,13 +82,11 @@ type NondeterministicError struct {
 
 // Error implements error. It shows what differs: states, or only the results of operations.
 func (e *NondeterministicError) Error() string {
-	how := fmt.Sprintf("To continue, fix the application and restart all members with the same program and with again = %d (the recovery generation). "+
-		"They execute their logs again and list the results that clients received wrongly", e.Again)
 	if e.states {
-		return fmt.Sprintf("core: application is not deterministic: no quorum of equal states at seq %d: %v. %s", e.Seq, e.Digests, how)
+		return fmt.Sprintf("core: application is not deterministic: no quorum of equal states at seq %d: %v", e.Seq, e.Digests)
 	}
 	return fmt.Sprintf("core: application is not deterministic: the states are equal, but the results of operations up to seq %d differ; "+
-		"digests of the results: %v%s. %s", e.Seq, e.Clients, ShowResults(e.Results), how)
+		"digests of the results: %v%s", e.Seq, e.Clients, ShowResults(e.Results))
 }
 
 // Result is the result of an operation on one replica. Session, Number and Index identify the operation.

@@ -91,7 +91,7 @@ func (s *server) catchUp(t *testing.T, others []*server) {
 	}
 }
 
-// This test follows "Recover a diverged replica" in docs/operations.md.
+// This test follows "Recover your own storage" in docs/own-storage.md.
 func TestDivergedReplicaIsCured(t *testing.T) {
 	for name, keep := range map[string]int64{"whole log": -1, "compacted log": 16 << 10} {
 		t.Run(name, func(t *testing.T) {
@@ -115,7 +115,7 @@ func TestDivergedReplicaIsCured(t *testing.T) {
 				writeUntil(func() bool { s.catchUp(t, servers); return s.hasEnded() })
 				require.ErrorAs(t, s.stop(), new(*core.DivergedError))
 				require.ErrorContains(t, s.stop(), "adversary.ForDir")
-				require.ErrorContains(t, s.stop(), "delete the application's storage")
+				require.ErrorContains(t, s.stop(), "move the application's storage")
 			}
 
 			require.NoError(t, os.RemoveAll(s.storage()))

@@ -13,7 +13,7 @@ import (
 var (
 	ErrApplication  = errors.New("pbft: the application failed")
 	ErrAhead        = errors.New("pbft: the application is ahead of the durable log")
-	ErrDiscardState = errors.New("discard that state, so that Applied returns 0, and keep the log")
+	ErrDiscardState = errors.New("the application's stored state cannot be used")
 )
 
 // App is an application, without the types of package pbft.

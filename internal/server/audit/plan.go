@@ -115,14 +115,16 @@ func (s *startup) acceptable() (newest message.Seq) {
 	return newest
 }
 
+const seeMismatch = "see docs/recovery.md#the-state-does-not-match-the-log"
+
 // refusal says why the replica does not start, and what to do.
 func (s *startup) refusal() string {
 	seq := s.plan.Snapshot.Seq
 	return map[recovery.Refusal]string{
-		recovery.Ahead:    "the application's state is ahead of the log; discard that state",
-		recovery.Outdated: "the application's state is from before the recovery generation (again) was increased; discard that state",
+		recovery.Ahead:    "the application's state is ahead of the log; " + seeMismatch,
+		recovery.Outdated: "the application's state is from before the recovery generation (again) was increased; " + seeMismatch,
 		recovery.Unresumable: "the log lacks what is needed to resume from the application's own state, and no snapshot can replace that state; " +
-			"discard it, and the replica fetches what it needs",
+			seeMismatch,
 		recovery.Unrestorable: fmt.Sprintf("the replica needs the snapshot of block %d, which the application did not restore faithfully; "+
 			"%s. A start tries the snapshot once more, in case that has been fixed", seq, applicationAtFault),
 		recovery.NotHere: fmt.Sprintf("there is no usable snapshot of block %d, which accept_snapshot names; copy its files from another replica", seq),

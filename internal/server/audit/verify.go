@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -13,12 +14,7 @@ import (
 // Verify does all that Read does. It also checks the last value of each slot and the snapshots, and computes the
 // recovery plan. After an error, the Report holds the findings up to that point.
 func (a *Auditor) Verify(ctx context.Context) error {
-	if err := a.Read(ctx); err != nil {
-		return err
-	}
-	a.checkEpochs()
-	a.checkSlots()
-	snapshots, err := a.checkSnapshots(ctx)
+	snapshots, err := a.readAll(ctx)
 	if err != nil {
 		return err
 	}
@@ -31,6 +27,16 @@ func (a *Auditor) Verify(ctx context.Context) error {
 	a.checkStart(s)
 	a.Plan = s.describe(a.Owner != nil && !a.Owner.Learner && !a.Observer())
 	return nil
+}
+
+// readAll checks the log and the files beside it, and describes the snapshots.
+func (a *Auditor) readAll(ctx context.Context) ([]recovery.Snapshot, error) {
+	if err := a.Read(ctx); err != nil {
+		return nil, err
+	}
+	a.checkEpochs()
+	a.checkSlots()
+	return a.checkSnapshots(ctx)
 }
 
 // checkSlots checks that the log belongs to the configured replica, and that the last value of each slot is valid.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/storage"
 )
@@ -142,6 +143,7 @@ func (p *Program) node(cmd *cobra.Command, o *nodeFlags) (err error) {
 // run runs a replica until the command's context ends.
 func (p *Program) run(cmd *cobra.Command, n *setup.Node, o *nodeFlags) error {
 	ctx, log, running := cmd.Context(), o.logging.LoggerTo(cmd.ErrOrStderr()), false
+	ctx = remedy.WithProgram(ctx, &remedy.Program{Name: os.Args[0], Config: n.File, DefaultDir: AppDir(string(n.Settings.Log))})
 	app := application{open: p.Open, dir: o.appDir, first: o.bootstrap || o.learn}
 	defer app.unlock()
 	ended := func() error { return nil } // why the last replica stopped

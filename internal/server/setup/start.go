@@ -17,6 +17,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/server/record"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
@@ -127,7 +128,7 @@ func (n *Node) Run(ctx context.Context, configure func() (pbft.Config, error), r
 	for started := false; ; at.begin("creating the application for a restart") {
 		cfg, err := configure()
 		if err != nil {
-			return err
+			return remedy.Advise(err, remedy.Replica{Program: remedy.ProgramOf(ctx)})
 		}
 		cfg.Context, cfg.Bootstrap, cfg.Learn = ctx, cfg.Bootstrap && !started, cfg.Learn && !started
 		cfg.Epochs, cfg.Logger = slices.Concat(cfg.Epochs, learned), n.logger(cfg.Logger)

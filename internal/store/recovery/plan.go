@@ -79,6 +79,15 @@ func Decide(d Disk) StartPlan {
 	return p
 }
 
+// Reachable returns the last block whose state a start reaches without peers, or 0 if the start is refused.
+func (d *Disk) Reachable() message.Seq {
+	p := Decide(*d)
+	if p.Refusal != 0 {
+		return 0
+	}
+	return d.reach(p.Base)
+}
+
 // ahead reports whether a durable application's state comes neither from this log nor from a downloaded snapshot.
 func (d *Disk) ahead() bool {
 	at := d.App.Applied

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -89,7 +90,7 @@ func TestDamagedFiles(t *testing.T) {
 						}
 						if err != nil {
 							stops++
-							require.ErrorContains(t, err, "delete that directory")
+							require.ErrorContains(t, remedy.Advise(err, remedy.Replica{}), "move the directory "+dir)
 						}
 					}
 				})

@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 )
 
 // ErrDamaged says that the database no longer has what was written to it.
@@ -30,13 +32,12 @@ func (d *DB) Fail(err error) error {
 	if pebble.IsCorruptionError(err) && !errors.Is(err, ErrDamaged) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
-	advice := "if the cause cannot be removed"
+	symptom := remedy.Symptom{Kind: remedy.DatabaseFailed, Dir: d.dir}
 	if errors.Is(err, ErrDamaged) {
-		advice = "check the disk"
+		symptom.Kind = remedy.Damaged
 		d.recordDamage() // first, because the process may end as soon as the failure is visible
 	}
-	d.failure.CompareAndSwap(nil, new(fmt.Errorf("state in %s: %w; %s, delete that directory but not the log, and start "+
-		"the replica, which then rebuilds the state from a snapshot and the log", d.dir, err, advice)))
+	d.failure.CompareAndSwap(nil, new(remedy.Mark(fmt.Errorf("state in %s: %w", d.dir, err), symptom)))
 	return d.Err()
 }
 
@@ -50,7 +51,7 @@ func (d *DB) recordDamage() {
 		err = errors.Join(f.Sync(), f.Close(), d.syncDir(d.dir))
 	}
 	if err != nil {
-		slog.Error("the damage of the state cannot be recorded; delete its directory before the next start", "dir", d.dir, "err", err)
+		slog.Error("the damage of the state cannot be recorded; reset the state before the next start", "dir", d.dir, "err", err)
 	}
 }
 

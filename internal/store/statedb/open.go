@@ -62,7 +62,7 @@ func Open(dir string, o Options) (d *DB, err error) {
 	}
 	if o.ReadOnly {
 		err = d.do(d.openCurrent)
-	} else {
+	} else if err = d.checkReset(); err == nil {
 		err = cmp.Or(d.do(d.prepare), d.do(d.openCurrent), d.do(d.checkOrScrub))
 	}
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/recovery"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
@@ -51,7 +52,11 @@ func Run(x *apply.Executor, opts Options) (*Result, error) {
 	if err := x.Interrupted(); err != nil {
 		return nil, err
 	}
-	s, end := &startup{Executor: x, opts: opts, origin: &Origin{log: x.Log, again: x.Again, durable: x.App.IsDurable()}}, make(chan error, 1)
+	replica := remedy.Replica{Durable: x.App.IsDurable(), Program: remedy.ProgramOf(x.Starting)}
+	if x.App.Store != nil {
+		replica.Dir = x.App.Store.Directory()
+	}
+	s, end := &startup{Executor: x, opts: opts, origin: &Origin{log: x.Log, again: x.Again, replica: replica}}, make(chan error, 1)
 	go life.Guard("start", s.run, func(err error) {
 		if !errors.Is(err, x.Err()) { // otherwise err says more
 			err = cmp.Or(x.Err(), err)
@@ -59,7 +64,8 @@ func Run(x *apply.Executor, opts Options) (*Result, error) {
 		if x.Interrupted() == nil {
 			err = s.origin.BlameTrial(err)
 		}
-		end <- err
+		s.origin.replica.Rebuilding = s.rebuilding()
+		end <- s.origin.Advise(err)
 	})
 	var err error
 	select {
@@ -73,7 +79,7 @@ func Run(x *apply.Executor, opts Options) (*Result, error) {
 		}
 	}
 	if err != nil {
-		return nil, NameStorage(x.App.Store, err)
+		return nil, err
 	}
 	return &Result{Core: s.res, Snapshots: s.snapshots(), Origin: s.origin}, nil
 }
@@ -204,14 +210,12 @@ func (s *startup) refuse() error {
 	d := s.disk
 	switch s.plan.Refusal {
 	case recovery.Ahead:
-		return fmt.Errorf("%w: it has applied block %d, but the log ends at block %d. If the log was replaced by an older copy, "+
-			"put the current one back; otherwise delete the application's storage", exec.ErrAhead, d.App.Applied, d.Decided)
+		return fmt.Errorf("%w: it has applied block %d, but the log ends at block %d", exec.ErrAhead, d.App.Applied, d.Decided)
 	case recovery.Outdated:
 		return fmt.Errorf("%w: Config.Again was increased, and the application still has its earlier state: %w", life.ErrApplication, exec.ErrDiscardState)
 	case recovery.NotHere:
-		return fmt.Errorf("%w: there is no usable snapshot of block %d, which accept_snapshot (Config.AcceptSnapshot) names. Copy the files for block %016x "+
-			"from the files directory of another replica's log. If the other replicas have gone on since, remove the setting and move this replica's snapshot files away",
-			life.ErrConfig, d.Accept, uint64(d.Accept))
+		err := fmt.Errorf("%w: there is no usable snapshot of block %d, which accept_snapshot (Config.AcceptSnapshot) names", life.ErrConfig, d.Accept)
+		return remedy.Mark(err, remedy.Symptom{Kind: remedy.NotAccepted, Seq: d.Accept})
 	case recovery.Unrestorable: // the application may have been fixed under the same name
 		d.setCondition(s.plan.Snapshot, recovery.Whole)
 		return errReplan

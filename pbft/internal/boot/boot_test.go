@@ -166,14 +166,14 @@ func TestDivergenceOfAnUnconfirmedState(t *testing.T) {
 }
 
 func TestDivergenceOfADurableApplication(t *testing.T) {
-	o := &Origin{durable: true, resumed: 70}
+	o := &Origin{resumed: 70}
 	o.OnStable(&message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: 80}})
 	first, later := o.Explain(&core.DivergedError{Seq: 80}), o.Explain(&core.DivergedError{Seq: 84})
 	require.ErrorContains(t, first, "resumed from its own storage after block 70")
-	require.ErrorContains(t, first, discardDurable)
 	require.NotContains(t, later.Error(), "resumed")
-	require.ErrorContains(t, later, discardDurable)
-	require.NotContains(t, new(Origin).Explain(&core.DivergedError{Seq: 80}).Error(), discardDurable)
+
+	o.replica.Dir = "log.app"
+	require.NotContains(t, o.Explain(&core.DivergedError{Seq: 80}).Error(), "atomic", "package state is not suspected")
 }
 
 // A checkpoint below the state of the start is not compared with anything, so it does not confirm that state.

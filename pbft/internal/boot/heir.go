@@ -8,6 +8,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -40,8 +41,8 @@ const (
 
 var (
 	errNoResults    = errors.New("the application lacks the results with which an interrupted restore is continued")
-	errOtherResults = errors.New("its results or the limits of sessions")
-	errOtherState   = errors.New("its state")
+	errOtherResults = remedy.Mark(errors.New("its results or the limits of sessions"), remedy.Symptom{Kind: remedy.OtherBackup})
+	errOtherState   = remedy.Mark(errors.New("its state"), remedy.Symptom{Kind: remedy.OtherBackup})
 )
 
 // Restore implements replay.Steps.
@@ -144,11 +145,6 @@ func (h *heir) compareAll(at message.Point, computed core.Executed) (err error) 
 	return err
 }
 
-// otherBackupAdvice ends the errors about a backup that does not lead to the certified digests.
-const otherBackupAdvice = "If you have done so and the backup has a snapshot, its signers may have forged it, so use another backup. " +
-	"Only if this program is meant to change past results, set again = 1 on every replica. " +
-	"In each case, first delete what a durable application has stored"
-
 // compare compares the digests of the application and the session table with those that the old cluster certified.
 func (h *heir) compare(c *message.CheckpointBody, computed core.Executed) error {
 	switch {
@@ -158,10 +154,7 @@ func (h *heir) compare(c *message.CheckpointBody, computed core.Executed) error 
 		h.Log.Warn("the backup leads to another state than in the old cluster, which again allows", "block", c.Seq, "certified", c.State, "computed", computed.State)
 		return nil
 	case computed.State == c.State:
-		return fmt.Errorf("%w: %w up to block %d differ from the old cluster's. "+
-			"Give the new cluster the old one's sessions, session_window and reply_bytes, and start the program that the old cluster ran. %s",
-			life.ErrApplication, errOtherResults, c.Seq, otherBackupAdvice)
+		return fmt.Errorf("%w: %w up to block %d differ from the old cluster's", life.ErrApplication, errOtherResults, c.Seq)
 	}
-	return fmt.Errorf("%w: %w after block %d is %v, and the old cluster certified %v. Start the program that the old cluster ran, "+
-		"with the same limits of sessions. %s", life.ErrApplication, errOtherState, c.Seq, computed.State, c.State, otherBackupAdvice)
+	return fmt.Errorf("%w: %w after block %d is %v, and the old cluster certified %v", life.ErrApplication, errOtherState, c.Seq, computed.State, c.State)
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/statesync"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -17,7 +18,7 @@ type Origin struct {
 	trial     *statesync.Files // nil unless the start is from a provisional snapshot
 	again     uint64           // the recovery generation
 	snapshot  message.Seq      // the block of the start if no quorum had confirmed its state, else 0
-	durable   bool             // the application keeps its state across restarts
+	replica   remedy.Replica   // where the application keeps its state
 	outdated  bool             // that snapshot is of an earlier recovery generation
 	resumed   message.Seq      // the block after which a durable application resumed from its own storage, else 0
 	compared  message.Seq      // the replica has no state to compare with a checkpoint below this block
@@ -42,29 +43,32 @@ func (o *Origin) warnOfAgain(stable *message.CheckpointCert) {
 	}
 }
 
-// discardDurable is the cure for a durable application that has diverged. The replica's own snapshots may have the
-// wrong state too.
-const discardDurable = "A durable application keeps its wrong state across a restart. After fixing the cause, delete the application's storage, " +
-	"move this replica's snapshot files away, keep its log, and start it while the other replicas are running"
+// Advise appends the remedy to an error that stops the replica.
+func (o *Origin) Advise(err error) error {
+	if errors.Is(err, ErrStartAgain) { // it needs no operator
+		return err
+	}
+	return remedy.Advise(err, o.replica)
+}
 
-// Explain adds advice to an error about differing states if the state of the start may be the cause.
+// Explain adds what is known of the state of the start to an error about differing states, if that may be the cause.
 func (o *Origin) Explain(err error) error {
 	// A checkpoint can become stable before this replica has compared its state, so only an earlier one confirms it.
 	first := message.Seq(o.confirmed.Load())
-	if d, ok := errors.AsType[*core.DivergedError](err); ok {
-		switch unconfirmed := first == 0 || first >= d.Seq; {
-		case o.snapshot > 0 && unconfirmed:
+	if d, ok := errors.AsType[*core.DivergedError](err); ok && (first == 0 || first >= d.Seq) {
+		switch missedFix := d.Stable.Again() > d.Own.Again(); {
+		case o.snapshot > 0 && missedFix:
 			return fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot)
-		case o.resumed > 0 && unconfirmed && d.Stable.Again() <= d.Own.Again():
-			return fmt.Errorf("%w. The application resumed from its own storage after block %d, and no later checkpoint has confirmed that state. "+
-				"It has probably not stored a block's effects and Block.Meta in one atomic write, or has lost a part of its state on reopening; "+
-				"adversary.ForDir tests both. %s", err, o.resumed, discardDurable)
-		case o.durable:
-			return fmt.Errorf("%w. %s", err, discardDurable)
+		case o.snapshot > 0:
+			return remedy.Mark(fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot), remedy.Symptom{Kind: remedy.Unconfirmed})
+		case o.resumed > 0 && o.replica.Dir == "" && !missedFix: // package state writes atomically
+			return fmt.Errorf("%w. The application resumed from its own storage after block %d, and no later checkpoint has confirmed that state; "+
+				"adversary.ForDir tests whether it stores each block in one atomic write", err, o.resumed)
 		}
 	}
-	if _, ok := errors.AsType[*core.NondeterministicError](err); ok && o.outdated {
-		return fmt.Errorf("%w. In addition, %s", err, o.Advice())
+	if e, ok := errors.AsType[*core.NondeterministicError](err); ok && o.outdated {
+		err = fmt.Errorf("%w; this replica began from the snapshot of block %d, which the earlier application made", err, o.snapshot)
+		return remedy.Mark(err, remedy.Symptom{Kind: remedy.OtherSnapshots, Again: e.Again})
 	}
 	return err
 }

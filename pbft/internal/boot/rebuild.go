@@ -4,10 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/recovery"
-	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -56,9 +55,9 @@ func (s *startup) checkRebuilt() error {
 		return nil
 	}
 	if reached := s.Point().Seq; reached < min(s.outdated, s.disk.Stable) {
-		return fmt.Errorf("pbft: the state cannot be rebuilt, because the log lacks block %d and no usable snapshot covers it. "+
-			"Copy the files of a peer's certified snapshot to this replica. If the other replicas already run with again = %d, "+
-			"it can instead download their state in place of its own: %w", reached+1, s.Again, exec.ErrDiscardState)
+		err := fmt.Errorf("pbft: %w in the new generation, and cannot be rebuilt, because the log lacks block %d and no usable snapshot covers it",
+			exec.ErrDiscardState, reached+1)
+		return remedy.Mark(err, remedy.Symptom{Kind: remedy.NoSource, Again: s.Again})
 	}
 	_, err := s.Applied()
 	return err
@@ -100,17 +99,4 @@ func (s *startup) saveTable(seq message.Seq) error {
 		return nil
 	}
 	return s.Store.SaveTable(seq, s.Table())
-}
-
-// NameStorage adds the application's directory, if that is known, to an error that may ask for its deletion.
-func NameStorage(store extension.Store, err error) error {
-	if store == nil || !asksForDeletion(err) {
-		return err
-	}
-	return fmt.Errorf("%w. To discard the application's state, delete the directory %s", err, store.Directory())
-}
-
-func asksForDeletion(err error) bool {
-	return errors.Is(err, exec.ErrDiscardState) || errors.Is(err, exec.ErrAhead) || errors.Is(err, errOtherResults) || errors.Is(err, errOtherState) ||
-		errors.As(err, new(*RestoreError)) || errors.As(err, new(*RewrittenError)) || errors.As(err, new(*core.DivergedError))
 }

@@ -48,7 +48,7 @@ func (s *startup) checkTrial() error {
 	case t.Phase == statesync.Tried && (!restores || s.plan.Base != t.Seq):
 		return errors.New("the replica cannot start from it")
 	case d.void && !restores && s.plan.Refusal == 0:
-		s.Log.Warn("the application's state comes from a discarded snapshot, so the replica waits for another; if no peer has one, delete the application's storage")
+		s.Log.Warn("the application's state comes from a discarded snapshot, so the replica waits for another; if no peer has one, see docs/recovery.md#reset-a-replicas-state")
 		s.plan = recovery.StartPlan{Missing: recovery.Range{First: 1, Last: d.Stable}, Keep: s.plan.Keep, Remove: s.plan.Remove}
 	}
 	return nil

@@ -1,0 +1,110 @@
+package reset
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/internal/base/durable"
+	"github.com/twothirds-bft/twothirds/internal/store/recovery"
+	"github.com/twothirds-bft/twothirds/internal/store/statedb"
+)
+
+// The log's and the application's directories may be mount points of different disks, so each gets a subdirectory for its
+// own files. The application's is created first, under a name that keeps the replica from starting. Renaming it commits
+// the reset.
+//
+// An interrupted reset is undone and not continued. The peers may have lost their copies meanwhile, and if the next
+// reset refuses, the replica must be able to start as it was.
+
+// move lists what one reset sets aside.
+type move struct {
+	name                 string // of both subdirectories
+	databases, snapshots []string
+}
+
+func (r *replica) filesDir() string { return filepath.Join(r.logDir, "files") }
+
+func (r *replica) planMove() (m move, err error) {
+	for n := 1; m.name == "" || exists(filepath.Join(r.AppDir, m.name)) || exists(filepath.Join(r.logDir, m.name)); n++ {
+		m.name = fmt.Sprint(statedb.ResetPrefix, n)
+	}
+	m.databases, err = list(r.AppDir, statedb.IsData)
+	if err == nil && !r.KeepSnapshots {
+		m.snapshots, err = list(r.filesDir(), func(name string) bool { return name != recovery.OriginFile })
+	}
+	return m, err
+}
+
+func (r *replica) setAside(m move) error {
+	unfinished := filepath.Join(r.AppDir, m.name+statedb.UnfinishedSuffix)
+	if err := r.moveInto(unfinished, r.AppDir, m.databases); err != nil {
+		return err
+	}
+	if len(m.snapshots) > 0 {
+		if err := r.moveInto(filepath.Join(r.logDir, m.name), r.filesDir(), m.snapshots); err != nil {
+			return err
+		}
+	}
+	return r.rename(unfinished, filepath.Join(r.AppDir, m.name))
+}
+
+// undo puts back the files of an unfinished reset, if there is one. It can itself be interrupted and repeated.
+func (r *replica) undo() error {
+	names, err := list(r.AppDir, statedb.IsUnfinishedReset)
+	for _, name := range names {
+		snapshots := filepath.Join(r.logDir, strings.TrimSuffix(name, statedb.UnfinishedSuffix))
+		if err := r.moveBack(snapshots, r.filesDir()); err != nil {
+			return err
+		}
+		if err := r.moveBack(filepath.Join(r.AppDir, name), r.AppDir); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// moveInto creates the directory aside, and moves files of home there.
+func (r *replica) moveInto(aside, home string, names []string) error {
+	if err := r.change(func() error { return durable.Mkdir(aside, 0o700) }); err != nil {
+		return err
+	}
+	return r.moveAll(home, aside, names)
+}
+
+// moveBack reverses moveInto, however far that has come.
+func (r *replica) moveBack(aside, home string) error {
+	names, err := list(aside, func(string) bool { return true })
+	if err != nil || !exists(aside) {
+		return err
+	}
+	if err := r.moveAll(aside, home, names); err != nil {
+		return err
+	}
+	if err := r.change(func() error { return os.Remove(aside) }); err != nil {
+		return err
+	}
+	return durable.Sync(filepath.Dir(aside))
+}
+
+func (r *replica) moveAll(from, to string, names []string) error {
+	for _, name := range names {
+		if err := r.rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rename is durable, and never replaces a file.
+func (r *replica) rename(from, to string) error {
+	if exists(to) {
+		return fmt.Errorf("both %s and %s exist; move one of them elsewhere", from, to)
+	}
+	if err := r.change(func() error { return os.Rename(from, to) }); err != nil {
+		return err
+	}
+	return errors.Join(durable.Sync(filepath.Dir(to)), durable.Sync(filepath.Dir(from)))
+}

@@ -1,0 +1,158 @@
+// Package reset sets a stopped replica's database and snapshot files aside, so that its next start rebuilds the state.
+// It implements the subcommand state reset.
+//
+// A reset only renames files, and never writes to the log, so the replica keeps its vote. It first makes sure that the
+// state can be rebuilt, from what remains (copies.go) or from the peers (peers.go). The move takes effect completely or
+// not at all (move.go).
+package reset
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/internal/store/statedb"
+	"github.com/twothirds-bft/twothirds/storage"
+	"github.com/twothirds-bft/twothirds/storage/wal"
+)
+
+// lockName is the lock in the directories of the log and of the state.
+const lockName = "LOCK"
+
+// Options are the flags of the subcommand.
+type Options struct {
+	AppDir        string // the default is beside the log
+	KeepSnapshots bool
+	Force         bool          // do not look for another copy of the state
+	Timeout       time.Duration // for the answers of the peers
+}
+
+// replica is the subject of a reset.
+type replica struct {
+	Options
+
+	node   *setup.Node
+	logDir string
+	locks  []io.Closer
+	change func(step func() error) error // makes each change to the disk, so that tests can interrupt it
+}
+
+// Run resets a replica, and reports to w what it has done.
+func Run(ctx context.Context, w io.Writer, n *setup.Node, o Options) error {
+	return newReplica(n, o).reset(ctx, w)
+}
+
+func newReplica(n *setup.Node, o Options) *replica {
+	logDir := string(n.Settings.Log)
+	o.AppDir = filepath.Clean(cmp.Or(o.AppDir, cli.AppDir(logDir)))
+	return &replica{Options: o, node: n, logDir: logDir, change: func(step func() error) error { return step() }}
+}
+
+func (r *replica) reset(ctx context.Context, w io.Writer) error {
+	defer r.unlock()
+	if err := r.lock(); errors.Is(err, storage.ErrLocked) {
+		return fmt.Errorf("%w. Nothing was changed. Stop the replica's process, and repeat the command", err)
+	} else if err != nil {
+		return err
+	}
+	if err := r.undo(); err != nil {
+		return fmt.Errorf("undo the interrupted reset: %w", err)
+	}
+	m, err := r.planMove()
+	if err != nil {
+		return err
+	}
+	if len(m.databases)+len(m.snapshots) == 0 {
+		fmt.Fprintln(w, "There is nothing to set aside. Start the replica.")
+		return nil
+	}
+	source := "No other copy of the state was looked for, because of --force."
+	if !r.Force {
+		source, err = r.findCopy(ctx)
+	}
+	if err := cmp.Or(ctx.Err(), err); err != nil {
+		return fmt.Errorf("nothing was set aside: %w", err)
+	}
+	if err := r.setAside(m); err != nil {
+		return fmt.Errorf("%w. Nothing is lost. Remove the cause, such as a full disk, and repeat the command", errors.Join(err, r.undo()))
+	}
+	fmt.Fprintln(w, source)
+	r.report(w, m)
+	return nil
+}
+
+// lock takes the locks that a replica holds. It creates none in a directory that was named by mistake.
+func (r *replica) lock() error {
+	own, err := list(r.AppDir, statedb.IsOwn)
+	if err != nil {
+		return err
+	}
+	if len(own) == 0 {
+		return fmt.Errorf("%s has no database of package state; check that its disk is mounted, and pass --app-dir if the replica runs with it", r.AppDir)
+	}
+	paths := []string{filepath.Join(r.logDir, lockName)}
+	if exists(r.AppDir + ".lock") { // a process holds this one even between two starts
+		paths = append(paths, r.AppDir+".lock")
+	}
+	for _, path := range paths {
+		lock, err := wal.OS.Lock(path)
+		if errors.Is(err, fs.ErrNotExist) { // the log is lost
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		r.locks = append(r.locks, lock)
+	}
+	lock, err := statedb.Lock(r.AppDir)
+	if err == nil {
+		r.locks = append(r.locks, lock)
+	}
+	return err
+}
+
+func (r *replica) unlock() {
+	for _, lock := range r.locks {
+		_ = lock.Close() // nothing was written to it
+	}
+}
+
+func (r *replica) report(w io.Writer, m move) {
+	if len(m.databases) > 0 {
+		fmt.Fprintln(w, "The database is now in", filepath.Join(r.AppDir, m.name))
+	}
+	if len(m.snapshots) > 0 {
+		fmt.Fprintln(w, "The snapshot files are now in", filepath.Join(r.logDir, m.name))
+	}
+	others, _ := list(r.AppDir, func(name string) bool { return !statedb.IsOwn(name) && name != lockName && name != "lost+found" })
+	if len(others) > 0 {
+		fmt.Fprintf(w, "These files in %s do not belong to package state, and remain: %s\n", r.AppDir, strings.Join(others, ", "))
+	}
+	fmt.Fprintln(w, "The log, which holds the replica's votes, is unchanged. Start the replica, which needs space for a new state.\n"+
+		"Once /readyz passes, you can delete what was set aside.")
+}
+
+// list returns the matching names in a directory, which need not exist.
+func list(dir string, matches func(name string) bool) ([]string, error) {
+	names, err := wal.OS.List(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(names, func(name string) bool { return !matches(name) }), err
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}

@@ -1,0 +1,56 @@
+package remedy
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+)
+
+var onMain = Replica{Durable: true, Dir: "/r/log.app", Program: &Program{Name: "myapp", Config: "/r/node.toml", DefaultDir: "/r/log.app"}}
+
+func TestNoRemedyLosesData(t *testing.T) {
+	for kind := Damaged; kind <= logContradicts; kind++ {
+		for _, r := range []Replica{{}, {Durable: true}, onMain} {
+			step, _ := choose(Symptom{Kind: kind}, r)
+
+			require.NotRegexp(t, "(?i)delete|discard|--force", step)
+		}
+	}
+}
+
+func TestAdvise(t *testing.T) {
+	fixed := new(core.DivergedError)
+	fixed.Stable.SetAgain(2)
+	damaged := Mark(errors.New("damaged"), Symptom{Kind: Damaged, Dir: "/bob's disk"})
+	for _, c := range []struct {
+		err     error
+		replica Replica
+		want    string
+	}{
+		{new(core.DivergedError), onMain, "run `myapp state reset /r/node.toml` and start"},
+		{new(core.DivergedError), Replica{Durable: true}, "move the application's storage and the snapshot files aside"},
+		{new(core.DivergedError), Replica{}, "Remove the cause, then start the replica."},
+		{fixed, onMain, "with their program and with again = 2"},
+		{&core.NondeterministicError{Again: 3}, onMain, "restart all members with again = 3"},
+		{damaged, onMain, `node.toml --app-dir '/bob'\''s disk' --keep-snapshots`},
+		{errors.Join(damaged, logstore.ErrDurability), onMain, "Keep all files of the log"},
+		{exec.ErrAhead, onMain, "Was the log replaced by an older copy?"},
+		{fmt.Errorf("outdated: %w", exec.ErrDiscardState), onMain, "node.toml --keep-snapshots`"},
+	} {
+		err := Advise(c.err, c.replica)
+
+		require.ErrorIs(t, err, c.err)
+		require.ErrorContains(t, err, c.want)
+	}
+}
+
+func TestOtherErrorsAreUnchanged(t *testing.T) {
+	require.NoError(t, Advise(nil, onMain))
+	require.Same(t, core.ErrRemoved, Advise(core.ErrRemoved, onMain))
+}

@@ -1,0 +1,94 @@
+package remedy
+
+import (
+	"context"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// Replica describes where a replica keeps its state, and how an operator sets that aside.
+type Replica struct {
+	Durable    bool     // the application keeps its state across restarts
+	Dir        string   // the directory of package state, or "" for other storage
+	Rebuilding bool     // the failed start has written only to a new database, which is discarded
+	Program    *Program // nil unless it calls twothirds.Main
+}
+
+// Program describes the command line with which a replica was started.
+type Program struct {
+	Name, Config string
+	DefaultDir   string // the directory that needs no --app-dir
+}
+
+type programKey struct{}
+
+// WithProgram returns a context for pbft.Config, with which the replica's errors name commands of the program.
+func WithProgram(ctx context.Context, p *Program) context.Context {
+	return context.WithValue(ctx, programKey{}, p)
+}
+
+// ProgramOf returns the argument of WithProgram, or nil.
+func ProgramOf(ctx context.Context) *Program {
+	p, _ := ctx.Value(programKey{}).(*Program)
+	return p
+}
+
+// scope says what a remedy sets aside.
+type scope int
+
+const (
+	database         scope = iota // the storage of a durable application
+	everything                    // also that application's snapshots, which may have its wrong state
+	snapshotsAtFault              // also the snapshots of any other application
+)
+
+// restart returns the clause that tells an operator to start the replica without its present state.
+func (r Replica) restart(s scope) string {
+	if !r.Durable && s != snapshotsAtFault {
+		return "start the replica"
+	}
+	if r.Program != nil && r.Dir != "" {
+		return "run `" + r.Program.reset(r.Dir, s) + "` and start the replica"
+	}
+	var parts []string
+	if r.Dir != "" {
+		parts = append(parts, "the directory "+r.Dir)
+	} else if r.Durable {
+		parts = append(parts, "the application's storage")
+	}
+	if s != database {
+		parts = append(parts, "the snapshot files")
+	}
+	return "check that the log or the other replicas can rebuild the state, move " + strings.Join(parts, " and ") +
+		" aside, and start the replica with its log (docs/own-storage.md)"
+}
+
+// reset returns a command that can be pasted into a shell in any directory.
+func (p *Program) reset(dir string, s scope) string {
+	name := p.Name
+	if name != filepath.Base(name) {
+		name = shellPath(name)
+	}
+	command := name + " state reset " + shellPath(p.Config)
+	if shellPath(dir) != shellPath(p.DefaultDir) {
+		command += " --app-dir " + shellPath(dir)
+	}
+	if s == database {
+		command += " --keep-snapshots"
+	}
+	return command
+}
+
+var plainPath = regexp.MustCompile(`^[\w./:@+-]+$`)
+
+// shellPath makes a path absolute, and quotes it if necessary.
+func shellPath(path string) string {
+	if absolute, err := filepath.Abs(path); err == nil {
+		path = absolute
+	}
+	if plainPath.MatchString(filepath.ToSlash(path)) {
+		return path
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}

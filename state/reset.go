@@ -1,0 +1,44 @@
+package state
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/reset"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
+)
+
+const resetHelp = `Set a stopped replica's database and snapshot files aside, so that its next start rebuilds the state.
+Use it when the replica's error says so. It deletes nothing and keeps the log, so the replica keeps its vote.
+
+The command refuses to set the last copy of the state aside. If what remains cannot rebuild the state, f+1 running
+peers must each have a certified snapshot. If the command is interrupted, repeat it.
+
+See docs/recovery.md#reset-a-replicas-state.`
+
+func resetCommand() *cobra.Command {
+	var o reset.Options
+	cmd := &cobra.Command{
+		Use: "reset NODE.TOML", Short: "Set a diverged or damaged state aside", Long: resetHelp,
+		Args: cobra.ExactArgs(1), PersistentPreRunE: cli.CheckPaths("app-dir"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if o.Timeout <= 0 {
+				return fmt.Errorf("--timeout %v must be positive", o.Timeout)
+			}
+			n, err := setup.ReadNode(args[0])
+			if err != nil {
+				return cli.Usage(err)
+			}
+			return exit(cmd, cli.ExitFailed, reset.Run(cmd.Context(), cmd.OutOrStdout(), n, o))
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.AppDir, "app-dir", "", "the replica's --app-dir, if it runs with one")
+	f.BoolVar(&o.KeepSnapshots, "keep-snapshots", false, "set only the database aside, which is enough if it is damaged")
+	f.BoolVar(&o.Force, "force", false, "do not check that the state can be rebuilt")
+	f.DurationVar(&o.Timeout, "timeout", 10*time.Second, "how long to wait for the peers")
+	return cmd
+}
