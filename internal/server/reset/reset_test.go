@@ -38,7 +38,7 @@ func damage(t *testing.T, pattern string) {
 }
 
 func TestDivergedReplicaRecoversFromItsLog(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	c := newCluster(t, false)
 	c[3].flags = []string{"--app-dir", c[3].path("elsewhere")}
 	c.start()
@@ -117,6 +117,7 @@ func TestFourDivergedReplicasKeepTheirStates(t *testing.T) {
 	c := newCluster(t, true)
 	c.start()
 	c.passCheckpoints()
+	c.awaitAll(c[0]) // a lagging member would diverge alone
 	for i, m := range c {
 		m.skew.Store(int64(i + 1))
 	}
