@@ -130,7 +130,7 @@ func TestRunStopsBeforeCommit(t *testing.T) {
 		want string
 	}{
 		"Info fails":       {faultyApp{infoErr: errors.New("disk full")}, "Info: disk full"},
-		"foreign data":     {faultyApp{info: types.ResponseInfo{LastBlockHeight: 7}}, "reports height 7, but the journal ends at height 0.*delete its data"},
+		"foreign data":     {faultyApp{info: types.ResponseInfo{LastBlockHeight: 7}}, "reports height 7, but the journal ends at height 0.*set aside its data"},
 		"other validators": {faultyApp{init: types.ResponseInitChain{Validators: stranger}}, `after InitChain.*\(power 7\).*give both the same keys`},
 		"panic":            {faultyApp{panics: true}, "PrepareProposal: the application panicked: nil map"},
 		"vote extensions":  {faultyApp{finalize: types.ResponseFinalizeBlock{ConsensusParamUpdates: extensions}}, "height 1: stopped before Commit: vote_extensions_enable_height is 7.*set it to 0"},

@@ -40,5 +40,6 @@ func TestPanicInAdmitClientStopsTheReplica(t *testing.T) {
 		newRemote(t, c).send(0, message.Request{Session: message.SessionID{Seq: 1}, Number: 1, Awaited: 1, Op: []byte("op")})
 		<-c.reps[0].Done()
 		require.ErrorContains(t, c.reps[0].Err(), "AdmitClient did not return: in the hook")
+		require.ErrorContains(t, c.reps[0].Err(), "Fix the application")
 	})
 }

@@ -78,7 +78,7 @@ func (b *ballast) leaveBehind(ids ...int) {
 }
 
 // refusal is the error of a replica that needs a snapshot, but whose application is not empty.
-var refusal = []string{"cannot restore because the application is at height", "delete its data", "keep the replica's log"}
+var refusal = []string{"cannot restore because the application is at height", "set aside its data", "keep the replica's log"}
 
 // restore starts a replica with an empty application, and waits until it has caught up through the application's own
 // snapshot. If the others compact the blocks after that snapshot meanwhile, the replica asks for another deletion.

@@ -88,8 +88,8 @@ func TestExtensionIsRefused(t *testing.T) {
 		height int64
 		want   string
 	}{
-		{"x", func(*rig) {}, 1, "height 1 is not on the chain.*delete its data and the journal"},
-		{"a", func(r *rig) { r.cfg.Peers = peer{journal: r.cfg.Journal} }, 1, "is at height 1, and no peer.*delete its data, and start"},
+		{"x", func(*rig) {}, 1, "height 1 is not on the chain.*set aside its data and the journal"},
+		{"a", func(r *rig) { r.cfg.Peers = peer{journal: r.cfg.Journal} }, 1, "is at height 1, and no peer.*set aside its data, and start"},
 		{"a", func(r *rig) { r.app.amend = func(res *abci.ResponseFinalizeBlock) { res.AppHash[0]++ } }, 5, "height 6: .*not deterministic"},
 		{"a", func(r *rig) { r.app.amend = func(res *abci.ResponseFinalizeBlock) { res.TxResults[0].Code = 1 } }, 6, "height 7: .*not deterministic"},
 	} {

@@ -18,20 +18,20 @@ import (
 
 var _ pbft.Durable = (*Machine)(nil)
 
-// DiscardError says that the application's data does not fit the chain and has to be deleted. It matches
+// DiscardError says that the application's data does not fit the chain and has to be set aside. It matches
 // pbft.ErrDiscardState.
 type DiscardError struct {
 	Problem string
-	Journal string // if it is not empty, this journal has to be deleted too
+	Journal string // if it is not empty, this journal has to be set aside too
 }
 
 // Error implements error.
 func (e *DiscardError) Error() string {
 	if e.Journal != "" {
 		return e.Problem + ". Check that the application, its data and its version are this replica's. To rebuild its state from the log, " +
-			"stop it, delete its data and the journal " + e.Journal + ", and start both again"
+			"stop it, set aside its data and the journal " + e.Journal + ", and start both again"
 	}
-	return e.Problem + ". Stop the application, delete its data, and start it and this replica again; keep the replica's log"
+	return e.Problem + ". Stop the application, set aside its data, and start it and this replica again; keep the replica's log"
 }
 
 // Is makes the error match pbft.ErrDiscardState.
@@ -63,7 +63,7 @@ func (m *Machine) load() error {
 	}
 	if err := m.decode(state); errors.Is(err, errOtherGenesis) {
 		return fmt.Errorf("read the journal %v: %w. If this is that file, and the replica was once started with a wrong one, "+
-			"delete the journal and the application's data", m.cfg.Journal, err)
+			"set aside the journal and the application's data", m.cfg.Journal, err)
 	} else if err != nil {
 		return fmt.Errorf("read the journal %v: %w", m.cfg.Journal, err)
 	}

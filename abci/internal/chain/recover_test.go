@@ -38,7 +38,7 @@ func TestWrongGenesisDoesNotEmptyTheJournal(t *testing.T) {
 	r := newRig(t).open()
 	require.NoError(t, r.restore(newRig(t).open().heights("a", "b", "c", "d").snapshot()))
 	r.app, r.doc.AppState = newHashApp(), []byte("{}")
-	says(t, r.refuses((*rig).CatchUp), "use the chain's own genesis file. If .* delete")
+	says(t, r.refuses((*rig).CatchUp), "use the chain's own genesis file. If .* set aside")
 	_, last := r.cfg.Journal.Range()
 	require.EqualValues(t, 4, last)
 }
@@ -73,5 +73,5 @@ func TestJournalWithHeightsThatTheLogLacks(t *testing.T) {
 	r.heights("a").block()
 	_, err := r.try()
 	require.ErrorIs(t, err, pbft.ErrDiscardState)
-	says(t, err, "the journal has height 2 from block 3, but that block of the log has no such height.*delete its data and the journal")
+	says(t, err, "the journal has height 2 from block 3, but that block of the log has no such height.*set aside its data and the journal")
 }

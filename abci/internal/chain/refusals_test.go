@@ -47,7 +47,7 @@ func TestJournalThatContradictsInfo(t *testing.T) {
 		spoil(r.app)
 		r.app.onCommit = func() { t.Error("committed") }
 		err := r.refuses((*rig).CatchUp)
-		says(t, err, want+".*delete its data and the journal")
+		says(t, err, want+".*set aside its data and the journal")
 		require.ErrorIs(t, err, pbft.ErrDiscardState)
 		require.False(t, r.View().Ready)
 	}
@@ -130,10 +130,10 @@ func TestSnapshotThatDoesNotRestoreIsBlamed(t *testing.T) {
 func TestRefusedSnapshots(t *testing.T) {
 	snapshot := newRig(t).open().heights("a", "b", "c", "d").snapshot()
 	for want, txs := range map[string][]string{
-		"heights 3 to 4.*the application is at height 2.*delete its data": {"a", "b"},
-		"heights 3 to 4.*the application is at height 5.*delete its data": {"a", "b", "c", "x", "e"},
-		"reports height 3 and app hash .*delete its data":                 {"a", "b", "x"},
-		"reports height 4 and app hash .*delete its data":                 {"a", "b", "c", "x"},
+		"heights 3 to 4.*the application is at height 2.*set aside its data": {"a", "b"},
+		"heights 3 to 4.*the application is at height 5.*set aside its data": {"a", "b", "c", "x", "e"},
+		"reports height 3 and app hash .*set aside its data":                 {"a", "b", "x"},
+		"reports height 4 and app hash .*set aside its data":                 {"a", "b", "c", "x"},
 	} {
 		r := newRig(t).open().heights(txs...).open()
 		err := r.refusesSnapshot(snapshot)

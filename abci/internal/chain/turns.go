@@ -134,7 +134,7 @@ func (m *Machine) diverged() error {
 		what = fmt.Sprintf("at height %d, with the app hash %X. Its application has probably given another verdict in ProcessProposal or another result in FinalizeBlock. "+
 			"Give it the same version, settings and genesis.json as the others, make it deterministic, and let no two replicas share it", m.state.Height, m.state.AppHash)
 	}
-	return &DivergedError{fmt.Sprintf("this replica has diverged from at least a third of the voting power %s. Then delete the application's data and the journal %v, "+
+	return &DivergedError{fmt.Sprintf("this replica has diverged from at least a third of the voting power %s. Then set aside the application's data and the journal %v, "+
 		"keep the log directory as it is, and start both again. If the others set again in node.toml, use their value. "+
 		"If the chain has halted, the others may be the wrong ones, so take these steps on every replica, also on those that still run, and set again = %d in each node.toml",
 		what, m.cfg.Journal, m.cfg.Again+1)}

@@ -114,7 +114,7 @@ func TestDivergedReplicaStopsAtOnce(t *testing.T) {
 	} {
 		r := newTurns(t)
 		c.differ(r)
-		says(t, r.open().follow(right), c.says+".*delete the application's data and the journal.*keep the log directory as it is.*use their value.*also on those that still run.*again = 1")
+		says(t, r.open().follow(right), c.says+".*set aside the application's data and the journal.*keep the log directory as it is.*use their value.*also on those that still run.*again = 1")
 		require.Zero(t, r.Confirmed().Height)
 	}
 }

@@ -175,7 +175,7 @@ func TestDamagedJournalNamesTheRemedy(t *testing.T) {
 	}
 	_, err = Open(cfg)
 	require.ErrorIs(t, err, pbft.ErrDiscardState)
-	require.ErrorContains(t, err, "delete its data and the journal "+dir)
+	require.ErrorContains(t, err, "set aside its data and the journal "+dir)
 }
 
 // While queries arrive faster than the application answers, it gets those whose callers have enough time left.

@@ -13,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // Advise returns err with its remedy, or err itself if it has none.
@@ -48,6 +49,8 @@ func diagnose(err error) Symptom {
 	switch {
 	case errors.Is(err, core.ErrRestored):
 		return Symptom{Kind: logContradicts}
+	case errors.Is(err, session.ErrResults):
+		return Symptom{Kind: BrokenContract}
 	case errors.Is(err, exec.ErrAhead):
 		return Symptom{Kind: ahead}
 	case errors.Is(err, exec.ErrDiscardState) && strings.Contains(err.Error(), exec.ErrDiscardState.Error()):
@@ -105,6 +108,8 @@ func choose(s Symptom, r Replica) (step, section string) {
 		return "Can you remove the cause, such as a full disk? If so, do that and start the replica. If not, " + r.restart(database), "docs/recovery.md#a-write-fails"
 	case HalfReset:
 		return "Repeat the command that was interrupted, or " + r.restart(everything), "docs/recovery.md#reset-a-replicas-state"
+	case BrokenContract:
+		return "Fix the application, and start the replica with its data and settings unchanged", "docs/recovery.md#every-replica-panics"
 	case logFailed:
 		return "Keep all files of the log, free space or repair the disk, and start the replica", "docs/recovery.md#a-write-fails"
 	default: // logContradicts

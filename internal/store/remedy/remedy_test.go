@@ -10,6 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 var onMain = Replica{Durable: true, Dir: "/r/log.app", Program: &Program{Name: "myapp", Config: "/r/node.toml", DefaultDir: "/r/log.app"}}
@@ -40,6 +41,7 @@ func TestAdvise(t *testing.T) {
 		{&core.NondeterministicError{Again: 3}, onMain, "restart all members with again = 3"},
 		{damaged, onMain, `node.toml --app-dir '/bob'\''s disk' --keep-snapshots`},
 		{errors.Join(damaged, logstore.ErrDurability), onMain, "Keep all files of the log"},
+		{session.ErrResults, onMain, "Fix the application"},
 		{exec.ErrAhead, onMain, "Was the log replaced by an older copy?"},
 		{fmt.Errorf("outdated: %w", exec.ErrDiscardState), onMain, "node.toml --keep-snapshots`"},
 	} {

@@ -10,6 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/base/panics"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 )
 
@@ -72,7 +73,8 @@ func (x *Executor) call(f func()) (err error) {
 		}
 		switch p := recover().(type) {
 		case nil:
-			x.Stop(fmt.Errorf("%w: it called runtime.Goexit after block %d, as a failed assertion of a test does", life.ErrApplication, x.callAfter.Load()))
+			exited := fmt.Errorf("%w: it called runtime.Goexit after block %d, as a failed assertion of a test does", life.ErrApplication, x.callAfter.Load())
+			x.Stop(remedy.Mark(exited, remedy.Symptom{Kind: remedy.BrokenContract}))
 		case exec.Aborted:
 			err = fmt.Errorf("%w: %w", life.ErrApplication, p)
 			x.failed = err
@@ -118,7 +120,8 @@ func (x *Executor) DiscardUnproven(ctx context.Context) error {
 
 // Stuck returns the error for a call of the application that does not return.
 func (x *Executor) Stuck() error {
-	return fmt.Errorf("%w: it has not returned from a call after block %d, although the stopping replica waited for %v", life.ErrApplication, x.callAfter.Load(), life.Patience)
+	return fmt.Errorf("%w: it has not returned from a call after block %d, although the stopping replica waited for %v; "+
+		"end the process, and start the replica with its data unchanged", life.ErrApplication, x.callAfter.Load(), life.Patience)
 }
 
 // Interrupted returns why the start is to end early, or nil.

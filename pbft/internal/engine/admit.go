@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
+	"github.com/twothirds-bft/twothirds/internal/base/panics"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/internal/peers"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -20,7 +22,9 @@ func (e *Engine) admit(m *message.Requests) (left bool) {
 	defer func() {
 		switch p := recover(); {
 		case inApplication: // p is nil after runtime.Goexit
-			e.Stop(fmt.Errorf("%w: AdmitClient did not return: %v\n%s", life.ErrApplication, p, debug.Stack()))
+			err := fmt.Errorf("%w: AdmitClient did not return: %v (%s)", life.ErrApplication, p, panics.Site())
+			e.Stop(remedy.Mark(err, remedy.Symptom{Kind: remedy.BrokenContract}))
+			e.Log.Error("the application panicked", "panic", p, "stack", string(debug.Stack()))
 		case p != nil:
 			e.Stop(life.InternalError(p))
 		}
