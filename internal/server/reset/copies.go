@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/server/audit"
@@ -19,6 +21,9 @@ var errLastCopy = errors.New("this may be the last copy of the state")
 
 // findCopy returns a sentence that says from where the state can be rebuilt, or the reason to refuse the reset.
 func (r *replica) findCopy(ctx context.Context) (string, error) {
+	if err := r.checkOwner(); err != nil {
+		return "", err
+	}
 	log, err := r.readLog(ctx)
 	if err != nil {
 		return "", err
@@ -51,6 +56,20 @@ func (r *replica) findCopy(ctx context.Context) (string, error) {
 	}
 	return "", fmt.Errorf("%w. What would remain does not lead to block %d, and %w. %s. "+
 		"If all replicas have stopped, or before you add --force, see docs/recovery.md#a-reset-is-refused", errLastCopy, needed, err, step)
+}
+
+// checkOwner refuses the default directory of another log, about whose state this log and these peers say nothing. A
+// database does not record its owner, so its place is the only sign.
+func (r *replica) checkOwner() error {
+	other := strings.TrimSuffix(r.AppDir, filepath.Ext(r.AppDir))
+	if cli.AppDir(other) != r.AppDir || setup.SameFile(other, r.logDir) {
+		return nil
+	}
+	if _, err := wal.NewReader(other, wal.Options{}); err == nil {
+		return fmt.Errorf("by its name, %s belongs to the log %s, but this replica's log is %s. "+
+			"Correct --app-dir, or add --force if that other log is no longer in use", r.AppDir, other, r.logDir)
+	}
+	return nil
 }
 
 // logSummary describes the log and its snapshots.

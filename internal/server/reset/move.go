@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 )
@@ -27,8 +28,16 @@ type move struct {
 
 func (r *replica) filesDir() string { return filepath.Join(r.logDir, "files") }
 
+// snapshotsAside returns the directory into which the reset with a name moves the snapshot files.
+func (r *replica) snapshotsAside(name string) string {
+	if setup.SameFile(r.logDir, r.AppDir) { // the databases have the plain name
+		name += ".files"
+	}
+	return filepath.Join(r.logDir, name)
+}
+
 func (r *replica) planMove() (m move, err error) {
-	for n := 1; m.name == "" || exists(filepath.Join(r.AppDir, m.name)) || exists(filepath.Join(r.logDir, m.name)); n++ {
+	for n := 1; m.name == "" || exists(filepath.Join(r.AppDir, m.name)) || exists(r.snapshotsAside(m.name)); n++ {
 		m.name = fmt.Sprint(statedb.ResetPrefix, n)
 	}
 	m.databases, err = list(r.AppDir, statedb.IsData)
@@ -44,7 +53,7 @@ func (r *replica) setAside(m move) error {
 		return err
 	}
 	if len(m.snapshots) > 0 {
-		if err := r.moveInto(filepath.Join(r.logDir, m.name), r.filesDir(), m.snapshots); err != nil {
+		if err := r.moveInto(r.snapshotsAside(m.name), r.filesDir(), m.snapshots); err != nil {
 			return err
 		}
 	}
@@ -55,7 +64,7 @@ func (r *replica) setAside(m move) error {
 func (r *replica) undo() error {
 	names, err := list(r.AppDir, statedb.IsUnfinishedReset)
 	for _, name := range names {
-		snapshots := filepath.Join(r.logDir, strings.TrimSuffix(name, statedb.UnfinishedSuffix))
+		snapshots := r.snapshotsAside(strings.TrimSuffix(name, statedb.UnfinishedSuffix))
 		if err := r.moveBack(snapshots, r.filesDir()); err != nil {
 			return err
 		}

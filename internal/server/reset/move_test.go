@@ -168,3 +168,39 @@ func TestWrongAppDirIsRefused(t *testing.T) {
 		require.Equal(t, before, contents(t, dir))
 	}
 }
+
+func TestSnapshotsOfAnEarlierResetAreNoDatabase(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, reset.Run(t.Context(), io.Discard, writeFiles(t, dir), forced))
+
+	err := reset.Run(t.Context(), io.Discard, writeFiles(t, dir), reset.Options{Force: true, AppDir: filepath.Join(dir, "log")})
+
+	require.ErrorContains(t, err, "has no database")
+}
+
+func TestDatabaseMayShareTheDirectoryOfTheLog(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("elsewhere, the locks of the log and of the database exclude each other")
+	}
+	dir := t.TempDir()
+	n := writeFiles(t, dir)
+	require.NoError(t, os.Rename(filepath.Join(dir, "log.app/db"), filepath.Join(dir, "log/db")))
+	shared := reset.Options{Force: true, AppDir: filepath.Join(dir, "log")}
+	require.True(t, killAfter(t, 4, n, shared))
+
+	require.NoError(t, reset.Run(t.Context(), io.Discard, n, shared))
+
+	for _, name := range []string{"1.wal", "reset-1/db/1.sst", "reset-1.files/note-8", "reset-1.files/snapshot-8"} {
+		require.FileExists(t, filepath.Join(dir, "log", name))
+	}
+}
+
+// After a restore, the old state has operations that the backup lacks, although the new replica becomes ready.
+func TestForcedResetAdvisesNoDeletion(t *testing.T) {
+	var report strings.Builder
+
+	require.NoError(t, reset.Run(t.Context(), &report, writeFiles(t, t.TempDir()), forced))
+
+	require.NotContains(t, report.String(), "delete")
+	require.Contains(t, report.String(), "Keep what was set aside")
+}

@@ -93,7 +93,7 @@ func (r *replica) reset(ctx context.Context, w io.Writer) error {
 
 // lock takes the locks that a replica holds. It creates none in a directory that was named by mistake.
 func (r *replica) lock() error {
-	own, err := list(r.AppDir, statedb.IsOwn)
+	own, err := list(r.AppDir, r.showsState)
 	if err != nil {
 		return err
 	}
@@ -121,6 +121,19 @@ func (r *replica) lock() error {
 	return err
 }
 
+// showsState reports whether a name in AppDir shows that this is the directory of a state. A log's directory also has
+// finished resets, but without a database.
+func (r *replica) showsState(name string) bool {
+	if statedb.IsData(name) || statedb.IsUnfinishedReset(name) {
+		return true
+	}
+	if !statedb.IsOwn(name) {
+		return false
+	}
+	databases, _ := list(filepath.Join(r.AppDir, name), statedb.IsData)
+	return len(databases) > 0
+}
+
 func (r *replica) unlock() {
 	for _, lock := range r.locks {
 		_ = lock.Close() // nothing was written to it
@@ -132,14 +145,18 @@ func (r *replica) report(w io.Writer, m move) {
 		fmt.Fprintln(w, "The database is now in", filepath.Join(r.AppDir, m.name))
 	}
 	if len(m.snapshots) > 0 {
-		fmt.Fprintln(w, "The snapshot files are now in", filepath.Join(r.logDir, m.name))
+		fmt.Fprintln(w, "The snapshot files are now in", r.snapshotsAside(m.name))
 	}
 	others, _ := list(r.AppDir, func(name string) bool { return !statedb.IsOwn(name) && name != lockName && name != "lost+found" })
 	if len(others) > 0 {
 		fmt.Fprintf(w, "These files in %s do not belong to package state, and remain: %s\n", r.AppDir, strings.Join(others, ", "))
 	}
-	fmt.Fprintln(w, "The log, which holds the replica's votes, is unchanged. Start the replica, which needs space for a new state.\n"+
-		"Once /readyz passes, you can delete what was set aside.")
+	fmt.Fprintln(w, "The log, which holds the replica's votes, is unchanged. Start the replica, which needs space for a new state.")
+	if r.Force {
+		fmt.Fprintln(w, "Keep what was set aside, because it may have operations that exist nowhere else.")
+	} else {
+		fmt.Fprintln(w, "Once /readyz passes, you can delete what was set aside.")
+	}
 }
 
 // list returns the matching names in a directory, which need not exist.

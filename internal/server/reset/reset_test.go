@@ -194,3 +194,14 @@ func TestOldLogIsRefusedAndLostLogIsNot(t *testing.T) {
 	m.start()
 	c.passCheckpoints()
 }
+
+// One replica's log says nothing about the state of another, which may be the last copy of another cluster.
+func TestDatabaseBesideAnotherLogIsRefused(t *testing.T) {
+	c := newCluster(t, false)
+	c[1].start()
+	c[1].stop()
+
+	c[0].requireRefusal("belongs to the log "+c[1].path("log"), "--app-dir", c[1].path("log.app"))
+
+	require.DirExists(t, c[1].path("log.app/db"))
+}

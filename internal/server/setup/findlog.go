@@ -109,14 +109,15 @@ func isFile(path string) bool {
 // this log.
 func beside(dir string) *FoundLog {
 	l, err := logOf(filepath.Join(dir, "..", "node.toml"))
-	if err != nil || !sameDir(l.Dir, dir) {
+	if err != nil || !SameFile(l.Dir, dir) {
 		return &FoundLog{Dir: dir, Without: errors.New("the parent directory has no node.toml that names this log")}
 	}
 	l.Dir = dir
 	return l
 }
 
-func sameDir(a, b string) bool {
+// SameFile reports whether two paths lead to the same file or directory.
+func SameFile(a, b string) bool {
 	x, errX := os.Stat(a)
 	y, errY := os.Stat(b)
 	return errX == nil && errY == nil && os.SameFile(x, y)
