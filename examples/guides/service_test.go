@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds"
@@ -57,10 +58,28 @@ func TestRejectionIsCounted(t *testing.T) {
 
 	require.ErrorIs(t, err, client.ErrRejected)
 	require.ErrorContains(t, err, "the operation is too long")
+	require.Regexp(t, `\nauction_rejected_total [1-9]`, scrape(t, admin))
+}
+
+// The default registry, which package promauto fills, has the same collectors of the runtime as the replica.
+func TestRegistryMayDescribeTheRuntime(t *testing.T) {
+	longtest.Slow(t)
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{Name: "process_orders_total"}))
+
+	page := scrape(t, startAlone(t, state.Config{Apply: apply, Metrics: registry}))
+
+	for _, name := range []string{"process_orders_total", "go_goroutines", "twothirds_build_info"} {
+		require.Contains(t, page, "\n"+name)
+	}
+}
+
+func scrape(t *testing.T, admin string) string {
 	response, err := http.Get("http://" + admin + "/metrics")
 	require.NoError(t, err)
 	defer response.Body.Close()
 	page, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
-	require.Regexp(t, `\nauction_rejected_total [1-9]`, string(page))
+	return string(page)
 }

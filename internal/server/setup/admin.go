@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/twothirds-bft/twothirds/admin"
 	"github.com/twothirds-bft/twothirds/clock"
@@ -90,11 +91,47 @@ func (m applicationMetrics) Collect(out chan<- prometheus.Metric) {
 	}
 	app := *m.at.app.Load()
 	if store, ok := StoreOf(app); ok && store.Metrics() != nil {
-		store.Metrics().Collect(out)
+		collectOwn(store.Metrics(), out)
 	}
 	if c, ok := app.(prometheus.Collector); ok {
-		c.Collect(out)
+		collectOwn(c, out)
 	}
+}
+
+// collectOwn omits the metrics of the Go runtime and of the process, which Prometheus's default registry has. The admin
+// server has them too, and a duplicate would fail the whole scrape.
+func collectOwn(c prometheus.Collector, out chan<- prometheus.Metric) {
+	served := make(map[string]bool)
+	for _, d := range receiveAll(describeRuntime) {
+		served[d.String()] = true
+	}
+	for _, m := range receiveAll(c.Collect) {
+		if !served[m.Desc().String()] {
+			out <- m
+		}
+	}
+}
+
+func describeRuntime(out chan<- *prometheus.Desc) {
+	collectors.NewGoCollector().Describe(out)
+	collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}).Describe(out)
+}
+
+// receiveAll returns what a function sends. That runs in the caller's goroutine, which therefore gets any panic.
+func receiveAll[T any](send func(chan<- T)) []T {
+	values, result := make(chan T), make(chan []T, 1)
+	go func() {
+		var all []T
+		for v := range values {
+			all = append(all, v)
+		}
+		result <- all
+	}()
+	func() {
+		defer close(values)
+		send(values)
+	}()
+	return <-result
 }
 
 // serveAdmin starts the replica's admin server.
