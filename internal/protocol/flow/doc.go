@@ -37,6 +37,8 @@
 //
 //	sample = lateness - hops * cost of the block
 //
+// A whole block takes one hop, and pieces take two.
+//
 // # Bytes in flight (B4, flight.go)
 //
 // The undecided bytes in each form are limited to what is delivered in the flight time F. The limit grows step by step,
