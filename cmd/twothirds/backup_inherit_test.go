@@ -24,7 +24,7 @@ func prepareRestore(t *testing.T, keys string) {
 }
 
 func TestRestoreInheritsOmittedKeys(t *testing.T) {
-	prepareRestore(t, "")
+	prepareRestore(t, "level = 3")
 
 	says(t, 0, restoreInto+"next/replica0/node.toml")
 
@@ -38,7 +38,7 @@ func TestRestoreInheritsOmittedKeys(t *testing.T) {
 }
 
 func TestRestoreKeepsExplicitKeys(t *testing.T) {
-	prepareRestore(t, "level = 0\nop_bytes = 1000")
+	prepareRestore(t, "op_bytes = 1000")
 
 	says(t, 0, restoreInto+"next/replica0/node.toml")
 
@@ -58,12 +58,13 @@ func TestRestoreInheritsNothingWhenJoining(t *testing.T) {
 	says(t, 0, restoreInto+"next/replica1/node.toml --join", founded.Hex())
 }
 
-func TestRestoreRefusesLimitsThatDoNotFitTheInherited(t *testing.T) {
+// Release 0.6 accepts such a genesis.
+func TestRestoreInheritsNoLimitsThatDoNotFit(t *testing.T) {
 	prepareRestore(t, "block_bytes = 100000")
-	before := clusterOf(t, "next")
 
-	says(t, 1, restoreInto+"next/replica0/node.toml", "the keys that it omits")
+	says(t, 0, restoreInto+"next/replica0/node.toml")
 
-	require.Equal(t, before, clusterOf(t, "next"))
-	require.NoFileExists(t, "next/replica0/log/files/origin")
+	got, _, err := setup.ReadGenesis("next/genesis.toml")
+	require.NoError(t, err)
+	require.Less(t, got.OpBytes, got.BlockBytes)
 }

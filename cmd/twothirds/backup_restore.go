@@ -39,7 +39,7 @@ because it is read more than once.
 With --out, the command writes a whole cluster with new keys, as 'twothirds testnet' does.
 
 With --config, it prepares one replica of a cluster whose files you have written. It stores the backup in the
-log directory, and adds the backup's digest and a random nonce to the new genesis. If that file omits the level,
+log directory, and adds the backup's digest and a random nonce to the new genesis. If that file omits
 a limit or the initial data, it gets the value of the old genesis. Copy the new genesis to the
 other hosts, and run the command there with --join and the same backup. It needs no private key, never
 overwrites a log, and can be repeated if it was interrupted.`,

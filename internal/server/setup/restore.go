@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,22 +55,26 @@ type Target struct {
 	sets        func(key string) bool // reports whether the genesis file has a key
 }
 
-// complete returns the target's genesis with the old cluster's level, limits and initial data wherever the file omits
-// them, and the keys that the file must get for that. The defaults could silently weaken the cluster, or make it refuse
-// operations that the old one took. A genesis with an origin is final.
+// complete returns the target's genesis with the old cluster's initial data and limits wherever the file omits them, and
+// the keys that the file must get for that. With the defaults, the cluster could refuse operations that the old one took.
+// A genesis with an origin is final. So is the level, because testnet expresses level 0 by omitting the key.
 func (t *Target) complete(old *message.Genesis) (g message.Genesis, added map[string]any) {
 	g, added = t.genesis, make(map[string]any)
 	if g.Origin != nil {
 		return g, added
 	}
-	inheritKey(t, added, "level", &g.Level, old.Level)
-	inheritKey(t, added, "op_bytes", &g.OpBytes, old.OpBytes)
-	inheritKey(t, added, "block_bytes", &g.BlockBytes, old.BlockBytes)
-	inheritKey(t, added, "sessions", &g.Sessions, old.Sessions)
-	inheritKey(t, added, "session_window", &g.SessionWindow, old.SessionWindow)
-	inheritKey(t, added, "reply_bytes", &g.ReplyBytes, old.ReplyBytes)
 	inheritKey(t, added, "initial_data", &g.InitialData, old.InitialData)
-	return g, added
+
+	full, keys := g, maps.Clone(added)
+	inheritKey(t, keys, "op_bytes", &full.OpBytes, old.OpBytes)
+	inheritKey(t, keys, "block_bytes", &full.BlockBytes, old.BlockBytes)
+	inheritKey(t, keys, "sessions", &full.Sessions, old.Sessions)
+	inheritKey(t, keys, "session_window", &full.SessionWindow, old.SessionWindow)
+	inheritKey(t, keys, "reply_bytes", &full.ReplyBytes, old.ReplyBytes)
+	if _, _, err := full.Cluster(); err != nil { // the file has chosen limits that the old ones do not fit
+		return g, added
+	}
+	return full, keys
 }
 
 func inheritKey[T comparable](t *Target, added map[string]any, key string, field *T, old T) {
@@ -129,7 +134,7 @@ func (r *Restore) Replica(t *Target) (*message.Genesis, error) {
 	}
 	cluster, _, err := g.Cluster()
 	if err != nil {
-		return nil, fmt.Errorf("%s, with the old cluster's values for the keys that it omits: %w", t.genesisFile, err)
+		return nil, err
 	}
 	if before, _, _ := t.genesis.Cluster(); had && before != cluster {
 		return nil, &configfile.Error{File: t.genesisFile, What: "this cluster was founded on another backup; pass the file that the first host was restored from"}
