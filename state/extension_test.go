@@ -104,3 +104,21 @@ func TestHiddenStoreIsAProblem(t *testing.T) {
 		})
 	}
 }
+
+// A wrapper that is no pbft.Durable gets all blocks again after a restart, although its store has them already.
+func TestErrorNamesAHiddenStore(t *testing.T) {
+	withSingle(t, func(t *testing.T, s *single) {
+		s.tune = func(cfg *pbft.Config) { cfg.Application = struct{ pbft.Application }{s.store} }
+		require.NoError(t, s.restart(counting(1, ""), 0))
+		require.NoError(t, s.submit("first"))
+
+		err := s.restart(counting(1, ""), 0)
+		if err == nil {
+			<-s.replica.Done()
+			err = s.replica.Err()
+		}
+
+		require.ErrorContains(t, err, "hides its *state.Store")
+		require.ErrorContains(t, err, "move the application's storage")
+	})
+}

@@ -44,7 +44,7 @@ func TestStartAboveAWrongCheckpoint(t *testing.T) {
 // CHECKPOINTs still count. With a higher recovery generation they continue, in whatever order they start.
 func TestAllAreMended(t *testing.T) {
 	s := play(t, "new n=4 interval=2 byz=0,1,2,3", "rot 1,2", "mute *->* CHECKPOINT", "submit 0 a b", "run", "unmute", "run in=100ms", "stops all deterministic",
-		"mend all", "restart all", "run in=100ms", "stops all again", "mend all again=1", "restart 0,1", "run in=1s", "expect 0,1 stable=0!",
+		"mend all", "restart all", "run in=100ms", "stops all deterministic", "mend all again=1", "restart 0,1", "run in=1s", "expect 0,1 stable=0!",
 		"restart 2,3", "run in=3s stable=2", "submit 1 c d", "run in=3s stable=4")
 	for _, h := range s.hosts {
 		require.Equal(t, s.hosts[0].state, h.state)
@@ -60,7 +60,7 @@ func TestWrongEverywhere(t *testing.T) {
 	s := play(t, "new n=4 interval=2 byz=0,1,2,3", "rot all like=9", "submit 0 a b c", "run", "run in=1s stable=2!",
 		"crash 3", "mend 3 again=1", "restart 3", "run in=3s", "submit 1 d e", "run in=3s stable=4!",
 		"crash 2", "mend 2 again=1", "restart 2", "run in=3s", "crash 1", "mend 1 again=1", "restart 1", "run in=3s",
-		"submit 1 f g", "run in=5s who=1,2,3 stable=6", "stops 0 again = 1",
+		"submit 1 f g", "run in=5s who=1,2,3 stable=6", "stops 0 generation",
 		"mend 0", "restart 0", "submit 1 h i", "run in=3s executed=9 stable=8")
 	for _, h := range s.hosts {
 		require.Equal(t, s.hosts[0].state, h.state)

@@ -8,6 +8,7 @@ package remedy
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
@@ -24,6 +25,11 @@ func Advise(err error, r Replica) error {
 	}
 	if s.Dir != "" {
 		r.Dir, r.Durable = s.Dir, true
+	}
+	if r.HidesStore && !r.Durable && slices.Contains([]Kind{diverged, allDiverged, Rewritten, Unconfirmed}, s.Kind) {
+		err = fmt.Errorf("%w. The application hides its *state.Store, so a restart may have executed blocks twice on that database "+
+			"(docs/own-storage.md#embed-the-store)", err)
+		r.Durable = true
 	}
 	step, section := choose(s, r)
 	return fmt.Errorf("%w. %s. See %s", err, step, section)

@@ -3,6 +3,8 @@ package remedy
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -55,4 +57,15 @@ func TestAdvise(t *testing.T) {
 func TestOtherErrorsAreUnchanged(t *testing.T) {
 	require.NoError(t, Advise(nil, onMain))
 	require.Same(t, core.ErrRemoved, Advise(core.ErrRemoved, onMain))
+}
+
+func TestPathFromALinkedDirectory(t *testing.T) {
+	target := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(target, "inner"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(target, "node.toml"), nil, 0o600))
+	link := filepath.Join(t.TempDir(), "link")
+	require.NoError(t, os.Symlink(filepath.Join(target, "inner"), link))
+	t.Chdir(link)
+
+	require.FileExists(t, absolute("../node.toml"))
 }

@@ -2,6 +2,7 @@ package remedy
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -12,6 +13,7 @@ type Replica struct {
 	Durable    bool     // the application keeps its state across restarts
 	Dir        string   // the directory of package state, or "" for other storage
 	Rebuilding bool     // the failed start has written only to a new database, which is discarded
+	HidesStore bool     // the application has used a state.Store that the replica cannot reach
 	Program    *Program // nil unless it calls twothirds.Main
 }
 
@@ -84,11 +86,21 @@ var plainPath = regexp.MustCompile(`^[\w./:@+-]+$`)
 
 // shellPath makes a path absolute, and quotes it if necessary.
 func shellPath(path string) string {
-	if absolute, err := filepath.Abs(path); err == nil {
-		path = absolute
-	}
+	path = absolute(path)
 	if plainPath.MatchString(filepath.ToSlash(path)) {
 		return path
 	}
 	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}
+
+// absolute is like filepath.Abs. That would apply ".." to the name of the working directory, which may be a symbolic link.
+func absolute(path string) string {
+	dir, err := os.Getwd()
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(dir)
+	}
+	if err != nil || filepath.IsAbs(path) {
+		return filepath.Clean(path)
+	}
+	return filepath.Join(dir, path)
 }

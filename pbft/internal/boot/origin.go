@@ -14,16 +14,17 @@ import (
 
 // Origin remembers where a replica's state came from, to explain a later disagreement about that state.
 type Origin struct {
-	log       *slog.Logger
-	trial     *statesync.Files // nil unless the start is from a provisional snapshot
-	again     uint64           // the recovery generation
-	snapshot  message.Seq      // the block of the start if no quorum had confirmed its state, else 0
-	replica   remedy.Replica   // where the application keeps its state
-	outdated  bool             // that snapshot is of an earlier recovery generation
-	resumed   message.Seq      // the block after which a durable application resumed from its own storage, else 0
-	compared  message.Seq      // the replica has no state to compare with a checkpoint below this block
-	confirmed atomic.Uint64    // the first checkpoint of the current generation that has become stable from there on, or 0
-	warned    uint64           // the highest generation of other members that was logged
+	log        *slog.Logger
+	trial      *statesync.Files // nil unless the start is from a provisional snapshot
+	again      uint64           // the recovery generation
+	snapshot   message.Seq      // the block of the start if no quorum had confirmed its state, else 0
+	replica    remedy.Replica   // where the application keeps its state
+	hidesStore func() bool      // see apply.Executor.HidesStore
+	outdated   bool             // that snapshot is of an earlier recovery generation
+	resumed    message.Seq      // the block after which a durable application resumed from its own storage, else 0
+	compared   message.Seq      // the replica has no state to compare with a checkpoint below this block
+	confirmed  atomic.Uint64    // the first checkpoint of the current generation that has become stable from there on, or 0
+	warned     uint64           // the highest generation of other members that was logged
 }
 
 // OnStable takes each new stable checkpoint. Only one goroutine at a time may call it.
@@ -48,7 +49,9 @@ func (o *Origin) Advise(err error) error {
 	if errors.Is(err, ErrStartAgain) { // it needs no operator
 		return err
 	}
-	return remedy.Advise(err, o.replica)
+	replica := o.replica
+	replica.HidesStore = o.hidesStore()
+	return remedy.Advise(err, replica)
 }
 
 // Explain adds what is known of the state of the start to an error about differing states, if that may be the cause.

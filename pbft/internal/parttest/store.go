@@ -12,6 +12,9 @@ type Store struct{ extension.Store }
 // Application implements extension.Store.
 func (Store) Application() any { return nil }
 
+// Directory implements extension.Store.
+func (Store) Directory() string { return "" }
+
 // Admission implements extension.Store.
 func (Store) Admission() func(message.PublicKey, []byte) error { return nil }
 
