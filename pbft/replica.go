@@ -172,7 +172,7 @@ func (r *Replica) recover() error {
 		return from.Origin.Advise(err)
 	}
 	if err := r.exec.TryMigrations(); err != nil {
-		return from.Origin.BlameTrial(err)
+		return from.Origin.Advise(from.Origin.BlameTrial(err))
 	}
 	if cfg.snapshots() {
 		if r.snapshots, err = statesync.New(r.exec.Files, r.store, cfg.transfer(history, r.store.Learner(), r.exec.Program()), from.Snapshots); err != nil {

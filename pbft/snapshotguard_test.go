@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -208,7 +209,8 @@ func TestPanicInRestoreKeepsTheAdvice(t *testing.T) {
 			require.ErrorAs(t, err, new(*pbft.RestoreError))
 			require.ErrorIs(t, err, pbft.ErrApplication)
 			require.ErrorContains(t, err, "a bug in Restore")
-			require.ErrorContains(t, err, "Start a program whose Restore and Digest reproduce the state")
+			require.ErrorContains(t, err, "fix Restore or Digest")
+			require.Equal(t, 1, strings.Count(err.Error(), "docs/recovery.md"), "an error has one remedy")
 		}
 
 		c.newApp = newFaithful

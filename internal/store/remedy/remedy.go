@@ -115,7 +115,8 @@ func choose(s Symptom, r Replica) (step, section string) {
 	case HalfReset:
 		return "Repeat the command that was interrupted, or " + r.restart(everything), "docs/recovery.md#reset-a-replicas-state"
 	case BrokenContract:
-		return "Fix the application, and start the replica with its data and settings unchanged", "docs/recovery.md#every-replica-panics"
+		return "Fix the application and restart the replica with its data and settings unchanged. " +
+			"Increase again only if the fix changes earlier results or states", "docs/recovery.md#every-replica-panics"
 	case logFailed:
 		return "Keep all files of the log, free space or repair the disk, and start the replica", "docs/recovery.md#a-write-fails"
 	default: // logContradicts

@@ -18,7 +18,7 @@ const (
 	Unconfirmed                    // the replica has diverged after starting from an unconfirmed snapshot
 	OtherSnapshots                 // all replicas have diverged, perhaps because they began a generation from different snapshots
 	OtherBackup                    // the backup does not lead to the digests that it certifies
-	BrokenContract                 // the application has not kept the contract of a method
+	BrokenContract                 // the application has panicked, or has otherwise not kept the contract of a method
 
 	diverged
 	allDiverged

@@ -3,19 +3,18 @@ package apply
 import (
 	"fmt"
 
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 )
 
-const panicAdvice = "Fix the application and restart the replica with its data and settings unchanged. " +
-	"Increase again only if the fix changes earlier results or states (docs/recovery.md#every-replica-panics)"
-
-// panicError says what the application was doing when it panicked at a line of its source, and what to do.
+// panicError says what the application was doing when it panicked at a line of its source.
 func (x *Executor) panicError(value any, line string) error {
 	when := fmt.Sprintf("after block %d", x.callAfter.Load())
 	if x.executing != 0 {
 		when = fmt.Sprintf("in block %d%s", x.executing, x.unfinished())
 	}
-	return fmt.Errorf("%w: panic %s: %v (%s). %s", life.ErrApplication, when, value, line, panicAdvice)
+	err := fmt.Errorf("%w: panic %s: %v (%s)", life.ErrApplication, when, value, line)
+	return remedy.Mark(err, remedy.Symptom{Kind: remedy.BrokenContract})
 }
 
 // unfinished names the deadline or the operation that has panicked, if that is known. It does not call DescribeOp,
