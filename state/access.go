@@ -25,6 +25,15 @@ func (v accessedView) Descend(from, to string) iter.Seq2[string, []byte] {
 	}
 }
 
+// Edition implements access.View.
+func (v accessedView) Edition() int { return v.edition() }
+
+// Observer implements access.View.
+func (v accessedView) Observer() access.Observer {
+	v.db() // panics if the view has ended
+	return v.store.observer
+}
+
 // Deployment implements access.View.
 func (v accessedView) Deployment() string { return v.deployment() }
 
@@ -34,4 +43,11 @@ func (v accessedView) HighestNonce(user string) uint64 {
 		return list[len(list)-1]
 	}
 	return 0
+}
+
+// Observe implements access.Store.
+func (s extended) Observe(o access.Observer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.observer = o
 }

@@ -27,6 +27,7 @@ func (s *Store) Execute(b *pbft.Block) [][]byte {
 		}
 	}()
 	x := &execution{View: View{store: s}, block: b}
+	x.checkEdition()
 	x.migrate()
 	x.signedFor, x.agreed = x.deployment(), x.marks().Now
 	x.predictions = s.predict(b.Ops, x.signedFor)

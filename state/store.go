@@ -13,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/state/internal/access"
 )
 
 // Store is the pbft.Application of a Config. The replica calls its methods.
@@ -34,6 +35,7 @@ type Store struct {
 	onFailure func(function, subject string, err error)
 	onCharge  func(storeprobe.Charge)
 	onCall    func(*history.Call)
+	observer  access.Observer
 	expiring  *string // the deadline for which Config.Expire was called and has not returned
 }
 

@@ -18,6 +18,18 @@ type Store[V any] interface {
 	Database() *statedb.DB
 	// Read lends f a view of the state.
 	Read(f func(V))
+	// Observe has the tables report to o.
+	Observe(o Observer)
+}
+
+// Observer learns how the rules use their tables, so that package statetest can report mistakes. It changes no outcome.
+type Observer interface {
+	// Used is called for each read or write of a table. The declaration is comparable, and identifies the call of table.New.
+	Used(table string, declaration any)
+	// MetTwice is called if one loop over an index yields the record with this printable key for the second time.
+	MetTwice(index, record string)
+	// NotReady is called if a call needs an index that is not ready, in a version that has the index.
+	NotReady(index string)
 }
 
 // View has the methods of a state.View.
@@ -26,6 +38,10 @@ type View interface {
 	Fail(err error)
 	// Descend is like state.View.Range in the opposite order. to must not be empty.
 	Descend(from, to string) iter.Seq2[string, []byte]
+	// Edition returns the edition that a migration has adopted, or 0.
+	Edition() int
+	// Observer returns the store's Observer, which is nil outside package statetest.
+	Observer() Observer
 	// Deployment returns the name for which users must sign, or "".
 	Deployment() string
 	// HighestNonce returns the highest nonce that a user has used, or 0.
