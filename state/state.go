@@ -22,6 +22,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/state/internal/access"
 )
 
 // Config has an application's rules. Only Apply is required. Except for AdmitClient, the functions must be
@@ -47,6 +48,9 @@ type Config struct {
 	// offers a version only if that succeeds. If it still fails or panics, the old version goes on serving. In block 1
 	// there is none, so every replica stops.
 	Migrate func(tx *Tx) error
+	// Indexes lists the indexes that are declared with Since. From edition 1 on, the store builds each of them in steps
+	// when its version begins.
+	Indexes []Index
 
 	// OldestVersion and NewestVersion are the versions of the rules that the functions support (pbft.Versioned).
 	OldestVersion, NewestVersion uint32
@@ -75,6 +79,9 @@ type Config struct {
 	// collectors, pass a prometheus.Registry. It is collected concurrently with the functions and with Store.Close.
 	Metrics prometheus.Collector
 }
+
+// Index is an *Index of package state/table.
+type Index interface{ access.Sealed }
 
 // Open opens the state in a directory, or creates an empty one there. The caller must close it.
 //

@@ -11,7 +11,14 @@ import (
 )
 
 // Index orders the records of a table by another key, of type K, and then by their primary keys. The table maintains it.
-type Index[K, R any] struct{ index index[R] }
+type Index[K, R any] struct {
+	seal
+
+	index index[R]
+}
+
+// seal implements state.Index.
+type seal = access.Seal
 
 // index is an Index without the type of its keys. The value of each entry is the primary key.
 type index[R any] struct {
@@ -32,10 +39,11 @@ func NewIndex[K, P, R any](t *Table[P, R], name string, key func(R) K) *Index[K,
 		panic(fmt.Sprintf("table: the index %s is declared twice", name))
 	}
 	load := func(v Reader, primary []byte) (R, int) { return t.space.load(v, v.Get(t.space.at(string(primary)))) }
-	x := &Index[K, R]{index[R]{
+	x := &Index[K, R]{index: index[R]{
 		space: space[R]{name: name, shape: mustShape[K](name), load: load}, table: &t.space,
 		key: func(r R) string { return encodeKey(key(r)) },
 	}}
+	x.seal = access.NewSeal(&x.index)
 	declared.Store(name, nil)
 	t.indexes = append(t.indexes, &x.index)
 	return x
@@ -95,8 +103,16 @@ func (x *Index[K, R]) Page(v Reader, c Cursor, prefix ...any) (Page[R], error) {
 
 func (x *Index[K, R]) requireReady(v Reader) {
 	if !x.Ready(v) {
-		access.Of(v).Fail(in(x.index.space.name, ErrNotReady))
+		access.Of(v).Fail(x.index.notReady(v))
 	}
+}
+
+// notReady returns the error for a call that needs the index too early.
+func (x *index[R]) notReady(v Reader) error {
+	if o := access.Of(v).Observer(); o != nil && v.Version() >= x.since {
+		o.NotReady(x.space.name)
+	}
+	return in(x.space.name, ErrNotReady)
 }
 
 // The state's key with the name of a new index has its progress. That is built, or the binary logarithm of the next step's
@@ -189,7 +205,7 @@ func (x *index[R]) plan(tx *state.Tx, primary string, old, r *R) (move, error) {
 	case !x.unique:
 		return m, nil
 	case m.to != "" && !x.ready(tx): // a record that the build has not reached may have that key
-		return move{}, in(x.space.name, ErrNotReady)
+		return move{}, x.notReady(tx)
 	case m.to != "" && tx.Get(m.to) != nil:
 		return move{}, in(x.space.name, ErrDuplicate)
 	case m.from != "" && string(tx.Get(m.from)) != primary: // the build has given the entry to a duplicate
