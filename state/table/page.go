@@ -3,29 +3,15 @@ package table
 import (
 	"cmp"
 	"encoding/base64"
-	"iter"
-	"reflect"
-	"strings"
 
-	"github.com/twothirds-bft/twothirds/state/internal/access"
+	"github.com/twothirds-bft/twothirds/state/page"
 )
 
-// Cursor selects a page. It may come from a client, and its zero value selects the first page.
-type Cursor struct {
-	// After is the Next of the page before, with the same prefix and direction. It stays valid while records change.
-	After string `json:"after,omitempty"`
-	// Limit is the largest number of records. The default is 100, and more than 1,000 count as that many.
-	Limit int `json:"limit,omitempty"`
-	// Descending begins at the highest key.
-	Descending bool `json:"descending,omitempty"`
-}
+// Cursor selects a page. Clients use it as [page.Cursor].
+type Cursor = page.Cursor
 
-// Page is a part of a table or an index. It ends early once its stored records have 64 KiB, so that it normally fits into
-// an answer.
-type Page[R any] struct {
-	Records []R    `json:"records"`
-	Next    string `json:"next,omitempty"` // empty on the last page
-}
+// Page is a part of a table or an index. Clients use it as [page.Page].
+type Page[R any] = page.Page[R]
 
 // These limits decide answers, and must never change.
 const (
@@ -34,54 +20,16 @@ const (
 	pageBytes    = 64 << 10
 )
 
-// space is the entries of a table or an index.
-type space[R any] struct {
-	name  string
-	shape string // of the keys
-	// load returns the record for the value of an entry, and the record's stored size.
-	load func(v Reader, value []byte) (R, int)
-}
-
-// at returns the state's key for an encoded key.
-func (s *space[R]) at(key string) string { return s.name + "/" + key }
-
-// start returns the beginning of the state's keys that have a prefix.
-func (s *space[R]) start(v Reader, prefix []any) string {
-	key, rest := s.at(""), s.shape
-	for _, field := range prefix {
-		shape, ok := "", false
-		if field != nil {
-			shape, ok = shapeOf(reflect.TypeOf(field))
-		}
-		if !ok || !strings.HasPrefix(rest, shape) {
-			access.Of(v).Fail(in(s.name, errPrefix))
-		}
-		key, rest = key+encodeKey(field), rest[len(shape):]
-	}
-	return key
-}
-
-func (s *space[R]) all(v Reader, prefix []any) iter.Seq[R] {
-	start := s.start(v, prefix)
-	return func(yield func(R) bool) {
-		for _, value := range v.Range(start, start+afterTags) {
-			if r, _ := s.load(v, value); !yield(r) {
-				return
-			}
-		}
-	}
-}
-
 func (s *space[R]) page(v Reader, c Cursor, prefix []any) (Page[R], error) {
 	after, err := base64.RawURLEncoding.DecodeString(c.After)
 	if err != nil || c.Limit < 0 {
 		return Page[R]{}, in(s.name, ErrCursor)
 	}
-	start := s.start(v, prefix)
+	rest := s.span(v, prefix).after(string(after), c.Descending)
 	p, size, last := Page[R]{Records: []R{}}, 0, ""
-	for key, value := range entries(v, start, string(after), c.Descending) {
+	for key, value := range rest.entries(v, c.Descending) {
 		if len(p.Records) == min(cmp.Or(c.Limit, limitDefault), limitMax) || size >= pageBytes {
-			p.Next = base64.RawURLEncoding.EncodeToString([]byte(last[len(start):]))
+			p.Next = base64.RawURLEncoding.EncodeToString([]byte(last[len(rest.prefix):]))
 			break
 		}
 		r, stored := s.load(v, value)
@@ -90,13 +38,14 @@ func (s *space[R]) page(v Reader, c Cursor, prefix []any) (Page[R], error) {
 	return p, nil
 }
 
-// entries yields the entries that begin with start. Unless after is empty, they follow start+after in their order.
-func entries(v Reader, start, after string, descending bool) iter.Seq2[string, []byte] {
+// after returns the part of a span that follows a cursor's key. The key may be hostile, so it can only narrow the span.
+func (s span) after(key string, descending bool) span {
 	switch {
+	case key == "":
 	case descending:
-		return access.Of(v).Descend(start, start+cmp.Or(after, afterTags))
-	case after != "":
-		return v.Range(start+after+"\x00", start+afterTags)
+		s.to = min(s.to, s.prefix+key)
+	default:
+		s.from = max(s.from, s.prefix+key+"\x00")
 	}
-	return v.Range(start, start+afterTags)
+	return s
 }

@@ -65,6 +65,7 @@ func mustName(name string) {
 }
 
 func (t *Table[K, R]) decode(v Reader, value []byte) (r R) {
+	t.space.used(v)
 	if decoder.Unmarshal(value, &r) != nil {
 		access.Of(v).Fail(in(t.space.name, errStored))
 	}
@@ -82,6 +83,7 @@ func (t *Table[K, R]) find(v Reader, key string) *R {
 
 // Get returns the record with a key, and whether there is one.
 func (t *Table[K, R]) Get(v Reader, key K) (r R, ok bool) {
+	t.space.used(v)
 	if found := t.find(v, encodeKey(key)); found != nil {
 		return *found, true
 	}
@@ -89,17 +91,23 @@ func (t *Table[K, R]) Get(v Reader, key K) (r R, ok bool) {
 }
 
 // All yields the records in the order of their keys. With a prefix, it yields those whose keys begin with exactly these
-// fields. The loop's body may write, and each step goes to the next key that exists at that time.
-func (t *Table[K, R]) All(v Reader, prefix ...any) iter.Seq[R] { return t.space.all(v, prefix) }
+// fields. The last argument may be a [Range] for the fields that follow. The loop's body may write, and each step goes to
+// the next key that exists at that time.
+func (t *Table[K, R]) All(v Reader, prefix ...any) iter.Seq[R] {
+	t.space.used(v)
+	return t.space.all(v, prefix)
+}
 
 // Page returns a part of what [Table.All] yields. It fails with ErrCursor if the cursor is invalid.
 func (t *Table[K, R]) Page(v Reader, c Cursor, prefix ...any) (Page[R], error) {
+	t.space.used(v)
 	return t.space.page(v, c, prefix)
 }
 
 // Put stores a record, which replaces any other with its primary key, and updates the indexes. It fails with
 // ErrDuplicate if a unique index has the record's key for another record. After an error, it has written nothing.
 func (t *Table[K, R]) Put(tx *state.Tx, r R) error {
+	t.space.used(tx)
 	value, err := encoder.Marshal(r)
 	if err == nil && t.inexact { // keys must be computed from the record as it comes back
 		var stored R
@@ -119,6 +127,7 @@ func (t *Table[K, R]) Put(tx *state.Tx, r R) error {
 
 // Delete removes a record and its entries in the indexes, if it exists.
 func (t *Table[K, R]) Delete(tx *state.Tx, key K) {
+	t.space.used(tx)
 	encoded := encodeKey(key)
 	_ = t.reindex(tx, encoded, nil) // only a new entry can be refused
 	tx.Delete(t.space.at(encoded))
@@ -147,6 +156,7 @@ func (t *Table[K, R]) reindex(tx *state.Tx, key string, r *R) error {
 // Next returns the next number of the table's sequence, which begins at 1. A number is not used again after its record
 // is deleted, but it is if the operation fails.
 func (t *Table[K, R]) Next(tx *state.Tx) uint64 {
+	t.space.used(tx)
 	last, _ := strconv.ParseUint(string(tx.Get(t.space.name)), 10, 64) // 0 at first
 	tx.Set(t.space.name, strconv.AppendUint(nil, last+1, 10))
 	return last + 1

@@ -17,7 +17,7 @@ import (
 // layers lists the directories of each layer. An entry includes its subdirectories, unless a longer one matches.
 var layers = [...][]string{
 	1: {
-		"internal/base", "internal/version", "clock", "crypto", "storage", "transport", "cert", "fence", "state/result", "state/signed",
+		"internal/base", "internal/version", "clock", "crypto", "storage", "transport", "cert", "fence", "state/page", "state/result", "state/signed",
 		"pbft/quorum", "pbft/message", "pbft/wire", "pbft/snapshot",
 	},
 	2: {"internal/protocol", "pbft/core", "pbft/session", "pbft/transfer", "pbft/internal/memsize"},

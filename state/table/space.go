@@ -1,0 +1,113 @@
+package table
+
+import (
+	"iter"
+	"reflect"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/state/internal/access"
+)
+
+// Range selects the keys from one bound up to another, as the last argument of All or Page:
+//
+//	byDate.Page(v, cursor, seller, table.Range{From: monday, To: friday})
+//
+// A bound is the field of the key that follows the prefix, or a struct of several such fields. Keys that continue with From
+// are included, and those that continue with To are excluded, in either direction. A nil bound leaves that end open. If
+// From is not below To, the range is empty.
+type Range struct{ From, To any }
+
+// space is the entries of a table or an index.
+type space[R any] struct {
+	name  string
+	shape string // of the keys
+	// load returns the record for the value of an entry, and the record's stored size.
+	load func(v Reader, value []byte) (R, int)
+}
+
+// at returns the state's key for an encoded key.
+func (s *space[R]) at(key string) string { return s.name + "/" + key }
+
+// used tells package statetest that the rules use the table with this space.
+func (s *space[R]) used(v Reader) {
+	if o := access.Of(v).Observer(); o != nil {
+		o.Used(s.name, s)
+	}
+}
+
+// span is the state's keys with from <= key < to. Both bounds begin with the prefix.
+type span struct{ prefix, from, to string }
+
+// span returns the keys that the arguments of All or Page select.
+func (s *space[R]) span(v Reader, args []any) span {
+	prefix, shape := s.at(""), s.shape
+	var bounds Range
+	for i, arg := range args {
+		if r, ok := arg.(Range); ok && i == len(args)-1 {
+			bounds = r
+			break
+		}
+		prefix, shape = s.extend(v, prefix, shape, arg)
+	}
+	keys := span{prefix, prefix, prefix + afterTags}
+	if bounds.From != nil {
+		keys.from, _ = s.extend(v, prefix, shape, bounds.From)
+	}
+	if bounds.To != nil {
+		keys.to, _ = s.extend(v, prefix, shape, bounds.To)
+	}
+	return keys
+}
+
+// extend appends fields to a key whose missing fields have a shape. It also returns the shape of those that are still missing.
+func (s *space[R]) extend(v Reader, key, missing string, fields any) (longer, rest string) {
+	shape, ok := "", false
+	if fields != nil {
+		shape, ok = shapeOf(reflect.TypeOf(fields))
+	}
+	if !ok || !strings.HasPrefix(missing, shape) {
+		access.Of(v).Fail(in(s.name, errPrefix))
+	}
+	return key + encodeKey(fields), missing[len(shape):]
+}
+
+func (s span) entries(v Reader, descending bool) iter.Seq2[string, []byte] {
+	switch {
+	case s.from >= s.to:
+		return func(func(string, []byte) bool) {}
+	case descending:
+		return access.Of(v).Descend(s.from, s.to)
+	}
+	return v.Range(s.from, s.to)
+}
+
+func (s *space[R]) all(v Reader, prefix []any) iter.Seq[R] {
+	keys := s.span(v, prefix)
+	return func(yield func(R) bool) {
+		meet := s.watchLoop(v)
+		for _, value := range keys.entries(v, false) {
+			meet(value)
+			if r, _ := s.load(v, value); !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// watchLoop returns a function for the value of each entry in one loop. It tells package statetest if an index yields a
+// record for the second time.
+func (s *space[R]) watchLoop(v Reader) func(value []byte) {
+	o := access.Of(v).Observer()
+	tableName, _, isIndex := strings.Cut(s.name, ".")
+	if o == nil || !isIndex {
+		return func([]byte) {}
+	}
+	met := make(map[string]int)
+	return func(primary []byte) {
+		met[string(primary)]++
+		if met[string(primary)] == 2 {
+			fields, _ := formatKey(string(primary))
+			o.MetTwice(s.name, tableName+fields)
+		}
+	}
+}
