@@ -1,6 +1,7 @@
 package adversary
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -8,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/lab/refusals"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/session"
+	"github.com/twothirds-bft/twothirds/state/result"
 )
 
 // This file has what is special about applications on package state.
@@ -81,6 +84,26 @@ func (c *config) measureWork(app pbft.Application) *refusals.Summary {
 		changed = changed || app.Digest() != before
 	}
 	return results.Summary(changed)
+}
+
+// survivingPanics returns a constructor whose stores treat a panic as they do in a replica. It is for a deployed release,
+// which nobody can fix.
+func survivingPanics(begin func() pbft.Application) func() pbft.Application {
+	return func() pbft.Application {
+		app := begin()
+		if s := storeprobe.Of(app); s != nil {
+			s.OnPanic(func(extension.Panic) {})
+		}
+		return app
+	}
+}
+
+// panicAdvice returns the end of a report if the old release's result is that of a panic, or "".
+func panicAdvice(old []byte) string {
+	if _, err := result.Decode(old, nil); !errors.Is(err, result.ErrPanic) {
+		return ""
+	}
+	return "\n\n" + storeprobe.Paragraph("", storeprobe.PanicAdvice)
 }
 
 // storeDifferences returns the sections of a report that name the rules and the keys of two releases, or "".

@@ -28,10 +28,11 @@ import (
 // runs [Check] on clusters whose replicas restart with the new program at random times, one after the other or all at
 // once. Some replicas also roll back. The [Workload] should include the operations that the new version adds.
 //
-// Upgrade opens many instances. For rules on package state, statetest.Upgrade is much faster.
+// Upgrade opens many instances. For rules on package state, statetest.Upgrade is much faster. Both treat a panic
+// that the current release survives as state.ErrPanic.
 func Upgrade(t *testing.T, begin, next func() pbft.Application, opts ...Option) {
 	t.Helper()
-	r := releases{begin, next}
+	r := releases{survivingPanics(begin), next}
 	c := newConfig(append(opts[:len(opts):len(opts)], r.option()))
 	if os.Getenv(seedVariable) == "" && !child.Running() {
 		var err error
@@ -161,11 +162,12 @@ func (r releases) play(steps []step, oldest uint32, initialData string) error {
 		case !s.pause && !bytes.Equal(a[0], b[0]):
 			what = "a different result"
 			fmt.Fprintf(&log, ", but with %s: %s", names[at], pbft.DescribeResult(other, s.op.Data, b[0]))
+			details = panicAdvice(a[0])
 		case one.Digest() != other.Digest():
 		case chargedA != chargedB:
 			what = "a different charge"
 			details = "\n\n" + storeprobe.Contrast("     charge", [2]string{names[0], names[at]}, [2]string{chargedA, chargedB}) +
-				"\n" + storeprobe.Paragraph("", storeprobe.ChargeAdvice)
+				"\n" + storeprobe.Paragraph("", storeprobe.ChargeAdvice) + panicAdvice(bytes.Join(a, nil))
 		default:
 			log.WriteByte('\n')
 			continue

@@ -70,6 +70,7 @@ func (r *Replica) findProblems() *measure.Problems {
 		measure.ProblemSnapshots:   cmp.Or(snapshots.Differ, snapshots.Unrestorable, snapshots.Shortage),
 		measure.ProblemUntrusted:   snapshots.Distrusted,
 		measure.ProblemHiddenStore: r.hiddenStore(),
+		measure.ProblemPanic:       r.exec.RecentPanic(),
 	}
 	switch err := r.teller.Load().Trouble(); {
 	case errors.Is(err, readings.ErrAhead):

@@ -91,7 +91,7 @@ func (x *execution) apply(op pbft.Op, budget *pbft.Budget) (encoded []byte) {
 				return err
 			}
 		}
-		value, err := x.store.cfg.Apply(tx, op)
+		value, err := tx.callApply(op)
 		if err == nil {
 			tx.spend(0, 1+len(value))
 			encoded = append([]byte{result.Succeeded}, value...)

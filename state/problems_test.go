@@ -61,17 +61,23 @@ func (m *machine) logged(text string) int {
 }
 
 // fragile are rules whose deadline "bad" fails, and whose migration to version 1 fails while the last operation was
-// "obstacle".
+// "obstacle". The operation "panic" panics.
 func fragile(newest uint32) state.Config {
 	return state.Config{
 		NewestVersion: newest,
 		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+			if string(op.Data) == "panic" {
+				panic("a bug")
+			}
 			tx.Set("last", op.Data)
 			tx.SetDeadlineAfter(string(op.Data), 0)
 			return nil, nil
 		},
-		Expire:  func(_ *state.Tx, name string) error { return failIf(name == "bad") },
-		Migrate: func(tx *state.Tx) error { return failIf(string(tx.Get("last")) == "obstacle") },
+		Expire: func(_ *state.Tx, name string) error { return failIf(name == "bad") },
+		Migrate: func(tx *state.Tx) error {
+			tx.AdoptEdition(1)
+			return failIf(string(tx.Get("last")) == "obstacle")
+		},
 	}
 }
 
@@ -113,6 +119,7 @@ func TestProblemsAreReported(t *testing.T) {
 			submit("removed"),
 		},
 		"deadline": {submit("bad"), func(*single, *machine) { time.Sleep(time.Hour) }},
+		"panic":    {submit("panic"), func(*single, *machine) { time.Sleep(time.Hour) }},
 		"disk": {
 			func(_ *single, m *machine) { m.full.Store(true) },
 			func(_ *single, m *machine) { m.full.Store(false) },

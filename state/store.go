@@ -37,6 +37,9 @@ type Store struct {
 	onCall    func(*history.Call)
 	observer  access.Observer
 	expiring  *string // the deadline for which Config.Expire was called and has not returned
+
+	onPanic     func(extension.Panic)
+	failOnPanic bool
 }
 
 func newStore(cfg Config, db *statedb.DB) *Store {

@@ -59,6 +59,7 @@ func (h *host) newExecutor() *executor {
 	x.bound.Resolve(x.app)
 	x.bound.Query, x.bound.OrderQueries, x.bound.Versions = x.query, true, x.versions
 	x.bound.Events = x
+	x.bound.Execute = failingOnPanic(x.bound.Execute)
 	x.Executor = exec.New(exec.Config{
 		App: x.bound, Cluster: w.validator.Cluster(), Members: w.validator.Members(), Key: h.signer.Public(), InitialData: w.genesis.InitialData,
 		Interval: w.genesis.Interval, Sessions: sessions, Alone: w.programs != nil && w.programs.alone && session.ProgramOf(x.app).Newest > 0,
@@ -68,6 +69,14 @@ func (h *host) newExecutor() *executor {
 	must(x.AskVersions())
 	x.load(x.Table(), w.root)
 	return x
+}
+
+// failingOnPanic keeps package state from recovering a panic, even in a store that the application hides.
+func failingOnPanic(execute func(exec.Batch) [][]byte) func(exec.Batch) [][]byte {
+	return func(b exec.Batch) [][]byte {
+		b.OnStore = func(store any, _ bool) { storeprobe.FailOnPanic(store) }
+		return execute(b)
+	}
 }
 
 func (x *executor) load(table *session.Table, at message.Point) {

@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -134,10 +135,11 @@ func (a *actor) batch(ops []step) exec.Batch {
 	b.InitialData = a.tester.InitialData
 	if a.budget != nil {
 		b.Level, b.Cache = message.BudgetLevel, a.budget
-		b.OnStore = func(_ any, budgeted bool) {
-			if budgeted {
-				a.tester.tally.add(storeBudgets)
-			}
+	}
+	b.OnStore = func(store any, budgeted bool) {
+		storeprobe.FailOnPanic(store)
+		if budgeted && a.budget != nil {
+			a.tester.tally.add(storeBudgets)
 		}
 	}
 	for i := range ops {

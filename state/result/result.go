@@ -20,6 +20,10 @@ type Error string
 
 func (e Error) Error() string { return string(e) }
 
+// ErrPanic is the error of an operation on which the application has panicked, from edition 1 of package state on. Like
+// any other refusal, it uses up the nonce of a signed operation.
+const ErrPanic Error = "state: the application panicked"
+
 // Decode returns the value or the Error in a result. It passes err on, so that it can wrap a call:
 //
 //	value, err := result.Decode(c.Do(ctx, op))

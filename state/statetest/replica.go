@@ -76,6 +76,7 @@ func (r *replica) start(rules state.Config) {
 	r.store, r.rules = store, rules
 	r.internals, _ = extension.As[internals](store)
 	r.OnFailure(r.failed)
+	r.FailOnPanic()
 	r.OnCharge(func(c storeprobe.Charge) { r.running.charge = c })
 }
 

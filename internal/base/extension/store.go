@@ -30,8 +30,21 @@ type Store interface {
 	// OnFailure has report called with the errors of Expire and Migrate, which no client gets. The subject is the name
 	// of the deadline, or the version.
 	OnFailure(report func(function, subject string, err error))
+	// OnPanic has report called for each panic of Apply that fails only its operation. The stack of that call still has
+	// the frames that have panicked.
+	OnPanic(report func(Panic))
 	// OnScrubFailure has report called when the check of the database in the background finds damage.
 	OnScrubFailure(report func(error))
+}
+
+// Panic is a panic of state.Config.Apply, with its operation.
+type Panic struct {
+	Value   any
+	Block   message.Seq
+	Version uint32
+	Client  message.PublicKey
+	User    string // or "", if operations are not signed
+	Data    []byte // the payload, which is only lent
 }
 
 // Deferrer stores nothing of a block before the log proves it decided. It therefore executes blocks as early as a

@@ -16,6 +16,7 @@ const (
 	ProblemPeerClock
 	ProblemUntrusted
 	ProblemHiddenStore
+	ProblemPanic
 	ProblemKinds
 )
 
@@ -30,6 +31,7 @@ var problemKinds = [ProblemKinds]struct{ name, summary string }{
 	ProblemPeerClock:   {"peer_clock", "that the clock of another member is ahead"},
 	ProblemUntrusted:   {"untrusted_snapshot", "it is offered a snapshot that no quorum confirms, and does not install it"},
 	ProblemHiddenStore: {"hidden_store", "its application hides the store of package state, so deadlines may not expire"},
+	ProblemPanic:       {"panic", "its application has panicked on an operation within the last hour"},
 }
 
 // String returns the name of the kind.

@@ -28,6 +28,9 @@ type Store interface {
 	InMemory(app any) func() pbft.Application
 
 	OnFailure(func(function, subject string, err error))
+	OnPanic(func(extension.Panic))
+	// FailOnPanic lets a panic of Apply pass through Execute in every edition, unless OnPanic has asked for it.
+	FailOnPanic()
 	// OnCharge has report called after each call of Apply, Expire and Migrate.
 	OnCharge(report func(Charge))
 	KeepsTime() bool
@@ -101,6 +104,18 @@ func OnFailedMigration(app any, failed func(error)) {
 		}
 	})
 }
+
+// FailOnPanic is Store.FailOnPanic for any application. A replica would go on, but a test must not pass.
+func FailOnPanic(app any) {
+	if s := Of(app); s != nil {
+		s.FailOnPanic()
+	}
+}
+
+// PanicAdvice explains to the author of a release how to fix a panic that has become a result.
+const PanicAdvice = "The old release panics here, and a cluster may have recorded that result. So put the fix into a new version. " +
+	"In the old versions, return state.ErrPanic at the very place of the panic. Do not move that test to the beginning of Apply: " +
+	"the writes before the panic are charged although they are discarded, and those before Tx.Keep remain."
 
 // Difference is an entry that differs between two states, as printable text.
 type Difference struct {

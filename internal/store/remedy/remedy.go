@@ -65,6 +65,10 @@ func diagnose(err error) Symptom {
 	return Symptom{}
 }
 
+// SurvivedPanic is the remedy for a panic that has failed only its operation. It has no Symptom, because the replica runs.
+const SurvivedPanic = "The fix needs a new version of the rules, and the old versions must return state.ErrPanic at the place of the panic " +
+	"(docs/recovery.md#an-operation-panics)"
+
 // choose returns the remedy for a symptom, and the section of the manual that explains it.
 func choose(s Symptom, r Replica) (step, section string) {
 	switch s.Kind {

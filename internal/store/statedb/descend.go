@@ -7,6 +7,8 @@ func (d *DB) Descend(from, to string, yield func(key string, value []byte) bool)
 	if from >= to {
 		return nil
 	}
+	g := guard{db: d}
+	defer g.end(&err)
 	var it *pebble.Iterator // nil in memory
 	if d.memory == nil {
 		d.awaitCommit()
@@ -14,14 +16,14 @@ func (d *DB) Descend(from, to string, yield func(key string, value []byte) bool)
 		if err != nil {
 			return d.Fail(err)
 		}
-		defer func() { err = d.Fail(it.Close()) }()
+		defer func() { err = d.closeIterator(it) }()
 		it.Last()
 	} else {
 		yield = d.memory.counting(yield)
 	}
 	for {
 		key, value := d.last(it, to)
-		if d.Err() != nil || key < from || value != nil && !yield(key, Clone(value)) {
+		if d.Err() != nil || key < from || value != nil && !g.yield(yield, key, Clone(value)) {
 			return nil
 		}
 		to = key

@@ -19,7 +19,9 @@ type undo struct {
 const overhead = 128
 
 // Get returns the value of a key, or nil. The caller must not change it.
-func (d *DB) Get(key string) ([]byte, error) {
+func (d *DB) Get(key string) (value []byte, err error) {
+	g := guard{db: d}
+	defer g.end(&err)
 	c, _, err := d.lookUp(key)
 	return c.value, err
 }
@@ -73,6 +75,8 @@ func (d *DB) fetch(key string) ([]byte, error) {
 
 // Put sets a key, or deletes it if value is nil. It keeps value, and returns the length of the one before.
 func (d *DB) Put(key string, value []byte) (replaced int, err error) {
+	g := guard{db: d}
+	defer g.end(&err)
 	c, pending, err := d.lookUp(key)
 	if err != nil {
 		return 0, err

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/twothirds-bft/twothirds/internal/base/panics"
 	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 )
 
@@ -78,6 +79,38 @@ func (d *DB) do(f func() error) (err error) {
 		}
 	}()
 	return d.Fail(f())
+}
+
+// guard makes a panic during a read or a write a failure of the database. Otherwise package state would take it for a
+// panic of the application, and go on.
+type guard struct {
+	db       *DB
+	yielding bool // the caller's code runs, whose panics pass
+}
+
+// end must be deferred.
+func (g *guard) end(err *error) {
+	if g.yielding {
+		return
+	}
+	if p := recover(); p != nil {
+		*err = g.db.Fail(fmt.Errorf("panic: %v (%s)", p, panics.Site()))
+	}
+}
+
+// yield runs the body of the caller's loop.
+func (g *guard) yield(body func(string, []byte) bool, key string, value []byte) bool {
+	g.yielding = true
+	more := body(key, value)
+	g.yielding = false
+	return more
+}
+
+// closeIterator has a guard of its own, because it also runs after the body of a loop has panicked.
+func (d *DB) closeIterator(it *pebble.Iterator) (err error) {
+	g := guard{db: d}
+	defer g.end(&err)
+	return d.Fail(it.Close())
 }
 
 // logger takes Pebble's messages.

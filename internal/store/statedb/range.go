@@ -11,6 +11,8 @@ func (d *DB) Range(from, to string, yield func(key string, value []byte) bool) (
 	if from >= to {
 		return nil
 	}
+	g := guard{db: d}
+	defer g.end(&err)
 	c := cursor{db: d, state: pebble.IterAtLimit}
 	if d.memory == nil {
 		d.awaitCommit()
@@ -18,13 +20,13 @@ func (d *DB) Range(from, to string, yield func(key string, value []byte) bool) (
 		if err != nil {
 			return d.Fail(err)
 		}
-		defer func() { err = d.Fail(c.it.Close()) }()
+		defer func() { err = d.closeIterator(c.it) }()
 	} else {
 		yield = d.memory.counting(yield)
 	}
 	for {
 		key, value := c.first(from, to)
-		if d.Err() != nil || value == nil || !yield(key, value) {
+		if d.Err() != nil || value == nil || !g.yield(yield, key, value) {
 			return nil
 		}
 		from = successor(key)

@@ -83,7 +83,9 @@ type Executor struct {
 	versions       atomic.Pointer[Versions]        // as of the last block
 	agenda         atomic.Pointer[readings.Agenda] // likewise
 	awaitsAgenda   atomic.Bool                     // likewise
-	failedDeadline atomic.Pointer[failedDeadline]
+	failedDeadline atomic.Pointer[incident]
+	loggedPanic    atomic.Pointer[incident]
+	panicCount     atomic.Uint64 // of the operations that have panicked since the start
 	hidesStore     atomic.Bool
 	level          atomic.Uint32 // the feature level after the last block
 	snapshotPause  atomic.Int64  // the longest time that execution has waited for a snapshot

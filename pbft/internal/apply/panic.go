@@ -2,7 +2,11 @@ package apply
 
 import (
 	"fmt"
+	"runtime/debug"
 
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
+	"github.com/twothirds-bft/twothirds/internal/base/panics"
 	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 )
@@ -32,6 +36,26 @@ func (x *Executor) unfinished() string {
 	}
 	return ""
 }
+
+// panicLoggedEvery limits the cost of panics, because any client may be able to cause one with each operation.
+const panicLoggedEvery = 60 * clock.Second
+
+// notePanic is called on the stack of a panic that fails only its operation.
+func (x *Executor) notePanic(p extension.Panic) {
+	count := x.panicCount.Add(1)
+	now := x.Clock.Now()
+	if last := x.loggedPanic.Load(); last != nil && now.Sub(last.at) < panicLoggedEvery {
+		return
+	}
+	value := panics.Text(p.Value)
+	x.loggedPanic.Store(&incident{now, fmt.Sprintf("an operation of block %d has failed, because Apply panicked: %q. %s", p.Block, value, remedy.SurvivedPanic)})
+	x.Log.Error("an operation has failed, because the application panicked", "panic", value, "block", p.Block, "version", p.Version,
+		"operation", quote(p.Data), "client", fmt.Sprintf("%x", p.Client[:]), "user", p.User, "panics", count,
+		"remedy", remedy.SurvivedPanic, "stack", string(debug.Stack()))
+}
+
+// RecentPanic describes an operation that has panicked recently, or returns "".
+func (x *Executor) RecentPanic() string { return x.listed(x.loggedPanic.Load()) }
 
 // quotedMax is how many bytes of an operation are shown. It leaves room for text after a key and a signature in
 // hexadecimal.

@@ -29,22 +29,25 @@ func (x *Executor) publishAgenda() error {
 	return nil
 }
 
-// failedDeadline describes an error of state.Config.Expire.
-type failedDeadline struct {
+// incident describes a failure of the application that the replica has survived.
+type incident struct {
 	at   clock.Instant
 	text string
 }
 
-// failureListed is how long a failed deadline counts as a problem. Nothing else would end it.
-const failureListed = 3600 * clock.Second
+// incidentListed is how long an incident counts as a problem. Nothing else would end it.
+const incidentListed = 3600 * clock.Second
 
-// FailedDeadline describes a deadline that has failed recently, or returns "".
-func (x *Executor) FailedDeadline() string {
-	if f := x.failedDeadline.Load(); f != nil && x.Clock.Now().Sub(f.at) < failureListed {
-		return f.text
+// listed returns the text of a recent incident, or "". i may be nil.
+func (x *Executor) listed(i *incident) string {
+	if i != nil && x.Clock.Now().Sub(i.at) < incidentListed {
+		return i.text
 	}
 	return ""
 }
+
+// FailedDeadline describes a deadline that has failed recently, or returns "".
+func (x *Executor) FailedDeadline() string { return x.listed(x.failedDeadline.Load()) }
 
 // logFailures logs the errors of deadlines and migrations, which reach no client. Any number of deadlines may fail at
 // once, so each function gets one line in a second.
@@ -59,7 +62,7 @@ func (x *Executor) logFailures() {
 		if now := x.Clock.Now(); !now.Before(quietUntil[function]) {
 			quietUntil[function] = now.Add(clock.Second)
 			if function == "Expire" {
-				x.failedDeadline.Store(&failedDeadline{now, fmt.Sprintf("the deadline %.200q has failed in block %d, and does not run again: %.1000s", subject, x.Point().Seq+1, err)})
+				x.failedDeadline.Store(&incident{now, fmt.Sprintf("the deadline %.200q has failed in block %d, and does not run again: %.1000s", subject, x.Point().Seq+1, err)})
 			}
 			x.Log.Error("a function of the application has failed, and its writes are discarded", "function", function,
 				"for", fmt.Sprintf("%.200s", subject), "block", x.Point().Seq+1, "err", fmt.Sprintf("%.1000s", err), "failures", failures)
