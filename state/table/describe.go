@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
+	"github.com/twothirds-bft/twothirds/state/table/internal/record"
 )
 
 // declared has the names of all tables and indexes. Other keys can look like theirs by chance.
@@ -17,7 +18,7 @@ var declared sync.Map
 func init() { storeprobe.DescribeRecord = describe }
 
 // describe is storeprobe.DescribeRecord. The entry may come from a faulty member, and have any form.
-func describe(key string, value []byte) (name string, record any) {
+func describe(key string, value []byte) (name string, shown any) {
 	space, encoded, _ := strings.Cut(key, "/")
 	tableName, _, isIndex := strings.Cut(space, ".")
 	_, known := declared.Load(space)
@@ -26,15 +27,12 @@ func describe(key string, value []byte) (name string, record any) {
 		return "", nil
 	}
 	if !isIndex {
-		if decoder.Unmarshal(value, &record) != nil {
-			return space + fields, nil
-		}
-		return space + fields, forJSON(record)
+		return space + fields, forJSON(record.Untyped(value))
 	}
 	if primary, ok := formatKey(string(value)); ok {
-		record = tableName + primary
+		shown = tableName + primary
 	}
-	return space + fields, record
+	return space + fields, shown
 }
 
 // forJSON converts a decoded record so that package json loses none of its bytes.

@@ -10,6 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/internal/access"
 	"github.com/twothirds-bft/twothirds/state/result"
+	"github.com/twothirds-bft/twothirds/state/table/internal/record"
 )
 
 // These errors become results, so their texts never change. They are wrapped with the name of the table or index.
@@ -18,8 +19,6 @@ const (
 	ErrNotReady  result.Error = "table: the index is not built yet"
 	ErrCursor    result.Error = "table: the cursor is invalid"
 
-	errTime   result.Error = "table: a time is outside the years 0 to 9999"
-	errStored result.Error = "table: a stored record does not match its Go type"
 	errPrefix result.Error = "table: the prefix does not match the type of the keys"
 )
 
@@ -40,18 +39,18 @@ type Reader interface {
 type Table[K, R any] struct {
 	space   space[R]
 	key     func(R) K
-	inexact bool // see survey
+	codec   *record.Codec
 	indexes []*index[R]
 }
 
 // New declares a table. Its name has letters, digits, "_" and "-", and must be unique in the application.
 func New[K, R any](name string, key func(R) K) *Table[K, R] {
 	mustName(name)
-	var s survey
-	if err := s.check(nil, reflect.TypeFor[R]()); err != nil {
+	codec, err := record.New(reflect.TypeFor[R]())
+	if err != nil {
 		panic(fmt.Sprintf("table: the records of %s: %v", name, err))
 	}
-	t := &Table[K, R]{key: key, inexact: s.inexact}
+	t := &Table[K, R]{key: key, codec: codec}
 	t.space = space[R]{name: name, shape: mustShape[K](name), load: func(v Reader, value []byte) (R, int) { return t.decode(v, value), len(value) }}
 	declared.Store(name, nil)
 	return t
@@ -66,10 +65,18 @@ func mustName(name string) {
 
 func (t *Table[K, R]) decode(v Reader, value []byte) (r R) {
 	t.space.used(v)
-	if decoder.Unmarshal(value, &r) != nil {
-		access.Of(v).Fail(in(t.space.name, errStored))
+	view := access.Of(v)
+	if fault := t.codec.Decode(view.Edition(), value, &r); fault != nil {
+		view.Fail(t.explain(fault))
 	}
 	return r
+}
+
+func (t *Table[K, R]) explain(f *record.Fault) error {
+	if f.Field == "" {
+		return in(t.space.name, f.Err)
+	}
+	return in(fmt.Sprintf("%s, field %+.200q", t.space.name, f.Field), f.Err)
 }
 
 // find returns the record with an encoded key, or nil.
@@ -105,17 +112,13 @@ func (t *Table[K, R]) Page(v Reader, c Cursor, prefix ...any) (Page[R], error) {
 }
 
 // Put stores a record, which replaces any other with its primary key, and updates the indexes. It fails with
-// ErrDuplicate if a unique index has the record's key for another record. After an error, it has written nothing.
+// ErrDuplicate if a unique index has the record's key for another record, and with another error if the record would not
+// come back equal. After an error, it has written nothing.
 func (t *Table[K, R]) Put(tx *state.Tx, r R) error {
 	t.space.used(tx)
-	value, err := encoder.Marshal(r)
-	if err == nil && t.inexact { // keys must be computed from the record as it comes back
-		var stored R
-		err = decoder.Unmarshal(value, &stored)
-		r = stored
-	}
-	if err != nil { // New has ruled out the other causes
-		return in(t.space.name, errTime)
+	value, fault := t.codec.Encode(access.Of(tx).Edition(), &r) // the keys must be computed from r as it will come back
+	if fault != nil {
+		return t.explain(fault)
 	}
 	key := encodeKey(t.key(r))
 	if err := t.reindex(tx, key, &r); err != nil {
