@@ -36,7 +36,7 @@ var thirdParties = map[string]struct{ users, tests []string }{
 	"go.etcd.io/bbolt":                         {users: []string{"httpgateway"}},
 	"go.yaml.in/yaml/v3":                       {tests: []string{"cmd"}},
 	"golang.org/x/sys":                         {users: []string{"clock", "storage", "transport", "internal/server/interrupt", "internal/lab/harness"}},
-	"golang.org/x/text":                        {users: []string{"internal/lab/workload"}},
+	"golang.org/x/text":                        {users: []string{"internal/lab/workload", "internal/server/history"}},
 	"gonum.org/v1/plot":                        {users: []string{"benchmarks/report"}},
 	"lukechampine.com/blake3":                  {users: []string{"internal/base/longhash", "internal/store/statedb", "adversary"}},
 }

@@ -332,6 +332,6 @@ func TestReceipts(t *testing.T) {
 		test.want.check(t, name, new(counter), whole, "--receipt", "receipt")
 	}
 	verdict{cli.ExitUsage, "--receipt: open"}.check(t, "no receipt", new(counter), whole, "--receipt", "missing")
-	_, err := readReceipts("missing.toml", nil)
+	_, err := readReceipts("missing.toml", nil, nil)
 	require.Error(t, err)
 }

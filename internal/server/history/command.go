@@ -59,7 +59,7 @@ func Command(p *cli.Program, own *flag.FlagSet) *cobra.Command {
 	f.Uint64Var(&o.from, "from", 0, "the first `block` to print")
 	f.Uint64Var(&o.to, "to", 0, "the last `block` to print, or that of --entries and --out (default: the last one)")
 	f.StringArrayVar(&o.senders, "sender", nil, "print only the operations of the user or client with this public `key`; may be repeated")
-	f.StringArrayVar(&o.keys, "key", nil, "print only writes and entries whose key or name begins with this `prefix`; may be repeated")
+	f.StringArrayVar(&o.keys, "key", nil, "print only writes and entries whose key or name begins with this `prefix`, such as 'bids(7, 2)'; may be repeated")
 	f.BoolVar(&o.entries, "entries", false, "print the entries after a block, instead of the operations")
 	f.StringVar(&o.outDir, "out", "", "write the state after a block to a new `directory` for 'state diff', instead of printing the operations")
 	f.StringArrayVar(&o.receiptFiles, "receipt", nil, "`file` with a certified result that the history must contain; may be repeated")
@@ -134,11 +134,14 @@ func (o *options) run(cmd *cobra.Command, p *cli.Program, path string) error {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the directory is checked against its own genesis, %+q, so its owner could have made up "+
 			"the whole history. Unless you trust the owner, pass your own copy with --genesis.\n", s.GenesisFile)
 	}
-	given, err := readReceipts(s.GenesisFile, o.receiptFiles)
+	given, err := readReceipts(s.GenesisFile, s.Genesis.Origin, o.receiptFiles)
 	if err != nil {
 		return err
 	}
-	r := &run{options: o, ctx: cmd.Context(), receipts: given, out: printer{bufio.NewWriter(cmd.OutOrStdout()), o.json}, calls: make(map[Kind]uint64)}
+	r := &run{
+		options: o, ctx: cmd.Context(), receipts: given, filter: newFilter(o.selection),
+		out: printer{bufio.NewWriter(cmd.OutOrStdout()), o.json}, calls: make(map[Kind]uint64),
+	}
 	err = r.check(p, s, cmd.ErrOrStderr())
 	switch {
 	case err == nil:
@@ -182,6 +185,7 @@ func (r *run) check(p *cli.Program, s source, report io.Writer) error {
 		return err
 	}
 	r.report(report, authority)
+	r.filter.warn(report, r.printsState())
 	return r.receipts.failures()
 }
 

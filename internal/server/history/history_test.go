@@ -183,7 +183,7 @@ func TestHistory(t *testing.T) {
 	second := record(t)
 	for name, test := range map[string]func(*testing.T, *cert.Proof){
 		"selections": testSelections, "JSON": testJSON, "states": testStates, "damage": testDamage, "other rules": testOtherRules,
-		"from a snapshot": testFromSnapshot, "own genesis": testOwnGenesis,
+		"from a snapshot": testFromSnapshot, "own genesis": testOwnGenesis, "warnings": testWarnings,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, second) })
 	}

@@ -4,8 +4,6 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -15,34 +13,6 @@ import (
 	"github.com/twothirds-bft/twothirds/state/result"
 	"github.com/twothirds-bft/twothirds/state/signed"
 )
-
-// selection says what to print.
-type selection struct {
-	from, to uint64
-	senders  []string // public keys as crypto.FormatPublic writes them; nil for all
-	keys     []string // prefixes; nil for all
-}
-
-func (s *selection) hasKey(key string) bool {
-	if s.keys == nil {
-		return true
-	}
-	name, _ := storeprobe.DescribeRecord(key, nil)
-	return slices.ContainsFunc(s.keys, func(prefix string) bool { return strings.HasPrefix(key, prefix) || strings.HasPrefix(name, prefix) })
-}
-
-func (s *selection) hasSender(c *Call) bool {
-	return s.senders == nil || c.Kind == Operation && (slices.Contains(s.senders, c.User) || slices.Contains(s.senders, crypto.FormatPublic(c.Client)))
-}
-
-// narrow removes the writes of other keys from a call, and reports whether the call is selected.
-func (s *selection) narrow(c *Call) bool {
-	if uint64(c.Block) < s.from || uint64(c.Block) > s.to || !s.hasSender(c) {
-		return false
-	}
-	c.Writes = slices.DeleteFunc(c.Writes, func(w Write) bool { return !s.hasKey(w.Key) })
-	return s.keys == nil || len(c.Writes) > 0
-}
 
 // value is bytes in the output. Exactly one of its exported fields is set.
 type value struct {

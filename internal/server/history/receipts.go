@@ -28,7 +28,7 @@ type receipts struct {
 }
 
 // readReceipts reads and verifies the files. Its error has an exit status.
-func readReceipts(genesisFile string, files []string) (*receipts, error) {
+func readReceipts(genesisFile string, origin *message.Origin, files []string) (*receipts, error) {
 	members, err := cert.ReadMembers(genesisFile)
 	if err != nil {
 		return nil, cli.Usage(err)
@@ -42,13 +42,25 @@ func readReceipts(genesisFile string, files []string) (*receipts, error) {
 		proof, err := cli.ReadProof(members, f)
 		_ = f.Close()
 		if err != nil {
-			return nil, &cli.ExitError{Code: cli.ExitFailed, Text: fmt.Sprintf("the receipt %s is invalid: %v", name, err)}
+			return nil, &cli.ExitError{Code: cli.ExitFailed, Text: whyUnverified(name, origin, err)}
 		}
 		r := &receipt{proof, name, fmt.Errorf("it could not be compared, because its block %d is outside the history", proof.Block())}
 		all.list = append(all.list, r)
 		all.byBlock[r.Block()] = append(all.byBlock[r.Block()], r)
 	}
 	return all, nil
+}
+
+// whyUnverified explains why a receipt has failed to verify. A restore founds a new cluster, whose genesis cannot verify
+// the receipts of its predecessors. Anybody can write a predecessor's id into a receipt, so the text must not vouch for it.
+func whyUnverified(file string, origin *message.Origin, err error) string {
+	if origin == nil || !errors.Is(err, cert.ErrCluster) {
+		return fmt.Sprintf("the receipt %s is invalid: %v", file, err)
+	}
+	return fmt.Sprintf("the receipt %s cannot be checked with this genesis, so it may be genuine or forged: %v\n"+
+		"This cluster was restored from the backup %v of cluster %v, which ends at block %d. "+
+		"If the receipt is from before the restore, run this command on that original backup, with the original cluster's genesis.toml as --genesis. "+
+		"The restore has lost the operations of any later blocks.", file, err, origin.Backup, origin.Cluster, origin.Block)
 }
 
 // observe is an exec.Observer.

@@ -23,7 +23,9 @@ func TestRestoredCluster(t *testing.T) {
 	longtest.Slow(t)
 	t.Chdir(t.TempDir())
 	require.NoError(t, setuptest.Write("net", 1))
+	var receipt []byte
 	serve(t, 1, func(do func(user, payload string) *cert.Proof) {
+		receipt = do("alice", "tea=green").Bytes()
 		for i := range 40 {
 			do("carol", fmt.Sprint("count=", i))
 		}
@@ -42,4 +44,20 @@ func TestRestoredCluster(t *testing.T) {
 	runState(t, right, 0, "history", "restored/replica0")
 	runState(t, rules("!", ""), 1, fromBackup...)
 	runState(t, rules("!", ""), 1, "history", "restored/replica0")
+
+	// Only the original backup and genesis tell a genuine receipt from a forged one.
+	for status, content := range [][]byte{receipt, bytes.Replace(receipt, []byte("green"), []byte("black"), 1)} {
+		require.NoError(t, os.WriteFile("receipt", content, 0o600))
+		_, report := runState(t, right, 1, "history", "restored/replica0", "--receipt", "receipt")
+		require.Contains(t, report, fmt.Sprintf("of cluster %v, which ends at block", old.Epochs.Cluster()))
+		require.NotContains(t, report, "invalid")
+		runState(t, right, status, append(fromBackup, "--receipt", "receipt")...)
+	}
+	require.NoError(t, os.WriteFile("receipt", receipt[:10], 0o600))
+	_, report := runState(t, right, 1, "history", "restored/replica0", "--receipt", "receipt")
+	require.Contains(t, report, "is invalid")
+	require.NoError(t, setuptest.Write("other", 1))
+	require.NoError(t, os.WriteFile("receipt", receipt, 0o600))
+	_, report = runState(t, right, 1, "history", "whole.backup", "--genesis", "other/genesis.toml", "--receipt", "receipt")
+	require.Contains(t, report, "is invalid")
 }

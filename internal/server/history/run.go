@@ -29,6 +29,7 @@ type run struct {
 	summary   *backup.Summary
 	certified []message.CheckpointBody // see backup.Summary.States
 	receipts  *receipts
+	filter    *filter
 	out       printer
 
 	executor *exec.Executor
@@ -90,7 +91,7 @@ func guard(call func()) (err error) {
 
 func (r *run) onCall(c *Call) {
 	r.calls[c.Kind]++
-	if !r.printsState() && r.narrow(c) {
+	if !r.printsState() && r.filter.narrow(c) {
 		r.out.call(c, c.Block <= r.lastCertified())
 		r.printed++
 	}
@@ -209,7 +210,7 @@ func (r *run) showState() error {
 		return nil
 	}
 	return r.store.Walk(func(key string, value []byte) bool {
-		if r.hasKey(key) {
+		if r.filter.hasKey(key, true) {
 			r.out.entry(key, value)
 			r.printed++
 		}
