@@ -71,6 +71,7 @@ func (r *Replica) findProblems() *measure.Problems {
 		measure.ProblemUntrusted:   snapshots.Distrusted,
 		measure.ProblemHiddenStore: r.hiddenStore(),
 		measure.ProblemPanic:       r.exec.RecentPanic(),
+		measure.ProblemIndex:       r.exec.IndexProblem(),
 	}
 	switch err := r.teller.Load().Trouble(); {
 	case errors.Is(err, readings.ErrAhead):

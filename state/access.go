@@ -34,6 +34,17 @@ func (v accessedView) Observer() access.Observer {
 	return v.store.observer
 }
 
+// FailsOnPanic implements access.View.
+func (v accessedView) FailsOnPanic() bool { return v.store.failOnPanic }
+
+// Lists implements access.View.
+func (v accessedView) Lists(index access.Index) bool {
+	return v.store.indexes.find(index.Name()) != nil
+}
+
+// Notice implements access.View.
+func (v accessedView) Notice(index access.Index) { v.store.indexes.notice(index) }
+
 // Deployment implements access.View.
 func (v accessedView) Deployment() string { return v.deployment() }
 

@@ -28,12 +28,14 @@ func (s *Store) Execute(b *pbft.Block) [][]byte {
 	}()
 	x := &execution{View: View{store: s}, block: b}
 	x.checkEdition()
+	x.checkScans()
 	x.migrate()
 	x.signedFor, x.agreed = x.deployment(), x.marks().Now
 	x.predictions = s.predict(b.Ops, x.signedFor)
 	defer x.predictions.wait()
 	results := b.Each(x.apply)
 	x.passTime()
+	x.continueScans()
 	for i := range results {
 		if b.Postponed(i) {
 			results[i] = postponedResult

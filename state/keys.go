@@ -13,6 +13,7 @@ import (
 const (
 	versionKey      = "a"
 	editionKey      = "ae"
+	scansKey        = "as"
 	eventsKey       = "b"
 	timeKey         = "c"
 	freshKey        = "cf"
@@ -47,13 +48,15 @@ func numberAt(b []byte, index int) uint64 {
 	return binary.BigEndian.Uint64(b[numberBytes*index:])
 }
 
-// describeBookkeeping returns an entry about the edition, the time, a deadline, a user or a failed migration in printable
-// ASCII, or "" if it is none of these. The entry may have any form.
+// describeBookkeeping returns an entry about the edition, scans, the time, a deadline, a user or a failed migration in
+// printable ASCII, or "" if it is none of these. The entry may have any form.
 func describeBookkeeping(key string, value []byte) string {
 	format := func(ns uint64) string { return readings.Time(ns).Format(time.RFC3339Nano) }
 	switch {
 	case key == editionKey:
 		return fmt.Sprint("edition ", numberAt(value, 0))
+	case key == scansKey:
+		return fmt.Sprintf("indexes being built: %+q", value)
 	case key == timeKey:
 		m := readings.DecodeMarks(value)
 		return fmt.Sprintf("agreed time %s (read after block %d)", format(m.Now), m.Answered)

@@ -75,10 +75,10 @@ func (x *execution) migrateTo(version uint32) error {
 	tx := x.begin(new(pbft.Budget)) // nobody could submit a migration again
 	tx.migrating = true
 	tx.put(versionKey, binary.BigEndian.AppendUint32(nil, version))
-	if x.store.cfg.Migrate == nil {
+	if !x.store.cfg.migrates() {
 		return nil
 	}
-	err := x.attempt(tx, x.store.cfg.Migrate)
+	err := x.attempt(tx, x.store.cfg.migration)
 	if err != nil {
 		x.db().UndoTo(tx.began)
 	} else {
@@ -86,6 +86,19 @@ func (x *execution) migrateTo(version uint32) error {
 	}
 	x.trace(history.Call{Kind: history.Migration, Data: fmt.Append(nil, version), Result: outcome(err)}, tx.began)
 	return err
+}
+
+// migrates reports whether a migration can do more than record its version.
+func (c Config) migrates() bool { return c.Migrate != nil || len(c.Indexes) > 0 }
+
+func (c Config) migration(tx *Tx) error {
+	if c.Migrate != nil {
+		if err := c.Migrate(tx); err != nil {
+			return err
+		}
+	}
+	tx.beginScans()
+	return nil
 }
 
 // requireMigration ends any other transaction than that of Config.Migrate. The text is a result, so it must never change.

@@ -22,7 +22,6 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/state/internal/access"
 )
 
 // Config has an application's rules. Only Apply is required. Except for AdmitClient, the functions must be
@@ -49,7 +48,8 @@ type Config struct {
 	// there is none, so every replica stops.
 	Migrate func(tx *Tx) error
 	// Indexes lists the indexes that are declared with Since. From edition 1 on, the store builds each of them in steps
-	// when its version begins.
+	// when its version begins. The list is part of the rules, so add an index in the release that declares it, and keep it
+	// listed. The order does not matter.
 	Indexes []Index
 
 	// OldestVersion and NewestVersion are the versions of the rules that the functions support (pbft.Versioned).
@@ -80,9 +80,6 @@ type Config struct {
 	Metrics prometheus.Collector
 }
 
-// Index is an *Index of package state/table.
-type Index interface{ access.Sealed }
-
 // Open opens the state in a directory, or creates an empty one there. The caller must close it.
 //
 // The state is compared with its digest in the background, and damage stops the replica. Open waits for that comparison
@@ -98,11 +95,17 @@ func (c Config) Open(dir string) (*Store, error) {
 	case c.CacheBytes < 0:
 		return nil, fmt.Errorf("state: Config.CacheBytes %d is negative", c.CacheBytes)
 	}
+	indexes, err := newIndexes(c.Indexes)
+	if err != nil {
+		return nil, err
+	}
 	db, err := statedb.Open(dir, statedb.Options{CacheBytes: c.CacheBytes})
 	if err != nil {
 		return nil, err
 	}
-	return newStore(c, db), nil
+	s := newStore(c, db)
+	s.indexes = indexes
+	return s, nil
 }
 
 // Opener returns the argument for twothirds.Main. To set other fields of pbft.Config, write a function that calls

@@ -31,6 +31,8 @@ type Store struct {
 	mu sync.Mutex // Close may be called while the application's function is stuck
 	db *statedb.DB
 
+	indexes indexes
+
 	asked     message.Seq // the last block that has used the time; no part of the state, so that Now only reads
 	onFailure func(function, subject string, err error)
 	onCharge  func(storeprobe.Charge)

@@ -150,6 +150,9 @@ func (s extended) Agenda() (agenda *readings.Agenda) {
 			if agenda.Deadline <= agenda.Now {
 				agenda.Coming = v.awaited(scheduledPrefix, agenda.Now+1)
 			}
+			if len(v.scans()) > 0 { // their next steps are due
+				agenda.Deadline = min(agenda.Deadline, agenda.Now)
+			}
 		}
 	})
 	return agenda

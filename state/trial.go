@@ -13,6 +13,7 @@ func (s extended) TryVersions(initialData string) (newest uint32, why error) {
 		defer s.db.UndoTo(0)
 		x := &execution{View: *v, block: &pbft.Block{Seq: s.db.Seq(), InitialData: initialData}}
 		newest, why = x.tryVersions()
+		s.indexes.untried = false
 	})
 	return newest, why
 }
@@ -22,7 +23,7 @@ func (x *execution) tryVersions() (newest uint32, why error) {
 	newest = x.target()
 	next := uint64(newest) + 1
 	switch initialized := x.get(versionKey) != nil; {
-	case cfg.Migrate == nil, !initialized && cfg.OldestVersion > 0: // the latter must first fetch a snapshot
+	case cfg.Migrate == nil && len(x.store.indexes.known) == 0, !initialized && cfg.OldestVersion > 0: // the latter must first fetch a snapshot
 		return cfg.NewestVersion, nil
 	case !initialized:
 		next = 0
@@ -46,10 +47,16 @@ func (x *execution) tryVersions() (newest uint32, why error) {
 
 // tryVersion tries the first block of a version.
 func (x *execution) tryVersion() error {
+	if err := x.checkListedInTime(); err != nil {
+		return err
+	}
 	older := x.lastSerial()
 	version, err := x.advance()
 	if err == nil {
 		err = x.tryFirstSteps(older)
+	}
+	if err == nil {
+		err = x.tryScans()
 	}
 	if err != nil {
 		return migrationError(version, err)

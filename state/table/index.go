@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"time"
 
-	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/internal/access"
 )
 
@@ -22,12 +20,17 @@ type seal = access.Seal
 
 // index is an Index without the type of its keys. The value of each entry is the primary key.
 type index[R any] struct {
-	space  space[R]
-	table  *space[R]
-	key    func(R) string
-	unique bool
-	where  func(R) bool // nil for all records
-	since  uint32
+	space   space[R]
+	skipped space[R]
+	key     func(R) string
+	unique  bool
+	where   func(R) bool // nil for all records
+	since   uint32
+
+	// These are parts of the Table, whose type has another parameter.
+	table    *space[R]
+	parse    func(v Reader, value []byte) (r R, mismatch error)
+	siblings *[]*index[R]
 }
 
 // NewIndex declares an index. Its name has the form of a table's, and must be unique in the table. If the table may have
@@ -40,11 +43,14 @@ func NewIndex[K, P, R any](t *Table[P, R], name string, key func(R) K) *Index[K,
 	}
 	load := func(v Reader, primary []byte) (R, int) { return t.space.load(v, v.Get(t.space.at(string(primary)))) }
 	x := &Index[K, R]{index: index[R]{
-		space: space[R]{name: name, shape: mustShape[K](name), load: load}, table: &t.space,
+		space: space[R]{name: name, shape: mustShape[K](name), load: load},
+		table: &t.space, parse: t.parse, siblings: &t.indexes,
 		key: func(r R) string { return encodeKey(key(r)) },
 	}}
+	x.index.skipped = space[R]{name: name + ".skipped", load: x.index.loadSkipped}
 	x.seal = access.NewSeal(&x.index)
 	declared.Store(name, nil)
+	declared.Store(x.index.skipped.name, nil)
 	t.indexes = append(t.indexes, &x.index)
 	return x
 }
@@ -62,16 +68,23 @@ func (x *Index[K, R]) Where(match func(R) bool) *Index[K, R] {
 	return x
 }
 
-// Since makes the index begin with a version of the rules, and returns it. Call it only in the declaration. The migration
-// to that version must call [Index.Build].
+// Since makes the index begin with a version of the rules, and returns it. Call it only in the declaration. List the index
+// in state.Config.Indexes, so that the store builds it. In edition 0, call [Index.Build] instead.
 func (x *Index[K, R]) Since(version uint32) *Index[K, R] {
 	x.index.since = version
 	return x
 }
 
-// Ready reports whether the index has all records. Until then, reading it ends the operation or query with ErrNotReady,
-// and a unique index refuses new keys with that error.
-func (x *Index[K, R]) Ready(v Reader) bool { return x.index.ready(v) }
+// Ready reports whether the index has all records. Until then, reading it ends the operation or query with ErrNotReady.
+// A unique index also refuses new keys with that error while the existing records are scanned. If the scan has
+// [Index.Skipped] some, the index is ready once they are corrected.
+func (x *Index[K, R]) Ready(v Reader) bool {
+	ready := x.index.progress(v).ready()
+	if !ready {
+		access.Of(v).Notice(&x.index)
+	}
+	return ready
+}
 
 // Get returns the first record with a key, and whether there is one.
 func (x *Index[K, R]) Get(v Reader, key K) (r R, ok bool) {
@@ -103,80 +116,16 @@ func (x *Index[K, R]) Page(v Reader, c Cursor, prefix ...any) (Page[R], error) {
 
 func (x *Index[K, R]) requireReady(v Reader) {
 	if !x.Ready(v) {
-		access.Of(v).Fail(x.index.notReady(v))
+		x.index.reportNotReady(v)
+		access.Of(v).Fail(in(x.index.space.name, ErrNotReady))
 	}
 }
 
-// notReady returns the error for a call that needs the index too early.
-func (x *index[R]) notReady(v Reader) error {
+// reportNotReady tells package statetest that a call needs the index.
+func (x *index[R]) reportNotReady(v Reader) {
 	if o := access.Of(v).Observer(); o != nil && v.Version() >= x.since {
 		o.NotReady(x.space.name)
 	}
-	return in(x.space.name, ErrNotReady)
-}
-
-// The state's key with the name of a new index has its progress. That is built, or the binary logarithm of the next step's
-// size in one byte, and then the primary key at which it begins.
-const built = "built"
-
-// The first step of a build has one record, so that even a small test runs operations between steps. Each further step
-// has twice as many, up to these limits. They decide outcomes, and must never change.
-const (
-	doublingsMax = 10
-	stepBytes    = 1 << 20
-)
-
-// Build adds some of the existing records to a new index. Unless that completes it, Build sets a deadline with the given
-// name. Call it from Config.Migrate in the index's first version, and from Config.Expire for that name.
-//
-// It fails with ErrDuplicate if two records have the same key in a unique index, and exceeds a limit if a key is too long.
-// After you have changed or deleted that record, call it again from an operation or a migration. It then continues.
-func (x *Index[K, R]) Build(tx *state.Tx, deadline string) error {
-	ix := &x.index
-	if tx.Version() < ix.since {
-		return in(ix.space.name, ErrNotReady)
-	}
-	if ix.ready(tx) {
-		return nil
-	}
-	doublings, from := byte(0), ""
-	if progress := tx.Get(ix.space.name); len(progress) > 0 {
-		doublings, from = progress[0], string(progress[1:])
-	}
-	count, size := 0, 0
-	for key, value := range tx.Range(ix.table.at(from), ix.table.at(afterTags)) {
-		primary := key[len(ix.table.at("")):]
-		if count == 1<<doublings || size >= stepBytes {
-			tx.Set(ix.space.name, append([]byte{min(doublings+1, doublingsMax)}, primary...))
-			tx.SetDeadline(deadline, time.Time{})
-			return nil
-		}
-		r, _ := ix.table.load(tx, value)
-		if err := ix.add(tx, primary, &r); err != nil {
-			return err
-		}
-		count, size = count+1, size+len(value)
-	}
-	tx.Set(ix.space.name, []byte(built))
-	return nil
-}
-
-func (x *index[R]) ready(v Reader) bool { return x.since == 0 || string(v.Get(x.space.name)) == built }
-
-// add indexes a record during a build, unless it has been indexed since the build began.
-func (x *index[R]) add(tx *state.Tx, primary string, r *R) error {
-	entry := x.entry(primary, r)
-	if entry == "" {
-		return nil
-	}
-	switch owner := tx.Get(entry); {
-	case owner == nil:
-		tx.Set(entry, []byte(primary))
-	case string(owner) != primary:
-		fields, _ := formatKey(primary)
-		return in(x.space.name+", record "+fields, ErrDuplicate)
-	}
-	return nil
 }
 
 // entry returns the state's key for a record, or "" if the record is nil or the index leaves it out.
@@ -188,37 +137,4 @@ func (x *index[R]) entry(primary string, r *R) string {
 		return x.space.at(x.key(*r))
 	}
 	return x.space.at(x.key(*r) + primary)
-}
-
-// move is a change of a record's entry. An empty key means none.
-type move struct{ from, to string }
-
-// plan returns how a change of a record changes the index.
-func (x *index[R]) plan(tx *state.Tx, primary string, old, r *R) (move, error) {
-	if x.since > 0 && tx.Version() < x.since {
-		return move{}, nil
-	}
-	m := move{x.entry(primary, old), x.entry(primary, r)}
-	switch {
-	case m.from == m.to:
-		return move{}, nil
-	case !x.unique:
-		return m, nil
-	case m.to != "" && !x.ready(tx): // a record that the build has not reached may have that key
-		return move{}, x.notReady(tx)
-	case m.to != "" && tx.Get(m.to) != nil:
-		return move{}, in(x.space.name, ErrDuplicate)
-	case m.from != "" && string(tx.Get(m.from)) != primary: // the build has given the entry to a duplicate
-		m.from = ""
-	}
-	return m, nil
-}
-
-func (m move) apply(tx *state.Tx, primary string) {
-	if m.from != "" && len(m.from) <= state.KeyMax { // a record from before the index may have no valid entry
-		tx.Delete(m.from)
-	}
-	if m.to != "" {
-		tx.Set(m.to, []byte(primary))
-	}
 }

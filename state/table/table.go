@@ -63,11 +63,20 @@ func mustName(name string) {
 	}
 }
 
-func (t *Table[K, R]) decode(v Reader, value []byte) (r R) {
+// parse decodes a stored record. If that does not match its type, it returns the fields that do, and an error.
+func (t *Table[K, R]) parse(v Reader, value []byte) (r R, mismatch error) {
 	t.space.used(v)
-	view := access.Of(v)
-	if fault := t.codec.Decode(view.Edition(), value, &r); fault != nil {
-		view.Fail(t.explain(fault))
+	if fault := t.codec.Decode(access.Of(v).Edition(), value, &r); fault != nil {
+		t.codec.Salvage(value, &r)
+		return r, t.explain(fault)
+	}
+	return r, nil
+}
+
+func (t *Table[K, R]) decode(v Reader, value []byte) R {
+	r, mismatch := t.parse(v, value)
+	if mismatch != nil {
+		access.Of(v).Fail(mismatch)
 	}
 	return r
 }
@@ -134,26 +143,6 @@ func (t *Table[K, R]) Delete(tx *state.Tx, key K) {
 	encoded := encodeKey(key)
 	_ = t.reindex(tx, encoded, nil) // only a new entry can be refused
 	tx.Delete(t.space.at(encoded))
-}
-
-// reindex moves the entries of the stored record with a key to those of another, which is nil for none.
-func (t *Table[K, R]) reindex(tx *state.Tx, key string, r *R) error {
-	if len(t.indexes) == 0 {
-		return nil
-	}
-	old := t.find(tx, key)
-	moves := make([]move, 0, len(t.indexes))
-	for _, x := range t.indexes {
-		m, err := x.plan(tx, key, old, r)
-		if err != nil {
-			return err
-		}
-		moves = append(moves, m)
-	}
-	for _, m := range moves {
-		m.apply(tx, key)
-	}
-	return nil
 }
 
 // Next returns the next number of the table's sequence, which begins at 1. A number is not used again after its record

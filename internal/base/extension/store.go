@@ -26,6 +26,10 @@ type Store interface {
 	// TryVersions runs the migrations to the versions that have not begun, and discards their writes. It returns the
 	// newest version that the replica may offer, and why the state cannot reach the newest of the rules (spec X17).
 	TryVersions(initialData string) (newest uint32, why error)
+	// TrialOutdated reports whether the store has learned more about its rules since TryVersions.
+	TrialOutdated() bool
+	// IndexProblem describes the indexes that do not become ready by themselves, or returns "".
+	IndexProblem() string
 
 	// OnFailure has report called with the errors of Expire and Migrate, which no client gets. The subject is the name
 	// of the deadline, or the version.

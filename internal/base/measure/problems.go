@@ -17,6 +17,7 @@ const (
 	ProblemUntrusted
 	ProblemHiddenStore
 	ProblemPanic
+	ProblemIndex
 	ProblemKinds
 )
 
@@ -32,6 +33,7 @@ var problemKinds = [ProblemKinds]struct{ name, summary string }{
 	ProblemUntrusted:   {"untrusted_snapshot", "it is offered a snapshot that no quorum confirms, and does not install it"},
 	ProblemHiddenStore: {"hidden_store", "its application hides the store of package state, so deadlines may not expire"},
 	ProblemPanic:       {"panic", "its application has panicked on an operation within the last hour"},
+	ProblemIndex:       {"index", "an index of its application does not become ready without a correction"},
 }
 
 // String returns the name of the kind.

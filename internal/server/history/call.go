@@ -28,6 +28,7 @@ const (
 	Operation Kind = "operation"
 	Deadline  Kind = "deadline"
 	Migration Kind = "migration"
+	Index     Kind = "index" // a step of a build
 )
 
 // Call is one call of the application, with its lasting effects.
@@ -39,7 +40,7 @@ type Call struct {
 
 	Client message.PublicKey // of an operation
 	User   string            // who has signed its envelope, or ""
-	Data   []byte            // the operation, the name of the deadline, or the version in decimal
+	Data   []byte            // the operation, the name of the deadline or index, or the version in decimal
 	Result []byte            // as package state/result decodes it
 
 	Writes    []Write

@@ -82,6 +82,7 @@ type Executor struct {
 	lastState      atomic.Pointer[State]           // the last digest that was computed
 	versions       atomic.Pointer[Versions]        // as of the last block
 	agenda         atomic.Pointer[readings.Agenda] // likewise
+	indexProblem   atomic.Value                    // likewise, a string
 	awaitsAgenda   atomic.Bool                     // likewise
 	failedDeadline atomic.Pointer[incident]
 	loggedPanic    atomic.Pointer[incident]

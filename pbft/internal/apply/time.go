@@ -13,15 +13,23 @@ func (x *Executor) Agenda() *readings.Agenda { return x.agenda.Load() }
 // KnowsAgenda reports whether Agenda reflects block 1, or the application cannot have one.
 func (x *Executor) KnowsAgenda() bool { return !x.awaitsAgenda.Load() }
 
-// publishAgenda is called before the first block and after each one.
+// IndexProblem describes the indexes that wait for a correction after the last block, or returns "".
+func (x *Executor) IndexProblem() string {
+	problem, _ := x.indexProblem.Load().(string)
+	return problem
+}
+
+// publishAgenda publishes what the store and its indexes wait for. It is called before the first block and after each one.
 func (x *Executor) publishAgenda() error {
 	if x.App.Store == nil || x.Files.Trial().Pending() {
 		return nil
 	}
 	var agenda *readings.Agenda
-	if err := x.call(func() { agenda = x.App.Store.Agenda() }); err != nil {
+	var problem string
+	if err := x.call(func() { agenda, problem = x.App.Store.Agenda(), x.App.Store.IndexProblem() }); err != nil {
 		return err
 	}
+	x.indexProblem.Store(problem)
 	if agenda != nil && x.agenda.Swap(agenda) == nil {
 		x.OnTime()
 	}

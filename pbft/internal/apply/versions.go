@@ -43,6 +43,11 @@ func (x *Executor) retryDue() bool {
 	return x.Offer().Newest < x.Program().Newest && !x.Clock.Now().Before(x.migration.retryAt)
 }
 
+// trialOutdated reports whether the offer of a version that has not begun may have to be withdrawn.
+func (x *Executor) trialOutdated() bool {
+	return x.App.Store != nil && x.Offer().Newest > x.Table().Version() && x.App.Store.TrialOutdated()
+}
+
 // rules is what the offers of versions depend on.
 type rules struct {
 	version, level uint32
@@ -59,7 +64,7 @@ func (x *Executor) followVersions(before rules, opened bool) error {
 	if now.level != before.level {
 		x.Log.Info("feature level has begun", "feature_level", now.level, "block", x.Point().Seq)
 	}
-	if now.version != before.version || x.retryDue() {
+	if now.version != before.version || x.retryDue() || x.trialOutdated() {
 		if err := x.TryMigrations(); err != nil {
 			return err
 		}

@@ -21,6 +21,12 @@ func (Store) Admission() func(message.PublicKey, []byte) error { return nil }
 // Agenda implements extension.Store.
 func (Store) Agenda() *readings.Agenda { return nil }
 
+// TrialOutdated implements extension.Store.
+func (Store) TrialOutdated() bool { return false }
+
+// IndexProblem implements extension.Store.
+func (Store) IndexProblem() string { return "" }
+
 // Expiring implements extension.Store.
 func (Store) Expiring() *string { return nil }
 

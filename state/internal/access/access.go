@@ -28,7 +28,8 @@ type Observer interface {
 	Used(table string, declaration any)
 	// MetTwice is called if one loop over an index yields the record with this printable key for the second time.
 	MetTwice(index, record string)
-	// NotReady is called if a call needs an index that is not ready, in a version that has the index.
+	// NotReady is called if a call needs an index that is not ready, in a version that has the index. That includes a
+	// successful write that passes by an index which nothing builds.
 	NotReady(index string)
 }
 
@@ -42,6 +43,12 @@ type View interface {
 	Edition() int
 	// Observer returns the store's Observer, which is nil outside package statetest.
 	Observer() Observer
+	// FailsOnPanic reports whether a test wants to see the panics that a replica survives.
+	FailsOnPanic() bool
+	// Lists reports whether state.Config.Indexes has an index.
+	Lists(index Index) bool
+	// Notice tells the store that the rules have an index, for its problems and trials. It changes no outcome.
+	Notice(index Index)
 	// Deployment returns the name for which users must sign, or "".
 	Deployment() string
 	// HighestNonce returns the highest nonce that a user has used, or 0.

@@ -1,7 +1,26 @@
 package access
 
-// Index has the methods of a table.Index that the store needs.
-type Index interface{}
+// Index has the methods of a table.Index that the store needs. Their arguments are a *state.Tx or a *state.View.
+type Index interface {
+	// Name returns TABLE.INDEX.
+	Name() string
+	// Siblings returns all indexes of the table, including this one.
+	Siblings() []Index
+	// Begin begins the scan if the index's version has come and it has had none. It reports whether the scan is running.
+	Begin(tx any) (running bool)
+	// Step continues the scan. It returns the size of the records that it has read, as state.WritesMax would count them.
+	Step(tx any) (read int, done bool)
+	// Status reads no range.
+	Status(view any) IndexStatus
+	// Examples describes a few skipped records in printable ASCII.
+	Examples(view any) []string
+}
+
+// IndexStatus says why an index does not become ready by itself. It is zero in edition 0.
+type IndexStatus struct {
+	Dormant bool   // its version has begun, but its scan has not
+	Skipped uint64 // the records to correct, once the scan has ended
+}
 
 // Sealed is implemented only by the types that embed a Seal.
 type Sealed interface{ unseal() Index }

@@ -120,6 +120,13 @@ func (c *Codec) Decode(edition int, value []byte, r any) *Fault {
 	return decodeOld(value, r)
 }
 
+// Salvage follows a Decode that has failed, and also fills the fields after the fault as far as it can.
+func (c *Codec) Salvage(value []byte, r any) {
+	if !c.hasMethod { // package cbor would pass that method bytes which it has not written
+		_ = decodeOld(value, r)
+	}
+}
+
 func decodeOld(value []byte, r any) *Fault {
 	return mismatchUnless(decoder.Unmarshal(value, r) == nil)
 }

@@ -1,0 +1,116 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/internal/server/history"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/state/internal/access"
+)
+
+// From edition 1 on, the store drives the scans that build new indexes, and package table does their steps (ADR 116).
+// Each migration stores the names of the listed indexes that need a scan, and each block ends with a step of those.
+// Meanwhile the agenda shows a deadline that is due. So the members of an idle cluster cause further blocks by repeating
+// their readings, for which they need no synchronized clocks.
+
+// scans returns the names of the indexes whose scans are running, in order.
+func (v *View) scans() []string { return strings.Fields(string(v.get(scansKey))) }
+
+func (v *View) setScans(names []string) {
+	switch {
+	case slices.Equal(names, v.scans()):
+	case len(names) == 0:
+		v.put(scansKey, nil)
+	default:
+		v.put(scansKey, []byte(strings.Join(names, " ")))
+	}
+}
+
+// beginScans ends a migration.
+func (tx *Tx) beginScans() {
+	if tx.edition() == 0 {
+		return
+	}
+	var names []string
+	for _, index := range tx.store.indexes.listed {
+		if index.Begin(tx) {
+			names = append(names, index.Name())
+			tx.usedTime = true // or the store would not accept the readings
+		}
+	}
+	tx.setScans(names)
+}
+
+// checkScans stops a replica whose program cannot continue a scan.
+func (x *execution) checkScans() {
+	for _, name := range x.scans() {
+		if x.store.indexes.find(name) == nil {
+			x.block.Abort(fmt.Errorf("the index %s is being built, but state.Config.Indexes lacks it; run a program that lists it", name))
+		}
+	}
+}
+
+// continueScans ends a block.
+func (x *execution) continueScans() {
+	if names := x.scans(); len(names) > 0 {
+		x.setScans(slices.DeleteFunc(names, x.continueScan))
+	}
+}
+
+// continueScan does one step, or as many as read twice what the block has written. Inserts thus cannot outrun the scan. The
+// factor decides outcomes, and must never change.
+func (x *execution) continueScan(name string) (done bool) {
+	index := x.store.indexes.find(name)
+	for owed := 2 * x.written; owed >= 0 && !done; {
+		tx := x.begin(new(pbft.Budget)) // nobody could submit a step again
+		var read int
+		err := tx.catch(func() error {
+			read, done = index.Step(tx)
+			return nil
+		})
+		if err != nil { // no record can cause this
+			x.block.Abort(fmt.Errorf("build the index %s: %w", name, err))
+		}
+		x.trace(history.Call{Kind: history.Index, Data: []byte(name), Result: outcome(nil)}, tx.began)
+		x.db().Keep()
+		owed -= int64(read)
+	}
+	return done
+}
+
+// checkListedInTime fails a trial if a past migration would have begun a scan with this list, but has not.
+func (x *execution) checkListedInTime() error {
+	for _, index := range x.store.indexes.listed {
+		if index.Status(&x.View).Dormant {
+			return fmt.Errorf("listing the index %s after its version has begun changes the past; docs/indexes.md has the repair", index.Name())
+		}
+	}
+	return nil
+}
+
+// tryScans runs a step of each scan for a trial. It fails if a known index would never be built.
+func (x *execution) tryScans() error {
+	for _, index := range x.store.indexes.listed {
+		if !slices.Contains(x.scans(), index.Name()) {
+			continue
+		}
+		if err := x.tryStep(index); err != nil {
+			return fmt.Errorf("index %s: %w", index.Name(), err)
+		}
+	}
+	for _, index := range x.store.indexes.known {
+		if index.Status(&x.View).Dormant {
+			return fmt.Errorf("the index %s would never be built, because state.Config.Indexes lacks it; docs/indexes.md has the repair", index.Name())
+		}
+	}
+	return nil
+}
+
+func (x *execution) tryStep(index access.Index) error {
+	return x.attempt(x.begin(new(pbft.Budget)), func(tx *Tx) error {
+		index.Step(tx)
+		return nil
+	})
+}

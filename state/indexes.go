@@ -1,0 +1,100 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/state/internal/access"
+)
+
+// Index is an *Index of package state/table.
+type Index interface{ access.Sealed }
+
+// indexes is what a store knows about the indexes of its rules. Only listed may decide an outcome.
+type indexes struct {
+	listed []access.Index // Config.Indexes, by name
+
+	// known also has the other indexes of their tables, and of the tables that the rules have used since the start. That is
+	// how the store finds an index that is missing in the list.
+	known   []*knownIndex
+	untried bool // known has grown since the last trial
+}
+
+// knownIndex keeps the last examples of skipped records, because reading a range waits for the last commit.
+type knownIndex struct {
+	access.Index
+
+	skipped  uint64
+	examples string
+}
+
+func newIndexes(list []Index) (indexes, error) {
+	var all indexes
+	for i, sealed := range list {
+		if sealed == nil {
+			return all, fmt.Errorf("state: Config.Indexes[%d] is nil", i)
+		}
+		index := access.Unseal(sealed)
+		if all.find(index.Name()) != nil {
+			return all, fmt.Errorf("state: Config.Indexes has the index %s twice", index.Name())
+		}
+		all.listed = append(all.listed, index)
+		for _, sibling := range index.Siblings() {
+			all.notice(sibling)
+		}
+	}
+	slices.SortFunc(all.listed, func(a, b access.Index) int { return strings.Compare(a.Name(), b.Name()) })
+	return all, nil
+}
+
+// find returns a listed index, or nil.
+func (all *indexes) find(name string) access.Index {
+	for _, index := range all.listed {
+		if index.Name() == name {
+			return index
+		}
+	}
+	return nil
+}
+
+func (all *indexes) notice(index access.Index) {
+	if !slices.ContainsFunc(all.known, func(k *knownIndex) bool { return k.Name() == index.Name() }) {
+		all.known = append(all.known, &knownIndex{Index: index})
+		all.untried = true
+	}
+}
+
+// TrialOutdated implements extension.Store.
+func (s extended) TrialOutdated() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.indexes.untried
+}
+
+// IndexProblem implements extension.Store.
+func (s extended) IndexProblem() string {
+	var problems []string
+	s.view(func(v *View) {
+		for _, index := range s.indexes.known {
+			if text := index.problem(v); text != "" {
+				problems = append(problems, text)
+			}
+		}
+	})
+	return strings.Join(problems, "; ")
+}
+
+func (k *knownIndex) problem(v *View) string {
+	status := k.Status(v)
+	switch {
+	case status.Dormant:
+		return fmt.Sprintf("the index %s is not being built, because state.Config.Indexes lacked it when this version began; "+
+			"docs/indexes.md has the repair", k.Name())
+	case status.Skipped == 0:
+		return ""
+	case status.Skipped != k.skipped: // after the scan, records only leave the set
+		k.skipped, k.examples = status.Skipped, strings.Join(k.Examples(v), ", ")
+	}
+	return fmt.Sprintf("the index %s is not ready until its skipped records are changed or deleted (%d left): %s", k.Name(), k.skipped, k.examples)
+}

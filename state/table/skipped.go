@@ -1,0 +1,95 @@
+package table
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"github.com/twothirds-bft/twothirds/state"
+)
+
+// A scan skips each record that cannot have its entry, and stores the record's primary key in the space index.skipped. The
+// key there has the hashes of the wanted entry and of the primary key, because the two together may exceed state.KeyMax.
+// So the duplicates of one entry are neighbours, and a write finds a given one or the first in constant time.
+
+// unfit stands for the entry of a record that cannot have any.
+const unfit = "?"
+
+// Skipped returns a page of the records that keep a new index from being ready, in no useful order. Such a record repeats
+// another's key in a unique index, has a key that is too long, or makes a function of the index panic. It may also fail to
+// match its Go type, and then has only the fields that do match. [Table.Put] or [Table.Delete] corrects it.
+func (x *Index[K, R]) Skipped(v Reader, c Cursor) (Page[R], error) {
+	return x.index.skipped.page(v, c, nil)
+}
+
+func (x *index[R]) loadSkipped(v Reader, primary []byte) (R, int) {
+	value := v.Get(x.table.at(string(primary)))
+	r, _ := x.parse(v, value)
+	return r, len(value)
+}
+
+// tryEntry is like entry for a record that may be older than the index.
+func (x *index[R]) tryEntry(primary string, r *R) (entry string) {
+	entry = unfit
+	defer func() { _ = recover() }() // the functions get only the record, so this hides no failure of the store
+	if key := x.entry(primary, r); len(key) <= state.KeyMax {
+		return key
+	}
+	return unfit
+}
+
+// ownerOf returns the primary key that is stored under a key, or "".
+func ownerOf(v Reader, key string) string {
+	if key == "" || key == unfit {
+		return ""
+	}
+	return string(v.Get(key))
+}
+
+func hashed(key string) string { return encodeKey(sha256.Sum256([]byte(key))) }
+
+func (x *index[R]) skippedPrefix(entry string) string { return x.skipped.at(hashed(entry)) }
+
+func (x *index[R]) skippedKey(entry, primary string) string {
+	return x.skippedPrefix(entry) + hashed(primary)
+}
+
+// promote gives an entry that has become free to a duplicate, and reports whether there was one.
+func (x *index[R]) promote(tx *state.Tx, entry string) bool {
+	for key, primary := range tx.Prefix(x.skippedPrefix(entry)) {
+		tx.Delete(key)
+		tx.Set(entry, primary)
+		return true
+	}
+	return false
+}
+
+const examplesMax = 3
+
+// Examples implements access.Index.
+func (x *index[R]) Examples(view any) (examples []string) {
+	v := view.(Reader)
+	for key, primary := range v.Range(x.skipped.at(""), x.skipped.at(afterTags)) {
+		examples = append(examples, x.recordName(string(primary))+" "+x.whySkipped(v, key, string(primary)))
+		if len(examples) == examplesMax {
+			break
+		}
+	}
+	return examples
+}
+
+func (x *index[R]) whySkipped(v Reader, key, primary string) string {
+	r, mismatch := x.parse(v, v.Get(x.table.at(primary)))
+	switch {
+	case mismatch != nil:
+		return "does not match its Go type"
+	case strings.HasPrefix(key, x.skippedPrefix(unfit)):
+		return "has a key that is too long or causes a panic"
+	}
+	return "has the key of " + x.recordName(ownerOf(v, x.tryEntry(primary, &r)))
+}
+
+func (x *index[R]) recordName(primary string) string {
+	fields, _ := formatKey(primary)
+	return fmt.Sprintf("%s%.100s", x.table.name, fields)
+}
