@@ -79,7 +79,7 @@ func (b guestbook) finish(h *hotel, plain *table.Index[string, guest]) {
 	}))
 }
 
-// A unique and a plain index are built between random writes, later versions, and restarts from snapshots.
+// A unique and a plain index are built between random writes, later versions, and restarts from snapshots (spec X21).
 func TestBuildAgreesWithAModel(t *testing.T) {
 	const guests = 32
 	mails := []string{"", "", "a", "a", "a", "b", "b", "c", "d", "e", "f", "g", "h", "i", "panic", longMail}

@@ -203,7 +203,7 @@ func TestRecordOfAnotherTypeIsCorrectable(t *testing.T) {
 		require.NoError(t, h.do(func(tx *state.Tx) error { return old.Put(tx, wider{id, 1000, "a"}) }))
 	}
 	h.upgrade(2)
-	require.Contains(t, h.inner().IndexProblem(), "guests(1) does not match its Go type")
+	require.Contains(t, h.inner().IndexProblem(), "guests(0) does not match its Go type")
 
 	h.remove(0)
 	require.NoError(t, h.put(1, "a"))
