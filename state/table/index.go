@@ -79,6 +79,7 @@ func (x *Index[K, R]) Since(version uint32) *Index[K, R] {
 // A unique index also refuses new keys with that error while the existing records are scanned. If the scan has
 // [Index.Skipped] some, the index is ready once they are corrected.
 func (x *Index[K, R]) Ready(v Reader) bool {
+	x.index.table.used(v)
 	ready := x.index.progress(v).ready()
 	if !ready {
 		access.Of(v).Notice(&x.index)

@@ -102,6 +102,7 @@ func TestObserverSeesEachUse(t *testing.T) {
 		func(tx *state.Tx) { cells.All(tx) },
 		func(tx *state.Tx) { _, _ = cells.Page(tx, table.Cursor{}) },
 		func(tx *state.Tx) { cells.Next(tx) },
+		func(tx *state.Tx) { byHour.Get(tx, 0) },
 		func(tx *state.Tx) { cells.Delete(tx, cell{}) },
 		func(tx *state.Tx) { _ = cells.Put(tx, cell{}) },
 	} {
