@@ -56,6 +56,9 @@ func (v accessedView) HighestNonce(user string) uint64 {
 	return 0
 }
 
+// HasReadNow implements access.View.
+func (v accessedView) HasReadNow() bool { return v.readNow }
+
 // Observe implements access.Store.
 func (s extended) Observe(o access.Observer) {
 	s.mu.Lock()

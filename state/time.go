@@ -18,7 +18,7 @@ import (
 //
 // The first such transaction adds the time to the state, and so a deployed application needs a new version for it.
 func (v *View) Now() time.Time {
-	v.usedTime = true
+	v.usedTime, v.readNow = true, true
 	if v.now != nil {
 		return readings.Time(*v.now)
 	}

@@ -28,6 +28,7 @@ const (
 type View struct {
 	store    *Store
 	usedTime bool
+	readNow  bool  // for package statetest
 	ended    error // see end
 
 	now *uint64 // the agreed time, if the caller has read it already

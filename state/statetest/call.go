@@ -7,11 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/server/history"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/internal/access"
 	"github.com/twothirds-bft/twothirds/state/result"
 )
 
@@ -32,6 +34,7 @@ type call struct {
 	name     string // of the deadline
 	result   []byte // as package result decodes it; nil if the call has not returned
 	charge   storeprobe.Charge
+	staleNow bool // Apply has read a View.Now that is far behind the clocks
 
 	clock         time.Time
 	seq           message.Seq
@@ -96,18 +99,12 @@ func (r *replica) returned(c *call, err error) error {
 	return nil
 }
 
-// endRefusal records what a refused operation has kept, if a deadline follows it in its block. The store has already
-// removed that deadline.
-func (r *replica) endRefusal(deadline string) {
-	c := r.running
-	if !r.logging || c == nil || c.function != "Apply" || c.result != nil {
-		return
+// endRefusal records what a refused operation has kept, before the deadlines and the indexes write in its block.
+func (r *replica) endRefusal(ended *history.Call) {
+	if r.logging && ended.Kind == history.Operation && ended.Result[0] == result.Failed {
+		r.running.after = r.image()
+		r.last = r.running.after
 	}
-	c.after = r.image()
-	if queued := c.before.Get(deadlineKeys + deadline); queued != nil {
-		c.after = c.after.With(deadlineKeys+deadline, c.before).With(string(queued), c.before)
-	}
-	r.last = c.after
 }
 
 // observed returns the rules with functions that record their calls.
@@ -115,6 +112,7 @@ func (r *replica) observed(rules state.Config) state.Config {
 	wrapped := rules
 	wrapped.Apply = func(tx *state.Tx, op pbft.Op) ([]byte, error) {
 		value, err := rules.Apply(tx, op)
+		r.running.staleNow = access.Of(tx).HasReadNow() && r.clock.Sub(tx.Now()) > time.Minute
 		return value, r.returned(r.running, err)
 	}
 	wrapped.Migrate = func(tx *state.Tx) error {
@@ -126,7 +124,6 @@ func (r *replica) observed(rules state.Config) state.Config {
 	}
 	if rules.Expire != nil {
 		wrapped.Expire = func(tx *state.Tx, name string) error {
-			r.endRefusal(name)
 			c := r.note("Expire", fmt.Sprintf("the deadline %q expires at %s", name, formatTime(r.clock)))
 			c.name = name
 			r.expiries++

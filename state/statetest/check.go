@@ -51,7 +51,8 @@ type Test struct {
 // Check fails the test with a report of the first mistake that it finds in the rules. Each run mixes the workload's
 // operations and queries with damaged copies, replays, pauses and restarts, and passes through all versions. A second
 // replica repeats it with another clock, time zone, environment and number of processors. The steps are the same each
-// time.
+// time. After the runs, each JSON field of the workload is left out, and gets every JSON type and some extreme values, in
+// each version.
 //
 // Check also fails if no operation succeeds, or if none changes the state. It logs the share of refusals and what it
 // has not tested. It changes the zone and the environment of the whole process, and leaves that out in a parallel test.
@@ -66,6 +67,8 @@ func Check(t testing.TB, rules state.Config, test Test) {
 // support, they must have the same results, answers, keys, events and deadlines, and each call must be charged
 // the same for its writes. Only queries that old refuses may differ. The workload should draw the new operations in
 // the old versions too.
+//
+// Where the Apply of old panics in edition 1, that of next must return state.ErrPanic after the same writes.
 func Upgrade(t testing.TB, old, next state.Config, test Test) {
 	t.Helper()
 	validate(t, old, test.InitialData)
@@ -92,6 +95,9 @@ type checker struct {
 	drawn     map[drawing]*input
 	counted   *machine // the first one that has executed an operation in this run
 	reported  int      // the length of the last report, in steps
+
+	collection *collection
+	probe      probe // the current one
 }
 
 const (
@@ -128,6 +134,9 @@ func (c *checker) run(t testing.TB) {
 		t.Fatalf("%s\n%v\n\nwhere to look\n%s%s", warning, work, c.locate("Workload"), c.locate("Apply"))
 	}
 	_, c.gaps = tester.Summary()
+	if f := c.searchFields(tester); f != nil {
+		t.Fatalf("%s\n\n%s", f.What, f.Text)
+	}
 	if report := cmp.Or(c.checkGrowth(), c.checkScans()); report != "" {
 		t.Fatal(report)
 	}
@@ -143,15 +152,16 @@ func (c *checker) prepare() {
 	c.empty = c.readers[0].image()
 	c.variables = variablesOf(c.rules)
 	c.tally = tally{calls: make(map[string]int), succeeded: make(map[uint32]bool), migrations: make(map[uint32]*migration)}
+	c.collection = newCollection()
 	c.scans = make(map[string]*scan)
 	c.replayRefusals = make(map[string]bool)
 	c.traceless = make(map[string]bool)
 }
 
 func (c *checker) open(string) (pbft.Application, error) {
-	m := &machine{checker: c, main: newReplica(*c.first(), c.InitialData, expiriesInCheck)}
-	m.main.logging = true
-	return m, nil
+	r := &replica{initialData: c.InitialData, expiriesMax: expiriesInCheck, clock: storeprobe.Start, logging: true, released: c.old != nil}
+	r.start(*c.first())
+	return &machine{checker: c, main: r}, nil
 }
 
 // search returns the fault with the fewest steps among the first ones of the same cause, or nil.

@@ -22,7 +22,12 @@ import (
 type recorder struct {
 	*testing.T
 	report string
+	logged string
 }
+
+func (r *recorder) Log(args ...any) { r.logged += fmt.Sprintln(args...) }
+
+func (r *recorder) Logf(format string, args ...any) { r.Log(fmt.Sprintf(format, args...)) }
 
 func (r *recorder) Fatalf(format string, args ...any) { r.Fatal(fmt.Sprintf(format, args...)) }
 
@@ -42,6 +47,15 @@ func failure(t *testing.T, f func(testing.TB)) string {
 	done.Wait()
 	t.Log(r.report)
 	return r.report
+}
+
+// passing returns what f logs, which must not fail.
+func passing(t *testing.T, f func(testing.TB)) (logged string) {
+	require.Empty(t, failure(t, func(t testing.TB) {
+		f(t)
+		logged = t.(*recorder).logged
+	}))
+	return logged
 }
 
 var operationLine = regexp.MustCompile(`(?m)^ *\d+\. "`)

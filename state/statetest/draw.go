@@ -25,6 +25,8 @@ type Draw struct {
 	view    *state.View
 	now     time.Time
 	out     *input
+
+	substitute any // unless it is nil, Damage puts it in place of the payload's JSON
 }
 
 // input is an operation or a query that a workload has drawn.
@@ -122,6 +124,9 @@ func (d *Draw) Damage(payload []byte) []byte {
 	if d.step.kind == damaged {
 		payload = d.step.damage(payload)
 		d.out.damaged = true
+	}
+	if d.substitute != nil {
+		payload = parseDocument(payload).with(d.substitute)
 	}
 	d.out.payload = bytes.Clone(payload)
 	return payload

@@ -38,6 +38,7 @@ type machine struct {
 	calling   string        // the function of Test that is running, or ""
 	violation *violation
 	digest    pbft.Digest
+	origin    origin // of the current step
 }
 
 // ending is how far a step has got.
@@ -87,6 +88,7 @@ func (m *machine) perform(s step) {
 		m.act(func(r *replica) { r.begin(m.first().OldestVersion) })
 		m.act((*replica).settle)
 	}
+	m.origin = origin{m.current, len(m.ends), *m.main, m.main.image(), m.rushed, m.shadow != nil}
 	switch {
 	case s.has(asQuery):
 		m.ask(s)
@@ -135,6 +137,9 @@ func (m *machine) act(do func(*replica)) {
 		do(m.shadow)
 		m.compareReleases()
 	}
+	if v := m.main.takeMistake(); v != nil { // first, because it may be why a check fails
+		panic(v)
+	}
 	for ; m.checked < len(m.main.log); m.checked++ {
 		c := m.main.log[m.checked]
 		if v := m.main.failure; v != nil && v.at == c {
@@ -163,7 +168,12 @@ func (m *machine) draw(s step, r *replica, digest pbft.Digest) *input {
 		name, workload = "Queries", m.Queries
 	}
 	m.calling = name
-	in := r.draw(s, workload)
+	var in *input
+	if s.kind == probed {
+		in = m.probe.input(r, workload)
+	} else {
+		in = r.draw(s, workload)
+	}
 	m.calling = ""
 	m.drawn[key] = in
 	return in
@@ -173,13 +183,17 @@ func (m *machine) draw(s step, r *replica, digest pbft.Digest) *input {
 func (r *replica) draw(s step, workload func(*Draw, *state.View) []byte) *input {
 	in := &input{client: defaultClient()}
 	r.Read(func(v *state.View) {
-		in.data = bytes.Clone(workload(&Draw{step: s, choices: sim.Seed(s.seed), view: v, now: r.clock, out: in}, v))
+		in.data = bytes.Clone(workload(r.newDraw(s, v, in), v))
 	})
 	if in.data != nil && (s.kind == altered || s.kind == damaged && !in.damaged) {
 		in.original = in.data
 		in.data = s.damage(in.data)
 	}
 	return in
+}
+
+func (r *replica) newDraw(s step, v *state.View, out *input) *Draw {
+	return &Draw{step: s, choices: sim.Seed(s.seed), view: v, now: r.clock, out: out}
 }
 
 func (m *machine) ask(s step) {
@@ -200,6 +214,9 @@ func (m *machine) ask(s step) {
 			c.result = answered.result
 		}
 	})
+	if m.counted == m && in.intact() {
+		m.collection.offer(submission{in, s, answered}, m.origin)
+	}
 	if m.Queries != nil {
 		m.expectsAnswers = m.expectsAnswers || in.expected != nil
 		m.checkExpectations(in, answered)
@@ -265,7 +282,13 @@ func (m *machine) startShadow() {
 	m.shadow = new(*m.main)
 	m.shadow.log = slices.Clone(m.main.log)
 	m.shadow.restart(*m.old)
+	m.main.released = false
 	m.main.restart(m.rules)
+}
+
+// oldReleaseStopped reports whether the shadow has met a panic that stops a replica.
+func (m *machine) oldReleaseStopped() bool {
+	return m.shadow != nil && m.shadow.Database().Err() != nil
 }
 
 // compareReleases checks the calls that are not checked yet, and the state after them.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/internal/server/history"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -29,7 +30,8 @@ type replica struct {
 	store       *state.Store
 	rules       state.Config
 	initialData string
-	expiriesMax int // at one instant
+	expiriesMax int  // at one instant
+	released    bool // it runs the old release of Upgrade, whose panics nobody can fix
 
 	clock    time.Time
 	seq      message.Seq
@@ -44,6 +46,10 @@ type replica struct {
 	running *call         // that has begun last
 	last    statedb.Image // the state after the last call, or at the beginning of the block
 	failure *violation    // the first one
+
+	tables  *tableObserver
+	inJob   bool       // hasDueWork after the last block
+	mistake *violation // see takeMistake
 }
 
 var members = sync.OnceValue(func() *message.Members {
@@ -75,8 +81,16 @@ func (r *replica) start(rules state.Config) {
 	must(err)
 	r.store, r.rules = store, rules
 	r.internals, _ = extension.As[internals](store)
+	traced, _ := extension.As[history.Store](store)
+	traced.OnCall(r.endRefusal)
 	r.OnFailure(r.failed)
-	r.FailOnPanic()
+	if r.released {
+		r.OnPanic(func(extension.Panic) {})
+	} else {
+		r.FailOnPanic()
+	}
+	r.tables = &tableObserver{replica: r, last: make(map[string]any), seen: make(map[any]uint32)}
+	r.Observe(r.tables)
 	r.OnCharge(func(c storeprobe.Charge) { r.running.charge = c })
 }
 
@@ -90,7 +104,8 @@ func (r *replica) restart(rules state.Config) {
 
 // rewound returns another replica that is as this one was before a call, for an experiment.
 func (r *replica) rewound(c *call) *replica {
-	other := newReplica(r.rules, r.initialData, r.expiriesMax)
+	other := &replica{initialData: r.initialData, expiriesMax: r.expiriesMax, released: r.released}
+	other.start(r.rules)
 	other.clock, other.seq, other.number = c.clock, c.seq-1, c.number-1
 	other.logging = true
 	other.Database().Load(c.before, other.seq)
@@ -126,11 +141,14 @@ func (r *replica) failed(function, subject string, err error) {
 	}
 }
 
-func (r *replica) execute(ops []pbft.Op) [][]byte {
+func (r *replica) execute(ops []pbft.Op) (results [][]byte) {
 	if r.logging {
 		r.last = r.image()
 	}
-	return r.store.Execute(&pbft.Block{Seq: r.seq, Ops: ops, Version: r.version, InitialData: r.initialData})
+	b := &pbft.Block{Seq: r.seq, Ops: ops, Version: r.version, InitialData: r.initialData}
+	r.tables.watch(func() { results = r.store.Execute(b) })
+	r.inJob = r.hasDueWork()
+	return results
 }
 
 // block executes a new block that has no operations of clients.
@@ -163,9 +181,6 @@ func (r *replica) apply(client message.PublicKey, data []byte, text string) *cal
 	session := message.SessionID{Seq: message.Seq(binary.BigEndian.Uint32(client[:])) + 1}
 	op := pbft.Op{Client: client, Session: session, Number: r.number, Data: bytes.Clone(data), Members: members()}
 	c.result = r.execute([]pbft.Op{op})[0]
-	if r.logging && !c.succeeded() && r.running == c {
-		c.after = r.image()
-	}
 	return c
 }
 
@@ -173,8 +188,19 @@ func (r *replica) apply(client message.PublicKey, data []byte, text string) *cal
 func (r *replica) query(client message.PublicKey, data []byte, text string) *call {
 	c := r.note("Query", text)
 	r.Database().TakeScanned()
-	c.result = encode(r.store.Query(pbft.Query{Client: client, Data: bytes.Clone(data)}))
+	c.result = encode(r.answer(client, data))
 	return c
+}
+
+// answer calls Query. In the old release a panic is a refusal, as it is in a cluster.
+func (r *replica) answer(client message.PublicKey, data []byte) (answer []byte, err error) {
+	defer func() {
+		if r.released && recover() != nil {
+			err = errors.New("the query has panicked")
+		}
+	}()
+	r.tables.watch(func() { answer, err = r.store.Query(pbft.Query{Client: client, Data: bytes.Clone(data)}) })
+	return answer, err
 }
 
 // settle submits the readings that the members owe, until no deadline is due.

@@ -30,7 +30,7 @@ type side struct {
 }
 
 // contrast returns the first difference from a call on, or nil. Its call is that of the second side. Only a difference
-// of charges has advice.
+// of charges, or from a panic, has advice.
 func (c *checker) contrast(sides [2]side, from int) *violation {
 	one, two := sides[0], sides[1]
 	i := from + firstDifference(one.log[from:], two.log[from:])
@@ -51,6 +51,9 @@ func (c *checker) contrast(sides [2]side, from int) *violation {
 	if len(v.differences) == 0 && charges[0] != charges[1] {
 		v.differences = []storeprobe.Difference{{Name: "charge", Sides: [2]string{charges[0].String(), charges[1].String()}}}
 		v.advice = storeprobe.ChargeAdvice
+	}
+	if i < len(one.log) && bytes.Equal(one.log[i].result, encode(nil, result.ErrPanic)) {
+		v.advice = storeprobe.PanicAdvice
 	}
 	if len(v.differences) > 0 {
 		v.what = "the " + abbreviate(v.differences[0].Name) + " differs"

@@ -30,6 +30,7 @@ const (
 	passTime
 	restart
 	nextVersion
+	probed // checker.probe
 )
 
 type flag byte

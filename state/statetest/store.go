@@ -20,14 +20,16 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
-	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/result"
 )
 
 // Store is one replica's state for a unit test. Each operation has a block of its own. An error of Migrate or Expire
-// fails the test. A Store needs no closing, and is not safe for concurrent use.
+// fails the test. From edition 1 on, so do the mistakes with tables that
+// [Check] finds. A panic of Apply reaches the caller in every edition.
+//
+// A Store needs no closing, and is not safe for concurrent use.
 type Store struct {
 	t         testing.TB
 	replica   *replica
@@ -64,6 +66,13 @@ func validate(t testing.TB, rules state.Config, initialData string) {
 func (s *Store) check() {
 	s.t.Helper()
 	if v := s.replica.failure; v != nil {
+		s.t.Fatalf("%s\n%s", v.what, storeprobe.Paragraph("", v.advice))
+	}
+	switch v := s.replica.takeMistake(); {
+	case v == nil:
+	case s.replica.edition() == 0: // a test for release 0.6 may cause it on purpose
+		s.t.Logf("warning: %s\n%s", v.what, storeprobe.Paragraph("", v.advice))
+	default:
 		s.t.Fatalf("%s\n%s", v.what, storeprobe.Paragraph("", v.advice))
 	}
 }
@@ -123,7 +132,10 @@ func (s *Store) Query(query []byte) (string, error) { return s.QueryAs(defaultCl
 
 // QueryAs is like Query for another client.
 func (s *Store) QueryAs(client message.PublicKey, query []byte) (string, error) {
-	answer, err := s.replica.store.Query(pbft.Query{Client: client, Data: bytes.Clone(query)})
+	s.t.Helper()
+	s.replica.note("Query", "")
+	answer, err := s.replica.answer(client, query)
+	s.check()
 	return string(answer), err
 }
 

@@ -26,6 +26,12 @@ type tally struct {
 	migrations     map[uint32]*migration
 	traceless      map[string]bool // the refusals that change nothing, and whether they follow the signature check
 	gaps           []string
+	probes         int
+
+	// These are about the newest version.
+	lacksEdition bool
+	staleNow     bool
+	indexProblem string // the first one with which a run has ended
 }
 
 func (m *machine) count(s *submission) {
@@ -39,6 +45,7 @@ func (m *machine) count(s *submission) {
 		m.hostile++
 		return
 	}
+	m.collection.offer(*s, m.origin)
 	m.results.Add(s.call.result)
 	m.changed = m.changed || s.call.hasEffect()
 	if s.call.succeeded() {
@@ -51,6 +58,7 @@ func (c *checker) countCalls() {
 	if c.counted == nil {
 		return
 	}
+	c.noteWarnings(c.counted.main)
 	log := c.counted.main.log[1:]
 	for i, call := range log {
 		c.calls[call.function]++
@@ -59,6 +67,32 @@ func (c *checker) countCalls() {
 			c.noteMigration(withFirstSteps(log[i:]))
 		}
 	}
+}
+
+// noteWarnings inspects the replica of a run that has passed.
+func (c *checker) noteWarnings(r *replica) {
+	c.lacksEdition = r.edition() == 0
+	c.indexProblem = cmp.Or(c.indexProblem, r.IndexProblem())
+	if a := r.Agenda(); a != nil && !a.Fresh {
+		c.staleNow = c.staleNow || slices.ContainsFunc(r.log, func(call *call) bool { return call.staleNow && call.version == r.version })
+	}
+}
+
+// warnings returns a line for each thing that is often a mistake.
+func (c *checker) warnings() (lines string) {
+	if c.lacksEdition {
+		lines += "warning: the rules lack edition 1, so a panic in Apply stops every replica; " +
+			"call tx.AdoptEdition(1) in Migrate, in a new version if they are deployed (docs/editions.md)\n"
+	}
+	if c.staleNow {
+		lines += "warning: Apply has read an old View.Now, which begins in 1970 and does not move in an idle cluster; " +
+			"if it stores or compares that time, call tx.RequireFreshNow in Migrate\n"
+	}
+	if c.indexProblem != "" {
+		lines += "warning: at the end of a run, " + abbreviate(c.indexProblem) + "; reads of that index fail meanwhile, " +
+			"so an operation must be able to correct records without it\n"
+	}
+	return lines
 }
 
 // summary says what a test that has passed has done, and what not.
@@ -94,6 +128,6 @@ func (c *checker) summary(work *refusals.Summary) string {
 			gaps = append(gaps, gap.text)
 		}
 	}
-	return fmt.Sprintf("%d runs passed, with %d queries, %d deadlines, %d migrations, and %d further operations that were damaged, forged or replayed.\n%v\nnot tested: %s",
-		c.Runs, c.calls["Query"], c.calls["Expire"], c.calls["Migrate"], c.hostile, work, strings.Join(gaps, "\nnot tested: "))
+	return fmt.Sprintf("%d runs passed, with %d queries, %d deadlines, %d migrations, %d odd values of JSON fields, and %d further operations that were damaged, forged or replayed.\n%v\n%snot tested: %s",
+		c.Runs, c.calls["Query"], c.calls["Expire"], c.calls["Migrate"], c.probes, c.hostile, work, c.warnings(), strings.Join(gaps, "\nnot tested: "))
 }

@@ -18,6 +18,7 @@ type violation struct {
 	at     *call  // the last call that the report shows
 	test   string // the function of Test that is involved, or ""
 	site   string // the source line of a panic
+	index  string // the one that is not ready, or ""
 
 	sides       [2]string // the labels of differences
 	differences []storeprobe.Difference
@@ -50,8 +51,11 @@ const (
 	migrationGrows    = "Migrate has the limits of one operation, so a cluster with a large state could never begin this version. Migrate a bounded number of keys, and continue in a deadline (docs/application.md). If the state cannot grow that large, set Test.SmallState."
 	stepGrows         = "This step of the migration has no bound. Count the entries, stop after a fixed number, and set the deadline again. If the state cannot grow that large, set Test.SmallState."
 	scanGrows         = "Execution waits for a query, so any client could stall the replicas. End the loop after one page of entries. If this range cannot grow that large, set Test.SmallState."
-	changedRule       = "Both releases run side by side during an upgrade, and the new one executes old blocks again. Keep the results, error texts, writes, events and deadlines of old versions exactly. Put each change, each new operation and the first use of the time behind a test of View.Version."
-	rulesPanic        = "Clients can send any bytes, and a panic in Apply or Expire stops every replica. Validate the input and the stored values before you use them, and return an error. If Expire misses a key, the step that has deleted it must also call Tx.CancelDeadline."
+	changedRule       = "Both releases run side by side during an upgrade, and the new one executes old blocks again. Keep the results, error texts, writes, events and deadlines of old versions exactly. Put each change, each new operation and the first use of the time behind a test of View.Version. A new JSON field changes old versions even if they do not use it, because a value of the wrong type is now refused. Decode with tx.Decode, and give the field the tag since:\"N\", where N is its first version."
+	rulesPanic        = "Clients can send any bytes, and a panic in Expire stops every replica. So does one in Apply, unless Migrate has called Tx.AdoptEdition(1). Validate the input and the stored values before you use them, and return an error. If this version is deployed with edition 1, Apply must return state.ErrPanic at the place of the panic, and the fix needs a new version. If Expire misses a key, the step that has deleted it must also call Tx.CancelDeadline."
+	sharedName        = "Two calls of table.New with one name share their keys, so each overwrites the other's records and bypasses its indexes. Give each table its own name. If this version is deployed, do that in a new one."
+	metTwice          = "The body of the loop has moved the record to a later key of the index. Read the records first, as in range slices.Collect(index.All(tx)). If this version is deployed, do that in a new one."
+	neverBuilt        = "No deadline is due, so the index would never become ready. In edition 1, list it in state.Config.Indexes. In edition 0, call Index.Build from Migrate in the index's first version and from Expire for its deadline, and return its error."
 	testPanics        = "This function belongs to the test. It must handle every state that the rules can reach, including the empty one and those of all versions. If the state is invalid, look at the writes of the last step. Draw.Damage and Draw.Signature may return bytes of any length."
 )
 
@@ -66,7 +70,7 @@ func (m *machine) explain(p any) *violation {
 	default:
 		v = &violation{advice: rulesPanic, at: m.main.running, site: panicSite()}
 		v.what = fmt.Sprintf("%s panics: %v", v.function(), p)
-		if m.shadow != nil && m.shadow.Database().Err() != nil {
+		if m.oldReleaseStopped() {
 			v.what = "in the old release, " + v.what
 		}
 	}

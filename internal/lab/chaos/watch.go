@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/server/statuspage"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 )
@@ -71,13 +72,19 @@ func (r *runner) correct(id uint32) bool {
 	return id >= uint32(len(r.replicas)) || !r.replicas[id].faulty.Load()
 }
 
-// inspect notes a new view. It fails the run if a correct replica has given up its vote or is accused.
+// inspect notes a new view. It fails the run if a correct replica has given up its vote, has survived a panic or is
+// accused.
 func (r *runner) inspect(s *statuspage.Report) {
 	if !r.correct(s.Replica) {
 		return
 	}
 	if s.Learner != "" {
 		r.fail(fmt.Errorf("replica %d has become a learner: %s", s.Replica, s.Learner))
+	}
+	for _, p := range s.Problems {
+		if p.Kind == measure.ProblemPanic.String() {
+			r.fail(fmt.Errorf("replica %d has the stack of a panic in its output: %s", s.Replica, p.Text))
+		}
 	}
 	for _, text := range s.Evidence {
 		raw, _ := hex.DecodeString(text) // what is left of bad text does not decode

@@ -218,6 +218,8 @@ func (d *DB) switchTo(from, to string) error {
 // closeCurrent ends the scrub, waits for the commit and the snapshots that are being written, and cancels the snapshots
 // that have not begun.
 func (d *DB) closeCurrent() (err error) {
+	g := guard{db: d} // after one panic, Pebble may panic again about the references that it has leaked
+	defer g.end(&err)
 	d.awaitCommit()
 	d.scrub.stop()
 	d.streaming.Lock()

@@ -53,6 +53,8 @@ type View interface {
 	Deployment() string
 	// HighestNonce returns the highest nonce that a user has used, or 0.
 	HighestNonce(user string) uint64
+	// HasReadNow reports whether state.View.Now has been called.
+	HasReadNow() bool
 }
 
 // Of returns the View of a *state.View or a *state.Tx. Package state sets it.
