@@ -156,6 +156,7 @@ func TestPanicsAreLoggedOnceAMinute(t *testing.T) {
 			require.NoError(t, s.submit("x"))
 		}
 		time.Sleep(time.Minute)
+		synctest.Wait()
 		require.NoError(t, s.submit("x"))
 
 		require.Equal(t, 2, m.logged("state/panic_test.go:"))
@@ -175,6 +176,7 @@ func TestReplicaThatPanicsAloneDiverges(t *testing.T) {
 			c.do("even")
 		}
 		time.Sleep(time.Second)
+		synctest.Wait()
 
 		alone := &c.hosts[3]
 		err := alone.replica.Err()
