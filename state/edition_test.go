@@ -30,6 +30,7 @@ func editionAfter(t *testing.T, migrations [2]func(*state.Tx) error) string {
 	return string(results[0][1:])
 }
 
+// An edition begins only with a migration that succeeds, and never falls (spec X21).
 func TestAdoptEdition(t *testing.T) {
 	adopt := func(edition int, err error) func(*state.Tx) error {
 		return func(tx *state.Tx) error {

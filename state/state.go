@@ -8,6 +8,8 @@
 // calls twothirds.Main also has the subcommand state, which prints the history of a backup. Package state/table stores
 // typed records with indexes, and package state/signed has the envelope in which end users sign operations.
 //
+// A new application should call [Tx.AdoptEdition] from Config.Migrate.
+//
 // An error of the application's function is a result: the operation has no effect beyond [Tx.Keep], and its client gets
 // the text. Clients decode results with package state/result. An error of the database never reaches that function, and
 // stops the replica.
@@ -29,9 +31,11 @@ import (
 // functions concurrently.
 type Config struct {
 	// Apply executes an operation, which may have any bytes. If it returns an error, its writes and events are
-	// discarded, except for those before Tx.Keep. A panic stops every replica that executes the operation. If the
-	// block's budget (pbft.Budget) postpones the operation, its writes and events are discarded too, and Apply gets it
-	// again in a later block.
+	// discarded, except for those before Tx.Keep. From edition 1 on, a panic is like the error [ErrPanic]. In
+	// edition 0, it stops every replica that executes the operation.
+	//
+	// If the block's budget (pbft.Budget) postpones the operation, its writes and events are discarded too, and Apply
+	// gets it again in a later block.
 	Apply func(tx *Tx, op pbft.Op) ([]byte, error)
 	// Query answers a read, as pbft.Querier describes. If it is nil, every query fails.
 	Query func(v *View, q pbft.Query) ([]byte, error)

@@ -41,6 +41,21 @@ func TestOfferIsDatedAfterAnIdleHour(t *testing.T) {
 	})
 }
 
+func TestReserveBeginsInVersion2(t *testing.T) {
+	s := statetest.Open(t, rules, "auction.example.com")
+	for version, want := range []error{nil, nil, errLow} {
+		if version > 0 {
+			s.NextVersion()
+		}
+		id, err := s.ApplySigned("alice", fmt.Appendf(nil, `{"title": "vase %d", "reserve": 50}`, version))
+		require.NoError(t, err)
+
+		_, err = s.ApplySigned("bob", fmt.Appendf(nil, `{"lot": %s, "amount": 30}`, id))
+
+		require.Equal(t, want, err)
+	}
+}
+
 const lateAmount = 1_000_003 // only late bids have it
 
 func workload(d *statetest.Draw, v *state.View) []byte {
@@ -95,6 +110,6 @@ func TestCluster(t *testing.T) {
 func TestUpgrade(t *testing.T) {
 	longtest.Slow(t)
 	released, test := rules, test
-	released.NewestVersion, test.Runs = 0, 4
+	released.NewestVersion, test.Runs = 1, 4
 	statetest.Upgrade(t, released, rules, test)
 }

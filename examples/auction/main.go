@@ -1,5 +1,5 @@
 // Command auction runs one replica of a service in which users offer lots and bid for them for an hour. It shows signed
-// users, tables, deadlines and a second version. docs/application.md explains it.
+// users, tables, deadlines and later versions. docs/application.md explains it.
 package main
 
 import (
@@ -9,16 +9,15 @@ import (
 	"github.com/twothirds-bft/twothirds/state"
 )
 
-var rules = state.Config{Apply: apply, Query: query, Expire: expire, Migrate: migrate, NewestVersion: 1}
+var rules = state.Config{
+	Apply: apply, Query: query, Expire: expire, Migrate: migrate,
+	Indexes: []state.Index{byLeader, byOpened}, NewestVersion: 2,
+}
 
 func migrate(tx *state.Tx) error {
-	switch tx.Version() {
-	case 0:
-		tx.RequireSignatures(strings.TrimSpace(string(tx.InitialData()))) // names the deployment
-		tx.RequireFreshNow()
-	case 1:
-		return byLeader.Build(tx, "index")
-	}
+	tx.AdoptEdition(1)
+	tx.RequireSignatures(strings.TrimSpace(string(tx.InitialData()))) // names the deployment
+	tx.RequireFreshNow()
 	return nil
 }
 

@@ -20,24 +20,25 @@ const (
 
 // command offers a lot if it has a title, and is a bid otherwise.
 type command struct {
-	Title  string `json:"title,omitempty"`
-	Lot    uint64 `json:"lot,omitempty"`
-	Amount uint64 `json:"amount,omitempty"`
+	Title   string `json:"title,omitempty"`
+	Reserve uint64 `json:"reserve,omitempty" since:"2"` // bids must exceed it
+	Lot     uint64 `json:"lot,omitempty"`
+	Amount  uint64 `json:"amount,omitempty"`
 }
 
 func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {
 	var c command
-	if json.Unmarshal(op.Data, &c) != nil || len(c.Title) > 100 {
+	if tx.Decode(op.Data, &c) != nil || len(c.Title) > 100 {
 		return nil, errMalformed
 	}
 	if c.Title != "" {
-		return offer(tx, c.Title)
+		return offer(tx, c.Title, c.Reserve)
 	}
 	return placeBid(tx, c.Lot, c.Amount)
 }
 
-func offer(tx *state.Tx, title string) ([]byte, error) {
-	l := lot{ID: lots.Next(tx), Title: title, Seller: tx.User(), Opened: tx.Now()}
+func offer(tx *state.Tx, title string, reserve uint64) ([]byte, error) {
+	l := lot{ID: lots.Next(tx), Title: title, Seller: tx.User(), Opened: tx.Now(), Reserve: reserve}
 	tx.SetDeadlineAfter(fmt.Sprint("close ", l.ID), time.Hour)
 	return fmt.Append(nil, l.ID), lots.Put(tx, l) // it fails if an open lot has the title
 }
@@ -48,7 +49,7 @@ func check(tx *state.Tx, id, amount uint64) (lot, error) {
 	switch {
 	case !ok || l.Closed:
 		return l, errClosed
-	case amount <= l.Price:
+	case amount <= max(l.Price, l.Reserve):
 		return l, errLow
 	}
 	return l, nil
@@ -86,10 +87,7 @@ func expire(tx *state.Tx, name string) error {
 	kind, numbers, _ := strings.Cut(name, " ")
 	var key bidKey
 	_, _ = fmt.Sscan(numbers, &key.Lot, &key.Number) // some names have fewer
-	switch kind {
-	case "index":
-		return byLeader.Build(tx, name)
-	case "settle":
+	if kind == "settle" {
 		return settle(tx, key)
 	}
 	l, _ := lots.Get(tx, key.Lot)
@@ -98,23 +96,27 @@ func expire(tx *state.Tx, name string) error {
 	return lots.Put(tx, l)
 }
 
-// question asks for the open lots, the bids for a lot, or the lots in which a user leads.
+// question asks for the open lots, the bids for a lot, the lots in which a user leads, or those opened in a period.
 type question struct {
 	table.Cursor
 
-	Lot    uint64 `json:"lot,omitempty"`
-	Leader string `json:"leader,omitempty"`
+	Lot    uint64    `json:"lot,omitempty"`
+	Leader string    `json:"leader,omitempty"`
+	From   time.Time `json:"from,omitzero" since:"2"`
+	To     time.Time `json:"to,omitzero" since:"2"`
 }
 
 func query(v *state.View, q pbft.Query) ([]byte, error) {
 	var ask question
 	switch {
-	case json.Unmarshal(q.Data, &ask) != nil:
+	case v.Decode(q.Data, &ask) != nil:
 		return nil, errMalformed
 	case ask.Lot != 0:
 		return answer(bids.Page(v, ask.Cursor, ask.Lot))
 	case ask.Leader != "":
 		return answer(byLeader.Page(v, ask.Cursor, ask.Leader))
+	case !ask.To.IsZero():
+		return answer(byOpened.Page(v, ask.Cursor, table.Range{From: ask.From, To: ask.To}))
 	}
 	return answer(openTitles.Page(v, ask.Cursor))
 }

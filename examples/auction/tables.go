@@ -7,14 +7,15 @@ import (
 )
 
 type lot struct {
-	ID     uint64    `json:"id"`
-	Title  string    `json:"title"`
-	Seller string    `json:"seller"`
-	Opened time.Time `json:"opened"`
-	Closed bool      `json:"closed"`
-	Price  uint64    `json:"price"`
-	Leader string    `json:"leader"`
-	Raises int       `json:"raises,omitzero"` // from version 1
+	ID      uint64    `json:"id"`
+	Title   string    `json:"title"`
+	Seller  string    `json:"seller"`
+	Opened  time.Time `json:"opened"`
+	Closed  bool      `json:"closed"`
+	Price   uint64    `json:"price"`
+	Leader  string    `json:"leader"`
+	Raises  int       `json:"raises,omitzero"`  // from version 1
+	Reserve uint64    `json:"reserve,omitzero"` // from version 2
 }
 
 type bid struct {
@@ -37,4 +38,7 @@ var (
 
 func isOpen(l lot) bool { return !l.Closed }
 
-var byLeader = table.NewIndex(lots, "leader", func(l lot) string { return l.Leader }).Since(1)
+var (
+	byLeader = table.NewIndex(lots, "leader", func(l lot) string { return l.Leader }).Since(1)
+	byOpened = table.NewIndex(lots, "opened", func(l lot) time.Time { return l.Opened }).Since(2)
+)
