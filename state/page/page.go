@@ -2,19 +2,19 @@
 // do not link the database.
 package page
 
-// Cursor selects a page. It may come from a client, and its zero value selects the first page.
-type Cursor struct {
-	// After is the Next of the page before, with the same prefix, range and direction. It stays valid while records change.
-	After string `json:"after,omitempty"`
-	// Limit is the largest number of records. The default is 100, and more than 1,000 count as that many.
-	Limit int `json:"limit,omitempty"`
-	// Descending begins at the highest key.
-	Descending bool `json:"descending,omitempty"`
-}
+import "github.com/twothirds-bft/twothirds/state/page/internal/table"
 
-// Page is a part of a table or an index. It ends early once its stored records have 64 KiB, so that it normally fits into
-// an answer.
-type Page[R any] struct {
-	Records []R    `json:"records"`
-	Next    string `json:"next,omitempty"` // empty on the last page
-}
+// Cursor selects a page. It may come from a client, and its zero value selects the first page. It has these fields, whose
+// names in JSON are in lower case:
+//
+//   - After (string) is the Next of the page before, with the same prefix, range and direction. It stays valid while
+//     records change.
+//   - Limit (int) is the largest number of records. The default is 100, and more than 1,000 count as that many.
+//   - Descending (bool) begins at the highest key.
+type Cursor = table.Cursor
+
+// Page is a part of a table or an index. It has these fields, whose names in JSON are in lower case:
+//
+//   - Records ([]R) ends early once the stored records have 64 KiB, so that a page normally fits into an answer.
+//   - Next (string) is empty on the last page.
+type Page[R any] = table.Page[R]
