@@ -1,6 +1,8 @@
 package state
 
 import (
+	"errors"
+
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -37,6 +39,9 @@ func (tx *Tx) callApply(op pbft.Op) (value []byte, err error) {
 		}
 	}()
 	value, err = s.cfg.Apply(tx, op)
+	if err != nil {
+		err = errors.New(err.Error()) // that method panics too if the error is a nil pointer
+	}
 	returned = true
 	return value, err
 }

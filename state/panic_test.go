@@ -2,6 +2,7 @@ package state_test
 
 import (
 	"errors"
+	"io/fs"
 	"log/slog"
 	"runtime"
 	"runtime/debug"
@@ -76,6 +77,7 @@ func TestPanicEqualsErrPanic(t *testing.T) {
 	for _, value := range []any{"text", nil, unprintable{}} {
 		require.Equal(t, want, effectsOf(func() error { panic(value) }))
 	}
+	require.Equal(t, want, effectsOf(func() error { return (*fs.PathError)(nil) }), "the method Error has panicked")
 }
 
 // unprintable makes even package fmt panic.
