@@ -7,8 +7,26 @@ import (
 )
 
 func init() {
-	access.Of = func(view any) access.View { return view.(interface{ accessed() accessedView }).accessed() }
+	access.Of = func(view any) access.View {
+		if v, ok := view.(interface{ accessed() accessedView }); ok {
+			return v.accessed()
+		}
+		return foreignView{}
+	}
 }
+
+// foreignView stands for an application's own table.Reader. It has only what the reads of release 0.6 need to keep
+// working, and its other methods panic.
+type foreignView struct{ access.View }
+
+// Edition implements access.View.
+func (foreignView) Edition() int { return 0 }
+
+// Observer implements access.View.
+func (foreignView) Observer() access.Observer { return nil }
+
+// Notice implements access.View.
+func (foreignView) Notice(access.Index) {}
 
 // accessedView implements access.View.
 type accessedView struct{ *View }

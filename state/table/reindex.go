@@ -49,13 +49,14 @@ func (t *Table[K, R]) reindex(tx *state.Tx, key string, r *R) error {
 // plan returns the move for a change, or why the index refuses it.
 func (x *index[R]) plan(tx *state.Tx, c change[R]) (move, error) {
 	p := x.progress(tx)
-	if p.ready() && c.mismatch == nil {
+	begun := x.since == 0 || tx.Version() >= x.since
+	if begun && p.ready() && c.mismatch == nil {
 		return x.planPlain(tx, c, p)
 	}
 	store := access.Of(tx)
 	store.Notice(x)
 	switch {
-	case tx.Version() < x.since:
+	case !begun:
 		return move{}, nil
 	case store.Edition() == 0:
 		return x.planPlain(tx, c, p)
