@@ -84,13 +84,16 @@ func (c *checker) warnings() (lines string) {
 		lines += "warning: the rules lack edition 1, so a panic in Apply stops every replica; " +
 			"call tx.AdoptEdition(1) in Migrate, in a new version if they are deployed (docs/editions.md)\n"
 	}
+	if c.old != nil && c.old.NewestVersion == c.rules.NewestVersion {
+		lines += "warning: both releases have the same NewestVersion, so no new field, operation or index can begin\n"
+	}
 	if c.staleNow {
 		lines += "warning: Apply has read an old View.Now, which begins in 1970 and does not move in an idle cluster; " +
 			"if it stores or compares that time, call tx.RequireFreshNow in Migrate\n"
 	}
 	if c.indexProblem != "" {
-		lines += "warning: at the end of a run, " + abbreviate(c.indexProblem) + "; reads of that index fail meanwhile, " +
-			"so an operation must be able to correct records without it\n"
+		lines += "warning: at the end of a run, " + abbreviate(c.indexProblem) + "; that is expected if the workload stores such records, " +
+			"but reads of the index fail meanwhile, so an operation must be able to correct records without it\n"
 	}
 	return lines
 }

@@ -52,6 +52,13 @@ func (o *tableObserver) NotReady(index string) {
 	}
 }
 
+// Mistyped implements access.Observer.
+func (o *tableObserver) Mistyped(name string, argument any) {
+	if o.inRules {
+		o.report(mistyped, "", "passes a prefix or a bound of type %T, which does not match the keys of %s", argument, name)
+	}
+}
+
 // report ignores old versions and releases, because those must keep their mistakes.
 func (o *tableObserver) report(advice, index, format string, args ...any) {
 	r := o.replica

@@ -167,3 +167,22 @@ func TestWarnings(t *testing.T) {
 		require.Equal(t, c.reads && !c.fresh, strings.Contains(logged, "RequireFreshNow"), "%+v", c)
 	}
 }
+
+func TestBoundOfAnotherType(t *testing.T) {
+	tasks := newTasks()
+	rules := applying(func(tx *state.Tx) error { return tasks.Put(tx, task{}) })
+	rules.Query = func(v *state.View, _ pbft.Query) ([]byte, error) {
+		_, err := tasks.Page(v, table.Cursor{}, table.Range{From: "1"})
+		return nil, err
+	}
+
+	require.Contains(t, failure(t, checking(rules)), "Query passes a prefix or a bound of type string")
+}
+
+func TestReleaseWithoutANewVersion(t *testing.T) {
+	rules := applying(func(tx *state.Tx) error { return newTasks().Put(tx, task{}) })
+
+	summary := passing(t, func(t testing.TB) { statetest.Upgrade(t, rules, rules, among("x")) })
+
+	require.Contains(t, summary, "both releases have the same NewestVersion")
+}

@@ -241,6 +241,7 @@ type unready map[string]int
 
 func (unready) Used(string, any)        {}
 func (unready) MetTwice(_, _ string)    {}
+func (unready) Mistyped(string, any)    {}
 func (u unready) NotReady(index string) { u[index]++ }
 
 func TestUnlistedIndexIsLoudAndRepairable(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 //	byDate.Page(v, cursor, seller, table.Range{From: monday, To: friday})
 //
 // A bound is the field of the key that follows the prefix, or a struct of several such fields. Keys that continue with From
-// are included, and those that continue with To are excluded, in either direction. A nil bound leaves that end open. If
-// From is not below To, the range is empty.
+// are included, and those that continue with To are excluded, in either direction. A bound may also be a pointer to such a
+// value, and nil leaves that end open. If From is not below To, the range is empty.
 type Range struct{ From, To any }
 
 // space is the entries of a table or an index.
@@ -50,13 +50,25 @@ func (s *space[R]) span(v Reader, args []any) span {
 		prefix, shape = s.extend(v, prefix, shape, arg)
 	}
 	keys := span{prefix, prefix, prefix + afterTags}
-	if bounds.From != nil {
-		keys.from, _ = s.extend(v, prefix, shape, bounds.From)
+	if from := pointee(bounds.From); from != nil {
+		keys.from, _ = s.extend(v, prefix, shape, from)
 	}
-	if bounds.To != nil {
-		keys.to, _ = s.extend(v, prefix, shape, bounds.To)
+	if to := pointee(bounds.To); to != nil {
+		keys.to, _ = s.extend(v, prefix, shape, to)
 	}
 	return keys
+}
+
+// pointee lets an optional field of a query be a bound.
+func pointee(bound any) any {
+	switch v := reflect.ValueOf(bound); {
+	case v.Kind() != reflect.Pointer:
+		return bound
+	case v.IsNil():
+		return nil
+	default:
+		return v.Elem().Interface()
+	}
 }
 
 // extend appends fields to a key whose missing fields have a shape. It also returns the shape of those that are still missing.
@@ -66,6 +78,9 @@ func (s *space[R]) extend(v Reader, key, missing string, fields any) (longer, re
 		shape, ok = shapeOf(reflect.TypeOf(fields))
 	}
 	if !ok || !strings.HasPrefix(missing, shape) {
+		if o := access.Of(v).Observer(); o != nil {
+			o.Mistyped(s.name, fields)
+		}
 		access.Of(v).Fail(in(s.name, errPrefix))
 	}
 	return key + encodeKey(fields), missing[len(shape):]

@@ -71,6 +71,15 @@ func TestCursorIsPinned(t *testing.T) {
 	}))
 }
 
+func TestBoundsMayBePointers(t *testing.T) {
+	s, _ := cube(t)
+	require.NoError(t, s.read(func(v *state.View) {
+		want := cellsInPages(t, v, table.Cursor{}, table.Range{From: 1})
+		require.NotEmpty(t, want)
+		require.Equal(t, want, cellsInPages(t, v, table.Cursor{}, table.Range{From: new(1), To: (*int)(nil)}))
+	}))
+}
+
 func TestUnfitRanges(t *testing.T) {
 	s := inMemory(t)
 	for _, prefix := range [][]any{{table.Range{}, 1}, {table.Range{From: "a"}}, {1, table.Range{To: cell{}}}, {cell{}, table.Range{To: 1}}} {

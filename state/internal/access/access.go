@@ -31,6 +31,8 @@ type Observer interface {
 	// NotReady is called if a call needs an index that is not ready, in a version that has the index. That includes a
 	// successful write that passes by an index which nothing builds.
 	NotReady(index string)
+	// Mistyped is called if a prefix or a bound does not match the keys of a table or an index.
+	Mistyped(name string, argument any)
 }
 
 // View has the methods of a state.View.
