@@ -68,10 +68,11 @@ func (v accessedView) Deployment() string { return v.deployment() }
 
 // HighestNonce implements access.View.
 func (v accessedView) HighestNonce(user string) uint64 {
-	if list := v.nonces(user); len(list) > 0 {
-		return list[len(list)-1]
+	w := v.window(user)
+	if len(w.highest) == 0 {
+		return w.inherited
 	}
-	return 0
+	return max(w.inherited, w.highest[len(w.highest)-1].nonce())
 }
 
 // HasReadNow implements access.View.

@@ -31,6 +31,7 @@ func (s *Store) Execute(b *pbft.Block) [][]byte {
 	x.checkScans()
 	x.migrate()
 	x.signedFor, x.agreed = x.deployment(), x.marks().Now
+	x.remembers = x.edition() >= 1
 	x.predictions = s.predict(b.Ops, x.signedFor)
 	defer x.predictions.wait()
 	results := b.Each(x.apply)
@@ -69,6 +70,7 @@ type execution struct {
 	block       *pbft.Block
 	predictions *predictions
 	signedFor   string // the deployment, if operations are envelopes
+	remembers   bool   // whether the outcomes of envelopes are recorded
 	agreed      uint64 // the time that all operations see
 	written     int64  // by the finished transactions, as WritesMax counts
 
@@ -88,15 +90,9 @@ func (x *execution) apply(op pbft.Op, budget *pbft.Budget) (encoded []byte) {
 		op.Data = bytes.Clone(data) // the application may decode it in place
 	}
 	err := tx.run(func() (err error) {
-		if x.signedFor != "" {
-			if op.Data, err = tx.authenticate(x.signedFor, op.Data); err != nil {
-				return err
-			}
-		}
-		value, err := tx.callApply(op)
+		encoded, err = x.respond(tx, op)
 		if err == nil {
-			tx.spend(0, 1+len(value))
-			encoded = append([]byte{result.Succeeded}, value...)
+			tx.spend(0, len(encoded))
 		}
 		return err
 	})
@@ -108,9 +104,28 @@ func (x *execution) apply(op pbft.Op, budget *pbft.Budget) (encoded []byte) {
 		}
 		x.db().UndoTo(tx.kept)
 	}
+	if tx.reserved != nil {
+		x.remember(tx.reserved, encoded)
+	}
 	x.trace(history.Call{Kind: history.Operation, Client: op.Client, User: tx.user, Data: data, Result: encoded}, tx.began)
 	x.finish(tx)
 	return encoded
+}
+
+// respond returns the result of an operation, unless it fails.
+func (x *execution) respond(tx *Tx, op pbft.Op) ([]byte, error) {
+	if x.signedFor != "" {
+		payload, reply, err := x.authenticate(tx, op.Data)
+		if reply != nil || err != nil {
+			return reply, err
+		}
+		op.Data = payload
+	}
+	value, err := tx.callApply(op)
+	if err != nil {
+		return nil, err
+	}
+	return append([]byte{result.Succeeded}, value...), nil
 }
 
 func (x *execution) begin(budget *pbft.Budget) *Tx {

@@ -24,8 +24,10 @@ const (
 	serialKey       = "h"
 	failedKey       = "i"
 	deploymentKey   = "j"
-	noncePrefix     = "j" // and the user
-	userPrefix      = "k" // and the application's key
+	noncePrefix     = "j"  // and the user
+	headPrefix      = "jo" // and the user
+	chunkPrefix     = "jp" // and the user and the highest nonce
+	userPrefix      = "k"  // and the application's key
 )
 
 // numberBytes is the length of a number in a key or value.
@@ -64,6 +66,11 @@ func describeBookkeeping(key string, value []byte) string {
 		return "the agreed time is kept fresh"
 	case key == deploymentKey:
 		return fmt.Sprintf("users sign for the deployment %+q", value)
+	case strings.HasPrefix(key, headPrefix):
+		w := parseHead(key[len(headPrefix):], value)
+		return fmt.Sprintf("user %+q has %d older outcomes, and the newest %v", w.user, w.directory.recordsFrom(0), w.highest)
+	case strings.HasPrefix(key, chunkPrefix) && len(key) >= len(chunkPrefix)+numberBytes:
+		return fmt.Sprintf("user %+q has the older outcomes %v", key[len(chunkPrefix):len(key)-numberBytes], parseChunk(value))
 	case strings.HasPrefix(key, noncePrefix):
 		count := len(value) / numberBytes
 		return fmt.Sprintf("user %+q has %d nonces from %d to %d", key[len(noncePrefix):], count, numberAt(value, 0), numberAt(value, max(count-1, 0)))

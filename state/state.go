@@ -37,7 +37,8 @@ type Config struct {
 	// If the block's budget (pbft.Budget) postpones the operation, its writes and events are discarded too, and Apply
 	// gets it again in a later block.
 	Apply func(tx *Tx, op pbft.Op) ([]byte, error)
-	// Query answers a read, as pbft.Querier describes. If it is nil, every query fails.
+	// Query answers a read, as pbft.Querier describes. If it is nil, every query fails. Of a signed query it gets
+	// only the payload, and [View.User] says who asks.
 	Query func(v *View, q pbft.Query) ([]byte, error)
 	// AdmitWatcher returns nil if a client may watch the events (pbft.EventSource). If it is nil, no client may.
 	AdmitWatcher func(v *View, client message.PublicKey) error

@@ -78,6 +78,10 @@ func (s *Store) Query(q pbft.Query) (answer []byte, err error) {
 	}()
 	s.view(func(v *View) {
 		err = v.catch(func() (err error) {
+			q.Data, err = v.authenticateQuery(q.Data)
+			if err != nil {
+				return err
+			}
 			answer, err = s.cfg.Query(v, q)
 			return err
 		})

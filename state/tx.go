@@ -27,6 +27,7 @@ const (
 // may have any bytes, and are ordered by them. All values that it returns belong to the caller.
 type View struct {
 	store    *Store
+	user     string
 	usedTime bool
 	readNow  bool  // for package statetest
 	ended    error // see end
@@ -96,7 +97,7 @@ type Tx struct {
 	spent   int // as the budget counts, without the result
 
 	migrating bool
-	user      string
+	reserved  *reservation // nil unless the outcome is to be remembered
 
 	predictions *predictions
 

@@ -1,7 +1,8 @@
 package state
 
 import (
-	"slices"
+	"math/bits"
+	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/state/signed"
@@ -9,7 +10,7 @@ import (
 
 // RequireSignatures makes every later operation an envelope of package state/signed. The store verifies the signature
 // and uses up the nonce. Config.Apply then gets only the payload, and its refusal is final. Only Config.Migrate may call
-// this method.
+// this method. From edition 1 on, a repeated envelope gets its first outcome, and queries may be signed too.
 //
 // The name keeps an operation for one deployment from being replayed in another, so take it from [Tx.InitialData]. The
 // migration fails unless signed.CheckDeployment accepts it.
@@ -21,53 +22,60 @@ func (tx *Tx) RequireSignatures(deployment string) {
 	tx.put(deploymentKey, []byte(deployment))
 }
 
-// User returns the public key that has signed the operation, as crypto.FormatPublic writes it. It is empty outside
-// Config.Apply, and without [Tx.RequireSignatures]. Anybody can make a key, so check what that user may do.
-func (tx *Tx) User() string { return tx.user }
+// User returns the public key that has signed the operation or the query, as crypto.FormatPublic writes it. It is empty
+// for an anonymous query, outside Config.Apply and Config.Query, and without [Tx.RequireSignatures]. Anybody can make a
+// key, so check what that user may do.
+//
+// Signed queries need edition 1. They expire by the agreed time, so a copy stays usable while that time does not advance.
+// Call [Tx.RequireFreshNow] to make it advance with the operations.
+func (v *View) User() string { return v.user }
 
 func (v *View) deployment() string { return string(v.get(deploymentKey)) }
 
-// authenticate returns the payload of an envelope, and keeps the record of its nonce (spec X20).
-func (tx *Tx) authenticate(deployment string, op []byte) ([]byte, error) {
+// authenticate verifies an envelope and claims its nonce (spec X20). It returns the payload to execute, or else the reply
+// to a repeat.
+func (x *execution) authenticate(tx *Tx, op []byte) (payload, reply []byte, err error) {
 	e, err := signed.Parse(op)
 	switch {
 	case err != nil:
-		return nil, err
-	case e.Deployment != deployment:
-		return nil, signed.ErrDeployment
+		return nil, nil, err
+	case e.Deployment != x.signedFor:
+		return nil, nil, signed.ErrDeployment
 	case !tx.Verify(e.User, e.Message, e.Signature):
-		return nil, signed.ErrSignature
+		return nil, nil, signed.ErrSignature
 	}
 	tx.user = crypto.FormatPublic(e.User)
-	if !tx.useNonce(e.Nonce) {
-		return nil, signed.ErrNonce
+	if !x.remembers {
+		return e.Payload, nil, tx.useNonce(e.Nonce)
 	}
-	tx.Keep()
-	return e.Payload, nil
+	reply, err = tx.reserveNonce(op, e)
+	return e.Payload, reply, err
 }
 
-// nonces returns a user's highest nonces in ascending order.
-func (v *View) nonces(user string) []uint64 {
-	stored := v.get(noncePrefix + user)
-	list := make([]uint64, len(stored)/numberBytes, len(stored)/numberBytes+1)
-	for i := range list {
-		list[i] = numberAt(stored, i)
+// authenticateQuery returns what Config.Query gets of a query, and sets the user if it is signed.
+func (v *View) authenticateQuery(query []byte) ([]byte, error) {
+	if !signed.IsQuery(query) || v.edition() == 0 {
+		return query, nil
 	}
-	return list
+	q, err := signed.ParseQuery(query)
+	switch {
+	case err != nil:
+		return nil, err
+	case q.Deployment != v.deployment():
+		return nil, signed.ErrQueryDeployment
+	case v.isLaterThan(q.Expires):
+		return nil, signed.ErrQueryExpired
+	case !verifier.Verify(q.User, q.Message, q.Signature):
+		return nil, signed.ErrSignature
+	}
+	v.user = crypto.FormatPublic(q.User)
+	return q.Payload, nil
 }
 
-// useNonce records a nonce of the transaction's user, unless it has been used or may have been.
-func (tx *Tx) useNonce(nonce uint64) bool {
-	list := tx.nonces(tx.user)
-	at, used := slices.BinarySearch(list, nonce)
-	if used || at == 0 && len(list) == signed.Window {
-		return false
-	}
-	list = slices.Insert(list, at, nonce)
-	value := numbers(list[max(len(list)-signed.Window, 0):]...)
-	replaced := tx.put(noncePrefix+tx.user, value)
-	tx.charge(len(tx.user) + replaced + len(value))
-	return true
+// isLaterThan compares the agreed time with any number of seconds since 1970.
+func (v *View) isLaterThan(seconds uint64) bool {
+	overflow, nanoseconds := bits.Mul64(seconds, uint64(time.Second))
+	return overflow == 0 && v.marks().Now > nanoseconds
 }
 
 // expectEnvelope predicts the signature that authenticate will verify.

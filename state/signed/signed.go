@@ -5,13 +5,15 @@
 // An envelope is the text "twothirds-user-1 DEPLOYMENT USER NONCE PAYLOAD SIGNATURE", with single spaces. The user is an
 // Ed25519 public key, and the signature covers all that precedes the last space. Both are in lower-case hexadecimal. The
 // nonce is a decimal number below 2^64 without leading zeros, and the payload may have any bytes.
+//
+// From edition 1 of package state on, submitting an envelope again tells its outcome ([DecodeOutcome]), and users can
+// sign queries too ([SignQuery]).
 package signed
 
 import (
 	"bytes"
 	"encoding/hex"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/crypto"
@@ -23,16 +25,18 @@ const (
 	ErrMalformed  result.Error = "signed: the operation is not a signed envelope"
 	ErrDeployment result.Error = "signed: the operation is for another deployment"
 	ErrSignature  result.Error = "signed: the signature is invalid"
-	// ErrNonce is final. It does not say whether an earlier submission of the same envelope has succeeded.
+	// ErrNonce is final. It does not say whether an earlier submission of the same envelope has succeeded. Edition 1
+	// of package state returns it only for nonces that were used or too old before its adoption.
 	ErrNonce result.Error = "signed: the nonce is used or too old"
 )
 
-// Window is how many of a user's highest nonces the state remembers. A nonce is accepted once, unless that many higher
-// ones have been used. So up to Window operations of a user may be in flight, and may be executed in any order.
+// Window is how many of a user's highest nonces edition 0 of package state remembers; edition 1 has [Remembered]. A nonce
+// is accepted once, unless that many higher ones have been used. It is not enough to limit the operations in flight,
+// because those that have overtaken a delayed one count against it even after they have finished.
 const Window = 64
 
 const (
-	magic              = "twothirds-user-1"
+	envelopeMagic      = "twothirds-user-1"
 	deploymentBytesMax = 128
 	suffixBytes        = 1 + 2*crypto.SignatureSize
 )
@@ -40,10 +44,14 @@ const (
 // Sign returns the envelope of a payload. The nonce must be new for this key, and should rise: use a counter, or the time
 // in microseconds. To retry after an unknown outcome, submit the same envelope, because a new one is another operation.
 func Sign(key crypto.Signer, deployment string, nonce uint64, payload []byte) ([]byte, error) {
+	return sign(envelopeMagic, key, deployment, nonce, payload)
+}
+
+func sign(magic string, key crypto.Signer, deployment string, number uint64, payload []byte) ([]byte, error) {
 	if err := CheckDeployment(deployment); err != nil {
 		return nil, err
 	}
-	text := fmt.Appendf(nil, "%s %s %x %d %s", magic, deployment, key.Public(), nonce, payload)
+	text := fmt.Appendf(nil, "%s %s %x %d %s", magic, deployment, key.Public(), number, payload)
 	signature, err := key.Sign(text)
 	if err != nil {
 		return nil, err
@@ -75,7 +83,9 @@ type Envelope struct {
 
 // Parse splits an envelope, or returns ErrMalformed. It does not verify the signature. Use it to read the operation in a
 // receipt, or in state.Config.AdmitClient.
-func Parse(op []byte) (Envelope, error) {
+func Parse(op []byte) (Envelope, error) { return parse(envelopeMagic, op) }
+
+func parse(magic string, op []byte) (Envelope, error) {
 	end := len(op) - suffixBytes
 	if end < 0 || op[end] != ' ' {
 		return Envelope{}, ErrMalformed
@@ -85,9 +95,9 @@ func Parse(op []byte) (Envelope, error) {
 		return Envelope{}, ErrMalformed
 	}
 	user, userErr := crypto.ParsePublic(string(fields[2]))
-	nonce, _ := strconv.ParseUint(string(fields[3]), 10, 64) // only one spelling passes the comparison below
-	signature, _ := hex.AppendDecode(nil, op[end+1:])        // likewise
-	if userErr != nil || strconv.FormatUint(nonce, 10) != string(fields[3]) || hex.EncodeToString(signature) != string(op[end+1:]) {
+	nonce, isNumber := parseNumber(fields[3])
+	signature, _ := hex.AppendDecode(nil, op[end+1:]) // only one spelling passes the comparison below
+	if userErr != nil || !isNumber || hex.EncodeToString(signature) != string(op[end+1:]) {
 		return Envelope{}, ErrMalformed
 	}
 	return Envelope{Deployment: string(fields[1]), User: user, Nonce: nonce, Payload: fields[4], Message: op[:end:end], Signature: signature}, nil
