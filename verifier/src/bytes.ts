@@ -2,6 +2,20 @@ import { bytesToNumberBE, numberToBytesBE } from "@noble/curves/utils.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 import { check, type Rule } from "./rules.js";
 
+/**
+ * A Uint8Array that fetch and WebCrypto accept. Unlike Uint8Array<ArrayBuffer>, it can also be assigned a plain
+ * Uint8Array, which released programs do.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: no other type is assignable in both directions.
+export type Bytes = Uint8Array<any>;
+
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** Decodes UTF-8, with U+FFFD in place of invalid bytes. */
+export function toText(bytes: Uint8Array): string {
+  return decoder.decode(bytes);
+}
+
 export const magic = utf8ToBytes("twothirds");
 
 const domains = { checkpoint: 9, result: 25, request: 66, members: 67, genesis: 69, initialData: 76 };

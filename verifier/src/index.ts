@@ -1,6 +1,12 @@
-// This package implements docs/proofs.md, and uses the terms of that page. It also signs users' operations.
+// This package is the client of users who sign their operations. It also verifies proofs, in the terms of docs/proofs.md.
 
+export { Client, type ClientOptions, type QueryOptions, type SubmitOptions } from "./client.js";
 export { type Cluster, readCluster } from "./cluster.js";
-export { keySigner, type Signer, signOperation } from "./envelope.js";
+export { signOperation } from "./envelope.js";
+export type { ClusterEvent, EventOptions } from "./events.js";
+export { type Gateway, GatewayError } from "./http.js";
+export { type Payload, parseJSON } from "./json.js";
+export { browserSigner, keySigner, pemSigner, type Signer } from "./keys.js";
+export { NotSentError, type Outcome } from "./outcome.js";
 export { type Expected, type Proof, verify } from "./proof.js";
 export { type ErrorCode, type Rule, VerificationError } from "./rules.js";

@@ -1,0 +1,107 @@
+import { type Bytes, toText } from "./bytes.js";
+import type { Gateways } from "./gateways.js";
+import { bytesOf, chunks, type Gateway, GatewayError, lengthLimit, request } from "./http.js";
+import { pause, until, within } from "./wait.js";
+
+/** An event of the application. It has no proof. */
+export interface ClusterEvent {
+  /** Store it together with the event's effects, and resume with it as `after`. */
+  readonly cursor: string;
+  readonly text: string;
+  readonly bytes: Bytes;
+}
+
+export interface EventOptions {
+  /** A cursor, "now" or "oldest". By default, the stream begins with the first event. */
+  readonly after?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The fields of a server-sent event. */
+type Message = Partial<Record<"id" | "event" | "data", string>>;
+
+export async function* follow(gateways: Gateways, { after = "0", signal }: EventOptions): AsyncGenerator<ClusterEvent> {
+  let avoid: Gateway | undefined;
+  for (;;) {
+    const stream = await connect(gateways, after, avoid, signal);
+    avoid = stream.gateway;
+    if (!after.includes(":")) after = stream.start;
+    try {
+      for (;;) {
+        // A gateway that withholds events looks like an idle cluster, so a quiet stream moves on too.
+        const next = within(gateways.timeout / 2, nextEvent(stream.messages, after));
+        const event = await until(
+          next.catch(() => undefined),
+          signal,
+        );
+        if (!event) break;
+        after = event.cursor;
+        yield event;
+      }
+    } finally {
+      stream.connection.abort();
+    }
+    await pause(gateways.hedgeDelay / 4, signal);
+  }
+}
+
+/** Opens a stream and reads its first id, however long an outage lasts. */
+async function connect(gateways: Gateways, after: string, avoid: Gateway | undefined, signal: AbortSignal | undefined) {
+  const ask = async (gateway: Gateway, connection: AbortController) => {
+    const response = await request(gateway, `events?after=${encodeURIComponent(after)}`, { signal: connection.signal });
+    const messages = parse(response);
+    const first = await messages.next();
+    return { gateway, connection, messages, start: checkCursor(first.value?.id, after, 0n) };
+  };
+  for (;;) {
+    try {
+      return await gateways.call({ ask, avoid, signal });
+    } catch (error) {
+      if (signal?.aborted || !(error instanceof GatewayError) || error.permanent) throw error;
+    }
+  }
+}
+
+/** A problem in a stream only ends it. If it is permanent, the gateways report it again when the stream is resumed. */
+async function nextEvent(messages: AsyncGenerator<Message, undefined>, after: string): Promise<ClusterEvent> {
+  for (;;) {
+    const { value: message } = await messages.next();
+    if (!message || message.event === "problem") throw new Error("the stream has ended");
+    if (message.event || !message.data) continue;
+    const bytes = bytesOf(JSON.parse(message.data));
+    return { cursor: checkCursor(message.id, after, 1n), text: toText(bytes), bytes };
+  }
+}
+
+/** Returns the id if it is a cursor at the given distance from the previous one, so that gaps and duplicates fail. */
+function checkCursor(id: string | undefined, previous: string, distance: bigint): string {
+  if (!id || !/^[!-~]{1,200}$/.test(id)) throw new Error("the stream has no cursor");
+  const from = numberOf(previous);
+  if (from !== undefined && numberOf(id) !== from + distance) throw new Error(`${id} does not continue ${previous}`);
+  return id;
+}
+
+function numberOf(cursor: string): bigint | undefined {
+  const digits = /(?:^|:)(\d+)$/.exec(cursor)?.[1];
+  return digits === undefined ? undefined : BigInt(digits);
+}
+
+/** Parses only what a gateway writes: each field is one line, which ends with a line feed. */
+async function* parse(response: Response): AsyncGenerator<Message, undefined> {
+  let message: Message = {};
+  let line = "";
+  for await (const chunk of chunks(response)) {
+    for (const piece of chunk.split(/(?<=\n)/)) {
+      line += piece;
+      if (line.length > lengthLimit) throw new Error("the event is too long");
+      if (!piece.endsWith("\n")) continue;
+      const [, name, value = ""] = /^(id|event|data): (.*)\n/s.exec(line) ?? [];
+      if (name) message[name as keyof Message] = value;
+      if (line === "\n") {
+        yield message;
+        message = {};
+      }
+      line = "";
+    }
+  }
+}

@@ -1,0 +1,78 @@
+// This file makes one request to one gateway, as docs/http.md describes. Every response may be hostile.
+
+import { utf8ToBytes } from "@noble/hashes/utils.js";
+import { type Bytes, fromBase64 } from "./bytes.js";
+
+/** The address of a gateway without "/v1", and the token that only this gateway gets. */
+export interface Gateway {
+  readonly url: string;
+  readonly token?: string | undefined;
+}
+
+/** No gateway has given a valid answer. The fields are a gateway's claims, and have no proof. */
+export class GatewayError extends Error {
+  override readonly name = "GatewayError";
+
+  constructor(
+    message: string,
+    /** The name of the problem in docs/http.md, such as "query-failed" or "cursor-expired". */
+    readonly problem = "unavailable",
+    /** Whether a repeat would fail in the same way. */
+    readonly permanent = false,
+    /** Where events can be resumed, after "cursor-expired" or "cluster-restored". */
+    readonly cursor?: string,
+  ) {
+    super(message);
+  }
+}
+
+/** A longer response or event is a failure of its gateway. A result of 1 MiB fits, with its escapes and its proof. */
+export const lengthLimit = 8 << 20;
+
+const permanentStatuses = [400, 401, 403, 404, 405, 410, 413, 415, 422, 431, 501];
+
+/** Returns a response with status 200, or throws. */
+export async function request(gateway: Gateway, path: string, init: RequestInit): Promise<Response> {
+  const headers = gateway.token ? { Authorization: `Bearer ${gateway.token}` } : {};
+  const response = await fetch(`${gateway.url}/v1/${path}`, { ...init, headers, redirect: "manual" });
+  if (response.status === 200) return response;
+  const problem = await readObject(response).catch(() => undefined);
+  const field = (name: string) => (typeof problem?.[name] === "string" ? problem[name].slice(0, 1000) : undefined);
+  throw new GatewayError(
+    field("detail") ?? `status ${response.status}`,
+    field("type")?.replace("/problems/", ""),
+    permanentStatuses.includes(response.status),
+    field("cursor"),
+  );
+}
+
+export async function post(gateway: Gateway, path: string, body: Bytes, signal: AbortSignal) {
+  return readObject(await request(gateway, path, { method: "POST", body, signal }));
+}
+
+/** Yields a body as it arrives. The caller releases the connection by aborting the request. */
+export async function* chunks(response: Response): AsyncGenerator<string> {
+  const reader = response.body?.getReader();
+  const decoder = new TextDecoder();
+  while (reader) {
+    const { done, value } = await reader.read();
+    if (done) return;
+    yield decoder.decode(value, { stream: true });
+  }
+}
+
+async function readObject(response: Response): Promise<Record<string, unknown>> {
+  let text = "";
+  for await (const chunk of chunks(response)) {
+    text += chunk;
+    if (text.length > lengthLimit) throw new Error("the response is too long");
+  }
+  return Object(JSON.parse(text));
+}
+
+/** Returns the bytes of a result, an answer or an event. */
+export function bytesOf(value: Record<string, unknown>): Bytes {
+  if (typeof value.text === "string") return utf8ToBytes(value.text);
+  if (typeof value.base64 === "string") return fromBase64(value.base64);
+  throw new Error("the response has neither text nor base64");
+}

@@ -1,0 +1,84 @@
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
+import { type Bytes, toText } from "./bytes.js";
+import { GatewayError } from "./http.js";
+import { describe } from "./wait.js";
+
+/** What has become of an operation. After "unknown", it may have been executed, so do not submit it as a new one. */
+export type Outcome = (
+  | {
+      readonly status: "succeeded";
+      /** The value as text. It is absent if it had more than 64 bytes, and the first reply was lost. */
+      readonly value?: string;
+      readonly bytes?: Bytes;
+    }
+  | { readonly status: "refused"; readonly reason: string }
+  | {
+      readonly status: "unknown";
+      readonly reason: string;
+      /** It is false if the cluster has forgotten the outcome, or a gateway has reported a permanent error. */
+      readonly resolvable: boolean;
+    }
+) & {
+  readonly envelope: Bytes;
+  /** The block that executed the operation, if a proof or the reply to a repeat has named it. */
+  readonly block?: bigint;
+  /** The verified proof in base64. Its result may be the reply to a repeat, which begins with "=". */
+  readonly proof?: string;
+};
+
+/** The operation has not been sent, so it is safe to submit it again. Discard its envelope if you have saved it. */
+export class NotSentError extends Error {
+  override readonly name = "NotSentError";
+
+  constructor(cause: unknown) {
+    super(`the operation was not sent: ${describe(cause)}`, { cause });
+  }
+}
+
+const usedNonce = "-signed: the nonce is used or too old";
+const lostReason = "the reason is too long for the cluster to remember";
+
+export function unresolved(envelope: Bytes, cause: unknown): Outcome {
+  const resolvable = !(cause instanceof GatewayError && cause.permanent);
+  return { status: "unknown", reason: describe(cause), resolvable, envelope };
+}
+
+/** Whether the reply to the first submission would have said more. */
+export function isPartial(outcome: Outcome): boolean {
+  if (outcome.status === "succeeded") return outcome.bytes === undefined;
+  return outcome.status === "unknown" || outcome.reason === lostReason;
+}
+
+/** Decodes a result of package state, which the given block has returned. It throws unless it is one for this envelope. */
+export function decodeResult(envelope: Bytes, result: Bytes, block?: bigint): Outcome {
+  const text = toText(result);
+  const where = block === undefined ? { envelope } : { envelope, block };
+  if (text === usedNonce) return forgotten(envelope);
+  if (text.startsWith("+")) return { ...succeeded(result.slice(1)), ...where };
+  if (text.startsWith("-")) return { status: "refused", reason: text.slice(1), ...where };
+  return decodeRepeat(envelope, result);
+}
+
+function decodeRepeat(envelope: Bytes, result: Bytes): Outcome {
+  const text = toText(result);
+  const head = `=${bytesToHex(sha256(envelope))} `;
+  if (text === `${head}too-old`) return forgotten(envelope);
+  if (text === `${head}taken`) return { status: "refused", reason: "another operation has used the nonce", envelope };
+
+  const [fields, status, block, space] = /^\S+ (succeeded|refused) (\d{1,20})( |$)/.exec(text) ?? [];
+  if (!text.startsWith(head) || !fields || !block) throw new Error("the result is not a reply to this envelope");
+  const where = { envelope, block: BigInt(block) };
+  const rest = result.slice(fields.length);
+  if (status === "refused") return { status, reason: space ? toText(rest) : lostReason, ...where };
+  return space ? { ...succeeded(rest), ...where } : { status: "succeeded", ...where };
+}
+
+function succeeded(bytes: Bytes) {
+  return { status: "succeeded", value: toText(bytes), bytes } as const;
+}
+
+function forgotten(envelope: Bytes): Outcome {
+  const reason = "the cluster no longer remembers the outcome for this nonce; query the application";
+  return { status: "unknown", reason, resolvable: false, envelope };
+}
