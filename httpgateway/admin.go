@@ -85,7 +85,9 @@ func (c *counts) add(to *map[string]uint64, name string) {
 func (g *Gateway) stats() metrics.HTTPGatewayStats {
 	s := metrics.HTTPGatewayStats{
 		Connections: int(g.counts.connections.Load()), Calls: len(g.calls), Streams: len(g.streams),
-		KeyBytes: g.keys.size.Load(), KeyBytesMax: g.keys.limit, KeyFailures: g.keys.health.counts(),
+	}
+	if g.keys != nil {
+		s.KeyBytes, s.KeyBytesMax, s.KeyFailures = g.keys.size.Load(), g.keys.limit, g.keys.health.counts()
 	}
 	g.counts.mu.Lock()
 	defer g.counts.mu.Unlock()

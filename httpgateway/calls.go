@@ -73,6 +73,10 @@ func (x *exchange) operation() *problem {
 		return badRequest.with("write proof=true or proof=false")
 	}
 	if keys := x.r.Header.Values("Idempotency-Key"); len(keys) > 0 {
+		if x.g.keys == nil {
+			return unsupported.with("this gateway stores no idempotency keys, and has not submitted the operation; " +
+				"omit the Idempotency-Key if a user has signed the operation, or ask the operator to set --dir")
+		}
 		match := keySyntax.FindStringSubmatch(keys[0])
 		if match == nil || len(keys) > 1 {
 			return badRequest.with("send one Idempotency-Key of 1 to 255 printable ASCII characters other than quotation marks, such as a UUID")

@@ -223,3 +223,17 @@ func TestProofIsMissingOnlyIfItWasAskedFor(t *testing.T) {
 		r.send(operations+"?proof=true", "a").fails(tooLarge)
 	})
 }
+
+func TestGatewayWithoutDirectoryRefusesOnlyKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startExactly(t, [32]byte{1}, Config{}, nil)
+
+		require.Contains(t, r.keyed("key", "a").fails(unsupported).Detail, "--dir")
+		require.Zero(t, r.submitted.Load())
+
+		r.send(operations, "a").gets("a")
+		r.send(operations, "slow").fails(unknownOutcome)
+		require.Zero(t, r.g.stats().KeyBytesMax)
+		require.NoError(t, r.g.Close())
+	})
+}

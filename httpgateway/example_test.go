@@ -18,7 +18,7 @@ func Example() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	g, err := httpgateway.New(httpgateway.Config{Client: c, Dir: "net/http"})
+	g, err := httpgateway.New(httpgateway.Config{Client: c})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -2,24 +2,27 @@
 // passes operations, results and events on without interpreting them. `twothirds http-gateway` runs it as a command,
 // and docs/http.md is the guide.
 //
-//	POST /v1/operations    execute the body; ?proof=true adds a proof, and an Idempotency-Key makes retries safe
+//	POST /v1/operations    execute the body; ?proof=true adds a proof
 //	POST /v1/queries       answer the body with a linearizable read
 //	GET  /v1/events        stream server-sent events, from ?after=CURSOR or Last-Event-ID
 //	GET  /v1/openapi.json  the OpenAPI description
 //	GET  /livez, /readyz, /metrics
 //
 // The application sees the key of the gateway's client, whoever has called the gateway. Callers trust the gateway,
-// unless they verify proofs.
+// unless they verify proofs. An operation that a user has signed (package state/signed) may be repeated at any gateway.
+// Any other needs an Idempotency-Key for that, and the same gateway.
 package httpgateway
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"iter"
 	"log/slog"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,25 +32,26 @@ import (
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/internal/base/limits"
+	"github.com/twothirds-bft/twothirds/internal/base/origin"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 const defaultStreamsMax = 256
 
-// Config describes a gateway. Client and Dir are required.
+// Config describes a gateway. Only Client is required.
 type Config struct {
 	// Client must stay open until the gateway is closed. If the application rejects operations (pbft.ClientAdmitter),
 	// set client.Config.Unbundled, so that one caller's operation cannot fail another's.
 	Client *client.Client
 	// Dir is the directory that stores the idempotency keys. New creates it if its parent exists, and locks it.
+	// If it is empty, a request with an Idempotency-Key is refused. Operations that users sign need no such key.
 	Dir string
 	// Authorize reports whether a request has valid credentials. It is called concurrently, for all routes but the
 	// health checks. If it is nil, only requests from and to a loopback address are served. It replaces that defence
 	// against DNS rebinding, so it must not rely on the caller's address alone.
 	Authorize func(*http.Request) bool
 	// Static, unless it is nil, is served at all other paths, except names that begin with a dot, symbolic links and
-	// PEM files with a private key. Only these pages can use the gateway from a browser, because requests from other
-	// origins are refused.
+	// PEM files with a private key. Only these pages and those of AllowedOrigins can use the gateway from a browser.
 	Static fs.FS
 
 	// Timeout limits how long a request waits for the cluster. The default is 10 s.
@@ -74,6 +78,11 @@ type Config struct {
 	// Caller names the caller of an authorized request. It is called concurrently. A name must stay the same across
 	// restarts, and must not be secret, because it is logged. The empty name has no limits of its own.
 	Caller func(*http.Request) string
+
+	// AllowedOrigins lists the other origins whose web pages may call the routes below /v1, such as
+	// "https://shop.example". There are no wildcards. Such a page authenticates with a bearer token: Authorize sees
+	// neither its preflight requests, nor its cookies, client certificates or other schemes of Authorization.
+	AllowedOrigins []string
 }
 
 // cluster is the part of a client.Client that serves requests.
@@ -93,7 +102,7 @@ type cluster interface {
 type Gateway struct {
 	cfg     Config
 	cluster cluster
-	keys    *keyStore
+	keys    *keyStore // nil without Config.Dir; no operation then has a reservation
 	admin   http.Handler
 	counts  counts
 
@@ -111,11 +120,11 @@ type Gateway struct {
 	maintaining sync.WaitGroup
 }
 
-// New opens the key store and returns a gateway, which the caller must close. If another gateway uses cfg.Dir, the
+// New returns a gateway, which the caller must close. If another gateway uses cfg.Dir, the
 // error wraps storage.ErrLocked.
 func New(cfg Config) (*Gateway, error) {
-	if cfg.Client == nil || cfg.Dir == "" {
-		return nil, errors.New("httpgateway: Config.Client and Config.Dir are required")
+	if cfg.Client == nil {
+		return nil, errors.New("httpgateway: Config.Client is required")
 	}
 	g, err := open(cfg, cfg.Client)
 	if err != nil {
@@ -133,25 +142,34 @@ func open(cfg Config, c cluster) (*Gateway, error) {
 	if cfg.CallerPercent < 0 || cfg.CallerPercent > 100 || cfg.CallerPercent < 100 && cfg.Caller == nil {
 		return nil, errors.New("httpgateway: Config.CallerPercent must be from 1 to 100, and a value below 100 requires Config.Caller")
 	}
+	if err := origin.Check(cfg.AllowedOrigins...); err != nil {
+		return nil, fmt.Errorf("httpgateway: Config.AllowedOrigins: %w", err)
+	}
 	cfg.KeyTTL = cmp.Or(cfg.KeyTTL, 24*time.Hour)
 	cfg.KeyBytesMax = cmp.Or(cfg.KeyBytesMax, 256<<20)
 	cfg.Timeout = cmp.Or(cfg.Timeout, 10*time.Second)
 	cfg.BodyBytesMax = cmp.Or(cfg.BodyBytesMax, client.DefaultOpBytesMax)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
-	keys, err := openKeys(cfg, c.Cluster())
-	if err != nil {
-		return nil, err
-	}
+	cfg.AllowedOrigins = slices.Clone(cfg.AllowedOrigins)
 	calls, streams, waiting, closing := cmp.Or(cfg.CallsMax, 64), cmp.Or(cfg.StreamsMax, defaultStreamsMax), waitingMax, closingMax
 	limits.Fit(cfg.Logger, "HTTP", limits.Descriptors().Clients, &calls, &streams, &waiting, &closing)
 	g := &Gateway{
-		cfg: cfg, cluster: c, keys: keys, waiting: budget{limit: waiting}, buffered: budget{limit: bufferedMax},
+		cfg: cfg, cluster: c, waiting: budget{limit: waiting}, buffered: budget{limit: bufferedMax},
 		calls: make(chan struct{}, calls), streams: make(chan struct{}, streams), connsMax: calls + streams + waiting + closing,
 	}
 	g.displaced.limit = bufferedMax
 	g.callShares = newShares(cap(g.calls), cfg.CallerPercent)
 	g.streamShares = newShares(cap(g.streams), cfg.CallerPercent)
 	g.running, g.stop = context.WithCancel(context.Background())
+	if cfg.Dir == "" {
+		return g, nil
+	}
+	keys, err := openKeys(cfg, c.Cluster())
+	if err != nil {
+		g.stop()
+		return nil, err
+	}
+	g.keys = keys
 	keys.announce(cfg.Logger)
 	g.maintaining.Go(func() { keys.maintain(g.running, cfg.Logger) })
 	return g, nil
@@ -167,7 +185,9 @@ func (g *Gateway) Close() (err error) {
 			g.calls <- struct{}{}
 		}
 		g.maintaining.Wait()
-		err = g.keys.close()
+		if g.keys != nil {
+			err = g.keys.close()
+		}
 	})
 	return err
 }

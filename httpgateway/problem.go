@@ -47,7 +47,7 @@ var (
 	queryFailed    = kind("query-failed", http.StatusUnprocessableEntity, "The query has failed", "")
 	overShare      = kind("over-share", http.StatusTooManyRequests, "The caller has used its share", "")
 	headerTooLarge = kind("header-too-large", http.StatusRequestHeaderFieldsTooLarge, "The header is too large", "")
-	unsupported    = kind("unsupported", http.StatusNotImplemented, "The application does not support this", "")
+	unsupported    = kind("unsupported", http.StatusNotImplemented, "The application or the gateway does not support this", "")
 	resultLost     = kind("result-lost", http.StatusBadGateway, "The operation was executed, but its result is not available", "executed")
 	busy           = kind("busy", http.StatusServiceUnavailable, "The gateway is at a limit", "")
 	storeFailed    = kind("key-store", http.StatusServiceUnavailable, "The store of idempotency keys is full or has failed", "")

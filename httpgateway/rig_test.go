@@ -150,9 +150,15 @@ func start(t *testing.T, cfg Config, secure *tls.Config) *rig {
 }
 
 func startFor(t *testing.T, cluster message.Digest, cfg Config, secure *tls.Config) *rig {
+	cfg.Dir = cmp.Or(cfg.Dir, t.TempDir())
+	return startExactly(t, cluster, cfg, secure)
+}
+
+// startExactly adds no directory to the configuration.
+func startExactly(t *testing.T, cluster message.Digest, cfg Config, secure *tls.Config) *rig {
 	f := &fake{id: cluster, decided: make(chan struct{}), events: make(chan string, 100)}
 	f.fail(nil)
-	cfg.Dir, cfg.Logger = cmp.Or(cfg.Dir, t.TempDir()), cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	g, err := open(cfg, f)
 	require.NoError(t, err)
 	r := &rig{fake: f, t: t, g: g, listener: &pipes{ip: net.IPv6loopback, conns: make(chan net.Conn)}}
@@ -167,7 +173,9 @@ func startFor(t *testing.T, cluster message.Digest, cfg Config, secure *tls.Conf
 		r.stop()
 		synctest.Wait()
 		require.Zero(t, g.waiting.used+g.buffered.used+g.displaced.used, "claims have leaked")
-		require.Empty(t, g.keys.reserved)
+		if g.keys != nil {
+			require.Empty(t, g.keys.reserved)
+		}
 		require.Empty(t, g.streams)
 		require.Empty(t, g.callShares.byCaller)
 		require.Empty(t, g.streamShares.byCaller)

@@ -29,7 +29,9 @@ var routes = map[string]struct {
 func (x *exchange) route() *problem {
 	first, _, _ := strings.Cut(strings.TrimPrefix(x.r.URL.Path, "/"), "/")
 	probe := first == "livez" || first == "readyz"
-	if p := x.authorize(probe); p != nil {
+	listed := x.admitOrigin()
+	preflight := listed && x.r.Method == http.MethodOptions
+	if p := x.authorize(probe || preflight); p != nil {
 		return p
 	}
 	if p := x.readBody(); p != nil {
@@ -47,9 +49,12 @@ func (x *exchange) route() *problem {
 	if !ok {
 		return x.static()
 	}
-	// The check lets any GET pass, but another origin must not even hold a stream open.
-	if new(http.CrossOriginProtection).Check(&http.Request{Method: http.MethodPost, Host: x.r.Host, Header: x.r.Header}) != nil {
-		return forbidden.with("a web page of another origin cannot use this gateway; let the gateway serve the page")
+	if preflight {
+		x.answerPreflight(route.method)
+		return nil
+	}
+	if !listed && crossOrigin(x.r) {
+		return forbidden.with("a web page of another origin cannot use this gateway; let the gateway serve the page, or list its origin with --allow-origin")
 	}
 	if p := x.allow(route.method); p != nil {
 		return p
@@ -69,12 +74,13 @@ func (x *exchange) route() *problem {
 	return route.serve(x)
 }
 
-// authorize checks who calls. Probes need no credentials, because most load balancers have none.
-func (x *exchange) authorize(probe bool) *problem {
+// authorize checks who calls. Probes and preflights are anonymous, because most load balancers and all browsers send
+// them without credentials.
+func (x *exchange) authorize(anonymous bool) *problem {
 	switch check := x.g.cfg.Authorize; {
 	case check == nil && !(isLoopback(x.r.Host) && isLoopback(x.r.RemoteAddr)): // after DNS rebinding, only Host is foreign
 		return forbidden.with("without authentication, the gateway serves only its own machine, at localhost or a loopback address")
-	case check != nil && !probe && !check(x.r):
+	case check != nil && !anonymous && !check(x.r):
 		x.w.Header().Add("WWW-Authenticate", `Bearer realm="twothirds"`)
 		x.w.Header().Add("WWW-Authenticate", `Basic realm="twothirds"`)
 		return unauthorized.with("send valid credentials in the Authorization header")

@@ -137,7 +137,7 @@ var (
 	httpCalls       = httpMetrics.add(gauge, "calls", "Operations and queries in flight.")
 	httpStreams     = httpMetrics.add(gauge, "streams", "Open streams of events.")
 	httpKeyBytes    = httpMetrics.add(gauge, "idempotency_bytes", "Size of the stored idempotency keys and responses.")
-	httpKeyBytesMax = httpMetrics.add(gauge, "idempotency_limit_bytes", "The size at which new idempotency keys are refused.")
+	httpKeyBytesMax = httpMetrics.add(gauge, "idempotency_limit_bytes", "The size at which new idempotency keys are refused, or 0 if the gateway stores none.")
 	httpKeyFailures = httpMetrics.add(counter, "idempotency_failures_total", "Failures of the store of idempotency keys, by reason: full, unwritable or damaged. Each failed attempt counts.", "reason")
 )
 

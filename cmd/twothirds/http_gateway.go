@@ -21,6 +21,7 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/httpgateway"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/origin"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/tlsfiles"
 	"github.com/twothirds-bft/twothirds/metrics"
@@ -28,15 +29,18 @@ import (
 
 const httpGatewayHelp = `Run an HTTP gateway to any application until interrupted.
 
-  POST /v1/operations    Execute the body. ?proof=true adds a proof, and an Idempotency-Key makes retries safe.
+  POST /v1/operations    Execute the body. ?proof=true adds a proof.
   POST /v1/queries       Answer the body with a linearizable read.
   GET  /v1/events        Stream server-sent events, from ?after=CURSOR or Last-Event-ID.
   GET  /v1/openapi.json  Describe these routes and their errors.
   GET  /livez, /readyz, /metrics
 
 The gateway is a client of the cluster, and the application sees its key for every caller. Each gateway needs
-its own key and its own directory. An address beyond loopback requires --tls-cert, --tls-key and --tokens.
-Web pages can use the gateway only if it serves them, with --static. The guide is docs/http.md.`
+its own key. An address beyond loopback requires --tls-cert, --tls-key and --tokens.
+Web pages can use the gateway only if it serves them (--static) or lists their origin (--allow-origin).
+
+An operation that a user has signed may be repeated at any gateway. Any other needs an Idempotency-Key for
+that, and the same gateway, which stores those keys in its own directory (--dir). The guide is docs/http.md.`
 
 const tokenLengthMin = 16
 
@@ -56,7 +60,7 @@ func (f *httpGatewayFlags) command() *cobra.Command {
 		Use:     "http-gateway",
 		Short:   "Run an HTTP gateway to any application",
 		Long:    httpGatewayHelp,
-		Example: "  twothirds key --out net/http.pem\n  twothirds http-gateway --genesis net/genesis.toml --key net/http.pem --dir net/http",
+		Example: "  twothirds key --out net/http.pem\n  twothirds http-gateway --genesis net/genesis.toml --key net/http.pem",
 		Args:    cobra.NoArgs,
 		PreRun:  cli.Serve,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
@@ -64,12 +68,13 @@ func (f *httpGatewayFlags) command() *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&f.genesis, "genesis", "", "path to the cluster's genesis.toml (required)")
 	flags.StringVar(&f.key, "key", "", "file with the gateway's private key (required)")
-	flags.StringVar(&f.cfg.Dir, "dir", "", "directory that stores the idempotency keys (required)")
+	flags.StringVar(&f.cfg.Dir, "dir", "", "directory that stores the idempotency keys; without it, requests with such a key are refused")
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:7380", "address to serve; without a host it is on loopback")
 	flags.StringVar(&f.tlsCert, "tls-cert", "", "file with the certificate for HTTPS")
 	flags.StringVar(&f.tlsKey, "tls-key", "", "file with the private key of that certificate")
 	flags.StringVar(&f.tokens, "tokens", "", "file with the tokens that callers may present, one on each line")
 	flags.StringVar(&f.static, "static", "", "directory of web pages to serve at /")
+	flags.StringArrayVar(&f.cfg.AllowedOrigins, "allow-origin", nil, "`origin` whose web pages may use the gateway, such as https://shop.example; may be repeated")
 	flags.StringVar(&f.home, "home", "", "public key of a replica whose results are accepted alone; if it is faulty, they may be false")
 	flags.DurationVar(&f.cfg.Timeout, "timeout", 10*time.Second, "how long a request waits for the cluster")
 	flags.DurationVar(&f.cfg.KeyTTL, "idempotency-ttl", 24*time.Hour, "least time for which an idempotency key is remembered")
@@ -80,7 +85,7 @@ func (f *httpGatewayFlags) command() *cobra.Command {
 	flags.BoolVar(&f.bundle, "bundle", false, "let concurrent calls share a request and its signature; not for applications with an admission hook")
 	flags.BoolVar(&f.quorumProofs, "quorum-proofs", false, "have a quorum sign each proof instead of f+1 members")
 	f.logging.Add(cmd)
-	for _, name := range []string{"genesis", "key", "dir"} {
+	for _, name := range []string{"genesis", "key"} {
 		_ = cmd.MarkFlagRequired(name)
 	}
 	cmd.MarkFlagsRequiredTogether("tls-cert", "tls-key")
@@ -140,6 +145,9 @@ func (f *httpGatewayFlags) prepare() (secure *tlsfiles.Server, err error) {
 	}
 	if share := f.cfg.CallerPercent; share < 1 || share > 100 || share < 100 && f.tokens == "" {
 		return nil, errors.New("--token-share must be a percentage from 1 to 100, and needs --tokens")
+	}
+	if err := origin.Check(f.cfg.AllowedOrigins...); err != nil {
+		return nil, fmt.Errorf("--allow-origin: %w", err)
 	}
 	if _, _, err := net.SplitHostPort(f.listen); err != nil {
 		return nil, fmt.Errorf("--listen: %w; write HOST:PORT", err)

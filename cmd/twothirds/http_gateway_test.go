@@ -34,6 +34,7 @@ func TestHTTPGatewayRefusesBadFlags(t *testing.T) {
 		"--static pages --dir pages/keys": "would publish pages/keys",
 		"--token-share 50":                "needs --tokens",
 		"--token-share 0 --tokens good":   "from 1 to 100",
+		"--allow-origin null":             "--allow-origin: ",
 		"--home 0":                        "--home",
 		"--static missing":                "--static",
 		"--idempotency-ttl 0":             "must be positive",

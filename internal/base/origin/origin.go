@@ -1,0 +1,32 @@
+// Package origin checks the origins of web pages that an operator lists.
+package origin
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+)
+
+var syntax = regexp.MustCompile(`^(https?)://(?:[a-z0-9_.-]+|\[[0-9a-f:]+\])(?::([1-9][0-9]*))?$`)
+
+var defaultPorts = map[string]int{"http": 80, "https": 443}
+
+// Check returns an error unless each origin is spelled as in a browser's Origin header, with which it will be compared.
+func Check(origins ...string) error {
+	for _, o := range origins {
+		if !valid(o) {
+			return fmt.Errorf("%q is not an origin such as https://shop.example or http://localhost:8080; "+
+				"write it in lower-case ASCII, without a wildcard, a default port, a path or a final slash", o)
+		}
+	}
+	return nil
+}
+
+func valid(origin string) bool {
+	match := syntax.FindStringSubmatch(origin)
+	if match == nil {
+		return false
+	}
+	port, _ := strconv.Atoi(match[2]) // 0 if it is absent, and the largest int if it overflows
+	return port < 1<<16 && port != defaultPorts[match[1]]
+}
