@@ -13,7 +13,8 @@ import (
 // this method. From edition 1 on, a repeated envelope gets its first outcome, and queries may be signed too.
 //
 // The name keeps an operation for one deployment from being replayed in another, so take it from [Tx.InitialData]. The
-// migration fails unless signed.CheckDeployment accepts it.
+// migration fails unless signed.CheckDeployment accepts it. Do not change the name later, because repeats of earlier
+// envelopes would then be refused even if they have succeeded.
 func (tx *Tx) RequireSignatures(deployment string) {
 	tx.requireMigration("RequireSignatures")
 	if err := signed.CheckDeployment(deployment); err != nil {
@@ -53,15 +54,22 @@ func (x *execution) authenticate(tx *Tx, op []byte) (payload, reply []byte, err 
 }
 
 // authenticateQuery returns what Config.Query gets of a query, and sets the user if it is signed.
+//
+// A new cluster may have no block until its first operation, so no migration has named the edition and the deployment.
+// Its state is empty and has nothing to disclose, so any name passes, and the first user gets an answer.
 func (v *View) authenticateQuery(query []byte) ([]byte, error) {
-	if !signed.IsQuery(query) || v.edition() == 0 {
+	if !signed.IsQuery(query) {
+		return query, nil
+	}
+	initialized := v.get(versionKey) != nil
+	if initialized && v.edition() == 0 {
 		return query, nil
 	}
 	q, err := signed.ParseQuery(query)
 	switch {
 	case err != nil:
 		return nil, err
-	case q.Deployment != v.deployment():
+	case initialized && q.Deployment != v.deployment():
 		return nil, signed.ErrQueryDeployment
 	case v.isLaterThan(q.Expires):
 		return nil, signed.ErrQueryExpired

@@ -17,13 +17,16 @@ func TestDecode(t *testing.T) {
 	_, err = result.Decode([]byte("-sold out"), nil)
 	require.ErrorIs(t, err, result.Error("sold out"))
 
+	_, err = result.Decode([]byte("=00 succeeded 1 seat"), nil)
+	require.ErrorContains(t, err, "may have succeeded")
+
 	_, err = result.Decode([]byte("+seat"), io.EOF)
 	require.ErrorIs(t, err, io.EOF)
 }
 
 // Other bytes are neither a success nor an Error, which would say that the operation has had no effect.
 func TestOtherResultsAreRefused(t *testing.T) {
-	for _, other := range []string{"", "seat"} {
+	for _, other := range []string{"", "seat", "=00 refused 1 no"} {
 		_, err := result.Decode([]byte(other), nil)
 
 		require.Error(t, err)

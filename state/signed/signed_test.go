@@ -2,10 +2,8 @@ package signed_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"math"
-	"os"
 	"strings"
 	"testing"
 
@@ -21,17 +19,13 @@ func key(t testing.TB) *crypto.PrivateKey {
 	return k
 }
 
-// The TypeScript package reads the same file.
 func TestVectors(t *testing.T) {
 	var vectors []struct {
 		Deployment        string
 		Nonce             uint64 `json:",string"`
 		Payload, Envelope []byte
 	}
-	text, err := os.ReadFile("testdata/vectors.json")
-	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(text, &vectors))
-	require.NotEmpty(t, vectors)
+	readVectors(t, "vectors.json", &vectors)
 	for _, v := range vectors {
 		op, err := signed.Sign(key(t), v.Deployment, v.Nonce, v.Payload)
 		require.NoError(t, err)

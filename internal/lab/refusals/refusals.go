@@ -15,6 +15,8 @@ const (
 	kindsMax = 1024 // when a Counter has this many kinds of refusals, it forgets the rarer half
 	textMax  = 120  // longer refusals are cut to this many bytes
 	shownMax = 3    // the kinds in a Summary
+
+	repeated = "the nonce of the envelope is used or too old"
 )
 
 // Counter counts results in bounded memory. The zero value is ready. It is not safe for concurrent use.
@@ -43,6 +45,9 @@ func (c *Counter) Add(result []byte) {
 			text += "..."
 		}
 		c.add(kind{shape: Shape(text), first: text, count: 1})
+	case len(result) > 0 && result[0] == '=': // a repeated envelope does no work, whatever its first outcome was
+		c.refused++
+		c.add(kind{shape: repeated, first: repeated, count: 1})
 	default:
 		c.foreign = true
 	}

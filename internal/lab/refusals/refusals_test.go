@@ -28,6 +28,7 @@ func TestSummaryGroupsAndQuotes(t *testing.T) {
 func TestWarning(t *testing.T) {
 	require.Empty(t, counted("+", "-no").Summary(true).Warning())
 	require.Contains(t, counted("-no").Summary(true).Warning(), "no operation succeeded")
+	require.Contains(t, counted("=00 succeeded 1 7").Summary(true).Warning(), "no operation succeeded")
 	require.Contains(t, counted("+").Summary(false).Warning(), "never changed")
 	require.Empty(t, counted("-1", "0").Summary(false).Warning(), "these are not results of package state")
 }

@@ -2,6 +2,7 @@ package history
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -83,6 +84,7 @@ type line struct {
 	Data      *value      `json:"data"`
 	Result    *value      `json:"result,omitempty"`
 	Refusal   *value      `json:"refusal,omitempty"`
+	Repeat    *value      `json:"repeat,omitempty"`
 	Events    []lineEvent `json:"events,omitempty"`
 	Writes    []lineWrite `json:"writes,omitempty"`
 	Deadlines []string    `json:"deadlines,omitempty"`
@@ -111,9 +113,13 @@ func lineOf(c *Call) *line {
 		e, _ := signed.Parse(c.Data) // the store has verified it
 		l.Nonce, l.Data = fmt.Sprint(e.Nonce), bytesValue(e.Payload)
 	}
-	if c.Result[0] == result.Succeeded {
+	switch c.Result[0] {
+	case result.Succeeded:
 		l.Result = bytesValue(c.Result[1:])
-	} else {
+	case result.Repeated:
+		_, reply, _ := bytes.Cut(c.Result, []byte(" ")) // the digest only names the envelope
+		l.Repeat = bytesValue(reply)
+	default:
 		l.Refusal = bytesValue(c.Result[1:])
 	}
 	for _, e := range c.Events {
@@ -190,9 +196,12 @@ func (p printer) heading(l *line) {
 	if l.Client != "" {
 		fmt.Fprintf(p, "    sent by client %s\n", l.Client)
 	}
-	if l.Refusal != nil {
+	switch {
+	case l.Repeat != nil:
+		fmt.Fprintf(p, "    is not executed, because its nonce is used or too old; the reply is %v\n", l.Repeat)
+	case l.Refusal != nil:
 		fmt.Fprintf(p, "    fails with %v\n", l.Refusal)
-	} else if l.Kind == Operation {
+	case l.Kind == Operation:
 		fmt.Fprintf(p, "    returns %v\n", l.Result)
 	}
 }

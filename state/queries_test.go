@@ -1,0 +1,84 @@
+package state_test
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/signed"
+	"github.com/twothirds-bft/twothirds/state/statetest"
+)
+
+func signedQuery(t *testing.T, deployment string, expires int64) []byte {
+	query, err := signed.SignQuery(statetest.Key("alice"), deployment, time.Unix(expires, 0), []byte("+mine"))
+	require.NoError(t, err)
+	return query
+}
+
+func (s *echoStore) ask(query []byte) string {
+	answer, err := s.Query(pbft.Query{Data: query})
+	if err != nil {
+		return err.Error()
+	}
+	return string(answer)
+}
+
+// Only a valid signed query has a user, and queries and operations cannot pass for each other (spec X20).
+func TestSignedQueries(t *testing.T) {
+	s := &echoStore{Store: openStore(t, echoRules, memoryDir(t))}
+	query := signedQuery(t, "shop", 1)
+	op := envelope(t, "alice", "shop", 1, "+mine")
+	relabelled := bytes.Replace(op, []byte("user"), []byte("query"), 1)
+	answer := statetest.User("alice") + " asks +mine"
+
+	require.Equal(t, answer, s.ask(query), "before block 1")
+	require.EqualValues(t, signed.ErrSignature, s.ask(relabelled), "before block 1")
+
+	s.Execute(s.block())
+	require.Equal(t, " asks "+string(query), s.ask(query), "edition 0")
+
+	s.version = 1
+	s.Execute(s.block())
+	require.Equal(t, answer, s.ask(query))
+	require.Equal(t, " asks all", s.ask([]byte("all")))
+	require.Equal(t, " asks "+string(op), s.ask(op))
+	require.EqualValues(t, signed.ErrSignature, s.ask(relabelled))
+	require.EqualValues(t, signed.ErrQueryMalformed, s.ask(query[:len(query)-1]))
+	require.EqualValues(t, signed.ErrQueryMalformed, s.ask([]byte("twothirds-query-1")))
+	require.EqualValues(t, signed.ErrQueryDeployment, s.ask(signedQuery(t, "test", 1)))
+	require.EqualValues(t, "-"+signed.ErrMalformed, s.submit(query))
+	require.EqualValues(t, "-"+signed.ErrSignature, s.submit(bytes.Replace(query, []byte("query"), []byte("user"), 1)))
+}
+
+func TestSignedQueryNeedsADeployment(t *testing.T) {
+	rules := echoRules
+	rules.Migrate = func(tx *state.Tx) error {
+		tx.AdoptEdition(1)
+		return nil
+	}
+	s := &echoStore{Store: openStore(t, rules, memoryDir(t))}
+	s.Execute(s.block())
+
+	require.EqualValues(t, signed.ErrQueryDeployment, s.ask(signedQuery(t, "shop", 1)))
+}
+
+func TestSignedQueryExpires(t *testing.T) {
+	s := statetest.Open(t, state.Config{Apply: signedRules.Apply, Query: echoRules.Query, Migrate: func(tx *state.Tx) error {
+		tx.AdoptEdition(1)
+		tx.RequireSignatures("shop")
+		tx.RequireFreshNow()
+		return nil
+	}})
+	s.Advance(time.Hour)
+	var passed int64 // the last whole second before the agreed time
+	s.View(func(v *state.View) { passed = v.Now().Add(-1).Unix() })
+
+	for expires, want := range map[int64]error{passed: signed.ErrQueryExpired, passed + 1: nil, 1 << 62: nil} {
+		_, err := s.Query(signedQuery(t, "shop", expires))
+		require.ErrorIs(t, err, want, expires)
+	}
+}
