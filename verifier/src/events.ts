@@ -20,12 +20,15 @@ export interface EventOptions {
 /** The fields of a server-sent event. */
 type Message = Partial<Record<"id" | "event" | "data", string>>;
 
+/** The cluster may have a recovery generation. The prefix "oldest-" accepts a gap before the next event. */
+const cursorSyntax = /^(?<oldest>oldest-)?(?:(?<cluster>[0-9a-f]{64}(?:\.\d{1,20})?):)?(?<number>\d{1,20})$/;
+
 export async function* follow(gateways: Gateways, { after = "0", signal }: EventOptions): AsyncGenerator<ClusterEvent> {
   let avoid: Gateway | undefined;
   for (;;) {
     const stream = await connect(gateways, after, avoid, signal);
     avoid = stream.gateway;
-    if (!after.includes(":")) after = stream.start;
+    after = stream.start;
     try {
       for (;;) {
         // A gateway that withholds events looks like an idle cluster, so a quiet stream moves on too.
@@ -75,15 +78,14 @@ async function nextEvent(messages: AsyncGenerator<Message, undefined>, after: st
 
 /** Returns the id if it is a cursor at the given distance from the previous one, so that gaps and duplicates fail. */
 function checkCursor(id: string | undefined, previous: string, distance: bigint): string {
-  if (!id || !/^[!-~]{1,200}$/.test(id)) throw new Error("the stream has no cursor");
-  const from = numberOf(previous);
-  if (from !== undefined && numberOf(id) !== from + distance) throw new Error(`${id} does not continue ${previous}`);
+  const to = cursorSyntax.exec(id ?? "")?.groups;
+  if (!id || !to?.cluster || !to.number) throw new Error("the stream has no cursor");
+  const from = cursorSyntax.exec(previous)?.groups;
+  if (!from?.number) return id; // "now" or "oldest"
+  const gap = BigInt(to.number) - BigInt(from.number) - distance;
+  const continues = from.oldest ? gap >= 0n : gap === 0n && !to.oldest;
+  if (!continues || to.cluster !== (from.cluster ?? to.cluster)) throw new Error(`${id} does not continue ${previous}`);
   return id;
-}
-
-function numberOf(cursor: string): bigint | undefined {
-  const digits = /(?:^|:)(\d+)$/.exec(cursor)?.[1];
-  return digits === undefined ? undefined : BigInt(digits);
 }
 
 /** Parses only what a gateway writes: each field is one line, which ends with a line feed. */

@@ -140,8 +140,9 @@ class Race<T> {
   #failure(): GatewayError {
     const errors = this.order.map((g) => this.#errors.get(g)?.error ?? "no answer");
     const message = this.order.map((g, i) => `${g.url}: ${describe(errors[i])}`).join("; ");
-    const claim = errors.filter((e) => e instanceof GatewayError).find((e) => e.permanent);
-    return new GatewayError(message, claim?.problem, claim?.permanent, claim?.cursor);
+    const claims = errors.filter((e) => e instanceof GatewayError).filter((e) => e.permanent);
+    const [claim] = claims;
+    return new GatewayError(message, claim?.problem, claim?.permanent, claim?.cursor, claims.length === errors.length);
   }
 }
 

@@ -21,6 +21,8 @@ export class GatewayError extends Error {
     readonly permanent = false,
     /** Where events can be resumed, after "cursor-expired" or "cluster-restored". */
     readonly cursor?: string,
+    /** Whether every gateway has reported a permanent problem. If not, the others were unavailable. */
+    readonly unanimous = false,
   ) {
     super(message);
   }

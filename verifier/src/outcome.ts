@@ -16,7 +16,7 @@ export type Outcome = (
   | {
       readonly status: "unknown";
       readonly reason: string;
-      /** It is false if the cluster has forgotten the outcome, or a gateway has reported a permanent error. */
+      /** It is false if the cluster has forgotten the outcome, or every gateway has reported a permanent error. */
       readonly resolvable: boolean;
     }
 ) & {
@@ -40,7 +40,7 @@ const usedNonce = "-signed: the nonce is used or too old";
 const lostReason = "the reason is too long for the cluster to remember";
 
 export function unresolved(envelope: Bytes, cause: unknown): Outcome {
-  const resolvable = !(cause instanceof GatewayError && cause.permanent);
+  const resolvable = !(cause instanceof GatewayError && cause.unanimous);
   return { status: "unknown", reason: describe(cause), resolvable, envelope };
 }
 

@@ -63,14 +63,22 @@ export class NonceWindow {
     const same = (other: Slot | Outcome) => other.envelope !== undefined && equalBytes(other.envelope, envelope);
     const late = this.#late.find(same);
     if (late) return late;
+    const slot = [...this.#slots].find(same);
+    if (slot) return this.#await(slot, envelope, signal);
+    return until(this.#restore(envelope, nonce, signal), signal).catch((error) => unresolved(envelope, error));
+  }
+
+  /** A saved envelope may have been sent, so it gets a slot even if its caller leaves or no gateway works. */
+  async #restore(envelope: Bytes, nonce: bigint, signal: AbortSignal | undefined): Promise<Outcome> {
     if (nonce > this.#highest) this.#highest = nonce;
-    // The envelope needs its slot even if the caller stops waiting.
-    const deliver = async () => {
-      const slot = [...this.#slots].find(same) ?? (await this.#enter(nonce, undefined));
+    try {
+      const slot = await this.#enter(nonce, undefined);
       slot.envelope = envelope;
       return this.#await(slot, envelope, signal);
-    };
-    return until(deliver(), signal).catch((error) => unresolved(envelope, error));
+    } catch (error) {
+      Object.assign(this.#open(nonce), { envelope, owed: true });
+      throw error;
+    }
   }
 
   async #enter(nonce: bigint | undefined, signal: AbortSignal | undefined): Promise<Slot> {

@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as idle } from "node:timers/promises";
+import { GatewayError, NotSentError } from "../src/index.js";
+import { NonceWindow } from "../src/window.js";
+
+/** Returns a window whose envelopes succeed at once, except that those named "held" wait for the test. */
+function rig() {
+  const held: { succeed: (value?: unknown) => void; fail: (error: Error) => void }[] = [];
+  const nonces: bigint[] = [];
+  const window = new NonceWindow(async (envelope) => {
+    if (String(envelope).startsWith("held")) await new Promise((succeed, fail) => held.push({ succeed, fail }));
+    return { status: "succeeded", envelope };
+  });
+  const submit = (name: string, signal?: AbortSignal) =>
+    window.submit(async (nonce) => {
+      nonces.push(nonce);
+      return Buffer.from(`${name} ${nonce}`);
+    }, signal);
+  const flood = () => Promise.all(Array.from({ length: 300 }, () => submit("other")));
+  return { window, held, nonces, submit, flood };
+}
+
+test("an envelope keeps its place and its outcome after its caller has left", async () => {
+  const { window, held, nonces, submit, flood } = rig();
+  const stop = new AbortController();
+  const first = submit("held", stop.signal);
+  await idle();
+  const others = flood();
+  const last = submit("other", stop.signal);
+  await idle();
+  stop.abort();
+  await assert.rejects(last, NotSentError);
+  const { status, envelope } = await first;
+  await idle();
+  assert.equal(status, "unknown");
+  assert.equal(nonces.length, 256);
+
+  held.pop()?.succeed();
+  await others;
+  assert.equal(nonces.length, 301);
+  assert.ok(nonces.every((nonce, i) => nonce > (nonces[i - 1] ?? 10n ** 15n)));
+  assert.equal((await window.resolve(envelope, 0n, undefined)).status, "succeeded");
+});
+
+test("an outage ends waiting calls, and the next call delivers the envelope again", async () => {
+  const { held, nonces, submit, flood } = rig();
+  const first = submit("held");
+  const others = flood();
+  await idle();
+  held.pop()?.fail(new GatewayError("no answer"));
+  await assert.rejects(others, NotSentError);
+  assert.equal((await first).status, "unknown");
+  assert.equal(held.length, 0);
+
+  const next = submit("other");
+  await idle();
+  assert.equal(nonces.length, 256);
+  held.pop()?.succeed();
+  assert.equal((await next).status, "succeeded");
+});
+
+test("a rejected envelope is tried once more before it loses its place", async () => {
+  const { held, nonces, submit, flood } = rig();
+  const rejection = new GatewayError("too large", "too-large", true);
+  const first = submit("held");
+  await idle();
+  held.pop()?.fail(rejection);
+  await first;
+
+  const others = flood();
+  await idle();
+  assert.equal(nonces.length, 256);
+  held.pop()?.fail(rejection);
+  await others;
+});
+
+test("new operations wait for all saved envelopes, even after an outage, and get higher nonces", async () => {
+  const { window, held, nonces, submit } = rig();
+  const future = 2n ** 60n;
+  for (let i = 0n; i < 40n; i++) void window.resolve(Buffer.from(`held ${i}`), future + i, undefined);
+  await idle();
+  assert.equal(held.length, 32);
+  for (const delivery of held.splice(0)) delivery.fail(new GatewayError("no answer"));
+  await idle();
+
+  const next = submit("other");
+  for (let i = 0; i < 40; i++) {
+    await idle();
+    assert.deepEqual(nonces, []);
+    held.pop()?.succeed();
+  }
+  await next;
+  assert.deepEqual(nonces, [future + 40n]);
+});
