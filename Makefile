@@ -40,6 +40,15 @@ test-long known seeded misuse budgets cover verifier: export TWOTHIRDS_LONG := 1
 help:
 	@awk -F ':.*## ' '/^### / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
+### To try it
+
+.PHONY: auction
+auction: ## run examples/auction with its web page, four replicas and two gateways, until Ctrl-C; needs npm
+	npm --prefix verifier ci --prefer-offline --ignore-scripts --no-audit --no-fund
+	verifier/node_modules/.bin/esbuild examples/auction/page/page.ts --bundle --format=esm --outdir=examples/auction/page
+	go build ./internal/dev/auctiondemo
+	./auctiondemo
+
 ### While you work
 
 .PHONY: test

@@ -56,6 +56,32 @@ func TestReserveBeginsInVersion2(t *testing.T) {
 	}
 }
 
+func TestAnnouncementsBeginInVersion2(t *testing.T) {
+	s := statetest.Open(t, rules, "auction.example.com")
+	for version := range 3 {
+		if version > 0 {
+			s.NextVersion()
+		}
+		id, err := s.ApplySigned("alice", fmt.Appendf(nil, `{"title": "vase %d"}`, version))
+		require.NoError(t, err)
+		_, err = s.ApplySigned("bob", fmt.Appendf(nil, `{"lot": %s, "amount": 30}`, id))
+		require.NoError(t, err)
+		s.Advance(time.Minute)
+	}
+
+	require.Equal(t, []string{"lot 3 is open", "lot 3 has risen to 30"}, s.Events())
+}
+
+func TestOwnLotsNeedASignature(t *testing.T) {
+	s := statetest.Open(t, rules, "auction.example.com")
+	s.NextVersion()
+	s.NextVersion()
+
+	_, err := s.Query([]byte(`{"mine": true}`))
+
+	require.ErrorContains(t, err, string(errAnonymous))
+}
+
 const lateAmount = 1_000_003 // only late bids have it
 
 func workload(d *statetest.Draw, v *state.View) []byte {

@@ -6,12 +6,14 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
 )
 
 var rules = state.Config{
 	Apply: apply, Query: query, Expire: expire, Migrate: migrate,
 	Indexes: []state.Index{byLeader, byOpened}, NewestVersion: 2,
+	AdmitWatcher: func(*state.View, message.PublicKey) error { return nil }, // the events are public
 }
 
 func migrate(tx *state.Tx) error {

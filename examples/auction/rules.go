@@ -16,6 +16,7 @@ const (
 	errMalformed result.Error = "the request is malformed"
 	errClosed    result.Error = "the lot is not open"
 	errLow       result.Error = "the amount is not above the price"
+	errAnonymous result.Error = "the query must be signed"
 )
 
 // command offers a lot if it has a title, and is a bid otherwise.
@@ -40,6 +41,7 @@ func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {
 func offer(tx *state.Tx, title string, reserve uint64) ([]byte, error) {
 	l := lot{ID: lots.Next(tx), Title: title, Seller: tx.User(), Opened: tx.Now(), Reserve: reserve}
 	tx.SetDeadlineAfter(fmt.Sprint("close ", l.ID), time.Hour)
+	announce(tx, "lot %d is open", l.ID)
 	return fmt.Append(nil, l.ID), lots.Put(tx, l) // it fails if an open lot has the title
 }
 
@@ -71,9 +73,11 @@ func settle(tx *state.Tx, key bidKey) error {
 	l, err := check(tx, key.Lot, b.Amount)
 	if err != nil {
 		b.Status = "refused"
+		announce(tx, "lot %d has refused a bid of %d", l.ID, b.Amount)
 		return bids.Put(tx, b)
 	}
 	b.Status, l.Price, l.Leader = "accepted", b.Amount, b.Bidder
+	announce(tx, "lot %d has risen to %d", l.ID, l.Price)
 	if tx.Version() >= 1 {
 		l.Raises++
 	}
@@ -96,6 +100,13 @@ func expire(tx *state.Tx, name string) error {
 	return lots.Put(tx, l)
 }
 
+// announce emits an event from version 2 on. The web page reads the state again after each one.
+func announce(tx *state.Tx, format string, args ...any) {
+	if tx.Version() >= 2 {
+		tx.Emit(fmt.Appendf(nil, format, args...))
+	}
+}
+
 // question asks for the open lots, the bids for a lot, the lots in which a user leads, or those opened in a period.
 type question struct {
 	table.Cursor
@@ -104,6 +115,8 @@ type question struct {
 	Leader string    `json:"leader,omitempty"`
 	From   time.Time `json:"from,omitzero" since:"2"`
 	To     time.Time `json:"to,omitzero" since:"2"`
+	Mine   bool      `json:"mine,omitempty" since:"2"`   // the lots in which the query's signer leads
+	Events bool      `json:"events,omitempty" since:"2"` // the number of the last event
 }
 
 func query(v *state.View, q pbft.Query) ([]byte, error) {
@@ -111,6 +124,12 @@ func query(v *state.View, q pbft.Query) ([]byte, error) {
 	switch {
 	case v.Decode(q.Data, &ask) != nil:
 		return nil, errMalformed
+	case ask.Events:
+		return json.Marshal(v.LastEvent())
+	case ask.Mine && v.User() == "":
+		return nil, errAnonymous
+	case ask.Mine:
+		return answer(byLeader.Page(v, ask.Cursor, v.User()))
 	case ask.Lot != 0:
 		return answer(bids.Page(v, ask.Cursor, ask.Lot))
 	case ask.Leader != "":
