@@ -1,5 +1,6 @@
 // Command bidders offers lots to the auction in the directory net, and bids for them, until it gets SIGTERM. It prints each
-// kind of operation with its result. Some operations mean something else once the auction has version 2.
+// kind of operation with its result. Some operations mean something else once the auction has version 2. With the
+// argument "repeat", it checks the replies to repeated envelopes instead.
 package main
 
 import (
@@ -7,6 +8,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log"
+	"os"
 	"os/signal"
 	"sync"
 	"syscall"
@@ -51,6 +53,10 @@ func main() {
 	defer stop()
 	c := must(twothirds.Dial("net/genesis.toml", client.Config{}))
 	defer c.Close()
+	if len(os.Args) > 1 && os.Args[1] == "repeat" {
+		repeat(c)
+		return
+	}
 	var users sync.WaitGroup
 	for number := range 8 {
 		users.Go(func() { act(running, c, number) })
