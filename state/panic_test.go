@@ -73,7 +73,7 @@ func TestPanicEqualsErrPanic(t *testing.T) {
 	want := effectsOf(func() error { return state.ErrPanic })
 
 	require.Equal(t, "-state: the application panicked", string(want.results[0]))
-	require.Contains(t, string(want.results[1]), "nonce")
+	require.Contains(t, string(want.results[1]), "refused 1 "+state.ErrPanic.Error())
 	for _, value := range []any{"text", nil, unprintable{}} {
 		require.Equal(t, want, effectsOf(func() error { panic(value) }))
 	}
