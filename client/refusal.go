@@ -93,8 +93,13 @@ func (c *Client) linkChanges() <-chan struct{} {
 	return nil
 }
 
-// admission returns the interruption that new operations must watch, or an error if the replicas refuse this client.
+// admission returns the interruption that new operations must watch, or an error if this client is closed or refused.
 func (c *Client) admission() (*interruption, error) {
+	select {
+	case <-c.closing: // an old refusal would invite the caller to try again
+		return nil, ErrClosed
+	default:
+	}
 	next := c.refusals.next.Load()
 	if c.refusals.active.Load() {
 		if v := c.reviewRefusal(); v.blocks {

@@ -74,6 +74,23 @@ func TestKeyNotAllowed(t *testing.T) {
 	})
 }
 
+func TestRefusedClientReportsThatItIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := four(t)
+		for _, n := range c.nodes {
+			n.setClients(nobody, 0)
+		}
+		cl := c.client(t, quiet)
+		synctest.Wait()
+		requireRefused(t, cl, client.ErrKeyNotAllowed)
+
+		require.NoError(t, cl.Close())
+		_, err := cl.Do(t.Context(), nil)
+
+		require.ErrorIs(t, err, client.ErrClosed)
+	})
+}
+
 // One replica that refuses while the others are down is not believed (spec X2).
 func TestOneRefusalIsNotBelieved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
