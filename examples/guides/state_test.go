@@ -3,7 +3,6 @@ package guides_test
 import (
 	"context"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -13,9 +12,8 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
-	"github.com/twothirds-bft/twothirds/state/result"
-	"github.com/twothirds-bft/twothirds/state/signed"
 	"github.com/twothirds-bft/twothirds/state/statetest"
+	"github.com/twothirds-bft/twothirds/state/userclient"
 )
 
 func migrate(tx *state.Tx) error {
@@ -47,20 +45,20 @@ func TestCorrectedMigration(t *testing.T) {
 	statetest.Check(t, rules, statetest.Test{Runs: 2, Workload: func(*statetest.Draw, *state.View) []byte { return []byte("fee") }})
 }
 
-func offerVase(ctx context.Context, c *client.Client, user crypto.Signer) ([]byte, error) {
-	nonce := uint64(time.Now().UnixMicro())
-	op, err := signed.Sign(user, "auction.example.com", nonce, []byte(`{"title": "vase"}`))
-	if err != nil {
-		return nil, err
-	}
-	return result.Decode(c.Do(ctx, op))
+func offerVase(ctx context.Context, c *client.Client, key crypto.Signer) ([]byte, error) {
+	user := userclient.New(c, "auction.example.com", key) // keep it for all operations of this key
+	return user.Do(ctx, []byte(`{"title": "vase"}`))
 }
 
 func TestSignedOperation(t *testing.T) {
 	longtest.Slow(t)
 	rules := state.Config{
-		Migrate: func(tx *state.Tx) error { tx.RequireSignatures("auction.example.com"); return nil },
-		Apply:   func(tx *state.Tx, op pbft.Op) ([]byte, error) { return append([]byte(tx.User()), op.Data...), nil },
+		Migrate: func(tx *state.Tx) error {
+			tx.AdoptEdition(1)
+			tx.RequireSignatures("auction.example.com")
+			return nil
+		},
+		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) { return append([]byte(tx.User()), op.Data...), nil },
 	}
 	ctx := startCluster(t, func(ctx context.Context, file string) error {
 		s, err := rules.Open(file + ".state")

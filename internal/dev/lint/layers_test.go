@@ -22,7 +22,7 @@ var layers = [...][]string{
 	},
 	2: {"internal/protocol", "pbft/core", "pbft/session", "pbft/transfer", "pbft/internal/memsize"},
 	3: {"internal/store"},
-	4: {"pbft", "client", "agreed"},
+	4: {"pbft", "client", "agreed", "state/userclient"},
 	5: {"internal/server", ".", "admin", "metrics", "httpgateway", "state"},
 	6: {"internal/lab", "internal/bug", "adversary", "benchmarks", "examples", "cmd", "state/statetest", "main_adversary.go"},
 	7: {"internal/dev", "internal/bug/mutate"},

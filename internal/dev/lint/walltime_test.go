@@ -19,6 +19,7 @@ var tellers = map[string]string{
 	"examples/kv/gateway":      "so have its clients' sockets",
 	"httpgateway":              "so have its callers' sockets",
 	"internal/server/tlsfiles": "certificates expire in wall time",
+	"state/userclient":         "its nonces and the expiry of its queries are wall time",
 	"cmd":                      "it serves people, who live in wall time",
 	"internal/server/cli":      "the commands that programs share",
 	"benchmarks":               "it measures wall time",

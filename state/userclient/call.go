@@ -1,0 +1,103 @@
+package userclient
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/state/result"
+	"github.com/twothirds-bft/twothirds/state/signed"
+)
+
+// The pause between two submissions of an envelope doubles within these bounds.
+const (
+	pauseMin = 10 * time.Millisecond
+	pauseMax = 2 * time.Second
+)
+
+// lasting lists the errors of client.Client that a further submission would get too. A call gives up after them, because
+// it would otherwise block the window permanently.
+var lasting = []error{client.ErrClosed, client.ErrRejected, client.ErrTooLarge, client.ErrRefused, client.ErrReply}
+
+// errDeployment does not wrap signed.ErrDeployment, which callers would take for a refusal.
+var errDeployment = errors.New("the deployment has another name, which may have changed after an earlier submission")
+
+// call is one envelope until its outcome is known.
+type call struct {
+	envelope []byte
+	repeated bool                  // the envelope may have been submitted before
+	obstacle atomic.Pointer[error] // of the last submission that has failed
+
+	done  chan struct{} // closed when value and err are set
+	value []byte
+	err   error
+}
+
+func (x *call) ended() bool {
+	select {
+	case <-x.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// gaveUp reports whether the call has ended without an outcome.
+func (x *call) gaveUp() bool { return x.ended() && errors.As(x.err, new(*UnknownOutcomeError)) }
+
+func (x *call) unknown(cause error) error {
+	return &UnknownOutcomeError{Envelope: bytes.Clone(x.envelope), Err: cause}
+}
+
+// interrupted returns the error for a caller whose context has ended.
+func (x *call) interrupted(cause error) error {
+	if obstacle := x.obstacle.Load(); obstacle != nil {
+		cause = fmt.Errorf("%w, after %w", cause, *obstacle)
+	}
+	return x.unknown(cause)
+}
+
+// submit sends the envelope until it has a result or a lasting error. Most errors by which client.Client rules out an
+// execution do not settle an envelope: a replica that has seen it, in a postponed request for example, can submit it too.
+func (x *call) submit(c cluster) ([]byte, error) {
+	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
+		encoded, err := c.Do(context.Background(), x.envelope)
+		switch {
+		case err == nil:
+			return x.decode(encoded)
+		case errors.Is(err, client.ErrTooLarge) && !x.repeated:
+			return nil, notSent(err)
+		case slices.ContainsFunc(lasting, func(target error) bool { return errors.Is(err, target) }):
+			return nil, x.unknown(err)
+		}
+		x.repeated = true
+		x.obstacle.Store(&err)
+		time.Sleep(pause)
+	}
+}
+
+func (x *call) decode(encoded []byte) ([]byte, error) {
+	o, err := signed.DecodeOutcome(x.envelope, encoded)
+	switch {
+	case err != nil:
+		return nil, x.unknown(err)
+	case o.Status == signed.TooOld:
+		return nil, x.unknown(ErrTooOld)
+	case o.Status == signed.Taken:
+		return nil, ErrTaken
+	case o.Status == signed.Succeeded && o.Lost:
+		return nil, ErrValueLost
+	case o.Status == signed.Succeeded:
+		return o.Value, nil
+	case o.Lost:
+		return nil, ErrReasonLost
+	case x.repeated && string(o.Value) == string(signed.ErrDeployment):
+		return nil, x.unknown(errDeployment)
+	}
+	return nil, result.Error(o.Value)
+}

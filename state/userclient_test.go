@@ -1,0 +1,193 @@
+package state_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/result"
+	"github.com/twothirds-bft/twothirds/state/signed"
+	"github.com/twothirds-bft/twothirds/state/statetest"
+	"github.com/twothirds-bft/twothirds/state/userclient"
+)
+
+// This file tests package userclient with real replicas.
+
+const errUnwanted result.Error = "unwanted"
+
+// echoing emits and returns each payload. A query returns the user and the number of effects.
+var echoing = state.Config{
+	Migrate: func(tx *state.Tx) error {
+		tx.AdoptEdition(1)
+		tx.RequireSignatures("echo")
+		return nil
+	},
+	Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+		tx.Emit(op.Data)
+		switch string(op.Data) {
+		case "unwanted":
+			return nil, errUnwanted
+		case "huge":
+			return make([]byte, 2<<20), nil
+		}
+		return op.Data, nil
+	},
+	Query: func(v *state.View, _ pbft.Query) ([]byte, error) {
+		return fmt.Append(nil, v.User(), " ", v.LastEvent()), nil
+	},
+	AdmitClient: func(_ message.PublicKey, op []byte) error {
+		if strings.Contains(string(op), "forbidden") {
+			return errors.New("it is forbidden")
+		}
+		return nil
+	},
+}
+
+func (c *virtualCluster) newUser() *userclient.Client {
+	return userclient.New(c.client, "echo", statetest.Key("alice"))
+}
+
+func (c *virtualCluster) requireEffects(want int) {
+	c.t.Helper()
+	answer, err := c.newUser().Query(c.t.Context(), nil)
+	require.NoError(c.t, err)
+	require.Equal(c.t, fmt.Sprint(statetest.User("alice"), " ", want), string(answer))
+}
+
+// isolate cuts all links of a replica at once, as a kill does. Unlike stop, it allows no handover.
+func (c *virtualCluster) isolate(id int) {
+	victim := c.hosts[id].key.Public()
+	c.net.Cut(victim, statetest.Key("client").Public())
+	for peer := range c.peers {
+		c.net.Cut(victim, peer)
+	}
+}
+
+// echoAll submits operations at once in the background. Each must succeed with its own value.
+func (c *virtualCluster) echoAll(user *userclient.Client, count int) *sync.WaitGroup {
+	calls := new(sync.WaitGroup)
+	for i := range count {
+		calls.Go(func() {
+			value, err := user.Do(c.t.Context(), fmt.Append(nil, i))
+			assert.NoError(c.t, err)
+			assert.Equal(c.t, fmt.Sprint(i), string(value))
+		})
+	}
+	return calls
+}
+
+func TestUserClientSendsManyOperationsAtOnce(t *testing.T) {
+	longtest.Only(t)
+	inVirtualCluster(t, echoing, func(c *virtualCluster) {
+		c.start(allFour...)
+
+		c.echoAll(c.newUser(), 5000).Wait()
+
+		c.requireEffects(5000)
+	})
+}
+
+func TestUserClientSurvivesThePrimary(t *testing.T) {
+	longtest.Slow(t)
+	inVirtualCluster(t, echoing, func(c *virtualCluster) {
+		c.delay = 10 * time.Millisecond
+		c.start(allFour...)
+		user := c.newUser()
+		count := longtest.Pick(400, 10_000)
+		var calls sync.WaitGroup
+		var finished, resolved atomic.Int32
+
+		for i := range count {
+			payload := []string{"unwanted", fmt.Sprint(i)}[i%2]
+			calls.Go(func() {
+				ctx, cancel := context.WithCancel(c.t.Context())
+				defer cancel()
+				value, err := user.SaveAndDo(ctx, []byte(payload), func([]byte) error {
+					time.AfterFunc(300*time.Millisecond, cancel)
+					return nil
+				})
+				if unknown, ok := errors.AsType[*userclient.UnknownOutcomeError](err); ok {
+					resolved.Add(1)
+					value, err = user.Resolve(c.t.Context(), unknown.Envelope)
+				}
+				assert.Equal(c.t, []error{errUnwanted, nil}[i%2], err)
+				assert.Equal(c.t, err == nil, string(value) == payload)
+				if int(finished.Add(1)) == count/4 {
+					c.isolate(0)
+				}
+			})
+		}
+		calls.Wait()
+
+		require.Positive(c.t, resolved.Load())
+		require.Positive(c.t, c.hosts[1].replica.Status().View)
+		c.requireEffects(count / 2)
+	})
+}
+
+func TestUserClientKeepsASlowEnvelopeInTheWindow(t *testing.T) {
+	longtest.Slow(t)
+	inVirtualCluster(t, echoing, func(c *virtualCluster) {
+		c.start(allFour...)
+		user := c.newUser()
+		var others *sync.WaitGroup
+
+		_, err := user.SaveAndDo(c.t.Context(), []byte("slow"), func([]byte) error {
+			others = c.echoAll(user, signed.Remembered)
+			synctest.Wait()
+			time.Sleep(10 * time.Second)
+			c.requireEffects(signed.Remembered - 1)
+			return nil
+		})
+		others.Wait()
+
+		require.NoError(c.t, err)
+		c.requireEffects(signed.Remembered + 1)
+	})
+}
+
+func TestUserClientResolvesAfterARestart(t *testing.T) {
+	longtest.Slow(t)
+	inVirtualCluster(t, echoing, func(c *virtualCluster) {
+		c.start(allFour...)
+		user := c.newUser()
+		saved := make(map[string][]byte)
+		for payload, want := range map[string]error{
+			"paid": nil, "unwanted": errUnwanted, "huge": userclient.ErrValueLost, "forbidden": client.ErrRejected, "unsent": userclient.ErrNotSent,
+		} {
+			_, err := user.SaveAndDo(c.t.Context(), []byte(payload), func(envelope []byte) error {
+				saved[payload] = envelope
+				if payload == "unsent" {
+					return errors.New("the process ends here")
+				}
+				return nil
+			})
+			require.ErrorIs(c.t, err, want)
+		}
+
+		c.stop(allFour...)
+		c.start(allFour...)
+		user = c.newUser()
+
+		for payload, want := range map[string]error{"paid": nil, "unwanted": errUnwanted, "huge": userclient.ErrValueLost, "unsent": nil} {
+			value, err := user.Resolve(c.t.Context(), saved[payload])
+			require.ErrorIs(c.t, err, want)
+			require.Equal(c.t, err == nil, string(value) == payload)
+		}
+		c.requireEffects(3)
+	})
+}
