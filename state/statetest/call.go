@@ -22,9 +22,10 @@ const (
 	userKeys     = "k"
 	timeKey      = "c"
 	deadlineKeys = "d"
-	workKeys     = "keh"           // the application's keys, the events, and the count of deadlines that were set
-	shownKeys    = "kefg"          // the application's keys, the events, and the two queues of deadlines
-	effectKeys   = shownKeys + "j" // and the nonces
+	workKeys     = "keh"  // the application's keys, the events, and the count of deadlines that were set
+	shownKeys    = "kefg" // the application's keys, the events, and the two queues of deadlines
+	nonceKeys    = "j"
+	effectKeys   = shownKeys + nonceKeys
 )
 
 // call is one call of the application's functions, or a step of the test between such calls.
@@ -35,6 +36,10 @@ type call struct {
 	result   []byte // as package result decodes it; nil if the call has not returned
 	charge   storeprobe.Charge
 	staleNow bool // Apply has read a View.Now that is far behind the clocks
+
+	user      string // that Apply has seen
+	edition   int    // likewise
+	postponed bool   // the store undoes the call
 
 	clock         time.Time
 	seq           message.Seq
@@ -87,7 +92,7 @@ func (r *replica) note(function, text string) *call {
 
 // returned records the state after a call, if that has succeeded.
 func (r *replica) returned(c *call, err error) error {
-	if err != nil {
+	if err != nil || c.postponed {
 		return err
 	}
 	c.result = encode(nil, nil)
@@ -99,9 +104,9 @@ func (r *replica) returned(c *call, err error) error {
 	return nil
 }
 
-// endRefusal records what a refused operation has kept, before the deadlines and the indexes write in its block.
-func (r *replica) endRefusal(ended *history.Call) {
-	if r.logging && ended.Kind == history.Operation && ended.Result[0] == result.Failed {
+// endOperation records what an operation has kept, before the deadlines and the indexes write in its block.
+func (r *replica) endOperation(ended *history.Call) {
+	if r.logging && ended.Kind == history.Operation {
 		r.running.after = r.image()
 		r.last = r.running.after
 	}
@@ -111,6 +116,7 @@ func (r *replica) endRefusal(ended *history.Call) {
 func (r *replica) observed(rules state.Config) state.Config {
 	wrapped := rules
 	wrapped.Apply = func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+		r.running.user, r.running.edition = tx.User(), access.Of(tx).Edition()
 		value, err := rules.Apply(tx, op)
 		r.running.staleNow = access.Of(tx).HasReadNow() && r.clock.Sub(tx.Now()) > time.Minute
 		return value, r.returned(r.running, err)

@@ -52,7 +52,7 @@ type Test struct {
 // operations and queries with damaged copies, replays, pauses and restarts, and passes through all versions. A second
 // replica repeats it with another clock, time zone, environment and number of processors. The steps are the same each
 // time. After the runs, each JSON field of the workload is left out, and gets every JSON type and some extreme values, in
-// each version.
+// each version. From edition 1 on, envelopes are also postponed, and a replay must be told its first outcome.
 //
 // Check also fails if no operation succeeds, or if none changes the state. It logs the share of refusals and what it
 // has not tested. It changes the zone and the environment of the whole process, and leaves that out in a parallel test.

@@ -1,6 +1,7 @@
 package statetest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -17,12 +18,14 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/result"
+	"github.com/twothirds-bft/twothirds/state/signed"
 )
 
 // CheckCluster runs the rules in simulated clusters with Byzantine replicas, crashes and network faults, as
 // adversary.Check does. It draws each operation from Test.Workload, with the state of a correct replica after the
 // operations that are still in flight. It calls Test.Invariant on the states of correct replicas, and fails if a forgery
-// succeeds or if no operation does. It logs what the runs have reached, and the share of refusals.
+// succeeds or if no operation does. It logs what the runs have reached, and the share of refusals. From edition 1 on,
+// clients also repeat envelopes, and must be told their first outcomes.
 //
 // Operations of several clients can overtake each other, so it ignores Draw.MustFail and Draw.Expect. It also ignores
 // Draw.From, and all fields of test except Workload, Invariant and InitialData.
@@ -54,6 +57,9 @@ func CheckCluster(t testing.TB, rules state.Config, test Test, options ...advers
 	if warning := work.Warning(); warning != "" {
 		t.Fatalf("%s\n%v", warning, work)
 	}
+	if c.repeats > 0 {
+		reached += fmt.Sprintf("%d envelopes were told an earlier outcome.\n", c.repeats)
+	}
 	t.Logf("%d runs passed, with %d further operations that were damaged or forged, or that stood in while the time was behind.\n%s%v\nnot tested: Queries, Transition, MustFail, Expect and From, which Check uses",
 		c.passed, c.hostile, reached, work)
 }
@@ -68,6 +74,7 @@ type clusterCheck struct {
 	mu              sync.Mutex
 	results         refusals.Counter
 	passed, hostile int
+	repeats         int // replies that tell an earlier success or refusal
 }
 
 // clusterRun is the workload of one simulated cluster.
@@ -76,6 +83,8 @@ type clusterRun struct {
 	copiedAt  message.Seq      // the block of that replica
 	agenda    *readings.Agenda // of that replica, or nil
 	drawn     []*input
+	envelopes [][]byte        // the intact ones among them
+	repeated  map[string]bool // by drawRepeat
 	violation error
 }
 
@@ -91,7 +100,7 @@ var hostileSteps = append(slices.Repeat([]kind{plain}, 18), damaged, forged)
 func (c *clusterCheck) run(w *sim.World) *clusterRun {
 	run, ok := c.runs.Load(w)
 	if !ok {
-		run = new(clusterRun)
+		run = &clusterRun{repeated: make(map[string]bool)}
 		c.runs.Store(w, run)
 	}
 	return run.(*clusterRun)
@@ -104,8 +113,15 @@ func (c *clusterCheck) draw(src adversary.Source) []byte {
 	if run.ahead == nil || run.agenda != nil && run.agenda.Behind(readings.Nanos(cluster.Clock())) {
 		return nil // real members would hold the operation back, but the simulator has no such rule
 	}
+	if envelope := run.drawRepeat(src); envelope != nil {
+		run.repeated[string(envelope)] = true
+		return envelope
+	}
 	run.ahead.clock = cluster.Clock()
 	in := run.ahead.draw(step{kind: choose(src, hostileSteps), seed: src.Draw("", math.MaxUint64)}, c.Workload)
+	if in.intact() && run.ahead.isEnvelope(in.data) {
+		run.envelopes = append(run.envelopes, in.data)
+	}
 	if in.data != nil {
 		run.drawn = append(run.drawn, in)
 		run.predict(in)
@@ -200,9 +216,12 @@ func (c *clusterCheck) AtEnd(w *sim.World) error {
 	defer c.mu.Unlock()
 	c.passed++
 	for _, op := range w.History() {
+		outcome, _ := signed.DecodeOutcome(op.Input, op.Output) // checkRepeats reports an error
 		switch in := inputs[string(op.Input)]; {
 		case !op.Done || len(op.Output) == 0:
-		case in == nil:
+		case outcome.Block > 0:
+			c.repeats++
+		case outcome.Status == signed.TooOld && run.repeated[string(op.Input)], in == nil:
 			c.hostile++
 		case in.forged && op.Output[0] == result.Succeeded:
 			return errors.New("Apply accepts an operation with a wrong signature: " + abbreviate(in.String()))
@@ -212,5 +231,5 @@ func (c *clusterCheck) AtEnd(w *sim.World) error {
 			c.hostile++
 		}
 	}
-	return run.violation
+	return cmp.Or(run.violation, run.checkRepeats(w.History()))
 }

@@ -97,6 +97,19 @@ func (d *Draw) Sign(user string, payload []byte) []byte {
 	return envelope(d.view, forger{Key(user), d}, d.Damage(payload))
 }
 
+// SignQuery returns a query that Key(user) has signed, for Test.Queries. It includes [Draw.Damage]. In a version without
+// edition 1, Config.Query gets all of those bytes, and no user.
+func (d *Draw) SignQuery(user string, payload []byte) []byte {
+	return signedQuery(d.view, Key(user), d.now, d.Damage(payload))
+}
+
+// signedQuery signs a payload for the deployment of a state.
+func signedQuery(v *state.View, key crypto.Signer, now time.Time, payload []byte) []byte {
+	query, err := signed.SignQuery(key, cmp.Or(access.Of(v).Deployment(), "none"), now.Add(5*time.Minute), payload)
+	must(err)
+	return query
+}
+
 // forger passes its signatures through Draw.Signature.
 type forger struct {
 	crypto.Signer

@@ -9,6 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/solo"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/internal/access"
+	"github.com/twothirds-bft/twothirds/state/signed"
 )
 
 // Random damage rarely hits a field that few operations have. So after the runs, the test gives each JSON field of the
@@ -160,6 +161,8 @@ func (p *probe) input(r *replica, workload func(*Draw, *state.View) []byte) *inp
 		switch {
 		case p.at.call.function == "Apply" && access.Of(v).Deployment() != "":
 			in.data = envelope(v, Key(p.from.user), payload)
+		case signed.IsQuery(p.from.data) && access.Of(v).Edition() > 0:
+			in.data = signedQuery(v, Key(p.from.user), r.clock, payload)
 		case p.at.payload != nil && !bytes.Equal(p.at.payload, p.at.data): // only the workload knows this envelope
 			d := r.newDraw(step{seed: p.at.step.seed}, v, in)
 			d.substitute = root

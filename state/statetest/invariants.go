@@ -7,7 +7,6 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/state"
-	"github.com/twothirds-bft/twothirds/state/result"
 )
 
 // read lends f a View of an image. Two views can be lent at once, with the indexes 0 and 1.
@@ -52,7 +51,7 @@ func (m *machine) checkExpectations(in *input, c *call) {
 	if in.mustFail != "" && c.succeeded() {
 		fail(c, missingRefusal, "%s succeeds although %s", c.function, in.mustFail)
 	}
-	value, err := result.Decode(c.result, nil)
+	value, err := decode(in.data, c.result)
 	drawnBy, advice := "Workload", wrongResult
 	if c.function == "Query" {
 		drawnBy, advice = "Queries", wrongAnswer

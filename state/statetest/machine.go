@@ -110,10 +110,20 @@ func (m *machine) perform(s step) {
 		m.replay(s)
 	default:
 		m.act((*replica).keepFresh)
-		s = m.insist(s)
-		m.submit(s, m.draw(s, m.main, m.digest))
+		m.operate(m.insist(s))
 	}
 	m.retryRefused()
+}
+
+// operate draws an operation and executes it.
+func (m *machine) operate(s step) {
+	in := m.draw(s, m.main, m.digest)
+	// The end of a further block would advance a job, and so outdate what the workload expects.
+	if s.has(thrice) && !m.main.inJob && m.main.edition() > 0 && m.main.isEnvelope(in.data) {
+		m.submitThrice(s, in)
+	} else {
+		m.submit(s, in)
+	}
 }
 
 // insist gives a step with that flag a seed whose operation is not refused, if it finds one.

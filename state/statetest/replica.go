@@ -82,7 +82,7 @@ func (r *replica) start(rules state.Config) {
 	r.store, r.rules = store, rules
 	r.internals, _ = extension.As[internals](store)
 	traced, _ := extension.As[history.Store](store)
-	traced.OnCall(r.endRefusal)
+	traced.OnCall(r.endOperation)
 	r.OnFailure(r.failed)
 	if r.released {
 		r.OnPanic(func(extension.Panic) {})
@@ -142,13 +142,18 @@ func (r *replica) failed(function, subject string, err error) {
 }
 
 func (r *replica) execute(ops []pbft.Op) (results [][]byte) {
+	b := &pbft.Block{Seq: r.seq, Ops: ops, Version: r.version, InitialData: r.initialData}
+	r.executeWith(func() { results = r.store.Execute(b) })
+	return results
+}
+
+// executeWith calls a function that passes a block to the store.
+func (r *replica) executeWith(execute func()) {
 	if r.logging {
 		r.last = r.image()
 	}
-	b := &pbft.Block{Seq: r.seq, Ops: ops, Version: r.version, InitialData: r.initialData}
-	r.tables.watch(func() { results = r.store.Execute(b) })
+	r.tables.watch(execute)
 	r.inJob = r.hasDueWork()
-	return results
 }
 
 // block executes a new block that has no operations of clients.
@@ -172,6 +177,12 @@ func (r *replica) begin(version uint32) {
 
 // apply executes an operation. Until settle is called, further ones see the same Tx.Block and no new readings.
 func (r *replica) apply(client message.PublicKey, data []byte, text string) *call {
+	c, op := r.beginApply(client, data, text)
+	c.result = r.execute([]pbft.Op{op})[0]
+	return c
+}
+
+func (r *replica) beginApply(client message.PublicKey, data []byte, text string) (*call, pbft.Op) {
 	if !r.open {
 		r.seq++
 	}
@@ -179,9 +190,7 @@ func (r *replica) apply(client message.PublicKey, data []byte, text string) *cal
 	r.number++
 	c := r.note("Apply", text)
 	session := message.SessionID{Seq: message.Seq(binary.BigEndian.Uint32(client[:])) + 1}
-	op := pbft.Op{Client: client, Session: session, Number: r.number, Data: bytes.Clone(data), Members: members()}
-	c.result = r.execute([]pbft.Op{op})[0]
-	return c
+	return c, pbft.Op{Client: client, Session: session, Number: r.number, Data: bytes.Clone(data), Members: members()}
 }
 
 // query answers a query.

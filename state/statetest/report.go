@@ -182,6 +182,9 @@ func describeResult(encoded []byte) string {
 		return "panics"
 	case encoded[0] == result.Failed:
 		return "error " + pbft.DescribeOp(nil, encoded[1:])
+	case isRepeat(encoded):
+		_, outcome, _ := bytes.Cut(encoded, []byte(" "))
+		return "repeat " + pbft.DescribeOp(nil, outcome)
 	case len(encoded) == 1:
 		return "ok"
 	}

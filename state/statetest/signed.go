@@ -38,6 +38,9 @@ func (m *machine) submit(s step, in *input) {
 	if i >= 0 && in.signed {
 		m.checkReplay(m.sent[i], now)
 	}
+	if i >= 0 {
+		m.checkRepeat(in.data, m.sent[i].call, now.call)
+	}
 	if s.kind != replayed {
 		m.checkExpectations(in, now.call)
 	}
@@ -124,7 +127,7 @@ func (c *call) shape() string { return refusals.Shape(string(c.result[1:])) }
 
 // shouldBeFinal reports whether an operation was refused without a trace, although its signature was accepted.
 func (m *machine) shouldBeFinal(s *submission) bool {
-	if m.RefusalsNotFinal || !s.signed || !s.intact() || s.call.succeeded() || s.call.hasEffect() {
+	if m.RefusalsNotFinal || !s.signed || !s.intact() || s.call.succeeded() || s.call.hasEffect() || isRepeat(s.call.result) {
 		return false
 	}
 	refusal := string(s.call.result[1:])

@@ -81,13 +81,12 @@ func newCollection() *collection {
 
 // offer keeps an intact input if it has a new trait.
 func (c *collection) offer(sent submission, from origin) {
-	s := &specimen{submission: &sent, origin: from, user: "stranger"}
+	s := &specimen{submission: &sent, origin: from, user: stranger}
 	payload := sent.data
 	if e, err := signed.Parse(sent.data); err == nil {
-		payload = e.Payload
-		if name, ok := keyNames.Load(crypto.FormatPublic(e.User)); ok {
-			s.user = name.(string)
-		}
+		payload, s.user = e.Payload, nameOf(e.User)
+	} else if q, err := signed.ParseQuery(sent.data); err == nil {
+		payload, s.user = q.Payload, nameOf(q.User)
 	} else if sent.payload != nil {
 		payload = sent.payload
 	}
@@ -101,6 +100,16 @@ func (c *collection) offer(sent submission, from origin) {
 	if len(c.traits) > known {
 		c.specimens = append(c.specimens, s)
 	}
+}
+
+// stranger signs in place of a user whose key is not a result of Key.
+const stranger = "stranger"
+
+func nameOf(user crypto.PublicKey) string {
+	if name, ok := keyNames.Load(crypto.FormatPublic(user)); ok {
+		return name.(string)
+	}
+	return stranger
 }
 
 // admitFields returns the first field of each name in a document, within the bounds.
@@ -122,6 +131,9 @@ func (c *collection) admitFields(root any) (fields []field) {
 // traitsOf tries to tell kinds of operations apart, by their verbs and by the fields that they set.
 func (c *collection) traitsOf(s *specimen) []string {
 	traits := []string{""} // each stage needs a specimen, even without JSON
+	if signed.IsQuery(s.data) {
+		traits = append(traits, "signed")
+	}
 	addVerb := func(name string, value any) {
 		verb, _ := value.(string)
 		if verbPattern.MatchString(verb) && c.verbs.admit(name, verb, verbsMax) {

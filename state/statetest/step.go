@@ -42,6 +42,7 @@ const (
 	insists                         // the operation is drawn again while it would be refused
 	longIdle                        // for passTime: the agreed time becomes very old
 	outage                          // for passTime: the next operation comes before the members' readings
+	thrice                          // in edition 1, an envelope is postponed first, and repeated afterwards
 )
 
 func (s step) has(f flag) bool { return s.flags&f != 0 }
@@ -98,6 +99,9 @@ func (c *checker) script(run int) (blocks [][]solo.Op) {
 	}
 	add := func(at int, k kind, flags flag) {
 		s := step{k, flags, limit, src.Draw("", math.MaxUint64)}
+		if k == plain && run%2 == 1 && s.seed%4 == 0 {
+			s.flags |= thrice
+		}
 		blocks = slices.Insert(blocks, at, []solo.Op{{Data: s.encode()}})
 	}
 	var kinds []kind

@@ -22,7 +22,6 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
-	"github.com/twothirds-bft/twothirds/state/result"
 )
 
 // Store is one replica's state for a unit test. Each operation has a block of its own. An error of Migrate or Expire
@@ -102,7 +101,7 @@ var keyNames sync.Map
 func defaultClient() message.PublicKey { return Key("client").Public() }
 
 // Apply executes an operation of the client Key("client"), and the deadlines that are due afterwards. It returns what
-// that client would get, so an error is a result.Error with the text of the application's error.
+// that client would get, so an error is a result.Error with the text of the application's error, or a [*RepeatError].
 func (s *Store) Apply(op []byte) (string, error) {
 	s.t.Helper()
 	return s.ApplyAs(defaultClient(), op)
@@ -112,7 +111,7 @@ func (s *Store) Apply(op []byte) (string, error) {
 func (s *Store) ApplyAs(client message.PublicKey, op []byte) (string, error) {
 	s.t.Helper()
 	s.replica.keepFresh()
-	value, err := result.Decode(s.replica.apply(client, op, "").result, nil)
+	value, err := decode(op, s.replica.apply(client, op, "").result)
 	s.replica.settle()
 	s.check()
 	return string(value), err
@@ -137,6 +136,15 @@ func (s *Store) QueryAs(client message.PublicKey, query []byte) (string, error) 
 	answer, err := s.replica.answer(client, query)
 	s.check()
 	return string(answer), err
+}
+
+// QuerySigned is like Query for a query that Key(user) has signed. The rules must have adopted edition 1, and have called
+// Tx.RequireSignatures.
+func (s *Store) QuerySigned(user string, payload []byte) (string, error) {
+	s.t.Helper()
+	var query []byte
+	s.View(func(v *state.View) { query = signedQuery(v, Key(user), s.Now(), payload) })
+	return s.Query(query)
 }
 
 // Events returns the retained events that were emitted since its last call.

@@ -27,6 +27,8 @@ type tally struct {
 	traceless      map[string]bool // the refusals that change nothing, and whether they follow the signature check
 	gaps           []string
 	probes         int
+	repeats        int // replies that begin with result.Repeated
+	postponed      int
 
 	// These are about the newest version.
 	lacksEdition bool
@@ -62,6 +64,12 @@ func (c *checker) countCalls() {
 	log := c.counted.main.log[1:]
 	for i, call := range log {
 		c.calls[call.function]++
+		if isRepeat(call.result) {
+			c.repeats++
+		}
+		if call.postponed {
+			c.postponed++
+		}
 		c.answered = c.answered || call.function == "Query" && call.succeeded()
 		if call.function == "Migrate" && call.version > c.rules.OldestVersion {
 			c.noteMigration(withFirstSteps(log[i:]))
@@ -131,6 +139,10 @@ func (c *checker) summary(work *refusals.Summary) string {
 			gaps = append(gaps, gap.text)
 		}
 	}
-	return fmt.Sprintf("%d runs passed, with %d queries, %d deadlines, %d migrations, %d odd values of JSON fields, and %d further operations that were damaged, forged or replayed.\n%v\n%snot tested: %s",
-		c.Runs, c.calls["Query"], c.calls["Expire"], c.calls["Migrate"], c.probes, c.hostile, work, c.warnings(), strings.Join(gaps, "\nnot tested: "))
+	var repeats string
+	if c.repeats > 0 {
+		repeats = fmt.Sprintf("%d envelopes were told an earlier outcome, and %d were postponed.\n", c.repeats, c.postponed)
+	}
+	return fmt.Sprintf("%d runs passed, with %d queries, %d deadlines, %d migrations, %d odd values of JSON fields, and %d further operations that were damaged, forged or replayed.\n%s%v\n%snot tested: %s",
+		c.Runs, c.calls["Query"], c.calls["Expire"], c.calls["Migrate"], c.probes, c.hostile, repeats, work, c.warnings(), strings.Join(gaps, "\nnot tested: "))
 }

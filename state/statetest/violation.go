@@ -57,6 +57,7 @@ const (
 	mistyped          = "Each argument of All or Page must have the type of the key's next field, and so must the bounds of a table.Range. A range comes last."
 	metTwice          = "The body of the loop has moved the record to a later key of the index. Read the records first, as in range slices.Collect(index.All(tx)). If this version is deployed, do that in a new one."
 	neverBuilt        = "No deadline is due, so the index would never become ready. In edition 1, list it in state.Config.Indexes. In edition 0, call Index.Build from Migrate in the index's first version and from Expire for its deadline, and return its error."
+	libraryFault      = "Package state handles envelopes by itself, so this is a bug in twothirds and not in your rules. Please report it with this output."
 	testPanics        = "This function belongs to the test. It must handle every state that the rules can reach, including the empty one and those of all versions. If the state is invalid, look at the writes of the last step. Draw.Damage and Draw.Signature may return bytes of any length."
 )
 
