@@ -224,7 +224,12 @@ func (a *app) applyAll(b *pbft.Block) [][]byte {
 	defer a.mu.Unlock()
 	s := &a.live.state
 	results := b.Each(func(op pbft.Op, budget *pbft.Budget) []byte {
-		if isReading(op) {
+		skipped := isReading(op)
+		if a.cluster.config.Envelopes {
+			op.Data = a.open(op.Data)
+			skipped = op.Data == nil
+		}
+		if skipped {
 			a.operations.Add(1)
 			return nil
 		}
@@ -254,7 +259,7 @@ func (a *app) entryOf(b *pbft.Block, op pbft.Op, position uint32) entry {
 		c.fail("executed query", "the application got a query as an operation of block %d", b.Seq)
 	}
 	e := entry{Position: position, Block: b.Seq, Version: b.Version, Mark: opPlain}
-	if c.clientKeys[op.Client] || c.clients.inBurst(op) {
+	if c.config.Envelopes || c.clientKeys[op.Client] || c.clients.inBurst(op) {
 		e.ID, e.Mark = binary.BigEndian.Uint32(op.Data), op.Data[4]
 	}
 	if e.Mark == opTricky && a.program.wrong {

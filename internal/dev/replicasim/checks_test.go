@@ -58,7 +58,7 @@ var milestones = []string{
 	reachCompaction, reachStateTransfer, reachFallback, reachCrashInStart, reachFullDisk, reachByzantine, reachLearner,
 	reachViewChange, reachNewVersion, reachNewLevel, reachAgain, reachDiscard, reachAccept, reachOrderedQuery,
 	reachLoggedQuery, reachAuditedQuery, reachLocalWrite, reachAllRenumbered, reachHome, reachExpired, reachHandover,
-	reachDeadline,
+	reachDeadline, reachIndex, reachRepeat,
 }
 
 // settleTime is how long the cluster may take for each step of its recovery.
@@ -123,6 +123,8 @@ func settle(c *cluster, _ action) bool {
 		c.fail("convergence", "the replicas do not reach the same state:\n%s", c.describe())
 	} else if !c.awaitHelping(func() bool { return c.converged() && c.count((*node).holding) == 0 }) {
 		c.fail("deadline", "a hold does not expire:\n%s", c.describe())
+	} else if !c.awaitHelping(func() bool { return c.converged() && c.count((*node).scanning) == 0 }) {
+		c.fail("index", "the scan does not end:\n%s", c.describe())
 	} else if !c.await(settleTime, func() bool { return c.converged() && c.snapshotsReplaced() }) {
 		c.fail("snapshot repair", "a replica with a compacted log has no whole snapshot:\n%s", c.describe())
 	} else if !c.await(settleTime, func() bool { return c.converged() && c.strays() == 0 }) {

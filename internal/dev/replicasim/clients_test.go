@@ -39,19 +39,20 @@ type call struct {
 	idle   time.Duration // how long its client's session had gone unused when it returned, at most
 	delay  time.Duration // its latency and that of the previous result; the client allows for 10 s
 
-	// These are set only in a burst.
-	sender    message.PublicKey
-	postponed bool // at least once
+	envelope  []byte            // with config.Envelopes
+	sender    message.PublicKey // in a burst
+	postponed bool              // at least once, in either of those cases
 }
 
 // clients submits operations and reads, and records their outcomes. A client never gives an operation up.
 type clients struct {
-	app     appKind
-	list    []*client.Client
-	keys    []message.PublicKey
-	workers sync.WaitGroup
-	active  atomic.Int32 // workers that have not finished
-	crowded atomic.Bool  // the sessions of removed members or of invented clients may fill the table
+	app       appKind
+	envelopes bool
+	list      []*client.Client
+	keys      []message.PublicKey
+	workers   sync.WaitGroup
+	active    atomic.Int32 // workers that have not finished
+	crowded   atomic.Bool  // the sessions of removed members or of invented clients may fill the table
 
 	mu       sync.Mutex
 	calls    []call                     // by id, from 1
@@ -62,6 +63,7 @@ type clients struct {
 }
 
 func (c *cluster) connectClients() {
+	c.clients.envelopes = c.config.Envelopes
 	for i := range clientCount + c.config.Crowd {
 		c.clients.list = append(c.clients.list, c.connect(firstClientKey+i, nil))
 		c.clients.keys = append(c.clients.keys, c.key(firstClientKey+i).Public())
@@ -151,10 +153,10 @@ func (cs *clients) do(cl *client.Client, op byte, padding int) {
 	data := append(append(binary.BigEndian.AppendUint32(nil, id), op), make([]byte, padding)...)
 	began := time.Now()
 	sender := cmp.Or(cl, cs.list[id%clientCount])
-	result, err := sender.Do(context.Background(), data)
+	result, err := cs.send(sender, id, data)
 	for cs.crowded.Load() && errors.Is(err, client.ErrSessionsFull) && !is[*client.UnknownOutcomeError](err) {
 		pause(int(client.DefaultRetryMax / pace)) // it was not executed, and a session becomes idle or is reserved (spec G12, X13)
-		result, err = sender.Do(context.Background(), data)
+		result, err = cs.send(sender, id, data)
 	}
 
 	cs.mu.Lock()

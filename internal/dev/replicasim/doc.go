@@ -32,6 +32,8 @@
 //   - A watch gets a false event, skips a retained one, does not catch up, or is misled about what a restore has kept.
 //   - An application on package state, whose Pebble files crash with the log, loses a block that it has reported as
 //     durable, or differs from a model in memory.
+//   - A signed envelope that a client repeats has a second effect, or its reply does not tell the first outcome. A new
+//     index is never completed, or differs from its table.
 //   - A deadline runs early, twice, after it was canceled, or never, although a Byzantine member reports false times. A
 //     failed migration leaves a write behind. Without a faulty member, an operation that has waited through an outage
 //     overtakes a deadline.

@@ -103,6 +103,7 @@ func (n *node) holding() bool {
 
 // migrate fails in every other block, so that a trial may fail, and so may a migration whose trials have succeeded.
 func (s *store) migrate(tx *kv.Tx) error {
+	s.adopt(tx)
 	if !s.model.cluster.config.Holds {
 		return nil
 	}

@@ -50,6 +50,9 @@ type config struct {
 	Scratch bool    `json:"scratch,omitempty"` // pbft.Config.Scratch is set
 	Wrong   []int   `json:"wrong,omitempty"`   // replicas whose program executes opTricky wrongly until it is fixed
 
+	Edition   adoption `json:"edition,omitempty"`   // on package state
+	Envelopes bool     `json:"envelopes,omitempty"` // on package state and without Bursts, users sign the operations
+
 	Byzantine []int  `json:"byzantine,omitempty"` // ids from Replicas on are those of joiners
 	Behaviour string `json:"behaviour,omitempty"` // of the Byzantine replicas, as liar.Parse reads it
 	Goal      string `json:"goal,omitempty"`      // that they pursue; see the table of goals

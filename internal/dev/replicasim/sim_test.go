@@ -191,6 +191,9 @@ func (s *totals) check(t *testing.T) {
 	if s.changes {
 		all = append(all, changeMilestones...)
 	}
+	if *stateFlag {
+		all = append(all, reachCrashInScan, reachLoadedScan, reachOldRepeat, reachPostponedRepeat)
+	}
 	if s.disperse {
 		all = append(all, pieceMilestones...)
 	}

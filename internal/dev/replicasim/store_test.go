@@ -29,12 +29,12 @@ var stateFlag = flag.Bool("state", false, "the application of every generated sc
 
 const reachRebuild = "(store rebuilt for a new generation)"
 
-// drawStore moves a quarter of the durable applications with faithful snapshots onto package state. It leaves the rest
-// of a seed's schedule as it is.
+// drawStore moves a quarter of the durable applications with faithful snapshots onto package state.
 func drawStore(seed uint64, s schedule) schedule {
 	if c := &s.config; *stateFlag || c.App == appDurableSnapshotter && !c.Lossy && seed%4 == 0 {
 		c.useStore()
 		c.Holds, c.Fresh = seed%3 != 0, seed%3 == 2
+		return drawEdition(seed, s)
 	}
 	return s
 }
@@ -48,10 +48,11 @@ func (c *config) useStore() {
 type store struct {
 	*kv.Store
 
-	model   *app
-	block   *pbft.Block // that is being executed
-	holding atomic.Bool // some hold has not expired
-	crashed func()      // leaves the files to the next process as they are at the first call
+	model    *app
+	block    *pbft.Block // that is being executed
+	holding  atomic.Bool // some hold has not expired
+	scanning atomic.Bool // the index is being built
+	crashed  func()      // leaves the files to the next process as they are at the first call
 
 	predictions int
 	predicted   [len(userSignatures)]bool // in this block
@@ -86,6 +87,7 @@ func openStore(model *app) (*store, error) {
 	statedb.Mounts.Store(dir, files)
 	defer statedb.Mounts.Delete(dir)
 	rules := kv.Config{Apply: s.apply, Expect: s.expect, Query: dump, Expire: s.expire, Migrate: s.migrate, NewestVersion: model.program.version, CacheBytes: 1 << 20}
+	rules.Indexes = s.indexes()
 	if s.Store, err = rules.Open(dir); err != nil {
 		return nil, err
 	}
@@ -107,6 +109,9 @@ func (d *database) crash(power bool, seed uint64) {
 func (p *process) closeStore() {
 	if p.store == nil {
 		return
+	}
+	if p.dead.Load() && p.store.scanning.Load() {
+		p.node.cluster.reach(reachCrashInScan)
 	}
 	if err := cmp.Or(p.store.database().Err(), p.store.Close()); err != nil {
 		p.node.cluster.fail("store", "the state of %v has failed, or cannot be closed: %v", p.node, err)
@@ -130,14 +135,20 @@ func (s *store) apply(tx *kv.Tx, op pbft.Op) ([]byte, error) {
 		tx.Set("note", []byte{note})
 	}
 	s.hold(tx, e)
+	s.writeRow(tx, e)
 	s.verify(tx, op)
 	return e.result(), nil
 }
 
-// dump returns the input of readState, with block 0. The query holdPrefix returns the first hold instead.
+// dump returns the input of readState, with block 0. Three special queries return other parts of the state.
 func dump(v *kv.View, q pbft.Query) ([]byte, error) {
-	if string(q.Data) == holdPrefix {
+	switch string(q.Data) {
+	case holdPrefix:
 		return firstHold(v), nil
+	case adoptedKey:
+		return v.Get(adoptedKey), nil
+	case scanQuery:
+		return fmt.Append(nil, isScanning(v)), nil
 	}
 	var head [9]byte
 	copy(head[8:], v.Get("note"))
@@ -159,6 +170,10 @@ func (s *store) read() (state, error) {
 // load gives the model the state of the Store.
 func (s *store) load() error {
 	s.noteHolds()
+	s.noteScan()
+	if s.scanning.Load() {
+		s.model.cluster.reach(reachLoadedScan)
+	}
 	loaded, err := s.read()
 	if err == nil {
 		loaded.seq, err = s.Store.Applied()
@@ -180,9 +195,16 @@ func (s *store) Execute(b *pbft.Block) [][]byte {
 	if s.database().Scrubbing() {
 		s.model.cluster.reach(reachScrub)
 	}
+	if s.model.cluster.config.Envelopes {
+		s.model.cluster.clients.chargeRepeated(b)
+	}
 	results := s.Store.Execute(b)
 	s.noteHolds()
+	s.noteScan()
 	for i, want := range s.model.applyAll(b) {
+		if want == nil {
+			s.checkSkipped(b, i, results[i])
+		}
 		got, _ := result.Decode(results[i], nil) // a postponed operation has none
 		if !bytes.Equal(got, want) {
 			s.model.cluster.fail("store", "operation %d of block %d has the result %.21x, and %.21x in the model", i, b.Seq, got, want)
