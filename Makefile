@@ -113,7 +113,7 @@ released: ## after a change of an API or a format: compatibility with each relea
 .PHONY: verifier
 verifier: ## after a change of proofs: test the TypeScript verifier; ARGS="-mutations 20000"
 	go test ./cert -run 'Vectors|JavaScript' $(ARGS) $(SOME_RAN)
-	go test -C internal/dev/heavytests -run VerifierInABrowser . $(SOME_RAN)
+	go test -C internal/dev/heavytests -run 'VerifierInABrowser|TypeScriptClient' . $(SOME_RAN)
 
 # When its time is up, the fuzzer of Go 1.26 sometimes fails without a failing input (go.dev/issue/75804). It prints the
 # same message if the time is up while it minimizes a real failure.

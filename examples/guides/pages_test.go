@@ -19,6 +19,7 @@ var sources = map[string][]string{
 	"docs/own-storage.md":       {"examples/notes/*.go", "examples/seats/seats.go", "examples/guides/application_test.go", "examples/guides/time_test.go"},
 	"docs/client.md":            {"examples/guides/client_test.go"},
 	"docs/certified-results.md": {"examples/counter/receipt/main.go", "examples/counter/check/main.go"},
+	"docs/users.md":             {"examples/auction/rules.go"},
 	"docs/events.md":            {"examples/guides/events_test.go"},
 	"docs/time.md":              {"state/late_test.go"},
 	"docs/fencing.md":           {"examples/guides/fencing_test.go", "fence/example_test.go"},
