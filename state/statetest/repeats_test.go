@@ -93,7 +93,7 @@ func TestClusterRepeatsEnvelopes(t *testing.T) {
 	longtest.Only(t)
 	log := &logged{T: t}
 
-	statetest.CheckCluster(log, till(1), payments, adversary.Worlds(6))
+	statetest.CheckCluster(log, till(1), payments, adversary.Worlds(6), adversary.ShrinkFor(0))
 
 	require.Regexp(t, `[1-9]\d* envelopes were told an earlier outcome`, log.text)
 	require.Regexp(t, `\d with a postponed operation`, log.text)
