@@ -38,7 +38,6 @@ const faults: Record<string, Handler> = {
   "invents too-old": (body) => repeat(body, "too-old"),
   "replays another reply": () => repeat("another envelope", "refused 1 no"),
   "sends no JSON": (_, response) => void response.end("<html>"),
-  "sends too much": () => ({ text: "+".repeat(9 << 20) }),
 };
 
 for (const [name, fault] of Object.entries(faults)) {
@@ -154,4 +153,10 @@ test("invalid options fail at once", () => {
   assert.throws(() => connect(["localhost:7380"]), TypeError);
   assert.throws(() => connect(["http://localhost"], { timeout: Infinity }), RangeError);
   assert.throws(() => connect(["http://localhost"], Object({ cluster: "" })), /no option cluster/);
+});
+
+test("a response that is too long is a failure", async (t) => {
+  const bad = await mock(t, () => ({ text: "-".repeat(9 << 20) }));
+  const outcome = await connect([bad, await mock(t, honest)], { hedgeDelay: 20_000 }).submit("pay");
+  assert.equal(outcome.status, "succeeded");
 });

@@ -92,11 +92,13 @@ test("faults", async (t) => {
   // A client soon avoids the faulty gateway, so new users keep arriving.
   const users = async () => {
     while (started < count) {
-      const client = connect([url, gateway], { genesis, timeout });
-      await Promise.all(Array.from({ length: Math.min(50, count - started) }, () => operate(client)));
+      // On a busy machine, a hedged request wins before the mock has accepted the connection. So most users wait longer.
+      const hedgeDelay = started % 50 === 0 ? 1000 : 20_000;
+      const client = connect([url, gateway], { genesis, timeout, hedgeDelay });
+      await Promise.all(Array.from({ length: Math.min(10, count - started) }, () => operate(client)));
     }
   };
-  await Promise.all([users(), users(), users()]);
+  await Promise.all(Array.from({ length: 6 }, users));
 
   const reader = connect([gateway], { timeout });
   effects.sort((a, b) => a.id - b.id);
