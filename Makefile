@@ -110,6 +110,14 @@ race: ## after a change of goroutines or locks: the race detector on the library
 released: ## after a change of an API or a format: compatibility with each release
 	.ci/released
 
+.PHONY: typescript
+typescript: ## check the types of the TypeScript package and of the auction's page, lint both, and run the unit tests
+	npm --prefix verifier ci --prefer-offline --ignore-scripts --no-audit --no-fund
+	npm --prefix verifier run lint
+	npm --prefix verifier test
+	verifier/node_modules/.bin/tsc --project examples/auction/page
+	cd examples/auction/page && ../../../verifier/node_modules/.bin/biome ci --error-on-warnings
+
 .PHONY: verifier
 verifier: ## after a change of proofs: test the TypeScript verifier; ARGS="-mutations 20000"
 	go test ./cert -run 'Vectors|JavaScript' $(ARGS) $(SOME_RAN)
