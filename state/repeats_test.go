@@ -255,3 +255,22 @@ func TestFormatOfWindows(t *testing.T) {
 	s.Execute(b)
 	require.Equal(t, 2176, charges[0])
 }
+
+// Under another name, the repeat of a successful envelope would be refused (spec X20).
+func TestOnlyEdition0RenamesTheDeployment(t *testing.T) {
+	op := envelope(t, "alice", "shop0", 1, "+paid")
+	for edition, want := range []string{"-" + string(signed.ErrDeployment), fmt.Sprintf("=%x succeeded 1 paid", sha256.Sum256(op))} {
+		rules := echoRules
+		rules.Migrate = func(tx *state.Tx) error {
+			tx.AdoptEdition(edition)
+			tx.RequireSignatures(fmt.Sprint("shop", tx.Version()))
+			return nil
+		}
+		s := &echoStore{Store: openStore(t, rules, memoryDir(t))}
+		require.Equal(t, "+paid", s.submit(op))
+
+		s.version = 1
+
+		require.Equal(t, want, s.submit(op))
+	}
+}

@@ -13,10 +13,13 @@ import (
 // this method. From edition 1 on, a repeated envelope gets its first outcome, and queries may be signed too.
 //
 // The name keeps an operation for one deployment from being replayed in another, so take it from [Tx.InitialData]. The
-// migration fails unless signed.CheckDeployment accepts it. Do not change the name later, because repeats of earlier
-// envelopes would then be refused even if they have succeeded.
+// migration fails unless signed.CheckDeployment accepts it. From edition 1 on, the call does nothing if the deployment
+// already has a name, because another name would refuse the repeats of envelopes that have succeeded.
 func (tx *Tx) RequireSignatures(deployment string) {
 	tx.requireMigration("RequireSignatures")
+	if tx.edition() >= 1 && tx.deployment() != "" {
+		return
+	}
 	if err := signed.CheckDeployment(deployment); err != nil {
 		tx.end(err)
 	}

@@ -25,7 +25,7 @@ const (
 var lasting = []error{client.ErrClosed, client.ErrRejected, client.ErrTooLarge, client.ErrRefused, client.ErrReply}
 
 // errDeployment does not wrap signed.ErrDeployment, which callers would take for a refusal.
-var errDeployment = errors.New("the deployment has another name, which may have changed after an earlier submission")
+var errDeployment = errors.New("this cluster belongs to another deployment, so it cannot tell the outcome")
 
 // call is one envelope until its outcome is known.
 type call struct {
