@@ -69,8 +69,9 @@ export class Client {
   async submit(operation: Payload, { signal, save }: SubmitOptions = {}): Promise<Outcome> {
     const payload = encode(operation);
     const prepare = async (nonce: bigint) => {
-      const envelope = await signOperation(this.#signer, this.#deployment, nonce, payload);
+      const envelope = await until(signOperation(this.#signer, this.#deployment, nonce, payload), signal);
       signal?.throwIfAborted();
+      // The signal must not interrupt this, or a restart could execute an envelope that was reported as not sent.
       await save?.(envelope.slice());
       return envelope;
     };

@@ -27,7 +27,7 @@ export type Outcome = (
   readonly proof?: string;
 };
 
-/** The operation has not been sent, so it is safe to submit it again. Discard its envelope if you have saved it. */
+/** The operation has not been sent, so it is safe to submit it again. Discard whatever a failed save has stored. */
 export class NotSentError extends Error {
   override readonly name = "NotSentError";
 

@@ -3,7 +3,7 @@
 //
 // An envelope whose delivery has timed out keeps its slot, and the next call delivers it again. So an idle client does no
 // work. An envelope that a gateway rejects, as too large for example, may never get an outcome. It is delivered once more
-// when it holds up a call, and loses its slot if it is rejected again.
+// when it holds up a call, and loses its slot if it is rejected again while the window is full.
 
 import { equalBytes } from "@noble/curves/utils.js";
 import type { Bytes } from "./bytes.js";
@@ -18,9 +18,9 @@ const inFlightMax = 32;
 interface Slot {
   readonly nonce: bigint;
   /** Whether it came from resolve. Any number of higher nonces may have been used, so it holds up all new ones. */
-  readonly restored: boolean;
+  restored: boolean;
   higher: number;
-  rejections: number;
+  rejected: boolean;
   /** Whether a caller was told that the outcome is unknown, and may ask again. */
   owed: boolean;
   /** It is absent while it is being signed and saved. */
@@ -51,7 +51,7 @@ export class NonceWindow {
     let slot: Slot | undefined;
     try {
       slot = await this.#enter(undefined, signal);
-      slot.envelope = await until(prepare(slot.nonce), signal);
+      slot.envelope = await prepare(slot.nonce);
     } catch (error) {
       if (slot) this.#leave(slot);
       throw new NotSentError(error);
@@ -110,13 +110,12 @@ export class NonceWindow {
     }
   }
 
-  /** Delivers idle envelopes again or gives them up, and reports whether the waiter can be admitted now. */
+  /** Delivers idle envelopes again, and reports whether the waiter can be admitted now. */
   #makeRoom(next: Waiter): boolean {
     for (const slot of this.#slots) {
       if (!slot.envelope || slot.delivery) continue;
-      if (slot.rejections > 0 && !holdsUp(slot, next)) continue;
-      if (slot.rejections > 1) this.#slots.delete(slot);
-      else slot.delivery = this.#deliver(slot, slot.envelope);
+      if (slot.rejected && !holdsUp(slot, next)) continue;
+      slot.delivery = this.#deliver(slot, slot.envelope);
     }
     const active = [...this.#slots].filter((slot) => !slot.envelope || slot.delivery);
     return active.length < inFlightMax && !active.some((slot) => holdsUp(slot, next));
@@ -127,7 +126,7 @@ export class NonceWindow {
     for (const slot of this.#slots) {
       if (slot.nonce < nonce) slot.higher++;
     }
-    const slot = { nonce, restored: saved !== undefined, higher: 0, rejections: 0, owed: false };
+    const slot = { nonce, restored: saved !== undefined, higher: 0, rejected: false, owed: false };
     this.#slots.add(slot);
     return slot;
   }
@@ -153,7 +152,7 @@ export class NonceWindow {
       this.#slots.delete(slot);
       return outcome;
     } catch (error) {
-      if (error instanceof GatewayError && error.permanent) slot.rejections++;
+      if (error instanceof GatewayError && error.permanent) this.#reject(slot);
       else this.#failWaiters(error);
       return unresolved(envelope, error);
     } finally {
@@ -162,13 +161,24 @@ export class NonceWindow {
     }
   }
 
+  /** A rejection may be invented, so even a repeated one gives up only as much as other calls need to proceed. */
+  #reject(slot: Slot): void {
+    if (!slot.rejected) slot.rejected = true;
+    else if (isFull(slot)) this.#slots.delete(slot);
+    else if (this.#queue.length > 0) slot.restored = false;
+  }
+
   /** A call waits for its turn without a timeout of its own, so it must end when no gateway works. */
   #failWaiters(error: unknown): void {
     for (const waiter of this.#queue.splice(0)) waiter.fail(error);
   }
 }
 
+function isFull(slot: Slot): boolean {
+  return slot.higher >= windowSize - 1;
+}
+
 function holdsUp(slot: Slot, next: Waiter): boolean {
-  const full = slot.higher >= windowSize - 1;
+  const full = isFull(slot);
   return next.nonce === undefined ? full || slot.restored : full && slot.nonce < next.nonce;
 }

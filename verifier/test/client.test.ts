@@ -160,3 +160,11 @@ test("a response that is too long is a failure", async (t) => {
   const outcome = await connect([bad, await mock(t, honest)], { hedgeDelay: 20_000 }).submit("pay");
   assert.equal(outcome.status, "succeeded");
 });
+
+test("an envelope that is being saved is not reported as unsent, because a restart would execute it", async (t) => {
+  const client = connect([await mock(t, () => ({ text: "+ok" }))]);
+  const stop = new AbortController();
+  const outcome = await client.submit("pay", { signal: stop.signal, save: () => stop.abort() });
+  assert.equal(outcome.status, "unknown");
+  assert.equal((await client.resolve(outcome.envelope)).status, "succeeded");
+});

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as idle } from "node:timers/promises";
-import { GatewayError, NotSentError } from "../src/index.js";
+import { GatewayError, NotSentError, type Outcome } from "../src/index.js";
 import { NonceWindow } from "../src/window.js";
 
 /** Returns a window whose envelopes succeed at once, except that those named "held" wait for the test. */
@@ -93,3 +93,26 @@ test("new operations wait for all saved envelopes, even after an outage, and get
   await next;
   assert.deepEqual(nonces, [future + 40n]);
 });
+
+for (const origin of ["new", "saved"]) {
+  test(`early rejections, which may be invented, do not cost a ${origin} envelope its place`, async () => {
+    const { window, held, nonces, submit, flood } = rig();
+    const reject = async (call: Promise<Outcome>) => {
+      await idle();
+      held.pop()?.fail(new GatewayError("invented", "rejected", true));
+      return call;
+    };
+    const first = origin === "new" ? submit("held") : window.resolve(Buffer.from("held"), 1n, undefined);
+    const { envelope } = await reject(first);
+    await reject(window.resolve(envelope, 1n, undefined));
+    nonces.length = 0;
+    await reject(submit("other"));
+
+    const others = flood();
+    await idle();
+    assert.equal(nonces.length, 255);
+    held.pop()?.succeed();
+    await others;
+    assert.equal((await window.resolve(envelope, 1n, undefined)).status, "succeeded");
+  });
+}
