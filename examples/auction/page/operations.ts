@@ -1,5 +1,5 @@
-// An envelope stays in localStorage from before it is sent until its outcome is known. So after a lost reply or a reload,
-// the page sends the same envelope again, and never signs a second one for the same offer or bid.
+// An envelope stays in localStorage from before it is sent until a repeat can tell no more. So after a lost reply or a
+// reload, the page sends the same envelope again, and never signs a second one for the same offer or bid.
 
 import type { Client, Outcome } from "twothirds-verifier";
 import { find, messageOf, newRow, show } from "./dom.js";
@@ -83,7 +83,7 @@ export class Operations {
     if (outcome.status === "unknown") {
       console.warn(outcome.reason); // The user does not see it, because a gateway can choose its words.
       find("button", op.row).onclick = () => this.#resolve(op, outcome.envelope);
-      return;
+      if (outcome.resolvable) return;
     }
     localStorage.removeItem(op.key);
     if (outcome.status === "succeeded" && "lot" in op.command) {

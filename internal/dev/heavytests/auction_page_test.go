@@ -205,6 +205,19 @@ func TestAuctionPage(t *testing.T) {
 	bob.screenshot(t, "auction-phone")
 	require.Equal(t, 360, ask[int](t, bob.browser, `document.documentElement.scrollWidth`))
 	bob.cannotExportKey()
+	alice.discardsUnresolvableEnvelope()
+}
+
+// An offer that is too large for every gateway does not come back at each reload.
+func (b bidder) discardsUnresolvableEnvelope() {
+	const rejectAll = `(() => {
+		window.fetch = async () => new Response("", { status: 413 });
+		return true;
+	})()`
+	require.True(b.t, ask[bool](b.t, b.browser, rejectAll))
+	b.enter("#title", "Piano\r")
+	b.sees(".status", "unknown")
+	require.Zero(b.t, ask[int](b.t, b.browser, `localStorage.length`))
 }
 
 func (b bidder) cannotExportKey() {
