@@ -30,8 +30,11 @@ func (x *index[R]) loadSkipped(v Reader, primary []byte) (R, int) {
 
 // tryEntry is like entry for a record that may be older than the index.
 func (x *index[R]) tryEntry(primary string, r *R) (entry string) {
-	entry = unfit
-	defer func() { _ = recover() }() // the functions get only the record, so this hides no failure of the store
+	defer func() {
+		if recover() != nil { // the functions get only the record, so this hides no failure of the store
+			entry = unfit
+		}
+	}()
 	if key := x.entry(primary, r); len(key) <= state.KeyMax {
 		return key
 	}

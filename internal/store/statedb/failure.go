@@ -93,7 +93,7 @@ func (g *guard) end(err *error) {
 	if g.yielding {
 		return
 	}
-	if p := recover(); p != nil {
+	if p := recover(); p != nil { //nolint:revive // The method itself is deferred.
 		*err = g.db.Fail(fmt.Errorf("panic: %v (%s)", p, panics.Site()))
 	}
 }
