@@ -92,7 +92,7 @@ var (
 	diskUsed = replicaMetrics.add(gauge, "disk_used_bytes", "Disk usage, by kind: log, snapshots or state.", "kind")
 	diskFree = replicaMetrics.add(gauge, "disk_free_bytes", "Free space on the file system of the log or of the state, whichever has less. Absent if that is unknown.")
 
-	stateLookups = replicaMetrics.add(counter, "state_lookups_total", "Keys that package state has looked up in its cache of values, by result: hit or miss.", "result")
+	stateLookups = replicaMetrics.add(counter, "state_lookups_total", "Keys that package state has looked up in its cache of values and its filter of keys, by result: hit or miss.", "result")
 	stateBacklog = replicaMetrics.add(gauge, "state_compaction_backlog_bytes", "Bytes that the database of package state has yet to compact, by Pebble's estimate.")
 
 	snapshots        = replicaMetrics.add(histogram, "snapshot_duration_seconds", "Time to write a snapshot.")

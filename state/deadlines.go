@@ -109,7 +109,7 @@ func (v *View) Deadlines(from time.Time) iter.Seq2[string, time.Time] {
 // may.
 func (v *View) queue(prefix string, from uint64) iter.Seq[deadline] {
 	return func(yield func(deadline) bool) {
-		if v.lastSerial() == 0 { // no deadline was ever set, and a scan would wait for the last commit
+		if v.lastSerial() == 0 { // no deadline was ever set, so the block needs no iterator
 			return
 		}
 		start, end := prefix+string(numbers(from)), prefix+string(numbers(readings.None))

@@ -21,7 +21,7 @@ type indexes struct {
 	untried bool // known has grown since the last trial
 }
 
-// knownIndex keeps the last examples of skipped records, because reading a range waits for the last commit.
+// knownIndex keeps the last examples of skipped records, so that they are not read again after each block.
 type knownIndex struct {
 	access.Index
 

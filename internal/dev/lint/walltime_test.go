@@ -28,7 +28,7 @@ var tellers = map[string]string{
 	"internal/lab/chaos":       "it drives real processes",
 	"adversary/internal":       "it limits the time of real processes and calls",
 	"adversary/misuse":         "a clock in an application is one of its faults",
-	"internal/store/statedb":   "it paces the scrub, and slows down Pebble's retries after a failure",
+	"internal/store/statedb":   "it paces the scrub and the filter, and slows down Pebble's retries after a failure",
 	"internal/lab/inject":      "it delays the frames of real replicas",
 	"adversary/solo":           "it lets time pass for an application",
 }

@@ -8,7 +8,7 @@ import (
 
 // shares divides the memory of a database.
 type shares struct {
-	values   int64 // the cache of values
+	values   int64 // the cache of values, and the filter of keys
 	pebble   int64 // Pebble's cache of blocks, from which it also takes its memtables
 	memTable int64 // the size of one of those
 }
@@ -35,6 +35,9 @@ func (o Options) shares() shares {
 	pebble := max(memTable*7/2, budget/4/cost)
 	return shares{values: max(budget-pebble*cost, 0), pebble: pebble, memTable: memTable}
 }
+
+// filter returns the part of values that the filter of keys may use.
+func (s shares) filter() int64 { return s.values / 16 }
 
 // outsideHeap returns the bytes that Go's soft memory limit does not count.
 func (s shares) outsideHeap() int64 {
@@ -81,8 +84,8 @@ func (d *DB) SetBudget(bytes int64) (applies bool, err error) {
 	return true, cmp.Or(d.Sync(), d.reopen())
 }
 
-// Lookups returns how many reads of stored entries the cache of values has answered, and how many it has not. Any
-// goroutine may call it.
+// Lookups returns how many reads of stored entries the cache of values or the filter of keys has answered, and how many
+// they have not. Any goroutine may call it.
 func (d *DB) Lookups() (hits, misses uint64) { return d.hits.Load(), d.misses.Load() }
 
 // CompactionBacklog returns the bytes that Pebble has yet to compact, by its own estimate. Any goroutine may call it.

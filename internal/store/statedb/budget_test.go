@@ -27,7 +27,7 @@ func TestDefaultBudgetFollowsTheLimitAtOpen(t *testing.T) {
 	defer d.Close()
 
 	want := Options{Budget: 50 << 20}.shares()
-	require.EqualValues(t, want.values, d.cache.limit)
+	require.EqualValues(t, want.values-want.filter(), d.cache.limit)
 	require.Equal(t, want, d.options.shares())
 }
 
@@ -51,7 +51,7 @@ func TestSetBudgetKeepsTheState(t *testing.T) {
 
 	require.NoError(t, err)
 	require.True(t, applies)
-	require.EqualValues(t, f.options.shares().values, f.cache.limit)
+	require.EqualValues(t, f.options.shares().values-f.options.shares().filter(), f.cache.limit)
 	require.Equal(t, "value", string(f.get("key")))
 	require.Equal(t, "value", string(f.get("key")))
 	hits, misses := f.Lookups()

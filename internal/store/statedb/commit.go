@@ -84,13 +84,18 @@ type entry struct {
 	change
 }
 
-// find returns the value that the commit gives a key.
-func (c *commit) find(key string) (value []byte, ok bool) {
-	i, ok := slices.BinarySearchFunc(c.entries, key, func(e entry, key string) int { return strings.Compare(e.key, key) })
-	if !ok {
-		return nil, false
+// search returns the position of the first entry whose key is not below the given one, and whether the two are equal.
+func search(entries []entry, key string) (int, bool) {
+	return slices.BinarySearchFunc(entries, key, func(e entry, key string) int { return strings.Compare(e.key, key) })
+}
+
+// committing returns the entries that Pebble may or may not have yet. A reader lays them over Pebble's, and the pending
+// writes over both, so it need not wait for the commit.
+func (d *DB) committing() []entry {
+	if d.writing == nil {
+		return nil
 	}
-	return c.entries[i].value, true
+	return d.writing.entries
 }
 
 // beginCommit starts to commit the pending writes, once the previous commit has ended.
@@ -107,6 +112,7 @@ func (d *DB) beginCommit() {
 			d.cache.set(key, w.value)
 		}
 	}
+	d.filter.follow(c.entries)
 	d.dropPending()
 	d.batch, d.spare = d.spare, d.batch
 	d.writing, d.unsynced = c, true

@@ -68,8 +68,9 @@ type DB struct {
 	undo         []undo
 
 	cache        cache
+	filter       filter
 	lastRead     read
-	hits, misses atomic.Uint64 // of the cache
+	hits, misses atomic.Uint64 // of the cache and the filter
 	unreserve    func()        // see limits.ReserveOutsideHeap
 
 	scrub   scrub

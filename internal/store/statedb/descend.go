@@ -11,7 +11,6 @@ func (d *DB) Descend(from, to string, yield func(key string, value []byte) bool)
 	defer g.end(&err)
 	var it *pebble.Iterator // nil in memory
 	if d.memory == nil {
-		d.awaitCommit()
 		it, err = d.pebble.NewIter(&pebble.IterOptions{LowerBound: []byte(from), UpperBound: []byte(to)})
 		if err != nil {
 			return d.Fail(err)
@@ -30,8 +29,8 @@ func (d *DB) Descend(from, to string, yield func(key string, value []byte) bool)
 	}
 }
 
-// last lends the highest stored or pending entry below a key. Its value is nil if it is deleted, and its key is empty if
-// there is none.
+// last lends the highest stored, committing or pending entry below a key. Its value is nil if it is deleted, and its key
+// is empty if there is none.
 func (d *DB) last(it *pebble.Iterator, below string) (key string, value []byte) {
 	d.pending.Descend(below, func(written string, w change) bool {
 		if written < below {
@@ -39,6 +38,10 @@ func (d *DB) last(it *pebble.Iterator, below string) (key string, value []byte) 
 		}
 		return written == below
 	})
+	committing := d.committing()
+	if i, _ := search(committing, below); i > 0 && committing[i-1].key > key {
+		key, value = committing[i-1].key, committing[i-1].value
+	}
 	if it == nil {
 		return key, value
 	}

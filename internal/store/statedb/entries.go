@@ -60,17 +60,24 @@ func (d *DB) fetch(key string) ([]byte, error) {
 		d.hits.Add(1)
 		return slices.Clip(bytes.Clone(value)), nil
 	}
+	if !d.filter.mayContain(key) {
+		d.hits.Add(1)
+		return nil, nil
+	}
 	d.misses.Add(1)
-	if d.writing != nil {
-		if value, ok := d.writing.find(key); ok {
-			return value, nil
-		}
+	committing := d.committing()
+	if i, ok := search(committing, key); ok {
+		return committing[i].value, nil
 	}
 	value, err := d.stored([]byte(key))
-	if err == nil {
-		d.cache.set(key, value)
+	if err != nil {
+		return nil, err
 	}
-	return value, err
+	d.cache.set(key, value)
+	if value == nil {
+		d.renewFilter()
+	}
+	return value, nil
 }
 
 // Put sets a key, or deletes it if value is nil. It keeps value, and returns the length of the one before.

@@ -167,7 +167,8 @@ func (d *DB) openCurrent() error {
 	d.streaming.Unlock()
 	memory := d.options.shares()
 	d.batch, d.spare = db.NewBatch(), db.NewBatch()
-	d.cache = newCache(memory.values)
+	d.cache = newCache(memory.values - memory.filter())
+	d.filter = newFilter(memory.filter())
 	d.unreserve = limits.ReserveOutsideHeap(memory.outsideHeap())
 	d.flushing = flushing{}
 	d.unsynced = false // Pebble has flushed what its log had
@@ -222,6 +223,7 @@ func (d *DB) closeCurrent() (err error) {
 	defer g.end(&err)
 	d.awaitCommit()
 	d.scrub.stop()
+	d.filter.release()
 	d.streaming.Lock()
 	defer d.streaming.Unlock()
 	for snapshot := range d.frozen.Range {

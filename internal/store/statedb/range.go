@@ -13,9 +13,8 @@ func (d *DB) Range(from, to string, yield func(key string, value []byte) bool) (
 	}
 	g := guard{db: d}
 	defer g.end(&err)
-	c := cursor{db: d, state: pebble.IterAtLimit}
+	c := cursor{db: d, committing: d.committing(), state: pebble.IterAtLimit}
 	if d.memory == nil {
-		d.awaitCommit()
 		c.it, err = d.pebble.NewIter(&pebble.IterOptions{LowerBound: []byte(from), UpperBound: []byte(to)})
 		if err != nil {
 			return d.Fail(err)
@@ -36,13 +35,14 @@ func (d *DB) Range(from, to string, yield func(key string, value []byte) bool) (
 // successor returns the lowest key above the given one.
 func successor(key string) string { return key + "\x00" }
 
-// cursor merges the stored entries with the pending writes. It moves only forward.
+// cursor merges the stored entries with those of the last commit and with the pending writes. It moves only forward.
 type cursor struct {
-	db      *DB
-	it      *pebble.Iterator // nil in memory
-	state   pebble.IterValidityState
-	limit   []byte // a buffer for the iterator's argument
-	counted int    // the steps of the iterator that DB.steps includes
+	db         *DB
+	committing []entry          // those that the cursor has not passed
+	it         *pebble.Iterator // nil in memory
+	state      pebble.IterValidityState
+	limit      []byte // a buffer for the iterator's argument
+	counted    int    // the steps of the iterator that DB.steps includes
 }
 
 // first returns a copy of the first entry with from <= key < to, or a nil value. It skips the known gaps on the way,
@@ -70,14 +70,28 @@ func (c *cursor) first(from, to string) (key string, value []byte) {
 	return key, value
 }
 
-// step is like first, but ends after one pending deletion. With a nil value it returns the key at which to continue.
-func (c *cursor) step(from, to string) (key string, value []byte) {
+// firstWritten lends the first pending or committing write with from <= key < to. If there is none, the key is to.
+func (c *cursor) firstWritten(from, to string) (key string, value []byte) {
 	key = to
 	c.db.pending.Ascend(from, func(written string, w change) bool {
 		key = min(written, to)
 		value = w.value
 		return false
 	})
+	if len(c.committing) > 0 && c.committing[0].key < from {
+		passed, _ := search(c.committing, from)
+		c.committing = c.committing[passed:]
+	}
+	if len(c.committing) > 0 && c.committing[0].key < key {
+		return c.committing[0].key, c.committing[0].value
+	}
+	return key, value
+}
+
+// step is like first, but ends after one deletion that Pebble may lack. With a nil value it returns the key at which to
+// continue.
+func (c *cursor) step(from, to string) (key string, value []byte) {
+	key, value = c.firstWritten(from, to)
 	switch {
 	case from < key && c.it != nil && c.seek(from, key):
 		stored, err := c.it.ValueAndErr()
