@@ -141,7 +141,10 @@ func (r *Replica) open() error {
 			InitialData: cfg.Genesis.InitialData,
 		},
 		Store: r.store, Files: files, SnapshotEvery: message.Seq(cfg.SnapshotEvery), Again: cfg.Again, Starting: cfg.Context,
-		OnTime: func() { go teller.Run() },
+		OnTime: func() {
+			teller.Wake = r.exec.ReadingWanted
+			go teller.Run()
+		},
 	})
 	r.life.Measures.State = app.Store
 	r.local = local.New(r.life, int(r.exec.Sessions.Window), func(ctx context.Context, q message.Request) error { return r.engine.Submit(ctx, q) })

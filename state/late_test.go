@@ -222,6 +222,25 @@ func TestFreshNow(t *testing.T) {
 	})
 }
 
+// After a pause, an operation waits for a request and for readings, but for no timer (spec X19). The time is virtual, and
+// so counts message delays.
+func TestQuietServiceAnswersAtOnce(t *testing.T) {
+	longtest.Slow(t)
+	inVirtualCluster(t, freshSeats, func(c *virtualCluster) {
+		c.delay = 100 * time.Microsecond
+		c.start(allFour...)
+		c.do("now")
+		for range 5 {
+			time.Sleep(10*time.Second + 17*time.Millisecond)
+
+			afterPause, _ := c.longestWait("now", time.Nanosecond)
+			next, _ := c.longestWait("now", time.Nanosecond)
+
+			require.LessOrEqual(t, afterPause, 4*next)
+		}
+	})
+}
+
 // Among correct clocks, neither rule delays a steady load, whether or not that uses the time (spec X19).
 func TestSteadyLoadIsNotHeld(t *testing.T) {
 	longtest.Slow(t)

@@ -38,6 +38,13 @@ var Attach func(replica any, t *Teller) (submit func(reading []byte) error)
 // Every is how often a member reads its clock. It submits at most one reading each time.
 const Every = 100 * clock.Millisecond
 
+// After silentLooks regular looks without a submission, a Teller may look earlyLooks times ahead of its ticker. That is enough
+// for a request and a reading, and lets nobody raise the average rate of its readings (spec X19).
+const (
+	silentLooks = 10
+	earlyLooks  = 2
+)
+
 // Source is the replicated state that a Teller serves.
 type Source interface {
 	// Agreed returns the agreed time.
@@ -65,7 +72,10 @@ type Teller struct {
 	Quiet   bool // the caller logs changes of Trouble
 	Source  func() Source
 	Submit  func(reading []byte) error // waits until the reading is executed
+	Wake    <-chan struct{}            // signals that a reading may have become due; it may be nil
 
+	silent  int // the regular looks since the last submission
+	early   int // the early looks that are left
 	last    sample
 	others  map[message.ReplicaID]report // the newest of each member
 	trouble atomic.Pointer[error]
@@ -92,12 +102,22 @@ func (x *Teller) Run() {
 	next := time.NewTicker(Every)
 	defer next.Stop()
 	for {
+		wake := x.Wake
+		if x.early == 0 {
+			wake = nil
+		}
 		select {
 		case <-next.C:
-			x.note(x.look())
+			x.silent = min(x.silent+1, silentLooks)
+			if x.silent == silentLooks {
+				x.early = earlyLooks
+			}
+		case <-wake:
+			x.early--
 		case <-x.Replica.Done():
 			return
 		}
+		x.note(x.look())
 	}
 }
 
@@ -130,6 +150,7 @@ func (x *Teller) tell(source Source, now *Reading) error {
 		return nil
 	}
 	if op := source.Due(m.At(m.Index(x.Self)).Key, m, now); op != nil {
+		x.silent = 0
 		return x.Submit(op)
 	}
 	return nil

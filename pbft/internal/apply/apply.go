@@ -19,6 +19,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/life"
+	"github.com/twothirds-bft/twothirds/pbft/internal/sleep"
 	"github.com/twothirds-bft/twothirds/pbft/internal/statesync"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -57,6 +58,10 @@ type Executor struct {
 
 	// CheckResults may refuse the results of a block before they are logged. Package boot sets it.
 	CheckResults exec.Observer
+
+	// With these signals, the first operation after a pause waits for no timer (spec X19).
+	ReadingWanted sleep.Signal // wakes the replica's readings.Teller
+	TimeAdvanced  sleep.Signal // wakes the held requests
 
 	// Set by Start. Until then nobody is told anything, and no snapshot is written to a file.
 	replies    Replies
@@ -105,6 +110,7 @@ type Executor struct {
 // New returns an executor at block 0 that does not run yet.
 func New(l *life.Life, cfg Config) *Executor {
 	x := &Executor{Life: l, Config: cfg, finished: make(chan []core.Executed, 16)}
+	x.ReadingWanted, x.TimeAdvanced = sleep.NewSignal(), sleep.NewSignal()
 	x.Guard, x.FewClients = x.call, preference.FewClients
 	onStore := x.noteStore // allocated once
 	x.App.Execute = func(b exec.Batch) [][]byte {

@@ -30,11 +30,26 @@ func (x *Executor) publishAgenda() error {
 		return err
 	}
 	x.indexProblem.Store(problem)
-	if agenda != nil && x.agenda.Swap(agenda) == nil {
-		x.OnTime()
+	if agenda != nil {
+		x.replaceAgenda(agenda)
 	}
 	x.awaitsAgenda.Store(x.Point().Seq == 0)
 	return nil
+}
+
+// replaceAgenda publishes an agenda, and wakes those whom its changes concern.
+func (x *Executor) replaceAgenda(agenda *readings.Agenda) {
+	before := x.agenda.Swap(agenda)
+	if before == nil {
+		x.OnTime()
+		return
+	}
+	if agenda.Fresh && agenda.Asked > before.Asked {
+		x.ReadingWanted.Wake()
+	}
+	if agenda.Now > before.Now {
+		x.TimeAdvanced.Wake()
+	}
 }
 
 // incident describes a failure of the application that the replica has survived.

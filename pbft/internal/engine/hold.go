@@ -14,7 +14,7 @@ import (
 const (
 	// heldBytesMax bounds the memory of held requests. Further ones are dropped, and their clients send them again.
 	heldBytesMax = 16 << 20
-	// heldEvery is how often a hold is reconsidered.
+	// heldEvery is how often a hold is reconsidered while the agreed time does not advance.
 	heldEvery = 10 * clock.Millisecond
 )
 
@@ -64,6 +64,7 @@ func (e *Engine) holdBack(v message.Verified, m *message.Requests, size int) boo
 		return true
 	}
 	if h.frames == nil {
+		e.Exec.ReadingWanted.Wake()
 		go e.releaseHeld()
 	}
 	h.frames, h.bytes = append(h.frames, heldFrame{v, size}), h.bytes+size
@@ -115,7 +116,7 @@ func (h *held) awaitsAgenda(now clock.Instant) bool {
 // releaseHeld gives the held requests to the loop once the hold has ended. They count against the bound until then.
 func (e *Engine) releaseHeld() {
 	for e.Err() == nil && e.mustHold() {
-		sleep.For(heldEvery, e.Done(), nil)
+		sleep.For(heldEvery, e.Done(), e.Exec.TimeAdvanced)
 	}
 	h := &e.held
 	h.mu.Lock()

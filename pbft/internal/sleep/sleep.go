@@ -4,7 +4,7 @@ package sleep
 
 import "time"
 
-// For returns when d has passed or one of the channels is closed. A channel may be nil.
+// For returns when d has passed or one of the channels is ready. A channel may be nil.
 func For(d time.Duration, done, wake <-chan struct{}) {
 	if d <= 0 {
 		return
@@ -15,5 +15,19 @@ func For(d time.Duration, done, wake <-chan struct{}) {
 	case <-timer.C:
 	case <-done:
 	case <-wake:
+	}
+}
+
+// A Signal wakes one goroutine, now or when it next waits. Wakes that it has not received count as one.
+type Signal chan struct{}
+
+// NewSignal returns a Signal that has no wake pending.
+func NewSignal() Signal { return make(Signal, 1) }
+
+// Wake never blocks.
+func (s Signal) Wake() {
+	select {
+	case s <- struct{}{}:
+	default:
 	}
 }
