@@ -35,7 +35,7 @@ func (aheadError) Error() string {
 // which the replica's other operations cannot crowd out. Package pbft sets it.
 var Attach func(replica any, t *Teller) (submit func(reading []byte) error)
 
-// Every is how often a member reads its clock. It submits at most one reading each time.
+// Every is how often a member normally reads its clock. It submits at most one reading each time.
 const Every = 100 * clock.Millisecond
 
 // After silentLooks regular looks without a submission, a Teller may look earlyLooks times ahead of its ticker. That is enough
@@ -101,6 +101,7 @@ func (x *Teller) Run() {
 	}
 	next := time.NewTicker(Every)
 	defer next.Stop()
+	x.early = earlyLooks
 	for {
 		wake := x.Wake
 		if x.early == 0 {

@@ -9,6 +9,7 @@ func (d *DB) Descend(from, to string, yield func(key string, value []byte) bool)
 	}
 	g := guard{db: d}
 	defer g.end(&err)
+	committing := d.committing()
 	var it *pebble.Iterator // nil in memory
 	if d.memory == nil {
 		it, err = d.pebble.NewIter(&pebble.IterOptions{LowerBound: []byte(from), UpperBound: []byte(to)})
@@ -21,7 +22,7 @@ func (d *DB) Descend(from, to string, yield func(key string, value []byte) bool)
 		yield = d.memory.counting(yield)
 	}
 	for {
-		key, value := d.last(it, to)
+		key, value := d.last(it, committing, to)
 		if d.Err() != nil || key < from || value != nil && !g.yield(yield, key, Clone(value)) {
 			return nil
 		}
@@ -31,14 +32,13 @@ func (d *DB) Descend(from, to string, yield func(key string, value []byte) bool)
 
 // last lends the highest stored, committing or pending entry below a key. Its value is nil if it is deleted, and its key
 // is empty if there is none.
-func (d *DB) last(it *pebble.Iterator, below string) (key string, value []byte) {
+func (d *DB) last(it *pebble.Iterator, committing []entry, below string) (key string, value []byte) {
 	d.pending.Descend(below, func(written string, w change) bool {
 		if written < below {
 			key, value = written, w.value
 		}
 		return written == below
 	})
-	committing := d.committing()
 	if i, _ := search(committing, below); i > 0 && committing[i-1].key > key {
 		key, value = committing[i-1].key, committing[i-1].value
 	}

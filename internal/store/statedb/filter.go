@@ -12,9 +12,10 @@ import (
 // the next one from a scan, while the old one goes on serving. The next one lacks no key: a key is either stored throughout
 // the scan, or is created by a commit that was unfinished when the scan began, and all such commits add to both filters.
 //
-// Only a futile search begins a build or adopts its result. So a start, and a load without absent keys, cause no scan.
+// Only futile searches begin a build or adopt its result. So a start, and a load without new keys, cause no scan.
 type filter struct {
 	capacityMax int64
+	futile      int64 // the searches for absent keys
 	serving     keySet
 	build       *filterBuild // nil unless one is running or waits to be adopted
 }
@@ -38,7 +39,12 @@ type filterBuild struct {
 }
 
 const (
+	// futileMin exceeds the number of optional keys that package state reads at each start.
+	futileMin = 16
+
 	filterCapacityMin = 1 << 15
+	// overloadMax is how many times too full a filter is when most absent keys pass it.
+	overloadMax = 8
 	// filterGrowth is the capacity of a new filter for each stored key. A larger one would need fewer builds.
 	filterGrowth = 4
 	// scannedPerKey raises the capacity of a state with long values, so that a few new keys do not have all of it read again.
@@ -89,28 +95,47 @@ func (s *keySet) add(hash uint64) {
 // state overfills its filter, and so only counts the keys for the second.
 func (f *filter) successor() (capacity int64, due bool) {
 	s := &f.serving
-	capacity = max(filterCapacityMin, filterGrowth*(s.added-s.deleted), s.scanned/scannedPerKey)
+	stored := s.added - s.deleted
+	capacity = max(filterCapacityMin, filterGrowth*stored, s.scanned/scannedPerKey)
 	capacity = min(capacity, f.capacityMax)
+	full := s.added >= s.capacity
 	improves := capacity > s.capacity || s.deleted > s.added/3
-	return capacity, capacity > 0 && s.added >= s.capacity && improves
+	return capacity, full && improves && max(stored, 0) < overloadMax*capacity
 }
 
 // renewFilter is called after a search for an absent key.
 func (d *DB) renewFilter() {
 	f := &d.filter
+	f.futile++
 	f.adopt()
 	capacity, due := f.successor()
-	if !due || f.build != nil {
+	if !due || f.build != nil || f.futile < futileMin {
 		return
 	}
 	b := &filterBuild{stop: make(chan struct{}), stopped: make(chan struct{})}
 	b.keys = keySet{bits: newBloomFilter(capacity), capacity: capacity}
 	b.keys.follow(d.committing())
 	f.build = b
-	go func() {
-		defer close(b.stopped)
-		_ = d.do(func() error { return d.fillFilter(b) }) // the next call of the DB returns the failure
-	}()
+	go d.buildFilter(b)
+}
+
+// buildFilter reports its own failure as the scrub would, which it usually overtakes.
+func (d *DB) buildFilter(b *filterBuild) {
+	var own error
+	failure := d.do(func() error {
+		own = d.fillFilter(b)
+		return own
+	})
+	close(b.stopped) // first, because the report may close the database
+	if own == nil {
+		return // a report could hide an earlier cause, such as a panic of the application
+	}
+	d.scrub.mu.Lock()
+	report := d.scrub.onFailure
+	d.scrub.mu.Unlock()
+	if report != nil {
+		report(failure)
+	}
 }
 
 // adopt lets the result of a complete build serve.

@@ -1,8 +1,13 @@
 package statedb
 
 import (
+	"bytes"
+	"runtime/debug"
 	"testing"
+	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
@@ -55,6 +60,7 @@ func TestFewNewKeysAreSearchedFor(t *testing.T) {
 
 			f.commitBlock()
 			require.NoError(t, f.reopen())
+			f.get("optional")
 			require.Nil(t, f.filter.build, "a start does not scan the keys")
 
 			searches, _ = f.insert(keys, keys+5000, lifetime)
@@ -73,7 +79,7 @@ func TestFilterKeepsItsLimit(t *testing.T) {
 	f := newFixture(t)
 	f.filter = newFilter(1000)
 
-	_, builds := f.insert(0, 3000, 3000)
+	_, builds := f.insert(0, 1900, 1900)
 
 	require.LessOrEqual(t, len(f.filter.serving.bits), 500)
 	require.Equal(t, 1, builds, "another filter would be no better")
@@ -87,6 +93,7 @@ func TestFilterHasKeysThatItsScanMisses(t *testing.T) {
 	f.put("during", []byte("value"))
 	require.NoError(t, f.EndBlock(f.seq+1, make([]byte, commitBytes), false))
 	f.filter = newFilter(1 << 20)
+	f.filter.futile = futileMin
 	f.put("after", []byte("value"))
 	f.awaitBuild()
 	close(held)
@@ -97,4 +104,34 @@ func TestFilterHasKeysThatItsScanMisses(t *testing.T) {
 	require.NotEmpty(t, f.filter.serving.bits)
 	require.True(t, f.filter.mayContain("during"))
 	require.True(t, f.filter.mayContain("after"))
+}
+
+func TestFailedScanIsReported(t *testing.T) {
+	// Only the scan fails, because Pebble's own background work could otherwise meet the failure first.
+	files := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileReadAt && bytes.Contains(debug.Stack(), []byte("fillFilter")) {
+			return errorfs.ErrInjected
+		}
+		return nil
+	}))
+	f := &fixture{openAt(t, files, 0), t}
+	defer f.Close()
+	f.put("key", []byte("value"))
+	f.commitBlock()
+	require.NoError(t, f.pebble.Flush())
+	reported := make(chan error, 1)
+	f.OnScrubFailure(func(err error) { reported <- err })
+	f.filter = newFilter(1 << 20)
+	f.filter.futile = futileMin
+
+	f.renewFilter()
+
+	select {
+	case err := <-reported:
+		require.ErrorIs(t, err, errorfs.ErrInjected)
+	case <-time.After(time.Minute):
+		t.Fatal("an idle replica would go on")
+	}
+	f.filter.adopt()
+	require.True(t, f.filter.mayContain("key"))
 }

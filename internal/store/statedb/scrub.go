@@ -49,7 +49,7 @@ func (d *DB) Scrubbing() bool {
 	return d.scrub.next != nil
 }
 
-// OnScrubFailure sets a function that is called if the scrub fails later. It may close the database.
+// OnScrubFailure sets a function that is called if the scrub or a scan for the filter fails later. It may close the database.
 func (d *DB) OnScrubFailure(report func(error)) {
 	d.scrub.mu.Lock()
 	defer d.scrub.mu.Unlock()
