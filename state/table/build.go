@@ -157,7 +157,8 @@ func (x *index[R]) Step(transaction any) (read int, done bool) {
 
 // scan indexes a stored record, or skips it and returns false.
 func (x *index[R]) scan(tx *state.Tx, primary string, value []byte) bool {
-	r, mismatch := x.parse(tx, value)
+	var r R
+	mismatch := x.parse(tx, value, &r)
 	if mismatch == nil && access.Of(tx).FailsOnPanic() {
 		x.exposePanic(primary, &r)
 	}

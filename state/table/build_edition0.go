@@ -24,7 +24,7 @@ func (x *index[R]) buildInEdition0(tx *state.Tx, deadline string) error {
 			tx.SetDeadline(deadline, time.Time{})
 			return nil
 		}
-		r, _ := x.table.load(tx, value)
+		r := x.table.load(tx, value)
 		if err := x.add(tx, primary, &r); err != nil {
 			return err
 		}

@@ -29,7 +29,7 @@ type index[R any] struct {
 
 	// These are parts of the Table, whose type has another parameter.
 	table    *space[R]
-	parse    func(v Reader, value []byte) (r R, mismatch error)
+	parse    func(v Reader, value []byte, r *R) (mismatch error)
 	siblings *[]*index[R]
 }
 
@@ -41,13 +41,12 @@ func NewIndex[K, P, R any](t *Table[P, R], name string, key func(R) K) *Index[K,
 	if slices.ContainsFunc(t.indexes, func(x *index[R]) bool { return x.space.name == name }) {
 		panic(fmt.Sprintf("table: the index %s is declared twice", name))
 	}
-	load := func(v Reader, primary []byte) (R, int) { return t.space.load(v, v.Get(t.space.at(string(primary)))) }
 	x := &Index[K, R]{index: index[R]{
-		space: space[R]{name: name, shape: mustShape[K](name), load: load},
+		space: space[R]{name: name, shape: mustShape[K](name), table: &t.space, decode: t.decode},
 		table: &t.space, parse: t.parse, siblings: &t.indexes,
 		key: func(r R) string { return encodeKey(key(r)) },
 	}}
-	x.index.skipped = space[R]{name: name + ".skipped", load: x.index.loadSkipped}
+	x.index.skipped = space[R]{name: name + ".skipped", table: &t.space, decode: x.index.decodeSkipped}
 	x.seal = access.NewSeal(&x.index)
 	declared.Store(name, nil)
 	declared.Store(x.index.skipped.name, nil)
@@ -96,11 +95,7 @@ func (x *Index[K, R]) Get(v Reader, key K) (r R, ok bool) {
 		return r, false
 	}
 	x.requireReady(v)
-	primary := v.Get(x.index.space.at(encodeKey(key)))
-	if primary != nil {
-		r, _ = x.index.space.load(v, primary)
-	}
-	return r, primary != nil
+	return x.index.space.get(v, key)
 }
 
 // All is like [Table.All] in the order of the index. A record that the loop's body moves ahead is yielded again.

@@ -26,16 +26,25 @@ func (s *space[R]) page(v Reader, c Cursor, prefix []any) (Page[R], error) {
 		return Page[R]{}, in(s.name, ErrCursor)
 	}
 	rest := s.span(v, prefix).after(string(after), c.Descending)
-	p, size, last := Page[R]{Records: []R{}}, 0, ""
+	limit := min(cmp.Or(c.Limit, limitDefault), limitMax)
+	found := make([][]byte, 0, min(limit, limitDefault))
+	size, last, next := 0, "", ""
 	for key, value := range rest.entries(v, c.Descending) {
-		if len(p.Records) == min(cmp.Or(c.Limit, limitDefault), limitMax) || size >= pageBytes {
-			p.Next = base64.RawURLEncoding.EncodeToString([]byte(last[len(rest.prefix):]))
+		if len(found) == limit || size >= pageBytes {
+			next = base64.RawURLEncoding.EncodeToString([]byte(last[len(rest.prefix):]))
 			break
 		}
-		r, stored := s.load(v, value)
-		p.Records, size, last = append(p.Records, r), size+stored, key
+		stored := s.stored(v, value)
+		found = append(found, stored)
+		size += len(stored)
+		last = key
 	}
-	return p, nil
+	// The records are counted first, so that one allocation holds them and none is copied.
+	records := make([]R, len(found))
+	for i, stored := range found {
+		s.decode(v, stored, &records[i])
+	}
+	return Page[R]{Records: records, Next: next}, nil
 }
 
 // after returns the part of a span that follows a cursor's key. The key may be hostile, so it can only narrow the span.

@@ -26,13 +26,13 @@ func (t *Table[K, R]) reindex(tx *state.Tx, key string, r *R) error {
 	}
 	c := change[R]{primary: key, after: r}
 	if value := tx.Get(t.space.at(key)); value != nil {
-		before, mismatch := t.parse(tx, value)
-		c.before, c.mismatch = &before, mismatch
+		c.before = new(R)
+		c.mismatch = t.parse(tx, value, c.before)
 	}
 	if c.mismatch != nil && access.Of(tx).Edition() == 0 {
 		access.Of(tx).Fail(c.mismatch)
 	}
-	moves := make([]move, 0, len(t.indexes))
+	moves := make([]move, 0, 8) // a constant capacity keeps them on the stack
 	for _, x := range t.indexes {
 		m, err := x.plan(tx, c)
 		if err != nil {

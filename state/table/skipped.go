@@ -22,11 +22,7 @@ func (x *Index[K, R]) Skipped(v Reader, c Cursor) (Page[R], error) {
 	return x.index.skipped.page(v, c, nil)
 }
 
-func (x *index[R]) loadSkipped(v Reader, primary []byte) (R, int) {
-	value := v.Get(x.table.at(string(primary)))
-	r, _ := x.parse(v, value)
-	return r, len(value)
-}
+func (x *index[R]) decodeSkipped(v Reader, stored []byte, r *R) { _ = x.parse(v, stored, r) }
 
 // tryEntry is like entry for a record that may be older than the index.
 func (x *index[R]) tryEntry(primary string, r *R) (entry string) {
@@ -82,7 +78,8 @@ func (x *index[R]) Examples(view any) (examples []string) {
 }
 
 func (x *index[R]) whySkipped(v Reader, key, primary string) string {
-	r, mismatch := x.parse(v, v.Get(x.table.at(primary)))
+	var r R
+	mismatch := x.parse(v, v.Get(x.table.at(primary)), &r)
 	switch {
 	case mismatch != nil:
 		return "does not match its Go type"

@@ -19,14 +19,37 @@ type Range struct{ From, To any }
 
 // space is the entries of a table or an index.
 type space[R any] struct {
-	name  string
-	shape string // of the keys
-	// load returns the record for the value of an entry, and the record's stored size.
-	load func(v Reader, value []byte) (R, int)
+	name   string
+	shape  string    // of the keys
+	table  *space[R] // has the records if the values here are primary keys, and is nil otherwise
+	decode func(v Reader, stored []byte, r *R)
 }
 
 // at returns the state's key for an encoded key.
 func (s *space[R]) at(key string) string { return s.name + "/" + key }
+
+// stored returns the encoded record for the value of an entry.
+func (s *space[R]) stored(v Reader, value []byte) []byte {
+	if s.table == nil {
+		return value
+	}
+	return v.Get(s.table.at(string(value)))
+}
+
+// load returns the record for the value of an entry.
+func (s *space[R]) load(v Reader, value []byte) (r R) {
+	s.decode(v, s.stored(v, value), &r)
+	return r
+}
+
+// get returns the record of the entry with exactly this key, and whether there is one.
+func (s *space[R]) get(v Reader, key any) (r R, ok bool) {
+	value := v.Get(s.at(encodeKey(key)))
+	if value == nil {
+		return r, false
+	}
+	return s.load(v, value), true
+}
 
 // used tells package statetest that the rules use the table with this space.
 func (s *space[R]) used(v Reader) {
@@ -102,7 +125,7 @@ func (s *space[R]) all(v Reader, prefix []any) iter.Seq[R] {
 		meet := s.watchLoop(v)
 		for _, value := range keys.entries(v, false) {
 			meet(value)
-			if r, _ := s.load(v, value); !yield(r) {
+			if !yield(s.load(v, value)) {
 				return
 			}
 		}

@@ -51,7 +51,7 @@ func New[K, R any](name string, key func(R) K) *Table[K, R] {
 		panic(fmt.Sprintf("table: the records of %s: %v", name, err))
 	}
 	t := &Table[K, R]{key: key, codec: codec}
-	t.space = space[R]{name: name, shape: mustShape[K](name), load: func(v Reader, value []byte) (R, int) { return t.decode(v, value), len(value) }}
+	t.space = space[R]{name: name, shape: mustShape[K](name), decode: t.decode}
 	declared.Store(name, nil)
 	return t
 }
@@ -63,22 +63,23 @@ func mustName(name string) {
 	}
 }
 
-// parse decodes a stored record. If that does not match its type, it returns the fields that do, and an error.
-func (t *Table[K, R]) parse(v Reader, value []byte) (r R, mismatch error) {
+// parse decodes a stored record into a zero one. If it does not match its type, parse fills the fields that do.
+func (t *Table[K, R]) parse(v Reader, value []byte, r *R) (mismatch error) {
 	t.space.used(v)
-	if fault := t.codec.Decode(access.Of(v).Edition(), value, &r); fault != nil {
-		t.codec.Salvage(value, &r)
-		return r, t.explain(fault)
+	if t.codec.DecodeExact(value, r) {
+		return nil
 	}
-	return r, nil
+	if fault := t.codec.Decode(access.Of(v).Edition(), value, r); fault != nil {
+		t.codec.Salvage(value, r)
+		return t.explain(fault)
+	}
+	return nil
 }
 
-func (t *Table[K, R]) decode(v Reader, value []byte) R {
-	r, mismatch := t.parse(v, value)
-	if mismatch != nil {
+func (t *Table[K, R]) decode(v Reader, value []byte, r *R) {
+	if mismatch := t.parse(v, value, r); mismatch != nil {
 		access.Of(v).Fail(mismatch)
 	}
-	return r
 }
 
 func (t *Table[K, R]) explain(f *record.Fault) error {
@@ -88,22 +89,10 @@ func (t *Table[K, R]) explain(f *record.Fault) error {
 	return in(fmt.Sprintf("%s, field %+.200q", t.space.name, f.Field), f.Err)
 }
 
-// find returns the record with an encoded key, or nil.
-func (t *Table[K, R]) find(v Reader, key string) *R {
-	value := v.Get(t.space.at(key))
-	if value == nil {
-		return nil
-	}
-	return new(t.decode(v, value))
-}
-
 // Get returns the record with a key, and whether there is one.
 func (t *Table[K, R]) Get(v Reader, key K) (r R, ok bool) {
 	t.space.used(v)
-	if found := t.find(v, encodeKey(key)); found != nil {
-		return *found, true
-	}
-	return r, false
+	return t.space.get(v, key)
 }
 
 // All yields the records in the order of their keys. With a prefix, it yields those whose keys begin with exactly these

@@ -106,7 +106,7 @@ func (c *Codec) surveyContainer(path []reflect.Type, t reflect.Type) (*layout, e
 func (c *Codec) surveyStruct(path []reflect.Type, t reflect.Type) (*layout, error) {
 	l := &layout{kind: kindStruct}
 	for f := range t.Fields() {
-		name, optional := parseTag(f)
+		name, options := parseTag(f)
 		switch {
 		case !f.IsExported():
 			return nil, fmt.Errorf("the field %s of %v would not be stored; use a string, an integer, a big.Int or a time.Time "+
@@ -122,6 +122,8 @@ func (c *Codec) surveyStruct(path []reflect.Type, t reflect.Type) (*layout, erro
 		if err != nil {
 			return nil, err
 		}
+		c.hasIntName = c.hasIntName || slices.Contains(options, "keyasint")
+		optional := slices.Contains(options, "omitzero") || slices.Contains(options, "omitempty")
 		l.fields = append(l.fields, field{inner, f.Index[0], name, appendText(nil, name), optional})
 	}
 	slices.SortFunc(l.fields, func(a, b field) int { return bytes.Compare(a.key, b.key) })
@@ -129,7 +131,7 @@ func (c *Codec) surveyStruct(path []reflect.Type, t reflect.Type) (*layout, erro
 }
 
 // parseTag reads a field's tag as package cbor does.
-func parseTag(f reflect.StructField) (name string, optional bool) {
+func parseTag(f reflect.StructField) (name string, options []string) {
 	parts := strings.Split(cmp.Or(f.Tag.Get("cbor"), f.Tag.Get("json")), ",")
-	return cmp.Or(parts[0], f.Name), slices.Contains(parts[1:], "omitzero") || slices.Contains(parts[1:], "omitempty")
+	return cmp.Or(parts[0], f.Name), parts[1:]
 }

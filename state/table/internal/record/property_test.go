@@ -6,6 +6,7 @@ import (
 	"math/big"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -180,5 +181,40 @@ func TestOldRecordReadsAsBefore(t *testing.T) {
 
 		require.Equal(t, c.Decode(0, value, before), c.Decode(1, value, after), label)
 		require.Equal(t, before, after, label)
+	})
+}
+
+// The fast path must agree with package cbor, which defines edition 0, also on damaged values and those of other types.
+func TestExactRecordReadsTheSameInAllEditions(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var previous []byte
+	eachRecord(t, func(c *Codec, draw func(bool) (any, []error), label string) {
+		r, _ := draw(true)
+		marked, f := c.Encode(1, r)
+		if f != nil {
+			return
+		}
+		require.Equal(t, !c.hasMethod && !c.hasIntName, c.DecodeExact(marked, zeroLike(r)), label)
+		old, _ := c.Encode(0, r)
+		values := [][]byte{marked, old, previous}
+		for range 8 {
+			damaged := slices.Clone(marked[len(mark):])
+			damaged[random.IntN(len(damaged))] ^= 1 << random.IntN(8)
+			values = append(values, damaged)
+		}
+		previous = old
+
+		for _, value := range values {
+			fast := zeroLike(r)
+			if !c.DecodeExact(value, fast) {
+				require.Equal(t, zeroLike(r), fast, label)
+				continue
+			}
+			for edition := range 2 {
+				slow := zeroLike(r)
+				require.Nil(t, c.Decode(edition, value, slow), "%x; %s", value, label)
+				require.Equal(t, slow, fast, "%x; %s", value, label)
+			}
+		}
 	})
 }

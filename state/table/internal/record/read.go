@@ -26,10 +26,13 @@ func mismatchUnless(ok bool) *Fault {
 	return mismatch()
 }
 
-// accept consumes these bytes if they come next.
-func (r *reader) accept(next ...byte) (ok bool) {
-	r.rest, ok = bytes.CutPrefix(r.rest, next)
-	return ok
+// accept consumes an item of one byte if it comes next.
+func (r *reader) accept(item byte) bool {
+	if len(r.rest) == 0 || r.rest[0] != item {
+		return false
+	}
+	r.rest = r.rest[1:]
+	return true
 }
 
 func (r *reader) take(n int) (taken []byte) {
@@ -185,6 +188,16 @@ func (r *reader) mapping(l *layout, v reflect.Value) *Fault {
 	return mismatchUnless(ok)
 }
 
+// compareName compares the name of the first field with the next stored name. It returns 1 if there is no field. No encoded
+// name is the prefix of another, so the length of the stored one does not matter.
+func (r *reader) compareName(fields []field) int {
+	if len(fields) == 0 {
+		return 1
+	}
+	key := fields[0].key
+	return bytes.Compare(key, r.rest[:min(len(key), len(r.rest))])
+}
+
 // structure reads a struct. The stored fields are in the order of the layout's, so one pass over both matches them.
 //
 // An old record may have a field that the application has removed in edition 0, and that one is skipped. But if the record
@@ -194,11 +207,12 @@ func (r *reader) structure(l *layout, v reflect.Value) *Fault {
 	fields, lacks := l.fields, false
 	var unknown []byte
 	for range n {
-		// No encoded name is the prefix of another, so the bytes after the stored name have no effect on the comparison.
-		for len(fields) > 0 && !bytes.HasPrefix(r.rest, fields[0].key) && bytes.Compare(fields[0].key, r.rest) < 0 {
+		order := r.compareName(fields)
+		for ; order < 0; order = r.compareName(fields) {
 			lacks, fields = lacks || !fields[0].optional, fields[1:]
 		}
-		if len(fields) > 0 && r.accept(fields[0].key...) {
+		if order == 0 {
+			r.take(len(fields[0].key))
 			if f := r.value(fields[0].layout, v.Field(fields[0].index)); f != nil {
 				return f.in(fields[0].name)
 			}

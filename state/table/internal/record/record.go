@@ -68,6 +68,7 @@ type Codec struct {
 	hasTime    bool
 	hasNilable bool // the type contains a pointer, a slice or a map
 	hasMethod  bool // it contains a cbor.Unmarshaler
+	hasIntName bool // it contains a field with the option keyasint, whose name only edition 0 stores as a number
 }
 
 // New returns the codec of a type, or says why its values cannot be stored.
@@ -96,12 +97,29 @@ func (c *Codec) encodeOld(v reflect.Value) ([]byte, *Fault) {
 	value, err := encoder.Marshal(v.Interface())
 	if err == nil && (c.hasTime || c.hasNilable) {
 		v.SetZero()
-		err = decoder.Unmarshal(value, v.Addr().Interface())
+		if r := v.Addr().Interface(); !c.DecodeExact(value, r) {
+			err = decoder.Unmarshal(value, r)
+		}
 	}
 	if err != nil { // edition 0 has this one result for all causes
 		return nil, &Fault{Err: errTime}
 	}
 	return value, nil
+}
+
+// DecodeExact is a fast path of Decode for a value that matches its type exactly, and so reads the same in all editions.
+// If it returns false, the record is still zero, and Decode must decide.
+func (c *Codec) DecodeExact(value []byte, r any) bool {
+	if c.hasMethod || c.hasIntName {
+		return false
+	}
+	v := reflect.ValueOf(r).Elem()
+	in := reader{rest: bytes.TrimPrefix(value, []byte(mark))}
+	if in.whole(c.root, v) != nil {
+		v.SetZero()
+		return false
+	}
+	return true
 }
 
 // Decode decodes a value into the zero record to which r points.
