@@ -263,11 +263,12 @@ compare: $(if $(ARGS),,compare-etcd) ## for the manual: benchmark beside etcd, C
 	go run -C benchmarks/compare . $(ARGS)
 
 .PHONY: compare-etcd
-compare-etcd: ## for the README: benchmark beside the etcd of the PATH or of the full run, at three sizes; ARGS="--loads 16x1" has one
+compare-etcd: ## for the README: benchmark beside the etcd of the PATH or of the full run, in four runs; ARGS="--loads 16x1" makes one
 	$(BESIDE_ETCD) $(ARGS)
 ifeq ($(ARGS),)
 	$(BESIDE_ETCD) --keys 1000000 --loads 64x128,64x128/zipf,16x1/reads
 	$(BESIDE_ETCD) --keys 1000000 --loads 64x128,64x128/zipf,16x1/reads --state-memory 24MiB
+	$(BESIDE_ETCD) --keys 1000000 --loads 64x128/inserts,16x1/pages --rounds 3
 endif
 
 BESIDE_ETCD = PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/twothirds-ci/conda/bin" go run -C benchmarks/compare ./servers

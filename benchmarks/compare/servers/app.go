@@ -21,10 +21,11 @@ func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {
 }
 
 // query answers one key with its value, and two keys with the entries from the first up to the second.
-func query(v *state.View, q pbft.Query) (answer []byte, _ error) {
+func query(v *state.View, q pbft.Query) ([]byte, error) {
 	if len(q.Data) <= keyBytes {
 		return v.Get(string(q.Data)), nil
 	}
+	answer := make([]byte, 0, readKeys*entryBytes)
 	for key, value := range v.Range(string(q.Data[:keyBytes]), string(q.Data[keyBytes:])) {
 		if len(answer) >= pageKeys*entryBytes {
 			return nil, errors.New("the range is longer than a page")

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"runtime"
 	"slices"
@@ -53,6 +52,15 @@ func (s *side) cpu() (all []time.Duration) {
 	return all
 }
 
+// fill stores the keys that have no acknowledged write.
+func (s *side) fill(ctx context.Context) error {
+	err := s.model.fill(func(page []entry) error { return s.store.fill(ctx, page) })
+	if err != nil {
+		return fmt.Errorf("fill %s: %w", s.title, err)
+	}
+	return nil
+}
+
 func (s *side) notePeaks() {
 	now := s.store.usage()
 	for i, earlier := range s.peaks {
@@ -65,59 +73,96 @@ func (s *side) notePeaks() {
 type comparison struct {
 	*options
 	progress io.Writer
+	program  etcdProgram
 	replicas *replicas
-	sides    []*side
+	sides    []*side // twothirds, and etcd if there is a program
 	table    table
 }
 
 // compare runs the whole comparison and removes its processes and files. If it ends early, it prints what it has.
-func compare(ctx context.Context, o *options, out, progress io.Writer) (err error) {
+func compare(ctx context.Context, o *options, out, progress io.Writer) error {
 	program, err := findEtcd(ctx, o.etcd)
 	if err != nil {
 		return err
 	}
 	fmt.Fprint(progress, program.warning())
+	c := &comparison{options: o, progress: progress, program: program, sides: []*side{{title: ourName}}}
+	if program.path != "" {
+		c.sides = append(c.sides, &side{title: etcdName})
+	}
+	err = c.measure(ctx)
+	if len(c.table.rows) > 0 {
+		c.describe(out)
+		c.table.write(out)
+		c.writeMemory(out)
+		fmt.Fprint(out, program.warning())
+	}
+	if err != nil {
+		return err
+	}
+	for _, s := range c.sides {
+		fmt.Fprintf(out, "%s: all %d keys have the right values on all servers\n", s.title, c.keys)
+	}
+	return nil
+}
+
+// measure runs all rounds. Inserts get new stores in each, because deleted keys would leave tombstones and free pages.
+func (c *comparison) measure(ctx context.Context) error {
+	if !c.growing() {
+		return c.onNewStores(ctx, 1, c.rounds)
+	}
+	for round := 1; round <= c.rounds; round++ {
+		if err := c.onNewStores(ctx, round, round); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// onNewStores starts the stores, runs the rounds from first to last, and then checks and removes the stores.
+func (c *comparison) onNewStores(ctx context.Context, first, last int) (err error) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	h, err := openHost(ctx, o, abort)
+	h, err := openHost(ctx, c.options, abort)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(cmp.Or(context.Cause(ctx), err), h.close()) }()
-	c := &comparison{options: o, progress: progress}
-	if err := c.start(ctx, h, program); err != nil {
+	if err := c.start(ctx, h); err != nil {
 		return err
 	}
-	for round := 1; round <= o.rounds && err == nil; round++ {
-		err = c.round(ctx, round)
+	for round := first; round <= last; round++ {
+		if err := c.round(ctx, round); err != nil {
+			return err
+		}
 	}
-	c.describe(out)
-	c.table.write(out)
-	c.writeMemory(out)
-	fmt.Fprint(out, program.warning())
-	if err != nil {
-		return err
-	}
-	return c.verify(ctx, out)
+	return c.verify(ctx)
 }
 
-// start starts and fills the stores.
-func (c *comparison) start(ctx context.Context, h *host, program etcdProgram) (err error) {
+// start starts the stores, and fills them unless the first load does.
+func (c *comparison) start(ctx context.Context, h *host) (err error) {
 	if c.replicas, err = startReplicas(ctx, h); err != nil {
 		return fmt.Errorf("start twothirds: %w", err)
 	}
-	c.sides = []*side{{title: ourName, store: c.replicas, model: newModel(c.keys)}}
-	if program.path != "" {
-		e, err := startEtcd(ctx, h, program, c.spread)
+	c.sides[0].store = c.replicas
+	if c.program.path != "" {
+		e, err := startEtcd(ctx, h, c.program, c.spread)
 		if err != nil {
 			return fmt.Errorf("start etcd: %w", err)
 		}
-		c.sides = append(c.sides, &side{title: etcdName, store: e, model: newModel(c.keys)})
+		c.sides[1].store = e
+	}
+	for _, s := range c.sides {
+		s.model = newModel(c.keys)
+	}
+	if c.growing() {
+		fmt.Fprintf(c.progress, "inserting %d keys into each empty store\n", c.keys)
+		return nil
 	}
 	for _, s := range c.sides {
 		fmt.Fprintf(c.progress, "filling %s\n", s.store.about())
-		if err := s.model.fill(func(page []entry) error { return s.store.fill(ctx, page) }); err != nil {
-			return fmt.Errorf("fill %s: %w", s.title, err)
+		if err := s.fill(ctx); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -147,7 +192,7 @@ func (c *comparison) round(ctx context.Context, round int) error {
 				return fmt.Errorf("round %d, %s, %s: %w", round, l.name, s.name, err)
 			}
 			c.table.add(l.name, s.title, r)
-			fmt.Fprintf(c.progress, "round %d of %d  %-10s  %-20s %7.0f/s  p50 %7.2f ms  (took %.1fs)\n",
+			fmt.Fprintf(c.progress, "round %d of %d  %-14s  %-20s %7.0f/s  p50 %7.2f ms  (took %.1fs)\n",
 				round, c.rounds, l.name, s.name, r.PerSec, p50(r), time.Since(began).Seconds())
 		}
 	}
@@ -162,17 +207,14 @@ func (c *comparison) turn(ctx context.Context, s system, l load, round int) (*be
 	if err != nil {
 		return nil, err
 	}
-	choose := rand.IntN
-	if l.zipf {
-		choose = zipf
-	}
-	l.Operation = func(context.Context) ([]byte, error) { return s.model.write(choose) }
-	l.Query = func(context.Context) ([]byte, error) { return s.model.read(choose), nil }
 	var p profiler
 	if c.profiles != "" && s.title == ourName {
 		l.Progress = p.afterWarmUp(ctx, c.replicas, l, profileDir(c.profiles, l, s, round))
 	}
-	r, err := benchmarks.Run(ctx, s, l.Load)
+	r, err := benchmarks.Run(ctx, s, l.suppliedBy(s.model))
+	if errors.Is(err, errAllSent) {
+		err = nil
+	}
 	profileErr := p.wait()
 	s.notePeaks()
 	if err := cmp.Or(ctx.Err(), err, profileErr); err != nil {
@@ -182,7 +224,13 @@ func (c *comparison) turn(ctx context.Context, s system, l load, round int) (*be
 		return nil, errors.New(r.Unsafe)
 	}
 	after, err := s.store.term(ctx)
+	if err != nil {
+		return nil, err
+	}
 	r.Views = after - before
+	if l.inserts {
+		err = s.fill(ctx) // Later loads also need the keys whose inserts have failed.
+	}
 	return r, err
 }
 
@@ -215,6 +263,9 @@ func (c *comparison) describe(w io.Writer) {
 	}
 	fmt.Fprintf(w, "%d keys with values of %d bytes; each turn measures %v after %v, doubled from %d operations in flight\n",
 		c.keys, valueBytes, c.length, c.warm, deepQueue)
+	if c.growing() {
+		fmt.Fprintln(w, "Each round has new stores, and its inserts are measured from the first key to the last.")
+	}
 	if c.stateMemory != 0 {
 		fmt.Fprintf(w, "The replicas have a state_memory of %d MiB, for a state of %d MiB.\n", c.stateMemory>>20, c.keys*entryBytes>>20)
 	}
@@ -240,12 +291,12 @@ func (c *comparison) writeMemory(w io.Writer) {
 	fmt.Fprintln(w)
 }
 
-func (c *comparison) verify(ctx context.Context, w io.Writer) error {
+func (c *comparison) verify(ctx context.Context) error {
 	for _, s := range c.sides {
+		fmt.Fprintf(c.progress, "checking %s\n", s.title)
 		if err := s.store.verify(ctx, s.model); err != nil {
 			return fmt.Errorf("check %s: %w", s.title, err)
 		}
-		fmt.Fprintf(w, "%s: all %d keys have the right values on all servers\n", s.title, c.keys)
 	}
 	return nil
 }

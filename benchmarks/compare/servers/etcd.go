@@ -135,7 +135,7 @@ func (e *etcd) maintain(ctx context.Context) error {
 // verify reads all values from each member.
 func (e *etcd) verify(ctx context.Context, want *model) error {
 	for _, m := range e.members {
-		err := want.verify(func(from, to string) ([]byte, error) { return m.control.scan(ctx, from, to) })
+		err := want.verify(ctx, m.control.scan)
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.name, err)
 		}

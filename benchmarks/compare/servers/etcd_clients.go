@@ -40,13 +40,13 @@ func (c grpcConn) get(ctx context.Context, key []byte) ([]byte, error) {
 	return response.Kvs[0].Value, nil
 }
 
-func (c grpcConn) scan(ctx context.Context, from, to string) (page []byte, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
+// scan names the end of the range, because with a limit instead etcd would count all keys after the page.
+func (c grpcConn) scan(ctx context.Context, from, to string) ([]byte, error) {
 	response, err := c.Get(ctx, from, clientv3.WithRange(to))
 	if err != nil {
 		return nil, err
 	}
+	page := make([]byte, 0, len(response.Kvs)*entryBytes)
 	for _, kv := range response.Kvs {
 		page = append(page, kv.Key...)
 		page = append(page, kv.Value...)

@@ -1,6 +1,7 @@
 // Command servers measures a key-value store on twothirds beside a real etcd. Four replicas, an HTTP gateway and three
 // etcd servers run as processes on this machine. Both clusters are filled once, take turns under each load, and are
-// checked at the end. ../README.md lists the settings, and docs/comparison.md says what each side does.
+// checked at the end. If the first load inserts the keys, each round has new clusters. ../README.md lists the settings,
+// and docs/comparison.md says what each side does.
 //
 //	go run -C benchmarks/compare ./servers
 //	go run -C benchmarks/compare ./servers --etcd= --loads 16x1 --rounds 1 --for 10s --profiles /tmp/profiles
@@ -72,9 +73,9 @@ func parse(args []string) (*options, error) {
 	f := flag.NewFlagSet("servers", flag.ContinueOnError)
 	f.StringVar(&o.etcd, "etcd", "etcd", "etcd's server `program`; if it is empty, only twothirds is measured")
 	f.BoolVar(&o.spread, "spread", false, "also measure etcd with its clients spread over all members, and compare with its better figures")
-	loads := f.String("loads", defaultLoads, "comma-separated loads, as CLIENTSxOUTSTANDING with an optional /reads or /http, and an optional /zipf")
+	loads := f.String("loads", defaultLoads, "comma-separated loads, as CLIENTSxOUTSTANDING with an optional /reads, /pages, /inserts or /http, and an optional /zipf")
 	f.IntVar(&o.rounds, "rounds", 5, "number of rounds; each round measures every system under every load")
-	f.IntVar(&o.keys, "keys", 100_000, "number of keys that each system stores")
+	f.IntVar(&o.keys, "keys", 100_000, "number of keys that each system stores, or grows to with /inserts")
 	f.TextVar(&o.stateMemory, "state-memory", configfile.Size(0), "state_memory of the replicas, as a `size` such as 32MiB; 0 is the default of node.toml")
 	f.DurationVar(&o.warm, "warm", time.Second, "duration of each warm-up; doubled from 1,000 operations in flight")
 	f.DurationVar(&o.length, "for", 3*time.Second, "duration of each measurement; doubled from 1,000 operations in flight")
@@ -98,6 +99,9 @@ func parse(args []string) (*options, error) {
 	}
 	return o, o.validate()
 }
+
+// growing reports whether the stores get their keys from a measured load.
+func (o *options) growing() bool { return o.loads[0].inserts }
 
 func (o *options) validate() error {
 	switch {

@@ -37,10 +37,30 @@ func small(t *testing.T, args ...string) *options {
 	return o
 }
 
-func TestEveryRouteStoresItsWrites(t *testing.T) {
+func needEtcd(t *testing.T) {
 	if _, err := exec.LookPath("etcd"); err != nil && os.Getenv("CI") == "" {
 		t.Skip(err)
 	}
+}
+
+func TestEachRoundInsertsIntoNewStores(t *testing.T) {
+	needEtcd(t)
+	o := small(t, "--for=50ms", "--loads=3x4/inserts,3x1/pages", "--rounds=2")
+	var out, progress strings.Builder
+
+	require.NoError(t, compare(t.Context(), o, &out, &progress))
+
+	for _, name := range []string{ourName, etcdName} {
+		require.Regexp(t, `3x4/inserts +`+name+` +2 `, out.String())
+		require.Regexp(t, `3x1/pages +`+name+` +2 `, out.String())
+		require.Equal(t, 2, strings.Count(progress.String(), "checking "+name))
+	}
+	require.NotContains(t, progress.String(), "filling")
+	require.NotContains(t, out.String(), "operations failed")
+}
+
+func TestEveryRouteStoresItsWrites(t *testing.T) {
+	needEtcd(t)
 	o := small(t, "--for=50ms", "--loads=3x2/reads,3x1/http,3x2/zipf", "--spread", "--state-memory=8MiB") // A reader begins with a write.
 	var out strings.Builder
 
@@ -96,6 +116,11 @@ func TestParse(t *testing.T) {
 		"--etcd= --spread":        "needs --etcd",
 		"--profiles p --for 1.5s": "whole seconds",
 		"etcd":                    "unexpected argument",
+
+		"--loads 1x1/pages --keys 99":  "at least 100",
+		"--loads 1x1,1x1/inserts":      "must be the first",
+		"--loads 1x1/inserts --spread": "omit --spread",
+		"--loads 1x1/inserts/zipf":     "omit /zipf",
 	} {
 		_, err := parse(strings.Fields(args))
 		require.ErrorContains(t, err, message, args)

@@ -27,6 +27,9 @@ const (
 // pageKeys is the number of keys that are filled or checked in one call. etcd allows no larger transaction by default.
 const pageKeys = 128
 
+// readKeys is the number of entries in a page that is measured.
+const readKeys = 100
+
 // entry is a key followed by its value.
 type entry []byte
 
@@ -87,12 +90,43 @@ func (m *model) write(choose choice) ([]byte, error) {
 	defer m.mu.Unlock()
 	for range drawsMax {
 		index := choose(len(m.keys))
-		if k := &m.keys[index]; !k.pending {
-			k.pending = true
-			return newEntry(index, k.version+1), nil
+		if !m.keys[index].pending {
+			return m.send(index), nil
 		}
 	}
 	return nil, errors.New("nearly every key has a write that failed or is still in flight")
+}
+
+// send returns the next version of a key, and notes that it is in flight. The caller holds mu.
+func (m *model) send(index int) entry {
+	k := &m.keys[index]
+	k.pending = true
+	return newEntry(index, k.version+1)
+}
+
+// errAllSent ends a turn of inserts.
+var errAllSent = errors.New("all keys have been sent")
+
+// inserts returns a function for Load.Operation that writes each key of an empty store once, and then returns errAllSent.
+// The order is the same for each store. It is random, because ascending keys would spare Pebble most of its compactions.
+func (m *model) inserts() func(context.Context) ([]byte, error) {
+	unsent := rand.New(rand.NewPCG(1, 1)).Perm(len(m.keys))
+	return func(context.Context) ([]byte, error) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if len(unsent) == 0 {
+			return nil, errAllSent
+		}
+		e := m.send(unsent[0])
+		unsent = unsent[1:]
+		return e, nil
+	}
+}
+
+// readPage returns the first key of a full page, followed by the key after that page.
+func (m *model) readPage(choose choice) []byte {
+	from := choose(len(m.keys) - readKeys + 1)
+	return []byte(keyOf(from) + keyOf(from+readKeys))
 }
 
 // read returns a key.
@@ -107,8 +141,14 @@ func (m *model) acknowledge(e entry) {
 }
 
 // observe checks the answer of a read, during which no write may have been acknowledged.
-func (m *model) observe(key, value []byte) {
-	err := m.check(indexOf(key), value)
+func (m *model) observe(key, value []byte) { m.noteRead(m.check(indexOf(key), value)) }
+
+// observePage is like observe for the entries with from <= key < to.
+func (m *model) observePage(from, to, page []byte) {
+	m.noteRead(m.checkPage(indexOf(from), indexOf(to), page))
+}
+
+func (m *model) noteRead(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.wrong = cmp.Or(m.wrong, err)
@@ -120,11 +160,15 @@ func (m *model) wrongRead() error {
 	return m.wrong
 }
 
+func (m *model) stateOf(index int) keyState {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.keys[index]
+}
+
 // check returns an error unless a key may have this value now.
 func (m *model) check(index int, value []byte) error {
-	m.mu.Lock()
-	k := m.keys[index]
-	m.mu.Unlock()
+	k := m.stateOf(index)
 	is := func(version uint64) bool { return bytes.Equal(value, newEntry(index, version).value()) }
 	if is(k.version) || k.pending && is(k.version+1) {
 		return nil
@@ -132,37 +176,49 @@ func (m *model) check(index int, value []byte) error {
 	return fmt.Errorf("key %s does not have the value of its last acknowledged write", keyOf(index))
 }
 
-// fill passes version 0 of all keys to put, in pages.
+// checkPage returns an error unless a page has exactly the entries with from <= index < to.
+func (m *model) checkPage(from, to int, page []byte) error {
+	if want := (to - from) * entryBytes; len(page) != want {
+		return fmt.Errorf("keys %s to %s hold %d bytes instead of %d", keyOf(from), keyOf(to-1), len(page), want)
+	}
+	for index := from; index < to; index++ {
+		e := entry(page[(index-from)*entryBytes:][:entryBytes])
+		if string(e.key()) != keyOf(index) {
+			return fmt.Errorf("key %s is missing", keyOf(index))
+		}
+		if err := m.check(index, e.value()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fill passes version 0 of each key without an acknowledged write to put, in pages.
 func (m *model) fill(put func([]entry) error) error {
 	return m.eachPage(func(from, to int) error {
 		var page []entry
 		for index := from; index < to; index++ {
-			page = append(page, newEntry(index, 0))
+			if m.stateOf(index).version == 0 {
+				page = append(page, newEntry(index, 0))
+			}
+		}
+		if len(page) == 0 {
+			return nil
 		}
 		return put(page)
 	})
 }
 
-// verify checks all keys. scan returns the entries with from <= key < to, concatenated in order.
-func (m *model) verify(scan func(from, to string) ([]byte, error)) error {
+// verify checks all keys with the scan of a getter.
+func (m *model) verify(ctx context.Context, scan func(ctx context.Context, from, to string) ([]byte, error)) error {
 	return m.eachPage(func(from, to int) error {
-		page, err := scan(keyOf(from), keyOf(to))
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		page, err := scan(ctx, keyOf(from), keyOf(to))
 		if err != nil {
 			return err
 		}
-		if want := (to - from) * entryBytes; len(page) != want {
-			return fmt.Errorf("keys %s to %s hold %d bytes instead of %d", keyOf(from), keyOf(to-1), len(page), want)
-		}
-		for index := from; index < to; index++ {
-			e := entry(page[(index-from)*entryBytes:][:entryBytes])
-			if string(e.key()) != keyOf(index) {
-				return fmt.Errorf("key %s is missing", keyOf(index))
-			}
-			if err := m.check(index, e.value()); err != nil {
-				return err
-			}
-		}
-		return nil
+		return m.checkPage(from, to, page)
 	})
 }
 

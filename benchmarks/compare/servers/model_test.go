@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -31,14 +32,14 @@ func TestOnlyAnUnacknowledgedWriteMayBeLost(t *testing.T) {
 func TestVerifyReachesTheLastKey(t *testing.T) {
 	m := newModel(pageKeys + 1)
 	stored := make([]entry, pageKeys+1)
-	scan := func(from, to string) ([]byte, error) {
+	scan := func(_ context.Context, from, to string) ([]byte, error) {
 		return slices.Concat(stored[indexOf([]byte(from)):indexOf([]byte(to))]...), nil
 	}
 	require.NoError(t, m.fill(func(page []entry) error {
 		copy(stored[indexOf(page[0].key()):], page)
 		return nil
 	}))
-	require.NoError(t, m.verify(scan))
+	require.NoError(t, m.verify(t.Context(), scan))
 
 	for message, last := range map[string]entry{
 		"hold 0 bytes":            nil,
@@ -46,8 +47,27 @@ func TestVerifyReachesTheLastKey(t *testing.T) {
 		"does not have the value": newEntry(pageKeys, 1),
 	} {
 		stored[pageKeys] = last
-		require.ErrorContains(t, m.verify(scan), message)
+		require.ErrorContains(t, m.verify(t.Context(), scan), message)
 	}
+}
+
+func TestFillDoesNotHideALostInsert(t *testing.T) {
+	m := newModel(2)
+	next := m.inserts()
+	acknowledged, err := next(t.Context())
+	require.NoError(t, err)
+	failed, err := next(t.Context())
+	require.NoError(t, err)
+	m.acknowledge(acknowledged)
+	var filled []entry
+
+	err = m.fill(func(page []entry) error {
+		filled = page
+		return nil
+	})
+
+	require.NoError(t, err)
+	require.Equal(t, []entry{newEntry(indexOf(entry(failed).key()), 0)}, filled)
 }
 
 // Of 10,000 keys, the most frequent hundred get half of the choices, and lie far apart.

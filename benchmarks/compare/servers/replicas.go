@@ -128,11 +128,7 @@ func (r *replicas) verify(ctx context.Context, m *model) error {
 	if _, err := r.cluster.Settle(ctx, replicaIDs); err != nil {
 		return err
 	}
-	return m.verify(func(from, to string) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, patience)
-		defer cancel()
-		return r.control.Read(ctx, []byte(from+to))
-	})
+	return m.verify(ctx, signingConn{r.control}.scan)
 }
 
 // dial waits for all connections, because the first operation does not, and their handshakes must not be measured.
@@ -169,3 +165,7 @@ func (c signingConn) put(ctx context.Context, e entry) error {
 }
 
 func (c signingConn) get(ctx context.Context, key []byte) ([]byte, error) { return c.Read(ctx, key) }
+
+func (c signingConn) scan(ctx context.Context, from, to string) ([]byte, error) {
+	return c.Read(ctx, []byte(from+to))
+}

@@ -85,7 +85,7 @@ func (t *table) write(w io.Writer) {
 			fmt.Fprintf(w, "warning: %s, %s: %d operations failed: %s\n", r.load, r.system, r.failed, cmp.Or(r.firstError, "no answer"))
 		}
 		if r.median(turnover) < 2 {
-			fmt.Fprintf(w, "warning: %s, %s: the turns are too short for this latency; increase --warm and --for\n", r.load, r.system)
+			fmt.Fprintf(w, "warning: %s, %s: the turns are too short for this latency; increase --warm and --for, or --keys for inserts\n", r.load, r.system)
 		}
 	}
 }
