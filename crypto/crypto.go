@@ -27,6 +27,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"strings"
 )
 
 const (
@@ -79,7 +80,7 @@ func ParsePublic(s string) (PublicKey, error) {
 	if _, err := hex.Decode(key[:], []byte(s)); err != nil {
 		return PublicKey{}, fmt.Errorf("%w: %w", ErrPublicKey, err)
 	}
-	if FormatPublic(key) != s {
+	if strings.ContainsAny(s, "ABCDEF") {
 		return PublicKey{}, fmt.Errorf("%w: upper-case digits", ErrPublicKey)
 	}
 	if err := ValidatePublic(key); err != nil {

@@ -70,9 +70,10 @@ func (tx *Tx) enqueue(d deadline) {
 // CancelDeadline removes a deadline if it exists.
 func (tx *Tx) CancelDeadline(name string) {
 	tx.limit("the name of a deadline", len(name), KeyMax)
-	if key := tx.get(deadlinePrefix + name); key != nil {
+	byName := deadlinePrefix + name
+	if key := tx.get(byName); key != nil {
 		tx.put(string(key), nil)
-		tx.put(deadlinePrefix+name, nil)
+		tx.put(byName, nil)
 		tx.chargeDeadline(name)
 	}
 }

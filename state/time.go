@@ -110,11 +110,12 @@ func (x *execution) passTime() {
 func (x *execution) drain(queue string, reached uint64, allowance int64, step func(*Tx, deadline)) {
 	last := x.lastSerial()
 	end := x.written + allowance
+	var unlimited pbft.Budget // nobody could submit a deadline again
 	for d := range x.queue(queue, 0) {
 		if d.awaits > reached || d.serial > last || x.written >= end {
 			return
 		}
-		tx := x.begin(new(pbft.Budget)) // nobody could submit a deadline again
+		tx := x.begin(&unlimited)
 		step(tx, d)
 		x.finish(tx)
 	}

@@ -41,7 +41,7 @@ func (x *execution) trace(c history.Call, mark int) {
 			c.Deadlines = append(c.Deadlines, difference("deadline", w.Key, [2][]byte{w.Old, w.New}).Write())
 		}
 	}
-	x.store.onCall(&c)
+	x.store.onCall(new(c)) // a copy, so that c is not allocated when nobody traces
 }
 
 // Walk implements history.Store.

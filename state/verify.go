@@ -72,7 +72,7 @@ func (s *Store) predict(ops []pbft.Op, deployment string) *predictions {
 	batches := (len(ops) + batchMax - 1) / batchMax
 	ready := make(chan *batch, batches+1)
 	defer close(ready)
-	p := &predictions{places: make(map[string]place), ready: ready}
+	p := &predictions{places: make(map[string]place, len(ops)), ready: ready}
 	for range min(runtime.GOMAXPROCS(0), batches-1) { // a single batch needs no other goroutine
 		p.workers.Go(func() {
 			for b := range ready {

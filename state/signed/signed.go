@@ -96,8 +96,9 @@ func parse(magic string, op []byte) (Envelope, error) {
 	}
 	user, userErr := crypto.ParsePublic(string(fields[2]))
 	nonce, isNumber := parseNumber(fields[3])
-	signature, _ := hex.AppendDecode(nil, op[end+1:]) // only one spelling passes the comparison below
-	if userErr != nil || !isNumber || hex.EncodeToString(signature) != string(op[end+1:]) {
+	digits := op[end+1:]
+	signature, signatureErr := hex.AppendDecode(nil, digits)
+	if userErr != nil || !isNumber || signatureErr != nil || bytes.ContainsAny(digits, "ABCDEF") {
 		return Envelope{}, ErrMalformed
 	}
 	return Envelope{Deployment: string(fields[1]), User: user, Nonce: nonce, Payload: fields[4], Message: op[:end:end], Signature: signature}, nil

@@ -39,6 +39,9 @@ func (o Options) shares() shares {
 // filter returns the part of values that the filter of keys may use.
 func (s shares) filter() int64 { return s.values / 16 }
 
+// delayed returns the size up to which a commit may be delayed.
+func (s shares) delayed() int { return int(min(max(s.values/32, commitBytes), 16<<20)) }
+
 // outsideHeap returns the bytes that Go's soft memory limit does not count.
 func (s shares) outsideHeap() int64 {
 	if pebbleOnHeap {

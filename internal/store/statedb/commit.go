@@ -14,11 +14,20 @@ import (
 )
 
 // commitBytes is the size of the pending writes at which a block commits them. It bounds the pause for a digest. The next
-// block waits for a commit of more than overlapMax, so that memory does not hold two such blocks.
+// block waits for a commit that exceeds its threshold by more than excessMax, so that memory does not hold two such blocks.
 const (
 	commitBytes = 2 << 20
-	overlapMax  = 4 * commitBytes
+	excessMax   = 6 << 20
 )
+
+// commitThreshold is commitBytes, unless many writes are deletions. Keys are then probably short-lived, like those of
+// deadlines and queues. One that is deleted before its commit is neither hashed nor stored, so waiting saves work.
+func (d *DB) commitThreshold() int {
+	if d.pending.deletions > d.pending.writes/8 {
+		return d.delayedBytes
+	}
+	return commitBytes
+}
 
 // EndBlock records that the writes so far lead to the state after a block. The methods that commit, which are Digest,
 // Sync, Freeze and Close, must not be called between a write and the end of its block. If split is set, a long meta is
@@ -31,8 +40,9 @@ func (d *DB) EndBlock(seq message.Seq, meta []byte, split bool) error {
 		return d.Err()
 	}
 	key := numbered(metaPrefix, uint64(seq))
-	size := d.pendingBytes + d.batch.Len() + len(meta)
-	if size < commitBytes {
+	size := d.pending.bytes + d.batch.Len() + len(meta)
+	threshold := d.commitThreshold()
+	if size < threshold {
 		_ = d.batch.Set(key, meta, nil)
 		return d.Err()
 	}
@@ -46,7 +56,7 @@ func (d *DB) EndBlock(seq message.Seq, meta []byte, split bool) error {
 			_ = d.batch.Set(key, meta, nil)
 		}
 		d.beginCommit()
-		if size > overlapMax {
+		if size > threshold+excessMax {
 			d.awaitCommit()
 		}
 		return nil
@@ -58,7 +68,7 @@ func (d *DB) EndBlock(seq message.Seq, meta []byte, split bool) error {
 func (d *DB) reserve(metaBytes int) error {
 	const framing = 1 + 2*binary.MaxVarintLen32 // the kind of a record, and two lengths
 	size := metaBytes + len(spacer) + sumBytes + overhead*(3+metaBytes/pieceBytes)
-	for key, c := range d.pending.Scan {
+	for key, c := range d.pending.ordered.Scan {
 		size += framing + len(key) + len(c.value)
 	}
 	return d.batch.SetRepr(slices.Grow(d.batch.Repr(), size))
@@ -104,11 +114,11 @@ func (d *DB) beginCommit() {
 	if d.batch.Empty() {
 		return
 	}
-	c := &commit{entries: make([]entry, 0, d.pending.Len()), batch: d.batch, head: d.head, done: make(chan struct{})}
+	c := &commit{entries: make([]entry, 0, d.pending.ordered.Len()), batch: d.batch, head: d.head, done: make(chan struct{})}
 	c.awaitProof = d.awaitProof
-	for key, w := range d.pending.Scan {
+	for key, w := range d.pending.ordered.Scan {
 		if (w.old == nil) != (w.value == nil) || !bytes.Equal(w.old, w.value) {
-			c.entries = append(c.entries, entry{key, w})
+			c.entries = append(c.entries, entry{key, *w})
 			d.cache.set(key, w.value)
 		}
 	}

@@ -46,3 +46,48 @@ func TestParallelHashMatchesTheEntries(t *testing.T) {
 		require.NoError(t, f.Check())
 	}
 }
+
+// A queue's keys never reach Pebble unless they exist at a commit, which is delayed for them but not for inserts.
+func TestShortLivedKeysAreNotCommitted(t *testing.T) {
+	value := make([]byte, 64<<10)
+	perCommit := commitBytes / len(value)
+	for name, test := range map[string]struct {
+		lifetime  int // in blocks; 0 if nothing is deleted
+		committed bool
+	}{
+		"inserts":                         {0, true},
+		"a queue within the delayed size": {perCommit * 3 / 2, false},
+		"a longer queue":                  {perCommit * 3, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.delayedBytes = 2 * commitBytes
+
+			for i := range max(3*test.lifetime, perCommit) {
+				f.put(job(0, i), value)
+				if test.lifetime > 0 {
+					f.put(job(0, i-test.lifetime), nil)
+				}
+				require.NoError(t, f.EndBlock(f.seq+1, nil, false))
+			}
+
+			require.Equal(t, test.committed, f.writing != nil)
+		})
+	}
+}
+
+// Writes change their entries in place, except those that an image has.
+func TestWritesLeaveImagesAlone(t *testing.T) {
+	f := &fixture{openMemory(), t}
+	f.put("k", []byte("first"))
+	first := f.Image()
+	require.Equal(t, "first", string(f.get("k")))
+
+	f.put("k", []byte("second"))
+	second := f.Image()
+	f.Load(first, 0)
+	f.put("k", []byte("third"))
+
+	require.Equal(t, "first", string(first.Get("k")))
+	require.Equal(t, "second", string(second.Get("k")))
+}

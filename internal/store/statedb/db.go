@@ -16,7 +16,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/tidwall/btree"
 
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -63,8 +62,8 @@ type DB struct {
 
 	awaitProof func(message.Seq) error // see Attach; nil without a replica
 
-	pending      btree.Map[string, change]
-	pendingBytes int
+	pending      pending
+	delayedBytes int // see commitThreshold
 	undo         []undo
 
 	cache        cache

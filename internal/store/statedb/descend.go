@@ -33,7 +33,7 @@ func (d *DB) Descend(from, to string, yield func(key string, value []byte) bool)
 // last lends the highest stored, committing or pending entry below a key. Its value is nil if it is deleted, and its key
 // is empty if there is none.
 func (d *DB) last(it *pebble.Iterator, committing []entry, below string) (key string, value []byte) {
-	d.pending.Descend(below, func(written string, w change) bool {
+	d.pending.ordered.Descend(below, func(written string, w *change) bool {
 		if written < below {
 			key, value = written, w.value
 		}

@@ -5,18 +5,12 @@ import (
 	"slices"
 )
 
-// change is a write that is not committed. A nil value means that the key is absent.
-type change struct{ old, value []byte }
-
 // undo is what a key had in DB.pending before a write.
 type undo struct {
 	key     string
 	change  change
 	pending bool
 }
-
-// overhead is about the memory that a write takes apart from its key and values.
-const overhead = 128
 
 // Get returns the value of a key, or nil. The caller must not change it.
 func (d *DB) Get(key string) (value []byte, err error) {
@@ -27,8 +21,8 @@ func (d *DB) Get(key string) (value []byte, err error) {
 }
 
 func (d *DB) lookUp(key string) (c change, pending bool, err error) {
-	if c, pending = d.pending.Get(key); pending {
-		return c, true, nil
+	if written := d.pending.get(key); written != nil {
+		return *written, true, nil
 	}
 	value, err := d.committed(key)
 	return change{value, value}, false, err
@@ -92,8 +86,7 @@ func (d *DB) Put(key string, value []byte) (replaced int, err error) {
 		d.gaps.split(key)
 	}
 	d.undo = append(d.undo, undo{key, c, pending})
-	d.pending.Set(key, change{c.old, value})
-	d.pendingBytes += overhead + len(key) + len(c.value) + len(value)
+	d.pending.set(key, change{c.old, value})
 	return len(c.value), nil
 }
 
@@ -118,8 +111,7 @@ func (d *DB) Writes(mark int) (list []Write) {
 	for _, u := range d.undo[mark:] {
 		if !seen[u.key] {
 			seen[u.key] = true
-			now, _ := d.pending.Get(u.key)
-			list = append(list, Write{u.key, u.change.value, now.value})
+			list = append(list, Write{u.key, u.change.value, d.pending.get(u.key).current()})
 		}
 	}
 	return list
@@ -133,9 +125,9 @@ func (d *DB) UndoTo(mark int) {
 			d.gaps.split(u.key)
 		}
 		if u.pending {
-			d.pending.Set(u.key, u.change)
+			d.pending.set(u.key, u.change)
 		} else {
-			d.pending.Delete(u.key)
+			d.pending.remove(u.key)
 		}
 	}
 	clear(d.undo[mark:])
@@ -143,7 +135,6 @@ func (d *DB) UndoTo(mark int) {
 }
 
 func (d *DB) dropPending() {
-	d.pending.Clear()
-	d.pendingBytes = 0
+	d.pending.clear()
 	d.lastRead = read{}
 }

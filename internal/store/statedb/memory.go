@@ -46,14 +46,14 @@ func (d *DB) TakeScanned() (entries int, lastKey string) {
 }
 
 // Image is an immutable copy of the entries of a database in memory.
-type Image struct{ entries *btree.Map[string, change] }
+type Image struct{ entries *btree.Map[string, *change] }
 
 // Image returns the entries in constant time. It includes the writes of a running transaction.
-func (d *DB) Image() Image { return Image{d.pending.Copy()} }
+func (d *DB) Image() Image { return Image{d.pending.share()} }
 
 // Load replaces the entries of a database in memory in constant time, and sets its last block.
 func (d *DB) Load(from Image, seq message.Seq) {
-	d.pending = *from.entries.Copy()
+	d.pending = pending{ordered: *from.entries.Copy(), shared: true}
 	d.gaps = gaps{}
 	d.seq, d.forgotten = seq, seq
 	clear(d.memory.metas)
@@ -62,13 +62,13 @@ func (d *DB) Load(from Image, seq message.Seq) {
 // Get returns the value of a key, or nil.
 func (m Image) Get(key string) []byte {
 	c, _ := m.entries.Get(key)
-	return c.value
+	return c.current()
 }
 
 // With returns a copy in which a key has the value that it has in another image.
 func (m Image) With(key string, from Image) Image {
 	entries := m.entries.Copy()
-	entries.Set(key, change{value: from.Get(key)})
+	entries.Set(key, &change{value: from.Get(key)})
 	return Image{entries}
 }
 
@@ -124,9 +124,9 @@ func (d *DB) freezeMemory(summary *Summary) func(io.Writer) error {
 }
 
 func (d *DB) restoreMemory(r io.Reader) error {
-	read, hash := Image{new(btree.Map[string, change])}, newLattice()
+	read, hash := Image{new(btree.Map[string, *change])}, newLattice()
 	s, err := readSnapshot(r, hash, func(key, value []byte) error {
-		read.entries.Set(string(key), change{value: Clone(value)})
+		read.entries.Set(string(key), &change{value: Clone(value)})
 		return nil
 	})
 	if err != nil {

@@ -37,9 +37,8 @@ func TestMetaIsCopiedIntoOneBuffer(t *testing.T) {
 	f := newFixture(t)
 	meta := make([]byte, 512<<10) // Pebble drops a longer buffer after the commit
 	require.NoError(t, f.EndBlock(1, []byte("short"), false))
-	for f.pendingBytes < commitBytes {
-		f.put("k", make([]byte, 50<<10))
-	}
+	f.put("k", make([]byte, 50<<10))
+	f.pending.bytes = commitBytes
 
 	require.NoError(t, f.EndBlock(2, meta, false))
 

@@ -41,6 +41,16 @@ func (m *modelled) write() {
 	m.put(key, []byte(m.model[key]))
 }
 
+// writeAndUndo must leave no trace.
+func (m *modelled) writeAndUndo() {
+	mark, before := m.Mark(), maps.Clone(m.model)
+	for range 20 {
+		m.write()
+	}
+	m.UndoTo(mark)
+	m.model = before
+}
+
 // letPass has the commit reach Pebble, without telling the database.
 func (m *modelled) letPass() {
 	if m.held != nil {
@@ -119,6 +129,8 @@ func (m *modelled) step() {
 		m.holdCommit()
 	case n < 80:
 		m.scan(n%2 == 0)
+	case n < 90:
+		m.writeAndUndo()
 	default:
 		m.write()
 	}

@@ -168,6 +168,7 @@ func (d *DB) openCurrent() error {
 	memory := d.options.shares()
 	d.batch, d.spare = db.NewBatch(), db.NewBatch()
 	d.cache = newCache(memory.values - memory.filter())
+	d.delayedBytes = memory.delayed()
 	d.filter = newFilter(memory.filter())
 	d.unreserve = limits.ReserveOutsideHeap(memory.outsideHeap())
 	d.flushing = flushing{}

@@ -1,6 +1,10 @@
 package statedb
 
-import "github.com/cockroachdb/pebble/v2"
+import (
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+)
 
 // gapSteps is the number of steps to the next entry from which a new gap is worth its memory and a seek.
 const gapSteps = 8
@@ -34,6 +38,12 @@ func (d *DB) Range(from, to string, yield func(key string, value []byte) bool) (
 
 // successor returns the lowest key above the given one.
 func successor(key string) string { return key + "\x00" }
+
+// isSuccessor reports whether next is the successor of key, without an allocation.
+func isSuccessor(next string, key []byte) bool {
+	rest, ok := strings.CutSuffix(next, "\x00")
+	return ok && rest == string(key)
+}
 
 // cursor merges the stored entries with those of the last commit and with the pending writes. It moves only forward.
 type cursor struct {
@@ -73,11 +83,14 @@ func (c *cursor) first(from, to string) (key string, value []byte) {
 // firstWritten lends the first pending or committing write with from <= key < to. If there is none, the key is to.
 func (c *cursor) firstWritten(from, to string) (key string, value []byte) {
 	key = to
-	c.db.pending.Ascend(from, func(written string, w change) bool {
+	c.db.pending.ordered.Ascend(from, func(written string, w *change) bool {
 		key = min(written, to)
 		value = w.value
 		return false
 	})
+	if len(c.committing) > 0 && c.committing[0].key < from { // most steps pass one entry, and need no search
+		c.committing = c.committing[1:]
+	}
 	if len(c.committing) > 0 && c.committing[0].key < from {
 		passed, _ := search(c.committing, from)
 		c.committing = c.committing[passed:]
@@ -112,7 +125,8 @@ func (c *cursor) seek(from, to string) bool {
 	c.limit = append(c.limit[:0], to...)
 	switch {
 	case c.state == pebble.IterExhausted, valid && string(c.it.Key()) >= from:
-	case valid && successor(string(c.it.Key())) == from:
+		return valid && string(c.it.Key()) < to
+	case valid && isSuccessor(from, c.it.Key()):
 		c.state = c.it.NextWithLimit(c.limit)
 	default:
 		c.state = c.it.SeekGEWithLimit([]byte(from), c.limit)
