@@ -73,12 +73,13 @@ func (m *modelled) holdCommit() {
 	m.held = held
 }
 
-// scan compares each step of a range with the model, while its body writes and the commit may end.
+// scan compares each step of a range with the model, while its body writes and undoes, and the commit may end.
 func (m *modelled) scan(descending bool) {
 	from, to := m.key(), m.key()
 	remaining := func() []string {
 		return slices.DeleteFunc(slices.Collect(maps.Keys(m.model)), func(key string) bool { return key < from || key >= to })
 	}
+	mark, before := m.Mark(), maps.Clone(m.model)
 	walk, next := m.Range, slices.Min[[]string]
 	if descending {
 		walk, next = m.Descend, slices.Max[[]string]
@@ -96,6 +97,9 @@ func (m *modelled) scan(descending bool) {
 			m.letPass()
 		case n < 5:
 			m.write()
+		case n == 5:
+			m.UndoTo(mark)
+			m.model = maps.Clone(before)
 		}
 		return true
 	}))

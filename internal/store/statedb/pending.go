@@ -26,8 +26,9 @@ type pending struct {
 	// shared says that the tree has changes in common with an Image. The map lacks those, so they are never modified.
 	shared bool
 
-	bytes             int // of the changes, unless some are shared
-	writes, deletions int // all calls of set, and those without a value
+	version           uint64 // rises with each modification
+	bytes             int    // of the changes, unless some are shared
+	writes, deletions int    // all calls of set, and those without a value
 }
 
 // get returns the change of a key, or nil.
@@ -41,6 +42,7 @@ func (p *pending) get(key string) *change {
 
 // set replaces the change of a key. A key that is created and deleted again leaves none.
 func (p *pending) set(key string, c change) {
+	p.version++
 	p.writes++
 	if c.value == nil {
 		p.deletions++
@@ -64,6 +66,7 @@ func (p *pending) set(key string, c change) {
 }
 
 func (p *pending) remove(key string) {
+	p.version++
 	if c, ok := p.ordered.Delete(key); ok {
 		p.bytes -= c.bytes(key)
 		delete(p.byKey, key)

@@ -17,7 +17,7 @@ func (d *DB) Range(from, to string, yield func(key string, value []byte) bool) (
 	}
 	g := guard{db: d}
 	defer g.end(&err)
-	c := cursor{db: d, committing: d.committing(), state: pebble.IterAtLimit}
+	c := cursor{db: d, end: to, committing: d.committing(), state: pebble.IterAtLimit}
 	if d.memory == nil {
 		c.it, err = d.pebble.NewIter(&pebble.IterOptions{LowerBound: []byte(from), UpperBound: []byte(to)})
 		if err != nil {
@@ -48,6 +48,9 @@ func isSuccessor(next string, key []byte) bool {
 // cursor merges the stored entries with those of the last commit and with the pending writes. It moves only forward.
 type cursor struct {
 	db         *DB
+	end        string           // of the range
+	pending    entry            // see firstPending
+	version    uint64           // of the pending writes at that time
 	committing []entry          // those that the cursor has not passed
 	it         *pebble.Iterator // nil in memory
 	state      pebble.IterValidityState
@@ -80,14 +83,25 @@ func (c *cursor) first(from, to string) (key string, value []byte) {
 	return key, value
 }
 
-// firstWritten lends the first pending or committing write with from <= key < to. If there is none, the key is to.
-func (c *cursor) firstWritten(from, to string) (key string, value []byte) {
-	key = to
-	c.db.pending.ordered.Ascend(from, func(written string, w *change) bool {
-		key = min(written, to)
-		value = w.value
+// firstPending returns the first pending write at or after a key. If there is none, the key is the end. The tree is
+// searched again only if it has changed, or the cursor has reached the last result.
+func (c *cursor) firstPending(from string) entry {
+	p := &c.db.pending
+	if c.pending.key > from && c.version == p.version {
+		return c.pending
+	}
+	c.pending, c.version = entry{key: c.end}, p.version
+	p.ordered.Ascend(from, func(key string, w *change) bool {
+		c.pending = entry{key, *w}
 		return false
 	})
+	return c.pending
+}
+
+// firstWritten lends the first pending or committing write with from <= key < to. If there is none, the key is to.
+func (c *cursor) firstWritten(from, to string) (key string, value []byte) {
+	next := c.firstPending(from)
+	key, value = min(next.key, to), next.value
 	if len(c.committing) > 0 && c.committing[0].key < from { // most steps pass one entry, and need no search
 		c.committing = c.committing[1:]
 	}
