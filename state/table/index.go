@@ -22,7 +22,7 @@ type seal = access.Seal
 type index[R any] struct {
 	space   space[R]
 	skipped space[R]
-	key     func(R) string
+	key     func(R) any
 	unique  bool
 	where   func(R) bool // nil for all records
 	since   uint32
@@ -42,11 +42,11 @@ func NewIndex[K, P, R any](t *Table[P, R], name string, key func(R) K) *Index[K,
 		panic(fmt.Sprintf("table: the index %s is declared twice", name))
 	}
 	x := &Index[K, R]{index: index[R]{
-		space: space[R]{name: name, shape: mustShape[K](name), table: &t.space, decode: t.decode},
+		space: space[R]{name: name, shape: mustShape[K](name), target: t.space.at(""), decode: t.decode},
 		table: &t.space, parse: t.parse, siblings: &t.indexes,
-		key: func(r R) string { return encodeKey(key(r)) },
+		key: func(r R) any { return key(r) },
 	}}
-	x.index.skipped = space[R]{name: name + ".skipped", table: &t.space, decode: x.index.decodeSkipped}
+	x.index.skipped = space[R]{name: name + ".skipped", target: t.space.at(""), decode: x.index.decodeSkipped}
 	x.seal = access.NewSeal(&x.index)
 	declared.Store(name, nil)
 	declared.Store(x.index.skipped.name, nil)
@@ -130,7 +130,7 @@ func (x *index[R]) entry(primary string, r *R) string {
 	case r == nil || x.where != nil && !x.where(*r):
 		return ""
 	case x.unique:
-		return x.space.at(x.key(*r))
+		return x.space.encode(x.key(*r), "")
 	}
-	return x.space.at(x.key(*r) + primary)
+	return x.space.encode(x.key(*r), primary)
 }

@@ -56,8 +56,13 @@ func mustShape[K any](name string) string {
 	return shape
 }
 
+// keyBuffer is the length up to which a key is encoded on the stack.
+const keyBuffer = 128
+
 // encodeKey encodes a value whose type shapeOf accepts.
-func encodeKey(key any) string { return string(appendKey(make([]byte, 0, 64), reflect.ValueOf(key))) }
+func encodeKey(key any) string {
+	return string(appendKey(make([]byte, 0, keyBuffer), reflect.ValueOf(key)))
+}
 
 func appendKey(b []byte, v reflect.Value) []byte {
 	switch k := v.Kind(); {

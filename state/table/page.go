@@ -3,6 +3,7 @@ package table
 import (
 	"cmp"
 	"encoding/base64"
+	"reflect"
 
 	"github.com/twothirds-bft/twothirds/state/page"
 )
@@ -20,6 +21,9 @@ const (
 	pageBytes    = 64 << 10
 )
 
+// reservedBytes bounds the memory that a page takes for its records in advance. A longer page grows.
+const reservedBytes = 16 << 10
+
 func (s *space[R]) page(v Reader, c Cursor, prefix []any) (Page[R], error) {
 	after, err := base64.RawURLEncoding.DecodeString(c.After)
 	if err != nil || c.Limit < 0 {
@@ -27,24 +31,21 @@ func (s *space[R]) page(v Reader, c Cursor, prefix []any) (Page[R], error) {
 	}
 	rest := s.span(v, prefix).after(string(after), c.Descending)
 	limit := min(cmp.Or(c.Limit, limitDefault), limitMax)
-	found := make([][]byte, 0, min(limit, limitDefault))
-	size, last, next := 0, "", ""
+	p := Page[R]{Records: make([]R, 0, min(limit, reservedBytes/int(1+reflect.TypeFor[R]().Size())))}
+	size, last := 0, ""
 	for key, value := range rest.entries(v, c.Descending) {
-		if len(found) == limit || size >= pageBytes {
-			next = base64.RawURLEncoding.EncodeToString([]byte(last[len(rest.prefix):]))
+		if len(p.Records) == limit || size >= pageBytes {
+			p.Next = base64.RawURLEncoding.EncodeToString([]byte(last[len(rest.prefix):]))
 			break
 		}
+		var zero R
+		p.Records = append(p.Records, zero)
 		stored := s.stored(v, value)
-		found = append(found, stored)
+		s.decode(v, stored, &p.Records[len(p.Records)-1])
 		size += len(stored)
 		last = key
 	}
-	// The records are counted first, so that one allocation holds them and none is copied.
-	records := make([]R, len(found))
-	for i, stored := range found {
-		s.decode(v, stored, &records[i])
-	}
-	return Page[R]{Records: records, Next: next}, nil
+	return p, nil
 }
 
 // after returns the part of a span that follows a cursor's key. The key may be hostile, so it can only narrow the span.

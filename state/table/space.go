@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/internal/access"
 )
 
@@ -20,20 +21,30 @@ type Range struct{ From, To any }
 // space is the entries of a table or an index.
 type space[R any] struct {
 	name   string
-	shape  string    // of the keys
-	table  *space[R] // has the records if the values here are primary keys, and is nil otherwise
+	shape  string // of the keys
+	target string // the prefix of the records' keys if the values here are primary keys, and otherwise empty
 	decode func(v Reader, stored []byte, r *R)
 }
 
 // at returns the state's key for an encoded key.
 func (s *space[R]) at(key string) string { return s.name + "/" + key }
 
-// stored returns the encoded record for the value of an entry.
+// encode returns the state's key for a typed key and further encoded fields.
+func (s *space[R]) encode(key any, suffix string) string {
+	encoded := appendKey(make([]byte, 0, keyBuffer), reflect.ValueOf(key))
+	return s.name + "/" + string(encoded) + suffix
+}
+
+// stored lends the encoded record for the value of an entry, until the state is read or written again.
 func (s *space[R]) stored(v Reader, value []byte) []byte {
-	if s.table == nil {
+	if s.target == "" {
 		return value
 	}
-	return v.Get(s.table.at(string(value)))
+	switch v.(type) {
+	case *state.View, *state.Tx: // any other Reader may have its own Get
+		return access.Of(v).Lend(s.target, value)
+	}
+	return v.Get(s.target + string(value))
 }
 
 // load returns the record for the value of an entry.
@@ -44,7 +55,7 @@ func (s *space[R]) load(v Reader, value []byte) (r R) {
 
 // get returns the record of the entry with exactly this key, and whether there is one.
 func (s *space[R]) get(v Reader, key any) (r R, ok bool) {
-	value := v.Get(s.at(encodeKey(key)))
+	value := v.Get(s.encode(key, ""))
 	if value == nil {
 		return r, false
 	}

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"bytes"
 	"fmt"
 	"iter"
 	"reflect"
@@ -69,6 +70,7 @@ func (t *Table[K, R]) parse(v Reader, value []byte, r *R) (mismatch error) {
 	if t.codec.DecodeExact(value, r) {
 		return nil
 	}
+	value = bytes.Clone(value) // it may be lent, but Edition reads the state, and a method of the record may keep its bytes
 	if fault := t.codec.Decode(access.Of(v).Edition(), value, r); fault != nil {
 		t.codec.Salvage(value, r)
 		return t.explain(fault)

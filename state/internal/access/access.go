@@ -41,6 +41,9 @@ type View interface {
 	Fail(err error)
 	// Descend is like state.View.Range in the opposite order. to must not be empty.
 	Descend(from, to string) iter.Seq2[string, []byte]
+	// Lend is like state.View.Get for a key in two parts. The value must not be changed, and is valid only until the state
+	// is read or written again.
+	Lend(prefix string, rest []byte) []byte
 	// Edition returns the edition that a migration has adopted, or 0.
 	Edition() int
 	// Observer returns the store's Observer, which is nil outside package statetest.
