@@ -58,7 +58,8 @@ type Result struct {
 	Unchecked   string         `json:"unchecked,omitempty"` // what System.Check promises but could not check
 	Interrupted bool           `json:"interrupted,omitempty"`
 
-	// Work is nil unless the benchmark has started replicas of an application on package state.
+	// Work is nil unless the benchmark has started replicas of an application on package state, or has sent
+	// signed envelopes to a running cluster.
 	Work *Work `json:"work,omitempty"`
 }
 

@@ -86,6 +86,9 @@ func (r *run) check(ctx context.Context, res *Result) {
 	if s, ok := r.system.(partlyChecked); ok {
 		res.Unchecked = s.Unchecked()
 	}
+	if s, ok := r.system.(refusing); ok {
+		res.Work = s.Work()
+	}
 }
 
 // run is the state of one measurement.

@@ -139,6 +139,12 @@ type partlyChecked interface {
 	Unchecked() string
 }
 
+// refusing is a System whose application may refuse operations.
+type refusing interface {
+	// Work returns Result.Work. It is called after Check.
+	Work() *Work
+}
+
 // Counted is a System that counts its use of resources.
 type Counted interface {
 	// Counters returns the sums over all replicas and clients since the start.

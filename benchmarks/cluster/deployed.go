@@ -12,8 +12,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
+	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 	"github.com/twothirds-bft/twothirds/internal/lab/inject"
 	"github.com/twothirds-bft/twothirds/internal/lab/verdict"
@@ -29,6 +31,7 @@ type deployed struct {
 	dir    string          // Config.Dir without its default, which differs between hosts
 	places *regions.Places // nil without regions or a limit on bandwidth
 	remote *inject.Remote
+	judge  *verdict.Judge // nil for the built-in application
 
 	hosts *harness.Cluster   // nil until Launch
 	how   benchmarks.Failure // the only one that will be injected
@@ -80,6 +83,7 @@ func newDeployed(cfg Config, on Deployment, supplied bool, abort func()) (d *dep
 		return nil, fmt.Errorf("%w: the size of the state applies only to the built-in application", ErrConfig)
 	case supplied: // the built-in application is checked by its digest, which costs less
 		d.judge = verdict.New()
+		d.observe = d.judge.Client
 	}
 	d.places, err = d.cfg.places()
 	return d, err
@@ -116,7 +120,26 @@ func (d *deployed) Launch(ctx context.Context, how benchmarks.Failure) error {
 	if d.judge != nil {
 		d.reading.Go(func() { d.followRecords(ctx) })
 	}
-	return d.awaitReady(ctx)
+	if err := d.awaitReady(ctx); err != nil {
+		return err
+	}
+	return d.setUp(ctx)
+}
+
+// setUp uses a client that the judge does not know, so that its successes cannot hide a load that is entirely refused.
+func (d *deployed) setUp(ctx context.Context) error {
+	if d.on.Setup == nil {
+		return nil
+	}
+	c, err := twothirds.Dial(d.genesis, client.Config{})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := d.hosts.AwaitNewestVersion(ctx, c); err != nil {
+		return err
+	}
+	return d.on.Setup(ctx, c)
 }
 
 // ends returns the number of hosts, which is also the clients' end of the network.

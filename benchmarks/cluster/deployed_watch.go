@@ -165,11 +165,11 @@ func (d *deployed) Check(ctx context.Context, acknowledged, submitted uint64) er
 	}
 	summary, err := d.judge.Check()
 	d.unchecked = summary.Unchecked
-	if w := summary.Work; w != nil {
-		d.work = &benchmarks.Work{Succeeded: w.Succeeded, Refused: w.Refused, DigestUnchanged: w.Unchanged, Summary: w.String(), Warning: w.Warning()}
-	}
+	d.work = workOf(summary.Work)
 	return cmp.Or(err, behind)
 }
+
+func (d *deployed) Work() *benchmarks.Work { return d.work }
 
 func (d *deployed) Unchecked() string { return strings.Join(d.unchecked, "; ") }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -21,6 +22,9 @@ type Deployment struct {
 	Args []string
 	// InitialData is given to the application in the genesis; see message.Genesis.
 	InitialData string
+	// Setup, if set, creates the state that the load needs. Its operations are not part of the result. If the
+	// application has several versions, Measure first submits empty operations until the newest has begun.
+	Setup func(context.Context, *client.Client) error
 
 	Namespaces bool   // each replica has a network namespace; requires Linux and root
 	Congestion string // the TCP congestion control in those namespaces, such as "bbr"; default: the machine's
@@ -47,9 +51,6 @@ func Measure(ctx context.Context, cfg Config, on Deployment, load benchmarks.Loa
 	r, err := benchmarks.Run(running, d, load)
 	if why := d.stopped(); r == nil && why != nil {
 		err = why
-	}
-	if r != nil {
-		r.Work = d.work
 	}
 	if err == nil && !r.Interrupted {
 		err = d.tookEffect()

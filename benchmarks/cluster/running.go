@@ -11,7 +11,6 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/lab/verdict"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
@@ -24,11 +23,14 @@ func Running(genesis string, keys ...*crypto.PrivateKey) (benchmarks.System, err
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	name := fmt.Sprintf("running/n=%d/signed=%s", len(c.Members), onOff(!c.Genesis.Unsigned))
-	return &running{dialer: dialer{genesis: genesis, keys: keys}, name: name}, nil
+	r := &running{dialer: dialer{genesis: genesis, keys: keys}, name: name}
+	r.observe = func(crypto.PublicKey) func(op, result []byte, err error) { return r.told }
+	return r, nil
 }
 
 type running struct {
 	dialer
+	signedWork
 	name string
 }
 
@@ -48,7 +50,9 @@ type dialer struct {
 	genesis string
 	keys    []*crypto.PrivateKey // by client; without any, each client gets a new key
 	home    crypto.PublicKey     // of all clients, or zero
-	judge   *verdict.Judge       // told of every outcome; may be nil
+
+	// observe, if set, returns the function that is told of each outcome of a new client.
+	observe func(crypto.PublicKey) func(op, result []byte, err error)
 
 	dialling     sync.Mutex
 	clients      []*client.Client
@@ -69,8 +73,8 @@ func (d *dialer) Dial(_ context.Context, i int) (benchmarks.Caller, error) {
 	if c.Client, err = twothirds.Dial(d.genesis, client.Config{Key: key, Home: d.home}); err != nil {
 		return nil, err
 	}
-	if d.judge != nil {
-		c.told = d.judge.Client(key.Public())
+	if d.observe != nil {
+		c.told = d.observe(key.Public())
 	}
 	d.dialling.Lock()
 	defer d.dialling.Unlock()

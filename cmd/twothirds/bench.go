@@ -54,6 +54,7 @@ set --clients-at. The result states the minimum latency that these delays allow.
 
 const benchExamples = `  twothirds bench --signed --clients 8 --outstanding 256
   twothirds bench --signed --app ./myapp --ops ops.txt --rate 1000 --fault killed-primary
+  twothirds bench --signed --app ./myapp --sign-for example.com --setup setup.txt --ops payloads.txt
   twothirds bench --signed --rate 2000 --clients 64 --class A
   twothirds bench --signed --clients 16 --outstanding 1 --reads 0.9
   twothirds bench --signed --replicas 4,7 --outstanding 1,8,64,256 --out results
@@ -194,6 +195,7 @@ func (b *bench) measure(ctx context.Context) (*benchmarks.Result, error) {
 		return b.loadRunning(ctx)
 	}
 	if on := b.target.deployment; on != nil {
+		on.Setup = b.target.setup
 		return cluster.Measure(ctx, b.cluster, *on, b.load)
 	}
 	c, err := cluster.Start(ctx, b.cluster)

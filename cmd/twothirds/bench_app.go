@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/cluster"
 	"github.com/twothirds-bft/twothirds/client"
@@ -24,6 +25,7 @@ import (
 
 const benchAppHelp = placeHelp + `
 ` + workloadHelp + `
+` + benchUsersHelp + `
 With --genesis, bench sends --ops to a cluster that is already running. It injects no fault and checks nothing.
 `
 
@@ -34,16 +36,19 @@ const benchTermMin = 2 * time.Second
 type benchTarget struct {
 	place      placeFlags
 	workload   workloadFlags
+	users      userFlags
 	congestion string
 	genesis    string
 	keys       []string
 
-	deployment *cluster.Deployment // nil unless the replicas start from files
+	deployment *cluster.Deployment                         // nil unless the replicas start from files
+	setup      func(context.Context, *client.Client) error // nil without --setup
 }
 
 func (t *benchTarget) flags(cmd *cobra.Command) {
 	t.place.flags(cmd)
 	t.workload.flags(cmd)
+	t.users.flags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&t.congestion, "congestion", "", "TCP congestion control `algorithm` in --namespaces, such as bbr or reno (default: the machine's)")
 	f.StringVar(&t.genesis, "genesis", "", "only apply load to the running cluster of this genesis `file`")
@@ -63,6 +68,9 @@ var benchFlagRules = []struct{ flag, excludes, needs string }{
 	{"queries", "", "ops"},
 	{"queries", "", "reads"},
 	{"encoding", "", "ops"},
+	{"setup", "", "ops"},
+	{"sign-for", "", "ops"},
+	{"users", "", "sign-for"},
 	{"client-key", "", "genesis"},
 	{"congestion", "", "namespaces"},
 }
@@ -150,6 +158,9 @@ func (b *bench) start(cmd *cobra.Command, args []string, s *sweep) error {
 	if queries != nil {
 		b.load.Query = queries.Next
 	}
+	if err := b.addUsers(cmd); err != nil {
+		return cli.Usage(err)
+	}
 	return s.run(cmd.Context(), cmd.OutOrStdout(), *b)
 }
 
@@ -173,11 +184,32 @@ func (b *bench) loadRunning(ctx context.Context) (*benchmarks.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := benchmarks.Run(ctx, s, b.load)
+	var r *benchmarks.Result
+	err = b.target.setUpRunning(ctx, keys)
+	if err == nil {
+		r, err = benchmarks.Run(ctx, s, b.load)
+	}
 	if len(keys) == 0 && errors.Is(err, client.ErrKeyNotAllowed) {
 		err = fmt.Errorf("%w: the replicas admit only known clients; pass a listed key with --client-key", benchmarks.ErrLoad)
 	}
 	return r, err
+}
+
+// setUpRunning executes --setup on the cluster of --genesis.
+func (t *benchTarget) setUpRunning(ctx context.Context, keys []*crypto.PrivateKey) error {
+	if t.setup == nil {
+		return nil
+	}
+	var cfg client.Config
+	if len(keys) > 0 {
+		cfg.Key = keys[0]
+	}
+	c, err := twothirds.Dial(t.genesis, cfg)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return t.setup(ctx, c)
 }
 
 // benchNodeCommand runs the built-in application from files.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -49,6 +50,30 @@ func TestBenchApp(t *testing.T) {
 	require.Regexp(t, "(?s)UNSIGNED.*stopped.*--wrong.*remain in", stderr)
 }
 
+func TestBenchSignedUsers(t *testing.T) {
+	longtest.Only(t)
+	auction, err := filepath.Abs("../../examples/auction")
+	require.NoError(t, err)
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{
+		"name": "shop",
+		"lots": `{"title": "lot {user}", "reserve": 5}`, // only the newest version knows the reserve
+		"bids": `{"lot": {user}, "amount": {n}}`,
+		"low":  `{"lot": {user}, "amount": 5}`,
+	} {
+		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
+	}
+	flags := "--app " + auction + " --initial-data name --sign-for shop --users 20 --setup lots --clients 1 "
+
+	r := benchResult(t, flags+"--ops bids --for 1500ms --fault killed-primary")
+	require.Positive(t, r.Work.Succeeded)
+	require.EqualValues(t, r.Acknowledged, r.Work.Succeeded+r.Work.Refused) // a delayed bid can be outbid
+
+	r = benchResult(t, flags+"--ops low --for 100ms")
+	require.EqualValues(t, r.Acknowledged, r.Work.Refused)
+	require.Contains(t, r.Work.Warning, "NO WORK WAS DONE")
+}
+
 func TestBenchRunningCluster(t *testing.T) {
 	longtest.Slow(t)
 	inBenchDir(t)
@@ -70,7 +95,7 @@ func TestBenchRunningCluster(t *testing.T) {
 		require.NoError(t, c.Start(id))
 	}
 
-	load := " --ops ops --for 100ms --genesis " + c.Genesis()
+	load := " --setup ops --ops ops --for 100ms --genesis " + c.Genesis()
 	for flags, want := range map[string]string{
 		"":                     "pass a listed key with --client-key",
 		"--client-key key.pem": "2 clients need as many keys",
@@ -99,6 +124,8 @@ func TestBenchRefusesBeforeItStarts(t *testing.T) {
 		"--app false --ops ops --fault member-flood":   "needs --signed",
 		"--app false --ops ops --regions 1ms --loss 1": "needs --namespaces",
 		"--genesis g --ops ops --fault killed-primary": "--fault does not apply",
+		"--app false --ops ops --users 5":              "--users needs --sign-for",
+		"--app false --ops ops --setup /dev/null":      "no lines",
 		"stray": "unexpected argument",
 	} {
 		_, stderr, code := program(t, strings.Fields("bench "+flags)...)

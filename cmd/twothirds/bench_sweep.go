@@ -113,6 +113,9 @@ func (s *sweep) run(ctx context.Context, w io.Writer, b bench) error {
 	var runs []*benchmarks.Result
 	for i := range points {
 		points[i].asLine = len(points) > 1
+		if i > 0 && b.target.genesis != "" {
+			points[i].target.setup = nil // a running cluster keeps its state
+		}
 		r, err := points[i].run(ctx, w)
 		if err != nil || ctx.Err() != nil {
 			return err

@@ -25,6 +25,8 @@ const (
 	ahead    = 256      // lines that are read before they are needed
 )
 
+var errEmpty = errors.New("no lines to read; write one operation or query on each line")
+
 // Source yields the lines of an input in their order, and begins again after the last one. The input may be endless.
 // Empty lines are skipped. A Source is safe for concurrent use.
 type Source struct {
@@ -42,9 +44,9 @@ type Source struct {
 // Open opens a file, or runs "exec:COMMAND" in the shell, and waits for the first line. The encoding of the lines is
 // "text", "hex" or "base64". Lines that are probably not meant to be sent are reported to warnings, until Close.
 func Open(ctx context.Context, name, encoding string, warnings io.Writer) (*Source, error) {
-	s := &Source{name: name, decode: decoders[encoding], lines: make(chan []byte, ahead), warnings: warnings, warned: map[string]bool{}}
-	if s.decode == nil {
-		return nil, fmt.Errorf("unknown encoding %q; want text, hex or base64", encoding)
+	s, err := newSource(name, encoding, warnings)
+	if err != nil {
+		return nil, err
 	}
 	reading, stop := context.WithCancel(context.WithoutCancel(ctx))
 	first := make(chan error, 1)
@@ -54,7 +56,6 @@ func Open(ctx context.Context, name, encoding string, warnings io.Writer) (*Sour
 		s.ready()
 		close(s.lines)
 	}()
-	var err error
 	select {
 	case err = <-first:
 	case <-ctx.Done():
@@ -65,6 +66,40 @@ func Open(ctx context.Context, name, encoding string, warnings io.Writer) (*Sour
 		return nil, err
 	}
 	return s, nil
+}
+
+func newSource(name, encoding string, warnings io.Writer) (*Source, error) {
+	s := &Source{name: name, decode: decoders[encoding], lines: make(chan []byte, ahead), warnings: warnings, warned: map[string]bool{}}
+	if s.decode == nil {
+		return nil, fmt.Errorf("unknown encoding %q; want text, hex or base64", encoding)
+	}
+	return s, nil
+}
+
+// ReadAll returns the lines of an input that ends. It takes the arguments of Open.
+func ReadAll(ctx context.Context, name, encoding string, warnings io.Writer) (lines [][]byte, _ error) {
+	s, err := newSource(name, encoding, warnings)
+	if err != nil {
+		return nil, err
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	size := 0
+	err = s.read(ctx, func(line []byte) {
+		lines = append(lines, line)
+		size += len(line) + lineCost
+		if size > keptMax {
+			stop(fmt.Errorf("the lines need more than %d MiB of memory; shorten the input", keptMax>>20))
+		}
+	})
+	err = cmp.Or(context.Cause(ctx), err)
+	if err == nil && size == 0 {
+		err = errEmpty
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return lines, nil
 }
 
 // Next returns the next line, decoded. The caller may keep it, but must not change it.
@@ -111,7 +146,7 @@ func (s *Source) repeat(ctx context.Context) error {
 			return err
 		}
 		if size == 0 {
-			return errors.New("no lines to read; write one operation or query on each line")
+			return errEmpty
 		}
 		for i := 0; kept != nil && ctx.Err() == nil; i = (i + 1) % len(kept) {
 			s.send(ctx, kept[i])
