@@ -254,6 +254,11 @@ bench: ## before and after an optimization: run the Go benchmarks COUNT (6) time
 	go test -run '^$$' -bench . -benchmem -count $(COUNT) ./... | tee bench.txt
 	.ci/tool benchstat bench.txt
 
+.PHONY: bench-auction
+bench-auction: FOR = 40s
+bench-auction: ## for package state and the gateway: measure examples/auction with loads of length FOR (40s); ARGS="-loads go" has one
+	go run ./benchmarks/internal/auctionbench -for $(FOR) $(ARGS)
+
 .PHONY: budgets
 budgets: ## after an optimization: lower the budgets of benchmarks/budget to the current costs
 	go test ./benchmarks/budget -run Budget -rewrite
