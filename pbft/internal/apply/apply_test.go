@@ -99,9 +99,8 @@ func TestQuietClients(t *testing.T) {
 		x.Enqueue(&core.Output{Answer: []message.Request{left}})
 		require.Equal(t, left.Op, replies()[0].Result)
 		q := &message.Certify{Request: left.Digest(x.Cluster), Session: left.Session, Number: left.Number}
-		signed, refusal := x.Certify(left.Client, q, func(*message.Result) error { return nil })
-		require.Zero(t, refusal)
-		require.Equal(t, q.Request, signed.Request)
+		answers, _ := certify(x, Claim{*q, left.Client})
+		require.Equal(t, q.Request, answers[0].(*message.Result).Request)
 	})
 }
 

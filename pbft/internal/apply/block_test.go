@@ -311,29 +311,37 @@ func TestAbortedBlockIsNotSound(t *testing.T) {
 // A replica signs only a result that it has computed for that very request, once, and not after it has stopped (spec X3).
 func TestCertify(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, signatures := newRig(t, new(parttest.Tape), nil), 0
+		r := newRig(t, new(parttest.Tape), nil)
 		r.play()
-		certify := func(request message.Digest) (*message.Result, message.Refusal) {
-			q := &message.Certify{Request: request, Session: operation.Session, Number: operation.Number}
-			return r.Certify(operation.Client, q, func(*message.Result) error { signatures++; return nil })
-		}
 		request := operation.Digest(r.Cluster)
+		right := Claim{message.Certify{Request: request, Session: operation.Session, Number: operation.Number}, operation.Client}
+		other, stranger := right, right
+		other.Request = message.Digest{1}
+		stranger.Client[0]++
+		signed := &message.Result{Seq: 2, Request: request, Value: message.ResultDigest(operation.Op)}
 
-		signed, refusal := certify(message.Digest{1})
-		require.Nil(t, signed)
-		require.Equal(t, message.RefusalOther, refusal)
-
-		for range 2 {
-			signed, _ = certify(request)
-			require.Equal(t, &message.Result{Seq: 2, Request: request, Value: message.ResultDigest(operation.Op)}, signed)
+		for _, want := range []int{1, 0} {
+			answers, signatures := certify(r.Executor, right, right, other, stranger)
+			require.Equal(t, want, signatures)
+			require.Equal(t, []message.Message{signed, signed}, answers[:2])
+			require.Equal(t, message.RefusalOther, answers[2].(*message.Certify).Refusal)
+			require.Equal(t, message.RefusalForgotten, answers[3].(*message.Certify).Refusal)
 		}
 
 		r.Stop(nil)
 		require.NoError(t, r.Wait(context.Background()))
-		signed, _ = certify(request)
-		require.Nil(t, signed)
-		require.Equal(t, 1, signatures)
+		answers, _ := certify(r.Executor, right)
+		require.Empty(t, answers)
 	})
+}
+
+func certify(x *Executor, claims ...Claim) (answers []message.Message, signatures int) {
+	sign := func(Claim, *message.Result) error {
+		signatures++
+		return nil
+	}
+	x.Certify(claims, sign, func(_ message.PublicKey, m message.Message) { answers = append(answers, m) })
+	return answers, signatures
 }
 
 // OnTime is called once, and only for an application that has an agenda (spec X16).

@@ -22,21 +22,26 @@ type pendingCall struct {
 
 // betweenBlocks has the executor's goroutine call f between any two blocks, and waits for that. It returns an error if
 // ctx ends or the replica stops first. A goroutine that reads a client's link waits here, so each client has at most
-// one call waiting, and a flood delays only its sender (spec D1, D2).
+// two calls queued, and a flood delays only its sender (spec D1, D2).
 func (x *Executor) betweenBlocks(ctx context.Context, f func()) error {
-	c := pendingCall{f, make(chan struct{})}
-	x.mu.Lock()
-	x.calls = append(x.calls, c)
-	x.cond.Signal()
-	x.mu.Unlock()
 	select {
-	case <-c.done:
+	case <-x.schedule(f):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-x.Done():
 		return x.Err()
 	}
+}
+
+// schedule queues a call for the executor's goroutine. The channel is closed once f has returned.
+func (x *Executor) schedule(f func()) <-chan struct{} {
+	c := pendingCall{f, make(chan struct{})}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.calls = append(x.calls, c)
+	x.cond.Signal()
+	return c.done
 }
 
 // busy returns how long the current call of the application has taken.

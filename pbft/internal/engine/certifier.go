@@ -105,11 +105,3 @@ func (s *certifier) choose(now clock.Instant) int {
 	}
 	return max(best, 0)
 }
-
-// runCertifier is the certifier's goroutine.
-func (e *Engine) runCertifier() error {
-	for client, q := e.certifier.next(); q != nil; client, q = e.certifier.next() {
-		e.certify(client, q, true)
-	}
-	return nil
-}

@@ -6,8 +6,8 @@
 // (epochs.go).
 //
 // An Engine owns six goroutines: the loop, which alone uses the node; the syncer, which alone writes the log; the
-// server, which answers requests for blocks; the decoder, which turns pieces into bodies; the certifier, which has an
-// external signer sign results; and the announcer, which tells clients of a new view. Receive and LinkUp run in the
+// server, which answers requests for blocks; the decoder, which turns pieces into bodies; the certifier, which signs
+// results; and the announcer, which tells clients of a new view. Receive and LinkUp run in the
 // transport's goroutines. A key that is not in memory is called in short goroutines (signer.go).
 package engine
 
@@ -79,6 +79,7 @@ type Engine struct {
 	backups   backups
 	signer    *signer
 	certifier *certifier
+	claims    chan apply.Claim
 	decoder   decoder
 	health    *health.Monitor
 	fill      atomic.Uint64 // the block up to which filler blocks are wanted, or 0
@@ -134,6 +135,7 @@ func New(l *life.Life, cfg Config, from core.Restored) (e *Engine, err error) {
 	e.syncer.defers = defers
 	e.syncer.onEpochs, e.health = e.announce, e.syncer.health
 	e.certifier = newCertifier(l)
+	e.claims = make(chan apply.Claim, claimsMax)
 	e.decoder.jobs = make(chan job, jobsMax)
 	e.signer.onAttempt = func() { e.health.Signing(l.Clock.Now()) }
 	e.setDurable(cfg.Door.Epochs())

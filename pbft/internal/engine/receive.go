@@ -2,9 +2,7 @@ package engine
 
 import (
 	"context"
-	"errors"
 
-	"github.com/twothirds-bft/twothirds/internal/base/signing"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/memsize"
@@ -106,7 +104,7 @@ func (e *Engine) serveQuestion(from transport.Peer, v message.Verified) bool {
 	case *message.FetchConfirmation:
 		e.confirm(from, v.Epoch(), m.Step)
 	case *message.Certify:
-		e.certify(from, m, signing.Local(e.Key))
+		e.onCertify(apply.Claim{Client: from, Certify: *m})
 	default:
 		return false
 	}
@@ -184,33 +182,4 @@ func (e *Engine) servesReader(client transport.Peer, cluster message.Digest, epo
 		e.Peers.Tell(client, history.Announce())
 	}
 	return true
-}
-
-var errQueued = errors.New("the question waits for the signer")
-
-// certify answers a client that wants to have a result signed (spec X3). Unless maySign is set, it leaves a question
-// that needs a new signature to the certifier.
-func (e *Engine) certify(client transport.Peer, q *message.Certify, maySign bool) {
-	signed, refusal := e.Exec.Certify(client, q, func(m *message.Result) error {
-		history := e.pool.Door().Epochs()
-		if m.Epoch = history.Of(m.Seq); !history.Through(m.Epoch).Members().Votes(e.Core.Self) {
-			if news := e.Epochs().Announce(); news != nil {
-				e.Peers.Tell(client, news) // it asks the wrong members, so it may have missed a change
-			}
-			return apply.ErrNoVoter
-		}
-		if !maySign {
-			e.certifier.put(client, q)
-			return errQueued
-		}
-		_, err := e.Door.Sign(e.signer.results, e.Core.Self, m)
-		return err
-	})
-	if refusal != 0 {
-		back := *q
-		back.Refusal = refusal
-		e.Peers.Tell(client, &back)
-	} else if signed != nil {
-		e.Peers.Tell(client, signed)
-	}
 }

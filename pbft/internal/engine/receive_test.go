@@ -8,9 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
+	"github.com/twothirds-bft/twothirds/internal/base/signing"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
 	"github.com/twothirds-bft/twothirds/pbft/internal/peers"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -334,8 +337,43 @@ func TestOnlyVotersSignResults(t *testing.T) {
 		require.NoError(t, err)
 		r.engine.pool = verify.New(message.NewDoor(r.Door.Cluster(), members, nil, false, r.Door.Limits()), 1)
 
-		r.engine.certify(outsider, question, true)
+		r.engine.certify([]apply.Claim{{Client: outsider, Certify: *question}}, true)
 
 		require.Equal(t, message.RefusalForgotten, only[*message.Certify](t, &r.out).Refusal)
+	})
+}
+
+// A client's proofs do not wait for a block each.
+func TestClaimsAreLookedUpTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var gate chan struct{}
+		r, from := newRigOf(t, func(app *exec.App) {
+			execute := app.Execute
+			app.Execute = func(b exec.Batch) [][]byte {
+				if gate != nil {
+					<-gate
+				}
+				return execute(b)
+			}
+		})
+		r.cfg.Key = struct {
+			crypto.Signer
+			signing.InMemory
+		}{Signer: r.Key}
+		r.run(t, from)
+		question := r.order(t)
+		gate = make(chan struct{})
+		defer close(gate)
+		q := message.Request{Client: outsider, Session: question.Session, Number: 3, Op: []byte("b")}
+		r.engine.Receive(outsider, frameOf(t, &message.Requests{List: []message.Request{q}}))
+		synctest.Wait()
+
+		for range 100 {
+			go r.engine.Receive(outsider, frameOf(t, question))
+			synctest.Wait()
+		}
+
+		require.Len(t, r.engine.claims, 99, "all but the first, which waits for the executor")
+		require.Len(t, r.engine.nextClaims(), 99)
 	})
 }
