@@ -135,7 +135,7 @@ func (r *Reader) retire(b *batch, now clock.Instant, out *Output) bool {
 		switch {
 		case x.outcome != Open:
 		case b.postponed(i): // that is no failure, and the read now goes before those that have held it up
-			x.heard = x.heard[:0]
+			x.heard, x.inline = nil, [len(x.inline)]heard{}
 			r.enqueue(x)
 		case (how != Open || x.probe) && (silence || x.rounds > 0):
 			r.policy.fail(b, x)

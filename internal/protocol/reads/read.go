@@ -75,6 +75,18 @@ func (x *Read) endRound() {
 	x.rounds++
 }
 
+// dropLongAnswers also copies the short ones, which would keep their whole frames in memory.
+func (x *Read) dropLongAnswers() {
+	var kept []heard
+	for _, h := range x.heard {
+		if len(h.answer) <= keptBytesMax {
+			h.answer = bytes.Clone(h.answer)
+			kept = append(kept, h)
+		}
+	}
+	x.heard, x.inline = kept, [len(x.inline)]heard{}
+}
+
 // trust says whose answers count for a read.
 type trust struct {
 	weight  []uint64 // by member; a member with weight 0 is not asked

@@ -67,6 +67,10 @@ type lane struct {
 // batchesMax is how many batches of a lane may be in flight. Further reads wait, and then share a message.
 const batchesMax = 8
 
+// A read that waits for another round behind queueShort others keeps no answer of more than keptBytesMax. Otherwise the
+// memory for long answers that differ would grow with the number of reads.
+const queueShort, keptBytesMax = 64, 1 << 10
+
 // New returns a Reader without reads.
 func New(cfg Config) *Reader {
 	r := &Reader{cfg: cfg, nextID: cfg.FirstID}
@@ -95,6 +99,9 @@ func (r *Reader) Submit(x *Read, now clock.Instant) {
 
 func (r *Reader) enqueue(x *Read) {
 	l := r.laneOf(x)
+	if len(l.queue) >= queueShort && len(x.heard) > 0 {
+		x.dropLongAnswers()
+	}
 	x.batch, l.queue = nil, append(l.queue, x)
 }
 

@@ -1,6 +1,7 @@
 package reads
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -516,4 +517,24 @@ func TestProbeEndsWhileOrderingIsSuspended(t *testing.T) {
 
 	require.Nil(t, f.next())
 	require.Equal(t, before, f.ended)
+}
+
+func TestLongQueueKeepsNoLongAnswers(t *testing.T) {
+	for others, want := range map[int]int{queueShort - 1: 4, queueShort: 2} {
+		f := newFixture(t, 1, 1, 1, 1)
+		x := f.submit(Read{})
+		m := f.next()
+		for range others {
+			f.submit(Read{})
+		}
+
+		long := strings.Repeat("a", keptBytesMax)
+		for member, answer := range []string{long, long, "b", "b"} {
+			f.say(member, m, 0, answer)
+		}
+		f.next()
+
+		require.Equal(t, 1, x.rounds)
+		require.Len(t, x.heard, want)
+	}
 }
