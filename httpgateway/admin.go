@@ -63,7 +63,7 @@ func checkQuorum(ctx context.Context, c *client.Client) error {
 }
 
 type counts struct {
-	connections atomic.Int64
+	connections, calls atomic.Int64
 
 	mu                 sync.Mutex
 	requests, problems map[string]uint64
@@ -84,7 +84,7 @@ func (c *counts) add(to *map[string]uint64, name string) {
 
 func (g *Gateway) stats() metrics.HTTPGatewayStats {
 	s := metrics.HTTPGatewayStats{
-		Connections: int(g.counts.connections.Load()), Calls: len(g.calls), Streams: len(g.streams),
+		Connections: int(g.counts.connections.Load()), Calls: int(g.counts.calls.Load()), Streams: len(g.streams),
 	}
 	if g.keys != nil {
 		s.KeyBytes, s.KeyBytesMax, s.KeyFailures = g.keys.size.Load(), g.keys.limit, g.keys.health.counts()

@@ -10,41 +10,18 @@ import (
 	"github.com/twothirds-bft/twothirds/client"
 )
 
-// admit waits until one more call may be in flight. Unless it fails, the call must end with leave.
-func (x *exchange) admit(ctx context.Context) *problem {
-	g := x.g
-	if !g.callShares.take(x.caller, ctx.Done()) {
-		return x.overShare("calls")
-	}
-	select {
-	case g.calls <- struct{}{}:
-		if g.running.Err() == nil && x.release() {
-			return nil
-		}
-		<-g.calls
-	case <-ctx.Done():
-	case <-g.running.Done():
-	}
-	g.callShares.release(x.caller)
-	if g.running.Err() != nil {
-		return shuttingDown
-	}
-	return busy.with("%d calls are waiting for the cluster; try again later", cap(g.calls))
-}
-
-func (g *Gateway) leave(caller string) {
-	g.callShares.release(caller)
-	<-g.calls
-}
-
 func (x *exchange) query() *problem {
 	ctx, cancel := context.WithTimeout(x.r.Context(), x.g.cfg.Timeout)
 	defer cancel()
-	if p := x.admit(ctx); p != nil {
+	admitted, p := x.admit(ctx, &x.g.answers)
+	if p != nil {
 		return p
 	}
 	answer, err := x.g.cluster.Read(ctx, x.body)
-	x.g.leave(x.caller)
+	if err == nil {
+		x.g.answers.note(len(answer))
+	}
+	x.g.leave(admitted)
 	switch {
 	case errors.Is(err, client.ErrForgotten): // it was ordered, and the answers differ
 		return queryFailed.with("%v", err)
@@ -58,7 +35,7 @@ func (x *exchange) query() *problem {
 type operation struct {
 	data   []byte
 	prove  bool
-	caller string
+	ticket ticket
 	key    *reservation // nil without an Idempotency-Key
 }
 
@@ -68,7 +45,7 @@ var keySyntax = regexp.MustCompile(`^"?([ !#-~]{1,255})"?$`)
 func (x *exchange) operation() *problem {
 	ctx, cancel := context.WithTimeout(x.r.Context(), x.g.cfg.Timeout)
 	defer cancel()
-	op := operation{data: x.body, caller: x.caller, prove: x.params.Get("proof") == "true"}
+	op := operation{data: x.body, prove: x.params.Get("proof") == "true"}
 	if x.params.Has("proof") && !op.prove && x.params.Get("proof") != "false" {
 		return badRequest.with("write proof=true or proof=false")
 	}
@@ -95,13 +72,15 @@ func (x *exchange) operation() *problem {
 			return x.reply(*earlier)
 		}
 	}
-	if p := x.admit(ctx); p != nil {
+	var p *problem
+	op.ticket, p = x.admit(ctx, &x.g.results)
+	if p != nil {
 		x.g.keys.release(op.key)
 		return p
 	}
 	if err := x.g.keys.begin(op.key); err != nil {
 		x.g.keys.release(op.key)
-		x.g.leave(x.caller)
+		x.g.leave(op.ticket)
 		return x.keyProblem(err)
 	}
 	// A caller that has disconnected will ask for the outcome again.
@@ -150,10 +129,12 @@ func (g *Gateway) submit(ctx context.Context, op operation) (response, error) {
 
 // settle stores the outcome of an operation and ends its call.
 func (g *Gateway) settle(op operation, r response, err error) response {
-	defer g.leave(op.caller)
+	defer g.leave(op.ticket)
 	defer g.keys.release(op.key)
 	if err != nil {
 		r = response{Problem: explain(err)}
+	} else {
+		g.results.note(r.size())
 	}
 	g.keys.finish(op.key, r)
 	return r

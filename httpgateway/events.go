@@ -64,10 +64,10 @@ func (s *stream) run(ctx context.Context) *problem {
 	if s.g.running.Err() != nil {
 		return shuttingDown
 	}
-	if !s.g.streamShares.take(s.caller, nil) {
+	if !s.g.streamShares.tryTake(s.caller) {
 		return s.overShare("streams")
 	}
-	defer s.g.streamShares.release(s.caller)
+	defer s.g.streamShares.release(s.caller, 1)
 	select {
 	case s.g.streams <- struct{}{}:
 		defer func() { <-s.g.streams }()

@@ -139,6 +139,9 @@ func (x *exchange) readBody() *problem {
 	}
 	_ = x.control.SetReadDeadline(time.Time{})
 	x.body, x.unread = body.Bytes(), false
+	if x.r.ContentLength < 0 && n < placeBytes {
+		x.body = bytes.Clone(x.body) // a call is charged for its whole buffer
+	}
 	return nil
 }
 
@@ -154,11 +157,23 @@ func (x *exchange) reply(r response) *problem {
 	if r.Problem != nil {
 		return r.Problem
 	}
-	x.resultBytes.Store(int64(r.size()))
-	x.hold(cap(x.body) + r.size())
 	x.w.Header().Set("Content-Type", "application/json")
-	r.encode(x.w)
+	if r.size() > wholeBytesMax {
+		x.holdResult(r.size())
+		r.encode(x.w)
+		return nil
+	}
+	line := r.line()
+	x.holdResult(cap(line))
+	x.w.Header().Set("Content-Length", strconv.Itoa(len(line)))
+	_, _ = x.w.Write(line)
 	return nil
+}
+
+// holdResult begins the wait for the caller to read a result that takes so many bytes.
+func (x *exchange) holdResult(size int) {
+	x.resultBytes.Store(int64(size))
+	x.hold(cap(x.body) + size)
 }
 
 // lastOnConnection reports whether a refusal ends the connection. With HTTP/2, other requests may need it.

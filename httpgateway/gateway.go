@@ -62,7 +62,8 @@ type Config struct {
 	KeyBytesMax int64
 	// BodyBytesMax limits an operation or a query. The default is 64 KiB.
 	BodyBytesMax int
-	// CallsMax limits the operations and queries in flight. Further ones wait. The default is 64.
+	// CallsMax limits the operations and queries in flight. Further ones wait. By default they are limited by their
+	// memory, to between 64 and 512.
 	CallsMax int
 	// StreamsMax limits the streams of events. Further ones are refused. The default is 256.
 	StreamsMax int
@@ -108,8 +109,12 @@ type Gateway struct {
 
 	waiting, buffered budget        // connections, and bytes
 	displaced         budget        // the bytes of HTTP/2 requests that those two have evicted, until they end
-	calls, streams    chan struct{} // semaphores
+	streams           chan struct{} // a semaphore
 	connsMax          int           // for Serve
+
+	calls            semaphore // see admission.go
+	placesMax        int       // of one call
+	results, answers forecast  // of operations, and of queries
 
 	callShares, streamShares *shares
 	overShareLogged          atomic.Pointer[time.Time]
@@ -151,15 +156,8 @@ func open(cfg Config, c cluster) (*Gateway, error) {
 	cfg.BodyBytesMax = cmp.Or(cfg.BodyBytesMax, client.DefaultOpBytesMax)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	cfg.AllowedOrigins = slices.Clone(cfg.AllowedOrigins)
-	calls, streams, waiting, closing := cmp.Or(cfg.CallsMax, 64), cmp.Or(cfg.StreamsMax, defaultStreamsMax), waitingMax, closingMax
-	limits.Fit(cfg.Logger, "HTTP", limits.Descriptors().Clients, &calls, &streams, &waiting, &closing)
-	g := &Gateway{
-		cfg: cfg, cluster: c, waiting: budget{limit: waiting}, buffered: budget{limit: bufferedMax},
-		calls: make(chan struct{}, calls), streams: make(chan struct{}, streams), connsMax: calls + streams + waiting + closing,
-	}
-	g.displaced.limit = bufferedMax
-	g.callShares = newShares(cap(g.calls), cfg.CallerPercent)
-	g.streamShares = newShares(cap(g.streams), cfg.CallerPercent)
+	g := &Gateway{cfg: cfg, cluster: c}
+	g.setLimits()
 	g.running, g.stop = context.WithCancel(context.Background())
 	if cfg.Dir == "" {
 		return g, nil
@@ -175,14 +173,34 @@ func open(cfg Config, c cluster) (*Gateway, error) {
 	return g, nil
 }
 
+// setLimits sizes the budgets and semaphores, so that all connections fit the limit on open files.
+func (g *Gateway) setLimits() {
+	calls, streams := cmp.Or(g.cfg.CallsMax, defaultCallsMax), cmp.Or(g.cfg.StreamsMax, defaultStreamsMax)
+	waiting, closing := waitingMax, closingMax
+	descriptors := limits.Descriptors().Clients
+	limits.Fit(g.cfg.Logger, "HTTP", descriptors, &calls, &streams, &waiting, &closing)
+	others := streams + waiting + closing
+	g.placesMax = 1
+	if g.cfg.CallsMax == 0 { // further short calls get only the descriptors that are left
+		g.placesMax = min(max((descriptors-others)/calls, 1), defaultPlacesMax)
+	}
+	places := calls * g.placesMax
+	g.connsMax = places + others
+	g.waiting.limit, g.buffered.limit, g.displaced.limit = waiting, bufferedMax, bufferedMax
+	g.calls, g.callShares = newSemaphore(places), newShares(places, g.cfg.CallerPercent)
+	g.streams, g.streamShares = make(chan struct{}, streams), newShares(streams, g.cfg.CallerPercent)
+	g.results.note(longBytes) // until results prove to be short
+	g.answers.note(longBytes)
+}
+
 // Close ends the streams, refuses further calls, waits up to Config.Timeout for those in flight, and closes the key
 // store. With a server of your own, call it before [http.Server.Shutdown], which would wait for the streams. It may be
 // called more than once.
 func (g *Gateway) Close() (err error) {
 	g.drained.Do(func() {
 		g.stop()
-		for range cap(g.calls) {
-			g.calls <- struct{}{}
+		for range cap(g.calls.held) {
+			g.calls.held <- struct{}{}
 		}
 		g.maintaining.Wait()
 		if g.keys != nil {

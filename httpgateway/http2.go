@@ -43,7 +43,7 @@ type connKey struct{}
 // handlersMax is the limit of concurrent requests that net/http is given, although callers are told requestsMax. net/http
 // applies it to handlers too, which outlast canceled requests. It queues further requests, and silently drops those that
 // are canceled there, so they would count as unhandled permanently. The margin keeps that queue empty.
-func (g *Gateway) handlersMax() int { return 2*requestsMax + cap(g.calls) }
+func (g *Gateway) handlersMax() int { return 2*requestsMax + cap(g.calls.held) }
 
 // offerHTTP2 lets a server speak HTTP/2, and returns the TLS configuration that announces it.
 func (g *Gateway) offerHTTP2(server *http.Server, secure *tls.Config) *tls.Config {

@@ -280,10 +280,10 @@ func TestHTTP2CanceledRequestsLeaveNoClaim(t *testing.T) {
 				synctest.Wait()
 			}
 		}
-		for range cap(r.g.calls) {
+		for range defaultCallsMax {
 			submit()()
 		}
-		waiting := requestsMax - cap(r.g.calls)
+		waiting := requestsMax - defaultCallsMax
 		for range waiting {
 			submit()
 		}

@@ -22,6 +22,7 @@ func TestConnectionsFitTheDescriptors(t *testing.T) {
 		synctest.Wait()
 
 		require.LessOrEqual(t, int(r.g.counts.connections.Load()), 64)
+		require.LessOrEqual(t, r.g.connsMax, 64)
 		r.send(queries, "served").gets("served")
 	})
 }

@@ -1,6 +1,7 @@
 package httpgateway
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -17,6 +18,17 @@ type response struct {
 }
 
 func (r response) size() int { return len(r.Data) + len(r.Proof) }
+
+// wholeBytesMax is the size up to which a response is encoded before it is sent. It then takes one or two system calls,
+// instead of one for every 4 KiB and another for the end.
+const wholeBytesMax = 64 << 10
+
+// line returns what encode writes.
+func (r response) line() []byte {
+	b := bytes.NewBuffer(make([]byte, 0, r.size()*4/3+32)) // enough for base64, and for most text
+	r.encode(b)
+	return b.Bytes()
+}
 
 // encode writes a response without a problem as one line of JSON, in which HTML and line breaks are escaped. It works
 // in pieces, because the line can be six times as long as the data. Errors show when w is flushed.
@@ -35,18 +47,28 @@ func (r response) encode(w io.Writer) {
 	fmt.Fprint(w, "}\n")
 }
 
+// textPiece lets encoding/json escape bytes without a copy.
+type textPiece struct{ text []byte }
+
+// MarshalText implements encoding.TextMarshaler.
+func (p *textPiece) MarshalText() ([]byte, error) { return p.text, nil }
+
 func writeText(w io.Writer, prefix string, text []byte) {
 	fmt.Fprint(w, prefix, `"`)
+	piece, quoted := new(textPiece), new(bytes.Buffer)
+	encoder := json.NewEncoder(quoted)
 	for len(text) > 0 {
 		n := min(len(text), 1024)
 		for n < len(text) && !utf8.RuneStart(text[n]) {
 			n++
 		}
-		quoted, _ := json.Marshal(string(text[:n]))
-		if _, err := w.Write(quoted[1 : len(quoted)-1]); err != nil {
+		piece.text, text = text[:n], text[n:]
+		quoted.Reset()
+		_ = encoder.Encode(piece)
+		escaped := quoted.Bytes()[1 : quoted.Len()-2] // without the quotation marks and the line break
+		if _, err := w.Write(escaped); err != nil {
 			return
 		}
-		text = text[n:]
 	}
 	fmt.Fprint(w, `"`)
 }

@@ -43,7 +43,7 @@ func (f *fake) Read(_ context.Context, query []byte) ([]byte, error) { return qu
 
 func (f *fake) Do(ctx context.Context, op []byte) ([]byte, error) {
 	f.submitted.Add(1)
-	if string(op) == "slow" {
+	if strings.HasPrefix(string(op), "slow") {
 		return f.Resolve(ctx, nil)
 	}
 	if string(op) == "unsent" {
@@ -176,6 +176,7 @@ func startExactly(t *testing.T, cluster message.Digest, cfg Config, secure *tls.
 		if g.keys != nil {
 			require.Empty(t, g.keys.reserved)
 		}
+		require.Zero(t, g.counts.calls.Load())
 		require.Empty(t, g.streams)
 		require.Empty(t, g.callShares.byCaller)
 		require.Empty(t, g.streamShares.byCaller)

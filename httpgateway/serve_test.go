@@ -176,10 +176,12 @@ func TestThousandSlowOrOversizedRequests(t *testing.T) {
 func TestCallersThatDoNotReadAreEvicted(t *testing.T) {
 	longtest.Slow(t)
 	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		query := strings.Repeat("a", 28<<10)
+		held := len(query) + 1 + bytes.MinRead + cap(response{Data: []byte(query)}.line())
 		for range 700 {
-			r.send(queries, strings.Repeat("a", (64<<10-bytes.MinRead)/2-1)) // 64 KiB with the answer
+			r.send(queries, query)
 		}
-		require.Equal(t, bufferedMax/(64<<10), r.g.stats().Connections)
+		require.Equal(t, bufferedMax/held, r.g.stats().Connections)
 		r.send(queries, "a").gets("a")
 		time.Sleep(patience + time.Second)
 		require.Zero(t, r.g.stats().Connections)

@@ -24,57 +24,58 @@ type shares struct {
 }
 
 type share struct {
-	held  chan struct{}
-	users int // requests that hold or await a place
+	places semaphore
+	users  int // requests that hold or await a place
 }
 
 func newShares(limit, percent int) *shares {
 	return &shares{places: shareOf(limit, percent), byCaller: make(map[string]*share)}
 }
 
-// take takes one of a caller's places, which release returns. If none is free, it waits until giveUp is closed, or not
-// at all if giveUp is nil. A caller without a name has no limit of its own.
-func (s *shares) take(caller string, giveUp <-chan struct{}) bool {
+// take takes some of a caller's places, as semaphore.take does. A caller without a name has no limit of its own.
+func (s *shares) take(caller string, need func() int, giveUp <-chan struct{}) int {
+	if caller == "" {
+		return 1
+	}
+	taken := s.use(caller, 1).take(need, giveUp, nil)
+	if taken == 0 {
+		s.use(caller, -1)
+	}
+	return taken
+}
+
+// tryTake takes one of a caller's places, if one is free.
+func (s *shares) tryTake(caller string) bool {
 	if caller == "" {
 		return true
 	}
-	held := s.use(caller, 1)
-	select {
-	case held <- struct{}{}:
-		return true
-	default:
+	taken := tryOccupy(s.use(caller, 1).held)
+	if !taken {
+		s.use(caller, -1)
 	}
-	if giveUp != nil {
-		select {
-		case held <- struct{}{}:
-			return true
-		case <-giveUp:
-		}
-	}
-	s.use(caller, -1)
-	return false
+	return taken
 }
 
-func (s *shares) release(caller string) {
+func (s *shares) release(caller string, places int) {
 	if caller != "" {
-		<-s.use(caller, -1)
+		s.use(caller, -1).release(places)
 	}
 }
 
 // use changes the number of users of a caller's semaphore, and returns it.
-func (s *shares) use(caller string, change int) chan struct{} {
+func (s *shares) use(caller string, change int) semaphore {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own := s.byCaller[caller]
 	if own == nil {
-		own = &share{held: make(chan struct{}, s.places)}
+		own = &share{places: newSemaphore(s.places)}
 		s.byCaller[caller] = own
 	}
 	own.users += change
 	if own.users == 0 {
 		delete(s.byCaller, caller)
 	}
-	return own.held
+	return own.places
 }
 
 // identify names the caller of an authorized request, if callers have shares.

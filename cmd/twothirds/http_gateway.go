@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -43,6 +44,11 @@ An operation that a user has signed may be repeated at any gateway. Any other ne
 that, and the same gateway, which stores those keys in its own directory (--dir). The guide is docs/http.md.`
 
 const tokenLengthMin = 16
+
+// ballastBytes is allocated and never used, so that Go lets that much more garbage accumulate. A gateway keeps only a few
+// megabytes, and would otherwise collect after every dozen long answers. A higher GOGC would also multiply its memory
+// in a flood.
+const ballastBytes = 16 << 20
 
 type httpGatewayFlags struct {
 	cfg                             httpgateway.Config
@@ -79,7 +85,7 @@ func (f *httpGatewayFlags) command() *cobra.Command {
 	flags.DurationVar(&f.cfg.Timeout, "timeout", 10*time.Second, "how long a request waits for the cluster")
 	flags.DurationVar(&f.cfg.KeyTTL, "idempotency-ttl", 24*time.Hour, "least time for which an idempotency key is remembered")
 	flags.Uint32Var(&f.storeMiB, "idempotency-mib", 256, "size of the stored keys and responses at which new keys are refused")
-	flags.IntVar(&f.cfg.CallsMax, "max-calls", 64, "operations and queries in flight; further ones wait")
+	flags.IntVar(&f.cfg.CallsMax, "max-calls", 0, "operations and queries in flight; further ones wait (default: 64 to 512, by their memory)")
 	flags.IntVar(&f.cfg.StreamsMax, "max-streams", 256, "open streams of events; further ones are refused")
 	flags.IntVar(&f.cfg.CallerPercent, "token-share", 100, "percentage of --max-calls, --max-streams and --idempotency-mib that one token may use")
 	flags.BoolVar(&f.bundle, "bundle", false, "let concurrent calls share a request and its signature; not for applications with an admission hook")
@@ -131,6 +137,8 @@ func (f *httpGatewayFlags) run(ctx context.Context) error {
 	watching.Go(func() { logLinks(ctx, c.Status, log) })
 	watching.Go(func() { saveEpochs(ctx, c, cluster.Cluster, log) })
 	watching.Go(func() { secure.Watch(ctx, log) })
+	ballast := make([]byte, ballastBytes)
+	defer runtime.KeepAlive(ballast)
 	return g.Serve(ctx, l, secure.Config())
 }
 
@@ -140,7 +148,7 @@ func (f *httpGatewayFlags) clientConfig(key *crypto.PrivateKey, home crypto.Publ
 
 // prepare checks the flags, and reads the files that concern callers.
 func (f *httpGatewayFlags) prepare() (secure *tlsfiles.Server, err error) {
-	if min(f.cfg.Timeout, f.cfg.KeyTTL) <= 0 || min(f.cfg.CallsMax, f.cfg.StreamsMax) <= 0 || f.storeMiB == 0 {
+	if min(f.cfg.Timeout, f.cfg.KeyTTL) <= 0 || f.cfg.CallsMax < 0 || f.cfg.StreamsMax <= 0 || f.storeMiB == 0 {
 		return nil, errors.New("--timeout, --idempotency-ttl, --idempotency-mib, --max-calls and --max-streams must be positive")
 	}
 	if share := f.cfg.CallerPercent; share < 1 || share > 100 || share < 100 && f.tokens == "" {

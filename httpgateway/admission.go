@@ -1,0 +1,74 @@
+package httpgateway
+
+import (
+	"context"
+	"sync"
+)
+
+// Calls in flight are bounded by their memory, which is counted in places. A call takes one place for its connection,
+// and one more for each placeBytes of its body and its expected result. No call takes more than Gateway.placesMax, so
+// long calls are bounded by their number. With Config.CallsMax, that is 1, and every call counts the same.
+//
+// The expected result is only a forecast, which a caller can defeat. So each stage in which results can pile up has a
+// bound of its own (ADR 119).
+const (
+	defaultCallsMax  = 64 // of any length
+	defaultPlacesMax = 8  // of one call
+	placeBytes       = 8 << 10
+	longBytes        = defaultPlacesMax * placeBytes
+)
+
+// forecast follows the length of results. It rises at once and falls slowly, so a few long results among short ones keep
+// it high.
+type forecast struct {
+	mu    sync.Mutex
+	bytes int
+}
+
+func (f *forecast) note(bytes int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.bytes = max(f.bytes-f.bytes/16, bytes)
+}
+
+func (f *forecast) expected() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.bytes
+}
+
+// ticket is what an admitted call holds.
+type ticket struct {
+	caller        string
+	share, places int // of the caller, and of the gateway
+}
+
+// admit waits until one more call may be in flight. Unless it fails, the call must end with leave.
+func (x *exchange) admit(ctx context.Context, results *forecast) (ticket, *problem) {
+	g := x.g
+	need := func() int { return min(1+(cap(x.body)+results.expected())/placeBytes, g.placesMax) }
+	t := ticket{caller: x.caller, share: g.callShares.take(x.caller, need, ctx.Done())}
+	if t.share == 0 {
+		return ticket{}, x.overShare("calls")
+	}
+	t.places = g.calls.take(need, ctx.Done(), g.running.Done())
+	if t.places > 0 && g.running.Err() == nil && x.release() {
+		g.counts.calls.Add(1)
+		return t, nil
+	}
+	g.vacate(t)
+	if g.running.Err() != nil {
+		return ticket{}, shuttingDown
+	}
+	return ticket{}, busy.with("%d calls are waiting for the cluster; try again later", g.counts.calls.Load())
+}
+
+func (g *Gateway) leave(t ticket) {
+	g.counts.calls.Add(-1)
+	g.vacate(t)
+}
+
+func (g *Gateway) vacate(t ticket) {
+	g.callShares.release(t.caller, t.share)
+	g.calls.release(t.places)
+}

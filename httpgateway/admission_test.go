@@ -1,0 +1,120 @@
+package httpgateway
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+)
+
+// call passes a request of the caller "greedy" to the handler.
+func (r *rig) call(route, body string, chunked bool) {
+	req := httptest.NewRequest(http.MethodPost, "http://localhost"+strings.TrimPrefix(route, "POST "), strings.NewReader(body))
+	req.RemoteAddr = "127.0.0.1:1"
+	req.Header.Set("From", "greedy")
+	if chunked {
+		req.ContentLength = -1
+	}
+	r.g.ServeHTTP(httptest.NewRecorder(), req)
+}
+
+func TestCallsAreBoundedByTheirMemory(t *testing.T) {
+	long := strings.Repeat("a", longBytes)
+	for name, c := range map[string]struct {
+		cfg           Config
+		cold, chunked bool
+		longResultOf  string // a route
+		padding       string
+		want          int
+	}{
+		"short":                 {want: 512},
+		"short and chunked":     {chunked: true, want: 512},
+		"beside long answers":   {longResultOf: queries, want: 512},
+		"before any result":     {cold: true, want: 64},
+		"after a long result":   {longResultOf: operations, want: 64},
+		"long bodies":           {padding: long[4:], want: 64},
+		"explicit limit, short": {cfg: Config{CallsMax: 70}, want: 70},
+		"explicit limit, long":  {cfg: Config{CallsMax: 70}, padding: long[4:], want: 70},
+		"share, short":          {cfg: halved(Config{}), want: 256},
+		"share, long":           {cfg: halved(Config{}), padding: long[4:], want: 32},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, c.cfg, func(t *testing.T, r *rig) {
+				for i := 0; i < 40 && !c.cold; i++ {
+					r.call(operations, "a", false)
+				}
+				if c.longResultOf != "" {
+					r.call(c.longResultOf, long, false)
+				}
+				r.submitted.Store(0)
+
+				for range c.want + 2 {
+					go r.call(operations, "slow"+c.padding, c.chunked)
+					synctest.Wait()
+				}
+				require.EqualValues(t, c.want, r.submitted.Load())
+				require.Equal(t, c.want, r.g.stats().Calls)
+
+				close(r.decided)
+				synctest.Wait()
+				require.EqualValues(t, c.want+2, r.submitted.Load())
+				require.Empty(t, r.g.calls.held)
+			})
+		})
+	}
+}
+
+func TestShortCallsDoNotOvertakeALongOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, giveUp, taken := newSemaphore(3), make(chan struct{}), make(chan int, 3)
+		for _, need := range []int{2, 3, 1} {
+			stop := t.Context().Done()
+			if need == 3 {
+				stop = giveUp
+			}
+			go func() { taken <- s.take(func() int { return need }, stop, nil) }()
+			synctest.Wait()
+		}
+		s.release(<-taken - 1)
+		synctest.Wait()
+		require.Empty(t, taken)
+
+		close(giveUp)
+		synctest.Wait()
+		require.Len(t, s.held, 2)
+		require.ElementsMatch(t, []int{0, 1}, []int{<-taken, <-taken})
+	})
+}
+
+func TestLongResultsDoNotPileUpBeforeTheDisk(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		keys, finished := r.g.keys, make(chan int, defaultCallsMax+2)
+		long := response{Data: make([]byte, storedBytesMax+1)}
+		keys.writing <- struct{}{} // the disk stalls
+		for i := range cap(finished) {
+			go func() {
+				keys.finish(&reservation{key: keyHash{byte(i)}}, long)
+				finished <- i
+			}()
+			synctest.Wait()
+		}
+		early := len(finished)
+		<-keys.writing
+
+		require.Equal(t, 2, early)
+		repeat, err := keys.reserve(t.Context(), &reservation{key: keyHash{byte(<-finished)}})
+		require.NoError(t, err)
+		require.Equal(t, resultLost.Type, repeat.Problem.Type)
+		synctest.Wait()
+	})
+}
+
+func TestShortResponseIsNotChunked(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		got := r.send(queries, "<é>").gets("<é>")
+		require.EqualValues(t, len(got.body), got.res.ContentLength)
+	})
+}
