@@ -6,7 +6,7 @@ import (
 )
 
 // Calls in flight are bounded by their memory, which is counted in places. A call takes one place for its connection,
-// and one more for each placeBytes of its body and its expected result. No call takes more than Gateway.placesMax, so
+// and one more for each placeBytes of its request and its expected result. No call takes more than Gateway.placesMax, so
 // long calls are bounded by their number. With Config.CallsMax, that is 1, and every call counts the same.
 //
 // The expected result is only a forecast, which a caller can defeat. So each stage in which results can pile up has a
@@ -46,7 +46,8 @@ type ticket struct {
 // admit waits until one more call may be in flight. Unless it fails, the call must end with leave.
 func (x *exchange) admit(ctx context.Context, results *forecast) (ticket, *problem) {
 	g := x.g
-	need := func() int { return min(1+(cap(x.body)+results.expected())/placeBytes, g.placesMax) }
+	request := x.requestBytes()
+	need := func() int { return min(1+(request+results.expected())/placeBytes, g.placesMax) }
 	t := ticket{caller: x.caller, share: g.callShares.take(x.caller, need, ctx.Done())}
 	if t.share == 0 {
 		return ticket{}, x.overShare("calls")
@@ -61,6 +62,18 @@ func (x *exchange) admit(ctx context.Context, results *forecast) (ticket, *probl
 		return ticket{}, shuttingDown
 	}
 	return ticket{}, busy.with("%d calls are waiting for the cluster; try again later", g.counts.calls.Load())
+}
+
+// requestBytes returns about how much memory the header and the body take.
+func (x *exchange) requestBytes() int {
+	const lineOverhead = 64
+	size := len(x.r.RequestURI) + cap(x.body)
+	for name, values := range x.r.Header {
+		for _, value := range values {
+			size += lineOverhead + len(name) + len(value)
+		}
+	}
+	return size
 }
 
 func (g *Gateway) leave(t ticket) {

@@ -43,7 +43,7 @@ func TestCallsAreBoundedByTheirMemory(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, c.cfg, func(t *testing.T, r *rig) {
-				for i := 0; i < 40 && !c.cold; i++ {
+				for i := 0; i < 50 && !c.cold; i++ {
 					r.call(operations, "a", false)
 				}
 				if c.longResultOf != "" {
@@ -65,6 +65,20 @@ func TestCallsAreBoundedByTheirMemory(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestHeaderCountsAsMemoryOfACall(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		for range 50 {
+			r.call(operations, "a", false)
+		}
+
+		c := r.send(operations, "slow", "Long: "+strings.Repeat("a", placeBytes))
+
+		require.Len(t, r.g.calls.held, 2)
+		close(r.decided)
+		c.gets("slow")
+	})
 }
 
 func TestShortCallsDoNotOvertakeALongOne(t *testing.T) {
