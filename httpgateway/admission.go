@@ -46,11 +46,14 @@ type ticket struct {
 // admit waits until one more call may be in flight. Unless it fails, the call must end with leave.
 func (x *exchange) admit(ctx context.Context, results *forecast) (ticket, *problem) {
 	g := x.g
-	request := x.requestBytes()
-	need := func() int { return min(1+(request+results.expected())/placeBytes, g.placesMax) }
+	request, most := x.requestBytes(), g.placesMax
+	need := func() int { return min(1+(request+results.expected())/placeBytes, most) }
 	t := ticket{caller: x.caller, share: g.callShares.take(x.caller, need, ctx.Done())}
 	if t.share == 0 {
 		return ticket{}, x.overShare("calls")
+	}
+	if x.caller != "" && t.share < g.callShares.places {
+		most = t.share // or a rising forecast would give the caller more than its share
 	}
 	t.places = g.calls.take(need, ctx.Done(), g.running.Done())
 	if t.places > 0 && g.running.Err() == nil && x.release() {

@@ -132,3 +132,44 @@ func TestShortResponseIsNotChunked(t *testing.T) {
 		require.EqualValues(t, len(got.body), got.res.ContentLength)
 	})
 }
+
+func TestEncodingDoesNotCrowdOutResponses(t *testing.T) {
+	for name, c := range map[string]struct {
+		answer     string
+		chargedMax int
+	}{
+		"many escapes": {strings.Repeat("<", wholeBytesMax), 2*wholeBytesMax + smallBytes}, // with the query
+		"just small":   {strings.Repeat("a", 1700), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, Config{}, func(t *testing.T, r *rig) {
+				slow := r.send(queries, c.answer)
+				synctest.Wait()
+				charged := r.g.buffered.used
+				slow.gets(c.answer)
+				require.LessOrEqual(t, charged, c.chargedMax)
+			})
+		})
+	}
+}
+
+func TestShareHoldsWhenTheForecastRises(t *testing.T) {
+	simulate(t, halved(Config{}), func(t *testing.T, r *rig) {
+		for range 40 {
+			r.call(operations, "a", false)
+		}
+		all := r.g.calls.take(func() int { return cap(r.g.calls.held) }, nil, nil) // for other callers
+		for range defaultCallsMax {
+			go r.call(operations, "slow", false)
+		}
+		synctest.Wait()
+
+		r.g.results.note(longBytes)
+		r.g.calls.release(all)
+		synctest.Wait()
+		held := len(r.g.calls.held)
+		close(r.decided)
+		synctest.Wait()
+		require.LessOrEqual(t, held, all/2)
+	})
+}

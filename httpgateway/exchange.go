@@ -158,12 +158,13 @@ func (x *exchange) reply(r response) *problem {
 		return r.Problem
 	}
 	x.w.Header().Set("Content-Type", "application/json")
-	if r.size() > wholeBytesMax {
+	line := r.line()
+	exempt := smallBytes - cap(x.body) // from the budget, which a small result must not enter because of its encoding
+	if line == nil || r.size() <= exempt && cap(line) > exempt {
 		x.holdResult(r.size())
 		r.encode(x.w)
 		return nil
 	}
-	line := r.line()
 	x.holdResult(cap(line))
 	x.w.Header().Set("Content-Length", strconv.Itoa(len(line)))
 	_, _ = x.w.Write(line)

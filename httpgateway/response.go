@@ -23,11 +23,27 @@ func (r response) size() int { return len(r.Data) + len(r.Proof) }
 // instead of one for every 4 KiB and another for the end.
 const wholeBytesMax = 64 << 10
 
-// line returns what encode writes.
+// line returns what encode writes, or nil if the response is long or escapes would multiply its memory.
 func (r response) line() []byte {
-	b := bytes.NewBuffer(make([]byte, 0, r.size()*4/3+32)) // enough for base64, and for most text
-	r.encode(b)
-	return b.Bytes()
+	if r.size() > wholeBytesMax {
+		return nil
+	}
+	b := make(fixedBuffer, 0, r.size()*4/3+32) // enough for base64, and for most text
+	r.encode(&b)
+	return b
+}
+
+// fixedBuffer becomes nil when it overflows.
+type fixedBuffer []byte
+
+// Write implements io.Writer.
+func (b *fixedBuffer) Write(p []byte) (int, error) {
+	if len(*b)+len(p) > cap(*b) {
+		*b = nil
+		return 0, io.ErrShortBuffer
+	}
+	*b = append(*b, p...)
+	return len(p), nil
 }
 
 // encode writes a response without a problem as one line of JSON, in which HTML and line breaks are escaped. It works
