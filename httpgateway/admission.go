@@ -44,9 +44,12 @@ type ticket struct {
 }
 
 // admit waits until one more call may be in flight. Unless it fails, the call must end with leave.
-func (x *exchange) admit(ctx context.Context, results *forecast) (ticket, *problem) {
+func (x *exchange) admit(ctx context.Context, results *forecast, keyed bool) (ticket, *problem) {
 	g := x.g
 	request, most := x.requestBytes(), g.placesMax
+	if keyed {
+		request += placeBytes // so that fewer results can wait for the disk
+	}
 	need := func() int { return min(1+(request+results.expected())/placeBytes, most) }
 	t := ticket{caller: x.caller, share: g.callShares.take(x.caller, need, ctx.Done())}
 	if t.share == 0 {

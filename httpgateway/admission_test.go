@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/bbolt"
 )
 
 // call passes a request of the caller "greedy" to the handler.
@@ -67,15 +68,15 @@ func TestCallsAreBoundedByTheirMemory(t *testing.T) {
 	}
 }
 
-func TestHeaderCountsAsMemoryOfACall(t *testing.T) {
+func TestHeaderAndKeyCountAsMemoryOfACall(t *testing.T) {
 	simulate(t, Config{}, func(t *testing.T, r *rig) {
 		for range 50 {
 			r.call(operations, "a", false)
 		}
 
-		c := r.send(operations, "slow", "Long: "+strings.Repeat("a", placeBytes))
+		c := r.send(operations, "slow", "Long: "+strings.Repeat("a", placeBytes), "Idempotency-Key: k")
 
-		require.Len(t, r.g.calls.held, 2)
+		require.Len(t, r.g.calls.held, 3)
 		close(r.decided)
 		c.gets("slow")
 	})
@@ -123,6 +124,35 @@ func TestLongResultsDoNotPileUpBeforeTheDisk(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, resultLost.Type, repeat.Problem.Type)
 		synctest.Wait()
+	})
+}
+
+// However many results wait for the disk, each is stored, in transactions of a bounded size.
+func TestBacklogOfResultsIsStoredWhole(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		const results = defaultCallsMax + 2
+		keys, longest := r.g.keys, response{Data: make([]byte, storedBytesMax)}
+		lastTransaction := func() (id int) {
+			require.NoError(t, keys.file.read(func(tx *bbolt.Tx) error { id = tx.ID(); return nil }))
+			return id
+		}
+		before := lastTransaction()
+		keys.writing <- struct{}{} // the disk stalls
+		for i := range results {
+			go keys.finish(&reservation{key: keyHash{byte(i)}}, longest)
+		}
+		synctest.Wait()
+
+		<-keys.writing
+		synctest.Wait()
+
+		require.False(t, keys.hasUnsaved())
+		require.Equal(t, results*storedBytesMax/transactionBytesMax+1, lastTransaction()-before)
+		for i := range results {
+			repeat, err := keys.reserve(t.Context(), &reservation{key: keyHash{byte(i)}})
+			require.NoError(t, err)
+			require.Len(t, repeat.Data, storedBytesMax)
+		}
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 func (x *exchange) query() *problem {
 	ctx, cancel := context.WithTimeout(x.r.Context(), x.g.cfg.Timeout)
 	defer cancel()
-	admitted, p := x.admit(ctx, &x.g.answers)
+	admitted, p := x.admit(ctx, &x.g.answers, false)
 	if p != nil {
 		return p
 	}
@@ -73,7 +73,7 @@ func (x *exchange) operation() *problem {
 		}
 	}
 	var p *problem
-	op.ticket, p = x.admit(ctx, &x.g.results)
+	op.ticket, p = x.admit(ctx, &x.g.results, op.key != nil)
 	if p != nil {
 		x.g.keys.release(op.key)
 		return p

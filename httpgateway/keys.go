@@ -2,7 +2,6 @@ package httpgateway
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -36,7 +35,6 @@ type keyStore struct {
 	file              *keyFile
 	ttl, limit, share uint64
 	cluster           uint64 // record.Cluster of new records
-	backlogMax        int    // how many responses of storedBytesMax may wait for the disk
 	opened            time.Time
 	ageAtOpen         uint64
 	size              atomic.Uint64 // of all records
@@ -75,7 +73,7 @@ func openKeys(cfg Config, cluster message.Digest) (*keyStore, error) {
 	}
 	s := &keyStore{
 		file: file, ttl: uint64(cfg.KeyTTL), limit: uint64(cfg.KeyBytesMax), share: uint64(shareOf(cfg.KeyBytesMax, cfg.CallerPercent)),
-		opened: time.Now(), writing: make(chan struct{}, 1), next: newCommit(), backlogMax: cmp.Or(cfg.CallsMax, defaultCallsMax),
+		opened: time.Now(), writing: make(chan struct{}, 1), next: newCommit(),
 		reserved: make(map[keyHash]*reservation), unsaved: make(map[keyHash]*record),
 	}
 	err = file.write(func(tx *bbolt.Tx) (err error) {
@@ -202,41 +200,22 @@ func (s *keyStore) finish(r *reservation, outcome response) {
 		return
 	}
 	final := s.newRecord(r, &outcome)
+	tooLong := outcome.size() > storedBytesMax
 	switch {
 	case outcome.Problem != nil && outcome.Problem.Outcome == "":
 		final = nil
-	case outcome.size() > storedBytesMax:
+	case tooLong:
 		final.Response = &response{Problem: resultLost.with("the response had %d bytes, and at most %d are stored", outcome.size(), storedBytesMax)}
 	}
 	s.mu.Lock()
 	r.pending = false
-	waits := s.joinBacklog(final, outcome.size())
 	s.unsaved[r.key] = final
+	backlog := len(s.unsaved)
 	s.mu.Unlock()
-	if waits {
-		_ = s.commit() // maintain reports a failure, and tries again
+	if tooLong && backlog > defaultCallsMax { // such results must not pile up, so a later commit stores the record
+		return
 	}
-}
-
-// joinBacklog reports whether a response may wait for the disk. The backlog can fill only if calls that were admitted as
-// short have long results. Such a result then goes to its caller at once, and a later commit stores only that the
-// operation was executed. The caller holds s.mu.
-func (s *keyStore) joinBacklog(final *record, size int) bool {
-	if size <= placeBytes {
-		return true
-	}
-	held := 0
-	for _, other := range s.unsaved {
-		if other != nil {
-			held += other.heldBytes
-		}
-	}
-	if held/storedBytesMax >= s.backlogMax {
-		final.Response = &response{Problem: resultLost.with("the response was not stored, because too many long ones were waiting for the disk")}
-		return false
-	}
-	final.heldBytes = min(size, storedBytesMax)
-	return true
+	_ = s.commit() // maintain reports a failure, and tries again
 }
 
 func (s *keyStore) release(r *reservation) {

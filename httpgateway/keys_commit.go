@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// commit is one transaction of the key store. It collects the keys that arrive while the previous one is synced.
+// commit is usually one transaction of the key store. It collects the keys that arrive while the previous one is synced.
 type commit struct {
 	keys []*reservation
 	done chan struct{}
@@ -42,7 +42,7 @@ func (s *keyStore) run(c *commit) {
 	s.mu.Unlock()
 
 	defer close(c.done)
-	c.err = s.file.write(func(tx *bbolt.Tx) error { return s.apply(tx, outcomes, c.keys) })
+	c.err = s.save(outcomes, c.keys)
 	if c.err != nil {
 		s.health.note(c.err)
 		return
@@ -57,6 +57,32 @@ func (s *keyStore) run(c *commit) {
 			delete(s.unsaved, key)
 		}
 	}
+}
+
+// transactionBytesMax bounds the responses of one transaction, which holds several copies of them.
+const transactionBytesMax = 16 * storedBytesMax
+
+// save stores outcomes and then new keys, in as few transactions as that bound allows.
+func (s *keyStore) save(outcomes map[keyHash]*record, keys []*reservation) error {
+	part, size := make(map[keyHash]*record), 0
+	for key, outcome := range outcomes {
+		if size >= transactionBytesMax {
+			if err := s.write(part, nil); err != nil {
+				return err
+			}
+			clear(part)
+			size = 0
+		}
+		part[key] = outcome
+		if outcome != nil && outcome.Response != nil {
+			size += outcome.Response.size()
+		}
+	}
+	return s.write(part, keys)
+}
+
+func (s *keyStore) write(outcomes map[keyHash]*record, keys []*reservation) error {
+	return s.file.write(func(tx *bbolt.Tx) error { return s.apply(tx, outcomes, keys) })
 }
 
 func (s *keyStore) apply(tx *bbolt.Tx, outcomes map[keyHash]*record, keys []*reservation) error {

@@ -34,8 +34,6 @@ type record struct {
 	Cluster  uint64    `json:"cluster,omitempty"` // the beginning of the cluster's id, or 0 for the store's first cluster
 	Request  []byte    `json:"request"`
 	Response *response `json:"response,omitempty"` // nil while the operation is pending
-
-	heldBytes int // of the response that waits for this record to be saved, up to storedBytesMax
 }
 
 func checksum(id, value []byte) uint64 {

@@ -149,7 +149,7 @@ func (f *httpGatewayFlags) clientConfig(key *crypto.PrivateKey, home crypto.Publ
 // prepare checks the flags, and reads the files that concern callers.
 func (f *httpGatewayFlags) prepare() (secure *tlsfiles.Server, err error) {
 	if min(f.cfg.Timeout, f.cfg.KeyTTL) <= 0 || f.cfg.CallsMax < 0 || f.cfg.StreamsMax <= 0 || f.storeMiB == 0 {
-		return nil, errors.New("--timeout, --idempotency-ttl, --idempotency-mib, --max-calls and --max-streams must be positive")
+		return nil, errors.New("--timeout, --idempotency-ttl, --idempotency-mib and --max-streams must be positive, and --max-calls must not be negative")
 	}
 	if share := f.cfg.CallerPercent; share < 1 || share > 100 || share < 100 && f.tokens == "" {
 		return nil, errors.New("--token-share must be a percentage from 1 to 100, and needs --tokens")
