@@ -43,7 +43,7 @@ const (
 // predictions holds the predicted signatures of a block, which are verified while the block is executed (spec X18).
 type predictions struct {
 	places  map[string]place // by Signature.identity
-	ready   <-chan *batch    // those that no worker has taken
+	ready   <-chan *batch    // those that nobody has taken
 	workers sync.WaitGroup
 }
 
@@ -52,14 +52,16 @@ type place struct {
 	index int
 }
 
-// batch is verified by the first goroutine that gets to it, which may be the one that needs its result.
+// batch is verified by the goroutine that takes it, which may be the executor.
 type batch struct {
 	keys                 []crypto.PublicKey
 	messages, signatures [][]byte
 
-	once  sync.Once
+	done  chan struct{}
 	valid [batchMax]bool
 }
+
+func newBatch() *batch { return &batch{done: make(chan struct{})} }
 
 // identity is unambiguous, because callers have checked the length of the signature.
 func (s Signature) identity() []byte { return slices.Concat(s.Key[:], s.Bytes, s.Message) }
@@ -73,14 +75,14 @@ func (s *Store) predict(ops []pbft.Op, deployment string) *predictions {
 	ready := make(chan *batch, batches+1)
 	defer close(ready)
 	p := &predictions{places: make(map[string]place, len(ops)), ready: ready}
-	for range min(runtime.GOMAXPROCS(0), batches-1) { // a single batch needs no other goroutine
+	for range min(runtime.GOMAXPROCS(0), batches) - 1 { // the executor needs a processor, and verifies too
 		p.workers.Go(func() {
 			for b := range ready {
 				b.verify()
 			}
 		})
 	}
-	open, room := new(batch), predictedBytesMax
+	open, room := newBatch(), predictedBytesMax
 	for _, op := range ops {
 		expected := s.expect(op, deployment)
 		if expected == nil || len(expected.Bytes) != crypto.SignatureSize {
@@ -93,7 +95,7 @@ func (s *Store) predict(ops []pbft.Op, deployment string) *predictions {
 		p.add(open, *expected)
 		if len(open.keys) == batchMax {
 			ready <- open
-			open = new(batch)
+			open = newBatch()
 		}
 	}
 	ready <- open
@@ -137,8 +139,25 @@ func (p *predictions) find(s Signature) (valid, found bool) {
 	if !found {
 		return false, false
 	}
-	at.batch.verify()
+	p.await(at.batch)
 	return at.batch.valid[at.index], true
+}
+
+// await verifies other batches until the needed one is done.
+func (p *predictions) await(needed *batch) {
+	for {
+		select {
+		case <-needed.done:
+			return
+		default:
+		}
+		next, ok := <-p.ready
+		if !ok {
+			<-needed.done
+			return
+		}
+		next.verify()
+	}
 }
 
 // wait drops the batches that nobody has needed. It returns when the workers have ended, so that those of several
@@ -153,10 +172,9 @@ func (p *predictions) wait() {
 }
 
 func (b *batch) verify() {
-	b.once.Do(func() {
-		all := verifier.VerifyAll(b.keys, b.messages, b.signatures)
-		for i, key := range b.keys {
-			b.valid[i] = all || verifier.Verify(key, b.messages[i], b.signatures[i])
-		}
-	})
+	defer close(b.done)
+	all := verifier.VerifyAll(b.keys, b.messages, b.signatures)
+	for i, key := range b.keys {
+		b.valid[i] = all || verifier.Verify(key, b.messages[i], b.signatures[i])
+	}
 }
