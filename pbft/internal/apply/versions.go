@@ -29,12 +29,15 @@ type migrationTrial struct {
 // trialPause is how many times its own duration a failed trial waits, so that trials take 1% of the time at most.
 const trialPause = 100
 
+// trialPauseMin keeps an idle cluster idle. A new offer makes a block, and a trial after that block could change the offer again.
+const trialPauseMin = 100 * clock.Millisecond
+
 // TryMigrations decides which version the replica offers. Other packages may call it only before Start.
 func (x *Executor) TryMigrations() error {
 	began := x.Clock.Now()
 	problem, err := x.TryVersions()
 	ended := x.Clock.Now()
-	x.migration = migrationTrial{problem, ended.Add(trialPause * ended.Sub(began))}
+	x.migration = migrationTrial{problem, ended.Add(max(trialPause*ended.Sub(began), trialPauseMin))}
 	return err
 }
 
