@@ -57,6 +57,7 @@ type store struct {
 	predictions int
 	predicted   [len(userSignatures)]bool // in this block
 
+	closed     bool
 	mayRebuild bool // no start has succeeded yet in its recovery generation
 }
 
@@ -105,11 +106,13 @@ func (d *database) crash(power bool, seed uint64) {
 	}
 }
 
-// closeStore closes the database of a process whose replica has stopped.
+// closeStore closes the database of a process whose replica has stopped. If a crash strikes that after a refused start,
+// the process is cleared away twice.
 func (p *process) closeStore() {
-	if p.store == nil {
+	if p.store == nil || p.store.closed {
 		return
 	}
+	p.store.closed = true
 	if p.dead.Load() && p.store.scanning.Load() {
 		p.node.cluster.reach(reachCrashInScan)
 	}
