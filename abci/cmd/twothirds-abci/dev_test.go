@@ -6,10 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cometbft/cometbft/abci/example/kvstore"
+	abciserver "github.com/cometbft/cometbft/abci/server"
 	"github.com/cometbft/cometbft/privval"
 	rpc "github.com/cometbft/cometbft/rpc/client/http"
 	"github.com/cometbft/cometbft/types"
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 // commitAt commits a transaction at a node that may still be starting, and returns the client.
@@ -37,6 +41,21 @@ func TestDevelopmentNodeKeepsItsChain(t *testing.T) {
 		require.Contains(t, node.String(), "tolerates no fault")
 		require.Zero(t, node.interrupt())
 	}
+}
+
+// A supervisor does not restart a replica after the status 1.
+func TestLostApplicationIsTransient(t *testing.T) {
+	t.Chdir(t.TempDir())
+	port := freePorts(t, 2)
+	app := abciserver.NewSocketServer("tcp://"+local(port), kvstore.NewInMemoryApplication())
+	require.NoError(t, app.Start())
+	node := background(t, "node --dev --app tcp://"+local(port)+" --rpc "+local(port+1))
+	commitAt(t, local(port+1), "name=ada")
+
+	require.NoError(t, app.Stop())
+
+	node.await(t, "twothirds-abci: ")
+	require.Equal(t, cli.ExitTransient, node.interrupt())
 }
 
 func TestSingleNodeHasCometBFTsAddresses(t *testing.T) {

@@ -3,11 +3,13 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
@@ -28,7 +30,7 @@ func failed(err error) error {
 		return nil
 	}
 	code := cli.ExitFailed
-	if cli.Transient(err) {
+	if cli.Transient(err) || errors.Is(err, appconn.ErrLost) { // an application stops at each upgrade
 		code = cli.ExitTransient
 	}
 	return &cli.ExitError{Code: code, Text: ownTerms.Replace(err.Error())}

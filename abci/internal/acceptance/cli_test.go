@@ -38,7 +38,8 @@ func TestExternalKVStore(t *testing.T) {
 	useClient(t, c)
 
 	require.NoError(t, apps[2].Kill())
-	c.awaitFailure(2, "lost the connection to the application at tcp://"+sockets[2])
+	require.Equal(t, 75, c.awaitExit(2).State().ExitCode())
+	require.Contains(t, c.last[2].tail(3), "lost the connection to the application at tcp://"+sockets[2])
 	t.Log(c.last[2].tail(1))
 	l.commitTo(0, 1, 3)
 	startBoth(2)

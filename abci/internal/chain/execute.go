@@ -57,19 +57,34 @@ func (m *Machine) execute(b *pbft.Block) ([][]byte, error) {
 			return nil, err
 		}
 	}
-	return results, m.locked(func() error {
-		if err := m.checkRecalled(b.Seq); err != nil {
+	return results, m.locked(func() error { return m.end(b, results) })
+}
+
+// end completes a block. A rejection leaves no height in the journal, so the state is saved before the replica can report
+// it. Otherwise a restart would ask the application again, whose verdict may have been corrected meanwhile.
+func (m *Machine) end(b *pbft.Block, results [][]byte) error {
+	if err := m.checkRecalled(b.Seq); err != nil {
+		return err
+	}
+	inTurns := m.turns != nil && len(b.Ops) > 0
+	if inTurns {
+		if err := m.advanceTurns(); err != nil {
 			return err
 		}
-		if m.turns != nil && len(b.Ops) > 0 {
-			if err := m.advanceTurns(); err != nil {
-				return err
-			}
-			m.publish()
+	}
+	m.seq = b.Seq
+	if err := m.cfg.Journal.PutMeta(b.Seq, b.Meta(results)); err != nil {
+		return err
+	}
+	if m.rejected {
+		if err := m.save(); err != nil {
+			return err
 		}
-		m.seq = b.Seq
-		return m.cfg.Journal.PutMeta(b.Seq, b.Meta(results))
-	})
+	}
+	if inTurns {
+		m.publish()
+	}
+	return nil
 }
 
 // begin prepares the machine for the operations of a block.
@@ -150,6 +165,7 @@ func (m *Machine) executeProposal(proposer message.PublicKey, proposal []byte, a
 // journal before Commit, so the journal has every height that the application has.
 func (m *Machine) decide(h *journal.Height) (accepted bool, err error) {
 	if accepted, err := m.process(h.Request); !accepted {
+		m.rejected = true
 		return false, err
 	}
 	if h.Response, h.ResultsHash, err = m.finalize(h.Request); err != nil {

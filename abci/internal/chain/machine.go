@@ -72,7 +72,9 @@ type Machine struct {
 	turns    *turns.Schedule // nil while the chain has the rules of release 0.3
 	stray    turns.Schedule  // collects reports while turns is nil; it is not replicated
 	own      Own
-	digested struct { // caches stateDigest
+	previous message.Digest // of the state before the last proposal, or zero after a start
+	rejected bool           // the application has rejected a proposal since the state was saved
+	digested struct {       // caches stateDigest
 		key    string
 		digest message.Digest
 	}

@@ -13,8 +13,8 @@ import (
 )
 
 // After a crash, three things may stand at different heights. The journal is the furthest. The application may be
-// behind it, and catchUp replays the difference. The machine's state is that of the last checkpoint, so the engine
-// executes the later blocks again, and recall answers their proposals from the journal.
+// behind it, and catchUp replays the difference. The machine's state is that of the last checkpoint or rejection, so the
+// engine executes the later blocks again, and recall answers their proposals from the journal.
 
 var _ pbft.Durable = (*Machine)(nil)
 
@@ -223,6 +223,7 @@ func (m *Machine) save() error {
 	err := m.cfg.Journal.SaveState(m.encode(m.seq))
 	if err == nil {
 		m.saved.seq, m.saved.height = m.seq, m.state.Height
+		m.rejected = false
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 	abci "github.com/cometbft/cometbft/abci/types"
 
+	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/storage"
@@ -32,7 +33,7 @@ func (m Snapshotting) Restore(r io.Reader) error {
 		}
 		if err == nil {
 			m.publish()
-		} else if errors.Is(err, storage.ErrBroken) {
+		} else if errors.Is(err, storage.ErrBroken) || errors.Is(err, appconn.ErrLost) {
 			m.abortRestore(err)
 		}
 		return err

@@ -34,10 +34,12 @@ type hashApp struct {
 	hashes map[int64][]byte
 	offer  *abci.RequestOfferSnapshot
 
-	init     abci.ResponseInitChain
-	amend    func(*abci.ResponseFinalizeBlock)
-	onCommit func()
-	retain   int64
+	init      abci.ResponseInitChain
+	amend     func(*abci.ResponseFinalizeBlock)
+	onCommit  func()
+	retain    int64
+	corrected time.Time // from then on it accepts "reject", unless this is zero
+	halted    error     // the result of FinalizeBlock
 
 	inits     []*abci.RequestInitChain
 	prepared  *abci.RequestPrepareProposal
@@ -69,7 +71,9 @@ func (a *hashApp) ProcessProposal(_ context.Context, req *abci.RequestProcessPro
 	status := abci.ResponseProcessProposal_ACCEPT
 	switch string(bytes.Join(req.Txs, nil)) {
 	case "reject":
-		status = abci.ResponseProcessProposal_REJECT
+		if a.corrected.IsZero() || req.Time.Before(a.corrected) {
+			status = abci.ResponseProcessProposal_REJECT
+		}
 	case "undecided":
 		status = abci.ResponseProcessProposal_UNKNOWN
 	}
@@ -86,7 +90,7 @@ func (a *hashApp) FinalizeBlock(_ context.Context, req *abci.RequestFinalizeBloc
 	if a.amend != nil {
 		a.amend(res)
 	}
-	return res, nil
+	return res, a.halted
 }
 
 func (a *hashApp) Commit(context.Context, *abci.RequestCommit) (*abci.ResponseCommit, error) {

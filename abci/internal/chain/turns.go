@@ -48,6 +48,7 @@ func (m *Machine) executeInTurns(op pbft.Op, at journal.Position) error {
 	if proposal == nil {
 		return nil
 	}
+	m.previous = m.stateDigest()
 	outcome, err := m.executeProposal(op.Client, proposal, at)
 	if op.Client == m.cfg.Self {
 		m.own = Own{part.Label, outcome}
@@ -120,6 +121,20 @@ type DivergedError struct{ text string }
 // Error implements error.
 func (e *DivergedError) Error() string { return e.text }
 
+// othersHaveRejected reports whether the last proposal has left the state unchanged at voters with the power f+1.
+func (m *Machine) othersHaveRejected() bool {
+	var power uint64
+	for _, v := range m.turns.Voters {
+		if v.Said.Proposals == m.turns.Proposals && v.Said.State == m.previous {
+			power += v.Power
+		}
+	}
+	return m.previous != message.Digest{} && m.previous != m.stateDigest() && power >= m.turns.Weak
+}
+
+// keepVerdicts is needed because a replica that catches up asks its application about each proposal in the log.
+const keepVerdicts = "If ProcessProposal has been changed, make it keep its old verdicts for proposals whose Time is before that change"
+
 // diverged returns the error with its cure. Snapshots need none, because a start prefers those that others vouch for.
 // They must even stay, because after compaction they may be the only copies of the state.
 func (m *Machine) diverged() error {
@@ -130,9 +145,15 @@ func (m *Machine) diverged() error {
 	case m.turns.Proposals == 0 && m.state.Height == 0:
 		what = fmt.Sprintf("before the first height. Its genesis.json, whose hash is %X, or its application's response to InitChain differs. "+
 			"Give it the same file and application as the others", m.cfg.Genesis.Hash)
+	case m.othersHaveRejected():
+		return &DivergedError{fmt.Sprintf("this replica has diverged from at least a third of the voting power at height %d: they have rejected the proposal of %s, "+
+			"which its application has accepted. Give it the same settings as the others. %s. Then, on this replica only, set aside the application's data and the journal %v, "+
+			"keep the log directory as it is, and start both again. If other replicas have stopped too, see docs/abci.md#recovery",
+			m.state.Height, m.state.Time.UTC().Format(time.RFC3339Nano), keepVerdicts, m.cfg.Journal)}
 	default:
 		what = fmt.Sprintf("at height %d, with the app hash %X. Its application has probably given another verdict in ProcessProposal or another result in FinalizeBlock. "+
-			"Give it the same version, settings and genesis.json as the others, make it deterministic, and let no two replicas share it", m.state.Height, m.state.AppHash)
+			"Give it the same version, settings and genesis.json as the others, make it deterministic, and let no two replicas share it. %s",
+			m.state.Height, m.state.AppHash, keepVerdicts)
 	}
 	return &DivergedError{fmt.Sprintf("this replica has diverged from at least a third of the voting power %s. Then set aside the application's data and the journal %v, "+
 		"keep the log directory as it is, and start both again. If the others set again in node.toml, use their value. "+
