@@ -34,6 +34,10 @@ type Config struct {
 	// EmptyInterval is the time after which an idle chain gets an empty height. The default is one second. If it is
 	// negative, only the first height is proposed without transactions.
 	EmptyInterval time.Duration
+	// MinInterval is the least time from one height to the next proposal, like CometBFT's timeout_commit. Give all
+	// validators the same value. It applies once they take turns, and a faulty one can skip it in its own turns
+	// (docs/abci-turns.md). By default, heights follow each other as fast as transactions arrive.
+	MinInterval time.Duration
 
 	// MempoolTxs and MempoolBytes bound the mempool. The defaults are 5000 transactions and 64 MiB.
 	MempoolTxs, MempoolBytes int
@@ -58,6 +62,8 @@ func (cfg *Config) Validate() error {
 		problem = "set GenesisFile to CometBFT's genesis.json"
 	case cfg.SnapshotInterval < 0 || cfg.MempoolTxs < 0 || cfg.MempoolBytes < 0 || cfg.RPCConnections < 0:
 		problem = "the snapshot interval and the limits of the mempool and of RPC connections must not be negative"
+	case cfg.MinInterval < 0:
+		problem = "MinInterval must not be negative"
 	case cfg.Engine.Application != nil || cfg.Engine.Scratch != nil:
 		problem = "leave Engine.Application and Engine.Scratch empty, because the adapter is the engine's application"
 	case cfg.Address != "" && appconn.CheckAddress(cfg.Address) != nil:

@@ -147,7 +147,7 @@ func newRunner(nodeFile string, cfg Config) (*runner, error) {
 		Journal: journal.Dir(filepath.Join(dir, "journal")), Genesis: genesis, Cluster: files.Genesis, Key: key, Logger: log,
 		Reconfigure: d.reconfigure, Dial: d.forBackfill,
 		SnapshotInterval: cfg.SnapshotInterval, EmptyInterval: cfg.emptyInterval(),
-		Mempool: mempool.Config{TxsMax: cfg.MempoolTxs, BytesMax: cfg.MempoolBytes, SkipRecheck: cfg.SkipRecheck},
+		Mempool: mempool.Config{TxsMax: cfg.MempoolTxs, BytesMax: cfg.MempoolBytes, SkipRecheck: cfg.SkipRecheck, MinInterval: cfg.MinInterval},
 	}}
 	x.adapter.Again, x.adapter.HoldVersion = max(cfg.Engine.Again, files.Again), cfg.Engine.HoldLevel || files.HoldLevel
 	x.engine.KeepBytes = cmp.Or(x.engine.KeepBytes, files.KeepBytes)

@@ -71,6 +71,7 @@ func nodeCommand() *cobra.Command {
 	f.IntVar(&n.cfg.RPCConnections, "rpc-connections", 0, "maximum number of connections to --rpc (default 900)")
 	f.Int64Var(&n.cfg.SnapshotInterval, "snapshot-interval", 0, "heights between the application's snapshots, equal on all replicas; log compaction needs it")
 	f.DurationVar(&n.cfg.EmptyInterval, "empty-interval", time.Second, "time after which an idle chain gets an empty height; 0 = never")
+	f.DurationVar(&n.cfg.MinInterval, "min-interval", 0, "least time between heights, like CometBFT's timeout_commit; give all validators the same value")
 	f.IntVar(&n.cfg.MempoolTxs, "mempool-txs", 0, "maximum number of transactions in the mempool (default 5000)")
 	f.IntVar(&n.cfg.MempoolBytes, "mempool-bytes", 0, "maximum size of the mempool (default 67108864)")
 	f.BoolVar(&n.cfg.SkipRecheck, "skip-recheck", false, "do not call CheckTx again for transactions that remain in the mempool after a height")
@@ -91,7 +92,7 @@ func nodeCommand() *cobra.Command {
 }
 
 func (n *nodeFlags) run(cmd *cobra.Command) error {
-	if err := notNegative(cmd, "rpc-connections", "snapshot-interval", "empty-interval", "mempool-txs", "mempool-bytes"); err != nil {
+	if err := notNegative(cmd, "rpc-connections", "snapshot-interval", "empty-interval", "min-interval", "mempool-txs", "mempool-bytes"); err != nil {
 		return usage(err)
 	}
 	hangups, stop := cli.Hangups(n.dev != "")

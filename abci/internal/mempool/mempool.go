@@ -26,6 +26,7 @@ type Config struct {
 	TxsMax      int // the default is 5000
 	BytesMax    int // the default is 64 MiB
 	SkipRecheck bool
+	MinInterval time.Duration // between heights; see pace.go
 	// Hold returns why nothing may be proposed now, or nil. ErrNotValidator empties the mempool. Hold must not block,
 	// and must be safe for concurrent use.
 	Hold func() error
@@ -50,6 +51,7 @@ type Pool struct {
 	wake      chan struct{} // tells the proposer that there are new transactions
 	size      atomic.Int64
 	committed atomic.Pointer[time.Time] // when the last height was
+	rushed    atomic.Bool               // a height has come early since this replica's last proposal
 	life      context.Context           // its cause is the error of the transactions that have no outcome when the pool ends
 	end       context.CancelCauseFunc
 
@@ -313,7 +315,7 @@ func (p *Pool) AroundCommit(h *journal.Height, commit func() error) error {
 		return err
 	}
 	p.stale = true
-	p.committed.Store(new(time.Now()))
+	p.beginInterval()
 	for i, hash := range h.TxHashes {
 		if t := p.byHash[hash]; t != nil {
 			p.finish(t, &Executed{h.Request.Height, i, h.Response.TxResults[i]}, nil)

@@ -17,6 +17,9 @@ import (
 // ErrNotValidator says that this replica may not propose.
 var ErrNotValidator = errors.New("this replica is not a validator, and replicas do not forward transactions; send them to a validator or a gateway")
 
+// ErrLagging marks a hold that is due to an outdated agreed time.
+var ErrLagging = errors.New("it is catching up, lacks a quorum, or the members' clocks differ")
+
 // Proposer turns the transactions of a mempool into proposals, one for each turn that the replica gets. On a chain that
 // takes no turns, it keeps one proposal in flight.
 type Proposer struct {
@@ -90,6 +93,7 @@ func (x *Proposer) wait(ctx context.Context, v *chain.View, tick <-chan time.Tim
 		return
 	case <-x.Pool.wake:
 	case <-tick:
+	case <-x.Pool.intervalEnd():
 	case <-ctx.Done():
 	}
 	if !v.TakesTurns || v.Turns.Turn != x.turn || v.Turns.Open || !v.Turns.Lets(x.Self) {
@@ -171,7 +175,11 @@ func (x *Proposer) propose(ctx context.Context, size int64, submit func(*flight,
 
 // due reports whether the chain needs a height even if there are no transactions.
 func (x *Proposer) due() bool {
-	return x.Pool.view().Height == 0 || x.EmptyInterval > 0 && time.Since(*x.Pool.committed.Load()) >= x.EmptyInterval
+	p := x.Pool
+	if p.view().Height == 0 || p.rushed.Load() {
+		return true
+	}
+	return x.EmptyInterval > 0 && time.Since(*p.committed.Load()) >= max(x.EmptyInterval, p.cfg.MinInterval)
 }
 
 // report logs a proposal that has failed.

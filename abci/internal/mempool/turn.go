@@ -2,6 +2,7 @@ package mempool
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -22,7 +23,20 @@ const (
 
 // Claims reports whether the replica wants a turn, or wants to keep the one that it has. It is safe for concurrent use.
 func (x *Proposer) Claims() bool {
-	return !x.pausing.Load() && (x.Pool.Len() > 0 || x.due()) && !x.races(x.Pool.view().Turns) && x.Pool.Held() == nil
+	s := x.Pool.view().Turns
+	return !x.pausing.Load() && (x.Pool.Len() > 0 || x.due()) && !x.races(s) && x.mayClaim(s)
+}
+
+// mayClaim reports whether no hold forbids a claim. After a slow height, the agreed time lags at all replicas until
+// their next reports are ordered. A claim outlasts that hold, or the primary would always be the first to claim again.
+// If the hold lasts, the replica passes its turn before that expires.
+func (x *Proposer) mayClaim(s *turns.Schedule) bool {
+	held := x.Pool.Held()
+	if !errors.Is(held, ErrLagging) {
+		return held == nil
+	}
+	me := s.Voter(x.Self)
+	return me != nil && me.Said.Claims && s.Waited() <= ample
 }
 
 // Busy reports whether a proposal may be in flight. Once it is false during a hold, none follows until the hold ends.
@@ -31,7 +45,7 @@ func (x *Proposer) Busy() bool { return x.busy.Load() }
 
 // races reports whether the replica tries to get an open turn by proposing, which saves ordering a claim.
 func (x *Proposer) races(s *turns.Schedule) bool {
-	return s.Open && s.Lets(x.Self) && x.Pool.Len() > 0 && !x.lost.Load()
+	return x.Pool.cfg.MinInterval == 0 && s.Open && s.Lets(x.Self) && x.Pool.Len() > 0 && !x.lost.Load()
 }
 
 // roundInTurn makes a proposal if the replica has the turn or can get it.
@@ -39,7 +53,7 @@ func (x *Proposer) roundInTurn(ctx context.Context, s *turns.Schedule) error {
 	if x.Pool.Len() == 0 {
 		x.lost.Store(false)
 	}
-	if !s.Lets(x.Self) || s.Turn == x.turn || x.pausing.Load() || s.Open && !x.races(s) {
+	if !s.Lets(x.Self) || s.Turn == x.turn || x.pausing.Load() || s.Open && !x.races(s) || x.delays(s) {
 		return nil
 	}
 	size := x.bytes
@@ -49,6 +63,7 @@ func (x *Proposer) roundInTurn(ctx context.Context, s *turns.Schedule) error {
 	end, err := x.propose(ctx, size, func(f *flight, proposal []byte) (chain.Outcome, error) { return x.submitInTurn(ctx, s, f, proposal) })
 	if end != idle {
 		x.turn = s.Turn
+		x.Pool.rushed.Store(false)
 		x.lost.Store(end == lapsed || end == futile)
 		x.pausing.Store(end == futile)
 	}

@@ -25,20 +25,20 @@ func (n *Node) behind() error {
 		return err
 	}
 	if agreedTime := n.machine.Clock().Now(); now.Earliest.Sub(agreedTime) > lagMax {
-		return fmt.Errorf("the agreed time, %s, is more than %v behind its clock; it is catching up, lacks a quorum, or the members' clocks differ",
-			agreedTime.Format(time.RFC3339), lagMax)
+		return fmt.Errorf("the agreed time, %s, is more than %v behind its clock; %w", agreedTime.Format(time.RFC3339), lagMax, mempool.ErrLagging)
 	}
 	return nil
 }
 
 // hold returns why this replica must not propose now, or nil.
 func (n *Node) hold() error {
+	if n.leaving.Load() { // first, because a claim outlasts mempool.ErrLagging
+		return errors.New("it is stopping")
+	}
 	if err := n.behind(); err != nil {
 		return err
 	}
 	switch v, self := n.machine.View(), n.cfg.Key.Public(); {
-	case n.leaving.Load():
-		return errors.New("it is stopping")
 	case v.Current.Power(self) == 0:
 		return mempool.ErrNotValidator
 	case v.TakesTurns && v.Turns.Voter(self) == nil:

@@ -138,7 +138,7 @@ func (n *Node) Serve(r *pbft.Replica) {
 	})
 	reporter := &reporter{
 		self: self, view: n.machine.View, claims: proposer.Claims, wake: n.changed, submit: r.Submit, wall: n.cfg.Wall,
-		leaves: func() bool { return n.leaving.Load() && !proposer.Busy() }, left: n.left,
+		leaves: func() bool { return n.leaving.Load() && !proposer.Busy() }, left: n.left, remaining: n.pool.Remaining,
 	}
 	n.workers.Go(func() { reporter.run(n.ctx) })
 	n.workers.Go(func() { n.pool.Run(n.ctx) })

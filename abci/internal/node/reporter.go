@@ -22,6 +22,9 @@ type reporter struct {
 	leaves func() bool     // reports whether the replica has made its last proposal, and claims nothing any more
 	left   chan<- struct{} // then gets signals while the voter neither holds a turn nor can get one
 
+	// remaining returns how long pacing still keeps the holder from proposing. The first step begins after that.
+	remaining func() time.Duration
+
 	// The step in progress follows these steps of this turn, and ends at due.
 	turn  uint64
 	steps uint8
@@ -72,7 +75,7 @@ func (x *reporter) next(v *chain.View) (r turns.Report, news bool, timer <-chan 
 	r.Turn, r.Steps, r.Clock, r.Claims = me.Said.Turn, me.Said.Steps, me.Said.Clock, x.claims()
 	if steps := s.Steps(me); s.Holder() != nil && steps < turns.StepsMax {
 		if x.turn != s.Turn || x.steps != steps {
-			x.turn, x.steps, x.due = s.Turn, steps, time.Now().Add(turns.Wait(steps+1)-turns.Wait(steps))
+			x.turn, x.steps, x.due = s.Turn, steps, time.Now().Add(x.remaining()+turns.Wait(steps+1)-turns.Wait(steps))
 		}
 		if left := time.Until(x.due); left > 0 {
 			timer = time.After(left)

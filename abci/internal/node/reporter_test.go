@@ -31,7 +31,7 @@ func runReporter(t *testing.T, test func(*reporterRig)) {
 		r := &reporterRig{t: t, outcome: make(chan error), left: make(chan struct{}, 1)}
 		s := &turns.Schedule{Turn: 1, Voters: []turns.Voter{{}, {Key: message.PublicKey{1}}}}
 		r.view.Store(&chain.View{Ready: true, TakesTurns: true, Turns: s, Outdated: make(chan struct{})})
-		x := &reporter{view: r.view.Load, claims: r.claims.Load, leaves: r.leaves.Load, left: r.left, submit: r.submit, wall: clock.SystemWall{}}
+		x := &reporter{view: r.view.Load, remaining: func() time.Duration { return 0 }, claims: r.claims.Load, leaves: r.leaves.Load, left: r.left, submit: r.submit, wall: clock.SystemWall{}}
 		go x.run(t.Context())
 		test(r)
 	})

@@ -22,9 +22,11 @@ const (
 	silent     = "silent"       // never proposes
 	justInTime = "just in time" // withholds the last part of its proposal until the turn is about to expire
 	lying      = "lying"        // reports other states, a clock in the future and the longest wait, and passes its turns
+	rushing    = "rushing"      // proposes at once, and reports the longest wait to hurry the other holders
+	sneaking   = "sneaking"     // proposes as soon as the others would not count the height as early
 )
 
-var attacks = []string{flooding, eager, silent, justInTime, lying}
+var attacks = []string{flooding, eager, silent, justInTime, lying, rushing, sneaking}
 
 // AdmitClient silences the attacker's own reporter and proposer, which would withdraw its claims and use its turns.
 func (w watched) AdmitClient(client message.PublicKey, op []byte) error {
@@ -40,8 +42,9 @@ func (w watched) AdmitClient(client message.PublicKey, op []byte) error {
 type attacker struct {
 	*cluster
 
-	turn uint64    // the last one in which it has proposed
-	due  time.Time // of its next burst, or of the part that it withholds
+	height int64     // the last one that it has seen
+	turn   uint64    // the last one in which it has proposed
+	due    time.Time // of its next burst, or of the part that it withholds
 }
 
 // beginAttack attacks until end is called.
@@ -92,6 +95,18 @@ func (a *attacker) next(v *chain.View) (ops [][]byte) {
 			a.turn, a.due, ops = s.Turn, time.Now().Add(turnTimeout-2*a.attackPause), parts[1:]
 		} else if me.Holds && time.Now().After(a.due) {
 			ops = parts[:1]
+		}
+	case rushing:
+		r.Turn, r.Steps = s.Turn, turns.StepsMax
+		if s.Lets(self) {
+			ops = append(ops, emptyProposal(s.Turn))
+		}
+	case sneaking:
+		if a.height != v.Height {
+			a.height, a.due = v.Height, time.Now().Add(a.minInterval*3/4)
+		}
+		if s.Lets(self) && time.Now().After(a.due) {
+			ops = append(ops, emptyProposal(s.Turn))
 		}
 	case lying:
 		r.State[0]++

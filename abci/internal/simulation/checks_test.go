@@ -98,7 +98,7 @@ func (c *cluster) checkProgress(d time.Duration) {
 // bound allows for one turn of each validator. An attacker may delay its own until the timeout, which the earlier
 // misses of correct validators may have doubled.
 func (c *cluster) bound() time.Duration {
-	const prompt = 2500 * time.Millisecond
+	prompt := 2500*time.Millisecond + (founders+1)*c.minInterval
 	if c.attack != silent && c.attack != justInTime {
 		return prompt
 	}

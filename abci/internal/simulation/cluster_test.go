@@ -37,6 +37,8 @@ type settings struct {
 	emptyHash     bool  // the application reports an empty app hash
 	keep          int64 // pbft.Config.KeepBytes
 	emptyInterval time.Duration
+	minInterval   time.Duration
+	unpaced       int           // so many machines, from the first on, ignore minInterval
 	listDelay     time.Duration // until the application lists a snapshot
 	writeDelay    time.Duration // until the engine writes one
 	changes       bool          // the validators change
@@ -65,6 +67,7 @@ type cluster struct {
 	workers sync.WaitGroup
 
 	attacking atomic.Bool
+	slowdown  atomic.Int64 // is added to heightTime
 
 	mu      sync.Mutex
 	chance  *rand.Rand // for all that depends on the order of goroutines
@@ -91,6 +94,7 @@ func newCluster(seed uint64) *cluster {
 		},
 		genesis: message.Genesis{Name: "simulation", Interval: pick[message.Seq](rng, 4, 8), OpBytes: opBytes, Level: message.NewestLevel()},
 	}
+	c.minInterval, c.unpaced = pick(rng, 0, 0, 100*time.Millisecond, 400*time.Millisecond), pick(rng, 0, 0, 1, 2)
 	if c.latency > 0 { // a height then takes more blocks
 		c.genesis.Interval *= 2
 	}

@@ -6,8 +6,9 @@
 //	go test -C abci ./internal/simulation -run Seeds -first 7 -seeds 1 -logs
 //
 // Real replicas run in virtual time (testing/synctest), on the memory transport and memory logs. A seed chooses how the
-// application behaves, whether and when the chain takes turns, how one validator attacks, and a series of faults. A
-// model of the operator restarts replicas and does what their errors say. A run fails in these cases:
+// application behaves, whether and when the chain takes turns, which validators pace heights, how one attacks, and a
+// series of faults. A model of the operator restarts replicas and does what their errors say. A run fails in these
+// cases:
 //
 //   - An acknowledged transaction is missing or at another height, a transaction is executed twice, or one is executed
 //     although its client was told that it never would be.

@@ -68,7 +68,7 @@ func (c *cluster) send(m *machine, t tx) {
 
 // rotation is about the time in which each validator gets a turn. Clients slow down by as much, because each rejection
 // takes a turn, and the mempools would otherwise grow without bound.
-func (c *cluster) rotation() time.Duration { return 50 * c.latency }
+func (c *cluster) rotation() time.Duration { return 50*c.latency + founders*c.minInterval }
 
 // load sends transactions until stop is closed. The faulty machine also misbehaves.
 func (c *cluster) load(stop <-chan struct{}) {

@@ -16,6 +16,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/abci/internal/grammar"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
+	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 	"github.com/twothirds-bft/twothirds/abci/internal/node"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/clock"
@@ -134,8 +135,12 @@ func (p *process) open() (err error) {
 			return err
 		}
 	}
+	var pool mempool.Config
+	if p.id >= c.unpaced {
+		pool.MinInterval = c.minInterval
+	}
 	p.node, err = node.Open(node.Config{
-		App: appconn.InProcess(processApp{p.recorder, p}), Journal: processJournal{p}, Genesis: genesis, Cluster: c.genesis, Key: p.key,
+		App: appconn.InProcess(processApp{p.recorder, p}), Journal: processJournal{p}, Genesis: genesis, Cluster: c.genesis, Key: p.key, Mempool: pool,
 		SnapshotInterval: c.snapshotEvery, EmptyInterval: c.emptyInterval, Wall: wall{}, Logger: log, Dial: p.dial, HoldVersion: !p.upgraded,
 		Reconfigure: func(ctx context.Context, r *pbft.Replica, change *message.Change) error {
 			return c.reconfigure(ctx, 100+p.id, r, change)

@@ -281,7 +281,8 @@ func (w watched) Execute(b *pbft.Block) [][]byte {
 		w.p.c.agree(fmt.Sprint("the confirmed height ", v.Height), [32]byte(v.History))
 	}
 	if before.Height > 0 && !w.p.dead.Load() {
-		time.Sleep(w.p.c.heightTime * time.Duration(w.View().Height-before.Height))
+		each := w.p.c.heightTime + time.Duration(w.p.c.slowdown.Load())
+		time.Sleep(each * time.Duration(w.View().Height-before.Height))
 	}
 	return results
 }
