@@ -27,6 +27,8 @@ type Config struct {
 	RPC string
 	// RPCConnections bounds the connections to RPC. The default is 900.
 	RPCConnections int
+	// NoIndex turns off the index on disk with which RPC searches transactions by events, and finds old ones by hash.
+	NoIndex bool
 
 	// SnapshotInterval says that the application makes a snapshot at each height that is a multiple of it. It must be
 	// equal on all replicas. Log compaction and state transfer need it.

@@ -145,7 +145,7 @@ func newRunner(nodeFile string, cfg Config) (*runner, error) {
 	d := &dialer{files: files, keyFile: filepath.Join(dir, "client.pem"), log: log}
 	x := &runner{dialer: d, engine: cfg.Engine, adapter: node.Config{
 		Journal: journal.Dir(filepath.Join(dir, "journal")), Genesis: genesis, Cluster: files.Genesis, Key: key, Logger: log,
-		Reconfigure: d.reconfigure, Dial: d.forBackfill,
+		Reconfigure: d.reconfigure, Dial: d.forBackfill, NoIndex: cfg.NoIndex,
 		SnapshotInterval: cfg.SnapshotInterval, EmptyInterval: cfg.emptyInterval(),
 		Mempool: mempool.Config{TxsMax: cfg.MempoolTxs, BytesMax: cfg.MempoolBytes, SkipRecheck: cfg.SkipRecheck, MinInterval: cfg.MinInterval},
 	}}

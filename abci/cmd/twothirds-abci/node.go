@@ -45,6 +45,7 @@ never again. A replica that has lost its log must be replaced (docs/members.md).
 // nodeFlags are the flags of the command node.
 type nodeFlags struct {
 	file, app, dev string
+	index          bool
 	cfg            abci.Config
 	logging        cli.LogFlags
 }
@@ -69,6 +70,7 @@ func nodeCommand() *cobra.Command {
 	f.Lookup("dev").NoOptDefVal = "twothirds-abci-dev"
 	f.StringVar(&n.cfg.RPC, "rpc", "", "HOST:PORT at which to serve CometBFT's JSON-RPC routes (default without --dev: none)")
 	f.IntVar(&n.cfg.RPCConnections, "rpc-connections", 0, "maximum number of connections to --rpc (default 900)")
+	f.BoolVar(&n.index, "index", true, "index transactions on disk, for searches by events; turn it off with --index=false")
 	f.Int64Var(&n.cfg.SnapshotInterval, "snapshot-interval", 0, "heights between the application's snapshots, equal on all replicas; log compaction needs it")
 	f.DurationVar(&n.cfg.EmptyInterval, "empty-interval", time.Second, "time after which an idle chain gets an empty height; 0 = never")
 	f.DurationVar(&n.cfg.MinInterval, "min-interval", 0, "least time between heights, like CometBFT's timeout_commit; give all validators the same value")
@@ -107,6 +109,7 @@ func (n *nodeFlags) run(cmd *cobra.Command) error {
 		return usage(err)
 	}
 	cfg := n.cfg
+	cfg.NoIndex = !n.index
 	cfg.EmptyInterval, cfg.Engine.Logger = cmp.Or(cfg.EmptyInterval, -1), n.logging.LoggerTo(cmd.ErrOrStderr())
 	release := limits.SetAside(fitNode(&cfg, limits.Descriptors()))
 	defer release()

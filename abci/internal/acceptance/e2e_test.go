@@ -115,9 +115,16 @@ func TestE2EApplication(t *testing.T) {
 
 	t.Log("state transfer to an empty application")
 	b.add(0, 1, 2)
+	early, err := c.clients[0].BroadcastTxSync(t.Context(), kvstore.NewTx("early", "1"))
+	require.NoError(t, err)
 	b.add(0, 1, 2)
 	b.leaveBehind(0, 1, 2)
 	c.restore(3)
+	c.await("replica 3 says where its history begins", func() bool {
+		_, err := c.clients[3].TxSearch(t.Context(), "app.key='early'", false, nil, nil, "")
+		require.Error(t, err)
+		return strings.Contains(err.Error(), "the index begins at height")
+	})
 	c.awaitPowers(powers)
 
 	t.Log("state transfer to a lagging application, whose next heights no journal has")
@@ -129,6 +136,10 @@ func TestE2EApplication(t *testing.T) {
 		s, err := c.clients[id].Status(t.Context())
 		return err == nil && s.SyncInfo.EarliestBlockHeight > stoppedBelow
 	})
+	_, err = c.clients[0].Tx(t.Context(), early.Hash, false)
+	require.NoError(t, err, "the index outlasts the journal's heights")
+	_, err = c.clients[0].Tx(t.Context(), early.Hash, true)
+	require.ErrorContains(t, err, "ask without prove")
 	for range 2 { // a service manager would try again
 		c.start(2)
 		c.awaitFailure(2, append(refusal, "its journal has the heights")...)

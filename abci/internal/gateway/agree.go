@@ -77,6 +77,9 @@ type question[T any] struct {
 	patient bool
 	// stable says that an answer rarely changes, so a replica that has given one is left alone for a while.
 	stable bool
+	// uneven says that correct replicas may refuse at once what others take a while to answer, because their histories,
+	// settings or releases differ. Refusals then end the question only if the others are too few to confirm an answer.
+	uneven bool
 }
 
 type digest = [sha256.Size]byte
@@ -102,7 +105,7 @@ func agree[T any](ctx context.Context, g *gateway, q question[T]) (*T, error) {
 	if err := checkSize(request); err != nil {
 		return nil, err
 	}
-	t := &tally[T]{patient: q.patient, votes: make(votes[digest]), refused: make(ids), reports: make(reports)}
+	t := &tally[T]{patient: q.patient, uneven: q.uneven, votes: make(votes[digest]), refused: make(ids), reports: make(reports)}
 	answers, busy, restUntil := make(chan answer[T], len(g.replicas)), make(ids), make(map[message.ReplicaID]time.Time)
 	round, pause := time.After(0), roundMin
 	var enough <-chan time.Time
@@ -118,13 +121,13 @@ func agree[T any](ctx context.Context, g *gateway, q question[T]) (*T, error) {
 			round, pause = time.After(pause), longer(pause)
 		case a := <-answers:
 			delete(busy, a.from)
-			if q.stable && len(a.digests) > 0 {
-				restUntil[a.from] = time.Now().Add(rest)
-			}
 			if t.add(a, g.cluster.Members()) {
 				return t.outcome()
 			}
-			if enough == nil && (t.best != nil || t.err != nil) {
+			if q.stable && len(a.digests) > 0 || q.uneven && t.refused[a.from] {
+				restUntil[a.from] = time.Now().Add(rest)
+			}
+			if enough == nil && (t.best != nil || t.err != nil && !q.uneven) {
 				enough = time.After(linger)
 			}
 		case <-enough:
@@ -169,6 +172,7 @@ func (q *question[T]) ask(ctx context.Context, g *gateway, r *replica, request [
 // tally counts the answers to one question.
 type tally[T any] struct {
 	patient bool
+	uneven  bool
 	votes   votes[digest]
 	refused ids
 	reports reports
@@ -200,7 +204,7 @@ func (t *tally[T]) addError(from message.ReplicaID, err error, members *message.
 	var r *refusal
 	if errors.Is(err, errTooLarge) {
 		r = &refusal{rpc.CodeFailed, fmt.Sprintf("the answer is too large for the gateway, which takes %d bytes and %d JSON values; ask a replica", replyBytesMax, valuesMax)}
-	} else if t.patient || !errors.As(err, &r) || r.code != rpc.CodeFailed {
+	} else if t.patient || !errors.As(err, &r) || !t.counts(r) {
 		return false
 	}
 	t.refused[from] = true
@@ -210,7 +214,12 @@ func (t *tally[T]) addError(from message.ReplicaID, err error, members *message.
 		t.err = fmt.Errorf("f+1 replicas have no answer, for reasons that are not confirmed (%v)", t.reports)
 	}
 	others := members.Quorums().Total() - t.refused.power(members)
-	return t.same && t.best == nil && others < members.Quorums().Weak()
+	return (t.same || t.uneven && t.err != nil) && t.best == nil && others < members.Quorums().Weak()
+}
+
+// counts reports whether a refusal is a replica's answer. For release 0.6, a search by events has invalid parameters.
+func (t *tally[T]) counts(r *refusal) bool {
+	return r.code == rpc.CodeFailed || t.uneven && r.code != rpc.CodeUnavailable
 }
 
 func (t *tally[T]) outcome() (*T, error) {

@@ -52,6 +52,7 @@ type behavior struct {
 	key    byte
 	value  []byte                                               // replaces the answer to a query
 	take   func(tx types.Tx) (*ctypes.ResultBroadcastTx, error) // replaces the mempool
+	search func(rpc.Read) (any, error)
 
 	// These change its status.
 	understates bool // it reports height 0

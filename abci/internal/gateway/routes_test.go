@@ -46,7 +46,7 @@ func (scripted) PrepareProposal(_ context.Context, req *abcitypes.RequestPrepare
 func (scripted) FinalizeBlock(_ context.Context, req *abcitypes.RequestFinalizeBlock) (*abcitypes.ResponseFinalizeBlock, error) {
 	res, guest := &abcitypes.ResponseFinalizeBlock{Events: []abcitypes.Event{{Type: "end"}}}, ed25519.GenPrivKeyFromSecret(nil).PubKey().Bytes()
 	for _, tx := range req.Txs {
-		events := []abcitypes.Event{{Type: "app", Attributes: []abcitypes.EventAttribute{{Key: "tx", Value: string(tx)}}}}
+		events := []abcitypes.Event{{Type: "app", Attributes: []abcitypes.EventAttribute{{Key: "tx", Value: string(tx), Index: true}}}}
 		res.TxResults = append(res.TxResults, &abcitypes.ExecTxResult{Data: tx, Events: events})
 		switch string(tx) {
 		case "join":
@@ -145,6 +145,11 @@ func (h history) checkSearch(t *testing.T) {
 		{fmt.Sprint("tx.height>", h.at["b"]), "desc", 2, "6: d c2"},
 		{fmt.Sprintf("tx.height>=%d AND tx.height<%d", h.at["b"], h.at["d"]), "", 2, "6: b2 c"},
 		{fmt.Sprint("tx.height<=", h.at["a"]), "desc", 1, "3: a2 a1"},
+		{"app.tx='b1'", "", 1, "1: b1"},
+		{"app.tx='none'", "", 1, "0:"},
+		{"app.tx CONTAINS '1'", "desc", 2, "6: b1 leave1"},
+		{fmt.Sprint("app.tx EXISTS AND tx.height=", h.at["c"]), "", 1, "3: c c1"},
+		{"app.tx='b1' AND tx.height>9223372036854775807", "", 1, "0:"},
 		{"tx.height>9223372036854775807", "", 1, "0:"},
 	} {
 		res, err := h.TxSearch(t.Context(), c.query, true, &c.page, new(2), c.order)

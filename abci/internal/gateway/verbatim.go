@@ -20,6 +20,7 @@ func (g *gateway) Read(ctx context.Context, c rpc.Read) (any, error) {
 		}
 		return []verbatim{v.form(false), v.form(true)}
 	}}
+	q.uneven = c.UsesIndex()
 	maps.Copy(q.params, c.Params)
 	lead, hasHeight := c.Scope.Lead()
 	if hasHeight && c.Height == 0 { // replicas under load are rarely at the same height

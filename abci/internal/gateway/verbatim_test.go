@@ -15,6 +15,9 @@ import (
 // Read shows the height of the call and the mock's behavior.
 func (m *mock) Read(ctx context.Context, c rpc.Read) (any, error) {
 	b, _ := m.wait(ctx)
+	if c.UsesIndex() {
+		return b.search(c)
+	}
 	return json.RawMessage(fmt.Appendf(nil, `{"at":%d,"forged":%t,"log":%q,"event":%q,"value":"%s"}`, c.Height, b.forges, b.log, b.event, b.value)), nil
 }
 

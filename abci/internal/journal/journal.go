@@ -9,7 +9,9 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"math"
 	"sync"
+	"sync/atomic"
 
 	abci "github.com/cometbft/cometbft/abci/types"
 
@@ -25,8 +27,9 @@ const bufferMax = 4 << 20
 
 // Journal is an open journal. It is safe for concurrent use.
 type Journal struct {
-	store Storage
-	txs   txIndex
+	store    Storage
+	txs      txIndex
+	retained atomic.Int64 // see Retain
 
 	writing sync.Mutex   // a log has one writer at a time
 	buffer  []byte       // for encoding a height; guarded by writing
@@ -41,6 +44,7 @@ func Open(store Storage) (*Journal, error) {
 		return nil, fmt.Errorf("open the journal %v: %w", store, err)
 	}
 	j := &Journal{store: store, logs: logs}
+	j.Retain(math.MaxInt64)
 	if err := j.txs.load(j); err != nil {
 		return nil, errors.Join(err, j.Close())
 	}
@@ -176,8 +180,12 @@ func (j *Journal) Meta(seq message.Seq) ([]byte, error) {
 // Files returns a place for temporary files. Reset removes them, and ends the use of the result.
 func (j *Journal) Files() storage.Files { return j.current().Heights }
 
+// Retain makes Compact keep the heights from first on, until the next call.
+func (j *Journal) Retain(first int64) { j.retained.Store(first) }
+
 // Compact may remove the metas below a block and the heights below a height.
 func (j *Journal) Compact(block message.Seq, height int64) error {
+	height = min(height, j.retained.Load())
 	return j.write(func(l Logs) error {
 		return errors.Join(l.Blocks.Truncate(uint64(block)), l.Heights.Truncate(uint64(max(height, 0))))
 	})

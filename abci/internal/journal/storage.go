@@ -31,7 +31,7 @@ type Storage interface {
 	String() string
 }
 
-// Dir is a Storage in the directory of that name, which belongs to the journal alone.
+// Dir is a Storage in the directory of that name, which has only the journal and what is derived from it.
 type Dir string
 
 // String implements Storage.

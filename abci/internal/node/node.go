@@ -1,7 +1,7 @@
 // Package node assembles the ABCI adapter of one replica from its parts. These are the machine that executes heights,
 // the mempool with its proposer, the reporter that claims turns and confirms heights, and the follower that turns
-// validator updates into changes of members. The package reads no files and opens no connections, so a simulation can
-// run it in virtual time.
+// validator updates into changes of members. With a journal in memory, the package reads no files and opens no
+// connections, so a simulation can run it in virtual time.
 package node
 
 import (
@@ -17,6 +17,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/appconn"
 	"github.com/twothirds-bft/twothirds/abci/internal/backfill"
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
+	"github.com/twothirds-bft/twothirds/abci/internal/index"
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 	"github.com/twothirds-bft/twothirds/abci/internal/mempool"
 	"github.com/twothirds-bft/twothirds/agreed"
@@ -44,6 +45,7 @@ type Config struct {
 	Again            uint64        // see chain.Config
 	HoldVersion      bool          // see chain.Config
 	EmptyInterval    time.Duration // see mempool.Proposer
+	NoIndex          bool          // turns off the index of transactions
 	Mempool          mempool.Config
 	Wall             clock.Wall // the default is the system's clock, trusted even if no time service sets it
 	Logger           *slog.Logger
@@ -54,6 +56,7 @@ type Config struct {
 type Node struct {
 	cfg      Config
 	journal  *journal.Journal
+	index    *index.Index // or nil
 	machine  *chain.Machine
 	pool     *mempool.Pool
 	follower *follower
@@ -98,6 +101,7 @@ func Open(cfg Config) (*Node, error) {
 	n.pool = mempool.New(cfg.Mempool, cfg.App, func() *chain.View { return n.machine.View() })
 	n.ctx, n.stop = context.WithCancelCause(context.Background())
 	n.peers = newPeers(n)
+	n.index = newIndex(n)
 	n.machine, err = chain.Open(chain.Config{
 		App: cfg.App, Journal: j, Genesis: cfg.Genesis, Cluster: cfg.Cluster, Logger: cfg.Logger, Self: cfg.Key.Public(), Again: cfg.Again, HoldVersion: cfg.HoldVersion, Peers: n.peers,
 		SnapshotInterval: cfg.SnapshotInterval, AroundCommit: n.pool.AroundCommit, OnSignature: n.follower.collect, Stopped: n.ctx.Done(),
@@ -143,6 +147,9 @@ func (n *Node) Serve(r *pbft.Replica) {
 	n.workers.Go(func() { reporter.run(n.ctx) })
 	n.workers.Go(func() { n.pool.Run(n.ctx) })
 	n.workers.Go(func() { logHolds(n.ctx, n.cfg.Logger, n.hold) })
+	if n.index != nil {
+		n.workers.Go(func() { n.index.Run(n.ctx) })
+	}
 	n.follower.replica = r
 	n.follower.reconfigure = func(ctx context.Context, change *message.Change) error { return n.cfg.Reconfigure(ctx, r, change) }
 	n.workers.Go(func() { n.follower.run(n.ctx, n.machine.Confirmed, n.behind) })

@@ -20,8 +20,12 @@ type Read struct {
 	Height int64
 
 	answer answer
-	typed  bool // the caller is in this process, so the result need not be encoded
+	typed  bool    // the caller is in this process, so the result need not be encoded
+	search *search // is set if the call is a search by events
 }
+
+// UsesIndex reports whether the call is a search by events. Correct replicas may refuse one that others can answer.
+func (c Read) UsesIndex() bool { return c.search != nil }
 
 // Scope says on what the answer to a Read depends.
 type Scope int
@@ -56,16 +60,20 @@ type source struct {
 
 // reading returns a route whose calls are Reads.
 func reading(scope Scope, bind func(*params) answer, names ...string) route {
-	return route{names, func(p *params) action {
-		c := Read{Method: p.method, Scope: scope, Params: make(map[string]any)}
-		if _, ok := scope.Lead(); ok {
-			c.Height = p.positive("height")
-		}
-		p.parsed = c.Params
-		c.answer, p.parsed = bind(p), nil
-		return func(ctx context.Context, b Backend) (any, error) { return b.Read(ctx, c) }
-	}}
+	return route{names, func(p *params) action { return parseRead(p, scope, bind).run }}
 }
+
+func parseRead(p *params, scope Scope, bind func(*params) answer) Read {
+	c := Read{Method: p.method, Scope: scope, Params: make(map[string]any)}
+	if _, ok := scope.Lead(); ok {
+		c.Height = p.positive("height")
+	}
+	p.parsed = c.Params
+	c.answer, p.parsed = bind(p), nil
+	return c
+}
+
+func (c Read) run(ctx context.Context, b Backend) (any, error) { return b.Read(ctx, c) }
 
 // always binds a route that has no parameter but the height.
 func always(a answer) func(*params) answer { return func(*params) answer { return a } }
@@ -75,6 +83,13 @@ func (r *Replica) Read(ctx context.Context, c Read) (any, error) {
 	if c.Scope == Check || c.Scope == Mempool {
 		return askApplication(ctx, r, func(n *node.Node) (any, error) { return c.answer(ctx, source{Node: n}) })
 	}
+	if c.UsesIndex() {
+		return r.readIndex(ctx, c)
+	}
+	return r.readChain(ctx, c)
+}
+
+func (r *Replica) readChain(ctx context.Context, c Read) (any, error) {
 	return readJournal(ctx, r, func(n *node.Node) (any, error) {
 		s, err := c.source(n)
 		if err != nil {

@@ -18,9 +18,10 @@ import (
 
 // Replica is the Backend of one replica. It outlives the nodes of that replica.
 type Replica struct {
-	current func() *node.Node
-	address string
-	reads   chan struct{} // holds a token for each call that reads the journal
+	current  func() *node.Node
+	address  string
+	reads    chan struct{} // holds a token for each call that reads the journal
+	searches chan struct{} // holds a token for each search by events
 
 	earliest, latest atomic.Pointer[summary]
 }
@@ -31,7 +32,7 @@ const readsMax = 4
 // NewReplica returns the backend that listens at an address. current returns the replica's node, or nil while it has
 // none.
 func NewReplica(address string, current func() *node.Node) *Replica {
-	return &Replica{current: current, address: address, reads: make(chan struct{}, readsMax)}
+	return &Replica{current: current, address: address, reads: make(chan struct{}, readsMax), searches: make(chan struct{}, searchesMax)}
 }
 
 func (r *Replica) node() (*node.Node, error) {
@@ -200,6 +201,9 @@ func (r *Replica) Tx(ctx context.Context, hash journal.Hash, prove bool) (*ctype
 
 func findTx(n *node.Node, hash journal.Hash, prove bool) (*ctypes.ResultTx, error) {
 	h, i, err := n.Tx(hash)
+	if errors.Is(err, journal.ErrNoTx) && n.Index() != nil {
+		return findOldTx(n, hash, prove, err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -223,5 +223,6 @@ func TestStateTransfer(t *testing.T) {
 	for _, uri := range []string{uri, fmt.Sprint("/block?height=", first.Height)} {
 		late.await(t, uri, source.get(uri))
 	}
+	late.await(t, `/tx_search?query="app.key='a'"`, `"total_count":"1"`)
 	late.await(t, `/abci_query?data="a"`, `"value":"MQ=="`)
 }

@@ -51,6 +51,10 @@ type AdapterStatus struct {
 	MempoolTxs    int    `json:"mempool_txs"`
 	TakesTurns    bool   `json:"takes_turns,omitempty"`
 	Cluster       string `json:"cluster,omitempty"` // its id in hex, which a restore changes; release 0.4 does not report it
+
+	// These are the heights that a search by events can cover. They are 0 without an index.
+	IndexedFrom    int64 `json:"indexed_from,omitempty"`
+	IndexedThrough int64 `json:"indexed_through,omitempty"`
 }
 
 // route is a method of JSON-RPC. bind reads the parameters, and its result is called only if all are valid.

@@ -19,13 +19,14 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/journal"
 )
 
-// searchHeightsMax bounds the range of a search, which reads each height in it. A wider search is refused.
+// searchHeightsMax bounds the range of a search without events, which reads each height in it. A wider one is refused.
 const searchHeightsMax = 100
 
 // search is a call of tx_search.
 type search struct {
-	hash              []byte // or nil
-	first, last       int64  // heights
+	hash              []byte       // or nil
+	first, last       int64        // heights
+	events            syntax.Query // the other conditions
 	page              page
 	prove, descending bool
 }
@@ -33,11 +34,17 @@ type search struct {
 // bindSearch answers a search by hash with the route tx, which the replicas of all releases have.
 func bindSearch(p *params) action {
 	var s search
-	byHeight := reading(Committed, func(p *params) answer { s = parseSearch(p); return s.byHeight }).bind(p)
+	c := parseRead(p, Committed, func(p *params) answer {
+		s = parseSearch(p)
+		return s.byHeight
+	})
 	if s.hash != nil {
 		return s.byHash
 	}
-	return byHeight
+	if s.events != nil {
+		c.answer, c.search = s.byEvents, &s
+	}
+	return c.run
 }
 
 func parseSearch(p *params) search {
@@ -46,12 +53,22 @@ func parseSearch(p *params) search {
 	s := search{last: math.MaxInt64, page: p.page(), prove: p.flag("prove"), descending: order == "desc"}
 	_, q := p.query()
 	for _, c := range q.Syntax() {
-		p.check("query", s.narrow(c), "tx.hash='HASH' with 64 hex digits, tx.height=N, or a range such as tx.height>=N AND tx.height<=M, because events are not indexed")
+		if c.Tag != types.TxHashKey && c.Tag != types.TxHeightKey {
+			s.events = append(s.events, c)
+			p.check("query", !comparesTimes(c), "without ranges of dates or times, which CometBFT's indexer never matches")
+			continue
+		}
+		p.check("query", s.narrow(c), "made of conditions on events, comparisons of tx.height with whole numbers, or one tx.hash='HASH' with 64 hex digits")
 	}
+	p.check("query", s.hash == nil || s.events == nil, "a search either by tx.hash or by events")
 	return s
 }
 
-// narrow adds a condition to the search, and reports whether it is supported.
+func comparesTimes(c syntax.Condition) bool {
+	return c.Op != syntax.TEq && c.Arg != nil && (c.Arg.Type == syntax.TDate || c.Arg.Type == syntax.TTime)
+}
+
+// narrow adds a condition on the hash or the height to the search, and reports whether it is supported.
 func (s *search) narrow(c syntax.Condition) bool {
 	if c.Tag == types.TxHashKey && c.Op == syntax.TEq && s.hash == nil {
 		var err error

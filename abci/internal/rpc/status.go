@@ -50,6 +50,10 @@ func (r *Replica) Status(context.Context) (*Status, error) {
 	}
 	s.Adapter = AdapterStatus{ProposalsHeld: text(now.Held), VotersDiffer: text(now.Members), MempoolTxs: now.Mempool, TakesTurns: now.TakesTurns}
 	s.Adapter.Cluster = hex.EncodeToString(now.Cluster[:])
+	if n.Index() != nil {
+		span := n.Index().Span()
+		s.Adapter.IndexedFrom, s.Adapter.IndexedThrough = span.First, span.Last
+	}
 	return s, nil
 }
 
