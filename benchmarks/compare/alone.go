@@ -130,7 +130,7 @@ func (o *options) args(name, dir string) []string {
 		"--batch", fmt.Sprint(l.Batch), "--warm", l.Warm.String(), "--for", l.For.String(),
 		"--reads", fmt.Sprint(l.Reads), "--keys", fmt.Sprint(l.Keys), fmt.Sprintf("--ordered-reads=%t", l.OrderedReads),
 		"--regions", o.regions.Map, "--clients-at", o.regions.Clients, "--loss", fmt.Sprint(o.regions.Loss),
-		"--bandwidth", fmt.Sprint(o.regions.Bandwidth), fmt.Sprintf("--namespaces=%t", o.namespaces),
+		"--bandwidth", fmt.Sprint(o.regions.Bandwidth), fmt.Sprintf("--namespaces=%t", o.namespaces), fmt.Sprintf("--index=%t", o.index),
 	}
 }
 

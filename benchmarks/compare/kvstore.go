@@ -51,10 +51,10 @@ func kvStarter(name string) starter {
 	return func(ctx context.Context, o *options) (benchmarks.System, error) {
 		return kvstore.Start(o.load.Payload, func(newApp kvstore.NewApp) (kvstore.Engine, error) {
 			if name == adapter.Name {
-				return adapter.Start(ctx, newApp, o.replicas, o.dir, o.fault)
+				return adapter.Start(ctx, newApp, o.replicas, o.dir, o.fault, o.index)
 			}
 			// Without a fault, short timeouts gain nothing, and could expire while a large block is executed.
-			s := cometbft.Settings{Name: name, Tuned: true, Patient: o.fault == "", NoGossip: name == kvNoGossip, Eager: name == kvEager, NewApp: newApp}
+			s := cometbft.Settings{Name: name, Tuned: true, Patient: o.fault == "", NoGossip: name == kvNoGossip, Eager: name == kvEager, Index: o.index, NewApp: newApp}
 			return cometbft.Start(ctx, s, o.replicas, o.dir)
 		})
 	}

@@ -35,6 +35,24 @@ func TestKVStore(t *testing.T) {
 	}
 }
 
+// The run outlasts the lag after which clients wait for the adapter's index.
+func TestKVStoreWithIndex(t *testing.T) {
+	for name, setting := range map[string]string{adapter.Name: "index on disk true", kvNoGossip: "indexer kv"} {
+		parent, err := parse(strings.Fields("--kvstore --index --loads 4x2 --warm 0s --for 1s"))
+		require.NoError(t, err)
+		o, err := parse(parent.loads[0].args(name, t.TempDir()))
+		require.NoError(t, err)
+		o.load.Drain = time.Minute
+		var out bytes.Buffer
+		require.NoError(t, alone(t.Context(), o, &out))
+		require.Contains(t, out.String(), setting)
+		var r benchmarks.Result
+		require.NoError(t, json.Unmarshal(out.Bytes(), &r))
+		require.Zero(t, r.Failed, r.FirstError)
+		require.Equal(t, r.Submitted, r.Acknowledged)
+	}
+}
+
 // The summary takes each side's best load, CometBFT's best variant, and the worse silent replica of twothirds.
 func TestSummary(t *testing.T) {
 	o, err := parse(strings.Fields("--kvstore --for 2s"))

@@ -48,6 +48,7 @@ type options struct {
 	alone      string
 	profile    string
 	kvstore    bool
+	index      bool
 	namespaces bool
 	loads      []*options // those of each entry of --loads
 	regions    regions.Config
@@ -90,6 +91,7 @@ func parse(args []string) (*options, error) {
 	_, names := systems()
 	asked := f.String("systems", "twothirds,cometbft,cometbft-nogossip,etcd", "comma-separated systems to measure, out of "+strings.Join(names, ", "))
 	f.BoolVar(&o.kvstore, "kvstore", false, "run only the comparison of CometBFT's kvstore on twothirds and on CometBFT; it has its own systems and loads, with --warm 3s and --for 6s")
+	f.BoolVar(&o.index, "index", false, "have both engines index the kvstore's transactions by their events, on disk")
 	home := f.Bool("home", false, "also measure each twothirds system with clients that give up their protection against the nearest replica, and accept its results alone")
 	f.IntVar(&o.replicas, "replicas", 4, "number of replicas of each system")
 	f.IntVar(&o.rounds, "rounds", 3, "number of rounds; each round measures every system once")
@@ -182,6 +184,9 @@ func (o *options) validate() error {
 	for _, name := range o.systems {
 		if all[name] == nil {
 			return fmt.Errorf("unknown system %q; want one of %s", name, strings.Join(names, ", "))
+		}
+		if o.index && !strings.HasSuffix(name, kvSuffix) {
+			return fmt.Errorf("%s does not support --index; add --kvstore", name)
 		}
 		if strings.HasSuffix(name, kvSuffix) && o.regions != (regions.Config{}) {
 			return fmt.Errorf("%s does not support --regions or --bandwidth", name)

@@ -38,6 +38,7 @@ type System struct {
 
 	replicas  []*replica
 	byzantine *replica // or nil
+	index     bool
 }
 
 // replica is a call of abci.Run.
@@ -48,21 +49,33 @@ type replica struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 	err    error // is set before done is closed
+
+	height  atomic.Int64                  // of a recently acknowledged transaction
+	resumed atomic.Pointer[chan struct{}] // is closed at the end of the last pause; see indexLag
 }
 
 // Start runs n replicas, with their files below dir. It ignores a fault unless IsByzantine.
-func Start(ctx context.Context, newApp kvstore.NewApp, n int, dir, fault string) (*System, error) {
+func Start(ctx context.Context, newApp kvstore.NewApp, n int, dir, fault string, index bool) (*System, error) {
 	dir = filepath.Join(dir, "cluster")
 	genesis := filepath.Join(dir, "genesis.json")
 	if err := write(dir, genesis, n); err != nil {
 		return nil, err
 	}
-	s := new(System)
+	ports, err := loopback.Listen(n)
+	if err != nil {
+		return nil, err
+	}
+	ports.Close()
+	s := &System{index: index}
 	for i := range n {
 		r := &replica{ledger: ledger.New(), done: make(chan struct{})}
 		// The mempool has the same settings as CometBFT's.
 		cfg := abci.Config{Application: newApp(i, r.ledger.Add), GenesisFile: genesis, MempoolTxs: 200_000, MempoolBytes: 1 << 30, SkipRecheck: true}
 		cfg.Engine.Logger = slog.New(slog.DiscardHandler)
+		cfg.NoIndex = !index
+		if index {
+			cfg.RPC = ports[i].Addr().String()
+		}
 		if i > 0 && i == n-1 && IsByzantine(fault) {
 			s.byzantine = r
 			corrupt(&cfg, fault, s.replicas[0].ledger)
@@ -111,6 +124,9 @@ func write(dir, genesis string, n int) error {
 // start returns once the replica runs or has failed.
 func (r *replica) start(ctx context.Context, nodeFile string, cfg abci.Config) error {
 	ctx, r.cancel = context.WithCancel(ctx)
+	if !cfg.NoIndex {
+		go r.boundLag(ctx, cfg.RPC)
+	}
 	started := make(chan struct{})
 	go func() {
 		defer close(r.done)
@@ -154,6 +170,7 @@ func (s *System) About() []string {
 		"encrypts: TLS between replicas",
 		"syncs: the engine's log, and the adapter's journal with each height and its results",
 		fmt.Sprintf("settings: validators take turns; operations of at most %d bytes; no recheck; no compaction; recent transactions are indexed in memory", opBytes),
+		fmt.Sprintf("settings: index on disk %v", s.index),
 	}
 }
 
@@ -171,7 +188,10 @@ func (c caller) Do(ctx context.Context, tx []byte) error {
 	if len(up) == 0 {
 		return errors.New("adapter: no replica is running")
 	}
-	result, err := up[c.index%len(up)].node.Load().Submit(ctx, tx)
+	r := up[c.index%len(up)]
+	r.awaitIndex(ctx)
+	result, err := r.node.Load().Submit(ctx, tx)
+	r.height.Store(result.Height)
 	if err == nil && (result.Tx == nil || result.Tx.IsErr()) {
 		return fmt.Errorf("adapter: the application refused the transaction %q", tx)
 	}

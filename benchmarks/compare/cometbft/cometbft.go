@@ -216,6 +216,7 @@ func (s *System) About() []string {
 			k.TimeoutPropose, k.TimeoutPrevote, k.TimeoutPrecommit, k.TimeoutCommit),
 		fmt.Sprintf("settings: empty blocks %v, gossip sleep %v, flush %v, application's state in headers %v",
 			k.CreateEmptyBlocks, k.PeerGossipSleepDuration, c.P2P.FlushThrottleTimeout, !s.settings.Tuned || s.settings.NewApp != nil),
+		"settings: indexer " + c.TxIndex.Indexer,
 	}
 	if s.settings.Places != nil {
 		about = append(about, "regions: as for twothirds; a client uses the nearest node, and none of its bandwidth")

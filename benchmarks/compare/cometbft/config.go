@@ -32,6 +32,9 @@ type Settings struct {
 	// Eager makes a tuned node look more often for what its peers are missing, which trades CPU time for latency.
 	Eager bool
 
+	// Index keeps the default indexer when Tuned is set.
+	Index bool
+
 	// NewApp replaces the built-in application. Callers are then notified after Commit.
 	NewApp kvstore.NewApp
 }
@@ -117,6 +120,8 @@ func (s Settings) tune(c *config.Config) {
 	if s.NewApp == nil { // under the kvstore's light load, a transaction must reach the proposer at once
 		c.Mempool.ExperimentalMaxGossipConnectionsToPersistentPeers = gossipPeers
 	}
-	c.TxIndex.Indexer = "null"
+	if !s.Index {
+		c.TxIndex.Indexer = "null"
+	}
 	c.Storage.DiscardABCIResponses = true
 }
