@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -29,6 +30,7 @@ func TestChangingOfferLeavesTheClusterIdle(t *testing.T) {
 
 		c.start(3)
 		time.Sleep(time.Second)
+		synctest.Wait()
 
 		require.Positive(t, trials.Load())
 		require.Less(t, trials.Load(), int64(3))

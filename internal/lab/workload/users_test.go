@@ -84,7 +84,7 @@ func TestSetup(t *testing.T) {
 	}{
 		"every user":      {users: two, lines: "a{user}\nb{user}", trace: "a1a2;b1b2;", warning: "^$"},
 		"some refused":    {users: two, lines: "a\nb{user}", trace: "aa;b1b2;", warning: "refused 1 of 4 .*taken"},
-		"all refused":     {users: two, lines: "a\na\nb", trace: "aa;aa;", err: ErrRefused},
+		"all refused":     {users: two, lines: "a\na\nb", trace: "aa;aa;", err: ErrRefused}, //nolint:dupword // The line is repeated.
 		"without users":   {lines: "{n}\n{n}\nb", trace: "{n};{n};b;", warning: "refused 1 of 3"},
 		"a client failed": {lines: "break\nb", trace: "break;", err: io.ErrClosedPipe},
 	} {

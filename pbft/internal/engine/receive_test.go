@@ -369,7 +369,8 @@ func TestClaimsAreLookedUpTogether(t *testing.T) {
 		synctest.Wait()
 
 		for range 100 {
-			go r.engine.Receive(outsider, frameOf(t, question))
+			frame := frameOf(t, question)
+			go r.engine.Receive(outsider, frame)
 			synctest.Wait()
 		}
 
