@@ -123,6 +123,11 @@ verifier: ## after a change of proofs: test the TypeScript verifier; ARGS="-muta
 	go test ./cert -run 'Vectors|JavaScript' $(ARGS) $(SOME_RAN)
 	go test -C internal/dev/heavytests -run 'VerifierInABrowser|TypeScriptClient' . $(SOME_RAN)
 
+.PHONY: cosmos
+cosmos: ## after a change of the ABCI adapter: follow docs/cosmos.md with wasmd and CosmJS; WASMD=PROGRAM skips the build
+	WASMD=$(or $(abspath $(WASMD)),$$(.ci/wasmd)) && export WASMD && \
+	go test -C abci ./internal/acceptance -v -count 1 -timeout 20m -run '^TestCosmosGuide$$' $(SOME_RAN)
+
 # When its time is up, the fuzzer of Go 1.26 sometimes fails without a failing input (go.dev/issue/75804). It prints the
 # same message if the time is up while it minimizes a real failure.
 FUZZ_TIME_IS_UP = awk ' \
