@@ -303,8 +303,17 @@ func (cfg *Config) core(door *message.Door, learner bool) core.Config {
 		Self: cfg.Self, Members: door.Members(), Epochs: door.Epochs(), Interval: cfg.Genesis.Interval, Window: message.Seq(cfg.Window),
 		BlockBytes: cfg.Genesis.Limits().PayloadBytes, BlockRequests: cfg.BlockRequests, PoolBytes: cfg.PoolBytes,
 		TimeoutFloor: lowest, TimeoutCap: highest, Term: cfg.Term, Sessions: cfg.Sessions, Recall: true, Again: cfg.Again,
-		Unsigned: cfg.Genesis.Unsigned, Learner: learner, NoDispersal: cfg.NoDispersal,
+		Unsigned: cfg.Genesis.Unsigned, Learner: learner, NoDispersal: cfg.NoDispersal, ClientRequests: cfg.clientRequests(),
 	}
+}
+
+// clientRequests returns the ABCI adapter's limit for the pending requests of one key, or 0 for the default. The method
+// is no part of the API. It has no internal type, because the adapter is a module of its own.
+func (cfg *Config) clientRequests() int {
+	if adapter, ok := cfg.Application.(interface{ TwothirdsClientRequests() int }); ok {
+		return adapter.TwothirdsClientRequests()
+	}
+	return 0
 }
 
 func (cfg *Config) transfer(history *message.Epochs, learner bool, program session.Program) transfer.Config {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// partsInFlight bounds the parts of a proposal that wait in the engine.
+	// partsInFlight bounds the parts of a proposal that wait in the engine. The limit in chain/pending.go depends on it.
 	partsInFlight = 16
 	// raceBytes bounds a proposal for an open turn, because the losers' bytes are ordered in vain.
 	raceBytes = 64 << 10

@@ -198,3 +198,21 @@ func TestUnconfirmedRejectionIsUnknown(t *testing.T) {
 		r.fails(r.add("a")[0], ErrUnknown, "stopping")
 	})
 }
+
+// A replica whose clock is ahead must neither get new turns nor let the one that it has expire.
+func TestClaimOutlastsOnlyAShortLag(t *testing.T) {
+	run(t, Config{Hold: func() error { return ErrLagging }}, func(base *rig) {
+		r := newTurnRig(base)
+		r.schedule.Voters[0].Said.Claims = true
+		r.publish()
+		r.add("a")
+		synctest.Wait()
+
+		r.start()
+		time.Sleep(5 * time.Second)
+		r.stop()
+
+		require.Equal(t, 1, r.held)
+		require.Zero(t, r.expired)
+	})
+}

@@ -38,6 +38,13 @@ func (w watched) AdmitClient(client message.PublicKey, op []byte) error {
 	return w.Machine.AdmitClient(client, op)
 }
 
+func (w watched) TwothirdsClientRequests() int {
+	if w.p.id < w.p.c.unlimited {
+		return 0
+	}
+	return w.Machine.TwothirdsClientRequests()
+}
+
 // attacker drives the faulty machine's replica.
 type attacker struct {
 	*cluster

@@ -39,6 +39,7 @@ type settings struct {
 	emptyInterval time.Duration
 	minInterval   time.Duration
 	unpaced       int           // so many machines, from the first on, ignore minInterval
+	unlimited     int           // so many machines, from the first on, admit as many requests as release 0.6
 	listDelay     time.Duration // until the application lists a snapshot
 	writeDelay    time.Duration // until the engine writes one
 	changes       bool          // the validators change
@@ -95,6 +96,7 @@ func newCluster(seed uint64) *cluster {
 		genesis: message.Genesis{Name: "simulation", Interval: pick[message.Seq](rng, 4, 8), OpBytes: opBytes, Level: message.NewestLevel()},
 	}
 	c.minInterval, c.unpaced = pick(rng, 0, 0, 100*time.Millisecond, 400*time.Millisecond), pick(rng, 0, 0, 1, 2)
+	c.unlimited = pick(rng, 0, 0, 2)
 	if c.latency > 0 { // a height then takes more blocks
 		c.genesis.Interval *= 2
 	}

@@ -12,6 +12,7 @@ func (c *cluster) calm(rules, attack string) {
 	c.settings = settings{
 		initialHeight: c.initialHeight, persistEvery: 1, rules: rules, attack: attack, attackPause: 50 * time.Millisecond, burst: 100,
 		latency: pick(c.plan, 5*time.Millisecond, 20*time.Millisecond), heightTime: 100 * time.Millisecond,
+		unlimited: founders, // the whole of a flood is to reach the schedule
 	}
 	c.genesis.Interval = 64
 	c.finishUpgrade()
