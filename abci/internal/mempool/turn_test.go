@@ -201,7 +201,8 @@ func TestUnconfirmedRejectionIsUnknown(t *testing.T) {
 
 // A replica whose clock is ahead must neither get new turns nor let the one that it has expire.
 func TestClaimOutlastsOnlyAShortLag(t *testing.T) {
-	run(t, Config{Hold: func() error { return ErrLagging }}, func(base *rig) {
+	run(t, Config{}, func(base *rig) {
+		base.held = ErrLagging
 		r := newTurnRig(base)
 		r.schedule.Voters[0].Said.Claims = true
 		r.publish()
