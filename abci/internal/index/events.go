@@ -35,9 +35,12 @@ const entriesMax = 100_000
 var errBudget = fmt.Errorf("the search reads more than %d entries of the index; compare only with =, leave out conditions "+
 	"that most transactions meet, or add a range such as tx.height>=N AND tx.height<=M", entriesMax)
 
+// entryBytes is the length from which a key counts as several entries.
+const entryBytes = 512
+
 // cost returns how many entries a key counts for. The indexer may parse it as a number, which takes quadratic time.
 func cost(key []byte) int64 {
-	length := int64(len(key) / 512)
+	length := int64(len(key) / entryBytes)
 	return 1 + length*length
 }
 
@@ -130,9 +133,7 @@ func (r *reader) search(ctx context.Context) (places []Place, err error) {
 		return nil, err
 	}
 	for _, tx := range found {
-		if p := Place(tx.Tx); r.first <= p.height() && p.height() <= r.last {
-			places = append(places, p)
-		}
+		places = append(places, Place(tx.Tx))
 	}
 	slices.SortFunc(places, func(a, b Place) int { return bytes.Compare(a[:], b[:]) })
 	return places, nil
@@ -145,7 +146,9 @@ func (r *reader) Iterator(prefix, end []byte) (dbm.Iterator, error) {
 	oneValue := slices.ContainsFunc(r.conditions, func(c syntax.Condition) bool {
 		return c.Op == syntax.TEq && string(prefix) == c.Tag+"/"+c.Arg.Value()+"/"
 	})
+	s := scan{of: r}
 	if oneValue {
+		s.value = prefix
 		from = strconv.AppendInt(key(kindEvent, prefix), heightBase+r.first, 10)
 		to = strconv.AppendInt(key(kindEvent, prefix), heightBase+r.last+1, 10)
 	}
@@ -153,28 +156,45 @@ func (r *reader) Iterator(prefix, end []byte) (dbm.Iterator, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := scan{entries, &r.budget}
-	s.charge()
+	s.Iterator = entries
+	s.seek()
 	return s, nil
 }
 
-// scan is an iterator that ends before an entry for which the budget does not suffice.
+// scan is an iterator that skips the entries of other heights and values. It ends before an entry for which the budget
+// does not suffice.
 type scan struct {
 	dbm.Iterator
 
-	budget *int64
+	of    *reader
+	value []byte // is TAG/VALUE/ in a scan for one value
 }
 
-func (s scan) Valid() bool { return *s.budget >= 0 && s.Iterator.Valid() }
+func (s scan) Valid() bool { return s.of.budget >= 0 && s.Iterator.Valid() }
 func (s scan) Key() []byte { return s.Iterator.Key()[1:] }
 
 func (s scan) Next() {
 	s.Iterator.Next()
-	s.charge()
+	s.seek()
 }
 
-func (s scan) charge() {
-	if s.Valid() {
-		*s.budget -= cost(s.Key())
+// seek moves to an entry that the search needs. Nothing parses the others, so their cost is linear.
+func (s scan) seek() {
+	for ; s.Valid(); s.Iterator.Next() {
+		k := s.Key()
+		if s.needs(k, Place(s.Value())) {
+			s.of.budget -= cost(k)
+			return
+		}
+		s.of.budget -= 1 + int64(len(k)/entryBytes)
 	}
+}
+
+// needs reports whether an entry can match. The indexer does not escape slashes, so a key belongs to a longer value if
+// more than HEIGHT/INDEX follows the scan's.
+func (s scan) needs(k []byte, p Place) bool {
+	if s.value != nil && bytes.Count(k[len(s.value):], []byte("/")) > 1 {
+		return false
+	}
+	return s.of.first <= p.height() && p.height() <= s.of.last
 }

@@ -225,3 +225,24 @@ func TestSearchIsCompleteOrFails(t *testing.T) {
 	require.NoError(t, r.db.Close())
 	require.Contains(t, r.find(toAda, 0, 3), "read the index")
 }
+
+// The keys of these values begin like those of ada at height 1.
+func TestValueCannotPoseAsAnother(t *testing.T) {
+	r := newRig(t)
+	const forged = "ada/1000000000000000001"
+	r.add("ada " + forged)
+	r.restart(1)
+	require.Equal(t, "1.0", r.find(toAda, 0, 1))
+	require.Equal(t, "1.1", r.find("pay.to='"+forged+"'", 0, 1))
+
+	r.add(forged + strings.Repeat("x", 512*320))
+	r.restart(2)
+	require.Equal(t, "1.0", r.find(toAda, 0, 2))
+}
+
+func TestRangeAvoidsALongValue(t *testing.T) {
+	r := newRig(t)
+	r.add(strings.Repeat("7", 512*320), "6")
+	r.restart(2)
+	require.Equal(t, "2.0", r.find("pay.to>5", 2, 2))
+}

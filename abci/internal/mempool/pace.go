@@ -23,9 +23,11 @@ func (p *Pool) Remaining() time.Duration {
 }
 
 // beginInterval notes a height. Replicas commit at slightly different times, so a height in the last quarter of the
-// interval does not count as early.
+// interval does not count as early. Nor does one after f+1 voters have completed a step (see delays). Otherwise two
+// validators that follow the others' shorter interval would answer each other's heights forever.
 func (p *Pool) beginInterval() {
-	if p.Remaining() > p.cfg.MinInterval/4 && p.view().TakesTurns {
+	early := p.Remaining() > p.cfg.MinInterval/4
+	if v := p.view(); early && v.TakesTurns && v.Turns.Waited() == 0 {
 		p.rushed.Store(true)
 	}
 	p.committed.Store(new(time.Now()))

@@ -210,5 +210,14 @@ func findTx(n *node.Node, hash journal.Hash, prove bool) (*ctypes.ResultTx, erro
 	if !h.HasResults() {
 		return nil, fmt.Errorf("tx (%X) is in height %d, whose results this replica does not have; ask another replica", hash, h.Request.Height)
 	}
+	if h.Response.TxResults[i].IsErr() && n.Index() != nil { // it may repeat a success that the journal no longer finds
+		stored, err := n.Index().Tx(hash)
+		if err != nil {
+			return nil, err
+		}
+		if stored != nil && stored.Result.IsOK() {
+			return indexedResults(n, prove)(stored)
+		}
+	}
 	return txResults(h, prove)(i), nil
 }

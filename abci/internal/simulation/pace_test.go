@@ -112,3 +112,17 @@ func TestAvoidedValidatorSharesSlowHeights(t *testing.T) {
 		}
 	})
 }
+
+// Halfway through a rolling change, the paced validators follow the others. They must not answer each other's early
+// heights with further ones.
+func TestMixedIntervalsLetAChainRest(t *testing.T) {
+	longtest.Slow(t)
+	run(t, seeds(1), func(c *cluster) {
+		c.steady(settings{minInterval: 5 * time.Second, unpaced: 2})
+		c.shares(1, time.Second)
+		time.Sleep(3 * time.Second)
+		if counts, sum := c.shares(0, 10*time.Second); sum > 0 {
+			c.fail("an idle chain has made the heights %v", counts)
+		}
+	})
+}
