@@ -6,6 +6,7 @@ import (
 	"io"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -277,6 +278,7 @@ func TestFailureAfterABlock(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, app, func(cfg *Config) { cfg.App.Versions = func() (_, _ uint32) { return 0, 1 } })
 			require.NoError(t, r.TryMigrations())
+			time.Sleep(trialPauseMin)
 			seq := message.Seq(parttest.Interval)
 			if app == migration {
 				seq = 1
