@@ -90,6 +90,14 @@ func (c *config) value(name string) string {
 	return ""
 }
 
+// without returns a copy of the configuration that lacks a setting.
+func (c *config) without(name string) *config {
+	o := *c
+	o.key = strings.Replace(c.key, "/"+name+"="+c.value(name), "", 1)
+	o.set = slices.DeleteFunc(slices.Clone(c.set), func(s setting) bool { return s.name == name })
+	return &o
+}
+
 // flagOf returns the value of a flag in a command line, or "".
 func flagOf(args []string, name string) string {
 	for i, a := range args {

@@ -72,7 +72,7 @@ func TestFaultFigures(t *testing.T) {
 	require.Len(t, done.lines[0].pieces[0], 30, "a point for each tenth of a second")
 	require.Equal(t, xy{0.05, 1000}, done.lines[0].pieces[0][0])
 	require.Zero(t, done.lines[0].pieces[0][12].y)
-	require.Equal(t, line{name: "sent", color: 1, dashed: true, pieces: [][]xy{{{0, 1000}, {3, 1000}}}}, done.lines[1])
+	require.Equal(t, line{name: "offered", color: 1, dashed: true, pieces: [][]xy{{{0, 1000}, {3, 1000}}}}, done.lines[1])
 	require.Len(t, late.lines[0].pieces, 2, "where nothing completes there is no latency")
 	require.Equal(t, 4.4e6, late.lines[1].pieces[0][0].y)
 	require.Contains(t, f.caption[0], "Longest gap: 400 ms. View changes: 1. The p99 latency (limit: 1.1 times the earlier 4 ms) did not recover. Throughput was 1 k/s before the fault, 700/s until it ended at 2 s (from then, the p99 recovered immediately), and 1 k/s for the rest of the run.")

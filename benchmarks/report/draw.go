@@ -2,6 +2,7 @@ package report
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"image/color"
 
@@ -90,7 +91,8 @@ func (f *figure) PNG() ([]byte, error) {
 
 func (f *figure) height() vg.Length {
 	_, legend := f.legend()
-	return titleHeight + vg.Length(len(f.rows))*panelHeight + legend + 2*margin
+	row := cmp.Or(vg.Length(f.panelHeight), panelHeight)
+	return titleHeight + vg.Length(len(f.rows))*row + legend + 2*margin
 }
 
 func (f *figure) draw(c draw.Canvas) {

@@ -24,15 +24,10 @@ func faultsOf(results []*benchmarks.Result) []faulted {
 		if r.Unsafe != "" || r.Fault == nil || len(r.Intervals) == 0 {
 			continue
 		}
-		c := configOf(r)
-		i := slices.IndexFunc(all, func(f faulted) bool {
-			l, o := f.load(), &r.Load
-			return f.config.is(c) && f.config.n == c.n && faultLabel(f.runs[0]) == faultLabel(r) &&
-				l.Clients == o.Clients && l.Outstanding == o.Outstanding && l.Rate == o.Rate && l.For == o.For
-		})
+		i := slices.IndexFunc(all, func(f faulted) bool { return sameSetup(f.runs[0], r) && faultLabel(f.runs[0]) == faultLabel(r) })
 		if i < 0 {
 			i = len(all)
-			all = append(all, faulted{config: c})
+			all = append(all, faulted{config: configOf(r)})
 		}
 		all[i].runs = append(all[i].runs, r)
 	}
@@ -42,8 +37,26 @@ func faultsOf(results []*benchmarks.Result) []faulted {
 	return all
 }
 
-// faultLabel returns the name of a result's fault, and its times unless they are the defaults.
+// setupOf returns the configuration of a result, without its faulty members.
+func setupOf(r *benchmarks.Result) config {
+	c := configOf(r)
+	return *c.without("faulty")
+}
+
+// sameSetup reports whether two runs differ at most in their faults and seeds.
+func sameSetup(a, b *benchmarks.Result) bool {
+	c, d := setupOf(a), setupOf(b)
+	l, m := &a.Load, &b.Load
+	sameLoad := l.Clients == m.Clients && l.Outstanding == m.Outstanding && l.Rate == m.Rate && l.For == m.For
+	return c.is(d) && c.n == d.n && sameLoad
+}
+
+// faultLabel returns the name of a result's fault, and its times unless they are the defaults. For faulty members, it
+// returns their parameters.
 func faultLabel(r *benchmarks.Result) string {
+	if r.Fault == nil {
+		return "faulty " + r.Faulty.Parameters
+	}
 	label := r.Fault.Name
 	if r.Load.FaultAt != 0 {
 		label += " after " + r.Load.FaultAt.String()
@@ -124,9 +137,7 @@ func after(ns float64) string {
 func faultConfigs(all []faulted) []config {
 	var out []config
 	for _, f := range all {
-		c := f.config
-		c.set = slices.DeleteFunc(slices.Clone(c.set), func(s setting) bool { return s.name == "loop" })
-		out = append(out, c)
+		out = append(out, *f.config.without("loop"))
 	}
 	return out
 }
@@ -138,12 +149,18 @@ func faultMarks(r *benchmarks.Result) []mark {
 	if from, to := longestGap(r); to > from {
 		marks = append(marks, mark{from: from.Seconds(), to: to.Seconds(), label: "gap " + duration(float64(f.Gap))})
 	}
-	marks = append(marks, mark{from: f.Begin.Seconds(), label: "fault begins"})
-	if f.End > f.Begin {
-		marks = append(marks, mark{from: f.End.Seconds(), label: "fault ends"})
-	}
+	marks = append(marks, boundsOf(f)...)
 	if f.Recovery > 0 {
 		marks = append(marks, mark{from: (f.Begin + f.Recovery).Seconds(), label: "p99 recovered after " + duration(float64(f.Recovery))})
+	}
+	return marks
+}
+
+// boundsOf returns the marks for the beginning of a fault, and for its end if it has one.
+func boundsOf(f *benchmarks.FaultFigures) []mark {
+	marks := []mark{{from: f.Begin.Seconds(), label: "fault begins"}}
+	if f.End > f.Begin {
+		marks = append(marks, mark{from: f.End.Seconds(), label: "fault ends"})
 	}
 	return marks
 }
@@ -173,18 +190,26 @@ func timeAxis(r *benchmarks.Result) axis {
 }
 
 func timePanel(r *benchmarks.Result) panel {
+	p := throughputPanel(r, "completed, per 100 ms interval", 1)
+	p.marks = faultMarks(r)
+	return p
+}
+
+// throughputPanel plots the completed operations as a line with this name, and the rate of an open loop.
+func throughputPanel(r *benchmarks.Result, name string, intervalsPerPoint int) panel {
 	var points []xy
-	for _, v := range r.Intervals {
-		points = append(points, xy{middle(v), float64(v.Done) / (v.To - v.From).Seconds()})
+	for intervals := range slices.Chunk(r.Intervals, intervalsPerPoint) {
+		span := benchmarks.Interval{From: intervals[0].From, To: intervals[len(intervals)-1].To}
+		var done float64
+		for _, v := range intervals {
+			done += float64(v.Done)
+		}
+		points = append(points, xy{middle(span), done / (span.To - span.From).Seconds()})
 	}
-	p := panel{
-		x:     timeAxis(r),
-		y:     axis{label: "operations per second", format: number},
-		marks: faultMarks(r),
-	}
-	p.lines = []line{{name: "completed, per 100 ms interval", pieces: pieces(p.x, p.y, points)}}
+	p := panel{x: timeAxis(r), y: axis{label: "operations per second", format: number}}
+	p.lines = []line{{name: name, pieces: pieces(p.x, p.y, points)}}
 	if r.Load.Rate > 0 {
-		p.lines = append(p.lines, line{name: "sent", color: 1, dashed: true, pieces: [][]xy{{{p.x.from, r.Load.Rate}, {p.x.to, r.Load.Rate}}}})
+		p.lines = append(p.lines, line{name: "offered", color: 1, dashed: true, pieces: [][]xy{{{p.x.from, r.Load.Rate}, {p.x.to, r.Load.Rate}}}})
 	}
 	return p
 }

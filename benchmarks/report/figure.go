@@ -13,6 +13,8 @@ type figure struct {
 	title   string
 	caption []string  // paragraphs below it on the page
 	rows    [][]panel // no row is longer than the first
+
+	panelHeight int // in points, or 0 for the default
 }
 
 // panel is a pair of axes with lines in it.

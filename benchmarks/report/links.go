@@ -31,14 +31,6 @@ func (c *config) megabits() float64 {
 	return v
 }
 
-// anyBandwidth returns the configuration without its bandwidth.
-func (c *config) anyBandwidth() *config {
-	o := *c
-	o.key = strings.Replace(c.key, "/bandwidth="+c.value("bandwidth"), "", 1)
-	o.set = slices.DeleteFunc(slices.Clone(c.set), func(s setting) bool { return s.name == "bandwidth" })
-	return &o
-}
-
 // linkAxis labels each n with the bandwidths at which it was measured.
 func linkAxis(all []series) axis {
 	rates := make(map[float64][]string)
@@ -55,14 +47,14 @@ func linkAxis(all []series) axis {
 func linkFigure(all []series, x axis) figure {
 	p := panel{x: x, y: axis{label: "bytes of operations, as a share of one link", to: 100, format: func(v float64) string { return digits(v) + "%" }}}
 	var systems []config
-	for i, g := range groups(all, func(a, b *config) bool { return a.anyBandwidth().is(*b.anyBandwidth()) }) {
+	for i, g := range groups(all, func(a, b *config) bool { return a.without("bandwidth").is(*b.without("bandwidth")) }) {
 		var points []xy
 		for _, s := range g {
 			bits := s.best().median(perSec) * float64(s.config.payload) * 8
 			points = append(points, xy{float64(s.config.n), 100 * bits / (s.config.megabits() * 1e6)})
 		}
 		slices.SortStableFunc(points, func(a, b xy) int { return cmp.Compare(a.x, b.x) })
-		systems = append(systems, *g[0].config.anyBandwidth())
+		systems = append(systems, *g[0].config.without("bandwidth"))
 		p.lines = append(p.lines, line{color: i, dots: true, pieces: [][]xy{points}})
 	}
 	for i, name := range labels(systems) {

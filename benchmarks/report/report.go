@@ -70,6 +70,7 @@ func newReport(results []*benchmarks.Result) *report {
 		results: results, shares: sharesOf(all), exponents: exponents, losses: lossesOf(faults),
 		sections: []section{
 			{"curves", "Latency against throughput", "Each line connects increasing loads. Throughput grows until the cluster is saturated; after that, only latency grows.", curves(all)},
+			{"overview", "Faults side by side", "The panels of a figure have the same configuration, load and scale. In an open loop, throughput above the offered rate clears a backlog.", overviews(results)},
 			{"faults", "Faults", "Throughput and latency in intervals of 100 ms. In the table, retained is the throughput during the fault relative to that before it, and the gap is the longest time without a completed operation. Values other than the worst gap are medians.", faultFigures(faults)},
 			{"growth", "Growth with the number of replicas", "Both axes are logarithmic, so a straight line is a power of n. The table gives the exponents.", grown},
 			{"links", "Throughput on limited links", "Each point is the load with the highest throughput. Classes share a chart here, which is fair only while the links are the limit, and not the processors.", linkFigures(all)},
