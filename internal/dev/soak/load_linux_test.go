@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -9,7 +10,8 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/client"
-	"github.com/twothirds-bft/twothirds/state/result"
+	"github.com/twothirds-bft/twothirds/state/statetest"
+	"github.com/twothirds-bft/twothirds/state/userclient"
 )
 
 const (
@@ -33,7 +35,13 @@ type user struct {
 	random       *rand.ChaCha8
 	due          time.Time // of the next operation
 	acknowledged int
+	envelope     []byte // of the last operation
 	observe      func(latency, call time.Duration)
+}
+
+// through returns a client that signs with the user's key.
+func (u *user) through(c *client.Client) *userclient.Client {
+	return userclient.New(c, deployment, statetest.Key(fmt.Sprint("user ", u.id)))
 }
 
 func (u *user) account(i int) string { return fmt.Sprintf("account/%d/%d", u.id, i%accountsPerUser) }
@@ -53,28 +61,51 @@ func (u *user) run(ctx context.Context, genesis string, until time.Time) error {
 	return nil
 }
 
-// visit connects a client with a new key, submits some operations, and reads the last account back.
+// visit connects a client with a new key. It repeats the last envelope, submits some operations, and reads the last account back.
 func (u *user) visit(ctx context.Context, genesis string) error {
 	c, err := dial(genesis)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	signing := u.through(c)
+	if err := u.repeat(ctx, signing); err != nil {
+		return err
+	}
 	for range 1 + u.random.Uint64()%visitMax {
-		if err := u.update(ctx, c); err != nil {
+		if err := u.update(ctx, signing); err != nil {
 			return err
 		}
 	}
-	return u.check(ctx, c, u.acknowledged-1)
+	return u.check(ctx, signing, u.acknowledged-1)
+}
+
+// repeat submits the last envelope again, as after a lost reply. It must get the first result, and have no effect.
+func (u *user) repeat(ctx context.Context, c *userclient.Client) error {
+	if u.envelope == nil {
+		return nil
+	}
+	count, err := c.Resolve(ctx, u.envelope)
+	if err != nil {
+		return err
+	}
+	return u.compare(u.acknowledged-1, count)
 }
 
 // update submits the next operation when it is due. Its latency counts from then, so a pause is not hidden.
-func (u *user) update(ctx context.Context, c *client.Client) error {
+func (u *user) update(ctx context.Context, c *userclient.Client) error {
 	i, note := u.acknowledged, make([]byte, noteBytes)
 	_, _ = u.random.Read(note)
+	payload, err := json.Marshal(update{Account: u.account(i), Note: note})
+	if err != nil {
+		return err
+	}
 	<-time.After(time.Until(u.due))
 	sent := time.Now()
-	count, err := result.Decode(c.Do(ctx, fmt.Appendf(nil, "%s %s", u.account(i), note)))
+	count, err := c.SaveAndDo(ctx, payload, func(envelope []byte) error {
+		u.envelope = envelope
+		return nil
+	})
 	if err != nil {
 		return err
 	}
@@ -84,8 +115,8 @@ func (u *user) update(ctx context.Context, c *client.Client) error {
 	return u.compare(i, count)
 }
 
-func (u *user) check(ctx context.Context, c *client.Client, i int) error {
-	count, err := c.Read(ctx, []byte(u.account(i)))
+func (u *user) check(ctx context.Context, c *userclient.Client, i int) error {
+	count, err := c.Query(ctx, []byte(u.account(i)))
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,7 @@
 package soak
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -15,12 +15,17 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/statetest"
+	"github.com/twothirds-bft/twothirds/state/table"
 )
 
 const (
 	holdTime   = 5 * time.Second
 	eventsKept = 50_000
-	expiredKey = "expired"
+	deployment = "soak.example.com"
+
+	expiredKey = "expired" // as a query, it asks how many holds have expired
+	heldQuery  = "held"    // asks how many have not
+	totalQuery = "total"   // asks for the sum of the signer's counts
 )
 
 // TestMain also makes the test binary a replica.
@@ -31,40 +36,90 @@ func TestMain(m *testing.M) {
 	twothirds.Main(state.Opener(rules))
 }
 
-// rules count the operations of each account. An operation also leaves an event, and a hold that expires. The state is
-// bounded, because the accounts and the retained events are.
+// An account belongs to the user who has first updated it.
+type account struct {
+	Name  string `json:"name"`
+	Owner string `json:"owner"`
+	Count int    `json:"count"`
+}
+
+type hold struct {
+	Name    string `json:"name"`
+	Account string `json:"account"`
+	Note    []byte `json:"note"`
+}
+
+var (
+	accounts  = table.New("accounts", func(a account) string { return a.Name })
+	byOwner   = table.NewIndex(accounts, "owner", func(a account) string { return a.Owner })
+	holds     = table.New("holds", func(h hold) string { return h.Name })
+	byAccount = table.NewIndex(holds, "account", func(h hold) string { return h.Account })
+)
+
+// rules count the signed operations of each account. An operation also leaves an event, and a hold that expires. The
+// state is bounded, because the users, the accounts and the retained events are.
 var rules = state.Config{
 	Apply:        apply,
 	Expire:       expire,
-	Query:        func(v *state.View, q pbft.Query) ([]byte, error) { return v.Get(string(q.Data)), nil },
+	Query:        query,
 	AdmitWatcher: func(*state.View, message.PublicKey) error { return nil },
 	Migrate: func(tx *state.Tx) error {
+		tx.AdoptEdition(1)
+		tx.RequireSignatures(deployment)
+		tx.RequireFreshNow()
 		tx.KeepEvents(eventsKept, 16<<20)
 		return nil
 	},
 }
 
-// apply executes "ACCOUNT NOTE", and returns the account's new count.
-func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {
-	account, note, _ := bytes.Cut(op.Data, []byte(" "))
-	count := increment(tx, string(account))
-	hold := fmt.Sprintf("hold/%s/%s", account, count)
-	tx.Set(hold, note)
-	tx.SetDeadlineAfter(hold, holdTime)
-	tx.Emit(account)
-	return count, nil
+// update is the payload of an operation.
+type update struct {
+	Account string `json:"account"`
+	Note    []byte `json:"note"`
 }
 
-func expire(tx *state.Tx, hold string) error {
-	tx.Delete(hold)
-	increment(tx, expiredKey)
+// apply returns the account's new count.
+func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {
+	var u update
+	if err := tx.Decode(op.Data, &u); err != nil {
+		return nil, err
+	}
+	a, ok := accounts.Get(tx, u.Account)
+	if !ok {
+		a = account{Name: u.Account, Owner: tx.User()}
+	}
+	a.Count++
+	h := hold{Name: fmt.Sprint(a.Name, "/", a.Count), Account: a.Name, Note: u.Note}
+	tx.SetDeadlineAfter(h.Name, holdTime)
+	tx.Emit([]byte(a.Name))
+	return fmt.Append(nil, a.Count), errors.Join(accounts.Put(tx, a), holds.Put(tx, h))
+}
+
+func expire(tx *state.Tx, name string) error {
+	holds.Delete(tx, name)
+	tx.Set(expiredKey, fmt.Append(nil, decimal(tx.Get(expiredKey))+1))
 	return nil
 }
 
-func increment(tx *state.Tx, key string) []byte {
-	count := fmt.Append(nil, decimal(tx.Get(key))+1)
-	tx.Set(key, count)
-	return count
+// query answers with a number. Any query other than the three constants asks for the count of an account.
+func query(v *state.View, q pbft.Query) ([]byte, error) {
+	n := 0
+	switch name := string(q.Data); name {
+	case expiredKey:
+		n = decimal(v.Get(expiredKey))
+	case heldQuery:
+		for range byAccount.All(v) {
+			n++
+		}
+	case totalQuery:
+		for a := range byOwner.All(v, v.User()) {
+			n += a.Count
+		}
+	default:
+		a, _ := accounts.Get(v, name)
+		n = a.Count
+	}
+	return fmt.Append(nil, n), nil
 }
 
 // decimal returns the number in b, or 0 for a missing key.
@@ -75,16 +130,22 @@ func decimal(b []byte) int {
 
 func TestEachHoldExpires(t *testing.T) {
 	s := statetest.Open(t, rules)
+	ask := func(user, query string) string {
+		answer, err := s.QuerySigned(user, []byte(query))
+		require.NoError(t, err)
+		return answer
+	}
 	for _, want := range []string{"1", "2"} {
-		count, err := s.Apply([]byte("a note"))
+		count, err := s.ApplySigned("alice", []byte(`{"account": "a"}`))
 		require.NoError(t, err)
 		require.Equal(t, want, count)
 	}
+	require.Equal(t, "2", ask("alice", heldQuery))
 
 	s.Advance(2 * holdTime)
 
-	s.View(func(v *state.View) {
-		require.Equal(t, 2, decimal(v.Get(expiredKey)))
-		require.Nil(t, v.Get("hold/a/1"))
-	})
+	require.Equal(t, "2", ask("alice", expiredKey))
+	require.Equal(t, "0", ask("alice", heldQuery))
+	require.Equal(t, "2", ask("alice", totalQuery))
+	require.Equal(t, "0", ask("bob", totalQuery))
 }

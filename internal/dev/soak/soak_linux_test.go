@@ -199,9 +199,13 @@ func (r *run) watch(c *client.Client) {
 // their number.
 func (r *run) audit(t *testing.T, c *client.Client, all []*user) (acknowledged int) {
 	for _, u := range all {
+		signing := u.through(c)
 		for i := range accountsPerUser {
-			require.NoError(t, u.check(r.ctx, c, i))
+			require.NoError(t, u.check(r.ctx, signing, i))
 		}
+		total, err := signing.Query(r.ctx, []byte(totalQuery))
+		require.NoError(t, err)
+		require.Equal(t, u.acknowledged, decimal(total), "updates in the index of user %d", u.id)
 		acknowledged += u.acknowledged
 	}
 	expired := 0
@@ -212,7 +216,10 @@ func (r *run) audit(t *testing.T, c *client.Client, all []*user) (acknowledged i
 	})
 	require.Equal(t, acknowledged, expired, "expired holds")
 	require.EqualValues(t, acknowledged, r.events.Load(), "events")
-	_, err := r.Settle(r.ctx, everyone)
+	held, err := c.Read(r.ctx, []byte(heldQuery))
+	require.NoError(t, err)
+	require.Equal(t, "0", string(held), "holds in the index")
+	_, err = r.Settle(r.ctx, everyone)
 	require.NoError(t, err)
 	return acknowledged
 }
