@@ -8,7 +8,12 @@ import (
 )
 
 // rules are the key-value application.
-var rules = state.Config{Apply: apply, Query: query}
+var rules = state.Config{Apply: apply, Query: query, Migrate: migrate}
+
+func migrate(tx *state.Tx) error {
+	tx.AdoptEdition(1)
+	return nil
+}
 
 // apply stores an entry.
 func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {

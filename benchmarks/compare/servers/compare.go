@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/benchmarks/internal/wait"
 )
 
 // store is a running cluster of either kind.
@@ -21,13 +22,19 @@ type store interface {
 	routes(http bool) []route
 	// usage returns what each server process uses.
 	usage() []usage
-	// term returns a number that rises with each change of the leader. Routes then lead to the current leader.
-	term(ctx context.Context) (uint64, error)
+	// milestones returns what has happened since the store started. Routes then lead to the current leader.
+	milestones(ctx context.Context) (milestones, error)
 	fill(ctx context.Context, page []entry) error
 	// maintain does an operator's periodic work, which is not measured.
 	maintain(ctx context.Context) error
 	// verify checks that all servers hold what the model says.
 	verify(ctx context.Context, m *model) error
+}
+
+// milestones counts the periodic work that a short turn would leave out.
+type milestones struct {
+	leaders   uint64 // changes of the leader
+	snapshots uint64 // of the replica that has written the fewest; those of etcd are not counted
 }
 
 // usage is the processor time that a server has used, and its resident memory in bytes.
@@ -193,17 +200,17 @@ func (c *comparison) round(ctx context.Context, round int) error {
 			}
 			c.table.add(l.name, s.title, r)
 			fmt.Fprintf(c.progress, "round %d of %d  %-14s  %-20s %7.0f/s  p50 %7.2f ms  (took %.1fs)\n",
-				round, c.rounds, l.name, s.name, r.PerSec, p50(r), time.Since(began).Seconds())
+				round, c.rounds, l.name, s.name, r.PerSec, p50(r.Result), time.Since(began).Seconds())
 		}
 	}
 	return nil
 }
 
 // turn makes one measurement.
-func (c *comparison) turn(ctx context.Context, s system, l load, round int) (*benchmarks.Result, error) {
+func (c *comparison) turn(ctx context.Context, s system, l load, round int) (*measurement, error) {
 	runtime.GC() // The previous turn's clients have left garbage.
 	c.awaitIdle(ctx)
-	before, err := s.store.term(ctx)
+	before, err := s.store.milestones(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -223,15 +230,15 @@ func (c *comparison) turn(ctx context.Context, s system, l load, round int) (*be
 	if r.Unsafe != "" {
 		return nil, errors.New(r.Unsafe)
 	}
-	after, err := s.store.term(ctx)
+	after, err := s.store.milestones(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r.Views = after - before
+	passed := milestones{leaders: after.leaders - before.leaders, snapshots: after.snapshots - before.snapshots}
 	if l.inserts {
 		err = s.fill(ctx) // Later loads also need the keys whose inserts have failed.
 	}
-	return r, err
+	return &measurement{r, passed}, err
 }
 
 // awaitIdle waits until all servers together use less than a fifth of a core, so that one system's compactions and
@@ -240,7 +247,7 @@ func (c *comparison) awaitIdle(ctx context.Context) {
 	const step, limit = 100 * time.Millisecond, 20 * time.Second
 	for range limit / step {
 		before := c.cpu()
-		if sleep(ctx, step) != nil || c.cpu()-before < step/5 {
+		if wait.Sleep(ctx, step) != nil || c.cpu()-before < step/5 {
 			return
 		}
 	}
@@ -261,8 +268,9 @@ func (c *comparison) describe(w io.Writer) {
 	for _, s := range c.sides {
 		fmt.Fprintln(w, s.store.about())
 	}
-	fmt.Fprintf(w, "%d keys with values of %d bytes; each turn measures %v after %v, doubled from %d operations in flight\n",
+	fmt.Fprintf(w, "%d keys with values of %d bytes; each turn measures %v after a warm-up of %v, which is doubled from %d operations in flight\n",
 		c.keys, valueBytes, c.length, c.warm, deepQueue)
+	fmt.Fprintf(w, "The replicas keep %d MiB of log.\n", c.keep>>20)
 	if c.growing() {
 		fmt.Fprintln(w, "Each round has new stores, and its inserts are measured from the first key to the last.")
 	}

@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/twothirds-bft/twothirds/benchmarks/internal/wait"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 )
 
@@ -94,8 +95,13 @@ func (e *etcd) usage() (all []usage) {
 	return all
 }
 
+func (e *etcd) milestones(ctx context.Context) (milestones, error) {
+	term, err := e.term(ctx)
+	return milestones{leaders: term}, err
+}
+
 func (e *etcd) term(ctx context.Context) (term uint64, err error) {
-	err = eventually(ctx, func(ctx context.Context) error {
+	err = wait.Until(ctx, func(ctx context.Context) error {
 		for _, m := range e.members {
 			status, err := m.control.Status(ctx, m.grpcURL)
 			if err != nil {
@@ -114,7 +120,7 @@ func (e *etcd) term(ctx context.Context) (term uint64, err error) {
 }
 
 func (e *etcd) fill(ctx context.Context, page []entry) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, wait.Patience)
 	defer cancel()
 	var puts []clientv3.Op
 	for _, each := range page {
@@ -126,7 +132,7 @@ func (e *etcd) fill(ctx context.Context, page []entry) error {
 
 // maintain compacts the history of the keys, so that later rounds do not find a larger database.
 func (e *etcd) maintain(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, wait.Patience)
 	defer cancel()
 	_, err := e.leader.control.Compact(ctx, e.revision, clientv3.WithCompactPhysical())
 	return err

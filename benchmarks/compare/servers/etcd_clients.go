@@ -11,6 +11,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+
+	"github.com/twothirds-bft/twothirds/benchmarks/internal/wait"
 )
 
 // grpcConn is etcd's own client, with one connection.
@@ -26,7 +28,7 @@ func dialGRPC(trust *tls.Config, url string) (grpcConn, error) {
 func (c grpcConn) put(ctx context.Context, e entry) error {
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		_, err := c.Put(ctx, string(e.key()), string(e.value()))
-		if !errors.Is(err, rpctypes.ErrTooManyRequests) || sleep(ctx, pause) != nil {
+		if !errors.Is(err, rpctypes.ErrTooManyRequests) || wait.Sleep(ctx, pause) != nil {
 			return err
 		}
 	}

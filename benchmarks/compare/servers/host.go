@@ -8,14 +8,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/base/loopback"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
-
-// patience limits each call outside the measurements.
-const patience = time.Minute
 
 // host owns the processes and files of a run. All files are in the harness's directory, where `twothirds clean` finds
 // them if this program is killed.
@@ -30,7 +27,8 @@ type host struct {
 func openHost(ctx context.Context, o *options, abort func(error)) (*host, error) {
 	cluster, err := harness.Open(ctx, harness.Config{
 		Place: harness.Place{Dir: o.dir}, Replicas: len(replicaIDs), Prepare: o.configureReplicas,
-		Exited: func(id int, why error) { abort(fmt.Errorf("replica %d stopped: %w", id, why)) },
+		Testnet: func(n *setup.Testnet) { n.Keep = int64(o.keep) },
+		Exited:  func(id int, why error) { abort(fmt.Errorf("replica %d stopped: %w", id, why)) },
 	})
 	if err != nil {
 		return nil, err
@@ -76,25 +74,4 @@ func freeAddresses(n int) (addresses []string, _ error) {
 		addresses = append(addresses, p.Addr().String())
 	}
 	return addresses, nil
-}
-
-// eventually calls try until it succeeds, and returns its last error if patience runs out.
-func eventually(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for {
-		err := try(ctx)
-		if err == nil || sleep(ctx, 20*time.Millisecond) != nil {
-			return err
-		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

@@ -14,7 +14,7 @@ import (
 
 const defaultLoads = "64x128,1x1000,1000x1,16x1,16x1/reads,16x1/pages,1x1,64x1/http"
 
-// With this many operations in flight, queues take longer to fill and answers come in bursts, so the times are doubled.
+// With this many operations in flight, queues take longer to fill, so the warm-up is doubled.
 const deepQueue = 1000
 
 // load is one entry of --loads.
@@ -46,7 +46,6 @@ func (o *options) parseLoad(name string) (load, error) {
 	}
 	if l.inFlight() >= deepQueue {
 		l.Warm *= 2
-		l.For *= 2
 	}
 	return l, nil
 }

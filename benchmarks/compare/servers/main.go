@@ -66,6 +66,7 @@ type options struct {
 	warm, length  time.Duration
 	dir, profiles string
 	stateMemory   configfile.Size
+	keep          configfile.Size
 }
 
 func parse(args []string) (*options, error) {
@@ -74,11 +75,12 @@ func parse(args []string) (*options, error) {
 	f.StringVar(&o.etcd, "etcd", "etcd", "etcd's server `program`; if it is empty, only twothirds is measured")
 	f.BoolVar(&o.spread, "spread", false, "also measure etcd with its clients spread over all members, and compare with its better figures")
 	loads := f.String("loads", defaultLoads, "comma-separated loads, as CLIENTSxOUTSTANDING with an optional /reads, /pages, /inserts or /http, and an optional /zipf")
-	f.IntVar(&o.rounds, "rounds", 5, "number of rounds; each round measures every system under every load")
+	f.IntVar(&o.rounds, "rounds", 3, "number of rounds; each round measures every system under every load")
 	f.IntVar(&o.keys, "keys", 100_000, "number of keys that each system stores, or grows to with /inserts")
 	f.TextVar(&o.stateMemory, "state-memory", configfile.Size(0), "state_memory of the replicas, as a `size` such as 32MiB; 0 is the default of node.toml")
+	f.TextVar(&o.keep, "keep", configfile.Size(1<<30), "`size` of log that the replicas retain; with a small one and few keys, a light load includes snapshots")
 	f.DurationVar(&o.warm, "warm", time.Second, "duration of each warm-up; doubled from 1,000 operations in flight")
-	f.DurationVar(&o.length, "for", 3*time.Second, "duration of each measurement; doubled from 1,000 operations in flight")
+	f.DurationVar(&o.length, "for", 40*time.Second, "duration of each measurement; the default exceeds the term of a primary")
 	f.StringVar(&o.dir, "dir", "", "directory for the servers' files, on the disk to measure (default: the temporary directory)")
 	f.StringVar(&o.profiles, "profiles", "", "write CPU profiles of the twothirds replicas, gateway and clients to this `directory`")
 	if err := f.Parse(args); err != nil {
@@ -111,8 +113,8 @@ func (o *options) validate() error {
 		return fmt.Errorf("%d keys; want at most %d", o.keys, keysMax)
 	case o.spread && o.etcd == "":
 		return errors.New("--spread needs --etcd")
-	case o.profiles != "" && (o.length%time.Second != 0 || o.length > profileMax/2):
-		return fmt.Errorf("with --profiles, --for must be whole seconds, at most %v", profileMax/2)
+	case o.profiles != "" && (o.length%time.Second != 0 || o.length > profileMax):
+		return fmt.Errorf("with --profiles, --for must be whole seconds, at most %v", profileMax)
 	}
 	return nil
 }

@@ -13,6 +13,8 @@ import (
 	"sync"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/twothirds-bft/twothirds/benchmarks/internal/wait"
 )
 
 // Keys and values have the sizes of etcd's own benchmarks.
@@ -212,7 +214,7 @@ func (m *model) fill(put func([]entry) error) error {
 // verify checks all keys with the scan of a getter.
 func (m *model) verify(ctx context.Context, scan func(ctx context.Context, from, to string) ([]byte, error)) error {
 	return m.eachPage(func(from, to int) error {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, wait.Patience)
 		defer cancel()
 		page, err := scan(ctx, keyOf(from), keyOf(to))
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/benchmarks/internal/wait"
 )
 
 // profileMax is the longest profile that package admin serves.
@@ -41,7 +42,7 @@ func (p *profiler) afterWarmUp(ctx context.Context, r *replicas, l load, dir str
 func (p *profiler) start(ctx context.Context, r *replicas, l load, dir string) {
 	take := func(name string, source func(context.Context) ([]byte, error)) {
 		p.taking.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, l.For+patience)
+			ctx, cancel := context.WithTimeout(ctx, l.For+wait.Patience)
 			defer cancel()
 			profile, err := source(ctx)
 			if err != nil {
@@ -72,7 +73,7 @@ func profileSelf(ctx context.Context, d time.Duration) ([]byte, error) {
 	if err := pprof.StartCPUProfile(&profile); err != nil {
 		return nil, err
 	}
-	err := sleep(ctx, d)
+	err := wait.Sleep(ctx, d)
 	pprof.StopCPUProfile()
 	return profile.Bytes(), err
 }

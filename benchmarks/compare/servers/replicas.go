@@ -6,12 +6,14 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/benchmarks/internal/wait"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
@@ -38,7 +40,7 @@ func startReplicas(ctx context.Context, h *host) (r *replicas, err error) {
 			return nil, err
 		}
 	}
-	if err := eventually(ctx, r.ready); err != nil {
+	if err := wait.Until(ctx, r.ready); err != nil {
 		return nil, err
 	}
 	if r.control, err = twothirds.Dial(r.cluster.Genesis(), client.Config{}); err != nil {
@@ -98,19 +100,25 @@ func (r *replicas) usage() (all []usage) {
 	return append(all, usage{"gateway", cpu, resident})
 }
 
-func (r *replicas) term(ctx context.Context) (view uint64, _ error) {
+func (r *replicas) milestones(ctx context.Context) (milestones, error) {
+	m := milestones{snapshots: math.MaxUint64}
 	for _, id := range replicaIDs {
 		status, err := r.cluster.Status(ctx, id)
 		if err != nil {
-			return 0, err
+			return m, err
 		}
-		view = max(view, status.View)
+		snapshots, err := r.cluster.Snapshots(ctx, id)
+		if err != nil {
+			return m, err
+		}
+		m.leaders = max(m.leaders, status.View)
+		m.snapshots = min(m.snapshots, snapshots)
 	}
-	return view, nil
+	return m, nil
 }
 
 func (r *replicas) fill(ctx context.Context, page []entry) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, wait.Patience)
 	defer cancel()
 	var ops [][]byte
 	for _, e := range page {
@@ -142,7 +150,7 @@ func (r *replicas) dial(ctx context.Context, i int) (_ conn, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := eventually(ctx, func(context.Context) error { return connected(c) }); err != nil {
+	if err := wait.Until(ctx, func(context.Context) error { return connected(c) }); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return signingConn{c}, nil

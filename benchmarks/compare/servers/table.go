@@ -30,13 +30,21 @@ func microsEach(r *benchmarks.Result, total time.Duration) float64 {
 	return total.Seconds() * 1e6 / float64(max(r.Done, 1))
 }
 
+// measurement is the outcome of one turn.
+type measurement struct {
+	*benchmarks.Result
+	milestones
+}
+
 // row holds all rounds of one system under one load.
 type row struct {
 	load, side, system string
 	runs               []*benchmarks.Result
 
-	leaders, failed uint64 // changes of the leader, and operations that were not acknowledged
-	firstError      string
+	milestones
+	brief      int    // turns with writes that lacked a snapshot or a change of the leader
+	failed     uint64 // operations that were not acknowledged
+	firstError string
 }
 
 func (r *row) sorted(of figure) (all []float64) {
@@ -61,15 +69,19 @@ func (r *row) withRange(of figure, digits int) string {
 // table has the rows in the order of their first results.
 type table struct{ rows []*row }
 
-func (t *table) add(load, side string, result *benchmarks.Result) {
+func (t *table) add(load, side string, result *measurement) {
 	i := slices.IndexFunc(t.rows, func(r *row) bool { return r.load == load && r.system == result.System })
 	if i < 0 {
 		i = len(t.rows)
 		t.rows = append(t.rows, &row{load: load, side: side, system: result.System})
 	}
 	r := t.rows[i]
-	r.runs = append(r.runs, result)
-	r.leaders += result.Views
+	r.runs = append(r.runs, result.Result)
+	r.leaders += result.leaders
+	r.snapshots += result.snapshots
+	if result.Load.Reads == 0 && (result.leaders == 0 || result.snapshots == 0) {
+		r.brief++
+	}
 	r.failed += result.Submitted - result.Acknowledged
 	r.firstError = cmp.Or(r.firstError, result.FirstError)
 }
@@ -84,6 +96,10 @@ func (t *table) write(w io.Writer) {
 		if r.failed > 0 {
 			fmt.Fprintf(w, "warning: %s, %s: %d operations failed: %s\n", r.load, r.system, r.failed, cmp.Or(r.firstError, "no answer"))
 		}
+		if r.side == ourName && r.brief > 0 {
+			fmt.Fprintf(w, "warning: %s, %s: %d of %d turns lacked a snapshot or a hand-over; increase --for, or lower --keep and --keys\n",
+				r.load, r.system, r.brief, len(r.runs))
+		}
 		if r.median(turnover) < 2 {
 			fmt.Fprintf(w, "warning: %s, %s: the turns are too short for this latency; increase --warm and --for, or --keys for inserts\n", r.load, r.system)
 		}
@@ -93,11 +109,15 @@ func (t *table) write(w io.Writer) {
 func (t *table) writeFigures(w io.Writer) {
 	fmt.Fprintln(w, "\nMedians with their ranges. CPU is processor time in µs per operation.")
 	cells := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(cells, "load\tsystem\trounds\tops/s\tp50 ms\tp99 ms\tCPU busiest\tCPU servers\tCPU clients\tnew leaders")
+	fmt.Fprintln(cells, "load\tsystem\trounds\tops/s\tp50 ms\tp99 ms\tCPU busiest\tCPU servers\tCPU clients\tnew leaders\tsnapshots")
 	for _, r := range t.rows {
-		fmt.Fprintf(cells, "%s\t%s\t%d\t%s\t%s\t%.2f\t%.1f\t%.1f\t%.1f\t%d\n", r.load, r.system, len(r.runs),
+		snapshots := "-"
+		if r.side == ourName {
+			snapshots = fmt.Sprint(r.snapshots)
+		}
+		fmt.Fprintf(cells, "%s\t%s\t%d\t%s\t%s\t%.2f\t%.1f\t%.1f\t%.1f\t%d\t%s\n", r.load, r.system, len(r.runs),
 			r.withRange(perSec, 0), r.withRange(p50, 2), r.median(p99),
-			r.median(busiestCPU), r.median(serversCPU), r.median(clientsCPU), r.leaders)
+			r.median(busiestCPU), r.median(serversCPU), r.median(clientsCPU), r.leaders, snapshots)
 	}
 	_ = cells.Flush()
 }

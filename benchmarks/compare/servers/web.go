@@ -9,6 +9,8 @@ import (
 	"maps"
 	"math"
 	"net/http"
+
+	"github.com/twothirds-bft/twothirds/benchmarks/internal/wait"
 )
 
 // answerMax leaves room for a CPU profile.
@@ -55,7 +57,7 @@ func fetch(ctx context.Context, trust *tls.Config, url string) ([]byte, error) {
 }
 
 func awaitURL(ctx context.Context, trust *tls.Config, url string) error {
-	return eventually(ctx, func(ctx context.Context) error {
+	return wait.Until(ctx, func(ctx context.Context) error {
 		_, err := fetch(ctx, trust, url)
 		return err
 	})

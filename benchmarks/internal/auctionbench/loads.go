@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
+	"github.com/twothirds-bft/twothirds/benchmarks/internal/wait"
 	"github.com/twothirds-bft/twothirds/internal/lab/workload"
 )
 
@@ -53,7 +54,7 @@ func (s *service) bids(name string, by route) stream {
 // run fails if any call does, because the figures would not be those of a working service.
 func (c stream) run(ctx context.Context, length time.Duration) (*benchmarks.Result, error) {
 	r, err := benchmarks.Run(ctx, c.route, benchmarks.Load{
-		Clients: 1, Outstanding: c.inFlight, Rate: c.rate, Operation: c.next, Warm: min(length, 2*time.Second), For: length, Drain: patience,
+		Clients: 1, Outstanding: c.inFlight, Rate: c.rate, Operation: c.next, Warm: min(length, 2*time.Second), For: length, Drain: wait.Patience,
 	})
 	if err == nil && r.Acknowledged < r.Submitted {
 		err = fmt.Errorf("%s: %d of %d calls failed or got no answer: %s", c.name, r.Submitted-r.Acknowledged, r.Submitted, r.FirstError)
@@ -103,7 +104,7 @@ func measurePages(ctx context.Context, s *service) error {
 func measureLoneBids(ctx context.Context, s *service) error {
 	var paused, unpaused []time.Duration
 	for range s.pauses {
-		if err := sleep(ctx, s.pause); err != nil {
+		if err := wait.Sleep(ctx, s.pause); err != nil {
 			return err
 		}
 		took, err := s.timeBids(ctx, 1+followers)
@@ -125,7 +126,7 @@ func measureLoneBids(ctx context.Context, s *service) error {
 
 // timeBids places bids one after the other.
 func (s *service) timeBids(ctx context.Context, count int) (took []time.Duration, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, wait.Patience)
 	defer cancel()
 	for range count {
 		bid, err := s.nextBid(ctx)

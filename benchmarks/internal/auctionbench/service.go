@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
-	"time"
 
 	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/benchmarks/internal/wait"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/internal/base/loopback"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
@@ -22,8 +22,7 @@ import (
 
 const (
 	deployment = "auction.example.com"
-	users      = 500         // and as many lots
-	patience   = time.Minute // limits each wait outside the measurements
+	users      = 500 // and as many lots
 )
 
 var replicas = []int{0, 1, 2, 3}
@@ -79,7 +78,7 @@ func (s *service) startReplicas(ctx context.Context) (err error) {
 		}
 	}
 	for _, id := range replicas {
-		err := eventually(ctx, func(ctx context.Context) error {
+		err := wait.Until(ctx, func(ctx context.Context) error {
 			_, err := s.cluster.Admin(ctx, id, http.MethodGet, "/readyz", nil)
 			return err
 		})
@@ -112,7 +111,7 @@ func (s *service) startGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return eventually(ctx, func(ctx context.Context) error {
+	return wait.Until(ctx, func(ctx context.Context) error {
 		_, err := s.call(ctx, http.MethodGet, "/readyz", nil)
 		return err
 	})
@@ -122,7 +121,7 @@ func (s *service) startGateway(ctx context.Context) error {
 // one event for each lot and each settlement, so a lost or repeated bid is an error.
 func (s *service) settle(ctx context.Context) error {
 	want := strconv.FormatUint(users+s.placed.Load(), 10)
-	err := eventually(ctx, func(ctx context.Context) error {
+	err := wait.Until(ctx, func(ctx context.Context) error {
 		events, err := s.client.Read(ctx, []byte(`{"events":true}`))
 		if err == nil && string(events) != want {
 			return fmt.Errorf("the auction has %s events; want %s, one for each lot and bid", events, want)
@@ -153,25 +152,4 @@ func (s *service) close() (err error) {
 
 func always(line string) workload.Lines {
 	return func(context.Context) ([]byte, error) { return []byte(line), nil }
-}
-
-// eventually calls try until it succeeds, and returns its last error if patience runs out.
-func eventually(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for {
-		err := try(ctx)
-		if err == nil || sleep(ctx, 100*time.Millisecond) != nil {
-			return err
-		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

@@ -2,13 +2,8 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"net/http"
-	"strings"
 	"time"
 )
-
-const snapshotsMetric = "twothirds_snapshot_duration_seconds_count"
 
 // usage is what a service has done and used. The processor times are 0 except on Linux.
 type usage struct {
@@ -22,25 +17,14 @@ func (s *service) usage(ctx context.Context) (usage, error) {
 	u.gateway, _, _ = s.gateway.Usage()
 	for _, id := range replicas {
 		cpu, _, _ := s.cluster.Usage(id)
-		snapshots, err := s.snapshots(ctx, id)
+		snapshots, err := s.cluster.Snapshots(ctx, id)
 		if err != nil {
-			return usage{}, fmt.Errorf("read %s of replica %d: %w", snapshotsMetric, id, err)
+			return usage{}, err
 		}
 		u.replica += cpu / time.Duration(len(replicas))
-		u.snapshots += snapshots / float64(len(replicas))
+		u.snapshots += float64(snapshots) / float64(len(replicas))
 	}
 	return u, nil
-}
-
-func (s *service) snapshots(ctx context.Context, id int) (count float64, _ error) {
-	metrics, err := s.cluster.Admin(ctx, id, http.MethodGet, "/metrics", nil)
-	if err != nil {
-		return 0, err
-	}
-	_, sample, _ := strings.Cut(string(metrics), "\n"+snapshotsMetric)
-	_, value, _ := strings.Cut(sample, " ")
-	_, err = fmt.Sscan(value, &count)
-	return count, err
 }
 
 func (u usage) minus(before usage) usage {

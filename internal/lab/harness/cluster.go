@@ -168,6 +168,21 @@ func (c *Cluster) Status(ctx context.Context, id int) (*setup.Report, error) {
 	return r, nil
 }
 
+// Snapshots returns how many snapshots a replica has written since it started.
+func (c *Cluster) Snapshots(ctx context.Context, id int) (count uint64, _ error) {
+	const metric = "twothirds_snapshot_duration_seconds_count"
+	metrics, err := c.Admin(ctx, id, http.MethodGet, "/metrics", nil)
+	if err != nil {
+		return 0, err
+	}
+	_, sample, _ := strings.Cut(string(metrics), "\n"+metric)
+	_, value, _ := strings.Cut(sample, " ")
+	if _, err := fmt.Sscan(value, &count); err != nil {
+		return 0, fmt.Errorf("replica %d: read %s: %w", id, metric, err)
+	}
+	return count, nil
+}
+
 // Settle waits until replicas have executed the same blocks and show the same digest, for a minute if ctx has no
 // deadline. It returns their reports in the order of ids. After a failure, some of these may be nil.
 func (c *Cluster) Settle(ctx context.Context, ids []int) ([]*setup.Report, error) {
