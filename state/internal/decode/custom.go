@@ -87,7 +87,30 @@ func unmarshal(target any, value []byte) *fault {
 	if err != nil {
 		return refuse(invalidValue) // The method's text may change with any release of its module.
 	}
+	detachLocalZone(reflect.ValueOf(target))
 	return nil
+}
+
+// detachLocalZone corrects a type that embeds time.Time, and so inherits the method that setTime avoids. The time gets the
+// zone that this method would have chosen on a machine with another offset.
+func detachLocalZone(target reflect.Value) {
+	v := target.Elem()
+	if v.Kind() != reflect.Struct {
+		return
+	}
+	f, found := v.Type().FieldByName("Time")
+	if !found || pointee(f.Type) != reflect.TypeFor[time.Time]() {
+		return
+	}
+	v, _ = v.FieldByIndexErr(f.Index) // The value is invalid if a pointer on the way is nil.
+	v = reflect.Indirect(v)
+	if !v.CanSet() {
+		return
+	}
+	if t, _ := reflect.TypeAssert[time.Time](v); t.Location() == time.Local {
+		_, offset := t.Zone()
+		v.Set(reflect.ValueOf(t.In(time.FixedZone("", offset))))
+	}
 }
 
 // rfc3339 fixes the grammar of times. Package time accepts more, such as offsets that it cannot encode again.

@@ -29,8 +29,8 @@ func (f field) rank() int {
 
 // fieldsOf returns the fields that encoding/json would find if t lacked those of later versions, in the order of their
 // declaration. Of several fields with one name, the least nested wins, and then a tagged one. A tie removes the name.
-func fieldsOf(t reflect.Type, version uint32) (fields []field) {
-	all := candidates(t, version)
+func fieldsOf(t reflect.Type, version uint32, validName *regexp.Regexp) (fields []field) {
+	all := candidates(t, version, validName)
 	for i, f := range all {
 		rival := func(other field) bool { return other.name == f.name && other.rank() <= f.rank() }
 		if !slices.ContainsFunc(all[:i], rival) && !slices.ContainsFunc(all[i+1:], rival) {
@@ -43,7 +43,7 @@ func fieldsOf(t reflect.Type, version uint32) (fields []field) {
 
 // candidates lists the fields of t and its embedded structs, breadth first. As in encoding/json, a struct that is
 // embedded repeatedly contributes its own fields each time, but its embedded structs only once.
-func candidates(t reflect.Type, version uint32) (all []field) {
+func candidates(t reflect.Type, version uint32, validName *regexp.Regexp) (all []field) {
 	type embedding struct {
 		typ   reflect.Type
 		index []int
@@ -57,7 +57,7 @@ func candidates(t reflect.Type, version uint32) (all []field) {
 			if since(member) > version || member.Tag.Get("json") == "-" || !member.IsExported() && !embedded {
 				continue
 			}
-			f := newField(member, parent.index)
+			f := newField(member, parent.index, validName)
 			if f.tagged || !embedded {
 				all = append(all, f)
 			} else if !expanded[parent.typ] {
@@ -69,10 +69,14 @@ func candidates(t reflect.Type, version uint32) (all []field) {
 	return all
 }
 
-// validName matches the names that encoding/json accepts in a tag.
-var validName = regexp.MustCompile(`^[\pL\p{Nd} !#-&(-/:-@\[\]^_{-~]+$`)
+// strictName matches the names that Strict accepts in a tag. It takes all characters beyond ASCII for letters, because each
+// release of Unicode adds some.
+var strictName = regexp.MustCompile(`^[[:^ascii:][:alnum:] !#-&(-/:-@\[\]^_{-~]+$`)
 
-func newField(member reflect.StructField, parent []int) field {
+// lenientName matches the names that encoding/json accepts in a tag.
+var lenientName = regexp.MustCompile(`^[\pL\p{Nd} !#-&(-/:-@\[\]^_{-~]+$`)
+
+func newField(member reflect.StructField, parent []int, validName *regexp.Regexp) field {
 	options := strings.Split(member.Tag.Get("json"), ",")
 	name := validName.FindString(options[0])
 	kind := pointee(member.Type).Kind()

@@ -19,7 +19,7 @@ func Lenient(data []byte, into any, version uint32) error {
 	if into == nil {
 		return json.Unmarshal(data, into)
 	}
-	p := planOf(reflect.TypeOf(into), version)
+	p := planOf(reflect.TypeOf(into), version, lenientName)
 	if p.shadowed != "" {
 		misuse("in edition 0, a later field cannot take the name %s; use another name, or one type for each version", p.shadowed)
 	}
@@ -120,7 +120,7 @@ func checkInterfaces(v reflect.Value, s *shape, version uint32, seen map[reflect
 		if v.Elem().Kind() != reflect.Pointer {
 			return
 		}
-		p := planOf(v.Elem().Type(), version)
+		p := planOf(v.Elem().Type(), version, lenientName)
 		if p.hasLater {
 			misuse("in edition 0, the since tags of %v have no effect inside an interface; decode it separately", p.root.typ)
 		}
@@ -149,7 +149,7 @@ func (r respelled) String() string { return r.text }
 
 // asOf keeps later fields out of an error's text, which lists all fields of a struct that has no name.
 func asOf(t reflect.Type, version uint32) reflect.Type {
-	if t.Name() != "" || !planOf(t, version).hasLater {
+	if t.Name() != "" || !planOf(t, version, lenientName).hasLater {
 		return t
 	}
 	var text string

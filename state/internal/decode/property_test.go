@@ -66,7 +66,7 @@ func drawJSON(r *rand.Rand, t reflect.Type) string {
 		return "[" + drawJSON(r, t.Elem()) + " ]"
 	}
 	var members []string
-	fields := candidates(t, 2)
+	fields := candidates(t, 2, lenientName)
 	for range min(len(fields), 1+r.IntN(3)) {
 		f := oneOf(r, fields...)
 		name := oneOf(r, f.name, f.name, f.name, f.name, strings.ToLower(f.name), `a\u212a`)
@@ -159,7 +159,7 @@ func TestDrawnTypes(t *testing.T) {
 			if checkStrict(t, old, next, data) {
 				accepted++
 			}
-			if planOf(next, 1).shadowed == "" {
+			if planOf(next, 1, lenientName).shadowed == "" {
 				checkLenient(t, old, next, data)
 			} else {
 				shadowed++

@@ -48,22 +48,45 @@ func setKey(key reflect.Value, token []byte) *fault {
 // setInteger accepts one spelling of each integer.
 func setInteger(v reflect.Value, text []byte) *fault {
 	var buffer [20]byte
-	bits := v.Type().Bits()
+	bits := portableBits(v.Type())
 	if v.CanUint() {
 		n, err := strconv.ParseUint(string(text), 10, bits)
-		if err != nil || !bytes.Equal(text, strconv.AppendUint(buffer[:0], n, 10)) {
-			return refuse(fmt.Sprintf(wantInteger, 0, uint64(math.MaxUint64)>>(64-bits)))
+		switch {
+		case err != nil || !bytes.Equal(text, strconv.AppendUint(buffer[:0], n, 10)):
+			return wantUnsigned(bits)
+		case v.OverflowUint(n):
+			return wantUnsigned(strconv.IntSize)
 		}
 		v.SetUint(n)
 		return nil
 	}
 	n, err := strconv.ParseInt(string(text), 10, bits)
-	if err != nil || !bytes.Equal(text, strconv.AppendInt(buffer[:0], n, 10)) {
-		most := int64(math.MaxInt64) >> (64 - bits)
-		return refuse(fmt.Sprintf(wantInteger, -most-1, most))
+	switch {
+	case err != nil || !bytes.Equal(text, strconv.AppendInt(buffer[:0], n, 10)):
+		return wantSigned(bits)
+	case v.OverflowInt(n):
+		return wantSigned(strconv.IntSize)
 	}
 	v.SetInt(n)
 	return nil
+}
+
+// portableBits returns the size of an integer type on a 64-bit machine. A 32-bit machine thus has the same results, unless
+// a value is valid but does not fit its word.
+func portableBits(t reflect.Type) int {
+	if k := t.Kind(); k == reflect.Int || k == reflect.Uint || k == reflect.Uintptr {
+		return 64
+	}
+	return t.Bits()
+}
+
+func wantUnsigned(bits int) *fault {
+	return refuse(fmt.Sprintf(wantInteger, 0, uint64(math.MaxUint64)>>(64-bits)))
+}
+
+func wantSigned(bits int) *fault {
+	most := int64(math.MaxInt64) >> (64 - bits)
+	return refuse(fmt.Sprintf(wantInteger, -most-1, most))
 }
 
 func isNumber(token []byte) bool { return token[0] == '-' || '0' <= token[0] && token[0] <= '9' }

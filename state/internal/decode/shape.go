@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"regexp"
 	"slices"
 	"sync"
 )
@@ -23,9 +24,10 @@ type shape struct {
 
 // A plan has the shapes that are reachable from one type in one version. It is immutable once built.
 type plan struct {
-	root    *shape
-	shapes  map[reflect.Type]*shape
-	version uint32
+	root      *shape
+	shapes    map[reflect.Type]*shape
+	version   uint32
+	validName *regexp.Regexp
 
 	hasLater     bool   // some field begins in a later version
 	hasInterface bool   // so a value may reach further types
@@ -33,21 +35,23 @@ type plan struct {
 }
 
 type planKey struct {
-	typ     reflect.Type
-	version uint32
+	typ       reflect.Type
+	version   uint32
+	validName *regexp.Regexp
 }
 
 // plans is bounded by the program's types and versions.
 var plans sync.Map
 
-func planOf(t reflect.Type, version uint32) *plan {
-	if cached, ok := plans.Load(planKey{t, version}); ok {
+func planOf(t reflect.Type, version uint32, validName *regexp.Regexp) *plan {
+	key := planKey{t, version, validName}
+	if cached, ok := plans.Load(key); ok {
 		return cached.(*plan)
 	}
-	p := &plan{shapes: make(map[reflect.Type]*shape), version: version}
+	p := &plan{shapes: make(map[reflect.Type]*shape), version: version, validName: validName}
 	p.hasLater = newestTag(t, nil, make(map[[2]reflect.Type]bool)) > version
 	p.root = p.shapeOf(t)
-	plans.Store(planKey{t, version}, p)
+	plans.Store(key, p)
 	return p
 }
 
@@ -75,8 +79,8 @@ func (p *plan) shapeOf(t reflect.Type) *shape {
 }
 
 func (p *plan) addFields(s *shape) {
-	s.fields = fieldsOf(s.typ, p.version)
-	s.declared = fieldsOf(s.typ, math.MaxUint32)
+	s.fields = fieldsOf(s.typ, p.version, p.validName)
+	s.declared = fieldsOf(s.typ, math.MaxUint32, p.validName)
 	for i, f := range s.fields {
 		s.fields[i].shape = p.shapeOf(s.typ.FieldByIndex(f.index).Type)
 		if !slices.ContainsFunc(s.declared, f.is) {

@@ -14,7 +14,7 @@ func Strict(data []byte, into any, version uint32) error {
 	if v.Kind() != reflect.Pointer || v.IsNil() {
 		misuse("the target of type %T must be a pointer that is not nil", into)
 	}
-	root := planOf(v.Type(), version).root
+	root := planOf(v.Type(), version, strictName).root
 	if f := checkSyntax(data); f != nil {
 		return f
 	}
@@ -79,7 +79,7 @@ func allocate(pointer reflect.Value) reflect.Value {
 func (d *decoder) dynamic(v reflect.Value) *fault {
 	held := v.Elem()
 	if held.Kind() == reflect.Pointer && !held.IsNil() && !held.Equal(v.Addr()) {
-		return d.value(held.Elem(), planOf(held.Type(), d.version).root.elem)
+		return d.value(held.Elem(), planOf(held.Type(), d.version, strictName).root.elem)
 	}
 	if v.NumMethod() > 0 {
 		return refuse(unsupported)
@@ -96,7 +96,7 @@ func (d *decoder) dynamic(v reflect.Value) *fault {
 		t = reflect.TypeFor[bool]()
 	}
 	chosen := reflect.New(t).Elem()
-	f := d.value(chosen, planOf(t, d.version).root)
+	f := d.value(chosen, planOf(t, d.version, strictName).root)
 	v.Set(chosen)
 	return f
 }
