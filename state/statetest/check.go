@@ -76,6 +76,9 @@ func Upgrade(t testing.TB, old, next state.Config, test Test) {
 		t.Fatalf("the new release supports versions %d to %d; it must also support version %d, which the cluster uses while any member runs the old one",
 			next.OldestVersion, next.NewestVersion, old.NewestVersion)
 	}
+	if old.Query != nil && next.Query == nil {
+		t.Fatal("the old release answers queries, but the new one has no Config.Query; set it")
+	}
 	c := &checker{Test: test, rules: next, old: &old}
 	c.run(t)
 }
@@ -137,7 +140,7 @@ func (c *checker) run(t testing.TB) {
 	if f := c.searchFields(tester); f != nil {
 		t.Fatalf("%s\n\n%s", f.What, f.Text)
 	}
-	if report := cmp.Or(c.checkGrowth(), c.checkScans()); report != "" {
+	if report := cmp.Or(c.checkGrowth(), c.checkScans(), c.checkRemembered()); report != "" {
 		t.Fatal(report)
 	}
 	t.Log(c.summary(work))
@@ -158,10 +161,12 @@ func (c *checker) prepare() {
 	c.traceless = make(map[string]bool)
 }
 
-func (c *checker) open(string) (pbft.Application, error) {
+func (c *checker) open(string) (pbft.Application, error) { return c.newMachine(), nil }
+
+func (c *checker) newMachine() *machine {
 	r := &replica{initialData: c.InitialData, expiriesMax: expiriesInCheck, clock: storeprobe.Start, logging: true, released: c.old != nil}
 	r.start(*c.first())
-	return &machine{checker: c, main: r}, nil
+	return &machine{checker: c, main: r}
 }
 
 // search returns the fault with the fewest steps among the first ones of the same cause, or nil.

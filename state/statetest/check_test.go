@@ -241,3 +241,12 @@ func TestExpectedRefusalsMustBeFinal(t *testing.T) {
 	statetest.Check(t, oldRules, careful)
 	require.Contains(t, failure(t, func(t testing.TB) { statetest.Check(t, release(0, "no Keep"), careful) }), "later executes the same bytes")
 }
+
+func TestUpgradeMustKeepQuery(t *testing.T) {
+	next := release(1, "")
+	next.Query = nil
+
+	report := failure(t, func(t testing.TB) { statetest.Upgrade(t, release(0, ""), next, test) })
+
+	require.Contains(t, report, "has no Config.Query")
+}

@@ -48,6 +48,7 @@ const (
 	expireFails       = "No client gets this error. The writes are discarded, and the deadline does not run again. If an earlier operation has removed what the deadline is for, it must call Tx.CancelDeadline with the same name. Otherwise make Expire handle this state."
 	endlessDeadlines  = "Expire sets a deadline that is due at once, again and again, so the cluster would never be idle. A job in steps must store its progress and end. A periodic one needs Tx.SetDeadlineAfter."
 	migrateFails      = "A cluster would not begin this version. Migrate must accept every state that the earlier version can reach. It also runs on the empty state in block 1, where it may need the initial data."
+	migrateRemembers  = "A replica that restarts or restores a snapshot does not run Migrate again, and a trial runs it for versions that have not begun. Store the value with Tx.Set, and read it from the state in each call."
 	migrationGrows    = "Migrate has the limits of one operation, so a cluster with a large state could never begin this version. Migrate a bounded number of keys, and continue in a deadline (docs/application.md). If the state cannot grow that large, set Test.SmallState."
 	stepGrows         = "This step of the migration has no bound. Count the entries, stop after a fixed number, and set the deadline again. If the state cannot grow that large, set Test.SmallState."
 	scanGrows         = "Execution waits for a query, so any client could stall the replicas. End the loop after one page of entries. If this range cannot grow that large, set Test.SmallState."
