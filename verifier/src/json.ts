@@ -27,7 +27,9 @@ export function encode(payload: Payload): Uint8Array {
   if (payload instanceof ArrayBuffer) return new Uint8Array(payload).slice();
   if (typeof payload === "string") return utf8ToBytes(payload);
   const prefix = bytesToHex(randomBytes(16));
-  const quoted = JSON.stringify(payload, (key, value) => {
+  const quoted = JSON.stringify(payload, function (this: Record<string, unknown>, key, converted) {
+    const original = this[key];
+    const value = typeof original === "bigint" ? original : converted; // Some programs define BigInt.prototype.toJSON.
     if (typeof value === "number" && (Number.isNaN(value) || Math.abs(value) > Number.MAX_SAFE_INTEGER)) {
       throw new RangeError(`the field "${key}" is ${value}, which is not an exact number; pass a bigint`);
     }

@@ -28,5 +28,9 @@ export async function pause(ms: number, signal: AbortSignal | undefined): Promis
 }
 
 export function describe(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  try {
+    return error instanceof Error ? error.message : String(error);
+  } catch {
+    return "an error without a text";
+  }
 }

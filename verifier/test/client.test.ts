@@ -168,3 +168,18 @@ test("an envelope that is being saved is not reported as unsent, because a resta
   assert.equal(outcome.status, "unknown");
   assert.equal((await client.resolve(outcome.envelope)).status, "succeeded");
 });
+
+test("a bigint stays a number if the program has given it a toJSON", async (t) => {
+  Reflect.set(BigInt.prototype, "toJSON", () => "a string");
+  t.after(() => Reflect.deleteProperty(BigInt.prototype, "toJSON"));
+  const gateway = await mock(t, (body) => ({ text: payloadOf(body) }));
+  assert.deepEqual(await connect([gateway]).query({ amounts: [5n] }), { amounts: [5] });
+});
+
+test("a reason without a text does not make a sent operation throw", async (t) => {
+  const client = connect([await mock(t, honest)]);
+  const stop = new AbortController();
+  const outcome = await client.submit("pay", { signal: stop.signal, save: () => stop.abort(Object.create(null)) });
+  assert.equal(outcome.status, "unknown");
+  await client.resolve(outcome.envelope);
+});
