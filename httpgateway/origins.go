@@ -8,6 +8,9 @@ import (
 
 // crossOrigin reports whether a web page of another origin has sent a request.
 func crossOrigin(r *http.Request) bool {
+	if r.TLS != nil && r.Header.Get("Sec-Fetch-Site") == "" && strings.HasPrefix(r.Header.Get("Origin"), "http://") {
+		return true // Without that header, the check below compares only the hosts.
+	}
 	// The check lets any GET pass, but another origin must not even hold a stream open.
 	return new(http.CrossOriginProtection).Check(&http.Request{Method: http.MethodPost, Host: r.Host, Header: r.Header}) != nil
 }

@@ -83,3 +83,12 @@ func TestWildcardIsNoOrigin(t *testing.T) {
 	_, err := open(Config{AllowedOrigins: []string{"*"}}, new(fake))
 	require.ErrorContains(t, err, "Config.AllowedOrigins")
 }
+
+func TestPageWithoutTLSHasAnotherOrigin(t *testing.T) {
+	for gateway, want := range map[string]bool{"https://shop.example": true, "http://shop.example": false} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, gateway, nil)
+		r.Header.Set("Origin", "http://shop.example")
+
+		require.Equal(t, want, crossOrigin(r), gateway)
+	}
+}
