@@ -32,7 +32,8 @@ func parseDeadline(key string, value []byte) deadline {
 // same name. Names have the limit of keys, but are separate from them.
 //
 // A time before [View.Now] counts as Now. So the zero Time means "after all that are due already", with which a long
-// job continues in steps, one in each block. For a duration, use [Tx.SetDeadlineAfter].
+// job continues in steps, one in each block. For a duration, use [Tx.SetDeadlineAfter]. The agreed time ends on
+// 11 April 2262, and a later deadline gets that date.
 func (tx *Tx) SetDeadline(name string, at time.Time) {
 	tx.setDeadline(deadline{name: name, queue: scheduledPrefix, awaits: max(readings.Nanos(at), tx.marks().Now)})
 }

@@ -33,6 +33,8 @@ type Store struct {
 
 	indexes indexes
 
+	triedDeployment string // that the last trial of the migrations has named, for queries before block 1
+
 	asked     message.Seq // the last block that has used the time; no part of the state, so that Now only reads
 	onFailure func(function, subject string, err error)
 	onCharge  func(storeprobe.Charge)

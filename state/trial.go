@@ -13,6 +13,7 @@ func (s extended) TryVersions(initialData string) (newest uint32, why error) {
 		defer s.db.UndoTo(0)
 		x := &execution{View: *v, block: &pbft.Block{Seq: s.db.Seq(), InitialData: initialData}}
 		newest, why = x.tryVersions()
+		s.triedDeployment = x.deployment()
 		s.indexes.untried = false
 	})
 	return newest, why

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"math/bits"
 	"time"
 
@@ -59,7 +60,8 @@ func (x *execution) authenticate(tx *Tx, op []byte) (payload, reply []byte, err 
 // authenticateQuery returns what Config.Query gets of a query, and sets the user if it is signed.
 //
 // A new cluster may have no block until its first operation, so no migration has named the edition and the deployment.
-// Its state is empty and has nothing to disclose, so any name passes, and the first user gets an answer.
+// Until then, the name comes from the replica's trial of the migrations. The state is empty and has nothing to disclose,
+// so any name passes if no trial has given one.
 func (v *View) authenticateQuery(query []byte) ([]byte, error) {
 	if !signed.IsQuery(query) {
 		return query, nil
@@ -69,10 +71,14 @@ func (v *View) authenticateQuery(query []byte) ([]byte, error) {
 		return query, nil
 	}
 	q, err := signed.ParseQuery(query)
+	deployment := v.deployment()
+	if !initialized {
+		deployment = cmp.Or(v.store.triedDeployment, q.Deployment)
+	}
 	switch {
 	case err != nil:
 		return nil, err
-	case initialized && q.Deployment != v.deployment():
+	case q.Deployment != deployment:
 		return nil, signed.ErrQueryDeployment
 	case v.isLaterThan(q.Expires):
 		return nil, signed.ErrQueryExpired

@@ -15,7 +15,7 @@ import (
 //
 // A bound is the field of the key that follows the prefix, or a struct of several such fields. Keys that continue with From
 // are included, and those that continue with To are excluded, in either direction. A bound may also be a pointer to such a
-// value, and nil leaves that end open. If From is not below To, the range is empty.
+// value. Nil, a nil pointer or a nil slice leaves that end open. If From is not below To, the range is empty.
 type Range struct{ From, To any }
 
 // space is the entries of a table or an index.
@@ -96,12 +96,12 @@ func (s *space[R]) span(v Reader, args []any) span {
 // pointee lets an optional field of a query be a bound.
 func pointee(bound any) any {
 	switch v := reflect.ValueOf(bound); {
-	case v.Kind() != reflect.Pointer:
-		return bound
-	case v.IsNil():
+	case (v.Kind() == reflect.Pointer || v.Kind() == reflect.Slice) && v.IsNil():
 		return nil
-	default:
+	case v.Kind() == reflect.Pointer:
 		return v.Elem().Interface()
+	default:
+		return bound
 	}
 }
 

@@ -71,6 +71,18 @@ func TestCursorIsPinned(t *testing.T) {
 	}))
 }
 
+func TestNilBytesLeaveAnEndOpen(t *testing.T) {
+	type blob struct{ Key []byte }
+	blobs := table.New("blobs", func(b blob) []byte { return b.Key })
+	s := inMemory(t)
+	require.NoError(t, s.do(func(tx *state.Tx) error { return blobs.Put(tx, blob{[]byte("a")}) }))
+
+	require.NoError(t, s.read(func(v *state.View) {
+		require.Len(t, slices.Collect(blobs.All(v, table.Range{To: []byte(nil)})), 1)
+		require.Empty(t, slices.Collect(blobs.All(v, table.Range{To: []byte{}})))
+	}))
+}
+
 func TestBoundsMayBePointers(t *testing.T) {
 	s, _ := cube(t)
 	require.NoError(t, s.read(func(v *state.View) {
