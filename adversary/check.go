@@ -290,6 +290,7 @@ func (c *config) options(replicas int) sim.Options {
 		o.Without = append(o.Without, "swap")
 	}
 	app := c.closedSample(replicas)
+	_, o.Durable = app.(pbft.Durable)
 	if !hasSnapshots(app) {
 		o.Without = append(o.Without, "keep")
 	}

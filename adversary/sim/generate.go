@@ -23,6 +23,9 @@ type Options struct {
 	With []string
 	// Sometimes lists kinds of faults that are added to With in one run of eight.
 	Sometimes []string
+	// Durable says that the application stores its state. A replica then executes some blocks before it falls behind, so
+	// that it restores a snapshot over a state that is not empty.
+	Durable bool
 }
 
 // Validate returns an error if Replicas or Decisions is out of range, or if a list of faults contains an unknown name.

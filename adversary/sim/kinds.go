@@ -272,7 +272,11 @@ func (g *gen) cutLogs() {
 	}
 	g.compactLogs()
 	g.separateMistakes()
-	g.offline(g.mayFail[len(g.mayFail)-1], g.time()/16, s.Heal)
+	leaves := g.time() / 16
+	if g.o.Durable {
+		leaves += 100 * clock.Millisecond
+	}
+	g.offline(g.mayFail[len(g.mayFail)-1], leaves, s.Heal)
 	if chance(g.src, "another", 20) {
 		from := g.time() / 2
 		g.offline(g.replica(), from, from+g.duration())
