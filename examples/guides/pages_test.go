@@ -1,4 +1,4 @@
-// Package guides_test runs the code that the README and the guides show, and checks that they show nothing else.
+// Package guides_test runs the code that the guides show, and checks that they show nothing else.
 package guides_test
 
 import (
@@ -14,7 +14,6 @@ import (
 
 // sources lists, for each page, the tested files from which its Go code is taken.
 var sources = map[string][]string{
-	"README.md":                 {"examples/tally/*.go"},
 	"docs/application.md":       {"examples/tally/*.go", "examples/tally/add/main.go", "examples/auction/*.go", "examples/guides/*.go"},
 	"docs/own-storage.md":       {"examples/notes/*.go", "examples/seats/seats.go", "examples/guides/application_test.go", "examples/guides/time_test.go"},
 	"docs/client.md":            {"examples/guides/client_test.go"},

@@ -15,16 +15,16 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/setup/setuptest"
 )
 
-// commands returns a page's block of shell commands that contains mark.
-func commands(t *testing.T, page, mark string) string {
+// codeBlock returns a page's block in a language that contains mark.
+func codeBlock(t *testing.T, page, language, mark string) string {
 	text, err := os.ReadFile(filepath.Join("../..", page))
 	require.NoError(t, err)
-	for _, rest := range strings.Split(string(text), "```sh\n")[1:] {
+	for _, rest := range strings.Split(string(text), "```"+language+"\n")[1:] {
 		if block, _, _ := strings.Cut(rest, "```"); strings.Contains(block, mark) {
 			return block
 		}
 	}
-	require.FailNow(t, page+" has no commands with "+mark)
+	require.FailNow(t, page+" has no block with "+mark)
 	return ""
 }
 
@@ -54,7 +54,7 @@ func newProject(t *testing.T) (dir, root string) {
 func TestInstallFromClone(t *testing.T) {
 	longtest.Only(t)
 	dir, _ := newProject(t)
-	shell(t, dir, strings.ReplaceAll(commands(t, "README.md", "-replace"), "/path/to/clone", `"$ROOT"`))
+	shell(t, dir, strings.ReplaceAll(codeBlock(t, "README.md", "sh", "-replace"), "/path/to/clone", `"$ROOT"`))
 	shell(t, dir, "go tool twothirds testnet --out net; go build .; go build -o add/add ./add")
 	require.FileExists(t, filepath.Join(dir, "tally"))
 	require.FileExists(t, filepath.Join(dir, "net", "replica3", "node.toml"))
@@ -77,6 +77,23 @@ func TestInstallFromClone(t *testing.T) {
 	}
 }
 
+// The README's test finds the README's bug, and prints the report that the README shows.
+func TestReadmeHasTheRealReport(t *testing.T) {
+	longtest.Only(t)
+	dir, _ := newProject(t)
+	right, wrong, _ := strings.Cut(codeBlock(t, "README.md", "diff", "time.Now"), "\n+")
+	edit := strings.NewReplacer(strings.TrimPrefix(right, "-")+"\n", wrong, `"strconv"`, "\"strconv\"\n\t\"time\"")
+	program := edit.Replace(codeBlock(t, "README.md", "go", "func main"))
+	test := codeBlock(t, "README.md", "go", "func TestTally")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(program), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "main_test.go"), []byte(test), 0o600))
+	shell(t, dir, strings.ReplaceAll(codeBlock(t, "README.md", "sh", "-replace"), "/path/to/clone", `"$ROOT"`))
+
+	report := shell(t, dir, "go test | sed 's/ *$//'")
+
+	require.Contains(t, report, codeBlock(t, "README.md", "text", "where to look"))
+}
+
 // The tutorial's commands fetch the library from a git URL. A local repository with the working tree stands for that URL.
 func TestInstallFromGit(t *testing.T) {
 	longtest.Only(t)
@@ -96,7 +113,7 @@ func TestInstallFromGit(t *testing.T) {
 	t.Setenv("GOFLAGS", env[2]+" -modcacherw")
 	t.Setenv("GOMODCACHE", filepath.Join(scratch, "modules"))
 
-	shell(t, dir, strings.ReplaceAll(commands(t, "docs/tutorial.md", "insteadOf"), "https://git.example.com/twothirds.git", `"file://$REPO"`))
+	shell(t, dir, strings.ReplaceAll(codeBlock(t, "docs/tutorial.md", "sh", "insteadOf"), "https://git.example.com/twothirds.git", `"file://$REPO"`))
 	require.Regexp(t, `^v0\.0\.0-\d{14}-`, shell(t, dir, "go list -m -f '{{.Version}}' github.com/twothirds-bft/twothirds"))
 	shell(t, dir, "go list -deps . ./add tool") // every import resolves; TestInstallFromClone compiles them
 
