@@ -28,6 +28,9 @@ func (m memberSenders) OnEvent(w *sim.World, e sim.Event) error {
 	for _, op := range ops {
 		if len(op.Data) == 2 && op.Data[0] == 'm' {
 			sender := slices.IndexFunc(w.Scenario().Genesis().Members, func(x message.Member) bool { return x.Key == op.Client })
+			if len(w.Scenario().Byzantine) > 0 && sender < 0 {
+				continue // An attacker may submit a copy under an invented key.
+			}
 			require.Equal(m.t, int(op.Data[1]), sender)
 			m.seen[op.Data[1]] = true
 		}
