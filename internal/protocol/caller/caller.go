@@ -94,7 +94,7 @@ func (c *Caller) Submit(o *Op) error {
 	if x != nil && x.ops[0].Query != o.Query {
 		x = x.prev // operations and queries that alternate fill a call each
 	}
-	if x == nil || o.Keep || !x.fits(o, min(c.cfg.Bundle, 1+awaitedBytes/c.resultBytes), c.cfg.OpBytesMax) {
+	if x == nil || !c.mayJoin(x, o) {
 		x = newCall(message.Request{Client: c.cfg.Key})
 		c.queue.pushBack(x)
 	}
@@ -102,7 +102,12 @@ func (c *Caller) Submit(o *Op) error {
 	return nil
 }
 
-// ready reports whether stage would return a call.
+// mayJoin reports whether an operation may be added to a queued call.
+func (c *Caller) mayJoin(x *Call, o *Op) bool {
+	return !o.Keep && x.fits(o, min(c.cfg.Bundle, 1+awaitedBytes/c.resultBytes), c.cfg.OpBytesMax)
+}
+
+// ready reports whether stage would return a call, unless that call still gathers operations.
 func (c *Caller) ready(now clock.Instant) bool {
 	switch {
 	case c.session.live() && c.queue.len > 0:
@@ -141,6 +146,9 @@ func (c *Caller) stage(now clock.Instant, most int) (list []*Call) {
 		}
 		if !c.session.live() {
 			return append(list, c.open())
+		}
+		if len(list) == 0 && now.Before(c.gathersUntil()) { // The end of a batch leaves with its beginning.
+			break
 		}
 		x := c.queue.front
 		c.trim(x, now)

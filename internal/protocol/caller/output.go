@@ -50,8 +50,10 @@ func (c *Caller) Output(now clock.Instant) (out Output) {
 	}
 	out.Sign, c.stagedAt = c.stage(now, most), now
 	out.Ask, out.Ended, out.Next = c.ask(now, c.next())
-	if now.Before(c.level.waitUntil) {
-		out.Next = nextDeadline(out.Next, c.level.waitUntil)
+	for _, until := range [...]clock.Instant{c.level.waitUntil, c.gathersUntil()} {
+		if now.Before(until) {
+			out.Next = nextDeadline(out.Next, until)
+		}
 	}
 	return out
 }
