@@ -39,6 +39,17 @@ func TestOperationsGatherWhileRequestsQueue(t *testing.T) {
 	}
 }
 
+func TestQueriesGatherBesideOperations(t *testing.T) {
+	b := queuedFor(t, 80*clock.Millisecond, queuedRequests)
+
+	for i := range 10 {
+		require.NoError(t, b.Submit(&Op{Data: []byte("next"), Query: i%2 == 0}))
+		require.Empty(t, b.Output(b.now).Sign)
+	}
+
+	require.Len(t, b.Output(b.now.Add(10*clock.Millisecond)).Sign, 2)
+}
+
 func TestNoOperationGathersInVain(t *testing.T) {
 	const busy = 80 * clock.Millisecond
 	for name, c := range map[string]struct {
