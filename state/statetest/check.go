@@ -28,7 +28,8 @@ type Test struct {
 	// "Migrate". It is not called for the initial state.
 	Transition func(function string, before, after *state.View) error
 
-	// InitialData is the genesis's initial data.
+	// InitialData is the genesis's initial data. If the rules adopt edition 1, Migrate also gets empty and altered data,
+	// which it may refuse.
 	InitialData string
 	// Runs is the number of runs, each of which begins with an empty state. The default is 40.
 	Runs int

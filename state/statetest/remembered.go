@@ -2,6 +2,7 @@ package statetest
 
 import (
 	"regexp"
+	"strings"
 
 	"github.com/twothirds-bft/twothirds/pbft"
 )
@@ -11,13 +12,13 @@ import (
 // A replica that restarts from its database loses that variable. The replicas of a test share it, and all give it the same
 // value, so they never differ. This check therefore repeats a run while other clusters are founded in the same process.
 func (c *checker) checkRemembered() string {
-	if c.rules.Migrate == nil {
-		return ""
-	}
 	c.counted = new(machine) // so these runs do not count as work
 	alone := c.runBeside(func() {})
+	if alone.main.edition() == 0 { // Tests that are older than edition 1 may not expect other initial data.
+		return ""
+	}
 	for _, data := range otherInitialData(c.InitialData) {
-		disturbed := c.runBeside(func() { newReplica(c.rules, data, expiriesInCheck).begin(c.rules.OldestVersion) })
+		disturbed := c.runBeside(func() { c.migrateWith(data) })
 		steps := len(alone.ends)
 		v := c.contrast([2]side{alone.sideAfter(steps, "alone"), disturbed.sideAfter(steps, "after another Migrate")}, 0)
 		if v != nil {
@@ -38,20 +39,42 @@ func (c *checker) runBeside(other func()) *machine {
 	return m
 }
 
-const wordsVaried = 16
+// migrateWith takes a new replica through all versions, or until the rules fail or panic, as they may with this data.
+func (c *checker) migrateWith(data string) {
+	defer func() { _ = recover() }()
+	r := newReplica(c.rules, data, expiriesInCheck)
+	r.begin(c.rules.OldestVersion)
+	for r.failure == nil && r.version < c.rules.NewestVersion {
+		r.begin(r.version + 1)
+	}
+}
 
-var alphanumeric = regexp.MustCompile(`[[:alnum:]]+`)
+const wordsVaried = 32
 
-// otherInitialData returns empty data, and copies in which one of the first words ends with another digit. Numbers, names
-// and hexadecimal keys mostly stay valid.
+// wordOrName matches a word, together with what follows if it is a name in JSON.
+var wordOrName = regexp.MustCompile(`\w+("\s*:)?`)
+
+// otherInitialData returns empty data, and copies in each of which one of the first words differs.
 func otherInitialData(data string) []string {
 	others := []string{""}
-	for _, at := range alphanumeric.FindAllStringIndex(data, wordsVaried) {
-		last, digit := at[1]-1, "1"
-		if data[last] == '1' {
-			digit = "2"
+	for _, at := range wordOrName.FindAllStringIndex(data, -1) {
+		if word := data[at[0]:at[1]]; !strings.HasSuffix(word, ":") && len(others) <= wordsVaried {
+			others = append(others, data[:at[0]]+otherWord(word)+data[at[1]:])
 		}
-		others = append(others, data[:last]+digit+data[last+1:])
 	}
 	return others
+}
+
+// otherWord changes a word so that a boolean, a number, a name or a hexadecimal key mostly stays valid.
+func otherWord(word string) string {
+	stem, last := word[:len(word)-1], word[len(word)-1]
+	switch {
+	case word == "true":
+		return "false"
+	case word == "false":
+		return "true"
+	case last == '1':
+		return stem + "2"
+	}
+	return stem + "1"
 }
