@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/signed"
@@ -53,16 +52,6 @@ func TestSignedQueries(t *testing.T) {
 	require.EqualValues(t, signed.ErrQueryDeployment, s.ask(signedQuery(t, "test", 1)))
 	require.EqualValues(t, "-"+signed.ErrMalformed, s.submit(query))
 	require.EqualValues(t, "-"+signed.ErrSignature, s.submit(bytes.Replace(query, []byte("query"), []byte("user"), 1)))
-}
-
-func TestDeploymentIsCheckedBeforeBlock1(t *testing.T) {
-	s := &echoStore{Store: openStore(t, echoRules, memoryDir(t))}
-	store, _ := extension.As[extension.Store](s.Store)
-	_, err := store.TryVersions("")
-	require.NoError(t, err)
-
-	require.Contains(t, s.ask(signedQuery(t, "shop", 1)), " asks ")
-	require.EqualValues(t, signed.ErrQueryDeployment, s.ask(signedQuery(t, "test", 1)))
 }
 
 func TestSignedQueryNeedsADeployment(t *testing.T) {

@@ -191,3 +191,14 @@ func TestUserClientResolvesAfterARestart(t *testing.T) {
 		c.requireEffects(3)
 	})
 }
+
+func TestDeploymentIsCheckedBeforeBlock1(t *testing.T) {
+	inVirtualCluster(t, echoing, func(c *virtualCluster) {
+		c.start(allFour...)
+
+		_, err := userclient.New(c.client, "other", statetest.Key("alice")).Query(c.t.Context(), nil)
+
+		require.ErrorContains(c.t, err, string(signed.ErrQueryDeployment))
+		c.requireEffects(0)
+	})
+}
