@@ -16,8 +16,8 @@ import (
 // keeps its view once timeouts are at least 2B, and 2B is below the cap (spec M3, Lemma 11). One view change may
 // already be in progress. After the first f, each view that is lost to a short timeout doubles the timeout (T3), up to
 // the cap. A view whose primary some replica lists does not count (V10), and neither does one of a stuck epoch (G9). Nor
-// does the view of a primary that needs a snapshot, which a faulty source can delay for its whole turn (C7). The time limit
-// bounds that wait.
+// does the view of a primary that needs a snapshot while a Byzantine source can delay that for its whole turn (C7). The
+// time limit bounds that wait.
 //
 // A calm run has no faults, and so little load that the oldest request is decided within the minimum timeout. In a calm
 // run no correct primary may lose its view.
@@ -116,7 +116,7 @@ func (o *oracle) onViewLeft(h *host, old, w message.View) {
 	if l.allowed < 0 || e.fullTerms[old] || world.elapsed() < l.countFrom || h.lost || primary.faulty || primary.lost || e.lostViews[old] {
 		return
 	}
-	if world.sc.lists(primary.id) || primary.needsSnapshot() {
+	if world.sc.lists(primary.id) || l.allowed > 0 && len(world.sc.Byzantine) > 0 && primary.needsSnapshot() {
 		return
 	}
 	for _, x := range world.hosts {

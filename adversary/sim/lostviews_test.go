@@ -37,6 +37,21 @@ func TestLossesAreCounted(t *testing.T) {
 	require.Equal(t, "I13", w.failure.Oracle)
 }
 
+// Only a Byzantine source excuses a primary that waits for a snapshot (spec C7).
+func TestLatecomerLosesItsViews(t *testing.T) {
+	w := still()
+	w.now = w.now.Add(w.sc.Heal + settleTime)
+	w.hosts[0].disk.first = 2
+	lost := w.oracle.epochs[0].lostViews
+
+	w.oracle.onViewLeft(w.hosts[1], 2, 3)
+	require.Empty(t, lost)
+
+	w.sc.Byzantine = nil
+	w.oracle.onViewLeft(w.hosts[1], 2, 3)
+	require.Len(t, lost, 1)
+}
+
 // An epoch is stuck only while it needs a voter that cannot reach its root without a snapshot (spec G9).
 func TestStuckEpoch(t *testing.T) {
 	w := still()
