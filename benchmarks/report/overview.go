@@ -68,11 +68,20 @@ func overviewPanel(r *benchmarks.Result) panel {
 		p.title = overviewTitle("faulty throughout", r.Faulty.Wait)
 		return p
 	}
-	p.title = overviewTitle(r.Fault.Name, r.Latency.Max)
+	p.title = overviewTitle(r.Fault.Name, longestWait(r))
 	p.marks = boundsOf(r.Fault)
 	return p
 }
 
 func overviewTitle(fault string, wait time.Duration) string {
-	return fmt.Sprintf("%s: highest latency %s", plain(fault), duration(float64(wait)))
+	return fmt.Sprintf("%s: longest wait %s", plain(fault), duration(float64(wait)))
+}
+
+// longestWait returns the highest latency under a fault. An operation that was never answered may have none, so the gap
+// then counts too.
+func longestWait(r *benchmarks.Result) time.Duration {
+	if r.Acknowledged < r.Submitted {
+		return max(r.Latency.Max, r.Fault.Gap)
+	}
+	return r.Latency.Max
 }

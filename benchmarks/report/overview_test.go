@@ -29,9 +29,9 @@ func TestOverviewHasFaultsAndFaultyMembersOnOneScale(t *testing.T) {
 	require.Len(t, figures, 1)
 	require.Len(t, figures[0].rows, 1)
 	fault, member := figures[0].rows[0][0], figures[0].rows[0][1]
-	require.Equal(t, "killed-primary: highest latency 320 ms", fault.title)
+	require.Equal(t, "killed-primary: longest wait 320 ms", fault.title)
 	require.Equal(t, []mark{{1, 0, "fault begins"}, {2, 0, "fault ends"}}, fault.marks)
-	require.Equal(t, "faulty throughout: highest latency 31 s", member.title)
+	require.Equal(t, "faulty throughout: longest wait 31 s", member.title)
 	require.Len(t, member.lines[0].pieces[0], 120)
 	require.Equal(t, xy{0.1, 3000}, member.lines[0].pieces[0][0])
 	require.EqualValues(t, 3000, fault.y.to)
@@ -50,4 +50,11 @@ func TestOverviewComparesOnlyLikeRuns(t *testing.T) {
 	} {
 		require.Empty(t, overviews([]*benchmarks.Result{fault, other}), name)
 	}
+}
+
+func TestOverviewCountsAnOutageWithoutEnd(t *testing.T) {
+	r := measured(4, 2, 1000, killed(2*time.Second))
+	r.Submitted = r.Acknowledged + 1
+
+	require.Equal(t, "killed-primary: longest wait 2 s", overviewPanel(r).title)
 }
