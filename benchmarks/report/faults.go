@@ -199,6 +199,9 @@ func timePanel(r *benchmarks.Result) panel {
 func throughputPanel(r *benchmarks.Result, name string, intervalsPerPoint int) panel {
 	var points []xy
 	for intervals := range slices.Chunk(r.Intervals, intervalsPerPoint) {
+		if len(intervals) < intervalsPerPoint { // A shorter span varies far more, and would look like an event.
+			break
+		}
 		span := benchmarks.Interval{From: intervals[0].From, To: intervals[len(intervals)-1].To}
 		var done float64
 		for _, v := range intervals {

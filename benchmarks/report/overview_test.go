@@ -9,12 +9,12 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 )
 
-// wasting adds a faulty member, under which 24 s of intervals have 100 and 500 operations in turn.
+// wasting adds a faulty member, under which 239 intervals have 100 and 500 operations in turn.
 func wasting(r *benchmarks.Result) {
 	r.System += "/faulty=replicas:1,overstay"
 	r.Faulty = &benchmarks.FaultyFigures{Parameters: "replicas=1,overstay", Wait: 31 * time.Second}
 	const tenth = 100 * time.Millisecond
-	for i := range time.Duration(240) {
+	for i := range time.Duration(239) {
 		r.Intervals = append(r.Intervals, benchmarks.Interval{From: i * tenth, To: (i + 1) * tenth, Done: 100 + 400*int64(i%2)})
 	}
 }
@@ -32,7 +32,7 @@ func TestOverviewHasFaultsAndFaultyMembersOnOneScale(t *testing.T) {
 	require.Equal(t, "killed-primary: longest wait 320 ms", fault.title)
 	require.Equal(t, []mark{{1, 0, "fault begins"}, {2, 0, "fault ends"}}, fault.marks)
 	require.Equal(t, "faulty throughout: longest wait 31 s", member.title)
-	require.Len(t, member.lines[0].pieces[0], 120)
+	require.Len(t, member.lines[0].pieces[0], 119)
 	require.Equal(t, xy{0.1, 3000}, member.lines[0].pieces[0][0])
 	require.EqualValues(t, 3000, fault.y.to)
 	require.EqualValues(t, 3000, member.y.to)
