@@ -14,8 +14,9 @@ func wasting(r *benchmarks.Result) {
 	r.System += "/faulty=replicas:1,overstay"
 	r.Faulty = &benchmarks.FaultyFigures{Parameters: "replicas=1,overstay", Wait: 31 * time.Second}
 	const tenth = 100 * time.Millisecond
-	for i := range time.Duration(239) {
-		r.Intervals = append(r.Intervals, benchmarks.Interval{From: i * tenth, To: (i + 1) * tenth, Done: 100 + 400*int64(i%2)})
+	for i := range 239 {
+		from := time.Duration(i) * tenth
+		r.Intervals = append(r.Intervals, benchmarks.Interval{From: from, To: from + tenth, Done: 100 + 400*int64(i%2)})
 	}
 }
 
