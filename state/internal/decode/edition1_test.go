@@ -37,7 +37,7 @@ func TestFormatOfEdition1Values(t *testing.T) {
 		Letter int8 `json:"é"`
 		Symbol int8 `json:"€"`
 		Recent int8 `json:"\u1c89"` // a letter since Unicode 16
-		Quote  int8 `json:"a'b"` //nolint:staticcheck // The name is invalid on purpose.
+		Quote  int8 `json:"a'b"`    //nolint:staticcheck // The name is invalid on purpose.
 	}
 	name, one := strings.Repeat("n", 39), "1."+strings.Repeat("0", 510)
 	for _, c := range []struct {
