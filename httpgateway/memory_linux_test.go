@@ -77,7 +77,8 @@ func (p *process) fillLimits() {
 	p.await(map[string]int{
 		"calls": defaultCallsMax, "streams": defaultStreamsMax, "connections": defaultCallsMax + defaultStreamsMax + waitingMax,
 	})
-	time.Sleep(2 * attemptTime) // for garbage to accumulate
+	// This is the length of the measurement. The callers repeat their requests meanwhile, so the peak includes their garbage.
+	time.Sleep(2 * attemptTime)
 }
 
 // process is the command http-gateway, with a cluster of its own.
