@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -58,6 +61,34 @@ func TestUnsettled(t *testing.T) {
 	require.ErrorIs(t, unsettled(reports, 10), benchmarks.ErrBehind)
 	require.NotErrorIs(t, unsettled(reports, 11), benchmarks.ErrBehind, "an acknowledged operation is missing")
 	require.NotErrorIs(t, unsettled(nil, 10), benchmarks.ErrBehind, "no replica answers")
+}
+
+// stuck is a replica that always gives the same report.
+type stuck struct {
+	member
+
+	at report
+}
+
+func (s stuck) report(context.Context) (report, error) { return s.at, nil }
+
+func TestOnlyAMemberThatHasSpentItsRationMayStayBehind(t *testing.T) {
+	ahead := slot{member: stuck{at: report{Seq: 5, Ops: 10}}}
+	behind := slot{member: stuck{at: report{Seq: 4, Ops: 8}}}
+	for faulty, want := range map[string]error{
+		"replicas=1,pulls": nil,
+		"replicas=2,pulls": benchmarks.ErrBehind,
+		"replicas=1,mute":  benchmarks.ErrBehind,
+		"":                 benchmarks.ErrBehind,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := Cluster{cfg: Config{Replicas: 4, Signed: true, Faulty: faulty}, slots: []slot{ahead, behind, ahead, ahead}}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+
+			require.ErrorIs(t, c.Check(ctx, 10, 10), want, faulty)
+		})
+	}
 }
 
 func TestPlaces(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -253,11 +254,17 @@ func (c *Cluster) Dial(_ context.Context, i int) (benchmarks.Caller, error) {
 	return caller{Client: k}, nil
 }
 
-// Check implements benchmarks.System.
+// Check implements benchmarks.System. It leaves out a faulty member that has flooded the others with pulls. That member
+// has spent its ration (spec N9), so it may need minutes to catch up.
 func (c *Cluster) Check(ctx context.Context, acknowledged, submitted uint64) error {
+	faulty, err := c.cfg.faulty()
+	if err != nil {
+		return err
+	}
 	var last map[int]report
-	err := until(ctx, func() (bool, error) {
+	err = until(ctx, func() (bool, error) {
 		reports := c.reports(ctx)
+		maps.DeleteFunc(reports, func(i int, _ report) bool { return faulty.Pulls && faulty.Includes(i) })
 		if ctx.Err() == nil { // otherwise replicas may be missing from the reports
 			last = reports
 		}
