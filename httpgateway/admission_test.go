@@ -127,6 +127,27 @@ func TestLongResultsDoNotPileUpBeforeTheDisk(t *testing.T) {
 	})
 }
 
+// A caller gets a result that can be stored only once it is on the disk, however long the backlog is.
+func TestShortResultsWaitForTheDisk(t *testing.T) {
+	simulate(t, Config{}, func(t *testing.T, r *rig) {
+		keys, finished := r.g.keys, make(chan int, defaultCallsMax+2)
+		keys.writing <- struct{}{} // the disk stalls
+		for i := range cap(finished) {
+			go func() {
+				keys.finish(&reservation{key: keyHash{byte(i)}}, response{Data: []byte("short")})
+				finished <- i
+			}()
+		}
+		synctest.Wait()
+		early := len(finished)
+		<-keys.writing
+		synctest.Wait()
+
+		require.Zero(t, early)
+		require.Len(t, finished, cap(finished))
+	})
+}
+
 // However many results wait for the disk, each is stored, in transactions of a bounded size.
 func TestBacklogOfResultsIsStoredWhole(t *testing.T) {
 	simulate(t, Config{}, func(t *testing.T, r *rig) {

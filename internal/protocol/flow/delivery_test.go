@@ -139,3 +139,12 @@ func TestDispersedBlocksAreSpaced(t *testing.T) {
 	deliverAfter(c, msec)
 	require.False(t, c.awaitsPieces())
 }
+
+func TestUndeliveredIgnoresLaterBlocks(t *testing.T) {
+	c := newPrimary()
+
+	sendBlock(c, Whole, roundBytesMin)
+
+	require.True(t, c.Undelivered(c.Top))
+	require.False(t, c.Undelivered(c.Top-1))
+}

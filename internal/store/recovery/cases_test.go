@@ -100,3 +100,12 @@ func TestReplayEndsWithinTheWindow(t *testing.T) {
 		require.Equal(t, want, d.ReplayEnd(&recovery.StartPlan{Low: 4}))
 	}
 }
+
+func TestRefusedStartReachesNoBlock(t *testing.T) {
+	d := recovery.Disk{Interval: 1, Decided: 3}
+	require.EqualValues(t, 3, d.Reachable())
+
+	d.App.Applied = 4 // The application is ahead of the log.
+
+	require.Zero(t, d.Reachable())
+}
