@@ -210,3 +210,21 @@ func TestBlockDoesNotWaitForUnusedPredictions(t *testing.T) {
 		require.LessOrEqual(t, int(counted.batches.Load()), workers)
 	})
 }
+
+func TestExecutorWaitsForABatchThatAWorkerHasTaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ready := make(chan *batch)
+		close(ready)
+		p := &predictions{places: make(map[string]place), ready: ready}
+		taken := newBatch()
+		p.add(taken, Signature{})
+		time.AfterFunc(time.Second, func() {
+			taken.valid[0] = true
+			close(taken.done)
+		})
+
+		valid, _ := p.find(Signature{})
+
+		require.True(t, valid)
+	})
+}

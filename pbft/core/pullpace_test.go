@@ -137,3 +137,15 @@ func TestOnlyRangesShareATurn(t *testing.T) {
 		require.Equal(t, tc.dropped, c.stats.Drops[DropServed], name)
 	}
 }
+
+// Spec N9: an outstanding answer delays only a pull of the same blocks.
+func TestAnswerIsComingOnlyForTheBlocksThatWerePulled(t *testing.T) {
+	c := rated(t, 4, 3)
+	c.peers[0].status.Stable = 256
+	c.peers[0].answerTime = clock.Second
+	pulled := message.Point{Seq: 1}
+	c.pulls.byPeer[0] = openPull{open: true, want: message.Fetch{From: pulled}, first: c.now, sent: c.now}
+
+	require.True(t, c.answerIsComing(0, pulled))
+	require.False(t, c.answerIsComing(0, message.Point{Seq: 128}))
+}

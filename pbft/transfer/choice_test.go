@@ -137,6 +137,16 @@ func TestOnlyMissingBlocksMakeAReplicaStuck(t *testing.T) {
 	require.Equal(t, turnStart, f.stuck.since)
 }
 
+// Spec C7: a member that was asked nothing has left nothing unanswered.
+func TestTurnsWithoutQuestionsAreNoSilence(t *testing.T) {
+	f := inTurn(t)
+
+	f.askForCheckpoints(turnStart)
+
+	require.Empty(t, f.questions)
+	require.Zero(t, f.source(1).silence)
+}
+
 // Spec G9: a new epoch does not take back a download that the caller is installing.
 func TestEpochLeavesAFinishedDownload(t *testing.T) {
 	f := inTurn(t)

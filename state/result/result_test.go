@@ -20,6 +20,9 @@ func TestDecode(t *testing.T) {
 	_, err = result.Decode([]byte("=00 succeeded 1 seat"), nil)
 	require.ErrorContains(t, err, "may have succeeded")
 
+	_, err = result.Decode([]byte("seat"), nil)
+	require.ErrorContains(t, err, "not that of an application on package state")
+
 	_, err = result.Decode([]byte("+seat"), io.EOF)
 	require.ErrorIs(t, err, io.EOF)
 }

@@ -41,6 +41,12 @@ func TestOutcomeVectors(t *testing.T) {
 	}
 }
 
+func TestOnlyARefusalCanReportAUsedNonce(t *testing.T) {
+	_, err := signed.DecodeOutcome(nil, []byte("="+signed.ErrNonce))
+
+	require.ErrorContains(t, err, "not a result of this envelope")
+}
+
 func TestQueryVectors(t *testing.T) {
 	var vectors []struct {
 		Deployment     string

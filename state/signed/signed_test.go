@@ -66,6 +66,14 @@ func TestFieldsHaveOneSpelling(t *testing.T) {
 	}
 }
 
+func TestSignatureMustBeHexadecimal(t *testing.T) {
+	user, signature := crypto.FormatPublic(key(t).Public()), strings.Repeat("zz", crypto.SignatureSize)
+
+	_, err := signed.Parse([]byte("twothirds-user-1 shop " + user + " 1 x " + signature))
+
+	require.ErrorIs(t, err, signed.ErrMalformed)
+}
+
 // What a user has signed for another purpose is no envelope, even if it has the same fields.
 func TestOtherSignedTextIsRefused(t *testing.T) {
 	for magic, want := range map[string]error{"twothirds-user-1": nil, "twothirds-user-2": signed.ErrMalformed} {

@@ -157,6 +157,25 @@ func TestFixThatStopsARunningReplicaIsRefusedAgain(t *testing.T) {
 	d.startsAt(8, d.volatile())
 }
 
+// Void results stay erased if a running replica stops because it cannot report a correction (spec C6).
+func TestFailedReportOfACorrectionBindsNoLaterStart(t *testing.T) {
+	d := siteThatTold(t, 8)
+	d.again = 1
+	reader, closed := io.Pipe()
+	require.NoError(t, reader.Close())
+	running := d.executor(d.volatile())
+	_, err := Run(running, Options{Corrections: closed})
+	require.NoError(t, err)
+
+	fetched := exec.Batch{Point: message.Point{Seq: 8}, Requests: make([]message.Request, 1), Outcomes: []session.Outcome{{Verdict: session.Execute}}}
+	require.ErrorIs(t, running.LogResults(fetched, [][]byte{nil}), io.ErrClosedPipe)
+	require.NoError(t, d.Store.Flush())
+	d.blocks(8, 8)
+	d.decided(8)
+
+	d.startsAt(8, d.volatile())
+}
+
 // An operation must not be added either (spec X9).
 func TestAdditionalResultIsRefused(t *testing.T) {
 	d := newSite(t, message.Request{Number: 20, Op: []byte("x")})
