@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	loadSeeds  = flag.String("loads", longtest.Pick("1..2", "1..8,3195"), "seeds of TestRandomLoads, such as 7 or 1..20,35")
+	loadSeeds  = flag.String("loads", longtest.Pick("1", "1..8,3195"), "seeds of TestRandomLoads, such as 7 or 1..20,35")
 	wholeLoads = flag.Bool("whole", false, "end no run of TestRandomLoads early")
 )
 

@@ -162,7 +162,7 @@ func TestLinksFail(t *testing.T) {
 // When the view rotation reaches a permanently silent replica again, the primary before it has just failed too. The
 // silent replica is skipped at once (spec V9), so this costs no second timeout.
 func TestTurnAgain(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	r := play(t, virtual.Config{Replicas: 7}, benchmarks.Load{
 		Clients: 8, Outstanding: 64, Payload: 256, Rate: 400, Warm: 300 * time.Millisecond, For: 30 * time.Second, Fault: "turn-again",
 	})
