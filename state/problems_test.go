@@ -17,6 +17,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/admin"
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
@@ -96,6 +97,7 @@ func (s *single) page(route string) string {
 
 // Each problem shows in the status, the log and the metrics for as long as it lasts (spec S6).
 func TestProblemsAreReported(t *testing.T) {
+	longtest.Slow(t)
 	type action func(*single, *machine)
 	submit := func(op string) action { return func(s *single, _ *machine) { require.NoError(s.t, s.submit(op)) } }
 	for kind, c := range map[string]struct{ cause, cure action }{

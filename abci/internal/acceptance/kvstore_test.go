@@ -27,7 +27,7 @@ func TestKVStoreCrashesAroundCommit(t *testing.T) {
 	for _, what := range []crash{{At: afterFinalize, Times: 2}, {At: beforeCommit, Times: 2}, {At: afterCommit, Times: 1}} {
 		t.Run(string(what.At), func(t *testing.T) {
 			if what.At != afterCommit {
-				longtest.Slow(t)
+				longtest.Only(t)
 			}
 			t.Parallel()
 			c := newCluster(t, quick(0), embedded{}.command)

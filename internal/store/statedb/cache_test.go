@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 func testCache(t *testing.T, limit int64) *cache {
@@ -75,6 +77,7 @@ func TestFrequentKeysStayCached(t *testing.T) {
 // The hit rate of uniform keys falls in proportion as they outgrow the cache, whatever the size of their values, and
 // whatever the cache held before.
 func TestCacheHasNoCliff(t *testing.T) {
+	longtest.Slow(t)
 	const limit = 1 << 20
 	random, c := rand.New(rand.NewPCG(1, 0)), testCache(t, limit)
 	for _, size := range []int{1000, 8, 240} {
@@ -174,6 +177,7 @@ func TestRecentKeysAreNotLookedUp(t *testing.T) {
 
 // The budget is allocated as the state grows (docs/memory.md), so a state that stays small needs a small cache.
 func TestCacheOfASmallStateStaysSmall(t *testing.T) {
+	longtest.Slow(t)
 	const keys, rounds, cacheMax = 200, 150, 16 << 20
 	random := rand.New(rand.NewPCG(1, 0))
 	name := func(round, i int) string { return fmt.Sprintf("k%01000d", round*keys+i) }

@@ -55,6 +55,7 @@ func (f *fixture) page(from, to string, n int) (keys []string) {
 func job(queue, number int) string { return fmt.Sprintf("k%04d/%06d", queue, number) }
 
 func TestQueuesTakeConstantSteps(t *testing.T) {
+	longtest.Slow(t)
 	for _, test := range []struct{ queues, length, rounds int }{
 		{1, 1, 2000}, {1, 2000, 2000}, {20, 3, 100}, {longtest.Pick(100, 2000), 1, 60},
 	} {
