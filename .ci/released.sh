@@ -6,9 +6,14 @@ declare -A pids=()
 tmp=$(mktemp -d)
 cd "$tmp"
 
-finish() {
+kill_all() {
   [ "${#pids[@]}" -eq 0 ] || kill -KILL "${pids[@]}" || true
   wait
+  pids=()
+} 2>/dev/null
+
+finish() {
+  kill_all
   rm -rf "$tmp"
 } 2>/dev/null
 trap finish EXIT
