@@ -3,6 +3,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # The scripts set admin, port and program, and read flags.
 set -euo pipefail
 declare -A pids=()
+patience=60
 tmp=$(mktemp -d)
 cd "$tmp"
 
@@ -21,9 +22,9 @@ trap finish EXIT
 phase() { echo "${SECONDS}s: $1"; }
 fail() { echo "FAILED: $1"; tail -n 8 ./*.log; exit 1; }
 
-# await DESCRIPTION COMMAND...: repeats a command until it succeeds, for at most a minute.
+# await DESCRIPTION COMMAND...: repeats a command until it succeeds, for at most patience seconds.
 await() {
-  local end=$((SECONDS + 60))
+  local end=$((SECONDS + patience))
   until "${@:2}"; do
     [ $SECONDS -lt $end ] || fail "timed out waiting until $1"
     sleep 0.1
@@ -77,7 +78,10 @@ compacted() {
 
 # leave_behind REPLICA...: advances these replicas until the fourth one can only catch up by state transfer, from a
 # snapshot that they have made.
-leave_behind() { await 'the logs are compacted' compacted $(($(status "$1" executed) + 32)) "$@"; }
+leave_behind() {
+  local patience=300 # The script may need over a hundred blocks, of which a busy machine adds two a second.
+  await 'the logs are compacted' compacted $(($(status "$1" executed) + 32)) "$@"
+}
 
 # member VERSION ARGUMENT...: runs `twothirds member` for the cluster in the directory net.
 member() { "${program[$1]}" member "${@:2}" --genesis net/genesis.toml >member.log 2>&1; }
