@@ -22,7 +22,7 @@ trap finish EXIT
 phase() { echo "${SECONDS}s: $1"; }
 fail() { echo "FAILED: $1"; tail -n 8 ./*.log; exit 1; }
 
-# await DESCRIPTION COMMAND...: repeats a command until it succeeds, for at most patience seconds.
+# await DESCRIPTION COMMAND...: repeats a command until it succeeds, for at most $patience seconds.
 await() {
   local end=$((SECONDS + patience))
   until "${@:2}"; do

@@ -127,7 +127,7 @@ func TestLongResultsDoNotPileUpBeforeTheDisk(t *testing.T) {
 	})
 }
 
-// A caller gets a result that can be stored only once it is on the disk, however long the backlog is.
+// A short result is on the disk before its caller gets it, however long the backlog is.
 func TestShortResultsWaitForTheDisk(t *testing.T) {
 	simulate(t, Config{}, func(t *testing.T, r *rig) {
 		keys, finished := r.g.keys, make(chan int, defaultCallsMax+2)
