@@ -31,6 +31,7 @@ func (a *readable) Query(q pbft.Query) ([]byte, error) {
 func TestRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		replicas, cl := started(t, func() pbft.Application { return new(readable) }, transport.Limits{})
+		synctest.Wait() // A link that came up during a read would add a message.
 		ctx := within(t, time.Minute)
 		for i := range uint64(3) {
 			_, err := cl.Do(ctx, []byte("write"))
