@@ -169,6 +169,7 @@ func TestHotKey(t *testing.T) {
 			}
 			return f.admin.Status().Reads
 		}
+		synctest.Wait() // A link that came up during a read would add a message.
 		hot.Store(true)
 		require.Equal(t, client.ReadStats{Ordered: 1, Messages: 2}, read(1))
 		require.EqualValues(t, 8, last)
