@@ -91,6 +91,22 @@ func TestOnlyAMemberThatHasSpentItsRationMayStayBehind(t *testing.T) {
 	}
 }
 
+func TestAMemberThatMayStayBehindIsCheckedForViolations(t *testing.T) {
+	correct := slot{member: stuck{at: report{Seq: 5, Ops: 10, State: "a"}}}
+	for want, wrong := range map[string]report{
+		"different states":           {Seq: 5, Ops: 10, State: "b"},
+		"99 operations, but only 10": {Seq: 6, Ops: 99},
+		"replica 1 stopped":          {Err: "panic"},
+	} {
+		c := Cluster{
+			cfg:   Config{Replicas: 4, Signed: true, Faulty: "replicas=1,pulls"},
+			slots: []slot{correct, {member: stuck{at: wrong}}, correct, correct},
+		}
+
+		require.ErrorContains(t, c.Check(t.Context(), 10, 10), want)
+	}
+}
+
 func TestPlaces(t *testing.T) {
 	got := places(map[int]report{0: {Seq: 9, Ops: 90}, 3: {Seq: 4, Ops: 40}, 1: {Seq: 9, Ops: 90}})
 	require.Equal(t, "replicas [3] at block 4 with 40 operations, replicas [0 1] at block 9 with 90 operations", got)

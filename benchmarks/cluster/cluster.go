@@ -254,8 +254,8 @@ func (c *Cluster) Dial(_ context.Context, i int) (benchmarks.Caller, error) {
 	return caller{Client: k}, nil
 }
 
-// Check implements benchmarks.System. It leaves out a faulty member that has flooded the others with pulls. That member
-// has spent its ration (spec N9), so it may need minutes to catch up.
+// Check implements benchmarks.System. It does not wait for a faulty member that has flooded the others with pulls. That
+// member has spent its ration (spec N9), so it may need minutes to catch up.
 func (c *Cluster) Check(ctx context.Context, acknowledged, submitted uint64) error {
 	faulty, err := c.cfg.faulty()
 	if err != nil {
@@ -264,6 +264,9 @@ func (c *Cluster) Check(ctx context.Context, acknowledged, submitted uint64) err
 	var last map[int]report
 	err = until(ctx, func() (bool, error) {
 		reports := c.reports(ctx)
+		if _, err := agreed(reports, acknowledged, submitted); err != nil { // a violation by any member counts
+			return false, err
+		}
 		maps.DeleteFunc(reports, func(i int, _ report) bool { return faulty.Pulls && faulty.Includes(i) })
 		if ctx.Err() == nil { // otherwise replicas may be missing from the reports
 			last = reports
