@@ -4,6 +4,7 @@
 set -euo pipefail
 declare -A pids=()
 patience=60
+patience_to_fill=300 # Filling a log may need over a hundred blocks, and a busy machine adds only two per second.
 tmp=$(mktemp -d)
 cd "$tmp"
 
@@ -20,7 +21,7 @@ finish() {
 trap finish EXIT
 
 phase() { echo "${SECONDS}s: $1"; }
-fail() { echo "FAILED: $1"; tail -n 8 ./*.log; exit 1; }
+fail() { echo "FAILED: $1"; tail -n 8 ./*.log; exit 1; } >&2
 
 # await DESCRIPTION COMMAND...: repeats a command until it succeeds, for at most $patience seconds.
 await() {
@@ -54,6 +55,9 @@ field() { grep -oE "\"$1\": ?[^,}]+" | sed -E 's/^[^:]*: ?//'; }
 # status REPLICA KEY: prints a value from the status page of a replica. The script sets admin to the port of replica 0.
 status() { curl -sf -m 5 --noproxy '*' "http://127.0.0.1:$((admin + $1))/status" | field "$2"; }
 
+# await_status REPLICA KEY: is like status, but waits for a replica that is starting or busy.
+await_status() { await "replica $1 reports '$2'" status "$@"; }
+
 # exceeds REPLICA KEY NUMBER: that value on the status page of a replica is greater than the number.
 exceeds() { [ "$(status "$1" "$2")" -gt "$3" ] 2>/dev/null; }
 
@@ -79,8 +83,12 @@ compacted() {
 # leave_behind REPLICA...: advances these replicas until the fourth one can only catch up by state transfer, from a
 # snapshot that they have made.
 leave_behind() {
-  local patience=300 # The script may need over a hundred blocks, of which a busy machine adds two a second.
-  await 'the logs are compacted' compacted $(($(status "$1" executed) + 32)) "$@"
+  local i executed newest=0
+  for i; do
+    executed=$(await_status "$i" executed)
+    newest=$((executed > newest ? executed : newest))
+  done
+  patience=$patience_to_fill await 'the logs are compacted' compacted $((newest + 32)) "$@"
 }
 
 # member VERSION ARGUMENT...: runs `twothirds member` for the cluster in the directory net.
