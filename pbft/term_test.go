@@ -168,6 +168,13 @@ func TestHandoverSkipsSuccessor(t *testing.T) {
 func TestStarvedSuccessorKeepsItsTerm(t *testing.T) {
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		feed := c.starveSuccessor()
+		starve := c.tune
+		c.tune = func(cfg *pbft.Config) {
+			starve(cfg)
+			if cfg.Self == 1 {
+				keepPrimary(cfg) // If a pull is repeated, a short term would end as planned before the test does.
+			}
+		}
 		c.startAll()
 		c.rest()
 		time.AfterFunc(shortTerm+2*termTimeout, feed)
