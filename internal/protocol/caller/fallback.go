@@ -19,8 +19,11 @@ func (c *Caller) grace() clock.Duration {
 			usual = max(usual, m.lag)
 		}
 	}
-	return max(c.cfg.RetryMin/4, c.flow.srtt) + usual
+	return max(c.cfg.RetryMin/4, c.flow.srtt) + min(usual, c.lagMax())
 }
+
+// lagMax returns the longest lag that load explains. A longer one includes an outage, or the grace period itself.
+func (c *Caller) lagMax() clock.Duration { return max(c.cfg.RetryMin, c.flow.rto()) }
 
 // mayLack reports whether a member has not answered a call with results, and may have left out its reply.
 func (c *Caller) mayLack(x *Call, member int) bool {

@@ -121,12 +121,12 @@ func (c *Caller) rateRepliers(x *Call, truth *vote, now clock.Instant) {
 		m.rated = true
 		switch v := x.voteOf(i, truth.part); {
 		case v != nil && v.content == truth.content:
-			r.rate(i, v.at.Sub(first))
+			r.rate(i, min(v.at.Sub(first), c.lagMax()))
 			m.heard, m.owed = true, debt{}
 		case v != nil && v.part < v.to:
 			c.distrust(i)
 		default:
-			r.rate(i, now.Sub(first))
+			r.rate(i, min(now.Sub(first), c.lagMax()))
 			c.awaitReply(i, debt{x.digest, truth.content, first}, now)
 		}
 	}
@@ -187,7 +187,7 @@ func (r *repliers) owes(member int, reply *message.Reply) bool {
 func (c *Caller) countOwed(member int, content message.Digest, now clock.Instant) {
 	m := &c.repliers.members[member]
 	if content == m.owed.content {
-		c.repliers.rate(member, min(now.Sub(m.owed.first), c.cfg.RetryMax))
+		c.repliers.rate(member, min(now.Sub(m.owed.first), c.lagMax(), c.cfg.RetryMax))
 		m.heard = true
 	} else {
 		c.distrust(member)

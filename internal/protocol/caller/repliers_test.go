@@ -405,3 +405,27 @@ func TestOnePauseKeepsThePrimary(t *testing.T) {
 		b.turn()
 	}
 }
+
+// The time between two replies may be an outage. A faulty member can arrange that, by replying before the others can.
+// Later operations must not wait as long for a missing reply (spec H3).
+func TestOutageBetweenRepliesIsNoLag(t *testing.T) {
+	for _, outages := range []int{1, 10} {
+		w := newCrowd(t, 0, 1, 1, 1, 1)
+		for range outages {
+			for member := range 4 {
+				w.tell(member, false) // as on new links
+			}
+			late := lateBy(8 * clock.Second)
+			w.conducts = [7]conduct{nil, late, late, late}
+			w.run(1)
+			w.conducts = [7]conduct{}
+			w.run(20)
+		}
+
+		w.conducts[w.replying()[1]] = silent
+		took := w.run(1000)
+
+		require.Less(t, slices.Max(took), 2*RetryMin)
+		require.LessOrEqual(t, delayed(took, usual), 2, "the silent replier is replaced")
+	}
+}
