@@ -87,6 +87,20 @@ func (f *flow) sample(d clock.Duration) {
 // rto returns the retransmission timeout (RFC 6298), or 0 before the first measurement.
 func (f *flow) rto() clock.Duration { return f.srtt + 4*f.rttvar }
 
+// exceeds reports whether the timeout, which is at least floor before its backoff, is above a bound.
+func (f *flow) exceeds(floor, bound clock.Duration) bool {
+	return max(floor, f.rto()) > bound>>f.backoff
+}
+
+// lower reduces the round-trip time and the backoff until the timeout is within a bound.
+func (f *flow) lower(floor, bound clock.Duration) {
+	f.srtt = min(f.srtt, bound)
+	f.rttvar = min(f.rttvar, (bound-f.srtt)/4)
+	for f.backoff > 0 && f.exceeds(floor, bound) {
+		f.backoff--
+	}
+}
+
 // refused lowers the limit after a busy reply. The request must no longer count as in flight.
 func (f *flow) refused() { f.shrink(1) }
 

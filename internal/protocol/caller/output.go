@@ -36,6 +36,7 @@ type Output struct {
 
 // Output returns what the driver must do now. It is valid until the next Output.
 func (c *Caller) Output(now clock.Instant) (out Output) {
+	c.lapse(now)
 	clear(c.parcels)
 	out.Greet, c.hellosDue = c.hellosDue, nil
 	out.Prefer, c.repliers.due = c.repliers.due, nil
@@ -50,7 +51,7 @@ func (c *Caller) Output(now clock.Instant) (out Output) {
 	}
 	out.Sign, c.stagedAt = c.stage(now, most), now
 	out.Ask, out.Ended, out.Next = c.ask(now, c.next())
-	for _, until := range [...]clock.Instant{c.level.waitUntil, c.gathersUntil()} {
+	for _, until := range [...]clock.Instant{c.level.waitUntil, c.gathersUntil(), c.lapsesAt()} {
 		if now.Before(until) {
 			out.Next = nextDeadline(out.Next, until)
 		}

@@ -11,11 +11,16 @@ const (
 // retryTimeout returns the timeout after the given number of transmissions. It starts from the measured latency (RFC
 // 6298), so that a loaded cluster does not get every request twice, and backs off exponentially.
 func (c *Caller) retryTimeout(tries int) clock.Duration {
-	d := max(c.cfg.RetryMin, c.flow.rto(), c.crowdTimeout())
-	if c.flow.srtt == 0 {
-		d = max(d, c.distance.firstTimeout())
-	}
+	d := max(c.timeoutMin(), c.flow.rto(), c.crowdTimeout())
 	return backoff(d, tries+c.flow.backoff, c.timeoutMax())
+}
+
+// timeoutMin returns the lower bound of a request's timeout.
+func (c *Caller) timeoutMin() clock.Duration {
+	if c.flow.srtt == 0 {
+		return max(c.cfg.RetryMin, c.distance.firstTimeout())
+	}
+	return c.cfg.RetryMin
 }
 
 // crowdTimeout follows the latest latency at once, if that was more than the window allows. The latency of a crowd
@@ -23,6 +28,22 @@ func (c *Caller) retryTimeout(tries int) clock.Duration {
 func (c *Caller) crowdTimeout() clock.Duration {
 	operations := min(c.numberedBytes-c.numbered*requestHead, c.cfg.OpBytesMax)
 	return min(crowdMargin*c.window.excess(c.window.latency), slowTransfer(operations))
+}
+
+// lapsesAt returns when an idle client gives up a timeout above the allowed time of queueing, or zero if it has none.
+// That timeout may stem from an outage, and no sample is certain to correct it, because reads take none (spec X2).
+func (c *Caller) lapsesAt() clock.Instant {
+	if c.launches == 0 || c.awaits() || !c.flow.exceeds(c.timeoutMin(), c.window.queueing) {
+		return clock.Instant{}
+	}
+	return c.unanswered.Add(c.window.memory(min(c.usualBytes, c.cfg.OpBytesMax)))
+}
+
+// lapse lowers the timeout to the allowed time of queueing, if that is due.
+func (c *Caller) lapse(now clock.Instant) {
+	if at := c.lapsesAt(); !at.IsZero() && !now.Before(at) {
+		c.flow.lower(c.timeoutMin(), c.window.queueing)
+	}
 }
 
 // backoff doubles d for each try after the first, up to a bound.

@@ -73,11 +73,15 @@ func (w *window) growth(now clock.Instant) float64 {
 	return 1 + float64(w.latency)/float64(w.queueing)
 }
 
-// resume forgets the latest latency if the client has been idle for longer than that. It may have been an outage.
-// Before a long request the client must have been idle for longer still, because a crowd fills a link even with rare
-// ones.
+// memory returns for how long an idle client believes a long latency, which may have been an outage. That time grows
+// with the size of its requests, because a crowd fills a link even with rare long ones.
+func (w *window) memory(bytes int) clock.Duration {
+	return w.latency + windowLifetime + 2*slowTransfer(bytes)
+}
+
+// resume forgets the latest latency before a request of some size, if the client has been idle for long enough.
 func (w *window) resume(idle clock.Duration, bytes int) {
-	if idle > w.latency+windowLifetime+2*slowTransfer(bytes) {
+	if idle > w.memory(bytes) {
 		w.latency = min(w.latency, w.queueing)
 	}
 }

@@ -1,0 +1,73 @@
+package caller
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/clock"
+)
+
+const (
+	longOutage = 60 * clock.Second
+	allowance  = queueingFactor * RetryMin
+)
+
+// wait lets time pass without any reply, and gives the client only the turns that it asks for.
+func (w *oneThread) wait(d clock.Duration) {
+	end := w.now.Add(d)
+	for next := w.turn(); !next.IsZero() && next.Before(end); next = w.turn() {
+		w.now = next
+	}
+	w.now = end
+}
+
+// Reads use the timeout of requests and take no samples, so it must fall without any further request (spec X2).
+func TestLongTimeoutLapses(t *testing.T) {
+	for name, disturb := range map[string]func(*oneThread){
+		"losses": func(w *oneThread) {
+			for range 5 {
+				require.NoError(t, w.Submit(&Op{}))
+				w.now = w.turn()
+				w.wait(ms)
+				w.answer("done")
+			}
+		},
+		"a pause of the client": func(w *oneThread) {
+			require.NoError(t, w.Submit(&Op{}))
+			w.turn()
+			w.now = w.now.Add(longOutage)
+			w.answer("done")
+		},
+		"an outage at the start": func(w *oneThread) {
+			w.Caller = New(w.cfg, w.now)
+			w.distance.took = RetryMin
+			w.Open()
+			w.wait(longOutage)
+			w.answer("")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newOneThread(t)
+			disturb(w)
+
+			w.wait(windowLifetime)
+			require.Equal(t, RetryMax, w.Timeout(1), "the cause may be an overload that goes on")
+
+			w.wait(2 * longOutage)
+			require.LessOrEqual(t, w.Timeout(1), allowance)
+			require.Zero(t, w.turn(), "an idle client needs no timer")
+		})
+	}
+}
+
+// A client of a distant cluster does not broadcast its requests merely because they are rare (spec X2).
+func TestTimeoutWithinTheAllowanceStays(t *testing.T) {
+	w := newOneThread(t)
+	w.flow.srtt, w.flow.rttvar = 700*ms, 50*ms
+
+	w.wait(longOutage)
+	w.turn()
+
+	require.Equal(t, 900*ms, w.Timeout(1))
+}
