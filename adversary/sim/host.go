@@ -202,7 +202,7 @@ func (h *host) turn() {
 	if h.retiring && !h.faulty {
 		h.w.oracle.onRetiring(h)
 	}
-	err := h.node.Begin(now, node.Input{SyncTime: h.syncTimes.Typical(), Fill: h.states.fill, Retire: h.retiring, Avoid: h.listed})
+	err := h.node.Begin(now, node.Input{SyncTime: h.syncTimes.Typical(now), Fill: h.states.fill, Retire: h.retiring, Avoid: h.listed})
 	for life, more := h.life, true; more && h.life == life; {
 		var o core.Output
 		if err == nil {

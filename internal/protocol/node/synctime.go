@@ -17,6 +17,23 @@ type SyncTimes struct {
 
 const syncSeconds = 5
 
+// An idle replica takes no samples. After syncLifetime without one, the old ones count as at most syncLapsed. They are
+// not dropped, or each rare request to a cluster with slow disks would cost a view.
+const (
+	syncLifetime = 60 * clock.Second
+	syncLapsed   = clock.Second
+)
+
+// lapse lowers the samples if the last one is old.
+func (t *SyncTimes) lapse(now clock.Instant) {
+	if now.Sub(t.since) < syncLifetime {
+		return
+	}
+	for i, took := range t.longest {
+		t.longest[i] = min(took, syncLapsed)
+	}
+}
+
 // Note records a sync that ended now.
 func (t *SyncTimes) Note(now clock.Instant, took clock.Duration) {
 	if len(t.longest) == 0 || now.Sub(t.since) >= clock.Second {
@@ -27,11 +44,12 @@ func (t *SyncTimes) Note(now clock.Instant, took clock.Duration) {
 	*newest = max(*newest, took)
 }
 
-// Typical returns the estimate, or 0 before the first sync.
-func (t *SyncTimes) Typical() clock.Duration {
+// Typical returns the estimate, or 0 before the first sync. The driver must also call it while nothing is synced.
+func (t *SyncTimes) Typical(now clock.Instant) clock.Duration {
 	if len(t.longest) == 0 {
 		return 0
 	}
+	t.lapse(now)
 	var room [syncSeconds]clock.Duration
 	sorted := append(room[:0], t.longest...)
 	slices.Sort(sorted)

@@ -202,13 +202,13 @@ func (s *syncer) persist(batch []core.Output, sync bool) (bool, error) {
 	defer s.health.Writing(clock.Instant{})
 	due := s.cfg.Store.HasUnsyncedResults() && start.Sub(s.syncedAt) >= resultsPatience
 	synced, err := s.cfg.Store.Write(batch, s.cfg.Core.Members, sync || due)
+	now := s.Clock.Now()
 	if synced && err == nil {
-		now := s.Clock.Now()
 		s.syncedAt = now
 		s.times.Note(now, now.Sub(start))
 		s.Measures.Sync.Observe(now.Sub(start), 1)
-		s.typical.Store(int64(s.times.Typical()))
 	}
+	s.typical.Store(int64(s.times.Typical(now)))
 	return synced, err
 }
 
