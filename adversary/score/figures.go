@@ -124,11 +124,11 @@ func Closed() Figure {
 // Figures summarizes a table of cells.
 func (t *Table) Figures() (list []Figure) {
 	const how = "make score-full"
-	for _, g := range Goals {
+	for _, g := range t.Goals() {
 		all := len(Bugs(g.Class))
 		n := all - len(t.Survivors(g))
 		list = append(list, Figure{
-			fmt.Sprintf("bugs of class %v found", g.Class), g.String(), fmt.Sprintf("%d of %d, %.0f %%", n, all, 100*float64(n)/float64(max(all, 1))), how,
+			fmt.Sprintf("bugs of class %v found", g.Class), g.String(), share(n, all), how,
 		})
 	}
 	list = append(list, Figure{"false alarms of all strategies", "0", t.alarms(), how})

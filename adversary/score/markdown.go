@@ -26,7 +26,8 @@ func (t *Table) Markdown() string {
 }
 
 // Summary returns a short Markdown report: how many of the bugs that each strategy searched for it found, and which ones
-// no strategy found within the limit of their class.
+// no strategy found within the limit of their class. It also compares each class with its goal, and gives the score of
+// each subsystem and each group of rules.
 func (t *Table) Summary() string {
 	var b strings.Builder
 	header(&b, "strategy", "description", "found", "class E", "class M", "class D")
@@ -37,13 +38,39 @@ func (t *Table) Summary() string {
 	}
 	var missed []string
 	for _, x := range Bugs(0) {
-		if !t.Killed(x) && slices.ContainsFunc(t.Cells, func(c Cell) bool { return c.Bug == x.ID }) {
+		if !t.Killed(x) && t.measured(x) {
 			missed = append(missed, x.ID)
 		}
 	}
 	fmt.Fprintf(&b, "\n- Not found by any strategy: %s.\n", cmp.Or(strings.Join(missed, ", "), "none"))
 	fmt.Fprintf(&b, "- False alarms: %s.\n", t.alarms())
+	t.compareWithGoals(&b)
+	t.breakdown(&b, "subsystem", subsystem)
+	t.breakdown(&b, "group of rules", ruleGroup)
 	return b.String()
+}
+
+// measured reports whether any strategy has searched for a bug.
+func (t *Table) measured(x bug.Bug) bool {
+	return slices.ContainsFunc(t.Cells, func(c Cell) bool { return c.Bug == x.ID })
+}
+
+// compareWithGoals writes a line for each class that was measured.
+func (t *Table) compareWithGoals(b *strings.Builder) {
+	for _, g := range t.Goals() {
+		found, tried := 0, 0
+		for _, x := range Bugs(g.Class) {
+			if t.measured(x) {
+				tried++
+			}
+			if t.Killed(x) {
+				found++
+			}
+		}
+		if tried > 0 {
+			fmt.Fprintf(b, "- Class %v, by any strategy: %s. The goal for the whole class is %v.\n", g.Class, share(found, tried), g)
+		}
+	}
 }
 
 // found formats how many bugs of a class, or of all classes if class is 0, a strategy found and searched for.

@@ -167,6 +167,19 @@ func TestSummary(t *testing.T) {
 	require.NotContains(t, text, easy[0].ID)
 }
 
+func TestSummaryScoresEachSubsystem(t *testing.T) {
+	table := &score.Table{}
+	table.Put(score.Cell{Bug: "M01", Strategy: "swarm", Killed: true}) // message, N3
+	table.Put(score.Cell{Bug: "M05", Strategy: "swarm", Killed: true}) // core, N4
+	table.Put(score.Cell{Bug: "M10", Strategy: "swarm"})               // core, C4 and N5
+	table.Put(score.Cell{Bug: "M10", Strategy: "attacks", Killed: true})
+
+	text := table.Summary()
+
+	require.Contains(t, text, "| core | 1 of 2, 50 % |\n| message | 1 of 1, 100 % |\n")
+	require.Contains(t, text, "| C: checkpoints and snapshots | 0 of 1, 0 % |\n| N: normal case | 2 of 2, 100 % |\n")
+}
+
 func TestInsert(t *testing.T) {
 	doc := "a\n<!-- score: begin -->\nold\n<!-- score: end -->\nb\n"
 	for _, text := range []string{"new\n", "newer\n"} {

@@ -24,11 +24,39 @@ type Goal struct {
 	Within  Budget // by at least one strategy
 }
 
-// Goals holds the goal of each class.
+// Goals holds the goal of each class, for a search that reaches the limit of that class. See [Table.Goals].
 var Goals = []Goal{
 	{bug.Easy, 100, Budget{Worlds: 2000}},
 	{bug.Medium, 95, Budget{Worlds: 2000}},
 	{bug.Directed, 80, Budget{CPU: 10 * time.Minute}},
+}
+
+// shortGoals are the goals for the budget of 'make score-full'. They lie a little below what that search finds, so that
+// it fails when the search gets worse. Class E has none, because a short search must find all easy bugs too.
+var shortGoals = []Goal{
+	{bug.Medium, 90, Budget{CPU: 30 * time.Second}},
+	{bug.Directed, 70, Budget{CPU: 30 * time.Second}},
+}
+
+// Goals returns the goal by which these results are judged, for each class. That is the lower goal of a short search if
+// a search for a missed bug has stopped before the limit of its class.
+func (t *Table) Goals() []Goal {
+	goals := slices.Clone(Goals)
+	for i, g := range goals {
+		short := slices.IndexFunc(shortGoals, func(s Goal) bool { return s.Class == g.Class })
+		if short >= 0 && t.stoppedEarly(g) {
+			goals[i] = shortGoals[short]
+		}
+	}
+	return goals
+}
+
+// stoppedEarly reports whether a strategy could still find one of the missed bugs within the limit of a goal.
+func (t *Table) stoppedEarly(g Goal) bool {
+	missed := t.Survivors(g)
+	return slices.ContainsFunc(t.Cells, func(c Cell) bool {
+		return slices.Contains(missed, c.Bug) && !t.Has(Job{Bug: c.Bug, Strategy: c.Strategy, Budget: g.Within})
+	})
 }
 
 // String formats a goal.
@@ -108,7 +136,7 @@ func Bugs(class bug.Class) []bug.Bug {
 	})
 }
 
-// Survivors returns the bugs of a class that no strategy killed within the goal.
+// Survivors returns the bugs of a class that no strategy killed within the limit of that class.
 func (t *Table) Survivors(g Goal) (ids []string) {
 	for _, x := range Bugs(g.Class) {
 		if !t.Killed(x) {

@@ -51,6 +51,9 @@ one fail or has spent its budget. It tests bugs in groups to save time, but only
 single bug counts. For a missed bug, it prints how many runs reached its code and how many traces it
 changed. Each scenario also runs without a bug, where a failure is a false alarm.
 
+Classes M and D have a lower goal if the search stops before their limit of 2,000 runs or ten
+minutes. That goal is meant for --cpu 30s.
+
 This command needs a binary that contains the seeded bugs. In a source checkout, run:
 
   go run ./internal/bug/overlay run ./cmd/twothirds score --quick
@@ -317,7 +320,7 @@ func (s *scoring) verdict() error {
 	for _, c := range s.table.FalseAlarms() {
 		bad = append(bad, cellLine(&c))
 	}
-	for _, g := range score.Goals {
+	for _, g := range s.table.Goals() {
 		if s.quick && g.Class != bug.Easy {
 			continue
 		}

@@ -4,12 +4,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary/score"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/internal/bug"
 )
 
 func TestScoreRunsTheScenariosOfSimulate(t *testing.T) {
@@ -43,4 +45,29 @@ func TestScoreCarriesNoFindOver(t *testing.T) {
 
 	require.NoError(t, s.load())
 	require.Equal(t, []score.Cell{miss, other}, s.earlier)
+}
+
+func TestScoreIsJudgedByTheTimeSearched(t *testing.T) {
+	short := score.Cell{Worlds: 250, CPU: 30 * time.Second}
+	long := score.Cell{Worlds: 5000, CPU: 10 * time.Minute}
+	verdict := func(class bug.Class, percent int, miss score.Cell) error {
+		var s scoring
+		bugs := score.Bugs(class)
+		for i, x := range bugs {
+			c := miss
+			if 100*i < percent*len(bugs) {
+				c = score.Cell{Killed: true}
+			}
+			c.Bug, c.Strategy = x.ID, "swarm"
+			s.table.Put(c)
+		}
+		return s.verdict()
+	}
+
+	require.NoError(t, verdict(bug.Directed, 70, short))
+	require.ErrorContains(t, verdict(bug.Directed, 69, short), "70 % in 30s")
+	require.ErrorContains(t, verdict(bug.Directed, 79, long), "80 % in 10m")
+	require.NoError(t, verdict(bug.Medium, 90, short))
+	require.ErrorContains(t, verdict(bug.Medium, 90, long), "95 % in 2000 runs")
+	require.ErrorContains(t, verdict(bug.Easy, 90, short), "100 %")
 }
