@@ -178,6 +178,9 @@ func (c *config) search() (*Finding, error) {
 		}
 		summary := fmt.Sprintf("%d runs of %d replicas (%d with a Byzantine replica): %d blocks decided, %d views, %d crashes, no violations\n%s",
 			tally.Worlds, n, tally.Lying, tally.Decisions, tally.Views, tally.Crashes, tally.Reached())
+		if tally.Marks[markHistory] > 0 {
+			summary += "\n" + undecided(tally.Marks)
+		}
 		for _, f := range c.onPass {
 			f(summary)
 		}
@@ -207,6 +210,7 @@ func (c *config) run(t testing.TB, sc Scenario) *Result {
 	if r.Failure != nil {
 		t.Fatal(c.failure(t, sc, r.Failure))
 	}
+	logUndecided(t, r)
 	return r
 }
 
@@ -311,9 +315,11 @@ func Fuzz(f *testing.F, opts ...Option) {
 		f.Add(r.Tape())
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if r := Play(sim.Bytes(b), opts...); r.Failure != nil {
+		r := Play(sim.Bytes(b), opts...)
+		if r.Failure != nil {
 			t.Fatal(c.failure(t, r.Scenario, r.Failure))
 		}
+		logUndecided(t, r)
 	})
 }
 

@@ -2,6 +2,8 @@ package adversary
 
 import (
 	"errors"
+	"fmt"
+	"testing"
 
 	"github.com/twothirds-bft/twothirds/adversary/linear"
 )
@@ -11,6 +13,34 @@ type linearizable struct {
 	chronicle
 
 	model linear.Model
+	steps int // the limit of the search, for each key
+}
+
+func linearizableWithin(m linear.Model, steps int) Option {
+	return Holds(func() []Invariant { return []Invariant{&linearizable{model: m, steps: steps}} })
+}
+
+// The keys of Result.Marks that count the histories of I14.
+const (
+	markHistory   = "history checked"
+	markUndecided = "history undecided"
+)
+
+// undecided says how many histories have passed only because the search reached its limit.
+func undecided(marks map[string]uint64) string {
+	text := fmt.Sprintf("Linearizable left %d of %d histories undecided", marks[markUndecided], marks[markHistory])
+	if marks[markUndecided] > 0 {
+		text += "; they may hide violations, so use more keys or shorter runs"
+	}
+	return text
+}
+
+// logUndecided reports a single run whose history is undecided.
+func logUndecided(t testing.TB, r *Result) {
+	t.Helper()
+	if r.Marks[markUndecided] > 0 {
+		t.Log(undecided(r.Marks))
+	}
 }
 
 func (*linearizable) Name() string { return "I14" }
@@ -25,7 +55,9 @@ func (l *linearizable) AtEnd(w *World) error {
 			Call: o.Call.Nanoseconds(), Return: o.Return.Nanoseconds(), Unknown: !o.Done,
 		})
 	}
-	r := linear.Check(history, l.model)
+	r := linear.CheckWithin(history, l.model, l.steps)
+	w.Sometimes(markHistory, true)
+	w.Sometimes(markUndecided, r.Verdict == linear.Undecided)
 	if r.Verdict != linear.Broken {
 		return nil
 	}
@@ -38,7 +70,9 @@ func (l *linearizable) AtEnd(w *World) error {
 			history = append(history, linear.Op{Input: op, Unknown: true})
 		}
 	}
-	if linear.Check(history, tolerant(l.model)).Verdict != linear.Broken {
+	verdict := linear.CheckWithin(history, tolerant(l.model), l.steps).Verdict
+	w.Sometimes(markUndecided, verdict == linear.Undecided)
+	if verdict != linear.Broken {
 		return nil
 	}
 	return errors.New(r.String())

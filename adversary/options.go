@@ -162,11 +162,12 @@ func Holds(begin func() []Invariant) Option {
 }
 
 // Linearizable checks that the clients' history is linearizable with respect to a model of the application (invariant
-// I14). Histories that are too expensive to check are skipped. The model may also get the operations of attackers, and
-// one on which it panics counts as having no effect.
-func Linearizable(m linear.Model) Option {
-	return Holds(func() []Invariant { return []Invariant{&linearizable{model: m}} })
-}
+// I14). The model may also get the operations of attackers, and one on which it panics counts as having no effect.
+//
+// A history that needs more than [linear.StepsMost] steps for one key is undecided, and its run passes. The summary of
+// a search counts those histories, and [Run], [Replay] and [Fuzz] log each one. The Result.Marks of such a run have the
+// key "history undecided".
+func Linearizable(m linear.Model) Option { return linearizableWithin(m, linear.StepsMost) }
 
 // Liars sets the behaviours of the Byzantine replicas, in place of those of package liar.
 func Liars(list ...Behaviour) Option {

@@ -31,8 +31,9 @@ func (c *config) replayKept(t *testing.T) {
 	}
 	for _, file := range files {
 		sc, text := c.load(t, file), ""
+		var r *Result
 		err := c.watch(func() {
-			r := c.play(sc)
+			r = c.play(sc)
 			if f := c.faultIn(t, sc, r.Failure); f != nil {
 				text = fmt.Sprintf("%s\n\n%s\nto run it again\n     go test -run '%s'   (replays %s)", f.What, f.Text, child.Pattern(t), file)
 			} else if r.Failure != nil {
@@ -45,6 +46,7 @@ func (c *config) replayKept(t *testing.T) {
 		if text != "" {
 			t.Fatal(text)
 		}
+		logUndecided(t, r)
 	}
 }
 
