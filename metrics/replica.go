@@ -239,7 +239,7 @@ func (s *replicaScrape) collectDisk() {
 }
 
 func (s *replicaScrape) collectDatabase() {
-	db := s.measures.State
+	db := s.measures.State()
 	if db == nil {
 		return
 	}
@@ -255,10 +255,11 @@ func (s *replicaScrape) collectDatabase() {
 // leastFree returns the free space of the log's disk or the state's, whichever has less.
 func leastFree(m *measure.Replica) (free int64, known bool) {
 	free, known = m.FreeBytes()
-	if m.State == nil {
+	db := m.State()
+	if db == nil {
 		return free, known
 	}
-	if ofState, ok := m.State.FreeBytes(); ok && (!known || ofState < free) {
+	if ofState, ok := db.FreeBytes(); ok && (!known || ofState < free) {
 		return ofState, true
 	}
 	return free, known

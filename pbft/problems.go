@@ -81,7 +81,7 @@ func (r *Replica) findProblems() *measure.Problems {
 	case err != nil:
 		found[measure.ProblemClock] = err.Error()
 	}
-	if state := r.life.Measures.State; state != nil {
+	if state := r.life.Measures.State(); state != nil {
 		found[measure.ProblemDisk] = cmp.Or(found[measure.ProblemDisk], nearlyFull("state", state.FreeBytes))
 	}
 	return found

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/internal/base/founding"
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
@@ -146,7 +147,7 @@ func (r *Replica) open() error {
 			go teller.Run()
 		},
 	})
-	r.life.Measures.State = app.Store
+	r.life.Measures.State = func() measure.State { return app.Store() }
 	r.local = local.New(r.life, int(r.exec.Sessions.Window), func(ctx context.Context, q message.Request) error { return r.engine.Submit(ctx, q) })
 	r.peers = peers.New(r.life, peers.Config{
 		Cluster: cluster, OtherLevels: otherLevels, Self: cfg.Self, Key: cfg.Key.Public(), Unsigned: cfg.Genesis.Unsigned, Local: r.local.OnReply,

@@ -34,3 +34,15 @@ func (s extended) Admission() func(message.PublicKey, []byte) error { return s.c
 
 // Metrics implements setup.Store.
 func (s extended) Metrics() prometheus.Collector { return s.cfg.Metrics }
+
+// Inherit implements extension.Store.
+func (s extended) Inherit(replaced extension.Store) {
+	old := replaced.Application().(*Store)
+	old.mu.Lock()
+	defer old.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.onFailure, s.onCall = old.onFailure, old.onCall // onPanic is set for each block
+	s.asked = max(s.asked, old.asked)
+	s.db.Inherit(old.db)
+}

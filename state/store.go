@@ -18,7 +18,7 @@ import (
 
 // Store is the pbft.Application of a Config. The replica calls its methods.
 //
-// To add methods, such as that of pbft.UnorderedQuerier, embed the *Store, and do not replace it while a replica uses it.
+// To add methods, such as that of pbft.UnorderedQuerier, embed the *Store.
 // Such a type may have storage of its own, so each block waits for a second sync of the log, and the replica does not
 // rebuild the state by itself after pbft.Config.Again has risen.
 //

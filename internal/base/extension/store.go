@@ -18,6 +18,9 @@ type Store interface {
 	Directory() string
 	// Admission returns state.Config.AdmitClient, which may be nil.
 	Admission() func(client message.PublicKey, op []byte) error
+	// Inherit takes over the callbacks and the memory budget of the store that this one replaces in an application. That
+	// store may be closed. If the database fails meanwhile, its next use reports the error.
+	Inherit(old Store)
 
 	// Agenda returns what the store waits for, or nil if it has never used the time (spec X16).
 	Agenda() *readings.Agenda

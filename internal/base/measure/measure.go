@@ -56,7 +56,7 @@ type Replica struct {
 	// These do not change once the replica has started.
 	SessionsMax int
 	FreeBytes   func() (free int64, known bool) // of the log's disk
-	State       State                           // nil unless the application is on package state
+	State       func() State                    // returns the current store, or nil unless the application is on package state
 }
 
 // Primary holds what a replica has seen under one member as the primary.

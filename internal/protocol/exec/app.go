@@ -20,11 +20,11 @@ var (
 type App struct {
 	// Value is the application itself. It may have the methods of pbft.Durable, Snapshotter and Freezer.
 	Value any
-	// Store is the state.Store that the application is or embeds, or nil. OnlyStore says that it is that store.
-	Store     extension.Store
+	// OnlyStore says that the application is a state.Store, and does not only embed one.
 	OnlyStore bool
 
-	admitters []func(client message.PublicKey, op []byte) error
+	store    *extension.Current // shared by all copies of the App; nil without a store
+	admitter clientAdmitter     // the application, if it has that method
 
 	// Execute executes the operations of a batch, and returns one result for each. It may call Batch.Postpone.
 	Execute func(Batch) [][]byte
@@ -100,14 +100,17 @@ func (a Aborted) Error() string {
 func (a Aborted) Unwrap() error { return a.Cause }
 
 // AdmitsClients reports whether AdmitClient has anything to call.
-func (a *App) AdmitsClients() bool { return len(a.admitters) > 0 }
+func (a *App) AdmitsClients() bool { return a.admitter != nil || a.admission() != nil }
 
 // AdmitClient returns the error of state.Config.AdmitClient, or else that of a pbft.ClientAdmitter.
 func (a *App) AdmitClient(client message.PublicKey, op []byte) error {
-	for _, admit := range a.admitters {
+	if admit := a.admission(); admit != nil {
 		if err := admit(client, op); err != nil {
 			return err
 		}
+	}
+	if a.admitter != nil {
+		return a.admitter.AdmitClient(client, op)
 	}
 	return nil
 }

@@ -96,6 +96,13 @@ func TestOnlyTheStoreItselfDefersItsWrites(t *testing.T) {
 	require.False(t, resolved(picky{}).DefersWrites())
 }
 
+// A replica follows its store with each block.
+func TestFollowingTheSameStoreAllocatesNothing(t *testing.T) {
+	app := resolved(struct{ *fakeStore }{newFakeStore()})
+
+	require.Zero(t, testing.AllocsPerRun(10, func() { app.FollowStore() }))
+}
+
 // A type that embeds the store adds its AdmitClient to that of the rules, and does not replace it.
 func TestBothAdmittersAreAsked(t *testing.T) {
 	store, stranger := newFakeStore(), message.PublicKey{1}

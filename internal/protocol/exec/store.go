@@ -15,17 +15,32 @@ import (
 // Resolve sets Value, and the fields that depend on how the application uses package state.
 func (a *App) Resolve(application any) {
 	a.Value = application
-	a.Store, _ = extension.As[extension.Store](application)
+	a.store = extension.CurrentOf(application)
 	_, standsIn := application.(extension.StandIn)
-	a.OnlyStore = a.Store != nil && (standsIn || application == a.Store.Application())
+	a.OnlyStore = a.store != nil && (standsIn || application == a.Store().Application())
+	a.admitter, _ = application.(clientAdmitter)
+}
 
-	a.admitters = nil
-	if a.Store != nil && a.Store.Admission() != nil {
-		a.admitters = append(a.admitters, a.Store.Admission())
+// Store returns the state.Store that the application is or embeds, or nil. Any goroutine may call it.
+func (a *App) Store() extension.Store { return a.store.Load() }
+
+// FollowStore is like Store, but first checks whether the application has replaced its store. Only the goroutine that
+// calls the application may call it.
+func (a *App) FollowStore() extension.Store { return a.store.Follow() }
+
+// admission returns state.Config.AdmitClient, or nil.
+func (a *App) admission() func(client message.PublicKey, op []byte) error {
+	if a.store == nil {
+		return nil
 	}
-	if own, ok := application.(clientAdmitter); ok {
-		a.admitters = append(a.admitters, own.AdmitClient)
-	}
+	return a.Store().Admission()
+}
+
+// Reaches reports whether a store that has announced itself is the one that the application is or embeds. It follows a
+// new store, which then has its callbacks before it executes the block.
+func (a *App) Reaches(store any) bool {
+	old := a.Store()
+	return old != nil && (store == old.Application() || store == a.FollowStore().Application())
 }
 
 // clientAdmitter is pbft.ClientAdmitter.
@@ -34,7 +49,7 @@ type clientAdmitter interface {
 }
 
 // DefersWrites reports whether the application stores nothing of a block before the log proves it decided (spec N6, X7).
-func (a *App) DefersWrites() bool { return a.OnlyStore && a.Store.CanDefer() }
+func (a *App) DefersWrites() bool { return a.OnlyStore && a.Store().CanDefer() }
 
 // AnnounceStore is called by a *state.Store before it executes a *pbft.Block, and calls Batch.OnStore. Package pbft sets it.
 var AnnounceStore func(block, store any)

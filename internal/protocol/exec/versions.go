@@ -29,12 +29,12 @@ func (x *Executor) AskVersions() error {
 // An application with one version has nothing to offer. It is tried only before block 1, to learn its deployment for signed
 // queries. Block 1 itself reports a failure.
 func (x *Executor) TryVersions() (problem string, err error) {
-	store := x.cfg.App.Store
-	if store == nil || x.program.Newest == 0 && x.point.Seq > 0 {
+	if x.cfg.App.Store() == nil || x.program.Newest == 0 && x.point.Seq > 0 {
 		return "", nil
 	}
 	err = x.call(func() {
 		x.offered = x.program.Newest
+		store := x.cfg.App.FollowStore()
 		if newest, why := store.TryVersions(x.cfg.InitialData); why != nil && x.program.Newest > 0 {
 			x.offered = min(x.offered, newest)
 			problem = fmt.Sprintf("%.1000s", why)

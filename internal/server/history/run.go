@@ -33,7 +33,7 @@ type run struct {
 	out       printer
 
 	executor *exec.Executor
-	store    Store
+	app      pbft.Application
 
 	base     message.Seq // the block of the snapshot with which the history begins, or 0
 	compared message.Seq // the last block whose digests a quorum has certified, and that match
@@ -46,17 +46,17 @@ type run struct {
 
 // execute takes an empty application through the backup.
 func (r *run) execute(cfg pbft.Config, in io.Reader) error {
-	var ok bool
-	if r.store, ok = extension.As[Store](cfg.Application); !ok {
+	r.app = cfg.Application
+	if r.store() == nil {
 		return errors.New("the application is no *state.Store, and does not embed one")
 	}
-	if _, err := r.store.SetBudget(stateMemory); err != nil {
+	if _, err := r.store().SetBudget(stateMemory); err != nil {
 		return err
 	}
-	r.store.OnCall(r.onCall)
+	r.store().OnCall(r.onCall)
 	s := r.summary
 	r.executor = exec.New(exec.Config{
-		App: exec.Bind(cfg.Application), Guard: guard, Cluster: s.Cluster, Members: s.Epochs.Through(0).Members(),
+		App: following(exec.Bind(r.app)), Guard: guard, Cluster: s.Cluster, Members: s.Epochs.Through(0).Members(),
 		InitialData: s.Genesis.InitialData, Interval: s.Genesis.Interval, Sessions: r.sessions(cfg),
 	})
 	if err := r.executor.AskVersions(); err != nil {
@@ -70,6 +70,22 @@ func (r *run) execute(cfg pbft.Config, in io.Reader) error {
 		return err
 	}
 	return replay.Replay{Executor: r.executor, Sessions: cfg.Sessions, Steps: r}.Run(reader)
+}
+
+// store returns the store that the application now is or embeds, or nil.
+func (r *run) store() Store {
+	store, _ := extension.As[Store](r.app)
+	return store
+}
+
+// following makes a store report its calls even if the application has only just reopened it.
+func following(app exec.App) exec.App {
+	execute := app.Execute
+	app.Execute = func(b exec.Batch) [][]byte {
+		b.OnStore = func(any, bool) { app.FollowStore() }
+		return execute(b)
+	}
+	return app
 }
 
 // sessions returns the limits of the table that the replay replaces.
@@ -202,14 +218,14 @@ func (r *run) compare(c *message.CheckpointBody) error {
 
 func (r *run) showState() error {
 	if r.outDir != "" {
-		if err := r.store.CopyTo(r.outDir); err != nil {
+		if err := r.store().CopyTo(r.outDir); err != nil {
 			return fmt.Errorf("--out: %w", err)
 		}
 	}
 	if !r.entries {
 		return nil
 	}
-	return r.store.Walk(func(key string, value []byte) bool {
+	return r.store().Walk(func(key string, value []byte) bool {
 		if r.filter.hasKey(key, true) {
 			r.out.entry(key, value)
 			r.printed++

@@ -13,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/admin"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/metrics"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -86,11 +87,13 @@ func (applicationMetrics) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (m applicationMetrics) Collect(out chan<- prometheus.Metric) {
-	if r := m.at.replica.Load(); r == nil || r.Err() != nil {
+	r := m.at.replica.Load()
+	if r == nil || r.Err() != nil {
 		return
 	}
 	app := *m.at.app.Load()
-	if store, ok := StoreOf(app); ok && store.Metrics() != nil {
+	// StoreOf would race with an application that replaces its store.
+	if store, ok := measure.OfReplica(r).State().(Store); ok && store.Metrics() != nil {
 		collectOwn(store.Metrics(), out)
 	}
 	if c, ok := app.(prometheus.Collector); ok {

@@ -87,6 +87,16 @@ func (d *DB) SetBudget(bytes int64) (applies bool, err error) {
 	return true, cmp.Or(d.Sync(), d.reopen())
 }
 
+// Inherit takes over what OnScrubFailure and SetBudget have set in another database, which may be closed. Err reports a
+// failure.
+func (d *DB) Inherit(old *DB) {
+	old.scrub.mu.Lock()
+	report := old.scrub.onFailure
+	old.scrub.mu.Unlock()
+	d.OnScrubFailure(report)
+	_, _ = d.SetBudget(old.options.Budget)
+}
+
 // Lookups returns how many reads of stored entries the cache of values or the filter of keys has answered, and how many
 // they have not. Any goroutine may call it.
 func (d *DB) Lookups() (hits, misses uint64) { return d.hits.Load(), d.misses.Load() }

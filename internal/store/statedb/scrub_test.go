@@ -105,6 +105,22 @@ func TestAppendsDoNotOutrunTheScrub(t *testing.T) {
 	})
 }
 
+func TestInheritKeepsTheReportAndTheBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old, reports := reopened(t, vfs.NewMem(), ""), make(chan error, 1)
+		old.OnScrubFailure(func(err error) { reports <- err })
+		_, err := old.SetBudget(48 << 20)
+		require.NoError(t, err)
+		require.NoError(t, old.Close())
+		d := reopened(t, vfs.NewMem(), "k5")
+
+		d.Inherit(old)
+
+		require.ErrorIs(t, <-reports, ErrDamaged)
+		require.EqualValues(t, 48<<20, d.options.Budget)
+	})
+}
+
 func TestDamageIsDurableWhenItIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewCrashableMem()

@@ -118,6 +118,7 @@ func New(l *life.Life, cfg Config) *Executor {
 		offered := b.Operations()
 		x.executing = b.Point.Seq
 		results := cfg.App.Execute(b)
+		x.App.FollowStore() // before a snapshot begins, which inheriting the budget would cancel
 		x.executing = 0
 		x.countOutcomes(b, offered)
 		return results
@@ -131,7 +132,7 @@ func New(l *life.Life, cfg Config) *Executor {
 		x.App.Query = x.guardQuery(cfg.App.Query)
 	}
 	x.Executor = exec.New(x.Config.Config)
-	x.awaitsAgenda.Store(x.App.Store != nil)
+	x.awaitsAgenda.Store(x.App.Store() != nil)
 	x.Sessions, x.cond = x.Table().Config(), l.NewCond(&x.mu)
 	x.Measures.SessionsMax = x.Sessions.Sessions
 	x.lastState.Store(new(State))

@@ -99,10 +99,10 @@ func (x *Executor) call(f func()) (err error) {
 // stopOnDamage stops even an idle replica when package state finds damage in the background. Damage that it has found
 // already fails the executor's first call.
 func (x *Executor) stopOnDamage() {
-	if x.App.Store == nil {
+	if x.App.Store() == nil {
 		return
 	}
-	x.App.Store.OnScrubFailure(func(err error) {
+	x.App.Store().OnScrubFailure(func(err error) {
 		x.Stop(fmt.Errorf("%w: %w", life.ErrApplication, exec.Aborted{Cause: err}))
 	})
 }
@@ -114,7 +114,7 @@ func (x *Executor) DiscardUnproven(ctx context.Context) error {
 		return nil
 	}
 	result := make(chan error, 1)
-	go func() { result <- x.App.Store.Detach() }()
+	go func() { result <- x.App.Store().Detach() }()
 	select {
 	case err := <-result:
 		return err

@@ -4,7 +4,7 @@ import "github.com/twothirds-bft/twothirds/internal/base/extension"
 
 // noteStore is the exec.Batch.OnStore of a replica.
 func (x *Executor) noteStore(store any, _ bool) {
-	if x.App.Store == nil || store != x.App.Store.Application() {
+	if !x.App.Reaches(store) {
 		x.hidesStore.Store(true)
 	}
 	if s, ok := extension.As[extension.Store](store); ok { // here, so that even a hidden store's panics are reported

@@ -24,8 +24,8 @@ func (x *Executor) panicError(value any, line string) error {
 // unfinished names the deadline or the operation that has panicked, if that is known. It does not call DescribeOp,
 // because the application may still hold its locks.
 func (x *Executor) unfinished() string {
-	if x.App.Store != nil {
-		if name := x.App.Store.Expiring(); name != nil {
+	if x.App.Store() != nil {
+		if name := x.App.Store().Expiring(); name != nil {
 			return ", deadline " + quote([]byte(*name))
 		}
 	}

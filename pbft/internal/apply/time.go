@@ -21,12 +21,16 @@ func (x *Executor) IndexProblem() string {
 
 // publishAgenda publishes what the store and its indexes wait for. It is called before the first block and after each one.
 func (x *Executor) publishAgenda() error {
-	if x.App.Store == nil || x.Files.Trial().Pending() {
+	if x.App.Store() == nil || x.Files.Trial().Pending() {
 		return nil
 	}
 	var agenda *readings.Agenda
 	var problem string
-	if err := x.call(func() { agenda, problem = x.App.Store.Agenda(), x.App.Store.IndexProblem() }); err != nil {
+	err := x.call(func() {
+		store := x.App.FollowStore()
+		agenda, problem = store.Agenda(), store.IndexProblem()
+	})
+	if err != nil {
 		return err
 	}
 	x.indexProblem.Store(problem)
@@ -75,12 +79,12 @@ func (x *Executor) FailedDeadline() string { return x.listed(x.failedDeadline.Lo
 // logFailures logs the errors of deadlines and migrations, which reach no client. Any number of deadlines may fail at
 // once, so each function gets one line in a second.
 func (x *Executor) logFailures() {
-	if x.App.Store == nil {
+	if x.App.Store() == nil {
 		return
 	}
 	quietUntil := make(map[string]clock.Instant)
 	failures := 0
-	x.App.Store.OnFailure(func(function, subject string, err error) {
+	x.App.Store().OnFailure(func(function, subject string, err error) {
 		failures++
 		if now := x.Clock.Now(); !now.Before(quietUntil[function]) {
 			quietUntil[function] = now.Add(clock.Second)

@@ -48,7 +48,7 @@ func (x *Executor) retryDue() bool {
 
 // trialOutdated reports whether the offer of a version that has not begun may have to be withdrawn.
 func (x *Executor) trialOutdated() bool {
-	return x.App.Store != nil && x.Offer().Newest > x.Table().Version() && x.App.Store.TrialOutdated()
+	return x.App.Store() != nil && x.Offer().Newest > x.Table().Version() && x.App.Store().TrialOutdated()
 }
 
 // rules is what the offers of versions depend on.

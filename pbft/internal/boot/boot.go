@@ -53,8 +53,8 @@ func Run(x *apply.Executor, opts Options) (*Result, error) {
 		return nil, err
 	}
 	replica := remedy.Replica{Durable: x.App.IsDurable(), Program: remedy.ProgramOf(x.Starting)}
-	if x.App.Store != nil {
-		replica.Dir = x.App.Store.Directory()
+	if x.App.Store() != nil {
+		replica.Dir = x.App.Store().Directory()
 	}
 	s, end := &startup{Executor: x, opts: opts, origin: &Origin{log: x.Log, again: x.Again, replica: replica, hidesStore: x.HidesStore}}, make(chan error, 1)
 	go life.Guard("start", s.run, func(err error) {

@@ -19,7 +19,7 @@ func (s *startup) rebuilding() bool { return s.outdated > 0 && s.Store.Again() <
 
 // settleRebuild has the application keep only the state that belongs to the log's generation.
 func (s *startup) settleRebuild() error {
-	app := s.App.Store
+	app := s.App.FollowStore()
 	if app == nil {
 		return nil
 	}
@@ -40,8 +40,8 @@ func (s *startup) beginRebuild() error {
 		return nil
 	}
 	s.outdated = s.disk.App.Applied
-	s.Log.Info("rebuilding the state for a new recovery generation", "again", s.Again, "dir", s.App.Store.Directory())
-	if err := s.App.Store.BeginRebuild(); err != nil {
+	s.Log.Info("rebuilding the state for a new recovery generation", "again", s.Again, "dir", s.App.Store().Directory())
+	if err := s.App.Store().BeginRebuild(); err != nil {
 		return fmt.Errorf("%w: %w", life.ErrApplication, err)
 	}
 	s.Store.StageTable(0, nil)
@@ -66,7 +66,7 @@ func (s *startup) checkRebuilt() error {
 // sealRebuild is the last step before the generation is logged. After an earlier failure, the new state is removed.
 func (s *startup) sealRebuild() error {
 	if s.rebuilding() {
-		if err := s.App.Store.SealRebuild(s.Again); err != nil {
+		if err := s.App.Store().SealRebuild(s.Again); err != nil {
 			return fmt.Errorf("%w: %w", life.ErrApplication, err)
 		}
 	}

@@ -172,7 +172,7 @@ func (e *Engine) nodeConfig() node.Config {
 func (e *Engine) Start() {
 	e.lastTurn.Store(e.Clock.Now().Nanos())
 	if e.syncer.defers {
-		e.Exec.App.Store.Attach(e.syncer.awaitProof)
+		e.Exec.App.Store().Attach(e.syncer.awaitProof)
 	}
 	loop, syncer := e.Go("loop", e.loop), e.Go("syncer", e.syncer.run)
 	e.running = append(e.running, loop, syncer, e.Go("server", e.syncer.server.run), e.Go("announcer", e.runAnnouncer),
