@@ -138,3 +138,27 @@ func TestReadersFollowAReopenedStore(t *testing.T) {
 		require.Equal(t, newest, measure.OfReplica(s.replica).State())
 	})
 }
+
+// A store that is opened within Freeze has a snapshot before the replica notices it.
+func TestInheritanceCancelsNoSnapshot(t *testing.T) {
+	rules, dir := counting(1, ""), t.TempDir()
+	store, err := rules.Open(dir)
+	require.NoError(t, err)
+	budgeted, _ := extension.As[interface {
+		SetBudget(bytes int64) (bool, error)
+	}](store)
+	_, err = budgeted.SetBudget(96 << 20)
+	require.NoError(t, err)
+	app := &struct{ *state.Store }{store}
+	current := extension.CurrentOf(app)
+
+	require.NoError(t, app.Close())
+	app.Store, err = rules.Open(dir)
+	require.NoError(t, err)
+	defer app.Close()
+	write, err := app.Freeze()
+	require.NoError(t, err)
+	current.Follow()
+
+	require.NoError(t, write(io.Discard))
+}

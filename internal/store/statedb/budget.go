@@ -94,6 +94,9 @@ func (d *DB) Inherit(old *DB) {
 	report := old.scrub.onFailure
 	old.scrub.mu.Unlock()
 	d.OnScrubFailure(report)
+	for range d.frozen.Range {
+		return // a new budget would cancel this snapshot
+	}
 	_, _ = d.SetBudget(old.options.Budget)
 }
 

@@ -118,7 +118,7 @@ func New(l *life.Life, cfg Config) *Executor {
 		offered := b.Operations()
 		x.executing = b.Point.Seq
 		results := cfg.App.Execute(b)
-		x.App.FollowStore() // before a snapshot begins, which inheriting the budget would cancel
+		x.App.FollowStore() // before a snapshot begins, which would keep it from inheriting the budget
 		x.executing = 0
 		x.countOutcomes(b, offered)
 		return results
