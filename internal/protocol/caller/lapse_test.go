@@ -71,3 +71,20 @@ func TestTimeoutWithinTheAllowanceStays(t *testing.T) {
 
 	require.Equal(t, 900*ms, w.Timeout(1))
 }
+
+// The timeout follows the latest latency, so that must not grow by the wait for a lost request (spec X2).
+func TestLossesDoNotMultiplyTheTimeout(t *testing.T) {
+	w := newOneThread(t)
+	w.window.latency = 3 * clock.Second
+
+	for range 3 {
+		require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
+		w.turn()
+		for sent := w.transmissions; w.transmissions == sent; {
+			w.wait(10 * ms)
+		}
+		w.answer("done")
+	}
+
+	require.LessOrEqual(t, w.window.latency, 3*clock.Second)
+}

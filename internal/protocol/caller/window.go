@@ -43,7 +43,7 @@ func (w *window) bundleBytes(now clock.Instant) int { return max(w.limit(now)/wi
 // answered scales the bytes that were outstanding at a call's launch to those that would have taken the allowed time. A
 // call that was answered in time is no reason to shrink the window.
 func (w *window) answered(x *Call, now clock.Instant) {
-	w.latency = max(now.Sub(x.firstSent), 1)
+	w.noteLatency(x, now)
 	w.base = min(cmp.Or(w.base, w.latency), w.latency)
 	if x.ops == nil || x.firstSent.Before(w.staleTo) {
 		return
@@ -62,6 +62,16 @@ func (w *window) answered(x *Call, now clock.Instant) {
 	case fits >= w.limit(now):
 		w.bytes, w.confirmed = fits, now
 	}
+}
+
+// noteLatency records the latency of an answer. If a repetition is answered within the allowed time, the request was
+// probably lost. Its wait must not raise a latency from which that wait was computed, or each loss would triple it.
+func (w *window) noteLatency(x *Call, now clock.Instant) {
+	latency := max(now.Sub(x.firstSent), 1)
+	if w.excess(w.latency) > 0 && w.excess(now.Sub(x.lastSent)) == 0 {
+		latency = min(latency, w.latency)
+	}
+	w.latency = latency
 }
 
 // growth returns the largest factor by which one answer raises the window. Soon after a late answer, it doubles in the
