@@ -17,9 +17,9 @@ func TestFilterOfHeadersAndPrepareCerts(t *testing.T) {
 		&message.PrePrepare{Header: message.Header{View: 2, Seq: 7}}: true,
 		&message.PrePrepare{Header: message.Header{View: 1, Seq: 7}}: false,
 		&message.PrePrepare{Header: message.Header{View: 2, Seq: 6}}: false,
-		&message.PrepareCert{View: 2, Seq: 4}:                        true,
-		&message.PrepareCert{View: 1, Seq: 5}:                        true,
-		&message.PrepareCert{View: 1, Seq: 4}:                        false,
+		&message.PrepareCert{View: 2, Seq: 3}:                        true,
+		&message.PrepareCert{View: 1, Seq: 4}:                        true,
+		&message.PrepareCert{View: 1, Seq: 3}:                        false,
 	} {
 		require.Equal(t, useful, f.Useful(m, nil), "%+v", m)
 	}

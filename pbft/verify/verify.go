@@ -298,7 +298,7 @@ func (f *Filter) Useful(m message.Message, members *message.Members) bool {
 	case *message.Leave:
 		return m.View > f.View
 	case *message.PrepareCert:
-		return m.View >= f.View || m.Seq > f.Low
+		return m.View >= f.View || m.Seq >= f.Low // the next base may be the stable checkpoint itself (spec V3)
 	}
 	return true
 }
