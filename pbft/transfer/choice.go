@@ -11,6 +11,11 @@ import (
 
 // A faulty member can have any number of certificates, so a Fetcher chooses among sources and not among snapshots. The
 // sources take turns to name the snapshot, and each is charged the time that its turns have taken (spec C7).
+//
+// The restart that installs a snapshot erases those charges. A faulty source must therefore not get a replica to install
+// one useless snapshot after another, and two rules prevent that without any memory. A snapshot that the cluster has
+// left behind comes last (see obsolete). And a replica that has just installed one hears a quorum before it follows a
+// single source again (see awaitsOffers).
 
 const (
 	// patienceMin is how long a turn lasts without progress, unless its source has been charged more than that.
@@ -26,6 +31,7 @@ const (
 type turn struct {
 	source     message.ReplicaID
 	taken      bool // false between two turns, and for a download that an earlier process began
+	lastResort bool // the snapshot was obsolete when the turn began
 	patience   clock.Duration
 	since, end clock.Instant
 }
@@ -54,23 +60,30 @@ func (f *Fetcher) endTurn(now clock.Instant) {
 	f.turn.taken = false
 }
 
-// choose begins the next turn if the current one is over. Only time and the turn's own source can end it.
+// choose begins the next turn if the current one is over. Only time, the turn's own source and a weak quorum can end it.
 func (f *Fetcher) choose(now clock.Instant) {
 	t := f.target
-	if t != nil && t.trusted && now.Before(f.turn.end) && f.stillOffered(&t.Cert) {
+	if t != nil && t.trusted && now.Before(f.turn.end) && f.stillOffered(&t.Cert) && !f.overtaken(now) {
 		return
 	}
 	f.endTurn(now)
 	i, c := f.best(now)
-	if c == nil {
+	if c == nil || f.awaitsOffers(c, now) {
 		return
 	}
 	if t == nil || t.Cert.Root != c.Root || t.Cert.Seq != c.Seq {
 		f.target = newTarget(*c)
 	}
 	f.target.Cert, f.target.trusted, f.target.provisional = *c, true, !f.trusts(c)
-	f.turn = turn{source: f.cfg.Members.At(i).ID, taken: true, patience: f.sources[i].spent}
+	f.turn = turn{source: f.cfg.Members.At(i).ID, taken: true, lastResort: f.obsolete(c, now), patience: f.sources[i].spent}
 	f.turn.restart(now)
+}
+
+// overtaken reports whether the snapshot of the turn has become obsolete within its source's first minute. Later, that
+// would throw a long download away, whose source may be the only one that keeps a snapshot for long enough.
+func (f *Fetcher) overtaken(now clock.Instant) bool {
+	t := &f.turn
+	return !t.lastResort && t.patience+now.Sub(t.since) < patienceMin && f.obsolete(&f.target.Cert, now)
 }
 
 // stillOffered reports whether the source of the turn has not withdrawn a snapshot. A source that reconnects has not. A
@@ -82,6 +95,21 @@ func (f *Fetcher) stillOffered(c *message.SnapshotCert) bool {
 	}
 	has := func(s source) bool { return s.usable() && s.has(c) }
 	return !slices.ContainsFunc(f.sources, has) && !f.weak(func(s *source) bool { return s.holds != nil })
+}
+
+// obsolete reports whether f+1 members have compacted the blocks after a snapshot, and offer a later one that this
+// replica can download. It would probably need that one in any case.
+func (f *Fetcher) obsolete(c *message.SnapshotCert, now clock.Instant) bool {
+	replaces := func(o message.SnapshotCert) bool { return o.Seq > c.Seq && f.mayUse(&o, now) && f.mayBeConfirmed(&o) }
+	return f.weak(func(s *source) bool {
+		return s.holds != nil && s.holds.First > c.Seq+1 && slices.ContainsFunc(s.holds.Snapshots, replaces)
+	})
+}
+
+// awaitsOffers reports whether a replica that has just installed a snapshot should hear more members before it downloads
+// this one. A faulty source could otherwise have the next installed each time before the other links are up.
+func (f *Fetcher) awaitsOffers(c *message.SnapshotCert, now clock.Instant) bool {
+	return f.installed && !f.informed.lasted(waitForBlocks, now) && !f.offered(c) && now.Sub(f.missingSince) < patienceMin
 }
 
 // offered reports whether f+1 members offer a snapshot.
@@ -100,7 +128,7 @@ func (f *Fetcher) offers(now clock.Instant) iter.Seq2[int, *message.SnapshotCert
 			}
 			for j := range s.holds.Snapshots {
 				c := &s.holds.Snapshots[j]
-				if c.Seq < f.next || slices.Contains(f.unusable, c.Root) || f.refuses(c, now) || f.refuted(c) || !f.trusts(c) && !f.mayTry(c, now) {
+				if !f.mayUse(c, now) {
 					continue
 				}
 				if !yield(i, c) {
@@ -111,12 +139,31 @@ func (f *Fetcher) offers(now clock.Instant) iter.Seq2[int, *message.SnapshotCert
 	}
 }
 
+// mayUse reports whether this replica could use a snapshot once it is confirmed.
+func (f *Fetcher) mayUse(c *message.SnapshotCert, now clock.Instant) bool {
+	if c.Seq < f.next || slices.Contains(f.unusable, c.Root) || f.refuses(c, now) || f.refuted(c) {
+		return false
+	}
+	return f.trusts(c) || f.mayTry(c, now)
+}
+
 // best returns the index of the source that has been charged least, and the best usable snapshot that it offers. The
 // certificate is nil if there is none.
+//
+// An obsolete snapshot costs a turn in advance. It is the last resort if the other sources keep failing, but not for a
+// second installation in a row, which would erase their patience again.
 func (f *Fetcher) best(now clock.Instant) (from int, best *message.SnapshotCert) {
+	var least clock.Duration
 	for i, c := range f.offers(now) {
-		if f.mayBeConfirmed(c) && (best == nil || cmp.Or(cmp.Compare(f.charge(i), f.charge(from)), f.compare(c, best)) < 0) {
-			from, best = i, c
+		charge := f.charge(i)
+		if f.obsolete(c, now) {
+			if f.installed {
+				continue
+			}
+			charge += patienceMin
+		}
+		if f.mayBeConfirmed(c) && (best == nil || cmp.Or(cmp.Compare(charge, least), f.compare(c, best)) < 0) {
+			from, best, least = i, c, charge
 		}
 	}
 	return from, best

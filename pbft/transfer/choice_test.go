@@ -167,3 +167,19 @@ func TestCurrentSnapshotIsNotProvisional(t *testing.T) {
 	_, provisional = m.Provisional()
 	require.False(t, provisional)
 }
+
+// Spec C7: a past congestion lengthens no timeout on a new link, or in a later download.
+func TestAnswerTimesAreForgotten(t *testing.T) {
+	for name, event := range map[string]func(*Fetcher){
+		"a new link": func(f *Fetcher) { f.Linked(1) },
+		"caught up":  func(f *Fetcher) { f.Needs(firstOffer.Seq + 1) },
+	} {
+		f := inTurn(t)
+		f.source(1).latency, f.source(1).misses = patienceMin, 3
+
+		event(f)
+		f.Output(turnStart)
+
+		require.Equal(t, answerTimeoutFirst, f.source(1).answerTimeout(), name)
+	}
+}

@@ -46,29 +46,40 @@ func checkpointQuestion(seq message.Seq) *message.Fetch {
 }
 
 // askForCheckpoints asks all members for the certificates that offered snapshots lack. One that does not have a snapshot
-// may still have its checkpoint in the log.
+// may still have its checkpoint in the log. Between two rounds it asks each member that makes an offer, because only
+// confirmed offers are chosen, and the first to speak must have no advantage.
 func (f *Fetcher) askForCheckpoints(now clock.Instant) {
-	if now.Before(f.nextQuestions) {
-		return
+	due := !now.Before(f.nextQuestions)
+	if due {
+		f.questions = nil
 	}
-	f.questions = nil
 	offered := make(map[message.Seq]bool)
+	var missing []message.Seq
 	for _, c := range f.offers(now) {
 		offered[c.Seq] = true
-		if !f.mayBeConfirmed(c) && !slices.Contains(f.questions, c.Seq) {
-			f.questions = append(f.questions, c.Seq)
-			f.nextQuestions = now.Add(repeatCheckpoints)
+		if !f.mayBeConfirmed(c) && !slices.Contains(missing, c.Seq) {
+			missing = append(missing, c.Seq)
 		}
+	}
+	f.questions = slices.DeleteFunc(f.questions, func(seq message.Seq) bool { return !offered[seq] || slices.Contains(missing, seq) })
+	f.questions = append(f.questions, missing...)
+
+	round := due && len(missing) > 0
+	if round {
+		f.nextQuestions = now.Add(repeatCheckpoints)
 	}
 	for i := range f.sources {
 		s := &f.sources[i]
 		maps.DeleteFunc(s.checkpoints, func(seq message.Seq, _ *message.CheckpointCert) bool { return !offered[seq] })
-		if len(f.questions) > 0 {
+		if round {
 			s.silence++
 		}
-		for k := 0; s.usable() && k < len(f.questions); k++ {
-			f.asking = append(f.asking, Outgoing{f.cfg.Members.At(i).ID, checkpointQuestion(f.questions[k])})
+		if s.usable() && (round || s.unasked) {
+			for _, seq := range missing {
+				f.asking = append(f.asking, Outgoing{f.cfg.Members.At(i).ID, checkpointQuestion(seq)})
+			}
 		}
+		s.unasked = false
 	}
 }
 

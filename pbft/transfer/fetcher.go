@@ -95,6 +95,8 @@ type Fetcher struct {
 	behindSince     clock.Instant    // since when peers have had a snapshot at or above next while no checkpoint was executed; zero if they have none
 	missingSince    clock.Instant    // since when blocks have not been enough to catch up; zero if they are
 	stuck           condition        // see noteStuck
+	informed        condition        // a quorum, with this replica, has reported on its links
+	installed       bool             // at the start, the log began above the newest snapshot, as after a download
 	target          *target          // the snapshot that is being downloaded, or nil
 	turn            turn             // on whose offer
 	notBefore       clock.Instant    // no download starts earlier, because a write has failed
@@ -153,7 +155,7 @@ func (f *Fetcher) source(id message.ReplicaID) *source {
 func (f *Fetcher) Linked(id message.ReplicaID) {
 	if s := f.source(id); s != nil {
 		f.dropRequests(s)
-		*s = source{linked: true, checkpoints: s.checkpoints, faulty: s.faulty, latency: s.latency, spent: s.spent}
+		*s = source{linked: true, checkpoints: s.checkpoints, faulty: s.faulty, spent: s.spent}
 	}
 }
 
@@ -178,7 +180,7 @@ func (f *Fetcher) Hear(id message.ReplicaID, h *message.Holds) {
 	if s == nil || !s.linked {
 		return
 	}
-	s.holds = h
+	s.holds, s.unasked = h, true
 	for i := range h.Snapshots {
 		if c := &h.Snapshots[i]; !f.refuted(c) {
 			f.newestCertified = max(f.newestCertified, c.Seq)
@@ -191,7 +193,8 @@ func (f *Fetcher) noteMissing(now clock.Instant) {
 	if f.newestCertified < f.next {
 		f.behindSince, f.missingSince, f.turn.taken = clock.Instant{}, clock.Instant{}, false
 		for i := range f.sources {
-			f.sources[i].spent = 0
+			s := &f.sources[i]
+			s.spent, s.latency, s.misses = 0, 0, 0
 		}
 		return
 	}
@@ -248,6 +251,7 @@ func (f *Fetcher) power(holds func(*source) bool) (sum uint64) {
 func (f *Fetcher) Output(now clock.Instant) (out FetcherOutput) {
 	f.noteMissing(now)
 	f.noteStuck(now)
+	f.informed.note(f.quorumWithSelf(func(s *source) bool { return s.heard }), now)
 	f.expireRequests(now)
 	f.noteVouched()
 	f.finish()

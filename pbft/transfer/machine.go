@@ -13,6 +13,8 @@ const (
 	repeatVotes = 5 * clock.Second
 	// repeatHolds is the interval at which an unchanged HOLDS is sent again, in case a full queue has dropped it.
 	repeatHolds = 30 * clock.Second
+	// repeatHoldsSoon is that interval for a member that needs a snapshot. The cluster may be waiting for it.
+	repeatHoldsSoon = clock.Second
 )
 
 // Config configures a Machine. If neither KeepBytes nor Every is set, the replica schedules no snapshots.
@@ -99,6 +101,7 @@ func NewMachine(cfg Config, here []Own, log []Mark, first message.Seq) *Machine 
 	}
 	m.keeper.first, m.fetcher.own, m.fetcher.root = max(first, 1), cfg.Members.Index(cfg.Self), cfg.Root
 	m.keeper.confirms, m.fetcher.confirms, m.fetcher.consent = cfg.Confirm, cfg.Confirm, cfg.Trust
+	m.fetcher.installed = len(here) > 0 && here[len(here)-1].Seq < first
 	if len(log) > 0 {
 		m.executed = log[len(log)-1].Seq
 	}
@@ -142,6 +145,9 @@ func (m *Machine) Take(id message.ReplicaID, msg message.Message, now clock.Inst
 	switch msg := msg.(type) {
 	case *message.Status:
 		m.fetcher.Stable(id, msg.Stable)
+		if soon := now.Add(repeatHoldsSoon); msg.Stable+1 < m.keeper.first && soon.Before(p.nextHolds) {
+			p.nextHolds = soon
+		}
 	case *message.Snapshot:
 		m.keeper.Vote(msg)
 	case *message.Holds:

@@ -41,5 +41,6 @@ func TestSeededBugs(t *testing.T) {
 		"M607": "TestOnlyAConfirmedSnapshotDisplacesAnother",
 		"M612": "TestRequestsThatWereLostAreRepeated",
 		"M613": "TestCertificateLeavesOutOtherRoots",
+		"M616": "TestObsoleteSnapshotEndsItsTurn",
 	})
 }

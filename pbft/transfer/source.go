@@ -18,11 +18,12 @@ type source struct {
 	spent  clock.Duration // the time that its turns have taken since this replica fell behind
 
 	checkpoints map[message.Seq]*message.CheckpointCert // that it has sent for offered snapshots
+	unasked     bool                                    // it was asked for none since its last HOLDS
 	silence     int                                     // rounds of questions for those since its last message
 
 	requests  []partRequest  // outstanding; at most requestsMax
 	misses    int            // consecutive requests that timed out
-	latency   clock.Duration // moving average of its answer times
+	latency   clock.Duration // moving average of its answer times on this link, since this replica fell behind
 	notBefore clock.Instant  // it is not asked earlier, because it lacked a part that it had offered
 }
 

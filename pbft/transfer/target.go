@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
@@ -18,6 +19,7 @@ type target struct {
 	vouched     bool // a quorum has offered it, see Fetcher.noteVouched
 	begun       bool // the chunks that are here have been ticked off
 	done        bool
+	opened      clock.Instant // when the manifest arrived
 
 	wanted      []bool         // by part: it is missing. Only part 0 is listed until the manifest has arrived.
 	wantedCount int            // number of missing parts
@@ -120,6 +122,7 @@ func (f *Fetcher) Take(id message.ReplicaID, m *message.State, now clock.Instant
 	t.arrived(m.Part)
 	f.extendTurn(now)
 	if manifest != nil {
+		t.opened = now
 		f.open(manifest)
 		return
 	}
@@ -163,14 +166,15 @@ func (f *Fetcher) Begin(s *State, here func(message.Digest) bool, now clock.Inst
 	if f.target == nil && confirmed && s.Cert.Seq >= f.next && s.Manifest.Again >= f.cfg.Again && !f.refuted(&s.Cert) {
 		f.newestCertified, f.target = max(f.newestCertified, s.Cert.Seq), newTarget(s.Cert)
 		f.target.trusted, f.target.Checkpoint = f.trusts(&s.Cert), s.Checkpoint
+		f.turn.end = now.Add(patienceMin)
 	}
 	// The Output that opened s may have passed to another snapshot, or to the same root for another block (spec G9).
 	t := f.target
 	if t == nil || t.Cert.Root != s.Cert.Root || t.Cert.Seq != s.Cert.Seq || t.begun {
 		return
 	}
-	t.begun = true
-	t.Manifest, f.turn.end = s.Manifest, now.Add(max(f.turn.patience, patienceMin)) // checking the local chunks may have taken long
+	t.begun, t.Manifest = true, s.Manifest
+	f.turn.end = f.turn.end.Add(now.Sub(cmp.Or(t.opened, now))) // checking the local chunks may have taken long
 	t.wanted, t.wantedCount, t.askedOnce, t.askAgain, t.pending = make([]bool, 1+len(s.Manifest.Chunks)), 0, 0, nil, nil
 	seen := make(map[message.Digest]bool)
 	for i, d := range s.Manifest.Chunks {
