@@ -458,4 +458,7 @@ var all = []Bug{
 	{ID: "M613", Class: Medium, Layer: Transfer, Rule: "C3", What: "a snapshot's certificate has the votes that match the first vote instead of the snapshot"},
 	{ID: "M614", Class: Medium, Layer: Exec, Rule: "X7 C1", What: "a resuming replica takes a checkpoint's session digest after the next block"},
 	{ID: "M615", Class: Medium, Layer: Client, Rule: "X2 X5", What: "the oldest request of an expired session never ends"},
+	{ID: "M616", Class: Directed, Layer: Transfer, Rule: "C7", What: "the first source to speak can have its old snapshots installed one after another"},
+	{ID: "M617", Class: Directed, Layer: Core, Rule: "N9", What: "one late answer delays the repetition of pulls from then on"},
+	{ID: "M618", Class: Directed, Layer: Core, Rule: "T1 R2", What: "the timers wait for a lagging voter although a new view would restore a mute one"},
 }

@@ -127,11 +127,16 @@ func (c *Core) findMuteBackup() int {
 		return c.self
 	}
 	for i := range c.peers {
-		if s := &c.peers[i].status; s.Mute && s.Entered == c.view && i != primary {
+		if c.reportsMute(i) && i != primary {
 			return i
 		}
 	}
 	return -1
+}
+
+func (c *Core) reportsMute(i int) bool {
+	s := &c.peers[i].status
+	return s.Mute && s.Entered == c.view
 }
 
 // countHandover counts the view that is being entered, if the previous one ended as planned.

@@ -121,7 +121,7 @@ func (c *Core) inherit(old *Core) {
 	for i := range c.peers {
 		if k := old.members.Index(c.members.At(i).ID); k >= 0 {
 			c.peers[i].rto, c.peers[i].least = old.peers[k].rto, old.peers[k].least
-			c.peers[i].answered = old.peers[k].answered
+			c.peers[i].answered, c.peers[i].excusedViews = old.peers[k].answered, old.peers[k].excusedViews
 		}
 	}
 	c.timing.syncCost, c.timing.quorumRTT = old.timing.syncCost, c.quorumRTT()

@@ -225,7 +225,7 @@ func (c *Core) appendTime(e *encoder) {
 		e.point(a.want.From, a.want.Want)
 		e.instant(a.due, a.first, a.sent)
 	}
-	e.instant(c.pulls.due, c.pulls.pushedAt)
+	e.instant(c.pulls.due, c.pulls.pushedAt, c.pulls.queuedTo)
 	e.flag(c.pulls.continues)
 	e.num(uint64(c.pulls.last), uint64(c.pulls.pushed))
 	c.prefetch.appendTime(e)
@@ -242,8 +242,8 @@ func (c *Core) appendRates(e *encoder) {
 	}
 	for i := range c.peers {
 		p := &c.peers[i]
-		e.num(uint64(p.least), uint64(p.pulled.took), uint64(p.answerTime))
-		e.instant(p.pulled.at)
+		e.num(uint64(p.least), uint64(p.pulled.took), uint64(p.answerTime.took), uint64(p.excusedViews))
+		e.instant(p.pulled.at, p.answerTime.at)
 	}
 }
 

@@ -1,6 +1,10 @@
 package core_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
 
 // withholdBlocks has primary 0 decide two blocks whose bodies do not reach one replica. It then resigns, and votes no
 // more.
@@ -55,6 +59,71 @@ func TestNoWaitForAFullWindow(t *testing.T) {
 	s.play(t, "submit 2,3 a", "run in=1500ms")
 
 	s.play(t, "expect 2,3 view=2! decided=9")
+}
+
+// returnWithoutBlocks has the last of n replicas return in view 1. It gets no blocks.
+func returnWithoutBlocks(t *testing.T, n, last string) *script {
+	s := play(t, "new term=30s n="+n, "run in=1s")
+	s.play(t, "crash "+last)
+	s.play(t, "submit 0 a b", "run in=1s")
+	s.play(t, "crash 0", "restart 0", "run in=1s")
+	s.play(t, "mute *->"+last+" BODY,BLOCKS", "restart "+last, "run in=1s")
+	s.play(t, "expect all view=1!")
+	return s
+}
+
+// Spec T1, R2: a member that catches up does not delay the view change that restores a mute voter, even if that voter
+// was the last primary.
+func TestNoWaitForALatecomerBesideAMuteVoter(t *testing.T) {
+	for _, backup := range []string{"0", "2"} {
+		s := returnWithoutBlocks(t, "4", "3")
+
+		s.play(t, "crash "+backup, "restart "+backup)
+		s.play(t, "submit 0,1,2 c", "run in=1s")
+
+		s.play(t, "expect 0,1,2 view=2! decided=3")
+	}
+}
+
+// Spec T1: a member that catches up is no excuse for a primary that proposes nothing.
+func TestLatecomerDoesNotShieldAStuckPrimary(t *testing.T) {
+	s := returnWithoutBlocks(t, "7", "6")
+
+	s.play(t, "mute 1->* PRE-PREPARE,BODY,PREPARE,BLOCKS")
+	s.play(t, "submit 0,2,3,4,5 c", "run in=1s")
+
+	s.play(t, "expect 0,2,3,4,5 view=2! decided=3")
+}
+
+// claimMute has a replica say in each status that it is mute.
+func (s *script) claimMute(id int) {
+	s.mute = append(s.mute, func(from, _ int, m message.Message) bool {
+		if status, ok := m.(*message.Status); ok && from == id {
+			status.Mute = true
+		}
+		return false
+	})
+}
+
+// Spec T1: a primary that has withheld blocks cannot end its successor's view by claiming to be mute.
+func TestLastPrimaryGainsNothingByClaimingToBeMute(t *testing.T) {
+	s := withholdBlocks(t, "2")
+
+	s.claimMute(0)
+	s.play(t, "run in=3s")
+
+	s.play(t, "expect 1,2,3 view=1! suspects=0!")
+}
+
+// Spec T1: if another member is mute, either that is true or the last primary has withheld nothing. A false report of
+// missing blocks then delays no view change.
+func TestAnotherMuteVoterEndsTheWait(t *testing.T) {
+	s := withholdBlocks(t, "2")
+
+	s.claimMute(3)
+	s.play(t, "run in=1500ms")
+
+	s.play(t, "expect 1,2,3 target=2")
 }
 
 // hideCertificate leaves replica 3 as the only one with a PC, whose block does not reach the next primary. Primary 0

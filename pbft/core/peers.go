@@ -8,20 +8,21 @@ import (
 // peer holds what another replica has reported about itself, and what was measured of it. Reports are only hints (spec
 // S1).
 type peer struct {
-	status      message.Status
-	heard       clock.Instant
-	answered    clock.Instant // when its last pong arrived, or else when this core started (spec V9)
-	served      int           // pulls of this peer that were answered in this turn
-	built       int           // how much of AnswerBytes the answers from memory have used up in this turn
-	sentNewView bool          // it was sent the NEW-VIEW in this turn
-	asked       clock.Instant // when it was last asked for its NEW-VIEW
-	lag         lag
-	rto         estimator
-	echo        uint64         // newest ping that it answered
-	trip        clock.Duration // shortest round trip that ended since the last ping, 0 if none
-	least       clock.Duration // shortest recent round trip
-	pulled      pullSample
-	answerTime  clock.Duration // how long its last answer to an ordinary pull took, from the first attempt
+	status       message.Status
+	heard        clock.Instant
+	answered     clock.Instant // when its last pong arrived, or else when this core started (spec V9)
+	served       int           // pulls of this peer that were answered in this turn
+	built        int           // how much of AnswerBytes the answers from memory have used up in this turn
+	sentNewView  bool          // it was sent the NEW-VIEW in this turn
+	asked        clock.Instant // when it was last asked for its NEW-VIEW
+	lag          lag
+	rto          estimator
+	echo         uint64         // newest ping that it answered
+	trip         clock.Duration // shortest round trip that ended since the last ping, 0 if none
+	least        clock.Duration // shortest recent round trip
+	pulled       pullSample     // of its last large answer, beyond the round trip
+	answerTime   pullSample     // of its last answer to an ordinary pull, from the first attempt
+	excusedViews int            // see victimViews
 }
 
 // onStatus records a peer's status, answers a ping, and measures the round trip of a pong.
@@ -34,6 +35,7 @@ func (c *Core) onStatus(i int, m *message.Status) {
 		c.onOtherEpoch(i, m)
 		return
 	}
+	c.notePeerKeptUp(p, m)
 	if m.Echo != 0 {
 		p.answered = c.now
 		c.timing.onPong(c.now, p, m.Echo)
@@ -82,6 +84,7 @@ func (c *Core) ping() {
 	t.quorumRTT = c.quorumRTT()
 	t.baseRTT = trackMinimum(t.baseRTT, t.quorumRTT)
 	c.updateGrace()
+	c.prefetch.shorten(t.rangeTimeout())
 	c.noteKeptUp()
 	s := c.statusMessage()
 	s.Nonce = t.nonce

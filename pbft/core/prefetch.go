@@ -160,6 +160,26 @@ func (a *prefetch) expireRetries(now clock.Instant) (expired bool) {
 	return expired
 }
 
+// shorten applies a timeout that has fallen to the outstanding pulls. One from a past congestion would otherwise hold up
+// their ranges, and up to 64 times as long their members.
+func (a *prefetch) shorten(timeout clock.Duration) {
+	for i := range a.pulls {
+		if e := &a.pulls[i]; e.open {
+			e.due = earliest(e.due, e.sent.Add(timeout))
+			e.retryAt = earliest(e.retryAt, e.sent.Add(timeout<<e.timeouts))
+		}
+	}
+}
+
+// endBackoff forgets the pulls to member i if it has timed out, and has answered an ordinary pull that was sent after
+// them. They are lost, and its link works again.
+func (a *prefetch) endBackoff(i int, sent clock.Instant) {
+	list := a.pullsTo(i)
+	if a.timedOut(list, sent) && list[countOpen(list)-1].sent.Before(sent) {
+		clear(list)
+	}
+}
+
 // countOpen returns the number of unanswered pulls, which are at the front of the list.
 func countOpen(list []rangePull) int {
 	if n := slices.IndexFunc(list, func(e rangePull) bool { return !e.open }); n >= 0 {
@@ -184,6 +204,15 @@ func (a *prefetch) notePull(i int, from message.Seq, to message.Point, now clock
 		sent: now, due: now.Add(timeout), retryAt: now.Add(timeout << times), timeouts: times,
 	}
 	return &list[n]
+}
+
+// repeated reports whether member i has several unanswered pulls of the blocks above from.
+func (a *prefetch) repeated(i int, from message.Seq) bool {
+	count := 0
+	for _, e := range a.pullsTo(i) {
+		count += btoi(e.open && e.from == from)
+	}
+	return count > 1
 }
 
 // noteAnswer records that member i has answered a pull, even after its timeout. It returns when the pull was sent, or
@@ -383,9 +412,10 @@ func (c *Core) rangeFits() bool {
 	return c.prefetch.fits(max(c.cfg.AnswerBytes, c.cfg.BlockBytes), c.now)
 }
 
+func (t *timing) rangeTimeout() clock.Duration { return 2*t.repeatInterval() + t.flightTime() }
+
 func (c *Core) sendRangePull(i int, m *message.Fetch) {
-	timeout := 2*c.timing.repeatInterval() + c.timing.flightTime()
-	q := c.prefetch.notePull(i, m.From.Seq, m.Want, c.now, timeout)
+	q := c.prefetch.notePull(i, m.From.Seq, m.Want, c.now, c.timing.rangeTimeout())
 	q.headers = !m.Bodies
 	c.send(i, m)
 	c.stats.Fetches++
@@ -393,11 +423,14 @@ func (c *Core) sendRangePull(i int, m *message.Fetch) {
 
 // noteRangeAnswer measures the time of a valid answer, if member i was asked for that range.
 func (c *Core) noteRangeAnswer(i int, m *message.Blocks) {
+	waited := c.prefetch.grace > 0 && c.prefetch.repeated(i, m.From.Seq)
 	sent := c.prefetch.noteAnswer(i, m.From.Seq)
 	if sent.IsZero() {
 		return
 	}
-	c.notePullTime(i, sent, m)
+	if !waited { // otherwise the grace would grow by its own length
+		c.notePullTime(i, sent, m)
+	}
 	c.prefetch.adapt(c.now.Sub(sent), c.timing.flightTime())
 }
 
@@ -425,18 +458,23 @@ func (c *Core) needsRanges() bool {
 // cutOff reports whether no weak quorum has sent a status for a timeout. Pulls of ranges would then only time out, and
 // leave this replica backing off from all members when it returns.
 func (c *Core) cutOff() bool {
-	timeout := c.timing.timeout()
-	return c.peerPower(func(p *peer) bool { return c.now.Sub(p.heard) <= timeout }) < c.sys.Weak()
+	return c.peerPower(func(p *peer) bool { return !c.unheard(p) }) < c.sys.Weak()
 }
+
+func (c *Core) unheard(p *peer) bool { return c.now.Sub(p.heard) > c.timing.timeout() }
 
 // missedTo returns the last block that a weak quorum has decided and whose body is not in flight.
 func (c *Core) missedTo() message.Seq { return min(c.weakDecided(), c.inFlightAbove()) }
 
 // prefetching reports whether ranges are being pulled. Other pulls of blocks would only duplicate them. They resume if
-// no range arrives, because the members that have decided a block may all lack its body.
+// no range arrives, because the ranges may be lost, or the members that have decided a block may all lack its body.
 func (c *Core) prefetching() bool {
 	a := &c.prefetch
-	return a.active && c.now.Sub(a.helped) < 4*c.timing.timeout()+a.grace
+	patience := 4 * c.timing.timeout()
+	if c.answersQueue() {
+		patience += a.grace
+	}
+	return a.active && c.now.Sub(a.helped) < patience
 }
 
 // nextPrefetchPeer returns the member to ask for the decided blocks above from, or -1. It avoids the primary while a

@@ -273,3 +273,42 @@ func TestRangesEndWhereBodiesBegin(t *testing.T) {
 		require.Equal(t, tc.pulls, c.stats.Fetches, name)
 	}
 }
+
+// Spec N9: the timeout of a past congestion holds up neither a range nor its member.
+func TestTimeoutOfARangeFalls(t *testing.T) {
+	c := rated(t, 4, 3)
+	a := &c.prefetch
+	a.notePull(1, 0, message.Point{Seq: 5}, c.now, 20*clock.Second)
+
+	c.now = c.now.Add(c.timing.rangeTimeout())
+	c.ping()
+
+	require.False(t, a.awaitsAnswer(c.now))
+	require.True(t, a.mayAsk(a.pullsTo(1), c.now))
+}
+
+// Spec N9: the backoff from a member ends when it answers a later pull, and not an earlier one.
+func TestLaterAnswerEndsTheBackoff(t *testing.T) {
+	a := &rated(t, 4, 3).prefetch
+	a.notePull(1, 0, message.Point{Seq: 5}, second(1), clock.Second)
+	a.notePull(1, 0, message.Point{Seq: 5}, second(4), 20*clock.Second)
+
+	a.endBackoff(1, second(3))
+	require.False(t, a.mayAsk(a.pullsTo(1), second(6)))
+
+	a.endBackoff(1, second(5))
+	require.True(t, a.mayAsk(a.pullsTo(1), second(6)))
+}
+
+// Spec N9: the wait for a lost range is no sample for the grace that has caused it.
+func TestGraceDoesNotFeedItself(t *testing.T) {
+	c := rated(t, 4, 3)
+	c.prefetch.grace = 3 * clock.Second
+	c.prefetch.notePull(1, 0, message.Point{Seq: 1}, second(1), clock.Second)
+	c.prefetch.notePull(1, 0, message.Point{Seq: 1}, second(5), clock.Second)
+
+	c.now = second(6)
+	c.noteRangeAnswer(1, &message.Blocks{Blocks: []message.BlockData{{Raw: make([]byte, largeBytes)}}})
+
+	require.Zero(t, c.peers[1].pulled)
+}

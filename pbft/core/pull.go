@@ -46,6 +46,7 @@ type pulls struct {
 
 	pushed   message.Seq   // the highest large body that has arrived without a pull
 	pushedAt clock.Instant // when it did
+	queuedTo clock.Instant // see answersQueue
 }
 
 type pullState struct {
@@ -62,7 +63,7 @@ type openPull struct {
 	open  bool
 	kind  needKind
 	want  message.Fetch
-	first clock.Instant // since when the member has been asked from want.From
+	first clock.Instant // since when the member has been asked from want.From, and has been reachable
 	sent  clock.Instant
 	due   clock.Instant // after this time, the member may get another pull
 }
@@ -286,7 +287,7 @@ func (c *Core) sendPull(i int, k needKind, want message.Fetch) {
 		want.From = c.ownPoint(c.complete())
 	}
 	a := &c.pulls.byPeer[i]
-	if !a.open || a.want.From != want.From {
+	if !a.open || a.want.From != want.From || c.unheard(&c.peers[i]) {
 		a.first = c.now
 	}
 	*a = openPull{open: true, kind: k, want: want, first: a.first, sent: c.now, due: x.due}
@@ -296,6 +297,7 @@ func (c *Core) sendPull(i int, k needKind, want message.Fetch) {
 
 // onBlocks handles the answer to a pull. Unsolicited answers are dropped (spec D1).
 func (c *Core) onBlocks(i int, m *message.Blocks) {
+	c.noteArrival(m)
 	if c.takeInherited(i, m) {
 		return
 	}
@@ -303,10 +305,13 @@ func (c *Core) onBlocks(i int, m *message.Blocks) {
 	owed := c.prefetch.pullsTo(i)[0].open
 	if a.open && m.From == a.want.From {
 		c.notePullTime(i, a.sent, m)
-		c.peers[i].answerTime = c.now.Sub(a.first)
+		c.noteAnswerTime(i)
 	}
 	if _, ok := provenEnd(m); ok { // an unproven answer counts as none, so the member times out (spec N9)
 		c.noteRangeAnswer(i, m)
+		if a.open && m.From == a.want.From {
+			c.prefetch.endBackoff(i, a.first)
+		}
 	}
 	if owed && (!a.open || m.From != a.want.From) && c.prefetch.store(m, c.complete(), c.cfg.Interval) {
 		c.prefetch.helped = c.now

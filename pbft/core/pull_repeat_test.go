@@ -87,3 +87,31 @@ func TestSlowPeerDelaysNoOtherPull(t *testing.T) {
 
 	s.play(t, "run in=1s who=3 decided=4")
 }
+
+// Spec N9: after a congestion, a replica that hears the others repeats a lost pull within a timeout.
+func TestCongestionDelaysNoLaterPull(t *testing.T) {
+	s := newSlowSource(t, 4*clock.Second)
+	s.catchUpTo(t, 18)
+
+	s.mute = nil
+	s.play(t, "mute 1,2->3 BLOCKS", "heal")
+
+	s.play(t, "run in=1s who=3 decided=20")
+}
+
+// Spec N9: neither an outage nor the wait for a lost answer lengthens the next wait for the only peer.
+func TestLossesDoNotSlowTheOnlyPeer(t *testing.T) {
+	s := newSlowSource(t, 300*clock.Millisecond)
+	s.play(t, "run in=300ms", "cut 0,1,2|3", "run in=20s", "cut 0,3|1,2")
+	s.transit = nil
+	s.catchUpTo(t, 2)
+
+	for seq := message.Seq(4); seq <= 12; seq += 2 {
+		lost := s.hosts[3].now
+		s.transit = nil
+
+		s.catchUpTo(t, seq)
+
+		require.Less(t, s.hosts[3].now.Sub(lost), 2*clock.Second)
+	}
+}

@@ -7,7 +7,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// pullSample is how long a peer's last large answer to a pull took, beyond the round trip.
+// pullSample is how long a peer's answer to a pull took.
 type pullSample struct {
 	took clock.Duration
 	at   clock.Instant
@@ -15,8 +15,41 @@ type pullSample struct {
 
 const (
 	pullSampleLifetime = 10 * clock.Second
-	largeBytes         = 8 << 10 // the transfer time of a smaller body or answer is hidden by jitter
+	largeBytes         = 8 << 10  // the transfer time of a smaller body or answer is hidden by jitter
+	slowestRate        = 32 << 10 // bytes per second on the narrowest link over which a replica catches up
 )
+
+// noteArrival is called with every answer, since a duplicate occupies the link too.
+func (c *Core) noteArrival(m *message.Blocks) {
+	if size := sizeOf(m); size >= largeBytes {
+		next := c.timing.timeout() + clock.Duration(size)*clock.Second/slowestRate
+		c.pulls.queuedTo = latest(c.pulls.queuedTo, c.now.Add(next))
+	}
+}
+
+// answersQueue reports whether large answers keep arriving, so that a late one may be waiting behind them. Repeating
+// its pull would then fill the link with duplicates. Otherwise it is probably lost, however long earlier answers have
+// taken, and the cluster may be waiting for this replica (spec N9).
+func (c *Core) answersQueue() bool { return c.now.Before(c.pulls.queuedTo) }
+
+// asOf returns the sampled time, or zero if the sample has expired by then.
+func (s pullSample) asOf(t clock.Instant) clock.Duration {
+	if t.Sub(s.at) > pullSampleLifetime {
+		return 0
+	}
+	return s.took
+}
+
+// noteAnswerTime records that member i has answered its ordinary pull. If the last sample has delayed a repetition, the
+// new one would contain that wait, and each loss would double it. The next pull is then measured afresh.
+func (c *Core) noteAnswerTime(i int) {
+	a, p := &c.pulls.byPeer[i], &c.peers[i]
+	if a.sent != a.first && p.answerTime.asOf(a.first) > 0 {
+		p.answerTime = pullSample{}
+		return
+	}
+	p.answerTime = pullSample{c.now.Sub(a.first), c.now}
+}
 
 // notePullTime records that member i has answered a pull that was sent at the given time.
 func (c *Core) notePullTime(i int, sent clock.Instant, m *message.Blocks) {
@@ -44,7 +77,7 @@ func (c *Core) pullInterval(s message.Seq) clock.Duration {
 	}
 	if most := t.timeout() / 2; wait > most {
 		wait = most
-		if s < c.knownDecided() {
+		if s < c.knownDecided() && c.answersQueue() {
 			wait = max(most, c.prefetch.grace)
 		}
 	}
@@ -66,7 +99,11 @@ func (c *Core) answerIsComing(i int, from message.Point) bool {
 	if !c.pullsFromLog(i) || a.want.From != from {
 		return false
 	}
-	expected := min(2*c.peers[i].answerTime, c.timing.cap)
+	longest := c.timing.timeout()
+	if c.cutOff() || c.answersQueue() {
+		longest = c.timing.cap
+	}
+	expected := min(2*c.peers[i].answerTime.asOf(a.sent), longest)
 	backoff := min(a.sent.Sub(a.first), c.timing.timeout())
 	return c.now.Sub(a.sent) < max(expected, backoff)
 }

@@ -23,6 +23,8 @@ func TestSlowAnswersDelayPulls(t *testing.T) {
 	answer(4)
 	require.Equal(t, usual+c.timing.timeout()/2, c.pullInterval(0), "the view may depend on this pull")
 	c.decided.Seq = 1
+	require.Equal(t, usual+c.timing.timeout()/2, c.pullInterval(0), "no answers arrive any more")
+	c.noteArrival(&message.Blocks{Blocks: []message.BlockData{{Raw: make([]byte, rateBlock)}}})
 	require.Equal(t, usual+600*msec, c.pullInterval(0))
 
 	c.now = c.now.Add(pullSampleLifetime + 1)
@@ -142,10 +144,27 @@ func TestOnlyRangesShareATurn(t *testing.T) {
 func TestAnswerIsComingOnlyForTheBlocksThatWerePulled(t *testing.T) {
 	c := rated(t, 4, 3)
 	c.peers[0].status.Stable = 256
-	c.peers[0].answerTime = clock.Second
+	c.peers[0].answerTime = pullSample{clock.Second, c.now}
 	pulled := message.Point{Seq: 1}
 	c.pulls.byPeer[0] = openPull{open: true, want: message.Fetch{From: pulled}, first: c.now, sent: c.now}
 
 	require.True(t, c.answerIsComing(0, pulled))
 	require.False(t, c.answerIsComing(0, message.Point{Seq: 128}))
+}
+
+// Spec N9: on a narrow link, a pull is not repeated while its answer may be queued behind others.
+func TestQueuedAnswerIsNotPulledAgain(t *testing.T) {
+	c := rated(t, 4, 3)
+	pulled := message.Point{Seq: 1}
+	c.peers[0].status.Stable = 256
+	c.peers[0].answerTime = pullSample{10 * clock.Second, c.now}
+	c.pulls.byPeer[0] = openPull{open: true, want: message.Fetch{From: pulled}, first: c.now, sent: c.now}
+	c.onBlocks(1, &message.Blocks{Blocks: []message.BlockData{{Raw: make([]byte, 4*slowestRate)}}})
+
+	c.now = c.now.Add(4 * clock.Second)
+	othersDecided(c, 256)
+	require.True(t, c.answerIsComing(0, pulled))
+
+	c.now = c.now.Add(c.timing.timeout())
+	require.False(t, c.answerIsComing(0, pulled))
 }

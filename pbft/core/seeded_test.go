@@ -144,6 +144,8 @@ var tests = map[string]string{
 	"M605": "TestCertificateDecidesOnlyTheBlocksThatLeadToIt",
 	"M608": "TestRestOfAnInheritedRange",
 	"M609": "TestLoggedBlockAboveTheWindowIsNotAccepted",
+	"M617": "TestCongestionDelaysNoLaterPull",
+	"M618": "TestNoWaitForALatecomerBesideAMuteVoter",
 }
 
 // TestSeededBugs runs each trace with the seeded bugs that its header names, and requires the violation that the header

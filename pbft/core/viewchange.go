@@ -240,6 +240,7 @@ func (c *Core) enter(m *message.NewView) {
 		c.timing.inherited = x.key
 	}
 	c.mode.keptUp = c.mode.keptUp && !c.farBehind()
+	c.countExcusedView()
 	c.requeue()
 	c.outbox.enter()
 	c.countHandover()
