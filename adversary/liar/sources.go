@@ -15,7 +15,7 @@ var Sources = []Behaviour{
 	{"bad-chunks", "serves corrupted snapshot chunks; breaks replicas that verify a snapshot only at the end", "A39", newBadChunks},
 	{"made-up-state", "serves a fabricated but self-consistent snapshot; breaks replicas that do not compare it with the certificate", "A39", newMadeUpState},
 	{"vanish", "advertises snapshots and then denies having them; breaks replicas that stay with one source", "A39", newVanish},
-	{"old-state", "keeps offering its first snapshot; breaks replicas that install anything that is certified", "A42", newOldState},
+	{"old-state", "keeps old snapshots, offers them one after another, and serves them slowly or wrongly; breaks replicas that install anything that is certified", "A42", newOldState},
 	{"one-a-round", "claims to have the whole log, and serves one block at a time; breaks replicas that avoid state transfer while any peer has blocks", "A44, CometBFT 5860", newOneARound},
 	{"seesaw", "alternately raises and lowers its claimed progress; breaks replicas that follow the highest claim", "A40, CVE-2025-24371", newSeesaw},
 	{"fetch-all", "endlessly requests every snapshot from every replica; breaks replicas that retain whatever a peer may need", "A69", newFetchAll},
@@ -102,21 +102,6 @@ func newVanish(e *Env) Sender {
 	return func(to message.ReplicaID, m message.Message) {
 		if s, ok := m.(*message.State); ok && e.Draw("gone", 4) > 0 {
 			m = &message.State{Seq: s.Seq, Root: s.Root, Part: s.Part}
-		}
-		e.Send(to, m)
-	}
-}
-
-// newOldState keeps advertising its first snapshots as its newest. It breaks replicas that install anything that is
-// certified, however old (A42).
-func newOldState(e *Env) Sender {
-	var first *message.Holds
-	return func(to message.ReplicaID, m message.Message) {
-		if h, ok := m.(*message.Holds); ok && len(h.Snapshots) > 0 {
-			if first == nil {
-				first = h
-			}
-			m = first
 		}
 		e.Send(to, m)
 	}

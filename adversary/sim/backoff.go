@@ -18,11 +18,14 @@ type backoff struct {
 	beforeChange clock.Instant // time of the last check before the exponent changed
 	suspected    message.View  // view of the last SUSPECT + 1
 	weakDecided  message.Seq   // highest block that f+1 members had decided after the last turn
+	busyAt       clock.Instant // the last turn in a view that has left it with blocks to execute or with a full window
 
 	target     message.View               // after the last output
+	succeeded  bool                       // that view has certainly succeeded
 	failed     map[message.ReplicaID]bool // the primaries of the views that were left since the last certain success
 	weakFailed bool                       // they were a weak quorum when the target view was set
 	mayRise    bool                       // they have been one since the last check
+	failures   int                        // how often a failed view may have doubled the timeout
 }
 
 // decreaseAfter is the minimum time before the exponent may decrease (T3).
@@ -34,21 +37,27 @@ func (p *backoff) reset(now clock.Instant, r *core.Restored) {
 }
 
 // noteFailures records the views that an output has left, any of which may have failed. A view has certainly succeeded
-// once it has decided something and nothing is pending.
+// once it has decided something and nothing is pending from before its start.
 func (x *received) noteFailures(h *host) {
 	p, target := &x.backoff, x.target(h)
 	if target > p.target {
 		for v := p.target; v < min(target, p.target+message.View(len(x.changes))); v++ {
-			p.failed[x.epoch.primary(v)] = true
+			if v > p.target || !p.succeeded {
+				p.failed[x.epoch.primary(v)] = true
+			}
 		}
-		p.target = target
 		p.weakFailed = x.epoch.powerIf(func(i int) bool { return p.failed[message.ReplicaID(i)] }) >= x.epoch.weak()
 		p.mayRise = p.mayRise || p.weakFailed
+		if p.weakFailed && x.farAhead(h, h.core.Marks().Decided) < x.epoch.weak() {
+			p.failures += min(int(target-p.target), 2) // one output may leave a view and skip the next
+		}
+		p.target, p.succeeded = target, false
 	}
-	if len(p.failed) == 0 || x.term.view != target || !x.term.decidedAt.After(x.term.entered) {
+	if p.succeeded || x.term.view != target || !x.term.decidedAt.After(x.term.entered) {
 		return
 	}
-	if s := h.core.Progress(); s.Pending == 0 && s.Decided.Seq >= s.Base.Seq {
+	if s := h.core.Progress(); (s.Pending == 0 || s.Waited < x.term.decidedAt.Sub(x.term.entered)) && s.Decided.Seq >= s.Base.Seq {
+		p.succeeded = true
 		clear(p.failed)
 	}
 }
@@ -76,11 +85,16 @@ func (p *backoff) checkExponent(h *host) string {
 }
 
 // checkSuspect returns a violation if a lagging replica sends a SUSPECT for its current view, or "". A replica that has
-// decided less than f+1 other voters must catch up first (T1), unless the primary is silent or avoided, or has
-// overstayed its term.
+// decided less than f+1 other voters must catch up first, and one that has waited for its execution or its window must
+// allow another timeout (T1), unless the primary is silent or avoided, or has overstayed its term.
 func (p *backoff) checkSuspect(x *received, h *host, out *core.Output) string {
 	decided, before := h.core.Marks().Decided, p.weakDecided
 	p.weakDecided = x.weakDecidedNow(h)
+	sinceBusy := h.now().Sub(p.busyAt)
+	wasBusy := !p.busyAt.IsZero() && sinceBusy < x.term.floor
+	if x.target(h) == x.state.View && (h.reported() < decided || decided >= h.core.Marks().Low+2*message.Seq(h.w.sc.Interval)) {
+		p.busyAt = h.now()
+	}
 	for _, m := range out.Sign {
 		s, ok := m.(*message.Suspect)
 		if !ok || s.View != x.state.View || s.View < p.suspected {
@@ -98,6 +112,9 @@ func (p *backoff) checkSuspect(x *received, h *host, out *core.Output) string {
 		}
 		if behind := min(before, p.weakDecided); behind > decided {
 			return fmt.Sprintf("suspects the primary of view %d while lagging: it has decided block %d, and f+1 members have decided block %d (T1)", s.View, decided, behind)
+		}
+		if wasBusy && x.term.view == s.View {
+			return fmt.Sprintf("suspects the primary of view %d only %v after it has waited for its own execution or for a checkpoint (T1)", s.View, sinceBusy)
 		}
 	}
 	return ""

@@ -80,6 +80,16 @@ func (g *gen) attacksOnFeatures() (parts []string) {
 	return parts
 }
 
+// sourceBehaviour draws the behaviour of a faulty source of snapshots. A run has few downloads, so most sources also
+// serve their parts wrongly, whatever else they do.
+func (g *gen) sourceBehaviour() string {
+	name := liar.RandomSource(g.src.Draw)
+	if chance(g.src, "parts", 70) {
+		return fmt.Sprintf("compose(%s,%s)", name, oneOf(g.src, "parts", "bad-chunks", "bad-chunks", "made-up-state", "made-up-state", "vanish", "hoard"))
+	}
+	return name
+}
+
 func (g *gen) nameIn(list []liar.Behaviour) string { return oneOf(g.src, "behaviour", list...).Name }
 
 // corrupt makes a replica Byzantine.

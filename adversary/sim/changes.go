@@ -51,7 +51,7 @@ func (s *Scenario) overwhelmed(failed []int) int {
 // deadline returns the time by which a run must have ended. Each change may cost view changes, and two intervals of
 // blocks that wait for retransmitted votes.
 func (s *Scenario) deadline() clock.Duration {
-	end := s.Heal + s.Load
+	end := max(s.Heal+s.Load, s.Trickle)
 	for i := range s.Changes {
 		end = max(end, s.Changes[i].At) + s.Changes[i].Late + s.Cap + clock.Duration(2*s.Interval)*clock.Second
 	}
@@ -238,6 +238,7 @@ func (w *World) onEpochDurable(history *message.Epochs) {
 	op.epochs, w.finalSeq = history, 0
 	w.Sometimes(epochBegun, true)
 	w.oracle.lostViews.onRestart(w.elapsed())
+	w.disturb(0)
 	for _, h := range w.hosts {
 		if h.absent = history.Members().Index(h.id) < 0; !h.absent && h.given == nil {
 			h.given = history

@@ -360,6 +360,10 @@ func (c *simClient) think() clock.Duration {
 
 // submitMore submits operations for as long as the run needs more decisions.
 func (c *simClient) submitMore() {
+	if c.w.outrunsDownload() && c.needsMore() {
+		c.w.after(floor, c.submitMore)
+		return
+	}
 	if c.sessionDone() {
 		if len(c.open) == 0 && c.needsMore() {
 			c.start()
@@ -367,13 +371,18 @@ func (c *simClient) submitMore() {
 		return
 	}
 	for len(c.open) < c.w.sc.Ahead && c.needsMore() && c.w.failure == nil && (c.w.broken == nil || c.w.forked) {
-		c.groups++
-		c.w.submitMemberRequests()
-		for _, data := range c.operations() {
-			c.submit(data)
-		}
-		c.turn()
+		c.submitGroup()
 	}
+}
+
+// submitGroup submits one group of operations.
+func (c *simClient) submitGroup() {
+	c.groups++
+	c.w.submitMemberRequests()
+	for _, data := range c.operations() {
+		c.submit(data)
+	}
+	c.turn()
 }
 
 // submit submits one operation. It may share a request with other waiting operations.

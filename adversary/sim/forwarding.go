@@ -17,10 +17,30 @@ type forwarding struct {
 	overdue        clock.Duration
 	longestTimeout clock.Duration // longest timeout in that period, which the timer may still be using
 	pausedTo       clock.Instant  // latest end of the pause after a report
+	silentTo       clock.Instant  // earliest end of the pause after a broadcast
 }
 
-// pausePerKB is the pause after a report for each peer, rounded up (T9).
-const pausePerKB = 5 * clock.Millisecond
+// The pause after a report for each peer, rounded down and up (T9).
+const (
+	leastPausePerKB = 3 * clock.Millisecond
+	pausePerKB      = 5 * clock.Millisecond
+)
+
+// checkPause returns a violation if the replica broadcasts an overdue request in the pause after the last one, or "".
+func (p *forwarding) checkPause(h *host, out *core.Output) string {
+	for _, s := range out.Send {
+		m, ok := s.Msg.(*message.Requests)
+		if !ok || !m.Overdue || !s.All {
+			continue
+		}
+		if h.now().Before(p.silentTo) {
+			return fmt.Sprintf("broadcasts an overdue request %v before the end of its pause (T9)", p.silentTo.Sub(h.now()))
+		}
+		bytes := (h.core.Members().Len() - 1) * m.List[0].Size()
+		p.silentTo = h.now().Add(min(leastPausePerKB*clock.Duration(bytes)/1024, h.config().TimeoutCap))
+	}
+	return ""
+}
 
 // checkForwarding returns a violation if the replica should have reported its oldest request again, or "". It must do
 // so every half timeout, unless the request is in a block. While it suspects the primary or changes views, it must tell

@@ -78,6 +78,8 @@ func generate(src Source, o Options) *gen {
 		}
 	}
 
+	g.src = split(src, 46)
+	g.disturbCatchUp()
 	g.src = split(src, 45)
 	g.finish()
 	return g
@@ -125,7 +127,7 @@ func (g *gen) finish() {
 func (g *gen) drawTerm() {
 	kind := g.draw("term", 8)
 	switch {
-	case g.s.Term > 0: // the goal has chosen it
+	case g.s.Term > 0: // a goal or a fault has chosen it
 	case kind < 6 || g.s.Load > 0:
 		g.s.Term = termTimeouts * floor
 	case kind == 6 || len(g.s.Byzantine) > 0:
@@ -223,6 +225,9 @@ type gen struct {
 	large   bool  // see largePercent
 	timed   bool  // a fault has to end before Heal
 	loaded  bool  // clients keep sending after Heal
+
+	latecomer int            // a correct replica that must catch up
+	returns   clock.Duration // when it can begin to; 0 if there is none
 }
 
 // makeFaulty draws a fault for one of the f replicas that may fail, or none. A fault that Without forbids counts as

@@ -153,6 +153,7 @@ func TestOnlyAndWithout(t *testing.T) {
 	for _, disk := range []string{"lost-sync", "stale-read", "old-image", "rot", "misdirected"} {
 		shows[disk] = []string{"crash", "effect", disk}
 	}
+	shows["lag"] = []string{"crash", "stop", "cuts"}
 	shows["lost-blocks"] = []string{"crash", "stop", "lost-blocks"}
 	away := []string{"keep", "cuts", "crash", "stop"}
 	for name, more := range map[string]string{

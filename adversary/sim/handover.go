@@ -49,6 +49,11 @@ func (x *received) answers(h *host, i int) bool {
 	return !at.IsZero() && h.now().Sub(at) < x.handover.floor
 }
 
+// mayAnswer reports whether a member has answered a ping within the longest timeout, so that it may not be silent.
+func (x *received) mayAnswer(h *host, i int) bool {
+	return x.handover.quiet(h.now(), i) <= x.repeats.longestTimeout
+}
+
 // otherVoters returns the power of the voters, except for the replica itself, for which a condition holds.
 func (x *received) otherVoters(h *host, holds func(i int) bool) int {
 	return x.epoch.powerIf(func(i int) bool { return i != int(h.id) && holds(i) })

@@ -25,13 +25,14 @@ type host struct {
 	id         message.ReplicaID // twins have the same id
 	signer     crypto.Signer
 	src        Source
-	clock      *processClock // nil if it shows the true time
-	faulty     bool          // Byzantine, a twin, or loses synced data; no invariant applies to it
-	lost       bool          // after Heal the others must continue without it
-	keepsLinks bool          // its links work after Heal even though lost is set
-	flips      []Flip        // not injected yet
-	diverged   bool          // a bit has flipped in its application's state, before or after the last restart
-	liar       *liarCore     // nil if its messages pass unchanged
+	clock      *processClock  // nil if it shows the true time
+	faulty     bool           // Byzantine, a twin, or loses synced data; no invariant applies to it
+	lost       bool           // after Heal the others must continue without it
+	keepsLinks bool           // its links work after Heal even though lost is set
+	flips      []Flip         // not injected yet
+	diverged   bool           // a bit has flipped in its application's state, before or after the last restart
+	impairedTo clock.Duration // the end of the last fault of its links while it lagged
+	liar       *liarCore      // nil if its messages pass unchanged
 
 	listed    []message.ReplicaID       // the members that its operator avoids
 	convicted map[message.ReplicaID]int // the last incarnation in which it has found evidence against a member
@@ -62,13 +63,14 @@ type host struct {
 	timer    events.Timer  // for the node's deadline
 	view     message.View  // the view that it has entered, for the trace
 
-	disk      disk
-	durable   bool // its application has durable state, or is treated so, and must not get ahead of the log (spec X7)
-	release   core.Release
-	unsynced  []core.Record // records that release has taken, oldest first
-	syncing   int           // how many of them the sync in flight covers; 0 if there is none
-	syncTimes node.SyncTimes
-	syncBegan clock.Instant // on the process's clock
+	disk       disk
+	durable    bool // its application has durable state, or is treated so, and must not get ahead of the log (spec X7)
+	release    core.Release
+	unsynced   []core.Record // records that release has taken, oldest first
+	syncing    int           // how many of them the sync in flight covers; 0 if there is none
+	roundTrips roundTrips
+	syncTimes  node.SyncTimes
+	syncBegan  clock.Instant // on the process's clock
 
 	app           *executor
 	kept          kept
@@ -185,9 +187,7 @@ func (h *host) turn() {
 	h.turning = false
 	now := h.now()
 	for _, v := range h.inbox {
-		if m := h.states.machine; m != nil && !v.FromClient() {
-			m.Take(v.From(), v.Message(), now)
-		}
+		h.passToTransfer(v, now)
 		h.noteSupport(v)
 		h.notePiece(v)
 		h.node.Step(now, v)
@@ -269,12 +269,17 @@ func (h *host) sync() {
 	}
 	h.syncing, h.syncBegan = len(h.unsynced), h.now()
 	d := clock.Duration(h.src.Draw("sync", uint64(h.w.sc.SyncMax+h.disk.slow(h))+1))
+	if d > h.w.sc.SyncMax {
+		h.w.disturb(d)
+	}
 	h.schedule(h.w.now.Add(d), h.callbacks.synced)
 }
 
 func (h *host) synced() {
 	if h.persist() {
-		h.syncTimes.Note(h.now(), h.now().Sub(h.syncBegan))
+		took := h.now().Sub(h.syncBegan)
+		h.syncTimes.Note(h.now(), took)
+		h.roundTrips.sync = max(h.roundTrips.sync, took)
 		h.proven.Synced()
 		h.written(true)
 	}

@@ -3,7 +3,6 @@ package sim
 import (
 	"slices"
 
-	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -161,13 +160,14 @@ var toleratedFaults = []struct {
 	}},
 	{Fault{"small-pool", "pools", "the request pools are so small that they fill up"}, 75, func(g *gen) { g.s.Pool = 2 << g.draw("pool", 4) }},
 	{Fault{"request-flood", "pools", "an attacker competes with the clients for space in pools and blocks"}, 75, (*gen).crowd},
+	{Fault{"lag", "lags", "a replica falls behind, and load and faults go on while it catches up"}, 12, (*gen).fallBehind},
 }
 
-// noFaultWeight returns the weight with which a replica that may fail stays correct. With log compaction, another one is
-// already offline, so that most faults stop the cluster until Heal.
+// noFaultWeight returns the weight with which a replica that may fail stays correct. With log compaction or a lag,
+// another one is already offline, so that most faults stop the cluster until Heal.
 func (g *gen) noFaultWeight() int {
-	if g.s.Keep > 0 {
-		return 45
+	if g.s.Keep > 0 || g.returns > 0 {
+		return 90
 	}
 	return 6
 }
@@ -200,9 +200,9 @@ var replicaFaults = []replicaFault{
 	{Fault{string(Misdirected), "disks", "a write overwrites another log record"}, 2, diskFault(Misdirected)},
 	{Fault{string(SyncError), "disks", "a sync fails"}, 2, diskFault(SyncError)},
 	{Fault{string(Full), "disks", "a disk is full"}, 2, diskFault(Full)},
-	{Fault{"source", "states", "a Byzantine replica sabotages state transfer"}, 40, func(g *gen, r int) {
+	{Fault{"source", "states", "a Byzantine replica sabotages state transfer"}, 160, func(g *gen, r int) {
 		g.cutLogs()
-		g.s.Byzantine = append(g.s.Byzantine, Liar{Replica: r, Behaviour: liar.RandomSource(g.src.Draw)})
+		g.s.Byzantine = append(g.s.Byzantine, Liar{Replica: r, Behaviour: g.sourceBehaviour()})
 	}},
 	{Fault{string(NoStates), "states", "all snapshots of a replica are missing at startup"}, 8, func(g *gen, r int) { g.loseStates(r, NoStates) }},
 	{Fault{string(GoneStates), "states", "all snapshots of a running replica are deleted"}, 8, func(g *gen, r int) {
@@ -260,6 +260,9 @@ func (g *gen) compactLogs() {
 		s.SyncMax /= 8 // it also determines how long a snapshot takes
 		s.Links.DelayMax = min(s.Links.DelayMax, 5*clock.Millisecond)
 	}
+	if chance(g.src, "padding", 50) && !g.barred["lag"] {
+		s.Padding = 2 + g.upTo("chunks", 4, 24)
+	}
 	s.Limit = max(s.Limit, 2*60*clock.Second) // a peer that serves a snapshot may be silent for a long time
 }
 
@@ -276,7 +279,8 @@ func (g *gen) cutLogs() {
 	if g.o.Durable {
 		leaves += 100 * clock.Millisecond
 	}
-	g.offline(g.mayFail[len(g.mayFail)-1], leaves, s.Heal)
+	g.latecomer, g.returns = g.mayFail[len(g.mayFail)-1], s.Heal
+	g.offline(g.latecomer, leaves, g.returns)
 	if chance(g.src, "another", 20) {
 		from := g.time() / 2
 		g.offline(g.replica(), from, from+g.duration())

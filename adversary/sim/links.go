@@ -77,6 +77,9 @@ func (l *links) send(from, to int, m message.Message, arrive action) {
 		l.lose(from, to, id, m, f.lost)
 		return
 	}
+	if f.flippedBit > 0 || f.delay > w.sc.Links.DelayMax+holdMaxHealed {
+		w.disturbLink(from, to, f.delay)
+	}
 	if f.replay > 0 {
 		l.replay(to, f.replay, arrive)
 	}
@@ -94,6 +97,7 @@ func (l *links) send(from, to int, m message.Message, arrive action) {
 
 func (l *links) lose(from, to int, id uint64, m message.Message, why string) {
 	l.w.Sometimes(why, true)
+	l.w.disturbLink(from, to, 0)
 	if l.w.watched() {
 		l.w.emit(Event{Kind: EventLost, Replica: from, Peer: to, ID: id, Msg: m, Note: why})
 	}

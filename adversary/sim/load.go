@@ -21,6 +21,17 @@ func Busy() Scenario {
 // loaded reports whether clients must keep sending, regardless of how much is decided.
 func (w *World) loaded() bool { return w.sc.Load > 0 && w.elapsed() < w.sc.Heal+w.sc.Load }
 
+// trickle has the first client send an operation whenever it is idle for a while, until Scenario.Trickle.
+func (w *World) trickle() {
+	if w.elapsed() >= w.sc.Trickle {
+		return
+	}
+	if c := w.clients[0]; c.hasSession && len(c.open) == 0 && !c.needsMore() {
+		c.submitGroup()
+	}
+	w.after(2*floor, w.trickle)
+}
+
 // checkWait checks that no request waits longer than Limit under load (I13). Without this check, a starved client would
 // go unnoticed as long as everything is decided in the end.
 func (c *simClient) checkWait(since clock.Duration, number uint64) {

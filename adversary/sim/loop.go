@@ -28,6 +28,7 @@ func (w *World) loop() {
 			return
 		}
 		w.dispatch(e)
+		w.checkLiveness()
 	}
 }
 

@@ -15,9 +15,8 @@ import (
 // That number is bounded in each epoch. Let B be the time that a view change and a transfer take. A correct primary
 // keeps its view once timeouts are at least 2B, and 2B is below the cap (spec M3, Lemma 11). One view change may
 // already be in progress. After the first f, each view that is lost to a short timeout doubles the timeout (T3), up to
-// the cap. A view whose primary some replica lists does not count (V10), and neither does one of a stuck epoch (G9). Nor
-// does the view of a primary that needs a snapshot while a Byzantine source can delay that for its whole turn (C7). The
-// time limit bounds that wait.
+// the cap. A view whose primary some replica lists does not count (V10). If the primary or the quorum lacks a
+// snapshot, no timeout can save a view. The bound is then on the time that the snapshot takes (see lag).
 //
 // A calm run has no faults, and so little load that the oldest request is decided within the minimum timeout. In a calm
 // run no correct primary may lose its view.
@@ -116,7 +115,7 @@ func (o *oracle) onViewLeft(h *host, old, w message.View) {
 	if l.allowed < 0 || e.fullTerms[old] || world.elapsed() < l.countFrom || h.lost || primary.faulty || primary.lost || e.lostViews[old] {
 		return
 	}
-	if world.sc.lists(primary.id) || l.allowed > 0 && len(world.sc.Byzantine) > 0 && primary.needsSnapshot() {
+	if world.sc.lists(primary.id) || l.allowed > 0 && (primary.needsSnapshot() || world.quorumAwaitsSnapshot()) {
 		return
 	}
 	for _, x := range world.hosts {
@@ -124,27 +123,10 @@ func (o *oracle) onViewLeft(h *host, old, w message.View) {
 			return
 		}
 	}
-	if world.stuck(e) {
-		return
-	}
 	e.lostViews[old] = true
 	if len(e.lostViews) > l.allowed {
 		world.fail("I13", fmt.Sprintf("replica %d leaves view %d for view %d, so correct primaries have lost %d views on a healthy network", h.at, old, w, len(e.lostViews)))
 	}
-}
-
-// stuck reports whether an epoch lacks a quorum of correct voters, because some need a snapshot to reach its root. They
-// may have to wait for a trial, and no primary can decide a block meanwhile (spec G9). The time limit bounds that wait.
-func (w *World) stuck(e *epochModel) bool {
-	correct := e.powerIf(func(r int) bool { return w.hosts[r].available() })
-	waiting := e.powerIf(func(r int) bool { return w.hosts[r].app.seq < e.root.Seq && w.hosts[r].needsSnapshot() })
-	return waiting > 0 && correct-waiting < e.quorum()
-}
-
-// needsSnapshot reports whether a correct replica lacks a block that a correct peer has compacted.
-func (h *host) needsSnapshot() bool {
-	compacted := func(peer *host) bool { return peer.available() && peer.disk.first > h.app.seq+1 }
-	return h.available() && slices.ContainsFunc(h.w.hosts, compacted)
 }
 
 // endedTerm reports whether the replica has just left a view at the end of its term. checkLeave verifies that reason.

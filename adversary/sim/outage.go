@@ -35,7 +35,7 @@ func (s Scenario) recovery() clock.Duration {
 		return 0
 	}
 	gone := clock.Duration(len(s.Gone()))
-	return gone*s.longestTimeout() + s.lateCrashes() + s.grace() + s.decisionsTime() + gone*s.retries()*caller.RetryMin*5/4
+	return gone*s.onSlowestClock(s.Cap) + s.lateCrashes() + s.grace() + s.decisionsTime() + gone*s.retries()*caller.RetryMin*5/4
 }
 
 // lateCrashes returns the total delay caused by crashes that may occur after the outage, because an event triggers them
@@ -43,17 +43,17 @@ func (s Scenario) recovery() clock.Duration {
 func (s *Scenario) lateCrashes() (sum clock.Duration) {
 	for _, c := range s.Crashes {
 		if c.Effect > 0 || c.Step > 0 {
-			sum += c.Down + clock.Duration(1+len(s.Gone()))*s.longestTimeout()
+			sum += c.Down + clock.Duration(1+len(s.Gone()))*s.onSlowestClock(s.Cap)
 		}
 	}
 	return sum
 }
 
-// longestTimeout returns how long a timeout at the cap takes on the slowest clock.
-func (s *Scenario) longestTimeout() clock.Duration {
-	most := s.Cap
+// onSlowestClock returns how long the slowest clock takes to advance by d.
+func (s *Scenario) onSlowestClock(d clock.Duration) clock.Duration {
+	most := d
 	for _, c := range s.Clocks {
-		most = max(most, s.Cap*million/clock.Duration(million+min(c.Skew, 0)-c.Drift))
+		most = max(most, d*million/clock.Duration(million+min(c.Skew, 0)-c.Drift))
 	}
 	return most
 }

@@ -160,7 +160,7 @@ func (x *received) allowForBase(o *oracle, h *host) {
 	if o.w.sc.Term != 0 || !o.w.hosts[primary].faulty || !x.answers(h, primary) {
 		return
 	}
-	if target != x.state.View || x.baseMissing(o, h) {
+	if target != x.state.View || x.baseMissing(h) {
 		o.w.allowForTerm(h, h.core.Marks().Epoch, target)
 	}
 }
@@ -168,19 +168,22 @@ func (x *received) allowForBase(o *oracle, h *host) {
 // heldUp reports whether the replica has blocks to execute, waits for a checkpoint or for inherited blocks, or lags
 // behind f+1 members (T1).
 func (x *received) heldUp(o *oracle, h *host, decided message.Seq) bool {
-	return h.reported() < decided || decided >= x.epoch.high(x.state.Low.Seq, o.w.sc.Interval) || x.backoff.weakDecided > decided || x.baseMissing(o, h)
+	return h.reported() < decided || decided >= x.epoch.high(x.state.Low.Seq, o.w.sc.Interval) || x.backoff.weakDecided > decided || x.baseMissing(h)
 }
 
 // baseMissing reports whether the replica, or a voter that may not be silent, lacks inherited blocks (T1).
-func (x *received) baseMissing(o *oracle, h *host) bool {
+func (x *received) baseMissing(h *host) bool {
 	base := x.state.Base.Seq
 	if base <= x.epoch.root.Seq {
 		return false
 	}
-	return h.core.Marks().Held < base || x.otherVoters(h, func(i int) bool {
-		s := &x.statuses[i]
-		return s.Tip < min(base, s.Stable+2*message.Seq(o.w.sc.Interval)) && x.handover.quiet(h.now(), i) <= x.repeats.longestTimeout
-	}) > 0
+	return h.core.Marks().Held < base || x.otherVoters(h, func(i int) bool { return x.reportsLack(h, i) && x.mayAnswer(h, i) }) > 0
+}
+
+// reportsLack reports whether a member's last STATUS lacks inherited blocks that fit into its window.
+func (x *received) reportsLack(h *host, i int) bool {
+	s := &x.statuses[i]
+	return s.Tip < min(x.state.Base.Seq, s.Stable+2*message.Seq(h.w.sc.Interval))
 }
 
 // onPause restarts the measurement after a pause of the process. Up to two pauses postpone a timer (T5), and a third

@@ -17,6 +17,9 @@ func (h *host) boot(first bool) {
 		return
 	}
 	h.life++
+	h.noteStartOrStop()
+	h.states.installing = false
+	h.roundTrips = roundTrips{peers: make([]peerTrips, h.w.sc.Replicas)}
 	if h.clock != nil {
 		h.clock.reset(h.w.now)
 	}
@@ -183,6 +186,7 @@ func (h *host) stop(why string) {
 // endProcess discards everything that a process has in memory.
 func (h *host) endProcess() {
 	h.life++
+	h.noteStartOrStop()
 	h.stopTransfer()
 	h.node, h.core, h.inbox, h.executed, h.execQueue = nil, nil, nil, nil, nil
 	h.filter.marks, h.pieces = core.Marks{}, pieceChecks{}
@@ -266,5 +270,6 @@ func (h *host) pause(p Pause) {
 	if to := clock.At(1).Add(p.To); to.After(h.pausedTo) { // an overlapping pause may last longer
 		h.pausedTo = to
 	}
+	h.w.disturb(p.To - p.From)
 	h.w.emit(Event{Kind: EventPause, Replica: h.at, Until: p.To - p.From})
 }

@@ -45,6 +45,7 @@ func (o *oracle) checkReactions(h *host, out *core.Output) {
 	fail(x.checkFollowed(o, h))
 	x.noteFailures(h)
 	fail(x.backoff.checkExponent(h))
+	fail(x.checkUnit(h, out))
 	fail(x.checkAvoided(h))
 	fail(x.backoff.checkSuspect(x, h, out))
 	if h.turns%timeoutCheckEvery == 0 {
@@ -57,6 +58,7 @@ func (o *oracle) checkReactions(h *host, out *core.Output) {
 	fail(x.checkCommitSent(o, h))
 	fail(x.checkProgressTimer(o, h, out, decided, paused))
 	fail(x.checkForwarding(o, h, out, decided))
+	fail(x.requests.forwarding.checkPause(h, out))
 	x.endTurn(h)
 }
 
@@ -95,7 +97,7 @@ func (x *received) checkLeave(h *host, w message.View, out *core.Output) string 
 		return "" // R2
 	case last != h.id && x.changes[last] >= w:
 		return "" // its primary resigned
-	case last == h.id && w == x.term.view+1 && x.term.mayBeOver(h.now()):
+	case last == h.id && w == x.term.view+1 && x.term.mayBeOver(h):
 		return "" // T8
 	case last == h.id && (h.retiring || x.farBehind(h)):
 		return "" // V8

@@ -27,6 +27,7 @@ type received struct {
 	withholds         bool           // it started without the blocks of its certificate, and has sent no VIEW-CHANGE since
 	mustResign        bool           // the replica led its view when it started, so its next output must leave the view
 	startView         message.View   // the view in which it started
+	baseView          message.View   // the view that has prepared its base
 	newVotes          bool           // votes have arrived since the last output
 	newChanges        bool           // VIEW-CHANGEs have arrived since the last output
 	newSuspects       bool           // SUSPECTs have arrived since the last output
@@ -89,8 +90,16 @@ func (x *received) reset(h *host, e *epochModel, r *core.Restored) {
 		x.changes[h.id], x.newViews.reports[h.id] = r.Change.View, r.Change.Rank
 	}
 	x.left, x.withholds = 0, h.startsLacking(r)
-	x.startView = r.State.View
+	x.startView, x.baseView = r.State.View, baseView(r.NewView)
 	x.mustResign = h.leads(r.State.View) && x.target(h) == r.State.View && !r.Bootstrap && len(e.Voters)+len(e.Observers) > 1
+}
+
+// baseView returns the view that has prepared the base of a NEW-VIEW, which may be nil.
+func baseView(m *message.NewView) message.View {
+	if m == nil || m.Cert == nil {
+		return 0
+	}
+	return m.Cert.View
 }
 
 // target returns the view that the replica asks for, or else its current view.
@@ -149,6 +158,9 @@ func (o *oracle) onMessage(h *host, from message.ReplicaID, msg message.Message)
 		}
 		x.newSuspects = true
 	case *message.Blocks:
+		if !o.w.hosts[from].faulty {
+			o.w.liveness.lags[h.at].step = pulls{}
+		}
 		if q := m.Prepare; q != nil && (q.View > x.pulledPrepare.view || q.View == x.pulledPrepare.view && q.Seq > x.pulledPrepare.at.Seq) {
 			x.pulledPrepare = vote{q.View, q.Base, q.Point()}
 		}
@@ -161,6 +173,7 @@ func (o *oracle) onMessage(h *host, from message.ReplicaID, msg message.Message)
 	case *message.Status:
 		if m.Epoch == x.state.Epoch {
 			x.statuses[from] = *m
+			h.roundTrips.onPong(h.now(), from, m.Echo)
 			x.highestDecided[from] = max(x.highestDecided[from], m.Decided)
 			x.handover.contacts[from].onStatus(h.now(), m)
 		}
@@ -224,7 +237,10 @@ func (x *received) recordOutput(o *oracle, h *host, out *core.Output, fail func(
 			fail(x.checkTimeout(h))
 		case core.RecordBlock:
 			o.noteLogged(r.Block.Payload)
+			o.w.liveness.proposed = max(o.w.liveness.proposed, r.Block.Header.Seq)
 			x.highestBody = max(x.highestBody, r.Block.Header.Seq)
+		case core.RecordNewView:
+			x.baseView = baseView(r.Message.(*message.NewView))
 		case core.RecordState:
 			x.newVotes = x.newVotes || r.State.Tip != x.state.Tip
 			if r.State.View > x.state.View && h.leads(x.state.View) {

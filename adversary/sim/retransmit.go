@@ -95,7 +95,7 @@ func (x *received) missingAt(h *host, i int, decided message.Seq) (need [repeate
 	need[repeatedCheckpoint] = x.repeats.checkpoint > at.Low.Seq && s.Stable < x.repeats.checkpoint
 	target := x.target(h)
 	need[repeatedViewChange] = target > at.View && s.Entered < target && !x.withholds
-	need[repeatedLeave] = x.repeats.leave > at.View && s.Entered < target && s.Target < x.repeats.leave
+	need[repeatedLeave] = min(target, x.repeats.leave) > at.View && s.Entered < target && s.Target < x.repeats.leave
 	return need
 }
 
@@ -136,14 +136,19 @@ func (x *received) checkRepeats(o *oracle, h *host) string {
 // grace returns the time beyond a timeout that a retransmission may take on the replica's clock, to allow for syncs and
 // late timers.
 func (s *Scenario) grace() clock.Duration {
-	slow, late := clock.Duration(0), clock.Duration(0)
+	slow := clock.Duration(0)
 	for i := range s.Disks {
 		slow = max(slow, s.Disks[i].By)
 	}
+	return 2*(s.lateness()+s.TurnMax+s.Beat) + 4*(slow+s.SyncMax) + 2*gapMost
+}
+
+// lateness returns by how much a timer may be late.
+func (s *Scenario) lateness() (late clock.Duration) {
 	for i := range s.Clocks {
 		late = max(late, s.Clocks[i].Late+s.Clocks[i].Grain)
 	}
-	return 2*(late+s.TurnMax+s.Beat) + 4*(slow+s.SyncMax) + 2*gapMost
+	return late
 }
 
 // pauseLeast is the shortest delay of a timer that counts as a pause of the process (T5).

@@ -36,6 +36,12 @@ type Scenario struct {
 	Encode    bool `toml:"encode,omitempty,omitzero"`    // every message between replicas is encoded and decoded
 	Keep      int  `toml:"keep,omitempty,omitzero"`      // minimum number of blocks that log compaction retains; a replica that needs older ones uses state transfer; 0 disables compaction
 
+	// Padding adds this many chunks of 1 MiB to each snapshot, so that a download has several parts. It needs Keep.
+	Padding int `toml:"padding,omitempty,omitzero"`
+	// Trickle is the time until which the first client sends a few operations a second, even if enough blocks are
+	// decided. The run does not end earlier.
+	Trickle clock.Duration `toml:"trickle,omitempty,omitzero"`
+
 	// Watch has clients watch events, and is the number of events that replicas retain.
 	Watch int `toml:"watch,omitempty,omitzero"`
 	// Reads has clients also read, mainly right after writes, restarts, and changes of views and epochs.

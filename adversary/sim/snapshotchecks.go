@@ -2,12 +2,14 @@ package sim
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	form "github.com/twothirds-bft/twothirds/pbft/snapshot"
+	"github.com/twothirds-bft/twothirds/pbft/transfer"
 )
 
 // onInstalled checks that the snapshot from which a correct replica starts has the state and the session table that
@@ -42,6 +44,18 @@ func (o *oracle) checkGeneration(h *host, does string, m *form.Manifest) {
 	}
 }
 
+// checkParts checks that a correct replica stores only certified parts of snapshots (C7).
+func (o *oracle) checkParts(h *host, out *transfer.FetcherOutput) {
+	if s := out.Open; s != nil && s.Manifest.Root() != s.Cert.Root {
+		o.w.fail("C7", fmt.Sprintf("replica %d stores a manifest that does not match the certificate of block %d", h.at, s.Cert.Seq))
+	}
+	for _, c := range out.Write {
+		if sha256.Sum256(c.Data) != c.Digest {
+			o.w.fail("C7", fmt.Sprintf("replica %d stores a chunk that does not match its manifest", h.at))
+		}
+	}
+}
+
 // onOffered checks that a correct replica has the snapshots that its HOLDS offers (C8).
 func (o *oracle) onOffered(h *host, m *message.Holds) {
 	for _, c := range m.Snapshots {
@@ -50,6 +64,26 @@ func (o *oracle) onOffered(h *host, m *message.Holds) {
 		} else {
 			o.checkGeneration(h, "offers", k.Manifest)
 		}
+	}
+}
+
+// onCertified checks the first certificate that a correct replica stores for a snapshot, which may displace an older
+// one. Peers must be able to download the new snapshot, and requests alone must not keep displacing theirs (C5).
+func (o *oracle) onCertified(h *host, k *stateFile) {
+	s := &h.states
+	continued := slices.DeleteFunc(s.certified(), func(c *stateFile) bool { return c.Point.Seq+1 < s.holds.First })
+	if k.checkpoint == nil && len(continued) > 0 {
+		o.w.fail("C5", fmt.Sprintf("replica %d prefers the snapshot of block %d, which lacks a checkpoint certificate, to an older one", h.at, k.Point.Seq))
+	}
+	if len(continued) < 2 || s.replacing || s.requested || o.w.logMark(h.app.seq).Bytes >= o.w.logMark(continued[0].Point.Seq).Bytes+16<<20 {
+		return
+	}
+	grown := o.w.logMark(k.Point.Seq).Bytes - o.w.logMark(s.displacedAt).Bytes
+	if s.displacedAt > 0 && k.Point.Seq > s.displacedAt && grown < s.leastBlocks*o.w.sc.blockBytes() {
+		o.w.fail("C5", fmt.Sprintf("replica %d displaces certified snapshots with those of blocks %d and %d, although the log has grown by only %d bytes", h.at, s.displacedAt, k.Point.Seq, grown))
+	}
+	if k.life == h.life { // a restart forgets the schedule
+		s.displacedAt = k.Point.Seq
 	}
 }
 

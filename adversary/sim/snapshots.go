@@ -18,6 +18,7 @@ import (
 // states is a replica's state for snapshots and state transfer.
 type states struct {
 	stateFiles // what survives a crash
+	exchanged
 
 	machine     *transfer.Machine // nil while the process is down, and in runs without log compaction
 	alarm       events.Alarm      // for the machine's next turn
@@ -30,6 +31,21 @@ type states struct {
 	leastBlocks uint64            // minimum number of blocks between two snapshots
 	trusted     message.Digest    // see transfer.Config.Trust
 	rate        uint64            // upload limit for state transfer, in bytes per second
+	reached     []message.Epoch   // by member: the last epoch in which it has pinged on its link (spec G9)
+	installing  bool              // the process restarts from a snapshot that it has downloaded
+}
+
+// exchanged is what the invariants know of a process's dealings with its peers.
+type exchanged struct {
+	holds       message.Holds            // what it has offered last
+	heard       [][]message.SnapshotCert // what each member has last offered it
+	requested   bool                     // it has asked for a new snapshot
+	displacedAt message.Seq              // the last snapshot that has displaced a certified one without a need
+}
+
+// offers reports whether the process offers a snapshot, with whichever certificate.
+func (s *states) offers(c *message.SnapshotCert) bool {
+	return slices.ContainsFunc(s.holds.Snapshots, func(o message.SnapshotCert) bool { return o.Root == c.Root })
 }
 
 // stateFiles holds the snapshot files. Each is written atomically.
@@ -43,10 +59,12 @@ type stateFiles struct {
 type stateFile struct {
 	*form.Manifest
 
+	padding    []transfer.Chunk // the chunks before stream
 	stream     []byte
 	cert       *message.SnapshotCert   // nil if it is not certified yet
 	checkpoint *message.CheckpointCert // that confirms it, or nil
 	mistake    int                     // see executor.mistake
+	life       int                     // the incarnation that has written it
 	damaged    bool                    // it cannot be read
 	aside      bool                    // the recovery plan has set it aside until a newer one is certified
 	restored   bool                    // the running process has started from it
@@ -60,9 +78,13 @@ func newStates(sc *Scenario, src Source) states {
 	if sc.Keep == 0 {
 		return states{}
 	}
+	slowest := uint64(16 << 10)
+	if sc.Padding > 0 {
+		slowest = form.ChunkBytes
+	}
 	return states{
 		slow:        writeFactors[src.Draw("slowness", uint64(len(writeFactors)))] * (sc.SyncMax + clock.Millisecond),
-		leastBlocks: 1 + src.Draw("least", uint64(2*sc.Interval)), rate: 1 << (14 + src.Draw("rate", 8)),
+		leastBlocks: 1 + src.Draw("least", uint64(2*sc.Interval)), rate: slowest << src.Draw("rate", 8),
 	}
 }
 
@@ -119,13 +141,24 @@ func (f *stateFiles) write(d message.Digest, data []byte) {
 }
 
 func (k *stateFile) chunk(i int) []byte {
+	if i < len(k.padding) {
+		return k.padding[i].Data
+	}
+	i -= len(k.padding)
 	return k.stream[i*form.ChunkBytes : min((i+1)*form.ChunkBytes, len(k.stream))]
 }
 
+// partBytes returns the length of the longest part.
+func (k *stateFile) partBytes() uint64 { return min(k.Size, form.ChunkBytes) }
+
 // encodeState returns the file of a complete snapshot.
-func encodeState(s *snapshot) *stateFile {
-	k := &stateFile{mistake: s.mistake, stream: s.stream}
+func encodeState(s *snapshot, padding []transfer.Chunk) *stateFile {
+	k := &stateFile{mistake: s.mistake, padding: padding, stream: s.stream}
 	k.Manifest = &form.Manifest{Point: s.point, Version: s.version, State: s.state, Clients: s.clients, Size: uint64(len(k.stream)), Again: s.again}
+	for _, c := range padding {
+		k.Chunks = append(k.Chunks, c.Digest)
+		k.Size += form.ChunkBytes
+	}
 	for c := range slices.Chunk(k.stream, form.ChunkBytes) {
 		k.Chunks = append(k.Chunks, sha256.Sum256(c))
 	}

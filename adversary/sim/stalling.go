@@ -53,9 +53,6 @@ func (g *gen) planTerms() {
 	g.s.Ahead = 1
 }
 
-// timeouts is a duration in units of the longest timeout that a correct replica had at each moment.
-type timeouts float64
-
 // These are the parts of the bound on a task, besides the terms of faulty primaries.
 const (
 	// failedTimeouts is the cost of a view that fails: the NEW-VIEW timer and the progress timer.
@@ -100,20 +97,24 @@ func (w *World) watchStalls() {
 
 func (w *World) checkStalls() {
 	w.after(stallCheck, w.checkStalls)
+	if w.quorumAwaitsSnapshot() { // lag bounds that wait
+		return
+	}
 	longest := floor
 	for _, h := range w.hosts {
 		switch {
 		case !h.available():
-		case h.core != nil && h.needsSnapshot(): // a task may need it, and timeouts do not bound a download (spec C7)
-			return
 		case h.core != nil:
 			longest = max(longest, h.core.Status().Timeout)
 		case h.life > 0: // it has crashed
 			return
 		}
 	}
-	s, step := &w.stalls, timeouts(stallCheck)/timeouts(longest)
+	s, step := &w.stalls, inTimeouts(stallCheck, longest)
 	s.now += step
+	if slices.ContainsFunc(w.hosts, (*host).needsSnapshot) { // a change or a level may need each member's confirmation
+		step = 0
+	}
 	if e := w.operator.epochs.Epoch(); e != s.epoch {
 		s.epoch, s.change = e, 0
 	}
@@ -133,7 +134,7 @@ func (w *World) checkStalls() {
 		w.fail("F3", fmt.Sprintf("a feature level that a quorum has chosen does not begin within %.0f timeouts: %s", most, w.describeProgress()))
 	}
 	for _, h := range w.hosts {
-		if h.available() && h.core != nil {
+		if h.running() && !h.needsSnapshot() {
 			w.checkHeldRequests(h)
 		}
 	}
@@ -170,10 +171,11 @@ func (s *Scenario) viewsBound() timeouts {
 	return round
 }
 
-// faultyBound returns how long faulty primaries can lead in a row: a term and three timeouts each (spec T8).
-func (s *Scenario) faultyBound() timeouts {
-	return timeouts(len(s.Faulty())) * (timeouts(s.term())/timeouts(floor) + graceTimeouts + 1)
-}
+// faultyBound returns how long faulty primaries can lead in a row.
+func (s *Scenario) faultyBound() timeouts { return timeouts(len(s.Faulty())) * s.turnBound() }
+
+// turnBound returns how long one primary can lead: a term and three timeouts (spec T8).
+func (s *Scenario) turnBound() timeouts { return inTimeouts(s.term(), floor) + graceTimeouts + 1 }
 
 // epochBound returns how long the two intervals that end an epoch may take: a timeout for each window of blocks, and
 // their execution (spec G5).

@@ -10,7 +10,7 @@ import "slices"
 var groupChances = []struct {
 	group   string
 	percent uint64
-}{{"clients", 25}, {"links", 40}, {"processes", 50}, {"disks", 20}, {"clocks", 25}, {"states", 22}, {"pools", 8}}
+}{{"clients", 25}, {"links", 32}, {"processes", 50}, {"disks", 20}, {"clocks", 25}, {"states", 22}, {"pools", 8}}
 
 // goalPercent is the percentage of runs that have a goal.
 const goalPercent = 10

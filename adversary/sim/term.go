@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
@@ -20,7 +21,8 @@ const (
 )
 
 // term bounds the time for which a replica's term has run. It is at least used, which counts only load that the replica
-// certainly has, and at most borrowed plus the time since entered. All instants are on the replica's clock.
+// certainly has, and at most borrowed plus the time since entered, less idle. All
+// instants are on the replica's clock.
 type term struct {
 	floor, least clock.Duration // the replica's shortest timeout and term
 	view         message.View
@@ -31,7 +33,11 @@ type term struct {
 	decidedAt    clock.Instant // of the last decision, or else of the entry
 	used         clock.Duration
 	counted      clock.Instant
+	runsFrom     clock.Instant // the period of load has certainly begun by then, and lasts until runsTo
 	runsTo       clock.Instant
+	mayRunTo     clock.Instant  // it has certainly ended by then
+	idle         clock.Duration // the time in this view for which the term has certainly not run
+	doublings    int            // the fewest that the timeout has had in this view
 	timeout      clock.Duration // after the previous output; 0 while used is below least
 	skipped      bool           // the replica has found the first primary of an epoch to be down
 	overAt       clock.Instant  // since when the primary must hand over, or a backup suspect it; otherwise zero
@@ -40,7 +46,15 @@ type term struct {
 func newTerm(h *host, view message.View) term {
 	cfg, now := h.config(), h.now()
 	least := max(cmp.Or(cfg.Term, termFloors*cfg.TimeoutFloor), termTimeouts*cfg.TimeoutFloor)
-	return term{floor: cfg.TimeoutFloor, least: least, view: view, entered: now, decidedAt: now}
+	return term{floor: cfg.TimeoutFloor, least: least, view: view, entered: now, decidedAt: now, doublings: math.MaxInt}
+}
+
+// next returns the term of a view that the replica has just entered. The period of load goes on.
+func (t *term) next(h *host, view message.View) term {
+	n := newTerm(h, view)
+	n.warmTo = t.warmUpEnd(h.now())
+	n.runsFrom, n.runsTo, n.mayRunTo = t.runsFrom, t.runsTo, t.mayRunTo
+	return n
 }
 
 // term returns the length of a term at the shortest timeout.
@@ -48,7 +62,12 @@ func (s *Scenario) term() clock.Duration {
 	return max(cmp.Or(s.Term, termFloors*floor), termTimeouts*floor)
 }
 
-func (t *term) mayBeOver(now clock.Instant) bool { return t.borrowed+now.Sub(t.entered) >= t.least }
+// mayBeOver reports whether the term may have run for its length, which is at least four timeouts.
+func (t *term) mayBeOver(h *host) bool {
+	doublings := min(t.doublings, h.core.Progress().Backoff)
+	length := max(t.least, termTimeouts*min(t.floor<<doublings, h.config().TimeoutCap))
+	return t.borrowed+h.now().Sub(t.entered)-t.idle >= length
+}
 
 func (t *term) mayBeOverstayed(now clock.Instant) bool {
 	return t.borrowed+now.Sub(t.entered) >= t.least+graceTimeouts*t.floor
@@ -69,25 +88,50 @@ func (t *term) count(now clock.Instant, decided message.Seq, obliged bool) {
 		t.decidedAt = now
 		obliged = true
 	}
-	t.used += max(min(now.Sub(t.counted), t.runsTo.Sub(t.counted)), 0)
+	from := cmp.Or(t.counted, now)
+	t.used += max(min(now.Sub(from), t.runsTo.Sub(from)), 0)
+	t.idle += max(min(now.Sub(from), now.Sub(t.mayRunTo)), 0)
 	t.counted, t.decided = now, decided
-	if obliged {
-		t.runsTo = now.Add(t.least / 3)
+	if !obliged {
+		return
 	}
+	if now.After(t.runsTo) {
+		t.runsFrom = now
+	}
+	t.runsTo = now.Add(min(max(now.Sub(t.runsFrom), t.least/3), 2*t.least))
+}
+
+// noteIdleness lets the term of a primary run for a mute voter (R2), and notes until when any term may run.
+func (x *received) noteIdleness(h *host, decided bool) {
+	t, now := &x.term, h.now()
+	s := h.core.Progress()
+	mute := x.otherVoters(h, x.reportsMute) > 0
+	if next := now.Add(t.floor); mute && h.leads(t.view) && s.Target == t.view && t.runsTo.Before(next) {
+		t.runsFrom, t.runsTo = now, next
+	}
+	loaded := mute || x.awaitsBlock(s.Decided.Seq) || s.Decided.Seq < h.core.End() || s.Pending > 0 || decided
+	if end := now.Add(2 * max(t.least, termTimeouts*max(s.Timeout, x.repeats.longestTimeout))); loaded && end.After(t.mayRunTo) {
+		t.mayRunTo = end
+	}
+	t.doublings = min(t.doublings, s.Backoff)
+}
+
+func (x *received) reportsMute(r int) bool {
+	return x.statuses[r].Mute && x.statuses[r].Entered == x.state.View
 }
 
 // checkTerm checks an output against both ends of the term.
 func (x *received) checkTerm(o *oracle, h *host, out *core.Output, decided message.Seq) {
 	what := x.checkEarlySuspect(o, h, out)
+	advanced := decided > x.term.decided
 	if x.term.view != x.state.View {
-		warmTo := x.term.warmUpEnd(h.now())
-		x.term = newTerm(h, x.state.View)
-		x.term.warmTo = warmTo
+		x.term = x.term.next(h, x.state.View)
 		if h.now().Sub(x.handover.targetSince) >= x.term.floor {
 			x.term.borrowed = x.term.least - termTimeouts*x.term.floor
 		}
 	}
-	x.term.count(h.now(), decided, x.awaitsBlock(decided))
+	x.term.count(h.now(), decided, x.awaitsBlock(decided) && x.target(h) == x.state.View && !h.core.Newcomer())
+	x.noteIdleness(h, advanced)
 	what = cmp.Or(what, x.checkTermEnds(o, h))
 	if what != "" {
 		o.w.fail("T8", fmt.Sprintf("replica %d (incarnation %d) %s", h.at, h.life, what))

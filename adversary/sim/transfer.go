@@ -40,6 +40,8 @@ func (h *host) startTransfer(low message.Point) {
 	log = append(log, w.logMark(h.app.seq))
 	s.machine = transfer.NewMachine(cfg, here, log, first)
 	s.machine.Stable(low.Seq)
+	s.exchanged = exchanged{holds: message.Holds{First: first}, heard: make([][]message.SnapshotCert, w.sc.Replicas)}
+	s.reached = make([]message.Epoch, w.sc.Replicas)
 	if s.replacing {
 		s.machine.Lost(0) // the recovery plan has removed it already
 	}
@@ -58,6 +60,7 @@ func (h *host) connect(o *host) {
 		from.greet(to)
 		if from.states.machine != nil && from.knows(to) {
 			from.states.machine.Linked(to)
+			from.states.reached[to] = 0
 		}
 	}
 }
@@ -82,6 +85,24 @@ func (w *World) reconnect() {
 func (h *host) stopTransfer() {
 	s := &h.states
 	s.machine, s.alarm, s.fill, s.writing, s.replacing = nil, events.Alarm{}, 0, nil, false
+}
+
+// passToTransfer gives the machine a member's message.
+func (h *host) passToTransfer(v message.Verified, now clock.Instant) {
+	s := &h.states
+	if s.machine == nil || v.FromClient() {
+		return
+	}
+	switch m := v.Message().(type) {
+	case *message.Holds:
+		s.heard[v.From()] = m.Snapshots
+	case *message.Status:
+		if m.Nonce != 0 && m.Epoch == h.epoch() && m.Epoch != s.reached[v.From()] {
+			s.reached[v.From()] = m.Epoch
+			s.machine.Reached(v.From())
+		}
+	}
+	s.machine.Take(v.From(), v.Message(), now)
 }
 
 // afterExecution tells the machine that a block was executed, and writes a snapshot if the machine asks for one.
@@ -117,7 +138,8 @@ func (h *host) completeState() *stateFile {
 	if s.writing.stream == nil {
 		h.finishSnapshot()
 	}
-	k := encodeState(s.writing)
+	k := encodeState(s.writing, h.w.sc.paddingAt(s.writing.point.Seq))
+	k.life = h.life
 	s.put(k)
 	s.writing, s.lostFiles = nil, false
 	return k
@@ -165,6 +187,9 @@ func (h *host) carryOutKeeper(o *transfer.KeeperOutput) bool {
 	}
 	for _, c := range o.Store {
 		if k := s.find(c.Seq); k != nil && k.Root() == c.Root {
+			if k.cert == nil && !h.faulty {
+				h.w.oracle.onCertified(h, k)
+			}
 			k.cert = c
 		} else {
 			h.w.fail("C3", fmt.Sprintf("replica %d stores a certificate for a snapshot of block %d that it does not have", h.at, c.Seq))
@@ -210,6 +235,9 @@ func (h *host) cutLog() bool {
 // carryOutFetcher carries out the output of a Fetcher, except for its requests.
 func (h *host) carryOutFetcher(o *transfer.FetcherOutput) bool {
 	s := &h.states
+	if !h.faulty {
+		h.w.oracle.checkParts(h, o)
+	}
 	if o.Drop {
 		s.setFetching(nil)
 		if h.diedAfterWrite() {
@@ -254,8 +282,8 @@ func (h *host) carryOutFetcher(o *transfer.FetcherOutput) bool {
 func (h *host) install(s *transfer.State) {
 	h.w.oracle.checkDownloaded(h, &s.Cert)
 	h.checkConfirmed(s)
-	k := &stateFile{Manifest: s.Manifest, cert: &s.Cert, checkpoint: s.Checkpoint}
-	for _, d := range s.Manifest.Chunks {
+	k := &stateFile{Manifest: s.Manifest, cert: &s.Cert, checkpoint: s.Checkpoint, padding: h.w.sc.paddingAt(s.Cert.Seq)}
+	for _, d := range s.Manifest.Chunks[min(len(k.padding), len(k.Chunks)):] {
 		k.stream = append(k.stream, h.states.chunks[d]...)
 	}
 	h.states.put(k)
@@ -268,6 +296,7 @@ func (h *host) install(s *transfer.State) {
 	}
 	h.w.Sometimes(stateInstalled, true)
 	h.w.oracle.references[h.at].again = k.Again
+	h.states.installing = true
 	h.stopOrderly()
 	h.restart(clock.Duration(1+h.src.Draw("again", 20))*clock.Millisecond, false)
 }
@@ -276,7 +305,11 @@ func (h *host) install(s *transfer.State) {
 func (h *host) sendAll(list []transfer.Outgoing) bool {
 	for _, m := range list {
 		if holds, ok := m.Msg.(*message.Holds); ok && !h.faulty {
+			h.states.holds = *holds
 			h.w.oracle.onOffered(h, holds)
+		}
+		if q, ok := m.Msg.(*message.FetchState); ok && !h.w.oracle.vouched[q.Root] {
+			h.states.requested = true
 		}
 		h.send([]core.Outgoing{{To: m.To, Msg: m.Msg}})
 		if h.core == nil {

@@ -36,6 +36,7 @@ type World struct {
 	oracle    *oracle
 	operator  operator
 	stalls    stalls
+	liveness  liveness
 	scratch   []byte // buffer for recheck
 	failure   *Failure
 	broken    *Failure // the expected violation in a run with more than f faulty replicas
@@ -243,6 +244,7 @@ func (w *World) build(src Source) {
 
 // start starts replicas, clients and faults.
 func (w *World) start(src Source, ring *cryptotest.Ring) {
+	w.liveness = newLiveness(w)
 	isolated(func() { // and through run, because the application's constructor may fail
 		for _, h := range w.hosts {
 			w.run(&event{host: h, action: action{run: func() {
@@ -262,6 +264,7 @@ func (w *World) start(src Source, ring *cryptotest.Ring) {
 	w.scheduleFloods(src, ring)
 	w.scheduleFaults()
 	w.watchStalls()
+	w.trickle()
 	if len(w.sc.Changes) > 0 {
 		w.after(0, w.operate)
 	}
@@ -342,7 +345,7 @@ func (w *World) finished() bool {
 			return false
 		}
 	}
-	if w.awaitsWatchers(goal) || w.unreplaced() != nil || w.elapsed() < w.lastScrub {
+	if w.awaitsWatchers(goal) || w.unreplaced() != nil || w.elapsed() < max(w.lastScrub, w.sc.Trickle) {
 		return false
 	}
 	w.shrinking = w.sc.Keep > 0 // a term may end meanwhile

@@ -65,7 +65,7 @@ func simulateCommand() *cobra.Command {
 Each seed determines one simulation run. A run executes the real consensus code in virtual time and
 injects faults: up to f Byzantine replicas, crashes with torn disk writes, message loss, partitions
 and pauses. Each run also draws its own features, such as state transfer and changes of members.
-Safety invariants are checked after every event, and liveness at the end of the run. The summary
+Safety invariants are checked after every event, and liveness whenever the links work. The summary
 says how many runs reached a view change, a state transfer and so on.
 
 For each failure, the command prints a 'twothirds replay' command that reproduces it. It stops early
