@@ -98,6 +98,10 @@ var kinds = []kind{
 	{name: "catch-up", do: catchUp, needs: pursuesGoal},
 	{name: "solicit", do: solicit, needs: pursuesGoal},
 	{name: "attack-backup", do: attackBackup, needs: pursuesGoal},
+	{name: "decide", do: decide, needs: pursuesGoal},
+	{name: "late-links", do: each(lateLinks), needs: pursuesGoal},
+	{name: "hold-snapshots", do: holdBack(message.KindState), needs: pursuesGoal},
+	{name: "hold-blocks", do: holdBack(message.KindBlocks), needs: pursuesGoal},
 }
 
 // The sequels make combinations frequent that independent choices would rarely produce.

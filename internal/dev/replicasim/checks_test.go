@@ -173,6 +173,8 @@ func (c *cluster) endFaults() {
 	deliverReplies(c, action{})
 	for _, n := range c.machines {
 		n.crash.Store(nil)
+		n.jam.Store(nil)
+		n.linkDelay = 0
 		n.outage.Store(nil)
 		n.aborts.Store(false)
 		n.disk.LeaveFree(-1)

@@ -42,6 +42,7 @@ type cluster struct {
 	watches    watches
 	saboteur   saboteur
 	strangers  int           // keys that floods have invented
+	installs   int           // downloads that replicas have completed
 	readers    uint64        // that have begun
 	skew       atomic.Int64  // the time between the arrivals of a read at consecutive replicas
 	byKey      sync.Map      // the machines

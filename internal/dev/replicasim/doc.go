@@ -40,6 +40,8 @@
 //   - A replica that has just started claims blocks that its log lacks.
 //   - After the faults have ended, the cluster does not answer, the replicas do not reach the same state, or a replica
 //     with a compacted log does not get a whole snapshot again.
+//   - While a replica returns beside a source of old snapshots or a crash, the cluster stalls for longer than the schedule
+//     explains, or more than two snapshots are installed. Every eleventh seed draws such a schedule, as does -goal stall.
 //   - At the end, a correct replica is not ready, or is still ready three seconds after it is cut off. Or it
 //     reports a problem with the time that no Byzantine member explains.
 //   - A replica's metrics miscount the operations that it has executed, or lack a view change that its status shows.

@@ -26,6 +26,7 @@ var goals = []goal{
 	{goalPreventBackup, drawSabotage},
 	{goalForgeBackup, drawSabotage},
 	{goalLockOut, drawLockOut},
+	{goalStall, drawStall},
 }
 
 // generateGoal returns the schedule of a seed. Consecutive seeds go through the goals whose names contain a text.

@@ -43,6 +43,9 @@ type node struct {
 	aborts   atomic.Bool  // its application fails in the next block
 	slowness atomic.Int64 // the delay of COMMITs to it, and the time that its Execute takes
 
+	jam       atomic.Pointer[jam] // the newest one
+	linkDelay time.Duration       // see lateLinks
+
 	piecesSent atomic.Uint64
 
 	// The configuration of the next start.
@@ -175,6 +178,7 @@ func (p *process) connect(h transport.Handler, up func(transport.Peer)) (transpo
 		}
 		h, wrap = l.Handler(h), l.Wrap
 	}
+	p.delayLinks()
 	e, err := c.network.Join(n.key.Public(), transport.Config{Members: c.members, Override: c.overrideOf, Handler: h, OnUp: up, Admit: c.admits})
 	if err != nil {
 		return nil, err

@@ -115,6 +115,7 @@ func (n *node) adviseOnDisk(p *process, err error) bool {
 	switch {
 	case errors.Is(err, pbft.ErrStateFetched):
 		n.cluster.reach(reachStateTransfer)
+		n.cluster.installs++
 		cert := n.newestCertificate()
 		endedSince := func(e message.EpochCert) bool { return cert.Seq <= e.Stable.Seq && e.Stable.Epoch < cert.Epoch }
 		if cert != nil && slices.ContainsFunc(p.replica.Epochs(), endedSince) {

@@ -163,6 +163,9 @@ func (e processEndpoint) Send(to transport.Peer, f transport.Frame) bool {
 	if e.p.dead.Load() {
 		return false
 	}
+	if e.jammed(to, f) {
+		return true
+	}
 	if len(f.Data) > 0 && message.Kind(f.Data[0]) == message.KindPiece {
 		return e.sendPiece(to, f)
 	}

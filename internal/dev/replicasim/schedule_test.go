@@ -56,6 +56,8 @@ type config struct {
 	Byzantine []int  `json:"byzantine,omitempty"` // ids from Replicas on are those of joiners
 	Behaviour string `json:"behaviour,omitempty"` // of the Byzantine replicas, as liar.Parse reads it
 	Goal      string `json:"goal,omitempty"`      // that they pursue; see the table of goals
+
+	Draws map[string]uint64 `json:"draws,omitempty"` // fixes the choices of the behaviour that have these labels
 }
 
 func (c *config) f() int { return (c.Replicas - 1) / 3 }

@@ -25,11 +25,18 @@ func drawSeat(g *generator) []action {
 	return []action{{Do: "unseat", Ms: 20 + g.IntN(40)}, {Do: "load", N: 1 + g.IntN(4)}}
 }
 
-// equip returns a behaviour that also knows the interval and can invent clients.
+// equip returns a behaviour that also knows the interval, can invent clients, and follows config.Draws.
 func (c *cluster) equip(b liar.Behaviour) *liar.Behaviour {
 	begin := b.New
 	b.New = func(e *liar.Env) liar.Sender {
 		e.Interval, e.Invent = c.genesis.Interval, func(i int) message.Signer { return c.key(firstInventedKey + i) }
+		draw := e.Draw
+		e.Draw = func(label string, n uint64) uint64 {
+			if v, ok := c.config.Draws[label]; ok {
+				return v % n
+			}
+			return draw(label, n)
+		}
 		return begin(e)
 	}
 	return &b

@@ -81,6 +81,8 @@ func runSeeds(t *testing.T, count uint64, totals *totals) {
 				s = generateBursts(seed)
 			} else if *goalsFlag {
 				s = generateGoal(seed, *goalFlag)
+			} else if seed%stallEvery == 0 && !totals.changes && !*stateFlag {
+				s = generateGoal(seed, goalStall)
 			}
 			r := run(t, s)
 			failures := totals.add(r)
@@ -190,6 +192,8 @@ func (s *totals) check(t *testing.T) {
 	}
 	if s.changes {
 		all = append(all, changeMilestones...)
+	} else {
+		all = append(all, reachNeededInstall, reachDecideInDownload)
 	}
 	if *stateFlag {
 		all = append(all, reachCrashInScan, reachLoadedScan, reachOldRepeat, reachPostponedRepeat)
