@@ -183,3 +183,47 @@ func TestAnswerTimesAreForgotten(t *testing.T) {
 		require.Equal(t, answerTimeoutFirst, f.source(1).answerTimeout(), name)
 	}
 }
+
+// Spec C7: only a later snapshot that this replica can download makes another obsolete.
+func TestWhatReplacesASnapshot(t *testing.T) {
+	for name, tc := range map[string]struct {
+		seq                message.Seq
+		confirms, unusable bool
+		want               bool
+	}{
+		"a later one":        {seq: 32, want: true},
+		"one of that block":  {seq: firstOffer.Seq},
+		"an unconfirmed one": {seq: 32, confirms: true},
+		"an unusable one":    {seq: 32, unusable: true},
+	} {
+		f := inTurn(t)
+		other := message.SnapshotCert{Epoch: 1, Seq: tc.seq, Root: otherOffer.Root}
+		f.confirms = tc.confirms
+		if tc.unusable {
+			f.unusable = []message.Digest{other.Root}
+		}
+
+		for _, id := range []message.ReplicaID{2, 3} {
+			f.Linked(id)
+			f.Hear(id, &message.Holds{First: 32, Snapshots: []message.SnapshotCert{other}})
+		}
+
+		require.Equal(t, tc.want, f.obsolete(&firstOffer, turnStart), name)
+	}
+}
+
+// Spec C7: a question stays open for the other members' answers until the next round, but changing offers do not pile up.
+func TestOpenQuestions(t *testing.T) {
+	f := NewFetcher(FetcherConfig{Members: fourVoters(t)})
+	f.confirms = true
+	offerFrom(f, 1, firstOffer)
+	f.askForCheckpoints(turnStart)
+	f.takeCheckpoint(1, &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: firstOffer.Seq}})
+
+	for _, seq := range []message.Seq{24, 32, 32} {
+		offerFrom(f, 2, message.SnapshotCert{Epoch: 1, Seq: seq, Root: otherOffer.Root})
+		f.askForCheckpoints(turnStart)
+	}
+
+	require.Equal(t, []message.Seq{firstOffer.Seq, 32}, f.questions)
+}
