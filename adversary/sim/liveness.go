@@ -66,14 +66,15 @@ func (w *World) disturbLink(from, to int, d clock.Duration) {
 	}
 	for _, h := range [...]*host{w.hosts[to], w.hosts[from]} {
 		if h.app.seq < w.liveness.stall.after {
-			h.impairedTo = max(h.impairedTo, w.elapsed()+d+stallCheck)
+			h.impairedTo = max(h.impairedTo, w.elapsed()+d)
 			return
 		}
 	}
 	w.disturb(d)
 }
 
-func (h *host) impaired() bool { return h.w.elapsed() < h.impairedTo }
+// impaired reports whether a link of the replica may still be faulty. Only the next message on it would show that.
+func (h *host) impaired() bool { return h.w.elapsed() < h.impairedTo+floor }
 
 // noteStartOrStop is called when a process starts or ends.
 func (h *host) noteStartOrStop() {
@@ -90,8 +91,8 @@ func (w *World) checkLiveness() {
 		return
 	}
 	disturbed := l.checked <= l.disturbedTo || w.runsMistake()
+	impaired := disturbed || slices.ContainsFunc(w.hosts, func(h *host) bool { return l.checked <= h.impairedTo })
 	l.checked = w.elapsed()
-	impaired := disturbed || slices.ContainsFunc(w.hosts, (*host).impaired)
 	if impaired || w.quorumAwaitsSnapshot() {
 		l.model.noteOutage(w)
 	}
