@@ -431,6 +431,10 @@ func (c *Core) noteRangeAnswer(i int, m *message.Blocks) {
 	if !waited { // otherwise the grace would grow by its own length
 		c.notePullTime(i, sent, m)
 	}
+	if sizeOf(m) < largeBytes && c.now.Sub(sent) <= c.timing.flightTime() {
+		c.peers[i].pulled = pullSample{} // nothing was queued ahead of this answer
+		c.updateGrace()
+	}
 	c.prefetch.adapt(c.now.Sub(sent), c.timing.flightTime())
 }
 

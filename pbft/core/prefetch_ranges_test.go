@@ -312,3 +312,17 @@ func TestGraceDoesNotFeedItself(t *testing.T) {
 
 	require.Zero(t, c.peers[1].pulled)
 }
+
+// Spec N9: prompt answers end the grace of a past congestion, even if they are small.
+func TestPromptRangeEndsTheGrace(t *testing.T) {
+	c := rated(t, 4, 3)
+	c.peers[1].pulled = pullSample{3 * clock.Second, c.now}
+	c.peers[2].pulled = c.peers[1].pulled
+	c.updateGrace()
+	require.Positive(t, c.prefetch.grace)
+	c.prefetch.notePull(1, 0, message.Point{Seq: 1}, c.now, clock.Second)
+
+	c.noteRangeAnswer(1, &message.Blocks{})
+
+	require.Zero(t, c.prefetch.grace)
+}
