@@ -76,6 +76,19 @@ func (w *World) pullBound(blocks int, timeout clock.Duration) timeouts {
 	return inTimeouts(clock.Duration(blocks)*each+w.oracle.grace, timeout)
 }
 
+// mayQueueFor returns for how long a late message suggests a narrow link, on which further answers are only waiting. To
+// pull those again would keep a replica on such a link from ever catching up (spec N9).
+func mayQueueFor(m message.Message) clock.Duration {
+	const slowestRate = 32 << 10 // bytes per second
+	size := 0
+	if answer, ok := m.(*message.Blocks); ok {
+		for i := range answer.Blocks {
+			size += len(answer.Blocks[i].Raw)
+		}
+	}
+	return clock.Duration(size) * clock.Second / slowestRate
+}
+
 // unreliable counts the members that are faulty or down.
 func (w *World) unreliable() (n int) {
 	for _, h := range w.hosts[:w.sc.Replicas] {

@@ -78,7 +78,7 @@ func (l *links) send(from, to int, m message.Message, arrive action) {
 		return
 	}
 	if f.flippedBit > 0 || f.delay > w.sc.Links.DelayMax+holdMaxHealed {
-		w.disturbLink(from, to, f.delay)
+		w.disturbLink(from, to, f.delay+mayQueueFor(m))
 	}
 	if f.replay > 0 {
 		l.replay(to, f.replay, arrive)

@@ -11,9 +11,9 @@ import (
 // liveness checks that the cluster recovers promptly (I13).
 //
 // The time limit of a run must allow for all of its work under its worst faults, so a stall of a hundred timeouts fits
-// into it. Two tighter bounds therefore apply whenever the links work:
+// into it. Two tighter bounds therefore apply whenever the links work and a quorum of correct voters runs:
 //
-//   - A quorum of correct voters that have all decided blocks decides another one within a few timeouts, plus a few for
+//   - A quorum of correct voters that are up to date decides another block within a few timeouts, plus a few for
 //     each member that cannot lead (checkDecides).
 //   - A correct replica that lacks decided blocks gets them within a few timeouts, plus the time that its links and
 //     disk need for them or for a snapshot (catchup.go).
@@ -101,7 +101,7 @@ func (w *World) checkLiveness() {
 	} else {
 		w.checkDecides(passed)
 	}
-	if impaired {
+	if impaired || !w.quorumRuns() {
 		clear(l.lags)
 		return
 	}
@@ -121,6 +121,12 @@ func (w *World) runsMistake() bool {
 
 // running reports whether a replica is correct, connected and up.
 func (h *host) running() bool { return h.available() && h.core != nil }
+
+// quorumRuns reports whether a quorum of correct voters is up, or only restarts from a download.
+func (w *World) quorumRuns() bool {
+	e := w.newestEpoch()
+	return e.powerIf(func(r int) bool { return w.hosts[r].running() || w.hosts[r].states.installing }) >= e.quorum()
+}
 
 // executedTop returns the highest block that a running replica has executed.
 func (w *World) executedTop() (top message.Seq) {

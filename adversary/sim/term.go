@@ -24,23 +24,23 @@ const (
 // certainly has, and at most borrowed plus the time since entered, less idle. All
 // instants are on the replica's clock.
 type term struct {
-	floor, least clock.Duration // the replica's shortest timeout and term
-	view         message.View
-	borrowed     clock.Duration // the most that a late NEW-VIEW may have taken from the term (V6)
-	entered      clock.Instant
-	warmTo       clock.Instant // the latest end of the warm-up after an earlier term (T1)
-	decided      message.Seq
-	decidedAt    clock.Instant // of the last decision, or else of the entry
-	used         clock.Duration
-	counted      clock.Instant
-	runsFrom     clock.Instant // the period of load has certainly begun by then, and lasts until runsTo
-	runsTo       clock.Instant
-	mayRunTo     clock.Instant  // it has certainly ended by then
-	idle         clock.Duration // the time in this view for which the term has certainly not run
-	doublings    int            // the fewest that the timeout has had in this view
-	timeout      clock.Duration // after the previous output; 0 while used is below least
-	skipped      bool           // the replica has found the first primary of an epoch to be down
-	overAt       clock.Instant  // since when the primary must hand over, or a backup suspect it; otherwise zero
+	floor, least     clock.Duration // the replica's shortest timeout and term
+	view             message.View
+	borrowed         clock.Duration // the most that a late NEW-VIEW may have taken from the term (V6)
+	entered          clock.Instant
+	warmTo           clock.Instant // the latest end of the warm-up after an earlier term (T1)
+	decided          message.Seq
+	decidedAt        clock.Instant // of the last decision, or else of the entry
+	used             clock.Duration
+	counted          clock.Instant
+	runsTo           clock.Instant  // it certainly runs until then
+	busyFrom, busyTo clock.Instant  // the period of load that decisions alone prove
+	mayRunTo         clock.Instant  // without further load, it has certainly paused by then
+	idle             clock.Duration // the time in this view for which the term has certainly not run
+	doublings        int            // the fewest that the timeout has had in this view
+	timeout          clock.Duration // after the previous output; 0 while used is below least
+	skipped          bool           // the replica has found the first primary of an epoch to be down
+	overAt           clock.Instant  // since when the primary must hand over, or a backup suspect it; otherwise zero
 }
 
 func newTerm(h *host, view message.View) term {
@@ -53,7 +53,8 @@ func newTerm(h *host, view message.View) term {
 func (t *term) next(h *host, view message.View) term {
 	n := newTerm(h, view)
 	n.warmTo = t.warmUpEnd(h.now())
-	n.runsFrom, n.runsTo, n.mayRunTo = t.runsFrom, t.runsTo, t.mayRunTo
+	n.busyFrom, n.busyTo = t.busyFrom, t.busyTo
+	n.runsTo, n.mayRunTo = t.busyTo, t.mayRunTo
 	return n
 }
 
@@ -86,19 +87,25 @@ func (t *term) warmUpEnd(now clock.Instant) clock.Instant {
 func (t *term) count(now clock.Instant, decided message.Seq, obliged bool) {
 	if !t.counted.IsZero() && decided > t.decided { // a decision in the first output may precede the entry
 		t.decidedAt = now
-		obliged = true
+		if now.After(t.busyTo) {
+			t.busyFrom = now
+		}
+		t.busyTo = now.Add(min(max(now.Sub(t.busyFrom), t.least/3), 2*t.least))
 	}
 	from := cmp.Or(t.counted, now)
 	t.used += max(min(now.Sub(from), t.runsTo.Sub(from)), 0)
 	t.idle += max(min(now.Sub(from), now.Sub(t.mayRunTo)), 0)
 	t.counted, t.decided = now, decided
-	if !obliged {
-		return
+	t.runUntil(t.busyTo)
+	if obliged {
+		t.runUntil(now.Add(t.least / 3))
 	}
-	if now.After(t.runsTo) {
-		t.runsFrom = now
+}
+
+func (t *term) runUntil(end clock.Instant) {
+	if end.After(t.runsTo) {
+		t.runsTo = end
 	}
-	t.runsTo = now.Add(min(max(now.Sub(t.runsFrom), t.least/3), 2*t.least))
 }
 
 // noteIdleness lets the term of a primary run for a mute voter (R2), and notes until when any term may run.
@@ -106,8 +113,9 @@ func (x *received) noteIdleness(h *host, decided bool) {
 	t, now := &x.term, h.now()
 	s := h.core.Progress()
 	mute := x.otherVoters(h, x.reportsMute) > 0
-	if next := now.Add(t.floor); mute && h.leads(t.view) && s.Target == t.view && t.runsTo.Before(next) {
-		t.runsFrom, t.runsTo = now, next
+	if next := now.Add(t.floor); mute && h.leads(t.view) && t.busyTo.Before(next) {
+		t.busyFrom = now // that time is no load
+		t.runUntil(next)
 	}
 	loaded := mute || x.awaitsBlock(s.Decided.Seq) || s.Decided.Seq < h.core.End() || s.Pending > 0 || decided
 	if end := now.Add(2 * max(t.least, termTimeouts*max(s.Timeout, x.repeats.longestTimeout))); loaded && end.After(t.mayRunTo) {
