@@ -93,4 +93,13 @@ func (g *gen) sourceBehaviour() string {
 func (g *gen) nameIn(list []liar.Behaviour) string { return oneOf(g.src, "behaviour", list...).Name }
 
 // corrupt makes a replica Byzantine.
-func (g *gen) corrupt(r int) { pursue(g.behaviour())(g, r) }
+func (g *gen) corrupt(r int) { pursue(g.withBadChunks(g.behaviour()))(g, r) }
+
+// withBadChunks has most behaviours also corrupt chunks if snapshots have several, because each source is then asked
+// for some.
+func (g *gen) withBadChunks(behaviour string) string {
+	if g.s.Padding == 0 || len(g.o.Behaviours) > 0 || !chance(g.src, "bad-chunks", 75) {
+		return behaviour
+	}
+	return "compose(" + behaviour + ",bad-chunks)"
+}
