@@ -313,6 +313,21 @@ func TestGraceDoesNotFeedItself(t *testing.T) {
 	require.Zero(t, c.peers[1].pulled)
 }
 
+// Spec N9: on a full link all ranges may be repeated, and the grace must still follow their queue.
+func TestQueuedRangeIsASample(t *testing.T) {
+	c := rated(t, 4, 3)
+	c.prefetch.grace = 3 * clock.Second
+	c.prefetch.notePull(1, 0, message.Point{Seq: 1}, second(1), clock.Second)
+	c.prefetch.notePull(1, 0, message.Point{Seq: 1}, second(5), clock.Second)
+	large := &message.Blocks{Blocks: []message.BlockData{{Raw: make([]byte, largeBytes)}}}
+
+	c.now = second(6)
+	c.noteArrival(large)
+	c.noteRangeAnswer(1, large)
+
+	require.Equal(t, 5*clock.Second-rateTrip, c.peers[1].pulled.took)
+}
+
 // Spec N9: prompt answers end the grace of a past congestion, even if they are small.
 func TestPromptRangeEndsTheGrace(t *testing.T) {
 	c := rated(t, 4, 3)

@@ -297,7 +297,7 @@ func (c *Core) sendPull(i int, k needKind, want message.Fetch) {
 
 // onBlocks handles the answer to a pull. Unsolicited answers are dropped (spec D1).
 func (c *Core) onBlocks(i int, m *message.Blocks) {
-	c.noteArrival(m)
+	defer c.noteArrival(m) // only earlier answers show whether this one has queued
 	if c.takeInherited(i, m) {
 		return
 	}
