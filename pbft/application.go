@@ -58,7 +58,7 @@ type ClientAdmitter interface {
 	//
 	// AdmitClient is called concurrently with itself and with Execute, and again for each retransmission, even of an
 	// operation that was executed. It must be fast, must not modify or keep op, and must not call the replica. A panic
-	// on a client's request stops the replica with ErrApplication.
+	// on a client's request stops the replica with ErrApplication. If the application embeds a state.Store, it is a rejection.
 	AdmitClient(client message.PublicKey, op []byte) error
 }
 

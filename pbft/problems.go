@@ -64,14 +64,15 @@ func (r *Replica) findProblems() *measure.Problems {
 	executor, snapshots := r.exec.Status(), r.snapshots.Status()
 	found := &measure.Problems{
 		measure.ProblemMigration:   executor.Versions.Problem,
-		measure.ProblemDeadline:    r.exec.FailedDeadline(),
+		measure.ProblemDeadline:    r.exec.DeadlineProblem(),
 		measure.ProblemConvicted:   r.convicted(),
 		measure.ProblemDisk:        nearlyFull("log", r.store.FreeBytes),
 		measure.ProblemSnapshots:   cmp.Or(snapshots.Differ, snapshots.Unrestorable, snapshots.Shortage),
 		measure.ProblemUntrusted:   snapshots.Distrusted,
 		measure.ProblemHiddenStore: r.hiddenStore(),
-		measure.ProblemPanic:       r.exec.RecentPanic(),
+		measure.ProblemPanic:       r.exec.RecentPanics(),
 		measure.ProblemIndex:       r.exec.IndexProblem(),
+		measure.ProblemLongCall:    r.exec.LongCall(),
 	}
 	switch err := r.teller.Load().Trouble(); {
 	case errors.Is(err, readings.ErrAhead):

@@ -28,6 +28,15 @@ func (foreignView) Observer() access.Observer { return nil }
 // Notice implements access.View.
 func (foreignView) Notice(access.Index) {}
 
+// CountRead implements access.View.
+func (foreignView) CountRead(int) {}
+
+// BeginUpkeep implements access.View.
+func (foreignView) BeginUpkeep() {}
+
+// EndUpkeep implements access.View.
+func (foreignView) EndUpkeep() {}
+
 // accessedView implements access.View.
 type accessedView struct{ *View }
 
@@ -38,10 +47,39 @@ func (v accessedView) Fail(err error) { v.end(err) }
 
 // Descend implements access.View.
 func (v accessedView) Descend(from, to string) iter.Seq2[string, []byte] {
-	return func(yield func(string, []byte) bool) {
-		v.store.must(v.db().Descend(userPrefix+from, userPrefix+to, func(key string, value []byte) bool { return yield(key[len(userPrefix):], value) }))
-	}
+	return func(yield func(string, []byte) bool) { v.loop(v.db().Descend, userPrefix+from, userPrefix+to, yield) }
 }
+
+// Lend implements access.View.
+func (v accessedView) Lend(prefix string, rest []byte) []byte {
+	value, err := v.db().Lend(userPrefix + prefix + string(rest))
+	v.store.must(err)
+	v.countRead(len(prefix) + len(rest) + len(value))
+	return value
+}
+
+// CountRead implements access.View.
+func (v accessedView) CountRead(bytes int) { v.countRead(bytes) }
+
+// BeginUpkeep implements access.View.
+func (v accessedView) BeginUpkeep() { v.upkeep++ }
+
+// EndUpkeep implements access.View.
+func (v accessedView) EndUpkeep() { v.upkeep-- }
+
+// Need implements access.View.
+func (v accessedView) Need(index access.Index, err error) {
+	if !v.repeatable {
+		return
+	}
+	if v.ended == nil {
+		v.needs = index
+	}
+	v.end(err)
+}
+
+// NoteReady implements access.View.
+func (v accessedView) NoteReady() { v.recallAside() }
 
 // Edition implements access.View.
 func (v accessedView) Edition() int { return v.edition() }

@@ -55,15 +55,15 @@ func (x *execution) checkScans() {
 // continueScans ends a block.
 func (x *execution) continueScans() {
 	if names := x.scans(); len(names) > 0 {
-		x.setScans(slices.DeleteFunc(names, x.continueScan))
+		x.setScans(slices.DeleteFunc(names, func(name string) bool { return x.continueScan(x.store.indexes.find(name), x.written) }))
 	}
 }
 
-// continueScan does one step, or as many as read twice what the block has written. Inserts thus cannot outrun the scan. The
-// factor decides outcomes, and must never change.
-func (x *execution) continueScan(name string) (done bool) {
-	index := x.store.indexes.find(name)
-	for owed := 2 * x.written; owed >= 0 && !done; {
+// continueScan does one step, or as many as read twice the given bytes. If those are what the block has written, inserts
+// cannot outrun the scan. The factor decides outcomes, and must never change.
+func (x *execution) continueScan(index access.Index, bytes int64) (done bool) {
+	name := index.Name()
+	for owed := 2 * bytes; owed >= 0 && !done; {
 		tx := x.begin(new(pbft.Budget)) // nobody could submit a step again
 		var read int
 		err := tx.catch(func() error {

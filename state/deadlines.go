@@ -54,7 +54,7 @@ func (tx *Tx) setDeadline(d deadline) {
 	}
 	tx.usedTime = true
 	tx.put(serialKey, numbers(d.serial))
-	tx.CancelDeadline(d.name)
+	tx.dequeue(d.name)
 	tx.enqueue(d)
 }
 
@@ -70,36 +70,57 @@ func (tx *Tx) enqueue(d deadline) {
 
 // CancelDeadline removes a deadline if it exists.
 func (tx *Tx) CancelDeadline(name string) {
+	if !tx.dequeue(name) {
+		tx.countRead(len(name)) // or nothing would end a loop of such calls
+	}
+}
+
+// dequeue removes a deadline, and reports whether it was set.
+func (tx *Tx) dequeue(name string) bool {
 	tx.limit("the name of a deadline", len(name), KeyMax)
 	byName := deadlinePrefix + name
-	if key := tx.get(byName); key != nil {
-		tx.put(string(key), nil)
-		tx.put(byName, nil)
-		tx.chargeDeadline(name)
+	key := tx.get(byName)
+	if key == nil {
+		return false
 	}
+	tx.put(string(key), nil)
+	tx.put(byName, nil)
+	if isAside(key) {
+		tx.noteLeftAside()
+	}
+	tx.chargeDeadline(name)
+	return true
 }
 
 // chargeDeadline charges for two entries, each of which has the name.
 func (tx *Tx) chargeDeadline(name string) { tx.charge(2*len(name) + overhead) }
 
 // Deadline reports whether a deadline is set, and returns its time. After SetDeadlineAfter, that is the zero Time until
-// the members' readings have arrived.
+// the members' readings have arrived. A deadline that is set aside counts as set.
 func (v *View) Deadline(name string) (at time.Time, ok bool) {
+	v.countRead(len(name))
 	key := v.get(deadlinePrefix + name)
 	if len(key) == 0 {
 		return time.Time{}, false
 	}
-	if d := parseDeadline(string(key), nil); d.queue == scheduledPrefix {
+	d := parseDeadline(string(key), nil)
+	if isAside(key) {
+		d, _ = parseAside(name, v.get(string(key)))
+	}
+	if d.queue == scheduledPrefix {
 		at = readings.Time(d.awaits)
 	}
 	return at, true
 }
 
 // Deadlines yields the names and times of the deadlines at or after from, in the order in which they would expire. It
-// leaves out durations that have not started. The loop's body may write, as that of [View.Range] may.
+// leaves out durations that have not started, and what [View.SetAside] yields. The loop's body may write, as that of
+// [View.Range] may.
 func (v *View) Deadlines(from time.Time) iter.Seq2[string, time.Time] {
 	return func(yield func(string, time.Time) bool) {
+		v.countRead(0)
 		for d := range v.queue(scheduledPrefix, readings.Nanos(from)) {
+			v.countRead(len(d.name))
 			if !yield(d.name, readings.Time(d.awaits)) {
 				return
 			}

@@ -10,16 +10,17 @@ import (
 // at the same call, and a replay of older blocks does not change at all (spec X21).
 
 // newestEdition is not exported, because rules that named it would change with the next release.
-const newestEdition = 1
+const newestEdition = 2
 
 // errEdition is the outcome of a migration, so its text must never change.
 var errEdition = errors.New("state: the edition is unknown, or older than that of the state")
 
 // AdoptEdition chooses how this package and package state/table behave from this call on. Only Config.Migrate may call
-// it, and should do so first. New applications adopt edition 1 in version 0, and deployed ones in a new version. An
+// it, and should do so first. New applications adopt edition 2 in version 0, and deployed ones in a new version. An
 // edition cannot be left again.
 //
-// Edition 0 is the behaviour of release 0.6. docs/editions.md lists what edition 1 changes.
+// Edition 0 is the behaviour of release 0.6, and edition 1 came with release 0.7. Either can adopt edition 2 directly.
+// docs/editions.md lists the differences.
 func (tx *Tx) AdoptEdition(edition int) {
 	tx.requireMigration("AdoptEdition")
 	switch current := tx.edition(); {
@@ -27,6 +28,7 @@ func (tx *Tx) AdoptEdition(edition int) {
 		tx.end(errEdition)
 	case edition > current:
 		tx.put(editionKey, numbers(uint64(edition)))
+		tx.readLimit = tx.transactionReadLimit()
 	}
 }
 

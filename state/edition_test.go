@@ -49,7 +49,9 @@ func TestAdoptEdition(t *testing.T) {
 		{"later", nothing, adopt(1, nil), "version 1, edition 1"},
 		{"twice", adopt(1, nil), adopt(1, nil), "version 1, edition 1"},
 		{"failed migration", nothing, adopt(1, errors.New("no")), "version 0, edition 0"},
-		{"unknown", nothing, adopt(2, nil), "version 0, edition 0"},
+		{"from 0 to 2", nothing, adopt(2, nil), "version 1, edition 2"},
+		{"from 1 to 2", adopt(1, nil), adopt(2, nil), "version 1, edition 2"},
+		{"unknown", nothing, adopt(3, nil), "version 0, edition 0"},
 		{"back", adopt(1, nil), adopt(0, nil), "version 0, edition 1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -79,15 +80,18 @@ func (tx *Tx) KeepEvents(count, bytes uint64) {
 func (v *View) Events(from uint64) iter.Seq2[uint64, []byte] {
 	return func(yield func(uint64, []byte) bool) {
 		l := v.eventLog()
-		v.store.must(v.db().Range(eventKey(max(from, l.removed+1)), eventKey(l.last+1), func(key string, event []byte) bool {
-			return yield(binary.BigEndian.Uint64([]byte(key[len(eventPrefix):])), event[blockBytes:])
-		}))
+		v.loop(v.db().Range, eventKey(max(from, l.removed+1)), eventKey(l.last+1), func(number string, event []byte) bool {
+			return yield(binary.BigEndian.Uint64([]byte(number)), event[blockBytes:])
+		})
 	}
 }
 
 // LastEvent returns the number of the last event, or 0. If a query returns it together with the state, the client can
 // watch exactly the later changes.
-func (v *View) LastEvent() uint64 { return v.eventLog().last }
+func (v *View) LastEvent() uint64 {
+	v.countRead(0)
+	return v.eventLog().last
+}
 
 // AdmitWatcher implements pbft.EventSource.
 func (s *Store) AdmitWatcher(client message.PublicKey) (err error) {
@@ -95,6 +99,9 @@ func (s *Store) AdmitWatcher(client message.PublicKey) (err error) {
 		return errors.New("state.Config.AdmitWatcher is not set")
 	}
 	s.view(func(v *View) {
+		v.readLimit = v.queryReadLimit()
+		s.running.begin(extension.Call{Function: "AdmitWatcher", Client: client})
+		defer s.running.end()
 		err = v.catch(func() error { return s.cfg.AdmitWatcher(v, client) })
 	})
 	return err

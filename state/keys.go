@@ -11,7 +11,9 @@ import (
 
 // The keys in the database (docs/format.md).
 const (
+	asidePrefix     = "D" // and the name
 	versionKey      = "a"
+	asideKey        = "ad"
 	editionKey      = "ae"
 	scansKey        = "as"
 	eventsKey       = "b"
@@ -53,7 +55,6 @@ func numberAt(b []byte, index int) uint64 {
 // describeBookkeeping returns an entry about the edition, scans, the time, a deadline, a user or a failed migration in
 // printable ASCII, or "" if it is none of these. The entry may have any form.
 func describeBookkeeping(key string, value []byte) string {
-	format := func(ns uint64) string { return readings.Time(ns).Format(time.RFC3339Nano) }
 	switch {
 	case key == editionKey:
 		return fmt.Sprint("edition ", numberAt(value, 0))
@@ -61,7 +62,7 @@ func describeBookkeeping(key string, value []byte) string {
 		return fmt.Sprintf("indexes being built: %+q", value)
 	case key == timeKey:
 		m := readings.DecodeMarks(value)
-		return fmt.Sprintf("agreed time %s (read after block %d)", format(m.Now), m.Answered)
+		return fmt.Sprintf("agreed time %s (read after block %d)", formatTime(m.Now), m.Answered)
 	case key == freshKey:
 		return "the agreed time is kept fresh"
 	case key == deploymentKey:
@@ -78,14 +79,29 @@ func describeBookkeeping(key string, value []byte) string {
 		return fmt.Sprint("deadlines set so far: ", numberAt(value, 0))
 	case key == failedKey:
 		return fmt.Sprintf("failed migration to version %d in block %d", numberAt(value, 0), numberAt(value, 1))
+	}
+	return describeDeadline(key, value)
+}
+
+// describeDeadline is the part of describeBookkeeping for deadlines.
+func describeDeadline(key string, value []byte) string {
+	switch {
+	case key == asideKey:
+		s := parseAsideSummary(value)
+		return fmt.Sprintf("deadlines set aside: %d (returning to the queue: %v)", s.count, s.returning)
+	case strings.HasPrefix(key, asidePrefix):
+		d, reason := parseAside(key[len(asidePrefix):], value)
+		return fmt.Sprintf("deadline %+q (number %d) at %s, set aside for %+q", d.name, d.serial, formatTime(d.awaits), reason)
 	case strings.HasPrefix(key, deadlinePrefix):
 		return fmt.Sprintf("deadline %+q is queued as %x", key[len(deadlinePrefix):], value)
 	case strings.HasPrefix(key, scheduledPrefix):
 		d := parseDeadline(key, value)
-		return fmt.Sprintf("deadline %+q (number %d) at %s", d.name, d.serial, format(d.awaits))
+		return fmt.Sprintf("deadline %+q (number %d) at %s", d.name, d.serial, formatTime(d.awaits))
 	case strings.HasPrefix(key, unstartedPrefix):
 		d := parseDeadline(key, value)
 		return fmt.Sprintf("deadline %+q (number %d) %v after block %d", d.name, d.serial, time.Duration(d.duration), d.awaits)
 	}
 	return ""
 }
+
+func formatTime(ns uint64) string { return readings.Time(ns).Format(time.RFC3339Nano) }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/panics"
 	"github.com/twothirds-bft/twothirds/internal/server/history"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
@@ -74,17 +75,21 @@ func (x *execution) advance() (version uint32, err error) {
 func (x *execution) migrateTo(version uint32) error {
 	tx := x.begin(new(pbft.Budget)) // nobody could submit a migration again
 	tx.migrating = true
+	tx.readLimit = tx.transactionReadLimit()
+	tx.recallAside()
 	tx.put(versionKey, binary.BigEndian.AppendUint32(nil, version))
 	if !x.store.cfg.migrates() {
 		return nil
 	}
+	subject := fmt.Append(nil, version)
+	x.store.running.begin(extension.Call{Function: "Migrate", Data: subject})
 	err := x.attempt(tx, x.store.cfg.migration)
 	if err != nil {
 		x.db().UndoTo(tx.began)
 	} else {
 		x.usedTime = x.usedTime || tx.usedTime
 	}
-	x.trace(history.Call{Kind: history.Migration, Data: fmt.Append(nil, version), Result: outcome(err)}, tx.began)
+	x.trace(history.Call{Kind: history.Migration, Data: subject, Result: outcome(err)}, tx.began)
 	return err
 }
 
@@ -114,6 +119,7 @@ func (x *execution) attempt(tx *Tx, f func(*Tx) error) (err error) {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v (%s)", p, panics.Site())
 		}
+		x.store.running.end()
 		x.store.must(x.db().Err())
 	}()
 	return tx.run(func() error { return f(tx) })

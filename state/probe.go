@@ -68,7 +68,7 @@ func (s extended) TryInitialData(data string) (err error) {
 func (s extended) Entries() map[string][]byte {
 	entries := make(map[string][]byte)
 	s.view(func(*View) {
-		s.must(s.db.Range(versionKey, statedb.End, func(key string, value []byte) bool {
+		s.must(s.db.Range(asidePrefix, statedb.End, func(key string, value []byte) bool {
 			entries[key] = value
 			return true
 		}))
@@ -92,7 +92,7 @@ func (extended) Differences(one, two map[string][]byte) []storeprobe.Difference 
 			own = append(own, difference("key "+name, key, values))
 		case eventPrefix:
 			effects = append(effects, difference("event", key, values))
-		case scheduledPrefix, unstartedPrefix:
+		case scheduledPrefix, unstartedPrefix, asidePrefix:
 			effects = append(effects, difference("deadline", key, values))
 		default:
 			bookkeeping = append(bookkeeping, difference("store", key, values))

@@ -57,6 +57,3 @@ func (s extended) SettleRebuild(logged uint64) error {
 
 // OnScrubFailure is statedb.DB.OnScrubFailure.
 func (s extended) OnScrubFailure(report func(error)) { s.db.OnScrubFailure(report) }
-
-// Expiring implements extension.Store.
-func (s extended) Expiring() *string { return s.expiring }

@@ -1,12 +1,10 @@
 package state
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
-	"github.com/twothirds-bft/twothirds/internal/server/history"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -93,50 +91,42 @@ func (x *execution) passTime() {
 		x.put(timeKey, a.Bytes())
 	}
 	allowance := stepBytes + min(x.written, WritesMax)
-	x.drain(unstartedPrefix, uint64(a.Answered), allowance, func(tx *Tx, d deadline) {
+	x.drain(unstartedPrefix, uint64(a.Answered), allowance, func(tx *Tx, d deadline) bool {
 		at := min(a.Start, readings.Latest-d.duration) + d.duration
 		tx.put(d.key(), nil) // not charged, so that starting a duration costs no more than setting it has earned
 		tx.enqueue(deadline{name: d.name, queue: scheduledPrefix, awaits: max(at, a.Now), serial: d.serial})
+		return true
 	})
-	x.drain(scheduledPrefix, a.Now, allowance, x.expire)
+	x.returnAside(allowance)
+	if !x.asideSummary().returning {
+		x.drain(scheduledPrefix, a.Now, allowance, x.expire)
+	}
 	if x.usedTime {
 		x.store.asked = x.block.Seq
 	}
 }
 
 // drain gives each deadline of a queue that awaits no more than reached a transaction of its own, until these have
-// written the allowance. step must remove the deadline from the queue. One that a step sets waits for the next block,
-// so that a job which only reads cannot hold up the operations.
-func (x *execution) drain(queue string, reached uint64, allowance int64, step func(*Tx, deadline)) {
+// written the allowance, or have read more than one call may. Each still has its whole limits, so that none fails because
+// of the others. step must remove the deadline from the queue, or return false. One that a step sets waits for the next
+// block, so that a job which only reads cannot hold up the operations.
+func (x *execution) drain(queue string, reached uint64, allowance int64, step func(*Tx, deadline) (next bool)) {
 	last := x.lastSerial()
 	end := x.written + allowance
+	var read reads
 	var unlimited pbft.Budget // nobody could submit a deadline again
 	for d := range x.queue(queue, 0) {
-		if d.awaits > reached || d.serial > last || x.written >= end {
+		if d.awaits > reached || d.serial > last || x.written >= end || read.exceeds(callReadLimit) {
 			return
 		}
 		tx := x.begin(&unlimited)
-		step(tx, d)
+		next := step(tx, d)
 		x.finish(tx)
+		read.add(tx.read)
+		if !next {
+			return
+		}
 	}
-}
-
-// expire runs a deadline, which is used up even if the application fails.
-func (x *execution) expire(tx *Tx, d deadline) {
-	if x.store.cfg.Expire == nil {
-		x.block.Abort(fmt.Errorf("the deadline %.64q is due, but state.Config.Expire is nil; run the program that has set it", d.name))
-	}
-	tx.CancelDeadline(d.name)
-	tx.Keep()
-	began := tx.kept
-	x.store.expiring = &d.name
-	err := tx.run(func() error { return x.store.cfg.Expire(tx, d.name) })
-	x.store.expiring = nil
-	if err != nil {
-		x.db().UndoTo(tx.kept)
-		x.store.reportFailure("Expire", d.name, err)
-	}
-	x.trace(history.Call{Kind: history.Deadline, Data: []byte(d.name), Result: outcome(err)}, began)
 }
 
 // Agenda implements extension.Store.
@@ -151,7 +141,7 @@ func (s extended) Agenda() (agenda *readings.Agenda) {
 			if agenda.Deadline <= agenda.Now {
 				agenda.Coming = v.awaited(scheduledPrefix, agenda.Now+1)
 			}
-			if len(v.scans()) > 0 { // their next steps are due
+			if len(v.scans()) > 0 || v.asideSummary().returning { // their next steps are due
 				agenda.Deadline = min(agenda.Deadline, agenda.Now)
 			}
 		}

@@ -37,7 +37,7 @@ func (x *execution) trace(c history.Call, mark int) {
 			c.Writes = append(c.Writes, history.Write{Key: w.Key[1:], Old: w.Old, New: w.New})
 		case kind == eventPrefix && w.New != nil:
 			c.Events = append(c.Events, history.Event{Number: binary.BigEndian.Uint64([]byte(w.Key[1:])), Data: w.New[blockBytes:]})
-		case kind == scheduledPrefix, kind == unstartedPrefix:
+		case kind == scheduledPrefix, kind == unstartedPrefix, kind == asidePrefix:
 			c.Deadlines = append(c.Deadlines, difference("deadline", w.Key, [2][]byte{w.Old, w.New}).Write())
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -53,6 +54,7 @@ func (x *execution) tryVersion() error {
 	}
 	older := x.lastSerial()
 	version, err := x.advance()
+	x.callLimit = x.transactionReadLimit()
 	if err == nil {
 		err = x.tryFirstSteps(older)
 	}
@@ -77,7 +79,13 @@ func (x *execution) tryFirstSteps(older uint64) error {
 		}
 		tx := x.begin(new(pbft.Budget))
 		tx.CancelDeadline(d.name)
+		tx.repeatable = x.edition() >= 2
+		x.store.running.begin(extension.Call{Function: "Expire", Data: []byte(d.name)})
 		if err := x.attempt(tx, func(tx *Tx) error { return x.store.cfg.Expire(tx, d.name) }); err != nil {
+			x.db().UndoTo(tx.began)
+			if x.awaitsScan(tx) {
+				break
+			}
 			return fmt.Errorf("deadline %.64q: %w", d.name, err)
 		}
 		written += tx.written

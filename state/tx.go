@@ -8,6 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/state/internal/access"
 )
 
 // The limits, in bytes. An operation that exceeds one ends at that call and fails.
@@ -33,6 +34,12 @@ type View struct {
 	ended    error // see end
 
 	now *uint64 // the agreed time, if the caller has read it already
+
+	read, readLimit reads
+	upkeep          int // above 0 while package table reads for itself
+
+	repeatable bool         // the call is a deadline that stays set if the store ends it
+	needs      access.Index // at which such a call has ended, or nil
 }
 
 func (v *View) db() *statedb.DB {
@@ -50,10 +57,12 @@ func (v *View) get(key string) []byte {
 
 // Get returns the value of a key. It returns nil only if the key is absent.
 func (v *View) Get(key string) []byte {
-	if value := v.get(userPrefix + key); value != nil {
-		return statedb.Clone(value)
+	value := v.get(userPrefix + key)
+	v.countRead(len(key) + len(value))
+	if value == nil {
+		return nil
 	}
-	return nil
+	return statedb.Clone(value)
 }
 
 // Range yields the entries with from <= key < to, in order. An empty to means no upper bound. The loop's body may
@@ -63,20 +72,23 @@ func (v *View) Range(from, to string) iter.Seq2[string, []byte] {
 	if to == "" {
 		end = statedb.End
 	}
-	return func(yield func(string, []byte) bool) {
-		v.store.must(v.db().Range(userPrefix+from, end, func(key string, value []byte) bool { return yield(key[len(userPrefix):], value) }))
-	}
+	return func(yield func(string, []byte) bool) { v.loop(v.db().Range, userPrefix+from, end, yield) }
 }
 
 // Prefix is like Range for the keys that begin with prefix.
 func (v *View) Prefix(prefix string) iter.Seq2[string, []byte] {
+	return v.Range(prefix, prefixEnd(prefix))
+}
+
+// prefixEnd returns the lowest key above all that begin with prefix, or "" if there is none.
+func prefixEnd(prefix string) string {
 	for end := []byte(prefix); len(end) > 0; end = end[:len(end)-1] {
 		end[len(end)-1]++
 		if end[len(end)-1] != 0 {
-			return v.Range(prefix, string(end))
+			return string(end)
 		}
 	}
-	return v.Range(prefix, "")
+	return ""
 }
 
 // Version returns the version of the rules by which the newest block is executed.
@@ -114,7 +126,8 @@ func (tx *Tx) InitialData() []byte { return []byte(tx.block.InitialData) }
 // If you verify signatures yourself, call it once the nonce is recorded, so that a refusal is final: nobody can submit the
 // same bytes again when they would succeed.
 //
-// An operation that the block's budget postpones keeps nothing, because it comes again. Nor does a failed migration.
+// An operation that the block's budget postpones keeps nothing, because it comes again. Nor does a failed migration, or a
+// deadline that waits or is set aside.
 func (tx *Tx) Keep() {
 	if tx.ended == nil {
 		tx.kept = tx.db().Mark()

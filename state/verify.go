@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -83,8 +84,9 @@ func (s *Store) predict(ops []pbft.Op, deployment string) *predictions {
 		})
 	}
 	open, room := newBatch(), predictedBytesMax
+	var read reads
 	for _, op := range ops {
-		expected := s.expect(op, deployment)
+		expected := s.expect(op, deployment, &read)
 		if expected == nil || len(expected.Bytes) != crypto.SignatureSize {
 			continue
 		}
@@ -103,12 +105,16 @@ func (s *Store) predict(ops []pbft.Op, deployment string) *predictions {
 }
 
 // expect predicts the signature of an envelope, or calls Config.Expect so that it cannot affect the state or a result.
-func (s *Store) expect(op pbft.Op, deployment string) *Signature {
+// In every edition, its calls for a block share the limit of one call, and read is what they have used.
+func (s *Store) expect(op pbft.Op, deployment string, read *reads) *Signature {
 	if deployment != "" {
 		return expectEnvelope(deployment, op.Data)
 	}
-	v := &View{store: s}
+	v := &View{store: s, read: *read, readLimit: callReadLimit}
+	s.running.begin(extension.Call{Function: "Expect", Client: op.Client, Data: op.Data})
 	defer func() {
+		s.running.end()
+		*read = v.read
 		v.store = nil
 		_ = recover() // a prediction may meet a state that the operation itself never would
 		s.must(s.db.Err())

@@ -9,7 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/state/internal/access"
 )
 
-// phase is how far an index has come in edition 1, once its version has begun.
+// phase is how far an index has come from edition 1 on, once its version has begun.
 type phase byte
 
 const (
@@ -51,6 +51,9 @@ func (x *index[R]) progress(v Reader) progress {
 	if x.since == 0 {
 		return progress{phase: scanned}
 	}
+	store := access.Of(v)
+	store.BeginUpkeep()
+	defer store.EndUpkeep()
 	switch b := v.Get(x.space.name); {
 	case string(b) == built:
 		return progress{phase: scanned}
@@ -64,6 +67,7 @@ func (x *index[R]) progress(v Reader) progress {
 func (x *index[R]) setProgress(tx *state.Tx, p progress) {
 	if p.ready() {
 		tx.Set(x.space.name, []byte(built))
+		access.Of(tx).NoteReady()
 		return
 	}
 	b := binary.BigEndian.AppendUint64([]byte{byte(p.phase), p.doublings}, p.skipped)
@@ -80,6 +84,7 @@ func (x *index[R]) setProgress(tx *state.Tx, p progress) {
 // is too long. After you have changed or deleted that record, call it again from an operation or a migration.
 func (x *Index[K, R]) Build(tx *state.Tx, deadline string) error {
 	ix := &x.index
+	access.Of(tx).CountRead(0)
 	switch {
 	case tx.Version() < ix.since:
 		return in(ix.space.name, ErrNotReady)
@@ -119,6 +124,8 @@ func (x *index[R]) Status(view any) access.IndexStatus {
 // Begin implements access.Index.
 func (x *index[R]) Begin(transaction any) (running bool) {
 	tx := transaction.(*state.Tx)
+	access.Of(tx).BeginUpkeep()
+	defer access.Of(tx).EndUpkeep()
 	p := x.progress(tx)
 	if p.phase == dormant && tx.Version() >= x.since {
 		p.phase = scanned
@@ -131,9 +138,14 @@ func (x *index[R]) Begin(transaction any) (running bool) {
 	return p.phase == scanning
 }
 
+// Scanning implements access.Index.
+func (x *index[R]) Scanning(view any) bool { return x.progress(view.(Reader)).phase == scanning }
+
 // Step implements access.Index.
 func (x *index[R]) Step(transaction any) (read int, done bool) {
 	tx := transaction.(*state.Tx)
+	access.Of(tx).BeginUpkeep()
+	defer access.Of(tx).EndUpkeep()
 	p := x.progress(tx)
 	if p.phase != scanning {
 		return 0, true

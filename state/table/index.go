@@ -77,13 +77,24 @@ func (x *Index[K, R]) Since(version uint32) *Index[K, R] {
 // Ready reports whether the index has all records. Until then, reading it ends the operation or query with ErrNotReady.
 // A unique index also refuses new keys with that error while the existing records are scanned. If the scan has
 // [Index.Skipped] some, the index is ready once they are corrected.
+//
+// From edition 2 on, if all skipped records are duplicates, a read fails only when it reaches one of their keys. A deadline
+// never gets ErrNotReady from a read or a write, but runs again later.
 func (x *Index[K, R]) Ready(v Reader) bool {
-	x.index.table.used(v)
-	ready := x.index.progress(v).ready()
-	if !ready {
-		access.Of(v).Notice(&x.index)
+	if v.Version() >= x.index.since { // a release without the index does not ask
+		access.Of(v).CountRead(0)
 	}
-	return ready
+	return x.index.use(v).ready()
+}
+
+// use returns the progress of an index that the rules ask for.
+func (x *index[R]) use(v Reader) progress {
+	x.table.used(v)
+	p := x.progress(v)
+	if !p.ready() {
+		access.Of(v).Notice(x)
+	}
+	return p
 }
 
 // Get returns the first record with a key, and whether there is one.
@@ -94,27 +105,43 @@ func (x *Index[K, R]) Get(v Reader, key K) (r R, ok bool) {
 		}
 		return r, false
 	}
-	x.requireReady(v)
-	return x.index.space.get(v, key)
+	return x.index.space.get(v, key, x.index.beginRead(v))
 }
 
 // All is like [Table.All] in the order of the index. A record that the loop's body moves ahead is yielded again.
 func (x *Index[K, R]) All(v Reader, prefix ...any) iter.Seq[R] {
-	x.requireReady(v)
-	return x.index.space.all(v, prefix)
+	return x.index.space.all(v, prefix, x.index.beginRead(v))
 }
 
 // Page is like [Table.Page] in the order of the index.
 func (x *Index[K, R]) Page(v Reader, c Cursor, prefix ...any) (Page[R], error) {
-	x.requireReady(v)
-	return x.index.space.page(v, c, prefix)
+	return x.index.space.page(v, c, prefix, x.index.beginRead(v))
 }
 
-func (x *Index[K, R]) requireReady(v Reader) {
-	if !x.Ready(v) {
-		x.index.reportNotReady(v)
-		access.Of(v).Fail(in(x.index.space.name, ErrNotReady))
+// beginRead ends the call if any read of the index could be wrong. Each duplicate has the key of an entry, so a read that
+// meets no such entry is right. An unfit record could belong anywhere.
+func (x *index[R]) beginRead(v Reader) guard {
+	p := x.use(v)
+	if p.ready() {
+		return nil
 	}
+	store := access.Of(v)
+	if p.phase != scanned || store.Edition() < 2 || x.hasSkipped(v, unfit) {
+		store.Fail(x.notReady(v))
+	}
+	return func(entry string) {
+		if x.hasSkipped(v, entry) {
+			store.Fail(x.notReady(v))
+		}
+	}
+}
+
+// notReady returns the error for a call that needs the index. It does not return if the call can run again later.
+func (x *index[R]) notReady(v Reader) error {
+	err := in(x.space.name, ErrNotReady)
+	access.Of(v).Need(x, err)
+	x.reportNotReady(v)
+	return err
 }
 
 // reportNotReady tells package statetest that a call needs the index.

@@ -24,7 +24,7 @@ const (
 // reservedBytes bounds the memory that a page takes for its records in advance. A longer page grows.
 const reservedBytes = 16 << 10
 
-func (s *space[R]) page(v Reader, c Cursor, prefix []any) (Page[R], error) {
+func (s *space[R]) page(v Reader, c Cursor, prefix []any, g guard) (Page[R], error) {
 	after, err := base64.RawURLEncoding.DecodeString(c.After)
 	if err != nil || c.Limit < 0 {
 		return Page[R]{}, in(s.name, ErrCursor)
@@ -38,6 +38,7 @@ func (s *space[R]) page(v Reader, c Cursor, prefix []any) (Page[R], error) {
 			p.Next = base64.RawURLEncoding.EncodeToString([]byte(last[len(rest.prefix):]))
 			break
 		}
+		g.check(key)
 		var zero R
 		p.Records = append(p.Records, zero)
 		stored := s.stored(v, value)

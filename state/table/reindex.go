@@ -24,13 +24,16 @@ func (t *Table[K, R]) reindex(tx *state.Tx, key string, r *R) error {
 	if len(t.indexes) == 0 {
 		return nil
 	}
+	store := access.Of(tx)
+	store.BeginUpkeep()
+	defer store.EndUpkeep()
 	c := change[R]{primary: key, after: r}
 	if value := tx.Get(t.space.at(key)); value != nil {
 		c.before = new(R)
 		c.mismatch = t.parse(tx, value, c.before)
 	}
-	if c.mismatch != nil && access.Of(tx).Edition() == 0 {
-		access.Of(tx).Fail(c.mismatch)
+	if c.mismatch != nil && store.Edition() == 0 {
+		store.Fail(c.mismatch)
 	}
 	moves := make([]move, 0, 8) // a constant capacity keeps them on the stack
 	for _, x := range t.indexes {
@@ -118,8 +121,7 @@ func (x *index[R]) admit(v Reader, entry string, closed bool) error {
 	switch {
 	case !x.unique || entry == "":
 	case closed:
-		x.reportNotReady(v)
-		return in(x.space.name, ErrNotReady)
+		return x.notReady(v)
 	case v.Get(entry) != nil:
 		return in(x.space.name, ErrDuplicate)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/internal/access"
 )
 
 // A scan skips each record that cannot have its entry, and stores the record's primary key in the space index.skipped. The
@@ -19,7 +20,7 @@ const unfit = "?"
 // another's key in a unique index, has a key that is too long, or makes a function of the index panic. It may also fail to
 // match its Go type, and then has only the fields that do match. [Table.Put] or [Table.Delete] corrects it.
 func (x *Index[K, R]) Skipped(v Reader, c Cursor) (Page[R], error) {
-	return x.index.skipped.page(v, c, nil)
+	return x.index.skipped.page(v, c, nil, nil)
 }
 
 func (x *index[R]) decodeSkipped(v Reader, stored []byte, r *R) { _ = x.parse(v, stored, r) }
@@ -51,6 +52,17 @@ func (x *index[R]) skippedPrefix(entry string) string { return x.skipped.at(hash
 
 func (x *index[R]) skippedKey(entry, primary string) string {
 	return x.skippedPrefix(entry) + hashed(primary)
+}
+
+// hasSkipped reports whether a skipped record wants an entry.
+func (x *index[R]) hasSkipped(v Reader, entry string) bool {
+	access.Of(v).BeginUpkeep()
+	defer access.Of(v).EndUpkeep()
+	prefix := x.skippedPrefix(entry)
+	for range v.Range(prefix, prefix+afterTags) {
+		return true
+	}
+	return false
 }
 
 // promote gives an entry that has become free to a duplicate, and reports whether there was one.

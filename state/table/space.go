@@ -26,6 +26,15 @@ type space[R any] struct {
 	decode func(v Reader, stored []byte, r *R)
 }
 
+// guard ends a read that must not use the entry with a key. It is nil if all entries may be used.
+type guard func(key string)
+
+func (g guard) check(key string) {
+	if g != nil {
+		g(key)
+	}
+}
+
 // at returns the state's key for an encoded key.
 func (s *space[R]) at(key string) string { return s.name + "/" + key }
 
@@ -54,8 +63,10 @@ func (s *space[R]) load(v Reader, value []byte) (r R) {
 }
 
 // get returns the record of the entry with exactly this key, and whether there is one.
-func (s *space[R]) get(v Reader, key any) (r R, ok bool) {
-	value := v.Get(s.encode(key, ""))
+func (s *space[R]) get(v Reader, key any, g guard) (r R, ok bool) {
+	encoded := s.encode(key, "")
+	g.check(encoded)
+	value := v.Get(encoded)
 	if value == nil {
 		return r, false
 	}
@@ -123,18 +134,19 @@ func (s *space[R]) extend(v Reader, key, missing string, fields any) (longer, re
 func (s span) entries(v Reader, descending bool) iter.Seq2[string, []byte] {
 	switch {
 	case s.from >= s.to:
-		return func(func(string, []byte) bool) {}
+		return func(func(string, []byte) bool) { access.Of(v).CountRead(0) }
 	case descending:
 		return access.Of(v).Descend(s.from, s.to)
 	}
 	return v.Range(s.from, s.to)
 }
 
-func (s *space[R]) all(v Reader, prefix []any) iter.Seq[R] {
+func (s *space[R]) all(v Reader, prefix []any, g guard) iter.Seq[R] {
 	keys := s.span(v, prefix)
 	return func(yield func(R) bool) {
 		meet := s.watchLoop(v)
-		for _, value := range keys.entries(v, false) {
+		for key, value := range keys.entries(v, false) {
+			g.check(key)
 			meet(value)
 			if !yield(s.load(v, value)) {
 				return

@@ -94,7 +94,7 @@ func (t *Table[K, R]) explain(f *record.Fault) error {
 // Get returns the record with a key, and whether there is one.
 func (t *Table[K, R]) Get(v Reader, key K) (r R, ok bool) {
 	t.space.used(v)
-	return t.space.get(v, key)
+	return t.space.get(v, key, nil)
 }
 
 // All yields the records in the order of their keys. With a prefix, it yields those whose keys begin with exactly these
@@ -102,13 +102,13 @@ func (t *Table[K, R]) Get(v Reader, key K) (r R, ok bool) {
 // the next key that exists at that time.
 func (t *Table[K, R]) All(v Reader, prefix ...any) iter.Seq[R] {
 	t.space.used(v)
-	return t.space.all(v, prefix)
+	return t.space.all(v, prefix, nil)
 }
 
 // Page returns a part of what [Table.All] yields. It fails with ErrCursor if the cursor is invalid.
 func (t *Table[K, R]) Page(v Reader, c Cursor, prefix ...any) (Page[R], error) {
 	t.space.used(v)
-	return t.space.page(v, c, prefix)
+	return t.space.page(v, c, prefix, nil)
 }
 
 // Put stores a record, which replaces any other with its primary key, and updates the indexes. It fails with
@@ -118,14 +118,20 @@ func (t *Table[K, R]) Put(tx *state.Tx, r R) error {
 	t.space.used(tx)
 	value, fault := t.codec.Encode(access.Of(tx).Edition(), &r) // the keys must be computed from r as it will come back
 	if fault != nil {
-		return t.explain(fault)
+		return refuse(tx, t.explain(fault), 0)
 	}
 	key := encodeKey(t.key(r))
 	if err := t.reindex(tx, key, &r); err != nil {
-		return err
+		return refuse(tx, err, len(value))
 	}
 	tx.Set(t.space.at(key), value)
 	return nil
+}
+
+// refuse counts a Put that writes nothing as a read, or nothing would end a loop that repeats it.
+func refuse(tx *state.Tx, err error, bytes int) error {
+	access.Of(tx).CountRead(bytes)
+	return err
 }
 
 // Delete removes a record and its entries in the indexes, if it exists.

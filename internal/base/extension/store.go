@@ -24,8 +24,11 @@ type Store interface {
 
 	// Agenda returns what the store waits for, or nil if it has never used the time (spec X16).
 	Agenda() *readings.Agenda
-	// Expiring returns the name of the deadline at which a panic has ended Execute, or nil.
-	Expiring() *string
+	// AsideProblem describes the deadlines that are set aside, or returns "".
+	AsideProblem() string
+	// Running returns the call that has not returned, or at which a panic has ended Execute. If there is none, its
+	// Function is "". Any goroutine may call it, and it does not wait.
+	Running() Call
 	// TryVersions runs the migrations to the versions that have not begun, and discards their writes. It returns the
 	// newest version that the replica may offer, and why the state cannot reach the newest of the rules (spec X17).
 	TryVersions(initialData string) (newest uint32, why error)
@@ -37,21 +40,11 @@ type Store interface {
 	// OnFailure has report called with the errors of Expire and Migrate, which no client gets. The subject is the name
 	// of the deadline, or the version.
 	OnFailure(report func(function, subject string, err error))
-	// OnPanic has report called for each panic of Apply that fails only its operation. The stack of that call still has
+	// OnPanic has report called for each panic of Apply or Expire that fails only that call. The stack of report still has
 	// the frames that have panicked.
 	OnPanic(report func(Panic))
 	// OnScrubFailure has report called when the check of the database in the background finds damage.
 	OnScrubFailure(report func(error))
-}
-
-// Panic is a panic of state.Config.Apply, with its operation.
-type Panic struct {
-	Value   any
-	Block   message.Seq
-	Version uint32
-	Client  message.PublicKey
-	User    string // or "", if operations are not signed
-	Data    []byte // the payload, which is only lent
 }
 
 // Deferrer stores nothing of a block before the log proves it decided. It therefore executes blocks as early as a

@@ -57,6 +57,8 @@ type Replica struct {
 	SessionsMax int
 	FreeBytes   func() (free int64, known bool) // of the log's disk
 	State       func() State                    // returns the current store, or nil unless the application is on package state
+	// CallHook calls a function of state.Config, and reports its panic as a problem. It is nil if there is no store.
+	CallHook func(function string, hook func())
 }
 
 // Primary holds what a replica has seen under one member as the primary.

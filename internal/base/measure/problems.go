@@ -18,6 +18,7 @@ const (
 	ProblemHiddenStore
 	ProblemPanic
 	ProblemIndex
+	ProblemLongCall
 	ProblemKinds
 )
 
@@ -25,15 +26,16 @@ var problemKinds = [ProblemKinds]struct{ name, summary string }{
 	ProblemClock:       {"clock", "its clock is not synchronized or its readings are refused, so deadlines may not expire"},
 	ProblemTimeAhead:   {"time_ahead", "the agreed time is ahead of its clock, so deadlines may expire early or not at all"},
 	ProblemMigration:   {"migration", "its application cannot migrate to the newest version"},
-	ProblemDeadline:    {"deadline", "a deadline has failed within the last hour"},
+	ProblemDeadline:    {"deadline", "a deadline is set aside, or has failed within the last hour"},
 	ProblemConvicted:   {"convicted", "evidence against a member, which 'twothirds evidence' can check"},
 	ProblemDisk:        {"disk", "a disk is nearly full"},
 	ProblemSnapshots:   {"snapshots", "snapshots differ, do not restore or are missing, which stops log compaction or state transfer"},
 	ProblemPeerClock:   {"peer_clock", "that the clock of another member is ahead"},
 	ProblemUntrusted:   {"untrusted_snapshot", "it is offered a snapshot that no quorum confirms, and does not install it"},
 	ProblemHiddenStore: {"hidden_store", "its application hides the store of package state, so deadlines may not expire"},
-	ProblemPanic:       {"panic", "its application has panicked on an operation within the last hour"},
+	ProblemPanic:       {"panic", "its application has panicked within the last hour"},
 	ProblemIndex:       {"index", "an index of its application does not become ready without a correction"},
+	ProblemLongCall:    {"long_call", "a call of its application runs for so long that it executes nothing else"},
 }
 
 // String returns the name of the kind.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -27,7 +28,8 @@ func (x *Executor) AnswerWatch(client message.PublicKey, m *message.Watch, gener
 		answer.Refusal = message.WatchUnsupported
 		return answer, nil
 	}
-	if denied := source.AdmitWatcher(client); denied != nil {
+	call := extension.Call{Function: "AdmitWatcher", Client: client}
+	if denied := x.cfg.App.CallHook(call, func() error { return source.AdmitWatcher(client) }); denied != nil {
 		answer.Refusal, answer.Reason = message.WatchDenied, reads.Reason(denied)
 		return answer, nil
 	}

@@ -92,9 +92,10 @@ func (m applicationMetrics) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 	app := *m.at.app.Load()
+	measures := measure.OfReplica(r)
 	// StoreOf would race with an application that replaces its store.
-	if store, ok := measure.OfReplica(r).State().(Store); ok && store.Metrics() != nil {
-		collectOwn(store.Metrics(), out)
+	if store, ok := measures.State().(Store); ok && store.Metrics() != nil {
+		measures.CallHook("Metrics", func() { collectOwn(store.Metrics(), out) })
 	}
 	if c, ok := app.(prometheus.Collector); ok {
 		collectOwn(c, out)

@@ -29,7 +29,7 @@ type Store interface {
 
 	OnFailure(func(function, subject string, err error))
 	OnPanic(func(extension.Panic))
-	// FailOnPanic lets a panic of Apply pass through Execute in every edition, unless OnPanic has asked for it.
+	// FailOnPanic lets a panic of Apply or Expire pass through Execute in every edition, unless OnPanic has asked for it.
 	FailOnPanic()
 	// OnCharge has report called after each call of Apply, Expire and Migrate.
 	OnCharge(report func(Charge))
@@ -38,25 +38,31 @@ type Store interface {
 	NextDeadline() (time.Time, bool)
 }
 
-// Charge is what one call has written, including writes that changed nothing or were undone. It decides whether the call
-// exceeds its limit, which operations are postponed, and how many deadlines a block runs (spec X14, X16).
+// Charge is what one call has read and written, including writes that changed nothing or were undone. It decides whether
+// the call exceeds its limit, which operations are postponed, and how many deadlines a block runs (spec X14, X16).
 type Charge struct {
 	Written int // as state.WritesMax counts
 	Spent   int // as the block's budget counts, which adds the events that were removed
+
+	ReadEntries, ReadBytes int64 // 0 before edition 2 (spec X22)
 }
 
 // String describes the charge for a report.
 func (c Charge) String() string {
-	if c.Spent == c.Written {
-		return fmt.Sprintf("%d bytes", c.Written)
+	text := fmt.Sprintf("%d bytes", c.Written)
+	if c.Spent != c.Written {
+		text += fmt.Sprintf(", and %d for removed events", c.Spent-c.Written)
 	}
-	return fmt.Sprintf("%d bytes, and %d for removed events", c.Written, c.Spent-c.Written)
+	if c.ReadEntries > 0 {
+		text += fmt.Sprintf(", and reads of %d bytes (entries: %d)", c.ReadBytes, c.ReadEntries)
+	}
+	return text
 }
 
 // ChargeAdvice explains to the author of a release why charges must not change.
 const ChargeAdvice = "What a call is charged decides which operations are postponed and how many deadlines a block runs, " +
 	"so replicas with different charges diverge under load. Writes count even if they change nothing or are undone. " +
-	"Keep the charges of old versions exactly, and make this change in a new version."
+	"From edition 2 on, reads count too. Keep the charges of old versions exactly, and make this change in a new version."
 
 // Of returns the store of an application, or nil if that is not on package state.
 func Of(app any) Store {

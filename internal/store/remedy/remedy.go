@@ -69,6 +69,9 @@ func diagnose(err error) Symptom {
 const SurvivedPanic = "The fix needs a new version of the rules, and the old versions must return state.ErrPanic at the place of the panic " +
 	"(docs/recovery.md#an-operation-panics)"
 
+// HookPanic is the advice after a panic in a function that decides no result.
+const HookPanic = "That function decides no result, so its fix needs no new version (docs/recovery.md#a-hook-panics)"
+
 // choose returns the remedy for a symptom, and the section of the manual that explains it.
 func choose(s Symptom, r Replica) (step, section string) {
 	switch s.Kind {

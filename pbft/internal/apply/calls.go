@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/panics"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/remedy"
@@ -52,14 +53,39 @@ func (x *Executor) busy() time.Duration {
 	return 0
 }
 
-// stuckAfter is the time after which a call of the application is logged as stuck.
+// stuckAfter is the time after which a call of the application is reported as stuck.
 const stuckAfter = 10 * time.Second
 
 // WarnIfStuck logs a warning, once, if a call of the application does not return.
 func (x *Executor) WarnIfStuck() {
-	if began := x.callSince.Load(); x.busy() > stuckAfter && x.warnedOf.Swap(began) != began {
-		x.Log.Warn("the application has not returned from a call; it may have deadlocked by calling its own Replica, so take a goroutine dump", "after_block", x.callAfter.Load(), "for", x.busy().Round(time.Second))
+	began := x.callSince.Load()
+	if x.busy() <= stuckAfter || x.warnedOf.Swap(began) == began {
+		return
 	}
+	log := x.Log.With("after_block", x.callAfter.Load(), "for", x.busy().Round(time.Second))
+	if c := x.running(); c.Function != "" {
+		log.Warn("the application has not returned from a call; see docs/recovery.md#a-call-does-not-return", "call", c.String())
+		return
+	}
+	log.Warn("the application has not returned from a call; it may have deadlocked by calling its own Replica, so take a goroutine dump")
+}
+
+// LongCall describes a function of state.Config that holds up the executor, or returns "" (spec X24).
+func (x *Executor) LongCall() string {
+	c := x.running()
+	if c.Function == "" || x.busy() <= stuckAfter {
+		return ""
+	}
+	return fmt.Sprintf("the application has held up the replica for over %v after block %d, and is in %v; see docs/recovery.md#a-call-does-not-return",
+		stuckAfter, x.callAfter.Load(), c)
+}
+
+// running is extension.Store.Running for any application.
+func (x *Executor) running() extension.Call {
+	if store := x.App.Store(); store != nil {
+		return store.Running()
+	}
+	return extension.Call{}
 }
 
 // call calls the application. If that panics, or ends the goroutine as a failed assertion of a test does, the replica

@@ -3,6 +3,7 @@ package apply
 import (
 	"io"
 	"slices"
+	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
@@ -12,6 +13,23 @@ import (
 
 // Package boot brings an Executor to the state with which the replica starts, by the methods of exec.Executor and those
 // in this file. They must not be called after Start.
+
+// WatchStart calls WarnIfStuck until stop is called. An operation that has never returned does not return in the replay
+// either, and no other goroutine runs then.
+func (x *Executor) WatchStart() (stop func()) {
+	done := make(chan struct{})
+	go func() {
+		for ticks := time.Tick(time.Second); ; {
+			select {
+			case <-ticks:
+				x.WarnIfStuck()
+			case <-done:
+				return
+			}
+		}
+	}()
+	return func() { close(done) }
+}
 
 // KeepTables makes durable which of the session tables in the log count.
 func (x *Executor) KeepTables(tables []message.Seq) error {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 )
 
@@ -25,15 +26,16 @@ func (x *Executor) publishAgenda() error {
 		return nil
 	}
 	var agenda *readings.Agenda
-	var problem string
+	var indexes, aside string
 	err := x.call(func() {
 		store := x.App.FollowStore()
-		agenda, problem = store.Agenda(), store.IndexProblem()
+		agenda, indexes, aside = store.Agenda(), store.IndexProblem(), store.AsideProblem()
 	})
 	if err != nil {
 		return err
 	}
-	x.indexProblem.Store(problem)
+	x.indexProblem.Store(indexes)
+	x.asideProblem.Store(aside)
 	if agenda != nil {
 		x.replaceAgenda(agenda)
 	}
@@ -73,26 +75,36 @@ func (x *Executor) listed(i *incident) string {
 	return ""
 }
 
-// FailedDeadline describes a deadline that has failed recently, or returns "".
-func (x *Executor) FailedDeadline() string { return x.listed(x.failedDeadline.Load()) }
+// DeadlineProblem describes the deadlines that are set aside, and one that has failed recently, or returns "".
+func (x *Executor) DeadlineProblem() string {
+	aside, _ := x.asideProblem.Load().(string)
+	return joinProblems(aside, x.listed(x.failedDeadline.Load()))
+}
 
 // logFailures logs the errors of deadlines and migrations, which reach no client. Any number of deadlines may fail at
-// once, so each function gets one line in a second.
+// once, so each kind of failure gets one line in a second.
 func (x *Executor) logFailures() {
 	if x.App.Store() == nil {
 		return
 	}
-	quietUntil := make(map[string]clock.Instant)
+	type kind struct {
+		function string
+		setAside bool
+	}
+	quietUntil := make(map[kind]clock.Instant)
 	failures := 0
 	x.App.Store().OnFailure(func(function, subject string, err error) {
 		failures++
-		if now := x.Clock.Now(); !now.Before(quietUntil[function]) {
-			quietUntil[function] = now.Add(clock.Second)
-			if function == "Expire" {
-				x.failedDeadline.Store(&incident{now, fmt.Sprintf("the deadline %.200q has failed in block %d, and does not run again: %.1000s", subject, x.Point().Seq+1, err)})
-			}
-			x.Log.Error("a function of the application has failed, and its writes are discarded", "function", function,
-				"for", fmt.Sprintf("%.200s", subject), "block", x.Point().Seq+1, "err", fmt.Sprintf("%.1000s", err), "failures", failures)
+		_, setAside := err.(extension.SetAsideError) //nolint:errorlint // errors.As would call methods of the application's error
+		k, now := kind{function, setAside}, x.Clock.Now()
+		if now.Before(quietUntil[k]) {
+			return
 		}
+		quietUntil[k] = now.Add(clock.Second)
+		if function == "Expire" && !setAside {
+			x.failedDeadline.Store(&incident{now, fmt.Sprintf("the deadline %.200q has failed in block %d, and does not run again: %.1000s", subject, x.Point().Seq+1, err)})
+		}
+		x.Log.Error("a function of the application has failed, and its writes are discarded", "function", function,
+			"for", fmt.Sprintf("%.200s", subject), "block", x.Point().Seq+1, "err", fmt.Sprintf("%.1000s", err), "failures", failures)
 	})
 }

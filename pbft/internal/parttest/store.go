@@ -27,8 +27,11 @@ func (Store) TrialOutdated() bool { return false }
 // IndexProblem implements extension.Store.
 func (Store) IndexProblem() string { return "" }
 
-// Expiring implements extension.Store.
-func (Store) Expiring() *string { return nil }
+// AsideProblem implements extension.Store.
+func (Store) AsideProblem() string { return "" }
+
+// Running implements extension.Store.
+func (Store) Running() extension.Call { return extension.Call{} }
 
 // OnFailure implements extension.Store.
 func (Store) OnFailure(func(function, subject string, err error)) {}

@@ -29,7 +29,7 @@ type Observer interface {
 	// MetTwice is called if one loop over an index yields the record with this printable key for the second time.
 	MetTwice(index, record string)
 	// NotReady is called if a call needs an index that is not ready, in a version that has the index. That includes a
-	// successful write that passes by an index which nothing builds.
+	// successful write that passes by an index which nothing builds, but not a deadline that View.Need ends.
 	NotReady(index string)
 	// Mistyped is called if a prefix or a bound does not match the keys of a table or an index.
 	Mistyped(name string, argument any)
@@ -44,6 +44,16 @@ type View interface {
 	// Lend is like state.View.Get for a key in two parts. The value must not be changed, and is valid only until the state
 	// is read or written again.
 	Lend(prefix string, rest []byte) []byte
+	// CountRead counts an entry towards the limit of the call's reads.
+	CountRead(bytes int)
+	// BeginUpkeep keeps reads from being counted until the matching EndUpkeep, because the rules have not asked for them.
+	BeginUpkeep()
+	EndUpkeep()
+	// Need is called before a call gets err because an index is not ready. From edition 2 on, it ends a deadline, which
+	// runs again later.
+	Need(index Index, err error)
+	// NoteReady is called in the transaction in which an index becomes ready.
+	NoteReady()
 	// Edition returns the edition that a migration has adopted, or 0.
 	Edition() int
 	// Observer returns the store's Observer, which is nil outside package statetest.

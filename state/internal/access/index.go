@@ -8,6 +8,8 @@ type Index interface {
 	Siblings() []Index
 	// Begin begins the scan if the index's version has come and it has had none. It reports whether the scan is running.
 	Begin(tx any) (running bool)
+	// Scanning reports whether the scan has begun and not ended.
+	Scanning(view any) bool
 	// Step continues the scan. It returns the size of the records that it has read, as state.WritesMax would count them.
 	Step(tx any) (read int, done bool)
 	// Status reads no range.
