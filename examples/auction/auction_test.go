@@ -82,6 +82,41 @@ func TestOwnLotsNeedASignature(t *testing.T) {
 	require.ErrorContains(t, err, string(errAnonymous))
 }
 
+// Whichever deadline of a lot is set aside, the lot ends as it would have without that.
+func TestDeadlineThatIsSetAside(t *testing.T) {
+	for _, failing := range []string{"none", "settle 1 1", "settle 1 2", "close 1"} {
+		faulty := rules
+		faulty.NewestVersion++
+		faulty.Expire = func(tx *state.Tx, name string) error {
+			if name == failing && tx.Version() < faulty.NewestVersion {
+				return state.ErrSetAside
+			}
+			return rules.Expire(tx, name)
+		}
+		s := statetest.Open(t, faulty, "auction.example.com")
+		for range rules.NewestVersion {
+			s.NextVersion()
+		}
+		send := func(user, payload string) { _, _ = s.ApplySigned(user, []byte(payload)) } // some are refused
+		send("alice", `{"title": "vase"}`)
+		send("alice", `{"title": "lamp"}`)
+		send("bob", `{"lot": 1, "amount": 20}`)
+		send("carol", `{"lot": 1, "amount": 30}`)
+		send("dave", `{"lot": 1, "amount": 30}`)
+		s.Advance(2 * time.Hour)
+		send("erin", `{"lot": 1, "amount": 40}`)
+		s.Advance(time.Minute)
+		require.Contains(t, s.Events(), "lot 2 has closed at 0", failing)
+
+		s.NextVersion()
+
+		s.View(func(v *state.View) {
+			l, _ := lots.Get(v, 1)
+			require.Equal(t, []any{true, uint64(30), statetest.User("carol"), 2}, []any{l.Closed, l.Price, l.Leader, l.Raises}, failing)
+		})
+	}
+}
+
 const lateAmount = 1_000_003 // only late bids have it
 
 func workload(d *statetest.Draw, v *state.View) []byte {

@@ -12,14 +12,16 @@ import (
 
 var rules = state.Config{
 	Apply: apply, Query: query, Expire: expire, Migrate: migrate,
-	Indexes: []state.Index{byLeader, byOpened}, NewestVersion: 2,
+	Indexes: []state.Index{byLeader, byOpened}, NewestVersion: 3,
 	AdmitWatcher: func(*state.View, message.PublicKey) error { return nil }, // the events are public
 }
 
 func migrate(tx *state.Tx) error {
-	tx.AdoptEdition(1)
-	tx.RequireSignatures(strings.TrimSpace(string(tx.InitialData()))) // names the deployment
-	tx.RequireFreshNow()
+	tx.AdoptEdition(2)
+	if tx.Version() == 0 {
+		tx.RequireSignatures(strings.TrimSpace(string(tx.InitialData()))) // names the deployment
+		tx.RequireFreshNow()
+	}
 	return nil
 }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/twothirds-bft/twothirds/state"
 )
 
-// Versions 0 and 1 of the auction were released with edition 0, and their blocks must keep their results. If you copy the
-// auction to begin a new service, delete this file.
+// Versions 0 to 2 of the auction were released with older editions, and their blocks must keep their results. If you copy
+// the auction to begin a new service, delete this file.
 func init() { rules.Migrate, rules.Expire = migrateDeployed, expireDeployed }
 
 func migrateDeployed(tx *state.Tx) error {
@@ -18,6 +18,9 @@ func migrateDeployed(tx *state.Tx) error {
 		return nil
 	case 1:
 		return byLeader.Build(tx, "index")
+	case 2:
+		tx.AdoptEdition(1)
+		return nil
 	}
 	return migrate(tx)
 }

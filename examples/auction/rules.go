@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -91,6 +92,9 @@ func expire(tx *state.Tx, name string) error {
 	kind, numbers, _ := strings.Cut(name, " ")
 	var key bidKey
 	_, _ = fmt.Sscan(numbers, &key.Lot, &key.Number) // some names have fewer
+	if isHeldUp(tx, key.Lot) {
+		return state.ErrSetAside
+	}
 	if kind == "settle" {
 		return settle(tx, key)
 	}
@@ -98,6 +102,19 @@ func expire(tx *state.Tx, name string) error {
 	l.Closed = true
 	tx.Emit(fmt.Appendf(nil, "lot %d has closed at %d", l.ID, l.Price))
 	return lots.Put(tx, l)
+}
+
+// isHeldUp reports whether an earlier deadline of a lot is set aside. A deadline that overtook it could close the lot
+// without a bid that was in time, or accept a bid after the end.
+func isHeldUp(tx *state.Tx, id uint64) bool {
+	number := strconv.FormatUint(id, 10)
+	for range tx.SetAside("settle " + number + " ") {
+		return true
+	}
+	for name := range tx.SetAside("close " + number) {
+		return name == "close "+number // lot 1 sorts before lot 10
+	}
+	return false
 }
 
 // announce emits an event from version 2 on. The web page reads the state again after each one.

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -73,6 +75,16 @@ func TestRegistryMayDescribeTheRuntime(t *testing.T) {
 	for _, name := range []string{"process_orders_total", "go_goroutines", "twothirds_build_info"} {
 		require.Contains(t, page, "\n"+name)
 	}
+}
+
+func TestPanicInMetricsIsAProblem(t *testing.T) {
+	longtest.Slow(t)
+	broken := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "broken"}, func() float64 { panic("no value") })
+
+	admin := startAlone(t, state.Config{Apply: apply, Metrics: broken})
+
+	listed := func() bool { return strings.Contains(scrape(t, admin), `twothirds_problem{kind="panic"} 1`) }
+	require.Eventually(t, listed, 30*time.Second, 100*time.Millisecond)
 }
 
 func scrape(t *testing.T, admin string) string {

@@ -1,5 +1,5 @@
 // Package userclient submits one user's signed operations and queries to an application on package state. It chooses the
-// nonces, and repeats an envelope until it learns the outcome. The application must call Tx.AdoptEdition(1) and
+// nonces, and repeats an envelope until it learns the outcome. The application must adopt edition 1 or later, and call
 // Tx.RequireSignatures. Unlike package state, this one does not depend on Pebble.
 //
 // The error of an operation says what has become of it:

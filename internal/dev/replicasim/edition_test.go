@@ -17,7 +17,7 @@ import (
 	"github.com/twothirds-bft/twothirds/state/table"
 )
 
-// In these schedules, the application on package state adopts edition 1 (spec X21), and its version 1 has a new index.
+// In these schedules, the application on package state adopts an edition (spec X21), and its version 1 has a new index.
 
 // adoption says when the application adopts the edition. The zero value means never.
 type adoption string
@@ -29,6 +29,8 @@ const (
 
 const (
 	reachIndex       = "(index built)"
+	reachWaiting     = "(deadline that meets a scan)"
+	reachSetAside    = "(deadline that is set aside)"
 	reachCrashInScan = "(crash while an index is built)"
 	reachLoadedScan  = "(start or state transfer with a partly built index)"
 
@@ -54,12 +56,20 @@ func drawEdition(seed uint64, s schedule) schedule {
 		return s
 	}
 	c.Envelopes = seed%7 < 5
+	c.Edition2 = seed%11 < 8
 	var all []int
 	for i := range c.Replicas {
 		all = append(all, i)
 	}
 	s.actions = slices.Insert(s.actions, len(s.actions)/2, upgradeAndCrash(all, []int{int(seed % 3)}, int(seed%30))...)
 	return s
+}
+
+func (c *config) edition() int {
+	if c.Edition2 {
+		return 2
+	}
+	return 1
 }
 
 func upgradeAndCrash(all, victims []int, writes int) []action {
@@ -81,7 +91,7 @@ func (s *store) indexes() []kv.Index {
 func (s *store) adopt(tx *kv.Tx) {
 	c := s.model.cluster
 	if c.config.Edition == fromStart && tx.Version() == 0 || c.config.Edition == inUpgrade && tx.Version() == 1 {
-		tx.AdoptEdition(1)
+		tx.AdoptEdition(c.config.edition())
 		tx.Set(adoptedKey, fmt.Append(nil, uint64(tx.Block())))
 	}
 	if c.config.Envelopes {
@@ -139,6 +149,54 @@ func (s *store) writeRow(tx *kv.Tx, e entry) {
 	if got := slices.Collect(byWriter.All(tx)); !slices.Equal(got, want) {
 		c.fail("index", "in block %d, the index has %d rows, which differ from the table's %d", e.Block, len(got), len(want))
 	}
+}
+
+// hinder lets deadlines of edition 2 meet the scan, and some in version 0 panic or exceed a limit (spec X23). The store must
+// discard what they have kept, and run them again.
+func (s *store) hinder(tx *kv.Tx, name string) {
+	c := s.model.cluster
+	if !c.config.Edition2 || tx.Get(adoptedKey) == nil {
+		return
+	}
+	tx.Keep()
+	if isScanning(&tx.View) {
+		c.reach(reachWaiting)
+		byWriter.Get(tx, 0)
+	}
+	if tx.Version() > 0 {
+		return
+	}
+	switch name[len(name)-1] % 4 {
+	case 0:
+		c.reach(reachSetAside)
+		panic("the deadline needs version 1")
+	case 1:
+		c.reach(reachSetAside)
+		tx.Emit(make([]byte, kv.EventMax+1))
+	}
+}
+
+// awaitsVersion reports whether a hold is rightly set aside.
+func awaitsVersion(v *kv.View, name string) bool {
+	for first := range v.SetAside(name) {
+		return first == name && v.Version() == 0
+	}
+	return false
+}
+
+func TestDeadlinesOutlastPanicsScansAndCrashes(t *testing.T) {
+	longtest.Slow(t)
+	load := action{Do: "load", N: 30}
+	s := schedule{config{
+		Seed: 1, Replicas: 4, Interval: 2, Keep: 1 << 10, Segment: 4 << 10, App: appStore,
+		Level: message.NewestLevel(), Edition: fromStart, Edition2: true, Holds: true,
+	}, slices.Concat([]action{load, {Do: "wait", Ms: 70_000}, {Do: "discard-database", On: []int{1}}}, upgradeAndCrash(everyone, everyone, 10))}
+
+	r := run(t, s)
+
+	require.True(t, passed(t, s, r))
+	assert.Positive(t, r.reached[reachSetAside])
+	assert.Positive(t, r.reached[reachWaiting])
 }
 
 // The samples of seeds are too small to be sure of reaching all of these.

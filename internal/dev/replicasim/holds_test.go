@@ -80,13 +80,17 @@ func (s *store) expire(tx *kv.Tx, name string) error {
 		c.fail("deadline", "%s has expired after %v instead of %v", name, time.Since(since.(time.Time)), d)
 	}
 	tx.Delete(name)
+	s.hinder(tx, name)
 	c.reach(reachDeadline)
 	return nil
 }
 
+// firstHold returns the name of a hold that must still expire, or nil.
 func firstHold(v *kv.View) []byte {
 	for name := range v.Prefix(holdPrefix) {
-		return []byte(name)
+		if !awaitsVersion(v, name) {
+			return []byte(name)
+		}
 	}
 	return nil
 }
@@ -101,7 +105,8 @@ func (n *node) holding() bool {
 	return !n.byzantine && p != nil && p.store != nil && p.store.holding.Load()
 }
 
-// migrate fails in every other block, so that a trial may fail, and so may a migration whose trials have succeeded.
+// migrate fails in every other block, so that a trial may fail, and so may a migration whose trials have succeeded. With
+// edition 2, half of the schedules omit that, so that more deadlines meet the scan.
 func (s *store) migrate(tx *kv.Tx) error {
 	s.adopt(tx)
 	if !s.model.cluster.config.Holds {
@@ -111,7 +116,8 @@ func (s *store) migrate(tx *kv.Tx) error {
 		tx.RequireFreshNow()
 	}
 	tx.Set("version", fmt.Append(nil, tx.Version()))
-	if tx.Version() > 0 && tx.Block()%2 == 0 {
+	reliable := s.model.cluster.config.Edition2 && s.model.cluster.config.Seed/4%2 == 0
+	if tx.Version() > 0 && tx.Block()%2 == 0 && !reliable {
 		return errors.New("the block is even")
 	}
 	return nil

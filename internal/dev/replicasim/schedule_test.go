@@ -51,6 +51,7 @@ type config struct {
 	Wrong   []int   `json:"wrong,omitempty"`   // replicas whose program executes opTricky wrongly until it is fixed
 
 	Edition   adoption `json:"edition,omitempty"`   // on package state
+	Edition2  bool     `json:"edition2,omitempty"`  // that edition is 2, and not 1
 	Envelopes bool     `json:"envelopes,omitempty"` // on package state and without Bursts, users sign the operations
 
 	Byzantine []int  `json:"byzantine,omitempty"` // ids from Replicas on are those of joiners

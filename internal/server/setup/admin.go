@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+	dto "github.com/prometheus/client_model/go"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/twothirds-bft/twothirds/admin"
 	"github.com/twothirds-bft/twothirds/clock"
@@ -111,9 +113,30 @@ func collectOwn(c prometheus.Collector, out chan<- prometheus.Metric) {
 	}
 	for _, m := range receiveAll(c.Collect) {
 		if !served[m.Desc().String()] {
-			out <- m
+			out <- evaluate(m)
 		}
 	}
+}
+
+// evaluated is a metric whose value has been read.
+type evaluated struct {
+	prometheus.Metric
+
+	value dto.Metric
+	err   error
+}
+
+// evaluate reads a metric now, so that the caller gets the panic of a function such as that of a prometheus.GaugeFunc.
+func evaluate(m prometheus.Metric) *evaluated {
+	e := &evaluated{Metric: m}
+	e.err = m.Write(&e.value)
+	return e
+}
+
+// Write implements prometheus.Metric.
+func (e *evaluated) Write(out *dto.Metric) error {
+	proto.Merge(out, &e.value)
+	return e.err
 }
 
 func describeRuntime(out chan<- *prometheus.Desc) {

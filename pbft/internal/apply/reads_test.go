@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
@@ -211,4 +212,22 @@ func TestAbandonedLocalQuery(t *testing.T) {
 		require.ErrorIs(t, err, context.Canceled)
 		require.Empty(t, trace.String())
 	})
+}
+
+// Package state would give such a query no limit (spec X24).
+func TestStoreGetsNoQueryWithTheZeroKey(t *testing.T) {
+	n := parttest.NewNode(t)
+	for name, app := range map[string]any{"embedded": extension.New(parttest.Store{}), "hidden": nil} {
+		cfg := n.Config(new(parttest.Tape), nil)
+		cfg.App.Resolve(app)
+		cfg.App.Query = func(message.PublicKey, []byte) ([]byte, error) { return nil, nil }
+		x := New(n.Life, Config{Config: cfg, Store: n.Store, Starting: t.Context()})
+		x.hidesStore.Store(app == nil)
+
+		_, refused := x.App.Query(message.PublicKey{}, nil)
+		_, err := x.App.Query(message.PublicKey{1}, nil)
+
+		require.ErrorIs(t, refused, errQueryKey, name)
+		require.NoError(t, err, name)
+	}
 }

@@ -1,12 +1,14 @@
 package apply
 
 import (
+	"context"
 	"io"
 	"slices"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/internal/sleep"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
@@ -17,18 +19,14 @@ import (
 // WatchStart calls WarnIfStuck until stop is called. An operation that has never returned does not return in the replay
 // either, and no other goroutine runs then.
 func (x *Executor) WatchStart() (stop func()) {
-	done := make(chan struct{})
+	ctx, stop := context.WithCancel(context.Background())
 	go func() {
-		for ticks := time.Tick(time.Second); ; {
-			select {
-			case <-ticks:
-				x.WarnIfStuck()
-			case <-done:
-				return
-			}
+		for ctx.Err() == nil {
+			x.WarnIfStuck()
+			sleep.For(time.Second, ctx.Done(), nil)
 		}
 	}()
-	return func() { close(done) }
+	return stop
 }
 
 // KeepTables makes durable which of the session tables in the log count.
