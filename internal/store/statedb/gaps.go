@@ -34,6 +34,18 @@ func (s *gaps) next(key string) (next gap, ok bool) {
 	return next, ok
 }
 
+// previous returns the last gap that begins below key, or else the zero gap.
+func (s *gaps) previous(key string) (previous gap) {
+	if g, ok := s.next(key); ok && g.from < key {
+		return g
+	}
+	s.byEnd.Descend(key, func(_ string, g gap) bool {
+		previous = g
+		return false
+	})
+	return previous
+}
+
 // add remembers a gap, and merges it with those that it overlaps or touches.
 func (s *gaps) add(g gap) {
 	g = gap{shorten(g.from), shorten(g.to)}

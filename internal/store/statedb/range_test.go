@@ -52,6 +52,15 @@ func (f *fixture) page(from, to string, n int) (keys []string) {
 	return keys
 }
 
+// lastPage returns the last n keys of a range, in descending order.
+func (f *fixture) lastPage(from, to string, n int) (keys []string) {
+	require.NoError(f.t, f.Descend(from, to, func(key string, _ []byte) bool {
+		keys = append(keys, key)
+		return len(keys) < n
+	}))
+	return keys
+}
+
 func job(queue, number int) string { return fmt.Sprintf("k%04d/%06d", queue, number) }
 
 func TestQueuesTakeConstantSteps(t *testing.T) {
@@ -95,6 +104,16 @@ func TestDeletedKeysArePassedOnce(t *testing.T) {
 			f.page("k", End, 1)
 			f.UndoTo(0)
 		},
+		"descending whole":         func(f *fixture, _ int) { require.Len(f.t, f.lastPage("k", "l", keys), live) },
+		"descending rising start":  func(f *fixture, i int) { f.lastPage("k", job(0, 5*i), 1) },
+		"descending falling start": func(f *fixture, i int) { f.lastPage("k", job(0, keys-5*i), 1) },
+		"descending jumping start": func(f *fixture, i int) { f.lastPage("k", job(0, 617*i%keys), 1) },
+		"descending falling end":   func(f *fixture, i int) { f.lastPage(job(0, keys-5*i), "l", keys) },
+		"descending undone write": func(f *fixture, i int) {
+			f.put(job(0, 617*i%keys), []byte{})
+			f.lastPage("k", "l", 1)
+			f.UndoTo(0)
+		},
 	}
 	for place, settle := range places {
 		for pattern, read := range patterns {
@@ -116,7 +135,11 @@ func TestDeletedKeysArePassedOnce(t *testing.T) {
 					read(f, i)
 				}
 
-				require.LessOrEqual(t, f.steps, 2*keys+reads*3*live) // Pebble has the deletion and the old value
+				perRead := 3 * live
+				if strings.HasPrefix(pattern, "descending") { // Pebble has to step past an entry to find its newest value
+					perRead *= 2
+				}
+				require.LessOrEqual(t, f.steps, 2*keys+reads*perRead) // Pebble has the deletion and the old value
 			})
 		}
 	}
@@ -173,14 +196,25 @@ func (m *modeled) lowest(from, to string) string {
 	return to
 }
 
-// walk checks a range whose body writes, and reads other ranges.
+// walk checks a range in either direction whose body writes, and reads other ranges.
 func (m *modeled) walk(from, to string) {
 	more := true
-	require.NoError(m.t, m.Range(from, to, func(key string, value []byte) bool {
-		require.Less(m.t, key, to)
-		require.Equal(m.t, m.lowest(from, to), key)
+	descending := m.IntN(2) == 0
+	iterate := m.Range
+	if descending {
+		iterate = m.Descend
+	}
+	require.NoError(m.t, iterate(from, to, func(key string, value []byte) bool {
+		require.True(m.t, from <= key && key < to)
+		require.Contains(m.t, m.entries, key)
 		require.Equal(m.t, m.entries[key], string(value))
-		from = key + "\x00"
+		if descending {
+			require.Equal(m.t, to, m.lowest(successor(key), to))
+			to = key
+		} else {
+			require.Equal(m.t, key, m.lowest(from, to))
+			from = successor(key)
+		}
 		switch n := m.IntN(20); {
 		case n < 10:
 			m.remove(key)
