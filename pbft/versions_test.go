@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -311,5 +312,53 @@ func TestUpgradeWithoutOthers(t *testing.T) {
 		require.EqualValues(t, 1, u.fails(3, first).Version)
 		u.to(3, second)
 		require.Equal(t, []byte{1}, u.submit(3, "op"))
+	})
+}
+
+// requireIdleIn waits for some replicas to come to rest in a version, and returns their last block.
+func (u *upgrader) requireIdleIn(version uint32, replicas ...int) message.Seq {
+	u.t.Helper()
+	time.Sleep(time.Minute)
+	synctest.Wait()
+	last := u.reps[replicas[0]].Status().Executed
+	time.Sleep(time.Minute)
+	synctest.Wait()
+	for _, i := range replicas {
+		require.Equal(u.t, version, u.reps[i].Status().Versions.Played)
+		require.Equal(u.t, last, u.reps[i].Status().Executed)
+	}
+	return last
+}
+
+// A new cluster passes through its versions without any operation. An offer that cannot be met causes no further block
+// (spec X8).
+func TestIdleClusterBeginsItsVersions(t *testing.T) {
+	upgrading(t, 4, func(t *testing.T, u *upgrader) {
+		const versions = 12
+		u.programs = slices.Repeat([]session.Program{{Newest: versions}}, 4)
+		u.programs[3].Newest = 1000
+		u.tune = func(cfg *pbft.Config) { cfg.UpgradeWithoutOthers = cfg.Self == 3 }
+
+		u.startAll()
+
+		blocks := u.requireIdleIn(versions, 0, 1, 2, 3)
+		require.LessOrEqual(t, blocks, message.Seq(4+versions+3)) // the offers, the versions, and late openings
+	})
+}
+
+func TestIdleQuorumBeginsItsVersionAlone(t *testing.T) {
+	upgrading(t, 4, func(t *testing.T, u *upgrader) {
+		u.startAll()
+		u.rest()
+		require.NoError(t, u.reps[3].Close())
+		u.tune = func(cfg *pbft.Config) { cfg.UpgradeWithoutOthers = true }
+		next := session.Program{Newest: 12}
+		u.to(0, next)
+		u.to(1, next)
+		u.requireIdleIn(0, 0, 1, 2)
+
+		u.to(2, next)
+
+		u.requireIdleIn(next.Newest, 0, 1, 2)
 	})
 }

@@ -49,6 +49,12 @@ func (x *Executor) Program() session.Program { return x.program }
 // CheckVersion returns a *session.VersionError if the application does not support the version of the current state.
 func (x *Executor) CheckVersion() error { return x.table.Playable(x.program, x.point.Seq, true) }
 
+// NextBeginsVersion reports whether the next block has another version than the last.
+func (x *Executor) NextBeginsVersion() bool {
+	current := session.Program{Newest: x.table.Version()}
+	return x.table.NextPlayable(current, x.point.Seq+1) != nil
+}
+
 // Offer returns what this replica offers.
 func (x *Executor) Offer() session.Offer {
 	return session.Offer{Newest: x.offered, Alone: x.cfg.Alone}

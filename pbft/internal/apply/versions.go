@@ -51,6 +51,9 @@ func (x *Executor) trialOutdated() bool {
 	return x.App.Store() != nil && x.Offer().Newest > x.Table().Version() && x.App.Store().TrialOutdated()
 }
 
+// VersionDue reports whether the next block begins a version.
+func (x *Executor) VersionDue() bool { return x.versionDue.Load() }
+
 // rules is what the offers of versions depend on.
 type rules struct {
 	version, level uint32
@@ -90,6 +93,7 @@ func (x *Executor) noteVersions() {
 	if old := x.versions.Swap(v); old != nil && (old.Played != v.Played || !slices.Equal(old.Waits, v.Waits)) {
 		x.Log.Info("application version status changed", "active", v.Played, "offered", x.Offer().Newest, "waiting_for", v.Waits)
 	}
+	x.versionDue.Store(x.NextBeginsVersion())
 	x.opener.SetOffer(x.Table().Awaited(x.Offer()))
 	if x.MustOffer() {
 		x.opener.Reopen(true)

@@ -23,3 +23,11 @@ func (e *Engine) watchFiller(now clock.Instant) {
 		e.Local.Reopen(false)
 	}
 }
+
+// watchVersion has this replica open a session if a version lacks only its first block, and no block has come since the
+// last check. Any block begins that version, so a faulty member cannot make this go on (spec X8).
+func (e *Engine) watchVersion(now clock.Instant) {
+	if e.watch.version.lasted(now, e.Exec.VersionDue(), e.Exec.Executed()) > 0 {
+		e.Local.Reopen(false)
+	}
+}

@@ -22,6 +22,7 @@ type watch struct {
 	next                 clock.Instant
 	quorumLost           clock.Instant // since when there has been no quorum, or zero
 	dispute, lag, filler spell
+	version              spell
 	reportedDispute      message.Seq
 }
 
@@ -57,6 +58,7 @@ func (e *Engine) check(now clock.Instant) {
 	e.watchLag(now, &status)
 	e.watchQuorum(now, status.Margin)
 	e.watchFiller(now)
+	e.watchVersion(now)
 	e.meter.onPeers(e.node.Core().PeerReports(), status.Decided.Seq)
 	e.node.UpdateLevel(now)
 	e.Peers.CheckLinks()
