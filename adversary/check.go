@@ -95,8 +95,8 @@ func (f *Finding) Shrink() *Finding {
 // timeline of the smallest failing scenario found.
 //
 // Unless the test is parallel, step 1 briefly changes the time zone and the locale of the process. For an application
-// on package state, Check also logs the share of refusals, and warns if nothing succeeds or the digest never changes.
-// Package state/statetest tests the rules of such an application faster and more thoroughly.
+// on package state, Check also logs the share of refusals, and warns if nothing succeeds, the digest never changes, or
+// the rules adopt no edition. Package state/statetest tests such rules faster and more thoroughly.
 //
 // If a call of the application or the workload does not return for 90 seconds, Check fails and shows its stack.
 //

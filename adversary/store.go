@@ -34,11 +34,12 @@ func (c *config) open(sc Scenario, dir string) (pbft.Application, error) {
 	return c.app(g, dir)
 }
 
-// reportWork logs how many of the workload's operations a store refuses. Its warning follows the test's other output.
+// reportWork logs how many of the workload's operations a store refuses. Its warnings follow the test's other output.
 func (c *config) reportWork(t *testing.T) (warn func()) {
 	t.Helper()
 	var work *refusals.Summary
 	var failure error
+	var edition string
 	c.mustWatch(t, func() {
 		catch(func() { // the other steps of the check report a failure
 			_ = c.sample(c.soloCluster(), func(app pbft.Application) {
@@ -46,6 +47,7 @@ func (c *config) reportWork(t *testing.T) (warn func()) {
 					storeprobe.OnFailedMigration(app, func(err error) { failure = err })
 				}
 				work = c.measureWork(app)
+				edition = storeprobe.Of(app).EditionWarning(c.initialData)
 			})
 		})
 	})
@@ -57,6 +59,12 @@ func (c *config) reportWork(t *testing.T) (warn func()) {
 	}
 	return func() {
 		t.Helper()
+		if edition != "" {
+			t.Log("warning:", edition)
+			if !testing.Verbose() {
+				fmt.Fprintf(os.Stderr, "%s: warning: %s\n", t.Name(), edition)
+			}
+		}
 		if warning := work.Warning(); warning != "" {
 			t.Log(warning)
 			if !testing.Verbose() { // the log of a test that passes is not shown

@@ -142,7 +142,8 @@ type Versions struct {
 	Played  uint32              // the version by which the last block was executed
 	Offered uint32              // the newest version that this replica's program supports
 	Waits   []message.ReplicaID // if Offered is above Played: the members that have not offered more than Played
-	Problem string              // why an application on package state cannot migrate to Offered; empty if it can
+	Problem string              // why an application on package state cannot migrate to Offered, or contradicts its past; or empty
+	Edition int                 // the edition of package state after the last block; 0 for other applications
 }
 
 // State returns the application's digest and the block after which it was computed. It waits for the block that is

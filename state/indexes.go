@@ -19,6 +19,8 @@ type indexes struct {
 	// how the store finds an index that is missing in the list.
 	known   []*knownIndex
 	untried bool // known has grown since the last trial
+
+	warnings []string // of the last trial
 }
 
 // knownIndex keeps the last examples of skipped records, so that they are not read again after each block.
@@ -91,6 +93,8 @@ func (k *knownIndex) problem(v *View) string {
 	case status.Dormant:
 		return fmt.Sprintf("the index %s is not being built, because state.Config.Indexes lacked it when this version began; "+
 			"docs/indexes.md has the repair", k.Name())
+	case status.AwaitsBuild && v.store.indexes.find(k.Name()) != nil && v.Version() == v.store.cfg.NewestVersion:
+		return listIgnored(k) // in an older version, the list may be meant for a coming edition
 	case status.Skipped == 0:
 		return ""
 	case status.Skipped != k.skipped: // after the scan, records only leave the set

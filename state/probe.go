@@ -48,16 +48,7 @@ func (s extended) TryInitialData(data string) (err error) {
 	if s.cfg.OldestVersion > 0 {
 		return nil
 	}
-	empty, err := s.cfg.Open(statedb.InMemory)
-	if err != nil {
-		return err
-	}
-	defer empty.Close()
-	empty.view(func(v *View) {
-		defer empty.db.UndoTo(0)
-		x := &execution{View: *v, block: &pbft.Block{Seq: 1, InitialData: data}}
-		err = x.migrateTo(0)
-	})
+	s.onEmptyState(data, func(x *execution) { err = x.migrateTo(0) })
 	if err != nil {
 		return migrationError(0, err)
 	}

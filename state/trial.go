@@ -13,6 +13,7 @@ func (s extended) TryVersions(initialData string) (newest uint32, why error) {
 	s.view(func(v *View) {
 		defer s.db.UndoTo(0)
 		x := &execution{View: *v, block: &pbft.Block{Seq: s.db.Seq(), InitialData: initialData}}
+		s.indexes.warnings = nil
 		newest, why = x.tryVersions()
 		s.triedDeployment = x.deployment()
 		s.indexes.untried = false
@@ -20,9 +21,45 @@ func (s extended) TryVersions(initialData string) (newest uint32, why error) {
 	return newest, why
 }
 
+// TrialWarnings implements extension.Store.
+func (s extended) TrialWarnings() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.indexes.warnings
+}
+
+// Edition implements extension.Store.
+func (s extended) Edition() (edition int) {
+	s.view(func(v *View) { edition = v.edition() })
+	return edition
+}
+
+// EditionWarning implements setup.Store and storeprobe.Store. It says nothing unless a new state reaches the newest version.
+func (s extended) EditionWarning(initialData string) (warning string) {
+	if s.cfg.OldestVersion > 0 {
+		return ""
+	}
+	s.onEmptyState(initialData, func(x *execution) {
+		_, err := x.advance()
+		for x.edition() == 0 && x.block.Version < s.cfg.NewestVersion && (err == nil || errors.Is(err, ErrPastFailure)) {
+			x.block.Seq++
+			x.block.Version++
+			_, err = x.advance()
+		}
+		if err == nil && x.edition() == 0 {
+			warning = fmt.Sprintf("the rules have edition 0, so a panic in Apply stops every replica; "+
+				"call tx.AdoptEdition(%d) in Migrate, in a new version if they are deployed (docs/editions.md)", newestEdition)
+		}
+	})
+	return warning
+}
+
 func (x *execution) tryVersions() (newest uint32, why error) {
 	cfg := &x.store.cfg
 	newest = x.target()
+	if err := x.checkPast(); err != nil {
+		return newest, err
+	}
 	next := uint64(newest) + 1
 	switch initialized := x.get(versionKey) != nil; {
 	case cfg.Migrate == nil && len(x.store.indexes.known) == 0, !initialized && cfg.OldestVersion > 0: // the latter must first fetch a snapshot
@@ -30,15 +67,23 @@ func (x *execution) tryVersions() (newest uint32, why error) {
 	case !initialized:
 		next = 0
 	}
+	older := x.lastSerial()
+	var unbuilt error // a later version may still build that index
 	for ; next <= uint64(cfg.NewestVersion); next++ {
 		x.block.Seq++
 		x.block.Version = uint32(next)
 		switch err := x.tryVersion(); {
 		case err == nil:
-			newest = x.block.Version
+			unbuilt = x.checkBuiltInEdition0(older)
+			if unbuilt == nil {
+				newest = x.block.Version
+			}
 		case !errors.Is(err, ErrPastFailure) || x.block.Version == cfg.NewestVersion:
 			return newest, fmt.Errorf("version %d is not offered, because a trial has failed: %w", next, err)
 		}
+	}
+	if unbuilt != nil {
+		return newest, fmt.Errorf("version %d is not offered, because %w", newest+1, unbuilt)
 	}
 	if failed := x.get(failedKey); failed != nil {
 		why = fmt.Errorf("version %d is still serving, because its migration has failed in block %d; correct it in version %d",
@@ -53,9 +98,11 @@ func (x *execution) tryVersion() error {
 		return err
 	}
 	older := x.lastSerial()
+	running := x.uniqueScans()
 	version, err := x.advance()
 	x.callLimit = x.transactionReadLimit()
 	if err == nil {
+		x.warnOfUniqueScans(running)
 		err = x.tryFirstSteps(older)
 	}
 	if err == nil {

@@ -103,6 +103,9 @@ func (x *Index[K, R]) Build(tx *state.Tx, deadline string) error {
 // Name implements access.Index.
 func (x *index[R]) Name() string { return x.space.name }
 
+// Unique implements access.Index.
+func (x *index[R]) Unique() bool { return x.unique }
+
 // Siblings implements access.Index.
 func (x *index[R]) Siblings() (all []access.Index) {
 	for _, sibling := range *x.siblings {
@@ -115,10 +118,15 @@ func (x *index[R]) Siblings() (all []access.Index) {
 func (x *index[R]) Status(view any) access.IndexStatus {
 	v := view.(Reader)
 	p := x.progress(v)
-	if p.phase == scanned {
+	switch {
+	case p.phase == scanned:
 		return access.IndexStatus{Skipped: p.skipped}
+	case p.phase == scanning || v.Version() < x.since:
+		return access.IndexStatus{}
+	case access.Of(v).Edition() == 0:
+		return access.IndexStatus{AwaitsBuild: v.Get(x.space.name) == nil}
 	}
-	return access.IndexStatus{Dormant: p.phase == dormant && v.Version() >= x.since && access.Of(v).Edition() > 0}
+	return access.IndexStatus{Dormant: true}
 }
 
 // Begin implements access.Index.

@@ -130,7 +130,9 @@ func TestIndexOfAnEmptyTableIsReadyAtOnce(t *testing.T) {
 }
 
 func TestStoreBuildsWithoutMigrate(t *testing.T) {
-	h := newHotel(t, 0, 1).start("a", "a", "b", "c")
+	h := newHotel(t, 0, 2).start("a", "a", "b", "c")
+	h.upgrade(1)
+	h.rules.OldestVersion = 1 // so the rules need not adopt the edition any more
 	h.rules.Migrate = nil
 	h.takeOver(h.store)
 	before := h.Digest()

@@ -26,16 +26,16 @@ func (x *Executor) AskVersions() error {
 // TryVersions limits the offer to the versions to which an application on package state can migrate (spec X17). problem
 // says why that application cannot reach its newest version, and is empty if it can.
 //
-// An application with one version has nothing to offer. It is tried only before block 1, to learn its deployment for signed
-// queries. Block 1 itself reports a failure.
+// An application with one version has nothing to offer. Before block 1 it is tried only to learn its deployment for signed
+// queries, because that block reports a failure itself. Afterwards its problem can only be that it contradicts the past.
 func (x *Executor) TryVersions() (problem string, err error) {
-	if x.cfg.App.Store() == nil || x.program.Newest == 0 && x.point.Seq > 0 {
+	if x.cfg.App.Store() == nil {
 		return "", nil
 	}
 	err = x.call(func() {
 		x.offered = x.program.Newest
 		store := x.cfg.App.FollowStore()
-		if newest, why := store.TryVersions(x.cfg.InitialData); why != nil && x.program.Newest > 0 {
+		if newest, why := store.TryVersions(x.cfg.InitialData); why != nil && (x.program.Newest > 0 || x.point.Seq > 0) {
 			x.offered = min(x.offered, newest)
 			problem = fmt.Sprintf("%.1000s", why)
 		}

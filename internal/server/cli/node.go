@@ -154,6 +154,11 @@ func (p *Program) run(cmd *cobra.Command, n *setup.Node, o *nodeFlags) error {
 			return cfg, err
 		}
 		cfg.Context, cfg.Bootstrap, cfg.Learn, cfg.Logger = ctx, o.bootstrap, o.learn, cmp.Or(cfg.Logger, log)
+		if o.dev != "" { // before the start, because the rules are never called concurrently
+			if warning := editionWarning(cfg.Application, n.Genesis.InitialData); warning != "" {
+				cfg.Logger.Warn("the application should adopt an edition", "why", warning)
+			}
+		}
 		if _, ok := cfg.Application.(pbft.Snapshotter); ok && n.Settings.Keep == 0 && cfg.KeepBytes == 0 {
 			cfg.SnapshotEvery = cmp.Or(cfg.SnapshotEvery, snapshotEvery)
 		}

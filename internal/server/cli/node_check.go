@@ -88,5 +88,16 @@ func (f *Facts) addTrial(c *setup.Cluster, app pbft.Application) error {
 	if data != "" {
 		f.Add("initial data", "%d bytes%s", len(data), remark)
 	}
+	if warning := editionWarning(app, data); warning != "" {
+		f.Add("warning", "%s", warning)
+	}
 	return nil
+}
+
+// editionWarning returns a warning for an application on package state that adopts no edition, or "".
+func editionWarning(app pbft.Application, initialData string) string {
+	if store, ok := setup.StoreOf(app); ok {
+		return store.EditionWarning(initialData)
+	}
+	return ""
 }

@@ -15,6 +15,8 @@ type Store interface {
 	Metrics() prometheus.Collector
 	// TryInitialData returns the error of the migration in block 1, and leaves the state unchanged.
 	TryInitialData(data string) error
+	// EditionWarning returns a warning if the rules still have edition 0 in their newest version, or else "".
+	EditionWarning(initialData string) string
 }
 
 // StoreOf returns the store that an application is or embeds.

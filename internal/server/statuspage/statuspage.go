@@ -49,6 +49,7 @@ type Report struct {
 	State     string              `json:"state"`
 	Version   uint32              `json:"version,omitempty"`
 	Offered   uint32              `json:"offered,omitempty"`
+	Edition   int                 `json:"edition,omitempty"`
 	Migration string              `json:"migration_problem,omitempty"`
 	Clock     string              `json:"clock_problem,omitempty"`
 	Time      string              `json:"agreed_time,omitempty"`
@@ -216,6 +217,7 @@ func (p *Page) Report(ctx context.Context, r *pbft.Replica) Report {
 	if !s.AgreedTime.IsZero() {
 		out.Time = s.AgreedTime.Format(time.RFC3339Nano)
 	}
+	out.Edition = s.Versions.Edition
 	out.Migration, out.Avoided = s.Versions.Problem, s.Avoided
 	if s.Wall != nil {
 		out.Clock = s.Wall.Error()

@@ -19,6 +19,8 @@ import (
 type Store interface {
 	// Function returns the field of state.Config with this name, which may be a nil function.
 	Function(name string) any
+	// EditionWarning returns a warning if the rules still have edition 0 in their newest version, or else "".
+	EditionWarning(initialData string) string
 	// Entries returns a copy of the whole database.
 	Entries() map[string][]byte
 	// Differences words the entries that differ, beginning with the application's keys.

@@ -12,6 +12,7 @@ type Versions struct {
 	Played, Offered uint32
 	Waits           []message.ReplicaID
 	Problem         string
+	Edition         int
 }
 
 // Opener opens sessions under this replica's key, because an opening carries the replica's offer. See local.Client.
@@ -22,8 +23,10 @@ type Opener interface {
 
 // migrationTrial is the outcome of the last trial of the application's migrations (spec X17).
 type migrationTrial struct {
-	problem string
-	retryAt clock.Instant
+	problem  string
+	retryAt  clock.Instant
+	warnings []string // which have been logged
+	edition  int      // of the state itself
 }
 
 // trialPause is how many times its own duration a failed trial waits, so that trials take 1% of the time at most.
@@ -37,8 +40,28 @@ func (x *Executor) TryMigrations() error {
 	began := x.Clock.Now()
 	problem, err := x.TryVersions()
 	ended := x.Clock.Now()
-	x.migration = migrationTrial{problem, ended.Add(max(trialPause*ended.Sub(began), trialPauseMin))}
-	return err
+	x.migration.problem = problem
+	x.migration.retryAt = ended.Add(max(trialPause*ended.Sub(began), trialPauseMin))
+	if err != nil {
+		return err
+	}
+	return x.inspectStore()
+}
+
+// inspectStore reads the edition, and logs the new warnings of the last trial.
+func (x *Executor) inspectStore() error {
+	store := x.App.Store()
+	if store == nil {
+		return nil
+	}
+	warnings := store.TrialWarnings()
+	for _, warning := range warnings {
+		if !slices.Contains(x.migration.warnings, warning) {
+			x.Log.Warn("the trial of a version has found a risk", "risk", warning)
+		}
+	}
+	x.migration.warnings = warnings
+	return x.call(func() { x.migration.edition = store.Edition() })
 }
 
 // retryDue reports whether a failed trial should be repeated, because the state may allow the migration by now.
@@ -75,7 +98,13 @@ func (x *Executor) followVersions(before rules, opened bool) error {
 			return err
 		}
 	}
-	if opened || offer != x.Offer() || now != before {
+	first := x.Point().Seq == 1 // it has a migration, although the version stays 0
+	if first {
+		if err := x.inspectStore(); err != nil {
+			return err
+		}
+	}
+	if first || opened || offer != x.Offer() || now != before {
 		x.noteVersions()
 	}
 	return nil
@@ -84,7 +113,7 @@ func (x *Executor) followVersions(before rules, opened bool) error {
 // noteVersions is called after the start, and after each block that may have changed the offers or the version. If the
 // session table has another offer of this replica than its current one, and that matters, it opens a session.
 func (x *Executor) noteVersions() {
-	v := &Versions{Played: x.Table().Version(), Offered: x.Program().Newest, Problem: x.migration.problem}
+	v := &Versions{Played: x.Table().Version(), Offered: x.Program().Newest, Problem: x.migration.problem, Edition: x.migration.edition}
 	for i, members := 0, x.CurrentMembers(); i < members.Len(); i++ {
 		if m := members.At(i); m.Power > 0 && v.Offered > v.Played && x.Table().Offer(m.Key).Newest <= v.Played {
 			v.Waits = append(v.Waits, m.ID)

@@ -21,6 +21,12 @@ func (Store) Admission() func(message.PublicKey, []byte) error { return nil }
 // Agenda implements extension.Store.
 func (Store) Agenda() *readings.Agenda { return nil }
 
+// TrialWarnings implements extension.Store.
+func (Store) TrialWarnings() []string { return nil }
+
+// Edition implements extension.Store.
+func (Store) Edition() int { return 0 }
+
 // TrialOutdated implements extension.Store.
 func (Store) TrialOutdated() bool { return false }
 

@@ -4,6 +4,8 @@ package access
 type Index interface {
 	// Name returns TABLE.INDEX.
 	Name() string
+	// Unique reports whether the index refuses duplicates.
+	Unique() bool
 	// Siblings returns all indexes of the table, including this one.
 	Siblings() []Index
 	// Begin begins the scan if the index's version has come and it has had none. It reports whether the scan is running.
@@ -18,8 +20,11 @@ type Index interface {
 	Examples(view any) []string
 }
 
-// IndexStatus says why an index does not become ready by itself. It is zero in edition 0.
+// IndexStatus says why an index does not become ready by itself.
 type IndexStatus struct {
+	AwaitsBuild bool // in edition 0: its version has begun, but the rules have not called Build
+
+	// These are zero in edition 0.
 	Dormant bool   // its version has begun, but its scan has not
 	Skipped uint64 // the records to correct, once the scan has ended
 }
