@@ -55,6 +55,9 @@ func (v accessedView) Lend(prefix string, rest []byte) []byte {
 	value, err := v.db().Lend(userPrefix + prefix + string(rest))
 	v.store.must(err)
 	v.countRead(len(prefix) + len(rest) + len(value))
+	if v.observed() {
+		v.store.observer.LookedUp(prefix+string(rest), value != nil)
+	}
 	return value
 }
 
@@ -115,6 +118,12 @@ func (v accessedView) HighestNonce(user string) uint64 {
 
 // HasReadNow implements access.View.
 func (v accessedView) HasReadNow() bool { return v.readNow }
+
+// Needed implements access.View.
+func (v accessedView) Needed() access.Index { return v.needs }
+
+// observed reports whether the store's Observer is to learn of a look-up.
+func (v *View) observed() bool { return v.store.observer != nil && v.upkeep == 0 }
 
 // Observe implements access.Store.
 func (s extended) Observe(o access.Observer) {

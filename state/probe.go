@@ -22,6 +22,11 @@ func (s extended) Database() *statedb.DB { return s.db }
 // Read lends f a View.
 func (s extended) Read(f func(*View)) { s.view(f) }
 
+// Expect implements access.Store.
+func (s extended) Expect(op pbft.Op) {
+	s.view(func(v *View) { s.expect(op, v.deployment(), new(reads)) })
+}
+
 // Function implements storeprobe.Store.
 func (s extended) Function(name string) any {
 	c := &s.cfg

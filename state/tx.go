@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -59,6 +60,9 @@ func (v *View) get(key string) []byte {
 func (v *View) Get(key string) []byte {
 	value := v.get(userPrefix + key)
 	v.countRead(len(key) + len(value))
+	if v.observed() {
+		v.store.observer.LookedUp(strings.Clone(key), value != nil) // a copy, so that the key does not escape to the heap
+	}
 	if value == nil {
 		return nil
 	}

@@ -59,6 +59,12 @@ func (o *tableObserver) Mistyped(name string, argument any) {
 	}
 }
 
+// LookedUp implements access.Observer.
+func (*tableObserver) LookedUp(string, bool) {}
+
+// Building implements access.Observer.
+func (*tableObserver) Building(access.Index, string) {}
+
 // report ignores old versions and releases, because those must keep their mistakes.
 func (o *tableObserver) report(advice, index, format string, args ...any) {
 	r := o.replica

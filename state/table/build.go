@@ -96,6 +96,9 @@ func (x *Index[K, R]) Build(tx *state.Tx, deadline string) error {
 	_, done := ix.Step(tx)
 	if !done && !access.Of(tx).Lists(ix) {
 		tx.SetDeadline(deadline, time.Time{})
+		if o := access.Of(tx).Observer(); o != nil {
+			o.Building(ix, deadline)
+		}
 	}
 	return nil
 }

@@ -241,10 +241,12 @@ func TestAdoptionCuresAFailedBuild(t *testing.T) {
 // unready counts the calls of NotReady.
 type unready map[string]int
 
-func (unready) Used(string, any)        {}
-func (unready) MetTwice(_, _ string)    {}
-func (unready) Mistyped(string, any)    {}
-func (u unready) NotReady(index string) { u[index]++ }
+func (unready) Used(string, any)              {}
+func (unready) LookedUp(string, bool)         {}
+func (unready) Building(access.Index, string) {}
+func (unready) MetTwice(_, _ string)          {}
+func (unready) Mistyped(string, any)          {}
+func (u unready) NotReady(index string)       { u[index]++ }
 
 func TestUnlistedIndexIsLoudAndRepairable(t *testing.T) {
 	h, repaired := newHotel(t, 0, 1), newHotel(t, 0, 2)

@@ -107,6 +107,8 @@ type usage struct {
 }
 
 func (u *usage) Used(name string, declaration any) { u.declarations[declaration] = name }
+func (*usage) LookedUp(string, bool)               {}
+func (*usage) Building(access.Index, string)       {}
 func (u *usage) MetTwice(index, record string)     { u.twice = append(u.twice, index+" "+record) }
 
 func watchUsage(s *store) *usage {

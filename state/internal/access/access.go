@@ -8,6 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
+	"github.com/twothirds-bft/twothirds/pbft"
 )
 
 // Store has the methods of a state.Store that package statetest needs. V is *state.View, which this package cannot import.
@@ -20,9 +21,11 @@ type Store[V any] interface {
 	Read(f func(V))
 	// Observe has the tables report to o.
 	Observe(o Observer)
+	// Expect calls state.Config.Expect as a block with several operations would.
+	Expect(op pbft.Op)
 }
 
-// Observer learns how the rules use their tables, so that package statetest can report mistakes. It changes no outcome.
+// Observer learns how the rules use their keys and tables, so that package statetest can report mistakes. It changes no outcome.
 type Observer interface {
 	// Used is called for each read or write of a table. The declaration is comparable, and identifies the call of table.New.
 	Used(table string, declaration any)
@@ -33,6 +36,10 @@ type Observer interface {
 	NotReady(index string)
 	// Mistyped is called if a prefix or a bound does not match the keys of a table or an index.
 	Mistyped(name string, argument any)
+	// LookedUp is called for each single key that the rules ask for.
+	LookedUp(key string, found bool)
+	// Building is called, from edition 1 on, if table.Index.Build sets a deadline for its next step.
+	Building(index Index, deadline string)
 }
 
 // View has the methods of a state.View.
@@ -70,6 +77,8 @@ type View interface {
 	HighestNonce(user string) uint64
 	// HasReadNow reports whether state.View.Now has been called.
 	HasReadNow() bool
+	// Needed returns the index at which Need has ended the call, or nil.
+	Needed() Index
 }
 
 // Of returns the View of a *state.View or a *state.Tx. Package state sets it.
