@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,17 +23,18 @@ const (
 	userKeys     = "k"
 	timeKey      = "c"
 	deadlineKeys = "d"
-	workKeys     = "keh"  // the application's keys, the events, and the count of deadlines that were set
-	shownKeys    = "kefg" // the application's keys, the events, and the two queues of deadlines
+	workKeys     = "keh"   // the application's keys, the events, and the count of deadlines that were set
+	shownKeys    = "kefgD" // the application's keys, the events, and the deadlines that are queued or set aside
 	nonceKeys    = "j"
 	effectKeys   = shownKeys + nonceKeys
 )
 
 // call is one call of the application's functions, or a step of the test between such calls.
 type call struct {
+	expiry
+
 	function string // the field of state.Config, or ""
 	text     string // for the report
-	name     string // of the deadline
 	result   []byte // as package result decodes it; nil if the call has not returned
 	charge   storeprobe.Charge
 	staleNow bool // Apply has read a View.Now that is far behind the clocks
@@ -59,6 +61,19 @@ func (c *call) succeeded() bool { return len(c.result) > 0 && c.result[0] == res
 
 // hasEffect reports whether the call has changed a key, an event or a deadline.
 func (c *call) hasEffect() bool { return differ(c.before, c.after, effectKeys) }
+
+func (c *call) changed(key string) bool { return !equalValues(c.before.Get(key), c.after.Get(key)) }
+
+// created returns the application's keys that the call has added, in order.
+func (c *call) created() (keys []string) {
+	for key, values := range changes(c.before, c.after, userKeys) {
+		if values[0] == nil {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
 
 // changes yields the entries that differ and whose keys begin with one of the bytes in kinds. "" stands for all.
 func changes(a, b statedb.Image, kinds string) iter.Seq2[string, [2][]byte] {
@@ -99,16 +114,18 @@ func (r *replica) returned(c *call, err error) error {
 	if r.logging {
 		c.before = r.last // the store has removed the deadline, or set the version, before the call
 		c.after = r.image()
-		r.last = c.after
 	}
 	return nil
 }
 
-// endOperation records what an operation has kept, before the deadlines and the indexes write in its block.
-func (r *replica) endOperation(ended *history.Call) {
-	if r.logging && ended.Kind == history.Operation {
-		r.running.after = r.image()
-		r.last = r.running.after
+// endCall records what a call has kept, before the deadlines and the indexes write in its block.
+func (r *replica) endCall(ended *history.Call) {
+	if !r.logging {
+		return
+	}
+	r.last = r.image()
+	if ended.Kind == history.Operation {
+		r.running.after = r.last
 	}
 }
 
@@ -129,14 +146,12 @@ func (r *replica) observed(rules state.Config) state.Config {
 		return r.returned(c, rules.Migrate(tx))
 	}
 	if rules.Expire != nil {
-		wrapped.Expire = func(tx *state.Tx, name string) error {
-			c := r.note("Expire", fmt.Sprintf("the deadline %q expires at %s", name, formatTime(r.clock)))
-			c.name = name
-			r.expiries++
-			if r.expiries > r.expiriesMax {
-				return errEndless
-			}
-			return r.returned(c, rules.Expire(tx, name))
+		wrapped.Expire = r.expire
+	}
+	if rules.Query != nil {
+		wrapped.Query = func(v *state.View, q pbft.Query) ([]byte, error) {
+			q.Client = r.asker
+			return rules.Query(v, q)
 		}
 	}
 	return wrapped

@@ -28,21 +28,24 @@ type Test struct {
 	// "Migrate". It is not called for the initial state.
 	Transition func(function string, before, after *state.View) error
 
-	// InitialData is the genesis's initial data. If the rules adopt edition 1, Migrate also gets empty and altered data,
+	// InitialData is the genesis's initial data. If the rules adopt an edition, Migrate also gets empty and altered data,
 	// which it may refuse.
 	InitialData string
-	// Runs is the number of runs, each of which begins with an empty state. The default is 40.
+	// Runs is the number of runs, each of which begins with an empty state. The default is 40. Rules with Expire and
+	// a new version get half as many short runs in addition, in which deadlines are due when that version begins.
 	Runs int
 	// Steps is the number of operations and pauses in each run. The default is 80.
 	Steps int
 
 	// LateOperations also executes operations after a deadline has passed on all clocks but before it expires, and with
-	// an old View.Now. A faulty member can cause both. Draw.Now has the true time.
+	// an old View.Now. A faulty member can cause both, and in edition 2 the scan of an index causes the first.
+	// Draw.Now has the true time.
 	LateOperations bool
 
 	// RefusalsNotFinal permits a signed operation to be refused and to succeed later.
 	RefusalsNotFinal bool
-	// LazyDeadlines permits an operation to delete a key and to leave its deadline, which then expires without effect.
+	// LazyDeadlines permits an operation to delete a key and to leave its deadline, which then expires without effect,
+	// or acts on the absence of that key.
 	LazyDeadlines bool
 	// SmallState permits a Migrate that would exceed state.WritesMax on a large state, and a Query that would read all
 	// of a large range.
@@ -55,6 +58,9 @@ type Test struct {
 // time. After the runs, each JSON field of the workload is left out, and gets every JSON type and some extreme values, in
 // each version. From edition 1 on, envelopes are also postponed, and a replay must be told its first outcome.
 //
+// Check calls AdmitClient, AdmitWatcher, Expect and Metrics too, but ignores what they return. A panic in Expect is a
+// warning, and any other fails the test.
+//
 // Check also fails if no operation succeeds, or if none changes the state. It logs the share of refusals and what it
 // has not tested. It changes the zone and the environment of the whole process, and leaves that out in a parallel test.
 // The functions run in a bubble of testing/synctest, so they must not use goroutines that were started outside.
@@ -66,10 +72,11 @@ func Check(t testing.TB, rules state.Config, test Test) {
 
 // Upgrade is like [Check] for the release next, on states that the release old has begun. In the versions that both
 // support, they must have the same results, answers, keys, events and deadlines, and each call must be charged
-// the same for its writes. Only queries that old refuses may differ. The workload should draw the new operations in
-// the old versions too.
+// the same for its writes, and from edition 2 on for its reads. Only queries that old refuses may differ. The workload
+// should draw the new operations in the old versions too.
 //
-// Where the Apply of old panics in edition 1, that of next must return state.ErrPanic after the same writes.
+// Where the Apply of old panics from edition 1 on, or its Expire from edition 2 on, that of next must return
+// state.ErrPanic at the same place.
 func Upgrade(t testing.TB, old, next state.Config, test Test) {
 	t.Helper()
 	validate(t, old, test.InitialData)
@@ -100,6 +107,9 @@ type checker struct {
 	counted   *machine // the first one that has executed an operation in this run
 	reported  int      // the length of the last report, in steps
 
+	predictor  *replica // calls Expect
+	hookReport string   // of the first panic in AdmitClient or Metrics
+
 	collection *collection
 	probe      probe // the current one
 }
@@ -126,6 +136,7 @@ func (c *checker) run(t testing.TB) {
 		t.Fatal("statetest: Test.Workload must be set, and Test.Runs and Test.Steps must not be negative")
 	}
 	c.prepare()
+	c.collectMetrics()
 	tester := &solo.Tester{Test: t, Open: c.open, ShrinkFor: reduceFor}
 	if wrapper, ok := t.(interface{ Unwrap() *testing.T }); ok { // only a *testing.T can start a simulated clock
 		tester.Test = wrapper.Unwrap()
@@ -141,7 +152,7 @@ func (c *checker) run(t testing.TB) {
 	if f := c.searchFields(tester); f != nil {
 		t.Fatalf("%s\n\n%s", f.What, f.Text)
 	}
-	if report := cmp.Or(c.checkGrowth(), c.checkScans(), c.checkRemembered()); report != "" {
+	if report := cmp.Or(c.checkHooks(), c.checkGrowth(), c.checkScans(), c.checkRemembered()); report != "" {
 		t.Fatal(report)
 	}
 	t.Log(c.summary(work))
@@ -153,6 +164,9 @@ func (c *checker) prepare() {
 	for i := range c.readers {
 		c.readers[i] = newReplica(c.rules, c.InitialData, expiriesInCheck)
 	}
+	predicting := c.rules
+	predicting.Expect = c.expect
+	c.predictor = newReplica(predicting, c.InitialData, expiriesInCheck)
 	c.empty = c.readers[0].image()
 	c.variables = variablesOf(c.rules)
 	c.tally = tally{calls: make(map[string]int), succeeded: make(map[uint32]bool), migrations: make(map[uint32]*migration)}
@@ -173,11 +187,12 @@ func (c *checker) newMachine() *machine {
 // search returns the fault with the fewest steps among the first ones of the same cause, or nil.
 func (c *checker) search(tester *solo.Tester) (best *solo.Fault) {
 	fewest, failures := 0, 0
-	for c.current = range c.Runs {
+	for c.current = range c.Runs + c.meetings() {
 		c.drawn, c.counted = make(map[drawing]*input), nil
 		f := tester.Find(c.script(c.current), reduceFor)
 		if f == nil {
 			c.countCalls()
+			c.collectMetrics()
 			continue
 		}
 		if best == nil || c.reported < fewest && f.Cause == best.Cause {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/result"
 	"github.com/twothirds-bft/twothirds/state/signed"
+	"github.com/twothirds-bft/twothirds/state/table"
 )
 
 // CheckCluster runs the rules in simulated clusters with Byzantine replicas, crashes and network faults, as
@@ -60,7 +62,11 @@ func CheckCluster(t testing.TB, rules state.Config, test Test, options ...advers
 	if c.repeats > 0 {
 		reached += fmt.Sprintf("%d envelopes were told an earlier outcome.\n", c.repeats)
 	}
-	t.Logf("%d runs passed, with %d further operations that were damaged or forged, or that stood in while the time was behind.\n%s%v\nnot tested: Queries, Transition, MustFail, Expect and From, which Check uses",
+	if c.asides > 0 {
+		reached += fmt.Sprintf("At least %d deadlines were set aside.\n", c.asides)
+	}
+	t.Logf("%d runs passed, with %d further operations that were damaged or forged, or that stood in while the time was behind.\n%s%v\nnot tested: Queries, Transition, MustFail, Expect and From, which Check uses\n"+
+		"not tested: panics in Config.AdmitClient, AdmitWatcher, Expect and Metrics, which Check finds",
 		c.passed, c.hostile, reached, work)
 }
 
@@ -75,6 +81,7 @@ type clusterCheck struct {
 	results         refusals.Counter
 	passed, hostile int
 	repeats         int // replies that tell an earlier success or refusal
+	asides          int
 }
 
 // clusterRun is the workload of one simulated cluster.
@@ -85,6 +92,7 @@ type clusterRun struct {
 	drawn     []*input
 	envelopes [][]byte        // the intact ones among them
 	repeated  map[string]bool // by drawRepeat
+	aside     map[string]bool // the deadlines that were seen to be set aside
 	violation error
 }
 
@@ -100,7 +108,7 @@ var hostileSteps = append(slices.Repeat([]kind{plain}, 18), damaged, forged)
 func (c *clusterCheck) run(w *sim.World) *clusterRun {
 	run, ok := c.runs.Load(w)
 	if !ok {
-		run = &clusterRun{repeated: make(map[string]bool)}
+		run = &clusterRun{repeated: make(map[string]bool), aside: make(map[string]bool)}
 		c.runs.Store(w, run)
 	}
 	return run.(*clusterRun)
@@ -154,6 +162,7 @@ func (c *clusterCheck) follow(run *clusterRun, w *sim.World) {
 	run.agenda = r.Agenda()
 	r.Read(func(v *state.View) {
 		r.version = v.Version()
+		run.checkAside(v)
 		if c.Invariant != nil && run.violation == nil {
 			if err := c.Invariant(v); err != nil {
 				run.violation = fmt.Errorf("after block %d: %w\n%s", r.seq, err, run.lastOperations())
@@ -170,6 +179,18 @@ func (c *clusterCheck) follow(run *clusterRun, w *sim.World) {
 		done[string(in.data)]--
 		if done[string(in.data)] < 0 {
 			run.predict(in)
+		}
+	}
+}
+
+// checkAside is like replica.noteAside for a state, which has only the texts of the reasons. It accepts any index that is
+// not ready.
+func (run *clusterRun) checkAside(v *state.View) {
+	for name, reason := range v.SetAside("") {
+		run.aside[name] = true
+		expected := reason == state.ErrSetAside.Error() || reason == state.ErrPanic.Error() || strings.Contains(reason, table.ErrNotReady.Error())
+		if !expected && run.ahead.isNewest(v.Version()) && run.violation == nil {
+			run.violation = fmt.Errorf("the deadline %q is set aside: %s\n%s%s", name, reason, storeprobe.Paragraph("", asideAdvice(reason)), run.lastOperations())
 		}
 	}
 }
@@ -215,6 +236,7 @@ func (c *clusterCheck) AtEnd(w *sim.World) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.passed++
+	c.asides += len(run.aside)
 	for _, op := range w.History() {
 		outcome, _ := signed.DecodeOutcome(op.Input, op.Output) // checkRepeats reports an error
 		switch in := inputs[string(op.Input)]; {

@@ -128,6 +128,7 @@ func (c *checker) tryProbe(tester *solo.Tester) *solo.Fault {
 		}
 		perform(step{kind: passTime, flags: longIdle})
 	}
+	c.callHooks(m.sent)
 	if m.violation == nil || m.oldReleaseStopped() { // no cluster has completed a block that stops the old release
 		return nil
 	}

@@ -56,7 +56,7 @@ func (c *checker) checkGrowth() (report string) {
 			continue
 		}
 		keys, err := c.migrateGrown(g)
-		if err != nil && strings.Contains(err.Error(), fmt.Sprintf("exceeds %d bytes", state.WritesMax)) {
+		if err != nil && exceedsCallLimit(err.Error()) {
 			function, advice := "Migrate", migrationGrows
 			if errors.Unwrap(err) != nil { // it names a deadline
 				function, advice = "Expire", stepGrows
@@ -69,6 +69,11 @@ func (c *checker) checkGrowth() (report string) {
 		c.gaps = append(c.gaps, fmt.Sprintf("Migrate for version %d on a real large state; it changed between %d and %d entries, and fails if that grows beyond state.WritesMax", version, g.fewest, g.most))
 	}
 	return ""
+}
+
+// exceedsCallLimit reports whether the text of an error says that a call has read or written too much.
+func exceedsCallLimit(text string) bool {
+	return strings.Contains(text, readsExceed) || strings.Contains(text, fmt.Sprintf("exceeds %d bytes", state.WritesMax))
 }
 
 // migrateGrown returns how many keys it has added, and the error of the migration.

@@ -1,8 +1,7 @@
 package statetest
 
 import (
-	"maps"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
@@ -17,7 +16,10 @@ func (c *checker) read(index int, image statedb.Image, f func(*state.View)) {
 
 // checkCall checks the state after a call.
 func (m *machine) checkCall(c *call) {
-	if c.function == "" || c.function == "Query" {
+	if (c.function == "Apply" || c.function == "Query") && m.main.isNewest(c.version) {
+		checkReads(c)
+	}
+	if c.function == "" || c.function == "Query" || c.fate != usedUp {
 		return
 	}
 	m.read(0, c.after, func(after *state.View) {
@@ -32,6 +34,16 @@ func (m *machine) checkCall(c *call) {
 	})
 	if c.function == "Expire" && !m.LazyDeadlines {
 		m.checkCancelled(c)
+	}
+}
+
+// readsExceed begins the error of a call that reads too much. It is a result, so it never changes.
+const readsExceed = "state: what the call reads exceeds"
+
+// checkReads fails if a call has exceeded the limit of its reads. The states of a test are too small to justify that.
+func checkReads(c *call) {
+	if !c.succeeded() && strings.HasPrefix(string(c.result[1:]), readsExceed) {
+		fail(c, readsTooMuch, "%s reads without bound: %s", c.function, c.result[1:])
 	}
 }
 
@@ -98,31 +110,6 @@ func (m *machine) checkDeadlines(c *call, repeat func(*replica) *call) {
 		if fresh.After(c.clock) {
 			fail(c, staleDeadline, "%s computes the deadline %q from View.Now, which is still %s, so it expires at once and not after %v",
 				c.function, name, formatTime(now), fresh.Sub(c.clock))
-		}
-	}
-}
-
-// checkCancelled looks for a deadline that has outlived its subject: it does nothing, and an operation has deleted a
-// key that was created together with it.
-func (m *machine) checkCancelled(expiry *call) {
-	if differ(expiry.before, expiry.after, workKeys) {
-		return
-	}
-	deleted := make(map[string]bool)
-	for _, c := range slices.Backward(m.main.log[:m.checked]) {
-		if c.function != "Apply" {
-			continue
-		}
-		written := maps.Collect(changes(c.before, c.after, userKeys+deadlineKeys))
-		_, sets := written[deadlineKeys+expiry.name]
-		for _, key := range slices.Sorted(maps.Keys(written)) {
-			if sets && deleted[key] && written[key][0] == nil {
-				fail(expiry, uncancelled, "Apply deletes the key %q but does not cancel its deadline %q, which expires without any effect", key[1:], expiry.name)
-			}
-			deleted[key] = deleted[key] || key[:1] == userKeys && written[key][1] == nil
-		}
-		if sets {
-			return
 		}
 	}
 }

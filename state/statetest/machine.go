@@ -104,7 +104,7 @@ func (m *machine) perform(s step) {
 			r.restart(r.rules)
 		})
 	case s.kind == nextVersion:
-		m.nextVersion()
+		m.nextVersion(s)
 	case s.kind == replayed:
 		m.act((*replica).keepFresh)
 		m.replay(s)
@@ -113,6 +113,7 @@ func (m *machine) perform(s step) {
 		m.operate(m.insist(s))
 	}
 	m.retryRefused()
+	m.admitWatchers()
 }
 
 // operate draws an operation and executes it.
@@ -260,24 +261,6 @@ func (m *machine) pause(s step) {
 			c.text += ", in an idle cluster"
 		}
 	})
-}
-
-func (m *machine) nextVersion() {
-	m.act((*replica).settle)
-	version := m.main.version + 1
-	if m.old != nil && version > m.old.NewestVersion {
-		m.shadow = nil
-	}
-	migrate := func(r *replica) *call {
-		first := len(r.log)
-		r.begin(version)
-		return r.log[first]
-	}
-	first := len(m.main.log)
-	m.act(func(r *replica) { migrate(r) })
-	m.checkDeadlines(m.main.log[first], migrate)
-	m.rushed = rushedOperations
-	m.startShadow()
 }
 
 // startShadow gives main the new release as soon as that supports its version. The old one continues as the shadow.

@@ -40,6 +40,9 @@ type replica struct {
 	open     bool   // the next operation joins the block of the last one
 	late     bool   // the members owe readings, which the next operation overtakes
 	expiries int    // since the last operation or change of the clock
+	asides   int    // how often a deadline was set aside; all of those may run again at one instant
+
+	asker message.PublicKey // the client of the running query
 
 	logging bool
 	log     []*call
@@ -48,6 +51,7 @@ type replica struct {
 	failure *violation    // the first one
 
 	tables  *tableObserver
+	builds  []build    // copies of the replica share the array
 	inJob   bool       // hasDueWork after the last block
 	mistake *violation // see takeMistake
 }
@@ -82,7 +86,7 @@ func (r *replica) start(rules state.Config) {
 	r.store, r.rules = store, rules
 	r.internals, _ = extension.As[internals](store)
 	traced, _ := extension.As[history.Store](store)
-	traced.OnCall(r.endOperation)
+	traced.OnCall(r.endCall)
 	r.OnFailure(r.failed)
 	if r.released {
 		r.OnPanic(func(extension.Panic) {})
@@ -121,23 +125,19 @@ func (r *replica) preview(in *input) *call {
 
 func (r *replica) image() statedb.Image { return r.Database().Image() }
 
-var errEndless = errors.New("the test has stopped the deadlines")
-
 // failed receives the errors that no client gets.
 func (r *replica) failed(function, subject string, err error) {
-	v := &violation{what: fmt.Sprintf("Expire fails for the deadline %q: %v", subject, err), advice: expireFails}
-	if function == "Migrate" {
-		v = &violation{what: fmt.Sprintf("Migrate fails for version %s: %v", subject, err), advice: migrateFails}
-	}
-	v.at = r.running
-	if errors.Is(err, errEndless) {
-		v.what = fmt.Sprintf("deadlines do not end: %d have run at one instant, and the next is %q", r.expiriesMax, subject)
-		v.advice = endlessDeadlines
-	}
-	r.running.result = encode(nil, err)
-	r.running.after = r.running.before
-	if !errors.Is(err, state.ErrPastFailure) {
-		r.failure = cmp.Or(r.failure, v)
+	c := r.running
+	c.result = encode(nil, err)
+	c.after = c.before
+	switch aside, isAside := errors.AsType[extension.SetAsideError](err); {
+	case isAside:
+		r.noteAside(aside.Reason)
+	case r.failure != nil, errors.Is(cmp.Or(c.err, err), state.ErrPastFailure):
+	case function == "Migrate":
+		r.failure = &violation{what: fmt.Sprintf("Migrate fails for version %s: %v", subject, err), advice: migrateFails, at: c}
+	default:
+		r.failure = r.expiryFailure(err)
 	}
 }
 
@@ -154,6 +154,7 @@ func (r *replica) executeWith(execute func()) {
 	}
 	r.tables.watch(execute)
 	r.inJob = r.hasDueWork()
+	r.checkBuilds()
 }
 
 // block executes a new block that has no operations of clients.
@@ -208,7 +209,8 @@ func (r *replica) answer(client message.PublicKey, data []byte) (answer []byte, 
 			err = errors.New("the query has panicked")
 		}
 	}()
-	r.tables.watch(func() { answer, err = r.store.Query(pbft.Query{Client: client, Data: bytes.Clone(data)}) })
+	r.asker = client // only the rules get it, because the store would not limit the reads of a zero key
+	r.tables.watch(func() { answer, err = r.store.Query(pbft.Query{Client: defaultClient(), Data: bytes.Clone(data)}) })
 	return answer, err
 }
 

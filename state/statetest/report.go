@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -51,14 +52,27 @@ func (c *checker) contrast(sides [2]side, from int) *violation {
 	if len(v.differences) == 0 && charges[0] != charges[1] {
 		v.differences = []storeprobe.Difference{{Name: "charge", Sides: [2]string{charges[0].String(), charges[1].String()}}}
 		v.advice = storeprobe.ChargeAdvice
+		if charges[0].Written == charges[1].Written && charges[0].Spent == charges[1].Spent {
+			v.differences = []storeprobe.Difference{{Name: "amount read", Sides: [2]string{describeReads(charges[0]), describeReads(charges[1])}}}
+			v.advice = changedReads
+		}
 	}
-	if i < len(one.log) && bytes.Equal(one.log[i].result, encode(nil, result.ErrPanic)) {
+	if i < len(one.log) && isPanic(one.log[i].result) {
 		v.advice = storeprobe.PanicAdvice
 	}
 	if len(v.differences) > 0 {
 		v.what = "the " + abbreviate(v.differences[0].Name) + " differs"
 	}
 	return v
+}
+
+func describeReads(c storeprobe.Charge) string {
+	return fmt.Sprintf("%d bytes (entries: %d)", c.ReadBytes, c.ReadEntries)
+}
+
+// isPanic reports whether a result is that of a panic in Apply or Expire.
+func isPanic(encoded []byte) bool {
+	return bytes.Equal(encoded, encode(nil, result.ErrPanic)) || bytes.Equal(encoded, encode(nil, extension.SetAsideError{Reason: result.ErrPanic}))
 }
 
 func (c *checker) differences(a, b statedb.Image, kinds string) []storeprobe.Difference {
@@ -135,6 +149,7 @@ func more(indent string, values int) string {
 func (c *checker) locate(name string) string {
 	function := map[string]any{
 		"Apply": c.rules.Apply, "Query": c.rules.Query, "Migrate": c.rules.Migrate, "Expire": c.rules.Expire,
+		"AdmitClient": c.rules.AdmitClient, "AdmitWatcher": c.rules.AdmitWatcher,
 		"Workload": c.Workload, "Queries": c.Queries, "Invariant": c.Invariant, "Transition": c.Transition,
 	}[name]
 	if function == nil {

@@ -37,12 +37,13 @@ type flag byte
 
 const (
 	asQuery        flag = 1 << iota // Test.Queries draws the step
-	sharesBlock                     // the next operation is in the same block
+	sharesBlock                     // the next operation is in the same block; for nextVersion, the members' readings are
 	emptySignature                  // for forged
 	insists                         // the operation is drawn again while it would be refused
 	longIdle                        // for passTime: the agreed time becomes very old
 	outage                          // for passTime: the next operation comes before the members' readings
 	thrice                          // in edition 1, an envelope is postponed first, and repeated afterwards
+	atDeadline                      // for nextVersion: it begins when the next deadline is due
 )
 
 func (s step) has(f flag) bool { return s.flags&f != 0 }
@@ -92,6 +93,9 @@ const overflowMix = 2
 
 // script returns the steps of a run, each as a block for package solo.
 func (c *checker) script(run int) (blocks [][]solo.Op) {
+	if run >= c.Runs {
+		return c.meetingScript(run)
+	}
 	src := sim.Seed(uint64(run) + 1)
 	var limit byte
 	if run%len(mixes) == overflowMix {

@@ -26,7 +26,10 @@ import (
 
 // Store is one replica's state for a unit test. Each operation has a block of its own. An error of Migrate or Expire
 // fails the test. From edition 1 on, so do the mistakes with tables that
-// [Check] finds. A panic of Apply reaches the caller in every edition.
+// [Check] finds. A panic of Apply or Expire reaches the caller in every edition.
+//
+// From edition 2 on, a deadline may wait for a scan. It may also be set aside because records block an index, or because
+// Expire returns state.ErrSetAside or state.ErrPanic. Any other reason fails the test in the newest version.
 //
 // A Store needs no closing, and is not safe for concurrent use.
 type Store struct {

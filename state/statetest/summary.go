@@ -29,9 +29,12 @@ type tally struct {
 	probes         int
 	repeats        int // replies that begin with result.Repeated
 	postponed      int
+	waits, asides  int    // calls of Expire that the store has undone
+	met            bool   // an older deadline has been due in the first block of a new version
+	expectPanic    string // describes the first one
 
 	// These are about the newest version.
-	lacksEdition bool
+	edition      int
 	staleNow     bool
 	indexProblem string // the first one with which a run has ended
 }
@@ -61,25 +64,48 @@ func (c *checker) countCalls() {
 		return
 	}
 	c.noteWarnings(c.counted.main)
+	c.callHooks(c.counted.sent)
 	log := c.counted.main.log[1:]
 	for i, call := range log {
-		c.calls[call.function]++
-		if isRepeat(call.result) {
-			c.repeats++
-		}
-		if call.postponed {
-			c.postponed++
-		}
-		c.answered = c.answered || call.function == "Query" && call.succeeded()
-		if call.function == "Migrate" && call.version > c.rules.OldestVersion {
+		c.countCall(call)
+		switch {
+		case call.function != "Migrate":
+		case c.current >= c.Runs: // the deadlines of a meeting are no steps of the migration
+			c.met = c.met || meetsDeadline(log[i:])
+		case call.version > c.rules.OldestVersion:
 			c.noteMigration(withFirstSteps(log[i:]))
 		}
 	}
 }
 
+// meetsDeadline reports whether an older deadline is due in the block of the migration that begins a log.
+func meetsDeadline(log []*call) bool {
+	return slices.ContainsFunc(log, func(c *call) bool {
+		return c.function == "Expire" && c.seq == log[0].seq && !log[0].changed(deadlineKeys+c.name)
+	})
+}
+
+func (t *tally) countCall(c *call) {
+	switch c.fate {
+	case usedUp:
+		t.calls[c.function]++
+	case waiting:
+		t.waits++
+	case setAside:
+		t.asides++
+	}
+	if isRepeat(c.result) {
+		t.repeats++
+	}
+	if c.postponed {
+		t.postponed++
+	}
+	t.answered = t.answered || c.function == "Query" && c.succeeded()
+}
+
 // noteWarnings inspects the replica of a run that has passed.
 func (c *checker) noteWarnings(r *replica) {
-	c.lacksEdition = r.edition() == 0
+	c.edition = r.edition()
 	c.indexProblem = cmp.Or(c.indexProblem, r.IndexProblem())
 	if a := r.Agenda(); a != nil && !a.Fresh {
 		c.staleNow = c.staleNow || slices.ContainsFunc(r.log, func(call *call) bool { return call.staleNow && call.version == r.version })
@@ -88,9 +114,16 @@ func (c *checker) noteWarnings(r *replica) {
 
 // warnings returns a line for each thing that is often a mistake.
 func (c *checker) warnings() (lines string) {
-	if c.lacksEdition {
-		lines += "warning: the rules lack edition 1, so a panic in Apply stops every replica; " +
-			"call tx.AdoptEdition(1) in Migrate, in a new version if they are deployed (docs/editions.md)\n"
+	const adopt = "call tx.AdoptEdition(2) in Migrate, in a new version if they are deployed (docs/editions.md)\n"
+	switch {
+	case c.edition == 0:
+		lines += "warning: the rules adopt no edition, so a panic in Apply or Expire stops every replica; " + adopt
+	case c.edition == 1 && c.rules.Expire != nil:
+		lines += "warning: the rules lack edition 2, so a panic in Expire stops every replica, and a deadline is lost if it " +
+			"exceeds a limit or needs an index that is being built; " + adopt
+	}
+	if c.expectPanic != "" {
+		lines += "warning: Expect panics, which only costs time, " + c.expectPanic
 	}
 	if c.old != nil && c.old.NewestVersion == c.rules.NewestVersion {
 		lines += "warning: both releases have the same NewestVersion, so no new field, operation or index can begin\n"
@@ -101,7 +134,8 @@ func (c *checker) warnings() (lines string) {
 	}
 	if c.indexProblem != "" {
 		lines += "warning: at the end of a run, " + abbreviate(c.indexProblem) + "; that is expected if the workload stores such records, " +
-			"but reads of the index fail meanwhile, so an operation must be able to correct records without it\n"
+			"but reads of the index can fail meanwhile, and in edition 2 that sets a deadline aside, " +
+			"so an operation must be able to correct records without it\n"
 	}
 	return lines
 }
@@ -127,22 +161,27 @@ func (c *checker) summary(work *refusals.Summary) string {
 		{c.Invariant == nil && c.Transition == nil, "whether the states are right; set Test.Invariant"},
 		{c.rules.Query != nil && !c.answered, "answers, because no query succeeded; draw valid ones in Test.Queries"},
 		{c.answered && !c.expectsAnswers, "whether answers are right; call Draw.Expect in Test.Queries"},
-		{c.rules.Expire != nil && c.calls["Expire"] == 0, "Expire, because no deadline became due; draw operations that set one"},
+		{c.rules.Expire != nil && c.calls["Expire"]+c.asides == 0, "Expire, because no deadline became due; draw operations that set one"},
 		{c.calls["Expire"] > 0 && !c.LateOperations, "operations that a faulty member lets overtake a deadline; set Test.LateOperations"},
 		{!c.signed, "forgeries and replays of signed operations; if users sign, call Draw.Sign or Draw.Signature"},
 		{c.signed && !c.damages, "bad input behind the signature check; call Draw.Damage before you sign"},
 		{c.old == nil && c.rules.NewestVersion > 0, "whether old versions still have the rules of the last release; call Upgrade"},
-		{c.rules.AdmitWatcher != nil, "AdmitWatcher, which adversary.Check calls"},
+		{c.meetings() > 0 && !c.met, "deadlines that are due when the new version begins, because none was; draw operations that set one in the version before"},
+		{c.rules.Expect != nil && c.calls["Expect"] == 0, "Expect, which the store does not call after Tx.RequireSignatures"},
+		{c.rules.AdmitClient != nil || c.rules.AdmitWatcher != nil, "whether AdmitClient and AdmitWatcher admit the right clients; call them in a unit test"},
 		{true, "what is fixed when a process starts, such as flags and the host name; large states; clusters"},
 	} {
 		if gap.applies {
 			gaps = append(gaps, gap.text)
 		}
 	}
-	var repeats string
+	var counts string
 	if c.repeats > 0 {
-		repeats = fmt.Sprintf("%d envelopes were told an earlier outcome, and %d were postponed.\n", c.repeats, c.postponed)
+		counts = fmt.Sprintf("%d envelopes were told an earlier outcome, and %d were postponed.\n", c.repeats, c.postponed)
+	}
+	if c.waits+c.asides > 0 {
+		counts += fmt.Sprintf("Deadlines waited for a scan %d times, and were set aside %d times.\n", c.waits, c.asides)
 	}
 	return fmt.Sprintf("%d runs passed, with %d queries, %d deadlines, %d migrations, %d odd values of JSON fields, and %d further operations that were damaged, forged or replayed.\n%s%v\n%snot tested: %s",
-		c.Runs, c.calls["Query"], c.calls["Expire"], c.calls["Migrate"], c.probes, c.hostile, repeats, work, c.warnings(), strings.Join(gaps, "\nnot tested: "))
+		c.Runs, c.calls["Query"], c.calls["Expire"], c.calls["Migrate"], c.probes, c.hostile, counts, work, c.warnings(), strings.Join(gaps, "\nnot tested: "))
 }

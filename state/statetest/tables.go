@@ -3,6 +3,7 @@ package statetest
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
@@ -47,6 +48,9 @@ func (o *tableObserver) MetTwice(index, record string) {
 
 // NotReady implements access.Observer.
 func (o *tableObserver) NotReady(index string) {
+	if o.inExpire() {
+		o.replica.running.needs = index
+	}
 	if o.steady() {
 		o.report(neverBuilt, index, "needs the index %s, which is not ready and is not being built", index)
 	}
@@ -60,15 +64,61 @@ func (o *tableObserver) Mistyped(name string, argument any) {
 }
 
 // LookedUp implements access.Observer.
-func (*tableObserver) LookedUp(string, bool) {}
+func (o *tableObserver) LookedUp(key string, found bool) {
+	if !o.inExpire() || !o.replica.logging {
+		return
+	}
+	c := o.replica.running
+	if c.found == nil {
+		c.found = make(map[string]bool)
+	}
+	if _, known := c.found[userKeys+key]; !known {
+		c.found[userKeys+key] = found
+	}
+}
+
+func (o *tableObserver) inExpire() bool {
+	c := o.replica.running
+	return o.inRules && c != nil && c.function == "Expire" && c.result == nil
+}
+
+// build is an index that the rules build themselves, with the deadline for its next step.
+type build struct {
+	index    access.Index
+	deadline string
+}
 
 // Building implements access.Observer.
-func (*tableObserver) Building(access.Index, string) {}
+func (o *tableObserver) Building(index access.Index, deadline string) {
+	r := o.replica
+	r.builds = slices.DeleteFunc(slices.Clone(r.builds), func(b build) bool { return b.index.Name() == index.Name() })
+	r.builds = append(r.builds, build{index, deadline})
+}
+
+// checkBuilds looks for a build that has lost its deadline. No call need fail for that, although a unique index then admits
+// the keys of the records that it has not reached.
+func (r *replica) checkBuilds() {
+	if r.inJob {
+		return
+	}
+	for _, b := range r.builds {
+		r.Read(func(v *state.View) {
+			if _, set := v.Deadline(b.deadline); !set && b.index.Scanning(v) {
+				r.tables.report(neverBuilt, "", "leaves the index %s unfinished: the deadline %q has not continued Index.Build", b.index.Name(), b.deadline)
+			}
+		})
+	}
+}
+
+// isNewest reports whether a version is the newest one of the new release.
+func (r *replica) isNewest(version uint32) bool {
+	return version == r.rules.NewestVersion && !r.released
+}
 
 // report ignores old versions and releases, because those must keep their mistakes.
 func (o *tableObserver) report(advice, index, format string, args ...any) {
 	r := o.replica
-	if r.version == r.rules.NewestVersion && !r.released {
+	if r.isNewest(r.version) {
 		what := r.running.function + " " + fmt.Sprintf(format, args...)
 		r.mistake = cmp.Or(r.mistake, &violation{what: what, advice: advice, at: r.running, index: index})
 	}

@@ -153,7 +153,7 @@ func TestWarnings(t *testing.T) {
 		rules.NewestVersion, rules.Expire = 0, deleting()
 		rules.Migrate = func(tx *state.Tx) error {
 			if c.edition {
-				tx.AdoptEdition(1)
+				tx.AdoptEdition(2)
 			}
 			if c.fresh {
 				tx.RequireFreshNow()

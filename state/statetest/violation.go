@@ -44,7 +44,7 @@ const (
 	acceptsReplay     = "Anybody who has seen a signed operation can send it again. Accept only the signer's next nonce, store that it is used, and call Tx.Keep only after both. Never delete or reset a nonce, also not in Migrate."
 	refusalReturns    = "An error discards the record of the nonce too, so anybody can submit a refused operation again. Verify the signature, store the nonce, and then call Tx.Keep before anything else can fail. If the workload draws a future nonce on purpose, call Draw.MustFail for it, with the word nonce in the reason. If refusals need not be final, set Test.RefusalsNotFinal."
 	staleDeadline     = "The agreed time does not move in an idle cluster. Use Tx.SetDeadlineAfter for a duration, and not Now().Add."
-	uncancelled       = "Call Tx.CancelDeadline with the same name where Apply deletes the key. Otherwise the deadline stays in the state, and may hit a later use of its name. If Expire ignores such deadlines on purpose, set Test.LazyDeadlines."
+	uncancelled       = "Call Tx.CancelDeadline with the same name where Apply deletes the key. Otherwise the deadline stays in the state, and may hit a later use of its name. If Expire handles the missing key on purpose, set Test.LazyDeadlines."
 	expireFails       = "No client gets this error. The writes are discarded, and the deadline does not run again. If an earlier operation has removed what the deadline is for, it must call Tx.CancelDeadline with the same name. Otherwise make Expire handle this state."
 	endlessDeadlines  = "Expire sets a deadline that is due at once, again and again, so the cluster would never be idle. A job in steps must store its progress and end. A periodic one needs Tx.SetDeadlineAfter."
 	migrateFails      = "A cluster would not begin this version. Migrate must accept every state that the earlier version can reach. It also runs on the empty state in block 1, where it may need the initial data."
@@ -53,14 +53,32 @@ const (
 	stepGrows         = "This step of the migration has no bound. Count the entries, stop after a fixed number, and set the deadline again. If the state cannot grow that large, set Test.SmallState."
 	scanGrows         = "Execution waits for a query, so any client could stall the replicas. End the loop after one page of entries. If this range cannot grow that large, set Test.SmallState."
 	changedRule       = "Both releases run side by side during an upgrade, and the new one executes old blocks again. Keep the results, error texts, writes, events and deadlines of old versions exactly. Put each change, each new operation and the first use of the time behind a test of View.Version. A new JSON field changes old versions even if they do not use it, because a value of the wrong type is now refused. Decode with tx.Decode, and give the field the tag since:\"N\", where N is its first version. A new field of a record needs the option omitzero, and must stay zero in old versions. A new index needs Since(N), and an entry in Config.Indexes."
-	rulesPanic        = "Clients can send any bytes, and a panic in Expire stops every replica. So does one in Apply, unless Migrate has called Tx.AdoptEdition(1). Validate the input and the stored values before you use them, and return an error. If this version is deployed with edition 1, Apply must return state.ErrPanic at the place of the panic, and the fix needs a new version. If Expire misses a key, the step that has deleted it must also call Tx.CancelDeadline."
+	changedReads      = "From edition 2 on, the amount that a call reads decides whether it exceeds its limit, and how many deadlines a block runs. So replicas that read differently can diverge under load. Keep the look-ups and loops of old versions exactly, even needless ones. Put each new read behind a test of View.Version, which does not count itself."
+	rulesPanic        = "Clients can send any bytes. Validate the input and the stored values before you use them, and return an error. After Tx.AdoptEdition(2), a panic fails its operation or sets its deadline aside. In older editions, a panic in Expire stops every replica, and in edition 0 so does one in Apply. If this version is deployed in an edition that survives the panic, the function must return state.ErrPanic at the place of the panic, and the fix needs a new version. If Expire misses a key, the step that has deleted it must also call Tx.CancelDeadline."
+	admissionPanics   = "AdmitClient gets any bytes from any client, before the signature of an envelope is verified. The payload may be empty. Check the error of signed.Parse and each length, and return an error. A replica would reject the operation and report a problem. The fix needs no new version."
+	watcherPanics     = "Any client can ask to watch, in every state. Return an error for one that the state does not know. A replica would refuse the client and report a problem."
+	metricsPanic      = "A replica collects the metrics at any time, also before the first operation, and would report this as a problem. If the collector needs something that only your program sets up, leave Config.Metrics nil in the test."
+	readsTooMuch      = "The state of this test is small, so look for a loop that follows a cycle of records, or whose length a client chooses. Bound that loop, or refuse the operation that closes the cycle. If this version is deployed, change Apply and Expire only in a new one."
+	meetsScan         = "The deadline is lost, and no client learns of it. While a new index is built, reading it fails, and a unique one refuses new keys. Call Tx.AdoptEdition(2) in Migrate, at the latest in the version that adds the index, so that the deadline waits for the scan. Or let Expire set the deadline again with Tx.SetDeadlineAfter and return nil, unless the index is Ready. If that version is deployed, adopt the edition in a new one. Also check that state.Config.Indexes lists the index."
+	expireExceeds     = "Expire has the limits of one operation. Look for a loop over a cycle of records, bound the sizes that Apply accepts, and split a long job into steps that each set the deadline again."
+	expireEnded       = "The store has ended the call with this error. If a record does not match its Go type, keep the stored fields in that type, or convert the record before Expire reads it."
+	staysAside        = " Later deadlines overtake this one until it runs again in the next version. If this version is deployed, the fix needs a new one."
+	restoresInitial   = "Migrate runs at the beginning of every version, so each upgrade would undo such operations, and could give a replaced key its rights back. Write the initial state only if tx.Version() == 0. If a version resets the key on purpose, or is deployed already, test for exactly that version too."
 	sharedName        = "Two calls of table.New with one name share their keys, so each overwrites the other's records and bypasses its indexes. Give each table its own name. If this version is deployed, do that in a new one."
 	mistyped          = "Each argument of All or Page must have the type of the key's next field, and so must the bounds of a table.Range. A range comes last."
 	metTwice          = "The body of the loop has moved the record to a later key of the index. Read the records first, as in range slices.Collect(index.All(tx)). If this version is deployed, do that in a new one."
-	neverBuilt        = "No deadline is due, so the index would never become ready. In edition 1, list it in state.Config.Indexes. In edition 0, call Index.Build from Migrate in the index's first version and from Expire for its deadline, and return its error."
+	neverBuilt        = "Nothing builds the index, so it would never become ready. From edition 1 on, list it in state.Config.Indexes in the release that adds it. Otherwise call Index.Build from Migrate in the index's first version and from Expire for its deadline, and return its error."
 	libraryFault      = "Package state handles envelopes by itself, so this is a bug in twothirds and not in your rules. Please report it with this output."
 	testPanics        = "This function belongs to the test. It must handle every state that the rules can reach, including the empty one and those of all versions. If the state is invalid, look at the writes of the last step. Draw.Damage and Draw.Signature may return bytes of any length."
 )
+
+// asideAdvice returns the advice for the reason for which the store has set a deadline aside.
+func asideAdvice(reason string) string {
+	if strings.Contains(reason, " exceeds ") {
+		return expireExceeds + staysAside
+	}
+	return expireEnded + staysAside
+}
 
 // explain turns the value of a panic into a violation. It must be called on the panicking stack.
 func (m *machine) explain(p any) *violation {
@@ -71,7 +89,8 @@ func (m *machine) explain(p any) *violation {
 		at := m.main.log[min(m.checked, len(m.main.log)-1)]
 		v = &violation{what: fmt.Sprintf("%s panics: %v", m.calling, p), advice: testPanics, at: at, site: panicSite()}
 	default:
-		v = &violation{advice: rulesPanic, at: m.main.running, site: panicSite()}
+		v = &violation{at: m.main.running, site: panicSite()}
+		v.advice = panicAdvice(v.function())
 		v.what = fmt.Sprintf("%s panics: %v", v.function(), p)
 		if m.oldReleaseStopped() {
 			v.what = "in the old release, " + v.what
@@ -93,6 +112,9 @@ func panicSite() string {
 	for more := true; more && len(lines) < shown; {
 		var f runtime.Frame
 		f, more = frames.Next()
+		if strings.HasSuffix(f.Function, "statetest.(*checker).run") { // the other frames only lead to Check
+			break
+		}
 		if !libraryFunction.MatchString(f.Function) && !strings.HasPrefix(f.Function, "runtime.") {
 			lines = append(lines, locationLine("panic", storeprobe.Position(f.File, f.Line)+"   "+path.Base(f.Function)))
 		}

@@ -122,8 +122,9 @@ func FailOnPanic(app any) {
 
 // PanicAdvice explains to the author of a release how to fix a panic that has become a result.
 const PanicAdvice = "The old release panics here, and a cluster may have recorded that result. So put the fix into a new version. " +
-	"In the old versions, return state.ErrPanic at the very place of the panic. Do not move that test to the beginning of Apply: " +
-	"the writes before the panic are charged although they are discarded, and those before Tx.Keep remain."
+	"In the old versions, return state.ErrPanic at the very place of the panic. Do not move that test to the beginning of the function: " +
+	"the writes before the panic are charged although they are discarded, and an operation keeps those before Tx.Keep. " +
+	"From edition 2 on, the reads before it count too."
 
 // Difference is an entry that differs between two states, as printable text.
 type Difference struct {
