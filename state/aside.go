@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/state/internal/access"
 	"github.com/twothirds-bft/twothirds/state/result"
 )
 
@@ -24,8 +25,8 @@ const ErrSetAside result.Error = "state: the rules have set the deadline aside"
 // SetAside yields the deadlines that are set aside and whose names begin with prefix. It yields each name with the
 // reason, in the order of the names. The loop's body may write, as that of [View.Range] may.
 //
-// Such a deadline is still set, so the rules can cancel it or set it anew. Otherwise it runs again when a version begins
-// or an index becomes ready.
+// Such a deadline is still set, so the rules can cancel it, or set it anew behind all that are due. Otherwise it runs again
+// when a version begins, an index becomes ready, or the rules call [Tx.RetrySetAside].
 func (v *View) SetAside(prefix string) iter.Seq2[string, string] {
 	return func(yield func(name, reason string) bool) {
 		if v.asideSummary().count == 0 { // the usual case needs no iterator
@@ -38,6 +39,13 @@ func (v *View) SetAside(prefix string) iter.Seq2[string, string] {
 			return yield(name, reason)
 		})
 	}
+}
+
+// RetrySetAside lets all deadlines that are set aside run again, in their original order. Call it after you have corrected
+// the data on which one has failed. Other deadlines wait for them, so let only an administrator cause this call.
+func (tx *Tx) RetrySetAside() {
+	tx.charge(0)
+	tx.recallAside()
 }
 
 // parseAside returns a deadline as it was in the queue, and why it is set aside.
@@ -89,7 +97,7 @@ func (v *View) noteLeftAside() {
 	v.setAsideSummary(s)
 }
 
-// recallAside is called when a version begins or an index becomes ready.
+// recallAside has the deadlines that are set aside return to the queue, beginning at the end of this block.
 func (v *View) recallAside() {
 	if s := v.asideSummary(); s.count > 0 {
 		s.returning = true
@@ -114,9 +122,10 @@ func (x *execution) returnAside(allowance int64) {
 }
 
 // asideReason returns why a deadline is set aside after Config.Expire has returned err, or nil if it is not. An old version
-// of the rules returns ErrPanic in place of a panic that a later one has fixed.
+// of the rules returns ErrPanic in place of a panic that a later one has fixed. Rules that ask for Index.Ready themselves
+// return ErrNotReady, and do not mean to give up either.
 func asideReason(err error) error {
-	for _, reason := range []error{ErrPanic, ErrSetAside} {
+	for _, reason := range []error{ErrPanic, ErrSetAside, access.ErrNotReady} {
 		if errors.Is(err, reason) {
 			return reason
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/server/history"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state/internal/access"
@@ -64,6 +65,8 @@ func (x *execution) continueScans() {
 // cannot outrun the scan. The factor decides outcomes, and must never change.
 func (x *execution) continueScan(index access.Index, bytes int64) (done bool) {
 	name := index.Name()
+	x.store.running.begin(scanCall(index))
+	defer x.store.running.end()
 	for owed := 2 * bytes; owed >= 0 && !done; {
 		tx := x.begin(new(pbft.Budget)) // nobody could submit a step again
 		var read int
@@ -79,6 +82,11 @@ func (x *execution) continueScan(index access.Index, bytes int64) (done bool) {
 		owed -= int64(read)
 	}
 	return done
+}
+
+// scanCall stands for the calls of an index's functions during its scan.
+func scanCall(index access.Index) extension.Call {
+	return extension.Call{Function: "Indexes", Data: []byte(index.Name())}
 }
 
 // checkListedInTime fails a trial if a past migration would have begun a scan with this list, but has not.
@@ -110,6 +118,7 @@ func (x *execution) tryScans() error {
 }
 
 func (x *execution) tryStep(index access.Index) error {
+	x.store.running.begin(scanCall(index))
 	return x.attempt(x.begin(new(pbft.Budget)), func(tx *Tx) error {
 		index.Step(tx)
 		return nil

@@ -118,7 +118,8 @@ func (v *View) Deadline(name string) (at time.Time, ok bool) {
 // [View.Range] may.
 func (v *View) Deadlines(from time.Time) iter.Seq2[string, time.Time] {
 	return func(yield func(string, time.Time) bool) {
-		v.countRead(0)
+		v.enterLoop()
+		defer v.leaveLoop()
 		for d := range v.queue(scheduledPrefix, readings.Nanos(from)) {
 			v.countRead(len(d.name))
 			if !yield(d.name, readings.Time(d.awaits)) {

@@ -32,7 +32,7 @@ func (x *execution) expire(tx *Tx, d deadline) (next bool) {
 		x.store.reportFailure("Expire", d.name, err)
 	}
 	x.traceDeadline(d, err, called)
-	return !tx.repeatable || !x.asideSummary().returning // the call may have made an index ready
+	return !tx.repeatable || !x.asideSummary().returning // the call may have recalled earlier deadlines
 }
 
 // callExpire calls Config.Expire. If the deadline is repeatable, it ends the transaction for each cause that keeps it.

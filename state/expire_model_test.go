@@ -69,6 +69,8 @@ func applyChore(tx *state.Tx, op pbft.Op) ([]byte, error) {
 	case "panic":
 		tx.CancelDeadline(name)
 		panic("in Apply")
+	case "retry":
+		tx.RetrySetAside()
 	case "correct":
 		choreSeats.Delete(tx, n+1)
 	}
@@ -118,8 +120,8 @@ type choreRun struct {
 
 func (r *choreRun) drawOperation() string {
 	verbs := []string{"at", "at", "at", "after", "after", "after", "cancel", "cancel", "panic"}
-	if r.random.IntN(40) == 0 {
-		verbs = []string{"correct"}
+	if r.random.IntN(20) == 0 {
+		verbs = []string{"correct", "retry"}
 	}
 	return fmt.Sprintf("%s %s/%d %d", verbs[r.random.IntN(len(verbs))], hazards[r.random.IntN(len(hazards))], r.random.IntN(2), r.random.IntN(3))
 }
@@ -153,7 +155,7 @@ func (r *choreRun) block(postponed int, ops ...string) {
 func (r *choreRun) note(op []string, result string) {
 	r.seen[result]++
 	switch {
-	case result != "+", op[0] == "correct":
+	case result != "+", op[0] == "correct", op[0] == "retry":
 	case op[0] == "cancel":
 		delete(r.owed, op[1])
 	default:
@@ -243,7 +245,7 @@ func TestNoDeadlineIsLost(t *testing.T) {
 	}
 	for _, what := range []string{
 		"waiting", "-state: the operation is postponed", string(state.ErrPanic), readLimitText, "state: a key exceeds 4096 bytes",
-		"table: the index is not built yet (seats.2)",
+		"table: the index is not built yet (seats.2 is blocked by skipped records)",
 	} {
 		assert.Positive(t, seen[what], what)
 	}

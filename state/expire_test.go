@@ -133,6 +133,7 @@ func TestFailingDeadlineIsSetAsideUntilAVersionBegins(t *testing.T) {
 		{"state: the application panicked", func(*state.Tx) error { return (*fs.PathError)(nil) }},
 		{"state: the application panicked", func(*state.Tx) error { return state.ErrPanic }},
 		{"state: the rules have set the deadline aside", func(*state.Tx) error { return fmt.Errorf("later: %w", state.ErrSetAside) }},
+		{"table: the index is not built yet", func(*state.Tx) error { return table.ErrNotReady }},
 		{readLimitText, func(tx *state.Tx) error {
 			readEndlessly(&tx.View)
 			return nil
@@ -226,12 +227,48 @@ func TestManyDeadlinesReturnInStepsAndInOrder(t *testing.T) {
 	require.Equal(t, append(names, "later"), h.ran())
 }
 
+func TestRulesRetryDeadlinesInOrder(t *testing.T) {
+	h := newHall(t, 2, 0, false)
+	h.onExpire = func(tx *state.Tx, name string) error {
+		switch {
+		case name == "hard repair":
+			tx.Set("repaired", nil)
+			tx.RetrySetAside()
+		case tx.Get("repaired") == nil:
+			return state.ErrSetAside
+		}
+		return nil
+	}
+
+	h.set("hard z", "hard a", "hard repair", "later")
+	h.settle()
+
+	require.Equal(t, []string{"hard repair", "hard z", "hard a", "later"}, h.ran())
+}
+
+func TestTrialLetsAFirstStepWaitForRecalledDeadlines(t *testing.T) {
+	h := newHall(t, 2, 0, true)
+	h.onExpire = func(*state.Tx, string) error { return state.ErrSetAside }
+	h.onMigrate = func(tx *state.Tx) error {
+		tx.SetDeadline("hard step", time.Time{})
+		return nil
+	}
+	store, _ := extension.As[extension.Store](h.Store)
+	_, err := store.TryVersions("")
+	require.ErrorIs(t, err, state.ErrSetAside, "nothing is recalled")
+
+	h.set("hard")
+
+	_, err = store.TryVersions("")
+	require.NoError(t, err)
+}
+
 func TestFailedMigrationRecallsNoDeadline(t *testing.T) {
 	h := newHall(t, 2, 0, true)
 	h.onExpire = func(*state.Tx, string) error { return state.ErrSetAside }
 	h.set("hard")
 	h.onExpire = func(*state.Tx, string) error { return nil }
-	h.onMigrate = func(*state.Tx) error { return errors.New("no") }
+	h.onMigrate = func(*state.Tx) error { return (*fs.PathError)(nil) } // even its method Error panics
 
 	h.nextVersion()
 
@@ -304,7 +341,7 @@ func TestDeadlineRunsAgainWhenItsIndexIsReady(t *testing.T) {
 	}
 	h.nextVersion("hard", "later")
 	h.settle()
-	require.Equal(t, map[string]string{"hard": "table: the index is not built yet (seats.place)"}, h.aside())
+	require.Equal(t, map[string]string{"hard": "table: the index is not built yet (seats.place is blocked by skipped records)"}, h.aside())
 
 	h.set("hard correction")
 	h.settle()

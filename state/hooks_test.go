@@ -12,9 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/table"
 )
 
 // These rules have no edition (spec X24).
@@ -100,4 +102,24 @@ func TestLongCallDuringTheStartIsLogged(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, 1, m.logged(`call="Apply for the operation \"fatal!!!`))
 	})
+}
+
+func TestRunningCallsCanBeToldApart(t *testing.T) {
+	var store extension.Store
+	var calls []extension.Call
+	seats := table.New("seats", func(n int) int { return n })
+	noting := table.NewIndex(seats, "noting", func(n int) int {
+		calls = append(calls, store.Running())
+		return n
+	}).Since(1)
+	s := newScripted(t, state.Config{NewestVersion: 1, Migrate: adopting(1), Indexes: []state.Index{noting}})
+	store, _ = extension.As[extension.Store](s.Store)
+	require.NoError(t, s.do(func(tx *state.Tx) { require.NoError(t, seats.Put(tx, 1)) }))
+
+	s.block.Version = 1
+	require.NoError(t, s.do(func(*state.Tx) { calls = append(calls, store.Running()) }))
+
+	require.Equal(t, `Indexes for the index "seats.noting"`, calls[1].String())
+	require.Equal(t, calls[0].Number+1, calls[1].Number)
+	require.Empty(t, store.Running().Function)
 }

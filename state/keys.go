@@ -92,6 +92,8 @@ func describeDeadline(key string, value []byte) string {
 	case strings.HasPrefix(key, asidePrefix):
 		d, reason := parseAside(key[len(asidePrefix):], value)
 		return fmt.Sprintf("deadline %+q (number %d) at %s, set aside for %+q", d.name, d.serial, formatTime(d.awaits), reason)
+	case strings.HasPrefix(key, deadlinePrefix) && isAside(value):
+		return fmt.Sprintf("deadline %+q is set aside as %+q", key[len(deadlinePrefix):], value[len(asidePrefix):])
 	case strings.HasPrefix(key, deadlinePrefix):
 		return fmt.Sprintf("deadline %+q is queued as %x", key[len(deadlinePrefix):], value)
 	case strings.HasPrefix(key, scheduledPrefix):

@@ -309,6 +309,9 @@ func TestDueDeadlinesDoNotHoldClients(t *testing.T) {
 func repairTime(tx *state.Tx) {
 	wrong := tx.Now()
 	tx.ResetTime()
+	for name := range tx.SetAside("") {
+		tx.SetDeadlineAfter(name, 0)
+	}
 	for name, at := range tx.Deadlines(wrong) {
 		tx.SetDeadlineAfter(name, at.Sub(wrong))
 	}

@@ -122,5 +122,9 @@ func (x *execution) attempt(tx *Tx, f func(*Tx) error) (err error) {
 		x.store.running.end()
 		x.store.must(x.db().Err())
 	}()
-	return tx.run(func() error { return f(tx) })
+	err = tx.run(func() error { return f(tx) })
+	if err != nil {
+		_ = err.Error() // it panics too if the error is a nil pointer
+	}
+	return err
 }

@@ -66,7 +66,7 @@ func TestWhatCountsAsARead(t *testing.T) {
 		"Ready":               {1, 0, func(tx *state.Tx) { h.byPlace.Ready(tx) }},
 		"Build":               {1, 0, func(tx *state.Tx) { _ = h.byPlace.Build(tx, "build") }},
 		"a Put that succeeds": {0, 0, func(tx *state.Tx) { _ = h.seats.Put(tx, 1) }},
-		"a Put that fails":    {1, 8, func(tx *state.Tx) { _ = h.seats.Put(tx, places) }},
+		"a Put that fails":    {2, 19, func(tx *state.Tx) { _ = h.seats.Put(tx, places) }},
 	} {
 		require.Equal(t, [2]int64{c.entries, c.bytes}, h.readsOf(c.read), name)
 	}
@@ -88,6 +88,36 @@ func TestReadLimitFailsOnlyItsOperation(t *testing.T) {
 		require.NoError(t, read(2, most))
 		require.EqualError(t, read(2, most+1), readLimitText)
 		require.NoError(t, read(1, most+1))
+	}
+}
+
+func TestRecursionEndsBeforeItsIteratorsFillTheMemory(t *testing.T) {
+	longtest.Slow(t)
+	for edition, want := range map[int][2]int{1: {10_001, 10_000}, 2: {1000, 1000}} {
+		var depths [2]int // of the operation and the query
+		var walk func(v *state.View, depth *int)
+		walk = func(v *state.View, depth *int) {
+			for range v.Prefix("") {
+				*depth++
+				if *depth <= 10_000 {
+					walk(v, depth)
+				}
+			}
+		}
+		s := newScripted(t, state.Config{Migrate: adopting(edition), Query: func(v *state.View, _ pbft.Query) ([]byte, error) {
+			walk(v, &depths[1])
+			return nil, nil
+		}})
+		require.NoError(t, s.do(func(tx *state.Tx) { tx.Set("cycle", nil) }))
+
+		_ = s.do(func(tx *state.Tx) {
+			exhaust(tx.Prefix("")) // a loop that has ended does not count
+			walk(&tx.View, &depths[0])
+		})
+		_, err := s.Query(pbft.Query{Client: memberKey(0)})
+
+		require.ErrorContains(t, err, "nested loops")
+		require.Equal(t, want, depths)
 	}
 }
 

@@ -19,6 +19,7 @@ func (r *running) begin(c extension.Call) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := copy(r.data[:], c.Data)
+	c.Number = r.call.Number + 1
 	r.call = c
 	r.call.Data, r.call.Omitted = r.data[:n], len(c.Data)-n
 }

@@ -37,7 +37,7 @@ func (tx *Tx) RequireFreshNow() {
 
 // ResetTime sets the agreed time back to what the members' newest readings show. It repairs a time that more than f wrong
 // clocks have moved into the future, once they are right again. Existing deadlines keep their times; see
-// [View.Deadlines]. Only Config.Migrate may call this method.
+// [View.Deadlines] and [View.SetAside]. Only Config.Migrate may call this method.
 func (tx *Tx) ResetTime() {
 	tx.requireMigration("ResetTime")
 	tx.usedTime = true

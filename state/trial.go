@@ -130,7 +130,7 @@ func (x *execution) tryFirstSteps(older uint64) error {
 		x.store.running.begin(extension.Call{Function: "Expire", Data: []byte(d.name)})
 		if err := x.attempt(tx, func(tx *Tx) error { return x.store.cfg.Expire(tx, d.name) }); err != nil {
 			x.db().UndoTo(tx.began)
-			if x.awaitsScan(tx) {
+			if x.awaitsScan(tx) || x.asideSummary().returning && errors.Is(err, ErrSetAside) { // in a block, the recalled ones run first
 				break
 			}
 			return fmt.Errorf("deadline %.64q: %w", d.name, err)

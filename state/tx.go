@@ -37,6 +37,7 @@ type View struct {
 	now *uint64 // the agreed time, if the caller has read it already
 
 	read, readLimit reads
+	nesting         int // the loops that are open
 	upkeep          int // above 0 while package table reads for itself
 
 	repeatable bool         // the call is a deadline that stays set if the store ends it

@@ -71,8 +71,9 @@ func (r *replica) noteAside(reason error) {
 	}
 	c.fate = setAside
 	r.asides++
+	returnedNotReady := c.needs == "" && errors.Is(reason, access.ErrNotReady)
 	// A real panic gets here only in the old release. And the old version was free to store the records that block an index.
-	if errors.Is(reason, state.ErrSetAside) || errors.Is(reason, state.ErrPanic) || c.blocked {
+	if errors.Is(reason, state.ErrSetAside) || errors.Is(reason, state.ErrPanic) || c.blocked || returnedNotReady {
 		return
 	}
 	advice := asideAdvice(reason.Error())

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -118,15 +119,28 @@ func (c *checker) collectMetrics() {
 	if c.rules.Metrics == nil {
 		return
 	}
+	c.callHook("Metrics", nil, func() {
+		for _, m := range collect(c.rules.Metrics) {
+			_ = m.Write(new(dto.Metric)) // only this calls the function of a prometheus.GaugeFunc
+		}
+	})
+}
+
+// collect calls a collector in the caller's goroutine, which therefore gets its panic.
+func collect(collector prometheus.Collector) (all []prometheus.Metric) {
 	metrics := make(chan prometheus.Metric)
 	var drained sync.WaitGroup
 	drained.Go(func() {
-		for range metrics {
+		for m := range metrics {
+			all = append(all, m)
 		}
 	})
-	defer drained.Wait()
-	defer close(metrics)
-	c.callHook("Metrics", nil, func() { c.rules.Metrics.Collect(metrics) })
+	func() {
+		defer close(metrics)
+		collector.Collect(metrics)
+	}()
+	drained.Wait()
+	return all
 }
 
 // callHook keeps the report of the first panic. The input may be nil.

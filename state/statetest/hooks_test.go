@@ -75,6 +75,10 @@ func TestPanicInMetrics(t *testing.T) {
 	rules.Metrics = prometheus.CollectorFunc(func(chan<- prometheus.Metric) { panic("no store") })
 
 	require.Regexp(t, "(?s)^Metrics panics: no store"+hookLine, failure(t, checking(rules)))
+
+	rules.Metrics = prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "late"}, func() float64 { panic("no value") })
+
+	require.Regexp(t, "(?s)^Metrics panics: no value"+hookLine, failure(t, checking(rules)))
 }
 
 func TestPanicInExpectIsAWarning(t *testing.T) {

@@ -139,6 +139,9 @@ func (x *index[R]) beginRead(v Reader) guard {
 // notReady returns the error for a call that needs the index. It does not return if the call can run again later.
 func (x *index[R]) notReady(v Reader) error {
 	err := in(x.space.name, ErrNotReady)
+	if access.Of(v).Edition() >= 2 && x.progress(v).phase == scanned { // waiting would not help
+		err = in(x.space.name+" is blocked by skipped records", ErrNotReady)
+	}
 	access.Of(v).Need(x, err)
 	x.reportNotReady(v)
 	return err

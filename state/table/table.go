@@ -17,7 +17,7 @@ import (
 // These errors become results, so their texts never change. They are wrapped with the name of the table or index.
 const (
 	ErrDuplicate result.Error = "table: another record has this key"
-	ErrNotReady  result.Error = "table: the index is not built yet"
+	ErrNotReady  result.Error = access.ErrNotReady
 	ErrCursor    result.Error = "table: the cursor is invalid"
 
 	errPrefix result.Error = "table: the prefix does not match the type of the keys"
@@ -122,6 +122,7 @@ func (t *Table[K, R]) Put(tx *state.Tx, r R) error {
 	}
 	key := encodeKey(t.key(r))
 	if err := t.reindex(tx, key, &r); err != nil {
+		tx.Get(t.space.at(key)) // reindex has decoded the stored record, so that counts too
 		return refuse(tx, err, len(value))
 	}
 	tx.Set(t.space.at(key), value)

@@ -14,8 +14,9 @@ type Call struct {
 	Function string // the name of the field
 	Client   message.PublicKey
 	User     string // or "", if the operation or query is not signed
-	Data     []byte // the payload, the name of the deadline, or the version of the migration
+	Data     []byte // the payload, the name of the deadline or index, or the version of the migration
 	Omitted  int    // the bytes that follow Data
+	Number   uint64 // among all calls of the store; only Store.Running sets it
 }
 
 // Subject says what the Data is, or returns "" if the function has none.
@@ -27,6 +28,8 @@ func (c Call) Subject() string {
 		return "query"
 	case "Expire":
 		return "deadline"
+	case "Indexes":
+		return "index"
 	case "Migrate":
 		return "version"
 	}

@@ -26,7 +26,7 @@ import (
 const (
 	replicas     = 4
 	gateways     = 2
-	rulesVersion = 2 // the one that the page needs
+	rulesVersion = 3 // the newest
 )
 
 func main() {
@@ -79,7 +79,7 @@ type demo struct {
 	gateways   []*harness.Process
 }
 
-// awaitRules submits unsigned operations, which the rules refuse, because a version begins only with a new block.
+// awaitRules submits unsigned operations, which the rules refuse. An idle cluster would take seconds for each version.
 func (d *demo) awaitRules(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()

@@ -66,8 +66,12 @@ func diagnose(err error) Symptom {
 }
 
 // SurvivedPanic is the remedy for a panic that has failed only its operation. It has no Symptom, because the replica runs.
-const SurvivedPanic = "The fix needs a new version of the rules, and the old versions must return state.ErrPanic at the place of the panic " +
-	"(docs/recovery.md#an-operation-panics)"
+const SurvivedPanic = fixInNewVersion + " (docs/recovery.md#an-operation-panics)"
+
+// DeadlinePanic is the advice after a panic that has set a deadline aside.
+const DeadlinePanic = fixInNewVersion + " (docs/recovery.md#a-deadline-is-set-aside)"
+
+const fixInNewVersion = "The fix needs a new version of the rules, and the old versions must return state.ErrPanic at the place of the panic"
 
 // HookPanic is the advice after a panic in a function that decides no result.
 const HookPanic = "That function decides no result, so its fix needs no new version (docs/recovery.md#a-hook-panics)"

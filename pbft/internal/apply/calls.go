@@ -76,8 +76,8 @@ func (x *Executor) LongCall() string {
 	if c.Function == "" || x.busy() <= stuckAfter {
 		return ""
 	}
-	return fmt.Sprintf("the application has held up the replica for over %v after block %d, and is in %v; see docs/recovery.md#a-call-does-not-return",
-		stuckAfter, x.callAfter.Load(), c)
+	return fmt.Sprintf("the application has held up the replica for over %v after block %d, and is in call %d, %v; see docs/recovery.md#a-call-does-not-return",
+		stuckAfter, x.callAfter.Load(), c.Number, c)
 }
 
 // running is extension.Store.Running for any application.

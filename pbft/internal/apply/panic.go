@@ -102,7 +102,9 @@ func describePanic(function string) (subject, effect, advice string) {
 	case "Apply":
 		return "an operation", "has failed", remedy.SurvivedPanic
 	case "Expire":
-		return "a deadline", "was set aside", remedy.SurvivedPanic
+		return "a deadline", "was set aside", remedy.DeadlinePanic
+	case "Metrics":
+		return "a scrape", "lacks metrics", remedy.HookPanic
 	}
 	return "a request", "was refused", remedy.HookPanic
 }

@@ -1,5 +1,10 @@
 package access
 
+import "github.com/twothirds-bft/twothirds/state/result"
+
+// ErrNotReady is table.ErrNotReady.
+const ErrNotReady result.Error = "table: the index is not built yet"
+
 // Index has the methods of a table.Index that the store needs. Their arguments are a *state.Tx or a *state.View.
 type Index interface {
 	// Name returns TABLE.INDEX.
