@@ -83,7 +83,9 @@ func TestPanicInMetricsIsAProblem(t *testing.T) {
 
 	admin := startAlone(t, state.Config{Apply: apply, Metrics: broken})
 
-	listed := func() bool { return strings.Contains(scrape(t, admin), `twothirds_problem{kind="panic",replica="0",replica_id="0"} 1`) }
+	listed := func() bool {
+		return strings.Contains(scrape(t, admin), `twothirds_problem{kind="panic",replica="0",replica_id="0"} 1`)
+	}
 	require.Eventually(t, listed, 30*time.Second, 100*time.Millisecond)
 }
 
