@@ -72,9 +72,10 @@ func (c *config) edition() int {
 	return 1
 }
 
+// upgradeAndCrash waits only briefly, because an idle cluster would begin the version and end its scan before the crash.
 func upgradeAndCrash(all, victims []int, writes int) []action {
 	return []action{
-		{Do: "upgrade", On: all}, {Do: "wait", Ms: 3000}, {Do: "load", N: 1}, {Do: "restart", On: all},
+		{Do: "upgrade", On: all}, {Do: "wait", Ms: 500}, {Do: "load", N: 1}, {Do: "restart", On: all},
 		{Do: "power-failure", On: victims, N: writes}, {Do: "load", N: 6},
 	}
 }
