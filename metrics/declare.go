@@ -161,7 +161,7 @@ var (
 		core.CauseUnseen: "behind", core.CauseSilent: "timeout", core.CauseSlow: "slow_primary", core.CauseAbsent: "no_new_view",
 		core.CauseProven: "byzantine_primary", core.CauseRestart: "resigned", core.CauseMute: "backup_restarted", core.CauseOthers: "requested_by_others",
 		core.CauseHandover: "handover", core.CauseBehind: "declined", core.CauseDown: "primary_down", core.CausePieces: "invalid_pieces",
-		core.CauseTerm: "term_ended", core.CauseAvoided: "avoided",
+		core.CauseTerm: "term_ended", core.CauseAvoided: "avoided", core.CauseNeglect: "neglect",
 	}
 )
 

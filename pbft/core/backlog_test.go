@@ -39,7 +39,7 @@ func (f *flooded) order() (backlog int) {
 	for s := f.decided.Seq + 1; s <= f.top; s++ {
 		n := f.ownBlock(s)
 		n.dispatched = f.now
-		f.pool.markDecided(n)
+		f.markDecided(n)
 		f.decided, f.held = n.point, s
 	}
 	for s := f.applied + 1; s <= f.top; s++ {

@@ -40,7 +40,7 @@ func TestBlockSpaceIsSharedOnNarrowLinks(t *testing.T) {
 					for _, r := range n.payload.Requests {
 						ordered[r.Client] += len(r.Op)
 					}
-					c.pool.markDecided(n)
+					c.markDecided(n)
 					c.decided, c.held = n.point, s
 				}
 			}
