@@ -112,6 +112,7 @@ const (
 	termEnded         = "primary handed over after its term"
 	termEndedInFlight = "primary handed over with undecided blocks"
 	termEndedInSwitch = "primary handed over while its epoch was ending"
+	primaryNeglects   = "primary suspected for neglect"
 	termOverstayed    = "primary suspected after its term"
 
 	viewEntered   = "view changed"
@@ -129,7 +130,7 @@ func Expected() []string {
 		lostCut, lostLoss, lostRule, lostQueue, lostConnection, lostCorrupt, corruptDecoded, messageHeldBack, messageQueued,
 		replayed, replayedView, replayedLife, droppedUnverified, timerLate, tornLog, crashedProposing, powerLost, stoppedOrderly, diskWiped, logRefused, ownVoteShown, lossNoticed,
 		stateDiffers, divergedStopped, sessionExpired, sessionReopened, bundleAcked, bundleTrimmed, resultsInParts,
-		viewEntered, viewInherited, viewDecided, viewLost, missedWindow, evidenceKept, termEnded, termEndedInFlight, termOverstayed,
+		viewEntered, viewInherited, viewDecided, viewLost, missedWindow, evidenceKept, termEnded, termEndedInFlight, termOverstayed, primaryNeglects,
 		string(LostSync), string(StaleRead), string(OldImage), string(Rot), string(Misdirected), string(SyncError), string(Full), string(Slow),
 		string(LostBlocks), changeWithheld, stateResumed, frozenWrittenLater, requestRejected,
 		newestLevelFirst, levelRisen, tableFull, idleEvicted, versionRisen, programReplaced, mistakeStopped, applicationMended,

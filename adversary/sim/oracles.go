@@ -61,7 +61,7 @@ var oracles = []Oracle{
 	{"R2", "a replica that has lost blocks sends no VIEW-CHANGE or COMMIT that depends on them", "when a message is sent"},
 	{"R7", "a replica starts with the state that execution produces and with the hard state that it last wrote", "at each start"},
 	{"T1", "an operation that its own replica has rejected as busy is never executed, and requests and changes of members finish within a term for each faulty primary and a bounded number of timeouts", "after each execution, and regularly in runs with a stalling primary"},
-	{"T8", "no replica suspects a primary that makes progress within its term, and after the network heals no loaded view outlasts its term and grace", "after each turn"},
+	{"T8", "no replica suspects a primary that makes progress within its term and neglects none of its requests, and after the network heals no loaded view outlasts its term and grace", "after each turn"},
 	{"V4", "a replica that has logged a fork of its epoch does not start again", "at each start, with more than f faulty replicas"},
 	{"W1", "a replica answers a client's newest WATCH as soon as it can, and reads only retained events", "after each WATCH and execution"},
 	{"W2", "a watcher gets exactly the cluster's events, in order", "at each batch of events"},

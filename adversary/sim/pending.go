@@ -20,6 +20,7 @@ type pendingRequests struct {
 	pauses         int            // pauses of the process that restarted the timer
 	released       message.Seq    // the replica has released all decided blocks up to this one for execution
 	forwarding     forwarding
+	neglect        neglect
 }
 
 type requestKey struct {
@@ -35,6 +36,7 @@ type pendingRequest struct {
 	bound    bool        // it is dropped at the end of the epoch
 	tip      message.Seq // tip when the request arrived; a block up to it may contain the request
 	size     int
+	direct   bool // it first came from its client
 }
 
 func (a *pendingRequests) reset(executed message.Seq) {
@@ -52,8 +54,9 @@ func keyOf(r *message.Request) requestKey {
 
 // onRequests records requests that reach a correct replica. If each client opens only one session and the pool has its
 // default capacity, the replica is certain to admit a request from a correct client whose session it knows.
-func (o *oracle) onRequests(h *host, m *message.Requests) {
+func (o *oracle) onRequests(h *host, m *message.Requests, direct bool) {
 	x, sc := o.received[h.at], &o.w.sc
+	x.noteTimed(h, m, direct)
 	lasting := sc.Reopen == 0 && !sc.Unsigned && sc.Sessions == 0 && sc.Pool == 0 && len(h.executed) == 0
 	for i := range m.List {
 		r := &m.List[i]
@@ -63,7 +66,7 @@ func (o *oracle) onRequests(h *host, m *message.Requests) {
 		}
 		x.requests.received[k] = true
 		sure := (r.Type == message.RequestOpen || r.Session.Seq <= h.app.seq) && r.MinLevel() <= h.app.Table().Level() && o.w.isClient(r.Client)
-		x.requests.list = append(x.requests.list, pendingRequest{k, sure && lasting, r.EpochBound(), x.state.Tip.Seq, r.Size()})
+		x.requests.list = append(x.requests.list, pendingRequest{k, sure && lasting, r.EpochBound(), x.state.Tip.Seq, r.Size(), direct})
 	}
 }
 

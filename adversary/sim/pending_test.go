@@ -28,7 +28,7 @@ func TestProgressIsWatched(t *testing.T) {
 	}
 	ask := func(number uint64) requestKey {
 		r := message.Request{Client: w.clients[0].key, Session: message.SessionID{Seq: 1}, Number: number}
-		o.onRequests(h, &message.Requests{List: []message.Request{r}})
+		o.onRequests(h, &message.Requests{List: []message.Request{r}}, true)
 		return keyOf(&r)
 	}
 	x.repeats.longestTimeout, h.app.seq = 200*clock.Millisecond, 1
@@ -71,9 +71,9 @@ func TestStepsUnderOneKeyAreSeparateRequests(t *testing.T) {
 		return &message.Requests{List: []message.Request{{Type: message.RequestStep, Client: w.clients[0].key, Op: []byte(op)}}}
 	}
 
-	o.onRequests(h, step("first"))
-	o.onRequests(h, step("first"))
-	o.onRequests(h, step("second"))
+	o.onRequests(h, step("first"), true)
+	o.onRequests(h, step("first"), true)
+	o.onRequests(h, step("second"), true)
 
 	require.Len(t, o.received[1].requests.list, 2)
 }

@@ -127,7 +127,7 @@ func (o *oracle) onReceived(h *host, v message.Verified) {
 	o.received[h.at].noteBodies(m)
 	bound := func(r message.Request) bool { return r.EpochBound() } // other requests outlast their epoch
 	if list, ok := m.(*message.Requests); ok && (current || !slices.ContainsFunc(list.List, bound)) {
-		o.onRequests(h, list)
+		o.onRequests(h, list, v.FromClient() || v.From() == h.id)
 	} else if current && !v.FromClient() {
 		o.onMessage(h, v.From(), m)
 	}

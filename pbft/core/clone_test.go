@@ -144,6 +144,10 @@ func frozen(t reflect.Type) bool {
 func (w *walker) compare(path string, a, b reflect.Value) {
 	switch a.Kind() {
 	case reflect.Pointer:
+		if isLink(path) { // the fingerprints show that the lists are equal
+			w.require(a.IsNil() == b.IsNil() && (a.IsNil() || a.Pointer() != b.Pointer()), path, "differs or is shared")
+			return
+		}
 		w.pointer(path, a, b)
 	case reflect.Struct:
 		for i := range a.NumField() {

@@ -42,8 +42,17 @@ var unnamed = map[string]string{
 	"Request.digest": "saves hashing again",
 	"vote.sig":       "follows from what is signed and by whom",
 
+	"Judge.system":    "configuration",
+	"pending.earlier": "follows from the links in the other direction",
+	"arrivals.last":   "follows from the links in the other direction",
+
 	"pool.earlyCensus":    "saves counting again",
 	"pool.deferredCensus": "saves counting again",
+}
+
+// isLink reports whether a field belongs to pool.fromClients. No walk follows those, because they form cycles.
+func isLink(path string) bool {
+	return slices.Contains([]string{"pending.earlier", "pending.later", "arrivals.first", "arrivals.last"}, path)
 }
 
 // Two cores that differ in any one field have different fingerprints. The test alters each field in turn by reflection,
@@ -96,7 +105,7 @@ func TestFingerprintCoversEveryField(t *testing.T) {
 
 // leaves returns the paths of all leaf fields of a type.
 func leaves(path string, t reflect.Type) []string {
-	if _, listed := unnamed[path]; listed {
+	if _, listed := unnamed[path]; listed || isLink(path) {
 		return []string{path}
 	}
 	own := reflect.TypeFor[core.Core]().PkgPath()
@@ -138,7 +147,9 @@ func later(v reflect.Value) {
 		v.Set(reflect.ValueOf(v.Interface().(clock.Instant).Add(3600 * clock.Second)))
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			later(v.Field(i))
+			if !isLink(v.Type().Name() + "." + v.Type().Field(i).Name) {
+				later(v.Field(i))
+			}
 		}
 	case v.Kind() == reflect.Slice || v.Kind() == reflect.Array:
 		for i := range v.Len() {
@@ -178,6 +189,12 @@ func (a *alterer) place(path string, change func()) {
 }
 
 func (a *alterer) walk(path string, v reflect.Value) {
+	if isLink(path) {
+		if !v.IsNil() {
+			a.place(path, reach(v).SetZero)
+		}
+		return
+	}
 	if why, listed := unnamed[path]; listed {
 		a.place(path, func() {
 			if why != "configuration" {

@@ -14,7 +14,7 @@ func withholdBlocks(t *testing.T, victim string) *script {
 	s.play(t, "submit 0 a b", "run")
 	s.play(t, "mute 0->* PREPARE,COMMIT")
 	s.play(t, "retire 0", "run")
-	s.play(t, "submit 1,2,3 c")
+	s.play(t, "relay 1,2,3 c")
 	return s
 }
 
@@ -28,6 +28,17 @@ func TestViewWaitsForInheritedBlocks(t *testing.T) {
 
 		s.play(t, "expect 1,2,3 view=1! suspects=0! decided=3")
 	}
+}
+
+// Spec T11: the backups' own clients do not wait for a starved successor. Its record then protects the next primary.
+func TestStarvedSuccessorCostsOneView(t *testing.T) {
+	s := withholdBlocks(t, "1")
+
+	s.play(t, "submit 0,2,3 d", "run in=1500ms")
+	s.play(t, "expect 2,3 target=1! suspects=0!")
+
+	s.play(t, "run in=5s")
+	s.play(t, "expect 2,3 view=2! target=2!")
 }
 
 // Spec T1, T8: the term bounds that wait.

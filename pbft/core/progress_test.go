@@ -9,11 +9,11 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Spec T1: any decision restarts the timer, although it leaves the replica's own request waiting.
+// Spec T1: any decision restarts the timer, although it leaves a request waiting.
 func TestAnyDecisionRestartsTheTimer(t *testing.T) {
 	s := play(t, "new n=4")
 	s.play(t, "mute 1->* REQUESTS")
-	s.play(t, "submit 1 x")
+	s.play(t, "relay 1 x")
 
 	s.play(t, "load 0 every=490ms in=1960ms")
 	s.play(t, "expect 1 pending=1! suspects=0!")

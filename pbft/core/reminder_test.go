@@ -78,7 +78,7 @@ func TestBlockInFlightDefersTheBroadcast(t *testing.T) {
 func TestOverstayingPrimaryGetsWitnesses(t *testing.T) {
 	s := play(t, "new n=4 term=2s overstay=0,2,3")
 	s.play(t, "mute *->0 REQUESTS")
-	s.play(t, "submit 1 x")
+	s.play(t, "relay 1 x")
 
 	s.play(t, "load 0 every=100ms in=2900ms")
 	s.play(t, "expect 2,3 pending=0!")

@@ -71,6 +71,7 @@ func init() {
 	verbs = map[string]func(s *script, a args){
 		"new":     (*script).makeWorld,
 		"submit":  func(s *script, a args) { s.each(a, 1, func(h *host) { s.submit(h, a.words[1:]) }) },
+		"relay":   (*script).relay,
 		"turn":    func(s *script, a args) { s.each(a, 1, func(h *host) { h.turn() }) },
 		"sync":    func(s *script, a args) { s.each(a, 1, func(h *host) { h.sync() }) },
 		"execute": func(s *script, a args) { s.each(a, 1, func(h *host) { h.execute() }) },
@@ -186,6 +187,20 @@ func (s *script) submit(h *host, names []string) {
 	for _, name := range names {
 		h.submit(name)
 	}
+}
+
+// relay 1,2 x hands replicas a request as if the next member had forwarded it, so that they do not time it (spec T11).
+func (s *script) relay(a args) {
+	s.each(a, 1, func(h *host) {
+		s.pass(h, (int(h.id)+1)%len(s.hosts), &message.Requests{List: []message.Request{s.names.request(s.world, a.word(1))}})
+	})
+}
+
+// pass hands a replica requests from a member.
+func (s *script) pass(h *host, from int, m *message.Requests) {
+	v, err := s.door.Verify(message.ReplicaID(from), m)
+	s.check(err)
+	h.core.Step(h.now, v)
 }
 
 // onLinks reads 0->1, *->1, 0->*, 0,1->2 or all.

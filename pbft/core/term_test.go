@@ -296,7 +296,7 @@ func TestSuccessorMayWarmUp(t *testing.T) {
 		s.play(t, "load 0 every=3s in="+term)
 		s.play(t, "run in=250ms")
 		s.play(t, "mute *->1 REQUESTS")
-		s.play(t, "submit 2,3 x")
+		s.play(t, "relay 2,3 x")
 
 		s.play(t, "run in="+almost)
 		s.play(t, "expect all view=1! suspects=0!")

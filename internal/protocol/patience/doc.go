@@ -29,7 +29,8 @@
 // A backup that is behind cannot tell whether its request is still owed, and a slow application holds up the primary too.
 // But filler keeps every backup a little behind, so that alone must be no excuse. The backup therefore notes the highest
 // block that it knows to be decided. If it has not finished that block half a timeout later, its clock stops until it has.
-// It then notes the next one. Waits and ages are measured on that clock.
+// It then notes the next one. The clock also stops while no quorum answers the backup, or each healed partition could cost a
+// view. Waits and ages are measured on that clock.
 //
 // # The patience (judge.go)
 //

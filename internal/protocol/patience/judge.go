@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// LeastTimeouts is the shortest patience. With two, healthy overloads lose views.
-	LeastTimeouts = 3
+	// leastTimeouts is the shortest patience. With two, healthy overloads lose views.
+	leastTimeouts = 3
 
 	usualFactor = 4
 )
@@ -45,7 +45,7 @@ func (j *Judge) Blame(primary int) { j.records[primary] = max(j.records[primary]
 // Depose gives the worst record to a primary that is deposed within its term, because nobody knows how long the wait would
 // have become. It reports whether the clients have waited so long that they probably have a backlog.
 func (j *Judge) Depose(primary int, timeout, term clock.Duration) (backlog bool) {
-	backlog = j.records[primary] > (LeastTimeouts-1)*timeout
+	backlog = j.records[primary] > (leastTimeouts-1)*timeout
 	j.records[primary] = term
 	return backlog
 }
@@ -66,7 +66,7 @@ func (j *Judge) Patience(primary, successor int, timeout, term clock.Duration) c
 		members = append(members, member)
 	}
 	count := j.system.Reach(j.system.Weak(), members, func(a, b int) int { return cmp.Compare(record(b), record(a)) })
-	return max(LeastTimeouts*timeout, usualFactor*record(members[count-1]))
+	return max(leastTimeouts*timeout, usualFactor*record(members[count-1]))
 }
 
 // Clone returns an independent copy.

@@ -6,6 +6,7 @@ import "github.com/twothirds-bft/twothirds/clock"
 type Position struct {
 	Decided  uint64 // by this replica or a weak quorum
 	Finished uint64 // executed here, and followed by room in the window
+	Isolated bool   // no quorum answers its pings, so it may be behind without knowing
 }
 
 // ownClock is a clock that stops while the replica lags, or its process is paused.
@@ -25,6 +26,9 @@ func (c *ownClock) advance(now clock.Instant, p Position, timeout clock.Duration
 	if p.Finished >= c.awaited {
 		c.awaited = p.Decided
 		c.stopsAt = now.Add(timeout / 2) // a replica that is not paused has a turn by then, because it pings
+	}
+	if p.Isolated {
+		c.stopsAt = now
 	}
 	return counted
 }
