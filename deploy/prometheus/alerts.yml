@@ -178,7 +178,7 @@ groups:
 
       - alert: TwothirdsFrequentViewChanges
         # Under load the primary rotates, so only the reasons that show a failure count.
-        expr: sum by (job, replica_id) (increase(twothirds_view_changes_total{reason=~"timeout|slow_primary|no_new_view|requested_by_others"}[10m])) > 5
+        expr: sum by (job, replica_id) (increase(twothirds_view_changes_total{reason=~"timeout|slow_primary|neglect|no_new_view|requested_by_others"}[10m])) > 5
         for: 1m
         labels:
           severity: warning
