@@ -18,14 +18,14 @@ const (
 
 // neglect bounds a replica's wait from above and from below. All instants are on the replica's clock.
 type neglect struct {
-	timed    map[requestKey]moment // the arrivals of the requests that the replica may time
-	released message.Seq           // before this turn
-	timeout  clock.Duration        // after the last turn
+	timed    map[requestKey]lagStamp // the arrivals of the requests that the replica may time
+	released message.Seq             // before this turn
+	timeout  clock.Duration          // after the last turn
 	turnAt   clock.Instant
 	lag      certainLag
 
 	view     message.Rank // the epoch and the entered view
-	entered  moment
+	entered  lagStamp
 	led      bool           // the replica is the primary of that view
 	abstains bool           // it was that of the one before
 	longest  clock.Duration // no wait in this view was longer
@@ -36,8 +36,8 @@ type neglect struct {
 	counts bool           // the replica's clock has certainly run on after the last turn
 }
 
-// moment is an instant, with the certain lag until then.
-type moment struct {
+// lagStamp is an instant, with the certain lag until then.
+type lagStamp struct {
 	at  clock.Instant
 	lag clock.Duration
 }
@@ -73,12 +73,12 @@ func (l *certainLag) note(now clock.Instant, finished, decided message.Seq, time
 func (x *received) noteTimed(h *host, m *message.Requests, direct bool) {
 	n := &x.requests.neglect
 	if n.timed == nil {
-		n.timed = make(map[requestKey]moment)
+		n.timed = make(map[requestKey]lagStamp)
 	}
 	for i := range m.List {
 		k := keyOf(&m.List[i])
 		if _, known := n.timed[k]; !known && (direct || !h.w.isClient(k.client)) {
-			n.timed[k] = moment{h.now(), n.lag.total}
+			n.timed[k] = lagStamp{h.now(), n.lag.total}
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (x *received) noteTimed(h *host, m *message.Requests, direct bool) {
 func (x *received) mayNeglect(h *host) bool {
 	n := &x.requests.neglect
 	least := patienceTimeouts * min(n.timeout, h.core.Progress().Timeout)
-	longAgo := func(m moment) bool {
+	longAgo := func(m lagStamp) bool {
 		lag := max(n.lag.total-m.lag-n.lag.longest/2, 0) // the second half may still be ahead at that moment
 		return h.now().Sub(m.at)-lag > least
 	}
@@ -148,7 +148,7 @@ func (x *received) enterNeglect(h *host, view message.Rank) {
 	}
 	n.abstains = sameEpoch && n.led
 	n.led = x.epoch.primary(view.View) == h.id
-	n.view, n.entered = view, moment{h.now(), n.lag.total}
+	n.view, n.entered = view, lagStamp{h.now(), n.lag.total}
 	n.longest, n.waited, n.counts = 0, 0, false
 }
 
