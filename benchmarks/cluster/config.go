@@ -181,6 +181,9 @@ func (c *Config) faulty() (faulty.Member, error) {
 	if err != nil {
 		return m, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
+	if m.Colludes() {
+		return m, fmt.Errorf("%w: cover, fill and frame need colluding clients, which are only simulated; use --class C", ErrConfig)
+	}
 	return m, nil
 }
 

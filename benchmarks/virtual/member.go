@@ -32,6 +32,7 @@ func (r *replica) corrupt() {
 		Invent: func(i int) message.Signer { return w.ring.Signer(firstInvented + i) },
 		Feed:   m.feed,
 		Over:   func() bool { return r.member != m },
+		Intake: &m.intake,
 	})
 	m.sender = m.brain.Corrupt(&liar.Env{
 		Self: r.id, Door: w.door, Key: r.signer, Send: m.send, After: w.after,

@@ -49,11 +49,12 @@ func (w *world) run(ctx context.Context) (*benchmarks.Result, error) {
 
 // connect opens the clients' sessions at staggered times.
 func (w *world) connect(ctx context.Context) error {
-	for i, c := range w.clients {
+	clients := slices.Concat(w.clients, w.colluders)
+	for i, c := range clients {
 		w.after(time.Duration(i)*100*time.Microsecond, c.open)
 	}
 	open := func() bool {
-		for _, c := range w.clients {
+		for _, c := range clients {
 			if c.own.Status().Session.Seq == 0 {
 				return ctx.Err() != nil
 			}

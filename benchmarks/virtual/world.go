@@ -48,8 +48,9 @@ type world struct {
 	unit      time.Duration // likewise, without the backoff
 
 	faulty          faulty.Member
-	flooded, pulled int64    // bytes of the requests that faulty members have sent, and of the answers to their pulls
-	sampler         *sampler // nil unless the run is only estimated
+	colluders       []*client // its clients, which are not part of the load
+	flooded, pulled int64     // bytes of the requests that faulty members and clients have sent, and of the answers to their pulls
+	sampler         *sampler  // nil unless the run is only estimated
 
 	offered, delivered int // operations of all clients
 }
@@ -75,7 +76,7 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 	if err != nil {
 		return nil, err
 	}
-	if w.sessions, err = (session.Config{Sessions: max(4096, load.Clients)}).Agreed(&w.genesis); err != nil {
+	if w.sessions, err = (session.Config{Sessions: max(4096, load.Clients+w.colluderCount())}).Agreed(&w.genesis); err != nil {
 		return nil, err
 	}
 	w.root, w.decoded = message.Root(cluster), map[message.Rank]*packet{}
@@ -94,6 +95,7 @@ func newWorld(cfg Config, load *benchmarks.Load) (*world, error) {
 		w.clients = append(w.clients, c)
 		w.byKey[c.key] = c
 	}
+	w.startColluders()
 	w.tape, err = benchmarks.NewTape(system{w}, *load)
 	return w, err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
+	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
@@ -117,9 +118,7 @@ func writeFindings(w io.Writer, found *virtual.Findings, flags string) {
 		if f.Estimated {
 			fmt.Fprintln(w, "  This is an estimate, because a full run would take too long. The first command measures it.")
 		}
-		for _, class := range []string{"C", "A"} {
-			fmt.Fprintf(w, "  twothirds bench --class %s %s --faulty %s\n", class, flags, f.Parameters)
-		}
+		writeCommands(w, flags, f.Parameters)
 	}
 	fmt.Fprintf(w, "The search tried %d candidates. Class C repeats a result in simulation, and class A on real processes.\n", found.Candidates)
 	write("Without a fault", &found.FaultFree)
@@ -128,4 +127,16 @@ func writeFindings(w io.Writer, found *virtual.Findings, flags string) {
 	}
 	write("Longest wait", found.Longest)
 	write("Flood that saturates a link", found.Saturating)
+}
+
+// writeCommands writes the commands that repeat a finding in simulation and, if possible, on real processes.
+func writeCommands(w io.Writer, flags, parameters string) {
+	const command = "  twothirds bench --class %s %s --faulty %s\n"
+	fmt.Fprintf(w, command, "C", flags, parameters)
+	m, err := faulty.Parse(parameters, virtual.ReplicasMax)
+	if err == nil && m.Colludes() {
+		fmt.Fprintln(w, "  Class A cannot repeat this, because colluding clients are only simulated.")
+		return
+	}
+	fmt.Fprintf(w, command, "A", flags, parameters)
 }

@@ -17,7 +17,8 @@ func TestSearchPrintsCommandsThatRun(t *testing.T) {
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, "tried 8 candidates")
 	_, worst, _ := strings.Cut(stdout, "Lowest throughput 1")
-	commands := regexp.MustCompile(`twothirds (bench .* --faulty (.*))`).FindAllStringSubmatch(worst, 2)
+	pair := regexp.MustCompile(`.* --class C .*\n.* --class A .*`).FindString(worst)
+	commands := regexp.MustCompile(`twothirds (bench .* --faulty (.*))`).FindAllStringSubmatch(pair, 2)
 	require.Len(t, commands, 2)
 
 	for i, class := range []string{"simulated", "multi-process"} {
@@ -28,6 +29,15 @@ func TestSearchPrintsCommandsThatRun(t *testing.T) {
 			require.Contains(t, stdout, want)
 		}
 	}
+}
+
+func TestSearchPrintsNoRealCommandForColludingClients(t *testing.T) {
+	var out strings.Builder
+
+	writeCommands(&out, "--signed", "replicas=1+2,cover=60")
+
+	require.Contains(t, out.String(), "--class C --signed --faulty replicas=1+2,cover=60")
+	require.NotContains(t, out.String(), "--class A")
 }
 
 func TestSearchAndFaultyRefuseWrongFlags(t *testing.T) {
@@ -43,6 +53,8 @@ func TestSearchAndFaultyRefuseWrongFlags(t *testing.T) {
 		"--signed --faulty mute --fault loss":      "--fault does not apply",
 		"--signed --faulty votes=soon":             "want omit, or a delay",
 		"--signed --faulty replicas=1+2 --class C": "exceed f = 1",
+		"--signed --faulty cover=5":                "use --class C",
+		"--signed --faulty frame=5 --class A":      "use --class C",
 		"--signed --term 1s":                       "at least 2s",
 	} {
 		_, stderr, code := program(t, strings.Fields("bench "+flags)...)

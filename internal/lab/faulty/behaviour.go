@@ -1,13 +1,14 @@
 package faulty
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Host provides what floods and fillers need beyond a liar.Env.
+// Host provides what a faulty member needs beyond a liar.Env.
 type Host struct {
 	// Invent returns the key of an invented client.
 	Invent func(i int) message.Signer
@@ -15,6 +16,8 @@ type Host struct {
 	Feed func(from message.ReplicaID, m *message.Requests)
 	// Over reports whether the fault has ended.
 	Over func() bool
+	// Intake is the one through which the host passes incoming requests.
+	Intake *Intake
 }
 
 // Behaviour returns what the member sends in place of its engine's messages, and in addition to them.
@@ -28,6 +31,12 @@ func (m *Member) Behaviour(h Host) liar.Behaviour {
 	}
 	if m.Convicted {
 		list = append(list, *liar.Find("regain-turn"))
+	}
+	if m.FeignPull {
+		list = append(list, liar.Behaviour{Name: "feign-pull", New: feignPull})
+	}
+	if m.Ramp > 0 {
+		list = append(list, liar.Behaviour{Name: "ramp", New: func(e *liar.Env) liar.Sender { return m.ramp(e, h.Intake) }})
 	}
 	return liar.Compose(append(list,
 		liar.Behaviour{Name: "claims", New: m.claims},
@@ -67,6 +76,43 @@ func (m *Member) claims(e *liar.Env) liar.Sender {
 			e.Sign(suspect)
 			e.Send(to, suspect)
 		}
+	}
+}
+
+// feignPull reports an old certificate in its VIEW-CHANGEs, so that the others wait for it to pull their blocks (spec V6). A
+// report below one of its COMMITs would convict it, so it withholds those, and reports the first that it has withheld.
+func feignPull(e *liar.Env) liar.Sender {
+	var first *message.Commit
+	return func(to message.ReplicaID, msg message.Message) {
+		switch msg := msg.(type) {
+		case *message.Commit:
+			first = cmp.Or(first, msg)
+		case *message.ViewChange:
+			claim := *msg
+			if first != nil && first.View < msg.View {
+				claim.Rank = message.Rank{Epoch: first.Epoch, View: first.View, Seq: first.Seq}
+				claim.Chain = first.Chain
+				e.Sign(&claim)
+			}
+			e.Send(to, &claim)
+		case *message.NewView, *message.Leave: // each may contain the true report
+		default:
+			e.Send(to, msg)
+		}
+	}
+}
+
+// ramp lengthens the delay of direct requests while the member leads. Clients adapt their timeouts to the latency, so they
+// are late to call the backups, which cannot time a request before that (spec X2, T11).
+func (m *Member) ramp(e *liar.Env, in *Intake) liar.Sender {
+	began := e.Now()
+	return func(to message.ReplicaID, msg message.Message) {
+		now := e.Now()
+		if !e.Leads() {
+			began = now
+		}
+		in.ramp.Store(int64(now.Sub(began)) * int64(m.Ramp) / 100)
+		e.Send(to, msg)
 	}
 }
 

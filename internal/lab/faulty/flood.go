@@ -14,6 +14,18 @@ const FloodOp = "an operation of a flood, which the benchmark does not count"
 // IsFlood reports whether an operation belongs to a flood.
 func IsFlood(op []byte) bool { return bytes.HasPrefix(op, []byte(FloodOp)) }
 
+// ColludingOp returns the operation that colluding clients send after they have sent so many others.
+func (m *Member) ColludingOp(sent int) []byte {
+	if m.Large > 0 && sent%m.Large == 0 {
+		return floodOp(sizeMax)
+	}
+	return floodOp(m.Size)
+}
+
+func floodOp(size int) []byte {
+	return append([]byte(FloodOp), make([]byte, max(size-len(FloodOp), 0))...)
+}
+
 const (
 	inventedKeys     = 64  // of each faulty member
 	floodOutstanding = 256 // operations in each session
@@ -40,7 +52,7 @@ type flood struct {
 
 func (m *Member) floods(e *liar.Env, h Host) liar.Sender {
 	f := &flood{member: m, env: e, host: h, senders: make(map[message.PublicKey]*sender)}
-	f.op = append([]byte(FloodOp), make([]byte, max(m.Size-len(FloodOp), 0))...)
+	f.op = floodOp(m.Size)
 	first := int(e.Self) * (inventedKeys + 1)
 	if m.Filler > 0 {
 		f.fill(&sender{key: h.Invent(first + inventedKeys)})

@@ -3,17 +3,20 @@ package faulty
 import (
 	"bytes"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Intake decides when a faulty member's engine gets each request. It is not safe for concurrent use.
+// Intake decides when a faulty member's engine gets each request. Calls of Split must not overlap.
 type Intake struct {
 	Member *Member
 
 	// victim is the lowest key of a connected client. Faulty members thus agree on it without talking to each other.
 	victim *message.PublicKey
+	// ramp is the time.Duration that Member.Ramp adds at present. The behaviour sets it, perhaps in another goroutine.
+	ramp atomic.Int64
 }
 
 // Part holds requests that the engine gets after the same delay.
@@ -48,7 +51,7 @@ func (in *Intake) delay(client message.PublicKey, direct, overdue bool) time.Dur
 	case m.Client != 0 && in.victim != nil && client == *in.victim:
 		return m.Client
 	case direct:
-		return m.Direct
+		return m.Direct + time.Duration(in.ramp.Load())
 	case overdue:
 		return m.Overdue
 	default:

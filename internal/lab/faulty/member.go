@@ -27,20 +27,22 @@ type Member struct {
 	Replicas []int // in ascending order
 
 	Direct, Forwarded, Overdue, Client time.Duration // delays of incoming requests
+	Ramp                               int           // per cent
 
 	Proposals, Pieces, Votes, Checkpoints time.Duration // delays of outgoing messages
 	ViewChanges, NewViews                 time.Duration
 	Statuses, Blocks, Replies             time.Duration
 
 	Filler, Own, Invented int // requests per second
-	Size                  int
+	Cover, Fill, Frame    int // likewise, of colluding clients
+	Size, Large           int
 
 	FloodOverdue, FloodLeading, Pulls bool
 
 	Mute, Lagging, Behind, Ahead, FullWindow, NoTip, Suspect bool
 
-	Overstay bool
-	Starve   int
+	Overstay, FeignPull bool
+	Starve              int
 
 	Convicted, Avoided bool
 }
@@ -89,8 +91,14 @@ func (m *Member) validate(n int) error {
 		return fmt.Errorf("%d faulty members exceed f = %d of a cluster with %d replicas; increase --replicas", len(m.Replicas), tolerated(n), n)
 	case slices.Max(m.Replicas) >= n:
 		return fmt.Errorf("the faulty replica %d does not exist; want 0 to %d", slices.Max(m.Replicas), n-1)
-	case m.Own+m.Invented == 0 && (m.Size > 0 || m.FloodOverdue || m.FloodLeading):
-		return errors.New("size, flood-overdue and flood-leading describe a flood; set own or invented too")
+	case m.Own+m.Invented == 0 && (m.FloodOverdue || m.FloodLeading):
+		return errors.New("flood-overdue and flood-leading describe a flood; set own or invented too")
+	case m.Own+m.Invented == 0 && !m.Colludes() && m.Size > 0:
+		return errors.New("size describes a flood or colluding clients; set own or invented too, or one of cover, fill and frame")
+	case m.Large > 0 && !m.Colludes():
+		return errors.New("large describes colluding clients; set cover, fill or frame too")
+	case m.Ramp > 0 && m.Direct == Omit:
+		return errors.New("ramp delays the requests that direct=omit drops; remove one of them")
 	}
 	return nil
 }
@@ -142,5 +150,8 @@ func (m *Member) Consecutive(n int) (most int) {
 	return most
 }
 
-// Floods reports whether the member sends requests or pulls that it has no need for.
-func (m *Member) Floods() bool { return m.Own+m.Invented > 0 || m.Pulls || m.Lagging }
+// Floods reports whether the member or its clients send requests or pulls that they have no need for.
+func (m *Member) Floods() bool { return m.Own+m.Invented > 0 || m.Pulls || m.Lagging || m.Colludes() }
+
+// Colludes reports whether faulty clients help the member. The host must run those, which only a simulation does.
+func (m *Member) Colludes() bool { return m.Cover+m.Fill+m.Frame > 0 }

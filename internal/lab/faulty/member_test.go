@@ -13,18 +13,21 @@ import (
 
 func TestParseExplainsErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		"rust":           `no parameter "rust"`,
-		"mute,":          `no parameter ""`,
-		"mute,mute":      "given twice",
-		"mute=no":        "takes no value",
-		"votes":          "want omit, or a delay",
-		"votes=-1ns":     "want omit, or a delay",
-		"own=10001":      "from 0 to 10000",
-		"size=100":       "set own or invented",
-		"replicas=":      "such as 1 or 1+2",
-		"replicas=1+1":   "different replicas",
-		"replicas=7":     "want 0 to 6",
-		"replicas=1+2+3": "exceed f = 2",
+		"rust":                  `no parameter "rust"`,
+		"mute,":                 `no parameter ""`,
+		"mute,mute":             "given twice",
+		"mute=no":               "takes no value",
+		"votes":                 "want omit, or a delay",
+		"votes=-1ns":            "want omit, or a delay",
+		"own=10001":             "from 0 to 10000",
+		"size=100":              "set own or invented",
+		"cover=5,flood-overdue": "set own or invented",
+		"large=5":               "set cover, fill or frame",
+		"ramp=5,direct=omit":    "remove one of them",
+		"replicas=":             "such as 1 or 1+2",
+		"replicas=1+1":          "different replicas",
+		"replicas=7":            "want 0 to 6",
+		"replicas=1+2+3":        "exceed f = 2",
 	} {
 		_, err := Parse(text, 7)
 		require.ErrorContains(t, err, want, text)

@@ -39,6 +39,7 @@ func (m *Member) parameters() []parameter {
 		{"forwarded", &m.Forwarded, 65, "requests that other members forward"},
 		{"overdue", &m.Overdue, 60, "requests that other members report as overdue"},
 		{"client", &m.Client, 25, "one client's requests, however they arrive"},
+		{"ramp", number{&m.Ramp, 1000, []int{10, 25, 50, 100}}, 20, "per cent of its view's age that it adds to direct as the primary"},
 		{"proposals", &m.Proposals, 15, "its proposals"},
 		{"pieces", &m.Pieces, 20, "the pieces of blocks that it disperses or forwards"},
 		{"votes", &m.Votes, 40, "its votes under a correct primary"},
@@ -52,10 +53,15 @@ func (m *Member) parameters() []parameter {
 		{"filler", number{&m.Filler, rateMax, []int{3, 5, 25}}, 60, "requests per second that it makes up and orders as the primary"},
 		{"own", number{&m.Own, rateMax, rates}, 15, "requests per second that it floods under its own key"},
 		{"invented", number{&m.Invented, rateMax, rates}, 20, "requests per second that it floods under invented keys"},
-		{"size", number{&m.Size, sizeMax, []int{64, 1024, 16384, sizeMax}}, 40, "bytes in each operation of a flood (default: it only opens sessions)"},
+		{"size", number{&m.Size, sizeMax, []int{64, 1024, 16384, sizeMax}}, 40, "bytes in each operation of a flood (default: it only opens sessions), cover, fill or frame"},
 		{"flood-overdue", &m.FloodOverdue, 40, "it reports the requests of a flood as overdue"},
 		{"flood-leading", &m.FloodLeading, 50, "it floods only under a faulty primary"},
 		{"pulls", &m.Pulls, 5, "it keeps pulling the chain from its start"},
+
+		{"cover", number{&m.Cover, rateMax, []int{5, 25, 60, 100}}, 25, "requests per second that clients send to all, and it orders at once (class C)"},
+		{"fill", number{&m.Fill, rateMax, rates}, 10, "requests per second with which clients beside it fill its blocks (class C)"},
+		{"frame", number{&m.Frame, rateMax, rates}, 10, "requests per second that clients send only to a correct primary's backups (class C)"},
+		{"large", number{&m.Large, rateMax, []int{50, 200}}, 40, "one in this many of those clients' operations has 60,000 bytes"},
 
 		{"mute", &m.Mute, 40, "it claims that it cannot vote in this view"},
 		{"lagging", &m.Lagging, 30, "it claims three quarters of the cluster's pace"},
@@ -66,6 +72,7 @@ func (m *Member) parameters() []parameter {
 		{"suspect", &m.Suspect, 40, "it constantly suspects every correct primary"},
 
 		{"overstay", &m.Overstay, 50, "it does not hand over at the end of its term"},
+		{"feign-pull", &m.FeignPull, 5, "it claims that it must pull blocks before its NEW-VIEW, and never sends that"},
 		{"starve", number{&m.Starve, 100, []int{1, 2}}, 15, "correct successors of a faulty primary that get no blocks or votes from it"},
 
 		{"convicted", &m.Convicted, 0, "it gives the others evidence against itself, and tries to lead anyway"},

@@ -8,7 +8,7 @@ import (
 )
 
 // floodBytesMax bounds the bytes per second of all operations that a random member floods, because a simulated cluster
-// keeps its chain in memory.
+// keeps its chain in memory. Member.Large adds less than as much again.
 const floodBytesMax = 640 << 10
 
 // Random draws f faulty members of a cluster with n replicas.
@@ -56,14 +56,22 @@ func Vary(rng *rand.Rand, n int, m, other Member) Member {
 
 // tidy makes a drawn member valid.
 func (m *Member) tidy() {
-	rate := (m.Own + m.Invented) * len(m.Replicas)
+	if m.Direct == Omit {
+		m.Ramp = 0
+	}
+	if m.Own+m.Invented == 0 {
+		m.FloodOverdue = false
+		m.FloodLeading = false
+	}
+	if !m.Colludes() {
+		m.Large = 0
+	}
+	rate := (m.Own+m.Invented)*len(m.Replicas) + max(m.Cover+m.Fill, m.Frame)
 	if rate > 0 {
 		m.Size = min(m.Size, floodBytesMax/rate)
 		return
 	}
 	m.Size = 0
-	m.FloodOverdue = false
-	m.FloodLeading = false
 }
 
 func (p *parameter) take(from parameter) {

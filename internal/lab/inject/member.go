@@ -30,7 +30,7 @@ func (r *Replica) actAs(m *faulty.Member) corruption {
 			go h.deliver(members.At(members.Index(from)).Key, q)
 		}
 		l := r.behave(func(l *lie) liar.Behaviour {
-			return m.Behaviour(faulty.Host{Invent: inventKey, Feed: feed, Over: l.over.Load})
+			return m.Behaviour(faulty.Host{Invent: inventKey, Feed: feed, Over: l.over.Load, Intake: &h.intake})
 		})(f, door)
 		others := l.handler
 		l.handler = func(from transport.Peer, data []byte) {
