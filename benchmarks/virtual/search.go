@@ -28,7 +28,7 @@ type Findings struct {
 
 const (
 	generation = 8  // candidates that are drawn together; it is fixed, so that a seed gives the same ones on any machine
-	founders   = 16 // random candidates before the first variation
+	founders   = 16 // known and random candidates before the first variation
 	parents    = 5  // the worst candidates, which are varied
 	reported   = 3
 )
@@ -147,8 +147,12 @@ func (s *search) explore(ctx context.Context) error {
 	return cmp.Or(err, ctx.Err())
 }
 
-// draw returns a random candidate, or a variation of one of the worst.
+// draw returns a known attack, a random candidate, or a variation of one of the worst.
 func (s *search) draw() faulty.Member {
+	known := faulty.Known(s.cfg.Replicas)
+	if len(s.drawn) < len(known) {
+		return known[len(s.drawn)]
+	}
 	order := byPromise
 	if s.rng.IntN(4) == 0 {
 		order = byWait

@@ -95,3 +95,10 @@ func TestRoundsGiveEachPrimaryOneTurn(t *testing.T) {
 	require.Zero(t, rounds, "earlier rounds must not hide a primary that stays")
 	require.Equal(t, 8.0, rate)
 }
+
+func TestKnownAttacksUseAllFaultyMembers(t *testing.T) {
+	for _, m := range Known(10) {
+		require.NoError(t, m.validate(10))
+		require.Equal(t, 3, m.Consecutive(10))
+	}
+}
