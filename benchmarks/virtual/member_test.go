@@ -14,7 +14,10 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-const servesNobody = "direct=omit,forwarded=omit,overdue=omit,filler=5"
+const (
+	servesNobody = "direct=omit,forwarded=omit,overdue=omit,filler=5"
+	servesSlowly = "direct=1200ms,forwarded=1200ms,overdue=950ms,filler=5"
+)
 
 // oneRound returns a cluster, and a light load that lasts for a round of its terms.
 func oneRound(term time.Duration, parameters string) (Config, benchmarks.Load) {
@@ -31,22 +34,25 @@ func tryText(t *testing.T, cfg Config, load benchmarks.Load, how fidelity) Findi
 	return f
 }
 
-// A member that serves nobody costs about a quarter (spec T8), and the estimates agree with the full run.
-func TestFaultyMemberCostsItsTerm(t *testing.T) {
+// A member that serves nobody costs a few timeouts (spec T11), and one that is only slow costs most of its term (spec T8). The
+// estimates agree with the full run.
+func TestFaultyMemberCostsAtMostItsTerm(t *testing.T) {
 	longtest.Slow(t)
 	const term = 10 * time.Second
 	cfg, load := oneRound(term, "replicas=1")
 	free := tryText(t, cfg, load, complete)
-	cfg.Faulty = servesNobody + ",overstay"
 
-	for _, how := range []fidelity{shortened, sampled, complete} {
-		f := tryText(t, cfg, load, how)
-		f.relativeTo(free)
+	for parameters, share := range map[string]float64{servesNobody: 0.93, servesSlowly: 0.76} {
+		cfg.Faulty = parameters + ",overstay"
+		for _, how := range []fidelity{shortened, sampled, complete} {
+			f := tryText(t, cfg, load, how)
+			f.relativeTo(free)
 
-		require.Equal(t, 1, f.Rounds)
-		require.InDelta(t, 0.73, f.Share, 0.05, "fidelity %d", how)
-		require.Greater(t, f.Wait, term)
-		require.Less(t, f.Wait, f.Bound)
+			require.Equal(t, 1, f.Rounds)
+			require.InDelta(t, share, f.Share, 0.05, "%s at fidelity %d", parameters, how)
+			require.Greater(t, f.Wait, 2*timeoutFloor)
+			require.Less(t, f.Wait, 6*timeoutFloor)
+		}
 	}
 }
 
@@ -65,14 +71,14 @@ func TestHandoversAreNotViewChanges(t *testing.T) {
 
 func TestWaitIncludesUnansweredOperations(t *testing.T) {
 	cfg, load := oneRound(time.Minute, "replicas=0,client=omit")
-	load.For = 3 * time.Second
+	load.For = 3 * timeoutFloor // the primary is deposed soon after that
 	load.Drain = 1
 
 	r, err := Run(t.Context(), cfg, load)
 
 	require.NoError(t, err)
-	require.Less(t, r.Latency.Max, time.Second)
-	require.Greater(t, r.Faulty.Wait, 2*time.Second)
+	require.Less(t, r.Latency.Max, timeoutFloor)
+	require.Greater(t, r.Faulty.Wait, 2*timeoutFloor)
 }
 
 func TestFloodThatFillsALinkIsSetApart(t *testing.T) {

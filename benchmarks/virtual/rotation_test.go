@@ -31,8 +31,8 @@ func TestAvoidedMemberCostsLittle(t *testing.T) {
 	}
 }
 
-// Three faulty primaries in a row cost three terms of the usual length, which is within a bound that does not depend on
-// their run (spec T3).
+// Three faulty primaries in a row cost three times the least patience, which is within a bound that does not depend on
+// their run (spec T3, T11).
 func TestFaultyMembersInARowKeepTheBound(t *testing.T) {
 	longtest.Slow(t)
 	const term = 2 * time.Second
@@ -51,8 +51,8 @@ func TestFaultyMembersInARowKeepTheBound(t *testing.T) {
 	f.view = time.Hour // as if they had raised the timeout
 	f.relativeTo(free)
 
-	require.Greater(t, f.Wait, 3*term)
-	require.Less(t, f.Wait, 3*(term+3*timeoutFloor))
+	require.Greater(t, f.Wait, 3*3*timeoutFloor)
+	require.Less(t, f.Wait, 3*4*timeoutFloor)
 	require.Less(t, f.Bound, 3*(term+4*timeoutFloor)+6*time.Second)
 }
 
