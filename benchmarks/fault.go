@@ -73,7 +73,7 @@ var faults = []Fault{
 	{Name: "turn-again", About: "the primary stops responding, and each successor is paused in turn (needs 7 replicas)", how: Silence, who: primary, lasting: true, turns: true},
 	{Name: "slow-primary", About: "the primary delays each proposal by 95% of the timeout, and may lead until its term ends (not in class C)", how: SlowProposals, who: primary},
 	{Name: "equivocating-primary", About: "the primary proposes conflicting blocks and votes for both (not in class C)", how: Equivocation, who: primary},
-	{Name: "censoring-primary", About: "the primary ignores one client's requests, and may lead until its term ends (not in class C)", how: Censorship, who: primary},
+	{Name: "censoring-primary", About: "the primary ignores one client's requests; without --signed, it may lead until its term ends (not in class C)", how: Censorship, who: primary},
 	{Name: "garbage-votes", About: "a backup sends bad signatures and votes for nonexistent blocks (not in class C)", how: GarbageVotes, who: lastBackups(one)},
 	{Name: "fetch-flood", About: "a backup requests the whole chain 1,000 times a second (not in class C)", how: FetchFlood, who: lastBackups(one)},
 	{Name: "silent-replier", About: "a backup votes, but sends no replies for the rest of the run", how: NoReplies, who: lastBackups(one), lasting: true},
