@@ -7,6 +7,7 @@ type FetchHealth struct {
 	Nonce    uint64
 	Problems bool // asks for Health.Problems and Avoided; releases up to 0.5 can decode none of the three
 	Mute     bool // asks for Health.Mute; releases up to 0.6 can decode neither
+	Waits    bool // asks for Health.Waits; releases up to 0.7 can decode neither
 }
 
 // HealthProgramMax is the length in bytes of the longest Health.Program.
@@ -40,6 +41,35 @@ type Health struct {
 	Problems uint32    // a bit for each kind of problem that it has (spec S6)
 	Avoided  MemberSet // the members of Epoch that it does not want as its primary (spec V10)
 	Mute     bool      // it is a voter that sends no PREPAREs before the next view, as after a crash (spec R2)
+	Waits    *Waits    // nil unless it finds a primary slow (spec S7)
+}
+
+// SlowPrimariesMax is the length of the longest Waits.Slow. A replica that finds more members slow reports the slowest.
+const SlowPrimariesMax = 32
+
+// Waits names the primaries under which requests have waited far longer at a replica than under others (spec S7).
+type Waits struct {
+	UsualMillis uint32 // the longest wait under the members with which they were compared
+	Slow        []SlowPrimary
+}
+
+// SlowPrimary is a member, and a wait that was reached in several of its turns as the primary.
+type SlowPrimary struct {
+	Replica    ReplicaID
+	WaitMillis uint32
+}
+
+// Under returns the wait under a member, and whether w names that member. w may be nil.
+func (w *Waits) Under(id ReplicaID) (millis uint32, slow bool) {
+	if w == nil {
+		return 0, false
+	}
+	for _, p := range w.Slow {
+		if p.Replica == id {
+			return p.WaitMillis, true
+		}
+	}
+	return 0, false
 }
 
 // MemberSet has a bit for each index of the members of an epoch.

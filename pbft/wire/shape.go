@@ -45,7 +45,10 @@ var (
 	snapshotCert   = &shape{minBytes: digestField, maxCount: message.HoldsMax, fields: fields{4: certVote}}
 	holds          = &shape{fields: fields{2: snapshotCert}}
 	once           = &shape{maxCount: 1}
-	health         = &shape{fields: fields{2: once, 3: once}}
+	slowPrimary    = &shape{maxCount: message.SlowPrimariesMax}
+	waits          = &shape{maxCount: 1, fields: fields{2: slowPrimary}}
+	progress       = &shape{maxCount: 1, fields: fields{9: waits}}
+	health         = &shape{fields: fields{2: progress, 3: once}}
 	leave          = &shape{fields: fields{3: suspect, 4: vote, 5: evidence}}
 )
 

@@ -297,3 +297,17 @@ func TestEveryByteCounts(t *testing.T) {
 		require.ErrorIs(t, err, wire.ErrMalformed)
 	}
 }
+
+// Spec S7.
+func TestSlowPrimariesAreLimited(t *testing.T) {
+	naming := func(n int) []byte {
+		return slices.Concat([]byte{byte(message.KindHealth)}, octets(2, octets(9, bytes.Repeat(octets(2), n))), octets(3))
+	}
+
+	_, err := wire.Decode(naming(message.SlowPrimariesMax))
+	require.NoError(t, err)
+	_, err = wire.Decode(naming(message.SlowPrimariesMax + 1))
+	require.ErrorContains(t, err, "too many elements")
+	_, err = wire.Append(nil, &message.Health{Waits: &message.Waits{Slow: make([]message.SlowPrimary, message.SlowPrimariesMax+1)}})
+	require.ErrorContains(t, err, "too many elements")
+}

@@ -47,7 +47,7 @@ func Header() *rapid.Generator[message.Header] { return rapid.Custom(header) }
 
 var generators = map[message.Kind]func(*rapid.T) message.Message{
 	message.KindFetchHealth: func(t *rapid.T) message.Message {
-		return &message.FetchHealth{Nonce: number(t), Problems: octet(t)%2 == 1, Mute: boolean(t)}
+		return &message.FetchHealth{Nonce: number(t), Problems: octet(t)%2 == 1, Mute: boolean(t), Waits: boolean(t)}
 	},
 	message.KindHealth: func(t *rapid.T) message.Message { return health(t) },
 	message.KindFetchConfirmation: func(t *rapid.T) message.Message {
@@ -196,8 +196,19 @@ func health(t *rapid.T) *message.Health {
 		Avoided: avoided, Nonce: number(t), Epoch: epoch(t), View: view(t), Target: view(t), Decided: seq(t), Executed: seq(t), Margin: int64(number(t)),
 		Condition: octet(t), Learner: boolean(t), Newcomer: boolean(t), AgeMillis: small(), BusyMillis: small(),
 		Problems: uint32(number(t)), Downloaded: number(t), DownloadSize: number(t), Program: string(octets(t, int(octet(t))%(message.HealthProgramMax+1))),
-		Level: small(), LevelSupported: small(), Application: small(), ApplicationSupported: small(), Mute: boolean(t),
+		Level: small(), LevelSupported: small(), Application: small(), ApplicationSupported: small(), Mute: boolean(t), Waits: waits(t),
 	}
+}
+
+func waits(t *rapid.T) *message.Waits {
+	if boolean(t) {
+		return nil
+	}
+	w := &message.Waits{UsualMillis: uint32(number(t))}
+	for range octet(t) % (message.SlowPrimariesMax + 1) {
+		w.Slow = append(w.Slow, message.SlowPrimary{Replica: id(t), WaitMillis: uint32(number(t))})
+	}
+	return w
 }
 
 func suspect(t *rapid.T) message.Suspect {
