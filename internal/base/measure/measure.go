@@ -49,7 +49,8 @@ type Replica struct {
 	Peers       atomic.Pointer[[]Peer]
 	Evidence    atomic.Pointer[[]Offence] // without duplicates
 	Problems    atomic.Pointer[Problems]
-	ChangesLeft atomic.Int64 // see message.Epochs.ChangesLeft
+	Waits       atomic.Pointer[message.Waits] // nil unless the replica finds a primary slow (spec S7)
+	ChangesLeft atomic.Int64                  // see message.Epochs.ChangesLeft
 
 	primaries sync.Map // from message.ReplicaID to *Primary
 

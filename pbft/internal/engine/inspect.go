@@ -41,6 +41,9 @@ func (e *Engine) ownHealth(q *message.FetchHealth) *message.Health {
 	if q.Mute {
 		h.Mute = s.Core.Mute
 	}
+	if q.Waits {
+		h.Waits = e.Measures.Waits.Load()
+	}
 	if e.Err() != nil {
 		h.Condition = uint8(core.Stopped)
 	}

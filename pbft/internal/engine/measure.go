@@ -13,10 +13,11 @@ import (
 type meter struct {
 	*measure.Replica
 
-	sample sample
-	turn   turn
-	epoch  message.Epoch
-	view   message.View // the ends of all earlier views of epoch have been counted
+	sample  sample
+	turn    turn
+	history waitHistory
+	epoch   message.Epoch
+	view    message.View // the ends of all earlier views of epoch have been counted
 }
 
 // turn is the time in which one member is the primary of this replica's target view.
@@ -26,6 +27,10 @@ type turn struct {
 	epoch          message.Epoch
 	view           message.View
 	began, counted clock.Instant
+
+	follows message.View // the view that the replica was in before this turn
+	entered message.View // the view that it is in
+	stall   executorStall
 }
 
 // sample is the one request whose way into a block is being timed.
@@ -128,17 +133,31 @@ func (m *meter) onStatus(s *Status) {
 
 // onTurn adds the time since the last call to the primary's, and records the longest wait under it. The part of a wait
 // that precedes its turn does not count.
-func (m *meter) onTurn(now clock.Instant, s *core.Status) {
+func (m *meter) onTurn(now clock.Instant, members *message.Members, s *core.Status) {
 	t := &m.turn
 	if t.Primary != nil {
 		t.Led.Add(int64(now.Sub(t.counted)))
 		t.LongestWait.Store(max(t.LongestWait.Load(), int64(min(s.Waited, now.Sub(t.began)))))
 	}
-	t.counted = now
-	if t.Primary == nil || t.epoch != s.Epoch || t.view != s.Target {
-		*t = turn{Primary: m.Under(s.Primary), epoch: s.Epoch, view: s.Target, began: now, counted: now}
-		t.LongestWait.Store(0)
+	t.stall.observe(now, s)
+	switch {
+	case t.Primary == nil || t.epoch != s.Epoch:
+		m.history.turns = nil
+		m.Waits.Store(nil)
+		m.beginTurn(now, s, s.View)
+	case t.view != s.Target:
+		m.history.add(members, t)
+		m.Waits.Store(m.history.compare(members))
+		m.beginTurn(now, s, t.entered)
 	}
+	t.counted = now
+	t.entered = s.View
+}
+
+func (m *meter) beginTurn(now clock.Instant, s *core.Status, follows message.View) {
+	m.turn = turn{Primary: m.Under(s.Primary), epoch: s.Epoch, view: s.Target, began: now, follows: follows}
+	m.turn.LongestWait.Store(0)
+	m.turn.stall.observe(now, s)
 }
 
 // onDecided counts the operations of decided blocks for the members that have proposed them.

@@ -106,8 +106,8 @@ func TestMeterChargesThePrimary(t *testing.T) {
 	members, err := message.NewMembers(0, []message.Member{{ID: 0, Key: message.PublicKey{1}, Power: 1}, {ID: 1, Key: message.PublicKey{2}, Power: 1}})
 	require.NoError(t, err)
 
-	m.onTurn(began, &core.Status{Target: 5, Primary: 1})
-	m.onTurn(began.Add(3*clock.Second), &core.Status{Target: 6, Primary: 0, Waited: clock.Second})
+	m.onTurn(began, members, &core.Status{Target: 5, Primary: 1})
+	m.onTurn(began.Add(3*clock.Second), members, &core.Status{Target: 6, Primary: 0, Waited: clock.Second})
 	m.onDecided(members, []core.Decided{{Block: block}})
 
 	assert.EqualValues(t, 3*clock.Second, m.Under(1).Led.Load())
