@@ -132,8 +132,9 @@ func (a *asker) round(ctx context.Context, timeout time.Duration) error {
 // release, and its first answer counts.
 func (a *asker) question(key transport.Peer) {
 	a.links.Tell(key, &message.FetchEpoch{Epoch: a.cluster.Epochs.Epoch()}, &message.Hello{},
-		&message.FetchHealth{Nonce: a.nonce, Problems: true, Mute: true},
-		&message.FetchHealth{Nonce: a.nonce, Problems: true}, // for release 0.6
+		&message.FetchHealth{Nonce: a.nonce, Problems: true, Mute: true, Waits: true},
+		&message.FetchHealth{Nonce: a.nonce, Problems: true, Mute: true}, // for release 0.7
+		&message.FetchHealth{Nonce: a.nonce, Problems: true},             // for release 0.6
 		&message.FetchHealth{Nonce: a.nonce})
 }
 

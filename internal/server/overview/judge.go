@@ -48,6 +48,7 @@ func Judge(cluster *setup.Cluster, seen map[transport.Peer]*Observation) *Overvi
 	j.findMargin()
 	j.conclude()
 	j.noteMute()
+	j.findSlow()
 	j.findAvoided()
 	j.Notes = append(j.Notes, cluster.OverrideNotes()...)
 	return j.Overview

@@ -50,6 +50,7 @@ type Overview struct {
 	Survives int                `json:"survives"` // how many more members may fail, whichever they are
 	Members  []Member           `json:"members"`
 	Avoided  []Avoided          `json:"avoided,omitempty"`
+	Slow     []Slow             `json:"slow,omitempty"`
 	Notes    []string           `json:"notes,omitempty"`
 }
 
@@ -58,6 +59,15 @@ type Avoided struct {
 	Replica   message.ReplicaID   `json:"replica"`
 	By        []message.ReplicaID `json:"by"`
 	Effective bool                `json:"effective"` // they are a weak quorum or include the member, so it loses its turns
+}
+
+// Slow describes a member under which requests wait far longer than under others, as a weak quorum has seen.
+type Slow struct {
+	Replica     message.ReplicaID   `json:"replica"`
+	By          []message.ReplicaID `json:"by"`
+	WaitMillis  uint32              `json:"wait_ms"`  // a weak quorum reports at least this wait under the member
+	UsualMillis uint32              `json:"usual_ms"` // a weak quorum reports at most this wait under others
+	Advice      string              `json:"advice"`
 }
 
 // Member describes one member.

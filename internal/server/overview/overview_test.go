@@ -187,6 +187,16 @@ func TestAsk(t *testing.T) {
 		}
 		return troubled(1)(m)
 	}
+	withoutWaits := func(m message.Message) message.Message { // its problem shows that it was asked all that it can tell
+		q, ok := m.(*message.FetchHealth)
+		switch {
+		case ok && q.Waits:
+			return nil
+		case ok && q.Mute:
+			return troubled(1)(m)
+		}
+		return idle(m)
+	}
 	silent := func(message.Message) message.Message { return nil }
 	for name, c := range map[string]struct {
 		others, last replica
@@ -200,6 +210,7 @@ func TestAsk(t *testing.T) {
 		"problem":         {idle, troubled(1), Degraded, stateDegraded, pause},
 		"blame":           {troubled(1 << measure.ProblemPeerClock), idle, Degraded, stateHealthy, pause},
 		"unknown problem": {idle, troubled(1 << 31), Degraded, stateDegraded, pause},
+		"problem of 0.7":  {idle, withoutWaits, Degraded, stateDegraded, pause},
 		"problem of 0.6":  {idle, withoutMute, Degraded, stateDegraded, pause},
 		"0.5":             {idle, withoutProblems, Healthy, stateHealthy, 0},
 		"0.2":             {idle, older(cluster), Healthy, stateReachable, 0},
