@@ -66,11 +66,13 @@ var (
 	primaryOperations = replicaMetrics.add(counter, "primary_operations_total", "Operations in the decided blocks that a member has proposed, including duplicates.", "primary")
 	primarySeconds    = replicaMetrics.add(counter, "primary_seconds_total", "Time for which a member was the primary, including the view changes that led to it.", "primary")
 	primaryWait       = replicaMetrics.add(gauge, "primary_longest_wait_seconds", "The longest that a request or block has waited here in a member's latest turn as the primary.", "primary")
+	primarySlow       = replicaMetrics.add(gauge, "primary_slow", "1 if requests have waited far longer here in several of a member's recent turns than under other members.", "primary")
 	avoided           = replicaMetrics.add(gauge, "primary_avoided", "1 if the replica avoids a member, because it is listed or convicted.", "primary")
 
 	epoch     = replicaMetrics.add(gauge, "epoch", "Changes of members that the replica knows of.")
 	changes   = replicaMetrics.add(gauge, "member_changes_left", "Further changes that the history of members can hold, if their number stays the same.")
 	members   = replicaMetrics.add(gauge, "members", "Members of the current epoch.")
+	power     = replicaMetrics.add(gauge, "voting_power", "The voting power of this member in the current epoch.")
 	tolerated = replicaMetrics.add(gauge, "faults_tolerated", "The voting power that may be faulty in this epoch, f.")
 	margin    = replicaMetrics.add(gauge, "fault_margin", "Voting power of the responsive members beyond a quorum. Negative means no quorum.")
 	evidence  = replicaMetrics.add(gauge, "evidence", "Proofs that the replica holds of a member's misbehaviour.", "culprit")

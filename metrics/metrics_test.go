@@ -29,6 +29,7 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/loopback"
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/metrics"
@@ -228,6 +229,19 @@ func TestHandoversAreCounted(t *testing.T) {
 		}
 		assert.Equal(t, got["operations_total{replica=2}"], operations)
 		assert.Positive(t, longestWait)
+	}, time.Minute, 50*time.Millisecond)
+}
+
+func TestSlowPrimaryIsExported(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 4, pbft.Config{Application: app{}})
+	waits := &message.Waits{Slow: []message.SlowPrimary{{Replica: 3, WaitMillis: 1500}}}
+
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		measure.OfReplica(c.replicas[1].Load()).Waits.Store(waits) // each view change replaces them
+		assert.Subset(t, scrape(t, c.handler), map[string]float64{
+			"primary_slow{primary=3,replica=1}": 1, "primary_slow{primary=2,replica=1}": 0, "primary_slow{primary=3,replica=0}": 0, "voting_power{replica=1}": 1,
+		})
 	}, time.Minute, 50*time.Millisecond)
 }
 

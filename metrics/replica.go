@@ -152,6 +152,8 @@ func (s *replicaScrape) collectPrimaries() {
 		s.out.value(primaryOperations, float64(p.Operations.Load()), id(m.ID))
 		s.out.value(primarySeconds, time.Duration(p.Led.Load()).Seconds(), id(m.ID))
 		s.out.value(primaryWait, time.Duration(p.LongestWait.Load()).Seconds(), id(m.ID))
+		_, slow := s.measures.Waits.Load().Under(m.ID)
+		s.out.flag(primarySlow, slow, id(m.ID))
 		s.out.flag(avoided, slices.Contains(s.Avoided, m.ID), id(m.ID))
 	}
 }
@@ -160,6 +162,9 @@ func (s *replicaScrape) collectMembers() {
 	s.out.value(epoch, float64(s.members.Epoch()))
 	s.out.value(changes, float64(s.measures.ChangesLeft.Load()))
 	s.out.value(members, float64(s.members.Len()))
+	if i := s.members.Index(s.Replica); i >= 0 {
+		s.out.value(power, float64(s.members.At(i).Power))
+	}
 	s.out.value(tolerated, float64(s.members.Quorums().F()))
 	if s.participates() {
 		s.out.value(margin, float64(s.Margin))

@@ -196,6 +196,21 @@ groups:
           summary: 'A primary of {{ $labels.job }} keeps exceeding its term.'
           runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#a-primary-exceeds-its-term
 
+      - alert: TwothirdsSlowPrimary
+        # The replicas that find the member slow have more voting power than f. One that is scraped twice counts once.
+        expr: |
+          sum by (job, primary) (
+            max by (job, replica_id, primary) (twothirds_primary_slow == 1)
+            * on (job, replica_id) group_left min by (job, replica_id) (twothirds_voting_power)
+          )
+          > on (job) group_left quantile by (job) (0.5, twothirds_faults_tolerated)
+        for: 1m
+        labels:
+          severity: info
+        annotations:
+          summary: 'Requests wait far longer under replica {{ $labels.primary }} of {{ $labels.job }} than under others. It may only be distant, or starved by its predecessor.'
+          runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/status.md#slow-primaries
+
       - alert: TwothirdsStatesDiffer
         expr: twothirds_checkpoint_disputed == 1
         for: 2m

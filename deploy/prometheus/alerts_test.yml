@@ -295,6 +295,46 @@ tests:
               summary: "A primary of twothirds keeps exceeding its term."
               runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#a-primary-exceeds-its-term
 
+  # With f = 2, voting power 3 finds replica 4 slow for a while. Only power 2 says so of replica 3, and replica 1 is scraped twice.
+  - interval: 1m
+    input_series:
+      - series: 'twothirds_voting_power{job="twothirds", replica_id="0", instance="r0"}'
+        values: 2x9
+      - series: 'twothirds_faults_tolerated{job="twothirds", replica_id="0", instance="r0"}'
+        values: 2x9
+      - series: 'twothirds_voting_power{job="twothirds", replica_id="1", instance="r1"}'
+        values: 1x9
+      - series: 'twothirds_faults_tolerated{job="twothirds", replica_id="1", instance="r1"}'
+        values: 2x9
+      - series: 'twothirds_voting_power{job="twothirds", replica_id="2", instance="r2"}'
+        values: 1x9
+      - series: 'twothirds_faults_tolerated{job="twothirds", replica_id="2", instance="r2"}'
+        values: 2x9
+      - series: 'twothirds_voting_power{job="twothirds", replica_id="1", instance="again"}'
+        values: 1x9
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="0", primary="4", instance="r0"}'
+        values: 1x9
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="1", primary="4", instance="r1"}'
+        values: 1x5 0x3
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="0", primary="3", instance="r0"}'
+        values: 0x9
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="1", primary="3", instance="r1"}'
+        values: 1x9
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="1", primary="3", instance="again"}'
+        values: 1x9
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="2", primary="3", instance="r2"}'
+        values: 1x9
+    alert_rule_test:
+      - alertname: TwothirdsSlowPrimary
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: "twothirds", primary: "4", severity: "info"}
+            exp_annotations:
+              summary: "Requests wait far longer under replica 4 of twothirds than under others. It may only be distant, or starved by its predecessor."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/status.md#slow-primaries
+      - alertname: TwothirdsSlowPrimary
+        eval_time: 8m
+
   # Replica 0 has lasting problems, and replica 1 has short ones.
   - interval: 1m
     input_series:
