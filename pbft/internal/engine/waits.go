@@ -24,7 +24,7 @@ const (
 // bar. It can do without the faulty members and their successors, so their slow turns cannot raise the bar either.
 type waitHistory struct {
 	self  message.ReplicaID
-	floor clock.Duration // of the view timeout; no shorter wait is long
+	floor clock.Duration // of the view timeout
 	turns []pastTurn     // of the current epoch, at most waitRounds for each voter
 }
 
@@ -59,9 +59,11 @@ func (h *waitHistory) compare(members *message.Members) *message.Waits {
 	if !known {
 		return nil
 	}
+	// If a primary times out, the backups that follow the others out of its view have waited a little less than a timeout.
+	least := max(h.floor*4/5, slowFactor*usual)
 	long := make([][]clock.Duration, members.Len())
 	for _, t := range h.turns {
-		if !t.excused && t.wait >= max(h.floor, slowFactor*usual) {
+		if !t.excused && t.wait >= least {
 			i := members.Index(members.Primary(t.view))
 			long[i] = append(long[i], t.wait)
 		}
