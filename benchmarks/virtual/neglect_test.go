@@ -55,6 +55,15 @@ func TestFramingWithSmallRequestsDeposesNobody(t *testing.T) {
 	require.Less(t, r.Faulty.Wait, 2*timeoutFloor)
 }
 
+// One large request uses up a backup's limit on forwarding. The wait of those behind it is not the primary's doing.
+func TestUnforwardedRequestsDeposeNobody(t *testing.T) {
+	longtest.Slow(t)
+
+	r, _ := secondTerm(t, "replicas=3,suspect,frame=100,large=50")
+
+	require.Zero(t, r.Views)
+}
+
 // The patience is no bound, and the benchmark must be able to show that.
 func TestAdaptedPrimaryOutlastsThePatience(t *testing.T) {
 	longtest.Slow(t)

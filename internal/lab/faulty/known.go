@@ -8,7 +8,7 @@ var known = []string{
 	"direct=1200ms,forwarded=1200ms,overdue=950ms,filler=5,overstay", // stays just within the patience
 	"ramp=50,forwarded=700ms,overdue=450ms,filler=5,overstay",        // keeps clients from calling the backups
 	"direct=omit,forwarded=omit,overdue=900ms,cover=60,overstay",     // earns credit
-	servesNobody + ",frame=100,large=50",                             // spoils the records of correct primaries
+	servesNobody + ",suspect,frame=400,large=200",                    // spoils the records of correct primaries
 	servesNobody + ",fill=40,size=16000,starve=1,suspect",            // makes its successor lag
 	"feign-pull",
 }
