@@ -192,7 +192,7 @@ func (s *script) submit(h *host, names []string) {
 // relay 1,2 x hands replicas a request as if the next member had forwarded it, so that they do not time it (spec T11).
 func (s *script) relay(a args) {
 	s.each(a, 1, func(h *host) {
-		s.pass(h, (int(h.id)+1)%len(s.hosts), &message.Requests{List: []message.Request{s.names.request(s.world, a.word(1))}})
+		s.pass(h, (h.id+1)%len(s.hosts), &message.Requests{List: []message.Request{s.names.request(s.world, a.word(1))}})
 	})
 }
 
