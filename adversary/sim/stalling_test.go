@@ -37,13 +37,16 @@ func TestTermsWithstandAttacks(t *testing.T) {
 func TestLimitAllowsForTheDefaultTerm(t *testing.T) {
 	longtest.Slow(t)
 	sc := sim.Scenario{
-		Seed: 1, Clients: 6, Wide: true, Load: 2 * clock.Second, Limit: clock.Second,
+		Seed: 1, Clients: 6, Wide: true, Load: 2 * clock.Second, Limit: 300 * ms,
 		Byzantine: []sim.Liar{{Replica: 0, Behaviour: "censor"}},
 	}
 	require.Nil(t, sim.Play(sc).Failure)
 
 	sc.Term = 12 * clock.Second
 	require.ErrorContains(t, sim.Play(sc).Failure, "under load")
+
+	sc.Limit = clock.Second
+	require.Nil(t, sim.Play(sc).Failure, "the backups depose that primary long before the end of its term (spec T11)")
 
 	sc.Term, sc.Limit = 0, 100*ms
 	sc.Byzantine[0].Behaviour = "silent"

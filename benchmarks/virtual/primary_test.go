@@ -75,7 +75,8 @@ func TestThrottlingPrimaryIsReplaced(t *testing.T) {
 }
 
 // Clients offer 16 MB to links that need 100 s to carry them. The backlog waits at the primary, which keeps its view
-// (spec B4, T2).
+// (spec B4, T2). Without dispersal, signed requests wait for three timeouts at the backups. They know no other primary yet,
+// and would see the same if this one had invented its load, so they depose it. Its successor stays (spec T11).
 func TestOverloadKeepsTheView(t *testing.T) {
 	longtest.Slow(t)
 	for _, cfg := range []Config{{}, {Signed: true}, {NoDispersal: true}, {Signed: true, NoDispersal: true}} {
@@ -84,7 +85,12 @@ func TestOverloadKeepsTheView(t *testing.T) {
 		w := narrowUplinks(t, cfg, &benchmarks.Load{Clients: 64, Outstanding: 1000, Payload: 256, For: 30 * time.Second, Drain: time.Second})
 		r, err := w.run(t.Context())
 		require.NoError(t, err)
-		require.Zero(t, r.Views, r.System)
+		if cfg.Signed && cfg.NoDispersal {
+			require.EqualValues(t, 1, r.Views, r.System)
+			require.Equal(t, core.CauseNeglect, w.replicas[3].node.Core().Left()[0].Cause)
+		} else {
+			require.Zero(t, r.Views, r.System)
+		}
 		bytes := 256.0
 		if cfg.Signed {
 			bytes += 64 / 4 // under this overload, a signature covers a bundle of only 1 KiB (spec X2)
