@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -170,11 +171,19 @@ func (s *store) hinder(tx *kv.Tx, name string) {
 	switch name[len(name)-1] % 4 {
 	case 0:
 		c.reach(reachSetAside)
-		panic("the deadline needs version 1")
+		panic(plannedPanic)
 	case 1:
 		c.reach(reachSetAside)
 		tx.Emit(make([]byte, kv.EventMax+1))
 	}
+}
+
+const plannedPanic = "the deadline needs version 1"
+
+// isUnplannedPanic reports whether a problem names any other panic than that of hinder.
+func isUnplannedPanic(p pbft.Problem) bool {
+	planned := strings.Count(p.Text, " panicked: ") == 1 && strings.Contains(p.Text, plannedPanic)
+	return p.Kind == "panic" && !planned
 }
 
 // awaitsVersion reports whether a hold is rightly set aside.

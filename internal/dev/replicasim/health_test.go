@@ -20,8 +20,8 @@ func (c *cluster) unready() (lines string) {
 	return lines
 }
 
-// checkProblems checks that no correct replica has survived a panic, or doubts the agreed time or the clock of a correct
-// member (spec S6).
+// checkProblems checks that no correct replica has survived an unplanned panic, or doubts the agreed time or the clock of a
+// correct member (spec S6).
 func (c *cluster) checkProblems() {
 	falseClocks := slices.ContainsFunc(c.machines, func(n *node) bool { return n.byzantine })
 	for i, n := range c.nodes {
@@ -30,7 +30,7 @@ func (c *cluster) checkProblems() {
 			continue
 		}
 		for _, problem := range p.replica.Status().Problems {
-			if problem.Kind == "panic" || problem.Kind == "time_ahead" || problem.Kind == "clock" || problem.Kind == "peer_clock" && !falseClocks {
+			if isUnplannedPanic(problem) || problem.Kind == "time_ahead" || problem.Kind == "clock" || problem.Kind == "peer_clock" && !falseClocks {
 				c.fail("problems", "node %d reports %+v", i, problem)
 			}
 		}
