@@ -1,0 +1,117 @@
+package share
+
+import (
+	"maps"
+
+	"github.com/twothirds-bft/twothirds/clock"
+)
+
+// Work is about a microsecond of one processor.
+type Work = int64
+
+// Signature is the work of verifying one signature in a batch.
+const Signature Work = 30
+
+const (
+	// step is the time in which an account loses an eighth. A steady load thus leaves one second's work in it.
+	step = clock.Second / 8
+	// slack is the work that is within any share. A pause of the process is charged to whoever is being served.
+	slack Work = 50_000
+	// workMax is the most that counts of one account, so that the sum of the squares cannot overflow.
+	workMax Work = 16_000_000
+	// accountsMax is the number of accounts at which the small ones are forgotten.
+	accountsMax = 1 << 14
+)
+
+// Accounts has the recent work of each source. The zero value is empty.
+type Accounts[K comparable] struct {
+	of           map[K]account
+	sum, squares Work // of the accounts' totals
+	aged         clock.Instant
+}
+
+type account struct {
+	done     Work // fades with time
+	reserved Work // the estimate for unfinished work, which does not fade
+}
+
+func (a account) total() Work { return min(a.done+a.reserved, workMax) }
+
+// Age forgets old work. Call it with the current time before the other methods.
+func (a *Accounts[K]) Age(now clock.Instant) {
+	passed := now.Sub(a.aged)
+	if passed < step {
+		return
+	}
+	a.aged = now.Add(-passed % step)
+	for k, old := range a.of { // order: each account changes by itself
+		next := old
+		for steps := passed / step; steps > 0 && next.done > 0; steps-- {
+			next.done = next.done * 7 / 8
+		}
+		a.replace(k, old, next)
+	}
+}
+
+// Add charges a source for finished work.
+func (a *Accounts[K]) Add(k K, done Work) { a.Settle(k, 0, done) }
+
+// Reserve charges a source an estimate for work that begins. The charge stays until Settle.
+func (a *Accounts[K]) Reserve(k K, estimate Work) { a.Settle(k, -estimate, 0) }
+
+// Settle replaces an estimate by the work that was really done.
+func (a *Accounts[K]) Settle(k K, estimate, done Work) {
+	if len(a.of) >= accountsMax {
+		a.forgetSmall()
+	}
+	old := a.of[k]
+	a.replace(k, old, account{done: min(old.done+done, workMax), reserved: max(old.reserved-estimate, 0)})
+}
+
+// forgetSmall forgets the accounts that have at most twice the mean, which are at least half of all.
+func (a *Accounts[K]) forgetSmall() {
+	small := 2 * a.sum / Work(len(a.of))
+	for k, old := range a.of { // order: each account changes by itself
+		if old.total() <= small {
+			a.replace(k, old, account{})
+		}
+	}
+}
+
+func (a *Accounts[K]) replace(k K, old, next account) {
+	before, after := old.total(), next.total()
+	a.sum += after - before
+	a.squares += after*after - before*before
+	switch {
+	case after == 0:
+		delete(a.of, k)
+	case a.of == nil:
+		a.of = map[K]account{k: next}
+	default:
+		a.of[k] = next
+	}
+}
+
+// Of returns the recent work of a source.
+func (a *Accounts[K]) Of(k K) Work { return a.of[k].total() }
+
+// Sum returns the recent work of all sources.
+func (a *Accounts[K]) Sum() Work { return a.sum }
+
+// Over reports whether a source has had more than twice the mean of the others. That mean is weighted by their work, so
+// that nearly idle keys do not lower it. The source with the least work is never over its share, and neither is a lone one.
+func (a *Accounts[K]) Over(k K) bool {
+	own := a.Of(k)
+	if own <= slack || own == a.sum {
+		return false
+	}
+	mean := (a.squares - own*own) / (a.sum - own)
+	return own > 2*mean
+}
+
+// Clone returns an independent copy.
+func (a *Accounts[K]) Clone() Accounts[K] {
+	b := *a
+	b.of = maps.Clone(a.of)
+	return b
+}
