@@ -108,6 +108,7 @@ func (s *replicaScrape) collectRequests() {
 	s.out.value(operations, float64(m.Operations.Load()))
 	s.out.value(postponed, float64(m.Postponed.Load()))
 	s.out.value(requests, float64(s.Stats.Requests))
+	s.out.value(sourcesHeld, float64(s.Stats.Held))
 	s.out.value(bodies, float64(m.BodiesWhole.Load()), "whole")
 	s.out.value(bodies, float64(m.BodiesDecoded.Load()), "pieces")
 	s.out.value(bodies, float64(s.Stats.Pulled), "pulled")

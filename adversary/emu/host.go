@@ -152,7 +152,7 @@ func (d *Driver) execute() bool {
 	for i := range d.pending {
 		e, err := d.executor.Execute(&d.pending[i], nil, nil)
 		d.must(err)
-		d.node.Executed(d.now, e)
+		d.node.Executed(d.now, node.Execution{Executed: e})
 	}
 	d.pending = nil
 	return true

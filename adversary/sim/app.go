@@ -63,8 +63,9 @@ func (h *host) newExecutor() *executor {
 	x.Executor = exec.New(exec.Config{
 		App: x.bound, Cluster: w.validator.Cluster(), Members: w.validator.Members(), Key: h.signer.Public(), InitialData: w.genesis.InitialData,
 		Interval: w.genesis.Interval, Sessions: sessions, Alone: w.programs != nil && w.programs.alone && session.ProgramOf(x.app).Newest > 0,
-		Guard:      func(call func()) error { defer h.unblockLater()(); call(); return nil },
-		FewClients: 0, // simulated blocks are small, so preferences apply to all of them
+		Guard:       func(call func()) error { defer h.unblockLater()(); call(); return nil },
+		TimeQueries: x.timeQueries(h.at),
+		FewClients:  0, // simulated blocks are small, so preferences apply to all of them
 	})
 	must(x.AskVersions())
 	x.load(x.Table(), w.root)

@@ -113,6 +113,7 @@ const (
 	termEndedInFlight = "primary handed over with undecided blocks"
 	termEndedInSwitch = "primary handed over while its epoch was ending"
 	primaryNeglects   = "primary suspected for neglect"
+	sourceHeld        = "source held for being over its share"
 	termOverstayed    = "primary suspected after its term"
 
 	viewEntered   = "view changed"
@@ -130,7 +131,7 @@ func Expected() []string {
 		lostCut, lostLoss, lostRule, lostQueue, lostConnection, lostCorrupt, corruptDecoded, messageHeldBack, messageQueued,
 		replayed, replayedView, replayedLife, droppedUnverified, timerLate, tornLog, crashedProposing, powerLost, stoppedOrderly, diskWiped, logRefused, ownVoteShown, lossNoticed,
 		stateDiffers, divergedStopped, sessionExpired, sessionReopened, bundleAcked, bundleTrimmed, resultsInParts,
-		viewEntered, viewInherited, viewDecided, viewLost, missedWindow, evidenceKept, termEnded, termEndedInFlight, termOverstayed, primaryNeglects,
+		viewEntered, viewInherited, viewDecided, viewLost, missedWindow, evidenceKept, termEnded, termEndedInFlight, termOverstayed, primaryNeglects, sourceHeld,
 		string(LostSync), string(StaleRead), string(OldImage), string(Rot), string(Misdirected), string(SyncError), string(Full), string(Slow),
 		string(LostBlocks), changeWithheld, stateResumed, frozenWrittenLater, requestRejected,
 		newestLevelFirst, levelRisen, tableFull, idleEvicted, versionRisen, programReplaced, mistakeStopped, applicationMended,

@@ -31,9 +31,10 @@ type neglect struct {
 	longest  clock.Duration // no wait in this view was longer
 	usual    clock.Duration // no record of an earlier view is higher
 
-	oldest requestKey
-	waited clock.Duration // for that request, at least
-	counts bool           // the replica's clock has certainly run on after the last turn
+	oldest     requestKey
+	oldestFrom clock.Instant
+	waited     clock.Duration // for that request, at least
+	counts     bool           // the replica's clock has certainly run on after the last turn
 }
 
 // lagStamp is an instant, with the certain lag until then.
@@ -106,6 +107,7 @@ func (x *received) mayNeglect(h *host) bool {
 // checkNeglect ends a turn. It returns a violation if the replica should have suspected the primary, or "".
 func (x *received) checkNeglect(o *oracle, h *host) string {
 	n, now, s := &x.requests.neglect, h.now(), h.core.Progress()
+	h.w.Sometimes(sourceHeld, s.Stats.Held > 0)
 	timeout := max(n.timeout, s.Timeout)
 	if view := (message.Rank{Epoch: s.Epoch, View: s.View}); view != n.view || n.turnAt.IsZero() {
 		x.enterNeglect(h, view)
@@ -123,9 +125,13 @@ func (x *received) checkNeglect(o *oracle, h *host) string {
 
 	key, judges := x.certainlyTimed(h)
 	if key != n.oldest || !judges {
-		n.oldest, n.waited = key, 0
+		n.oldest, n.oldestFrom, n.waited = key, now, 0
 	}
-	n.counts = judges && s.Margin >= 0 && finished >= max(s.Decided.Seq, x.weakDecidedEver(h))
+	excused := h.charges.mayBeOver(key.client) && now.Sub(n.oldestFrom) < timeout+holdFloors*x.term.floor // spec T12
+	if excused {
+		n.waited = 0
+	}
+	n.counts = judges && !excused && s.Margin >= 0 && finished >= max(s.Decided.Seq, x.weakDecidedEver(h))
 	patience := max(patienceTimeouts*timeout, patienceFactor*n.usual)
 	if !n.counts || n.waited <= patience+o.grace || s.Suspected {
 		return ""
@@ -149,7 +155,7 @@ func (x *received) enterNeglect(h *host, view message.Rank) {
 	n.abstains = sameEpoch && n.led
 	n.led = x.epoch.primary(view.View) == h.id
 	n.view, n.entered = view, lagStamp{h.now(), n.lag.total}
-	n.longest, n.waited, n.counts = 0, 0, false
+	n.longest, n.waited, n.counts, n.oldestFrom = 0, 0, false, h.now()
 }
 
 // certainlyTimed returns the replica's oldest request, and whether it certainly judges the primary by that one.

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/protocol/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -56,7 +57,7 @@ func TestProgressIsWatched(t *testing.T) {
 	require.NotEmpty(t, wait(1))
 
 	x.requests.reset(3)
-	h.executed = append(h.executed, core.Executed{})
+	h.executed = append(h.executed, node.Execution{})
 	ask(5)
 	require.Empty(t, wait(0))
 	require.Empty(t, wait(2*most), "it may not know the session yet")

@@ -69,6 +69,7 @@ type client struct {
 	place   *list.Element // in the rotation of its group, or else of the pool, while queue is not empty
 	skipped int           // rounds that it has skipped for the request at the front of queue
 	opener  bool          // an opening is pending: one per key (spec X1)
+	held    bool          // Stats.Held has counted the request at the front of queue
 }
 
 // group is a source that has several clients.
@@ -108,13 +109,13 @@ func (p *pool) charge(cl *client, u usage, sign int) {
 	}
 }
 
-// reroute moves a client to the route on which one of its requests has arrived, if that is its own link or has less
-// pending. A faulty member therefore cannot delay a client's requests by forwarding them first.
+// reroute moves a client to the route on which one of its requests has arrived, if that is its own link or a better group.
+// A faulty member therefore cannot delay a client's requests by forwarding them.
 func (p *pool) reroute(cl *client, via route) {
 	if cl == nil || cl.route == via || cl.route == ownLink {
 		return
 	}
-	if via != ownLink && p.group(via).count+cl.count >= p.group(cl.route).count {
+	if via != ownLink && !p.isBetterGroup(cl, via) {
 		return
 	}
 	u := cl.usage
@@ -125,6 +126,16 @@ func (p *pool) reroute(cl *client, via route) {
 	if cl.queue.Len() > 0 {
 		p.joinRotation(cl)
 	}
+}
+
+// isBetterGroup compares a group with a client's present one: first by whether they are over their shares, and then by what
+// they have pending.
+func (p *pool) isBetterGroup(cl *client, via route) bool {
+	over := p.shares.sources.Over(source{route: via})
+	if over != p.shares.sources.Over(source{route: cl.route}) {
+		return !over
+	}
+	return p.group(via).count+cl.count < p.group(cl.route).count
 }
 
 // joinRotation adds a client and its group to the end of their rotations, unless they are already there.

@@ -39,6 +39,10 @@ func (a account) total() Work { return min(a.done+a.reserved, workMax) }
 
 // Age forgets old work. Call it with the current time before the other methods.
 func (a *Accounts[K]) Age(now clock.Instant) {
+	if len(a.of) == 0 {
+		a.aged = now
+		return
+	}
 	passed := now.Sub(a.aged)
 	if passed < step {
 		return

@@ -10,6 +10,9 @@ import (
 // spare capacity should ask again after that time.
 const Linger = 4 * clock.Millisecond
 
+// portionMin is the least work that is worth a Pass of its own.
+const portionMin Work = 5000
+
 // Gate measures the spare capacity of a first-in, first-out stage. The zero value has some only while the stage is empty.
 type Gate struct {
 	flight Work // has entered the stage and not left it
@@ -27,6 +30,15 @@ type Pass struct {
 	Entered clock.Instant // set by Enter
 	queue   Work          // the work in the stage when it had entered
 }
+
+// Expected returns how long the stage needs until this work has left, if all estimates are right.
+func (p *Pass) Expected() clock.Duration { return clock.Duration(p.queue) * clock.Microsecond }
+
+// Portion returns how much of the spare capacity one Pass should use. Several must overlap to keep the stage busy.
+func (g *Gate) Portion() Work { return max(g.limit/8, portionMin) }
+
+// Empty forgets the work in the stage.
+func (g *Gate) Empty() { g.flight = 0 }
 
 // Spare reports whether the stage has no more work than keeps it busy.
 func (g *Gate) Spare(now clock.Instant) bool {

@@ -122,7 +122,8 @@ func (c *Caller) countAnswer(x *Call, at, member int, r *message.Reply, result [
 			x.fail(at, tooLong(s.Size))
 		}
 		for _, other := range x.answers[at] {
-			if other.content != s.content {
+			unanswered := x.req.Type == message.RequestQuery && min(other.Size, s.Size) == 0
+			if other.content != s.content && !unanswered {
 				c.reports[other.member].Disagreed++
 			}
 		}

@@ -1,6 +1,7 @@
 package caller
 
 import (
+	"bytes"
 	"errors"
 
 	"github.com/twothirds-bft/twothirds/clock"
@@ -26,4 +27,11 @@ func Repeatable(err error) bool {
 	}
 	return errors.Is(err, ErrForgotten) || errors.Is(err, ErrSessionExpired) || errors.Is(err, ErrUnanswered) ||
 		errors.Is(err, ErrRefused) || errors.Is(err, ErrBundleRejected)
+}
+
+// leavesQueries reports whether a reply may have left its last queries unanswered. Correct replicas run out of time at
+// different queries, so such a reply contradicts no other (spec Q4).
+func (x *Call) leavesQueries(r *message.Reply) bool {
+	const emptyAnswer = "\x00\x00\x00\x00" // its length
+	return x.req.Type == message.RequestQuery && bytes.HasSuffix(r.Result, []byte(emptyAnswer))
 }

@@ -65,14 +65,22 @@ func (x *Executor) AnswerRead(client message.PublicKey, m *message.Read, more fu
 
 // answerOrdered adds the result to the outcome of a request of queries, from the state after its block. Once the client
 // has used up its part of the budget, its requests are answered like duplicates, and it reads again (spec Q3).
-func (x *Executor) answerOrdered(r *message.Request, o *session.Outcome, budget *Budget) {
+func (x *Executor) answerOrdered(position int, r *message.Request, o *session.Outcome, budget *Budget) {
 	if !budget.Begin(r.Client, r.Session, len(r.Op)) {
 		o.Verdict = session.Duplicate
 		return
 	}
 	own := message.Request{Op: bytes.Clone(r.Op)} // other replicas may still fetch the block
-	o.Reply.Result = reads.EvaluateOrdered(own.Queries(), x.answerer(r.Client, x.cfg.App.OrderQueries))
+	var result []byte                             // so that o stays on its caller's stack
+	x.cfg.TimeQueries(position, r.Client, func(more func() bool) {
+		result = reads.EvaluateOrdered(own.Queries(), x.answerer(r.Client, x.cfg.App.OrderQueries), more)
+	})
+	o.Reply.Result = result
 	budget.Charge(0, len(o.Reply.Result)) // an answer that has been computed is sent even if it does not fit
+}
+
+func withoutTimeLimit(_ int, _ message.PublicKey, evaluate func(more func() bool)) {
+	evaluate(func() bool { return true })
 }
 
 // answerer returns the function that makes the encoded answers to a client's queries.

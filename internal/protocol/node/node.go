@@ -143,9 +143,16 @@ func (n *Node) submit(now clock.Instant, list []message.Request) error {
 	return err
 }
 
+// Execution is a block that the application has executed, with the time of each request if that is known.
+type Execution struct {
+	core.Executed
+
+	Times []clock.Duration
+}
+
 // Executed reports a block that the application has executed.
-func (n *Node) Executed(now clock.Instant, e core.Executed) {
-	n.core.Executed(now, e)
+func (n *Node) Executed(now clock.Instant, e Execution) {
+	n.core.ExecutedIn(now, e.Executed, e.Times)
 	n.reserver.executed = e.Seq
 	if n.core.Sessions().Level() != n.level.Current {
 		n.UpdateLevel(now)

@@ -46,10 +46,13 @@ func Evaluate(queries [][]byte, answer func(query []byte) []byte, more func() bo
 }
 
 // EvaluateOrdered returns the result of an ordered request of queries, as the reply has it. If the first answers are
-// long, the others are empty, and the client asks for them again. The result depends only on the answers, so that the
-// replies of correct replicas are equal (spec Q3).
-func EvaluateOrdered(queries [][]byte, answer func(query []byte) []byte) []byte {
-	list := evaluate(queries, orderedBytes, answer, func() bool { return true })
+// long, or once more returns false, the others are empty, and the client asks for them again. Correct replicas thus give each
+// query one of two answers, so a weak quorum of them agrees on one (spec Q3).
+func EvaluateOrdered(queries [][]byte, answer func(query []byte) []byte, more func() bool) []byte {
+	if !more() {
+		return message.AppendParts(nil, make([][]byte, len(queries)))
+	}
+	list := evaluate(queries, orderedBytes, answer, more)
 	return message.AppendParts(nil, list[:len(queries)])
 }
 
