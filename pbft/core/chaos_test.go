@@ -37,7 +37,7 @@ func newChaos(draw func(n uint64) uint64) *chaos {
 		TimeoutFloor: 100 * clock.Millisecond, TimeoutCap: 400 * clock.Millisecond,
 	}
 	c := &chaos{world: newWorld(cfg, 1, 1, 1, 1), draw: draw}
-	c.brief = true
+	c.brief, c.price = true, 40*clock.Millisecond
 	c.h = c.hosts[draw(4)]
 	for _, h := range c.hosts {
 		if h.corrupt = h != c.h; h.corrupt {

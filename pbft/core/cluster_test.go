@@ -18,6 +18,8 @@ import (
 // world is a small cluster in which nothing happens by itself. A test delivers each message, takes each turn, syncs
 // each disk and moves each clock. Links preserve order.
 type world struct {
+	price clock.Duration // the time that the hosts report for each request
+
 	sessions session.Config
 	ring     *cryptotest.Ring
 	door     *message.Door
@@ -289,7 +291,7 @@ func (h *host) execute() bool {
 	}
 	for i := range h.run {
 		e := h.apply(&h.run[i])
-		h.core.Executed(h.now, e)
+		h.core.ExecutedIn(h.now, e, slices.Repeat([]clock.Duration{h.w.price}, len(h.run[i].Block.Payload.Requests)))
 	}
 	h.run = nil
 	return true

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/internal/protocol/share"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -17,10 +19,16 @@ type meter struct {
 
 	current int           // the request that is being timed, or was timed last
 	since   clock.Instant // zero if none is being timed
+
+	upkeep share.Accounts[message.PublicKey] // counts requests
 }
 
+// upkeepMax is how many statements and clock readings of a member are free in a second. A correct one needs about ten.
+const upkeepMax = 32
+
 func (m *meter) beginBlock(requests []message.Request) {
-	*m = meter{clock: m.clock, requests: requests, times: make([]time.Duration, len(requests)), began: m.clock.Now()}
+	m.requests, m.times = requests, make([]time.Duration, len(requests))
+	m.current, m.began = 0, m.clock.Now()
 }
 
 // onRequest implements exec.Batch.OnRequest. It searches only forward, so the timing ends if the application has reordered
@@ -56,7 +64,7 @@ func (m *meter) stop() clock.Instant {
 }
 
 // endBlock returns the time of each request.
-func (m *meter) endBlock() []time.Duration {
+func (m *meter) endBlock(members *message.Members) []time.Duration {
 	rest, operations := m.stop().Sub(m.began), 0
 	for i, took := range m.times {
 		rest -= took
@@ -64,9 +72,25 @@ func (m *meter) endBlock() []time.Duration {
 	}
 	for i := range m.times {
 		m.times[i] += rest / time.Duration(operations) * time.Duration(weight(&m.requests[i]))
+		if m.takeUpkeep(&m.requests[i], members) {
+			m.times[i] = 0
+		}
 	}
 	m.requests = nil
 	return m.times
+}
+
+// takeUpkeep reports whether a request is one of a member's few statements and clock readings. They are charged to nobody,
+// or no client would ever be alone.
+func (m *meter) takeUpkeep(r *message.Request, members *message.Members) bool {
+	_, statement := r.Statement()
+	_, reading := readings.Parse(r.Op)
+	if !statement && !reading || members.IndexOfKey(r.Client) < 0 {
+		return false
+	}
+	m.upkeep.Age(m.began)
+	m.upkeep.Add(r.Client, 1)
+	return m.upkeep.Of(r.Client) <= upkeepMax
 }
 
 func weight(r *message.Request) int { return max(r.Count(), 1) }

@@ -66,13 +66,14 @@ func ask(x *Executor, letters string) {
 	x.Read(message.PublicKey{letters[0]}, m)
 }
 
-// While blocks wait, slow queries get about as much time as they do, and clients are served in turn (spec Q4).
+// While blocks wait, one client's slow queries get a quarter as much time as they do, and clients are served in turn (spec Q4).
 func TestQueriesShareTheExecutor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, trace := startSlow(t)
 		var blocks []core.Decided
-		for seq := range message.Seq(8) {
-			blocks = append(blocks, core.Decided{Point: message.Point{Seq: seq + 1}, Block: message.Block{Payload: new(message.Payload)}})
+		payload := &message.Payload{Requests: []message.Request{{Type: message.RequestOpen, Number: 1}}}
+		for seq := range message.Seq(16) {
+			blocks = append(blocks, core.Decided{Point: message.Point{Seq: seq + 1}, Block: message.Block{Payload: payload}})
 		}
 		x.Enqueue(&core.Output{Execute: blocks})
 		synctest.Wait()

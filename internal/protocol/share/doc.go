@@ -1,0 +1,39 @@
+// Package share keeps one source of requests from taking the executor for itself. The pool (rule T12 of
+// docs/protocol/policy.md), the turns of reads (Q4) and the HTTP gateway use it.
+//
+// The package is pure, and its callers supply the time. It only schedules, so replicas may measure different times, and a wrong
+// one changes no result.
+//
+// # Why round-robin fails
+//
+// Round-robin counts messages, but the sender chooses what a message costs. It also remembers nothing. While ordinary clients wait
+// for their replies, a greedy one is the only source with anything pending, and fills the executor's queue. The others then
+// wait behind that queue, which is first-in, first-out.
+//
+// # Accounts (accounts.go, prices.go)
+//
+// Each source has an account of about the last second's work. An estimate is charged when work begins, and the measured time
+// replaces it. A source is over its share if
+//
+//	own work > max(50 ms, 2 * sum(other's work * other's work) / sum(other's work))
+//
+// The factor of two keeps sources with similar loads from ever being held. Among n busy sources, a greedy one therefore gets
+// 2/(n+1) of the executor.
+//
+// # Spare capacity (gate.go)
+//
+// A source within its share always passes. Any other passes only while the queue is so short that the executor would
+// otherwise run empty. A [Gate] learns that length from the time that each [Pass] takes:
+//
+//	limit = queue when it entered * min(target / its time, 4)
+//
+// A higher value replaces the limit at once, and a lower one gradually, if the target was missed. The caller's target has to
+// include the delays that a shorter queue would not save, such as the agreement on a block.
+//
+// # Invariants
+//
+//   - The source with the least work is never over its share, and neither is a lone one.
+//   - A stage that has been empty for twice [Linger] has spare capacity, so the rule cannot stall anything.
+//   - An account that is not charged is within its share after six seconds.
+//   - The memory is bounded, however many keys there are. But each key has a share, so many keys defeat the rule.
+package share
