@@ -45,8 +45,8 @@ func (c *cluster) startWithFaulty(parameters string, term, hop time.Duration, tu
 	}
 }
 
-// loadFromAfar starts a client with default timeouts, which pauses between its operations until the test ends.
-func (c *cluster) loadFromAfar(hop, pause time.Duration) {
+// dialFromAfar returns a client with default timeouts, whose frames take a hop.
+func (c *cluster) dialFromAfar(hop time.Duration) *client.Client {
 	key, err := crypto.Generate(rand.Reader)
 	require.NoError(c.t, err)
 	delay := func(transport.Peer, int) time.Duration { return hop }
@@ -58,6 +58,12 @@ func (c *cluster) loadFromAfar(hop, pause time.Duration) {
 		},
 	})
 	require.NoError(c.t, err)
+	return k
+}
+
+// loadFromAfar starts such a client, which pauses between its operations until the test ends.
+func (c *cluster) loadFromAfar(hop, pause time.Duration) {
+	k := c.dialFromAfar(hop)
 	done := make(chan struct{})
 	c.t.Cleanup(func() { <-done })
 	go func() {

@@ -291,7 +291,8 @@ func (h *host) execute() bool {
 	}
 	for i := range h.run {
 		e := h.apply(&h.run[i])
-		h.core.ExecutedIn(h.now, e, slices.Repeat([]clock.Duration{h.w.price}, len(h.run[i].Block.Payload.Requests)))
+		times := slices.Repeat([]clock.Duration{h.w.price}, len(h.run[i].Block.Payload.Requests))
+		h.core.ExecutedIn(h.now, e, core.Times{Requests: times})
 	}
 	h.run = nil
 	return true

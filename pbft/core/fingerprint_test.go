@@ -289,6 +289,13 @@ func (a *alterer) entries(path string, v reflect.Value) {
 		a.place(path, func() { v.SetMapIndex(keys[len(keys)-1], reflect.Zero(last.Type())) })
 	case reflect.Slice:
 		a.walk(path, last.Index(0))
+	case reflect.Struct:
+		altered := reflect.New(last.Type()).Elem()
+		altered.Set(last)
+		a.walk(path, altered)
+		if !reflect.DeepEqual(altered.Interface(), last.Interface()) {
+			v.SetMapIndex(keys[len(keys)-1], altered)
+		}
 	case reflect.Pointer:
 		if last.IsNil() {
 			return // there is nothing in it

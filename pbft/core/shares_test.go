@@ -18,7 +18,7 @@ const greedyClient, modestClient = 'g', 'm'
 func priced(t *testing.T, self int) *Core {
 	c := rated(t, 4, self)
 	block := blockOf(operationOf(greedyClient, 0, 0), operationOf(modestClient, 0, 0))
-	c.chargeTimes(block, []clock.Duration{800 * clock.Millisecond, clock.Millisecond})
+	c.chargeTimes(block, Times{Requests: []clock.Duration{800 * clock.Millisecond, clock.Millisecond}})
 	c.restartTimers()
 	return c
 }
@@ -87,7 +87,7 @@ func TestExecutionCorrectsTheEstimate(t *testing.T) {
 	s.onProposed(c.now, blockOf(r).point)
 	require.EqualValues(t, 1000, s.sources.Of(group))
 
-	c.chargeTimes(blockOf(r), []clock.Duration{clock.Second})
+	c.chargeTimes(blockOf(r), Times{Requests: []clock.Duration{clock.Second}})
 
 	require.EqualValues(t, 1e6, s.sources.Of(group))
 	require.Empty(t, s.blocks)
@@ -98,7 +98,7 @@ func TestReplacedBlockLeavesNoCharge(t *testing.T) {
 	other := blockOf(operationOf(1, 1, 0), operationOf(2, 1, 0))
 	other.point.Chain[0]++
 
-	c.chargeTimes(other, nil)
+	c.chargeTimes(other, Times{})
 
 	require.True(t, c.hasSpareCapacity())
 }
@@ -155,7 +155,7 @@ func TestGreedyBackupIsExcusedToo(t *testing.T) {
 	c.onRequests(3, &message.Requests{List: []message.Request{own}, Overdue: true})
 	require.NotNil(t, c.timedRequest())
 
-	c.chargeTimes(blockOf(&own), []clock.Duration{5 * clock.Second})
+	c.chargeTimes(blockOf(&own), Times{Requests: []clock.Duration{5 * clock.Second}})
 
 	require.Nil(t, c.timedRequest())
 }

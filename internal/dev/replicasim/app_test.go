@@ -200,6 +200,7 @@ func (a *app) Execute(b *pbft.Block) [][]byte {
 func (a *app) begin(b *pbft.Block) {
 	if a.process != nil {
 		a.process.node.lag()
+		a.cluster.toil(b)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -49,7 +49,7 @@ func generate(seed uint64, changes bool) schedule {
 	}
 	s.actions = g.addStatus(g.addReads(s.actions))
 	s.actions = addAborts(seed, addBackups(s.config.Seed, s.actions))
-	s.actions = addRenumbering(s.config, s.actions)
+	s.actions = addGreed(s.config, addRenumbering(s.config, s.actions))
 	return s
 }
 

@@ -69,9 +69,6 @@ func (c *Controller) BacklogTime(flightTime clock.Duration) clock.Duration {
 	return flightTime + 2*backlogBlocks*c.backlog.quickest
 }
 
-// Quickest returns the least time that a block with operations has taken to execute.
-func (c *Controller) Quickest() clock.Duration { return c.backlog.quickest }
-
 func (c *Controller) backlogLapsed(now clock.Instant, flightTime clock.Duration) bool {
 	return c.backlog.limit == 0 || now.Sub(c.backlog.confirmed) > backlogLifetime*c.BacklogTime(flightTime)
 }

@@ -143,11 +143,11 @@ func (n *Node) submit(now clock.Instant, list []message.Request) error {
 	return err
 }
 
-// Execution is a block that the application has executed, with the time of each request if that is known.
+// Execution is a block that the application has executed, with its times if they are known.
 type Execution struct {
 	core.Executed
 
-	Times []clock.Duration
+	Times core.Times
 }
 
 // Executed reports a block that the application has executed.

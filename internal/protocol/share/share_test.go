@@ -10,7 +10,7 @@ import (
 )
 
 func at(milliseconds int) clock.Instant {
-	return clock.Instant{}.Add(clock.Second + clock.Duration(milliseconds)*clock.Millisecond)
+	return clock.At(int64(clock.Second)).Add(clock.Duration(milliseconds)*clock.Millisecond)
 }
 
 func accountsOf(work ...Work) *Accounts[int] {

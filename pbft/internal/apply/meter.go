@@ -6,6 +6,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/internal/protocol/share"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -64,7 +65,7 @@ func (m *meter) stop() clock.Instant {
 }
 
 // endBlock returns the time of each request.
-func (m *meter) endBlock(members *message.Members) []time.Duration {
+func (m *meter) endBlock(members *message.Members) core.Times {
 	rest, operations := m.stop().Sub(m.began), 0
 	for i, took := range m.times {
 		rest -= took
@@ -77,7 +78,7 @@ func (m *meter) endBlock(members *message.Members) []time.Duration {
 		}
 	}
 	m.requests = nil
-	return m.times
+	return core.Times{Requests: m.times, Common: rest}
 }
 
 // takeUpkeep reports whether a request is one of a member's few statements and clock readings. They are charged to nobody,

@@ -29,7 +29,7 @@ func TestMeterDividesTheTimeOfABlock(t *testing.T) {
 		m.onRequest(nil, 0)
 		time.Sleep(20)
 
-		require.Equal(t, []time.Duration{30, 110}, m.endBlock(nil))
+		require.Equal(t, []time.Duration{30, 110}, m.endBlock(nil).Requests)
 	})
 }
 
@@ -44,6 +44,6 @@ func TestOnlyAFewReadingsOfMembersAreFree(t *testing.T) {
 		m.beginBlock(requests)
 		time.Sleep(upkeepMax + 2)
 
-		require.Equal(t, []time.Duration{0: 1, upkeepMax + 1: 1}, m.endBlock(members))
+		require.Equal(t, []time.Duration{0: 1, upkeepMax + 1: 1}, m.endBlock(members).Requests)
 	})
 }

@@ -83,7 +83,7 @@ func TestQueriesShareTheExecutor(t *testing.T) {
 		ask(x, "b")
 		time.Sleep(time.Second)
 		synctest.Wait()
-		require.Equal(t, ".aa.b.a.a.a...", trace.String())
+		require.Equal(t, ".aa.b.......aa.......aaaa", trace.String())
 	})
 }
 
