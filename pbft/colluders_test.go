@@ -32,10 +32,7 @@ type forgery struct {
 
 // leaveBehind stops replica 3, lets the others compact their logs, and stops them too. It returns their newest snapshot.
 func (c *compacting) leaveBehind() *forgery {
-	require.NoError(c.t, c.reps[3].Close())
-	c.blocks(0, 100)
-	c.rest()
-	require.Greater(c.t, c.reps[2].Status().Room.First, message.Seq(1))
+	c.compactWithoutLast()
 	files := recovery.Files{Files: c.logs[0].(storage.Files)}
 	certs, err := files.Certs()
 	require.NoError(c.t, err)
@@ -132,7 +129,7 @@ func TestColludersInventNoState(t *testing.T) {
 		"other sessions in the chunk": {func(f *forgery) { f.stream[len(f.stream)/2-20]++ }, "does not have the certified state"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &compacting{newApp: newFaithful, scratch: true}
+			c := &compacting{newApp: newFaithful, scratch: true, every: 16}
 			c.run(t, func(t *testing.T) {
 				f := c.leaveBehind()
 				test.forge(f)
@@ -155,7 +152,7 @@ func TestColludersInventNoState(t *testing.T) {
 
 // A snapshot without a checkpoint certificate is downloaded only with the operator's consent (spec C7).
 func TestConsentToASnapshot(t *testing.T) {
-	c := &compacting{newApp: newFaithful, scratch: true}
+	c := &compacting{newApp: newFaithful, scratch: true, every: 16}
 	c.run(t, func(t *testing.T) {
 		f := c.leaveBehind()
 		f.checkpoint = nil
@@ -179,7 +176,7 @@ func TestConsentToASnapshot(t *testing.T) {
 // An application that cannot test snapshots gets a false chunk in Restore. The replica serves nothing from it, and warns
 // against accepting it (spec C7).
 func TestFalseChunkOfAnUntestedApplication(t *testing.T) {
-	c := &compacting{newApp: newFaithful}
+	c := &compacting{newApp: newFaithful, every: 16}
 	c.run(t, func(t *testing.T) {
 		f := c.leaveBehind()
 		f.stream[len(f.stream)-1]++
@@ -210,7 +207,7 @@ func (f *failing) Restore(r io.Reader) error {
 // A state transfer succeeds although the scratch instance has no disk space, or fails for a while (spec C7).
 func TestFailingScratchStallsNoTransfer(t *testing.T) {
 	for err, lasts := range map[error]time.Duration{syscall.ENOSPC: time.Hour, io.ErrNoProgress: time.Minute} {
-		c := &compacting{newApp: newFaithful, scratch: true}
+		c := &compacting{newApp: newFaithful, scratch: true, every: 16}
 		c.run(t, func(t *testing.T) {
 			c.collude(c.leaveBehind())
 			until := time.Now().Add(lasts)
@@ -244,9 +241,7 @@ func TestDownloadIsRestoredOnce(t *testing.T) {
 	longtest.Slow(t)
 	c := &compacting{newApp: newFaithful, scratch: true, every: 16}
 	c.run(t, func(t *testing.T) {
-		require.NoError(t, c.reps[3].Close())
-		c.blocks(0, 60)
-		c.rest()
+		c.compactWithoutLast()
 		var calls atomic.Int64
 		c.newApp = func() pbft.Application { return &restoreCounter{calls: &calls} }
 

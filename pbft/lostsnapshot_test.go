@@ -160,9 +160,7 @@ func TestLossOfAllSnapshotsIsAProblem(t *testing.T) {
 	longtest.Slow(t)
 	c := &compacting{newApp: newFaithful, every: 16}
 	c.run(t, func(t *testing.T) {
-		require.NoError(t, c.reps[3].Close())
-		c.blocks(0, 60)
-		c.rest()
+		c.compactWithoutLast()
 		require.NoError(t, c.reps[2].Close())
 		c.deleteFiles(0, "snapshot-")
 		c.deleteFiles(1, "snapshot-")

@@ -77,6 +77,22 @@ func (c *compacting) compact(seq message.Seq) {
 	c.rest()
 }
 
+// compactWithoutLast stops replica 3 of a new cluster, and has the others compact their logs with the same snapshots.
+//
+// That needs a fixed schedule. A snapshot is signed two intervals after its block, and a newer one may displace it until
+// then. Each replica then adapts its own spacing, so no number of blocks promises two certificates (spec C3, C5).
+func (c *compacting) compactWithoutLast() {
+	c.t.Helper()
+	require.Equal(c.t, 16, c.every, "each snapshot must be certified before the next is due")
+	require.NoError(c.t, c.reps[3].Close())
+	c.blocks(0, 60)
+	c.rest()
+	for i, r := range c.reps[:3] {
+		room := r.Status().Room
+		require.Greater(c.t, room.First, message.Seq(1), "replica %d: %s", i, room.Floor)
+	}
+}
+
 // tryStart starts a replica, repeats that after ErrStartAgain as twothirds.Run does, and returns the last error. A
 // refusal must last.
 func (c *compacting) tryStart(i int) error {

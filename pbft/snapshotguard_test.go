@@ -85,11 +85,12 @@ func TestFailedSyncOfSnapshotDirectoryStopsTheReplica(t *testing.T) {
 	longtest.Slow(t)
 	for change, downloads := range map[string]bool{"create": false, "commit": false, "remove": false, "open": true, "rename": true} {
 		t.Run(change, func(t *testing.T) {
-			c := &compacting{newApp: newFaithful}
+			c := &compacting{newApp: newFaithful, every: 16}
 			c.run(t, func(t *testing.T) {
-				require.NoError(t, c.reps[3].Close())
 				if downloads {
-					c.blocks(0, 100)
+					c.compactWithoutLast()
+				} else {
+					require.NoError(t, c.reps[3].Close())
 				}
 				require.NoError(t, c.startBroken(3, change))
 				c.blocks(0, c.reps[0].Status().Executed+100)
@@ -146,8 +147,7 @@ func TestFailingScratchShowsInStatus(t *testing.T) {
 		require.Contains(t, room.Unrestorable, "Config.Scratch: "+errNoScratchDir.Error())
 
 		works.Store(true)
-		c.blocks(0, 200)
-		c.rest()
+		c.ended(0, 1)
 		room = c.reps[0].Status().Room
 		require.Greater(t, room.First, message.Seq(1))
 		require.Empty(t, room.Unrestorable)
