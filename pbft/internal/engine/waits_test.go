@@ -35,7 +35,7 @@ func newRotation(t *testing.T, powers ...uint64) *rotation {
 	for i, power := range powers {
 		list = append(list, message.Member{ID: message.ReplicaID(i), Key: message.PublicKey{byte(i + 1)}, Power: power})
 	}
-	members, err := message.NewMembers(0, list)
+	members, err := message.NewMembers(1, list) // epoch 0 has no observers
 	require.NoError(t, err)
 	m := meter{Replica: new(measure.Replica), history: waitHistory{floor: 500 * clock.Millisecond}}
 	return &rotation{meter: m, members: members, now: clock.At(1), executes: 1}
@@ -96,7 +96,7 @@ func TestWhichPrimariesAreSlow(t *testing.T) {
 		"too few others have led":        {thrice(round{skipped, 50, 1500, skipped}), nil},
 		"it slows its successor too":     {thrice(round{50, 50, 1500, 9000}), waits{2: 1500, 3: 9000}},
 		"so do two of seven":             {thrice(round{50, 50, 900, 900, 900, 900, 50}), waits{2: 900, 3: 900, 4: 900, 5: 900}},
-		"this replica and its successor": {thrice(round{1500, 1500, 50, 50}), nil},
+		"this replica and its successor": {slices.Repeat([]round{{1500, 1500, 50, 50}}, 4), nil},
 		"its successor after a skip":     {thrice(round{50, skipped, 1500, 50}), nil},
 	} {
 		r := newRotation(t, slices.Repeat([]uint64{1}, len(tc.rounds[0]))...)
@@ -137,6 +137,54 @@ func TestStalledExecutorBlamesNoPrimary(t *testing.T) {
 
 	assert.Nil(t, stalled.run(rounds...))
 	assert.NotNil(t, busy.run(rounds...), "it is always behind, but makes progress")
+}
+
+// A pause of the executor excuses a wait that is at most twice as long. An idle executor has not paused (spec S7).
+func TestPauseExcusesAWait(t *testing.T) {
+	const wait = 2 * clock.Second
+	for pause, excused := range map[clock.Duration]bool{0: false, wait/2 - 1: false, wait / 2: true} {
+		r := newRotation(t, 1, 1, 1, 1)
+		r.run(round{50, 50})
+		r.status.Decided.Seq += 2
+		r.publish()
+		r.now = r.now.Add(pause)
+		for range 2 {
+			r.status.Applied++
+			r.publish()
+		}
+		r.now = r.now.Add(wait - pause)
+		r.status.Waited = wait
+
+		r.status.Target++
+		r.publish()
+
+		assert.Equal(t, pastTurn{view: 2, wait: wait, entered: true, excused: excused}, r.history.turns[2], pause)
+	}
+}
+
+func TestInheritedWaitDoesNotCount(t *testing.T) {
+	r := newRotation(t, 1, 1, 1, 1)
+	r.status.Waited = 9 * clock.Second
+
+	r.run(round{50})
+
+	assert.Equal(t, 50*clock.Millisecond, r.history.turns[0].wait)
+}
+
+// This replica still holds its backlog after a view that never began.
+func TestBacklogOutlastsAnAbsentPrimary(t *testing.T) {
+	r := newRotation(t, 1, 1, 1, 1)
+	r.absent = []message.ReplicaID{1}
+
+	assert.Nil(t, r.run(thrice(round{50, 10, 1500, 50})...))
+}
+
+func TestObserversAddNoTurnsToTheHistory(t *testing.T) {
+	r := newRotation(t, 1, 1, 1, 1, 0)
+
+	r.run(make(round, 100))
+
+	assert.Len(t, r.history.turns, 4*waitRounds)
 }
 
 func TestNewEpochForgetsWaits(t *testing.T) {
