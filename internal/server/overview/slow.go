@@ -18,14 +18,14 @@ type witness struct {
 
 // findSlow names the members that a weak quorum finds slow as the primary (spec S7). It does not change the verdict.
 func (j *judge) findSlow() {
-	for _, m := range j.Members {
+	for k, m := range j.Members {
 		witnesses := j.witnessesAgainst(m.Replica)
 		longest, confirmed := j.completingWeak(witnesses, func(a, b witness) int { return cmp.Compare(b.wait, a.wait) })
 		if !confirmed {
 			continue
 		}
 		shortest, _ := j.completingWeak(witnesses, func(a, b witness) int { return cmp.Compare(a.usual, b.usual) })
-		s := Slow{Replica: m.Replica, WaitMillis: longest.wait, UsualMillis: shortest.usual, Advice: j.adviceOnSlow(&m)}
+		s := Slow{Replica: m.Replica, WaitMillis: longest.wait, UsualMillis: shortest.usual, Advice: j.adviceOnSlow(k)}
 		for _, w := range witnesses {
 			s.By = append(s.By, w.replica)
 		}
@@ -61,9 +61,35 @@ func (j *judge) completingWeak(list []witness, order func(a, b witness) int) (la
 	return witness{}, false
 }
 
-func (j *judge) adviceOnSlow(m *Member) string {
+// isSlow reports whether a weak quorum finds the member with index k slow.
+func (j *judge) isSlow(k int) bool {
+	var power uint64
+	for _, w := range j.witnessesAgainst(j.Members[k].Replica) {
+		power += w.power
+	}
+	return power >= j.quorums.Weak()
+}
+
+// adviceOnSlow returns the next step for the member with index k. Replicas refuse a list with more power than f (spec V10).
+func (j *judge) adviceOnSlow(k int) string {
+	m := &j.Members[k]
 	if m.Power > j.quorums.F() {
 		return fmt.Sprintf("It cannot be avoided, because its voting power exceeds f = %d. Repair it, or lower its power.", j.quorums.F())
+	}
+	if j.avoidedByOthers(k) {
+		return "It is already avoided. This note ends once it has not led for three rounds under load."
+	}
+	var others []message.ReplicaID
+	power := m.Power
+	for i, other := range j.Members {
+		if i != k && other.Power <= j.quorums.F() && (j.avoidedByOthers(i) || j.isSlow(i)) {
+			others = append(others, other.Replica)
+			power += other.Power
+		}
+	}
+	if power > j.quorums.F() {
+		return fmt.Sprintf("It cannot be avoided together with the replicas %v, which are avoided or slow, because the list 'avoid' in node.toml "+
+			"is limited to voting power f = %d. To choose among them, see docs/status.md.", others, j.quorums.F())
 	}
 	return fmt.Sprintf("To keep it from leading, add %d to the list 'avoid' in the node.toml of every member, and send each replica SIGHUP.", m.Replica)
 }

@@ -32,6 +32,14 @@ func TestSlowPrimaryIsNamed(t *testing.T) {
 	require.Contains(t, string(text), `"slow":[{"replica":1,"by":[0,2,3],"wait_ms":1500,"usual_ms":80,"advice":"`+advice+`"}]`)
 }
 
+func TestOneOfTwoWitnessesCannotExaggerateASlowPrimary(t *testing.T) {
+	got := judgeFour(t, blaming(3, math.MaxUint32, 0), blaming(3, 1400, 80))
+
+	require.Len(t, got.Slow, 1)
+	require.EqualValues(t, 1400, got.Slow[0].WaitMillis)
+	require.EqualValues(t, 80, got.Slow[0].UsualMillis)
+}
+
 func TestSlowPrimaryNeedsAWeakQuorum(t *testing.T) {
 	one := blaming(1, 1500, 80)
 	repeated := blaming(1, 1500, 80)
@@ -64,4 +72,44 @@ func TestWitnessesOfASlowPrimaryCountByPower(t *testing.T) {
 	require.Empty(t, light.Slow)
 	require.Len(t, heavy.Slow, 1)
 	require.Contains(t, heavy.Slow[0].Advice, "cannot be avoided, because its voting power exceeds f = 2")
+}
+
+// The advice is a step that is still missing, and that the replicas accept (spec V10).
+func TestAdviceOnASlowPrimaryConsidersTheLists(t *testing.T) {
+	const add, already, refused = "add 1 to the list", "It is already avoided", "It cannot be avoided together with the replicas [2]"
+	avoiding := func(index int) message.Health {
+		h := blaming(1, 1500, 80)
+		h.Avoided.Add(index)
+		return h
+	}
+	plain := blaming(1, 1500, 80)
+	both := blaming(1, 1500, 80)
+	both.Waits.Slow = append(both.Waits.Slow, message.SlowPrimary{Replica: 2, WaitMillis: 900})
+	for name, tc := range map[string]struct {
+		answers []message.Health
+		want    string
+	}{
+		"others avoid it":             {[]message.Health{avoiding(1), plain, avoiding(1)}, already},
+		"its own word does not count": {[]message.Health{avoiding(1), avoiding(1), plain}, add},
+		"another member is avoided":   {[]message.Health{avoiding(2), plain, plain, avoiding(2)}, refused},
+		"one member claims that":      {[]message.Health{plain, avoiding(2), plain}, add},
+		"another member is slow":      {[]message.Health{both, plain, plain, both}, refused},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := judgeFour(t, tc.answers...)
+
+			require.Contains(t, got.Slow[0].Advice, tc.want)
+		})
+	}
+}
+
+// A faulty member can claim to avoid itself, and go on leading.
+func TestSlowPrimaryCannotClaimThatItDoesNotLead(t *testing.T) {
+	claim := message.Health{Margin: 1}
+	claim.Avoided.Add(1)
+
+	got := judgeFour(t, blaming(1, 1500, 80), claim, blaming(1, 1500, 80), message.Health{Margin: 1})
+
+	require.Len(t, got.Notes, 2)
+	require.Contains(t, got.Notes[1], "can say so and still lead")
 }
