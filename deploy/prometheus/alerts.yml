@@ -198,12 +198,17 @@ groups:
 
       - alert: TwothirdsSlowPrimary
         # The replicas that find the member slow have more voting power than f. One that is scraped twice counts once.
+        # A faulty replica can forge any value and any label except job and instance. So a report has the power that its
+        # own target states, each target has one say about f, and one target is not enough.
         expr: |
           sum by (job, primary) (
-            max by (job, replica_id, primary) (twothirds_primary_slow == 1)
-            * on (job, replica_id) group_left min by (job, replica_id) (twothirds_voting_power)
+            max by (job, replica_id, primary) (
+              (twothirds_primary_slow == 1)
+              * on (job, instance, replica_id) group_left max by (job, instance, replica_id) (twothirds_voting_power > 0)
+            )
           )
-          > on (job) group_left quantile by (job) (0.5, twothirds_faults_tolerated)
+          > on (job) group_left quantile by (job) (0.5, max by (job, instance) (twothirds_faults_tolerated))
+          and count by (job, primary) (max by (job, instance, primary) (twothirds_primary_slow == 1)) > 1
         for: 1m
         labels:
           severity: info

@@ -335,6 +335,48 @@ tests:
       - alertname: TwothirdsSlowPrimary
         eval_time: 8m
 
+  # The target r1 forges series, so as to hide that replicas 2 and 3 find it slow, and to have replica 0 named.
+  - interval: 1m
+    input_series:
+      - series: 'twothirds_voting_power{job="twothirds", replica_id="2", instance="r2"}'
+        values: 1x9
+      - series: 'twothirds_faults_tolerated{job="twothirds", replica_id="2", instance="r2"}'
+        values: 1x9
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="2", primary="1", instance="r2"}'
+        values: 1x9
+      - series: 'twothirds_voting_power{job="twothirds", replica_id="3", instance="r3"}'
+        values: 1x9
+      - series: 'twothirds_faults_tolerated{job="twothirds", replica_id="3", instance="r3"}'
+        values: 1x9
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="3", primary="1", instance="r3"}'
+        values: 1x9
+      - series: 'twothirds_voting_power{job="twothirds", replica_id="1", instance="r1"}'
+        values: 99x9
+      - series: 'twothirds_voting_power{job="twothirds", replica_id="2", instance="r1"}'
+        values: 0x9
+      - series: 'twothirds_voting_power{job="twothirds", replica_id="4", instance="r1"}'
+        values: -99x9
+      - series: 'twothirds_faults_tolerated{job="twothirds", replica_id="1", instance="r1"}'
+        values: 9x9
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="1", primary="0", instance="r1"}'
+        values: 1x9
+      - series: 'twothirds_faults_tolerated{job="twothirds", replica_id="2", instance="r1"}'
+        values: 9x9
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="2", primary="0", instance="r1"}'
+        values: 1x9
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="2", primary="1", instance="r1"}'
+        values: 1x9
+      - series: 'twothirds_primary_slow{job="twothirds", replica_id="4", primary="1", instance="r1"}'
+        values: 1x9
+    alert_rule_test:
+      - alertname: TwothirdsSlowPrimary
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: "twothirds", primary: "1", severity: "info"}
+            exp_annotations:
+              summary: "Requests wait far longer under replica 1 of twothirds than under others. It may only be distant, or starved by its predecessor."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/status.md#slow-primaries
+
   # Replica 0 has lasting problems, and replica 1 has short ones.
   - interval: 1m
     input_series:
