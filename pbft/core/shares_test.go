@@ -26,7 +26,8 @@ func priced(t *testing.T, self int) *Core {
 // occupied returns such a primary whose executor has a queue of ten seconds.
 func occupied(t *testing.T) *Core {
 	c := priced(t, 0)
-	c.pool.shares.next = charged{Pass: share.Pass{Work: 10e6}, charges: make([]charge, 1)}
+	c.pool.shares.next = share.Pass{Work: 10e6}
+	c.pool.shares.charges = make([]charge, 1)
 	c.pool.shares.onProposed(c.now, blockOf().point)
 	return c
 }
@@ -91,6 +92,7 @@ func TestExecutionCorrectsTheEstimate(t *testing.T) {
 
 	require.EqualValues(t, 1e6, s.sources.Of(group))
 	require.Empty(t, s.blocks)
+	require.Empty(t, s.charges)
 }
 
 func TestReplacedBlockLeavesNoCharge(t *testing.T) {
