@@ -37,8 +37,8 @@ func (a *laborious) Query(q pbft.Query) ([]byte, error) {
 	return q.Data, nil
 }
 
-func withLaborious(t *testing.T, f func(*testing.T, *cluster)) {
-	tune := func(cfg *pbft.Config) { cfg.Application = &laborious{time.Duration(cfg.Self) * 20 * time.Microsecond} }
+func withLaborious(t *testing.T, skew time.Duration, f func(*testing.T, *cluster)) {
+	tune := func(cfg *pbft.Config) { cfg.Application = &laborious{time.Duration(cfg.Self) * skew} }
 	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
 		c.genesis.Unsigned, c.genesis.Level, c.genesis.Interval = false, message.NewestLevel(), 128
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // delayed frames outlive their senders
@@ -89,7 +89,7 @@ func TestGreedyClientGetsItsShare(t *testing.T) {
 		"reads beside readers": {reader, demand{readAll, 4, 1, 30}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withLaborious(t, func(t *testing.T, c *cluster) {
+			withLaborious(t, 0, func(t *testing.T, c *cluster) {
 				var others, greedy atomic.Int64
 				for range 8 {
 					c.impose(x.others, &others)
@@ -111,20 +111,22 @@ func TestGreedyClientGetsItsShare(t *testing.T) {
 	}
 }
 
-// One request holds two seconds of queries, and the replicas run out of time at different ones.
+// The reads time out and are ordered. One request then holds seconds of queries, and the replicas run out of time at different ones.
 func TestOrderedQueriesLeaveTimeForWrites(t *testing.T) {
 	longtest.Slow(t)
-	withLaborious(t, func(t *testing.T, c *cluster) {
+	withLaborious(t, time.Millisecond, func(t *testing.T, c *cluster) {
 		var writes, reads atomic.Int64
 		c.impose(demand{doAll, 1, 1, 0}, &writes)
-		reader := c.impose(demand{readAll, 1000, 1, 9}, &reads)
+		c.impose(demand{readAll, 64, 1, 250}, new(atomic.Int64))
+		reader := c.impose(demand{readAll, 1000, 1, 10}, &reads)
 
-		for range 5 {
-			time.Sleep(time.Second)
+		for range 10 {
+			time.Sleep(1500 * time.Millisecond)
 			require.Positive(t, writes.Swap(0))
 		}
 
-		require.Greater(t, reads.Load(), int64(300))
+		require.Positive(t, reader.Status().Reads.Ordered)
+		require.Greater(t, reads.Load(), int64(50))
 		for _, r := range reader.Status().Replicas {
 			require.Zero(t, r.Disagreed)
 		}
