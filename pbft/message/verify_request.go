@@ -17,7 +17,8 @@ func (d *Door) checkRequests(list []Request, most int) error {
 	if err := d.checkList(list, most); err != nil {
 		return err
 	}
-	return d.checkSignatures(list)
+	_, err := d.checkSignatures(list)
+	return err
 }
 
 // checkList checks requests except for their own signatures.
@@ -50,8 +51,8 @@ func (d *Door) checkRequest(r *Request) error {
 	return nil
 }
 
-// checkForwarded checks requests that a replica forwards. If clients do not sign, a replica may send only its own
-// requests (spec X6).
+// checkForwarded checks requests that a replica forwards, except for their own signatures. If clients do not sign, a
+// replica may send only its own requests (spec X6).
 func (d *Door) checkForwarded(from ReplicaID, m *Requests) error {
 	if m.From != 0 {
 		return ErrSender
@@ -64,5 +65,5 @@ func (d *Door) checkForwarded(from ReplicaID, m *Requests) error {
 			}
 		}
 	}
-	return d.checkRequests(m.List, d.limits.Requests)
+	return d.checkList(m.List, d.limits.Requests)
 }
