@@ -20,6 +20,7 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/protocol/dispersal"
 	"github.com/twothirds-bft/twothirds/internal/protocol/statements"
+	"github.com/twothirds-bft/twothirds/internal/protocol/waste"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
@@ -77,6 +78,7 @@ type Node struct {
 	level      Level
 	reserver   reserver
 	pieces     dispersal.Table
+	waste      *waste.Ledger
 }
 
 // earlyMax bounds the messages that a newcomer holds. The core gets further ones at once, and drops most of them.
@@ -94,6 +96,7 @@ func New(cfg Config, from core.Restored) (*Node, error) {
 	members := c.Members()
 	key := members.At(members.Index(cfg.Core.Self)).Key
 	n := &Node{cfg: cfg, core: c, key: key, filler: transfer.Filler(key), reserver: reserver{queued: map[message.PublicKey]bool{}}}
+	n.waste = n.newLedger(from.Now)
 	n.resetStatements(from.Now)
 	return n, nil
 }
@@ -113,12 +116,14 @@ func (n *Node) Step(now clock.Instant, v message.Verified) {
 		n.early = append(n.early, v)
 		return
 	}
+	pooled := n.core.Pooled()
 	if p, ok := m.(*message.Piece); ok {
 		n.movePieces()
 		n.pieces.Add(v.From(), p)
 	} else if m != nil && !n.hear(now, v) {
 		n.step(now, v)
 	}
+	n.chargeRequests(now, v, pooled)
 	if len(n.early) > 0 && !n.core.Newcomer() {
 		list := n.early
 		n.early = nil

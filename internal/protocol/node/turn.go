@@ -66,6 +66,7 @@ func (n *Node) Output(now clock.Instant) (out core.Output, more bool, err error)
 		return core.Output{Persist: out.Persist, Fault: out.Fault}, false, nil //nolint:nilerr // the driver logs the fault before it stops
 	}
 	n.noteOpenings(&out)
+	n.creditLinks(now, &out)
 	for i := range out.Execute {
 		n.pieces.Decided(int(out.Execute[i].Block.Header.PayloadSize))
 	}

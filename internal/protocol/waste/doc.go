@@ -1,0 +1,42 @@
+// Package waste makes a link pay for work that leads nowhere. It implements the rule D6 of docs/protocol/policy.md.
+//
+// The package is pure: callers supply the time, and stop reading a link for as long as a [Ledger] says. Nothing is
+// dropped and nobody is banned, so a wrong answer can cost throughput, but never safety.
+//
+// # Why the simple ways fail
+//
+// Each link has one message in verification at a time. That keeps a flood from starving the other links, but still gives
+// it a processor of every correct replica. Three cures suggest themselves:
+//
+//   - Punishing forgeries misses most floods. A valid block that nobody has proposed costs as much, and so do valid
+//     requests without a session.
+//   - Timing a link's reader blames its peer for a pause of this process. Work is therefore counted (prices.go).
+//   - Charging for all that turns out to be useless lets an attacker frame a correct member. A client can give it requests
+//     that the primary will refuse. A faulty primary can have it vote for blocks that are never decided, relay their
+//     pieces, or vote at full speed while this replica gets no block at all.
+//
+// # Debt and credit
+//
+// Each link has a debt, which it pays off with a sixteenth of a processor. Its reader waits while more than two seconds
+// of that are owed. A member also has credit, which pays first. The sender's side of the protocol limits each kind of useless
+// message that a correct member can be made to send, and the credit mirrors those limits:
+//
+//	what a correct member sends              its limit                what earns the credit
+//	votes and pieces                         a few for each block     each decided block
+//	the same, for abandoned blocks           the window (N1, P4)      each view
+//	retransmissions, pings and answers       one set an interval (S3) time
+//	requests that the pool does not admit    its charge (T9)          time, decided requests and their bytes
+//	the same again, once they are uncached   1,024 at a time (T9)     the signatures that displace them
+//
+// All members earn the same credit, so the protocol loop only adds to one counter, and each reader catches up with it.
+// Credit does not pay for what no correct member sends, such as a forgery, or a body of another member's view.
+//
+// A client has no credit, because keys are free. Instead, each of its decided requests takes back the charge for one copy.
+//
+// # Invariants
+//
+//  1. No client or faulty member can have a correct member's link paused, and no user that of a correct gateway.
+//  2. The primary is never paused, and no member is while the replica suspects the primary or changes views.
+//  3. A link that sends nothing more is read again within ten seconds.
+//  4. Without waste, a frame allocates nothing here, and takes no lock that another link uses.
+package waste
