@@ -13,7 +13,7 @@ import (
 //   - Fill goes only to a faulty primary, so that its view looks fully loaded.
 //   - Frame goes only to the backups of a correct primary, so that it seems to omit requests.
 //
-// A faulty primary has these clients' keys, so their requests need neither its incoming link nor its rations.
+// A faulty primary has these clients' keys, so their requests need neither its incoming link nor its ration.
 type collusion struct {
 	w     *world
 	ticks int

@@ -64,11 +64,13 @@ func (p *processor) reset(cores int) {
 type thread struct {
 	jobs []job // the first is with the processor
 	life int   // of the processor when they were queued
+
+	pause func() time.Duration // how long the next job must wait at least; may be nil
 }
 
 func (t *thread) put(p *processor, j job) {
 	if t.life != p.life {
-		*t = thread{life: p.life}
+		*t = thread{life: p.life, pause: t.pause}
 	}
 	t.jobs = append(t.jobs, j)
 	if len(t.jobs) == 1 {
@@ -76,7 +78,27 @@ func (t *thread) put(p *processor, j job) {
 	}
 }
 
+// sleeps reports whether the next job must wait, and then plans another attempt.
+func (t *thread) sleeps(p *processor) bool {
+	if t.pause == nil {
+		return false
+	}
+	wait, life := t.pause(), p.life
+	if wait == 0 {
+		return false
+	}
+	p.w.after(wait, func() {
+		if p.life == life {
+			t.begin(p)
+		}
+	})
+	return true
+}
+
 func (t *thread) begin(p *processor) {
+	if t.sleeps(p) {
+		return
+	}
 	p.put(func() (time.Duration, func()) {
 		cost, then := t.jobs[0]()
 		return cost, func() {

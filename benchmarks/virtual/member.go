@@ -53,8 +53,13 @@ func (m *member) send(to message.ReplicaID, msg message.Message) {
 	if m.last == nil || m.last.msg != msg {
 		m.last = m.r.pack(msg)
 	}
-	if msg.Kind() == message.KindRequests {
-		if m.r.connections[to].out.first.bytes > queueBytesMax {
+	if faulty.InFlood(msg) {
+		c := m.r.connections[to]
+		queue := &c.out.first
+		if msg.Kind() == message.KindBody {
+			queue = &c.out.urgent
+		}
+		if queue.bytes > queueBytesMax || len(c.handler.jobs) > unreadMax {
 			return
 		}
 		m.r.w.flooded += int64(m.last.bytes)
@@ -64,6 +69,9 @@ func (m *member) send(to message.ReplicaID, msg message.Message) {
 
 // queueBytesMax stands for the transport's limit, beyond which a flood would be dropped at its sender.
 const queueBytesMax = 4 << 20
+
+// unreadMax stands for the same limit while the receiver pauses the link. It counts frames.
+const unreadMax = 128
 
 func (m *member) feed(from message.ReplicaID, q *message.Requests) {
 	m.r.receive(m.r.w.replicas[from].pack(q))

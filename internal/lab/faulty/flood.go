@@ -2,6 +2,7 @@ package faulty
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/adversary/liar"
@@ -26,6 +27,19 @@ func floodOp(size int) []byte {
 	return append([]byte(FloodOp), make([]byte, max(size-len(FloodOp), 0))...)
 }
 
+// floodRequest returns the type and the contents of a flood's requests. A bundle is cut to the size of one operation.
+func (m *Member) floodRequest() (message.RequestType, []byte) {
+	op := floodOp(m.Size)
+	if m.Bundle == 0 {
+		return message.RequestOperation, op
+	}
+	bundle := message.AppendBundle(nil, slices.Repeat([][]byte{op}, min(m.Bundle, sizeMax/len(op))))
+	if m.FloodReads {
+		return message.RequestQuery, bundle
+	}
+	return message.RequestBundle, bundle
+}
+
 const (
 	inventedKeys     = 64  // of each faulty member
 	floodOutstanding = 256 // operations in each session
@@ -46,13 +60,16 @@ type flood struct {
 	member  *Member
 	env     *liar.Env
 	host    Host
+	kind    message.RequestType
 	op      []byte
+	wasted  uint64 // frames of waste so far
 	senders map[message.PublicKey]*sender
 }
 
 func (m *Member) floods(e *liar.Env, h Host) liar.Sender {
 	f := &flood{member: m, env: e, host: h, senders: make(map[message.PublicKey]*sender)}
-	f.op = floodOp(m.Size)
+	f.kind, f.op = m.floodRequest()
+	f.waste()
 	first := int(e.Self) * (inventedKeys + 1)
 	if m.Filler > 0 {
 		f.fill(&sender{key: h.Invent(first + inventedKeys)})
@@ -132,7 +149,7 @@ func (f *flood) request(s *sender) message.Request {
 		q = message.Request{Type: message.RequestOpen, Number: s.nonce}
 	} else {
 		s.number++
-		q = message.Request{Session: s.session, Number: s.number, Awaited: s.number - min(s.number-1, floodOutstanding), Op: f.op}
+		q = message.Request{Type: f.kind, Session: s.session, Number: s.number, Awaited: s.number - min(s.number-1, floodOutstanding), Op: f.op}
 	}
 	q.Client = s.key.Public()
 	_ = f.env.Door.SignRequest(s.key, &q) // signing with an in-memory key cannot fail
@@ -142,7 +159,7 @@ func (f *flood) request(s *sender) message.Request {
 // learnSessions notes the sessions that a proposed block opens. If the block was dispersed, the sender tries again.
 func (f *flood) learnSessions(msg message.Message) {
 	body, ok := msg.(*message.Body)
-	if !ok || f.member.Size == 0 {
+	if !ok || f.member.Size+f.member.Bundle == 0 {
 		return
 	}
 	p, err := message.ParseBatch(body.Raw)

@@ -35,9 +35,11 @@ type Member struct {
 
 	Filler, Own, Invented int // requests per second
 	Cover, Fill, Frame    int // likewise, of colluding clients
-	Size, Large           int
+	Size, Large, Bundle   int
 
-	FloodOverdue, FloodLeading, Pulls bool
+	Forged, Sessionless, Unproposed int // frames per second
+
+	FloodOverdue, FloodLeading, FloodReads, Pulls bool
 
 	Mute, Lagging, Behind, Ahead, FullWindow, NoTip, Suspect bool
 
@@ -95,6 +97,10 @@ func (m *Member) validate(n int) error {
 		return errors.New("flood-overdue and flood-leading describe a flood; set own or invented too")
 	case m.Own+m.Invented == 0 && !m.Colludes() && m.Size > 0:
 		return errors.New("size describes a flood or colluding clients; set own or invented too, or one of cover, fill and frame")
+	case m.Own+m.Invented == 0 && m.Bundle > 0:
+		return errors.New("bundle describes a flood; set own or invented too")
+	case m.FloodReads && m.Bundle == 0:
+		return errors.New("flood-reads describes the bundles of a flood; set bundle too")
 	case m.Large > 0 && !m.Colludes():
 		return errors.New("large describes colluding clients; set cover, fill or frame too")
 	case m.Ramp > 0 && m.Direct == Omit:
@@ -150,8 +156,10 @@ func (m *Member) Consecutive(n int) (most int) {
 	return most
 }
 
-// Floods reports whether the member or its clients send requests or pulls that they have no need for.
-func (m *Member) Floods() bool { return m.Own+m.Invented > 0 || m.Pulls || m.Lagging || m.Colludes() }
+// Floods reports whether the member or its clients send requests, blocks or pulls that they have no need for.
+func (m *Member) Floods() bool {
+	return m.Own+m.Invented+m.Forged+m.Sessionless+m.Unproposed > 0 || m.Pulls || m.Lagging || m.Colludes()
+}
 
 // Colludes reports whether faulty clients help the member. The host must run those, which only a simulation does.
 func (m *Member) Colludes() bool { return m.Cover+m.Fill+m.Frame > 0 }

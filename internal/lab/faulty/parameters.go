@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // parameter is one field of a Member.
@@ -54,9 +56,14 @@ func (m *Member) parameters() []parameter {
 		{"own", number{&m.Own, rateMax, rates}, 15, "requests per second that it floods under its own key"},
 		{"invented", number{&m.Invented, rateMax, rates}, 20, "requests per second that it floods under invented keys"},
 		{"size", number{&m.Size, sizeMax, []int{64, 1024, 16384, sizeMax}}, 40, "bytes in each operation of a flood (default: it only opens sessions), cover, fill or frame"},
+		{"bundle", number{&m.Bundle, message.BundleMax, []int{16, message.BundleMax}}, 40, "operations in each request of a flood, within 60,000 bytes"},
+		{"flood-reads", &m.FloodReads, 30, "those bundles hold ordered queries"},
 		{"flood-overdue", &m.FloodOverdue, 40, "it reports the requests of a flood as overdue"},
 		{"flood-leading", &m.FloodLeading, 50, "it floods only under a faulty primary"},
 		{"pulls", &m.Pulls, 5, "it keeps pulling the chain from its start"},
+		{"forged", number{&m.Forged, rateMax, rates}, 4, "frames per second of 256 requests, one of which is forged"},
+		{"sessionless", number{&m.Sessionless, rateMax, rates}, 4, "frames per second of 256 valid requests without a session"},
+		{"unproposed", number{&m.Unproposed, rateMax, rates}, 4, "valid blocks per second of 256 requests, which nobody has proposed"},
 
 		{"cover", number{&m.Cover, rateMax, []int{5, 25, 60, 100}}, 25, "requests per second that clients send to all, and it orders at once (class C)"},
 		{"fill", number{&m.Fill, rateMax, rates}, 10, "requests per second with which clients beside it fill its blocks (class C)"},

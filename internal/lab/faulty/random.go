@@ -62,6 +62,7 @@ func (m *Member) tidy() {
 	if m.Own+m.Invented == 0 {
 		m.FloodOverdue = false
 		m.FloodLeading = false
+		m.Bundle = 0
 	}
 	if !m.Colludes() {
 		m.Large = 0
@@ -69,9 +70,11 @@ func (m *Member) tidy() {
 	rate := (m.Own+m.Invented)*len(m.Replicas) + max(m.Cover+m.Fill, m.Frame)
 	if rate > 0 {
 		m.Size = min(m.Size, floodBytesMax/rate)
-		return
+		m.Bundle = min(m.Bundle, floodBytesMax/rate/max(m.Size, len(FloodOp)))
+	} else {
+		m.Size = 0
 	}
-	m.Size = 0
+	m.FloodReads = m.FloodReads && m.Bundle > 0
 }
 
 func (p *parameter) take(from parameter) {
