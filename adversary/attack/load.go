@@ -112,7 +112,7 @@ var load = []*Attack{
 			{File: "a80-forwarded", Seeds: 1, Want: Want{Burned: none, Checks: 2.5}},
 			{File: "a80-overdue", Seeds: 1, Want: Want{Burned: none, Latency: clock.Second}},
 		},
-		Weak: []string{"M207", "M208", "M209"},
+		Weak: []string{"M207"},
 	},
 	{
 		ID: "A81", Name: "a primary with a goal",

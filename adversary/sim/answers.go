@@ -111,7 +111,12 @@ func (h *host) onRead(c *simClient, m *message.Read) {
 // up (spec Q4).
 func (h *host) serveReads() {
 	for p := h.reads.Next(); p != nil; p = h.reads.Next() {
-		c := h.w.clients[slices.IndexFunc(h.w.clients, func(c *simClient) bool { return c.key == p.Client })]
+		i := slices.IndexFunc(h.w.clients, func(c *simClient) bool { return c.key == p.Client })
+		if i < 0 { // a flood's
+			h.app.AnswerRead(p.Client, p.Read, func() bool { return true })
+			continue
+		}
+		c := h.w.clients[i]
 		more := func() bool { return !chance(h.src, "cut", 10) }
 		if p.Watch != nil {
 			h.serveWatch(c, p, more)

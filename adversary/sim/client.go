@@ -182,6 +182,9 @@ func (c *simClient) deliver(h *host, m *message.Requests) {
 
 // onClientRequests handles requests that arrive on a client link. The client may be a Byzantine replica.
 func (h *host) onClientRequests(client message.PublicKey, m *message.Requests) {
+	if h.pausesClient(client) {
+		return
+	}
 	if h.rations != nil {
 		if wait := h.rations.FromClient(h.now(), client, m.List); wait > 0 {
 			h.schedule(h.w.now.Add(wait), func() { h.admit(client, m) })
@@ -197,6 +200,7 @@ func (h *host) admit(client message.PublicKey, m *message.Requests) {
 	m.List = slices.Clone(m.List)
 	v, err := h.validator.VerifyClient(client, m)
 	if err != nil {
+		h.node.Waste().OnRefused(h.now(), client, m.Kind(), h.w.frameBytes(m))
 		return
 	}
 	if h.rations != nil {

@@ -20,6 +20,9 @@ const (
 	FloodEarly      FloodKind = "early"      // operations in sessions that a later block might open
 	FloodOwn        FloodKind = "own"        // like operations, but Replica submits them under its own key
 	FloodCostly     FloodKind = "costly"     // like operations, but in full bundles, each of which uses up the budget of its block
+	FloodBundles    FloodKind = "bundles"    // like operations, but in bundles
+	FloodQueries    FloodKind = "queries"    // like bundles, but of ordered queries
+	FloodReads      FloodKind = "reads"      // READs with many queries, which are not ordered
 )
 
 // crowd sends the next request of a flood that has a Kind.
@@ -28,6 +31,10 @@ func (f *flood) crowd() {
 	h, signer := w.hosts[f.Replica], f.ring.Signer(firstFloodKey+int(f.sent)%f.Keys)
 	if f.Kind == FloodOwn {
 		signer = h.signer
+	}
+	if f.Kind == FloodReads {
+		h.onGreedyRead(signer.Public(), f.sent)
+		return
 	}
 	r := f.crowdingRequest(signer.Public())
 	w.issue(signer, &r)
@@ -59,7 +66,12 @@ func (f *flood) crowdingRequest(key message.PublicKey) message.Request {
 		return message.Request{Type: message.RequestOpen, Client: key, Number: 1}
 	}
 	r.Session, r.Awaited = sessions.list[i].id, f.sent-min(f.sent-1, aheadMost)
-	if f.Kind == FloodCostly {
+	switch f.Kind {
+	case FloodBundles:
+		r.Type, r.Op = message.RequestBundle, message.AppendBundle(nil, f.w.greedyList(r.Op))
+	case FloodQueries:
+		r.Type, r.Op = message.RequestQuery, message.AppendBundle(nil, f.w.greedyList(wideMask))
+	case FloodCostly:
 		fit := (f.w.validator.Limits().OpBytes - message.BundleSize(nil)) / (4 + costBytes)
 		ops := slices.Repeat([][]byte{cost{written: sharedBytes}.operation()}, min(fit, message.BundleMax))
 		r.Type, r.Op = message.RequestBundle, message.AppendBundle(nil, ops)
@@ -71,8 +83,10 @@ func (f *flood) crowdingRequest(key message.PublicKey) message.Request {
 func (c *checks) flood(f *Flood) {
 	c.times("a flood", f.From, f.To)
 	c.replicas("a flood", []int{f.Replica})
-	c.must(slices.Contains([]FloodKind{"", FloodOpenings, FloodOperations, FloodEarly, FloodOwn, FloodCostly}, f.Kind),
-		"unknown kind of flood %q; use openings, operations, early, own or costly", f.Kind)
+	c.must(slices.Contains([]FloodKind{"", FloodOpenings, FloodOperations, FloodEarly, FloodOwn, FloodCostly, FloodBundles, FloodQueries, FloodReads}, f.Kind),
+		"unknown kind of flood %q; use openings, operations, early, own, costly, bundles, queries or reads", f.Kind)
+	c.must(f.Kind != FloodReads && f.Kind != FloodQueries || c.s.Reads, "a flood of queries or reads needs replicas that answer them; set reads")
+	c.must(f.Kind != FloodReads || !f.Forwarded, "members forward no reads; remove forwarded")
 	c.must(f.Kind != "" || f.Replica == 0 && f.Bytes == 0 && !f.Forwarded, "replica, bytes and forwarded need a kind of flood")
 	c.must(!f.Forwarded || len(c.s.Byzantine) > 0, "only a Byzantine replica forwards a flood; add one or remove forwarded")
 	c.must(f.Forwarded || !f.Overdue, "only a member can report a request as overdue; set forwarded or remove overdue")
@@ -110,7 +124,7 @@ func (g *gen) crowd() {
 func (g *gen) forwardFloods() {
 	for i := range g.s.Floods {
 		f := &g.s.Floods[i]
-		if f.Kind != "" && f.Kind != FloodOwn && len(g.s.Byzantine) > 0 && g.s.Byzantine[0].Replica != f.Replica {
+		if f.Kind != "" && f.Kind != FloodOwn && f.Kind != FloodReads && len(g.s.Byzantine) > 0 && g.s.Byzantine[0].Replica != f.Replica {
 			f.Forwarded = chance(g.src, "forwarded", 50)
 			f.Overdue = f.Forwarded && chance(g.src, "overdue", 50)
 		}

@@ -78,7 +78,9 @@ func present(sc *sim.Scenario) (out []string) {
 	has("upgrade", len(sc.Levels.Older) > 0)
 	for _, f := range sc.Floods {
 		has("session-flood", f.Kind == "")
-		has("request-flood", f.Kind != "" && f.Kind != sim.FloodCostly)
+		greedy := f.Kind == sim.FloodBundles || f.Kind == sim.FloodQueries || f.Kind == sim.FloodReads
+		has("greed", greedy)
+		has("request-flood", f.Kind != "" && f.Kind != sim.FloodCostly && !greedy)
 	}
 	has("small-pool", sc.Pool > 0)
 	has("proofs", sc.Proofs)

@@ -22,6 +22,8 @@ var goals = []goal{
 	{Fault{"cut-terms", "goals", "a Byzantine replica tries to shorten the terms of correct primaries"}, (*gen).planTerms, pursue("cut-terms")},
 	{Fault{"regain-turn", "goals", "a convicted replica tries to lead again"}, (*gen).planTerms, pursue("regain-turn")},
 	{Fault{"spend-budget", "goals", "a Byzantine primary tries to have the clients' operations postponed in every block"}, nil, (*gen).spendBudget},
+	{Fault{"waste-work", "goals", "a Byzantine backup tries to keep a replica busy with forged or useless messages"}, nil, (*gen).wasteWork},
+	{Fault{"pause-others", "goals", "a Byzantine primary and its clients try to have a correct member's link paused"}, nil, (*gen).pauseOthers},
 }
 
 // pursue returns the function that gives a replica the named behaviour.

@@ -161,6 +161,7 @@ var toleratedFaults = []struct {
 	{Fault{"small-pool", "pools", "the request pools are so small that they fill up"}, 75, func(g *gen) { g.s.Pool = 2 << g.draw("pool", 4) }},
 	{Fault{"request-flood", "pools", "an attacker competes with the clients for space in pools and blocks"}, 75, (*gen).crowd},
 	{Fault{"lag", "lags", "a replica falls behind, and load and faults go on while it catches up"}, 12, (*gen).fallBehind},
+	{Fault{"greed", "pools", "one client floods a replica with bundles, ordered queries or reads"}, 30, (*gen).greed},
 }
 
 // noFaultWeight returns the weight with which a replica that may fail stays correct. With log compaction or a lag,

@@ -27,6 +27,7 @@ const (
 	replayed            = "replay arrived"
 	replayedView        = "replay arrived in another view"
 	replayedLife        = "replay arrived after a restart"
+	linkPaused          = "link paused for waste"
 	droppedUnverified   = "message dropped unverified"
 	timerLate           = "timer fired late"
 	tornLog             = "log torn"
@@ -138,7 +139,7 @@ func Expected() []string {
 		stateCertified, logCut, stateInstalled, startedAbove, snapshotReplaced, fillerExecuted, requestPostponed, bundleDivided, resultProven,
 		epochBegun, stepApplied, changeIgnored, memberRemoved, removedStays, switchedBehind, switchedInViewChange,
 		readAnswered, readOrdered, readStale, readFrom, readWaited, readAbstained, readSwitched, watchParked, watchExpired, watchSurveyed,
-		dispersalAsked, bodyDecoded, decodedInLaterView, decodedInLaterEpoch, decodedAfterRestart, decodedByObserver, replyLeftOut,
+		dispersalAsked, bodyDecoded, decodedInLaterView, decodedInLaterEpoch, decodedAfterRestart, decodedByObserver, replyLeftOut, linkPaused,
 	}
 }
 

@@ -311,6 +311,7 @@ func (h *host) sendAll(list []transfer.Outgoing) bool {
 		if q, ok := m.Msg.(*message.FetchState); ok && !h.w.oracle.vouched[q.Root] {
 			h.states.requested = true
 		}
+		h.node.Waste().OnSent(m.To, m.Msg)
 		h.send([]core.Outgoing{{To: m.To, Msg: m.Msg}})
 		if h.core == nil {
 			return false
