@@ -124,6 +124,7 @@ func (s *replicaScrape) collectRequests() {
 		s.out.value(rejections, float64(m.Rejections[i].Load()), reason)
 	}
 	s.out.value(throttled, float64(m.ClientPauses.Load())/1e6)
+	s.out.value(paused, float64(m.ClientWaste.Load())/1e9)
 	s.out.value(held, float64(m.HeldRequests.Load()))
 	s.out.value(busy, s.Busy.Seconds())
 	s.out.value(sessions, float64(m.Sessions.Load()))
@@ -209,6 +210,7 @@ func (s *replicaScrape) collectLinks() {
 			s.out.flag(peerConnected, l.Connected, peer)
 			s.out.value(peerSent, float64(l.BytesOut), peer)
 			s.out.value(peerReceived, float64(l.BytesIn), peer)
+			s.out.value(peerPaused, float64(s.measures.MemberWaste(s.members.At(k).ID).Load())/1e9, peer)
 		} else if l.Connected {
 			connected++
 		}

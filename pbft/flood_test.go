@@ -31,8 +31,8 @@ func inventOpenings(t *testing.T, door *message.Door, n int) transport.Frame {
 }
 
 // A faulty member sends each replica its own 800 openings of invented keys, again and again for two seconds, while
-// another member submits operations. Replicas drop most of the flood unverified, all operations succeed, and the
-// primary is not suspected for the requests that it drops (spec D2, T1).
+// another member submits operations. All operations succeed, the copies are not verified again, and the primary is not
+// suspected (spec T1, T10).
 func TestMemberFlood(t *testing.T) {
 	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
@@ -62,7 +62,7 @@ func TestMemberFlood(t *testing.T) {
 		for _, r := range c.reps[:3] {
 			s := r.Status()
 			require.Zero(t, s.Stats.Suspects)
-			require.Greater(t, s.Frames.Excess, uint64(7000), "of 8000")
+			require.Less(t, s.Checked, uint64(2000), "of 8000")
 			require.Less(t, s.Stats.Requests, uint64(1200), "of 2400")
 		}
 	})

@@ -269,8 +269,6 @@ var all = []Bug{
 	{ID: "M204", Class: Directed, Layer: Core, Rule: "T10 D1", What: "one source can fill the lists of requests that come before their sessions"},
 	{ID: "M206", Class: Directed, Layer: Core, Rule: "T10", What: "overdue requests and those of the replica itself are evicted"},
 	{ID: "M207", Class: Directed, Layer: Verify, Rule: "D2", What: "new client keys are not rate-limited"},
-	{ID: "M208", Class: Directed, Layer: Verify, Rule: "D2", What: "the requests that a member forwards are not rate-limited"},
-	{ID: "M209", Class: Directed, Layer: Verify, Rule: "D2 T9", What: "an overdue request is dropped if it exceeds a member's rate limit"},
 	{ID: "M210", Class: Directed, Layer: Core, Rule: "T10", What: "a long request costs its source one turn, like a short one"},
 	{ID: "M211", Class: Directed, Layer: Core, Rule: "T9", What: "overdue requests fill whole blocks on a slow link"},
 	{ID: "M220", Class: Directed, Layer: Message, Rule: "G1", What: "a change that was signed in an earlier epoch is valid again"},

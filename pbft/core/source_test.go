@@ -167,7 +167,7 @@ func TestAheadListIsShared(t *testing.T) {
 	require.Equal(t, []string{"z", "a"}, s.proposed())
 }
 
-// Spec T9, D2: a primary drops all forwarded requests except the overdue ones, as it may under a flood. It proposes one
+// Spec T9, T10: a primary drops all forwarded requests except the overdue ones, as it may under a flood. It proposes one
 // of those in each half timeout, so it is not suspected.
 func TestRationingPrimaryIsNotSuspected(t *testing.T) {
 	s := play(t, "new n=4 interval=256 batch=16", "run in=1s")

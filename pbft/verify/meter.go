@@ -29,3 +29,17 @@ func (m *Meter) VerifyAll(keys []message.PublicKey, msgs, sigs [][]byte) bool {
 	m.checked.Add(uint64(len(keys)))
 	return m.keys.VerifyAll(keys, msgs, sigs)
 }
+
+// metered is a validator that counts the signatures of one member's link (spec D6).
+type metered struct {
+	validator *message.Door
+	meter     *Meter
+}
+
+func newMetered(validator *message.Door) (m metered) {
+	m.validator = validator.Wrapping(func(keys message.Verifier) message.Verifier {
+		m.meter = NewMeter(keys)
+		return m.meter
+	})
+	return m
+}

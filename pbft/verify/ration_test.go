@@ -81,25 +81,16 @@ func TestHealthQuestionsOfNewClientsAreRationed(t *testing.T) {
 	})
 }
 
-// Forwarded requests beyond a member's ration are dropped without being verified, but an overdue one is not (spec D2,
-// T9).
-func TestForwardedRequestsAreRationed(t *testing.T) {
+// The ration does not apply to the requests that a member forwards (spec D2).
+func TestForwardedRequestsAreNotRationed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(t)
 		p := w.rationed(t, nil)
-		before := w.keys.count()
-		v, err := p.Member(3, w.openings(t, 100, 300, false))
-		require.NoError(t, err)
-		require.Len(t, v.Message().(*message.Requests).List, rationBurst)
-		_, err = p.Member(3, w.openings(t, 400, 10, false))
-		require.ErrorIs(t, err, verify.ErrStale)
 
-		v, err = p.Member(3, w.openings(t, 500, 10, true))
+		v, err := p.Member(3, w.openings(t, 100, 300, false))
+
 		require.NoError(t, err)
-		require.Len(t, v.Message().(*message.Requests).List, 1)
-		require.Equal(t, w.ring.Signer(500).Public(), v.Message().(*message.Requests).List[0].Client)
-		require.Equal(t, rationBurst+1, w.keys.count()-before)
-		require.EqualValues(t, 320-rationBurst-1, p.Counts().Excess)
+		require.Len(t, v.Message().(*message.Requests).List, 300)
 	})
 }
 
@@ -138,22 +129,50 @@ func TestRefusedFramesDoNotEnlargeRations(t *testing.T) {
 			require.ErrorIs(t, err, message.ErrSender)
 		}
 		time.Sleep(600 * time.Millisecond)
-		v, err := p.Member(3, w.openings(t, 400, 300, false))
-		require.NoError(t, err)
-		require.Len(t, v.Message().(*message.Requests).List, rationBurst)
+		began := time.Now()
+		_, _ = p.Client(message.PublicKey{10}, w.openings(t, 400, rationBurst+1, false))
+		require.Positive(t, time.Since(began))
 	})
 }
 
-// Rations apply only to the requests that members forward. A vote passes, and a replica that is no member has no ration
-// to look up (spec D2).
-func TestRationsLeaveOtherFramesToValidation(t *testing.T) {
+// The signatures of a member's frame are counted even if it is refused, but not those in the cache (spec D6).
+func TestCountedMember(t *testing.T) {
 	w := newFixture(t)
+	w.validator.Remember(new(verify.Memory))
 	p := verify.New(w.validator, 1)
-	p.Ration(bubbleClock{time.Now()}, nil)
 
-	_, err := p.Member(1, w.frame(t, 1, &message.Suspect{View: 1}))
+	v, signatures, err := p.CountedMember(1, w.openings(t, 100, 300, false))
+	require.NoError(t, err)
+	require.Equal(t, 300, signatures)
+	require.Equal(t, 300, v.Signatures())
+
+	forged := w.openings(t, 395, 10, false)
+	forged[len(forged)-10]++
+	_, signatures, err = p.CountedMember(1, forged)
+	require.ErrorIs(t, err, message.ErrSignature)
+	require.Equal(t, 5, signatures)
+
+	_, _, err = p.CountedMember(7, forged)
+	require.ErrorIs(t, err, message.ErrSender)
+}
+
+// Each client of a batch pays for its own new signatures (spec D6).
+func TestSignaturesOfBatch(t *testing.T) {
+	w := newFixture(t)
+	w.validator.Remember(new(verify.Memory))
+	var keys []message.PublicKey
+	var list []*message.Requests
+	for i := 10; i < 13; i++ {
+		m, err := wire.Decode(w.openings(t, i, 1, false))
+		require.NoError(t, err)
+		keys = append(keys, w.ring.Signer(i).Public())
+		list = append(list, m.(*message.Requests))
+	}
+	_, err := w.validator.VerifyClient(keys[1], list[1])
 	require.NoError(t, err)
 
-	_, err = p.Member(7, w.openings(t, 100, 1, false))
-	require.ErrorIs(t, err, message.ErrSender)
+	v, err := w.validator.VerifyClients(keys, list)
+
+	require.NoError(t, err)
+	require.Equal(t, []int{1, 0, 1}, []int{v[0].Signatures(), v[1].Signatures(), v[2].Signatures()})
 }

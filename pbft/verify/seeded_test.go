@@ -14,8 +14,6 @@ func TestSeededBugs(t *testing.T) {
 		"M52": "TestFilter",
 
 		"M207": "TestNewClientsWait",
-		"M208": "TestForwardedRequestsAreRationed",
-		"M209": "TestForwardedRequestsAreRationed",
 
 		"M241": "TestPoolBeginsAnEpoch",
 

@@ -32,6 +32,7 @@ type Replica struct {
 	BodiesWhole, BodiesDecoded atomic.Uint64 // received in one frame, and in pieces
 
 	ClientPauses atomic.Int64 // microseconds for which the throttle has paused links, summed over all clients
+	ClientWaste  atomic.Int64 // nanoseconds for which their links were paused for waste (spec D6)
 	HeldRequests atomic.Int64 // that have waited for the agreed time
 
 	// The stages of a request: from its arrival to a block, from there to the decision, from there to the start of the
@@ -53,6 +54,7 @@ type Replica struct {
 	ChangesLeft atomic.Int64                  // see message.Epochs.ChangesLeft
 
 	primaries sync.Map // from message.ReplicaID to *Primary
+	waste     sync.Map // from message.ReplicaID to *atomic.Int64
 
 	// These do not change once the replica has started.
 	SessionsMax int
@@ -76,6 +78,15 @@ func (r *Replica) Under(id message.ReplicaID) *Primary {
 		p, _ = r.primaries.LoadOrStore(id, new(Primary))
 	}
 	return p.(*Primary)
+}
+
+// MemberWaste returns the nanoseconds for which a member's link was paused for waste (spec D6).
+func (r *Replica) MemberWaste(id message.ReplicaID) *atomic.Int64 {
+	p, ok := r.waste.Load(id)
+	if !ok {
+		p, _ = r.waste.LoadOrStore(id, new(atomic.Int64))
+	}
+	return p.(*atomic.Int64)
 }
 
 // State measures the database of package state. Its methods are safe for concurrent use.

@@ -9,16 +9,16 @@ const burst = clock.Second
 type bucket struct{ spent clock.Instant }
 
 // take returns how long the caller must wait for units tokens, at rate tokens per second. If the wait is at most most,
-// it spends the tokens and returns true.
-func (b *bucket) take(now clock.Instant, units, rate int, most clock.Duration) (wait clock.Duration, ok bool) {
-	wait = clock.Duration(units) * clock.Second / clock.Duration(rate)
+// it spends the tokens.
+func (b *bucket) take(now clock.Instant, units, rate int, most clock.Duration) clock.Duration {
+	wait := clock.Duration(units) * clock.Second / clock.Duration(rate)
 	if b.spent.IsZero() {
 		wait -= burst
 	} else {
 		wait -= min(now.Sub(b.spent), burst)
 	}
-	if ok = wait <= most; ok {
+	if wait <= most {
 		b.spent = now.Add(wait)
 	}
-	return max(wait, 0), ok
+	return max(wait, 0)
 }

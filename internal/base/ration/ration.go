@@ -1,6 +1,6 @@
-// Package ration rate-limits the work that new client keys and forwarding members can cause while established clients
-// are active (spec D2). Each such limit is called a ration. The package is a pure state machine: the caller supplies
-// the time, and waits or drops requests as it is told.
+// Package ration rate-limits the work that new client keys can cause while established clients
+// are active (spec D2). Such a limit is called a ration. The package is a pure state machine: the caller supplies
+// the time, and waits as it is told.
 //
 // Round-robin scheduling alone is not enough. Every replica verifies, logs and executes what the primary admits, so a
 // source that fills all idle time raises the latency of the clients that wait for their replies. The ration of new keys
@@ -32,7 +32,7 @@ const (
 	period      = 500 * clock.Millisecond
 )
 
-// Rations are refilled once in each step, so that the requests of a flood share a few blocks. Each block costs all
+// The ration is refilled once in each step, so that the requests of a flood share a few blocks. Each block costs all
 // replicas signatures and a sync, however small it is.
 const step = 100 * clock.Millisecond
 
@@ -43,15 +43,6 @@ func stepStart(now clock.Instant) clock.Instant { return now.Add(-clock.Duration
 const (
 	probationStep = clock.Second
 	probationMax  = 10 * clock.Second
-)
-
-// Reading a frame costs time even if its requests are dropped. A member's link is paused if it has more than wasteRate
-// units a second dropped. That is meant to be well above what a correct member repeats (spec T9). An overdue request is
-// never dropped, so it counts as overdueWaste.
-const (
-	wasteRate    = 100_000
-	frameWaste   = 16
-	overdueWaste = 400
 )
 
 // keysMax is the minimum number of recent keys that are remembered. The maximum is twice that.
@@ -67,7 +58,6 @@ type Rations struct {
 	current, last activity                            // in this period and the one before
 	newcomers     bucket
 	trial         trial
-	forwarded     []forwarded // by member
 }
 
 // activity counts the units of established clients in a period.
@@ -78,20 +68,16 @@ type activity struct {
 
 func (a activity) total() int { return a.requests + a.reads }
 
-// forwarded holds a member's rations. Established keys have one of their own, so that a flood of invented keys at a
-// correct member does not displace their requests.
-type forwarded struct{ established, others, waste bucket }
-
 // New returns the rations of a replica that has seen no client yet.
 func New(members *message.Members) *Rations {
-	return &Rations{members: members, keys: make(map[message.PublicKey]clock.Instant), forwarded: make([]forwarded, members.Len())}
+	return &Rations{members: members, keys: make(map[message.PublicKey]clock.Instant)}
 }
 
-// SetMembers passes to the members of a later epoch. Clients stay established, and the members' rations begin again.
+// SetMembers passes to the members of a later epoch. Clients stay established.
 func (r *Rations) SetMembers(members *message.Members) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.members, r.forwarded = members, make([]forwarded, members.Len())
+	r.members = members
 }
 
 // FromClient returns how long the link of a client must wait before a message with these requests is verified. All keys
@@ -107,7 +93,7 @@ func (r *Rations) FromClient(now clock.Instant, key message.PublicKey, list []me
 }
 
 // FromReader is like FromClient for a READ, which costs as much as a request of its size. An established client's READ
-// counts as activity. It does not enlarge the rations, because it is much cheaper to make than a request.
+// counts as activity. It does not enlarge the ration, because it is much cheaper to make than a request.
 func (r *Rations) FromReader(now clock.Instant, key message.PublicKey, m *message.Read) clock.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -136,7 +122,7 @@ func (r *Rations) fromClient(now clock.Instant, key message.PublicKey, units int
 	if held {
 		limit = min(limit, r.trial.next.Sub(now))
 	}
-	wait, _ := r.newcomers.take(start, units, r.rate(), now.Sub(start)+limit)
+	wait := r.newcomers.take(start, units, r.rate(), now.Sub(start)+limit)
 	if wait > 0 && !held {
 		r.trial.begin(now, r.last.total())
 		r.newcomers, r.current.watched = bucket{}, r.current.total()
@@ -153,47 +139,9 @@ func (r *Rations) held(now clock.Instant) bool {
 	return now.Before(r.trial.next) && (watched || r.trial.harmful && !r.active())
 }
 
-// FromMember removes from m the requests that exceed the rations of the member with index i, and returns how long the
-// member's link must then pause. The member's own requests and an overdue one always stay (spec T9).
-func (r *Rations) FromMember(now clock.Instant, i int, m *message.Requests) clock.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.advance(now)
-	if i >= len(r.forwarded) {
-		return 0 // the index is from before SetMembers
-	}
-	f, own, kept, waste := &r.forwarded[i], r.members.At(i).Key, m.List[:0], 0
-	for k := range m.List {
-		switch q := &m.List[k]; {
-		case q.Client == own || !r.active():
-		case k == 0 && m.Overdue:
-			waste += overdueWaste
-		case !r.mayForward(now, f, q):
-			waste += cost(q)
-			continue
-		}
-		kept = append(kept, m.List[k])
-	}
-	m.List = kept
-	if waste == 0 {
-		return 0
-	}
-	pause, _ := f.waste.take(now, waste+frameWaste, wasteRate, probationMax)
-	return pause
-}
-
-func (r *Rations) mayForward(now clock.Instant, f *forwarded, q *message.Request) bool {
-	b := &f.others
-	if r.established(now, q.Client) {
-		b = &f.established
-	}
-	_, ok := b.take(stepStart(now), cost(q), r.rate(), 0)
-	return ok
-}
-
 // Saw counts verified requests as work if they are of established clients or of members. Members' statements do not
 // count, because an idle cluster has them too. The caller must not report requests that a member forwards for others,
-// or a member could enlarge its own rations by repeating them.
+// or a member could enlarge the ration by repeating them.
 func (r *Rations) Saw(now clock.Instant, list []message.Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -55,28 +55,18 @@ func (f *fixture) suffer() {
 	f.client(regular, 1)
 }
 
-// kept returns how many of n requests of a client are kept when member i sends them.
-func (f *fixture) kept(i int, k message.PublicKey, n int) int {
-	m := &message.Requests{List: requests(k, n)}
-	f.FromMember(f.now, i, m)
-	if k == memberKey(i) {
-		f.Saw(f.now, m.List)
-	}
-	return len(m.List)
-}
-
 // Nothing is rationed unless established clients are active, and members' statements are not activity (spec D2).
 func TestNoRationsWithoutEstablishedWork(t *testing.T) {
 	f := newFixture(t)
 	statement := message.Statement{Kind: message.StatementSupports, Level: 1, Number: 1}.Request(memberKey(1))
 	f.Saw(f.now, []message.Request{statement})
+	require.False(t, f.active())
 	require.Zero(t, f.client(key(1), 4096))
-	require.Equal(t, 4096, f.kept(1, key(2), 4096))
 
-	f.Saw(f.now, requests(regular, 1))
-	require.Equal(t, rateMin, f.kept(1, key(2), 4096))
+	f.suffer()
+	require.Positive(t, f.client(key(2), 4096))
 	f.pass(2 * period)
-	require.Equal(t, 4096, f.kept(1, key(2), 4096))
+	require.Zero(t, f.client(key(3), 4096))
 }
 
 // New keys share one ration, however many they are, and an established client never waits (spec D2).
@@ -107,63 +97,35 @@ func TestProbation(t *testing.T) {
 	require.Equal(t, probationStep, f.client(key(20), 4096))
 }
 
-// Each member has its own rations, which grow with the established clients' rate and count bytes too (spec D2).
-func TestRationsOfMembers(t *testing.T) {
+// The ration grows with the rate of established clients and members, and counts bytes too (spec D2).
+func TestRationGrows(t *testing.T) {
 	f := newFixture(t)
-	f.client(regular, 1)
-	require.Equal(t, rateMin, f.kept(1, key(1), 1000))
-	require.Zero(t, f.kept(1, key(2), 1000))
-	require.Equal(t, rateMin, f.kept(1, regular, 1000), "established keys have another ration")
-	require.Equal(t, 3199, f.kept(1, memberKey(1), 3199), "its own requests have none")
-	require.Zero(t, f.kept(1, memberKey(2), 1))
-
-	f.pass(period)
-	require.Equal(t, 2*3200/rateDivisor, f.kept(2, key(1), 1000))
-	long := &message.Requests{List: requests(key(1), 100)}
-	for i := range long.List {
-		long.List[i].Op = make([]byte, 39*unitBytes)
+	long := requests(memberKey(1), 80)
+	for i := range long {
+		long[i].Op = make([]byte, 39*unitBytes)
 	}
-	f.FromMember(f.now, 3, long)
-	require.Len(t, long.List, 10)
+	f.Saw(f.now, long)
+	f.pass(period)
+	f.suffer()
+
+	require.Zero(t, f.client(key(1), 2*3200/rateDivisor))
+	require.Positive(t, f.client(key(1), 1))
 }
 
 // A steady flood is let through once in each step, so that it causes few blocks (spec D2).
 func TestRationsComeInSteps(t *testing.T) {
 	f := newFixture(t)
-	forwarded, released := 0, map[clock.Instant]bool{}
+	f.suffer()
+	released := map[clock.Instant]bool{}
 	for i := range 100 {
 		f.client(regular, 1)
-		if f.kept(1, key(0), 200) > 0 {
-			forwarded++
-		}
 		if wait := f.client(key(100+i), 4); wait > 0 {
 			released[f.now.Add(wait)] = true
 		}
 		f.pass(10 * clock.Millisecond)
 	}
-	require.Equal(t, 10, forwarded)
+	require.NotEmpty(t, released)
 	require.LessOrEqual(t, len(released), 22, "of 400 requests, 128 are the burst and the others take 2.2 s")
-}
-
-// What a correct member repeats never pauses its link. A member that sends far more, or only overdue requests, is
-// paused (spec D2).
-func TestWastePausesTheLink(t *testing.T) {
-	f := newFixture(t)
-	send := func(i, n int, overdue bool) clock.Duration {
-		f.client(regular, 1)
-		return f.FromMember(f.now, i, &message.Requests{List: requests(key(1), n), Overdue: overdue})
-	}
-	for range 300 {
-		require.Zero(t, send(1, 1024, false)+send(1, 1, true))
-		f.pass(16 * clock.Millisecond)
-	}
-	frames := func(i, n int, overdue bool) (count int) {
-		for ; count < 1000 && send(i, n, overdue) == 0; count++ {
-		}
-		return count
-	}
-	require.Equal(t, 24, frames(2, 4096, false))
-	require.Equal(t, wasteRate/(overdueWaste+frameWaste), frames(3, 1, true))
 }
 
 // The keys that are remembered are bounded, and one that is in use stays among them (spec D1).

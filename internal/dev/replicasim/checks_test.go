@@ -80,6 +80,7 @@ func (c *cluster) checkStart(p *process, offered []message.Seq) {
 	if !n.byzantine {
 		c.checkBlocks(p, status.Room.First)
 		c.checkViewChanges(p)
+		c.checkPauses(p)
 	}
 }
 

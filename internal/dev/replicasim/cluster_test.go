@@ -260,6 +260,7 @@ func (c *cluster) await(limit time.Duration, done func() bool) bool {
 		synctest.Wait()
 		for _, n := range c.nodes {
 			c.checkBlame(n.running())
+			c.checkPauses(n.running())
 		}
 		waited := time.Since(began)
 		switch {

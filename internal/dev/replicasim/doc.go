@@ -45,6 +45,7 @@
 //   - At the end, a correct replica is not ready, or is still ready three seconds after it is cut off. Or it
 //     reports a problem with the time that no Byzantine member explains.
 //   - A replica's metrics miscount the operations that it has executed, or lack a view change that its status shows.
+//   - A correct replica pauses the link of a correct member, client or gateway for waste.
 //   - A correct primary is blamed for invalid pieces, or a replica of a settled cluster does not decode its blocks.
 //   - A backup that is saved beside a Byzantine member fails, takes too long, or restores to a false or older state.
 //   - A planned change of members does not complete, replicas disagree on the epochs, or a removed replica that knows a

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // checkMeasures checks the counters behind the metrics of the correct replicas.
@@ -17,6 +18,7 @@ func (c *cluster) checkMeasures() {
 			continue
 		}
 		c.checkViewChanges(p)
+		c.checkPauses(p)
 		if p.decoded() > 0 {
 			c.reach(reachDecoded)
 		}
@@ -41,5 +43,21 @@ func (c *cluster) checkViewChanges(p *process) {
 	}
 	if slices.ContainsFunc(left, func(l core.Left) bool { return l.Cause != core.CauseResumed && l.Cause != core.CauseUnseen }) {
 		c.fail("metrics", "%v has counted no view change, although %s", p.node, core.Why(left))
+	}
+}
+
+// checkPauses checks that a process, which may be nil, has paused only the links of Byzantine members (spec D6).
+func (c *cluster) checkPauses(p *process) {
+	if p == nil || p.node.byzantine {
+		return
+	}
+	m := measure.OfReplica(p.replica)
+	for id, n := range c.machines {
+		if !n.byzantine && m.MemberWaste(message.ReplicaID(id)).Load() > 0 {
+			c.fail("waste", "%v has paused the link of the correct %v", p.node, n)
+		}
+	}
+	if len(c.config.Byzantine) == 0 && m.ClientWaste.Load() > 0 { // a removed member counts as a client
+		c.fail("waste", "%v has paused the link of a correct client", p.node)
 	}
 }

@@ -109,7 +109,7 @@ func TestCrowdIsScatteredAfterAViewChange(t *testing.T) {
 	}
 }
 
-// The primary gets a request whose target is a backup, because it may drop what that forwards (spec D2).
+// The primary gets a request whose target is a backup, because it may refuse what that forwards (spec T10).
 func TestPrimaryGetsEveryRequest(t *testing.T) {
 	w := newOneThread(t, func(cfg *Config) { cfg.Unsigned = false })
 	w.route.choose(2, w.now)

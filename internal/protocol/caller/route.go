@@ -150,7 +150,7 @@ func (r *route) faster(i int, now clock.Instant) bool {
 }
 
 // winsMin is how many probes in a row a backup must win to replace the primary. Under load a single probe is often
-// lucky, and a busy client that sends through a backup runs into the limit on forwarded requests (spec D2).
+// lucky, and a busy client that sends through a backup runs into the limit on forwarded requests (spec T9).
 const winsMin = 4
 
 // confirms counts a probe of member i that took d, and reports whether enough probes were faster than the best member.

@@ -9,7 +9,7 @@
 // Any decision satisfies the progress timer (T1), so a faulty primary can order filler for its whole term. Textbook PBFT
 // times the oldest request instead, and starts again with the next one. A primary then serves one request in each timeout.
 //
-// The plain age of a request would catch that. But a correct primary accepts only so much from each backup (D2), so clients
+// The plain age of a request would catch that. But each backup forwards only so much to the primary (T9), so clients
 // that send more than that to the backups alone could depose it. And in an overloaded cluster, requests are old under
 // every primary.
 //
@@ -22,7 +22,6 @@
 //	wait   = clamp(wait - credit, 0, age of the next request)
 //
 // So the wait keeps growing only if the backup has a backlog, of which the primary serves less than 16 units in a timeout.
-// That is a quarter of what a correct primary accepts from it.
 //
 // # The backup's own lag (lag.go)
 //

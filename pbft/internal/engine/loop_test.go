@@ -143,7 +143,7 @@ func TestWakingIsNoMessage(t *testing.T) {
 }
 
 // Only requests of this process turn on the rate limit for new clients. The pool judges all others itself, so that a
-// member cannot enlarge its rations by repeating requests (spec D2).
+// member cannot enlarge the ration by repeating requests (spec D2).
 func TestOnlyOwnRequestsCountAsWork(t *testing.T) {
 	for _, from := range []string{"self", "member", "client"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -167,10 +167,16 @@ func TestOnlyOwnRequestsCountAsWork(t *testing.T) {
 			frame, err := wire.Append(nil, invented)
 			require.NoError(t, err)
 
-			q.step(v)
+			for range 200 {
+				q.step(v)
+			}
+			time.Sleep(500 * time.Millisecond)
+			_, _ = q.pool.Client(message.PublicKey{8}, frame) // begins a trial, during which that work stops
+			time.Sleep(500 * time.Millisecond)
 
-			_, _ = q.pool.Member(1, frame)
-			require.Equal(t, from == "self", q.pool.Counts().Excess > 0, from)
+			began := time.Now()
+			_, _ = q.pool.Client(message.PublicKey{9}, frame)
+			require.Equal(t, from == "self", time.Since(began) > 0, from)
 		})
 	}
 }
