@@ -45,7 +45,8 @@ type Config struct {
 	Known func(client message.PublicKey) bool
 
 	Statements Statements
-	Observer   Observer // may be nil
+	Observer   Observer      // may be nil
+	Sharing    waste.Sharing // needed if other goroutines use the result of Node.Waste
 }
 
 // Observer follows a Node. It must not call the Node, except for Core.

@@ -2,8 +2,6 @@ package waste
 
 import (
 	"maps"
-	"sync"
-	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/protocol/share"
@@ -15,9 +13,9 @@ const debtorsMax = 1 << 16
 
 // clients has the debts of clients. They are kept by key, so a new connection does not end a pause.
 type clients struct {
-	pausing atomic.Bool // some client may have to pause; otherwise readers need not take the lock
+	pausing Cell[bool] // some client may have to pause; otherwise readers need not take the lock
 
-	mu    sync.Mutex
+	mu    Lock
 	debts map[message.PublicKey]debt
 	swept clock.Instant
 }

@@ -1,6 +1,6 @@
 // Package waste makes a link pay for work that leads nowhere. It implements the rule D6 of docs/protocol/policy.md.
 //
-// The package is pure: callers supply the time, and stop reading a link for as long as a [Ledger] says. Nothing is
+// The package is pure: callers supply the time and any locks, and stop reading a link for as long as a [Ledger] says. Nothing is
 // dropped and nobody is banned, so a wrong answer can cost throughput, but never safety.
 //
 // # Why the simple ways fail

@@ -209,7 +209,7 @@ func TestCorrectMemberIsNeverPaused(t *testing.T) {
 		"empty blocks":       {func(f *fixture) { f.OnDecided(f.now, block(0, 0)) }, 3, 0},
 		"namesakes":          {func(f *fixture) { f.OnDecided(f.now, block(50, 0)) }, 3, 50},
 		"large blocks":       {func(f *fixture) { f.OnDecided(f.now, block(0, 100*24*128)) }, 3, 100},
-		"abandoned windows":  {func(f *fixture) { f.observe(Standing{View: f.state.Load().View + 4}) }, 2 * 256, 0},
+		"abandoned windows":  {func(f *fixture) { f.observe(Standing{View: f.current().View + 4}) }, 2 * 256, 0},
 		"evicted signatures": {func(f *fixture) { f.OnRefused(f.now, client, message.KindRequests, 1024*128) }, 0, 29},
 	} {
 		f := newFixture(t)
