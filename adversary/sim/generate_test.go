@@ -146,6 +146,7 @@ func TestOnlyAndWithout(t *testing.T) {
 		"overstay": {"liar"}, "stretch-term": {"liar"}, "cut-terms": {"liar"}, "regain-turn": {"liar"},
 		"keep-seat": {"liar", "members"}, "censor-one": {"liar"}, "hold-level": {"liar"}, "lock-out": {"liar", "evict"},
 		"starve-latecomer": {"liar", "keep", "members", "crash"}, "forge-past": {"liar", "keep", "members"},
+		"waste-work": {"liar"}, "pause-others": {"liar", "request-flood"},
 		"leak-plan": {"liar", "members"}, "spend-budget": {"liar", "budget"}, "lost-replies": {"drop"},
 		"swap": {"crash", "effect", "power", "step", "stop"}, "mend": {"mistake", "crash", "effect", "power", "step", "stop"},
 	}
