@@ -103,13 +103,13 @@ var load = []*Attack{
 	{
 		ID: "A80", Name: "floods under invented keys",
 		About: "An attacker sends requests under invented keys to all replicas or through the Byzantine one. " +
-			"Once it slows the established clients, both ways are rate-limited, so the flood causes few signature " +
-			"checks. An overdue request is exempt, or a flood at the backups would starve their clients (spec D2).",
+			"Once it slows the established clients, new keys are rate-limited, and all that one member forwards is one " +
+			"source. An overdue request comes first, or a flood at the backups would starve their clients (spec D2, T9, T10).",
 		Falls:  "fair shares for each client key, when keys are free",
 		Source: "Douceur: The Sybil Attack, IPTPS 2002", Oracles: []string{"I12", "I13"},
 		Worlds: []World{
 			{File: "a80-new-keys", Seeds: 1, Want: Want{Burned: none, Checks: 2.5}},
-			{File: "a80-forwarded", Seeds: 1, Want: Want{Burned: none, Checks: 2.5}},
+			{File: "a80-forwarded", Seeds: 1, Want: Want{Burned: none, Checks: 3.5, Share: 0.5}},
 			{File: "a80-overdue", Seeds: 1, Want: Want{Burned: none, Latency: clock.Second}},
 		},
 		Weak: []string{"M207"},
