@@ -25,7 +25,7 @@ type laborious struct {
 
 func (*laborious) Execute(b *pbft.Block) [][]byte {
 	return b.Each(func(op pbft.Op, _ *pbft.Budget) []byte {
-		time.Sleep(time.Duration(op.Data[0]) * time.Millisecond)
+		later(time.Duration(op.Data[0]) * time.Millisecond)
 		return nil
 	})
 }
@@ -33,7 +33,7 @@ func (*laborious) Execute(b *pbft.Block) [][]byte {
 func (*laborious) Digest() pbft.Digest { return pbft.Digest{} }
 
 func (a *laborious) Query(q pbft.Query) ([]byte, error) {
-	time.Sleep(time.Duration(q.Data[0])*time.Millisecond + a.slower)
+	later(time.Duration(q.Data[0])*time.Millisecond + a.slower)
 	return q.Data, nil
 }
 
@@ -41,7 +41,7 @@ func withLaborious(t *testing.T, skew time.Duration, f func(*testing.T, *cluster
 	tune := func(cfg *pbft.Config) { cfg.Application = &laborious{time.Duration(cfg.Self) * skew} }
 	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
 		c.genesis.Unsigned, c.genesis.Level, c.genesis.Interval = false, message.NewestLevel(), 128
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // delayed frames outlive their senders
+		t.Cleanup(func() { later(time.Minute) }) // delayed frames outlive their senders
 		c.startAll()
 		f(t, c)
 	})
@@ -94,14 +94,14 @@ func TestGreedyClientGetsItsShare(t *testing.T) {
 				for range 8 {
 					c.impose(x.others, &others)
 				}
-				time.Sleep(2 * time.Second)
+				later(2 * time.Second)
 				require.Zero(t, c.reps[0].Status().Stats.Held, "equal clients")
 
 				c.impose(x.greedy, &greedy)
-				time.Sleep(3 * time.Second)
+				later(3 * time.Second)
 				others.Store(0)
 				greedy.Store(0)
-				time.Sleep(5 * time.Second)
+				later(5 * time.Second)
 
 				require.Greater(t, others.Load(), int64(5*75), "long requests are indivisible, and cost a little more")
 				require.Positive(t, greedy.Load())
@@ -121,7 +121,7 @@ func TestOrderedQueriesLeaveTimeForWrites(t *testing.T) {
 		reader := c.impose(demand{readAll, 1000, 1, 10}, &reads)
 
 		for range 10 {
-			time.Sleep(1500 * time.Millisecond)
+			later(1500 * time.Millisecond)
 			require.Positive(t, writes.Swap(0))
 		}
 

@@ -78,17 +78,21 @@ func TestForwardedFirstIsNotStuck(t *testing.T) {
 	}
 }
 
-// A member's invented keys together get one share of what is admitted (spec T10). That also bounds how many of them are
+// Invented keys together get one share of what is admitted (spec T10). That also bounds how many of them are
 // older than another client's request, and so when the progress timer of that request starts.
 func TestInventedKeysHaveOneShare(t *testing.T) {
 	s := play(t, "new n=4 interval=16", "submit 0 a", "run", "mute 1->*")
 	s.forward(3, 1, s.invented(0, 1500)...)
 	h := s.hosts[1]
+	require.Equal(t, 16, h.core.Status().Pending, "forwarded openings")
+	for i := range 1500 {
+		h.submit(inventedName(16 + i))
+	}
 	require.Equal(t, 1024, h.core.Status().Pending)
 	for i := range uint64(600) {
 		s.operate(1, "a", message.SessionID{Seq: 1}, i+1)
 	}
-	require.Equal(t, 1024+512, h.core.Status().Pending, "the client gets half of the limit")
+	require.Equal(t, 1024+342, h.core.Status().Pending, "the client gets a third of the limit")
 }
 
 // Spec T10, D1: a pool that is full, by requests or by bytes, evicts for a source until that source has an equal share.

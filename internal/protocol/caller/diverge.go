@@ -122,13 +122,12 @@ func (c *Caller) countAnswer(x *Call, at, member int, r *message.Reply, result [
 			x.fail(at, tooLong(s.Size))
 		}
 		for _, other := range x.answers[at] {
-			unanswered := x.req.Type == message.RequestQuery && min(other.Size, s.Size) == 0
-			if other.content != s.content && !unanswered {
+			if other.content != s.content && !x.unanswered(other) && !x.unanswered(s) {
 				c.reports[other.member].Disagreed++
 			}
 		}
 	case most+silent < q.Weak():
-		x.fail(at, differ(x.answers[at]))
+		x.failDiffering(q, at)
 	}
 }
 
@@ -141,7 +140,7 @@ func (c *Caller) failDiverged(x *Call, now clock.Instant) bool {
 	q := c.members.Quorums()
 	for at, list := range x.answers {
 		if total, most := weigh(q, list); total-most >= q.Weak() {
-			x.fail(at, differ(list))
+			x.failDiffering(q, at)
 		}
 	}
 	if x.missing > 0 {
@@ -150,6 +149,21 @@ func (c *Caller) failDiverged(x *Call, now clock.Instant) bool {
 	c.onResults(x, now)
 	return true
 }
+
+// failDiffering ends an operation on which no f+1 members agree. A correct member may leave a query unanswered, which
+// contradicts nobody. Unless the other answers show a disagreement of correct members, that query is read again (spec Q3).
+func (x *Call) failDiffering(q *quorum.System, at int) {
+	all := x.answers[at]
+	given := slices.DeleteFunc(slices.Clone(all), x.unanswered)
+	total, most := weigh(q, given)
+	if len(given) < len(all) && total-most < q.Weak() {
+		x.fail(at, ErrForgotten)
+		return
+	}
+	x.fail(at, differ(all))
+}
+
+func (x *Call) unanswered(s answer) bool { return x.req.Type == message.RequestQuery && s.Size == 0 }
 
 func differ(list []answer) error {
 	e := new(DifferError)

@@ -90,3 +90,35 @@ func TestRepeatable(t *testing.T) {
 		require.False(t, Repeatable(err), err)
 	}
 }
+
+// One correct member answers, another runs out of time, a faulty one invents an answer, and the fourth is late (spec Q3).
+func TestOneFaultyMemberFailsNoOrderedRead(t *testing.T) {
+	b, _ := opened(t, config(1, 1, 1, 1))
+	b.queriesDiffer = true
+	x := b.submitAs(true).call
+	b.turn()
+
+	for member, answer := range []string{"right", "", "forged"} {
+		b.answer(member, part(x, 0, answer))
+	}
+	b.pass(b.next().Sub(b.now))
+	b.turn()
+
+	require.Equal(t, []string{ErrForgotten.Error()}, outcomesOf(x))
+}
+
+func TestUnansweredQueryIsNoWrongReply(t *testing.T) {
+	for _, separately := range []bool{false, true} {
+		b, _ := opened(t, config(1, 1, 1, 1))
+		b.queriesDiffer = separately
+		x := b.submitAs(true).call
+		b.turn()
+
+		for member, answer := range []string{"", "right", "right"} {
+			b.answer(member, part(x, 0, answer))
+		}
+
+		require.Equal(t, []string{"right"}, outcomesOf(x))
+		require.Zero(t, b.reports[0].Disagreed)
+	}
+}
