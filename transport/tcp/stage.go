@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
 )
 
 // pendingConn is an accepted connection that has not authenticated yet.
@@ -120,16 +122,5 @@ func (q *stage) timeUntilEvictable(minAge time.Duration) time.Duration {
 	return minAge - time.Since(q.conns[q.victim()].since)
 }
 
-// sourceOf returns the network of a connection's other end: its IPv4 address, or the /64 that a single IPv6 host
-// commonly has to itself.
-func sourceOf(conn net.Conn) netip.Prefix {
-	addr, err := netip.ParseAddrPort(conn.RemoteAddr().String())
-	if err != nil {
-		return netip.Prefix{}
-	}
-	ip, bits := addr.Addr().Unmap().WithZone(""), 64
-	if ip.Is4() {
-		bits = 32
-	}
-	return netip.PrefixFrom(ip, bits).Masked()
-}
+// sourceOf returns the network of a connection's other end.
+func sourceOf(conn net.Conn) netip.Prefix { return limits.Network(conn.RemoteAddr().String()) }
