@@ -30,7 +30,7 @@ type budget struct {
 
 	mu     sync.Mutex
 	used   int
-	claims list.List // oldest first
+	claims list.List // in the order of eviction
 }
 
 // claim is one caller's share of a budget.
@@ -67,6 +67,15 @@ func (b *budget) charge(c *claim, size int) bool {
 	b.used += size
 	c.size, c.place = size, b.claims.PushBack(c)
 	return true
+}
+
+// demote makes a claim the next to be evicted.
+func (b *budget) demote(c *claim) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if c.place != nil {
+		b.claims.MoveToFront(c.place)
+	}
 }
 
 // awaitRoom waits until the callers that the last charge has evicted have let go, or ctx ends. In a burst, newcomers

@@ -140,6 +140,7 @@ func TestRealCluster(t *testing.T) {
 	require.Subset(t, strings.Split(call("GET /metrics", "").body, "\n"), []string{
 		`twothirds_http_requests_total{route="operations"} 3`, `twothirds_http_problems_total{type="other-cluster"} 1`,
 		"twothirds_http_streams 2",
+		"twothirds_http_held_calls_total 0",
 	})
 	ready := func() bool { return call("GET /readyz", "").res.StatusCode == http.StatusOK }
 	require.Eventually(t, ready, time.Minute, 10*time.Millisecond)

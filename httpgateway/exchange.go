@@ -25,6 +25,7 @@ type exchange struct {
 	resultBytes   atomic.Int64 // the size of the result that is being sent
 
 	caller string // empty if it has no limits of its own
+	source sourceID
 	params url.Values
 	body   []byte
 	unread bool // the caller has more of the body to send

@@ -178,6 +178,8 @@ func startExactly(t *testing.T, cluster message.Digest, cfg Config, secure *tls.
 		}
 		require.Zero(t, g.counts.calls.Load())
 		require.Empty(t, g.streams)
+		require.Empty(t, g.scheduler.sources)
+		require.Zero(t, g.scheduler.calls)
 		require.Empty(t, g.callShares.byCaller)
 		require.Empty(t, g.streamShares.byCaller)
 	})

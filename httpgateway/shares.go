@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
 )
 
 // overShareLogEvery is the least time between two log lines about callers that have used their shares.
@@ -20,16 +22,16 @@ type shares struct {
 	places int // of each caller
 
 	mu       sync.Mutex
-	byCaller map[string]*share
+	byCaller map[string]*callerShare
 }
 
-type share struct {
+type callerShare struct {
 	places semaphore
 	users  int // requests that hold or await a place
 }
 
 func newShares(limit, percent int) *shares {
-	return &shares{places: shareOf(limit, percent), byCaller: make(map[string]*share)}
+	return &shares{places: shareOf(limit, percent), byCaller: make(map[string]*callerShare)}
 }
 
 // take takes some of a caller's places, as semaphore.take does. A caller without a name has no limit of its own.
@@ -68,7 +70,7 @@ func (s *shares) use(caller string, change int) semaphore {
 	defer s.mu.Unlock()
 	own := s.byCaller[caller]
 	if own == nil {
-		own = &share{places: newSemaphore(s.places)}
+		own = &callerShare{places: newSemaphore(s.places)}
 		s.byCaller[caller] = own
 	}
 	own.users += change
@@ -78,10 +80,16 @@ func (s *shares) use(caller string, change int) semaphore {
 	return own.places
 }
 
-// identify names the caller of an authorized request, if callers have shares.
+// identify names the source of an authorized request, and also its caller if callers have fixed shares.
 func (x *exchange) identify() {
+	if x.g.cfg.Caller != nil {
+		x.source.name = x.g.cfg.Caller(x.r)
+	}
+	if x.source.name == "" {
+		x.source.network = limits.Network(x.r.RemoteAddr)
+	}
 	if x.g.cfg.CallerPercent < 100 {
-		x.caller = x.g.cfg.Caller(x.r)
+		x.caller = x.source.name
 	}
 }
 

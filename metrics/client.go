@@ -70,6 +70,7 @@ type HTTPGatewayStats struct {
 	Connections, Calls, Streams int               // open now
 	KeyBytes, KeyBytesMax       uint64            // of the stored idempotency keys
 	KeyFailures                 map[string]uint64 // of their store, by reason
+	Held                        uint64            // calls that had to wait because their source was over its share
 }
 
 // NewHTTPGatewayCollector is like [NewGatewayCollector], for an HTTP gateway.
@@ -87,6 +88,7 @@ func NewHTTPGatewayCollector(stats func() HTTPGatewayStats) prometheus.Collector
 		}
 		out.value(httpConnections, float64(s.Connections))
 		out.value(httpCalls, float64(s.Calls))
+		out.value(httpHeld, float64(s.Held))
 		out.value(httpStreams, float64(s.Streams))
 		out.value(httpKeyBytes, float64(s.KeyBytes))
 		out.value(httpKeyBytesMax, float64(s.KeyBytesMax))

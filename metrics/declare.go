@@ -140,6 +140,7 @@ var (
 	httpProblems    = httpMetrics.add(counter, "problems_total", "Errors sent to callers, by the type of the problem.", "type")
 	httpConnections = httpMetrics.add(gauge, "connections", "Open connections of callers.")
 	httpCalls       = httpMetrics.add(gauge, "calls", "Operations and queries in flight.")
+	httpHeld        = httpMetrics.add(counter, "held_calls_total", "Operations and queries that had to wait for spare capacity, because their token or address was over its share.")
 	httpStreams     = httpMetrics.add(gauge, "streams", "Open streams of events.")
 	httpKeyBytes    = httpMetrics.add(gauge, "idempotency_bytes", "Size of the stored idempotency keys and responses.")
 	httpKeyBytesMax = httpMetrics.add(gauge, "idempotency_limit_bytes", "The size at which new idempotency keys are refused, or 0 if the gateway stores none.")
