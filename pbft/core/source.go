@@ -131,8 +131,8 @@ func (p *pool) reroute(cl *client, via route) {
 // isBetterGroup compares a group with a client's present one: first by whether they are over their shares, and then by what
 // they have pending.
 func (p *pool) isBetterGroup(cl *client, via route) bool {
-	over := p.shares.sources.Over(source{route: via})
-	if over != p.shares.sources.Over(source{route: cl.route}) {
+	over := p.shares.over(source{route: via})
+	if over != p.shares.over(source{route: cl.route}) {
 		return !over
 	}
 	return p.group(via).count+cl.count < p.group(cl.route).count

@@ -14,7 +14,8 @@ import (
 // work is timed while it is known for which request that is done. The rest is divided by operations.
 type meter struct {
 	clock    clock.Clock
-	requests []message.Request // nil between blocks
+	price    func(*message.Request) time.Duration // Config.Price
+	requests []message.Request                    // nil between blocks
 	times    []time.Duration
 	began    clock.Instant
 
@@ -75,6 +76,8 @@ func (m *meter) endBlock(members *message.Members) core.Times {
 		m.times[i] += rest / time.Duration(operations) * time.Duration(weight(&m.requests[i]))
 		if m.takeUpkeep(&m.requests[i], members) {
 			m.times[i] = 0
+		} else if m.price != nil {
+			m.times[i] = m.price(&m.requests[i])
 		}
 	}
 	m.requests = nil
