@@ -50,6 +50,10 @@ func (m *Machine) execute(b *pbft.Block) ([][]byte, error) {
 				return err
 			}
 			outcome, err := m.executeProposal(op.Client, bytes.Clone(op.Data), at)
+			if outcome.Verdict == Accepted {
+				m.ledger.exempt(op.Client, op.Data)
+				m.ledger.renewAllowances()
+			}
 			results[i] = outcome.encode()
 			return err
 		})
@@ -92,6 +96,7 @@ func (m *Machine) begin(b *pbft.Block) error {
 	if err := m.catchUp(); err != nil || len(b.Ops) == 0 {
 		return err
 	}
+	m.ledger.beginBlock(b.Ops[0].Members)
 	if m.turns == nil && b.Version >= turnsVersion {
 		m.turns = new(turns.Schedule)
 		m.cfg.Logger.Info("the validators take turns from now on", "after_height", m.state.Height)

@@ -62,6 +62,7 @@ type Machine struct {
 	cluster         message.Digest
 	generation      uint64
 	view, confirmed atomic.Pointer[View]
+	ledger          ledger
 
 	// mu is held from ProcessProposal to Commit, so that other calls of the application come between heights. It guards
 	// the fields below.
@@ -108,7 +109,7 @@ func Open(cfg Config) (*Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Machine{cfg: cfg, clock: clock, cluster: cluster, generation: generation(cluster, cfg.Again)}
+	m := &Machine{cfg: cfg, clock: clock, cluster: cluster, generation: generation(cluster, cfg.Again), ledger: newLedger()}
 	if limit := cfg.Cluster.Limits().OpBytes; limit < turns.ReportBytes {
 		m.cfg.HoldVersion = true
 		if cfg.Genesis.Turns {

@@ -44,10 +44,14 @@ func (m *Machine) executeInTurns(op pbft.Op, at journal.Position) error {
 	if !ok {
 		return nil
 	}
+	if m.turns.Takes(op.Client, part) {
+		m.ledger.exempt(op.Client, op.Data)
+	}
 	proposal := m.turns.Part(op.Client, part, m.clock.Now())
 	if proposal == nil {
 		return nil
 	}
+	m.ledger.renewAllowances()
 	m.previous = m.stateDigest()
 	outcome, err := m.executeProposal(op.Client, proposal, at)
 	if op.Client == m.cfg.Self {

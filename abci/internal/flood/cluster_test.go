@@ -50,13 +50,17 @@ type cluster struct {
 	ordered atomic.Int64                      // its operations
 }
 
-// unlimited is the attacker's application, which lifts the limit of its own replica and counts its operations.
+// unlimited is the attacker's application, which lifts the limits of its own replica and counts its operations.
 type unlimited struct {
 	*chain.Machine
 	c *cluster
 }
 
 func (unlimited) TwothirdsClientRequests() int { return 0 }
+
+func (unlimited) TwothirdsPrice() func(*message.Request) time.Duration {
+	return func(*message.Request) time.Duration { return 0 }
+}
 
 func (u unlimited) Execute(b *pbft.Block) [][]byte {
 	var count int64

@@ -111,6 +111,7 @@ func BenchmarkFloods(b *testing.B) {
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(calm, "calm-tx/s")
 			b.ReportMetric(100*flooded/calm, "%-left")
+			b.ReportMetric(float64(c.correct[0].replica.Status().Stats.Held), "held")
 			b.ReportMetric(junk, "attacker-ops/s")
 			b.ReportMetric(float64(c.correct[0].replica.Status().View), "view-changes")
 		})

@@ -45,6 +45,13 @@ func (w watched) TwothirdsClientRequests() int {
 	return w.Machine.TwothirdsClientRequests()
 }
 
+func (w watched) TwothirdsPrice() func(*message.Request) time.Duration {
+	if w.p.id < w.p.c.unlimited {
+		return nil
+	}
+	return w.Machine.TwothirdsPrice()
+}
+
 // attacker drives the faulty machine's replica.
 type attacker struct {
 	*cluster

@@ -150,7 +150,7 @@ func (s *Schedule) Report(from message.PublicKey, r Report, now time.Time) {
 // Part takes a part at an agreed time. If that completes the holder's proposal, it ends the turn and returns the
 // proposal.
 func (s *Schedule) Part(from message.PublicKey, p Part, now time.Time) []byte {
-	if p.Turn != s.Turn || !s.Lets(from) {
+	if !s.Takes(from, p) {
 		return nil
 	}
 	v := s.Voter(from)
@@ -164,6 +164,11 @@ func (s *Schedule) Part(from message.PublicKey, p Part, now time.Time) []byte {
 		s.release(v, now)
 	}
 	return proposal
+}
+
+// Takes reports whether a part is for the current turn, and its sender may propose in that turn.
+func (s *Schedule) Takes(from message.PublicKey, p Part) bool {
+	return p.Turn == s.Turn && s.Lets(from)
 }
 
 // Steps returns how many steps a voter has waited for the current turn.

@@ -1,0 +1,88 @@
+package flood
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// refilling keeps the pools full of a request, without so many refusals that the attacker's link is paused.
+func refilling(q message.Request) func(*cluster) {
+	return func(c *cluster) {
+		var round uint64
+		c.repeat(1, func() error {
+			round++
+			c.broadcast(c.frame(q, 10, round))
+			time.Sleep(100 * time.Millisecond)
+			return nil
+		})
+	}
+}
+
+// resubmitting is like submitting, and lets simulated time pass.
+func resubmitting(inFlight, size int) func(*cluster) {
+	return func(c *cluster) {
+		c.repeat(inFlight, func() error {
+			time.Sleep(200 * time.Millisecond)
+			_, err := c.attacker.replica.Submit(c.ctx, make([]byte, size))
+			return err
+		})
+	}
+}
+
+func TestFloodGetsAFixedShareAndDeposesNobody(t *testing.T) {
+	longtest.Slow(t)
+	bundle := message.Request{Type: message.RequestBundle, Op: message.AppendBundle(nil, slices.Repeat([][]byte{small.Op}, message.BundleMax))}
+	for name, row := range map[string]struct {
+		flood     func(*cluster)
+		perSecond int64
+	}{
+		"bundles": {refilling(bundle), 20 * message.BundleMax},
+		"large":   {resubmitting(36, 100_000), 50},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const seconds = 8
+				c := start(t, backup, 255<<10)
+
+				row.flood(c)
+				time.Sleep(seconds * time.Second)
+				require.NoError(t, c.correct[1].execute(c.ctx, []byte("k=v")))
+
+				require.Less(t, c.ordered.Load(), seconds*row.perSecond)
+				for _, v := range c.correct {
+					require.Zero(t, v.replica.Status().View)
+				}
+			})
+		})
+	}
+}
+
+// No simulated time passes during a height, so these validators are faster than any real ones.
+func TestCorrectValidatorsAreNeverHeld(t *testing.T) {
+	longtest.Slow(t)
+	for name, row := range map[string]struct{ heights, txBytes int }{
+		"many heights":  {300, 1},
+		"large heights": {8, 900_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := start(t, backup, 64<<10)
+
+				for i := range row.heights {
+					require.NoError(t, c.correct[1].execute(c.ctx, fmt.Appendf(nil, "k=%0*d", row.txBytes, i)))
+				}
+				time.Sleep(time.Second)
+
+				require.Zero(t, c.correct[primary].replica.Status().Stats.Held)
+			})
+		})
+	}
+}
