@@ -98,6 +98,7 @@ func BenchmarkFloods(b *testing.B) {
 		{"backup/large-36", backup, submitting(36, 250_000)},
 		{"backup/pushing-small", backup, pushing(small, (*cluster).broadcast)},
 		{"backup/pushing-bundles", backup, pushing(bundle, (*cluster).broadcast)},
+		{"backup/only-signing", backup, pushing(bundle, func(*cluster, []byte) {})}, // what the attacker's own work takes
 		{"backup/forging", backup, forging},
 		{"primary/small-1000", primary, submitting(1000, 2)},
 		{"primary/pushing-bundles", primary, pushing(bundle, (*cluster).inject)},
