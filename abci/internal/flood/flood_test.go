@@ -98,6 +98,7 @@ func BenchmarkFloods(b *testing.B) {
 		{"backup/large-36", backup, submitting(36, 250_000)},
 		{"backup/pushing-small", backup, pushing(small, (*cluster).broadcast)},
 		{"backup/pushing-bundles", backup, pushing(bundle, (*cluster).broadcast)},
+		{"backup/only-signing", backup, pushing(bundle, func(*cluster, []byte) {})}, // what the attacker's own work takes
 		{"backup/forging", backup, forging},
 		{"primary/small-1000", primary, submitting(1000, 2)},
 		{"primary/pushing-bundles", primary, pushing(bundle, (*cluster).inject)},
@@ -111,6 +112,7 @@ func BenchmarkFloods(b *testing.B) {
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(calm, "calm-tx/s")
 			b.ReportMetric(100*flooded/calm, "%-left")
+			b.ReportMetric(float64(c.correct[0].replica.Status().Stats.Held), "held")
 			b.ReportMetric(junk, "attacker-ops/s")
 			b.ReportMetric(float64(c.correct[0].replica.Status().View), "view-changes")
 		})
