@@ -177,3 +177,28 @@ func TestExcuseEndsAfterTheLongestHold(t *testing.T) {
 	require.Equal(t, []Outgoing{{To: 0, Msg: censored.asOverdue()}}, c.out.Send)
 	require.Same(t, censored, c.timedRequest())
 }
+
+// The client has disconnected from this backup, so only the primary knows what its queries cost.
+func TestClientWithSkippedQueriesIsExcused(t *testing.T) {
+	c := priced(t, 1)
+	addOpening(c, modestClient, true)
+
+	c.chargeTimes(blockOf(operationOf(modestClient, 1, 0)), Times{Requests: []clock.Duration{-1}})
+	require.Nil(t, c.timedRequest())
+
+	c.pool.shares.age(c.now.Add(6 * clock.Second))
+	require.NotNil(t, c.timedRequest())
+}
+
+func TestFixedCostFollowsSlowerCommits(t *testing.T) {
+	const ms = clock.Millisecond
+	for whole, want := range map[clock.Duration]clock.Duration{20 * ms: ms, 30 * ms: 20 * ms} {
+		s := shares{fixed: ms}
+
+		for range 100 {
+			s.updateFixed(Times{Requests: []clock.Duration{whole}, Common: 20 * ms})
+		}
+
+		require.Equal(t, want, s.fixed.Round(ms))
+	}
+}

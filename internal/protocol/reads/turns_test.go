@@ -40,8 +40,7 @@ func TestOrderedQueriesLeaveTimeForTheNextClient(t *testing.T) {
 	require.Zero(t, turns.OrderedTime(heavyReader))
 	require.Equal(t, 50*clock.Millisecond, turns.OrderedTime(lightReader))
 
-	requests := []message.Request{{Type: message.RequestQuery}, {Type: message.RequestOperation}}
-	turns.OnBlock(now, requests, []clock.Duration{100 * clock.Millisecond, 20 * clock.Millisecond})
+	turns.OnBlock(now, 120*clock.Millisecond, nil, nil)
 	require.Equal(t, 10*clock.Millisecond, turns.OrderedTime(heavyReader))
 
 	turns.BeginRound(now)

@@ -8,6 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/protocol/share"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // meter divides the time of a block among its requests, which gives the core its prices (spec T12). The application's
@@ -17,6 +18,7 @@ type meter struct {
 	price    func(*message.Request) time.Duration // Config.Price
 	requests []message.Request                    // nil between blocks
 	times    []time.Duration
+	kinds    []kind
 	began    clock.Instant
 
 	current int           // the request that is being timed, or was timed last
@@ -28,9 +30,31 @@ type meter struct {
 // upkeepMax is how many statements and clock readings of a member are free in a second. A correct one needs about ten.
 const upkeepMax = 32
 
+// kind says how a request is charged.
+type kind uint8
+
+const (
+	charged  kind = iota
+	repeated      // it is free, because a faulty primary can repeat anybody's requests
+	skipped       // its queries have not been evaluated, so its time is unknown
+)
+
 func (m *meter) beginBlock(requests []message.Request) {
 	m.requests, m.times = requests, make([]time.Duration, len(requests))
+	m.kinds = append(m.kinds[:0], make([]kind, len(requests))...)
 	m.current, m.began = 0, m.clock.Now()
+}
+
+// onOutcomes is called after the operations, and before the queries.
+func (m *meter) onOutcomes(outcomes []session.Outcome) {
+	for i := range outcomes {
+		switch outcomes[i].Verdict {
+		case session.Duplicate, session.Expired:
+			m.kinds[i] = repeated
+		case session.Query:
+			m.kinds[i] = skipped
+		}
+	}
 }
 
 // onRequest implements exec.Batch.OnRequest. It searches only forward, so the timing ends if the application has reordered
@@ -51,7 +75,7 @@ func (m *meter) start(request int) {
 	now := m.stop()
 	m.current = request
 	if request < len(m.requests) {
-		m.since = now
+		m.since, m.kinds[request] = now, charged
 	}
 }
 
@@ -73,11 +97,15 @@ func (m *meter) endBlock(members *message.Members) core.Times {
 		operations += weight(&m.requests[i])
 	}
 	for i := range m.times {
-		m.times[i] += rest / time.Duration(operations) * time.Duration(weight(&m.requests[i]))
-		if m.takeUpkeep(&m.requests[i], members) {
+		switch r := &m.requests[i]; {
+		case m.kinds[i] == repeated || m.takeUpkeep(r, members):
 			m.times[i] = 0
-		} else if m.price != nil {
-			m.times[i] = m.price(&m.requests[i])
+		case m.price != nil:
+			m.times[i] = m.price(r)
+		case m.kinds[i] == skipped:
+			m.times[i] = -1
+		default:
+			m.times[i] += rest / time.Duration(operations) * time.Duration(weight(r))
 		}
 	}
 	m.requests = nil

@@ -12,6 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/pbft/internal/parttest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 func TestMeterDividesTheTimeOfABlock(t *testing.T) {
@@ -45,5 +46,19 @@ func TestOnlyAFewReadingsOfMembersAreFree(t *testing.T) {
 		time.Sleep(upkeepMax + 2)
 
 		require.Equal(t, []time.Duration{0: 1, upkeepMax + 1: 1}, m.endBlock(members).Requests)
+	})
+}
+
+func TestRepeatedRequestsAndSkippedQueriesAreNotCharged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := meter{clock: clock.System()}
+		m.beginBlock(make([]message.Request, 3))
+		time.Sleep(30)
+
+		m.onOutcomes([]session.Outcome{{Verdict: session.Duplicate}, {Verdict: session.Query}, {Verdict: session.Query}})
+		m.start(2)
+		time.Sleep(100)
+
+		require.Equal(t, []time.Duration{0, -1, 110}, m.endBlock(nil).Requests)
 	})
 }
