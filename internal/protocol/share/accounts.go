@@ -113,6 +113,9 @@ func (a *Accounts[K]) Over(k K) bool {
 	return own > 2*mean
 }
 
+// Dominated reports whether one source has had more than about three quarters of all work.
+func (a *Accounts[K]) Dominated() bool { return a.sum == 0 || a.squares/a.sum > a.sum*9/16 }
+
 // Clone returns an independent copy.
 func (a *Accounts[K]) Clone() Accounts[K] {
 	b := *a
