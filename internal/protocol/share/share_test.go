@@ -137,3 +137,8 @@ func TestLightWorkLingers(t *testing.T) {
 	require.False(t, g.Spare(at(14)))
 	require.True(t, g.Spare(at(18)))
 }
+
+func TestDominated(t *testing.T) {
+	require.True(t, accountsOf(800, 100, 100).Dominated())
+	require.False(t, accountsOf(600, 200, 200).Dominated())
+}
