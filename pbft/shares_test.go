@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -25,7 +26,7 @@ type laborious struct {
 
 func (*laborious) Execute(b *pbft.Block) [][]byte {
 	return b.Each(func(op pbft.Op, _ *pbft.Budget) []byte {
-		later(time.Duration(op.Data[0]) * time.Millisecond)
+		time.Sleep(time.Duration(op.Data[0]) * time.Millisecond)
 		return nil
 	})
 }
@@ -33,7 +34,7 @@ func (*laborious) Execute(b *pbft.Block) [][]byte {
 func (*laborious) Digest() pbft.Digest { return pbft.Digest{} }
 
 func (a *laborious) Query(q pbft.Query) ([]byte, error) {
-	later(time.Duration(q.Data[0])*time.Millisecond + a.slower)
+	time.Sleep(time.Duration(q.Data[0])*time.Millisecond + a.slower)
 	return q.Data, nil
 }
 
@@ -41,8 +42,9 @@ func withLaborious(t *testing.T, skew time.Duration, f func(*testing.T, *cluster
 	tune := func(cfg *pbft.Config) { cfg.Application = &laborious{time.Duration(cfg.Self) * skew} }
 	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
 		c.genesis.Unsigned, c.genesis.Level, c.genesis.Interval = false, message.NewestLevel(), 128
-		t.Cleanup(func() { later(time.Minute) }) // delayed frames outlive their senders
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // delayed frames outlive their senders
 		c.startAll()
+		synctest.Wait()
 		f(t, c)
 	})
 }
@@ -94,14 +96,14 @@ func TestGreedyClientGetsItsShare(t *testing.T) {
 				for range 8 {
 					c.impose(x.others, &others)
 				}
-				later(2 * time.Second)
+				time.Sleep(2 * time.Second)
 				require.Zero(t, c.reps[0].Status().Stats.Held, "equal clients")
 
 				c.impose(x.greedy, &greedy)
-				later(3 * time.Second)
+				time.Sleep(3 * time.Second)
 				others.Store(0)
 				greedy.Store(0)
-				later(5 * time.Second)
+				time.Sleep(5 * time.Second)
 
 				require.Greater(t, others.Load(), int64(5*75), "long requests are indivisible, and cost a little more")
 				require.Positive(t, greedy.Load())
@@ -121,7 +123,7 @@ func TestOrderedQueriesLeaveTimeForWrites(t *testing.T) {
 		reader := c.impose(demand{readAll, 1000, 1, 10}, &reads)
 
 		for range 10 {
-			later(1500 * time.Millisecond)
+			time.Sleep(1500 * time.Millisecond)
 			require.Positive(t, writes.Swap(0))
 		}
 

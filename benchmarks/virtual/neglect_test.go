@@ -43,8 +43,8 @@ func TestWastefulPrimaryIsDeposedInSeconds(t *testing.T) {
 	}
 }
 
-// The clients send the backups more small requests than a correct primary accepts from them. With a member that always
-// suspects, one impatient backup would end the view (spec D2, T11).
+// The clients send the backups many small requests, and none to the primary. With a member that always
+// suspects, one impatient backup would end the view (spec T11).
 func TestFramingWithSmallRequestsDeposesNobody(t *testing.T) {
 	longtest.Slow(t)
 

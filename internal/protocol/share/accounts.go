@@ -116,6 +116,9 @@ func (a *Accounts[K]) Over(k K) bool {
 // Dominated reports whether one source has had more than about three quarters of all work.
 func (a *Accounts[K]) Dominated() bool { return a.sum == 0 || a.squares/a.sum > a.sum*9/16 }
 
+// Contested reports whether the sources other than the heaviest have together had more than about 50 ms.
+func (a *Accounts[K]) Contested() bool { return a.sum > 0 && a.sum-a.squares/a.sum > 2*slack }
+
 // Clone returns an independent copy.
 func (a *Accounts[K]) Clone() Accounts[K] {
 	b := *a

@@ -138,6 +138,12 @@ func TestLightWorkLingers(t *testing.T) {
 	require.True(t, g.Spare(at(18)))
 }
 
+func TestContested(t *testing.T) {
+	require.False(t, accountsOf().Contested())
+	require.False(t, accountsOf(900_000, 20_000, 20_000).Contested())
+	require.True(t, accountsOf(900_000, 30_000, 30_000).Contested())
+}
+
 func TestDominated(t *testing.T) {
 	require.True(t, accountsOf(800, 100, 100).Dominated())
 	require.False(t, accountsOf(600, 200, 200).Dominated())
