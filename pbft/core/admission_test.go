@@ -270,3 +270,24 @@ func TestReserveBoundsTheRequests(t *testing.T) {
 
 	require.Equal(t, 1+poolReserve(4, 0), c.pool.live)
 }
+
+// Spec T10, T11: one client's backlog must not keep out the openings by which a backup judges the primary.
+func TestOnlyOpeningsLimitForwardedOpenings(t *testing.T) {
+	c, via := rated(t, 4, 0), forwardedBy(1)
+	opening := func(client byte) *message.Request {
+		return &message.Request{Type: message.RequestOpen, Client: message.PublicKey{2, client}, Number: 1}
+	}
+	for i := range forwardedOpenings {
+		c.pool.add(operationOf(1, i+1, 0), via, false, c.now)
+	}
+
+	for client := range byte(forwardedOpenings + 1) {
+		c.admit(opening(client), via, false, false)
+	}
+	require.Equal(t, 2*forwardedOpenings, c.Pooled())
+
+	c.pool.remove(keyOf(opening(0)))
+	c.admit(opening(1), forwardedBy(2), false, false)
+	require.Equal(t, forwardedOpenings-2, c.pool.group(via).openers)
+	require.Equal(t, 1, c.pool.group(forwardedBy(2)).openers)
+}

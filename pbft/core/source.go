@@ -76,6 +76,7 @@ type client struct {
 type group struct {
 	usage
 
+	openers  int           // its clients with a pending opening
 	rotation *list.List    // its clients with something to propose; nil until there is one
 	place    *list.Element // in pool.rotation while rotation is not empty
 }
@@ -109,6 +110,14 @@ func (p *pool) charge(cl *client, u usage, sign int) {
 	}
 }
 
+// setOpener records whether a client has a pending opening.
+func (p *pool) setOpener(cl *client, opener bool) {
+	if cl.route != ownLink {
+		p.group(cl.route).openers += btoi(opener) - btoi(cl.opener)
+	}
+	cl.opener = opener
+}
+
 // reroute moves a client to the route on which one of its requests has arrived, if that is its own link or a better group.
 // A faulty member therefore cannot delay a client's requests by forwarding them.
 func (p *pool) reroute(cl *client, via route) {
@@ -118,10 +127,12 @@ func (p *pool) reroute(cl *client, via route) {
 	if via != ownLink && !p.isBetterGroup(cl, via) {
 		return
 	}
-	u := cl.usage
+	u, opener := cl.usage, cl.opener
 	p.leaveRotation(cl)
 	p.charge(cl, u, -1)
+	p.setOpener(cl, false)
 	cl.route = via
+	p.setOpener(cl, opener)
 	p.charge(cl, u, 1)
 	if cl.queue.Len() > 0 {
 		p.joinRotation(cl)
@@ -209,7 +220,7 @@ func (p *pool) rotateSource(cl *client) {
 func (p *pool) cloneRotation(q *pool) {
 	q.rotation, q.groups = list.New(), make([]group, len(p.groups))
 	for i := range p.groups {
-		q.groups[i].usage = p.groups[i].usage
+		q.groups[i] = group{usage: p.groups[i].usage, openers: p.groups[i].openers}
 	}
 	p.eachInRotation(func(cl *client) { q.joinRotation(q.clients[cl.key]) })
 }
