@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/wire"
 )
 
 // refilling keeps the pools full of a request, without so many refusals that the attacker's link is paused.
@@ -85,4 +86,34 @@ func TestCorrectValidatorsAreNeverHeld(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A request withdraws those with numbers below its Awaited. They are not executed, but are still ordered and stored.
+func TestWithdrawnRequestsCountTowardsTheFixedShare(t *testing.T) {
+	longtest.Slow(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, backup, 255<<10)
+		leader := c.correct[primary]
+
+		for round := range uint64(10) {
+			withdrawing, withdrawn := c.frame(small, 1, 2*round+2), c.frame(message.Request{Op: make([]byte, 200_000)}, 4, 2*round+1)
+			c.broadcast(joined(t, withdrawing, withdrawn))
+			time.Sleep(10 * time.Millisecond)
+		}
+
+		require.Positive(t, leader.replica.Status().Stats.Held)
+	})
+}
+
+// joined returns one frame with the requests of several.
+func joined(t *testing.T, frames ...[]byte) []byte {
+	var all message.Requests
+	for _, frame := range frames {
+		m, err := wire.Decode(frame)
+		require.NoError(t, err)
+		all.List = append(all.List, m.(*message.Requests).List...)
+	}
+	data, err := wire.Append(nil, &all)
+	require.NoError(t, err)
+	return data
 }

@@ -35,7 +35,7 @@ type kind uint8
 
 const (
 	charged  kind = iota
-	repeated      // it is free, because a faulty primary can repeat anybody's requests
+	repeated      // its time is free, because a faulty primary can repeat anybody's requests
 	skipped       // its queries have not been evaluated, so its time is unknown
 )
 
@@ -98,10 +98,12 @@ func (m *meter) endBlock(members *message.Members) core.Times {
 	}
 	for i := range m.times {
 		switch r := &m.requests[i]; {
-		case m.kinds[i] == repeated || m.takeUpkeep(r, members):
+		case m.takeUpkeep(r, members):
 			m.times[i] = 0
-		case m.price != nil:
+		case m.price != nil: // also if it is repeated, because that verdict includes the requests that their client has withdrawn
 			m.times[i] = m.price(r)
+		case m.kinds[i] == repeated:
+			m.times[i] = 0
 		case m.kinds[i] == skipped:
 			m.times[i] = -1
 		default:
