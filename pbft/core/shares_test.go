@@ -202,3 +202,17 @@ func TestFixedCostFollowsSlowerCommits(t *testing.T) {
 		require.Equal(t, want, s.fixed.Round(ms))
 	}
 }
+
+// Two groups that a client has made heavy raise each other's threshold, so only its own account can hold it.
+func TestForwardedClientIsChargedBeforeTheExecution(t *testing.T) {
+	c := rated(t, 4, 0)
+	block := blockOf(operationOf(greedyClient, 0, 0), operationOf(modestClient, 0, 0))
+	c.chargeTimes(block, Times{Requests: []clock.Duration{60 * clock.Millisecond, 40 * clock.Millisecond}})
+	c.restartTimers()
+	c.pool.shares.sources.Add(source{route: forwardedBy(2)}, 1e6)
+	for number := range 5 {
+		c.pool.add(operationOf(greedyClient, number, 0), forwardedBy(1), false, c.now)
+	}
+
+	require.Equal(t, "g", taken(c))
+}
