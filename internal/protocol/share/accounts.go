@@ -25,9 +25,10 @@ const (
 
 // Accounts has the recent work of each source. The zero value is empty.
 type Accounts[K comparable] struct {
-	of           map[K]account
-	sum, squares Work // of the accounts' totals
-	aged         clock.Instant
+	of                map[K]account
+	sum, squares      Work // of the accounts' totals
+	weights, weighted Work // the sums of their weights, and of the totals times those
+	aged              clock.Instant
 }
 
 type account struct {
@@ -86,6 +87,8 @@ func (a *Accounts[K]) replace(k K, old, next account) {
 	before, after := old.total(), next.total()
 	a.sum += after - before
 	a.squares += after*after - before*before
+	a.weights += weight(after) - weight(before)
+	a.weighted += after*weight(after) - before*weight(before)
 	switch {
 	case after == 0:
 		delete(a.of, k)
@@ -102,14 +105,18 @@ func (a *Accounts[K]) Of(k K) Work { return a.of[k].total() }
 // Sum returns the recent work of all sources.
 func (a *Accounts[K]) Sum() Work { return a.sum }
 
-// Over reports whether a source has had more than twice the mean of the others. That mean is weighted by their work, so
-// that nearly idle keys do not lower it. The source with the least work is never over its share, and neither is a lone one.
+// weight says how much an account counts in a mean. Nearly idle keys must not lower that mean. But if the weight kept growing,
+// two greedy keys would raise it so far that neither is over its share.
+func weight(total Work) Work { return min(total, slack) }
+
+// Over reports whether a source has had more than twice the mean of the others. The source with the least work is never over
+// its share, and neither is a lone one.
 func (a *Accounts[K]) Over(k K) bool {
 	own := a.Of(k)
 	if own <= slack || own == a.sum {
 		return false
 	}
-	mean := (a.squares - own*own) / (a.sum - own)
+	mean := (a.weighted - own*weight(own)) / (a.weights - weight(own))
 	return own > 2*mean
 }
 

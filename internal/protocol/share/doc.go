@@ -15,7 +15,9 @@
 // Each source has an account of about the last second's work. An estimate is charged when work begins, and the measured time
 // replaces it. A source is over its share if
 //
-//	own work > max(50 ms, 2 * sum(other's work * other's work) / sum(other's work))
+//	own work > max(50 ms, 2 * mean of the others)
+//
+// In that mean, a source with less than 50 ms counts only in proportion to its work.
 //
 // The factor of two keeps sources with similar loads from ever being held. Among n busy sources, a greedy one therefore gets
 // 2/(n+1) of the executor.

@@ -18,7 +18,7 @@ type Encoder[K comparable] struct {
 
 // Accounts encodes a.
 func (e Encoder[K]) Accounts(a *Accounts[K]) {
-	e.Num(uint64(len(a.of)), uint64(a.sum), uint64(a.squares))
+	e.Num(uint64(len(a.of)), uint64(a.sum), uint64(a.squares), uint64(a.weights), uint64(a.weighted))
 	e.Instant(a.aged)
 	for _, k := range slices.SortedFunc(maps.Keys(a.of), e.Compare) {
 		e.Key(k)

@@ -10,7 +10,7 @@ import (
 )
 
 func at(milliseconds int) clock.Instant {
-	return clock.At(int64(clock.Second)).Add(clock.Duration(milliseconds)*clock.Millisecond)
+	return clock.At(int64(clock.Second)).Add(clock.Duration(milliseconds) * clock.Millisecond)
 }
 
 func accountsOf(work ...Work) *Accounts[int] {
@@ -27,12 +27,13 @@ func TestOver(t *testing.T) {
 		work []Work
 		over bool
 	}{
-		"alone":                 {[]Work{900_000}, false},
-		"twice the mean":        {[]Work{200_000, 100_000, 100_000}, false},
-		"more than that":        {[]Work{200_001, 100_000, 100_000}, true},
-		"beside many idle keys": {[]Work{190_000, 100_000, 1, 1, 1, 1}, false},
-		"a brief pause":         {[]Work{50_000, 10}, false},
-		"an hour":               {[]Work{3600e6, 10}, true},
+		"alone":                  {[]Work{900_000}, false},
+		"twice the mean":         {[]Work{200_000, 100_000, 100_000}, false},
+		"more than that":         {[]Work{200_001, 100_000, 100_000}, true},
+		"beside many idle keys":  {[]Work{190_000, 100_000, 1, 1, 1, 1}, false},
+		"beside another like it": {[]Work{400_000, 400_000, 50_000, 50_000}, true},
+		"a brief pause":          {[]Work{50_000, 10}, false},
+		"an hour":                {[]Work{3600e6, 10}, true},
 	} {
 		require.Equal(t, c.over, accountsOf(c.work...).Over(0), name)
 	}
