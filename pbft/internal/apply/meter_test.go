@@ -24,11 +24,11 @@ func TestMeterDividesTheTimeOfABlock(t *testing.T) {
 		})
 
 		m.onRequest(&client, 2)
-		time.Sleep(100)
+		time.Sleep(100 * time.Nanosecond)
 		m.onRequest(&client, 1) // out of order, so this time counts for all
-		time.Sleep(20)
+		time.Sleep(20 * time.Nanosecond)
 		m.onRequest(nil, 0)
-		time.Sleep(20)
+		time.Sleep(20 * time.Nanosecond)
 
 		require.Equal(t, []time.Duration{30, 110}, m.endBlock(nil).Requests)
 	})
@@ -53,11 +53,11 @@ func TestRepeatedRequestsAndSkippedQueriesAreNotCharged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := meter{clock: clock.System()}
 		m.beginBlock(make([]message.Request, 3))
-		time.Sleep(30)
+		time.Sleep(30 * time.Nanosecond)
 
 		m.onOutcomes([]session.Outcome{{Verdict: session.Duplicate}, {Verdict: session.Query}, {Verdict: session.Query}})
 		m.start(2)
-		time.Sleep(100)
+		time.Sleep(100 * time.Nanosecond)
 
 		require.Equal(t, []time.Duration{0, -1, 110}, m.endBlock(nil).Requests)
 	})
