@@ -90,16 +90,19 @@ func TestSlowApplicationsDeposeNobody(t *testing.T) {
 				Limit: 400 * clock.Second, Reopen: int(seed%3) * 3,
 			}
 			suspects, full := make([]uint64, 4), make([]clock.Duration, 4) // when its window or backlog was last full
+			var suspected [4]bool
 			r := sim.Play(sc, sim.WithObserver(func(w *sim.World, i int) {
 				s := w.Status(i)
 				if s.Decided.Seq >= s.Stable.Seq+2*interval || s.Decided.Seq >= s.Applied+backlog {
 					full[i] = w.Now()
 				}
+				stands := suspected[i] // a decision does not end a suspicion of neglect (spec T11)
+				suspected[i] = s.Suspected
 				if s.Stats.Suspects == suspects[i] {
 					return
 				}
 				suspects[i] = s.Stats.Suspects
-				require.Equal(t, s.Decided.Seq, s.Applied, "seed %d, %d clients: replica %d has work, and suspects", seed, clients, i)
+				require.True(t, stands || s.Decided.Seq == s.Applied, "seed %d, %d clients: replica %d has work, and suspects", seed, clients, i)
 				require.LessOrEqual(t, w.Now()-full[s.View%4], s.Timeout, "seed %d, %d clients: the primary had room", seed, clients)
 			}))
 			require.Nil(t, r.Failure)

@@ -111,16 +111,17 @@ func TestOverdueRequestIsHeldForABoundedTime(t *testing.T) {
 	c.noteOverdue(1, &c.pool.oldest().req)
 
 	c.now = c.now.Add(4*clock.Second - 1)
+	c.pool.shares.onProposed(c.now, message.Point{Seq: 2})
 	require.Empty(t, taken(c))
 
 	c.now = c.now.Add(1)
 	require.Equal(t, "g", taken(c))
 }
 
-func TestStalledExecutorHoldsNoOverdueRequest(t *testing.T) {
+func TestOverdueRequestComesBeforeTheProgressTimer(t *testing.T) {
 	c := occupied(t)
 	addObligations(c, greedyClient, 2, 0)
-	c.now = c.now.Add(21 * clock.Second)
+	c.now = c.now.Add(400 * clock.Millisecond)
 
 	c.noteOverdue(1, &c.pool.oldest().req)
 

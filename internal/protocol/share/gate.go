@@ -31,9 +31,6 @@ type Pass struct {
 	queue   Work          // the work in the stage when it had entered
 }
 
-// Expected returns how long the stage needs until this work has left, if all estimates are right.
-func (p *Pass) Expected() clock.Duration { return clock.Duration(p.queue) * clock.Microsecond }
-
 // Portion returns how much of the spare capacity one Pass should use. Several must overlap to keep the stage busy.
 func (g *Gate) Portion() Work { return max(g.limit/8, portionMin) }
 
