@@ -68,7 +68,7 @@ func Decide(d Disk) StartPlan {
 	switch {
 	case d.ahead():
 		return StartPlan{Refusal: Ahead}
-	case d.App.Applied > 0 && d.Again > d.LoggedAgain:
+	case d.App.Applied > 0 && d.Again > d.LoggedAgain && !d.repeatsRestore():
 		return StartPlan{Refusal: Outdated}
 	}
 	p := d.choose()
@@ -92,6 +92,20 @@ func (d *Disk) Reachable() message.Seq {
 func (d *Disk) ahead() bool {
 	at := d.App.Applied
 	return at > d.Decided && !slices.Contains(d.App.Tables, at) && !slices.ContainsFunc(d.Snapshots, func(s Snapshot) bool { return s.Seq == at })
+}
+
+// repeatsRestore reports whether the application has only what a failed Restore has left, and would have to restore a snapshot
+// without that too. Asking to discard it would hide the real fault from an operator whose supervisor repeats each start.
+func (d *Disk) repeatsRestore() bool {
+	resumable := slices.ContainsFunc(d.options(), func(p StartPlan) bool { return p.Source == Resume })
+	atSnapshot := slices.ContainsFunc(d.Snapshots, func(s Snapshot) bool { return s.Seq == d.App.Applied })
+	if resumable || !atSnapshot {
+		return false
+	}
+	empty := *d
+	empty.App.Applied = 0
+	p := empty.choose()
+	return p.Source == Restore || p.Refusal == Unrestorable
 }
 
 // choose returns the best state to start from (spec R7).
