@@ -98,7 +98,7 @@ func (d *Disk) ahead() bool {
 // without that too. Asking to discard it would hide the real fault from an operator whose supervisor repeats each start.
 func (d *Disk) repeatsRestore() bool {
 	resumable := slices.ContainsFunc(d.options(), func(p StartPlan) bool { return p.Source == Resume })
-	atSnapshot := slices.ContainsFunc(d.Snapshots, func(s Snapshot) bool { return s.Seq == d.App.Applied })
+	atSnapshot := slices.ContainsFunc(d.options(), func(p StartPlan) bool { return p.Source == Restore && p.Base == d.App.Applied })
 	if resumable || !atSnapshot {
 		return false
 	}

@@ -36,7 +36,9 @@ func (s *startup) settleRebuild() error {
 // beginRebuild sets a state of an earlier generation aside, if the application is only a store. Not even Restore can
 // be used to reset one that has more.
 func (s *startup) beginRebuild() error {
-	if !s.App.OnlyStore || recovery.Decide(s.disk.Disk).Refusal != recovery.Outdated {
+	intact := s.disk.Disk
+	intact.App.Restores = false // a store keeps its earlier state even if a snapshot could replace it
+	if !s.App.OnlyStore || recovery.Decide(intact).Refusal != recovery.Outdated {
 		return nil
 	}
 	s.outdated = s.disk.App.Applied
