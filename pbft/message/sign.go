@@ -30,6 +30,7 @@ const (
 	domainConfirmation = 75
 
 	domainInitialData = 76
+	domainAttestation = 77
 )
 
 func appendDomain(b []byte, domain byte) []byte {
