@@ -12,7 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Each error of Verify wraps one of these.
+// Each error of Verify wraps one of these. VerifyAnswer also has ErrMismatch.
 var (
 	// ErrMalformed means that the bytes are not the complete encoding of a proof.
 	ErrMalformed = errors.New("cert: not a proof")
@@ -25,7 +25,7 @@ var (
 	// was changed.
 	ErrForged = errors.New("cert: forged or damaged proof")
 	// ErrTooFew means that fewer than f+1 members have signed, so that they could all be Byzantine, or fewer than a
-	// quorum where Members.RequireQuorum demands one.
+	// quorum where Members.RequireQuorum or VerifyAnswer demands one.
 	ErrTooFew = errors.New("cert: proof has too few signatures")
 )
 
@@ -123,36 +123,60 @@ func (m *Members) in(history *message.Epochs) *Members {
 	return &later
 }
 
-// signersOf verifies the certificates of a statement, and returns the members of its epoch (spec G13). It begins at the
-// genesis even if more is known, so that whoever has only the genesis accepts the same bytes.
-func (m *Members) signersOf(s *statement) (*Members, error) {
-	certs, err := message.ParseEpochCerts(s.certs)
+func (m *Members) checkCluster(named message.Digest) error {
+	if own := m.door.Cluster(); named != own {
+		advice := cmp.Or(m.otherLevels.Advice(named), "; check that you have the right genesis.toml")
+		return fmt.Errorf("%w: it names cluster %v, but the genesis is that of %v%s", ErrCluster, named, own, advice)
+	}
+	return nil
+}
+
+// historyOf verifies that a proof's certificates lead to its epoch (spec G13). It begins at the genesis even if more is
+// known, so that whoever has only the genesis accepts the same bytes.
+func (m *Members) historyOf(epoch message.Epoch, encoded []byte) (*message.Epochs, error) {
+	certs, err := message.ParseEpochCerts(encoded)
 	if err != nil {
 		return nil, fmt.Errorf("%w: its certificates are damaged", ErrMalformed)
 	}
-	if message.Epoch(len(certs)) != s.epoch {
-		return nil, fmt.Errorf("%w: it names epoch %d, but has the certificates of %d changes of members", ErrEpoch, s.epoch, len(certs))
+	if message.Epoch(len(certs)) != epoch {
+		return nil, fmt.Errorf("%w: it names epoch %d, but has the certificates of %d changes of members", ErrEpoch, epoch, len(certs))
 	}
-	known := m.door.Epochs()
-	history, err := known.Through(0).Extend(m.keys, certs...)
+	history, err := m.door.Epochs().Through(0).Extend(m.keys, certs...)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrForged, err)
-	case history.Epoch() != s.epoch:
+	case history.Epoch() != epoch:
 		return nil, fmt.Errorf("%w: it repeats a certificate", ErrMalformed)
+	}
+	return history, nil
+}
+
+var errContradiction = fmt.Errorf("%w: it contradicts the known changes of members; retired keys may have signed it", ErrEpoch)
+
+// signersOf verifies the certificates of a statement, and returns the members of its epoch.
+func (m *Members) signersOf(s *statement) (*Members, error) {
+	history, err := m.historyOf(s.epoch, s.certs)
+	switch {
+	case err != nil:
+		return nil, err
 	case history.Of(s.block) != s.epoch:
 		return nil, fmt.Errorf("%w: block %d lies before epoch %d", ErrEpoch, s.block, s.epoch)
-	case contradicts(history, s.block, known):
-		return nil, fmt.Errorf("%w: it contradicts the known changes of members; retired keys may have signed it", ErrEpoch)
+	case contradicts(history, s.block, m.door.Epochs()):
+		return nil, errContradiction
 	}
 	return m.in(history), nil
 }
 
 // contradicts reports whether other refutes that a block belongs to the newest epoch of a history.
 func contradicts(history *message.Epochs, block message.Seq, other *message.Epochs) bool {
+	return other.Of(block) > history.Epoch() || forks(history, other)
+}
+
+// forks reports whether two histories differ in the last epoch that both have.
+func forks(history, other *message.Epochs) bool {
 	common := min(history.Epoch(), other.Epoch())
 	a, b := history.Through(common), other.Through(common)
-	return other.Of(block) > history.Epoch() || common > 0 && (a.Root() != b.Root() || a.Members().Digest() != b.Members().Digest())
+	return common > 0 && (a.Root() != b.Root() || a.Members().Digest() != b.Members().Digest())
 }
 
 // Proof is a verified statement that an operation had a certain result. It is immutable, and the caller must not modify
@@ -167,28 +191,22 @@ type Proof struct {
 
 // Verify checks an encoded proof against the members. Those of the genesis are enough for a proof of any epoch. The
 // returned Proof does not refer to the caller's bytes. An error wraps ErrMalformed, ErrCluster, ErrEpoch, ErrForged or
-// ErrTooFew.
+// ErrTooFew. The proof of a read is malformed here: see VerifyAnswer.
 func Verify(m *Members, proof []byte) (*Proof, error) {
 	encoded := bytes.Clone(proof)
 	s, votes, err := parse(encoded)
 	if err != nil {
 		return nil, err
 	}
-	if own := m.door.Cluster(); s.cluster != own {
-		advice := cmp.Or(m.otherLevels.Advice(s.cluster), "; check that you have the right genesis.toml")
-		return nil, fmt.Errorf("%w: it names cluster %v, but the genesis is that of %v%s", ErrCluster, s.cluster, own, advice)
+	if err := m.checkCluster(s.cluster); err != nil {
+		return nil, err
 	}
 	if m, err = m.signersOf(&s); err != nil {
 		return nil, err
 	}
-	all, power := m.door.Members(), uint64(0)
-	for _, v := range votes {
-		if i := all.Index(v.signer); i >= 0 {
-			power += all.At(i).Power
-		}
-	}
-	if power < m.needed() {
-		return nil, fmt.Errorf("%w: the signers have voting power %d, but %d is needed", ErrTooFew, power, m.needed())
+	power, err := powerOf(m.door.Members(), votes, m.needed())
+	if err != nil {
+		return nil, err
 	}
 	signed := s.signed()
 	for _, v := range votes {
@@ -197,6 +215,23 @@ func Verify(m *Members, proof []byte) (*Proof, error) {
 		}
 	}
 	return &Proof{s, m.door.Epochs(), power, m.unsigned, encoded}, nil
+}
+
+// powerOf returns the voting power of the signers, and fails if that is less than needed.
+func powerOf(all *message.Members, votes []vote, needed uint64) (power uint64, _ error) {
+	for _, v := range votes {
+		if i := all.Index(v.Signer); i >= 0 {
+			power += all.At(i).Power
+		}
+	}
+	if power < needed {
+		return 0, fmt.Errorf("%w: the signers have voting power %d, but %d is needed", ErrTooFew, power, needed)
+	}
+	return power, nil
+}
+
+func forgedBy(signer message.ReplicaID) error {
+	return fmt.Errorf("%w: the signature of replica %d is invalid", ErrForged, signer)
 }
 
 // needed returns the voting power that must sign a proof.
@@ -209,9 +244,9 @@ func (m *Members) needed() uint64 {
 
 // check verifies that v is a member's signature of r.
 func (m *Members) check(r message.Result, v vote) error {
-	r.Signer, r.Sig = v.signer, v.sig
+	r.Signer, r.Sig = v.Signer, v.Sig
 	if m.door.Signature(&r) != nil {
-		return fmt.Errorf("%w: the signature of replica %d is invalid", ErrForged, v.signer)
+		return forgedBy(v.Signer)
 	}
 	return nil
 }

@@ -35,11 +35,11 @@ func (c *Collector) Request() message.Digest { return c.signed.Request }
 // Add adds a member's signature. It returns ErrForged if the signature is invalid or covers another result. It ignores
 // a signer that was already added, and any signature once the proof is complete.
 func (c *Collector) Add(r *message.Result) error {
-	at, known := slices.BinarySearchFunc(c.votes, r.Signer, func(v vote, id message.ReplicaID) int { return cmp.Compare(v.signer, id) })
+	at, known := slices.BinarySearchFunc(c.votes, r.Signer, func(v vote, id message.ReplicaID) int { return cmp.Compare(v.Signer, id) })
 	if known || c.done() {
 		return nil
 	}
-	v := vote{r.Signer, bytes.Clone(r.Sig)}
+	v := vote{Signer: r.Signer, Sig: bytes.Clone(r.Sig)}
 	if err := c.members.check(c.signed, v); err != nil {
 		return err
 	}

@@ -26,6 +26,12 @@
 // random number, so that no older proof matches it. A proof also does not say what the result means. If an application
 // returns bytes that a client has stored, an attacker can obtain a proof for any result.
 //
+// # Answers to queries
+//
+// [VerifyAnswer] checks a read that somebody else has made for you, with Client.ReadCertified or as an HTTP gateway. A
+// quorum signs the answer together with your random challenge, so the read is linearizable for you. To anybody else the
+// proof shows no time, and it is no receipt. Neither function accepts the other's proofs.
+//
 // # Changes of members
 //
 // The voters of the block's epoch sign a proof. After a change of members, a proof also contains the certificates of
@@ -34,5 +40,5 @@
 //
 // # Format
 //
-// docs/proofs.md specifies the encoding and the rules of verification, and testdata/vectors.json has test vectors.
+// docs/proofs.md specifies the encoding and the rules of verification, and the directory testdata has test vectors.
 package cert

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/twothirds-bft/twothirds/internal/base/readproof"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -23,39 +24,27 @@ func (s *statement) signed() message.Result {
 	return message.Result{Epoch: s.epoch, Seq: s.block, Request: s.request.Digest(s.cluster), Value: message.ResultDigest(s.result)}
 }
 
-// vote is a member's signature.
-type vote struct {
-	signer message.ReplicaID
-	sig    []byte
-}
+type vote = readproof.Vote
 
 // magic begins every proof. The version of the format follows: 1 in epoch 0, and 2 in later epochs.
 const magic = "twothirds"
 
-const (
-	fixed     = len(magic) + 1 + 32 + 8 + 8
-	voteBytes = 4 + message.SignatureSize
-)
+const fixed = len(magic) + 1 + 32 + 8 + 8
 
 func (s *statement) encode(votes []vote) []byte {
-	b := make([]byte, 0, fixed+4+len(s.certs)+4+s.request.Size()+4+len(s.result)+voteBytes*len(votes))
+	b := make([]byte, 0, fixed+4+len(s.certs)+4+s.request.Size()+4+len(s.result)+readproof.VoteBytes*len(votes))
 	b = append(append(b, magic...), 1)
 	b = append(b, s.cluster[:]...)
 	b = binary.BigEndian.AppendUint64(b, uint64(s.epoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(s.block))
 	if s.epoch > 0 {
 		b[len(magic)] = 2
-		b = append(binary.BigEndian.AppendUint32(b, uint32(len(s.certs))), s.certs...)
+		b = readproof.AppendSized(b, s.certs)
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(s.request.Size()))
 	b = s.request.AppendFlat(b)
-	b = binary.BigEndian.AppendUint32(b, uint32(len(s.result)))
-	b = append(b, s.result...)
-	for _, v := range votes {
-		b = binary.BigEndian.AppendUint32(b, uint32(v.signer))
-		b = append(b, v.sig...)
-	}
-	return b
+	b = readproof.AppendSized(b, s.result)
+	return readproof.AppendVotes(b, votes)
 }
 
 // parse decodes a proof. It accepts only what encode returns, and its results alias b.
@@ -65,6 +54,9 @@ func parse(b []byte) (s statement, votes []vote, err error) {
 	}
 	if len(b) == 0 {
 		return bad("it is empty")
+	}
+	if bytes.HasPrefix(b, []byte(readproof.Header)) {
+		return statement{}, nil, fmt.Errorf("%w: %w", ErrMalformed, readproof.ErrNoResult)
 	}
 	withCerts := bytes.HasPrefix(b, []byte(magic+"\x02"))
 	if !withCerts && !bytes.HasPrefix(b, []byte(magic+"\x01")) {
@@ -79,41 +71,22 @@ func parse(b []byte) (s statement, votes []vote, err error) {
 	s.block = message.Seq(binary.BigEndian.Uint64(b[40:]))
 	b = b[48:]
 	if withCerts {
-		if s.certs, b, _ = cut(b); len(s.certs) == 0 || s.epoch == 0 {
+		if s.certs, b, _ = readproof.CutSized(b); len(s.certs) == 0 || s.epoch == 0 {
 			return bad("it has version 2, but its epoch is 0 or its certificates are missing or truncated")
 		}
 	}
-	request, b, ok := cut(b)
+	request, b, ok := readproof.CutSized(b)
 	if !ok {
 		return bad("it is truncated in the request")
 	}
 	if s.request, err = message.ParseFlat(request); err != nil || s.request.Type != message.RequestOperation || s.request.Sig != nil {
 		return bad("its request is not a single operation")
 	}
-	if s.result, b, ok = cut(b); !ok {
+	if s.result, b, ok = readproof.CutSized(b); !ok {
 		return bad("it is truncated in the result")
 	}
-	if len(b)%voteBytes != 0 {
-		return bad("it is truncated in the signatures")
-	}
-	for ; len(b) > 0; b = b[voteBytes:] {
-		v := vote{message.ReplicaID(binary.BigEndian.Uint32(b)), b[4:voteBytes:voteBytes]}
-		if n := len(votes); n > 0 && votes[n-1].signer >= v.signer {
-			return bad("its signatures are repeated or out of order")
-		}
-		votes = append(votes, v)
+	if votes, err = readproof.ParseVotes(b); err != nil {
+		return bad(err.Error())
 	}
 	return s, votes, nil
-}
-
-// cut splits off a field that is prefixed with its length.
-func cut(b []byte) (x, rest []byte, ok bool) {
-	if len(b) < 4 {
-		return nil, nil, false
-	}
-	n := uint64(binary.BigEndian.Uint32(b))
-	if b = b[4:]; n > uint64(len(b)) {
-		return nil, nil, false
-	}
-	return b[:n:n], b[n:], true
 }

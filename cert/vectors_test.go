@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -27,7 +28,7 @@ import (
 )
 
 var (
-	rewrite   = flag.Bool("rewrite", false, "write testdata/vectors.json")
+	rewrite   = flag.Bool("rewrite", false, "write the vectors in testdata")
 	mutations = flag.Int("mutations", 500, "how many mutated proofs TestJavaScript compares")
 )
 
@@ -56,6 +57,17 @@ var errorNames = map[string]error{
 	"malformed": cert.ErrMalformed, "cluster": cert.ErrCluster, "epoch": cert.ErrEpoch, "forged": cert.ErrForged, "too_few": cert.ErrTooFew,
 }
 
+// errorName returns what docs/proofs.md calls an error.
+func errorName(t *testing.T, err error) string {
+	for name, kind := range errorNames {
+		if errors.Is(err, kind) {
+			return name
+		}
+	}
+	require.ErrorIs(t, err, cert.ErrMismatch)
+	return "mismatch"
+}
+
 func unhex(text string) []byte {
 	b, err := hex.DecodeString(text)
 	if err != nil {
@@ -77,12 +89,9 @@ func writeCluster(t *testing.T, text, epochs string) string {
 // verdict returns what Verify says about a proof.
 func verdict(t *testing.T, m *cert.Members, proof []byte) vector {
 	p, err := cert.Verify(m, proof)
-	for name, kind := range errorNames {
-		if errors.Is(err, kind) {
-			return vector{"error": name}
-		}
+	if err != nil {
+		return vector{"error": errorName(t, err)}
 	}
-	require.NoError(t, err)
 	v := vector{
 		"epoch": fmt.Sprint(p.Epoch()), "block": fmt.Sprint(p.Block()), "request_digest": p.RequestDigest().Hex(),
 		"operation": hex.EncodeToString(p.Operation()), "result": hex.EncodeToString(p.Result()),
@@ -105,12 +114,15 @@ func withoutEmpty(v vector) vector {
 	return v
 }
 
-// generate returns all cases with the verdicts of package cert.
-func generate(t *testing.T) *vectors {
+// generateClusters returns the clusters with these names, or all.
+func generateClusters(t *testing.T, names ...string) *vectors {
 	plain, err := cert.ReadMembers(writeCluster(t, genesisWith(""), ""))
 	require.NoError(t, err)
 	v := &vectors{members: make(map[string]*cert.Members)}
 	for _, c := range clusterCases(plain.Cluster()) {
+		if len(names) > 0 && !slices.Contains(names, c.name) {
+			continue
+		}
 		about := withoutEmpty(vector{"name": c.name, "rule": c.rule, "genesis": c.genesis, "epochs": c.epochs})
 		if m, err := cert.ReadMembers(writeCluster(t, c.genesis, c.epochs)); err != nil {
 			require.NotEqual(t, valid, c.rule, "%s: %v", c.name, err)
@@ -120,6 +132,12 @@ func generate(t *testing.T) *vectors {
 		}
 		v.Clusters = append(v.Clusters, about)
 	}
+	return v
+}
+
+// generate returns all cases with the verdicts of package cert.
+func generate(t *testing.T) *vectors {
+	v := generateClusters(t)
 	for _, c := range proofCases {
 		d := newDraft(c.epoch)
 		c.edit(d)
@@ -131,14 +149,27 @@ func generate(t *testing.T) *vectors {
 // Every rule of docs/proofs.md has a vector, for which package cert returns the error that the page gives (spec X3,
 // G13, D3).
 func TestVectors(t *testing.T) {
+	documented, _ := documentedRules(t)
+	checkVectors(t, generate(t), documented, "testdata/vectors.json")
+}
+
+// documentedRules returns the error of each rule in the two parts of docs/proofs.md.
+func documentedRules(t *testing.T) (ofResults, ofReads map[string]string) {
 	page, err := os.ReadFile("../docs/proofs.md")
 	require.NoError(t, err)
-	documented := map[string]string{valid: ""}
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| `(\\w+)` \\|").FindAllStringSubmatch(string(page), -1) {
-		documented[row[1]] = row[2]
+	rulesIn := func(text string) map[string]string {
+		rules := map[string]string{valid: ""}
+		for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| `(\\w+)` \\|").FindAllStringSubmatch(text, -1) {
+			rules[row[1]] = row[2]
+		}
+		return rules
 	}
+	first, second, _ := strings.Cut(string(page), "\n## Proofs of reads\n")
+	return rulesIn(first), rulesIn(second)
+}
 
-	all := generate(t)
+// checkVectors compares the vectors with the documented rules, and with their file.
+func checkVectors(t *testing.T, all *vectors, documented map[string]string, file string) {
 	tested, names := make(map[string]string), make(map[string]bool)
 	for _, v := range slices.Concat(all.Clusters, all.Proofs) {
 		assert.Equal(t, documented[v["rule"]], v["error"], v["name"])
@@ -147,7 +178,6 @@ func TestVectors(t *testing.T) {
 	}
 	require.Equal(t, documented, tested)
 
-	const file = "testdata/vectors.json"
 	if *rewrite && !t.Failed() {
 		require.NoError(t, os.WriteFile(file, all.encode(t), 0o644))
 	}

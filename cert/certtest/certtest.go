@@ -1,4 +1,4 @@
-// Package certtest creates proofs of results without a cluster, for the tests of programs that verify them. For
+// Package certtest creates proofs without a cluster, for the tests of programs that verify them. For
 // example:
 //
 //	c := certtest.New("bank", 1, 1, 1, 1)
@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/readproof"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -117,6 +118,24 @@ func (c *Cluster) Prove(block message.Seq, operation, result string) []byte {
 		}
 	}
 	return all.Proof().Bytes()
+}
+
+// ProveAnswer returns an encoded proof that the application has given an answer to a query with this challenge.
+func (c *Cluster) ProveAnswer(challenge [32]byte, query, answer string) []byte {
+	p := readproof.Proof{
+		Question: readproof.Question{Challenge: challenge, Query: []byte(query)},
+		Cluster:  c.ID, Epoch: c.Epochs.Epoch(), Client: Request("").Client,
+		Certs:  message.AppendEpochCerts(nil, c.Epochs.Certs()...),
+		Answer: message.AppendAnswer(nil, message.AnswerOK, []byte(answer)),
+	}
+	for i, key := range c.keys {
+		if m := c.Epochs.Members().At(i); m.Power > 0 {
+			sig, err := key.Sign(p.Signed())
+			must(err)
+			p.Votes = append(p.Votes, readproof.Vote{Signer: m.ID, Sig: sig})
+		}
+	}
+	return p.Encode()
 }
 
 // must panics on an error, which only a wrong argument of a test can cause.
