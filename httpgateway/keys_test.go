@@ -40,7 +40,8 @@ func TestDamagedStoreDoesNotOpen(t *testing.T) {
 	simulate(t, Config{}, func(t *testing.T, r *rig) {
 		r.keyed("k", "result").gets("result")
 		r.stop()
-		intact, err := os.ReadFile(filepath.Join(r.g.cfg.Dir, "idempotency.db"))
+		path := filepath.Join(r.g.cfg.Dir, "idempotency.db")
+		intact, err := os.ReadFile(path)
 		require.NoError(t, err)
 		flip := func(part []byte) []byte {
 			require.True(t, bytes.Contains(intact, part))
@@ -51,7 +52,7 @@ func TestDamagedStoreDoesNotOpen(t *testing.T) {
 			"key":       flip(key[:]),
 			"index":     flip(append(key[:], 0, 0)), // the id follows
 			"result":    flip(base64.StdEncoding.AppendEncode(nil, []byte("result"))),
-			"age":       flip(binary.NativeEndian.AppendUint64(nil, r.g.keys.age())),
+			"age":       flip(binary.NativeEndian.AppendUint64(nil, storedAge(t, path))),
 			"bucket":    flip(indexBucket),
 			"zeroed":    make([]byte, len(intact)),
 			"empty":     nil,
@@ -286,4 +287,16 @@ func TestNothingIsStoredTwice(t *testing.T) {
 
 	require.False(t, s.hasUnsaved())
 	require.Equal(t, newest, s.file.newest.Load())
+}
+
+// storedAge returns the age in the file of a stopped gateway. The store's own is higher if the server's shutdown had to wait.
+func storedAge(t *testing.T, path string) (age uint64) {
+	db, err := openBolt(path)
+	require.NoError(t, err)
+	defer db.Close()
+	require.NoError(t, db.View(func(tx *bbolt.Tx) error {
+		age = tx.Bucket(indexBucket).Sequence()
+		return nil
+	}))
+	return age
 }
