@@ -231,10 +231,14 @@ func (p *probe) works(t *testing.T) {
 
 // forge gives the client a message as if a peer had sent it.
 func (p *probe) forge(t *testing.T, from transport.Peer, m message.Message) {
+	p.handler(from, frameOf(t, m))
+	synctest.Wait()
+}
+
+func frameOf(t *testing.T, m message.Message) []byte {
 	frame, err := wire.Append(nil, m)
 	require.NoError(t, err)
-	p.handler(from, frame)
-	synctest.Wait()
+	return frame
 }
 
 func isEpoch(m message.Message) bool { return m.Kind() == message.KindEpoch }

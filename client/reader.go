@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/internal/protocol/watch"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -20,6 +21,9 @@ type reading struct {
 	reader  *reads.Reader
 	watcher *watch.Watcher // see sendWatches
 	due     clock.Instant  // when the sender wakes for reads, or zero
+
+	keys   *crypto.Keyring // of keysOf; built at the first certified read of an epoch
+	keysOf *message.Members
 }
 
 // readGroup is the reads that one goroutine waits for.
@@ -30,8 +34,8 @@ type readGroup struct {
 
 func (c *Client) newReader(members *message.Members) *reads.Reader {
 	return reads.New(reads.Config{
-		Cluster: c.validator.Cluster(), Members: members, FirstID: rand.Uint64(), QueryBytes: c.queryBytes(), Operations: c.cfg.QueryOperation != nil,
-		Timeout: c.caller.Timeout,
+		Cluster: c.validator.Cluster(), Members: members, Key: c.cfg.Key.Public(), FirstID: rand.Uint64(),
+		QueryBytes: c.queryBytes(), Operations: c.cfg.QueryOperation != nil, Timeout: c.caller.Timeout,
 		Ended: func(x *reads.Read) {
 			g := x.Tag.(*readGroup)
 			g.open--
@@ -107,6 +111,8 @@ func (c *Client) explainRead(err error, why reads.Obstacle, x *reads.Read) error
 	cause, stalled := c.cause()
 	switch {
 	case stalled || why == reads.NoObstacle:
+	case why == reads.Silence && x.Certification != nil:
+		cause = "; too few replicas have signed an answer: they may wait for a view change or a signer, or run release 0.7 or earlier, which ignore certified reads" + cause
 	case why == reads.Silence:
 		cause = "; too few replicas have answered: they may wait for a view change, or run release 0.1 or 0.2, which ignore reads (see Config.QueryOperation)" + cause
 	case x.Stale && x.AtLeast > c.Seen():
@@ -122,6 +128,9 @@ func (c *Client) explainRead(err error, why reads.Obstacle, x *reads.Read) error
 
 // onAnswers counts a member's answers to a read.
 func (c *Client) onAnswers(peer transport.Peer, m *message.Answers) {
+	if len(m.Sigs) > 0 && !c.verifyAnswers(peer, m) {
+		return
+	}
 	now := c.clock.Now()
 	c.mu.Lock()
 	if i := c.Members().IndexOfKey(peer); i >= 0 {
@@ -174,6 +183,9 @@ func (c *Client) postReadsAndUnlock(out *reads.Output) {
 	c.mu.Unlock()
 	for _, f := range frames {
 		c.sendTo(f.to, f.data)
+	}
+	for _, o := range out.Order {
+		go c.orderRead(o)
 	}
 	if out.Fetch {
 		c.askAll(members)

@@ -122,7 +122,8 @@ func (h *host) serveReads() {
 			h.serveWatch(c, p, more)
 			continue
 		}
-		h.sendAnswers(c, h.app.AnswerRead(p.Client, p.Read, more))
+		answers, _ := h.app.AnswerRead(p.Client, p.Read, more)
+		h.sendAnswers(c, answers)
 		h.owed.list = slices.DeleteFunc(h.owed.list, func(x owedRead) bool { return x.Read == p.Read })
 	}
 	h.checkOwed()

@@ -16,7 +16,19 @@ type Read struct {
 	Stale   bool     // the replica need not wait for its read point (spec Q5)
 	AtLeast Seq      // the replica waits for this block too, as far as it has accepted blocks
 	Queries [][]byte // from 1 to BundleMax
+
+	// Releases up to 0.7 drop a Read that has one of the following fields.
+
+	// Hashes asks for the hashes of long answers in place of their bodies (spec Q6). Such a Read may have no queries. The
+	// replica then abstains, which shows that it knows this field.
+	Hashes bool
+	// Challenges asks the replica to sign its answers (spec Q7). It is empty, or has one for each of up to ChallengesMax queries.
+	Challenges [][32]byte
+	Topic      Topic // is TopicQuery if there are no Challenges
 }
+
+// ChallengesMax bounds the signatures that one Read asks for.
+const ChallengesMax = 32
 
 // Answers is a replica's response to a Read.
 type Answers struct {
@@ -26,6 +38,8 @@ type Answers struct {
 	// List has the answers to the first queries, each made by AppendAnswer. The client asks again for the others. It is
 	// empty if the replica abstains (spec Q2).
 	List [][]byte
+	// Sigs has a signature of each answer's Attestation if the Read has Challenges, and is empty otherwise.
+	Sigs [][SignatureSize]byte
 }
 
 // Prefer tells a replica whether the client wants replies that it has not asked that replica for (spec H1).
@@ -49,6 +63,7 @@ const (
 	AnswerFailed      AnswerCode = 1 // the text of the application's error
 	AnswerUnsupported AnswerCode = 2 // nothing: the application does not answer queries
 	AnswerTooLong     AnswerCode = 3 // nothing: the answer does not fit into a frame
+	AnswerHash        AnswerCode = 4 // the ReadDigest of an answer with another code (spec Q6)
 )
 
 // AppendAnswer appends an encoded answer.
@@ -68,8 +83,21 @@ func (d *Door) checkRead(m *Read) error {
 	for _, q := range m.Queries {
 		size += len(q)
 	}
-	if len(m.Queries) == 0 || len(m.Queries) > BundleMax || size > d.limits.OpBytes {
+	if len(m.Queries) == 0 && !m.Hashes || len(m.Queries) > BundleMax || size > d.limits.OpBytes {
+		return ErrForm
+	}
+	if plain := len(m.Challenges) == 0 && m.Topic == TopicQuery; !plain && !m.Certified() {
 		return ErrForm
 	}
 	return nil
+}
+
+// Certified reports whether m asks for signatures that a replica may give. Only events may be read stale, because they never
+// change (spec Q7, W9).
+func (m *Read) Certified() bool {
+	n := len(m.Challenges)
+	if n == 0 || n > ChallengesMax || n != len(m.Queries) {
+		return false
+	}
+	return m.Topic <= TopicEvents && m.Stale == (m.Topic == TopicEvents)
 }

@@ -140,9 +140,7 @@ func appendTail(dst []byte, m message.Message) []byte {
 	case *message.Events:
 		return appendEvents(dst, m.List)
 	case *message.Answers:
-		if len(m.List) > 0 {
-			return message.AppendBundle(dst, m.List)
-		}
+		return message.AppendBundle(dst, m.List)
 	}
 	return dst
 }

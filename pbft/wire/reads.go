@@ -1,39 +1,51 @@
 package wire
 
 import (
+	"slices"
+
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire/wirepb"
 )
 
-// read omits the queries, which are the tail (see appendSchema).
 func (e *encoder) read(m *message.Read) *wirepb.Read {
-	if len(m.Queries) == 0 || len(m.Queries) > message.BundleMax {
+	if len(m.Queries) == 0 && !m.Hashes || len(m.Queries) > message.BundleMax {
 		e.fail("number of queries")
 	}
-	e.tail = message.BundleSize(m.Queries)
-	return &wirepb.Read{Cluster: wirepb.Digest(m.Cluster), Epoch: uint64(m.Epoch), Id: m.ID, Stale: m.Stale, AtLeast: uint64(m.AtLeast)}
+	p := &wirepb.Read{
+		Cluster: wirepb.Digest(m.Cluster), Epoch: uint64(m.Epoch), Id: m.ID, Stale: m.Stale, AtLeast: uint64(m.AtLeast),
+		Hashes: m.Hashes, Topic: uint32(m.Topic),
+	}
+	e.checkCount(len(m.Challenges), message.ChallengesMax)
+	for i := range m.Challenges {
+		p.Challenges = append(p.Challenges, m.Challenges[i][:]...)
+	}
+	p.Queries = e.bundle(m.Queries, !m.Hashes && len(m.Challenges) == 0 && m.Topic == 0)
+	return p
 }
 
 func toRead(p *wirepb.Read) (*message.Read, error) {
 	list, ok := message.ParseBundle(p.Queries)
-	if !ok {
+	if !ok && len(p.Queries) > 0 {
 		return nil, malformed("queries")
 	}
+	challenges, err := arrays[[32]byte](p.Challenges)
 	return &message.Read{
 		Cluster: message.Digest(p.Cluster), Epoch: message.Epoch(p.Epoch), ID: p.Id, Stale: p.Stale, AtLeast: message.Seq(p.AtLeast), Queries: list,
-	}, nil
+		Hashes: p.Hashes, Challenges: challenges, Topic: message.Topic(p.Topic),
+	}, err
 }
 
-// answers omits the list, which is the tail (see appendSchema).
 func (e *encoder) answers(m *message.Answers) *wirepb.Answers {
 	if len(m.List) > message.BundleMax {
 		e.fail("number of answers")
 	}
-	e.tail = 0
-	if len(m.List) > 0 {
-		e.tail = message.BundleSize(m.List)
+	p := &wirepb.Answers{Id: m.ID, Seq: uint64(m.Seq), Ordered: m.Ordered}
+	e.checkCount(len(m.Sigs), message.ChallengesMax)
+	for i := range m.Sigs {
+		p.Sigs = append(p.Sigs, m.Sigs[i][:]...)
 	}
-	return &wirepb.Answers{Id: m.ID, Seq: uint64(m.Seq), Ordered: m.Ordered}
+	p.List = e.bundle(m.List, len(m.Sigs) == 0)
+	return p
 }
 
 func toAnswers(p *wirepb.Answers) (*message.Answers, error) {
@@ -41,7 +53,32 @@ func toAnswers(p *wirepb.Answers) (*message.Answers, error) {
 	if !ok && len(p.List) > 0 {
 		return nil, malformed("answers")
 	}
-	return &message.Answers{ID: p.Id, Seq: message.Seq(p.Seq), Ordered: p.Ordered, List: list}, nil
+	sigs, err := arrays[[message.SignatureSize]byte](p.Sigs)
+	return &message.Answers{ID: p.Id, Seq: message.Seq(p.Seq), Ordered: p.Ordered, List: list, Sigs: sigs}, err
+}
+
+// bundle returns the field for a list. It leaves the last field of a message empty, because that is the tail (see appendSchema).
+func (e *encoder) bundle(list [][]byte, last bool) wirepb.Opaque {
+	switch {
+	case len(list) == 0:
+		return nil
+	case last:
+		e.tail = message.BundleSize(list)
+		return nil
+	}
+	return message.AppendBundle(nil, list)
+}
+
+// arrays divides a field into challenges or signatures.
+func arrays[A [32]byte | [message.SignatureSize]byte](b []byte) (list []A, _ error) {
+	var one A
+	if len(b)%len(one) != 0 || len(b) > message.ChallengesMax*len(one) {
+		return nil, malformed("length of challenges or signatures")
+	}
+	for part := range slices.Chunk(b, len(one)) {
+		list = append(list, A(part))
+	}
+	return list, nil
 }
 
 func (*encoder) prefer(m *message.Prefer) *wirepb.Prefer { return &wirepb.Prefer{Quiet: m.Quiet} }

@@ -54,6 +54,9 @@ func Append(dst []byte, m message.Message) ([]byte, error) {
 	}
 	dst = slices.Grow(dst, size)
 	dst = appendSchema(append(dst, byte(m.Kind())), s, tail)
+	if tail < 0 {
+		return dst, nil
+	}
 	return appendTail(dst, m), nil
 }
 

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
@@ -28,8 +29,7 @@ func (x *Executor) AnswerWatch(client message.PublicKey, m *message.Watch, gener
 		answer.Refusal = message.WatchUnsupported
 		return answer, nil
 	}
-	call := extension.Call{Function: "AdmitWatcher", Client: client}
-	if denied := x.cfg.App.CallHook(call, func() error { return source.AdmitWatcher(client) }); denied != nil {
+	if denied := x.admitWatcher(client); denied != nil {
 		answer.Refusal, answer.Reason = message.WatchDenied, reads.Reason(denied)
 		return answer, nil
 	}
@@ -46,6 +46,56 @@ func (x *Executor) AnswerWatch(client message.PublicKey, m *message.Watch, gener
 	}
 	answer.Reason = generation.Encode()
 	return answer, err
+}
+
+func (x *Executor) admitWatcher(client message.PublicKey) error {
+	call := extension.Call{Function: "AdmitWatcher", Client: client}
+	return x.cfg.App.CallHook(call, func() error { return x.cfg.App.Events.AdmitWatcher(client) })
+}
+
+var (
+	errUnreadable = errors.New("the application cannot read its events") // the cause may name local files
+	errNoRange    = errors.New("this replica lacks some of these events, or they do not fit into one answer")
+)
+
+// answerAboutEvents returns the encoded answer to a query of message.TopicPosition or message.TopicEvents (spec W9).
+func (x *Executor) answerAboutEvents(client message.PublicKey, topic message.Topic, query []byte) []byte {
+	source := x.cfg.App.Events
+	if source == nil {
+		return reads.Unsupported(query)
+	}
+	answer := reads.Encode(nil, errUnreadable)
+	x.cfg.GuardEvents(func() error {
+		if denied := x.admitWatcher(client); denied != nil {
+			answer = reads.Encode(nil, denied)
+			return nil
+		}
+		removed, last, err := source.EventRange()
+		if err != nil {
+			return err
+		}
+		position := reads.Position{Generation: x.cfg.Generation, Removed: removed, Last: last}
+		if topic == message.TopicPosition {
+			answer = reads.Encode(position.Encode(), nil)
+			return nil
+		}
+		answer, err = answerRange(source, position, query)
+		return err
+	})
+	return answer
+}
+
+// answerRange returns an encoded answer with all the events that a query names, or with none.
+func answerRange(source EventSource, have reads.Position, query []byte) ([]byte, error) {
+	r, ok := reads.ParseRange(query)
+	if !ok || r.Generation != have.Generation || r.After < have.Removed || r.Last > have.Last {
+		return reads.Encode(nil, errNoRange), nil
+	}
+	list, err := readEvents(source, r.After, r.Last, func() bool { return true })
+	if uint64(len(list)) < r.Last-r.After {
+		return reads.Encode(nil, errNoRange), err
+	}
+	return reads.Encode(reads.EncodeEvents(list), nil), nil
 }
 
 // readEvents returns copies of the first events in a range. With an error, it returns those that it could read.

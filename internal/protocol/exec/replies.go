@@ -1,9 +1,6 @@
 package exec
 
 import (
-	"bytes"
-
-	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
@@ -51,42 +48,4 @@ func Busy(list []message.Request, clients Clients) {
 	for i := range list {
 		clients.Add(&list[i], message.Reply{Code: message.ReplyBusy, Session: list[i].Session}, 0)
 	}
-}
-
-// OrdersQueries reports whether the application accepts ordered queries at a feature level (spec Q3).
-func (a *App) OrdersQueries(level uint32) bool { return a.OrderQueries && level >= message.ReadLevel }
-
-// AnswerRead answers the queries of a read from the state after the last block, for as long as more allows (spec Q4).
-func (x *Executor) AnswerRead(client message.PublicKey, m *message.Read, more func() bool) *message.Answers {
-	app := &x.cfg.App
-	list := reads.Evaluate(m.Queries, x.answerer(client, app.Query != nil), more)
-	return &message.Answers{ID: m.ID, Seq: x.point.Seq, Ordered: app.OrdersQueries(x.table.Level()), List: list}
-}
-
-// answerOrdered adds the result to the outcome of a request of queries, from the state after its block. Once the client
-// has used up its part of the budget, its requests are answered like duplicates, and it reads again (spec Q3).
-func (x *Executor) answerOrdered(position int, r *message.Request, o *session.Outcome, budget *Budget) {
-	if !budget.Begin(r.Client, r.Session, len(r.Op)) {
-		o.Verdict = session.Duplicate
-		return
-	}
-	own := message.Request{Op: bytes.Clone(r.Op)} // other replicas may still fetch the block
-	var result []byte                             // so that o stays on its caller's stack
-	x.cfg.TimeQueries(position, r.Client, func(more func() bool) {
-		result = reads.EvaluateOrdered(own.Queries(), x.answerer(r.Client, x.cfg.App.OrderQueries), more)
-	})
-	o.Reply.Result = result
-	budget.Charge(0, len(o.Reply.Result)) // an answer that has been computed is sent even if it does not fit
-}
-
-func withoutTimeLimit(_ int, _ message.PublicKey, evaluate func(more func() bool)) {
-	evaluate(func() bool { return true })
-}
-
-// answerer returns the function that makes the encoded answers to a client's queries.
-func (x *Executor) answerer(client message.PublicKey, supported bool) func([]byte) []byte {
-	if !supported {
-		return reads.Unsupported
-	}
-	return func(query []byte) []byte { return reads.Encode(x.cfg.App.Query(client, query)) }
 }

@@ -31,22 +31,27 @@ type Read struct {
 	AtLeast message.Seq
 	// From makes a stale read accept the answer that these distinct replicas all give, instead of one of f+1 voters.
 	From []message.ReplicaID
-	Tag  any // for use by the driver
+	// Certification, unless it is nil, asks for a proof. Stale must then be set exactly for message.TopicEvents.
+	Certification *Certification
+	Tag           any // for use by the driver
 
-	outcome Outcome
-	answer  []byte
-	probe   bool // it only tests whether reads without ordering succeed again
-	rounds  int  // that have ended without an accepted answer
-	batch   *batch
-	heard   []heard // of the current and the previous round
-	inline  [4]heard
+	outcome   Outcome
+	answer    []byte
+	probe     bool // it only tests whether reads without ordering succeed again
+	lacksBody bool // enough members have agreed on a hash, and none has sent its body
+	rounds    int  // that have ended without an accepted answer
+	batch     *batch
+	heard     []heard // of the current and the previous round
+	inline    [4]heard
 }
 
 // heard is a member's answer to a read.
 type heard struct {
 	member, round int
 	seq           message.Seq
-	answer        []byte
+	answer        []byte                       // abridged
+	body          []byte                       // of a long answer, if this member has sent it
+	sig           *[message.SignatureSize]byte // for a certified read
 }
 
 // Outcome returns how the read has ended.
@@ -55,18 +60,39 @@ func (x *Read) Outcome() Outcome { return x.outcome }
 // Answer returns the accepted answer, as message.AppendAnswer encodes it. It belongs to the caller.
 func (x *Read) Answer() []byte { return x.answer }
 
-// shares reports whether two reads can be sent in one message.
-func (x *Read) shares(y *Read) bool { return x.Stale == y.Stale && slices.Equal(x.From, y.From) }
+// shares reports whether two reads of a lane can be sent in one message.
+func (x *Read) shares(y *Read) bool { return slices.Equal(x.From, y.From) }
 
-// note records an answer. A member that repeats its answer keeps the earlier seq.
-func (x *Read) note(member int, seq message.Seq, answer []byte) {
+// plain reports whether a read is linearizable and needs no proof, so that the driver can order its query instead (spec Q3).
+func (x *Read) plain() bool { return !x.Stale && x.Certification == nil }
+
+// size returns what a read adds to a message.
+func (x *Read) size() int {
+	if x.Certification != nil {
+		return 4 + len(x.Query) + challengeBytes
+	}
+	return 4 + len(x.Query)
+}
+
+// note records the answer at an index of a member's message, and returns it abridged. A member that repeats its answer keeps
+// the earlier seq.
+func (x *Read) note(member int, m *message.Answers, index int) []byte {
+	news := heard{member: member, round: x.rounds, seq: m.Seq, answer: m.List[index]}
+	if len(news.answer) > shortBytes {
+		news.answer, news.body = x.abridge(news.answer), news.answer
+	}
+	if x.Certification != nil {
+		news.sig = &m.Sigs[index]
+	}
 	for i := range x.heard {
-		if h := &x.heard[i]; h.member == member && bytes.Equal(h.answer, answer) {
-			h.round = x.rounds
-			return
+		if h := &x.heard[i]; h.member == member && bytes.Equal(h.answer, news.answer) {
+			news.seq = h.seq
+			*h = news
+			return news.answer
 		}
 	}
-	x.heard = append(x.heard, heard{member, x.rounds, seq, answer})
+	x.heard = append(x.heard, news)
+	return news.answer
 }
 
 // endRound keeps only the answers of the round that has ended. They stay valid, because each was given during the read.
@@ -75,14 +101,11 @@ func (x *Read) endRound() {
 	x.rounds++
 }
 
-// dropLongAnswers also copies the short ones, which would keep their whole frames in memory.
-func (x *Read) dropLongAnswers() {
-	var kept []heard
-	for _, h := range x.heard {
-		if len(h.answer) <= keptBytesMax {
-			h.answer = bytes.Clone(h.answer)
-			kept = append(kept, h)
-		}
+// dropBodies also copies the other answers, which would keep their whole frames in memory.
+func (x *Read) dropBodies() {
+	kept := slices.Clone(x.heard)
+	for i := range kept {
+		kept[i].answer, kept[i].body = bytes.Clone(kept[i].answer), nil
 	}
 	x.heard, x.inline = kept, [len(x.inline)]heard{}
 }

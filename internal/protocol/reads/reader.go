@@ -12,6 +12,7 @@ import (
 type Config struct {
 	Cluster message.Digest
 	Members *message.Members
+	Key     message.PublicKey // of the client
 	// FirstID is the ID of the first message, and later ones count up. It must be random, or differ otherwise from the
 	// IDs that the client's key has used before (see message.Read).
 	FirstID uint64
@@ -33,7 +34,7 @@ type Stats struct {
 }
 
 // Reader holds the reads of a client. It sends them in batches and compares the answers. If a round of answers does not
-// settle a read, it begins another, or has the driver order the query (spec Q1, Q3, Q5).
+// settle a read, it begins another, or has the driver order the query (spec Q1, Q3, Q5 to Q7).
 //
 // The driver calls Output after any other method, and at the time that the last Output has named. Members are
 // identified by their index.
@@ -41,20 +42,35 @@ type Reader struct {
 	cfg     Config
 	members *message.Members
 	reports []report // by member
-	lanes   [2]lane  // linearizable reads, which need a quorum, must not hold up stale ones
+	lanes   [laneCount]lane
 	nextID  uint64
 	seen    message.Seq
 	bytes   int // moving average of the length of an answer
 	policy  policy
 	resume  clock.Instant // no read is ordered before it
 	stats   Stats
+
+	ranking  []int // see hashes.go
+	hadLong  bool  // some accepted answer was long
+	sparing  int   // counts the rounds that had spares
+	ordering int   // Orderings that have not ended
 }
 
 // report is what a member has said about itself.
 type report struct {
 	executed message.Seq
 	orders   bool
+	hashes   support
 }
+
+// The lanes. Reads that need a quorum or signatures must not hold up the others.
+const (
+	linearizableLane = iota
+	staleLane
+	certifiedLane // the first of one for each topic
+	eventsLane    = certifiedLane + int(message.TopicEvents)
+	laneCount     = eventsLane + 1
+)
 
 // lane holds the reads of one kind.
 type lane struct {
@@ -67,9 +83,9 @@ type lane struct {
 // batchesMax is how many batches of a lane may be in flight. Further reads wait, and then share a message.
 const batchesMax = 8
 
-// A read that waits for another round behind queueShort others keeps no answer of more than keptBytesMax. Otherwise the
+// A read that waits for another round behind queueShort others keeps only the hashes of long answers. Otherwise the
 // memory for long answers that differ would grow with the number of reads.
-const queueShort, keptBytesMax = 64, 1 << 10
+const queueShort = 64
 
 // New returns a Reader without reads.
 func New(cfg Config) *Reader {
@@ -87,7 +103,10 @@ func (r *Reader) Seen() message.Seq { return r.seen }
 // Submit begins a read, which must be a new one. It may end at once.
 func (r *Reader) Submit(x *Read, now clock.Instant) {
 	x.heard = x.inline[:0]
-	if how := r.fallback(now); !x.Stale && how != Open && r.policy.atOnce() {
+	if x.Certification != nil {
+		x.Certification.query = message.ReadDigest(x.Query)
+	}
+	if how := r.fallback(now); x.plain() && how != Open && r.policy.atOnce() {
 		if r.policy.probes(now) {
 			r.enqueue(&Read{Query: bytes.Clone(x.Query), probe: true})
 		}
@@ -100,16 +119,24 @@ func (r *Reader) Submit(x *Read, now clock.Instant) {
 func (r *Reader) enqueue(x *Read) {
 	l := r.laneOf(x)
 	if len(l.queue) >= queueShort && len(x.heard) > 0 {
-		x.dropLongAnswers()
+		x.dropBodies()
 	}
 	x.batch, l.queue = nil, append(l.queue, x)
 }
 
 func (r *Reader) laneOf(x *Read) *lane {
-	if x.Stale {
-		return &r.lanes[1]
+	switch {
+	case x.Certification != nil:
+		return &r.lanes[certifiedLane+int(x.Certification.Topic)]
+	case x.Stale:
+		return &r.lanes[staleLane]
 	}
-	return &r.lanes[0]
+	return &r.lanes[linearizableLane]
+}
+
+func (r *Reader) newID() uint64 {
+	r.nextID++
+	return r.nextID - 1
 }
 
 // Cancel ends a read unless it has ended already. The Reader no longer uses its query afterwards.
@@ -195,6 +222,7 @@ func (r *Reader) fallback(now clock.Instant) Outcome {
 // Q2).
 func (r *Reader) SetMembers(members *message.Members) {
 	r.members, r.reports = members, make([]report, members.Len())
+	r.ranking = newRanking(members.Len(), r.cfg.FirstID)
 	for i := range r.lanes {
 		l := &r.lanes[i]
 		for _, b := range l.batches {
@@ -204,27 +232,47 @@ func (r *Reader) SetMembers(members *message.Members) {
 			x.batch, x.heard, x.rounds = nil, x.heard[:0], 0
 		}
 		l.batches = nil
-		l.trust, _ = trustIn(members, &Read{Stale: i == 1})
+		l.trust, _ = trustIn(members, &Read{Stale: i == staleLane || i == eventsLane})
 	}
 }
 
-// Hear counts the answers from a member's authenticated link. It keeps m.
+// Hear counts the answers from a member's authenticated link. It keeps m. If m has signatures, the driver must first
+// verify them with Expect.
 func (r *Reader) Hear(member int, m *message.Answers, now clock.Instant) {
 	report := &r.reports[member]
 	report.executed, report.orders = max(report.executed, m.Seq), m.Ordered
-	b := r.find(m.ID)
-	if b == nil || !b.awaits[member] || len(m.List) > len(b.reads) {
+	if report.hashes.asked && m.ID == report.hashes.id {
+		report.hashes.known = true
+	}
+	b := r.awaiting(member, m)
+	if b == nil {
 		return
 	}
 	b.responded(member, len(m.List), now)
 	for i, answer := range m.List {
 		if x := b.reads[i]; x.outcome == Open && len(answer) > 0 && m.Seq >= x.AtLeast {
-			x.note(member, m.Seq, answer)
+			answer = x.note(member, m, i)
 			if b.weight >= b.trust.needed || x.rounds > 0 {
 				r.accept(x, answer)
 			}
 		}
 	}
+}
+
+// awaiting returns the batch for which a member's message counts, or nil.
+func (r *Reader) awaiting(member int, m *message.Answers) *batch {
+	b := r.find(m.ID)
+	if b == nil || !b.awaits[member] || len(m.List) > len(b.reads) {
+		return nil
+	}
+	signatures := 0
+	if b.certified() {
+		signatures = len(m.List)
+	}
+	if len(m.Sigs) != signatures {
+		return nil
+	}
+	return b
 }
 
 func (r *Reader) find(id uint64) *batch {
@@ -238,7 +286,7 @@ func (r *Reader) find(id uint64) *batch {
 	return nil
 }
 
-// accept ends a read if enough members have given an answer. Later stale reads must not go back behind that answer, and
+// accept ends a read if enough members have given an abridged answer. Later stale reads must not go back behind that answer, and
 // must not wait for a block that a faulty member has made up. So the block is known to be executed first (spec Q5).
 func (r *Reader) accept(x *Read, answer []byte) {
 	t := x.batch.trust
@@ -246,11 +294,21 @@ func (r *Reader) accept(x *Read, answer []byte) {
 	if !ok || seq > max(r.seen, x.AtLeast) && !t.vouches(r.reports, seq) {
 		return
 	}
+	whole := x.whole(answer)
+	if whole == nil {
+		x.lacksBody = true
+		return
+	}
 	r.seen = max(r.seen, seq)
-	r.bytes += (len(answer) - r.bytes) / 4
-	x.answer = bytes.Clone(answer) // a faulty member may have sent it in a frame of megabytes
+	r.bytes += (len(whole) - r.bytes) / 4
+	r.hadLong = r.hadLong || isHash(answer)
+	r.demoteReplaced(x.batch, x, answer)
+	x.answer = bytes.Clone(whole) // a faulty member may have sent it in a frame of megabytes
+	if x.Certification != nil {
+		r.collectVotes(x, answer)
+	}
 	how := Answered
-	if !x.Stale {
+	if x.plain() {
 		if r.cfg.Operations && NeedsOperation(answer) {
 			how = Operation
 		}
@@ -261,10 +319,11 @@ func (r *Reader) accept(x *Read, answer []byte) {
 
 // LinkUp records that the link to a member has come up. Messages on earlier links are lost.
 func (r *Reader) LinkUp(member int) {
+	r.reports[member].hashes = support{}
 	for i := range r.lanes {
 		for _, b := range r.lanes[i].batches {
-			if b.awaits[member] && !slices.Contains(b.relinked, member) {
-				b.relinked = append(b.relinked, member)
+			if b.awaits[member] && !b.ordered && !slices.Contains(b.unsent, member) {
+				b.unsent = append(b.unsent, member)
 			}
 		}
 	}

@@ -520,7 +520,7 @@ func TestProbeEndsWhileOrderingIsSuspended(t *testing.T) {
 }
 
 func TestLongQueueKeepsNoLongAnswers(t *testing.T) {
-	for others, want := range map[int]int{queueShort - 1: 4, queueShort: 2} {
+	for others, want := range map[int]int{queueShort - 1: 1 + shortBytes, queueShort: 0} {
 		f := newFixture(t, 1, 1, 1, 1)
 		x := f.submit(Read{})
 		m := f.next()
@@ -528,13 +528,14 @@ func TestLongQueueKeepsNoLongAnswers(t *testing.T) {
 			f.submit(Read{})
 		}
 
-		long := strings.Repeat("a", keptBytesMax)
+		long := strings.Repeat("a", shortBytes)
 		for member, answer := range []string{long, long, "b", "b"} {
 			f.say(member, m, 0, answer)
 		}
 		f.next()
 
 		require.Equal(t, 1, x.rounds)
-		require.Len(t, x.heard, want)
+		require.Len(t, x.heard, 4)
+		require.Len(t, x.heard[0].body, want)
 	}
 }

@@ -143,7 +143,7 @@ func TestAbortedQuery(t *testing.T) {
 	cfg := n.Config(new(parttest.Tape), nil)
 	cfg.App.Query = func(message.PublicKey, []byte) ([]byte, error) { panic(exec.Aborted{Cause: cause}) }
 	x := New(n.Life, Config{Config: cfg, Store: n.Store, Starting: t.Context()})
-	m := x.AnswerRead(message.PublicKey{}, &message.Read{Queries: [][]byte{nil}}, func() bool { return true })
+	m, _ := x.AnswerRead(message.PublicKey{}, &message.Read{Queries: [][]byte{nil}}, func() bool { return true })
 	require.NotContains(t, string(m.List[0]), cause.Path)
 	require.ErrorIs(t, x.Err(), exec.ErrApplication)
 	require.ErrorIs(t, x.Err(), cause)

@@ -138,7 +138,12 @@ var generators = map[message.Kind]func(*rapid.T) message.Message{
 		return &message.Result{Epoch: epoch(t), Seq: seq(t), Request: digest(t), Value: digest(t), Signer: id(t), Sig: sig(t)}
 	},
 	message.KindRead: func(t *rapid.T) message.Message {
-		return &message.Read{Cluster: digest(t), Epoch: epoch(t), ID: number(t), Stale: boolean(t), AtLeast: seq(t), Queries: append(list(t, anyBytes), anyBytes(t))}
+		m := &message.Read{Cluster: digest(t), Epoch: epoch(t), ID: number(t), Stale: boolean(t), AtLeast: seq(t), Queries: list(t, anyBytes)}
+		m.Hashes = len(m.Queries) == 0 || boolean(t)
+		if boolean(t) {
+			m.Challenges, m.Topic = [][32]byte{digest(t), digest(t)}, message.Topic(number(t))
+		}
+		return m
 	},
 	message.KindWatch: func(t *rapid.T) message.Message {
 		return &message.Watch{Cluster: digest(t), Epoch: epoch(t), ID: number(t), After: number(t), Wait: boolean(t)}
@@ -151,7 +156,11 @@ var generators = map[message.Kind]func(*rapid.T) message.Message{
 		return &message.Events{ID: number(t), Seq: seq(t), Refusal: message.WatchRefusal(number(t)), Reason: append([]byte(nil), anyBytes(t)...), Removed: number(t), Last: number(t), List: list(t, event)}
 	},
 	message.KindAnswers: func(t *rapid.T) message.Message {
-		return &message.Answers{ID: number(t), Seq: seq(t), Ordered: boolean(t), List: list(t, anyBytes)}
+		m := &message.Answers{ID: number(t), Seq: seq(t), Ordered: boolean(t), List: list(t, anyBytes)}
+		if boolean(t) {
+			m.Sigs = [][message.SignatureSize]byte{{byte(number(t))}, {63: 1}}
+		}
+		return m
 	},
 	message.KindPrefer:     func(t *rapid.T) message.Message { return &message.Prefer{Quiet: boolean(t)} },
 	message.KindFetchEpoch: func(t *rapid.T) message.Message { return &message.FetchEpoch{Epoch: epoch(t)} },

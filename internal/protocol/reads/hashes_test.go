@@ -1,0 +1,163 @@
+package reads
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+const hop = 10 * clock.Millisecond
+
+// library plays members that all have the same page. A member with a fault changes its answer, and sends nothing for nil.
+type library struct {
+	*fixture
+
+	page     []byte
+	delays   []clock.Duration
+	faults   map[int]func(m *message.Read, answer []byte) []byte
+	inFlight []delivery
+
+	computed, bodies int
+}
+
+func newLibrary(t *testing.T, members, pageBytes int) *library {
+	return &library{
+		fixture: newFixture(t, slices.Repeat([]uint64{1}, members)...),
+		page:    Encode(bytes.Repeat([]byte{'p'}, pageBytes), nil),
+		delays:  slices.Repeat([]clock.Duration{hop}, members),
+		faults:  map[int]func(*message.Read, []byte) []byte{},
+	}
+}
+
+func (l *library) serve(member int, m *message.Read) {
+	answer := l.page
+	if m.Hashes {
+		answer = Abridge(answer)
+	}
+	if fault := l.faults[member]; fault != nil {
+		answer = fault(m, answer)
+	}
+	if answer == nil {
+		return
+	}
+	l.computed += len(m.Queries)
+	if len(answer) > shortBytes {
+		l.bodies += len(m.Queries)
+	}
+	a := &message.Answers{ID: m.ID, Ordered: true, List: slices.Repeat([][]byte{answer}, len(m.Queries))}
+	l.inFlight = append(l.inFlight, delivery{l.now.Add(l.delays[member]), member, a})
+	slices.SortStableFunc(l.inFlight, func(a, b delivery) int { return int(a.at.Sub(b.at)) })
+}
+
+func (l *library) step() {
+	out := l.Output(l.now)
+	for _, p := range out.Send {
+		for member, asked := range p.To {
+			if asked {
+				l.serve(member, p.Read)
+			}
+		}
+	}
+	if len(l.inFlight) == 0 || out.Next.Before(l.inFlight[0].at) {
+		l.now = out.Next
+		return
+	}
+	d := l.inFlight[0]
+	l.now, l.inFlight = d.at, l.inFlight[1:]
+	l.Hear(d.member, d.m, l.now)
+}
+
+// read makes reads one after the other, and returns the latencies of those that took more than a hop.
+func (l *library) read(t *testing.T, n int) (delayed []clock.Duration) {
+	l.computed, l.bodies = 0, 0
+	for range n {
+		began, x := l.now, l.submit(Read{})
+		for x.Outcome() == Open {
+			l.step()
+		}
+		require.Equal(t, Answered, x.Outcome())
+		require.Equal(t, l.page, x.Answer())
+		if took := l.now.Sub(began); took > hop {
+			delayed = append(delayed, took)
+		}
+	}
+	return delayed
+}
+
+// Only a quorum computes a page, and one member sends it. Short answers come from everybody (spec Q6).
+func TestCostOfLongAnswers(t *testing.T) {
+	for _, c := range []struct{ members, bytes, computed, bodies int }{
+		{4, shortBytes - 1, 4, 0}, {4, shortBytes, 4, 1}, {4, 25_000, 3, 1}, {7, 25_000, 5, 1},
+	} {
+		l := newLibrary(t, c.members, c.bytes)
+		l.read(t, 3)
+
+		require.Empty(t, l.read(t, 100))
+		require.Equal(t, 100*c.computed, l.computed, "%+v", c)
+		require.Equal(t, 100*c.bodies, l.bodies, "%+v", c)
+	}
+}
+
+// Wherever a faulty member stands in the ranking, it costs at most one short delay (spec Q6).
+func TestFaultyMemberIsPassedOver(t *testing.T) {
+	for name, fault := range map[string]func(*message.Read, []byte) []byte{
+		"silent":       func(*message.Read, []byte) []byte { return nil },
+		"no body":      func(_ *message.Read, answer []byte) []byte { return Abridge(answer) },
+		"wrong answer": func(_ *message.Read, answer []byte) []byte { return slices.Concat(answer[:5], []byte("x"), answer[6:]) },
+	} {
+		for _, size := range []int{1000, 25_000} {
+			for member := range 4 {
+				t.Run(fmt.Sprint(name, size, member), func(t *testing.T) {
+					l := newLibrary(t, 4, size)
+					l.read(t, 3)
+					l.faults[member] = fault
+
+					delayed := l.read(t, 100)
+
+					require.LessOrEqual(t, len(delayed), 1)
+					require.LessOrEqual(t, slices.Max(append(delayed, 0)), 3*hop)
+					require.Less(t, l.bodies, 106)
+				})
+			}
+		}
+	}
+}
+
+// A member that is slow, but never late enough for the spares, loses its place in the next race (spec Q6).
+func TestSlowMemberLosesARace(t *testing.T) {
+	for member := range 4 {
+		l := newLibrary(t, 4, 25_000)
+		l.read(t, 3)
+		l.delays[member] = hop * 3 / 2
+
+		l.read(t, raceEvery)
+
+		require.Empty(t, l.read(t, 2*raceEvery))
+	}
+}
+
+// A replica of release 0.7 gets only one READ on each link that it does not understand, also after a downgrade (spec Q6).
+func TestOlderMembersSendBodies(t *testing.T) {
+	l := newLibrary(t, 4, 25_000)
+	l.read(t, 3)
+	dropped := 0
+	for member := range 4 {
+		l.LinkUp(member)
+		l.faults[member] = func(m *message.Read, answer []byte) []byte {
+			if m.Hashes {
+				dropped++
+				return nil
+			}
+			return answer
+		}
+	}
+
+	require.Empty(t, l.read(t, 100))
+	require.Equal(t, 4, dropped)
+}
