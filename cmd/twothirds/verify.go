@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,20 +12,21 @@ import (
 
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/readproof"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
 type verifyConfig struct {
-	genesis, operation, operationFile string
-	json, quorum                      bool
+	genesis, challenge   string
+	json, quorum, answer bool
 }
 
 func verifyCommand() *cobra.Command {
 	var c verifyConfig
 	cmd := &cobra.Command{
 		Use:   "verify FILE",
-		Short: "Verify a certified result offline, and print what it proves",
-		Long: `Verify a certified result offline, and print what it proves.
+		Short: "Verify a certified result or answer offline, and print what it proves",
+		Long: `Verify a certified result or answer offline, and print what it proves.
 
 FILE holds the proof, as bytes, in base64, or in a JSON response of the HTTP gateway. If FILE is -, the command
 reads standard input.
@@ -38,7 +40,11 @@ A valid proof may be about anyone's operation. Pass the one that you expect, or 
 A proof is true while at most f members are faulty, and the command prints its signers' voting power. With --quorum,
 it refuses a proof that only f+1 members have signed.
 
-Exit status: 0 if the proof is valid, 1 if it is invalid or about another operation, 2 for a usage error.`,
+With --challenge, --query, --query-file or --answer, the command accepts only the proof of a query's answer, or of
+the application's refusal. Without them, it accepts only that of a result. An answer is current only if you have
+drawn its challenge yourself.
+
+Exit status: 0 if the proof is valid, 1 if it is invalid or about something else, 2 for a usage error.`,
 		Example:     `  twothirds verify receipt.proof --genesis net/genesis.toml --operation "add one"`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: map[string]string{cli.FirstArg: cli.StandardInput},
@@ -46,12 +52,21 @@ Exit status: 0 if the proof is valid, 1 if it is invalid or about another operat
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.genesis, "genesis", "", "path of the cluster's genesis.toml (required)")
-	f.StringVar(&c.operation, "operation", "", "refuse the proof unless its operation is this text")
-	f.StringVar(&c.operationFile, "operation-file", "", "refuse the proof unless its operation is the exact content of this file")
+	f.String("operation", "", "refuse the proof unless its operation is this text")
+	f.String("operation-file", "", "refuse the proof unless its operation is the exact content of this file")
 	f.BoolVar(&c.quorum, "quorum", false, "refuse the proof unless a quorum has signed it")
-	f.BoolVar(&c.json, "json", false, "print JSON, with the operation and the result in base64")
+	f.StringVar(&c.challenge, "challenge", "", "expect an answer with this challenge of 64 hexadecimal digits")
+	f.String("query", "", "expect an answer to this text")
+	f.String("query-file", "", "expect an answer to the exact content of this file")
+	f.BoolVar(&c.answer, "answer", false, "expect an answer, even if you know neither its challenge nor its query")
+	f.BoolVar(&c.json, "json", false, "print JSON, with the operation and result, or the query and answer, in base64")
 	_ = cmd.MarkFlagRequired("genesis")
 	cmd.MarkFlagsMutuallyExclusive("operation", "operation-file")
+	cmd.MarkFlagsMutuallyExclusive("query", "query-file")
+	for _, ofAnswers := range []string{"challenge", "query", "query-file", "answer"} {
+		cmd.MarkFlagsMutuallyExclusive("operation", ofAnswers)
+		cmd.MarkFlagsMutuallyExclusive("operation-file", ofAnswers)
+	}
 	return cmd
 }
 
@@ -60,16 +75,15 @@ func (c *verifyConfig) run(cmd *cobra.Command, path string) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
+	if c.wantsAnswer(cmd) {
+		return c.runForAnswer(cmd, members, path)
+	}
 	if c.quorum {
 		members = members.RequireQuorum()
 	}
-	// An empty flag, as from an unset variable, must not turn the comparison off.
-	expected, compare := []byte(c.operation), cmd.Flags().Changed("operation")
-	if cmd.Flags().Changed("operation-file") {
-		if expected, err = os.ReadFile(c.operationFile); err != nil {
-			return cli.Usage(fmt.Errorf("--operation-file: %w", err))
-		}
-		compare = true
+	expected, compare, err := expectedBytes(cmd, "operation")
+	if err != nil {
+		return err
 	}
 	in, err := openInput(path)
 	if err != nil {
@@ -77,13 +91,33 @@ func (c *verifyConfig) run(cmd *cobra.Command, path string) error {
 	}
 	defer in.Close()
 	proof, err := cli.ReadProof(members, in)
+	if errors.Is(err, readproof.ErrNoResult) {
+		err = fmt.Errorf("%w; to verify an answer, pass --challenge and --query, or --answer", readproof.ErrNoResult)
+	}
 	if err == nil && compare && !bytes.Equal(proof.Operation(), expected) {
 		err = fmt.Errorf("it proves the operation %.200q, and not %.200q", proof.Operation(), expected)
 	}
 	if err != nil {
-		return &cli.ExitError{Code: cli.ExitFailed, Text: fmt.Sprintf("%s is refused: %v", pathName(path, cli.StandardInput), err)}
+		return refusedProof(path, err)
 	}
 	return c.print(cmd.OutOrStdout(), members, proof)
+}
+
+// expectedBytes returns what --NAME or --NAME-file gives. An empty flag, as from an unset variable, must not turn the
+// comparison off.
+func expectedBytes(cmd *cobra.Command, name string) (expected []byte, given bool, err error) {
+	text, file := cmd.Flag(name), cmd.Flag(name+"-file")
+	if !file.Changed {
+		return []byte(text.Value.String()), text.Changed, nil
+	}
+	if expected, err = os.ReadFile(file.Value.String()); err != nil {
+		return nil, false, cli.Usage(fmt.Errorf("--%s: %w", file.Name, err))
+	}
+	return expected, true, nil
+}
+
+func refusedProof(path string, err error) error {
+	return &cli.ExitError{Code: cli.ExitFailed, Text: fmt.Sprintf("%s is refused: %v", pathName(path, cli.StandardInput), err)}
 }
 
 func (c *verifyConfig) print(w io.Writer, members *cert.Members, p *cert.Proof) error {

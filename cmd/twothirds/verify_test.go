@@ -18,9 +18,11 @@ import (
 // proofVectors has the clusters and proofs of the test vectors, by name.
 type proofVectors map[string]map[string]string
 
-// readProofVectors also changes into an empty directory.
-func readProofVectors(t *testing.T) proofVectors {
-	b, err := os.ReadFile("../../cert/testdata/vectors.json")
+func readProofVectors(t *testing.T) proofVectors { return readVectorFile(t, "vectors.json") }
+
+// readVectorFile also changes into an empty directory.
+func readVectorFile(t *testing.T, name string) proofVectors {
+	b, err := os.ReadFile("../../cert/testdata/" + name)
 	require.NoError(t, err)
 	var file struct{ Clusters, Proofs []map[string]string }
 	require.NoError(t, json.Unmarshal(b, &file))
