@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"mime"
 	"net/http"
 	"strconv"
@@ -21,8 +22,8 @@ const (
 	heartbeat = 15 * time.Second
 )
 
-// streamParams are the parameters of a stream. All but the first are added by libraries that replace EventSource.
-var streamParams = []string{"after", "lastEventId", "evs_last_event_id", "evs_buffer_size_limit", "evs_preamble"}
+// streamParams are the parameters of a stream. All but the first two are added by libraries that replace EventSource.
+var streamParams = []string{"after", "challenge", "lastEventId", "evs_last_event_id", "evs_buffer_size_limit", "evs_preamble"}
 
 // stream writes server-sent events.
 type stream struct {
@@ -75,20 +76,17 @@ func (s *stream) run(ctx context.Context) *problem {
 		return busy.with("%d streams are open; try again later", cap(s.g.streams))
 	}
 	s.release()
+	if s.wantsProofs() {
+		return s.runProved(ctx)
+	}
 	after, p := s.start(ctx)
 	if p != nil {
 		return p
 	}
 	s.announce(after)
-	var beating sync.WaitGroup
-	defer beating.Wait()
-	defer s.end()
-	beating.Go(func() {
-		for adminserver.Pause(ctx, heartbeat) {
-			s.send(func() { fmt.Fprint(s.w, ":\n") })
-		}
-	})
-	for batch, err := range s.g.cluster.WatchWithin(ctx, after, max(s.g.cfg.Timeout, heartbeat)) {
+	stop := s.beat(ctx)
+	defer stop()
+	for batch, err := range s.watch(ctx, after) {
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -99,6 +97,24 @@ func (s *stream) run(ctx context.Context) *problem {
 		}
 	}
 	return nil
+}
+
+// beat sends heartbeats. The returned function ends the stream, and waits for the last of them.
+func (s *stream) beat(ctx context.Context) (stop func()) {
+	var beating sync.WaitGroup
+	beating.Go(func() {
+		for adminserver.Pause(ctx, heartbeat) {
+			s.send(func() { fmt.Fprint(s.w, ":\n") })
+		}
+	})
+	return func() {
+		s.end()
+		beating.Wait()
+	}
+}
+
+func (s *stream) watch(ctx context.Context, after client.Cursor) iter.Seq2[[]client.Event, error] {
+	return s.g.cluster.WatchWithin(ctx, after, max(s.g.cfg.Timeout, heartbeat))
 }
 
 // requested returns where the reader wants to begin. An EventSource keeps its first URL, so the header wins over the

@@ -23,7 +23,7 @@ const (
 // blocks, for example, so a few fast queries say nothing about the queue of operations. The calls of a source that is over
 // its share are ignored, or it could choose the kind.
 type latencies struct {
-	baselines  [kindQuery + 1]baseline
+	baselines  [kindRange + 1]baseline
 	flightTime share.Accounts[callKind]
 	steering   callKind
 
@@ -36,7 +36,7 @@ func (l *latencies) note(now clock.Instant, c *call, holding bool) time.Duration
 	if !c.answered || !c.withinShare {
 		return 0
 	}
-	if c.kind != kindQuery {
+	if !c.kind.isRead() {
 		l.operation, l.operationAt = c.latency(now), now
 	}
 	b := &l.baselines[c.kind]
@@ -52,11 +52,11 @@ func (l *latencies) note(now clock.Instant, c *call, holding bool) time.Duration
 
 // ofCheapQuery returns how long a query may take without costing anything. It may wait for the blocks in flight, and then
 // be ordered because the answers differ.
-func (l *latencies) ofCheapQuery(now clock.Instant) time.Duration {
+func (l *latencies) ofCheapQuery(now clock.Instant, kind callKind) time.Duration {
 	if now.Sub(l.operationAt) < time.Second {
 		return 2 * l.operation
 	}
-	return 2 * l.baselines[kindQuery].least
+	return 2 * l.baselines[kind].least
 }
 
 // baseline follows the latency that one kind of call has without a queue, and derives the target from it.

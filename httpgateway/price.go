@@ -7,7 +7,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/protocol/share"
 )
 
-// callKind tells apart the calls whose prices and latencies differ. It is kindQuery, or kindOperation with any of its flags.
+// callKind tells apart the calls whose prices and latencies differ. An operation may have both flags, and a query withProof.
 type callKind uint8
 
 const (
@@ -15,7 +15,11 @@ const (
 	withProof     callKind = 1
 	withKey       callKind = 2
 	kindQuery     callKind = 4
+	kindRange     callKind = 8 | withProof // of a proved stream
 )
+
+func (k callKind) isQuery() bool { return k&kindQuery != 0 }
+func (k callKind) isRead() bool  { return k >= kindQuery }
 
 // Replies do not say how long the application has worked, so the gateway estimates a price from what it can see. The
 // figures are roughly those of an application on package state whose users sign their operations.
@@ -36,7 +40,7 @@ func (s *scheduler) price(now clock.Instant, c *call) share.Work {
 		return 0
 	}
 	price := c.sizePrice()
-	if c.kind == kindQuery {
+	if c.kind.isQuery() {
 		price = max(price, s.timePrice(now, c))
 	}
 	if !c.answered { // the replicas work even if the caller hangs up
@@ -48,11 +52,11 @@ func (s *scheduler) price(now clock.Instant, c *call) share.Work {
 // sizePrice prices a call by its kind and its bytes.
 func (c *call) sizePrice() share.Work {
 	price := share.Work(c.bytes / bytesPerWork)
-	if c.kind == kindQuery {
-		return price + queryWork
-	}
 	if c.kind&withProof != 0 {
 		price += proofWork
+	}
+	if c.kind.isRead() {
+		return price + queryWork
 	}
 	if c.kind&withKey != 0 {
 		price += keyWork
@@ -63,7 +67,7 @@ func (c *call) sizePrice() share.Work {
 // timePrice prices a query by its latency, because a scan can have a short answer. The time that a cheap query would not
 // have taken is divided among the queries in flight, since they wait for each other.
 func (s *scheduler) timePrice(now clock.Instant, c *call) share.Work {
-	excess := c.latency(now) - s.latencies.ofCheapQuery(now)
+	excess := c.latency(now) - s.latencies.ofCheapQuery(now, c.kind)
 	queries := max(c.queriesAhead+1, s.queries)
 	return min(excess/time.Duration(queries), queryTimeMax).Microseconds()
 }

@@ -15,7 +15,12 @@ type response struct {
 	Data     []byte   `json:"data,omitempty"`
 	Proof    []byte   `json:"proof,omitempty"`
 	Unproven string   `json:"unproven,omitempty"` // why a proof that was asked for is missing
+
+	proofOnly bool
 }
+
+// onlyProof returns the response of a certified read, whose data is inside its proof.
+func onlyProof(proof []byte) response { return response{Proof: proof, proofOnly: true} }
 
 func (r response) size() int { return len(r.Data) + len(r.Proof) }
 
@@ -28,9 +33,21 @@ func (r response) line() []byte {
 	if r.size() > wholeBytesMax {
 		return nil
 	}
+	if r.proofOnly {
+		return proofLine(r.Proof)
+	}
 	b := make(fixedBuffer, 0, r.size()*4/3+32) // enough for base64, and for most text
 	r.encode(&b)
 	return b
+}
+
+// proofLine encodes a proof without an intermediate buffer.
+func proofLine(proof []byte) []byte {
+	const prefix, suffix = `{"proof":"`, `"}` + "\n"
+	b := make([]byte, 0, len(prefix)+base64.StdEncoding.EncodedLen(len(proof))+len(suffix))
+	b = append(b, prefix...)
+	b = base64.StdEncoding.AppendEncode(b, proof)
+	return append(b, suffix...)
 }
 
 // fixedBuffer becomes nil when it overflows.
@@ -49,6 +66,11 @@ func (b *fixedBuffer) Write(p []byte) (int, error) {
 // encode writes a response without a problem as one line of JSON, in which HTML and line breaks are escaped. It works
 // in pieces, because the line can be six times as long as the data. Errors show when w is flushed.
 func (r response) encode(w io.Writer) {
+	if r.proofOnly {
+		writeBase64(w, `{"proof":`, r.Proof)
+		fmt.Fprint(w, "}\n")
+		return
+	}
 	if utf8.Valid(r.Data) {
 		writeText(w, `{"text":`, r.Data)
 	} else {

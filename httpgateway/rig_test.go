@@ -27,6 +27,8 @@ import (
 
 // fake is a cluster that echoes operations and queries.
 type fake struct {
+	ledger
+
 	id                message.Digest
 	submitted, pulled atomic.Int64
 	failure           atomic.Pointer[error] // of every call
@@ -75,6 +77,9 @@ func (f *fake) ResolveCursor(_ context.Context, c client.Cursor) (client.Cursor,
 }
 
 func (f *fake) WatchWithin(ctx context.Context, at client.Cursor, limit time.Duration) iter.Seq2[[]client.Event, error] {
+	if f.last.Load() > 0 {
+		return f.watch(ctx, at)
+	}
 	return func(yield func([]client.Event, error) bool) {
 		if f.cutOff {
 			if limit > 0 {

@@ -21,7 +21,7 @@ var routes = map[string]struct {
 	serve  func(*exchange) *problem
 }{
 	"/v1/operations":   {http.MethodPost, []string{"proof"}, (*exchange).operation},
-	"/v1/queries":      {http.MethodPost, nil, (*exchange).query},
+	"/v1/queries":      {http.MethodPost, []string{"challenge"}, (*exchange).query},
 	"/v1/events":       {http.MethodGet, streamParams, (*exchange).events},
 	"/v1/openapi.json": {http.MethodGet, nil, (*exchange).describe},
 }

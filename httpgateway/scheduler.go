@@ -67,7 +67,7 @@ type source struct {
 	backlogged bool      // it is in scheduler.backlog, which it leaves only when the timer fires
 }
 
-// call is an operation or a query, from scheduler.enter to scheduler.leave.
+// call is an operation, a query or the proof of a range, from scheduler.enter to scheduler.leave.
 type call struct {
 	kind   callKind
 	places int // that it expects to take
@@ -139,7 +139,7 @@ func (s *scheduler) start(now clock.Instant, c *call) {
 func (s *scheduler) count(c *call, change int) {
 	s.calls += change
 	s.freePlaces -= change * c.places
-	if c.kind == kindQuery {
+	if c.kind.isQuery() {
 		s.queries += change
 	}
 }

@@ -1,0 +1,62 @@
+package httpgateway
+
+import (
+	"context"
+
+	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/base/readproof"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// provingClient adds the certified reads of all topics to a client.
+type provingClient struct{ *client.Client }
+
+func (c provingClient) prove(ctx context.Context, q readproof.Question, atLeast message.Seq) (*readproof.Proof, error) {
+	return readproof.Ask(ctx, c.Client, q, atLeast)
+}
+
+func (c provingClient) epoch() message.Epoch { return c.Members().Epoch() }
+
+// wantsProofs reports whether a query or a stream has a challenge. An empty one, as from an unset variable, is an error and
+// does not turn the proofs off.
+func (x *exchange) wantsProofs() bool { return x.params.Has("challenge") }
+
+func (x *exchange) challenge() ([32]byte, *problem) {
+	challenge, err := readproof.ParseChallenge(x.params.Get("challenge"))
+	if err != nil {
+		return challenge, badRequest.with("%v", err)
+	}
+	return challenge, nil
+}
+
+// provedQuery responds with a proof alone, which contains the answer or the application's refusal (spec Q7).
+func (x *exchange) provedQuery() *problem {
+	challenge, p := x.challenge()
+	if p != nil {
+		return p
+	}
+	proof, p := x.prove(x.r.Context(), &x.g.answers, readproof.Question{Challenge: challenge, Query: x.body})
+	if p != nil {
+		return p
+	}
+	return x.reply(onlyProof(proof.Encode()))
+}
+
+// prove makes a certified read as one of the caller's calls.
+func (x *exchange) prove(ctx context.Context, sizes *forecast, q readproof.Question) (*readproof.Proof, *problem) {
+	ctx, cancel := context.WithTimeout(ctx, x.g.cfg.Timeout)
+	defer cancel()
+	admitted, p := x.admit(ctx, sizes, kindQuery|withProof)
+	if p != nil {
+		return nil, p
+	}
+	defer x.g.leave(admitted)
+	proof, err := x.g.cluster.prove(ctx, q, 0)
+	if err != nil {
+		admitted.call.noteOutcome(0, err)
+		return nil, explain(err)
+	}
+	sizes.note(proof.Size())
+	admitted.call.noteOutcome(len(proof.Answer), nil)
+	return proof, nil
+}
