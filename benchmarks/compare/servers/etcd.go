@@ -72,10 +72,10 @@ func (e *etcd) about() string {
 	return fmt.Sprintf("etcd %s (%s): %d servers, TLS, synced logs", e.program.version, e.program.path, etcdMembers)
 }
 
-func (e *etcd) routes(http bool) []route {
+func (e *etcd) routes(l load) []route {
 	dial := func(m *member) (conn, error) {
-		if http {
-			return jsonConn{newWebClient(e.trust, m.httpURL+"/v3/kv/put")}, nil
+		if l.http {
+			return jsonConn{newWebClient(e.trust, m.httpURL)}, nil
 		}
 		return dialGRPC(e.trust, m.grpcURL)
 	}

@@ -67,6 +67,23 @@ func (c jsonConn) put(ctx context.Context, e entry) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.call(ctx, http.MethodPost, nil, body)
+	_, err = c.at("/v3/kv/put").call(ctx, http.MethodPost, nil, body)
 	return err
+}
+
+func (c jsonConn) scan(ctx context.Context, from, to string) ([]byte, error) {
+	body, err := json.Marshal(map[string][]byte{"key": []byte(from), "range_end": []byte(to)})
+	if err != nil {
+		return nil, err
+	}
+	var response struct{ Kvs []struct{ Key, Value []byte } }
+	if err := c.at("/v3/kv/range").post(ctx, body, &response); err != nil {
+		return nil, err
+	}
+	page := make([]byte, 0, len(response.Kvs)*entryBytes)
+	for _, kv := range response.Kvs {
+		page = append(page, kv.Key...)
+		page = append(page, kv.Value...)
+	}
+	return page, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/admin"
+	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/httpgateway"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
@@ -22,6 +23,7 @@ import (
 type gateway struct {
 	process       *harness.Process
 	trust         *tls.Config
+	members       *cert.Members
 	url, adminURL string
 }
 
@@ -35,6 +37,9 @@ func startGateway(ctx context.Context, h *host) (*gateway, error) {
 		return nil, err
 	}
 	g := &gateway{trust: h.trust, url: "https://" + addresses[0], adminURL: "http://" + addresses[1]}
+	if g.members, err = cert.ReadMembers(h.cluster.Genesis()); err != nil {
+		return nil, err
+	}
 	g.process, err = h.start("gateway", program, gatewayCommand, h.cluster.Genesis(), addresses[0], addresses[1])
 	if err != nil {
 		return nil, err
@@ -76,15 +81,18 @@ func serveGateway(ctx context.Context, args []string) error {
 	return g.Serve(ctx, callers, secure.Config())
 }
 
-func (g *gateway) route(name string, idempotent bool) route {
+func (g *gateway) route(name string, settings gatewayConn) route {
 	return route{name, func(context.Context, int) (conn, error) {
-		return gatewayConn{newWebClient(g.trust, g.url+"/v1/operations"), idempotent}, nil
+		c := settings
+		c.webClient = newWebClient(g.trust, g.url)
+		return c, nil
 	}}
 }
 
 type gatewayConn struct {
 	webClient
-	idempotent bool // each call has a new Idempotency-Key
+	idempotent bool          // each call has a new Idempotency-Key
+	members    *cert.Members // unless it is nil, each page has a proof, which is verified
 }
 
 func (c gatewayConn) put(ctx context.Context, e entry) error {
@@ -92,9 +100,35 @@ func (c gatewayConn) put(ctx context.Context, e entry) error {
 	if c.idempotent {
 		header.Set("Idempotency-Key", rand.Text())
 	}
-	answer, err := c.call(ctx, http.MethodPost, header, e)
+	answer, err := c.at("/v1/operations").call(ctx, http.MethodPost, header, e)
 	if err == nil && string(answer) != `{"text":"+"}`+"\n" {
 		return fmt.Errorf("the operation has the result %s", answer)
 	}
 	return err
+}
+
+func (c gatewayConn) scan(ctx context.Context, from, to string) ([]byte, error) {
+	if c.members != nil {
+		return c.readProved(ctx, []byte(from+to))
+	}
+	var response struct {
+		Text   string
+		Base64 []byte
+	}
+	err := c.at("/v1/queries").post(ctx, []byte(from+to), &response)
+	return append(response.Base64, response.Text...), err // one of them is empty
+}
+
+func (c gatewayConn) readProved(ctx context.Context, query []byte) ([]byte, error) {
+	var challenge [32]byte
+	rand.Read(challenge[:])
+	var response struct{ Proof []byte }
+	if err := c.at(fmt.Sprintf("/v1/queries?challenge=%x", challenge)).post(ctx, query, &response); err != nil {
+		return nil, err
+	}
+	answer, err := cert.VerifyAnswer(c.members, response.Proof, challenge, query)
+	if err != nil {
+		return nil, err
+	}
+	return answer.Data()
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
@@ -27,14 +28,16 @@ type load struct {
 	zipf    bool // keys are chosen by Zipf's distribution, and not uniformly
 }
 
-var loadSyntax = regexp.MustCompile(`^(\d{1,7})x(\d{1,7})(/reads|/pages|/inserts|/http)?(/zipf)?$`)
+var loadSyntax = regexp.MustCompile(`^(\d{1,7})x(\d{1,7})(/reads|/pages|/pages/http|/inserts|/http)?(/zipf)?$`)
 
 func (o *options) parseLoad(name string) (load, error) {
 	parts := loadSyntax.FindStringSubmatch(name)
 	if parts == nil {
-		return load{}, errors.New("want CLIENTSxOUTSTANDING with an optional /reads, /pages, /inserts or /http and an optional /zipf, such as 16x1/reads")
+		return load{}, errors.New("want CLIENTSxOUTSTANDING with an optional /reads, /pages, /pages/http, /inserts or /http and an optional /zipf, such as 16x1/reads")
 	}
-	l := load{name: name, http: parts[3] == "/http", pages: parts[3] == "/pages", inserts: parts[3] == "/inserts", zipf: parts[4] != ""}
+	l := load{name: name, inserts: parts[3] == "/inserts", zipf: parts[4] != ""}
+	l.pages = strings.HasPrefix(parts[3], "/pages")
+	l.http = strings.HasSuffix(parts[3], "/http")
 	l.Load = benchmarks.Load{Payload: valueBytes, Warm: o.warm, For: o.length}
 	l.Clients, _ = strconv.Atoi(parts[1])
 	l.Outstanding, _ = strconv.Atoi(parts[2])
@@ -107,6 +110,10 @@ type conn interface {
 // getter is a conn that also makes linearizable reads.
 type getter interface {
 	get(ctx context.Context, key []byte) ([]byte, error)
+}
+
+// scanner is a conn that also reads pages.
+type scanner interface {
 	// scan returns the entries with from <= key < to, concatenated in order.
 	scan(ctx context.Context, from, to string) ([]byte, error)
 }
@@ -164,7 +171,7 @@ func (c caller) Read(ctx context.Context, query []byte) ([]byte, error) {
 }
 
 func (c caller) readPage(ctx context.Context, from, to []byte) ([]byte, error) {
-	page, err := c.conn.(getter).scan(ctx, string(from), string(to))
+	page, err := c.conn.(scanner).scan(ctx, string(from), string(to))
 	if err == nil {
 		c.model.observePage(from, to, page)
 	}

@@ -74,7 +74,7 @@ func parse(args []string) (*options, error) {
 	f := flag.NewFlagSet("servers", flag.ContinueOnError)
 	f.StringVar(&o.etcd, "etcd", "etcd", "etcd's server `program`; if it is empty, only twothirds is measured")
 	f.BoolVar(&o.spread, "spread", false, "also measure etcd with its clients spread over all members, and compare with its better figures")
-	loads := f.String("loads", defaultLoads, "comma-separated loads, as CLIENTSxOUTSTANDING with an optional /reads, /pages, /inserts or /http, and an optional /zipf")
+	loads := f.String("loads", defaultLoads, "comma-separated loads, as CLIENTSxOUTSTANDING with an optional /reads, /pages, /pages/http, /inserts or /http, and an optional /zipf")
 	f.IntVar(&o.rounds, "rounds", 3, "number of rounds; each round measures every system under every load")
 	f.IntVar(&o.keys, "keys", 100_000, "number of keys that each system stores, or grows to with /inserts")
 	f.TextVar(&o.stateMemory, "state-memory", configfile.Size(0), "state_memory of the replicas, as a `size` such as 32MiB; 0 is the default of node.toml")

@@ -61,7 +61,7 @@ func TestEachRoundInsertsIntoNewStores(t *testing.T) {
 
 func TestEveryRouteStoresItsWrites(t *testing.T) {
 	needEtcd(t)
-	o := small(t, "--for=50ms", "--loads=3x2/reads,3x1/http,3x2/zipf", "--spread", "--state-memory=8MiB") // A reader begins with a write.
+	o := small(t, "--for=50ms", "--loads=3x2/reads,3x1/http,3x1/pages/http,3x2/zipf", "--spread", "--state-memory=8MiB") // A reader begins with a write.
 	var out strings.Builder
 
 	require.NoError(t, compare(t.Context(), o, &out, t.Output()))
@@ -69,6 +69,7 @@ func TestEveryRouteStoresItsWrites(t *testing.T) {
 	require.Regexp(t, `etcd 3\.\d+\.\d+`, out.String())
 	require.Regexp(t, `3x2/reads +etcd-spread +1 `, out.String())
 	require.Regexp(t, `3x1/http +twothirds-idempotent +1 `, out.String())
+	require.Regexp(t, `3x1/pages/http +twothirds-proved +1 `, out.String())
 	require.Regexp(t, `3x2/zipf +twothirds +1 `, out.String())
 	require.Regexp(t, `twothirds: replica0 [1-9]\d*, .* gateway [1-9]\d*\netcd: etcd0 [1-9]`, out.String())
 	require.NotContains(t, out.String(), "operations failed")

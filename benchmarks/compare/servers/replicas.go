@@ -84,9 +84,13 @@ func (r *replicas) about() string {
 	return "twothirds: 4 replicas on package state and an HTTP gateway, TLS, synced logs, signed requests"
 }
 
-func (r *replicas) routes(http bool) []route {
-	if http {
-		return []route{r.gateway.route(ourName, false), r.gateway.route(ourName+"-idempotent", true)}
+func (r *replicas) routes(l load) []route {
+	plain := r.gateway.route(ourName, gatewayConn{})
+	switch {
+	case l.http && l.pages:
+		return []route{plain, r.gateway.route(ourName+"-proved", gatewayConn{members: r.gateway.members})}
+	case l.http:
+		return []route{plain, r.gateway.route(ourName+"-idempotent", gatewayConn{idempotent: true})}
 	}
 	return []route{{ourName, r.dial}}
 }

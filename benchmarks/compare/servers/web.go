@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -24,6 +25,18 @@ type webClient struct {
 
 func newWebClient(trust *tls.Config, url string) webClient {
 	return webClient{&http.Transport{TLSClientConfig: trust.Clone(), MaxIdleConnsPerHost: math.MaxInt}, url}
+}
+
+// at returns a client for a path below the URL, with the same connections.
+func (c webClient) at(path string) webClient { return webClient{c.transport, c.url + path} }
+
+// post decodes a response in JSON.
+func (c webClient) post(ctx context.Context, body []byte, response any) error {
+	answer, err := c.call(ctx, http.MethodPost, nil, body)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(answer, response)
 }
 
 // call returns the body of the response. A status other than 200 is an error.
