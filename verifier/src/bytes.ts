@@ -18,7 +18,7 @@ export function toText(bytes: Uint8Array): string {
 
 export const magic = utf8ToBytes("twothirds");
 
-const domains = { checkpoint: 9, result: 25, request: 66, members: 67, genesis: 69, initialData: 76 };
+const domains = { checkpoint: 9, result: 25, request: 66, members: 67, genesis: 69, initialData: 76, attestation: 77 };
 
 export function domain(name: keyof typeof domains): Uint8Array {
   return Uint8Array.of(...magic, 1, domains[name]);

@@ -1,25 +1,29 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
+import type { Answer } from "./answer.js";
 import { type Bytes, toText } from "./bytes.js";
 import { type Cluster, readCluster } from "./cluster.js";
 import { identify, nonceOf, signOperation, signQuery } from "./envelope.js";
 import { type ClusterEvent, type EventOptions, follow } from "./events.js";
+import { Follower } from "./follower.js";
 import { Gateways } from "./gateways.js";
-import { bytesOf, type Gateway, GatewayError, post } from "./http.js";
+import { bytesOf, doubt, type Gateway, GatewayError, post } from "./http.js";
 import { encode, type Payload, parseJSON } from "./json.js";
 import type { AnySigner } from "./keys.js";
 import { decodeResult, isPartial, type Outcome } from "./outcome.js";
-import { verify } from "./proof.js";
+import { Trust } from "./trust.js";
 import { until } from "./wait.js";
 import { NonceWindow } from "./window.js";
 
 export interface ClientOptions {
-  /** The gateways in the order of preference, each as an address or with its own token. */
+  /** The gateways in the order of preference, each as an address or with its own token and key. */
   readonly gateways: readonly (string | Gateway)[];
   /** The name that the application passes to RequireSignatures. */
   readonly deployment: string;
   readonly signer: AnySigner;
   /** The text of genesis.toml, or the result of readCluster. Without it, any gateway can invent an outcome. */
   readonly genesis?: string | Cluster | undefined;
+  /** Requires a proof for every answer, refusal and event. It needs a genesis. Without it, any gateway can invent them. */
+  readonly proveReads?: boolean | undefined;
   /** For how many milliseconds a call is retried after it is first sent. The default is 30,000. */
   readonly timeout?: number | undefined;
   /** After how many milliseconds without an answer the next gateway is asked too. The default is 1,000. */
@@ -45,20 +49,33 @@ export class Client {
   readonly user: string;
   readonly #signer: AnySigner;
   readonly #deployment: string;
-  readonly #cluster: Cluster | undefined;
+  readonly #trust: Trust | undefined;
+  readonly #proveReads: boolean;
   readonly #gateways: Gateways;
   readonly #window = new NonceWindow((envelope) => this.#send(envelope));
 
   constructor(options: ClientOptions) {
-    const { gateways, deployment, signer, genesis, timeout = 30_000, hedgeDelay = 1000, ...others } = options;
+    const {
+      gateways,
+      deployment,
+      signer,
+      genesis,
+      proveReads,
+      timeout = 30_000,
+      hedgeDelay = 1000,
+      ...others
+    } = options;
     // A misspelled genesis would silently turn proofs off.
     const [other] = Object.keys(others);
     if (other) throw new TypeError(`the client has no option ${other}`);
+    checkProveReads(options);
     identify(signer, deployment);
     this.user = bytesToHex(signer.publicKey);
     this.#signer = signer;
     this.#deployment = deployment;
-    this.#cluster = typeof genesis === "string" ? readCluster(genesis) : genesis;
+    const cluster = typeof genesis === "string" ? readCluster(genesis) : genesis;
+    this.#trust = cluster && new Trust(cluster);
+    this.#proveReads = proveReads ?? false;
     this.#gateways = new Gateways(gateways, timeout, hedgeDelay);
   }
 
@@ -89,7 +106,7 @@ export class Client {
     return this.#window.resolve(bytes, nonceOf(this.#signer, this.#deployment, bytes), signal);
   }
 
-  /** Returns the answer to a query, decoded by parseJSON. It has no proof. A failure is a GatewayError. */
+  /** Returns the answer to a query, decoded by parseJSON. A failure or a refusal is a GatewayError. */
   query<T = unknown>(question: Payload, options: QueryOptions = {}): Promise<T> {
     return this.#read(question, options, decodeAnswer<T>);
   }
@@ -100,8 +117,8 @@ export class Client {
   }
 
   /**
-   * Yields the records of all pages, for a question that embeds a table.Cursor and is answered by a table.Page. A faulty
-   * gateway can invent pages without end, so leave the loop when you have enough, or pass a signal.
+   * Yields the records of all pages, for a question that embeds a table.Cursor and is answered by a table.Page. Without
+   * proveReads, a faulty gateway can invent pages without end, so leave the loop when you have enough, or pass a signal.
    */
   async *records<R = unknown>(question: object, options: QueryOptions = {}): AsyncGenerator<R> {
     for (;;) {
@@ -112,34 +129,65 @@ export class Client {
     }
   }
 
-  /** Yields events in order, without gaps or duplicates. It outlasts outages, and throws a permanent GatewayError. */
+  /**
+   * Yields events in order, without gaps or duplicates. It outlasts outages. It throws a GatewayError that is permanent,
+   * or that has the problem "unproved" if all gateways respond and none supplies the proofs that proveReads requires.
+   */
   events(options: EventOptions = {}): AsyncGenerator<ClusterEvent> {
+    if (this.#trust && this.#proveReads) return new Follower(this.#gateways, this.#trust).follow(options);
     return follow(this.#gateways, options);
   }
 
   async #read<T>(question: Payload, { signal, anonymous }: QueryOptions, decode: (answer: Bytes) => T): Promise<T> {
     const payload = encode(question);
     const body = anonymous ? payload : await until(signQuery(this.#signer, this.#deployment, payload), signal);
+    const read = this.#proveReads ? this.#trust?.begin("query", body) : undefined;
     const ask = async (gateway: Gateway, request: AbortController) => {
-      const response = await post(gateway, "queries", body, request.signal);
-      return decode(bytesOf(response));
+      if (!read) return decode(bytesOf(await post(gateway, "queries", body, request.signal)));
+      const path = `queries?challenge=${bytesToHex(read.challenge)}`;
+      const response = await post(gateway, path, body, request.signal).catch(doubt);
+      return decode(provenBytes(read.verify(gateway, response.proof)));
     };
-    return this.#gateways.call({ ask, signal });
+    return this.#gateways.call({ ask, proved: this.#proveReads, signal });
   }
 
   #send(envelope: Bytes): Promise<Outcome> {
-    const cluster = this.#cluster;
+    const trust = this.#trust;
     const ask = async (gateway: Gateway, request: AbortController) => {
-      const response = await post(gateway, cluster ? "operations?proof=true" : "operations", envelope, request.signal);
-      return cluster ? provenOutcome(cluster, envelope, response.proof) : claimedOutcome(envelope, bytesOf(response));
+      const response = await post(gateway, trust ? "operations?proof=true" : "operations", envelope, request.signal);
+      return trust ? provenOutcome(trust, envelope, response.proof) : claimedOutcome(envelope, bytesOf(response));
     };
     return this.#gateways.call({ ask, partial: isPartial });
   }
 }
 
-function provenOutcome(cluster: Cluster, envelope: Bytes, proof: unknown): Outcome {
+function checkProveReads({ proveReads = false, genesis, gateways }: ClientOptions): void {
+  if (typeof proveReads !== "boolean") throw new TypeError("proveReads must be true or false");
+  if (!proveReads) return;
+  if (!genesis) throw new TypeError("proveReads needs the option genesis");
+  for (const gateway of gateways) {
+    if (typeof gateway === "string" || gateway.key === undefined) continue;
+    if (!/^[0-9a-f]{64}$/.test(gateway.key))
+      throw new TypeError("a gateway's key must be 64 hexadecimal digits in lower case");
+  }
+}
+
+function provenBytes(answer: Answer): Bytes {
+  switch (answer.status) {
+    case "answered":
+      return answer.bytes;
+    case "refused":
+      throw new GatewayError(`the application has refused the query: ${answer.reason}`, "query-failed", true);
+    case "unsupported":
+      throw new GatewayError("the application does not answer queries", "unsupported", true);
+    case "too-long":
+      throw new GatewayError("the answer is too long; ask for less", "query-failed", true);
+  }
+}
+
+function provenOutcome(trust: Trust, envelope: Bytes, proof: unknown): Outcome {
   if (typeof proof !== "string") throw new GatewayError("the response has no proof");
-  const { result, block } = verify(cluster, proof, { operation: envelope });
+  const { result, block } = trust.result(proof, envelope);
   return { ...decodeResult(envelope, result, block), proof };
 }
 

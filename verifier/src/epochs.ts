@@ -1,5 +1,6 @@
 import { equalBytes } from "@noble/curves/utils.js";
-import { concatBytes } from "@noble/hashes/utils.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 import { domain, Reader, u64 } from "./bytes.js";
 import type { Genesis } from "./genesis.js";
 import { ascending, Members, membersMax, readMember, readVote } from "./members.js";
@@ -61,17 +62,45 @@ export function follow(genesis: Genesis, certificates: readonly Certificate[]) {
   return { chain, members };
 }
 
+/** Gateways may have collected different signatures for the same changes. Beyond so many chains, the least recent goes. */
+const chainsMax = 8;
+const verifiedChains = new WeakMap<Genesis, Map<string, ReturnType<typeof follow>>>();
+
+/** Verifies the certificates of a proof of the given epoch. Proofs repeat them, so it remembers the valid ones. */
+export function verifyChain(genesis: Genesis, encoded: Uint8Array, epoch: bigint) {
+  const recent: Map<string, ReturnType<typeof follow>> = verifiedChains.get(genesis) ?? new Map();
+  verifiedChains.set(genesis, recent);
+  const key = `${epoch} ${bytesToHex(sha256(encoded))}`;
+  const verified = recent.get(key) ?? followExactly(genesis, encoded.slice(), epoch);
+  recent.delete(key);
+  recent.set(key, verified);
+  for (const old of [...recent.keys()].slice(0, -chainsMax)) recent.delete(old);
+  return verified;
+}
+
+function followExactly(genesis: Genesis, encoded: Uint8Array, epoch: bigint) {
+  const certificates = parseCertificates(encoded);
+  check(BigInt(certificates.length) === epoch, "cert-count");
+  const verified = follow(genesis, certificates);
+  check(verified.chain.length === certificates.length, "cert-repeat");
+  return verified;
+}
+
 /** Checks that a block belongs to the epoch after the claimed certificates, and that the known ones agree. */
 export function checkEpoch(block: bigint, claimed: readonly Certificate[], known: readonly Certificate[]): void {
   const begin = claimed.at(-1);
   const end = known[claimed.length];
   check(!begin || block > begin.lastBlock, "block-epoch");
   check(!end || block <= end.lastBlock, "history-block");
+  check(agree(claimed, known), "history-fork");
+}
 
+/** Reports whether one chain continues the other. */
+export function agree(claimed: readonly Certificate[], known: readonly Certificate[]): boolean {
   const common = Math.min(claimed.length, known.length);
   const a = claimed[common - 1];
   const b = known[common - 1];
-  check(!a || !b || sameEnd(a, b), "history-fork");
+  return !a || !b || sameEnd(a, b);
 }
 
 function sameEnd(a: Certificate, b: Certificate): boolean {

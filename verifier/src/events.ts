@@ -3,7 +3,7 @@ import type { Gateways } from "./gateways.js";
 import { bytesOf, chunks, type Gateway, GatewayError, lengthLimit, request } from "./http.js";
 import { pause, until, within } from "./wait.js";
 
-/** An event of the application. It has no proof. */
+/** An event of the application. It is proved only if the client has the option proveReads. */
 export interface ClusterEvent {
   /** Store it together with the event's effects, and resume with it as `after`. */
   readonly cursor: string;
@@ -18,16 +18,16 @@ export interface EventOptions {
 }
 
 /** The fields of a server-sent event. */
-type Message = Partial<Record<"id" | "event" | "data", string>>;
+export type Message = Partial<Record<"id" | "event" | "data", string>>;
 
 /** The cluster may have a recovery generation. The prefix "oldest-" accepts a gap before the next event. */
 const cursorSyntax = /^(?<oldest>oldest-)?(?:(?<cluster>[0-9a-f]{64}(?:\.\d{1,20})?):)?(?<number>\d{1,20})$/;
 
 export async function* follow(gateways: Gateways, { after = "0", signal }: EventOptions): AsyncGenerator<ClusterEvent> {
-  let avoid: Gateway | undefined;
+  let avoid: Gateway[] = [];
   for (;;) {
     const stream = await connect(gateways, after, avoid, signal);
-    avoid = stream.gateway;
+    avoid = [stream.gateway];
     after = stream.start;
     try {
       for (;;) {
@@ -49,7 +49,7 @@ export async function* follow(gateways: Gateways, { after = "0", signal }: Event
 }
 
 /** Opens a stream and reads its first id, however long an outage lasts. */
-async function connect(gateways: Gateways, after: string, avoid: Gateway | undefined, signal: AbortSignal | undefined) {
+async function connect(gateways: Gateways, after: string, avoid: Gateway[], signal: AbortSignal | undefined) {
   const ask = async (gateway: Gateway, connection: AbortController) => {
     const response = await request(gateway, `events?after=${encodeURIComponent(after)}`, { signal: connection.signal });
     const messages = parse(response);
@@ -89,7 +89,7 @@ function checkCursor(id: string | undefined, previous: string, distance: bigint)
 }
 
 /** Parses only what a gateway writes: each field is one line, which ends with a line feed. */
-async function* parse(response: Response): AsyncGenerator<Message, undefined> {
+export async function* parse(response: Response): AsyncGenerator<Message, undefined> {
   let message: Message = {};
   let line = "";
   for await (const chunk of chunks(response)) {

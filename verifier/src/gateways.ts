@@ -2,7 +2,7 @@
 // been silent for hedgeDelay. Each of them retries on its own, and the first valid answer wins. So a faulty gateway can
 // delay a call by hedgeDelay, and its penalty then makes later calls begin elsewhere.
 
-import { type Gateway, GatewayError } from "./http.js";
+import { type Gateway, GatewayError, UnprovedError } from "./http.js";
 import { describe, pause, until, within } from "./wait.js";
 
 /** After so many milliseconds, a gateway that was slow or has failed gets another chance to be asked first. */
@@ -21,8 +21,10 @@ interface Call<T> {
   readonly ask: (gateway: Gateway, request: AbortController) => Promise<T>;
   /** Whether an answer is worth hedgeDelay of waiting for a better one from a request in flight. */
   readonly partial?: (answer: T) => boolean;
-  /** A gateway to ask last. */
-  readonly avoid?: Gateway | undefined;
+  /** Whether ask throws a permanent error only for a proved refusal. That may hold only for the key of its gateway. */
+  readonly proved?: boolean;
+  /** The gateways to ask last, in this order. */
+  readonly avoid?: readonly Gateway[];
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -44,8 +46,13 @@ export class Gateways {
       if (!/^https?:$/.test(url.protocol) || url.password || url.search) {
         throw new TypeError("a gateway's address must begin with http:// or https://, and have no password or query");
       }
-      return { url: url.origin + url.pathname.replace(/\/$/, ""), token: gateway.token, penalty: 0, measured: 0 };
+      const { token, key } = gateway;
+      return { url: url.origin + url.pathname.replace(/\/$/, ""), token, key, penalty: 0, measured: 0 };
     });
+  }
+
+  get size(): number {
+    return this.#list.length;
   }
 
   /** Returns the first valid answer. It throws a GatewayError, or the reason of the call's signal. */
@@ -53,8 +60,8 @@ export class Gateways {
     call.signal?.throwIfAborted();
     const now = performance.now();
     const penalty = (g: Ranked) => (now - g.measured < penaltyLifetime ? g.penalty : 0);
-    const rank = (g: Ranked) => (g === call.avoid ? Number.MAX_VALUE : penalty(g));
-    const order = [...this.#list].sort((a, b) => rank(a) - rank(b));
+    const avoided = (g: Ranked) => call.avoid?.indexOf(g) ?? -1;
+    const order = [...this.#list].sort((a, b) => avoided(a) - avoided(b) || penalty(a) - penalty(b));
     return new Race(this, order, call).run();
   }
 }
@@ -64,6 +71,8 @@ class Race<T> {
   readonly #over = new AbortController();
   readonly #inFlight = new Set<AbortController>();
   readonly #errors = new Map<Gateway, { error: unknown; hopeless: boolean }>();
+  /** The gateways that have proved a refusal. They are not asked again, and are penalized only if another answers. */
+  readonly #refusers = new Set<Ranked>();
   #best: { answer: T } | undefined;
 
   constructor(
@@ -98,7 +107,7 @@ class Race<T> {
   }
 
   async #retry(gateway: Ranked): Promise<void> {
-    for (let attempt = 2; !this.#decided; attempt++) {
+    for (let attempt = 2; !this.#decided && !this.#refusers.has(gateway); attempt++) {
       const backoff = this.limits.hedgeDelay * Math.min(2 ** attempt / 32, 2);
       await pause(backoff * (0.5 + Math.random()), this.#over.signal);
       if (!this.#decided) await this.#ask(gateway, attempt);
@@ -125,21 +134,27 @@ class Race<T> {
 
   async #accept(answer: T): Promise<void> {
     this.#best = { answer };
+    for (const gateway of this.#refusers) penalize(gateway, this.limits.timeout);
     if (this.call.partial?.(answer) && this.#inFlight.size > 0) await pause(this.limits.hedgeDelay, this.#over.signal);
     this.#over.abort();
   }
 
   /** A permanent error may be invented, so it ends the call only if no other gateway is likely to answer. */
   #reject(gateway: Ranked, attempt: number, error: unknown): void {
-    penalize(gateway, this.limits.timeout);
-    const hopeless = error instanceof GatewayError ? error.permanent : attempt >= silencesMax;
+    const proper = error instanceof GatewayError && !(error instanceof UnprovedError);
+    if (this.call.proved && proper && error.permanent) this.#refusers.add(gateway);
+    else penalize(gateway, this.limits.timeout);
+    const hopeless = proper ? error.permanent : attempt >= silencesMax;
     this.#errors.set(gateway, { error, hopeless });
-    if (this.order.every((g) => this.#errors.get(g)?.hopeless) && this.#failure().permanent) this.#over.abort();
+    if (!this.order.every((g) => this.#errors.get(g)?.hopeless)) return;
+    const failure = this.#failure();
+    if (failure.permanent || failure instanceof UnprovedError) this.#over.abort();
   }
 
   #failure(): GatewayError {
     const errors = this.order.map((g) => this.#errors.get(g)?.error ?? "no answer");
     const message = this.order.map((g, i) => `${g.url}: ${describe(errors[i])}`).join("; ");
+    if (errors.every((e) => e instanceof UnprovedError)) return new UnprovedError(message);
     const claims = errors.filter((e) => e instanceof GatewayError).filter((e) => e.permanent);
     const [claim] = claims;
     return new GatewayError(message, claim?.problem, claim?.permanent, claim?.cursor, claims.length === errors.length);

@@ -7,9 +7,11 @@ import { type Bytes, fromBase64 } from "./bytes.js";
 export interface Gateway {
   readonly url: string;
   readonly token?: string | undefined;
+  /** With proveReads, the public key with which it must ask the replicas, in hexadecimal. By default, any key will do. */
+  readonly key?: string | undefined;
 }
 
-/** No gateway has given a valid answer. The fields are a gateway's claims, and have no proof. */
+/** No gateway has given a valid answer. The fields are a gateway's claims, except for a read with proveReads. */
 export class GatewayError extends Error {
   override readonly name = "GatewayError";
 
@@ -28,6 +30,23 @@ export class GatewayError extends Error {
   }
 }
 
+/** A gateway has sent something else where a proof was due. A correct one might still answer, so it is not permanent. */
+export class UnprovedError extends GatewayError {
+  constructor(message: string) {
+    super(message, "unproved");
+  }
+}
+
+/** A server error that names no problem, as from a proxy that cannot reach its gateway. */
+class ProxyError extends GatewayError {}
+
+/** Rethrows the failure of a request for a proof, without the claims of the gateway. */
+export function doubt(error: unknown): never {
+  if (error instanceof ProxyError) throw new Error(error.message);
+  if (error instanceof GatewayError && error.permanent) throw new UnprovedError(`without a proof: ${error.message}`);
+  throw error;
+}
+
 /** A longer response or event is a failure of its gateway. A result of 1 MiB fits, with its escapes and its proof. */
 export const lengthLimit = 8 << 20;
 
@@ -40,7 +59,8 @@ export async function request(gateway: Gateway, path: string, init: RequestInit)
   if (response.status === 200) return response;
   const problem = await readObject(response).catch(() => undefined);
   const field = (name: string) => (typeof problem?.[name] === "string" ? problem[name].slice(0, 1000) : undefined);
-  throw new GatewayError(
+  const Failure = response.status > 501 && !field("type") ? ProxyError : GatewayError;
+  throw new Failure(
     field("detail") ?? `status ${response.status}`,
     field("type")?.replace("/problems/", ""),
     permanentStatuses.includes(response.status),

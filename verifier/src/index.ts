@@ -1,5 +1,6 @@
 // This package is the client of users who sign their operations. It also verifies proofs, in the terms of docs/proofs.md.
 
+export { type Answer, type Question, verifyAnswer } from "./answer.js";
 export { Client, type ClientOptions, type QueryOptions, type SubmitOptions } from "./client.js";
 export { type Cluster, readCluster } from "./cluster.js";
 export { signOperation } from "./envelope.js";

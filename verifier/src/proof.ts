@@ -4,7 +4,8 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, concatBytes, isBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { domain, fromBase64, magic, Reader, u64 } from "./bytes.js";
 import { type Cluster, trusted } from "./cluster.js";
-import { blockLimit, checkEpoch, follow, parseCertificates } from "./epochs.js";
+import { blockLimit, checkEpoch, verifyChain } from "./epochs.js";
+import type { Genesis } from "./genesis.js";
 import { ascending, readVote } from "./members.js";
 import { attempt, check } from "./rules.js";
 
@@ -41,21 +42,19 @@ export interface Expected {
  * @throws VerificationError if the proof is invalid, or differs from what is expected.
  */
 export function verify(cluster: Cluster, proof: Uint8Array | string, expected: Expected = {}): Proof {
+  return verifyResult(cluster, proof, expected).proven;
+}
+
+/** Is like verify, and also returns the certificates that lead to the proof's epoch. */
+export function verifyResult(cluster: Cluster, proof: Uint8Array | string, expected: Expected) {
   const { genesis, history } = cluster[trusted];
   const p = parseProof(copyOf(proof));
   const { client, operation } = parseRequest(p.request);
   check(ascending(p.votes), "vote-order");
-  if (!equalBytes(p.cluster, genesis.id)) {
-    const level = genesis.levelOf(p.cluster);
-    check(level === undefined, "cluster", `that cluster differs only in that its genesis has level = ${level}`);
-    check(false, "cluster");
-  }
+  checkCluster(genesis, p.cluster);
 
-  const certificates = parseCertificates(p.certificates);
-  check(BigInt(certificates.length) === p.epoch, "cert-count");
-  const { chain, members } = follow(genesis, certificates);
-  check(chain.length === certificates.length, "cert-repeat");
-  checkEpoch(p.block, certificates, history);
+  const { chain, members } = verifyChain(genesis, p.certificates, p.epoch);
+  checkEpoch(p.block, chain, history);
 
   const digest = requestDigest(genesis.id, p.request);
   const message = concatBytes(domain("result"), genesis.id, u64(p.epoch), u64(p.block), digest, sha256(p.result));
@@ -76,10 +75,17 @@ export function verify(cluster: Cluster, proof: Uint8Array | string, expected: E
     quorum: power >= members.quorum,
   };
   compare(proven, expected);
-  return proven;
+  return { proven, chain };
 }
 
-function copyOf(proof: Uint8Array | string): Uint8Array {
+export function checkCluster(genesis: Genesis, id: Uint8Array): void {
+  if (equalBytes(id, genesis.id)) return;
+  const level = genesis.levelOf(id);
+  check(level === undefined, "cluster", `that cluster differs only in that its genesis has level = ${level}`);
+  check(false, "cluster");
+}
+
+export function copyOf(proof: Uint8Array | string): Uint8Array {
   if (typeof proof === "string") return attempt("header", () => fromBase64(proof));
   check(isBytes(proof), "header", "pass a Uint8Array or a string in base64");
   return new Uint8Array(proof);
@@ -87,7 +93,11 @@ function copyOf(proof: Uint8Array | string): Uint8Array {
 
 function parseProof(bytes: Uint8Array) {
   const version = bytes[magic.length];
-  check(equalBytes(bytes.subarray(0, magic.length), magic) && (version === 1 || version === 2), "header");
+  check(
+    equalBytes(bytes.subarray(0, magic.length), magic) && (version === 1 || version === 2),
+    "header",
+    "that of a result has version 1 or 2",
+  );
   const r = new Reader(bytes.subarray(magic.length + 1), "length");
   const p = {
     cluster: r.bytes(32),

@@ -3,7 +3,7 @@ const rules = {
   "genesis-members": ["genesis", "the members in genesis.toml need distinct ids and keys, and valid powers"],
   "genesis-weak-key": ["genesis", "genesis.toml has a key under which anyone can sign"],
   "genesis-history": ["genesis", "epochs.toml is damaged or belongs to another cluster"],
-  header: ["malformed", "the input is not a proof of version 1 or 2"],
+  header: ["malformed", "the input is not a proof of the expected kind"],
   length: ["malformed", "the proof is truncated, or has bytes after its end"],
   version: ["malformed", "the proof has version 2, but no epoch or no certificates"],
   "request-form": ["malformed", "the proof's request is not a single operation"],
@@ -28,6 +28,14 @@ const rules = {
   power: ["too_few", "the proof has too few signatures"],
   "block-range": ["forged", "the proof has an impossible block"],
   signature: ["forged", "the proof has an invalid signature, so it is forged or damaged"],
+  "answer-form": ["malformed", "the proof's answer has no known code"],
+  topic: ["mismatch", "the proof is about another kind of read"],
+  "history-epoch": ["epoch", "the proof's epoch has ended; retired keys may have signed it"],
+  challenge: ["mismatch", "the proof has another challenge, so it may be stale"],
+  query: ["mismatch", "the proof is about another query"],
+  "position-form": ["malformed", "the proof's answer is not a position of events"],
+  "range-form": ["malformed", "the proof's query is not a range of events"],
+  "range-events": ["malformed", "the proof's answer does not have the events of its range"],
   expected: ["mismatch", "the proof is valid, but does not prove what was expected"],
 } as const;
 

@@ -3,7 +3,17 @@ import { createPublicKey } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { bytesToHex } from "@noble/hashes/utils.js";
-import { type Expected, keySigner, readCluster, signOperation, VerificationError, verify } from "../src/index.js";
+import { decodePosition, decodeRange, verifyRead } from "../src/answer.js";
+import {
+  type Cluster,
+  type Expected,
+  keySigner,
+  readCluster,
+  signOperation,
+  VerificationError,
+  verify,
+  verifyAnswer,
+} from "../src/index.js";
 
 interface Vector {
   name: string;
@@ -56,9 +66,53 @@ test(`${vectors.proofs.length} proofs`, () => {
   }
 });
 
+const reads: {
+  clusters: typeof vectors.clusters;
+  proofs: (Vector & { cluster: string; proof: string; topic: string; challenge?: string; query?: string })[];
+} = JSON.parse(readFileSync(process.env.READS ?? "../cert/testdata/reads.json", "utf8"));
+
+/** Returns what the proof of a read proves, in the terms of the vectors. */
+function readVerdict(cluster: Cluster, proof: Buffer, topic: string, challenge: Buffer, query: Buffer) {
+  if (topic === "0") return { answer: verifyAnswer(cluster, proof, { query, challenge }) };
+  if (topic === "1") {
+    const { answer } = verifyRead(cluster, proof, { topic: "position", query, challenge });
+    return { answer, ...(answer.status === "answered" && decodePosition(answer.bytes)) };
+  }
+  const read = verifyRead(cluster, proof, { topic: "range" });
+  const { generation, after, last } = decodeRange(read.query, read.answer);
+  return { answer: read.answer, generation, after, last };
+}
+
+test(`${reads.proofs.length} reads`, () => {
+  const clusters = reads.clusters.map((v) => ({ ...v, read: readCluster(v.genesis, v.epochs) }));
+  const unhex = (hex = "") => Buffer.from(hex, "hex");
+  for (const { cluster, proof, topic, challenge, query, ...want } of reads.proofs) {
+    agrees(want, () => {
+      const { read } = named(clusters, cluster);
+      const { answer, ...decoded } = readVerdict(read, unhex(proof), topic, unhex(challenge), unhex(query));
+      const code = ["answered", "refused", "unsupported", "too-long"].indexOf(answer.status);
+      const data = Buffer.from(answer.status === "answered" ? answer.bytes : answer.reason).toString("hex");
+      const values = { ...decoded, epoch: answer.epoch, client: answer.client, code, data };
+      return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, String(value)]));
+    });
+  }
+});
+
 const { genesis } = named(vectors.clusters, "plain");
 const cluster = readCluster(genesis);
 const proof = Buffer.from(named(vectors.proofs, "epoch 0").proof, "hex");
+
+test("an answer is verified only against a whole question", () => {
+  const challenge = new Uint8Array(32);
+  const mistakes = [
+    { query: "" },
+    { challenge },
+    { query: "", challenge: challenge.slice(1) },
+    { query: "", challenge, key: "" },
+  ];
+  for (const mistake of mistakes) assert.throws(() => verifyAnswer(cluster, proof, Object(mistake)), TypeError);
+  assert.throws(() => verifyAnswer(cluster, proof, { query: "", challenge }), { rule: "header" });
+});
 
 test("a proof must be about what is expected", () => {
   verify(cluster, proof, { operation: "lock db", result: Buffer.from("33") });

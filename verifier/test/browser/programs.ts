@@ -2,8 +2,9 @@
 
 import { browserSigner, Client, keySigner, type Signer, signOperation } from "../../dist/src/index.js";
 
-export async function page(): Promise<void> {
-  const client = new Client({ gateways: ["/"], deployment: "shop", signer: await browserSigner("user") });
+export async function page(genesis: string): Promise<void> {
+  const signer = await browserSigner("user");
+  const client = new Client({ gateways: ["/"], deployment: "shop", signer, genesis, proveReads: true });
   const outcome = await client.submit({ amount: 5n }, { save: (envelope) => new Blob([envelope]) });
   document.title = outcome.status === "succeeded" ? (outcome.value ?? "") : outcome.reason;
   for await (const lot of client.records<{ title: string }>({})) document.body.append(lot.title);
