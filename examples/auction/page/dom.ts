@@ -1,3 +1,5 @@
+import { GatewayError } from "twothirds-verifier";
+
 /** Returns an element that index.html has. */
 export function find<E extends HTMLElement>(selector: string, parent: ParentNode = document): E {
   const element = parent.querySelector<E>(selector);
@@ -25,6 +27,11 @@ export function onSubmit(form: HTMLFormElement, handle: () => void): void {
   };
 }
 
+/** Describes an error. A gateway's words have no proof, so they go only to the console. */
 export function messageOf(error: unknown): string {
+  if (error instanceof GatewayError || (error instanceof Error && error.cause instanceof GatewayError)) {
+    console.warn(error.message);
+    return "no gateway has supplied a proved answer";
+  }
   return error instanceof Error ? error.message : String(error);
 }

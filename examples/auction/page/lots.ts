@@ -25,6 +25,7 @@ export class Lots {
     if (path !== this.#path) return;
 
     this.#list(records ?? []);
+    show("#no-lots", "There are no lots here yet.");
     this.#link("#previous", path.length > 0 ? path.slice(0, -1) : undefined);
     this.#link("#next", next ? [...path, next] : undefined);
     show("#position", `Page ${path.length + 1}`);

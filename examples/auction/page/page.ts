@@ -14,7 +14,7 @@ async function main(): Promise<void> {
   const response = await fetch("settings.json");
   const { gateways, deployment, genesis }: Settings = await response.json();
   const signer = await browserSigner("auction");
-  const client = new Client({ gateways, deployment, genesis, signer, timeout: 15_000 });
+  const client = new Client({ gateways, deployment, genesis, proveReads: true, signer, timeout: 15_000 });
 
   const refresh = coalesce(() => Promise.all([lots.refresh(), operations.refresh()]));
   const operations: Operations = new Operations(client, deployment, refresh);
