@@ -66,27 +66,55 @@ var effectRules = state.Config{
 			return value, nil
 		}
 		tx.Emit(op.Data)
-		return value, effects.Put(tx, e)
-	},
-	Query: func(v *state.View, q pbft.Query) ([]byte, error) {
-		var cursor table.Cursor
-		if v.User() == "" || v.Decode(q.Data, &cursor) != nil {
-			return nil, result.Error("the query is not a signed cursor")
-		}
-		page, err := effects.Page(v, cursor)
+		latest, err := json.Marshal(e)
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(page)
+		tx.Set("latest", latest)
+		return value, effects.Put(tx, e)
 	},
-	AdmitWatcher: func(*state.View, message.PublicKey) error { return nil },
+	Query:        queryEffects,
+	AdmitWatcher: admitReader,
+}
+
+func admitReader(_ *state.View, key message.PublicKey) error {
+	if key == bannedKey.Public() {
+		return result.Error("this key is banned")
+	}
+	return nil
+}
+
+func queryEffects(v *state.View, q pbft.Query) ([]byte, error) {
+	if err := admitReader(v, q.Client); err != nil {
+		return nil, err
+	}
+	switch string(q.Data) {
+	case "first":
+		first, _ := effects.Get(v, 1)
+		return json.Marshal(first)
+	case "latest":
+		return v.Get("latest"), nil
+	case "refuse":
+		return nil, result.Error(v.Get("latest"))
+	}
+	var cursor table.Cursor
+	if v.User() == "" || v.Decode(q.Data, &cursor) != nil {
+		return nil, result.Error("the query is not a signed cursor")
+	}
+	page, err := effects.Page(v, cursor)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(page)
 }
 
 // serveEffects runs a replica until its standard input ends, and keeps the id of its primary in a file.
 func serveEffects(t *testing.T, dir string) {
 	store, err := effectRules.Open(filepath.Join(dir, "app"))
 	require.NoError(t, err)
-	r, err := twothirds.Start(filepath.Join(dir, "node.toml"), pbft.Config{Application: store, Logger: slog.New(slog.DiscardHandler)})
+	joins := filepath.Base(dir) == fmt.Sprint("replica", spare)
+	cfg := pbft.Config{Application: store, Bootstrap: joins, Logger: slog.New(slog.DiscardHandler)}
+	r, err := twothirds.Start(filepath.Join(dir, "node.toml"), cfg)
 	require.NoError(t, err)
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -100,48 +128,74 @@ func serveEffects(t *testing.T, dir string) {
 	}
 }
 
-// startEffects runs four replicas as processes. It returns an address at which a request kills the primary.
-func startEffects(t *testing.T, dir string) string {
-	ports, err := loopback.Listen(4)
+// spare is the replica that is not a founder.
+const spare = 4
+
+// effectsCluster runs replicas as processes.
+type effectsCluster struct {
+	t           *testing.T
+	dir         string
+	net         twothirds.Testnet
+	killPrimary string   // an address at which one request may kill the primary
+	killed      chan int // gets the id of that primary
+}
+
+func (e *effectsCluster) start(id int) (*os.Process, error) {
+	own := filepath.Join(e.dir, fmt.Sprint("replica", id))
+	cmd := exec.CommandContext(e.t.Context(), os.Args[0], "-test.run=^TestTypeScriptClient$", "-replica", own)
+	cmd.Stdout, cmd.Stderr = e.t.Output(), e.t.Output()
+	if _, err := cmd.StdinPipe(); err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	e.t.Cleanup(func() { _ = cmd.Wait() })
+	return cmd.Process, nil
+}
+
+// startEffects starts the four founders.
+func startEffects(t *testing.T, dir string) *effectsCluster {
+	ports, err := loopback.Listen(5)
 	require.NoError(t, err)
-	var net twothirds.Testnet
+	e := &effectsCluster{t: t, dir: dir, net: twothirds.Testnet{Spares: 1}, killed: make(chan int, 1)}
 	for _, l := range ports {
-		net.Addresses = append(net.Addresses, l.Addr().String())
+		key, err := crypto.Generate(rand.Reader)
+		require.NoError(t, err)
+		e.net.Keys = append(e.net.Keys, key)
+		e.net.Addresses = append(e.net.Addresses, l.Addr().String())
 	}
 	ports.Close()
-	require.NoError(t, net.Write(dir))
+	require.NoError(t, e.net.Write(dir))
 
 	var replicas []*os.Process
-	for i := range 4 {
-		own := filepath.Join(dir, fmt.Sprint("replica", i))
-		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestTypeScriptClient$", "-replica", own)
-		cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
-		_, err := cmd.StdinPipe()
+	for id := range 4 {
+		process, err := e.start(id)
 		require.NoError(t, err)
-		require.NoError(t, cmd.Start())
-		t.Cleanup(func() { _ = cmd.Wait() })
-		replicas = append(replicas, cmd.Process)
+		replicas = append(replicas, process)
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		id, err := os.ReadFile(filepath.Join(dir, "replica0", "primary"))
 		if assert.NoError(t, err) {
 			t.Log("killing primary", id[0])
 			assert.NoError(t, replicas[id[0]].Kill())
+			e.killed <- int(id[0])
 		}
 	}))
 	t.Cleanup(server.Close)
-	return server.URL
+	e.killPrimary = server.URL
+	return e
 }
 
-func dialEffects(t *testing.T, dir string) *client.Client {
-	c, err := twothirds.Dial(filepath.Join(dir, "genesis.toml"), client.Config{})
+func dialEffects(t *testing.T, dir string, key crypto.Signer) *client.Client {
+	c, err := twothirds.Dial(filepath.Join(dir, "genesis.toml"), client.Config{Key: key})
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-func startEffectsGateway(t *testing.T, dir string) string {
-	g, err := httpgateway.New(httpgateway.Config{Client: dialEffects(t, dir)})
+func startEffectsGateway(t *testing.T, dir string, key crypto.Signer) string {
+	g, err := httpgateway.New(httpgateway.Config{Client: dialEffects(t, dir, key)})
 	require.NoError(t, err)
 	server := httptest.NewServer(g)
 	t.Cleanup(server.Close)
@@ -160,9 +214,9 @@ func TestTypeScriptClient(t *testing.T) {
 	source := npmtest.Install(t, "../../../verifier")
 	npmtest.Run(t, source, "exec", "--no", "--", "tsc")
 	dir := filepath.Join(t.TempDir(), "net")
-	killPrimary := startEffects(t, dir)
-	gateway := startEffectsGateway(t, dir)
-	upstream := startEffectsGateway(t, dir)
+	killPrimary := startEffects(t, dir).killPrimary
+	gateway := startEffectsGateway(t, dir, nil)
+	upstream := startEffectsGateway(t, dir, nil)
 	key, err := crypto.Generate(rand.Reader)
 	require.NoError(t, err)
 	require.NoError(t, crypto.SaveKey(filepath.Join(dir, "user.pem"), key))
@@ -174,7 +228,7 @@ func TestTypeScriptClient(t *testing.T) {
 		require.Contains(t, string(out), "# pass 1\n")
 	}
 
-	user := userclient.New(dialEffects(t, dir), "test", key)
+	user := userclient.New(dialEffects(t, dir, nil), "test", key)
 	var calls sync.WaitGroup
 	for range *burstSize {
 		calls.Go(func() {
