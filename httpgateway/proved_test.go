@@ -109,6 +109,25 @@ func TestOldestSkipsOnlyWhatIsProvedToBeRemoved(t *testing.T) {
 	}
 }
 
+func TestKeptRangeEndsWithItsEpoch(t *testing.T) {
+	simulateEvents(t, Config{}, func(t *testing.T, r *rig) {
+		r.last.Store(1000)
+		r.churn.Store(5)
+		r.churnUntil.Store(1 << 60)
+		s := r.sendProved("oldest").positioned()
+		s.proof() // after the first failure
+		s.proof() // a range is kept, which this position has not reached
+		r.changes.Store(1)
+
+		p := s.proof()
+		for p.Topic == message.TopicPosition {
+			p = s.proof()
+		}
+
+		require.EqualValues(t, 1, p.Epoch)
+	})
+}
+
 func TestOldestGivesUpIfAllEventsExpireAtOnce(t *testing.T) {
 	simulateEvents(t, Config{}, func(t *testing.T, r *rig) {
 		r.churn.Store(50)
@@ -220,6 +239,22 @@ func TestRangesAreChargedToTheirSource(t *testing.T) {
 		r.g.scheduler.mu.Lock()
 		defer r.g.scheduler.mu.Unlock()
 		require.Greater(t, r.g.scheduler.work.Of(sourceID{name: "greedy"}), workScale*proofWork)
+	})
+}
+
+func TestHeldStreamDelaysNoOther(t *testing.T) {
+	simulateEvents(t, named(Config{Timeout: time.Second}), func(t *testing.T, r *rig) {
+		held := r.sendProved("now", greedy).positioned()
+		r.overdraw()
+		r.last.Store(10)
+		began := time.Now()
+
+		r.sendProved("9", modest).positioned().covers(9, 10)
+
+		require.Equal(t, 2*roundTrip, time.Since(began))
+		require.EqualValues(t, 1, r.g.stats().Held)
+		held.covers(9, 10)
+		require.EqualValues(t, 1, r.asked[message.TopicEvents].Load())
 	})
 }
 

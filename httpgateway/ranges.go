@@ -141,7 +141,7 @@ func (s *stream) shareRange(ctx context.Context, want confirmedRange) (*provedRa
 	return nil, ctx.Err()
 }
 
-// requestRange has a range proved at the expense of the stream's source. It returns nil if the scheduler holds that source until
+// requestRange has a range proved at the expense of the stream's source. It may return nil if the scheduler holds that source until
 // the timeout. It takes no place among the calls, because a stream has its own memory, and stalled operations must not stop it.
 func (s *stream) requestRange(ctx context.Context, want confirmedRange) *provedRange {
 	ctx, cancel := context.WithTimeout(ctx, s.g.cfg.Timeout)
@@ -150,7 +150,7 @@ func (s *stream) requestRange(ctx context.Context, want confirmedRange) *provedR
 	started := s.g.scheduler.enter(s.source, c) || s.awaitStart(ctx, c)
 	defer s.g.scheduler.leave(c)
 	if !started {
-		return nil
+		return s.g.ranges.find(want) // another stream may have asked meanwhile
 	}
 	r, added := s.g.ranges.findOrAdd(want)
 	if added {
