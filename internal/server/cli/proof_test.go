@@ -38,3 +38,15 @@ func TestResponseMustStateTheProvenResult(t *testing.T) {
 		}
 	}
 }
+
+// A reader would believe a value beside an answer's proof, and a correct gateway sends none.
+func TestResponseToAChallengeHasOnlyAProof(t *testing.T) {
+	proof, err := ReadAnswerProof(strings.NewReader(`{"proof": "cA=="}`))
+	require.NoError(t, err)
+	require.Equal(t, "p", string(proof))
+
+	for _, beside := range []string{`"text": ""`, `"base64": ""`, `"Proof": "cQ=="`, `"proof_error": 1`} {
+		_, err := ReadAnswerProof(strings.NewReader(`{"proof": "cA==", ` + beside + "}"))
+		require.Error(t, err, beside)
+	}
+}
