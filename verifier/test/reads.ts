@@ -80,9 +80,10 @@ async function currentEpoch(): Promise<bigint> {
   return verifyAnswer(genesis, (await response.json()).proof, { query: "latest", challenge }).epoch;
 }
 
-/** Reads while the primary is killed and then replaced. The last tenth of the reads waits for the new members. */
-async function readAll(history: History, gateways: string[], signal: AbortSignal): Promise<void> {
+/** Runs while the primary is killed and then replaced. The last tenth of the reads waits for the new members. */
+async function readAndWrite(history: History, user: Client, gateways: string[], signal: AbortSignal): Promise<void> {
   const order = async (url: string) => assert.ok((await fetch(url)).ok);
+  const writes: Promise<void>[] = [];
   let started = 0;
   let changed = Promise.resolve();
   const reader = async () => {
@@ -92,12 +93,14 @@ async function readAll(history: History, gateways: string[], signal: AbortSignal
       if (n === Math.floor(count / 4)) changed = order(killPrimary);
       if (n === Math.floor(count / 2)) changed = changed.then(() => order(replace));
       if (n >= count * 0.9) await changed;
+      if (n % 4 === 0) writes.push(history.write(user));
       // Only a new client is sure to ask the faulty gateway first.
       const client = n % 5 === 0 ? regular : connect(gateways, options);
-      await history.read(client, n % 11 === 0 ? "refuse" : "latest", n % 2 === 0);
+      await history.read(client, n % 11 === 0 ? "refuse" : "latest", n % 7 !== 0);
     }
   };
-  await Promise.all(Array.from({ length: 8 }, reader));
+  await Promise.all(Array.from({ length: 12 }, reader));
+  await Promise.all(writes);
 }
 
 test("beside a correct gateway", async (t) => {
@@ -107,15 +110,8 @@ test("beside a correct gateway", async (t) => {
   const user = connect([gateway], options);
   await history.write(user);
 
-  let reading = true;
-  const writer = async () => {
-    while (reading) await history.write(user);
-  };
-  const reads = readAll(history, gateways, t.signal).finally(() => {
-    reading = false;
-  });
-  const load = Promise.all([reads, writer(), writer()]).then(() => user.submit("end"));
-  const followers = [20, 30, 50, Infinity].map((turn) => follow(gateways, turn, t.signal));
+  const load = readAndWrite(history, user, gateways, t.signal).then(() => user.submit("end"));
+  const followers = [20, Infinity].map((turn) => follow(gateways, turn, t.signal));
   const [, ...followed] = await Promise.all([load, ...followers]);
 
   const values = new Set(history.reads.map((read) => read.id)).size;

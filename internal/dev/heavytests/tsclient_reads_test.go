@@ -31,6 +31,7 @@ var bannedKey, _ = crypto.Generate(bytes.NewReader(make([]byte, 32)))
 // replaceKilled gives the seat of the killed primary to the spare, in three changes of members.
 func (e *effectsCluster) replaceKilled(ctx context.Context, c *client.Client) error {
 	killed := <-e.killed
+	e.t.Log("replacing member", killed)
 	list := append(c.Members().List(), message.Member{ID: spare, Key: e.net.Keys[spare].Public(), Address: e.net.Addresses[spare]})
 	if err := e.change(ctx, c, list); err != nil {
 		return err
