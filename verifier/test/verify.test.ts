@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createPublicKey } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { decodePosition, decodeRange, verifyRead } from "../src/answer.js";
@@ -26,6 +27,10 @@ const vectors: {
   clusters: (Vector & { genesis: string; epochs?: string; id?: string })[];
   proofs: (Vector & { cluster: string; proof: string })[];
 } = JSON.parse(readFileSync(process.env.VECTORS ?? "../cert/testdata/vectors.json", "utf8"));
+
+// That test runs in a copy of this package, so ENVELOPES also tells where the repository is.
+const envelopesFile = process.env.ENVELOPES ?? "../state/signed/testdata/vectors.json";
+const readsFile = process.env.READS ?? join(dirname(envelopesFile), "../../../cert/testdata/reads.json");
 
 function named<T extends Vector>(list: T[], name: string): T {
   return list.find((v) => v.name === name) ?? assert.fail(`there is no vector "${name}"`);
@@ -69,7 +74,7 @@ test(`${vectors.proofs.length} proofs`, () => {
 const reads: {
   clusters: typeof vectors.clusters;
   proofs: (Vector & { cluster: string; proof: string; topic: string; challenge?: string; query?: string })[];
-} = JSON.parse(readFileSync(process.env.READS ?? "../cert/testdata/reads.json", "utf8"));
+} = JSON.parse(readFileSync(readsFile, "utf8"));
 
 /** Returns what the proof of a read proves, in the terms of the vectors. */
 function readVerdict(cluster: Cluster, proof: Buffer, topic: string, challenge: Buffer, query: Buffer) {
@@ -190,7 +195,7 @@ test("a proof says who has signed it, and may need a quorum", () => {
 
 test("envelopes are those of package state/signed", async () => {
   const envelopes: Record<"deployment" | "nonce" | "payload" | "envelope", string>[] = JSON.parse(
-    readFileSync(process.env.ENVELOPES ?? "../state/signed/testdata/vectors.json", "utf8"),
+    readFileSync(envelopesFile, "utf8"),
   );
   const signer = keySigner(new Uint8Array(32).fill(7));
   for (const v of envelopes) {
