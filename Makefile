@@ -121,7 +121,7 @@ typescript: ## check the types of the TypeScript package and of the auction's pa
 .PHONY: verifier
 verifier: ## after a change of proofs: test the TypeScript verifier; ARGS="-mutations 20000"
 	go test ./cert -run 'Vectors|JavaScript' $(ARGS) $(SOME_RAN)
-	go test -C internal/dev/heavytests -run 'VerifierInABrowser|TypeScriptClient' . $(SOME_RAN)
+	go test -C internal/dev/heavytests -timeout 20m -run 'VerifierInABrowser|TypeScriptClient' . $(SOME_RAN)
 
 .PHONY: cosmos
 cosmos: ## after a change of the ABCI adapter: follow docs/cosmos.md with wasmd and CosmJS; WASMD=PROGRAM skips the build

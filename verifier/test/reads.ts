@@ -8,11 +8,11 @@ import { type Client, GatewayError, keySigner, readCluster, verifyAnswer } from 
 import { ByzantineGateway } from "./byzantine.js";
 import { connect, mock, take } from "./mock.js";
 
-const [dir = "", gateway = "", upstream = "", banned = "", killPrimary = "", replace = "", size] =
-  process.argv.slice(2);
+const [dir = "", member, size, ...urls] = process.argv.slice(2);
+const [gateway = "", upstream = "", banned = "", killPrimary = "", replace = ""] = urls;
 const count = Number(size);
 const genesis = readCluster(readFileSync(`${dir}/genesis.toml`, "utf8"));
-const means = { member: 3, key: createPrivateKey(readFileSync(`${dir}/stolen.pem`)), upstream, banned };
+const means = { member: Number(member), key: createPrivateKey(readFileSync(`${dir}/stolen.pem`)), upstream, banned };
 const options = { genesis, proveReads: true, timeout: 120_000, signer: keySigner(randomBytes(32)) };
 
 interface Value {

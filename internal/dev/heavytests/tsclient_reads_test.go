@@ -6,11 +6,13 @@ import (
 	"flag"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -27,6 +29,17 @@ var readCount = flag.Int("reads", 5000, "the reads of TestTypeScriptClientProves
 
 // bannedKey may neither query nor watch, so a gateway that asks with it gets proofs of refusals.
 var bannedKey, _ = crypto.Generate(bytes.NewReader(make([]byte, 32)))
+
+// stealKey saves a backup's key as stolen.pem, and returns its id. The primary's key would be retired during the test.
+func (e *effectsCluster) stealKey() (member int) {
+	require.EventuallyWithT(e.t, func(t *assert.CollectT) {
+		primary, err := os.ReadFile(filepath.Join(e.dir, "replica0", "primary"))
+		require.NoError(t, err)
+		member = (int(primary[0]) + 3) % 4
+	}, 2*time.Minute, 50*time.Millisecond)
+	require.NoError(e.t, crypto.SaveKey(filepath.Join(e.dir, "stolen.pem"), e.net.Keys[member]))
+	return member
+}
 
 // replaceKilled gives the seat of the killed primary to the spare, in three changes of members.
 func (e *effectsCluster) replaceKilled(ctx context.Context, c *client.Client) error {
@@ -74,7 +87,7 @@ func TestTypeScriptClientProvesReads(t *testing.T) {
 	npmtest.Run(t, source, "exec", "--no", "--", "tsc")
 	dir := filepath.Join(t.TempDir(), "net")
 	cluster := startEffects(t, dir)
-	require.NoError(t, crypto.SaveKey(filepath.Join(dir, "stolen.pem"), cluster.net.Keys[3]))
+	member := cluster.stealKey()
 	gateway := startEffectsGateway(t, dir, nil)
 	upstream := startEffectsGateway(t, dir, nil)
 	banned := startEffectsGateway(t, dir, bannedKey)
@@ -85,7 +98,7 @@ func TestTypeScriptClientProvesReads(t *testing.T) {
 	defer replace.Close()
 
 	out, err := exec.CommandContext(t.Context(), "node", "--test-reporter=tap", filepath.Join(source, "dist/test/reads.js"),
-		dir, gateway, upstream, banned, cluster.killPrimary, replace.URL, strconv.Itoa(*readCount)).CombinedOutput()
+		dir, strconv.Itoa(member), strconv.Itoa(*readCount), gateway, upstream, banned, cluster.killPrimary, replace.URL).CombinedOutput()
 	t.Logf("%s", out)
 	require.NoError(t, err)
 	require.Contains(t, string(out), "# pass 2\n")
