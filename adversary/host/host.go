@@ -72,7 +72,8 @@ func (l *Liar) begin(door *message.Door) {
 				}
 			})
 		},
-		Draw: func(_ string, n uint64) uint64 { return l.rng.Uint64N(n) },
+		ClientKey: func(id message.ReplicaID) message.PublicKey { return l.peers[id] },
+		Draw:      func(_ string, n uint64) uint64 { return l.rng.Uint64N(n) },
 	}, l.behaviour)
 }
 

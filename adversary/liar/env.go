@@ -27,6 +27,8 @@ type Env struct {
 	Invent   func(i int) message.Signer
 	// Retired returns the stolen key of a member that has been removed. A host may leave it nil.
 	Retired func(id message.ReplicaID) message.Signer
+	// ClientKey returns the key of a client. A host may leave it nil, and false answers then have invalid signatures.
+	ClientKey func(id message.ReplicaID) message.PublicKey
 
 	onReceive func(f func(from message.ReplicaID, m message.Message) bool)
 	onTraffic func(f func(from, to message.ReplicaID, m message.Message) Verdict)

@@ -19,8 +19,8 @@ var queries = [...][]byte{wideMask, wideMask, wideMask, wideMask, {1}, {1}, {3},
 var wideMask = slices.Repeat([]byte{0xff}, 8)
 
 // answerFrom returns the encoded answer to a query in a state.
-func answerFrom(state message.Digest, query []byte) []byte {
-	return reads.Encode(masked(state, query), nil)
+func (w *World) answerFrom(state message.Digest, query []byte) []byte {
+	return reads.Encode(w.answerData(state, query), nil)
 }
 
 func masked(state message.Digest, query []byte) []byte {
@@ -32,7 +32,7 @@ func masked(state message.Digest, query []byte) []byte {
 }
 
 func (x *executor) query(_ message.PublicKey, query []byte) ([]byte, error) {
-	return masked(x.stateDigest(), query), nil
+	return x.host.w.answerData(x.stateDigest(), query), nil
 }
 
 // startReads gives a starting process an empty queue of reads.
@@ -91,7 +91,7 @@ func (h *host) servesReader(c *simClient, m message.Message, epoch message.Epoch
 
 // onRead handles a client's READ.
 func (h *host) onRead(c *simClient, m *message.Read) {
-	if !h.servesReader(c, m, m.Epoch) {
+	if h.dropsRead(m) || !h.servesReader(c, m, m.Epoch) {
 		return
 	}
 	if !h.reads.Add(c.key, m) {
@@ -112,8 +112,8 @@ func (h *host) onRead(c *simClient, m *message.Read) {
 func (h *host) serveReads() {
 	for p := h.reads.Next(); p != nil; p = h.reads.Next() {
 		i := slices.IndexFunc(h.w.clients, func(c *simClient) bool { return c.key == p.Client })
-		if i < 0 { // a flood's
-			h.app.AnswerRead(p.Client, p.Read, func() bool { return true })
+		if i < 0 { // a flood's, or the faulty client's
+			h.answerRead(p.Client, p.Read, func() bool { return true })
 			continue
 		}
 		c := h.w.clients[i]
@@ -122,8 +122,7 @@ func (h *host) serveReads() {
 			h.serveWatch(c, p, more)
 			continue
 		}
-		answers, _ := h.app.AnswerRead(p.Client, p.Read, more)
-		h.sendAnswers(c, answers)
+		h.sendAnswers(c, h.answerRead(p.Client, p.Read, more))
 		h.owed.list = slices.DeleteFunc(h.owed.list, func(x owedRead) bool { return x.Read == p.Read })
 	}
 	h.checkOwed()

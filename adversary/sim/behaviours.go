@@ -44,6 +44,7 @@ func (g *gen) attacksOnOrdering() (parts []string) {
 // attacksOnFeatures draws one or two behaviours for some of the features that the run has.
 func (g *gen) attacksOnFeatures() (parts []string) {
 	s := &g.s
+	confirms := s.Pages || s.CertifiedReads
 	for _, feature := range []struct {
 		present bool
 		percent uint64
@@ -55,7 +56,9 @@ func (g *gen) attacksOnFeatures() (parts []string) {
 		{len(s.Changes) > 0, 50, liar.Changing},
 		{s.Costly, 50, liar.Postponing},
 		{s.Prefer, 50, liar.Repliers},
-		{s.Reads, 70, liar.Reading},
+		{s.Reads && !confirms, 70, liar.Reading},
+		{confirms, 30, liar.Reading},
+		{confirms, 80, liar.Confirming},
 		{s.Watch > 0, 90, liar.Watching},
 		{s.Dispersal, 80, liar.Dispersing},
 	} {

@@ -86,7 +86,8 @@ func (w *World) assignBehaviours(src Source, ring *cryptotest.Ring) {
 			Self: h.id, Door: w.validator, Key: h.signer, After: w.after, Draw: src.Draw,
 			Now:  func() clock.Instant { return w.now },
 			Send: h.forge, Interval: message.Seq(w.sc.Interval),
-			Retired: func(id message.ReplicaID) message.Signer { return w.hosts[id].signer },
+			Retired:   func(id message.ReplicaID) message.Signer { return w.hosts[id].signer },
+			ClientKey: func(id message.ReplicaID) message.PublicKey { return w.clients[int(id)-w.sc.Replicas].key },
 			Invent: func(k int) message.Signer {
 				key := ring.Signer(firstInventedKey*(i+1) + k)
 				w.corruptKeys[key.Public()] = true

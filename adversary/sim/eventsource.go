@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 
@@ -27,7 +28,10 @@ func eventAt(number uint64) message.Event {
 }
 
 // removedBy returns the last event that is removed once the given one has been emitted.
-func (w *World) removedBy(last uint64) uint64 { return last - min(last, uint64(w.sc.Watch)) }
+func (w *World) removedBy(last uint64) uint64 {
+	const unwatched = 8 // events that are retained for certified reads alone
+	return last - min(last, uint64(cmp.Or(w.sc.Watch, unwatched)))
+}
 
 // AdmitWatcher implements exec.EventSource.
 func (*executor) AdmitWatcher(message.PublicKey) error { return nil }

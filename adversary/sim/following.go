@@ -53,8 +53,15 @@ type heardAnswers struct {
 // checkAnswered checks that a quorum has given the answer to a linearizable read since the client passed to its epoch.
 func (c *simClient) checkAnswered(x *read) {
 	gave := map[voterIn]bool{}
+	answer := x.attempt.Answer()
+	var digest [32]byte
+	if c.w.sc.Pages {
+		digest = digestOf(answer)
+	}
 	for _, m := range x.heard {
-		gave[m.from] = gave[m.from] || slices.ContainsFunc(m.list, func(a []byte) bool { return bytes.Equal(a, x.attempt.Answer()) })
+		hashed := slices.ContainsFunc(m.list, func(a []byte) bool { return isHash(a) && digestOf(a) == digest })
+		c.w.Sometimes(readHashed, hashed && !c.w.hosts[m.from.id].faulty)
+		gave[m.from] = gave[m.from] || hashed || slices.ContainsFunc(m.list, func(a []byte) bool { return bytes.Equal(a, answer) })
 	}
 	if e := c.model(); !x.how.Stale && e.count(gave) < e.quorum() {
 		c.w.fail("Q1", fmt.Sprintf("client %d accepts an answer from only %d voters of epoch %d", c.id, e.count(gave), e.number))

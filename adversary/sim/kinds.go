@@ -146,7 +146,7 @@ var toleratedFaults = []struct {
 	{Fault{"prefer", "repliers", "each client asks only f+1 replicas to reply, and Byzantine replicas fail it"}, 15, func(g *gen) {
 		g.s.Prefer, g.s.Until = true, max(g.s.Until, g.s.Decisions, 30) // preferences matter only after a while
 	}},
-	{Fault{"reads", "reads", "clients also read without ordering, and Byzantine replicas attack the reads"}, 22, func(g *gen) { g.s.Reads, g.timed = true, true }},
+	{Fault{"reads", "reads", "clients also read without ordering, and Byzantine replicas attack the reads"}, 22, (*gen).withReads},
 	{Fault{"home", "home", "each client accepts the results of one correct replica alone"}, 22, func(g *gen) { g.s.Home = true }},
 	{Fault{"watch", "watch", "clients watch events, and Byzantine replicas lie about them"}, 5, func(g *gen) { g.s.Watch = 1 << g.draw("retention", 8) }},
 	{Fault{"dispersal", "dispersal", "blocks are sent in pieces, which Byzantine primaries and relays attack"}, 20, (*gen).withDispersal},

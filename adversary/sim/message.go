@@ -78,9 +78,19 @@ func describeForClients(k string, m message.Message) string {
 	case *message.EpochStatus:
 		return fmt.Sprintf("%v %d certificate %v", k, m.Epoch, m.Cert != nil)
 	case *message.Read:
+		if m.Hashes {
+			k += " for hashes"
+		}
+		if len(m.Challenges) > 0 {
+			k += fmt.Sprintf(" (certified, topic %d)", m.Topic)
+		}
 		return fmt.Sprintf("%v %x epoch %d stale %v at least %d queries %x", k, m.ID, m.Epoch, m.Stale, m.AtLeast, m.Queries)
 	case *message.Answers:
-		return fmt.Sprintf("%v %x seq %d ordered %v %x", k, m.ID, m.Seq, m.Ordered, m.List)
+		tails := make([][]byte, len(m.List))
+		for i, answer := range m.List {
+			tails[i] = tail(answer)
+		}
+		return fmt.Sprintf("%v %x seq %d ordered %v %x", k, m.ID, m.Seq, m.Ordered, tails)
 	case *message.Watch:
 		return fmt.Sprintf("%v %x epoch %d after %d wait %v", k, m.ID, m.Epoch, m.After, m.Wait)
 	case *message.Events:

@@ -44,6 +44,7 @@ type oracle struct {
 	evidence       int
 	ackedTop       message.Seq
 	readTop        message.Seq    // highest place of a completed linearizable read
+	challenges     []challenge    // of certified reads
 	emptyState     message.Digest // the state before the first block, in runs with reads
 	tableDigest    message.Digest // of the session table after the last executed block, in runs with changes of members
 	released       message.Seq    // highest block that a replica has released for execution

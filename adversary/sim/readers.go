@@ -24,6 +24,9 @@ type reading struct {
 	ended  []*read // their attempt has ended, and its outcome is not handled yet
 	alarm  events.Alarm
 	known  message.Seq // the invariants' own lower bound for what the process has seen
+
+	orderings map[*caller.Op]uint64 // the IDs of the certified READs that are being ordered
+	lastSent  uint64                // see markSpares
 }
 
 // read is the simulator's record of a read.
@@ -48,10 +51,16 @@ func (c *simClient) startReading() {
 	if !c.w.sc.Reads {
 		return
 	}
-	c.reading = reading{src: split(c.src, 50, c.nonce), reader: reads.New(reads.Config{
-		Members: c.epochs.Members(), FirstID: c.nonce << 32, QueryBytes: c.w.validator.Limits().OpBytes - message.BundleSize(nil),
+	cfg := reads.Config{
+		Members: c.epochs.Members(), Key: c.key, FirstID: c.nonce << 32, QueryBytes: c.w.queryBytes(),
 		Timeout: c.caller.Timeout, Ended: func(x *reads.Read) { c.reading.ended = append(c.reading.ended, x.Tag.(*read)) },
-	})}
+	}
+	src := split(c.src, 50, c.nonce)
+	if c.w.sc.Pages || c.w.sc.CertifiedReads { // other scenarios keep the frames with which they were saved
+		cfg.Cluster = c.w.validator.Cluster()
+		cfg.FirstID += src.Draw("ranking", 64)
+	}
+	c.reading = reading{src: src, reader: reads.New(cfg), orderings: map[*caller.Op]uint64{}}
 }
 
 // provokeReads has one or two reads begin on average, at once or within a few message delays.
@@ -71,6 +80,9 @@ func (c *simClient) read() {
 	r := &c.reading
 	for n := 1 + 2*(r.src.Draw("several", 8)/7); n > 0 && len(r.open) < readsMost; n-- {
 		x := c.drawRead()
+		if c.w.certifies() && chance(r.src, "certified", 50) {
+			c.drawCertification(x)
+		}
 		r.open = append(r.open, x)
 		c.attempt(x)
 		c.watch(x)
@@ -82,7 +94,7 @@ func (c *simClient) read() {
 // replicas.
 func (c *simClient) drawRead() *read {
 	src, w := c.reading.src, c.w
-	x := &read{how: reads.Read{Query: queries[src.Draw("query", uint64(len(queries)))]}, readBounds: readBounds{w.oracle.completed(), c.reading.known}}
+	x := &read{how: reads.Read{Query: c.drawQuery()}, readBounds: readBounds{w.oracle.completed(), c.reading.known}}
 	if x.how.Stale, x.how.AtLeast = chance(src, "stale", 35), c.seen(); !x.how.Stale {
 		if chance(src, "new", 60) { // as from a new client; waiting for the seen block would hide a wrong read point
 			x.how.AtLeast, x.known = 0, 0
@@ -111,15 +123,15 @@ func (c *simClient) attempt(x *read) {
 	c.reading.reader.Submit(x.attempt, c.w.now)
 }
 
-// watch cancels a read that depends on an unavailable replica, or on one that runs a release without reads. All other
-// reads must end by themselves (I13).
+// watch cancels a read that depends on an unavailable replica, or on one that runs a release without such reads. All
+// other reads must end by themselves (I13).
 func (c *simClient) watch(x *read) {
 	c.w.after(readDeadline, func() {
 		if !slices.Contains(c.reading.open, x) {
 			return
 		}
 		c.watch(x)
-		if slices.ContainsFunc(c.w.hosts, func(h *host) bool {
+		if c.lacksSigners(x) || slices.ContainsFunc(c.w.hosts, func(h *host) bool {
 			return h.engine.older || !h.available() && slices.Contains(x.how.From, h.id)
 		}) {
 			c.reading.reader.Cancel(x.attempt)
@@ -138,6 +150,12 @@ func (c *simClient) readTurn() {
 				c.sendRead(h, p.Read, func() { h.onRead(c, p.Read) })
 			}
 		}
+	}
+	if c.w.sc.Pages {
+		c.markSpares(out.Send)
+	}
+	for _, o := range out.Order {
+		c.orderRead(o)
 	}
 	if out.Fetch {
 		c.FetchEpoch()
@@ -159,13 +177,18 @@ func (c *simClient) sendRead(h *host, m message.Message, handle func()) {
 }
 
 func (c *simClient) onAnswers(from message.ReplicaID, m *message.Answers) {
-	if i := c.index(from); i >= 0 && c.reading.reader != nil {
-		for _, x := range c.reading.open {
-			x.heard = append(x.heard, heardAnswers{voterIn{c.epochs.Epoch(), from}, m.List})
-		}
-		c.reading.reader.Hear(i, m, c.w.now)
-		c.readTurn()
+	i := c.index(from)
+	if i < 0 || c.reading.reader == nil {
+		return
 	}
+	if m = c.verified(i, m); m == nil {
+		return
+	}
+	for _, x := range c.reading.open {
+		x.heard = append(x.heard, heardAnswers{voterIn{c.epochs.Epoch(), from}, m.List})
+	}
+	c.reading.reader.Hear(i, m, c.w.now)
+	c.readTurn()
 }
 
 // relinkReads tells the reader and the watcher that a member has a new link.
@@ -191,28 +214,39 @@ func (c *simClient) followReads() {
 func (c *simClient) onAttempted(x *read) {
 	switch x.attempt.Outcome() {
 	case reads.Answered:
-		c.w.Sometimes(readAnswered, !x.how.Stale)
-		c.w.Sometimes(readStale, x.how.Stale)
+		plain := x.how.Certification == nil
+		if !plain {
+			c.checkProof(x)
+		}
+		c.w.Sometimes(readAnswered, plain && !x.how.Stale)
+		c.w.Sometimes(readStale, plain && x.how.Stale)
 		c.w.Sometimes(readFrom, x.how.From != nil)
 		c.checkAnswered(x)
 		c.endRead(x, x.attempt.Answer(), 0)
 	case reads.Order:
-		if x.how.Stale || c.w.oracle.sessions.level == 0 {
-			c.w.fail("Q3", fmt.Sprintf("client %d orders a query, although the read is stale or no correct replica accepts ordered queries", c.id))
-		}
 		x.op = &caller.Op{Data: x.how.Query, Query: true}
-		if err := c.caller.Submit(x.op); err != nil {
-			panic(err) // queries are within the limits of the genesis
-		}
-		c.w.after(0, c.turn)
+		c.orderQuery(x.op, x.how.Stale)
 	default:
 		c.forget(x)
 	}
 }
 
+func (c *simClient) orderQuery(op *caller.Op, stale bool) {
+	if stale || c.w.oracle.sessions.level == 0 {
+		c.w.fail("Q3", fmt.Sprintf("client %d orders a query, although the read is stale or no correct replica accepts ordered queries", c.id))
+	}
+	if err := c.caller.Submit(op); err != nil {
+		panic(err) // queries are within the limits of the genesis
+	}
+	c.w.after(0, c.turn)
+}
+
 // onOrdered handles the outcome of a request of queries. If the answer is lost, the client reads again.
 func (c *simClient) onOrdered(request *caller.Call) {
 	for _, op := range request.Ops() {
+		if c.endOrdering(op) {
+			continue
+		}
 		x := c.reading.open[slices.IndexFunc(c.reading.open, func(x *read) bool { return x.op == op })]
 		answer, err := op.Outcome()
 		_, differ := errors.AsType[*caller.DifferError](err)
@@ -253,10 +287,12 @@ func (c *simClient) forget(x *read) {
 func (x *read) describe(answer []byte) string {
 	kind := "linearizable"
 	switch {
+	case x.how.Certification != nil:
+		kind = "certified"
 	case x.how.Stale:
 		kind = "stale"
 	case x.op != nil:
 		kind = "ordered"
 	}
-	return fmt.Sprintf("%s read of %x with the answer %x", kind, x.how.Query, answer[1:])
+	return fmt.Sprintf("%s read of %x with the answer %x", kind, x.how.Query, tail(answer[1:]))
 }

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
@@ -27,13 +26,16 @@ func (o *oracle) completed() message.Seq { return max(o.ackedTop, o.readTop) }
 
 // checkRead checks the answer that a client has just accepted (spec Q1, Q3, Q5).
 func (o *oracle) checkRead(c *simClient, x *read, answer []byte, orderedAt message.Seq) {
+	if isHash(answer) {
+		o.w.fail("Q6", fmt.Sprintf("client %d returns a hash in place of an answer", c.id))
+	}
 	last := o.released
 	if x.op != nil {
 		last = orderedAt
 	}
 	place := func(oracle string, first message.Seq, since string) message.Seq {
 		for s := max(first, orderedAt); s <= last; s++ {
-			if o.gives(s, x.how.Query, answer) {
+			if o.gives(s, x.topic(), x.how.Query, answer) {
 				return s
 			}
 		}
@@ -51,12 +53,15 @@ func (o *oracle) checkRead(c *simClient, x *read, answer []byte, orderedAt messa
 
 // gives reports whether a correct replica has this answer after a block. There is only one such answer, unless the
 // scenario has Mistakes.
-func (o *oracle) gives(s message.Seq, query, answer []byte) bool {
+func (o *oracle) gives(s message.Seq, topic message.Topic, query, answer []byte) bool {
+	if topic != message.TopicQuery {
+		return o.givesEvents(s, 0, topic, query, answer) || o.givesEvents(s, o.w.fixedAgain, topic, query, answer)
+	}
 	if s == 0 {
-		return bytes.Equal(answer, answerFrom(o.emptyState, query))
+		return standsFor(answer, o.w.answerFrom(o.emptyState, query))
 	}
 	for mistake := range len(o.w.sc.Mistakes) + 1 {
-		if e := o.first[execution{s, mistake}]; e != nil && bytes.Equal(answer, answerFrom(e.state, query)) {
+		if e := o.first[execution{s, mistake}]; e != nil && standsFor(answer, o.w.answerFrom(e.state, query)) {
 			return true
 		}
 	}
