@@ -51,14 +51,14 @@ const (
 
 var changeMilestones = []string{
 	reachNotReady, reachRemoved, reachNoFounder, reachByzantineJoiner, reachByzantineLeaver, reachAmnesicLeaver,
-	reachOldSnapshot, reachDurableAhead, reachCrashInSwitch, reachObserverRead, reachRecordsOutdated,
+	reachOldSnapshot, reachDurableAhead, reachCrashInSwitch, reachObserverRead, reachRecordsOutdated, reachProvenLater,
 }
 
 var milestones = []string{
 	reachCompaction, reachStateTransfer, reachFallback, reachCrashInStart, reachFullDisk, reachByzantine, reachLearner,
 	reachViewChange, reachNewVersion, reachNewLevel, reachAgain, reachDiscard, reachAccept, reachOrderedQuery,
 	reachLoggedQuery, reachAuditedQuery, reachLocalWrite, reachAllRenumbered, reachHome, reachExpired, reachHandover,
-	reachDeadline, reachIndex, reachRepeat,
+	reachDeadline, reachIndex, reachRepeat, reachLongAnswer, reachProvenAnswer, reachProvenByDevices, reachProvenEvents,
 }
 
 // settleTime is how long the cluster may take for each step of its recovery.

@@ -29,6 +29,7 @@ func generate(seed uint64, changes bool) schedule {
 	}
 
 	g.drawCrowd()
+	g.config.addFalseAnswers()
 
 	var pool []*kind
 	for i := range kinds {

@@ -33,7 +33,7 @@ func isQuery(data []byte) bool { return len(data) == queryLength && data[4] == o
 // writes reports whether an operation has written a key.
 func (e entry) writes(key byte) bool { return e.ID%uint32(key) == 0 }
 
-// Query answers with the query, the client's key, and the number of entries up to the last that has written the key.
+// Query answers with the query, the client's key, padding, and the number of entries up to the last that has written the key.
 // That does not depend on what wrong programs and lossy snapshots change, so it holds in every recovery generation.
 func (a *app) Query(q pbft.Query) ([]byte, error) {
 	if a.executing.Load() {
@@ -46,7 +46,7 @@ func (a *app) Query(q pbft.Query) ([]byte, error) {
 	for len(entries) > 0 && !entries[len(entries)-1].writes(q.Data[5]) {
 		entries = entries[:len(entries)-1]
 	}
-	return binary.BigEndian.AppendUint32(slices.Concat(q.Data, q.Client[:]), uint32(len(entries))), nil
+	return binary.BigEndian.AppendUint32(slices.Concat(q.Data, q.Client[:], a.cluster.config.padding(q.Data)), uint32(len(entries))), nil
 }
 
 // read is one query as its caller sees it. after and order are counted together with those of calls.
@@ -139,7 +139,7 @@ func (c *cluster) readDuringLoad(operations int, f func(*reader)) {
 func (r *reader) key() byte { return byte(hotKey + r.IntN(keysMax)) }
 
 func (r *reader) any(key byte) {
-	switch r.IntN(8) {
+	switch r.IntN(9) {
 	case 0:
 		r.linearizable(key, r.key(), r.key())
 	case 1:
@@ -150,13 +150,22 @@ func (r *reader) any(key byte) {
 		r.stale(key, r.members[len(r.members)-1]) // the newest member is most likely an observer
 	case 4:
 		r.local(key)
+	case 5:
+		if r.config.Watch > 0 {
+			r.certifiedEvents()
+		}
+		r.certified(key)
 	default:
 		r.linearizable(key)
 	}
 }
 
-// linearizable calls Read, or ReadAll for several keys. Like an operation, such a read is never given up.
+// linearizable calls Read or ReadCertified, or ReadAll for several keys. Like an operation, such a read is never given up.
 func (r *reader) linearizable(keys ...byte) {
+	if len(keys) == 1 && r.IntN(3) == 0 {
+		r.certified(keys[0])
+		return
+	}
 	i := r.IntN(clientCount)
 	cl, queries := r.clients.list[i], make([][]byte, len(keys))
 	for k, key := range keys {
@@ -246,16 +255,19 @@ func (cs *clients) begin(x read) []byte {
 
 // end records the outcome of a read.
 func (c *cluster) end(query []byte, asker message.PublicKey, answer []byte, err error) {
+	if len(answer) > 512 {
+		c.reach(reachLongAnswer)
+	}
 	cs, id := &c.clients, binary.BigEndian.Uint32(query)
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	x := &cs.reads[id-1]
-	switch rest, ok := bytes.CutPrefix(answer, slices.Concat(query, asker[:])); {
+	switch rest, ok := bytes.CutPrefix(answer, slices.Concat(query, asker[:], c.config.padding(query))); {
 	case c.ctx.Err() != nil: // the run is over
 	case err != nil:
 		c.fail("read outcome", "read %d (%s) has failed: %v", id, x.how, err)
 	case !ok || len(rest) != 4:
-		c.fail("answer", "read %d (%s) has the answer %x, which is not one to its query", id, x.how, answer)
+		c.fail("answer", "read %d (%s) has the answer %.64x, which is not one to its query", id, x.how, answer)
 	default:
 		cs.returned++
 		x.order, x.entries = cs.returned, int(binary.BigEndian.Uint32(rest))
