@@ -10,3 +10,21 @@ func TestSeededReads(t *testing.T) {
 	requireFound(t, buried(1), "M296", "Q1")
 	requireFound(t, buried(1), "M297", "Q1")
 }
+
+func TestSeededAnswers(t *testing.T) {
+	requireFound(t, confirmed("wrong-bodies"), "M619", "Q1", "Q5", "Q7")
+	requireFound(t, confirmed("only-hashes"), "M620", "I13")
+	requireFound(t, confirmed("no-answers"), "M621", "I13")
+	requireFound(t, confirmed("forged-answers"), "M623", "Q7")
+	requireFound(t, confirmed("signed-lies"), "M624", "W9")
+	requireFound(t, confirmed("signed-lies"), "M626", "W9")
+
+	older := confirmed("no-answers")
+	older.OlderReads, older.Byzantine[0].Replica = true, 2
+	requireFound(t, older, "M622", "I13")
+
+	// No correct client asks for this, so only the faulty one can find it.
+	lagging := buried(1)
+	lagging.CertifiedReads = true
+	requireFound(t, lagging, "M625", "Q7")
+}

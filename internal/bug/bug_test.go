@@ -22,7 +22,7 @@ var dirs = map[bug.Layer]string{
 	bug.Agreed: "agreed", bug.Wall: "clock", bug.TCP: "transport/tcp", bug.Queue: "transport/internal/links", bug.Fence: "fence",
 	bug.Solo: "adversary/solo", bug.Admission: "client", bug.Statements: "internal/protocol/statements",
 	bug.Reads: "internal/protocol/reads", bug.Watch: "internal/protocol/watch", bug.Boot: "pbft/internal/boot", bug.Backup: "internal/store/backup/online",
-	bug.Dispersal: "internal/protocol/dispersal",
+	bug.Dispersal: "internal/protocol/dispersal", bug.Waste: "internal/protocol/waste",
 }
 
 func TestTable(t *testing.T) {

@@ -47,6 +47,7 @@ const (
 	Reads      Layer = "reads"      // internal/protocol/reads
 	Watch      Layer = "watch"      // internal/protocol/watch
 	Dispersal  Layer = "dispersal"  // internal/protocol/dispersal
+	Waste      Layer = "waste"      // internal/protocol/waste
 )
 
 // The layers around the engine.
@@ -459,4 +460,14 @@ var all = []Bug{
 	{ID: "M616", Class: Directed, Layer: Transfer, Rule: "C7", What: "the first source to speak can have its old snapshots installed one after another"},
 	{ID: "M617", Class: Directed, Layer: Core, Rule: "N9", What: "one late answer delays the repetition of pulls from then on"},
 	{ID: "M618", Class: Directed, Layer: Core, Rule: "T1 R2", What: "the timers wait for a lagging voter although a new view would restore a mute one"},
+	{ID: "M619", Class: Medium, Layer: Reads, Rule: "Q6", What: "a confirmed hash stands for the first body that has arrived"},
+	{ID: "M620", Class: Medium, Layer: Reads, Rule: "Q6", What: "a member that withholds the body remains the only one that is asked for it"},
+	{ID: "M621", Class: Medium, Layer: Reads, Rule: "Q6", What: "the spares are never asked"},
+	{ID: "M622", Class: Medium, Layer: Reads, Rule: "Q6", What: "a replica of an older release is asked for hashes"},
+	{ID: "M623", Class: Medium, Layer: Reads, Rule: "Q7", What: "only the first signature of a member's answers is verified"},
+	{ID: "M624", Class: Medium, Layer: Reads, Rule: "W9", What: "f+1 signatures prove the position of the events"},
+	{ID: "M625", Class: Medium, Layer: Message, Rule: "Q7", What: "a replica signs its answer to a stale read"},
+	{ID: "M626", Class: Medium, Layer: Exec, Rule: "W9", What: "a replica signs its events as those of any generation"},
+	{ID: "M627", Class: Directed, Layer: Waste, Rule: "D6", What: "the answer to a pull is charged as waste"},
+	{ID: "M628", Class: Directed, Layer: Waste, Rule: "D6", What: "a member has no credit for the useless messages that correct ones send"},
 }

@@ -49,5 +49,5 @@ func TestSeededBugs(t *testing.T) {
 		"M464": "TestStepNeedsConfirmations",
 		"M320": "TestOrigin",
 		"M606": "TestForgedRequestAtEachPosition",
-	})
+	}, "M625") // adversary/sim finds it
 }

@@ -11,5 +11,5 @@ import (
 
 func TestSeededBugs(t *testing.T) {
 	bugtest.Find(t, bug.Exec, map[string]string{"M341": "TestForgetWaitsForStateAndTable", "M614": "TestResumeRepeatsTheCheckpoints"},
-		"M584", "M585", "M586") // adversary/sim finds these
+		"M584", "M585", "M586", "M626") // adversary/sim finds these
 }
