@@ -92,3 +92,38 @@ func TestWatchIsRefused(t *testing.T) {
 		require.Empty(t, answer.List, name)
 	}
 }
+
+// A replica certifies its position and whole ranges of its own generation, and only to a client that may watch (spec W9).
+func TestEventsAreCertified(t *testing.T) {
+	ask := func(source exec.EventSource, client message.PublicKey, topic message.Topic, r reads.Range) []byte {
+		x := exec.New(exec.Config{App: exec.App{Events: source}, Generation: 2})
+		m := &message.Read{Topic: topic, Queries: [][]byte{r.Encode()}, Challenges: make([][32]byte, 1)}
+		answers, toSign := x.AnswerRead(client, m, func() bool { return true })
+		require.Len(t, toSign, 1)
+		return answers.List[0]
+	}
+	span := func(generation, after, last uint64) reads.Range {
+		return reads.Range{Generation: generation, After: after, Last: last}
+	}
+	first, stranger := span(2, 10, 12), message.PublicKey{31: 9}
+
+	position := reads.Position{Generation: 2, Removed: 10, Last: 200}
+	require.Equal(t, reads.Encode(position.Encode(), nil), ask(journal{}, alice, message.TopicPosition, first))
+	events := reads.EncodeEvents([]message.Event{{Block: 11}, {Block: 12}})
+	require.Equal(t, reads.Encode(events, nil), ask(journal{}, alice, message.TopicEvents, first))
+	require.Equal(t, reads.Unsupported(nil), ask(nil, alice, message.TopicPosition, first))
+
+	for name, answer := range map[string][]byte{
+		"a stranger's position": ask(journal{}, stranger, message.TopicPosition, first),
+		"a stranger's range":    ask(journal{}, stranger, message.TopicEvents, first),
+		"an unknown position":   ask(journal{rangeErr: errBroken}, alice, message.TopicPosition, first),
+		"another generation":    ask(journal{}, alice, message.TopicEvents, span(1, 10, 12)),
+		"a removed event":       ask(journal{}, alice, message.TopicEvents, span(2, 9, 12)),
+		"a future event":        ask(journal{}, alice, message.TopicEvents, span(2, 199, 201)),
+		"no event":              ask(journal{}, alice, message.TopicEvents, span(2, 12, 12)),
+		"a damaged event":       ask(journal{damaged: 12}, alice, message.TopicEvents, first),
+		"too many bytes":        ask(journal{size: message.EventMax}, alice, message.TopicEvents, first),
+	} {
+		require.EqualValues(t, message.AnswerFailed, answer[0], name)
+	}
+}
