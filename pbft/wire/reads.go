@@ -28,7 +28,7 @@ func toRead(p *wirepb.Read) (*message.Read, error) {
 	if !ok && len(p.Queries) > 0 {
 		return nil, malformed("queries")
 	}
-	challenges, err := arrays[[32]byte](p.Challenges)
+	challenges, err := divide(p.Challenges, 32, func(b []byte) [32]byte { return [32]byte(b) })
 	return &message.Read{
 		Cluster: message.Digest(p.Cluster), Epoch: message.Epoch(p.Epoch), ID: p.Id, Stale: p.Stale, AtLeast: message.Seq(p.AtLeast), Queries: list,
 		Hashes: p.Hashes, Challenges: challenges, Topic: message.Topic(p.Topic),
@@ -53,7 +53,8 @@ func toAnswers(p *wirepb.Answers) (*message.Answers, error) {
 	if !ok && len(p.List) > 0 {
 		return nil, malformed("answers")
 	}
-	sigs, err := arrays[[message.SignatureSize]byte](p.Sigs)
+	const size = message.SignatureSize
+	sigs, err := divide(p.Sigs, size, func(b []byte) [size]byte { return [size]byte(b) })
 	return &message.Answers{ID: p.Id, Seq: message.Seq(p.Seq), Ordered: p.Ordered, List: list, Sigs: sigs}, err
 }
 
@@ -69,14 +70,13 @@ func (e *encoder) bundle(list [][]byte, last bool) wirepb.Opaque {
 	return message.AppendBundle(nil, list)
 }
 
-// arrays divides a field into challenges or signatures.
-func arrays[A [32]byte | [message.SignatureSize]byte](b []byte) (list []A, _ error) {
-	var one A
-	if len(b)%len(one) != 0 || len(b) > message.ChallengesMax*len(one) {
+// divide splits a field into challenges or signatures of some size.
+func divide[T any](b []byte, size int, convert func([]byte) T) (list []T, _ error) {
+	if len(b)%size != 0 || len(b) > message.ChallengesMax*size {
 		return nil, malformed("length of challenges or signatures")
 	}
-	for part := range slices.Chunk(b, len(one)) {
-		list = append(list, A(part))
+	for part := range slices.Chunk(b, size) {
+		list = append(list, convert(part))
 	}
 	return list, nil
 }
