@@ -22,6 +22,8 @@ const (
 	sparingBytes = 4 << 10
 	// One in raceEvery of those rounds goes to the spares at once, so that a slow member loses its place to a faster one.
 	raceEvery = 128
+	// Reader.slowest loses one part in slowestDecay with each round.
+	slowestDecay = 16
 )
 
 // Abridge returns what a replica sends for an encoded answer if it is asked for hashes.
@@ -143,13 +145,15 @@ func (r *Reader) appendParcels(list []Parcel, b *batch, m *message.Read, to []bo
 }
 
 // timeSpares decides when the spares are asked, after the response of a member with some weight. The correct members of a quorum
-// form a weak quorum, so faulty ones can neither prevent this nor cause it early by themselves.
-func (b *batch) timeSpares(weight uint64, now clock.Instant) {
+// form a weak quorum, so faulty ones can neither prevent this nor cause it early by themselves. Under load, the members' queues
+// differ from moment to moment. The time of this round alone would then often call in the spares, and add to that load.
+func (r *Reader) timeSpares(b *batch, weight uint64, now clock.Instant) {
 	switch {
 	case b.abstain > 0 || !slices.Contains(b.awaits, true):
 		b.due = now
 	case b.weight >= b.trust.correct && b.weight-weight < b.trust.correct:
-		b.due = now.Add(max(now.Sub(b.sent), patienceMin))
+		r.slowest = max(now.Sub(b.sent), r.slowest-r.slowest/slowestDecay)
+		b.due = now.Add(max(r.slowest, patienceMin))
 	}
 }
 

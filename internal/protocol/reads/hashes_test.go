@@ -3,6 +3,7 @@ package reads
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -160,4 +161,24 @@ func TestOlderMembersSendBodies(t *testing.T) {
 
 	require.Empty(t, l.read(t, 100))
 	require.Equal(t, 4, dropped)
+}
+
+// Members whose queues vary seldom have the spares asked, and the longer wait ends with the load (spec Q6).
+func TestSparesRestUnderLoad(t *testing.T) {
+	l := newLibrary(t, 4, 25_000)
+	rng := rand.New(rand.NewPCG(1, 2))
+	computed := 0
+	for range 1000 {
+		for member := range l.delays {
+			l.delays[member] = clock.Duration(rng.Int64N(int64(4 * hop)))
+		}
+		l.read(t, 1)
+		computed += l.computed
+	}
+	require.Less(t, computed, 3100)
+
+	l.delays = slices.Repeat([]clock.Duration{hop}, 4)
+	l.read(t, 30)
+	l.faults[l.ranking[0]] = func(*message.Read, []byte) []byte { return nil }
+	require.Equal(t, []clock.Duration{3 * hop}, l.read(t, 10))
 }

@@ -50,10 +50,11 @@ type Reader struct {
 	resume  clock.Instant // no read is ordered before it
 	stats   Stats
 
-	ranking  []int // see hashes.go
-	hadLong  bool  // some accepted answer was long
-	sparing  int   // counts the rounds that had spares
-	ordering int   // Orderings that have not ended
+	ranking  []int          // see hashes.go
+	hadLong  bool           // some accepted answer was long
+	sparing  int            // counts the rounds that had spares
+	slowest  clock.Duration // the longest time that a weak quorum has lately taken in those rounds
+	ordering int            // Orderings that have not ended
 }
 
 // report is what a member has said about itself.
@@ -249,6 +250,9 @@ func (r *Reader) Hear(member int, m *message.Answers, now clock.Instant) {
 		return
 	}
 	b.responded(member, len(m.List), now)
+	if b.sparing {
+		r.timeSpares(b, b.trust.weight[member], now)
+	}
 	for i, answer := range m.List {
 		if x := b.reads[i]; x.outcome == Open && len(answer) > 0 && m.Seq >= x.AtLeast {
 			answer = x.note(member, m, i)

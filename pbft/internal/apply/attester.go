@@ -13,9 +13,9 @@ import (
 
 // Limits of the answers that wait for an external signer (spec D1). A client whose answers are dropped asks again.
 const (
-	attestMessagesMax = 24 // of one client, which has no more READs in flight; the oldest but one makes room
+	attestMessagesMax = 24 // of one client, which has no more READs in flight; the oldest but one is evicted
 	attestClientsMax  = 1024
-	attestBytesMax    = 16 << 20 // the client with the most bytes makes room
+	attestBytesMax    = 16 << 20 // a message of the client with the most bytes is evicted
 )
 
 const (
@@ -155,7 +155,7 @@ func (c *attestClient) current(now clock.Instant) *unsigned {
 	return c.queue[0]
 }
 
-// finish removes a message from next, unless it has had to make room.
+// finish removes a message from next, unless it has been evicted.
 func (a *attester) finish(c *attestClient, m *unsigned) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
