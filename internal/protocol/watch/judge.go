@@ -3,6 +3,7 @@ package watch
 import (
 	"bytes"
 
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -84,12 +85,26 @@ func (w *Watcher) confirmed(generation, after uint64) *message.Event {
 	return w.agreed(generation, after, func(*voter) bool { return false })
 }
 
+// confirmedBatch returns the confirmed events that follow after, as far as they fit into one message. The members' answers may begin
+// at different events and so cover more, but a replica signs no longer range (spec W9).
+func (w *Watcher) confirmedBatch(generation, after uint64) (list []message.Event) {
+	size := reads.GenerationBytes
+	for e := w.confirmed(generation, after); e != nil; e = w.confirmed(generation, after+uint64(len(list))) {
+		size += e.Size()
+		if size > message.EventsMax && len(list) > 0 {
+			break
+		}
+		list = append(list, *e)
+	}
+	return list
+}
+
 // judge returns the confirmed events of a fetch. It gives up only if the next event cannot be confirmed, whatever the
 // silent and the lagging members will say (spec W3).
 func (w *Watcher) judge(x *Fetch) (r Result) {
 	generation := w.wanted(x)
-	for e := w.confirmed(generation, x.After); e != nil; e = w.confirmed(generation, x.After+uint64(len(r.Events))) {
-		r.Outcome, r.Events = Confirmed, append(r.Events, *e)
+	if r.Events = w.confirmedBatch(generation, x.After); len(r.Events) > 0 {
+		r.Outcome = Confirmed
 	}
 	expired := w.removers(x)
 	maySend := func(v *voter) bool {

@@ -320,3 +320,19 @@ func TestEventsAreSharedOutOfTurn(t *testing.T) {
 
 	require.Equal(t, "b", letters(x))
 }
+
+// Slow members may still hold the answers to a fetch that was further ahead. A batch does not grow beyond one message by those,
+// because no replica would sign it as a range (spec W9).
+func TestBatchFitsIntoOneMessage(t *testing.T) {
+	r := newRig(t)
+	long := message.Event{Data: make([]byte, message.EventsMax*2/5)}
+	full := message.Events{Last: 4, List: []message.Event{long, long}}
+	r.submit(Fetch{After: 2})
+	r.answer(full, 0, 1, 2, 3)
+
+	x := r.submit(Fetch{})
+	r.answer(full, 0, 1)
+
+	require.Equal(t, Confirmed, x.Outcome)
+	require.Equal(t, 2, len(x.Events))
+}
