@@ -21,6 +21,8 @@ const (
 const (
 	// attestFresh is how long a message may wait before newer ones overtake it. A client does not say when it gives up.
 	attestFresh = clock.Second
+	// attestIdle is how long after its last READ a client's messages are dropped. One that still waits repeats its READs.
+	attestIdle = 10 * clock.Second
 	// attestCut is how long after its first turn a message is sent with the answers that are signed by then.
 	attestCut = 250 * clock.Millisecond
 )
@@ -45,6 +47,9 @@ type attestClient struct {
 	key   message.PublicKey
 	queue []*unsigned // never empty
 	bytes int
+
+	asked     clock.Instant // when its last message was offered
+	overtaken bool          // the last message that was begun has overtaken older ones
 }
 
 // unsigned is a message that lacks signatures.
@@ -103,6 +108,7 @@ func (a *attester) put(client message.PublicKey, m *unsigned) {
 		a.turns = append(a.turns, &attestClient{key: client})
 	}
 	c := a.turns[i]
+	c.asked = m.queued
 	if slices.ContainsFunc(c.queue, func(old *unsigned) bool { return old.ID == m.ID }) {
 		return
 	}
@@ -133,6 +139,7 @@ func (a *attester) next() (*attestClient, *unsigned) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for ; a.Err() == nil; a.cond.Wait() {
+		a.dropIdle(a.Clock.Now())
 		if len(a.turns) > 0 {
 			c := a.turns[0]
 			a.turns = append(slices.Delete(a.turns, 0, 1), c)
@@ -142,12 +149,25 @@ func (a *attester) next() (*attestClient, *unsigned) {
 	return nil, nil
 }
 
-// current returns the message that is being signed, or begins one. That message is the first of the queue.
+// dropIdle drops the clients that have given up or left. Their messages could otherwise occupy the signer for many minutes.
+func (a *attester) dropIdle(now clock.Instant) {
+	a.turns = slices.DeleteFunc(a.turns, func(c *attestClient) bool {
+		idle := now.Sub(c.asked) > attestIdle
+		if idle {
+			a.bytes -= c.bytes
+		}
+		return idle
+	})
+}
+
+// current returns the message that is being signed, or begins one. That message is the first of the queue. Only every second one
+// may overtake, or a client that keeps the signer busy would never get its old ones.
 func (c *attestClient) current(now clock.Instant) *unsigned {
 	if !c.queue[0].begun.IsZero() {
 		return c.queue[0]
 	}
-	if now.Sub(c.queue[0].queued) > attestFresh {
+	c.overtaken = !c.overtaken && now.Sub(c.queue[0].queued) > attestFresh
+	if c.overtaken {
 		last := len(c.queue) - 1
 		c.queue = slices.Insert(c.queue[:last], 0, c.queue[last])
 	}
