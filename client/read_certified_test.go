@@ -152,17 +152,7 @@ func TestCertifiedReadOfHotKey(t *testing.T) {
 
 // Callers that overload slow signers and then give up keep getting proofs, and hold up neither writes nor another client (spec D4, Q7).
 func TestCertifiedReadsOfSlowSigners(t *testing.T) {
-	const signTime = 50 * time.Millisecond
-	attestation := new(message.Attestation).AppendSigned(nil)[:11]
-	withOracles(t, func(_ *fleet, cfg *pbft.Config) {
-		key := cfg.Key
-		cfg.Key = signing.Func{Key: key.Public(), Do: func(msg []byte) ([]byte, error) {
-			if bytes.HasPrefix(msg, attestation) {
-				time.Sleep(signTime)
-			}
-			return key.Sign(msg)
-		}}
-	}, func(t *testing.T, f *fleet) {
+	withOracles(t, attestSlowly, func(t *testing.T, f *fleet) {
 		other := f.dial(0, 1, 2, 3)
 		other.works(t)
 		for round := range 4 {
@@ -181,7 +171,7 @@ func TestCertifiedReadsOfSlowSigners(t *testing.T) {
 			began := time.Now()
 			other.works(t)
 			f.certified(other, "1")
-			require.LessOrEqual(t, time.Since(began), 10*signTime)
+			require.LessOrEqual(t, time.Since(began), 10*attestTime)
 
 			callers.Wait()
 			cancel()

@@ -123,6 +123,11 @@ func (e Expected) DropForged(m *message.Answers, v message.Verifier, signer mess
 
 func (b *batch) certified() bool { return b.reads[0].Certification != nil }
 
+// refusesRange reports whether x asks for events, and an answer says that its member does not offer them.
+func (x *Read) refusesRange(answer []byte) bool {
+	return x.Certification != nil && x.Stale && answer[0] == byte(message.AnswerFailed)
+}
+
 // mayOrder reports whether a new batch is ordered, whose reads have had up to some number of rounds. The rounds in between are
 // not, so that a read also ends while nothing can be ordered.
 func (r *Reader) mayOrder(b *batch, rounds int, now clock.Instant) bool {
@@ -140,11 +145,20 @@ func (r *Reader) order(b *batch, m *message.Read, out *Output) {
 }
 
 // Ordered takes the ID of an Ordering whose request has ended. The members that have not answered get as long again.
+//
+// An external signer may take much longer than the ordering. The previous round has shown how long, but the signer may now have to
+// pause for as long first (spec D4). So the members get at least three times that round.
 func (r *Reader) Ordered(id uint64, now clock.Instant) {
 	r.ordering--
-	if b := r.find(id); b != nil && !b.enough() {
-		b.due = now.Add(max(now.Sub(b.sent), patienceMin, b.patience))
+	b := r.find(id)
+	if b == nil || b.enough() {
+		return
 	}
+	wait := max(now.Sub(b.sent), patienceMin, b.patience)
+	for _, x := range b.reads {
+		wait = max(wait, min(3*x.lastRound, r.cfg.Timeout(3)))
+	}
+	b.due = now.Add(wait)
 }
 
 // collectVotes keeps the signatures of an accepted answer.

@@ -112,3 +112,21 @@ func TestOneCertifiedReadIsFavored(t *testing.T) {
 	require.False(t, turns.Favors(key(1)))
 	require.False(t, turns.Favors(key(2)), "many keys could make a round as long as they like")
 }
+
+// A faulty member and one that cannot read its events do not withhold a range that the others sign (spec W9).
+func TestRangeIsRefusedOnlyByAQuorum(t *testing.T) {
+	for refusing, want := range map[int]message.AnswerCode{2: message.AnswerOK, 3: message.AnswerFailed} {
+		f := newFixture(t, 1, 1, 1, 1)
+		x := f.submit(Read{Stale: true, Certification: &Certification{Topic: message.TopicEvents}})
+		m := f.next()
+		refusal := &message.Answers{ID: m.ID, List: [][]byte{{byte(message.AnswerFailed)}}, Sigs: make([][message.SignatureSize]byte, 1)}
+
+		for member := range refusing {
+			f.Hear(member, refusal, f.now)
+		}
+		f.sign(m, "  ee")
+
+		require.Equal(t, Answered, x.Outcome())
+		require.EqualValues(t, want, x.Answer()[0])
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -43,6 +44,7 @@ type Read struct {
 	batch     *batch
 	heard     []heard // of the current and the previous round
 	inline    [4]heard
+	lastRound clock.Duration // from its last transmission to its end
 }
 
 // heard is a member's answer to a read.

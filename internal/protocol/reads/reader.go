@@ -294,6 +294,9 @@ func (r *Reader) find(id uint64) *batch {
 // must not wait for a block that a faulty member has made up. So the block is known to be executed first (spec Q5).
 func (r *Reader) accept(x *Read, answer []byte) {
 	t := x.batch.trust
+	if x.refusesRange(answer) { // a weak quorum of the others may still sign it (spec W9)
+		t = r.lanes[linearizableLane].trust
+	}
 	seq, ok := t.agreed(x, answer)
 	if !ok || seq > max(r.seen, x.AtLeast) && !t.vouches(r.reports, seq) {
 		return
