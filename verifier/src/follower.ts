@@ -7,6 +7,9 @@
 //
 // A gateway that fails to prove its position or its backlog gets a strike. It may only be slow, so it gets more time
 // for its next backlog. But it is asked late, or it would win every race against a slower, correct gateway.
+//
+// A gateway that rations large batches gets no strike, because it looks like a slow link. So with each connection that
+// leaves a backlog, the other gateways get a longer head start, until the follower has caught up.
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { decodePosition, type Position, rangeBytesMax } from "./answer.js";
@@ -37,6 +40,8 @@ export class Follower {
   /** The gateways that the follower has left, with the most recent one last. */
   readonly #left = new Set<Gateway>();
   readonly #strikes = new Map<Gateway, { count: number; reason: string }>();
+  /** How many connections in a row have left a backlog. */
+  #unfinished = 0;
 
   constructor(
     readonly gateways: Gateways,
@@ -68,11 +73,14 @@ export class Follower {
         if (error instanceof UnprovedError) this.#strike(gateway, error.message);
         throw error;
       });
+    // The limit leaves time for the last gateway, even if all others are silent.
+    const { timeout, hedgeDelay, size } = this.gateways;
+    const headStart = Math.min(this.#unfinished * hedgeDelay, timeout / 2 / size);
     for (;;) {
       signal?.throwIfAborted();
       this.#checkStrikes();
       try {
-        return await this.gateways.call({ ask, proved: true, avoid: [...this.#left], signal });
+        return await this.gateways.call({ ask, proved: true, avoid: [...this.#left], headStart, signal });
       } catch (error) {
         if (signal?.aborted || !(error instanceof GatewayError) || error.permanent) throw error;
       }
@@ -101,8 +109,9 @@ export class Follower {
     this.#left.delete(gateway);
     if (bytes === 0 || cursor.number <= position.last || !timedOut) this.#left.add(gateway);
 
-    if (!behind && (bytes > 0 || !fault)) this.#strikes.clear();
-    else if (bytes >= largeBatch) this.#strikes.delete(gateway);
+    this.#unfinished = behind ? this.#unfinished + 1 : 0;
+    const caughtUp = !behind && (bytes > 0 || !fault);
+    if (caughtUp || bytes >= largeBatch) this.#strikes.clear();
     else this.#strike(gateway, fault ?? "the gateway withholds events that it has proved to exist");
   }
 

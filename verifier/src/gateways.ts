@@ -25,6 +25,8 @@ interface Call<T> {
   readonly proved?: boolean;
   /** The gateways to ask last, in this order. */
   readonly avoid?: readonly Gateway[];
+  /** How many milliseconds each gateway gets beyond hedgeDelay before the next one is asked. */
+  readonly headStart?: number;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -98,11 +100,12 @@ class Race<T> {
   }
 
   async #hedge(): Promise<void> {
+    const delay = this.limits.hedgeDelay + (this.call.headStart ?? 0);
     for (const gateway of this.order) {
       if (this.#decided) return;
       const first = this.#ask(gateway, 1);
       void first.then(() => this.#retry(gateway));
-      await within(this.limits.hedgeDelay, first).catch(() => penalize(gateway, this.limits.timeout));
+      await within(delay, first).catch(() => penalize(gateway, this.limits.timeout));
     }
   }
 

@@ -183,3 +183,29 @@ test("a signal ends a quiet stream", async (t) => {
   stop.abort();
   await assert.rejects(next, { name: "AbortError" });
 });
+
+for (const [name, delay, hedgeDelay, failures] of [
+  ["is slow", 200, 20, 0],
+  ["has failed before", 60, 100, 1],
+] as const) {
+  test(`a gateway that rations large batches does not starve one that ${name}`, async (t) => {
+    const next = (text: string) =>
+      sends((r) => {
+        const answer = coded(0, eventList([text]));
+        return position(r, retains(3, 1e9)) + range(requested(r), requested(r) + 1, { answer });
+      });
+    const rations = await mock(t, next("x".repeat(32 << 10)));
+    let connections = 0;
+    const other = await mock(t, async (...request) => {
+      if (connections++ < failures) return problem(401, "unauthorized");
+      await setTimeout(delay);
+      return next("from the other")(...request);
+    });
+
+    let rationed = 0;
+    for await (const event of events([rations, other], "5", { hedgeDelay })) {
+      if (event.text === "from the other") break;
+      assert.ok(++rationed < 60, "the other gateway never gets a turn");
+    }
+  });
+}
