@@ -198,7 +198,9 @@ class Stream {
   #advance(message: Message): ClusterEvent[] {
     const { generation, after, last, events, size } = this.trust.range(proofOf(message, "events"));
     const { number, orOldest } = this.cursor;
-    const continues = after === number || (orOldest && after > number && after <= this.#removed);
+    // A replay of events that had expired before this connection would use up the gap, and end in "cursor-expired".
+    const retained = after >= this.connection.position.removed;
+    const continues = retained && (after === number || (orOldest && after > number && after <= this.#removed));
     if (!continues || generation !== this.cursor.generation) throw new Error("the events do not continue the stream");
 
     this.cursor = { generation, number: last, orOldest: false };

@@ -122,9 +122,18 @@ test("a gap covers only events that are proved to be gone, and only before the f
 
   const twice = await mock(
     t,
-    sends((r) => position(r) + range(0, 1) + range(3, 8)),
+    sends((r) => position(r) + position(r, retains(6, 8)) + range(3, 4) + range(6, 8)),
   );
-  await assert.rejects(read(events([twice], "oldest"), 2), { problem: "cursor-expired" });
+  await assert.rejects(read(events([twice], "oldest"), 2), unproved);
+});
+
+test("a replay of expired events does not end a stream from the oldest", async (t) => {
+  const replays = await mock(
+    t,
+    sends((r) => position(r) + range(0, 1)),
+  );
+  assert.deepEqual(await read(events([replays, await mock(t, honest)], "oldest"), 2), ["4", "5"]);
+  await assert.rejects(read(events([replays], "oldest")), unproved);
 });
 
 test("a gateway whose key may not watch does not end the stream at another", async (t) => {
