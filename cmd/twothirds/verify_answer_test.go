@@ -66,3 +66,11 @@ func TestVerifyPrintsOnlyProvedAnswers(t *testing.T) {
 		require.Contains(t, verifyReceipt(t, 1, "--answer"), why)
 	}
 }
+
+func TestVerifyQuotesTheGatewaysProblem(t *testing.T) {
+	readVectorFile(t, "reads.json").write(t, "an answer")
+	problem := `{"type": "/problems/unauthorized", "status": 401, "detail": "the token is wrong"}`
+	require.NoError(t, os.WriteFile("receipt.proof", []byte(problem), 0o600))
+
+	require.Contains(t, verifyReceipt(t, 1, "--answer"), `no proof, but the error "the token is wrong"`)
+}

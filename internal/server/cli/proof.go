@@ -50,6 +50,7 @@ type response struct {
 	Base64     []byte  `json:"base64"`
 	Proof      []byte  `json:"proof"`
 	ProofError string  `json:"proof_error"`
+	Detail     any     `json:"detail"` // of a problem; beside a proof, any value is ignored
 }
 
 // readResponse takes a proof in any of its forms. A binary proof is never valid base64, because of its version byte.
@@ -82,6 +83,8 @@ func parseResponse(text string) (*response, error) {
 		return nil, fmt.Errorf("%w: the response states its result or its proof more than once", cert.ErrMalformed)
 	case len(r.Proof) == 0 && r.ProofError != "":
 		return nil, fmt.Errorf("%w: the response has no proof, but the error %.200q", cert.ErrMalformed, r.ProofError)
+	case len(r.Proof) == 0 && r.Detail != nil:
+		return nil, fmt.Errorf("%w: the response has no proof, but the error %.200q", cert.ErrMalformed, fmt.Sprint(r.Detail))
 	case len(r.Proof) == 0:
 		return nil, fmt.Errorf("%w: the response has no proof; submit operations with ?proof=true, and queries with ?challenge=HEX", cert.ErrMalformed)
 	}
