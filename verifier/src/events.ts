@@ -88,10 +88,14 @@ function checkCursor(id: string | undefined, previous: string, distance: bigint)
   return id;
 }
 
+/** After so many lines without data, a stream fails. No timer fires while buffered lines are being parsed. */
+const idleLinesMax = 1000;
+
 /** Parses only what a gateway writes: each field is one line, which ends with a line feed. */
 export async function* parse(response: Response): AsyncGenerator<Message, undefined> {
   let message: Message = {};
   let line = "";
+  let idleLines = 0;
   for await (const chunk of chunks(response)) {
     for (const piece of chunk.split(/(?<=\n)/)) {
       line += piece;
@@ -99,7 +103,9 @@ export async function* parse(response: Response): AsyncGenerator<Message, undefi
       if (!piece.endsWith("\n")) continue;
       const [, name, value = ""] = /^(id|event|data): (.*)\n/s.exec(line) ?? [];
       if (name) message[name as keyof Message] = value;
+      if (++idleLines > idleLinesMax) throw new Error("the stream has too many lines without data");
       if (line === "\n") {
+        if (message.data) idleLines = 0;
         yield message;
         message = {};
       }

@@ -25,6 +25,8 @@ import { describe, pause, until, within } from "./wait.js";
 const strikesMax = 3;
 /** A batch of so many bytes shows that a backlog is long, and not that it is held back. */
 const largeBatch = rangeBytesMax / 4;
+/** A correct gateway renews a position at most so often. One more ends the connection, because each is costly to verify. */
+const renewalsMax = 16;
 
 type Messages = AsyncGenerator<Message, undefined>;
 
@@ -138,6 +140,7 @@ class Stream {
   /** Why a message was refused. */
   fault: string | undefined;
   #removed: bigint;
+  #renewals = 0;
 
   constructor(
     readonly trust: Trust,
@@ -190,6 +193,7 @@ class Stream {
 
   /** The oldest events may expire while a gateway has them proved, so it may prove that more are gone. */
   #widenGap(message: Message): void {
+    if (++this.#renewals > renewalsMax) throw new Error("the stream has too many positions");
     const { generation, removed } = positionOf(this.connection.read, this.connection.gateway, message);
     if (generation !== this.cursor.generation) throw new Error("the generation has changed");
     if (removed > this.#removed) this.#removed = removed;

@@ -55,6 +55,7 @@ const faults: Record<string, Handler> = {
   "sends withdrawn events": sends((r) => position(r) + range(5, 6, { query: numbers(1, 5, 6) })),
   "passes an answer for events": sends((r) => position(r) + range(5, 6, { topic: 0 }, 3)),
   "passes a refusal for events": sends((r) => position(r) + range(5, 6, { answer: coded(1, eventList(["6"])) })),
+  "floods empty lines": sends((r) => position(r) + "\n".repeat(2000) + range(5, 6)),
   "withholds its backlog": sends(position),
 };
 
@@ -125,6 +126,11 @@ test("a gap covers only events that are proved to be gone, and only before the f
     sends((r) => position(r) + position(r, retains(6, 8)) + range(3, 4) + range(6, 8)),
   );
   await assert.rejects(read(events([twice], "oldest"), 2), unproved);
+});
+
+test("a flood of positions ends the connection", async (t) => {
+  const floods = sends((r) => position(r).repeat(18) + range(3, 8));
+  await assert.rejects(read(events([await mock(t, floods)], "oldest")), { ...unproved, message: /too many positions/ });
 });
 
 test("a replay of expired events does not end a stream from the oldest", async (t) => {
