@@ -1,6 +1,6 @@
 import { type Bytes, toText } from "./bytes.js";
 import type { Gateways } from "./gateways.js";
-import { bytesOf, chunks, type Gateway, GatewayError, lengthLimit, request } from "./http.js";
+import { bytesOf, chunks, type Gateway, GatewayError, lengthLimit, parseObject, request } from "./http.js";
 import { pause, until, within } from "./wait.js";
 
 /** An event of the application. It is proved only if the client has the option proveReads. */
@@ -71,7 +71,7 @@ async function nextEvent(messages: AsyncGenerator<Message, undefined>, after: st
     const { value: message } = await messages.next();
     if (!message || message.event === "problem") throw new Error("the stream has ended");
     if (message.event || !message.data) continue;
-    const bytes = bytesOf(JSON.parse(message.data));
+    const bytes = bytesOf(parseObject(message.data));
     return { cursor: checkCursor(message.id, after, 1n), text: toText(bytes), bytes };
   }
 }

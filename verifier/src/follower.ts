@@ -17,7 +17,7 @@ import { toText } from "./bytes.js";
 import { type Cursor, formatStart, parseStart, resolveStart, type Start } from "./cursor.js";
 import { type ClusterEvent, type EventOptions, type Message, parse } from "./events.js";
 import type { Gateways } from "./gateways.js";
-import { doubt, type Gateway, GatewayError, request, UnprovedError } from "./http.js";
+import { doubt, type Gateway, GatewayError, parseObject, request, UnprovedError } from "./http.js";
 import type { Read, Trust } from "./trust.js";
 import { describe, pause, until, within } from "./wait.js";
 
@@ -229,7 +229,7 @@ async function nextMessage(messages: Messages): Promise<Message> {
 
 function proofOf(message: Message, event: "position" | "events"): unknown {
   try {
-    return message.event === event ? JSON.parse(message.data ?? "").proof : undefined;
+    return message.event === event ? parseObject(message.data ?? "").proof : undefined;
   } catch {
     return undefined;
   }

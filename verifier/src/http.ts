@@ -89,6 +89,23 @@ async function readObject(response: Response): Promise<Record<string, unknown>> 
     text += chunk;
     if (text.length > lengthLimit) throw new Error("the response is too long");
   }
+  return parseObject(text);
+}
+
+/** A gateway's objects have a few fields. Millions of values would fit into a response, and take a hundred times its size. */
+const valuesMax = 1000;
+
+/** Parses the JSON of a gateway, unless it has too many values. */
+export function parseObject(text: string): Record<string, unknown> {
+  let quoted = false;
+  let values = 0;
+  for (let i = 0; i < text.length; i++) {
+    const c = text.charAt(i);
+    if (c === "\\") i++;
+    else if (c === '"') quoted = !quoted;
+    else if (!quoted && "{[,".includes(c)) values++;
+    if (values > valuesMax) throw new Error("the response has too many values");
+  }
   return Object(JSON.parse(text));
 }
 
