@@ -159,8 +159,9 @@ class Race<T> {
     const message = this.order.map((g, i) => `${g.url}: ${describe(errors[i])}`).join("; ");
     if (errors.every((e) => e instanceof UnprovedError)) return new UnprovedError(message);
     const claims = errors.filter((e) => e instanceof GatewayError).filter((e) => e.permanent);
-    const [claim] = claims;
-    return new GatewayError(message, claim?.problem, claim?.permanent, claim?.cursor, claims.length === errors.length);
+    const claim = claims.find((e) => e.refusal !== undefined) ?? claims[0];
+    const unanimous = claims.length === errors.length;
+    return new GatewayError(message, claim?.problem, claim?.permanent, claim?.cursor, unanimous, claim?.refusal);
   }
 }
 

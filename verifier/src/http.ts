@@ -25,6 +25,8 @@ export class GatewayError extends Error {
     readonly cursor?: string,
     /** Whether every gateway has reported a permanent problem. If not, the others were unavailable. */
     readonly unanimous = false,
+    /** The application's own reason for refusing a query. With proveReads it is proved, so users may see it. */
+    readonly refusal?: string,
   ) {
     super(message);
   }
@@ -52,6 +54,9 @@ export const lengthLimit = 8 << 20;
 
 const permanentStatuses = [400, 401, 403, 404, 405, 410, 413, 415, 422, 431, 501];
 
+/** Gateways of all releases put these words before the application's reason. */
+const refusalSyntax = /^client: the query failed: (.*)/s;
+
 /** Returns a response with status 200, or throws. */
 export async function request(gateway: Gateway, path: string, init: RequestInit): Promise<Response> {
   const headers = gateway.token ? { Authorization: `Bearer ${gateway.token}` } : {};
@@ -65,6 +70,8 @@ export async function request(gateway: Gateway, path: string, init: RequestInit)
     field("type")?.replace("/problems/", ""),
     permanentStatuses.includes(response.status),
     field("cursor"),
+    false,
+    field("type") === "/problems/query-failed" ? refusalSyntax.exec(field("detail") ?? "")?.[1] : undefined,
   );
 }
 
