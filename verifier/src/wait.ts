@@ -1,12 +1,29 @@
+/**
+ * All waits for a signal share one listener. Node.js warns if a signal has many, and version 20 keeps a trace of each
+ * AbortSignal.any for as long as its source lives.
+ */
+const waits = new WeakMap<AbortSignal, Set<(reason: unknown) => void>>();
+
+function endWaits(this: AbortSignal): void {
+  for (const reject of waits.get(this) ?? []) reject(this.reason);
+  waits.delete(this);
+}
+
 /** Waits for a promise, but throws the signal's reason as soon as it is aborted. */
 export function until<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (!signal) return promise;
   return new Promise((resolve, reject) => {
-    const own = AbortSignal.any([signal]); // Node.js warns if many calls listen to one signal.
-    const abort = () => reject(signal.reason);
-    if (signal.aborted) abort();
-    own.addEventListener("abort", abort, { once: true });
-    promise.then(resolve, reject).finally(() => own.removeEventListener("abort", abort));
+    const settled = promise.then(resolve, reject);
+    signal.throwIfAborted();
+
+    const waiting = waits.get(signal) ?? new Set();
+    waits.set(signal, waiting);
+    if (waiting.size === 0) signal.addEventListener("abort", endWaits, { once: true });
+    waiting.add(reject);
+    void settled.then(() => {
+      waiting.delete(reject);
+      if (waiting.size === 0) signal.removeEventListener("abort", endWaits);
+    });
   });
 }
 
