@@ -23,10 +23,15 @@ export type Message = Partial<Record<"id" | "event" | "data", string>>;
 /** The cluster may have a recovery generation. The prefix "oldest-" accepts a gap before the next event. */
 const cursorSyntax = /^(?<oldest>oldest-)?(?:(?<cluster>[0-9a-f]{64}(?:\.\d{1,20})?):)?(?<number>\d{1,20})$/;
 
-export async function* follow(gateways: Gateways, { after = "0", signal }: EventOptions): AsyncGenerator<ClusterEvent> {
+/** Yields events without proofs. With the id of a cluster, it refuses gateways that serve another. */
+export async function* follow(
+  gateways: Gateways,
+  { after = "0", signal }: EventOptions,
+  cluster?: string,
+): AsyncGenerator<ClusterEvent> {
   let avoid: Gateway[] = [];
   for (;;) {
-    const stream = await connect(gateways, after, avoid, signal);
+    const stream = await connect(gateways, after, avoid, signal, cluster);
     avoid = [stream.gateway];
     after = stream.start;
     try {
@@ -49,12 +54,16 @@ export async function* follow(gateways: Gateways, { after = "0", signal }: Event
 }
 
 /** Opens a stream and reads its first id, however long an outage lasts. */
-async function connect(gateways: Gateways, after: string, avoid: Gateway[], signal: AbortSignal | undefined) {
+async function connect(gateways: Gateways, after: string, avoid: Gateway[], signal?: AbortSignal, cluster?: string) {
   const ask = async (gateway: Gateway, connection: AbortController) => {
     const response = await request(gateway, `events?after=${encodeURIComponent(after)}`, { signal: connection.signal });
     const messages = parse(response);
     const first = await messages.next();
-    return { gateway, connection, messages, start: checkCursor(first.value?.id, after, 0n) };
+    const start = checkCursor(first.value?.id, after, 0n);
+    if (cluster && !start.includes(cluster)) {
+      throw new GatewayError("the gateway serves another cluster than that of the genesis", "other-cluster", true);
+    }
+    return { gateway, connection, messages, start };
   };
   for (;;) {
     try {
@@ -65,11 +74,16 @@ async function connect(gateways: Gateways, after: string, avoid: Gateway[], sign
   }
 }
 
+/** After so many named messages in a row, a stream fails, because a flood of them would keep timers from firing. */
+const namedMax = 16;
+
 /** A problem in a stream only ends it. If it is permanent, the gateways report it again when the stream is resumed. */
 async function nextEvent(messages: AsyncGenerator<Message, undefined>, after: string): Promise<ClusterEvent> {
+  let named = 0;
   for (;;) {
     const { value: message } = await messages.next();
     if (!message || message.event === "problem") throw new Error("the stream has ended");
+    if (message.event && ++named > namedMax) throw new Error("the stream has too many named messages");
     if (message.event || !message.data) continue;
     const bytes = bytesOf(parseObject(message.data));
     return { cursor: checkCursor(message.id, after, 1n), text: toText(bytes), bytes };

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { follow } from "../src/events.js";
+import { Gateways } from "../src/gateways.js";
 import { connect, type Handler, mock, problem, take } from "./mock.js";
 
 const cluster = "ab".repeat(32);
@@ -48,4 +50,20 @@ test("an expired cursor is an error unless another gateway follows it", async (t
   await assert.rejects(take(connect([expired]).events()), { problem: "cursor-expired", cursor: "oldest-3" });
   const [first] = await take(connect([expired, await mock(t, honest)]).events(), 1);
   assert.equal(first?.text, "1");
+});
+
+test("a flood of named messages ends a stream", async (t) => {
+  const flood = "event: noise\ndata: 1\n\n".repeat(100);
+  const bad = await mock(t, (_, response) => void response.write(start(0) + flood + event(1).replace('"1"', '"late"')));
+  const client = connect([bad, await mock(t, honest)], { hedgeDelay: 400 });
+
+  const [first] = await take(client.events(), 1);
+  assert.equal(first?.text, "1");
+});
+
+test("the events of another cluster than that of the genesis are refused", async (t) => {
+  const gateways = new Gateways([await mock(t, honest)], 600_000, 10);
+
+  await take(follow(gateways, {}, cluster), 1);
+  await assert.rejects(take(follow(gateways, {}, "cd".repeat(32)), 1), { problem: "other-cluster" });
 });
