@@ -2,7 +2,7 @@
 // been silent for hedgeDelay. Each of them retries on its own, and the first valid answer wins. So a faulty gateway can
 // delay a call by hedgeDelay, and its penalty then makes later calls begin elsewhere.
 
-import { type Gateway, GatewayError, UnprovedError } from "./http.js";
+import { BusyError, type Gateway, GatewayError, UnprovedError } from "./http.js";
 import { describe, pause, until, within } from "./wait.js";
 
 /** After so many milliseconds, a gateway that was slow or has failed gets another chance to be asked first. */
@@ -44,12 +44,8 @@ export class Gateways {
     }
     this.#list = list.map((entry) => {
       const gateway: Gateway = typeof entry === "string" ? { url: entry } : entry;
-      const url = new URL(gateway.url, globalThis.location?.origin);
-      if (!/^https?:$/.test(url.protocol) || url.password || url.search) {
-        throw new TypeError("a gateway's address must begin with http:// or https://, and have no password or query");
-      }
-      const { token, key } = gateway;
-      return { url: url.origin + url.pathname.replace(/\/$/, ""), token, key, penalty: 0, measured: 0 };
+      const { url, token, key } = gateway;
+      return { url: parseAddress(url), token, key, penalty: 0, measured: 0 };
     });
   }
 
@@ -65,6 +61,32 @@ export class Gateways {
     const avoided = (g: Ranked) => call.avoid?.indexOf(g) ?? -1;
     const order = [...this.#list].sort((a, b) => avoided(a) - avoided(b) || penalty(a) - penalty(b));
     return new Race(this, order, call).run();
+  }
+}
+
+/** In a browser, an address may be a path on the page's own server, unless it begins like a host. */
+function parseAddress(address: string): string {
+  const bareHost = /^(localhost|[^./][^/]*[.:][^/]+)(\/|$)/.test(address);
+  const url = bareHost ? undefined : new URL(address, globalThis.location?.origin);
+  if (!url || !/^https?:$/.test(url.protocol) || url.password || url.search) {
+    throw new TypeError("a gateway's address must begin with http:// or https://, and have no password or query");
+  }
+  return url.origin + url.pathname.replace(/\/$/, "");
+}
+
+/** Refuses a malformed pin, and any unknown field that could hold a misspelled one. Only proveReads uses pins. */
+export function checkPins(list: readonly (string | Gateway)[]): void {
+  for (const gateway of list) {
+    if (typeof gateway === "string") continue;
+    if (gateway.key !== undefined && !/^[0-9a-f]{64}$/.test(gateway.key)) {
+      throw new TypeError("a gateway's key must be 64 hexadecimal digits in lower case");
+    }
+    for (const [name, value] of Object.entries(gateway)) {
+      if (["url", "token", "key"].includes(name)) continue;
+      if (typeof value === "string" || value instanceof Uint8Array) {
+        throw new TypeError(`a gateway has no field ${name}; its fields are url, token and key`);
+      }
+    }
   }
 }
 
@@ -112,7 +134,10 @@ class Race<T> {
   async #retry(gateway: Ranked): Promise<void> {
     for (let attempt = 2; !this.#decided && !this.#refusers.has(gateway); attempt++) {
       const backoff = this.limits.hedgeDelay * Math.min(2 ** attempt / 32, 2);
-      await pause(backoff * (0.5 + Math.random()), this.#over.signal);
+      const error = this.#errors.get(gateway)?.error;
+      const asked = error instanceof BusyError ? error.retryAfter : 0;
+      if (asked >= this.limits.timeout) return;
+      await pause(asked + backoff * (0.5 + Math.random()), this.#over.signal);
       if (!this.#decided) await this.#ask(gateway, attempt);
     }
   }

@@ -39,12 +39,18 @@ export class UnprovedError extends GatewayError {
   }
 }
 
-/** A server error that names no problem, as from a proxy that cannot reach its gateway. */
-class ProxyError extends GatewayError {}
+/** A gateway or its proxy cannot serve a request now, and has asked for a pause of so many milliseconds, or of 0. */
+export class BusyError extends GatewayError {
+  constructor(
+    message: string,
+    readonly retryAfter: number,
+  ) {
+    super(message);
+  }
+}
 
 /** Rethrows the failure of a request for a proof, without the claims of the gateway. */
 export function doubt(error: unknown): never {
-  if (error instanceof ProxyError) throw new Error(error.message);
   if (error instanceof GatewayError && error.permanent) throw new UnprovedError(`without a proof: ${error.message}`);
   throw error;
 }
@@ -62,17 +68,34 @@ export async function request(gateway: Gateway, path: string, init: RequestInit)
   const headers = gateway.token ? { Authorization: `Bearer ${gateway.token}` } : {};
   const response = await fetch(`${gateway.url}/v1/${path}`, { ...init, headers, redirect: "manual" });
   if (response.status === 200) return response;
-  const problem = await readObject(response).catch(() => undefined);
-  const field = (name: string) => (typeof problem?.[name] === "string" ? problem[name].slice(0, 1000) : undefined);
-  const Failure = response.status > 501 && !field("type") ? ProxyError : GatewayError;
-  throw new Failure(
-    field("detail") ?? `status ${response.status}`,
-    field("type")?.replace("/problems/", ""),
-    permanentStatuses.includes(response.status),
-    field("cursor"),
-    false,
-    field("type") === "/problems/query-failed" ? refusalSyntax.exec(field("detail") ?? "")?.[1] : undefined,
-  );
+  throw await failureOf(response, path);
+}
+
+/**
+ * A reply without a gateway's problem details is a proxy's, whose status says little: some answer 404 while a container
+ * is replaced. Unless it names a limit, it is therefore a plain Error, like that of an unreachable gateway.
+ */
+async function failureOf(response: Response, path: string): Promise<Error> {
+  const { status, headers } = response;
+  const body = await readObject(response).catch(() => undefined);
+  const field = (name: string) => (typeof body?.[name] === "string" ? body[name].slice(0, 1000) : undefined);
+  const problem = /^\/problems\/(.+)/.exec(field("type") ?? "")?.[1];
+  const message = field("detail") ?? `status ${status}`;
+
+  if (status === 413 || (problem && permanentStatuses.includes(status))) {
+    const refused = path === "queries" && problem === "query-failed";
+    const refusal = refused ? refusalSyntax.exec(message)?.[1] : undefined;
+    return new GatewayError(message, problem ?? "too-large", true, field("cursor"), false, refusal);
+  }
+  const wait = retryAfter(headers);
+  return problem || status === 429 || wait > 0 ? new BusyError(message, wait) : new Error(message);
+}
+
+/** Returns milliseconds. A date counts only beside the server's own, because the device's clock may be wrong. */
+function retryAfter(headers: Headers): number {
+  const value = headers.get("Retry-After") ?? "";
+  const ms = /^\d+$/.test(value) ? Number(value) * 1000 : Date.parse(value) - Date.parse(headers.get("Date") ?? "");
+  return Number.isNaN(ms) ? 0 : Math.max(ms, 0);
 }
 
 export async function post(gateway: Gateway, path: string, body: Bytes, signal: AbortSignal) {
