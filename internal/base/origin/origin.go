@@ -7,7 +7,8 @@ import (
 	"strconv"
 )
 
-var syntax = regexp.MustCompile(`^(https?)://(?:[a-z0-9_.-]+|\[[0-9a-f:]+\])(?::([1-9][0-9]*))?$`)
+// Mobile apps and browser extensions have schemes of their own.
+var syntax = regexp.MustCompile(`^([a-z][a-z0-9+.-]*)://(?:[a-z0-9_.-]+|\[[0-9a-f:]+\])(?::([1-9][0-9]*))?$`)
 
 var defaultPorts = map[string]int{"http": 80, "https": 443}
 
@@ -15,7 +16,7 @@ var defaultPorts = map[string]int{"http": 80, "https": 443}
 func Check(origins ...string) error {
 	for _, o := range origins {
 		if !valid(o) {
-			return fmt.Errorf("%q is not an origin such as https://shop.example or http://localhost:8080; "+
+			return fmt.Errorf("%q is not an origin such as https://shop.example, http://localhost:8080 or capacitor://localhost; "+
 				"write it in lower-case ASCII, without a wildcard, a default port, a path or a final slash", o)
 		}
 	}
@@ -24,9 +25,12 @@ func Check(origins ...string) error {
 
 func valid(origin string) bool {
 	match := syntax.FindStringSubmatch(origin)
-	if match == nil {
+	if match == nil || match[1] == "file" { // a file has the origin "null"
 		return false
 	}
-	port, _ := strconv.Atoi(match[2]) // 0 if it is absent, and the largest int if it overflows
+	if match[2] == "" {
+		return true
+	}
+	port, _ := strconv.Atoi(match[2]) // the largest int if it overflows
 	return port < 1<<16 && port != defaultPorts[match[1]]
 }
