@@ -20,8 +20,10 @@ export class Lots {
 
   async refresh(): Promise<void> {
     const path = this.#path;
-    const mine = find<HTMLInputElement>("#mine").checked; // The query's signature tells the rules who asks.
-    const { records, next } = await this.client.query<Page<Lot>>({ mine, limit: pageSize, after: path.at(-1) });
+    const mine = find<HTMLInputElement>("#mine").checked;
+    const question = { mine, limit: pageSize, after: path.at(-1) };
+    // A signature tells the rules who asks, which the public lots do not need.
+    const { records, next } = await this.client.query<Page<Lot>>(question, { anonymous: !mine });
     if (path !== this.#path) return;
 
     this.#list(records ?? []);
