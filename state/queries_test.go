@@ -2,6 +2,7 @@ package state_test
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 	"time"
 
@@ -81,4 +82,37 @@ func TestSignedQueryExpires(t *testing.T) {
 		_, err := s.Query(signedQuery(t, "shop", expires))
 		require.ErrorIs(t, err, want, expires)
 	}
+}
+
+func TestStoreTellsTheHighestNonce(t *testing.T) {
+	s := &echoStore{Store: openStore(t, echoRules, memoryDir(t))}
+	query := "twothirds-query-1?nonce " + statetest.User("alice")
+	require.Equal(t, query+" 0", s.ask([]byte(query)), "before block 1")
+
+	s.submit(envelope(t, "alice", "shop", 50, "+"))
+	require.Equal(t, " asks "+query, s.ask([]byte(query)), "edition 0")
+
+	s.version = 1
+	s.submit(envelope(t, "bob", "shop", 5000, "+"))
+	highest := uint64(50)
+	for i := range uint64(600) {
+		require.Equal(t, fmt.Sprint(query, " ", highest), s.ask([]byte(query)))
+		s.submit(envelope(t, "alice", "shop", i^21, "+"))
+		highest = max(highest, i^21)
+	}
+	require.EqualValues(t, signed.ErrQueryMalformed, s.ask([]byte(query+"0")))
+}
+
+func TestStoreTellsTheTimeWithoutAQueryHook(t *testing.T) {
+	s := statetest.Open(t, state.Config{Apply: signedRules.Apply, Migrate: func(tx *state.Tx) error {
+		tx.AdoptEdition(1)
+		tx.RequireFreshNow()
+		return nil
+	}})
+	s.Advance(time.Hour)
+
+	answer, err := s.Query([]byte("twothirds-query-1?time"))
+
+	require.NoError(t, err)
+	s.View(func(v *state.View) { require.Equal(t, fmt.Sprint("twothirds-query-1?time ", v.Now().Unix()), answer) })
 }

@@ -39,7 +39,7 @@ var echoing = state.Config{
 	Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
 		tx.Emit(op.Data)
 		switch string(op.Data) {
-		case "unwanted":
+		case "unwanted", signed.Withdrawal:
 			return nil, errUnwanted
 		case "huge":
 			return make([]byte, 2<<20), nil
@@ -166,13 +166,14 @@ func TestUserClientResolvesAfterARestart(t *testing.T) {
 		c.start(allFour...)
 		user := c.newUser()
 		saved := make(map[string][]byte)
+		errKilled := errors.New("the process ends here")
 		for payload, want := range map[string]error{
-			"paid": nil, "unwanted": errUnwanted, "huge": userclient.ErrValueLost, "forbidden": client.ErrRejected, "unsent": userclient.ErrNotSent,
+			"paid": nil, "unwanted": errUnwanted, "huge": userclient.ErrValueLost, "forbidden": client.ErrRejected, "unsent": errKilled,
 		} {
 			_, err := user.SaveAndDo(c.t.Context(), []byte(payload), func(envelope []byte) error {
 				saved[payload] = envelope
 				if payload == "unsent" {
-					return errors.New("the process ends here")
+					return errKilled
 				}
 				return nil
 			})
@@ -200,5 +201,55 @@ func TestDeploymentIsCheckedBeforeBlock1(t *testing.T) {
 
 		require.ErrorContains(c.t, err, string(signed.ErrQueryDeployment))
 		c.requireEffects(0)
+	})
+}
+
+func TestUserClientWithdraws(t *testing.T) {
+	inVirtualCluster(t, echoing, func(c *virtualCluster) {
+		user := c.newUser()
+		saved := make(map[string][]byte)
+		submit := func(payload string) {
+			ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
+			defer cancel()
+			_, _ = user.SaveAndDo(ctx, []byte(payload), func(envelope []byte) error {
+				saved[payload] = envelope
+				return nil
+			})
+		}
+		submit("offline")
+		ended, cancel := context.WithCancel(c.t.Context())
+		cancel()
+		_, err := user.Withdraw(ended, saved["offline"])
+		require.ErrorAs(c.t, err, new(*userclient.UnknownOutcomeError))
+		c.start(allFour...)
+		submit("paid")
+		submit("forbidden")
+
+		for payload, want := range map[string]error{"offline": userclient.ErrWithdrawn, "forbidden": userclient.ErrWithdrawn, "paid": nil} {
+			for _, user := range []*userclient.Client{user, c.newUser()} {
+				value, err := user.Withdraw(c.t.Context(), saved[payload])
+				require.ErrorIs(c.t, err, want, payload)
+				require.Equal(c.t, err == nil, string(value) == payload)
+			}
+		}
+		c.requireEffects(1)
+	})
+}
+
+func TestUserClientOutlastsAClockThatWasAhead(t *testing.T) {
+	inVirtualCluster(t, echoing, func(c *virtualCluster) {
+		c.start(allFour...)
+		ahead := uint64(time.Now().AddDate(1, 0, 0).UnixMicro())
+		var ops [][]byte
+		for i := range uint64(signed.Remembered) {
+			ops = append(ops, envelope(t, "alice", "echo", ahead+i, "early"))
+		}
+		_, errs := c.client.DoAll(c.t.Context(), ops)
+		require.Nil(c.t, errs)
+
+		_, err := c.newUser().Do(c.t.Context(), []byte("now"))
+
+		require.NoError(c.t, err)
+		c.requireEffects(signed.Remembered + 1)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/storequery"
 	"github.com/twothirds-bft/twothirds/state/signed"
 )
 
@@ -57,22 +58,37 @@ func (x *execution) authenticate(tx *Tx, op []byte) (payload, reply []byte, err 
 	return e.Payload, reply, err
 }
 
+// interprets reports whether the store looks into a query. Edition 0 passes every query to the application as it is.
+func (v *View) interprets(query []byte) bool {
+	return signed.IsQuery(query) && (v.get(versionKey) == nil || v.edition() > 0)
+}
+
+// answerOwnQuery answers a query of package storequery, and returns nil for any other.
+func (v *View) answerOwnQuery(query []byte) []byte {
+	user, asksNonce := storequery.ParseNonce(query)
+	asksTime := string(query) == storequery.Time
+	switch {
+	case asksNonce && v.interprets(query):
+		w := v.window(crypto.FormatPublic(user))
+		return storequery.Answer(query, w.highestNonce())
+	case asksTime && v.interprets(query):
+		return storequery.Answer(query, v.marks().Now/uint64(time.Second))
+	}
+	return nil
+}
+
 // authenticateQuery returns what Config.Query gets of a query, and sets the user if it is signed.
 //
 // A new cluster may have no block until its first operation, so no migration has named the edition and the deployment.
 // Until then, the name comes from the replica's trial of the migrations. The state is empty and has nothing to disclose,
 // so any name passes if no trial has given one.
 func (v *View) authenticateQuery(query []byte) ([]byte, error) {
-	if !signed.IsQuery(query) {
-		return query, nil
-	}
-	initialized := v.get(versionKey) != nil
-	if initialized && v.edition() == 0 {
+	if !v.interprets(query) {
 		return query, nil
 	}
 	q, err := signed.ParseQuery(query)
 	deployment := v.deployment()
-	if !initialized {
+	if v.get(versionKey) == nil {
 		deployment = cmp.Or(v.store.triedDeployment, q.Deployment)
 	}
 	switch {

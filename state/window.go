@@ -119,6 +119,14 @@ func (v *View) window(user string) window {
 	return w
 }
 
+// highestNonce returns 0 if the user has used none.
+func (w *window) highestNonce() uint64 {
+	if len(w.highest) == 0 {
+		return w.inherited
+	}
+	return max(w.inherited, w.highest[len(w.highest)-1].nonce())
+}
+
 // position is where the record of a nonce is, or belongs.
 type position struct {
 	row    int // the number of rows stands for the highest chunk

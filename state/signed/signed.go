@@ -35,6 +35,10 @@ const (
 // because those that have overtaken a delayed one count against it even after they have finished.
 const Window = 64
 
+// Withdrawal is the payload with which a client uses up the nonce of an envelope that it withdraws. Config.Apply should
+// refuse it, as it does any malformed operation, and Config.AdmitClient must let it pass.
+const Withdrawal = "twothirds-withdrawal"
+
 const (
 	envelopeMagic      = "twothirds-user-1"
 	deploymentBytesMax = 128

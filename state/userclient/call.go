@@ -27,15 +27,34 @@ var lasting = []error{client.ErrClosed, client.ErrRejected, client.ErrTooLarge, 
 // errDeployment does not wrap signed.ErrDeployment, which callers would take for a refusal.
 var errDeployment = errors.New("this cluster belongs to another deployment, so it cannot tell the outcome")
 
+// errSigner stands for the refusals that leave the nonce of a withdrawal unused.
+var errSigner = errors.New("the signer has made an invalid withdrawal")
+
 // call is one envelope until its outcome is known.
 type call struct {
 	envelope []byte
+	saved    bool                  // the caller may have stored the envelope
 	repeated bool                  // the envelope may have been submitted before
 	obstacle atomic.Pointer[error] // of the last submission that has failed
+
+	withdrawal atomic.Pointer[[]byte]
+	wanted     context.Context // canceled once withdrawal is set
+	cancel     context.CancelFunc
 
 	done  chan struct{} // closed when value and err are set
 	value []byte
 	err   error
+}
+
+func newCall() *call {
+	wanted, cancel := context.WithCancel(context.Background())
+	return &call{wanted: wanted, cancel: cancel, done: make(chan struct{})}
+}
+
+// withdraw has the call submit a withdrawal in place of its envelope, unless it has an outcome by then.
+func (x *call) withdraw(withdrawal []byte) {
+	x.withdrawal.Store(&withdrawal)
+	x.cancel()
 }
 
 func (x *call) ended() bool {
@@ -48,7 +67,7 @@ func (x *call) ended() bool {
 }
 
 // gaveUp reports whether the call has ended without an outcome.
-func (x *call) gaveUp() bool { return x.ended() && errors.As(x.err, new(*UnknownOutcomeError)) }
+func (x *call) gaveUp() bool { return x.ended() && (isUnknown(x.err) || errors.Is(x.err, ErrNotSent)) }
 
 func (x *call) unknown(cause error) error {
 	return &UnknownOutcomeError{Envelope: bytes.Clone(x.envelope), Err: cause}
@@ -62,27 +81,51 @@ func (x *call) interrupted(cause error) error {
 	return x.unknown(cause)
 }
 
-// submit sends the envelope until it has a result or a lasting error. Most errors by which client.Client rules out an
+// settle returns the outcome of the envelope.
+func (x *call) settle(c cluster) ([]byte, error) {
+	value, err := x.submit(x.wanted, c, x.envelope)
+	withdrawal := x.withdrawal.Load()
+	if withdrawal == nil || !isUnknown(err) {
+		return value, err
+	}
+	x.repeated = true
+	_, err = x.submit(context.Background(), c, *withdrawal)
+	switch {
+	case isUnknown(err):
+		return nil, err
+	case errors.Is(err, signed.ErrSignature), errors.Is(err, signed.ErrMalformed):
+		return nil, x.unknown(errSigner)
+	case errors.Is(err, ErrTaken): // the nonce is used, so a repeat only tells the outcome
+		return x.submit(context.Background(), c, x.envelope)
+	}
+	return nil, ErrWithdrawn
+}
+
+// submit sends an envelope until it has a result or a lasting error. Most errors by which client.Client rules out an
 // execution do not settle an envelope: a replica that has seen it, in a postponed request for example, can submit it too.
-func (x *call) submit(c cluster) ([]byte, error) {
-	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
-		encoded, err := c.Do(context.Background(), x.envelope)
+func (x *call) submit(ctx context.Context, c cluster, envelope []byte) ([]byte, error) {
+	for pause := pauseMin; ctx.Err() == nil; pause = min(2*pause, pauseMax) {
+		encoded, err := c.Do(ctx, envelope)
 		switch {
 		case err == nil:
-			return x.decode(encoded)
-		case errors.Is(err, client.ErrTooLarge) && !x.repeated:
+			return x.decode(envelope, encoded)
+		case errors.Is(err, client.ErrTooLarge) && !x.repeated && !x.saved:
 			return nil, notSent(err)
-		case slices.ContainsFunc(lasting, func(target error) bool { return errors.Is(err, target) }):
+		case ctx.Err() != nil, slices.ContainsFunc(lasting, func(target error) bool { return errors.Is(err, target) }):
 			return nil, x.unknown(err)
 		}
 		x.repeated = true
 		x.obstacle.Store(&err)
-		time.Sleep(pause)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
 	}
+	return nil, x.unknown(ctx.Err())
 }
 
-func (x *call) decode(encoded []byte) ([]byte, error) {
-	o, err := signed.DecodeOutcome(x.envelope, encoded)
+func (x *call) decode(envelope, encoded []byte) ([]byte, error) {
+	o, err := signed.DecodeOutcome(envelope, encoded)
 	switch {
 	case err != nil:
 		return nil, x.unknown(err)

@@ -6,22 +6,22 @@
 //
 //   - nil or [ErrValueLost]: it has succeeded, once.
 //   - A result.Error: it was refused.
-//   - [ErrNotSent]: it was not sent.
-//   - An [*UnknownOutcomeError]: it may have been executed, or may be later. Call [Client.Resolve].
+//   - [ErrNotSent]: it was neither saved nor sent.
+//   - An [*UnknownOutcomeError]: it may have been executed, or may be later. Call [Client.Resolve] or [Client.Withdraw].
 package userclient
 
 import (
 	"bytes"
 	"context"
 	"errors"
-	"time"
+	"fmt"
+	"sync"
+	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/state/signed"
 )
-
-const queryLifetime = 5 * time.Minute
 
 var errForeign = errors.New("the envelope is damaged, or belongs to another user or deployment")
 
@@ -33,13 +33,18 @@ type cluster interface {
 
 // Client acts for one user. Its methods are safe for concurrent use.
 //
-// Use only one Client for a key at a time. The cluster remembers a key's highest nonces, which are microseconds since
-// 1970. So a second busy Client, or an earlier one whose clock was ahead, can cause [ErrTooOld].
+// Use only one Client for a key at a time. A second busy one can cause [ErrTooOld] or [ErrTaken], and if both sign the same
+// payload with the same nonce, that is one operation. Nonces are microseconds since 1970, but exceed the key's highest
+// one, for which a Client asks the cluster before its first operation. So a wrong clock does no harm.
 type Client struct {
 	cluster    cluster
 	deployment string
 	key        crypto.Signer
 	window     *window
+	agreedTime atomic.Int64 // in seconds since 1970, when the client last asked for it
+
+	mu         sync.Mutex
+	nonceAsked <-chan struct{} // see askHighestNonce
 }
 
 // New returns a client that signs with a user's key, for the deployment that the application has passed to
@@ -57,26 +62,30 @@ func New(c *client.Client, deployment string, key crypto.Signer) *Client {
 // envelope in the background. Canceling therefore does not undo an operation. The client gives up only if repeating is
 // futile, as after client.ErrRejected. That outcome is unknown too, because a faulty replica can bypass AdmitClient.
 func (c *Client) Do(ctx context.Context, payload []byte) ([]byte, error) {
-	return c.SaveAndDo(ctx, payload, func([]byte) error { return nil })
+	return c.SaveAndDo(ctx, payload, nil)
 }
 
 // SaveAndDo is like [Client.Do], but first passes the envelope to save, and sends nothing if that fails. Store the
 // envelope durably, and delete it once you have recorded any outcome other than an unknown one. After a restart, pass
 // the remaining envelopes to [Client.Resolve].
+//
+// A save that fails may still have stored the envelope, which a restart would then execute. So once save has been called, the
+// error is never [ErrNotSent], but an *UnknownOutcomeError. Resolve or withdraw its envelope before 256 further operations.
 func (c *Client) SaveAndDo(ctx context.Context, payload []byte, save func(envelope []byte) error) ([]byte, error) {
-	x := &call{done: make(chan struct{})}
+	x := newCall()
 	if err := c.prepare(ctx, x, payload, save); err != nil {
-		return nil, notSent(err)
+		return nil, err
 	}
 	go c.run(x)
 	return c.await(ctx, x)
 }
 
-// prepare admits a call to the window, and gives it its envelope.
+// prepare admits a call to the window, and gives it its envelope. save may be nil.
 func (c *Client) prepare(ctx context.Context, x *call, payload []byte, save func([]byte) error) error {
+	c.awaitHighestNonce(ctx)
 	nonce, err := c.window.admit(ctx, x)
 	if err != nil {
-		return err
+		return notSent(err)
 	}
 	defer func() {
 		if x.envelope == nil { // also after a panic, which the caller may recover
@@ -85,12 +94,16 @@ func (c *Client) prepare(ctx context.Context, x *call, payload []byte, save func
 	}()
 	envelope, err := signed.Sign(c.key, c.deployment, nonce, payload)
 	if err != nil {
-		return err
+		return notSent(err)
 	}
-	if err := save(bytes.Clone(envelope)); err != nil {
-		return err
+	if save != nil {
+		x.saved = true
+		err = save(bytes.Clone(envelope))
 	}
-	x.envelope = envelope
+	if err != nil {
+		return &UnknownOutcomeError{Envelope: envelope, Err: fmt.Errorf("it was not sent, but a failed save may have stored it: %w", err)}
+	}
+	c.window.setEnvelope(x, envelope)
 	return nil
 }
 
@@ -101,23 +114,59 @@ func (c *Client) prepare(ctx context.Context, x *call, payload []byte, save func
 // cluster, and new operations wait meanwhile. After a restart, resolve all saved envelopes before the first call of Do,
 // because a new operation can make the cluster forget them.
 func (c *Client) Resolve(ctx context.Context, envelope []byte) ([]byte, error) {
-	e, err := signed.Parse(envelope)
-	own := err == nil && e.User == c.key.Public() && e.Deployment == c.deployment
-	if !own || !(crypto.Ed25519{}).Verify(e.User, e.Message, e.Signature) { // a refusal would say nothing about the original
-		return nil, &UnknownOutcomeError{Envelope: envelope, Err: errForeign}
+	nonce, err := c.nonceOf(envelope)
+	if err != nil {
+		return nil, err
 	}
-	x, found := c.window.findOrInherit(envelope, e.Nonce)
+	x, found := c.window.findOrInherit(envelope, nonce)
 	if !found {
-		go func() {
-			c.window.admitInherited(x)
-			c.run(x)
-		}()
+		go c.runInherited(x)
 	}
 	return c.await(ctx, x)
 }
 
+// Withdraw tries to keep an envelope of this user from being executed, by using its nonce for [signed.Withdrawal]. It
+// returns the envelope's outcome as [Client.Resolve] does. That is [ErrWithdrawn] if the withdrawal came first, and otherwise
+// the operation's own value or refusal. A copy that is already in flight can still come first.
+//
+// If the outcome is unknown, keep the envelope and call Withdraw again, also after a restart, when Resolve would execute it.
+func (c *Client) Withdraw(ctx context.Context, envelope []byte) ([]byte, error) {
+	nonce, err := c.nonceOf(envelope)
+	if err != nil {
+		return nil, err
+	}
+	withdrawal, err := signed.Sign(c.key, c.deployment, nonce, []byte(signed.Withdrawal))
+	if err != nil {
+		return nil, &UnknownOutcomeError{Envelope: envelope, Err: err}
+	}
+	x, found := c.window.findOrInherit(envelope, nonce)
+	x.withdraw(withdrawal)
+	if !found {
+		go c.runInherited(x)
+	}
+	return c.await(ctx, x)
+}
+
+// nonceOf verifies an envelope, because the refusal of a damaged one would say nothing about the original.
+func (c *Client) nonceOf(envelope []byte) (uint64, error) {
+	e, err := signed.Parse(envelope)
+	own := err == nil && e.User == c.key.Public() && e.Deployment == c.deployment
+	if !own || !(crypto.Ed25519{}).Verify(e.User, e.Message, e.Signature) {
+		return 0, &UnknownOutcomeError{Envelope: envelope, Err: errForeign}
+	}
+	return e.Nonce, nil
+}
+
+func (c *Client) runInherited(x *call) {
+	c.window.admitInherited(x)
+	c.run(x)
+}
+
 func (c *Client) run(x *call) {
-	x.value, x.err = x.submit(c.cluster)
+	x.value, x.err = x.settle(c.cluster)
+	if errors.Is(x.err, ErrTooOld) || errors.Is(x.err, ErrTaken) {
+		c.doubtHighestNonce()
+	}
 	c.window.end(x)
 }
 
@@ -131,14 +180,4 @@ func (c *Client) await(ctx context.Context, x *call) ([]byte, error) {
 		return nil, x.interrupted(ctx.Err())
 	}
 	return bytes.Clone(x.value), x.err
-}
-
-// Query signs a query, so that View.User tells the application who asks. It expires after five minutes of the agreed
-// time. The answer and the errors are those of client.Client.Read, which also asks anonymous queries.
-func (c *Client) Query(ctx context.Context, payload []byte) ([]byte, error) {
-	query, err := signed.SignQuery(c.key, c.deployment, time.Now().Add(queryLifetime), payload)
-	if err != nil {
-		return nil, err
-	}
-	return c.cluster.Read(ctx, query)
 }

@@ -155,7 +155,8 @@ func TestFailedSaveSendsNothing(t *testing.T) {
 	user := newClient(t, nil)
 
 	_, err := user.SaveAndDo(t.Context(), nil, func([]byte) error { return errors.New("the disk is full") })
-	require.ErrorIs(t, err, ErrNotSent)
+	require.ErrorAs(t, err, new(*UnknownOutcomeError))
+	require.NotErrorIs(t, err, ErrNotSent)
 	require.Panics(t, func() { _, _ = user.SaveAndDo(t.Context(), nil, func([]byte) error { panic("bug") }) })
 
 	require.Empty(t, user.window.span)

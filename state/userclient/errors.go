@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	// ErrNotSent means that the envelope has not left this process, so it is safe to call Do again. It is wrapped together
+	// ErrNotSent means that the envelope was neither saved nor sent, so it is safe to call Do again. It is wrapped together
 	// with the cause, such as the context's error or client.ErrTooLarge.
 	ErrNotSent = errors.New("userclient: the operation was not sent")
 
@@ -25,12 +25,14 @@ var (
 const (
 	// ErrTaken means that another envelope has used the nonce, so this one is never executed.
 	ErrTaken result.Error = "userclient: another envelope has used the nonce; give each client its own key"
+	// ErrWithdrawn means that [Client.Withdraw] has used the nonce, so the operation is never executed.
+	ErrWithdrawn result.Error = "userclient: the operation was withdrawn"
 	// ErrReasonLost is like ErrValueLost for a refusal.
 	ErrReasonLost result.Error = "userclient: the operation was refused, but the reason is no longer available"
 )
 
 // UnknownOutcomeError reports that an operation may have been executed, or may be executed later. Pass the envelope to
-// [Client.Resolve]. Do not call Do again, because that would be a second operation.
+// [Client.Resolve] or [Client.Withdraw]. Do not call Do again, because that would be a second operation.
 type UnknownOutcomeError struct {
 	Envelope []byte
 	Err      error // why the wait ended, such as the context's error, ErrTooOld, client.ErrRejected or client.ErrClosed
@@ -45,3 +47,5 @@ func (e *UnknownOutcomeError) Error() string {
 func (e *UnknownOutcomeError) Unwrap() error { return e.Err }
 
 func notSent(cause error) error { return fmt.Errorf("%w: %w", ErrNotSent, cause) }
+
+func isUnknown(err error) bool { return errors.As(err, new(*UnknownOutcomeError)) }

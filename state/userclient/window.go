@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -30,6 +31,9 @@ var errNoNonce = errors.New("the key has used the highest nonce; use another key
 // is resolved.
 type window struct {
 	turn chan struct{} // has a token while a caller waits for a place; the others queue behind it
+	now  func() time.Time
+	// offset is added to the clock and to the key's highest nonce. It is random, so that two clients seldom begin at the same nonce.
+	offset uint64
 
 	mu        sync.Mutex
 	span      []*call       // in the order of admission
@@ -39,7 +43,16 @@ type window struct {
 	moved     chan struct{} // closed and replaced when a call ends
 }
 
-func newWindow() *window { return &window{turn: make(chan struct{}, 1), moved: make(chan struct{})} }
+func newWindow() *window {
+	return &window{turn: make(chan struct{}, 1), now: time.Now, offset: rand.Uint64N(1000), moved: make(chan struct{})}
+}
+
+// exceed has all later nonces exceed one that the cluster has seen.
+func (w *window) exceed(nonce uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.highest = max(w.highest, nonce+w.offset)
+}
 
 // admit waits for a place for a new call, and returns its nonce.
 func (w *window) admit(ctx context.Context, x *call) (uint64, error) {
@@ -60,9 +73,16 @@ func (w *window) admit(ctx context.Context, x *call) (uint64, error) {
 	if w.highest == math.MaxUint64 {
 		return 0, errNoNonce
 	}
-	w.highest = max(w.highest+1, uint64(max(time.Now().UnixMicro(), 0)))
+	w.highest = max(w.highest+1, uint64(max(w.now().UnixMicro(), 0))+w.offset)
 	w.span = append(w.span, x)
 	return w.highest, nil
+}
+
+// setEnvelope makes an admitted call known to findOrInherit.
+func (w *window) setEnvelope(x *call, envelope []byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	x.envelope = envelope
 }
 
 // admitInherited waits for a place, because the call's nonce may be higher than those in the span.
@@ -86,16 +106,17 @@ func (w *window) wait(canceled <-chan struct{}) {
 	}
 }
 
-// findOrInherit returns the abandoned call that has or will get the outcome of an envelope, or else a new inherited one.
+// findOrInherit returns the call that has or will get the outcome of an envelope, or else a new inherited one.
 func (w *window) findOrInherit(envelope []byte, nonce uint64) (x *call, found bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, known := range slices.Concat(w.inherited, w.abandoned) {
+	for _, known := range slices.Concat(w.inherited, w.abandoned, w.span) {
 		if slices.Equal(known.envelope, envelope) && !known.gaveUp() {
 			return known, true
 		}
 	}
-	x = &call{envelope: slices.Clone(envelope), repeated: true, done: make(chan struct{})}
+	x = newCall()
+	x.envelope, x.repeated = slices.Clone(envelope), true
 	w.inherited = append(w.inherited, x)
 	w.highest = max(w.highest, nonce)
 	return x, false

@@ -1,0 +1,42 @@
+// Package storequery has the two unsigned queries that package state answers itself, so that a user's client does not depend
+// on its own clock (spec X20).
+//
+// They begin like signed queries, so no application of edition 1 or later can have given them a meaning, and release 0.7
+// refuses them. An application of edition 0 does see them. An answer therefore repeats its query, and a client ignores any other.
+package storequery
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+
+	"github.com/twothirds-bft/twothirds/crypto"
+)
+
+// Time asks for the agreed time, in whole seconds since 1970.
+const Time = "twothirds-query-1?time"
+
+const noncePrefix = "twothirds-query-1?nonce "
+
+// Nonce returns the query for a user's highest nonce.
+func Nonce(user crypto.PublicKey) string { return noncePrefix + crypto.FormatPublic(user) }
+
+// ParseNonce is the inverse of Nonce.
+func ParseNonce(query []byte) (user crypto.PublicKey, ok bool) {
+	text, ok := bytes.CutPrefix(query, []byte(noncePrefix))
+	if !ok {
+		return user, false
+	}
+	user, err := crypto.ParsePublic(string(text))
+	return user, err == nil
+}
+
+// Answer encodes the answer to either query.
+func Answer(query []byte, number uint64) []byte { return fmt.Appendf(nil, "%s %d", query, number) }
+
+// ParseAnswer is the inverse of Answer.
+func ParseAnswer(query string, answer []byte) (number uint64, ok bool) {
+	digits, ok := bytes.CutPrefix(answer, []byte(query+" "))
+	number, err := strconv.ParseUint(string(digits), 10, 64)
+	return number, ok && err == nil
+}
