@@ -135,23 +135,28 @@ func (x *Index) extend(old Span, confirmed int64) (Span, error) {
 	defer batch.Close()
 	s := old
 	if first, _ := x.cfg.Journal.Range(); first > s.Last+1 {
-		s = Span{First: first, Last: first - 1}
+		if err := s.skipTo(batch, first); err != nil {
+			return s, err
+		}
 	}
 	for size := 0; s.Last < confirmed && size < batchBytes; {
 		h, err := x.cfg.Journal.Height(s.Last + 1)
 		if err != nil {
 			return s, err
 		}
-		s.Last, s.Hash = h.Request.Height, h.Request.Hash
 		size += h.Request.Size() + h.Response.Size()
 		if len(h.TxHashes) > 0 && !h.HasResults() {
-			s.First = s.Last + 1
-		} else if err := addHeight(batch, h); err != nil {
+			err = s.skipTo(batch, h.Request.Height+1)
+		} else {
+			err = addHeight(batch, h)
+		}
+		if err != nil {
 			return s, err
 		}
+		s.Last, s.Hash = h.Request.Height, h.Request.Hash
 	}
 	if s.First != old.First {
-		x.cfg.Logger.Info("searches by events cannot reach earlier heights, because the journal lacks their results", "first_height", s.First)
+		x.cfg.Logger.Info("searches by events cannot cross a gap in the index, because the journal lacks its results", "first_height", s.First)
 	}
 	record, err := json.Marshal(s)
 	if err != nil {

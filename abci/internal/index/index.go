@@ -1,7 +1,7 @@
-// Package index finds transactions by their events and hashes, with CometBFT's indexer and a database on disk.
+// Package index finds transactions by their events and hashes, with a database on disk.
 //
-// The index is derived from the journal, and execution never waits for it. It covers one span of consecutive heights
-// (follow.go), and refuses a search that reaches beyond that span. An answer is therefore complete, and equal on all
+// The index is derived from the journal, and execution never waits for it. It covers spans of consecutive heights
+// (gaps.go), and refuses a search that is not within one span. An answer is therefore complete, and equal on all
 // replicas that give one. Its directory is inside the journal's, so whoever removes the journal removes it too.
 package index
 
@@ -24,11 +24,12 @@ import (
 
 // The first byte of a key says what the record is.
 const (
-	kindEvent   = 'e' // a key of CometBFT's indexer leads to a Place
+	kindEvent   = 'e' // an attribute of an event leads to a Place
 	kindSuccess = 's' // a hash leads to the Place of its last execution with the code 0
 	kindFailure = 'f' // a hash leads to the Place of its last execution with another code
 	kindResult  = 'r' // a Place leads to an abci.TxResult
 	kindSpan    = 'p' // the last height leads to the Span, in JSON
+	kindEarlier = 'g' // the last height before a gap leads to the Span that it ends, in JSON
 )
 
 func key(kind byte, rest []byte) []byte { return slices.Concat([]byte{kind}, rest) }
@@ -68,7 +69,7 @@ type Index struct {
 	db dbm.DB       // nil while it is closed; only Run changes it
 }
 
-// Span says which heights an index covers. Both heights are 0 while it is closed.
+// Span is a range of heights that an index covers. Both heights are 0 while it is closed.
 type Span struct {
 	First, Last int64
 	Hash        []byte // the block hash of Last
@@ -88,7 +89,7 @@ const name = "index"
 
 func (x *Index) path() string { return filepath.Join(x.cfg.Dir, name+".db") }
 
-// Span returns the heights that are durable in the index.
+// Span returns the heights after the last gap that are durable in the index.
 func (x *Index) Span() Span { return *x.span.Load() }
 
 func (x *Index) publish(s Span) {
@@ -153,6 +154,6 @@ func (x *Index) get(kind byte, rest []byte) ([]byte, error) {
 	return b, nil
 }
 
-func unreadable(cause any) error {
-	return fmt.Errorf("read the index: %v; if it is damaged, stop the replica and delete %s.db in its journal", cause, name)
+func unreadable(cause error) error {
+	return fmt.Errorf("read the index: %w; if it is damaged, stop the replica and delete %s.db in its journal", cause, name)
 }

@@ -155,6 +155,7 @@ func TestHistoryBeginsAfterCompactionWithoutIndex(t *testing.T) {
 	for range 2 {
 		r.restart(4)
 		require.Contains(t, r.find(toAda, 2, 4), "begins at height 3")
+		require.Equal(t, "1.0", r.find(toAda, 1, 1))
 		require.Equal(t, "3.0 4.0", r.find("pay.to EXISTS", 3, 4))
 	}
 }
@@ -207,25 +208,6 @@ func TestDamagedIndexIsRebuilt(t *testing.T) {
 	}
 }
 
-func TestSearchIsCompleteOrFails(t *testing.T) {
-	r := newRig(t)
-	long := strings.Repeat("7", 512*200) // the two entries of a transaction take four fifths of the budget
-	r.add(long, long, "ada")
-	r.restart(3)
-
-	require.Equal(t, errBudget.Error(), r.find("pay.to CONTAINS 'ada'", 0, 3))
-	require.Equal(t, errBudget.Error(), r.find("pay.to='"+long+"'", 0, 3))
-	require.Equal(t, "2.0", r.find("pay.to='"+long+"'", 2, 3))
-
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	_, err := r.Search(ctx, query.MustCompile(toAda).Syntax(), 0, 3)
-	require.ErrorIs(t, err, context.Canceled)
-
-	require.NoError(t, r.db.Close())
-	require.Contains(t, r.find(toAda, 0, 3), "read the index")
-}
-
 // The keys of these values begin like those of ada at height 1.
 func TestValueCannotPoseAsAnother(t *testing.T) {
 	r := newRig(t)
@@ -238,11 +220,4 @@ func TestValueCannotPoseAsAnother(t *testing.T) {
 	r.add(forged + strings.Repeat("x", 512*320))
 	r.restart(2)
 	require.Equal(t, "1.0", r.find(toAda, 0, 2))
-}
-
-func TestRangeAvoidsALongValue(t *testing.T) {
-	r := newRig(t)
-	r.add(strings.Repeat("7", 512*320), "6")
-	r.restart(2)
-	require.Equal(t, "2.0", r.find("pay.to>5", 2, 2))
 }

@@ -52,7 +52,7 @@ type AdapterStatus struct {
 	TakesTurns    bool   `json:"takes_turns,omitempty"`
 	Cluster       string `json:"cluster,omitempty"` // its id in hex, which a restore changes; release 0.4 does not report it
 
-	// These are the heights that a search by events can cover. They are 0 without an index.
+	// These are the heights that the index has after its last gap. They are 0 without an index.
 	IndexedFrom    int64 `json:"indexed_from,omitempty"`
 	IndexedThrough int64 `json:"indexed_through,omitempty"`
 }
