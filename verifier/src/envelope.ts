@@ -4,8 +4,7 @@ import { type Bytes, toText } from "./bytes.js";
 import type { AnySigner } from "./keys.js";
 
 const operationMagic = "twothirds-user-1";
-const queryMagic = "twothirds-query-1";
-const querySeconds = 300;
+export const queryMagic = "twothirds-query-1";
 const suffixBytes = 129; // a space and the signature
 
 /**
@@ -27,8 +26,7 @@ export async function signOperation(
   return seal(signer, `${operationMagic} ${user} ${nonce} `, payload);
 }
 
-export function signQuery(signer: AnySigner, deployment: string, payload: Uint8Array): Promise<Bytes> {
-  const expires = Math.floor(Date.now() / 1000) + querySeconds;
+export function signQuery(signer: AnySigner, deployment: string, expires: number, payload: Uint8Array): Promise<Bytes> {
   return seal(signer, `${queryMagic} ${identify(signer, deployment)} ${expires} `, payload);
 }
 
@@ -44,6 +42,12 @@ export function nonceOf(signer: AnySigner, deployment: string, envelope: Uint8Ar
     throw new TypeError("the envelope has changed since it was signed");
   }
   return BigInt(nonce);
+}
+
+/** Returns the fields of an envelope that is known to be valid. */
+export function fieldsOf(envelope: Uint8Array): { nonce: bigint; payload: string } {
+  const [, , , nonce = "", ...words] = toText(envelope.subarray(0, -suffixBytes)).split(" ");
+  return { nonce: BigInt(nonce), payload: words.join(" ") };
 }
 
 /** Validates and returns the fields "DEPLOYMENT USER". */

@@ -1,5 +1,6 @@
 import { ed25519 } from "@noble/curves/ed25519.js";
 import { type Bytes, fromBase64 } from "./bytes.js";
+import { askToPersist, transact } from "./database.js";
 
 /** An Ed25519 key, which may be held by WebCrypto or by a device. A Signer<ArrayBuffer> is accepted everywhere too. */
 export interface Signer<Signature = Uint8Array> {
@@ -24,40 +25,29 @@ export function pemSigner(pem: string): Signer {
 
 /**
  * Returns the key that the page's origin keeps under a name in IndexedDB, and creates it if there is none. Scripts can
- * sign with the key, but cannot export it. It is lost if the browser clears the site's data.
+ * sign with the key, but cannot export it. It asks the browser not to evict the site's data, and so the key.
  */
 export async function browserSigner(name: string): Promise<Signer> {
   if (!globalThis.indexedDB || !crypto.subtle) {
     throw new Error("browserSigner needs a browser, and a page that is served over HTTPS or from localhost");
   }
   const candidate = (await crypto.subtle.generateKey("Ed25519", false, ["sign", "verify"])) as CryptoKeyPair;
-  const database = await openDatabase();
-  const pair = await loadOrStore(database, name, candidate).finally(() => database.close());
+  const pair = await loadOrStore(name, candidate);
+  askToPersist();
   return {
     publicKey: new Uint8Array(await crypto.subtle.exportKey("raw", pair.publicKey)),
     sign: async (message) => new Uint8Array(await crypto.subtle.sign("Ed25519", pair.privateKey, message)),
   };
 }
 
-function openDatabase(): Promise<IDBDatabase> {
-  return new Promise((resolve, reject) => {
-    const request = indexedDB.open("twothirds", 1);
-    request.onupgradeneeded = () => request.result.createObjectStore("keys");
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error);
-  });
-}
-
 /** Reads and writes in one transaction, so that tabs that start together end with the same key. */
-function loadOrStore(database: IDBDatabase, name: string, candidate: CryptoKeyPair): Promise<CryptoKeyPair> {
-  return new Promise((resolve, reject) => {
-    const transaction = database.transaction("keys", "readwrite", { durability: "strict" });
-    const keys = transaction.objectStore("keys");
+async function loadOrStore(name: string, candidate: CryptoKeyPair): Promise<CryptoKeyPair> {
+  const pair = await transact<CryptoKeyPair | undefined>("twothirds", "keys", "readwrite", (keys) => {
     const stored = keys.get(name);
     stored.onsuccess = () => {
       if (!stored.result) keys.add(candidate, name);
     };
-    transaction.oncomplete = () => resolve(stored.result ?? candidate);
-    transaction.onabort = () => reject(transaction.error);
+    return stored;
   });
+  return pair ?? candidate;
 }

@@ -12,11 +12,16 @@ export type Outcome = (
       readonly value?: string;
       readonly bytes?: Bytes;
     }
-  | { readonly status: "refused"; readonly reason: string }
+  | {
+      readonly status: "refused";
+      readonly reason: string;
+      /** It is true if a withdrawal has used the nonce, so that the operation is never executed. */
+      readonly withdrawn?: boolean;
+    }
   | {
       readonly status: "unknown";
       readonly reason: string;
-      /** It is false if the cluster has forgotten the outcome, or every gateway has reported a permanent error. */
+      /** Whether to keep the envelope, because a repeat may tell. If not, the client never sends it again by itself. */
       readonly resolvable: boolean;
     }
 ) & {
@@ -27,7 +32,7 @@ export type Outcome = (
   readonly proof?: string;
 };
 
-/** The operation has not been sent, so it is safe to submit it again. Discard whatever a failed save has stored. */
+/** The operation has been neither sent nor saved, so it is safe to submit it again. */
 export class NotSentError extends Error {
   override readonly name = "NotSentError";
 
@@ -37,11 +42,21 @@ export class NotSentError extends Error {
 }
 
 const usedNonce = "-signed: the nonce is used or too old";
+const takenReason = "another operation has used the nonce";
 const lostReason = "the reason is too long for the cluster to remember";
 
-export function unresolved(envelope: Bytes, cause: unknown): Outcome {
+export function unresolved(envelope: Bytes, cause: unknown): Outcome & { status: "unknown" } {
   const resolvable = !(cause instanceof GatewayError && cause.unanimous);
   return { status: "unknown", reason: describe(cause), resolvable, envelope };
+}
+
+/** Whether the caller may drop the envelope. */
+export function isFinal(outcome: Outcome): boolean {
+  return outcome.status !== "unknown" || !outcome.resolvable;
+}
+
+export function isTaken(outcome: Outcome): boolean {
+  return outcome.status === "refused" && outcome.reason === takenReason;
 }
 
 /** Whether the reply to the first submission would have said more. */
@@ -64,7 +79,7 @@ function decodeRepeat(envelope: Bytes, result: Bytes): Outcome {
   const text = toText(result);
   const head = `=${bytesToHex(sha256(envelope))} `;
   if (text === `${head}too-old`) return forgotten(envelope);
-  if (text === `${head}taken`) return { status: "refused", reason: "another operation has used the nonce", envelope };
+  if (text === `${head}taken`) return { status: "refused", reason: takenReason, envelope };
 
   const [fields, status, block, space] = /^\S+ (succeeded|refused) (\d{1,20})( |$)/.exec(text) ?? [];
   if (!text.startsWith(head) || !fields || !block) throw new Error("the result is not a reply to this envelope");

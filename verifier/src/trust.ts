@@ -2,8 +2,9 @@ import { randomBytes } from "@noble/hashes/utils.js";
 import { type Answer, decodeRange, type Subject, verifyRead } from "./answer.js";
 import { type Cluster, trusted } from "./cluster.js";
 import { agree, type Certificate } from "./epochs.js";
-import { type Gateway, UnprovedError } from "./http.js";
+import { type Gateway, GatewayError, UnprovedError } from "./http.js";
 import { type Proof, verifyResult } from "./proof.js";
+import { VerificationError } from "./rules.js";
 import { describe } from "./wait.js";
 
 /** One read, which any number of gateways may be asked for. */
@@ -20,14 +21,24 @@ export interface Read {
 export class Trust {
   #latest: Cluster;
 
-  constructor(readonly cluster: Cluster) {
+  constructor(
+    readonly cluster: Cluster,
+    readonly quorum = false,
+  ) {
     this.#latest = cluster;
   }
 
+  /** A gateway of another cluster, or without a quorum's proofs, would answer a repeat alike, so that error is permanent. */
   result(proof: string, operation: Uint8Array): Proof {
-    const { proven, chain } = verifyResult(this.cluster, proof, { operation });
-    this.#learn(chain);
-    return proven;
+    try {
+      const { proven, chain } = verifyResult(this.cluster, proof, { operation, quorum: this.quorum });
+      this.#learn(chain);
+      return proven;
+    } catch (error) {
+      if (!(error instanceof VerificationError)) throw error;
+      const permanent = error.rule === "cluster" || (this.quorum && error.rule === "power");
+      throw permanent ? new GatewayError(error.message, "unproved", true) : error;
+    }
   }
 
   /** Begins a read. An epoch that ends while it is in flight may still answer it. */

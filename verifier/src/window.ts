@@ -2,14 +2,19 @@
 // counts the higher nonces that were admitted after it, and nothing is admitted that would be the 256th.
 //
 // An envelope whose delivery has timed out keeps its slot, and the next call delivers it again. So an idle client does no
-// work. An envelope that a gateway rejects, as too large for example, may never get an outcome. It is delivered once more
-// when it holds up a call, and loses its slot if it is rejected again while the window is full.
+// work. An envelope that is rejected but resolvable, as with a wrong token, may never get an outcome. It is delivered once
+// more when it holds up a call, and loses its slot if it is rejected again while the window is full.
+//
+// An envelope with a final outcome is never delivered again. It keeps its slot while the caller records that outcome, so
+// that the cluster still remembers it after a crash.
 
 import { equalBytes } from "@noble/curves/utils.js";
 import type { Bytes } from "./bytes.js";
+import type { Nonces } from "./clock.js";
 import { GatewayError } from "./http.js";
-import { NotSentError, type Outcome, unresolved } from "./outcome.js";
-import { until } from "./wait.js";
+import { isFinal, NotSentError, type Outcome, unresolved } from "./outcome.js";
+import { idOf } from "./pending.js";
+import { describe, until } from "./wait.js";
 
 const windowSize = 256;
 /** Further operations wait here. In a gateway's queue, they would make it look slow and be sent twice. */
@@ -23,6 +28,8 @@ interface Slot {
   rejected: boolean;
   /** Whether a caller was told that the outcome is unknown, and may ask again. */
   owed: boolean;
+  /** Whether it has its final outcome. */
+  settled: boolean;
   /** It is absent while it is being signed and saved. */
   envelope?: Bytes;
   delivery?: Promise<Outcome> | undefined;
@@ -42,39 +49,60 @@ export class NonceWindow {
   readonly #queue: Waiter[] = [];
   /** The newest outcomes that were owed, because the cluster may forget them before the caller asks. */
   #late: Outcome[] = [];
-  #highest = 0n;
+  /** The restored envelopes in the queue by their ids, so that none gets two slots. */
+  readonly #restoring = new Map<string, Promise<Slot>>();
 
-  /** The function send returns the cluster's reply, or throws within a bounded time. */
-  constructor(readonly send: (envelope: Bytes) => Promise<Outcome>) {}
+  constructor(
+    readonly nonces: Nonces,
+    /** Returns the cluster's reply, or throws within a bounded time. */
+    readonly send: (envelope: Bytes) => Promise<Outcome>,
+    /** Hands over a final outcome within a bounded time, and does not throw. */
+    readonly settle: (outcome: Outcome) => Promise<void>,
+  ) {}
 
-  async submit(prepare: (nonce: bigint) => Promise<Bytes>, signal: AbortSignal | undefined): Promise<Outcome> {
+  async submit(
+    sign: (nonce: bigint) => Promise<Bytes>,
+    save: (envelope: Bytes) => Promise<void>,
+    signal: AbortSignal | undefined,
+  ): Promise<Outcome> {
     let slot: Slot | undefined;
+    let envelope: Bytes | undefined;
     try {
       slot = await this.#enter(undefined, signal);
-      slot.envelope = await prepare(slot.nonce);
+      envelope = await sign(slot.nonce);
+      await save(envelope);
     } catch (error) {
       if (slot) this.#leave(slot);
-      throw new NotSentError(error);
+      if (!envelope) throw new NotSentError(error);
+      // A save that fails may have stored the envelope, and a restart would then execute it.
+      return unresolved(envelope, `saving the envelope has failed, so resolve or withdraw it: ${describe(error)}`);
     }
-    return this.#await(slot, slot.envelope, signal);
+    slot.envelope = envelope;
+    return this.#await(slot, envelope, signal);
   }
 
   async resolve(envelope: Bytes, nonce: bigint, signal: AbortSignal | undefined): Promise<Outcome> {
     const same = (other: Slot | Outcome) => other.envelope !== undefined && equalBytes(other.envelope, envelope);
     const late = this.#late.find(same);
     if (late) return late;
-    const slot = [...this.#slots].find(same);
+    const slot = [...this.#slots].find((other) => !other.settled && same(other));
     if (slot) return this.#await(slot, envelope, signal);
-    return until(this.#restore(envelope, nonce, signal), signal).catch((error) => unresolved(envelope, error));
+
+    const id = idOf(envelope);
+    const restored =
+      this.#restoring.get(id) ?? this.#restore(envelope, nonce).finally(() => this.#restoring.delete(id));
+    this.#restoring.set(id, restored);
+    const outcome = restored.then((admitted) => this.#await(admitted, envelope, signal));
+    return until(outcome, signal).catch((error) => unresolved(envelope, error));
   }
 
   /** A saved envelope may have been sent, so it gets a slot even if its caller leaves or no gateway works. */
-  async #restore(envelope: Bytes, nonce: bigint, signal: AbortSignal | undefined): Promise<Outcome> {
-    if (nonce > this.#highest) this.#highest = nonce;
+  async #restore(envelope: Bytes, nonce: bigint): Promise<Slot> {
+    this.nonces.exceed(nonce);
     try {
       const slot = await this.#enter(nonce, undefined);
       slot.envelope = envelope;
-      return this.#await(slot, envelope, signal);
+      return slot;
     } catch (error) {
       Object.assign(this.#open(nonce), { envelope, owed: true });
       throw error;
@@ -104,6 +132,7 @@ export class NonceWindow {
     for (let next = this.#queue[0]; next; next = this.#queue[0]) {
       if (!next.signal?.aborted) {
         if (!this.#makeRoom(next)) return;
+        if (next.nonce === undefined && !this.nonces.ready(() => this.#admit())) return;
         next.admit(this.#open(next.nonce));
       }
       this.#queue.shift();
@@ -115,27 +144,28 @@ export class NonceWindow {
     for (const slot of this.#slots) {
       if (!slot.envelope || slot.delivery) continue;
       if (slot.rejected && !holdsUp(slot, next)) continue;
+      if (this.#isReplaced(slot)) continue;
       slot.delivery = this.#deliver(slot, slot.envelope);
     }
     const active = [...this.#slots].filter((slot) => !slot.envelope || slot.delivery);
-    return active.length < inFlightMax && !active.some((slot) => holdsUp(slot, next));
+    const inFlight = active.filter((slot) => !slot.settled);
+    return inFlight.length < inFlightMax && !active.some((slot) => holdsUp(slot, next));
+  }
+
+  /** Reports whether the caller has since passed another envelope with the slot's nonce, to take its place. */
+  #isReplaced(slot: Slot): boolean {
+    const rivals = [...this.#slots, ...this.#queue].filter((other) => other.nonce === slot.nonce);
+    return rivals.at(-1) !== slot;
   }
 
   #open(saved: bigint | undefined): Slot {
-    const nonce = saved ?? this.#nextNonce();
+    const nonce = saved ?? this.nonces.next();
     for (const slot of this.#slots) {
       if (slot.nonce < nonce) slot.higher++;
     }
-    const slot = { nonce, restored: saved !== undefined, higher: 0, rejected: false, owed: false };
+    const slot = { nonce, restored: saved !== undefined, higher: 0, rejected: false, owed: false, settled: false };
     this.#slots.add(slot);
     return slot;
-  }
-
-  /** The clock has only milliseconds. Random microseconds make it unlikely that two tabs choose the same nonce. */
-  #nextNonce(): bigint {
-    const now = BigInt(Date.now()) * 1000n + BigInt(Math.floor(Math.random() * 1000));
-    this.#highest = now > this.#highest ? now : this.#highest + 1n;
-    return this.#highest;
   }
 
   async #await(slot: Slot, envelope: Bytes, signal: AbortSignal | undefined): Promise<Outcome> {
@@ -146,19 +176,26 @@ export class NonceWindow {
   }
 
   async #deliver(slot: Slot, envelope: Bytes): Promise<Outcome> {
+    let outcome: Outcome;
     try {
-      const outcome = await this.send(envelope);
+      outcome = await this.send(envelope);
       if (slot.owed) this.#late = [outcome, ...this.#late].slice(0, windowSize);
-      this.#slots.delete(slot);
-      return outcome;
     } catch (error) {
       if (error instanceof GatewayError && error.permanent) this.#reject(slot);
       else this.#failWaiters(error);
-      return unresolved(envelope, error);
-    } finally {
+      outcome = unresolved(envelope, error);
+    }
+    if (isFinal(outcome)) {
+      slot.settled = true;
+      slot.restored = false;
+      this.#admit();
+      await this.settle(outcome);
+      this.#leave(slot);
+    } else {
       slot.delivery = undefined;
       this.#admit();
     }
+    return outcome;
   }
 
   /** A rejection may be invented, so even a repeated one gives up only as much as other calls need to proceed. */

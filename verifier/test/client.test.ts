@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { keySigner, NotSentError, parseJSON, pemSigner, signOperation } from "../src/index.js";
+import { Client, keySigner, NotSentError, parseJSON, pemSigner, signOperation } from "../src/index.js";
+import { coded, genesis, parameter, prove, proveSuccess } from "./forge.js";
 import { connect, type Handler, mock, payloadOf, problem, repeat, take } from "./mock.js";
 
 const honest: Handler = () => ({ text: "+ok" });
@@ -101,7 +102,8 @@ test("only a saved envelope is sent, and a new client resolves it", async (t) =>
   const gateway = await mock(t, honest);
   const signer = keySigner(randomBytes(32));
   const client = connect([gateway], { signer });
-  await assert.rejects(client.submit("pay", { save: () => Promise.reject("the disk is full") }), NotSentError);
+  const unsaved = await client.submit("pay", { save: () => Promise.reject("the disk is full") });
+  assert.ok(unsaved.status === "unknown" && unsaved.resolvable);
   await assert.rejects(client.submit("pay", { signal: AbortSignal.abort() }), NotSentError);
 
   let saved = "";
@@ -153,6 +155,9 @@ test("invalid options fail at once", () => {
   assert.throws(() => connect(["localhost:7380"]), TypeError);
   assert.throws(() => connect(["http://localhost"], { timeout: Infinity }), RangeError);
   assert.throws(() => connect(["http://localhost"], Object({ cluster: "" })), /no option cluster/);
+  assert.throws(() => connect(["http://localhost"], Object({ genesis: null })), /genesis must be/);
+  assert.throws(() => connect(["http://localhost"], Object({ genesis: Buffer.from("") })), /"utf8"/);
+  assert.throws(() => connect(["http://localhost"], { quorum: true }), /needs the option genesis/);
 });
 
 test("a response that is too long is a failure", async (t) => {
@@ -182,4 +187,39 @@ test("a reason without a text does not make a sent operation throw", async (t) =
   const outcome = await client.submit("pay", { signal: stop.signal, save: () => stop.abort(Object.create(null)) });
   assert.equal(outcome.status, "unknown");
   await client.resolve(outcome.envelope);
+});
+
+test("a visitor without a signer reads anonymously, and gets the text of a proved refusal", async (t) => {
+  const gateway = await mock(t, (body, _, request) => {
+    const challenge = Buffer.from(parameter(request, "challenge"), "hex");
+    return { proof: prove({ challenge, query: Buffer.from(body), answer: coded(1, "no account") }) };
+  });
+  const client = new Client({ gateways: [gateway], deployment: "test", genesis, proveReads: true });
+  assert.equal(client.user.length, 0);
+  await assert.rejects(client.query("balance"), { refusal: "no account" });
+  await assert.rejects(client.submit("pay"), /lacks the option signer/);
+  assert.deepEqual(gateway.bodies, ["balance"]);
+});
+
+test("the option quorum refuses a proof of f+1 members", async (t) => {
+  const weak = await mock(t, (body) => ({ proof: proveSuccess(body, 2) }));
+  const strong = await mock(t, (body) => ({ proof: proveSuccess(body, 3) }));
+  const clients = [
+    connect([weak], { genesis }),
+    connect([weak], { genesis, quorum: true }),
+    connect([weak, strong], { genesis, quorum: true }),
+  ];
+  const outcomes = await Promise.all(clients.map((client) => client.submit("pay")));
+  assert.deepEqual(
+    outcomes.map((outcome) => outcome.status),
+    ["succeeded", "unknown", "succeeded"],
+  );
+});
+
+test("an operation is sent to another cluster only once", async (t) => {
+  const gateway = await mock(t, (body) => ({ proof: proveSuccess(body, 3, new Uint8Array(32)) }));
+  const outcome = await connect([gateway], { genesis }).submit("pay");
+  assert.ok(outcome.status === "unknown" && outcome.resolvable);
+  assert.match(outcome.reason, /another cluster/);
+  assert.equal(gateway.bodies.length, 1);
 });

@@ -66,13 +66,22 @@ async function faultyGateway(t: TestContext) {
     "change the text": async (body) => ({ ...(await forward(body)), text: "-invented" }),
     "change the proof": async (body) => ({ proof: forge((await forward(body)).proof) }),
   }).map(([name, commit]) => ({ name, commit, times: 0 }));
+  // A client would avoid the gateway from the start if it did not answer the question for the nonce.
+  const answer: Handler = (body, _, request) =>
+    fetch(upstream + request.url, { method: "POST", body })
+      .then((response) => response.json())
+      .catch(() => problem(503, "unavailable"));
   let turn = 0;
-  const { url } = await mock(t, (...request) => {
-    const fault = faults[turn++ % faults.length];
-    assert.ok(fault);
-    fault.times++;
-    return fault.commit(...request);
-  });
+  const { url } = await mock(
+    t,
+    (...request) => {
+      const fault = faults[turn++ % faults.length];
+      assert.ok(fault);
+      fault.times++;
+      return fault.commit(...request);
+    },
+    answer,
+  );
   return { url, faults };
 }
 

@@ -1,8 +1,9 @@
-// This file writes the proofs of reads, for mock gateways that hold some members' keys.
+// This file writes the proofs of reads and results, for mock gateways that hold some members' keys.
 
 import { createPrivateKey, type KeyObject, sign } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { blake3 } from "@noble/hashes/blake3.js";
+import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { parseRead } from "../src/answer.js";
 import { domain, magic, u64 } from "../src/bytes.js";
@@ -64,4 +65,19 @@ export function prove(fields: Partial<Content>, signers = 3): string {
   const origin = { cluster: hexToBytes(genesis.id), epoch: 0n, certificates: none, client: zeros };
   const p = { ...origin, topic: 0, challenge: zeros, query: none, answer: none, votes: [], ...fields };
   return encodeRead({ ...p, votes: members.slice(0, signers).map((m) => vote(p, m.id, m.secret)) });
+}
+
+/** Returns the proof that a short operation has succeeded in block 1. */
+export function proveSuccess(operation: string, signers: number, cluster = hexToBytes(genesis.id)): string {
+  const zero = Uint8Array.of(0);
+  const request = concatBytes(zero, zeros, u64(1), u32(0), numbers(1, 1), sized(utf8ToBytes(operation)));
+  const result = utf8ToBytes("+");
+  const where = concatBytes(cluster, numbers(0, 1));
+  const digest = sha256(concatBytes(domain("request"), cluster, request));
+  const message = concatBytes(domain("result"), where, digest, sha256(result));
+  const votes = members
+    .slice(0, signers)
+    .map((m) => encodeVote({ id: m.id, signature: sign(null, message, m.secret) }));
+  const fields = [concatBytes(request, zero), result].map(sized);
+  return Buffer.concat([magic, Uint8Array.of(1), where, ...fields, ...votes]).toString("base64");
 }

@@ -10,14 +10,17 @@ import { Client, type ClientOptions, keySigner } from "../src/index.js";
 export type Handler = (body: string, response: ServerResponse, request: IncomingMessage) => Reply | Promise<Reply>;
 type Reply = Record<string, unknown> | undefined;
 
-/** Serves a mock gateway until the test ends, and records the requests. */
-export async function mock(t: TestContext, handle: Handler) {
+const olderReplicas: Handler = () => problem(422, "query-failed");
+
+/** Serves a mock gateway until the test ends, and records the requests, except for the questions about nonce and time. */
+export async function mock(t: TestContext, handle: Handler, answer = olderReplicas) {
   const bodies: string[] = [];
   const server = createServer(async (request, response) => {
     const body = await text(request).catch(() => undefined);
     if (body === undefined) return;
-    bodies.push(body);
-    const reply = await handle(body, response, request);
+    const isQuestion = body.startsWith("twothirds-query-1?");
+    if (!isQuestion) bodies.push(body);
+    const reply = await (isQuestion ? answer : handle)(body, response, request);
     if (reply) response.writeHead(Number(reply.status ?? 200)).end(JSON.stringify(reply));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");

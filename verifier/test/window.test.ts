@@ -1,22 +1,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as idle } from "node:timers/promises";
+import { Nonces } from "../src/clock.js";
 import { GatewayError, NotSentError, type Outcome } from "../src/index.js";
 import { NonceWindow } from "../src/window.js";
 
 /** Returns a window whose envelopes succeed at once, except that those named "held" wait for the test. */
-function rig() {
+function rig(settle = async (_: Outcome) => {}) {
   const held: { succeed: (value?: unknown) => void; fail: (error: Error) => void }[] = [];
   const nonces: bigint[] = [];
-  const window = new NonceWindow(async (envelope) => {
+  const send = async (envelope: Uint8Array): Promise<Outcome> => {
     if (String(envelope).startsWith("held")) await new Promise((succeed, fail) => held.push({ succeed, fail }));
     return { status: "succeeded", envelope };
-  });
-  const submit = (name: string, signal?: AbortSignal) =>
-    window.submit(async (nonce) => {
+  };
+  const questions = { ask: async () => 0n, proved: true, patience: 60_000 };
+  const window = new NonceWindow(new Nonces("user", questions), send, settle);
+  const submit = (name: string, signal?: AbortSignal) => {
+    const sign = async (nonce: bigint) => {
       nonces.push(nonce);
       return Buffer.from(`${name} ${nonce}`);
-    }, signal);
+    };
+    return window.submit(sign, async () => {}, signal);
+  };
   const flood = () => Promise.all(Array.from({ length: 300 }, () => submit("other")));
   return { window, held, nonces, submit, flood };
 }
@@ -62,7 +67,7 @@ test("an outage ends waiting calls, and the next call delivers the envelope agai
 
 test("a rejected envelope is tried once more before it loses its place", async () => {
   const { held, nonces, submit, flood } = rig();
-  const rejection = new GatewayError("too large", "too-large", true);
+  const rejection = new GatewayError("wrong token", "unauthorized", true);
   const first = submit("held");
   await idle();
   held.pop()?.fail(rejection);
@@ -91,7 +96,7 @@ test("new operations wait for all saved envelopes, even after an outage, and get
     held.pop()?.succeed();
   }
   await next;
-  assert.deepEqual(nonces, [future + 40n]);
+  assert.ok(nonces[0] && nonces[0] >= future + 40n);
 });
 
 for (const origin of ["new", "saved"]) {
@@ -116,3 +121,38 @@ for (const origin of ["new", "saved"]) {
     assert.equal((await window.resolve(envelope, 1n, undefined)).status, "succeeded");
   });
 }
+
+test("an envelope that is not resolvable is never delivered again", async () => {
+  const { held, submit, flood } = rig();
+  const first = submit("held");
+  await idle();
+  held.pop()?.fail(new GatewayError("too large", "too-large", true, undefined, true));
+  await first;
+
+  void flood();
+  await idle();
+  assert.equal(held.length, 0);
+});
+
+test("an envelope is not delivered while another with its nonce is", async () => {
+  const { window, held, nonces, submit } = rig();
+  const first = submit("held");
+  await idle();
+  held.pop()?.fail(new GatewayError("no answer"));
+  await first;
+
+  void window.resolve(Buffer.from("held rival"), nonces[0] ?? 0n, undefined);
+  void submit("other");
+  await idle();
+  assert.equal(held.length, 1);
+});
+
+test("the window does not pass an outcome that the caller is still recording", async () => {
+  const { nonces, submit, flood } = rig(async ({ envelope }) => {
+    if (String(envelope).startsWith("slow")) await new Promise(() => {});
+  });
+  void submit("slow");
+  void flood();
+  await idle();
+  assert.equal(nonces.length, 256);
+});

@@ -1,22 +1,9 @@
-// An envelope stays in localStorage from before it is sent until a repeat can tell no more. So after a lost reply or a
-// reload, the page sends the same envelope again, and never signs a second one for the same offer or bid.
+// The client keeps each envelope until this file has shown its final outcome. So after a lost reply, a reload or a crash,
+// it sends the same envelope again, and the page never signs a second one for the same offer or bid.
 
-import type { Client, Outcome } from "twothirds-verifier";
+import type { Client, Outcome, PendingOperation } from "twothirds-verifier";
 import { find, messageOf, newRow, show } from "./dom.js";
 import type { Bid, Command } from "./rules.js";
-
-interface Saved {
-  label: string;
-  command: Command;
-  envelope: string;
-}
-
-interface Operation {
-  /** Each operation has its own key in localStorage, so that tabs do not overwrite each other's. */
-  key: string;
-  command: Command;
-  row: HTMLElement;
-}
 
 const settlements = {
   pending: "The bid is waiting for its settlement.",
@@ -26,45 +13,69 @@ const settlements = {
 
 /** Submits the user's offers and bids, and shows what becomes of them. */
 export class Operations {
-  readonly #prefix: string;
   readonly #unsettled = new Map<HTMLElement, Bid["key"]>();
 
   constructor(
     readonly client: Client,
-    deployment: string,
     readonly changed: () => void,
-  ) {
-    this.#prefix = `${deployment} ${client.user} `;
-  }
+  ) {}
 
   async submit(label: string, command: Command): Promise<void> {
-    const op = { key: this.#prefix + crypto.randomUUID(), command, row: addRow(label) };
-    const save = (envelope: Uint8Array) => {
-      const saved: Saved = { label, command, envelope: new TextDecoder().decode(envelope) };
-      localStorage.setItem(op.key, JSON.stringify(saved));
-    };
-    showStatus(op.row, "sending", "Waiting for the outcome.");
-    const outcome = await this.client.submit(command, { save }).catch((error) => {
-      localStorage.removeItem(op.key);
-      showStatus(op.row, "unsent", `You can try again, because ${messageOf(error)}`);
+    const note = `${crypto.randomUUID()} ${label}`;
+    showStatus(rowOf(note), "sending", "Waiting for the outcome.");
+    await this.client.submit(command, { note }).catch((error) => {
+      showStatus(rowOf(note), "unsent", `You can try again, because ${messageOf(error)}`);
     });
-    if (outcome) this.#report(op, outcome);
   }
 
-  /** Learns the outcomes that an earlier visit has missed. Call it before the first submit. */
-  resolveSaved(): void {
-    for (const [key, text] of Object.entries<string>(localStorage)) {
-      if (!key.startsWith(this.#prefix)) continue;
-      const { label, command, envelope }: Saved = JSON.parse(text);
-      void this.#resolve({ key, command, row: addRow(label) }, envelope);
+  showWaiting(note: string): void {
+    showStatus(rowOf(note), "sending", "Asking for the outcome again.");
+  }
+
+  showOutcome(outcome: Outcome, { id, note, payload }: PendingOperation): void {
+    const row = rowOf(note || `${id} An earlier offer or bid`);
+    showStatus(row, outcome.status, explain(outcome));
+    if (outcome.status === "unknown") {
+      console.warn(outcome.reason); // The user does not see it, because a gateway can choose its words.
+      find("button", row).hidden = !outcome.resolvable;
+      find("button", row).onclick = () => {
+        this.showWaiting(note);
+        void this.client.resolve(outcome.envelope);
+      };
     }
+    if (outcome.status !== "succeeded") return;
+    const command: Command = JSON.parse(payload);
+    if (!("lot" in command)) return;
+    this.#unsettled.set(row, { lot: command.lot, number: Number(outcome.value) });
+    this.changed();
+  }
+
+  /** Resolves the envelopes that the page of release 0.7 has left in localStorage. A new page does not need this. */
+  resolveOlder(deployment: string): void {
+    const prefix = `${deployment} ${this.client.user} `;
+    for (const [key, text] of Object.entries<string>(localStorage)) {
+      if (key.startsWith(prefix)) void this.#resolveOlder(key, key.slice(prefix.length), text);
+    }
+  }
+
+  async #resolveOlder(key: string, id: string, text: string): Promise<void> {
+    try {
+      const { label, envelope } = JSON.parse(text);
+      const note = `${id} ${label}`;
+      this.showWaiting(note);
+      const outcome = await this.client.resolve(envelope, { note });
+      if (outcome.status === "unknown" && outcome.resolvable) return;
+    } catch {
+      showStatus(rowOf(`${id} An earlier offer or bid`), "unknown", "Its record is damaged. It may have taken effect.");
+    }
+    localStorage.removeItem(key);
   }
 
   /** Reads the settlements of the bids that were pending. */
   async refresh(): Promise<void> {
     for (const [row, { lot, number }] of this.#unsettled) {
       const signal = AbortSignal.timeout(30_000);
-      for await (const bid of this.client.records<Bid>({ lot, descending: true }, { signal })) {
+      for await (const bid of this.client.records<Bid>({ lot, descending: true }, { signal, anonymous: true })) {
         if (bid.key.number !== number) continue;
         show(".settlement", settlements[bid.status], row);
         if (bid.status !== "pending") this.#unsettled.delete(row);
@@ -72,30 +83,16 @@ export class Operations {
       }
     }
   }
-
-  async #resolve(op: Operation, envelope: Uint8Array | string): Promise<void> {
-    showStatus(op.row, "sending", "Asking for the outcome again.");
-    this.#report(op, await this.client.resolve(envelope));
-  }
-
-  #report(op: Operation, outcome: Outcome): void {
-    showStatus(op.row, outcome.status, explain(outcome));
-    if (outcome.status === "unknown") {
-      console.warn(outcome.reason); // The user does not see it, because a gateway can choose its words.
-      find("button", op.row).onclick = () => this.#resolve(op, outcome.envelope);
-      if (outcome.resolvable) return;
-    }
-    localStorage.removeItem(op.key);
-    if (outcome.status === "succeeded" && "lot" in op.command) {
-      this.#unsettled.set(op.row, { lot: op.command.lot, number: Number(outcome.value) });
-      this.changed();
-    }
-  }
 }
 
-function addRow(label: string): HTMLElement {
+/** Finds or adds the row of an operation, whose note has an id, a space and a label. */
+function rowOf(note: string): HTMLElement {
+  const [id, ...label] = note.split(" ");
+  const existing = document.getElementById(`operation-${id}`);
+  if (existing) return existing;
   const row = newRow("#operation");
-  show("h3", label, row);
+  row.id = `operation-${id}`;
+  show("h3", label.join(" "), row);
   find("#operations").prepend(row);
   return row;
 }
@@ -104,7 +101,7 @@ function showStatus(row: HTMLElement, status: Outcome["status"] | "sending" | "u
   row.className = status;
   show(".status", status, row);
   show(".note", note, row);
-  find("button", row).hidden = status !== "unknown";
+  find("button", row).hidden = true;
 }
 
 function explain(outcome: Outcome): string {

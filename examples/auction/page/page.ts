@@ -1,5 +1,5 @@
-import { browserSigner, Client } from "twothirds-verifier";
-import { find, messageOf, onSubmit, show } from "./dom.js";
+import { browserSigner, Client, type PendingOptions } from "twothirds-verifier";
+import { find, messageOf, onSubmit, show, whileVisible } from "./dom.js";
 import { Lots } from "./lots.js";
 import { Operations } from "./operations.js";
 
@@ -14,12 +14,16 @@ async function main(): Promise<void> {
   const response = await fetch("settings.json");
   const { gateways, deployment, genesis }: Settings = await response.json();
   const signer = await browserSigner("auction");
-  const client = new Client({ gateways, deployment, genesis, proveReads: true, signer, timeout: 15_000 });
+  const pending: PendingOptions = {
+    onRestore: ({ note }) => operations.showWaiting(note),
+    onOutcome: (outcome, operation) => operations.showOutcome(outcome, operation),
+  };
+  const client = new Client({ gateways, deployment, genesis, proveReads: true, signer, pending, timeout: 15_000 });
 
   const refresh = coalesce(() => Promise.all([lots.refresh(), operations.refresh()]));
-  const operations: Operations = new Operations(client, deployment, refresh);
+  const operations: Operations = new Operations(client, refresh);
   const lots: Lots = new Lots(client, operations, refresh);
-  operations.resolveSaved();
+  operations.resolveOlder(deployment);
   onSubmit(find("#offer"), () => {
     const title = find<HTMLInputElement>("#title").value;
     const reserve = find<HTMLInputElement>("#reserve").valueAsNumber;
@@ -28,13 +32,16 @@ async function main(): Promise<void> {
   show("#user", client.user.slice(0, 8));
   find("main").inert = false;
 
-  // The stream begins before the first read of the lots, so that the page misses no change.
-  const last = await retry(() => client.query<number>({ events: true }));
-  refresh();
-  for await (const event of client.events({ after: String(last) })) {
-    show("#news", `Latest: ${event.text}`);
+  refresh(); // The tab may be hidden from the start.
+  await whileVisible(async (signal) => {
+    // The stream begins before a read of the lots, so that the page misses no change.
+    const last = await retry(() => client.query<number>({ events: true }, { anonymous: true }));
     refresh();
-  }
+    for await (const event of client.events({ after: String(last), signal })) {
+      show("#news", `Latest: ${event.text}`);
+      refresh();
+    }
+  });
 }
 
 /** Repeats a read until it succeeds, and shows its error meanwhile. */

@@ -193,7 +193,8 @@ func TestAuctionPage(t *testing.T) {
 	bob.sees(".succeeded h3", "Bid of 800 for Cello")
 	bob.sees(".settlement", bidAccepted)
 	d.requireBids(t, 3, 1)
-	require.Zero(t, ask[int](t, bob.browser, `localStorage.length`))
+	bob.keepsNoEnvelope()
+	bob.resolvesOlderEnvelopes()
 
 	// The same query gives each user their own lots.
 	alice.click("#mine")
@@ -217,17 +218,46 @@ func (b bidder) discardsUnresolvableEnvelope() {
 	require.True(b.t, ask[bool](b.t, b.browser, rejectAll))
 	b.enter("#title", "Piano\r")
 	b.sees(".status", "unknown")
-	require.Zero(b.t, ask[int](b.t, b.browser, `localStorage.length`))
+	b.keepsNoEnvelope()
 }
 
-func (b bidder) cannotExportKey() {
-	const export = `(async () => {
-		const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
-		const database = await result(indexedDB.open("twothirds"));
-		const pair = await result(database.transaction("keys").objectStore("keys").get("auction"));
-		return crypto.subtle.exportKey("pkcs8", pair.privateKey).then(() => "exported", (error) => error.name);
-	})()`
-	got, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](export, chromedp.EvalAwaitPromise))
+// await runs the body of an asynchronous function that returns a string. It can call result for a request of IndexedDB.
+func (b bidder) await(body string) string {
+	const result = `const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));`
+	got, err := chromedp.Run(b.ctx, chromedp.Evaluate[string]("(async () => {"+result+body+"})()", chromedp.EvalAwaitPromise))
 	require.NoError(b.t, err)
+	return got
+}
+
+func (b bidder) keepsNoEnvelope() {
+	const count = `
+		const database = await result(indexedDB.open("twothirds-pending"));
+		return String(localStorage.length + await result(database.transaction("envelopes").objectStore("envelopes").count()));`
+	require.Eventually(b.t, func() bool { return b.await(count) == "0" }, time.Minute, 50*time.Millisecond)
+}
+
+// The page of release 0.7 has left an envelope and a damaged entry in localStorage.
+func (b bidder) resolvesOlderEnvelopes() {
+	url := b.await(loadKey + `
+		const hex = (bytes) => Array.from(new Uint8Array(bytes), (b) => b.toString(16).padStart(2, "0")).join("");
+		const { deployment } = await (await fetch("settings.json")).json();
+		const owner = deployment + " " + hex(await crypto.subtle.exportKey("raw", pair.publicKey));
+		const message = "twothirds-user-1 " + owner + " " + Date.now() + '000 {"title":"Harp"}';
+		const signature = await crypto.subtle.sign("Ed25519", pair.privateKey, new TextEncoder().encode(message));
+		localStorage[owner + " 1"] = JSON.stringify({ label: "Offer of Harp", envelope: message + " " + hex(signature) });
+		localStorage[owner + " 2"] = "{";
+		return location.href;`)
+	b.run(b.t, chromedp.Navigate(url))
+	b.sees(".succeeded h3", "Offer of Harp")
+	b.sees(".unknown h3", "An earlier offer or bid")
+	b.keepsNoEnvelope()
+}
+
+const loadKey = `
+	const database = await result(indexedDB.open("twothirds"));
+	const pair = await result(database.transaction("keys").objectStore("keys").get("auction"));`
+
+func (b bidder) cannotExportKey() {
+	got := b.await(loadKey + `return crypto.subtle.exportKey("pkcs8", pair.privateKey).then(() => "exported", (error) => error.name);`)
 	require.Equal(b.t, "InvalidAccessError", got)
 }

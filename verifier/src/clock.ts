@@ -1,0 +1,138 @@
+// Nonces and the expiries of queries come from the device's clock, which may be wrong. So the client asks the cluster for a
+// lower bound of each. It waits only briefly, because older replicas have no answer, and it still takes a late one.
+
+import { GatewayError } from "./http.js";
+import { within } from "./wait.js";
+
+/** Asks the questions that package state answers itself. */
+export interface Questions {
+  /** Returns the number in the answer. It throws a permanent GatewayError if the cluster has none up to max. */
+  readonly ask: (question: string, max: bigint) => Promise<bigint>;
+  /** Whether answers have proofs. If not, one that is far ahead of the clock is ignored. */
+  readonly proved: boolean;
+  /** For how many milliseconds a call waits for an answer. */
+  readonly patience: number;
+}
+
+const day = 86_400_000;
+/** Following a higher nonce, which somebody has chosen by hand, would leave the key too few. */
+const answerMax = 2n ** 63n - 1n;
+
+/**
+ * All nonces of a client have the same remainder by this number, its lane, so clients in different lanes never share one.
+ * A lane has 4,000 nonces a second. With more lanes, the nonces of a busy client would run ahead of the clock.
+ */
+const lanes = 250;
+/** The clients of one program take the lanes in turn, from a random start. */
+let lastLane: number | undefined;
+
+function nextLane(): number {
+  lastLane ??= Math.floor(Math.random() * lanes);
+  lastLane = (lastLane + 1) % lanes;
+  return lastLane;
+}
+
+/** In a browser, a Web Lock reserves the lane among all tabs until this one closes. */
+async function claimLane(user: string): Promise<number> {
+  const first = nextLane();
+  if (!globalThis.isSecureContext || !globalThis.navigator?.locks) return first;
+  for (let i = 0; i < lanes; i++) {
+    const lane = (first + i) % lanes;
+    const locked = await tryLock(`twothirds lane ${lane} of ${user}`);
+    if (locked) return lane;
+  }
+  return first;
+}
+
+function tryLock(name: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const hold = (lock: Lock | null) => {
+      resolve(lock !== null);
+      return lock && new Promise(() => {});
+    };
+    navigator.locks.request(name, { ifAvailable: true }, hold).catch(() => resolve(false));
+  });
+}
+
+/** Chooses a user's nonces: the time in microseconds, unless a nonce that high is known. */
+export class Nonces {
+  #highest = 0n;
+  #lane: number | undefined;
+  #stale = true;
+  #asking = false;
+
+  constructor(
+    readonly user: string,
+    readonly questions: Questions,
+  ) {}
+
+  /** Reports whether next may be called now. If not, the first such call's wake is called within a bounded time. */
+  ready(wake: () => void): boolean {
+    if (this.#stale && !this.#asking) void this.#refresh().then(wake);
+    return !this.#asking;
+  }
+
+  next(): bigint {
+    this.exceed(BigInt(Date.now()) * 1000n);
+    const step = BigInt(lanes);
+    const nonce = this.#highest - (this.#highest % step) + BigInt(this.#lane ?? 0);
+    this.#highest = nonce > this.#highest ? nonce : nonce + step;
+    return this.#highest;
+  }
+
+  exceed(nonce: bigint): void {
+    if (nonce > this.#highest) this.#highest = nonce;
+  }
+
+  /** Makes the next new operation ask for the user's highest nonce again. */
+  invalidate(): void {
+    this.#stale = true;
+  }
+
+  async #refresh(): Promise<void> {
+    this.#asking = true;
+    this.#lane ??= await claimLane(this.user);
+    await within(this.questions.patience, this.#ask()).catch(() => {});
+    this.#stale = false;
+    this.#asking = false;
+  }
+
+  async #ask(): Promise<void> {
+    const { ask, proved } = this.questions;
+    try {
+      const max = proved ? answerMax : BigInt(Date.now() + 36_525 * day) * 1000n;
+      this.exceed(await ask(`nonce ${this.user}`, max));
+    } catch (error) {
+      const refused = error instanceof GatewayError && error.permanent;
+      if (!refused) this.invalidate();
+    }
+  }
+}
+
+/** The device's clock, unless the cluster's agreed time is known to be later. */
+export class Clock {
+  /** The agreed time minus performance.now(), which stays right when somebody corrects the device's clock. */
+  #origin = -Infinity;
+  #asking: Promise<void> | undefined;
+
+  constructor(readonly questions: Questions) {}
+
+  /** Returns the seconds since 1970. */
+  now(): number {
+    return Math.floor(Math.max(Date.now(), this.#origin + performance.now(), 0) / 1000);
+  }
+
+  /** Asks for the agreed time. Concurrent calls share one question. */
+  async refresh(): Promise<void> {
+    this.#asking ??= within(this.questions.patience, this.#ask()).catch(() => {});
+    await this.#asking;
+    this.#asking = undefined;
+  }
+
+  async #ask(): Promise<void> {
+    const { ask, proved } = this.questions;
+    const max = proved ? answerMax : BigInt(Date.now() + 2 * day) / 1000n;
+    const seconds = await ask("time", max);
+    this.#origin = Number(seconds) * 1000 - performance.now();
+  }
+}

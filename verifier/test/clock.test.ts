@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Nonces } from "../src/clock.js";
+import { coded, genesis, prove } from "./forge.js";
+import { connect, problem } from "./mock.js";
+import { day, isOperation, nonceIn, Simulation, signer } from "./simulation.js";
+
+const start = (options = {}) => connect(["http://localhost"], { signer, ...options });
+
+test("a client asks for the highest nonce at first and after too-old, and never signs again", async (t) => {
+  const sim = new Simulation(t);
+  const client = start();
+  const statuses = [];
+  for (const ahead of [day, 0, 2 * day, 0]) {
+    sim.crowd(ahead);
+    const outcome = await sim.run(client.submit("pay"));
+    statuses.push(outcome.status);
+  }
+  assert.deepEqual(statuses, ["succeeded", "succeeded", "unknown", "succeeded"]);
+  assert.deepEqual(sim.requests.map(isOperation), [false, true, true, true, false, true]);
+});
+
+test("a client does not wait for a late answer, but takes it", async (t) => {
+  const sim = new Simulation(t);
+  sim.crowd(day);
+  sim.gateway = (body) => (isOperation(body) ? { text: "+" } : sim.sleep(10_000).then(() => sim.serve(body)));
+  const client = start();
+  await sim.run(client.submit("pay"));
+  await sim.run(client.submit("pay"));
+  const ahead = sim.requests.filter(isOperation).map((body) => nonceIn(body) > (sim.now + day / 2) * 1000);
+  assert.deepEqual(ahead, [false, true]);
+});
+
+const claims = [
+  { name: "over 100 years ahead without a genesis", nonce: 10n ** 16n, signers: 0, believed: false },
+  { name: "with too few signatures", nonce: 2n * 10n ** 15n, signers: 2, believed: false },
+  { name: "with a proof", nonce: 10n ** 16n, signers: 3, believed: true },
+  { name: "that leaves too few others", nonce: 2n ** 63n, signers: 3, believed: false },
+];
+
+for (const { name, nonce, signers, believed } of claims) {
+  test(`a highest nonce ${name} is ${believed ? "believed" : "ignored"}`, async (t) => {
+    const sim = new Simulation(t);
+    sim.gateway = (body, url) => {
+      if (isOperation(body)) return problem(403, "rejected");
+      const text = `${body} ${nonce}`;
+      const challenge = Buffer.from(url.searchParams.get("challenge") ?? "", "hex");
+      return { text, proof: prove({ challenge, query: Buffer.from(body), answer: coded(0, text) }, signers) };
+    };
+    await sim.run(start(signers ? { genesis } : {}).submit("pay"));
+    assert.equal(sim.requests.length, 2);
+    assert.equal(nonceIn(sim.requests[1] ?? "") > nonce, believed);
+  });
+}
+
+test("a slow clock costs one question, and its correction does not prolong queries", async (t) => {
+  const sim = new Simulation(t);
+  const client = start();
+  for (const skew of [-day, -day, 0]) {
+    sim.skew = skew;
+    sim.now += 3_600_000;
+    assert.equal(await sim.run(client.query("balance")), 1);
+  }
+  assert.equal(sim.requests.length, 5);
+  assert.ok(Number(sim.requests[4]?.split(" ")[3]) <= sim.now / 1000 + 300);
+
+  sim.skew = -3 * day;
+  await assert.rejects(sim.run(start().query("balance")), /has expired/);
+});
+
+test("two busy clients neither share a nonce nor outrun the clock", async (t) => {
+  const sim = new Simulation(t);
+  const sources = [0, 1].map(() => new Nonces("user", { ask: async () => 0n, proved: true, patience: 1 }));
+  for (const source of sources) source.ready(() => {});
+  await sim.run();
+
+  const nonces = new Set<bigint>();
+  for (let i = 0; i < 4000; i++) {
+    if (i % 4 === 0) sim.now++;
+    for (const source of sources) nonces.add(source.next());
+  }
+  assert.equal(nonces.size, 8000);
+  assert.ok([...nonces].every((nonce) => nonce <= (sim.now + 1) * 1000));
+});

@@ -1,0 +1,109 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { test } from "node:test";
+import { type ClientOptions, keySigner, type Outcome, type PendingOperation } from "../src/index.js";
+import { connect, problem } from "./mock.js";
+import { Simulation, signer } from "./simulation.js";
+
+const down = () => problem(503, "unavailable");
+
+function start(store = new Map<string, string>(), options: Partial<ClientOptions> = {}) {
+  const seen: string[] = [];
+  const onOutcome = ({ status }: Outcome, { payload, note }: PendingOperation) =>
+    seen.push(`${status}/${payload}/${note}`);
+  const client = connect(["http://localhost"], { signer, pending: { store, onOutcome }, ...options });
+  return { client, seen, store };
+}
+
+/** Runs a call while the gateway has a fault, and forgets its requests. */
+async function during<T>(sim: Simulation, fault: Simulation["gateway"], call: () => Promise<T>): Promise<T> {
+  sim.gateway = fault;
+  const result = await sim.run(call());
+  sim.gateway = (body) => sim.serve(body);
+  sim.requests.length = 0;
+  return result;
+}
+
+test("a restart resolves the user's envelopes, and reports a damaged one", async (t) => {
+  const sim = new Simulation(t);
+  const { client, store } = start();
+  await during(sim, down, () => Promise.all([client.submit("pay 1"), client.submit("pay 2", { note: "rent" })]));
+  store.set([...store.keys()][0] ?? "", "{");
+
+  const stranger = start(store, { signer: keySigner(randomBytes(32)) });
+  const { seen } = start(store);
+  await sim.run();
+  assert.deepEqual(seen, ["unknown//", "succeeded/pay 2/rent"]);
+  assert.deepEqual(stranger.seen, []);
+  assert.equal(store.size, 0);
+});
+
+test("a withdrawal outlasts a rejection and a restart", async (t) => {
+  const sim = new Simulation(t);
+  const { client, store } = start();
+  const { envelope } = await during(sim, down, () => client.submit("pay"));
+  const reject = () => problem(403, "rejected");
+  await during(sim, reject, () => client.withdraw(envelope));
+
+  const { seen } = start(store);
+  await sim.run();
+  assert.deepEqual(seen, ["refused/pay/"]);
+  assert.deepEqual(sim.sent, ["twothirds-withdrawal"]);
+});
+
+test("a withdrawal says which of the two has won, also without a store", async (t) => {
+  const sim = new Simulation(t);
+  const { client } = start(undefined, { pending: undefined });
+  const executed = await sim.run(client.submit("pay"));
+  const late = await sim.run(client.withdraw(executed.envelope));
+  assert.equal(late.status, "succeeded");
+
+  const { envelope } = await during(sim, down, () => client.submit("pay"));
+  const leaveUnused = () => ({ text: "-signed: the signature is invalid" });
+  const unsure = await during(sim, leaveUnused, () => client.withdraw(envelope));
+  assert.ok(unsure.status === "unknown" && unsure.resolvable);
+
+  const won = await sim.run(client.withdraw(envelope));
+  assert.ok(won.status === "refused" && won.withdrawn);
+  assert.deepEqual(sim.sent, ["twothirds-withdrawal"]);
+});
+
+test("a tab does not send an envelope that another has dropped", async (t) => {
+  const sim = new Simulation(t);
+  const { client, store } = start();
+  await during(sim, down, () => client.submit("pay 1"));
+  const reject = () => problem(403, "rejected");
+  await during(sim, reject, async () => start(store));
+
+  await sim.run(client.submit("pay 2"));
+  assert.ok(!sim.sent.includes("pay 1"));
+});
+
+test("a wrong token at any gateway leaves an envelope resolvable", async (t) => {
+  const sim = new Simulation(t);
+  sim.gateway = (_, url) => (url.port === "1" ? problem(413, "too-large") : problem(401, "unauthorized"));
+  const outcome = await sim.run(connect(["http://localhost:1", "http://localhost:2"]).submit("pay"));
+  assert.ok(outcome.status === "unknown" && outcome.resolvable);
+});
+
+test("onOutcome may wait for another operation", async (t) => {
+  const sim = new Simulation(t);
+  const first = start();
+  await during(sim, down, () => first.client.submit("pay 1"));
+  const began = sim.now;
+
+  const onOutcome = async (_: Outcome, { payload }: PendingOperation): Promise<void> => {
+    if (payload === "pay 1") await client.submit("pay 2");
+  };
+  const { client } = start(undefined, { pending: { store: first.store, onOutcome } });
+  await sim.run();
+  assert.deepEqual(sim.sent, ["pay 1", "pay 2"]);
+  assert.ok(sim.now - began < 30_000, "a timeout has passed in virtual time");
+});
+
+test("the option pending is never ignored", () => {
+  const onOutcome = () => {};
+  for (const pending of [true, null, { onOutcome }, { onOutcome, store: {} }]) {
+    assert.throws(() => start(undefined, Object({ pending })), TypeError);
+  }
+});
