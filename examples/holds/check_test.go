@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup/setuptest"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
 )
 
@@ -47,6 +49,24 @@ func TestCheckTriesTheInitialData(t *testing.T) {
 		require.Contains(t, out.String(), c.says)
 		require.Equal(t, before, files(t))
 	}
+}
+
+// The flag --dev founds no cluster that its first block would stop.
+func TestDevelopmentClusterNeedsItsInitialData(t *testing.T) {
+	t.Chdir(t.TempDir())
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	program := cli.Program{Open: state.Opener(rules)}
+	program.Started = append(program.Started, func(*pbft.Replica, pbft.Application) { cancel() })
+	var out strings.Builder
+	root := program.Command("holds", new(flag.FlagSet))
+	root.SetErr(&out)
+
+	status := cli.Run(ctx, root, []string{"--dev"})
+
+	require.Equal(t, cli.ExitUsage, status)
+	require.Contains(t, out.String(), "--initial-data")
+	require.Equal(t, []string{"."}, files(t))
 }
 
 // files lists everything below the working directory.

@@ -10,11 +10,13 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
 	"github.com/twothirds-bft/twothirds/internal/base/loopback"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 const developmentHelp = `This replica is for development, and tolerates no fault.
   Connect:     twothirds.Dial(%q, client.Config{})
+  Gateway:     twothirds key --out http.pem; twothirds http-gateway --key http.pem --genesis %[1]q
   Status:      http://%s/status
   Start over:  stop it and delete %s
 `
@@ -47,12 +49,31 @@ func (o *nodeFlags) writeDevelopmentCluster(dir, listen, admin string) error {
 	if err := durable.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
+	o.founded = true
 	cluster := setup.Testnet{
 		Dir: dir, Listen: []configfile.Address{configfile.Address(listen)}, Admin: []configfile.Address{configfile.Address(admin)},
 		Interval: 128, Level: message.NewestLevel(), InitialData: o.initialData,
 	}
 	if err := cluster.Write(); err != nil {
 		return errors.Join(err, os.RemoveAll(dir))
+	}
+	return nil
+}
+
+var errInitialData = errors.New("if the rules need initial data, pass it with --initial-data FILE")
+
+// checkDevelopment tries the first migration of a new cluster, which would otherwise fail only with the first operation.
+func (o *nodeFlags) checkDevelopment(cfg pbft.Config, initialData string) error {
+	if warning := editionWarning(cfg.Application, initialData); warning != "" {
+		cfg.Logger.Warn("the application should adopt an edition", "why", warning)
+	}
+	store, ok := setup.StoreOf(cfg.Application)
+	if !ok || !o.founded {
+		return nil
+	}
+	o.founded = false
+	if err := store.TryInitialData(initialData); err != nil {
+		return fmt.Errorf("%w; %w", err, errInitialData)
 	}
 	return nil
 }

@@ -52,6 +52,7 @@ type nodeFlags struct {
 	initialData             string
 	bootstrap, learn, check bool
 	logging                 LogFlags
+	founded                 bool                      // this start has created the cluster of --dev
 	adjust                  []func(*setup.Node) error // what the hooks have returned
 }
 
@@ -155,8 +156,8 @@ func (p *Program) run(cmd *cobra.Command, n *setup.Node, o *nodeFlags) error {
 		}
 		cfg.Context, cfg.Bootstrap, cfg.Learn, cfg.Logger = ctx, o.bootstrap, o.learn, cmp.Or(cfg.Logger, log)
 		if o.dev != "" { // before the start, because the rules are never called concurrently
-			if warning := editionWarning(cfg.Application, n.Genesis.InitialData); warning != "" {
-				cfg.Logger.Warn("the application should adopt an edition", "why", warning)
+			if err := o.checkDevelopment(cfg, n.Genesis.InitialData); err != nil {
+				return cfg, err
 			}
 		}
 		if _, ok := cfg.Application.(pbft.Snapshotter); ok && n.Settings.Keep == 0 && cfg.KeepBytes == 0 {
@@ -177,6 +178,8 @@ func (p *Program) run(cmd *cobra.Command, n *setup.Node, o *nodeFlags) error {
 		return &ExitError{ExitFailed, errors.Join(err, closing).Error()}
 	}
 	switch {
+	case errors.Is(err, errInitialData): // the new cluster has no block, and would refuse other data
+		return Usage(errors.Join(err, os.RemoveAll(o.dev)))
 	case errors.Is(err, pbft.ErrRemoved):
 		return removed(n)
 	case err != nil && !running:
