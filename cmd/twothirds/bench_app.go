@@ -71,6 +71,7 @@ var benchFlagRules = []struct{ flag, excludes, needs string }{
 	{"setup", "", "ops"},
 	{"sign-for", "", "ops"},
 	{"users", "", "sign-for"},
+	{"admin-key", "", "sign-for"},
 	{"client-key", "", "genesis"},
 	{"congestion", "", "namespaces"},
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/lab/refusals"
+	"github.com/twothirds-bft/twothirds/state/signed"
 )
 
 // A Setup submits at most setupBatch operations together, and fails if they take longer than setupPatience.
@@ -57,8 +58,12 @@ func (s Setup) submit(ctx context.Context, c submitter, line []byte) (*refusals.
 	if err != nil {
 		return nil, err
 	}
+	size := setupBatch
+	if s.Users.byAdmin(line) {
+		size = signed.Window // with more in flight, some nonces of that one key could become too old
+	}
 	counter := new(refusals.Counter)
-	for batch := range slices.Chunk(ops, setupBatch) {
+	for batch := range slices.Chunk(ops, size) {
 		attempt, cancel := context.WithTimeout(ctx, setupPatience)
 		results, errs := c.DoAll(attempt, batch)
 		cancel()
@@ -79,8 +84,12 @@ func (s Setup) operations(line []byte) (ops [][]byte, _ error) {
 	if s.Users == nil {
 		return [][]byte{line}, nil
 	}
+	sign := s.Users.sign
+	if s.Users.byAdmin(line) {
+		sign = s.Users.signAsAdmin
+	}
 	for user := range s.Users.keys {
-		op, err := s.Users.sign(line, user)
+		op, err := sign(line, user)
 		if err != nil {
 			return nil, err
 		}

@@ -7,10 +7,13 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/state/signed"
 )
+
+const adminPrefix = "{admin}"
 
 // Lines returns the next line of an input, as Source.Next does.
 type Lines = func(context.Context) ([]byte, error)
@@ -23,6 +26,9 @@ type Lines = func(context.Context) ([]byte, error)
 type Users struct {
 	// Verbatim disables the placeholders, which binary data may contain by chance.
 	Verbatim bool
+	// Admin, if set, signs the lines of a Setup that begin with {admin}. It also enables the placeholders {key} for the user's
+	// public key, and {next-key} for that of the next user.
+	Admin crypto.Signer
 
 	deployment string
 	keys       []*crypto.PrivateKey
@@ -77,6 +83,24 @@ func (u *Users) fill(line []byte, user int, n uint64) []byte {
 	if u.Verbatim {
 		return line
 	}
+	if u.Admin != nil {
+		line = bytes.ReplaceAll(line, []byte("{key}"), u.publicKey(user))
+		line = bytes.ReplaceAll(line, []byte("{next-key}"), u.publicKey((user+1)%len(u.keys)))
+	}
 	line = bytes.ReplaceAll(line, []byte("{user}"), []byte(strconv.Itoa(user+1)))
 	return bytes.ReplaceAll(line, []byte("{n}"), []byte(strconv.FormatUint(n, 10)))
+}
+
+func (u *Users) publicKey(user int) []byte { return []byte(crypto.FormatPublic(u.keys[user].Public())) }
+
+// byAdmin reports whether the administrator signs a line of a Setup.
+func (u *Users) byAdmin(line []byte) bool {
+	return u != nil && u.Admin != nil && bytes.HasPrefix(line, []byte(adminPrefix))
+}
+
+// signAsAdmin fills in such a line for a user. The key may have been used before, so its nonces come from the clock.
+func (u *Users) signAsAdmin(line []byte, user int) ([]byte, error) {
+	n := u.last.Add(1)
+	payload := bytes.TrimLeft(line[len(adminPrefix):], " ")
+	return signed.Sign(u.Admin, u.deployment, uint64(time.Now().UnixMicro())+n, u.fill(payload, user, n))
 }

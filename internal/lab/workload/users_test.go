@@ -104,3 +104,19 @@ func TestSetup(t *testing.T) {
 		})
 	}
 }
+
+func TestAdministratorGivesToEachUser(t *testing.T) {
+	s := Setup{Users: newUsers(t, 2)}
+	s.Users.Admin = newUsers(t, 1).keys[0]
+
+	ops, err := s.operations([]byte("{admin} give {key} before {next-key}"))
+
+	require.NoError(t, err)
+	require.Len(t, ops, 2)
+	for i, op := range ops {
+		e, err := signed.Parse(op)
+		require.NoError(t, err)
+		require.Equal(t, s.Users.Admin.Public(), e.User)
+		require.Equal(t, fmt.Sprintf("give %x before %x", s.Users.keys[i].Public(), s.Users.keys[1-i].Public()), string(e.Payload))
+	}
+}
