@@ -2,6 +2,7 @@ package httpgateway
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -107,6 +108,12 @@ func TestFailedQueries(t *testing.T) {
 			r.send(queries, "a").fails(want)
 		}
 	})
+}
+
+// The TypeScript client finds the application's reason after these words.
+func TestDetailOfARefusalIsPinned(t *testing.T) {
+	p := explain(fmt.Errorf("%w: no account", client.ErrQuery))
+	require.Equal(t, "client: the query failed: no account", p.Detail)
 }
 
 func TestKeysSurviveACrash(t *testing.T) {
