@@ -29,8 +29,8 @@ export async function follow(url, after, onEvent, onStatus) {
       // An EventSource hides the status, which tells a lost cursor from a proxy without its gateway.
       const response = await fetch(source.url).catch(() => Response.error());
       if ([400, 401, 403, 404, 410, 501].includes(response.status)) {
-        const problem = await response.json().catch(() => ({ detail: `status ${response.status}` }));
-        throw new Error(problem.detail, { cause: problem });
+        const problem = await response.json().catch(() => null);
+        if (problem?.type?.startsWith("/problems/")) throw new Error(problem.detail, { cause: problem });
       }
       await response.body?.cancel().catch(() => {});
     }

@@ -114,9 +114,10 @@ func (s *site) startGateway(flags ...string) *harness.Process {
 	return s.start("gateway.out", s.path("twothirds"), append(args, flags...)...)
 }
 
-// startProxy runs the shipped configuration, with only its addresses and paths replaced.
-func (s *site) startProxy(nginx string) {
-	shipped := readText(s.t, "../../../deploy/nginx/twothirds.conf")
+// startProxy runs the shipped configuration, with only its addresses and paths replaced. The edits are pairs of an old
+// and a new text.
+func (s *site) startProxy(nginx string, edits ...string) {
+	shipped := strings.NewReplacer(edits...).Replace(readText(s.t, "../../../deploy/nginx/twothirds.conf"))
 	for from, to := range map[string]string{"listen 443": "listen " + s.proxy, "127.0.0.1:7380": s.gateway, "/etc/twothirds": s.dir} {
 		require.Contains(s.t, shipped, from)
 		shipped = strings.ReplaceAll(shipped, from, to)
