@@ -3,6 +3,7 @@ package client_test
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -46,6 +47,7 @@ func TestOrderedReadWaitsForSigners(t *testing.T) {
 		cfg.Application = &restless{oracle: oracle{id: cfg.Self}}
 	}, func(t *testing.T, f *fleet) {
 		f.admin.works(t)
+		synctest.Wait()
 
 		f.certified(f.admin, "")
 
