@@ -27,13 +27,9 @@ var lasting = []error{client.ErrClosed, client.ErrRejected, client.ErrTooLarge, 
 // errDeployment does not wrap signed.ErrDeployment, which callers would take for a refusal.
 var errDeployment = errors.New("this cluster belongs to another deployment, so it cannot tell the outcome")
 
-// errSigner stands for the refusals that leave the nonce of a withdrawal unused.
-var errSigner = errors.New("the signer has made an invalid withdrawal")
-
 // call is one envelope until its outcome is known.
 type call struct {
 	envelope []byte
-	saved    bool                  // the caller may have stored the envelope
 	repeated bool                  // the envelope may have been submitted before
 	obstacle atomic.Pointer[error] // of the last submission that has failed
 
@@ -67,7 +63,7 @@ func (x *call) ended() bool {
 }
 
 // gaveUp reports whether the call has ended without an outcome.
-func (x *call) gaveUp() bool { return x.ended() && (isUnknown(x.err) || errors.Is(x.err, ErrNotSent)) }
+func (x *call) gaveUp() bool { return x.ended() && isUnknown(x.err) }
 
 func (x *call) unknown(cause error) error {
 	return &UnknownOutcomeError{Envelope: bytes.Clone(x.envelope), Err: cause}
@@ -93,8 +89,6 @@ func (x *call) settle(c cluster) ([]byte, error) {
 	switch {
 	case isUnknown(err):
 		return nil, err
-	case errors.Is(err, signed.ErrSignature), errors.Is(err, signed.ErrMalformed):
-		return nil, x.unknown(errSigner)
 	case errors.Is(err, ErrTaken): // the nonce is used, so a repeat only tells the outcome
 		return x.submit(context.Background(), c, x.envelope)
 	}
@@ -109,8 +103,6 @@ func (x *call) submit(ctx context.Context, c cluster, envelope []byte) ([]byte, 
 		switch {
 		case err == nil:
 			return x.decode(envelope, encoded)
-		case errors.Is(err, client.ErrTooLarge) && !x.repeated && !x.saved:
-			return nil, notSent(err)
 		case ctx.Err() != nil, slices.ContainsFunc(lasting, func(target error) bool { return errors.Is(err, target) }):
 			return nil, x.unknown(err)
 		}

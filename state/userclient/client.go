@@ -23,7 +23,10 @@ import (
 	"github.com/twothirds-bft/twothirds/state/signed"
 )
 
-var errForeign = errors.New("the envelope is damaged, or belongs to another user or deployment")
+var (
+	errForeign = errors.New("the envelope is damaged, or belongs to another user or deployment")
+	errSigner  = errors.New("the signer has made an invalid withdrawal")
+)
 
 // cluster has the methods of client.Client that this package needs.
 type cluster interface {
@@ -77,7 +80,11 @@ func (c *Client) SaveAndDo(ctx context.Context, payload []byte, save func(envelo
 		return nil, err
 	}
 	go c.run(x)
-	return c.await(ctx, x)
+	value, err := c.await(ctx, x)
+	if save == nil && errors.Is(err, client.ErrTooLarge) && !x.repeated { // the call has ended, and nobody has its envelope
+		return nil, notSent(errors.Unwrap(err))
+	}
+	return value, err
 }
 
 // prepare admits a call to the window, and gives it its envelope. save may be nil.
@@ -97,7 +104,6 @@ func (c *Client) prepare(ctx context.Context, x *call, payload []byte, save func
 		return notSent(err)
 	}
 	if save != nil {
-		x.saved = true
 		err = save(bytes.Clone(envelope))
 	}
 	if err != nil {
@@ -127,7 +133,8 @@ func (c *Client) Resolve(ctx context.Context, envelope []byte) ([]byte, error) {
 
 // Withdraw tries to keep an envelope of this user from being executed, by using its nonce for [signed.Withdrawal]. It
 // returns the envelope's outcome as [Client.Resolve] does. That is [ErrWithdrawn] if the withdrawal came first, and otherwise
-// the operation's own value or refusal. A copy that is already in flight can still come first.
+// the operation's own value or refusal. A copy that is already in flight can still come first, even after an outage,
+// because client.Client retransmits each request that it has begun to send.
 //
 // If the outcome is unknown, keep the envelope and call Withdraw again, also after a restart, when Resolve would execute it.
 func (c *Client) Withdraw(ctx context.Context, envelope []byte) ([]byte, error) {
@@ -138,6 +145,9 @@ func (c *Client) Withdraw(ctx context.Context, envelope []byte) ([]byte, error) 
 	withdrawal, err := signed.Sign(c.key, c.deployment, nonce, []byte(signed.Withdrawal))
 	if err != nil {
 		return nil, &UnknownOutcomeError{Envelope: envelope, Err: err}
+	}
+	if _, err := c.nonceOf(withdrawal); err != nil { // its refusal would leave the nonce unused
+		return nil, &UnknownOutcomeError{Envelope: envelope, Err: errSigner}
 	}
 	x, found := c.window.findOrInherit(envelope, nonce)
 	x.withdraw(withdrawal)

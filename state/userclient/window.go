@@ -78,11 +78,16 @@ func (w *window) admit(ctx context.Context, x *call) (uint64, error) {
 	return w.highest, nil
 }
 
-// setEnvelope makes an admitted call known to findOrInherit.
+// setEnvelope makes an admitted call known to findOrInherit. The call joins a withdrawal that began during its save.
 func (w *window) setEnvelope(x *call, envelope []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	x.envelope = envelope
+	for _, other := range w.inherited {
+		if withdrawal := other.withdrawal.Load(); withdrawal != nil && slices.Equal(other.envelope, envelope) {
+			x.withdraw(*withdrawal)
+		}
+	}
 }
 
 // admitInherited waits for a place, because the call's nonce may be higher than those in the span.
