@@ -157,6 +157,20 @@ func TestHugeValueHidesNoOthers(t *testing.T) {
 	require.Equal(t, "1.1", r.find("pay.to<0.8", 0, 2))
 }
 
+func TestZerosDoNotChangeANumber(t *testing.T) {
+	for _, pattern := range []string{
+		"0.1~", "-~5.5~", "+~9007199254740993", "~" + strings.Repeat("7", 100), "~", "5.~E-~400", ".5~e+400",
+		"0x~9p0", "--~5", "~5e", "1.~.1", "e~", "~_1",
+	} {
+		want, valid := parseNumber(strings.ReplaceAll(pattern, "~", "0"))
+
+		got, ok := parseNumber(strings.ReplaceAll(pattern, "~", strings.Repeat("0", 2*digitsMax)))
+
+		require.Equal(t, valid, ok, pattern)
+		require.True(t, !valid || want.Cmp(got) == 0, pattern)
+	}
+}
+
 func TestEveryBoundApplies(t *testing.T) {
 	r := newRig(t)
 	r.add("5 6 70 71", "100000000000000000000 100000000000000000001")

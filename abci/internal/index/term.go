@@ -91,21 +91,42 @@ func (b bound) admits(n *big.Float) bool {
 }
 
 const (
-	// exactBytesMax bounds the numbers that package big parses, which takes quadratic time. A longer one is rounded to
-	// a float64, which may be infinite.
-	exactBytesMax = 512
+	// digitsMax bounds the numbers that package big parses, which takes quadratic time. No query has a longer one.
+	digitsMax = 512
 	// fractionBits is the precision that CometBFT gives to a fraction in a query.
 	fractionBits = 125
 )
 
 func parseNumber(text string) (*big.Float, bool) {
-	if len(text) > exactBytesMax {
-		f, err := strconv.ParseFloat(text, 64)
-		return big.NewFloat(f), !errors.Is(err, strconv.ErrSyntax)
+	if len(text) > digitsMax {
+		text = shorten(text)
 	}
 	if n, ok := new(big.Int).SetString(text, 10); ok {
 		return new(big.Float).SetInt(n), true
 	}
 	f, _, err := big.ParseFloat(text, 10, fractionBits, big.ToNearestEven)
 	return f, err == nil
+}
+
+// shorten keeps the first digitsMax significant digits of a decimal number. It returns "" for any other text.
+func shorten(text string) string {
+	mantissa, power := text, "0"
+	if i := strings.IndexAny(text, "eE"); i >= 0 {
+		mantissa, power = text[:i], text[i+1:]
+	}
+	exponent, err := strconv.ParseInt(power, 10, 32)
+	unsigned := strings.TrimLeft(mantissa, "+-")
+	sign := strings.TrimSuffix(mantissa, unsigned)
+	whole, fraction, _ := strings.Cut(unsigned, ".")
+	digits := whole + fraction
+	if err != nil || len(sign) > 1 || digits == "" || strings.TrimLeft(digits, "0123456789") != "" {
+		return ""
+	}
+	digits = strings.TrimLeft(digits, "0")
+	kept := digits[:min(len(digits), digitsMax)]
+	exponent += int64(len(digits) - len(kept) - len(fraction))
+	if exponent == 0 { // an integer is not rounded
+		return sign + "0" + kept
+	}
+	return fmt.Sprintf("%s0%se%d", sign, kept, exponent)
 }
