@@ -31,11 +31,11 @@ func TestSlowClockSignsQueriesByTheAgreedTime(t *testing.T) {
 	user := newClient(t, nil)
 	user.cluster = answering(func(query []byte) ([]byte, error) {
 		reads++
-		q, err := signed.ParseQuery(query)
+		q, _ := signed.ParseQuery(query)
 		switch {
-		case err != nil && older:
+		case string(query) == storequery.Time && older:
 			return nil, fmt.Errorf("%w: %s", client.ErrQuery, string(signed.ErrQueryMalformed))
-		case err != nil:
+		case string(query) == storequery.Time:
 			return storequery.Answer(query, agreed), nil
 		case q.Expires < agreed:
 			return nil, fmt.Errorf("%w: %s", client.ErrQuery, string(signed.ErrQueryExpired))
