@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -54,6 +55,7 @@ func (b *bench) addUsers(cmd *cobra.Command) (err error) {
 		}
 	}
 	if t.users.adminKey != "" && s.Users != nil {
+		s.Users.AdminNonce = uint64(time.Now().UnixMicro())
 		s.Users.Admin, err = crypto.LoadKey(t.users.adminKey)
 		if err != nil {
 			return fmt.Errorf("--admin-key: %w", err)

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync/atomic"
-	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/state/signed"
@@ -29,6 +28,8 @@ type Users struct {
 	// Admin, if set, signs the lines of a Setup that begin with {admin}. It also enables the placeholders {key} for the user's
 	// public key, and {next-key} for that of the next user.
 	Admin crypto.Signer
+	// AdminNonce is added to the nonces of Admin, whose key may have been used before.
+	AdminNonce uint64
 
 	deployment string
 	keys       []*crypto.PrivateKey
@@ -98,9 +99,9 @@ func (u *Users) byAdmin(line []byte) bool {
 	return u != nil && u.Admin != nil && bytes.HasPrefix(line, []byte(adminPrefix))
 }
 
-// signAsAdmin fills in such a line for a user. The key may have been used before, so its nonces come from the clock.
+// signAsAdmin fills in such a line for a user.
 func (u *Users) signAsAdmin(line []byte, user int) ([]byte, error) {
 	n := u.last.Add(1)
 	payload := bytes.TrimLeft(line[len(adminPrefix):], " ")
-	return signed.Sign(u.Admin, u.deployment, uint64(time.Now().UnixMicro())+n, u.fill(payload, user, n))
+	return signed.Sign(u.Admin, u.deployment, u.AdminNonce+n, u.fill(payload, user, n))
 }
