@@ -170,10 +170,21 @@ export class Outbox {
       await this.#write(entry);
       return await this.send(entry.envelope, signal);
     } catch (error) {
-      if (isFinal(unresolved(entry.envelope, error))) await this.#write(entry, true);
+      await this.#prepareDrop(entry, error);
       if (!signal.aborted) throw error;
     }
-    return this.#deliverWithdrawal(entry.envelope);
+    try {
+      return await this.#deliverWithdrawal(entry.envelope);
+    } catch (error) {
+      await this.#prepareDrop(entry, error);
+      throw error;
+    }
+  }
+
+  /** Marks the entry if the error tells the caller to drop it. If that fails, the store's error leaves it resolvable. */
+  async #prepareDrop(entry: Entry, error: unknown): Promise<void> {
+    const outcome = unresolved(entry.envelope, error);
+    if (isFinal(outcome)) await this.#write(entry, true);
   }
 
   /** Returns the outcome of the original, which is sent only when its nonce is known to be used. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { type ClientOptions, keySigner, type Outcome, type PendingOperation } from "../src/index.js";
-import { connect, problem } from "./mock.js";
+import { connect, problem, repeat } from "./mock.js";
 import { Simulation, signer } from "./simulation.js";
 
 const down = () => problem(503, "unavailable");
@@ -66,6 +66,19 @@ test("a withdrawal says which of the two has won, also without a store", async (
   const won = await sim.run(client.withdraw(envelope));
   assert.ok(won.status === "refused" && won.withdrawn);
   assert.deepEqual(sim.sent, ["twothirds-withdrawal"]);
+});
+
+test("an envelope stays resolvable while the store cannot record that it is dropped", async (t) => {
+  const sim = new Simulation(t);
+  const { client, store } = start();
+  const { envelope } = await during(sim, down, () => client.submit("pay"));
+  store.set = () => assert.fail("the disk is full");
+  sim.gateway = (body) => repeat(body, "too-old");
+
+  for (const call of ["resolve", "withdraw"] as const) {
+    const outcome = await sim.run(client[call](envelope));
+    assert.ok(outcome.status === "unknown" && outcome.resolvable, call);
+  }
 });
 
 test("a tab does not send an envelope that another has dropped", async (t) => {
