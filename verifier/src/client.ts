@@ -276,7 +276,7 @@ function provenBytes(answer: Answer): Bytes {
 function provenOutcome(trust: Trust, envelope: Bytes, proof: unknown): Outcome {
   if (typeof proof !== "string") throw new GatewayError("the response has no proof");
   const { result, block } = trust.result(proof, envelope);
-  return { ...decodeResult(envelope, result, block), proof };
+  return Object.assign(decodeResult(envelope, result, block), { proof });
 }
 
 function decodeNumber(question: string, answer: Bytes, max: bigint): bigint {

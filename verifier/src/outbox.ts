@@ -10,7 +10,7 @@ import type { Nonces } from "./clock.js";
 import { fieldsOf, nonceOf, signOperation } from "./envelope.js";
 import { GatewayError } from "./http.js";
 import type { AnySigner } from "./keys.js";
-import { isFinal, isTaken, NotSentError, type Outcome, unresolved } from "./outcome.js";
+import { isFinal, isTaken, NotSentError, type Outcome, remembered, unresolved } from "./outcome.js";
 import { idOf, type Journal, type PendingOperation } from "./pending.js";
 import { until, within } from "./wait.js";
 import { NonceWindow } from "./window.js";
@@ -197,8 +197,9 @@ export class Outbox {
     });
     if (isTaken(outcome)) return this.send(envelope);
     if (outcome.status === "unknown") return { status: "unknown", reason: outcome.reason, resolvable: false, envelope };
-    if (outcome.status === "refused" && outcome.reason.startsWith("signed: ")) {
-      throw new GatewayError(`the withdrawal has not used the nonce: ${outcome.reason}`, "rejected", true);
+    // Such a refusal by package state leaves the nonce unused. If it comes from the rules, the next repeat shows that.
+    if (outcome.status === "refused" && outcome.reason.startsWith("signed: ") && !remembered.has(outcome)) {
+      throw new GatewayError(`the withdrawal may not have used the nonce: ${outcome.reason}`, "rejected", true);
     }
     return { status: "refused", reason: "the operation was withdrawn", withdrawn: true, envelope };
   }

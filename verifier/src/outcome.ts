@@ -45,6 +45,9 @@ const usedNonce = "-signed: the nonce is used or too old";
 const takenReason = "another operation has used the nonce";
 const lostReason = "the reason is too long for the cluster to remember";
 
+/** The outcomes from replies to repeats, which show that the nonce is used. Callers do not need that as a field. */
+export const remembered = new WeakSet<Outcome>();
+
 export function unresolved(envelope: Bytes, cause: unknown): Outcome & { status: "unknown" } {
   const resolvable = !(cause instanceof GatewayError && cause.unanimous);
   return { status: "unknown", reason: describe(cause), resolvable, envelope };
@@ -72,7 +75,9 @@ export function decodeResult(envelope: Bytes, result: Bytes, block?: bigint): Ou
   if (text === usedNonce) return forgotten(envelope);
   if (text.startsWith("+")) return { ...succeeded(result.slice(1)), ...where };
   if (text.startsWith("-")) return { status: "refused", reason: text.slice(1), ...where };
-  return decodeRepeat(envelope, result);
+  const outcome = decodeRepeat(envelope, result);
+  remembered.add(outcome);
+  return outcome;
 }
 
 function decodeRepeat(envelope: Bytes, result: Bytes): Outcome {

@@ -81,6 +81,17 @@ test("an envelope stays resolvable while the store cannot record that it is drop
   }
 });
 
+test("an envelope that is withdrawn during its save is not sent, whatever words the rules refuse with", async (t) => {
+  const sim = new Simulation(t);
+  const { client } = start(undefined, { pending: undefined });
+  const reason = "signed: the operation is not a signed envelope";
+  sim.gateway = (body) => (sim.sent.length > 1 ? repeat(body, `refused 1 ${reason}`) : { text: `-${reason}` });
+
+  const outcome = await sim.run(client.submit("pay", { save: (envelope) => client.withdraw(envelope) }));
+  assert.ok(outcome.status === "refused" && outcome.withdrawn);
+  assert.ok(!sim.sent.includes("pay"));
+});
+
 test("a tab does not send an envelope that another has dropped", async (t) => {
   const sim = new Simulation(t);
   const { client, store } = start();
