@@ -169,23 +169,38 @@ export class Client {
 
   async #read<T>(question: Payload, { signal, anonymous }: QueryOptions, decode: (answer: Bytes) => T): Promise<T> {
     const payload = encode(question);
-    const call = (body: Bytes) => {
-      const ask = asker(body, this.#proveReads ? this.#trust : undefined, decode);
-      return this.#gateways.call({ ask, proved: this.#proveReads, signal });
-    };
+    const prepare = (body: Bytes) => asker(body, this.#proveReads ? this.#trust : undefined, decode);
+    const call = (ask: Ask<T>) => this.#gateways.call({ ask, proved: this.#proveReads, signal });
     const signer = this.#signer;
-    if (anonymous || !signer) return call(payload);
+    if (anonymous || !signer) return call(prepare(payload));
 
-    const sign = (expires: number) => until(signQuery(signer, this.#deployment, expires, payload), signal);
+    const sign = (expires: number) =>
+      until(signQuery(signer, this.#deployment, expires, payload), signal).then(prepare);
     const expires = this.#clock.now() + querySeconds;
     try {
-      return await call(await sign(expires));
+      return await this.#callUntilExpired(await sign(expires), expires, signal);
     } catch (error) {
-      if (!(error instanceof GatewayError && error.message.includes(expiredQuery))) throw error;
-      await until(this.#clock.refresh(), signal);
+      if (!isExpiry(error)) throw error;
+      if (this.#clock.now() < expires) await until(this.#clock.refresh(), signal);
       if (this.#clock.now() < expires) throw error;
     }
     return call(await sign(this.#clock.now() + querySeconds));
+  }
+
+  /** A silent gateway holds back a refusal until the timeout. An expiry need not wait, if the proved time confirms it. */
+  #callUntilExpired<T>(read: Ask<T>, expires: number, signal: AbortSignal | undefined): Promise<T> {
+    const over = new AbortController();
+    const confirm = async (error: unknown) => {
+      await this.#clock.refresh();
+      if (this.#clock.now() >= expires) over.abort(error);
+    };
+    const ask: Ask<T> = (gateway, request) =>
+      read(gateway, request).catch((error) => {
+        if (this.#trust && isExpiry(error)) void confirm(error);
+        throw error;
+      });
+    const answer = this.#gateways.call({ ask, proved: this.#proveReads, signal: over.signal });
+    return until(answer, signal).finally(() => over.abort());
   }
 
   /** Older gateways and replicas have no valid answer, so any other response counts as a refusal, which is not retried. */
@@ -224,6 +239,12 @@ export class Client {
     if (outcome.status === "unknown" && !trust) throw new GatewayError(outcome.reason, "unknown-outcome", true);
     return outcome;
   }
+}
+
+type Ask<T> = (gateway: Gateway, request: AbortController) => Promise<T>;
+
+function isExpiry(error: unknown): boolean {
+  return error instanceof GatewayError && error.message.includes(expiredQuery);
 }
 
 /** Returns the function that sends a query to one gateway. With a Trust, the answer needs a proof. */

@@ -82,3 +82,29 @@ test("two busy clients neither share a nonce nor outrun the clock", async (t) =>
   assert.equal(nonces.size, 8000);
   assert.ok([...nonces].every((nonce) => nonce <= (sim.now + 1) * 1000));
 });
+
+const expiry = { ...problem(422, "query-failed"), detail: "signed: the query has expired" };
+const faults = [
+  { name: "is silent while the clock is slow", skew: -day, reply: new Promise<never>(() => {}), signed: 2 },
+  { name: "invents an expiry", skew: 0, reply: expiry, signed: 1 },
+];
+
+for (const { name, skew, reply, signed } of faults) {
+  test(`a gateway that ${name} does not hold up a query`, async (t) => {
+    const sim = new Simulation(t);
+    sim.skew = skew;
+    sim.gateway = async (body, url) => {
+      if (url.port === "1") return reply;
+      if (!body.includes("?time")) return sim.sleep(100).then(() => sim.serve(body));
+      const challenge = Buffer.from(url.searchParams.get("challenge") ?? "", "hex");
+      const answer = coded(0, String(sim.serve(body).text));
+      return { proof: prove({ challenge, query: Buffer.from(body), answer }, 3) };
+    };
+    const sign = t.mock.method(signer, "sign");
+    const client = connect(["http://localhost:1", "http://localhost:2"], { signer, genesis });
+    const began = sim.now;
+    const ended = await sim.run(client.query("balance").then(() => sim.now));
+    assert.ok(ended - began < 30_000, "a timeout has passed in virtual time");
+    assert.equal(sign.mock.callCount(), signed);
+  });
+}
