@@ -41,6 +41,8 @@ const withdrawalPayload = "twothirds-withdrawal";
 export class Outbox {
   readonly #entries = new Map<string, Entry>();
   readonly #window: NonceWindow;
+  /** The ids of stored entries that could not be read. Each submit tries them again, without waiting for that. */
+  readonly #unread: string[] = [];
   #loaded: Promise<void> | undefined;
 
   constructor(
@@ -59,6 +61,7 @@ export class Outbox {
     await until(this.#load(), signal).catch((error) => {
       throw new NotSentError(error);
     });
+    void this.#restore(this.#unread.splice(0));
     let entry: Entry | undefined;
     const sign = async (nonce: bigint) => {
       const envelope = await until(signOperation(this.signer, this.deployment, nonce, payload), signal);
@@ -123,9 +126,15 @@ export class Outbox {
 
   async #restoreAll(): Promise<void> {
     if (!this.journal) return;
+    await this.#restore(await this.journal.ids());
+    for (const id of this.#unread) this.#announce({ id, payload: "", note: "" }).catch(warn);
+  }
+
+  async #restore(ids: string[]): Promise<void> {
     const found = [];
-    for (const id of await this.journal.ids()) {
-      const saved = await this.journal.read(id).catch(warn);
+    for (const id of ids) {
+      const saved = await this.journal?.read(id).catch(warn);
+      if (!saved) this.#unread.push(id);
       if (!saved || saved === "absent") continue;
       try {
         if (saved === "damaged") throw new Error("the saved envelope is damaged; query the application");
@@ -139,13 +148,13 @@ export class Outbox {
     for (const { envelope, note, nonce } of found) {
       const entry = this.#track(envelope, note);
       entry.saved = true;
-      this.#announce(entry).catch(warn);
+      this.#announce(operationOf(entry)).catch(warn);
       void this.#await(entry, nonce, undefined);
     }
   }
 
-  async #announce(entry: Entry): Promise<void> {
-    await this.journal?.options.onRestore?.(operationOf(entry));
+  async #announce(operation: PendingOperation): Promise<void> {
+    await this.journal?.options.onRestore?.(operation);
   }
 
   /** Brings an entry and the store up to date with each other. With drop, the stored entry is marked as withdrawn. */

@@ -23,7 +23,7 @@ export interface PendingOptions {
 export interface PendingOperation {
   /** The SHA-256 of the envelope in hexadecimal, by which you can recognize an outcome that is reported again. */
   readonly id: string;
-  /** The operation as text. It is empty if the store's entry is damaged. */
+  /** The operation as text. It is empty if the store's entry is damaged or cannot be read. */
   readonly payload: string;
   /** The option note of submit, or an empty string. */
   readonly note: string;
@@ -52,6 +52,8 @@ export function idOf(envelope: Bytes): string {
 export class Journal {
   readonly #store: PendingStore;
   readonly #prefix: string;
+  /** The unfinished change of each entry. */
+  readonly #changes = new Map<string, Promise<unknown>>();
 
   constructor(
     readonly options: PendingOptions,
@@ -86,11 +88,20 @@ export class Journal {
 
   async write(id: string, saved: Saved): Promise<void> {
     const value = JSON.stringify({ ...saved, envelope: bytesToHex(saved.envelope) });
-    await this.#bounded(this.#store.set(this.#prefix + id, value));
+    await this.#change(id, () => this.#store.set(this.#prefix + id, value));
   }
 
   async delete(id: string): Promise<void> {
-    await this.#bounded(this.#store.delete(this.#prefix + id));
+    await this.#change(id, () => this.#store.delete(this.#prefix + id));
+  }
+
+  /** A change that has timed out may still happen, and would undo a later one. So an entry has only one at a time. */
+  async #change(id: string, act: () => unknown): Promise<void> {
+    while (this.#changes.has(id)) await this.#bounded(this.#changes.get(id));
+    const changed = Promise.resolve(act());
+    const forget = () => this.#changes.delete(id);
+    this.#changes.set(id, changed.then(forget, forget));
+    await this.#bounded(changed);
   }
 
   #bounded<T>(result: T | Promise<T>): Promise<T> {

@@ -131,3 +131,43 @@ test("the option pending is never ignored", () => {
     assert.throws(() => start(undefined, Object({ pending })), TypeError);
   }
 });
+
+test("a write that finishes after its timeout does not bring back a dropped envelope", async (t) => {
+  const sim = new Simulation(t);
+  const { client, store } = start();
+  const set = store.set.bind(store);
+  store.set = (key, value) => {
+    store.set = set;
+    return Object(sim.sleep(40_000).then(() => set(key, value)));
+  };
+  const reject = () => problem(403, "rejected");
+  const outcome = await during(sim, reject, async () => {
+    const { envelope } = await client.submit("pay");
+    return client.resolve(envelope);
+  });
+  assert.ok(outcome.status === "unknown" && !outcome.resolvable);
+
+  start(store);
+  await sim.run();
+  assert.deepEqual(sim.effects, []);
+});
+
+test("an entry that cannot be read holds up nothing, and is read again at the next submit", async (t) => {
+  const sim = new Simulation(t);
+  const { client: first, store } = start();
+  await during(sim, down, () => first.submit("pay 1"));
+  const [unreadable] = store.keys();
+  const get = store.get.bind(store);
+  store.get = (key) => (key === unreadable ? assert.fail("the disk is busy") : get(key));
+
+  const seen: string[] = [];
+  const onOutcome = (_: Outcome, { payload }: PendingOperation) => seen.push(payload);
+  const onRestore = t.mock.fn();
+  const { client } = start(store, { pending: { store, onOutcome, onRestore } });
+  await sim.run(client.submit("pay 2"));
+  assert.equal(onRestore.mock.callCount(), 1);
+
+  store.get = get;
+  await sim.run(client.submit("pay 3"));
+  assert.deepEqual(seen.sort(), ["pay 1", "pay 2", "pay 3"]);
+});
