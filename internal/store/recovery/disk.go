@@ -51,6 +51,7 @@ type Snapshot struct {
 	Certified bool   // f+1 members have signed its root (spec C3)
 	Confirmed bool   // a checkpoint certificate of the current generation names its state
 	Again     uint64 // the recovery generation in which it was made
+	Version   uint32 // of the application after its block; 0 if it is InLog
 	InLog     bool   // it is stored in log entries and not in a file
 }
 

@@ -122,7 +122,7 @@ func (f Files) describe(s *File, stable *message.CheckpointCert, again uint64) e
 	if !s.Certified && !noted && (cert != nil || n != nil) || stable != nil && stable.Point() != m.Point {
 		return fmt.Errorf("%w: the manifest of block %d has changed", snapshot.ErrDamaged, s.Seq)
 	}
-	s.Manifest, s.Again = m, m.Again
+	s.Manifest, s.Again, s.Version = m, m.Again, m.Version
 	if s.Certified {
 		s.Cert = cert
 	}
