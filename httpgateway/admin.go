@@ -47,7 +47,12 @@ func checkQuorum(ctx context.Context, c *client.Client) error {
 		return errors.New("the replicas do not answer")
 	}
 	connected := make(map[message.ReplicaID]bool)
+	lack := errors.New("no quorum of replicas is connected")
 	for _, r := range c.Status().Replicas {
+		if errors.Is(r.Wrong, client.ErrOtherGenesis) {
+			lack = errors.New("no quorum of replicas is connected, and some have another genesis; if the cluster was restored, restart the gateway with the new genesis.toml")
+			continue
+		}
 		connected[r.ID] = r.Connected
 	}
 	members, power := c.Members(), uint64(0)
@@ -57,7 +62,7 @@ func checkQuorum(ctx context.Context, c *client.Client) error {
 		}
 	}
 	if power < members.Quorums().Quorum() {
-		return errors.New("no quorum of replicas is connected")
+		return lack
 	}
 	return nil
 }

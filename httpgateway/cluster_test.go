@@ -97,6 +97,20 @@ func TestReadyWhileSessionsAreFull(t *testing.T) {
 	require.Equal(t, http.StatusOK, response.Code, response.Body.String())
 }
 
+// After a restore, the same keys answer at the same addresses for another cluster.
+func TestNotReadyForAnotherCluster(t *testing.T) {
+	dir, _ := startCluster(t, strings.Clone)
+	file := filepath.Join(dir, "genesis.toml")
+	genesis, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(file, []byte(strings.Replace(string(genesis), `name = "`, `name = "old `, 1)), 0o600))
+	c := dialCluster(t, dir)
+
+	require.Eventually(t, func() bool {
+		return strings.Contains(fmt.Sprint(checkQuorum(t.Context(), c)), "another genesis")
+	}, time.Minute, 10*time.Millisecond)
+}
+
 // The handler serves a real cluster from another server, over HTTP/2.
 func TestRealCluster(t *testing.T) {
 	dir, replicas := startCluster(t, strings.Clone)
