@@ -26,6 +26,7 @@ type Observation struct {
 	LinkErr     error          // why the last attempt to connect has failed
 	Cluster     message.Digest // the id of its cluster; zero if it has not told it
 	KnowsEpochs bool           // it has answered FETCH-EPOCH, which releases 0.1 and 0.2 do not
+	Again       uint64         // its recovery generation, from that answer
 }
 
 // olderRelease reports whether the replica has answered HELLO, but not the question that was sent before it.
@@ -178,6 +179,9 @@ func (a *asker) handle(from transport.Peer, m message.Message) {
 		o.Cluster = m.Cluster
 	case *message.EpochStatus:
 		o.KnowsEpochs = true
+		if m.Answer { // the announcement of an epoch has no generation
+			o.Again = m.Again
+		}
 		_, _ = a.cluster.Follow(m) // an invalid certificate changes nothing, and the next round asks for more
 	case *message.Health:
 		if m.Nonce == a.nonce && o.Health == nil {

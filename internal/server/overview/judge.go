@@ -36,7 +36,7 @@ func Judge(cluster *setup.Cluster, seen map[transport.Peer]*Observation) *Overvi
 			o.Health, o.Earlier = nil, nil
 		}
 		j.seen = append(j.seen, o)
-		j.Members = append(j.Members, describe(m, cluster.AddressOf(m.Key), o.Health))
+		j.Members = append(j.Members, describe(m, cluster.AddressOf(m.Key), &o))
 	}
 	j.Executed = j.highestBlock(func(o *Observation) *message.Health { return o.Health })
 	j.reached = j.highestBlock(func(o *Observation) *message.Health { return o.Earlier })
@@ -45,8 +45,10 @@ func Judge(cluster *setup.Cluster, seen map[transport.Peer]*Observation) *Overvi
 	for i := range j.Members {
 		j.Members[i].State, j.Members[i].Reason = j.state(i)
 	}
+	j.compareGenerations()
 	j.findMargin()
 	j.conclude()
+	j.noteLostVotes()
 	j.noteMute()
 	j.findSlow()
 	j.findAvoided()

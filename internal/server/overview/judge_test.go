@@ -106,7 +106,7 @@ func TestMuteVoterIsNamed(t *testing.T) {
 
 // Waiting does not help a member that has failed.
 func TestOnlyWorkingVotersAreNamedAsMute(t *testing.T) {
-	got := judgeFour(t, message.Health{Mute: true, Learner: true})
+	got := judgeFour(t, message.Health{Mute: true, Learner: true}, message.Health{}, message.Health{}, message.Health{})
 
 	require.Empty(t, got.Notes)
 }

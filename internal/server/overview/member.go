@@ -23,11 +23,12 @@ const (
 	applicationStuck = 10 * time.Second
 )
 
-func describe(m message.Member, address string, h *message.Health) Member {
+func describe(m message.Member, address string, o *Observation) Member {
 	out := Member{Replica: m.ID, Address: printable(address), Power: m.Power, Role: "voter"}
 	if m.Power == 0 {
 		out.Role = "observer"
 	}
+	h := o.Health
 	if h == nil {
 		return out
 	}
@@ -37,7 +38,7 @@ func describe(m message.Member, address string, h *message.Health) Member {
 	out.Report = &Report{
 		Epoch: h.Epoch, View: h.View, Decided: h.Decided, Executed: h.Executed, Margin: h.Margin, Condition: core.Condition(h.Condition).String(),
 		Problems: namesOf(h), Program: printable(h.Program), Level: h.Level, LevelSupported: h.LevelSupported,
-		Application: h.Application, ApplicationSupported: h.ApplicationSupported, Mute: h.Mute,
+		Application: h.Application, ApplicationSupported: h.ApplicationSupported, Mute: h.Mute, Again: o.Again,
 	}
 	return out
 }
@@ -156,6 +157,10 @@ func (j *judge) failure(h *message.Health) (State, string) {
 		return stateDownloading, fmt.Sprintf("it has %d of %d MiB of a snapshot", min(h.Downloaded, h.DownloadSize)>>20, (h.DownloadSize-1)>>20+1)
 	case busy >= applicationStuck:
 		return stateStuck, fmt.Sprintf("its application has been in one call for %v", busy)
+	case h.Learner:
+		return stateNotVoting, j.describeLearner()
+	case condition == core.AwaitsSigner:
+		return stateNotVoting, "its external signer fails or hangs; its /status has the cause"
 	case h.Epoch < j.Epoch:
 		return stateLagging, fmt.Sprintf("it is still in epoch %d", h.Epoch)
 	case h.Newcomer:
@@ -164,8 +169,6 @@ func (j *judge) failure(h *message.Health) (State, string) {
 		return stateIsolated, fmt.Sprintf("it hears from voting power %d, and a quorum is %d", max(int64(j.Quorum)+h.Margin, 0), j.Quorum)
 	case h.Decided < j.reached:
 		return stateLagging, fmt.Sprintf("it is at block %d, and others had reached block %d a second earlier", h.Decided, j.reached)
-	case h.Learner:
-		return stateNotVoting, "it has lost its votes and never votes again; replace it"
 	}
 	return "", ""
 }

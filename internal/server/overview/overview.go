@@ -91,6 +91,7 @@ type Report struct {
 	Condition            string        `json:"condition"`
 	Mute                 bool          `json:"mute,omitempty"`     // it does not vote fully before the next view
 	Problems             []string      `json:"problems,omitempty"` // the kinds
+	Again                uint64        `json:"again,omitempty"`    // the recovery generation
 	Program              string        `json:"program"`
 	Level                uint32        `json:"level"`
 	LevelSupported       uint32        `json:"level_supported"`

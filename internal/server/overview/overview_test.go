@@ -54,6 +54,7 @@ func TestFaultyMembersMoveOnlyTheirOwnShare(t *testing.T) {
 			o := &Observation{Connected: true, KnowsEpochs: true, Health: &honest, Earlier: &honest}
 			if i < f {
 				o.Health, o.Earlier = shared, shared
+				o.Again = rapid.Uint64Max(2).Draw(t, "again")
 				if rapid.Bool().Draw(t, "alone") {
 					o.Health, o.Earlier = forged(), forged()
 				}
