@@ -11,7 +11,7 @@ type Health struct {
 	CaughtUp   error // the replica has executed what its peers have decided
 	Progress   error // it executes blocks, or has nothing to do
 	NonLearner error // it is not a learner with voting power, which counts as a failed member
-	Voting     error // it has no vote, or votes fully; after a crash or a state transfer, that takes up to a term
+	Voting     error // it has no vote, or votes fully, which takes up to a term after a crash or a state transfer, and needs the others' Config.Again
 	Reachable  error // its own address has led to it, if its transport has a method like tcp.Endpoint.Reachable
 }
 

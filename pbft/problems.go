@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/pbft/internal/sleep"
@@ -23,6 +24,10 @@ type Problem struct {
 const (
 	problemsEvery = time.Second
 	diskLow       = 256 << 20
+
+	// An overdue compaction may take compactionPatience, and the time to write the snapshots at snapshotRate.
+	compactionPatience = 2 * time.Minute
+	snapshotRate       = 2 << 20 // bytes per second
 )
 
 // problems returns the list that the replica has published last.
@@ -73,6 +78,8 @@ func (r *Replica) findProblems() *measure.Problems {
 		measure.ProblemPanic:       r.exec.RecentPanics(),
 		measure.ProblemIndex:       r.exec.IndexProblem(),
 		measure.ProblemLongCall:    r.exec.LongCall(),
+		measure.ProblemOverride:    r.leftoverOverride(Versions(executor.Versions)),
+		measure.ProblemCompaction:  r.blockedCompaction(snapshots.Bytes),
 	}
 	switch err := r.teller.Load().Trouble(); {
 	case errors.Is(err, readings.ErrAhead):
@@ -86,6 +93,46 @@ func (r *Replica) findProblems() *measure.Problems {
 		found[measure.ProblemDisk] = cmp.Or(found[measure.ProblemDisk], nearlyFull("state", state.FreeBytes))
 	}
 	return found
+}
+
+// leftoverOverride describes Config.UpgradeWithoutOthers if this replica offers nothing that it could begin, or returns "".
+func (r *Replica) leftoverOverride(v Versions) string {
+	if !r.cfg.UpgradeWithoutOthers || v.Offered > v.Played || r.cfg.newestLevel() > r.engine.Status().Level.Current {
+		return ""
+	}
+	return "upgrade_without_others (Config.UpgradeWithoutOthers) is set although no upgrade waits, so the next one could begin without " +
+		"the last members and stop them; remove the setting, and restart this replica"
+}
+
+// blockedCompaction describes a log whose compaction has long been overdue, or returns "".
+func (r *Replica) blockedCompaction(snapshotBytes uint64) string {
+	why := r.snapshots.CompactionOverdue()
+	work := cmp.Or(snapshotBytes, r.store.Size()) // before the first snapshot, only the log hints at the size of the state
+	if !r.compaction.blocked(r.life.Clock.Now(), why != "", r.store.First(), work) {
+		return ""
+	}
+	return "the log has outgrown keep and cannot be compacted (" + why + "); start any members that are down, and look for warnings " +
+		"about snapshots here and at the others"
+}
+
+// compactionWatch tells a blocked compaction from a slow one. Under load the log may always be too long, but its first
+// block keeps advancing.
+type compactionWatch struct {
+	first    message.Seq
+	deadline clock.Instant // by which first must advance; zero unless a compaction is overdue
+}
+
+// blocked reports whether a compaction has been overdue, without any progress, for longer than snapshots of the given size
+// explain.
+func (w *compactionWatch) blocked(now clock.Instant, overdue bool, first message.Seq, bytes uint64) bool {
+	if !overdue {
+		*w = compactionWatch{}
+		return false
+	}
+	if w.deadline.IsZero() || first != w.first {
+		w.first, w.deadline = first, now.Add(compactionPatience+time.Duration(bytes/snapshotRate)*time.Second)
+	}
+	return !now.Before(w.deadline)
 }
 
 // hiddenStore describes an application whose state.Store the replica cannot reach, or returns "".

@@ -19,6 +19,8 @@ const (
 	ProblemPanic
 	ProblemIndex
 	ProblemLongCall
+	ProblemOverride
+	ProblemCompaction
 	ProblemKinds
 )
 
@@ -36,6 +38,8 @@ var problemKinds = [ProblemKinds]struct{ name, summary string }{
 	ProblemPanic:       {"panic", "its application has panicked within the last hour"},
 	ProblemIndex:       {"index", "an index of its application does not become ready without a correction"},
 	ProblemLongCall:    {"long_call", "a call of its application runs for so long that it executes nothing else"},
+	ProblemOverride:    {"override", "it has upgrade_without_others set although no upgrade waits, so remove that setting and restart it"},
+	ProblemCompaction:  {"compaction", "its log has outgrown keep and cannot be compacted, so its disk will fill up"},
 }
 
 // String returns the name of the kind.

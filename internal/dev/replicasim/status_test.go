@@ -102,7 +102,7 @@ func (c *cluster) describedBy(view *overview.Overview) bool {
 // problemsOf returns the kinds of a replica's problems, and whether one of them is its own and has a cause in the
 // schedule (spec S6).
 func (c *cluster) problemsOf(p *process) (kinds []string, degraded bool) {
-	caused := map[string]bool{"snapshots": c.config.Lossy || len(c.config.Wrong) > 0, "migration": c.config.App == appStore}
+	caused := map[string]bool{"snapshots": c.config.Lossy || len(c.config.Wrong) > 0, "migration": c.config.App == appStore, "override": p.node.alone}
 	for _, problem := range p.replica.Status().Problems {
 		kinds = append(kinds, problem.Kind)
 		degraded = degraded || caused[problem.Kind]

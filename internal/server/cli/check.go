@@ -65,6 +65,10 @@ func (f *Facts) addWarnings(n *setup.Node, settings *setup.Effective) {
 		f.Add("warning", "blocks have no budget below feature level %[1]d, so one client could exhaust the replicas; "+
 			"write level = %[1]d in the genesis of a new cluster, or set block_budget on all members of one that has run", message.BudgetLevel)
 	}
+	if settings.Alone {
+		f.Add("warning", "upgrade_without_others is set, so an upgrade can begin without the last members and stop them; "+
+			"remove it unless an upgrade waits for a member that is gone")
+	}
 	if n.HasLogOfOtherCluster() {
 		f.Add("warning", "the log was created with another genesis; see 'Correct a wrong genesis' in docs/configuration.md")
 	}

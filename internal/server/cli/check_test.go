@@ -42,6 +42,17 @@ func TestCheckWarns(t *testing.T) {
 	}
 }
 
+func TestCheckWarnsOfAnOverride(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, setuptest.Write("net", 4))
+	replaceFirst(t, "net/replica0/node.toml", `^`, "upgrade_without_others = true\n")
+
+	status, output := runOnce(t, pbft.Config{}, nil, "--check")
+
+	require.Zero(t, status, output)
+	require.Regexp(t, `\nwarning +upgrade_without_others`, output)
+}
+
 func TestOnlyProgramsWithPackageStateAreOpened(t *testing.T) {
 	defer func(imports bool) { ImportsState = imports }(ImportsState)
 	var dirs []string

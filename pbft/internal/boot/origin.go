@@ -24,7 +24,7 @@ type Origin struct {
 	resumed    message.Seq      // the block after which a durable application resumed from its own storage, else 0
 	compared   message.Seq      // the replica has no state to compare with a checkpoint below this block
 	confirmed  atomic.Uint64    // the first checkpoint of the current generation that has become stable from there on, or 0
-	warned     uint64           // the highest generation of other members that was logged
+	later      atomic.Uint64    // the highest generation above again in which a quorum has signed a checkpoint, or 0
 }
 
 // OnStable takes each new stable checkpoint. Only one goroutine at a time may call it.
@@ -35,13 +35,24 @@ func (o *Origin) OnStable(stable *message.CheckpointCert) {
 	}
 }
 
-// warnOfAgain logs that the other members are in a later recovery generation. This replica's checkpoints do not count
+// warnOfAgain records and logs if a quorum is in a later recovery generation. This replica's checkpoints do not count
 // until it is in that one too (spec C6).
 func (o *Origin) warnOfAgain(stable *message.CheckpointCert) {
-	if n := stable.Again(); n > max(o.again, o.warned) {
-		o.warned = n
+	if n := stable.Again(); n > max(o.again, o.later.Load()) {
+		o.later.Store(n)
 		o.log.Warn("the other members are in a later recovery generation; restart this replica with their program and their value of again, or its checkpoints do not count", "again", n)
 	}
+}
+
+// CheckGeneration returns an error if a quorum is in a later recovery generation. A replica that is ahead of the others
+// passes, because a rolling restart would otherwise wait for its first replica forever.
+func (o *Origin) CheckGeneration() error {
+	later := o.later.Load()
+	if later == 0 {
+		return nil
+	}
+	return fmt.Errorf("this replica's checkpoints do not count, because a quorum is in a later recovery generation; "+
+		"set again = %d in its node.toml, and restart it with their program", later)
 }
 
 // Advise appends the remedy to an error that stops the replica.

@@ -15,6 +15,9 @@ import (
 func (e *Engine) Health() health.Report {
 	r := e.health.Check(e.Clock.Now())
 	r.Reachable = e.Peers.Reachable()
+	if e.Validator().Members().Votes(e.Core.Self) {
+		r.Voting = cmp.Or(e.Origin.CheckGeneration(), r.Voting)
+	}
 	if why := cmp.Or(e.signer.waiting(), e.stuck()); why != "" {
 		r.Progress = errors.New("waiting for " + why)
 	}

@@ -126,7 +126,7 @@ func (m *Monitor) Check(now clock.Instant) (r Report) {
 		r.Log = fmt.Errorf("a write to the log has not returned for %v; check the disk", d.Round(clock.Second))
 	}
 	if m.learner && m.members.Votes(m.self) {
-		r.NonLearner = errors.New("this replica is a learner and counts as failed; replace it with 'twothirds member replace'")
+		r.NonLearner = errors.New("this replica is a learner and counts as failed; to replace it, stop it and run 'twothirds member successor --config node.toml'")
 	}
 	if m.own.Mute {
 		r.Voting = fmt.Errorf("this replica may have forgotten votes of view %d, and votes fully from the next view on, which begins within a term", m.own.View)
