@@ -17,10 +17,12 @@ import (
 type Readiness struct {
 	Member   message.Member
 	Ready    bool
-	Why      string      // why it is not ready; empty if it is
-	Answered bool        // the following fields are set
-	Executed message.Seq // the last block that it has executed
-	Level    uint32      // its feature level
+	Why      string        // why it is not ready; empty if it is
+	Answered bool          // the following fields are set
+	Executed message.Seq   // the last block that it has executed
+	Level    uint32        // its feature level
+	Epoch    message.Epoch // the newest epoch that it knows
+	Learner  bool          // it has lost its votes
 }
 
 // Readiness asks the current members whether they are ready for a change, and returns their answers in order of ids. It
@@ -152,7 +154,7 @@ func (s *survey) readiness() (list []Readiness) {
 	executed, again := s.norm()
 	for _, m := range s.history.Members().List() {
 		a, answered := s.answers[m.Key]
-		r := Readiness{Member: m, Answered: answered, Executed: a.Executed, Level: a.Level}
+		r := Readiness{Member: m, Answered: answered, Executed: a.Executed, Level: a.Level, Epoch: a.Epoch, Learner: a.Learner}
 		switch down := disconnected(s.links, m.Key); {
 		case !answered && down != "":
 			r.Why = "is not connected: " + down

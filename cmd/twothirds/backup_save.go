@@ -81,7 +81,12 @@ verifies the whole backup in --temp-dir before it writes the first byte.`,
 			case err != nil:
 				return backupFailure(err)
 			}
-			return printBackup(cmd.OutOrStdout(), "Saved "+pathName(args[0], "to "+cli.StandardOutput)+".", &s)
+			err = printBackup(cmd.OutOrStdout(), "Saved "+pathName(args[0], "to "+cli.StandardOutput)+".", &s)
+			if err != nil || f.key == "" {
+				return err
+			}
+			o := memberOptions{genesis: cmp.Or(f.genesis, "genesis.toml"), via: f.via, clientKey: f.key, timeout: memberTimeout}
+			return catchUpEpochs(cmd, o, s.Epochs.Epoch())
 		},
 	}
 	cmd.Flags().StringVar(&f.genesis, "genesis", "", "path of the cluster's genesis.toml (default: the one named in DIR's node.toml, or ./genesis.toml without DIR)")

@@ -175,22 +175,29 @@ func (f *gatewayFile) validate(s served) error {
 func saveEpochs(ctx context.Context, c *client.Client, cluster *setup.Cluster, log *slog.Logger) {
 	look := time.NewTicker(time.Second)
 	defer look.Stop()
+	handled := cluster.Epochs.Epoch()
 	for ended := false; !ended; {
 		select {
 		case <-ctx.Done():
 			ended = true
 		case <-look.C:
 		}
-		if c.Members().Epoch() == cluster.Epochs.Epoch() {
+		if c.Members().Epoch() == handled {
 			continue
 		}
 		certs, _ := c.Epochs(ctx) // it returns what the client knows even with an error
 		err := cluster.Learn(certs)
 		if err == nil {
-			_, err = cluster.Save()
+			_, err = saveConfirmed(context.WithoutCancel(ctx), c, cluster) // the survey bounds its own wait
 		}
-		log.Info("members changed", "epoch", cluster.Epochs.Epoch())
-		if err != nil {
+		if errors.Is(err, errUnconfirmed) && !ended {
+			continue
+		}
+		handled = cluster.Epochs.Epoch()
+		log.Info("members changed", "epoch", handled)
+		if errors.Is(err, message.ErrCert) {
+			log.Error("cannot save epochs.toml", "err", err)
+		} else if err != nil {
 			log.Warn("cannot save epochs.toml; update it with 'twothirds member list --save' before the next start", "err", err)
 		}
 	}

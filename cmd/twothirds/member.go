@@ -19,6 +19,7 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )
@@ -31,6 +32,7 @@ A change has three stages:
      one after another or each on a copy.
   3. apply submits the steps of the plan, each as soon as the members are ready for it.
 
+After the loss of a disk, its owner begins with successor, which prepares the new replica and writes the plan.
 If all keys are on this machine, pass --key and --apply in the first stage to do all three.
 See docs/members.md.`
 
@@ -45,6 +47,8 @@ type memberOptions struct {
 	keys, signers []string
 	force         bool
 	wait          time.Duration // for each step
+
+	fromPlan bool // only a plan has led to the newest members, so they are not saved
 }
 
 func memberCommand() *cobra.Command {
@@ -54,7 +58,7 @@ func memberCommand() *cobra.Command {
 		Args: cobra.NoArgs, RunE: cli.ShowHelp,
 	}
 	cmd.PersistentFlags().StringVar(&o.genesis, "genesis", "genesis.toml", "path of the cluster's genesis.toml")
-	cmd.AddCommand(o.listCommand(), o.signCommand(), o.applyCommand())
+	cmd.AddCommand(o.listCommand(), o.signCommand(), o.applyCommand(), o.successorCommand())
 	for _, e := range memberEdits {
 		cmd.AddCommand(o.editCommand(e))
 	}
@@ -140,7 +144,8 @@ func (a *admin) refresh(ctx context.Context) error {
 	}
 	var text strings.Builder
 	advice := "If these are no longer the members, pass the address of a current one with --via.\n" +
-		"If their addresses have changed, override them in " + a.cluster.OverridesFile() + "."
+		"If their addresses have changed, override them in " + a.cluster.OverridesFile() + ".\n" +
+		"If their logs are lost, " + remedy.RestoreAdvice + "."
 	for _, r := range a.client.Status().Replicas {
 		fmt.Fprintf(&text, "\n  replica %d: %s", r.ID, linkState(&r))
 		switch {
@@ -168,7 +173,7 @@ func (o *memberOptions) listCommand() *cobra.Command {
 				if err := a.list(cmd.Context()); err != nil || !save {
 					return err
 				}
-				path, err := cluster.Save()
+				path, err := a.save(cmd.Context())
 				if err == nil {
 					fmt.Fprintf(a.out, "Saved %s.\n", path)
 				}
@@ -200,6 +205,9 @@ func (a *admin) list(ctx context.Context) error {
 	}
 	for _, note := range a.cluster.OverrideNotes() {
 		fmt.Fprintln(table, note)
+	}
+	if err := checkVotes(a.client.Members(), answers); err != nil {
+		fmt.Fprintf(table, "Warning: %v.\n", err)
 	}
 	return table.Flush()
 }

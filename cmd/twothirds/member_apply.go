@@ -13,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/protocol/plan"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -34,7 +35,7 @@ It is safe to interrupt the command. Run it again to continue.`,
 					"are ready; make the plan again with --force, and have it signed", args[0]))
 			}
 			if err == nil {
-				err = cli.Usage(cluster.Learn(p.From.Certs()))
+				err = cli.Usage(o.learnFromPlan(cmd, cluster, p))
 			}
 			if err == nil && len(args) > 1 {
 				err = failed(cmd.Context(), p.Write(args[0]))
@@ -42,7 +43,12 @@ It is safe to interrupt the command. Run it again to continue.`,
 			if err != nil {
 				return err
 			}
-			return o.connected(cmd, cluster, func(a *admin) error { return a.apply(cmd.Context(), p, args[0]) })
+			return o.connected(cmd, cluster, func(a *admin) error {
+				if err := a.checkVotes(cmd.Context()); err != nil {
+					return err
+				}
+				return a.apply(cmd.Context(), p, args[0])
+			})
 		},
 	}
 	o.applyFlags(cmd, "apply a plan that was made with --force even if members are not ready or fault tolerance is lost")
@@ -72,17 +78,38 @@ func (a *admin) apply(ctx context.Context, p *setup.Plan, file string) error {
 		fmt.Fprintf(a.out, "Applying step %d of %d.\n", i+1, len(p.Steps))
 		switch err := a.submit(ctx, s); {
 		case err != nil && ctx.Err() != nil:
-			return &cli.ExitError{Code: cli.ExitInterrupted, Text: fmt.Sprintf("interrupted in step %d, which may still take effect; run 'twothirds member apply %s' to continue", i+1, file)}
+			return &cli.ExitError{Code: cli.ExitInterrupted, Text: fmt.Sprintf("interrupted in step %d, which may still take effect; run '%s' to continue", i+1, a.applyLine(file))}
 		case errors.Is(err, client.ErrSuperseded), errors.Is(err, message.ErrChange):
 			return fmt.Errorf("step %d: %w", i+1, err)
 		case err != nil:
-			return &cli.ExitError{Code: cli.ExitFailed, Text: fmt.Sprintf("step %d: %v\nRun 'twothirds member apply %s' to continue.", i+1, err, file)}
+			return &cli.ExitError{Code: cli.ExitFailed, Text: fmt.Sprintf("step %d: %v\nRun '%s' to continue.", i+1, err, a.applyLine(file))}
 		}
 		fmt.Fprintf(a.out, "  epoch %d has begun\n", s.After.Epoch())
-		_, _ = a.cluster.Save() // in case of an interruption; finish reports a failure
+		if i == 0 { // it lists the new members, whom a run after an interruption may need
+			_, _ = a.save(ctx) // finish reports a failure
+		}
 	}
-	a.finish(p)
-	return nil
+	return a.finish(ctx, p)
+}
+
+// applyLine returns the command that applies a plan with the present options.
+func (o *memberOptions) applyLine(file string) string {
+	line := "twothirds member apply " + o.planArgs(file)
+	if o.clientKey != "" {
+		line += " --client-key " + remedy.Quote(o.clientKey)
+	}
+	if o.force {
+		line += " --force"
+	}
+	return line
+}
+
+// planArgs returns the arguments that name a plan and the genesis.
+func (o *memberOptions) planArgs(file string) string {
+	if o.genesis == "genesis.toml" {
+		return remedy.Quote(file)
+	}
+	return remedy.Quote(file) + " --genesis " + remedy.Quote(o.genesis)
 }
 
 // checkSteps refuses a plan that could be applied only in part.
@@ -92,25 +119,30 @@ func (a *admin) checkSteps(p *setup.Plan, done int, file string) error {
 	}
 	for i := done; i < len(p.Steps); i++ {
 		if s := p.Steps[i]; s.Missing() > 0 {
-			return fmt.Errorf("too few signatures for step %d: %s; run 'twothirds member sign %s --key KEY'", i+1, s.Signers(), file)
+			return fmt.Errorf("too few signatures for step %d: %s; run 'twothirds member sign %s --key KEY'", i+1, s.Signers(), a.planArgs(file))
 		}
 	}
 	return nil
 }
 
-func (a *admin) finish(p *setup.Plan) {
+func (a *admin) finish(ctx context.Context, p *setup.Plan) error {
 	members := a.cluster.Epochs.Members()
 	fmt.Fprintf(a.out, "Done. Members in epoch %d: %s.\n", members.Epoch(), cli.Tolerance(members))
-	if path, err := a.cluster.Save(); err != nil {
-		fmt.Fprintf(a.out, "Could not save %s: %v\n", path, err)
-	} else {
-		fmt.Fprintf(a.out, "Saved %s. Copy it to the clients, beside their genesis.toml.\n", path)
-	}
 	for _, m := range p.From.Members().List() {
 		if members.Index(m.ID) < 0 {
 			fmt.Fprintf(a.out, "Destroy all copies of the key of replica %d.\n", m.ID)
 		}
 	}
+	remindOfLists(a.out, p)
+	switch path, err := a.save(ctx); {
+	case errors.Is(err, message.ErrCert):
+		return err
+	case err != nil:
+		fmt.Fprintf(a.out, "Could not save %s: %v\n", path, err)
+	default:
+		fmt.Fprintf(a.out, "Saved %s. Running replicas and gateways save their own. Copy it to other clients and verifiers.\n", path)
+	}
+	return nil
 }
 
 // retryPause is the delay before the members are asked again whether they are ready.

@@ -39,10 +39,12 @@ func (x *memberArgs) newcomer(p *plan.Plan) message.Member {
 	return message.Member{ID: p.NextID(), Key: x.key, Power: x.power, Address: x.address}
 }
 
+func replaceMember(p *plan.Plan, x *memberArgs) error { return p.Replace(x.id, x.newcomer(p)) }
+
 var memberEdits = []memberEdit{
 	{"add", "KEY ADDRESS", "Plan to add members", func(p *plan.Plan, x *memberArgs) error { return p.Add(x.newcomer(p)) }},
 	{"remove", "ID", "Plan to remove members", func(p *plan.Plan, x *memberArgs) error { return p.Remove(x.id) }},
-	{"replace", "ID KEY ADDRESS", "Plan to replace members by new ones with the same power", func(p *plan.Plan, x *memberArgs) error { return p.Replace(x.id, x.newcomer(p)) }},
+	{"replace", "ID KEY ADDRESS", "Plan to replace members by new ones with the same power", replaceMember},
 	{"power", "ID=N", "Plan to set voting powers; 0 makes a member an observer", func(p *plan.Plan, x *memberArgs) error { return p.Power(x.id, x.power) }},
 	{"move", "ID ADDRESS", "Plan to change the addresses of members", func(p *plan.Plan, x *memberArgs) error { return p.Move(x.id, x.address) }},
 	{"cancel", "", "Plan to cancel all other plans, by a change to the same members", nil},
@@ -127,6 +129,9 @@ func (o *memberOptions) editCommand(e memberEdit) *cobra.Command {
 				p, err := a.makePlan(&e, edits, file)
 				if err != nil {
 					return cli.Usage(err)
+				}
+				if err := a.checkVotes(cmd.Context()); err != nil {
+					return err
 				}
 				if err := a.bindPlan(cmd.Context(), p); err != nil {
 					return err

@@ -104,15 +104,12 @@ func (o *memberOptions) signPlan(cmd *cobra.Command, cluster *setup.Cluster, p *
 		return err
 	}
 	describePlan(w, cluster, p)
-	next := "sign " + file + " --key KEY"
+	next := "twothirds member sign " + o.planArgs(file) + " --key KEY"
 	if !slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Missing() > 0 }) {
-		next = "apply " + file
-	}
-	if o.genesis != "genesis.toml" {
-		next += " --genesis " + o.genesis
+		next = o.applyLine(file)
 	}
 	if advise {
-		fmt.Fprintf(w, "Wrote %s. Next: twothirds member %s\n", file, next)
+		fmt.Fprintf(w, "Wrote %s. Next: %s\n", file, next)
 	}
 	return nil
 }
@@ -209,11 +206,28 @@ func describePlan(w io.Writer, cluster *setup.Cluster, p *setup.Plan) {
 			fmt.Fprintf(w, "  warning: %s\n", risk)
 		}
 	}
+	remindOfLists(w, p)
 	const anyone = "Anyone who has the signed plan can apply it while members are not ready, which can stop the cluster permanently."
 	if p.Forced() {
 		fmt.Fprintf(w, "warning: the plan is forced. %s\n", anyone)
 	} else if !p.Bound() {
 		fmt.Fprintf(w, "warning: the plan has the form of release 0.3, which a cluster needs only below feature level 2. %s\n", anyone)
+	}
+}
+
+// remindOfLists names the settings that a plan does not change, although members join or leave.
+func remindOfLists(w io.Writer, p *setup.Plan) {
+	const lists = "client_keys, client_keys_dir and backup_keys"
+	lacks := func(these, those *message.Members) bool {
+		return slices.ContainsFunc(those.List(), func(m message.Member) bool { return these.Index(m.ID) < 0 })
+	}
+	before, after := p.From.Members(), p.Steps[len(p.Steps)-1].After
+	if lacks(before, after) {
+		fmt.Fprintf(w, "Reminder: a new replica needs the %s of the others.\n", lists)
+	}
+	if lacks(after, before) {
+		fmt.Fprintf(w, "Reminder: an organization that leaves can still call the service and download the whole state, until every operator\n"+
+			"  has removed its keys from %s, and has reloaded the replica with SIGHUP.\n", lists)
 	}
 }
 

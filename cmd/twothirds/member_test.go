@@ -129,7 +129,7 @@ func (p *processes) await(name, text string) {
 }
 
 // restrictedTestnet starts four replicas at level 0 that accept only two clients, and prepares a spare one. Replica 3
-// holds the level back. The replicas have their own copy of the genesis, beside which no epochs.toml appears.
+// holds the level back. The replicas have their own copy of the genesis.
 func restrictedTestnet(t *testing.T) *processes {
 	base, err := freePorts(12)
 	require.NoError(t, err)

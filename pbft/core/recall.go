@@ -26,7 +26,7 @@ func (e *ForgottenError) Error() string {
 	}
 	return fmt.Sprintf("core: one of this replica's own votes, which a peer holds, is not in its log: a %v %s. The log was lost, it is an old copy, or another process uses this key. "+
 		"A replica that has forgotten votes must not vote again. Put its current log back if that still exists, and run only one process for each key. "+
-		"If the log is lost, replace this member with 'twothirds member replace' (see docs/members.md). "+
+		"If the log is lost, replace this member with 'twothirds member successor' (see docs/members.md). "+
 		"Until then it can follow the others as a learner, which never votes again: start it once with --learn (Config.Learn in a program). "+
 		"A new cluster with the same members needs a different name in its genesis", e.Kind, where)
 }

@@ -37,7 +37,7 @@ To add a replica to a running cluster, set join in its node.toml to the address 
 --bootstrap. It waits until 'twothirds member' has added its key. A replica that is removed exits.
 
 A replica that has lost its log, or has run on an old copy of it, could contradict its earlier votes. Replace it
-with 'twothirds member replace'. Until then, start it once with --learn to make it a learner: it catches up,
+with 'twothirds member successor'. Until then, start it once with --learn to make it a learner: it catches up,
 executes blocks and serves clients, but it never votes again, even if it is restarted without --learn, and it
 counts as one of the f faulty replicas. A replica whose log is intact refuses --learn.
 
@@ -122,6 +122,7 @@ func (p *Program) node(cmd *cobra.Command, o *nodeFlags) (err error) {
 		}
 	}
 	o.logging.Merge(&n.Settings.LogFormat, &n.Settings.LogLevel)
+	n.AppDir = o.appDir
 	if !p.Builtin {
 		o.appDir = filepath.Clean(cmp.Or(o.appDir, AppDir(string(n.Settings.Log))))
 	}

@@ -210,7 +210,7 @@ func (e *introducing) SetIntroducer(f transport.Introducer) { e.f = f }
 // A replica with a status page takes part in introductions like any other (spec G11).
 func TestPagePassesTheIntroducerOn(t *testing.T) {
 	inner := new(introducing)
-	e, err := withPage(func(transport.Handler, func(transport.Peer)) (transport.Endpoint, error) { return inner, nil }, nil)(nil, nil)
+	e, err := alsoClosing(func(transport.Handler, func(transport.Peer)) (transport.Endpoint, error) { return inner, nil }, nil)(nil, nil)
 	require.NoError(t, err)
 
 	e.(interface{ SetIntroducer(f transport.Introducer) }).SetIntroducer(func(transport.Peer, []byte) []byte { return nil })

@@ -76,16 +76,37 @@ func (c *Cluster) Find(key message.PublicKey) (message.ReplicaID, bool) {
 }
 
 // Save writes the history to the epochs.toml beside the genesis, unless that file has all of it already. It returns the
-// file's path.
-func (c *Cluster) Save() (string, error) {
+// file's path. It fails if the file contradicts the history.
+func (c *Cluster) Save() (string, error) { return c.SaveIf(func() error { return nil }) }
+
+// SaveIf is like Save. If the file must be written, it first calls confirm, and fails if that does.
+func (c *Cluster) SaveIf(confirm func() error) (string, error) {
 	path := genesis.EpochsFile(c.GenesisFile)
-	saved, err := genesis.ReadEpochs(c.GenesisFile, &c.Genesis)
-	if err != nil || saved.Epoch() >= c.Epochs.Epoch() && isFile(path) {
+	if saved, err := c.isSaved(); saved || err != nil {
+		return path, err
+	}
+	if err := confirm(); err != nil {
+		return path, err
+	}
+	if saved, err := c.isSaved(); saved || err != nil { // another process may have saved more meanwhile
 		return path, err
 	}
 	text := fmt.Sprintf("# The changes of members up to epoch %d. Keep this file beside genesis.toml.\n"+
-		"# 'twothirds member list --save' updates it.\n%s", c.Epochs.Epoch(), historyText(c.Epochs))
+		"# A replica that uses it keeps it current. Elsewhere, run 'twothirds member list --save'.\n%s", c.Epochs.Epoch(), historyText(c.Epochs))
 	return path, replaceFile(path, text)
+}
+
+// isSaved reports whether epochs.toml has the whole history.
+func (c *Cluster) isSaved() (bool, error) {
+	path := genesis.EpochsFile(c.GenesisFile)
+	saved, err := genesis.ReadEpochs(c.GenesisFile, &c.Genesis)
+	if err != nil {
+		return false, err
+	}
+	if _, err := c.Epochs.Extend(crypto.Ed25519{}, saved.Certs()...); err != nil {
+		return false, fmt.Errorf("%s contradicts the cluster's changes of members; keep the file, and see docs/forks.md: %w", path, err)
+	}
+	return saved.Epoch() >= c.Epochs.Epoch() && isFile(path), nil
 }
 
 // historyText returns the TOML key with the certificates of a history.

@@ -112,7 +112,8 @@ func (n *Node) checkSelf() error {
 		n.Settings.Self = uint32(id)
 	case n.Settings.Join == "":
 		return &configfile.Error{File: n.File, What: "the key does not belong to any member; check that key and genesis are from the same cluster, " +
-			"or if this replica is added to a running cluster, set join to the address of a member"}
+			"or if this replica is added to a running cluster, set join to the address of a member; " +
+			"if it succeeds a member that has lost its log, run " + n.successorCommand()}
 	}
 	return nil
 }

@@ -15,7 +15,8 @@ func (n *Node) readKey() (err error) {
 	case settings.Key != "" && settings.PublicKey != "":
 		return &configfile.Error{File: n.File, What: "key and public_key are both set; keep key for a key file, or public_key for a signer"}
 	case settings.Key != "":
-		n.Key, err = LoadKey(string(settings.Key), "restore the file, because a replica can run only with the key that the list of members has for it")
+		n.Key, err = LoadKey(string(settings.Key), "restore the file, because a replica can run only with the key that the list of members has for it; "+
+			"if it is lost, "+n.replaceAdvice())
 		if err == nil {
 			n.Public, n.signer = n.Key.Public(), n.Key
 		}

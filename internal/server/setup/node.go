@@ -131,10 +131,12 @@ type Node struct {
 	Public   crypto.PublicKey
 
 	Instruments Instruments // may be set before the first start
+	AppDir      string      // the value of --app-dir, for the commands that errors name
 
 	signer       crypto.Signer // Key, or the signer of the current start
 	explicitSelf bool          // the file sets self
 	gate         gate
+	reminded     message.Epoch // the members that left before this epoch need no reminder
 }
 
 // ReadNode reads a node.toml and the genesis and key that it names, and checks that they belong together.
@@ -177,7 +179,11 @@ func ReadNode(path string) (*Node, error) {
 	if err := about.Err(); err != nil {
 		return nil, err
 	}
+	if isFile(UnfinishedSuccessor(path)) {
+		return nil, &configfile.Error{File: path, What: "the preparation of a successor was interrupted, and has lost nothing; repeat " + n.successorCommand()}
+	}
 	n.learnFromDisk()
+	n.reminded = n.Epochs.Epoch()
 	n.gate.avoid = n.Settings.Avoid
 	if err := n.readKey(); err != nil {
 		return nil, err

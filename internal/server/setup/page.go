@@ -4,21 +4,19 @@ import (
 	"reflect"
 
 	"github.com/twothirds-bft/twothirds/internal/base/forward"
-	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
 type connect = func(transport.Handler, func(transport.Peer)) (transport.Endpoint, error)
 
-// withPage makes closing the endpoint also close the admin server. Both addresses are then free before the replica
-// reports that it has stopped, so the caller can restart it immediately.
-func withPage(c connect, page *adminserver.Server) connect {
+// alsoClosing returns a function that calls c, and whose endpoint first closes a part that must end with the replica.
+func alsoClosing(c connect, part interface{ Close() }) connect {
 	return func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 		e, err := c(h, up)
 		if err != nil || missing(e) {
 			return e, err // package pbft reports the error
 		}
-		return forward.Endpoint(&paged{e, page}, e), nil
+		return forward.Endpoint(&closing{e, part}, e), nil
 	}
 }
 
@@ -28,13 +26,13 @@ func missing(x any) bool {
 	return !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil()
 }
 
-type paged struct {
+type closing struct {
 	transport.Endpoint
-	page *adminserver.Server
+	part interface{ Close() }
 }
 
 // Close implements transport.Endpoint.
-func (p *paged) Close() error {
-	p.page.Close()
+func (p *closing) Close() error {
+	p.part.Close()
 	return p.Endpoint.Close()
 }

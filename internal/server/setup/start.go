@@ -80,8 +80,10 @@ func (n *Node) launch(given pbft.Config, at *stage, server *adminserver.Server) 
 	cfg.AllowBackup, cfg.KnownClient = n.allowBackup(cfg.AllowBackup), n.knownClient(cfg.KnownClient)
 	cfg.Connect = n.gated(cfg.Connect, cfg.Logger)
 	if server != nil {
-		cfg.Connect = withPage(cfg.Connect, server)
+		cfg.Connect = alsoClosing(cfg.Connect, server)
 	}
+	keeper := &epochKeeper{node: n, log: cmp.Or(cfg.Logger, slog.Default()), cluster: n.Cluster}
+	cfg.Connect = alsoClosing(cfg.Connect, keeper)
 	r, err := n.start(cfg, at)
 	if err != nil {
 		if links != nil {
@@ -94,6 +96,7 @@ func (n *Node) launch(given pbft.Config, at *stage, server *adminserver.Server) 
 	}
 	n.gate.adopt(r, avoided)
 	n.register(r)
+	go keeper.run(r)
 	at.app.Store(&cfg.Application)
 	at.replica.Store(r)
 	log := cmp.Or(cfg.Logger, slog.Default())
@@ -252,9 +255,6 @@ func (n *Node) openLog(create bool) (storage.Log, error) {
 // DamagedLog is the advice for a log whose damage may include the replica's votes.
 const DamagedLog = "The damaged records may include the replica's votes, so it must not vote with this log. Keep the directory and check the disk."
 
-// ReplaceAdvice is the advice for a replica that has lost its votes.
-const ReplaceAdvice = "replace this member with 'twothirds member replace' (see docs/members.md)"
-
 // explain adds advice to the errors that an operator can fix.
 func (n *Node) explain(err error, bootstrap bool, names OptionNames) error {
 	var hint string
@@ -262,12 +262,12 @@ func (n *Node) explain(err error, bootstrap bool, names OptionNames) error {
 	case errors.Is(err, storage.ErrNotExist), errors.Is(err, pbft.ErrNotBootstrapped):
 		hint = "If this replica has never run, start it once with " + names.First + ". Never use " + names.First + " for a replica that has run before: " +
 			"check the log setting in " + n.File + " and that the disk is mounted.\n" +
-			"If the log is lost, " + ReplaceAdvice + ". Until then it can serve as a learner, which never votes: start it once with " + names.Learn + "."
+			"If the log is lost, " + n.replaceAdvice() + ". Until then it can serve as a learner, which never votes: start it once with " + names.Learn + "."
 	case errors.Is(err, fs.ErrPermission):
 		hint = "The log directory and all files in it must belong to the user who runs the replica."
 	case errors.Is(err, storage.ErrCorrupt):
 		hint = DamagedLog + " 'twothirds log verify " + n.File + "' lists all the damage.\n" +
-			"If the log cannot be recovered, " + ReplaceAdvice + ". Until then it can serve as a learner, which never votes: " +
+			"If the log cannot be recovered, " + n.replaceAdvice() + ". Until then it can serve as a learner, which never votes: " +
 			"point the log setting at an empty directory and start the replica once with " + names.Learn + "."
 	case errors.Is(err, pbft.ErrBootstrapped):
 		hint = "This replica has run before. Start it without " + names.First + "."
@@ -276,7 +276,10 @@ func (n *Node) explain(err error, bootstrap bool, names OptionNames) error {
 	case errors.Is(err, storage.ErrLocked):
 		hint = "Another process has the log open. Check whether this replica is already running."
 	case errors.Is(err, pbft.ErrWrongCluster):
-		hint = "Check genesis and self in " + n.File + "."
+		hint = "Check genesis, key and log in " + n.File + "."
+		if has, _ := n.HasLog(); has && !n.HasLogOfOtherCluster() {
+			return fmt.Errorf("%w\n%s If this key succeeds the log's owner, set the old files aside with %s", err, hint, n.successorCommand())
+		}
 		if errors.Is(err, logstore.ErrInitialData) {
 			hint = "Compare initial_data in " + n.GenesisFile + " with that of the other members."
 		}

@@ -151,6 +151,9 @@ func Format(log storage.Log, cluster message.Digest, self message.ReplicaID) err
 // Initialized reports whether a log with these states belongs to a replica.
 func Initialized(state func(slot uint8) []byte) bool { return state(slotOwner) != nil }
 
+// LacksVote reports whether the replica of a log with these states has halted because it had forgotten a vote (spec R6).
+func LacksVote(state func(slot uint8) []byte) bool { return len(state(slotForgotten)) > 0 }
+
 // OfOtherCluster reports whether a log with these states belongs to a replica of another cluster.
 func OfOtherCluster(state func(slot uint8) []byte, cluster message.Digest) bool {
 	owner, err := readOwner(state(slotOwner))

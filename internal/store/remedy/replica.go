@@ -70,11 +70,11 @@ func (r Replica) restart(s scope) string {
 func (p *Program) reset(dir string, s scope) string {
 	name := p.Name
 	if name != filepath.Base(name) {
-		name = shellPath(name)
+		name = ShellPath(name)
 	}
-	command := name + " state reset " + shellPath(p.Config)
-	if shellPath(dir) != shellPath(p.DefaultDir) {
-		command += " --app-dir " + shellPath(dir)
+	command := name + " state reset " + ShellPath(p.Config)
+	if ShellPath(dir) != ShellPath(p.DefaultDir) {
+		command += " --app-dir " + ShellPath(dir)
 	}
 	if s == database {
 		command += " --keep-snapshots"
@@ -84,9 +84,11 @@ func (p *Program) reset(dir string, s scope) string {
 
 var plainPath = regexp.MustCompile(`^[\w./:@+-]+$`)
 
-// shellPath makes a path absolute, and quotes it if necessary.
-func shellPath(path string) string {
-	path = absolute(path)
+// ShellPath makes a path absolute, and quotes it if necessary.
+func ShellPath(path string) string { return Quote(absolute(path)) }
+
+// Quote quotes a path for a shell, if necessary.
+func Quote(path string) string {
 	if plainPath.MatchString(filepath.ToSlash(path)) {
 		return path
 	}
