@@ -50,7 +50,7 @@ func command(program *cli.Program, own *flag.FlagSet) *cobra.Command {
 		}
 		return exit(cmd, exitTrouble, err)
 	}
-	root.AddCommand(compare, resetCommand(), history.Command(program, own))
+	root.AddCommand(compare, resetCommand(program, own), history.Command(program, own))
 	return root
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"flag"
 	"fmt"
 	"time"
 
@@ -13,14 +14,16 @@ import (
 
 const resetHelp = `Set a stopped replica's database and snapshot files aside, so that its next start rebuilds the state.
 Use it when the replica's error says so. It deletes nothing and keeps the log, so the replica keeps its vote.
+Once the rules have had a new version, the newest certified snapshot stays too, unless you pass --force.
 
 The command refuses to set the last copy of the state aside. If what remains cannot rebuild the state, f+1 running
-peers must each have a certified snapshot. If the command is interrupted, repeat it.
+peers must each have a certified snapshot or all blocks. Only what this program's versions of the rules can execute
+counts, so use the program that will run the replica. If the command is interrupted, repeat it.
 
 See docs/recovery.md#reset-a-replicas-state.`
 
-func resetCommand() *cobra.Command {
-	var o reset.Options
+func resetCommand(program *cli.Program, own *flag.FlagSet) *cobra.Command {
+	o := reset.Options{OldestVersion: program.OldestVersion}
 	cmd := &cobra.Command{
 		Use: "reset NODE.TOML", Short: "Set a diverged or damaged state aside", Long: resetHelp,
 		Args: cobra.ExactArgs(1), PersistentPreRunE: cli.CheckPaths("app-dir"),
@@ -40,5 +43,6 @@ func resetCommand() *cobra.Command {
 	f.BoolVar(&o.KeepSnapshots, "keep-snapshots", false, "set only the database aside, which is enough if it is damaged")
 	f.BoolVar(&o.Force, "force", false, "do not check that the state can be rebuilt")
 	f.DurationVar(&o.Timeout, "timeout", 10*time.Second, "how long to wait for the peers")
+	f.AddGoFlagSet(own)
 	return cmd
 }

@@ -67,6 +67,12 @@ func parseMeta(b []byte) (m meta, err error) {
 	return m, nil
 }
 
+// MetaPoint returns the block with which a meta was stored, or the zero Point if the meta is too short.
+func MetaPoint(b []byte) message.Point {
+	m, _ := parseMeta(b) // the point precedes the results
+	return m.point
+}
+
 // ErrNoMeta says that a durable application has nothing stored for a block.
 var ErrNoMeta = errors.New("the application has no meta")
 

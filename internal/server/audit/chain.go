@@ -18,6 +18,14 @@ type decidedChain struct {
 	spans      []span                       // the parts below top that are not traced yet, in ascending order
 	links      map[message.Digest]chainLink // the blocks in spans and above top, by the chain that ends with them
 	operations int                          // in the traced blocks
+	sought     message.Point                // gets its Chain once a certificate has been traced to its Seq
+}
+
+// pass takes a point of the decided chain.
+func (c *decidedChain) pass(p message.Point) {
+	if p.Seq == c.sought.Seq {
+		c.sought = p
+	}
 }
 
 // span is the range of blocks after one decided point, up to and including another. from.Chain is zero if it is
@@ -61,6 +69,7 @@ func (c *decidedChain) certify(p message.Point) error {
 	} else if i := c.spanOf(p.Seq); i >= 0 {
 		c.spans = slices.Replace(c.spans, i, i+1, span{c.spans[i].from, p}, span{p, c.spans[i].to})
 	}
+	c.pass(p)
 	return c.trace()
 }
 
@@ -70,6 +79,7 @@ func (c *decidedChain) trace() (err error) {
 		s := &c.spans[i]
 		for b, ok := c.links[s.to.Chain]; ok && s.to.Seq > s.from.Seq; b, ok = c.links[s.to.Chain] {
 			s.to = message.Point{Seq: s.to.Seq - 1, Chain: b.parent}
+			c.pass(s.to)
 			c.operations += b.operations
 		}
 		if s.to.Seq == s.from.Seq && s.to != s.from && !s.from.Chain.IsZero() {

@@ -75,6 +75,28 @@ func (p *Program) openTrial() (cfg pbft.Config, discard func(), err error) {
 	}, nil
 }
 
+// OldestVersion returns the oldest version of the rules that the application supports. It opens the application in a
+// temporary directory, and gives the program no key.
+func (p *Program) OldestVersion(c setup.Cluster) (oldest uint32, err error) {
+	defer func() {
+		if cause := recover(); cause != nil { // Open may rely on a hook that only a running replica calls
+			err = fmt.Errorf("the application panics outside a replica: %v", cause)
+		}
+	}()
+	for _, prepare := range p.Prepare {
+		_ = prepare(&setup.Node{Cluster: c}) // it may want a signer, which is not needed
+	}
+	cfg, discard, err := p.openTrial()
+	if err != nil {
+		return 0, err
+	}
+	defer discard()
+	if app, ok := cfg.Application.(pbft.Versioned); ok {
+		oldest, _ = app.Versions()
+	}
+	return oldest, nil
+}
+
 // addTrial runs the application's first migration on the initial data. It returns an error if that fails, because block
 // 1 would then stop every replica.
 func (f *Facts) addTrial(c *setup.Cluster, app pbft.Application) error {

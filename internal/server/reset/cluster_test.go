@@ -34,6 +34,8 @@ type member struct {
 	replica atomic.Pointer[pbft.Replica]
 	ended   context.Context
 	stop    func() (output string)
+
+	oldest, newest uint32 // the versions of its rules
 }
 
 func (m *member) path(name string) string { return filepath.Join(m.dir, name) }
@@ -45,7 +47,7 @@ func (m *member) node() *setup.Node {
 }
 
 func (m *member) open(dir string) (pbft.Config, error) {
-	return state.Opener(state.Config{CacheBytes: 1 << 20, Apply: func(tx *state.Tx, _ pbft.Op) ([]byte, error) {
+	return state.Opener(state.Config{CacheBytes: 1 << 20, OldestVersion: m.oldest, NewestVersion: m.newest, Apply: func(tx *state.Tx, _ pbft.Op) ([]byte, error) {
 		count, _ := strconv.ParseInt(string(tx.Get("count")), 10, 64)
 		tx.Set("count", strconv.AppendInt(nil, count+1+m.skew.Load(), 10))
 		return tx.Get("count"), nil
@@ -130,7 +132,16 @@ func (m *member) writeUntil(done func() bool) {
 type cluster []*member
 
 // newCluster writes the files of four members. If compacted is set, their logs lack the first blocks.
-func newCluster(t *testing.T, compacted bool) (c cluster) {
+func newCluster(t *testing.T, compacted bool) cluster {
+	c := writeCluster(t, compacted)
+	if compacted {
+		c.compact(t)
+	}
+	return c
+}
+
+// writeCluster writes the files of four members that have never run.
+func writeCluster(t *testing.T, compacts bool) (c cluster) {
 	ports, err := loopback.Listen(4)
 	require.NoError(t, err)
 	net := twothirds.Testnet{Interval: 4, KeepBytes: -1}
@@ -140,13 +151,10 @@ func newCluster(t *testing.T, compacted bool) (c cluster) {
 		c = append(c, &member{t: t, dir: filepath.Join(dir, fmt.Sprint("replica", i))})
 	}
 	ports.Close()
-	if compacted {
+	if compacts {
 		net.KeepBytes = 16 << 10
 	}
 	require.NoError(t, net.Write(dir))
-	if compacted {
-		c.compact(t)
-	}
 	return c
 }
 

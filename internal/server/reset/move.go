@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // The log's and the application's directories may be mount points of different disks, so each gets a subdirectory for its
@@ -24,6 +26,20 @@ import (
 type move struct {
 	name                 string // of both subdirectories
 	databases, snapshots []string
+	spared               message.Seq // the snapshot that stays although the others go, or 0
+}
+
+func (m *move) empty() bool { return len(m.databases)+len(m.snapshots) == 0 }
+
+// spare leaves the files of a snapshot in place. A release may have changed the rules of ended versions unnoticed, so a
+// reset must not force a start to execute them.
+func (m *move) spare(seq message.Seq) {
+	if seq == 0 || len(m.snapshots) == 0 {
+		return
+	}
+	suffix := fmt.Sprintf("-%016x", uint64(seq))
+	m.snapshots = slices.DeleteFunc(m.snapshots, func(name string) bool { return strings.HasSuffix(name, suffix) })
+	m.spared = seq
 }
 
 func (r *replica) filesDir() string { return filepath.Join(r.logDir, "files") }

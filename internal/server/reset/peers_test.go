@@ -37,7 +37,7 @@ func TestOnePeerDoesNotSuffice(t *testing.T) {
 		"earlier generation": func(_ *message.Holds, s *message.EpochStatus) { s.Again-- },
 		"unknown epoch":      func(_ *message.Holds, s *message.EpochStatus) { s.Epoch++ },
 	} {
-		c := newCensus(peers[0].Cluster, 10, 1)
+		c := newCensus(peers[0].Cluster, demand{block: 10, again: 1})
 		for i, peer := range peers {
 			holds := &message.Holds{First: 9, Snapshots: []message.SnapshotCert{cert}}
 			status := &message.EpochStatus{Answer: true, Executed: 10, Again: 1}
@@ -52,4 +52,28 @@ func TestOnePeerDoesNotSuffice(t *testing.T) {
 
 		require.Equal(t, name == "complete", enough, name)
 	}
+}
+
+func TestSilenceIsNoWholeLog(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "net")
+	require.NoError(t, twothirds.Testnet{Addresses: []string{"127.0.0.1:1"}}.Write(dir))
+	n, err := setup.ReadNode(filepath.Join(dir, "replica0", "node.toml"))
+	require.NoError(t, err)
+	c := newCensus(n.Cluster, demand{block: 10})
+
+	c.take(n.Public, &message.EpochStatus{Answer: true, Executed: 10})
+	c.take(n.Public, &message.Blocks{})
+	require.False(t, c.supplies(c.peers[n.Public]))
+
+	c.take(n.Public, &message.Blocks{Blocks: make([]message.BlockData, 1)})
+	require.True(t, c.supplies(c.peers[n.Public]))
+}
+
+func TestCompactedPeerCannotPlaceABlockAboveTheBackup(t *testing.T) {
+	c := newCensus(setup.Cluster{}, demand{unplaced: message.Point{Seq: 10, Chain: message.Digest{1}}})
+	compacted := answers{holds: message.Holds{First: 11}}
+	require.True(t, c.places(compacted))
+
+	c.Genesis.Origin = &message.Origin{Block: 9}
+	require.False(t, c.places(compacted))
 }

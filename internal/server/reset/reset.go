@@ -29,12 +29,15 @@ import (
 // lockName is the lock in the directories of the log and of the state.
 const lockName = "LOCK"
 
-// Options are the flags of the subcommand.
+// Options are the flags of the subcommand, and its program.
 type Options struct {
 	AppDir        string // the default is beside the log
 	KeepSnapshots bool
 	Force         bool          // do not look for another copy of the state
 	Timeout       time.Duration // for the answers of the peers
+
+	// OldestVersion asks the program which rules it still has. If it is nil or fails, the program is taken to have all.
+	OldestVersion func(setup.Cluster) (uint32, error)
 }
 
 // replica is the subject of a reset.
@@ -72,13 +75,18 @@ func (r *replica) reset(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if len(m.databases)+len(m.snapshots) == 0 {
+	var s survey
+	if !r.Force && !m.empty() {
+		s, err = r.survey(ctx, w)
+		m.spare(s.log.Shortcut)
+	}
+	if m.empty() {
 		fmt.Fprintln(w, "There is nothing to set aside. Start the replica.")
 		return nil
 	}
 	source := "No other copy of the state was looked for, because of --force."
-	if !r.Force {
-		source, err = r.findCopy(ctx)
+	if !r.Force && err == nil {
+		source, err = r.findCopy(ctx, &s)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return fmt.Errorf("nothing was set aside: %w", err)
@@ -146,6 +154,9 @@ func (r *replica) report(w io.Writer, m move) {
 	}
 	if len(m.snapshots) > 0 {
 		fmt.Fprintln(w, "The snapshot files are now in", r.snapshotsAside(m.name))
+	}
+	if m.spared > 0 {
+		fmt.Fprintf(w, "The certified snapshot of block %d stays, so that the start needs no earlier rules. Only --force sets it aside.\n", m.spared)
 	}
 	others, _ := list(r.AppDir, func(name string) bool { return !statedb.IsOwn(name) && name != lockName && name != "lost+found" })
 	if len(others) > 0 {

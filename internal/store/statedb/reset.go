@@ -54,9 +54,13 @@ func Lock(dir string) (io.Closer, error) {
 	return lock, nil
 }
 
-// LastBlock returns the last block in the state of a directory that the caller has locked. It changes no data.
-func LastBlock(dir string) (message.Seq, error) {
+// LastBlock returns the last block in the state of a directory that the caller has locked, and its meta if that is
+// still stored and readable. It changes no data.
+func LastBlock(dir string) (seq message.Seq, meta []byte, err error) {
 	d := &DB{fs: vfs.Default, dir: dir, name: currentName, options: Options{ReadOnly: true, CacheBytes: 1 << 20}}
-	err := d.do(d.openCurrent)
-	return d.seq, errors.Join(err, d.closeCurrent())
+	err = d.do(d.openCurrent)
+	if err == nil {
+		meta, _ = d.Meta(d.seq) // the number is of use without it
+	}
+	return d.seq, meta, errors.Join(err, d.closeCurrent())
 }
