@@ -186,7 +186,7 @@ func (f *saveFlags) fromCluster(status *statusLine) (backupSource, error) {
 		}
 		return online.Save(ctx, file, online.Config{
 			Genesis: &cluster.Genesis, Epochs: cluster.Epochs, Connect: connect, Strict: f.known.required, Trust: f.trusted,
-			Timeout: f.timeout, After: time.After, Progress: status.show,
+			Timeout: f.timeout, After: time.After, Progress: status.show, Warn: status.warn,
 		})
 	}, nil
 }

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
@@ -47,6 +48,8 @@ type Config struct {
 	After func(time.Duration) <-chan time.Time
 	// Progress gets a line for a status display. It must not be nil.
 	Progress func(format string, args ...any)
+	// Warn gets a line for each member that refuses the key although the backup has succeeded. It may be nil.
+	Warn func(format string, args ...any)
 }
 
 // Save writes a backup that has every operation which was acknowledged before the call.
@@ -75,6 +78,9 @@ func Save(ctx context.Context, out Output, cfg Config) (backup.Summary, error) {
 			continue
 		}
 		s, err := c.download(ctx, out, from)
+		if err == nil && cfg.Warn != nil {
+			c.warnOfRefusals(ctx)
+		}
 		if !errors.Is(err, errUnavailable) {
 			return s, err
 		}
@@ -86,6 +92,27 @@ func Save(ctx context.Context, out Output, cfg Config) (backup.Summary, error) {
 		c.supplier, c.progressed = nil, c.clock.Now()
 		if err := out.Reset(); err != nil {
 			return s, err
+		}
+	}
+}
+
+// warnOfRefusals names the members that a later backup cannot count on. A small backup can be complete before the last
+// member has answered, so that one gets a moment, unless it is unreachable.
+func (c *cluster) warnOfRefusals(ctx context.Context) {
+	awaited := func(p *peer) bool {
+		l := c.link(p.Key)
+		return p.report == nil && (l.Connected || l.LastErr == nil)
+	}
+	end := c.clock.Now().Add(patienceMin)
+	for slices.ContainsFunc(c.peers, awaited) && c.clock.Now().Before(end) {
+		if _, err := c.await(ctx, nil, pause); err != nil {
+			break
+		}
+	}
+	for _, p := range c.peers {
+		if c.code(p) == message.BackupDenied {
+			c.Warn("replica %d refuses this key, so a backup may fail while another member is down; "+
+				"ask its operator to add the key to backup_keys in node.toml, and to reload the replica", p.ID)
 		}
 	}
 }

@@ -42,6 +42,8 @@ type replicas struct {
 
 	outage time.Duration // for which all links are down from the first request for a chunk
 	back   time.Time
+
+	warn func(string, ...any)
 }
 
 func (*replicas) Links() []transport.Link { return nil }
@@ -118,7 +120,7 @@ func (r *replicas) save(t *testing.T) (s backup.Summary, err error) {
 	synctest.Test(t, func(t *testing.T) {
 		var file output
 		_, err = online.Save(t.Context(), &file, online.Config{
-			Genesis: &r.Genesis, Epochs: r.Epochs, Strict: r.strict,
+			Genesis: &r.Genesis, Epochs: r.Epochs, Strict: r.strict, Warn: r.warn,
 			Timeout: 10 * time.Second, After: time.After, Progress: func(string, ...any) {},
 			Connect: func(h transport.Handler) (transport.Endpoint, error) { r.handler = h; return r, nil },
 		})
@@ -134,6 +136,23 @@ func silent(message.Message, *message.Backup) bool { return false }
 func denies(_ message.Message, m *message.Backup) bool {
 	m.Code = message.BackupDenied
 	return true
+}
+
+func TestWarnsOfAMemberThatRefusesTheKey(t *testing.T) {
+	polls := new(atomic.Int32)
+	late := func(q message.Message, m *message.Backup) bool { return polls.Add(1) > 3 && denies(q, m) }
+	for _, c := range []struct {
+		fault fault
+		want  []any
+	}{{nil, nil}, {silent, nil}, {denies, []any{message.ReplicaID(3)}}, {late, []any{message.ReplicaID(3)}}} {
+		var named []any
+		r := &replicas{faults: map[message.ReplicaID]fault{3: c.fault}, warn: func(_ string, args ...any) { named = append(named, args...) }}
+
+		_, err := r.save(t)
+
+		require.NoError(t, err)
+		require.Equal(t, c.want, named)
+	}
 }
 
 // One faulty replica can neither shorten nor stall a backup, even while the others compact their logs (spec K3).
