@@ -26,7 +26,7 @@ A backup is one file with a certified snapshot, the blocks after it, and their c
 application. It contains no private key, and it is not encrypted.`,
 		Args: cobra.NoArgs, RunE: cli.ShowHelp,
 	}
-	cmd.AddCommand(backupSaveCommand(), backupVerifyCommand(), backupRestoreCommand())
+	cmd.AddCommand(backupSaveCommand(), backupVerifyCommand(), backupRefoundCommand(), backupRestoreCommand())
 	return cmd
 }
 

@@ -7,11 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // The known epoch comes from epochs.toml or a flag, and a backup that rests on an earlier one needs a warning (spec
@@ -32,21 +30,7 @@ func TestBackupOfAPastEpoch(t *testing.T) {
 	says(t, 2, verify+" --require-known-epoch", "needs net/epochs.toml or --epochs")
 	says(t, 2, verify+" --epochs absent.toml", "absent.toml")
 
-	end := message.EpochCert{Members: cluster.Genesis.Members}
-	next, err := message.NewMembers(1, end.Members)
-	require.NoError(t, err)
-	end.Stable.CheckpointBody = message.CheckpointBody{Seq: cluster.Genesis.Interval, Members: next.Digest()}
-	for id, dir := range []string{"replica0", "replica1", "replica2"} {
-		var key *crypto.PrivateKey
-		key, err = setup.LoadKey("net/"+dir+"/key.pem", "")
-		require.NoError(t, err)
-		sig, err := key.Sign((&message.Checkpoint{CheckpointBody: end.Stable.CheckpointBody}).AppendSigned(nil, cluster.Epochs.Cluster()))
-		require.NoError(t, err)
-		end.Stable.Votes = append(end.Stable.Votes, message.CertVote{Signer: message.ReplicaID(id), Seq: end.Stable.Seq, Sig: sig})
-	}
-	require.NoError(t, cluster.Learn([]message.EpochCert{end}))
-	path, err := cluster.Save()
-	require.NoError(t, err)
+	path := saveChange(t, cluster, cluster.Genesis.Members)
 
 	const outdated = "rests on the keys of epoch 0, although epoch 1 has begun"
 	says(t, 0, verify, "warning: the backup "+outdated, "is intact")

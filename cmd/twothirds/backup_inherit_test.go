@@ -24,7 +24,7 @@ func prepareRestore(t *testing.T, keys string) {
 }
 
 func TestRestoreInheritsOmittedKeys(t *testing.T) {
-	prepareRestore(t, "level = 3")
+	prepareRestore(t, "")
 
 	says(t, 0, restoreInto+"next/replica0/node.toml")
 
@@ -38,9 +38,9 @@ func TestRestoreInheritsOmittedKeys(t *testing.T) {
 }
 
 func TestRestoreKeepsExplicitKeys(t *testing.T) {
-	prepareRestore(t, "op_bytes = 1000")
+	prepareRestore(t, "op_bytes = 1000\nlevel = 0")
 
-	says(t, 0, restoreInto+"next/replica0/node.toml")
+	says(t, 0, restoreInto+"next/replica0/node.toml", "begins at feature level 0")
 
 	got, _, err := setup.ReadGenesis("next/genesis.toml")
 	require.NoError(t, err)
@@ -53,6 +53,7 @@ func TestRestoreInheritsNothingWhenJoining(t *testing.T) {
 	prepareRestore(t, "")
 	says(t, 0, restoreInto+"next/replica0/node.toml")
 	edit(t, "next/genesis.toml", "sessions = 99", "")
+	edit(t, "next/genesis.toml", "level = 3", "")
 	founded := clusterOf(t, "next")
 
 	says(t, 0, restoreInto+"next/replica1/node.toml --join", founded.Hex())

@@ -6,11 +6,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/refound"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -20,6 +23,8 @@ import (
 type restoreFlags struct {
 	genesis, node string
 	join          bool
+	readmit       []string
+	readmitted    []message.ReplicaID // the value of readmit
 	known         knownEpochs
 	net           testnetConfig
 	target        *setup.Target // what node describes; nil with --out
@@ -32,6 +37,7 @@ func backupRestoreCommand() *cobra.Command {
 		Short: "Found a new cluster on a backup",
 		Long: `Found a new cluster whose state is that of a backup. The cluster has a new id, so clients need its genesis.
 Its replicas execute the backup at their first start. Stop whatever is left of the old cluster before that.
+To restore the members' existing directories, use 'twothirds backup refound', which takes fewer steps.
 
 The backup must agree with the epochs.toml beside OLD, as for 'backup verify'. FILE cannot be - or a pipe,
 because it is read more than once.
@@ -40,7 +46,7 @@ With --out, the command writes a whole cluster with new keys, as 'twothirds test
 
 With --config, it prepares one replica of a cluster whose files you have written. It stores the backup in the
 log directory, and adds the backup's digest and a random nonce to the new genesis. If that file omits
-a limit or the initial data, it gets the value of the old genesis. Copy the new genesis to the
+the level, a limit or the initial data, it gets the value of the old genesis. Copy the new genesis to the
 other hosts, and run the command there with --join and the same backup. It needs no private key, never
 overwrites a log, and can be repeated if it was interrupted.`,
 		Example: "  twothirds backup restore monday.backup --genesis net/genesis.toml --out restored\n" +
@@ -53,6 +59,7 @@ overwrites a log, and can be repeated if it was interrupted.`,
 	cmd.Flags().StringVar(&f.genesis, "genesis", "", "path of the genesis.toml of the cluster that was backed up (required)")
 	cmd.Flags().StringVar(&f.node, "config", "", "path of the node.toml of one replica of the new cluster")
 	cmd.Flags().BoolVar(&f.join, "join", false, "prepare a further replica of a cluster that an earlier restore has founded")
+	cmd.Flags().StringSliceVar(&f.readmit, "readmit", nil, readmitUsage)
 	cmd.Flags().Lookup("out").Usage = "directory to create for a whole new cluster; it must not exist"
 	interval := cmd.Flags().Lookup("interval")
 	interval.Usage, interval.DefValue = "blocks between checkpoints; default: as in the old cluster", "0"
@@ -60,6 +67,7 @@ overwrites a log, and can be repeated if it was interrupted.`,
 	cmd.MarkFlagsOneRequired("out", "config")
 	cmd.MarkFlagsMutuallyExclusive("out", "config")
 	cmd.MarkFlagsMutuallyExclusive("out", "join")
+	cmd.MarkFlagsMutuallyExclusive("out", "readmit")
 	return cmd
 }
 
@@ -75,37 +83,18 @@ func (f *restoreFlags) run(cmd *cobra.Command, path string) error {
 	if err := f.check(cmd, cluster); err != nil {
 		return cli.Usage(err)
 	}
-	file, err := os.Open(path)
+	file, err := openRestoreFile(cmd, path)
 	if err != nil {
 		return cli.Usage(err)
 	}
 	defer file.Close()
-	info, err := file.Stat()
-	if err != nil || !info.Mode().IsRegular() {
-		return cli.Usage(errors.Join(err, fmt.Errorf("%s is not a regular file, and a restore reads the backup more than once", path)))
+	status := file.status
+	r, err := file.verify(&f.known)
+	if err == nil && f.target != nil {
+		err = f.checkKeys(r, status)
 	}
-	status := newStatusLine(cmd.ErrOrStderr())
-	read := func(step string) io.Reader {
-		in, done := io.NewSectionReader(file, 0, info.Size()), int64(0)
-		return readerFunc(func(b []byte) (int, error) {
-			if err := cmd.Context().Err(); err != nil {
-				return 0, err
-			}
-			status.show("%s: %s of %s", step, cli.BytesOf(done), cli.BytesOf(info.Size()))
-			n, err := in.Read(b)
-			done += int64(n)
-			return n, err
-		})
-	}
-	r := &setup.Restore{Open: func(dir string) io.Reader { return read("writing " + dir) }}
-	r.Founding, err = backup.Found(read("verifying"), cluster)
-	if err == nil {
-		warnIfUnconfirmed(&r.Summary, status)
-		err = f.known.judge(&r.Summary, status)
-	}
-	status.Clear()
 	if err != nil {
-		return backupFailure(fmt.Errorf("%s: %w", path, err))
+		return backupFailure(err)
 	}
 	if !cmd.Flags().Changed("interval") {
 		f.net.interval = uint64(old.Interval)
@@ -115,8 +104,82 @@ func (f *restoreFlags) run(cmd *cobra.Command, path string) error {
 	if err != nil {
 		return backupFailure(err)
 	}
+	if g.Level < old.Level {
+		status.warn("the new cluster begins at feature level %d, although the old one began at level %d; see docs/upgrading.md#feature-levels", g.Level, old.Level)
+	}
 	f.report(cmd.OutOrStdout(), g, r.Digest)
 	return nil
+}
+
+// checkKeys refuses to found a cluster with a retired or convicted key. With --join it only warns, because that cluster
+// exists already.
+func (f *restoreFlags) checkKeys(r *setup.Restore, status *statusLine) error {
+	history, err := f.known.history.Extend(crypto.Ed25519{}, r.Epochs.Certs()...)
+	if err != nil {
+		return err
+	}
+	past := refound.ReadPast(r.Cluster, filepath.Dir(f.genesis))
+	if longer, err := history.Extend(crypto.Ed25519{}, past.Epochs...); err == nil {
+		history = longer
+	}
+	var refusals []error
+	for _, doubt := range past.Doubts(&r.Genesis, history, f.target.Members()) {
+		if f.join || slices.Contains(f.readmitted, doubt.ID) {
+			status.warn("%s, and votes again", doubt.Text)
+			continue
+		}
+		refusals = append(refusals, fmt.Errorf("%s; replace it in the new genesis, or pass --readmit %d to let it vote again", doubt.Text, doubt.ID))
+	}
+	return errors.Join(refusals...)
+}
+
+// restoreFile is a backup that can be read several times.
+type restoreFile struct {
+	*os.File
+
+	cmd    *cobra.Command
+	size   int64
+	status *statusLine
+}
+
+func openRestoreFile(cmd *cobra.Command, path string) (*restoreFile, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return nil, errors.Join(err, file.Close(), fmt.Errorf("%s is not a regular file, and a restore reads the backup more than once", path))
+	}
+	return &restoreFile{File: file, cmd: cmd, size: info.Size(), status: newStatusLine(cmd.ErrOrStderr())}, nil
+}
+
+// read reads the file from its beginning, and shows the progress of a step.
+func (f *restoreFile) read(step string) io.Reader {
+	in, done := io.NewSectionReader(f, 0, f.size), int64(0)
+	return readerFunc(func(b []byte) (int, error) {
+		if err := f.cmd.Context().Err(); err != nil {
+			return 0, err
+		}
+		f.status.show("%s: %s of %s", step, cli.BytesOf(done), cli.BytesOf(f.size))
+		n, err := in.Read(b)
+		done += int64(n)
+		return n, err
+	})
+}
+
+// verify checks the whole backup against what is known of its cluster.
+func (f *restoreFile) verify(known *knownEpochs) (*setup.Restore, error) {
+	defer f.status.Clear()
+	founding, err := backup.Found(f.read("verifying"), known.history.Cluster())
+	if err == nil {
+		warnIfUnconfirmed(&founding.Summary, f.status)
+		err = known.judge(&founding.Summary, f.status)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", f.Name(), err)
+	}
+	return &setup.Restore{Founding: founding, Open: func(dir string) io.Reader { return f.read("writing " + dir) }}, nil
 }
 
 // check finds the mistakes in the flags and files before a long backup is read.
@@ -129,13 +192,16 @@ func (f *restoreFlags) check(cmd *cobra.Command, old message.Digest) (err error)
 		return err
 	}
 	others := cmd.Flags().NFlag()
-	for _, name := range []string{"config", "genesis", "join", "epochs", "require-known-epoch"} {
+	for _, name := range []string{"config", "genesis", "join", "readmit", "epochs", "require-known-epoch"} {
 		if cmd.Flags().Changed(name) {
 			others--
 		}
 	}
 	if others > 0 {
 		return errors.New("with --config, the new genesis and node.toml describe the cluster; pass only --genesis and --join, and the flags about epochs")
+	}
+	if f.readmitted, err = parseMemberIDs("--readmit", f.readmit); err != nil {
+		return err
 	}
 	f.target, err = setup.ReadTarget(f.node, old, f.join)
 	return err

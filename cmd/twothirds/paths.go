@@ -10,7 +10,7 @@ import (
 )
 
 // pathFlags are the flags that name a file or a directory, in any command.
-var pathFlags = strings.Fields("add admin-key agent app cases client-key config dev dir doc epochs genesis html hunts initial-data jsonl junit key operation-file ops out queries " +
+var pathFlags = strings.Fields("add admin-key agent app app-dir cases client-key config dev dir doc epochs genesis html hunts initial-data jsonl junit key operation-file ops out queries " +
 	"query-file regions results setup shiviz static temp-dir tls-cert tls-key tokens")
 
 // pathName returns what messages call a path that may mean the given stream.

@@ -36,8 +36,8 @@ func piped(t *testing.T, code int, input, args string) (stdout, stderr string) {
 
 // A new flag that takes text must be listed either in pathFlags or here.
 func TestPathFlagsAreComplete(t *testing.T) {
-	others := strings.Fields("allow-origin bugs challenge ci class clients-at congestion encoding fault faults faulty home host hosts kill liar link listen log log-format log-level " +
-		"only operation query seed seeds shard sign-for signer ssh strategies trust-snapshot via with without")
+	others := strings.Fields("address allow-origin bugs challenge checksum ci class clients-at congestion encoding fault faults faulty home host hosts id kill liar link listen log " +
+		"log-format log-level nonce only operation public-key query readmit remove replace seed seeds shard sign-for signer ssh strategies trust-snapshot via with without")
 	name := regexp.MustCompile(`(?m)^ {2,6}(?:-\w, )?--([\w-]+)`)
 	var found []string
 	for todo := rootCommand().Commands(); len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {

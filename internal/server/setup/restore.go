@@ -12,6 +12,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
@@ -55,15 +56,20 @@ type Target struct {
 	sets        func(key string) bool // reports whether the genesis file has a key
 }
 
-// complete returns the target's genesis with the old cluster's initial data and limits wherever the file omits them, and
-// the keys that the file must get for that. With the defaults, the cluster could refuse operations that the old one took.
-// A genesis with an origin is final. So is the level, because testnet expresses level 0 by omitting the key.
+// Members returns the members in the new genesis.
+func (t *Target) Members() []message.Member { return t.genesis.Members }
+
+// complete returns the target's genesis with the old cluster's initial data, level and limits wherever the file omits
+// them, and the keys that the file must get for that. With the defaults, the cluster could refuse operations that the old
+// one took.
+// A genesis with an origin is final, so every release that joins computes the same id.
 func (t *Target) complete(old *message.Genesis) (g message.Genesis, added map[string]any) {
 	g, added = t.genesis, make(map[string]any)
 	if g.Origin != nil {
 		return g, added
 	}
 	inheritKey(t, added, "initial_data", &g.InitialData, old.InitialData)
+	inheritKey(t, added, "level", &g.Level, old.Level)
 
 	full, keys := g, maps.Clone(added)
 	inheritKey(t, keys, "op_bytes", &full.OpBytes, old.OpBytes)
@@ -89,7 +95,7 @@ func inheritKey[T comparable](t *Target, added map[string]any, key string, field
 // origin is meant for one more replica, or is left from an earlier restore whose id must not be used again (spec K5).
 func ReadTarget(nodeFile string, old message.Digest, join bool) (*Target, error) {
 	var says NodeFile
-	if _, err := Read(nodeFile, nodeRules, &says); err != nil {
+	if _, err := ReadSettings(nodeFile, &says); err != nil {
 		return nil, err
 	}
 	t := &Target{genesisFile: string(says.Genesis), logDir: string(says.Log)}
@@ -105,7 +111,8 @@ func ReadTarget(nodeFile string, old message.Digest, join bool) (*Target, error)
 	var what string
 	switch cluster, _, _ := t.genesis.Cluster(); { // ReadGenesis has validated it
 	case cluster == old:
-		what = "this is the genesis of the cluster that was backed up; keep it, and write a new one with another name for the new cluster"
+		what = "this is the genesis of the cluster that was backed up; keep it, and write a new one with another name for the new cluster, " +
+			"or let 'twothirds backup refound' do that"
 	case join && t.genesis.Origin == nil:
 		what = "this genesis has no [origin], so there is no cluster to join; copy the genesis from the host that was restored first"
 	case !join && t.genesis.Origin != nil:
@@ -139,14 +146,14 @@ func (r *Restore) Replica(t *Target) (*message.Genesis, error) {
 	if before, _, _ := t.genesis.Cluster(); had && before != cluster {
 		return nil, &configfile.Error{File: t.genesisFile, What: "this cluster was founded on another backup; pass the file that the first host was restored from"}
 	}
-	if err := r.install(t.logDir, cluster); err != nil || had {
+	if err := r.InstallIn(t.logDir, cluster); err != nil || had {
 		return &g, err
 	}
 	return &g, r.addOrigin(t.genesisFile, g.Origin, added)
 }
 
-// install stores the backup in a log, which it creates if there is none. It never changes a record of the log.
-func (r *Restore) install(dir string, cluster message.Digest) (err error) {
+// InstallIn stores the backup in a log, which it creates if there is none. It never changes a record of the log.
+func (r *Restore) InstallIn(dir string, cluster message.Digest) (err error) {
 	if reader, err := wal.NewReader(dir, wal.Options{SkipDamaged: true}); err == nil {
 		if other, used := logstore.UsedBy(reader.State); used && other != cluster {
 			return fmt.Errorf("%s holds a log of cluster %v, which a restore never overwrites; move it away, or set log to another directory", dir, other.Hex())
@@ -166,12 +173,34 @@ func (r *Restore) install(dir string, cluster message.Digest) (err error) {
 	return errors.Join(r.Install(log, r.Open(dir)), log.Close())
 }
 
-// addOrigin appends the origin to a genesis file, puts the added keys at its top, and keeps the rest of its text. The
-// checksum is a comment, because release 0.3 rejects unknown keys.
-func (r *Restore) addOrigin(path string, o *message.Origin, added map[string]any) error {
+// GenesisText returns the file for a genesis that has the old cluster's limits, an origin, and members with addresses.
+func (r *Restore) GenesisText(g *message.Genesis) (string, error) {
+	f := genesis.File{Name: g.Name, Interval: uint64(g.Interval), Level: g.Level}
+	r.inherit(&f)
+	for _, m := range g.Members {
+		f.Members = append(f.Members, genesis.Member{ID: uint32(m.ID), Key: crypto.FormatPublic(m.Key), Power: m.Power, Address: configfile.Address(m.Address)})
+	}
+	text, err := encode(f)
+	if err != nil {
+		return "", err
+	}
+	table, err := r.originText(g.Origin)
+	return string(text) + table, err
+}
+
+// originText returns the tables of an origin. The checksum is a comment, because release 0.3 rejects unknown keys.
+func (r *Restore) originText(o *message.Origin) (string, error) {
 	table, err := encode(struct {
 		Origin *genesis.Origin `toml:"origin"`
 	}{genesis.OriginOf(o)})
+	head, keys, _ := strings.Cut(string(table), "\n")
+	return fmt.Sprintf("\n%s # The backup on which this cluster was founded. Do not edit.\n"+
+		"  # 'twothirds backup save' printed its checksum as %s\n%s", head, r.Digest.Hex(), keys), err
+}
+
+// addOrigin appends the origin to a genesis file, puts the added keys at its top, and keeps the rest of its text.
+func (r *Restore) addOrigin(path string, o *message.Origin, added map[string]any) error {
+	table, err := r.originText(o)
 	if err != nil {
 		return err
 	}
@@ -193,10 +222,7 @@ func (r *Restore) addOrigin(path string, o *message.Origin, added map[string]any
 		}
 		text = fmt.Sprintf("# As in the cluster that was backed up:\n%s\n%s", lines, text)
 	}
-	head, keys, _ := strings.Cut(string(table), "\n")
-	text += fmt.Sprintf("\n%s # The backup on which this cluster was founded. Do not edit.\n"+
-		"  # 'twothirds backup save' printed its checksum as %s\n%s", head, r.Digest.Hex(), keys)
-	if err := replaceFile(path, text); err != nil {
+	if err := replaceFile(path, text+table); err != nil {
 		return fmt.Errorf("add the origin to the genesis: %w; make the file and its directory writable", err)
 	}
 	return nil

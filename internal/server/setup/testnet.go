@@ -105,7 +105,7 @@ func (t *Testnet) Write() error {
 		err = format(filepath.Join(t.replicaDir(i), "log"), genesis, message.ReplicaID(i))
 	}
 	for i := 0; t.Restore != nil && i < len(t.Listen) && err == nil; i++ {
-		err = t.Restore.install(filepath.Join(t.replicaDir(i), "log"), message.Digest{})
+		err = t.Restore.InstallIn(filepath.Join(t.replicaDir(i), "log"), message.Digest{})
 	}
 	return err
 }

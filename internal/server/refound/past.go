@@ -1,0 +1,133 @@
+package refound
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+
+	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/store/backup"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/storage"
+	"github.com/twothirds-bft/twothirds/storage/wal"
+)
+
+// Past is what the remaining logs of a cluster know, and its backup may not.
+type Past struct {
+	Logs   int                 // how many were found
+	Epochs []message.EpochCert // the longest history among them, not verified
+
+	evidence []*message.Evidence // not verified
+	decided  message.Seq
+}
+
+// ReadPast reads the logs of a cluster in a directory and up to two levels below it. It skips what it cannot read,
+// because a restore must work with damaged disks.
+func ReadPast(cluster message.Digest, dir string) *Past {
+	p := new(Past)
+	p.search(cluster, dir, 2)
+	return p
+}
+
+func (p *Past) search(cluster message.Digest, dir string, depth int) {
+	slots := slotsOf(dir)
+	if owner, _ := logstore.UsedBy(slots); owner == cluster {
+		p.add(slots)
+	}
+	if depth == 0 {
+		return
+	}
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if e.IsDir() {
+			p.search(cluster, filepath.Join(dir, e.Name()), depth-1)
+		}
+	}
+}
+
+func (p *Past) add(slots func(uint8) []byte) {
+	p.Logs++
+	if certs, _ := logstore.ReadEpochs(slots); len(certs) > len(p.Epochs) {
+		p.Epochs = certs
+	}
+	for slot := range uint8(math.MaxUint8) {
+		l, err := logstore.Decode(storage.Record{Slot: slot + 1, Data: slots(slot + 1)})
+		if err != nil {
+			continue
+		}
+		if l.Record.Evidence != nil {
+			p.evidence = append(p.evidence, l.Record.Evidence)
+		}
+		switch cert := l.Record.Message.(type) {
+		case *message.CommitCert:
+			p.decided = max(p.decided, cert.Seq)
+		case *message.CheckpointCert:
+			p.decided = max(p.decided, cert.Seq)
+		}
+	}
+}
+
+// slotsOf returns a function that reads the slots of a log. One that is missing or unreadable has none.
+func slotsOf(dir string) func(slot uint8) []byte {
+	r, err := wal.NewReader(dir, wal.Options{SkipDamaged: true})
+	if err != nil {
+		return func(uint8) []byte { return nil }
+	}
+	return r.State
+}
+
+// Doubt says why a member of a new cluster needs the operator's consent.
+type Doubt struct {
+	ID   message.ReplicaID
+	Text string
+}
+
+// Doubts returns the new members whose keys the old cluster has retired, or valid evidence convicts.
+func (p *Past) Doubts(old *message.Genesis, history *message.Epochs, members []message.Member) (doubts []Doubt) {
+	reasons := retired(history)
+	door := backup.Validator(old, history)
+	for _, e := range p.evidence {
+		id, err := door.Evidence(e)
+		if err != nil {
+			continue
+		}
+		key, _ := keyOf(history, id)
+		if e.Unconditional() {
+			reasons[key] = "is convicted by evidence in the old log"
+		} else if reasons[key] == "" {
+			reasons[key] = "is convicted by evidence in the old log, unless the cluster has forked"
+		}
+	}
+	for _, m := range members {
+		if reason := reasons[m.Key]; reason != "" {
+			doubts = append(doubts, Doubt{m.ID, fmt.Sprintf("the key of member %d, %s, %s", m.ID, crypto.FormatPublic(m.Key), reason)})
+		}
+	}
+	return doubts
+}
+
+// retired describes each key that was removed, or has lost its vote and not regained it.
+func retired(history *message.Epochs) map[message.PublicKey]string {
+	reasons, last := make(map[message.PublicKey]string), history.Members()
+	for epoch := range history.Epoch() {
+		for _, m := range history.Through(epoch).Members().List() {
+			if i := last.IndexOfKey(m.Key); i < 0 || m.Power > 0 && last.At(i).Power == 0 {
+				reasons[m.Key] = fmt.Sprintf("was retired in epoch %d of the old cluster", epoch+1)
+			}
+		}
+	}
+	return reasons
+}
+
+// keyOf returns the key of a present or former member. A cluster never uses an id twice.
+func keyOf(history *message.Epochs, id message.ReplicaID) (message.PublicKey, bool) {
+	for epoch := range history.Epoch() + 1 {
+		members := history.Through(epoch).Members()
+		if i := members.Index(id); i >= 0 {
+			return members.At(i).Key, true
+		}
+	}
+	return message.PublicKey{}, false
+}
