@@ -36,8 +36,10 @@ names its own log and the copies. Fewer logs than a quorum's, even one, work too
 
   twothirds backup save rescue.backup log copy-of-log1 --genesis genesis.toml
 
-An organization that has lost its whole disk needs the OLD genesis.toml from another one, its key, and a node.toml.
-That file needs these lines, and any admin, listen, keep, client_keys and backup_keys that it had:
+If you have run this command already, name log/before-ID and before-ID/genesis.toml instead.
+
+An organization that has lost its whole disk needs another one's OLD genesis.toml and any epochs.toml, its own key,
+and a node.toml with these lines, and any admin, listen, keep, client_keys and backup_keys that it had:
 
   genesis = "genesis.toml"
   key = "key.pem"
