@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -97,11 +98,20 @@ func (o *memberOptions) applyLine(file string) string {
 	line := "twothirds member apply " + o.planArgs(file)
 	if o.clientKey != "" {
 		line += " --client-key " + remedy.Quote(o.clientKey)
+	} else if o.restrictsClients() {
+		line += " --client-key CLIENT_KEY_FILE"
 	}
 	if o.force {
 		line += " --force"
 	}
 	return line
+}
+
+// restrictsClients reports whether a node.toml beside the genesis lists its clients.
+func (o *memberOptions) restrictsClients() bool {
+	var f setup.NodeFile
+	_, err := setup.ReadSettings(filepath.Join(filepath.Dir(o.genesis), "node.toml"), &f)
+	return err == nil && (f.ClientKeys != nil || f.ClientKeysDir != "")
 }
 
 // planArgs returns the arguments that name a plan and the genesis.

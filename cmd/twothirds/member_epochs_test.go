@@ -53,6 +53,17 @@ func TestEpochsOfAPlanAreNotSaved(t *testing.T) {
 	require.NoFileExists(t, path)
 }
 
+func TestApplyLineHasAllArguments(t *testing.T) {
+	t.Chdir(written(t))
+	o := memberOptions{genesis: "replica0/genesis.toml"}
+	const line = "twothirds member apply 'our plan' --genesis replica0/genesis.toml"
+	require.Equal(t, line, o.applyLine("our plan"))
+
+	edit(t, "replica0/node.toml", "genesis =", "client_keys = []\ngenesis =")
+
+	require.Equal(t, line+" --client-key CLIENT_KEY_FILE", o.applyLine("our plan"))
+}
+
 // A lost log is replaced with the printed commands, and the replicas save the new members by themselves.
 func TestMemberSuccessor(t *testing.T) {
 	p := &processes{t: t, running: make(map[string]*harness.Process)}
