@@ -62,32 +62,7 @@ verifies the whole backup in --temp-dir before it writes the first byte.`,
 			"  twothirds backup save rescue.backup net/replica0 net/replica1 net/replica2 net/replica3",
 		Args:        cobra.MinimumNArgs(1),
 		Annotations: map[string]string{cli.FirstArg: cli.StandardOutput},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if cli.NamesOutput(args[0]) && cli.IsTerminal(os.Stdout) {
-				return errors.New("standard output is a terminal or another device; redirect it to a file or a pipe")
-			}
-			status := newStatusLine(cmd.ErrOrStderr())
-			source, err := f.source(cmd, args[1:], status)
-			if err != nil {
-				return cli.Usage(err)
-			}
-			s, err := f.save(cmd.Context(), args[0], source, status)
-			status.Clear()
-			switch {
-			case errors.Is(err, fs.ErrExist):
-				return &cli.ExitError{Code: cli.ExitFailed, Text: args[0] + " exists already; choose another name, or pass --force to replace it"}
-			case errors.Is(err, offline.ErrIncomplete):
-				return backupFailure(fmt.Errorf("%w; add the directories of other replicas, or pass --partial to save what there is", err))
-			case err != nil:
-				return backupFailure(err)
-			}
-			err = printBackup(cmd.OutOrStdout(), "Saved "+pathName(args[0], "to "+cli.StandardOutput)+".", &s)
-			if err != nil || f.key == "" {
-				return err
-			}
-			o := memberOptions{genesis: cmp.Or(f.genesis, "genesis.toml"), via: f.via, clientKey: f.key, timeout: memberTimeout}
-			return catchUpEpochs(cmd, o, s.Epochs.Epoch())
-		},
+		RunE:        f.run,
 	}
 	cmd.Flags().StringVar(&f.genesis, "genesis", "", "path of the cluster's genesis.toml (default: the one named in DIR's node.toml, or ./genesis.toml without DIR)")
 	cmd.Flags().StringVar(&f.key, "key", "", "private key that the replicas list in backup_keys")
@@ -100,6 +75,33 @@ verifies the whole backup in --temp-dir before it writes the first byte.`,
 	cmd.Flags().StringVar(&f.trust, "trust-snapshot", "", "`root` of a snapshot to use although no quorum confirms its state; pass it only when an error says so")
 	f.known.declare(cmd)
 	return cmd
+}
+
+func (f *saveFlags) run(cmd *cobra.Command, args []string) error {
+	if cli.NamesOutput(args[0]) && cli.IsTerminal(os.Stdout) {
+		return errors.New("standard output is a terminal or another device; redirect it to a file or a pipe")
+	}
+	status := newStatusLine(cmd.ErrOrStderr())
+	source, err := f.source(cmd, args[1:], status)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	s, err := f.save(cmd.Context(), args[0], source, status)
+	status.Clear()
+	switch {
+	case errors.Is(err, fs.ErrExist):
+		return &cli.ExitError{Code: cli.ExitFailed, Text: args[0] + " exists already; choose another name, or pass --force to replace it"}
+	case errors.Is(err, offline.ErrIncomplete):
+		return backupFailure(fmt.Errorf("%w; add the directories of other replicas, or pass --partial to save what there is", err))
+	case err != nil:
+		return backupFailure(err)
+	}
+	err = printBackup(cmd.OutOrStdout(), "Saved "+pathName(args[0], "to "+cli.StandardOutput)+".", &s)
+	if err != nil || f.key == "" {
+		return err
+	}
+	o := memberOptions{genesis: cmp.Or(f.genesis, "genesis.toml"), via: f.via, clientKey: f.key, timeout: memberTimeout}
+	return catchUpEpochs(cmd, o, s.Epochs.Epoch())
 }
 
 func (f *saveFlags) save(ctx context.Context, path string, source backupSource, status *statusLine) (backup.Summary, error) {

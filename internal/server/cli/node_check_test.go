@@ -59,7 +59,7 @@ func TestCheckRefusesWhatTheStartRefuses(t *testing.T) {
 		configure(c.file)
 		c.cfg.Application = new(closer)
 
-		checkStatus, checkOutput := runOnce(t, c.cfg, nil, c.flags+" --check")
+		checkStatus, checkOutput := runOnce(t, c.cfg, nil, c.flags+" --app-dir app --check")
 		startStatus, startOutput := runOnce(t, c.cfg, nil, c.flags+" --app-dir app")
 
 		require.Contains(t, checkOutput, c.says)

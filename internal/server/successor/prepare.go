@@ -14,13 +14,18 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
-	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/storage"
 	"github.com/twothirds-bft/twothirds/storage/wal"
 )
 
 // lockName is the lock file of a log, and of a database.
 const lockName = "LOCK"
+
+// A database tolerates the directories of a finished reset. Importing these names from package statedb would link Pebble.
+const (
+	asidePrefix      = "reset-"
+	unfinishedSuffix = ".unfinished"
+)
 
 // Prepare sets the old files aside, and configures the successor. join is the address of a running member.
 func (d *Directory) Prepare(join string) error {
@@ -113,7 +118,7 @@ func (d *Directory) retired(file string) string { return file + "." + d.suffix()
 
 // asideIn returns the place for the old contents of a directory. It is inside, because dir may be a mount point.
 func (d *Directory) asideIn(dir string) string {
-	return filepath.Join(dir, statedb.ResetPrefix+d.suffix())
+	return filepath.Join(dir, asidePrefix+d.suffix())
 }
 
 // SetAside returns the paths that hold the old member's files.
@@ -129,7 +134,7 @@ func (d *Directory) setAside(dir string) error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		aside := strings.HasPrefix(name, statedb.ResetPrefix) && !statedb.IsUnfinishedReset(name)
+		aside := strings.HasPrefix(name, asidePrefix) && !strings.HasSuffix(name, unfinishedSuffix)
 		if aside || name == lockName || name == "lost+found" {
 			continue
 		}

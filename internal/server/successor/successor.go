@@ -155,7 +155,7 @@ func (d *Directory) checkLog(ctx context.Context) (*pbft.LogOwner, error) {
 		return nil, err
 	}
 	found := &setup.FoundLog{Dir: string(d.Settings.Log)}
-	auditor, err := audit.Open(found, time.Now(), func(string, ...any) {})
+	auditor, err := audit.Open(found, time.Time{}, func(string, ...any) {}) // the times of sessions do not matter
 	if err != nil {
 		return nil, err
 	}

@@ -116,7 +116,7 @@ func choose(s Symptom, r Replica) (step, section string) {
 			r.restart(database), "docs/backup.md#the-first-start"
 	case ahead:
 		return "Was the log replaced by an older copy? If so, put the current one back or replace the member, which must not vote with this log " +
-			"('twothirds member successor --force'). " +
+			"('twothirds member successor'). " +
 			"If the state belongs to another cluster or to a lost log, " + r.restart(database), "docs/recovery.md#the-state-does-not-match-the-log"
 	case unusable:
 		return "To rebuild it, " + r.restart(database), "docs/recovery.md#the-state-does-not-match-the-log"
