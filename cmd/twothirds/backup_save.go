@@ -36,12 +36,7 @@ type saveFlags struct {
 // backupSource fills a file with a backup.
 type backupSource func(context.Context, *backup.File) (backup.Summary, error)
 
-func backupSaveCommand() *cobra.Command {
-	var f saveFlags
-	cmd := &cobra.Command{
-		Use:   "save FILE [DIR...]",
-		Short: "Write a backup from a running cluster or from replicas' directories",
-		Long: `Write a backup from a running cluster or from replicas' directories.
+const saveHelp = `Write a backup from a running cluster or from replicas' directories.
 
 Without DIR, the command downloads from the running cluster. It needs --key, whose public key must be in
 backup_keys in the replicas' node.toml. The backup has every operation that was acknowledged before it began.
@@ -56,7 +51,14 @@ Keep the epochs.toml beside the genesis current, because it says whose keys are 
 FILE appears only when it is complete, verified and synced. Only its owner may read it.
 
 If FILE is -, the backup goes to standard output and the report to standard error. The command collects and
-verifies the whole backup in --temp-dir before it writes the first byte.`,
+verifies the whole backup in --temp-dir before it writes the first byte.`
+
+func backupSaveCommand() *cobra.Command {
+	var f saveFlags
+	cmd := &cobra.Command{
+		Use:   "save FILE [DIR...]",
+		Short: "Write a backup from a running cluster or from replicas' directories",
+		Long:  saveHelp,
 		Example: "  twothirds backup save monday.backup --genesis net/genesis.toml --key backup.pem\n" +
 			"  twothirds backup save - --genesis net/genesis.toml --key backup.pem | gzip > monday.backup.gz\n" +
 			"  twothirds backup save rescue.backup net/replica0 net/replica1 net/replica2 net/replica3",

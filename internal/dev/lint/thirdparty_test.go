@@ -16,7 +16,7 @@ var testLibraries = []string{"github.com/stretchr/testify", "pgregory.net/rapid"
 
 // thirdParties lists the directories that may import each path, and those in which only tests may.
 var thirdParties = map[string]struct{ users, tests []string }{
-	"github.com/BurntSushi/toml":               {users: []string{"internal/base/configfile", "internal/server/setup", "adversary"}, tests: []string{"clock"}},
+	"github.com/BurntSushi/toml":               {users: []string{"internal/base/configfile", "internal/server/refound", "internal/server/setup", "adversary"}, tests: []string{"clock"}},
 	"github.com/HdrHistogram/hdrhistogram-go":  {users: []string{"benchmarks"}},
 	"github.com/anishathalye/porcupine":        {users: []string{"adversary"}},
 	"github.com/cockroachdb/pebble/v2":         {users: []string{"internal/store/statedb"}, tests: []string{"state", "internal/dev/replicasim"}},

@@ -13,7 +13,6 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
-	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage/wal"
@@ -138,8 +137,8 @@ func (p *plan) moveState() error {
 	}
 	needed := []string{p.nodeFile, p.genesisFile, p.logDir, string(p.Settings.Key)}
 	if slices.ContainsFunc(needed, func(path string) bool { return path != "" && contains(p.appDir, path) }) {
-		p.warn("%s also has the replica's own files, so only a database of package state is set aside; move any other state away before the start", p.appDir)
-		return p.setAside(p.appDir, statedb.IsOwn)
+		p.warn("%s also has the replica's own files, so the old state stays there; before the start, move it away or run 'state reset --force'", p.appDir)
+		return nil
 	}
 	return p.setAside(p.appDir, func(name string) bool {
 		return name != lockName && name != "lost+found" && !strings.HasPrefix(name, asidePrefix)

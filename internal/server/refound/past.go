@@ -1,6 +1,7 @@
 package refound
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"os"
@@ -32,9 +33,8 @@ func ReadPast(cluster message.Digest, dir string) *Past {
 }
 
 func (p *Past) search(cluster message.Digest, dir string, depth int) {
-	slots := slotsOf(dir)
-	if owner, _ := logstore.UsedBy(slots); owner == cluster {
-		p.add(slots)
+	if owner, _ := logstore.UsedBy(slotsOf(dir)); owner == cluster {
+		p.add(allSlotsOf(dir))
 	}
 	if depth == 0 {
 		return
@@ -76,6 +76,19 @@ func slotsOf(dir string) func(slot uint8) []byte {
 		return func(uint8) []byte { return nil }
 	}
 	return r.State
+}
+
+// allSlotsOf is like slotsOf, but reads the log once, and not a segment for each call.
+func allSlotsOf(dir string) func(slot uint8) []byte {
+	slots := make(map[uint8][]byte)
+	if r, err := wal.NewReader(dir, wal.Options{SkipDamaged: true}); err == nil {
+		for found, err := range r.All() {
+			if err == nil && found.Slot != 0 {
+				slots[found.Slot] = bytes.Clone(found.Data)
+			}
+		}
+	}
+	return func(slot uint8) []byte { return slots[slot] }
 }
 
 // Doubt says why a member of a new cluster needs the operator's consent.

@@ -20,7 +20,6 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
-	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
 	"github.com/twothirds-bft/twothirds/storage/wal"
@@ -100,14 +99,7 @@ func (d *Directory) lock() error {
 	if err := d.lockFile(filepath.Join(d.logDir, lockName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if !exists(filepath.Join(d.appDir, lockName)) || setup.SameFile(d.appDir, d.logDir) {
-		return nil
-	}
-	lock, err := statedb.Lock(d.appDir)
-	if err == nil {
-		d.locks[d.appDir] = lock
-	}
-	return err
+	return nil
 }
 
 func (d *Directory) lockFile(path string) error {
