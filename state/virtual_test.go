@@ -36,6 +36,7 @@ type virtualCluster struct {
 	delay   time.Duration // of each frame to the replicas that start afterwards
 	logs    slog.Handler  // of those replicas, or nil
 	term    time.Duration // of those replicas, or 0 for the default
+	keep    int64         // of those replicas
 }
 
 // virtualHost is the machine of a replica, and its wall clock.
@@ -103,7 +104,7 @@ func (c *virtualCluster) start(ids ...int) {
 		require.NoError(c.t, err)
 		h.replica, err = pbft.Start(pbft.Config{
 			Genesis: c.genesis, Self: message.ReplicaID(i), Key: h.key, Log: lastingLog{h.log}, Bootstrap: first, Program: "virtual",
-			Application: h.store, Wall: h, Term: c.term, Logger: slog.New(cmp.Or(c.logs, slog.DiscardHandler)),
+			Application: h.store, Wall: h, Term: c.term, KeepBytes: c.keep, Logger: slog.New(cmp.Or(c.logs, slog.DiscardHandler)),
 			Connect: func(handler transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 				return c.net.Join(h.key.Public(), transport.Config{Members: c.peers, Handler: c.delayed(handler), OnUp: up})
 			},

@@ -12,6 +12,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
 )
 
+const historySkipped = "block 1 ignored for a snapshot"
+
 // startTransfer creates the transfer.Machine of a starting replica.
 func (h *host) startTransfer(low message.Point) {
 	s, w := &h.states, h.w
@@ -26,10 +28,11 @@ func (h *host) startTransfer(low message.Point) {
 		Rate: s.rate, Again: h.fix.again, Confirm: true, Trust: s.trusted,
 	}
 	cfg.Oldest, cfg.Newest = h.app.Program().Oldest, h.app.Program().Newest
+	cfg.Versioned = cfg.Newest > 0
 	var here []transfer.Own
 	for _, k := range s.files {
 		if !k.aside {
-			here = append(here, transfer.Own{Seq: k.Point.Seq, Root: k.Root(), Size: 1, Cert: k.cert, Restored: k.restored})
+			here = append(here, transfer.Own{Seq: k.Point.Seq, Root: k.Root(), Size: 1, Cert: k.cert, Restored: k.restored, Version: k.Version})
 		}
 	}
 	first := h.disk.firstBlock(low)
@@ -40,6 +43,7 @@ func (h *host) startTransfer(low message.Point) {
 	log = append(log, w.logMark(h.app.seq))
 	s.machine = transfer.NewMachine(cfg, here, log, first)
 	s.machine.Stable(low.Seq)
+	s.machine.SetVersion(h.app.Table().Version())
 	s.exchanged = exchanged{holds: message.Holds{First: first}, heard: make([][]message.SnapshotCert, w.sc.Replicas)}
 	s.reached = make([]message.Epoch, w.sc.Replicas)
 	if s.replacing {
@@ -87,11 +91,11 @@ func (h *host) stopTransfer() {
 	s.machine, s.alarm, s.fill, s.writing, s.replacing = nil, events.Alarm{}, 0, nil, false
 }
 
-// passToTransfer gives the machine a member's message.
-func (h *host) passToTransfer(v message.Verified, now clock.Instant) {
+// passToTransfer gives the machine a member's message, and reports whether the core must not get it.
+func (h *host) passToTransfer(v message.Verified, now clock.Instant) (withheld bool) {
 	s := &h.states
 	if s.machine == nil || v.FromClient() {
-		return
+		return false
 	}
 	switch m := v.Message().(type) {
 	case *message.Holds:
@@ -103,11 +107,19 @@ func (h *host) passToTransfer(v message.Verified, now clock.Instant) {
 		}
 	}
 	s.machine.Take(v.From(), v.Message(), now)
+	withheld = v.Message().Kind() == message.KindBlocks && s.machine.IgnoresBlocks(v.From())
+	h.w.Sometimes(historySkipped, withheld)
+	return withheld
 }
 
 // afterExecution tells the machine that a block was executed, and writes a snapshot if the machine asks for one.
 func (h *host) afterExecution(p message.Point, s *snapshot) {
-	if m := h.states.machine; m != nil && m.Executed(h.w.logMark(p.Seq)) {
+	m := h.states.machine
+	if m == nil {
+		return
+	}
+	m.SetVersion(h.app.Table().Version())
+	if m.Executed(h.w.logMark(p.Seq)) {
 		h.writeState(s)
 	}
 }

@@ -97,6 +97,7 @@ type Fetcher struct {
 	stuck           condition        // see noteStuck
 	informed        condition        // a quorum, with this replica, has reported on its links
 	installed       bool             // at the start, the log began above the newest snapshot, as after a download
+	skipsHistory    bool             // the replica has no state, and would rather not begin at block 1
 	target          *target          // the snapshot that is being downloaded, or nil
 	turn            turn             // on whose offer
 	notBefore       clock.Instant    // no download starts earlier, because a write has failed
@@ -214,6 +215,9 @@ func (f *Fetcher) noteMissing(now clock.Instant) {
 // snapshot (spec C7). With a lower threshold, faulty members could stall this replica with false offers. With a lower
 // checkpoint, they could feed blocks slowly to two lagging replicas, which would keep offering them to each other.
 func (f *Fetcher) blocksOffered() bool {
+	if f.prefersSnapshot() {
+		return false
+	}
 	return f.weak(func(s *source) bool { return s.offersBlocks(f.next, f.newestCertified) })
 }
 

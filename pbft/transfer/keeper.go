@@ -45,6 +45,8 @@ type Own struct {
 
 	// Restored says that the replica has started from this snapshot, so that its state descends from it.
 	Restored bool
+	// Version is that of the application in the snapshot.
+	Version uint32
 }
 
 // localSnapshot is the Keeper's record of a snapshot.
@@ -69,7 +71,8 @@ type Keeper struct {
 	lost   bool        // a snapshot was lost, and none has been certified since
 	asked  bool        // this replica's own request for a snapshot is outstanding
 
-	confirms bool // see Config.Confirm
+	confirms bool   // see Config.Confirm
+	version  uint32 // see Machine.SetVersion
 
 	schedule
 
@@ -133,7 +136,7 @@ func (k *Keeper) begin(seq message.Seq, extra bool) bool {
 	if last := k.newest(); last != nil && (!last.complete || last.Seq >= seq) {
 		return false
 	}
-	k.list = append(k.list, &localSnapshot{Own: Own{Seq: seq}, length: k.log, extra: extra})
+	k.list = append(k.list, &localSnapshot{Own: Own{Seq: seq, Version: k.version}, length: k.log, extra: extra})
 	return true
 }
 

@@ -34,6 +34,10 @@ type Config struct {
 	Confirm bool
 	// Trust is the root of a snapshot that the operator accepts without such a certificate, or zero.
 	Trust message.Digest
+
+	// Versioned keeps repairs independent of the rules of ended versions (spec C5, C7). The caller must then call SetVersion,
+	// and obey IgnoresBlocks.
+	Versioned bool
 }
 
 // Machine combines the Keeper, Fetcher and Server of one replica, and says which messages are sent to whom.
@@ -52,6 +56,7 @@ type Machine struct {
 
 	nextQuestions clock.Instant // see askPeersToConfirm
 	problems      problems
+	skipping      condition // see limitSkipping
 }
 
 // peer holds what is known of a member, and the timers of the messages to it.
@@ -105,6 +110,8 @@ func NewMachine(cfg Config, here []Own, log []Mark, first message.Seq) *Machine 
 	if len(log) > 0 {
 		m.executed = log[len(log)-1].Seq
 	}
+	wantsWholeLog := cfg.KeepBytes == 0 && cfg.Oldest == 0
+	m.fetcher.skipsHistory = cfg.Versioned && m.executed == 0 && !wantsWholeLog
 	return m
 }
 
@@ -186,6 +193,7 @@ func (m *Machine) Signed(v *message.Snapshot) {
 // begin a snapshot. The caller reports the result with Written or Failed.
 func (m *Machine) Executed(at Mark) (begin bool) {
 	m.executed = at.Seq
+	m.fetcher.skipsHistory = false
 	if at.Seq%m.cfg.Interval != 0 {
 		return false
 	}
@@ -259,6 +267,7 @@ func (m *Machine) Output(now clock.Instant) Output {
 	if len(out.Store) > 0 {
 		m.onCertified()
 	}
+	m.limitSkipping(now, &out)
 	m.request(now, &out)
 	m.askPeersToConfirm(now, &out)
 	m.noteProblems(now)

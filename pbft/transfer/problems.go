@@ -88,10 +88,10 @@ func (f *Fetcher) exhausted(s *source, now clock.Instant) bool {
 	return !slices.ContainsFunc(s.holds.Snapshots, ahead) || slices.ContainsFunc(s.holds.Snapshots, questioned)
 }
 
-// unserved reports whether f+1 members have compacted a block that this replica needs, and nobody offers a snapshot that
-// it can download.
+// unserved reports whether f+1 members have compacted a block that this replica needs or it cannot execute block 1, and nobody
+// offers a snapshot that it can download.
 func (f *Fetcher) unserved(now clock.Instant) bool {
-	if !f.weak(func(s *source) bool { return s.holds != nil && s.holds.First > f.next }) {
+	if !f.prefersSnapshot() && !f.weak(func(s *source) bool { return s.holds != nil && s.holds.First > f.next }) {
 		return false
 	}
 	_, offer := f.best(now)
@@ -103,14 +103,15 @@ func (f *Fetcher) unserved(now clock.Instant) bool {
 func (m *Machine) scarce() bool {
 	k := m.keeper
 	wholeLog := k.cfg.Members.Epoch() == 0 && k.first <= k.cfg.Root+1
-	hasSnapshot := func(s *source) bool { return s.holds != nil && len(s.holds.Snapshots) > 0 }
-	return m.stranded() && !wholeLog && !m.fetcher.weak(hasSnapshot)
+	return m.stranded() && !wholeLog && !m.fetcher.weak((*source).hasSnapshot)
 }
 
 // Shortage describes a lasting lack of snapshots, because of which this replica or its peers cannot catch up. It returns
 // "" if there is none.
 func (m *Machine) Shortage(now clock.Instant) string {
 	switch {
+	case m.problems.unserved.lasted(shortageAfter, now) && m.fetcher.skipsHistory:
+		return "this replica cannot catch up, because its program does not support version 0, and its peers offer no snapshot of a supported version"
 	case m.problems.unserved.lasted(shortageAfter, now):
 		return "this replica cannot catch up, because its peers have compacted their logs and offer no snapshot that it can use"
 	case m.problems.scarce.lasted(shortageAfter, now):

@@ -99,6 +99,9 @@ func (m *Machine) needsSnapshot() (needs, mayWait bool) {
 	if k.lost || m.stranded() {
 		return true, !k.lost && k.continued() > 0
 	}
+	if m.needsOldRules() {
+		return true, false
+	}
 	return k.overlong(), true
 }
 

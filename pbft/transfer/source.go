@@ -42,6 +42,8 @@ func (s *source) offersBlocks(first, last message.Seq) bool {
 	return last <= s.stable && (s.holds == nil || s.holds.First <= first)
 }
 
+func (s *source) hasSnapshot() bool { return s.holds != nil && len(s.holds.Snapshots) > 0 }
+
 // has reports whether a source offers a snapshot, with whichever certificate.
 func (s *source) has(c *message.SnapshotCert) bool {
 	same := func(o message.SnapshotCert) bool { return o.Seq == c.Seq && o.Root == c.Root }

@@ -24,6 +24,9 @@ func (m *Machine) Versions() (oldest, newest uint32) {
 	return 0, turnsVersion
 }
 
+// TwothirdsKeepsVersions tells package pbft that every release can execute block 1.
+func (*Machine) TwothirdsKeepsVersions() {}
+
 // generation returns the value for turns.Report. A cluster that is restored from a backup counts again from 0.
 func generation(cluster message.Digest, again uint64) uint64 {
 	return binary.BigEndian.Uint64(cluster[:]) + again

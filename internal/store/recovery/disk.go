@@ -36,6 +36,8 @@ type Range struct{ First, Last message.Seq }
 // App describes the application.
 type App struct {
 	Restores bool // it can restore a snapshot
+	// Oldest rules out the snapshots of earlier versions. If it is above 0, block 1 counts as missing for the empty state.
+	Oldest uint32
 
 	// Applied is the last block in the state that a durable application has kept. It is 0 for other applications.
 	Applied message.Seq

@@ -82,7 +82,7 @@ func Decide(d Disk) StartPlan {
 // Reachable returns the last block whose state a start reaches without peers, or 0 if the start is refused.
 func (d *Disk) Reachable() message.Seq {
 	p := Decide(*d)
-	if p.Refusal != 0 {
+	if p.Refusal != 0 || d.unsupported(p) {
 		return 0
 	}
 	return d.reach(p.Base)
@@ -151,6 +151,9 @@ func (d *Disk) options() (list []StartPlan) {
 		}
 	}
 	for _, s := range d.Snapshots {
+		if s.Version < d.App.Oldest {
+			continue
+		}
 		if d.App.Restores && (s.Condition == Whole || s.Condition == Unfaithful) && !(s.InLog && d.outdated(&s)) {
 			list = append(list, StartPlan{Source: Restore, Base: s.Seq, Table: s.Seq, Snapshot: s})
 		}
@@ -190,8 +193,14 @@ func (d *Disk) progress(p StartPlan) message.Seq {
 	if d.downloaded(p) {
 		return p.Base
 	}
+	if d.unsupported(p) {
+		return 0
+	}
 	return min(d.reach(p.Base), d.Stable)
 }
+
+// unsupported reports whether a state is the empty one, and the program cannot execute block 1.
+func (d *Disk) unsupported(p StartPlan) bool { return p.Source == Genesis && d.App.Oldest > 0 }
 
 // The ranks of states that bring a replica equally far, the best first.
 const (
@@ -226,6 +235,8 @@ func (d *Disk) compare(a, b StartPlan) int {
 // placeWindow sets Low and Missing (spec R7).
 func (d *Disk) placeWindow(p *StartPlan) {
 	switch end := d.reach(p.Base); {
+	case d.unsupported(*p) && d.Stable > 0:
+		p.Missing = Range{1, d.Stable}
 	case end < d.Stable:
 		p.Low, p.Missing = end, d.gapAfter(p.Base)
 	case p.Base <= d.Stable:

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/transfer"
 )
 
 // Versions describes the versions of the application. See pbft.Versions.
@@ -92,6 +93,9 @@ func (x *Executor) followVersions(before rules, opened bool) error {
 	now, offer := x.rules(), x.Offer()
 	if now.level != before.level {
 		x.Log.Info("feature level has begun", "feature_level", now.level, "block", x.Point().Seq)
+	}
+	if now.version != before.version {
+		x.snapshots.Update(func(m *transfer.Machine) { m.SetVersion(now.version) })
 	}
 	if now.version != before.version || x.retryDue() || x.trialOutdated() {
 		if err := x.TryMigrations(); err != nil {

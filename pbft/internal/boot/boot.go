@@ -37,6 +37,8 @@ type Options struct {
 	Corrections io.Writer
 
 	AcceptResults message.Seq
+	// PeersHaveVersions says that there are other members, which presumably keep a snapshot of each version (spec C5).
+	PeersHaveVersions bool
 }
 
 // Result is what the other parts of a replica begin with.
@@ -131,6 +133,9 @@ func (s *startup) run() error {
 	if err := s.beginRebuild(); err != nil {
 		return err
 	}
+	if s.mayDownloadInstead() {
+		s.disk.App.Oldest = s.Program().Oldest
+	}
 	for err = errReplan; errors.Is(err, errReplan); {
 		s.res = log
 		s.res.Blocks = slices.Clone(log.Blocks)
@@ -154,6 +159,14 @@ func (s *startup) run() error {
 	s.Publish()
 	s.origin.compared = s.plan.Table
 	return s.ForCore(&s.res)
+}
+
+// mayDownloadInstead reports whether the replica turns to its peers if its disk needs versions that the program lacks. That is for a
+// lost database. Otherwise the start fails, so that an operator notices such a release at the first replica, and a fix loses nothing.
+func (s *startup) mayDownloadInstead() bool {
+	d := s.disk
+	lost := s.App.IsDurable() && d.App.Applied == 0 && d.Again == d.LoggedAgain
+	return s.opts.PeersHaveVersions && lost
 }
 
 // decide returns the plan. It reads the whole chain first if the cheap survey leads to anything but a plain start.
@@ -260,13 +273,13 @@ func (s *startup) tidy() error {
 
 // snapshots returns what the snapshot service begins with.
 func (s *startup) snapshots() statesync.Start {
-	start := statesync.Start{Executed: s.Point().Seq, Stable: s.res.State.Low.Seq, Durable: s.App.IsDurable()}
+	start := statesync.Start{Executed: s.Point().Seq, Version: s.Table().Version(), Stable: s.res.State.Low.Seq, Durable: s.App.IsDurable()}
 	start.Sessions, start.Founders = s.Sessions, s.Members
 	for _, snapshot := range s.plan.Keep {
 		// The replica never vouches for a provisional snapshot, because later blocks may have overwritten its errors.
 		f := s.disk.file(snapshot.Seq)
 		if !snapshot.InLog && snapshot.Seq != s.Files.Trial().Seq {
-			own := transfer.Own{Seq: f.Seq, Root: f.Manifest.Root(), Size: f.Manifest.Size, Cert: f.Cert}
+			own := transfer.Own{Seq: f.Seq, Root: f.Manifest.Root(), Size: f.Manifest.Size, Cert: f.Cert, Version: f.Version}
 			own.Restored = s.plan.Source == recovery.Restore && s.plan.Snapshot == snapshot
 			start.Kept, start.Untested = append(start.Kept, own), append(start.Untested, own)
 			if f.Restores {

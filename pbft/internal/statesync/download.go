@@ -83,7 +83,7 @@ func (e *Service) beginFetch(s *transfer.State) bool {
 	if began == nil {
 		return false
 	}
-	e.Log.Info("downloading a snapshot, because the peers have compacted the blocks that this replica lacks", "block", s.Cert.Seq, "bytes", s.Manifest.Size, "already_downloaded", e.bytesBefore)
+	e.Log.Info("downloading a snapshot, because the blocks that this replica lacks are compacted or need old rules", "block", s.Cert.Seq, "bytes", s.Manifest.Size, "already_downloaded", e.bytesBefore)
 	return true
 }
 

@@ -43,6 +43,7 @@ type Start struct {
 	Untested []transfer.Own // the newest of those, which this program has not restored
 	Lost     []message.Seq  // the snapshots that were found damaged
 	Executed message.Seq
+	Version  uint32 // of the application after that block
 	Stable   message.Seq
 	Durable  bool // the application keeps its own state
 
@@ -121,6 +122,7 @@ func New(files *Files, store *logstore.Store, cfg transfer.Config, start Start) 
 	}
 	e.machine.SetTrials(files.Trial().Charges, files.Trial().Phase == Tried)
 	e.machine.Stable(start.Stable)
+	e.machine.SetVersion(start.Version)
 	files.onSaved, store.OnLost = e.onSaved, e.onBlocksLost
 	opened, err := e.loadFetching()
 	if errors.Is(err, snapshot.ErrDamaged) {
@@ -251,8 +253,12 @@ func (e *Service) OnMessage(from message.ReplicaID, m message.Message) bool {
 		}
 		return false
 	case *message.Blocks:
-		e.Update(func(x *transfer.Machine) { x.Take(from, m, e.Clock.Now()) })
-		return false
+		ignored := false
+		e.Update(func(x *transfer.Machine) {
+			x.Take(from, m, e.Clock.Now())
+			ignored = x.IgnoresBlocks(from)
+		})
+		return ignored
 	case *message.Status, *message.CheckpointCert:
 		if e != nil { // without waking run, which has a timer while it waits for a certificate
 			e.mu.Lock()

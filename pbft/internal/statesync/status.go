@@ -40,6 +40,10 @@ func (e *Service) Status() Status {
 
 // shortage describes a lasting lack of snapshots, or returns "". e.mu is held.
 func (e *Service) shortage() string {
+	if e.machine.Unrebuildable() {
+		return "this replica's disk could not rebuild its state, because that needs versions that the program no longer supports; " +
+			"keep the previous release until a snapshot is certified, which needs a quorum, and keep or SnapshotEvery (see docs/recovery.md)"
+	}
 	text := e.machine.Shortage(e.Clock.Now())
 	if text == "" || e.distrusted() != "" { // that problem names the cause
 		return ""

@@ -1,0 +1,73 @@
+package transfer
+
+import (
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// A replica that resumes from its database never executes old blocks. So nobody notices if a release changes or drops the rules of
+// an ended version, until a repair or a new member begins at block 1. Two rules make those independent of the old rules:
+//
+//   - A replica requests a snapshot until it has a certified one of its current version (spec C5).
+//   - A replica without a state downloads a snapshot although its peers have block 1 (spec C7). Its driver withholds their
+//     BLOCKS from the core meanwhile, to which that looks like compacted logs.
+//
+// A faulty member must not keep such a replica waiting for a snapshot. If the program supports version 0, the replica therefore
+// turns to block 1 permanently as soon as it is not downloading one that a correct member offers, after some time to begin.
+
+// waitForDownload is that time if a weak quorum offers snapshots. Otherwise it is waitForBlocks.
+const waitForDownload = 10 * clock.Second
+
+// SetVersion records the application's version in the executed state. It comes before Executed for the same block.
+func (m *Machine) SetVersion(version uint32) { m.keeper.version = version }
+
+// hasSnapshotFrom reports whether the log continues a certified snapshot of a version, or of a later one.
+func (m *Machine) hasSnapshotFrom(version uint32) bool {
+	return slices.ContainsFunc(m.keeper.list, func(s *localSnapshot) bool { return s.Version >= version && m.keeper.continues(s) })
+}
+
+// needsOldRules reports whether a rebuild of the state would execute blocks of an ended version.
+func (m *Machine) needsOldRules() bool {
+	return m.cfg.Versioned && m.keeper.version > 0 && !m.hasSnapshotFrom(m.keeper.version)
+}
+
+// Unrebuildable reports whether the log and the certified snapshots lead to the executed state only through versions that the
+// program does not support.
+func (m *Machine) Unrebuildable() bool {
+	return m.cfg.Oldest > 0 && m.keeper.version > 0 && !m.hasSnapshotFrom(m.cfg.Oldest)
+}
+
+// IgnoresBlocks reports whether the caller must keep a member's BLOCKS from the core, after passing them to Take.
+func (m *Machine) IgnoresBlocks(from message.ReplicaID) bool {
+	f := m.fetcher
+	s := f.source(from)
+	return f.prefersSnapshot() || f.skipsHistory && s != nil && m.mayHaveSnapshot(s)
+}
+
+// mayHaveSnapshot reports whether a source is far enough for a certificate (spec C3). Its HOLDS may still be on its way.
+func (m *Machine) mayHaveSnapshot(s *source) bool { return s.stable >= 3*m.cfg.Interval }
+
+// prefersSnapshot reports whether offers of blocks do not count.
+func (f *Fetcher) prefersSnapshot() bool {
+	return f.skipsHistory && (f.cfg.Oldest > 0 || f.weak((*source).hasSnapshot))
+}
+
+// limitSkipping turns to block 1 if that is possible, and no download has come about.
+func (m *Machine) limitSkipping(now clock.Instant, out *Output) {
+	f := m.fetcher
+	if !f.skipsHistory || f.cfg.Oldest > 0 {
+		return
+	}
+	patience := waitForBlocks
+	if f.prefersSnapshot() {
+		patience = waitForDownload
+	}
+	if f.prefersSnapshot() || slices.ContainsFunc(f.sources, func(s source) bool { return m.mayHaveSnapshot(&s) }) {
+		m.skipping.note(true, now)
+		out.wakeAt(now.Add(tick))
+	}
+	downloading := f.target != nil && f.target.trusted && f.offered(&f.target.Cert)
+	f.skipsHistory = downloading || !m.skipping.lasted(patience, now)
+}

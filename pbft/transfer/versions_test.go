@@ -1,0 +1,112 @@
+package transfer_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/transfer"
+)
+
+// newVersionedCrew returns four idle replicas whose logs are far too short for a scheduled snapshot. change adjusts the last one.
+func newVersionedCrew(t *testing.T, change func(*transfer.Config)) *crew {
+	c := newCrew(t, 4, 0)
+	c.idle = true
+	for i, h := range c.list {
+		keeper := transfer.KeeperConfig{Members: c.members, Self: h.id, Interval: interval, KeepBytes: 1 << 30}
+		cfg := transfer.Config{KeeperConfig: keeper, Newest: 3, Versioned: true}
+		if i == 3 {
+			change(&cfg)
+		}
+		h.Machine = transfer.NewMachine(cfg, nil, nil, 0)
+		h.Stable(0)
+	}
+	return c
+}
+
+// begin has some replicas begin a version after a block, and execute the filler blocks that they want. It returns the last one.
+func (c *crew) begin(version uint32, block message.Seq, list ...int) message.Seq {
+	for _, i := range list {
+		c.list[i].SetVersion(version)
+	}
+	c.settle(0)
+	for block < c.list[0].Output(c.now).Fill {
+		block += interval
+		c.execute(block, list...)
+	}
+	return block
+}
+
+// Each version gets one certified snapshot, also if that displaces an earlier one (spec C5).
+func TestEachVersionGetsASnapshot(t *testing.T) {
+	c := newVersionedCrew(t, func(cfg *transfer.Config) { cfg.Oldest = 2 })
+	c.link(0, 1, 2, 3)
+	block := message.Seq(0)
+	for version := range uint32(4) {
+		block = c.begin(version, block, 0, 1, 2, 3)
+		c.settle(60 * second)
+
+		require.Equal(t, message.Seq(version)*3*interval, block)
+		for _, h := range c.list {
+			require.Len(t, h.stored, int(version))
+			require.Zero(t, h.Output(c.now).Fill)
+		}
+		require.Equal(t, version == 1, c.list[3].Unrebuildable())
+	}
+}
+
+// A replica without a state prefers a snapshot, but waits for none that only a faulty member may have (spec C7).
+func TestSnapshotInPlaceOfBlock1(t *testing.T) {
+	for name, test := range map[string]struct {
+		offers, serves     int // how many peers do
+		keep               uint64
+		oldest             uint32
+		downloads, ignores bool
+	}{
+		"all offer it":              {offers: 3, serves: 3, keep: 1, downloads: true, ignores: true},
+		"one of two withholds it":   {offers: 2, serves: 1, keep: 1, downloads: true, ignores: true},
+		"one offers and withholds":  {offers: 1, keep: 1},
+		"nobody offers one":         {keep: 1},
+		"it keeps its whole log":    {offers: 3, serves: 3},
+		"it cannot execute block 1": {oldest: 1, ignores: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newVersionedCrew(t, func(cfg *transfer.Config) { cfg.KeepBytes, cfg.Oldest = test.keep, test.oldest })
+			c.link(0, 1, 2)
+			stable := c.begin(1, 0, 0, 1, 2)
+			empty := c.list[3]
+			for i, h := range c.list[:3] {
+				h.here[interval] = i < test.serves
+				empty.Linked(h.id)
+				empty.Take(h.id, &message.Status{Stable: stable}, c.now)
+				if i < test.offers {
+					h.Linked(empty.id)
+				}
+			}
+			require.Equal(t, test.keep > 0 || test.oldest > 0, empty.IgnoresBlocks(c.list[2].id), "before any HOLDS")
+
+			c.settle(31 * second)
+
+			require.Equal(t, test.downloads, empty.received != nil)
+			require.Equal(t, test.ignores, empty.IgnoresBlocks(c.list[2].id))
+			require.Equal(t, test.oldest > 0, empty.Shortage(c.now) != "")
+		})
+	}
+}
+
+// Two offers are a weak quorum, but the replica waits for no snapshot that only one of them has (spec C7).
+func TestLoneSnapshotDoesNotReplaceBlock1(t *testing.T) {
+	c := newVersionedCrew(t, func(*transfer.Config) {})
+	empty := c.list[3]
+	for i, h := range c.list[:2] {
+		seq := message.Seq(i+1) * interval
+		empty.Linked(h.id)
+		empty.Take(h.id, &message.Holds{First: 1, Snapshots: []message.SnapshotCert{{Seq: seq, Root: rootOf(seq)}}}, c.now)
+	}
+
+	c.settle(9 * second)
+	require.True(t, empty.IgnoresBlocks(c.list[2].id))
+	c.settle(2 * second)
+	require.False(t, empty.IgnoresBlocks(c.list[2].id))
+}
