@@ -172,10 +172,13 @@ func (h *host) mayFollowFaultySource(served []message.Digest) bool {
 }
 
 // needsSnapshot reports whether a running replica lacks blocks, and a running peer has compacted the first one above
-// the replica's stable checkpoint.
+// the replica's stable checkpoint. A download in place of block 1 has the same bounds (spec C7).
 func (h *host) needsSnapshot() bool {
 	if h.w.sc.Keep == 0 || !h.running() {
 		return false
+	}
+	if h.app.seq == 0 && h.app.Program().Newest > 0 && h.states.fetching != nil {
+		return true
 	}
 	next := h.core.Marks().Low + 1
 	return slices.ContainsFunc(h.w.hosts, func(p *host) bool { return p.hasCompacted(next) && p.app.seq > h.app.seq })

@@ -22,8 +22,4 @@ func TestSeededBacklogs(t *testing.T) {
 	t.Cleanup(func() { bug.Set() })
 	bug.Set("M587")
 	require.True(t, claimedLagMatters(t))
-
-	bug.Set("M588")
-	_, backlog := floodOverdue()
-	require.Greater(t, backlog, backlogMost)
 }

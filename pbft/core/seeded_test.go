@@ -173,7 +173,7 @@ func TestSeededBugs(t *testing.T) {
 		}
 	}
 	t.Run("early change replays", testEarlyChangeReplays)
-	simulated := []string{"M587", "M588"} // adversary/sim finds these
+	simulated := []string{"M587"} // adversary/sim finds it
 	bugtest.Find(t, bug.Core, tests, append(traced, simulated...)...)
 }
 

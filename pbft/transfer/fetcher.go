@@ -269,7 +269,7 @@ func (f *Fetcher) Output(now clock.Instant) (out FetcherOutput) {
 		f.out.Next = f.notBefore
 	default:
 		f.askForCheckpoints(now)
-		if f.target != nil || now.Sub(f.missingSince) >= waitForBlocks {
+		if f.target != nil || now.Sub(f.missingSince) >= waitForBlocks || f.skipsAtOnce(now) {
 			f.choose(now)
 		}
 		f.sendRequests(now)

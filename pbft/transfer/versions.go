@@ -17,8 +17,8 @@ import (
 // A faulty member must not keep such a replica waiting for a snapshot. If the program supports version 0, the replica therefore
 // turns to block 1 permanently as soon as it is not downloading one that a correct member offers, after some time to begin.
 
-// waitForDownload is that time if a weak quorum offers snapshots. Otherwise it is waitForBlocks.
-const waitForDownload = 10 * clock.Second
+// waitForDownload is that time, from the first offer. It lets further links come up.
+const waitForDownload = 5 * clock.Second
 
 // SetVersion records the application's version in the executed state. It comes before Executed for the same block.
 func (m *Machine) SetVersion(version uint32) { m.keeper.version = version }
@@ -43,15 +43,21 @@ func (m *Machine) Unrebuildable() bool {
 func (m *Machine) IgnoresBlocks(from message.ReplicaID) bool {
 	f := m.fetcher
 	s := f.source(from)
-	return f.prefersSnapshot() || f.skipsHistory && s != nil && m.mayHaveSnapshot(s)
+	return f.prefersSnapshot() || f.skipsHistory && s != nil && s.hasSnapshot()
 }
-
-// mayHaveSnapshot reports whether a source is far enough for a certificate (spec C3). Its HOLDS may still be on its way.
-func (m *Machine) mayHaveSnapshot(s *source) bool { return s.stable >= 3*m.cfg.Interval }
 
 // prefersSnapshot reports whether offers of blocks do not count.
 func (f *Fetcher) prefersSnapshot() bool {
 	return f.skipsHistory && (f.cfg.Oldest > 0 || f.weak((*source).hasSnapshot))
+}
+
+// skipsAtOnce reports whether there is no reason to wait for further links, because a correct member has the best snapshot.
+func (f *Fetcher) skipsAtOnce(now clock.Instant) bool {
+	if !f.skipsHistory {
+		return false
+	}
+	_, best := f.best(now)
+	return best != nil && f.offered(best)
 }
 
 // limitSkipping turns to block 1 if that is possible, and no download has come about.
@@ -60,14 +66,10 @@ func (m *Machine) limitSkipping(now clock.Instant, out *Output) {
 	if !f.skipsHistory || f.cfg.Oldest > 0 {
 		return
 	}
-	patience := waitForBlocks
-	if f.prefersSnapshot() {
-		patience = waitForDownload
-	}
-	if f.prefersSnapshot() || slices.ContainsFunc(f.sources, func(s source) bool { return m.mayHaveSnapshot(&s) }) {
+	if slices.ContainsFunc(f.sources, func(s source) bool { return s.hasSnapshot() }) {
 		m.skipping.note(true, now)
 		out.wakeAt(now.Add(tick))
 	}
 	downloading := f.target != nil && f.target.trusted && f.offered(&f.target.Cert)
-	f.skipsHistory = downloading || !m.skipping.lasted(patience, now)
+	f.skipsHistory = downloading || !m.skipping.lasted(waitForDownload, now)
 }

@@ -84,12 +84,12 @@ func TestSnapshotInPlaceOfBlock1(t *testing.T) {
 					h.Linked(empty.id)
 				}
 			}
-			require.Equal(t, test.keep > 0 || test.oldest > 0, empty.IgnoresBlocks(c.list[2].id), "before any HOLDS")
+			require.Equal(t, test.oldest > 0, empty.IgnoresBlocks(c.list[2].id), "before any HOLDS")
 
 			c.settle(31 * second)
 
 			require.Equal(t, test.downloads, empty.received != nil)
-			require.Equal(t, test.ignores, empty.IgnoresBlocks(c.list[2].id))
+			require.Equal(t, test.ignores, empty.IgnoresBlocks(c.list[0].id))
 			require.Equal(t, test.oldest > 0, empty.Shortage(c.now) != "")
 		})
 	}
@@ -103,9 +103,10 @@ func TestLoneSnapshotDoesNotReplaceBlock1(t *testing.T) {
 		seq := message.Seq(i+1) * interval
 		empty.Linked(h.id)
 		empty.Take(h.id, &message.Holds{First: 1, Snapshots: []message.SnapshotCert{{Seq: seq, Root: rootOf(seq)}}}, c.now)
+		require.True(t, empty.IgnoresBlocks(h.id))
 	}
 
-	c.settle(9 * second)
+	c.settle(4 * second)
 	require.True(t, empty.IgnoresBlocks(c.list[2].id))
 	c.settle(2 * second)
 	require.False(t, empty.IgnoresBlocks(c.list[2].id))
