@@ -96,6 +96,7 @@ func (c *virtualCluster) start(ids ...int) {
 	for _, i := range ids {
 		h := &c.hosts[i]
 		first := h.log == nil
+		lost := first && h.store != nil
 		if first {
 			h.log = memory.New()
 		}
@@ -103,7 +104,7 @@ func (c *virtualCluster) start(ids ...int) {
 		h.store, err = c.rules.Open(h.dir)
 		require.NoError(c.t, err)
 		h.replica, err = pbft.Start(pbft.Config{
-			Genesis: c.genesis, Self: message.ReplicaID(i), Key: h.key, Log: lastingLog{h.log}, Bootstrap: first, Program: "virtual",
+			Genesis: c.genesis, Self: message.ReplicaID(i), Key: h.key, Log: lastingLog{h.log}, Bootstrap: first && !lost, Learn: lost, Program: "virtual",
 			Application: h.store, Wall: h, Term: c.term, KeepBytes: c.keep, Logger: slog.New(cmp.Or(c.logs, slog.DiscardHandler)),
 			Connect: func(handler transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 				return c.net.Join(h.key.Public(), transport.Config{Members: c.peers, Handler: c.delayed(handler), OnUp: up})

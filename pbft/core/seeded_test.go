@@ -144,6 +144,7 @@ var tests = map[string]string{
 	"M605": "TestCertificateDecidesOnlyTheBlocksThatLeadToIt",
 	"M608": "TestRestOfAnInheritedRange",
 	"M609": "TestLoggedBlockAboveTheWindowIsNotAccepted",
+	"M588": "TestOverdueRequestsAddLittleBacklog",
 	"M617": "TestCongestionDelaysNoLaterPull",
 	"M618": "TestNoWaitForALatecomerBesideAMuteVoter",
 }
