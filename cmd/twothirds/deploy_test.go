@@ -51,9 +51,10 @@ func textOf(t *testing.T, path string) string {
 func TestDeploymentsLimitTheMemory(t *testing.T) {
 	const gib = 1 + 2*kv.DefaultBytesMax>>30
 	for file, format := range map[string]string{
-		"kubernetes/twothirds.yaml": " limits: {memory: %dGi}",
-		"compose/compose.yaml":      " mem_limit: %dg",
-		"systemd/twothirds.service": "\nMemoryMax=%dG",
+		"kubernetes/twothirds.yaml":      " limits: {memory: %dGi}",
+		"kubernetes/member/replica.yaml": " limits: {memory: %dGi}",
+		"compose/compose.yaml":           " mem_limit: %dg",
+		"systemd/twothirds.service":      "\nMemoryMax=%dG",
 	} {
 		require.Contains(t, textOf(t, deployDir+file), fmt.Sprintf(format, gib))
 	}
@@ -220,7 +221,7 @@ const logInit = "log init /etc/twothirds/node.toml"
 // A pod with an empty volume waits until an operator creates its log, also if the volume is lost later (spec R4).
 func TestPodsRunACluster(t *testing.T) {
 	deploymentTest(t)
-	m := readManifests(t)
+	m := readManifests(t, manifestsFile)
 	set := m["StatefulSet"]
 	pod := set.Spec.Template.Spec
 	gate, replica := pod.InitContainers[0], pod.Containers[0]

@@ -38,25 +38,28 @@ type manifest struct {
 	Data     map[string]string
 	Spec     struct {
 		ServiceName string
-		Template    struct {
-			Spec struct {
-				InitContainers, Containers []struct {
-					Args                          []string
-					VolumeMounts                  []struct{ Name, MountPath string }
-					LivenessProbe, ReadinessProbe struct{ HTTPGet struct{ Path string } }
-				}
-				Volumes []struct {
-					Secret struct{ DefaultMode os.FileMode }
-				}
-			}
-		}
+		Template    struct{ Spec podSpec }
+		Containers  []container // of a Pod
 	}
 }
 
+type podSpec struct {
+	InitContainers, Containers []container
+	Volumes                    []struct {
+		Secret struct{ DefaultMode os.FileMode }
+	}
+}
+
+type container struct {
+	Command, Args                 []string
+	VolumeMounts                  []struct{ Name, MountPath string }
+	LivenessProbe, ReadinessProbe struct{ HTTPGet struct{ Path string } }
+}
+
 // readManifests returns the objects by their kind.
-func readManifests(t *testing.T) map[string]manifest {
+func readManifests(t *testing.T, file string) map[string]manifest {
 	all := make(map[string]manifest)
-	for document := range strings.SplitSeq(textOf(t, manifestsFile), "\n---\n") {
+	for document := range strings.SplitSeq(textOf(t, file), "\n---\n") {
 		var object map[string]any
 		require.NoError(t, yaml.Unmarshal([]byte(document), &object))
 		b, err := json.Marshal(object) // package json matches field names in any case
@@ -112,61 +115,86 @@ func TestComposeAcceptsTheFile(t *testing.T) {
 	require.Contains(t, out, "key9")
 }
 
+// namespace is a namespace of the API server whose kubeconfig is in dir.
+type namespace struct {
+	t         *testing.T
+	dir, name string
+}
+
+const strictApply = "apply --validate=strict -f -"
+
+func (n namespace) kubectl(input, args string) (string, error) {
+	cmd := isolated(n.t, n.dir, "kubectl", strings.Fields("--warnings-as-errors -n "+n.name+" "+args)...)
+	cmd.Stdin = strings.NewReader(input)
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func (n namespace) must(input, args string) string {
+	n.t.Helper()
+	out, err := n.kubectl(input, args)
+	require.NoError(n.t, err, out)
+	return out
+}
+
 func TestKubernetesAcceptsTheManifests(t *testing.T) {
 	deploymentTest(t)
 	dir := t.TempDir()
 	startAPIServer(t, dir)
-	kubectl := func(input, args string) (string, error) {
-		cmd := isolated(t, dir, "kubectl", strings.Fields("--warnings-as-errors -n twothirds "+args)...)
-		cmd.Stdin = strings.NewReader(input)
-		out, err := cmd.CombinedOutput()
-		return string(out), err
-	}
-	must := func(input, args string) string {
-		t.Helper()
-		out, err := kubectl(input, args)
-		require.NoError(t, err, out)
-		return out
-	}
-	const apply = "apply --validate=strict -f -"
-	text := textOf(t, manifestsFile)
-	must(text, apply)
-	followKubernetesGuide(t, dir)
-	require.Contains(t, must("", "get secret twothirds-keys -o json"), `"twothirds-3"`)
+	exe, err := os.Executable()
+	require.NoError(t, err)
+	require.NoError(t, os.Symlink(exe, dir+"/twothirds"))
+	require.NoError(t, os.CopyFS(dir+"/deploy/kubernetes", os.DirFS(filepath.Dir(manifestsFile))))
+
+	all := namespace{t, dir, "twothirds"}
+	all.accept(manifestsFile)
+	followKubernetesGuide(t, dir, "All replicas in one StatefulSet")
+	require.Contains(t, all.must("", "get secret twothirds-keys -o json"), `"twothirds-3"`)
+	set := readManifests(t, manifestsFile)["StatefulSet"]
+	require.Contains(t, textOf(t, dir+"/net/genesis.toml"), fmt.Sprintf("%s-3.%s.%s.svc:7600", set.Metadata.Name, set.Spec.ServiceName, set.Metadata.Namespace))
+
+	one := namespace{t, dir, "twothirds-member"}
+	one.accept(memberManifestsFile)
+	require.NoError(t, os.CopyFS(dir, os.DirFS(dir+"/net/replica0")))
+	followKubernetesGuide(t, dir, "Kubernetes")
+	one.must(textOf(t, maintenanceFile), strictApply)
+	secret := one.must("", "get statefulset twothirds -o jsonpath={..secretName}")
+	require.Regexp(t, `^{"key.pem":"[^"]+"}$`, one.must("", "get secret "+secret+" -o jsonpath={.data}"))
+	require.Equal(t, "LoadBalancer,true,7600", one.must("", "get service twothirds-public -o jsonpath={.spec.type},{.spec.publishNotReadyAddresses},{.spec.ports[*].port}"))
+}
+
+// accept applies a file, and checks that the server would accept the pods of its StatefulSet.
+func (n namespace) accept(file string) {
+	t, text := n.t, textOf(n.t, file)
+	n.must(text, strictApply)
 
 	// The server checks more in a pod than in a template, and no controller runs here to make one.
 	var spec map[string]any
-	require.NoError(t, json.Unmarshal([]byte(must("", "get statefulset twothirds -o jsonpath={.spec.template.spec}")), &spec))
+	require.NoError(t, json.Unmarshal([]byte(n.must("", "get statefulset twothirds -o jsonpath={.spec.template.spec}")), &spec))
 	spec["volumes"] = append(spec["volumes"].([]any), map[string]any{"name": "data", "persistentVolumeClaim": map[string]any{"claimName": "data-twothirds-0"}})
 	pod, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "Pod", "metadata": map[string]any{"name": "twothirds-0"}, "spec": spec})
 	require.NoError(t, err)
-	must("", "create serviceaccount default")
-	must(string(pod), apply+" --dry-run=server")
+	n.must("", "create serviceaccount default")
+	n.must(string(pod), strictApply+" --dry-run=server")
 
 	for _, planted := range []struct{ in, right, wrong, want string }{
 		{text, "publishNotReadyAddresses", "publishUnreadyAddresses", "unknown field"},
 		{string(pod), `"runAsNonRoot":true`, `"runAsNonRoot":false`, `violates PodSecurity "restricted`},
 	} {
-		out, err := kubectl(strings.Replace(planted.in, planted.right, planted.wrong, 1), apply+" --dry-run=server")
+		out, err := n.kubectl(strings.Replace(planted.in, planted.right, planted.wrong, 1), strictApply+" --dry-run=server")
 		require.Error(t, err, planted.wrong)
 		require.Contains(t, out, planted.want)
 	}
 }
 
-// followKubernetesGuide runs the first commands of the guide, which need no kubelet.
-func followKubernetesGuide(t *testing.T, dir string) {
-	block := regexp.MustCompile("(?s)\n## Kubernetes\n.*?```bash\n(.*?)```").FindStringSubmatch(textOf(t, "../../docs/deployment.md"))
+// followKubernetesGuide runs the first commands of a section of the guide, which need no kubelet.
+func followKubernetesGuide(t *testing.T, dir, section string) {
+	block := regexp.MustCompile("(?s)\n## " + section + "\n.*?```bash\n(.*?)```").FindStringSubmatch(textOf(t, "../../docs/deployment.md"))
 	require.NotNil(t, block)
-	exe, err := os.Executable()
-	require.NoError(t, err)
-	require.NoError(t, os.Symlink(exe, dir+"/twothirds"))
-	require.NoError(t, os.CopyFS(dir+"/deploy/kubernetes", os.DirFS(filepath.Dir(manifestsFile))))
 	shell := isolated(t, dir, "bash", "-ec", block[1])
 	shell.Env = append(shell.Env, asProgram+"=1", "PATH="+dir+":"+os.Getenv("PATH"))
 	out, err := shell.CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	set := readManifests(t)["StatefulSet"]
-	require.Contains(t, textOf(t, dir+"/net/genesis.toml"), fmt.Sprintf("%s-3.%s.%s.svc:7600", set.Metadata.Name, set.Spec.ServiceName, set.Metadata.Namespace))
 }
 
 // startAPIServer starts etcd and kube-apiserver on loopback, and writes a kubeconfig for them to dir.
@@ -181,7 +209,7 @@ kind: Config
 current-context: test
 contexts: [{name: test, context: {cluster: test, user: test}}]
 clusters: [{name: test, cluster: {server: "https://127.0.0.1:%d", certificate-authority: cert.pem}}]
-users: [{name: test, user: {client-certificate: cert.pem, client-key: key.pem}}]
+users: [{name: test, user: {client-certificate: cert.pem, client-key: admin.pem}}]
 `, port), 0o600))
 	for _, line := range []string{
 		`etcd --data-dir etcd --listen-client-urls http://127.0.0.1:%[2]d --advertise-client-urls http://127.0.0.1:%[2]d
@@ -189,8 +217,8 @@ users: [{name: test, user: {client-certificate: cert.pem, client-key: key.pem}}]
 			--initial-cluster default=http://127.0.0.1:%[3]d`,
 		`kube-apiserver --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --secure-port %[1]d --endpoint-reconciler-type none
 			--etcd-servers http://127.0.0.1:%[2]d --service-cluster-ip-range 10.0.0.0/24 --authorization-mode RBAC --cert-dir .
-			--tls-cert-file cert.pem --tls-private-key-file key.pem --client-ca-file cert.pem --service-account-issuer test
-			--service-account-key-file cert.pem --service-account-signing-key-file key.pem`,
+			--tls-cert-file cert.pem --tls-private-key-file admin.pem --client-ca-file cert.pem --service-account-issuer test
+			--service-account-key-file cert.pem --service-account-signing-key-file admin.pem`,
 	} {
 		args := strings.Fields(fmt.Sprintf(line, port, port+1, port+2))
 		cmd := isolated(t, dir, args[0], args[1:]...)
@@ -225,5 +253,5 @@ func writeAdminCertificate(t *testing.T, dir string) {
 	der, err := x509.MarshalECPrivateKey(key)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(dir+"/cert.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o600))
-	require.NoError(t, os.WriteFile(dir+"/key.pem", pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), 0o600))
+	require.NoError(t, os.WriteFile(dir+"/admin.pem", pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), 0o600))
 }
