@@ -46,6 +46,7 @@ func newMemberPods(t *testing.T) *memberPods {
 	public, errs, code := program(t, "key", "--out", p.dir+"/operator.pem")
 	require.Zero(t, code, errs)
 	p.settings = strings.ReplaceAll(m["ConfigMap"].Data["node.toml"], "_keys = []", fmt.Sprintf("_keys = [%q]", strings.TrimSpace(public)))
+	p.settings += "\nterm = \"5s\"\n" // readiness can take a term
 	require.NoError(t, os.WriteFile(p.dir+"/genesis.toml", []byte(p.localize(0, textOf(t, p.dir+"/net/genesis.toml"))), 0o600))
 	return p
 }
