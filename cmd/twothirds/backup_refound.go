@@ -214,7 +214,7 @@ func reportRefounding(w io.Writer, r *refound.Result, checksum message.Digest) {
 	for _, m := range g.Members {
 		fmt.Fprintf(w, "  %d  %s  power %d  %s\n", m.ID, crypto.FormatPublic(m.Key), m.Power, m.Address)
 	}
-	fmt.Fprintf(w, "Keep the old files, which may have operations that exist nowhere else:\n  %s\n\n", strings.Join(r.Aside, "\n  "))
+	fmt.Fprintf(w, "Keep these old files and any earlier before-ID directories, which may have operations that exist nowhere else:\n  %s\n\n", strings.Join(r.Aside, "\n  "))
 }
 
 func (f *refoundFlags) advise(w io.Writer, settings *setup.NodeFile, others string) {

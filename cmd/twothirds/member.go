@@ -24,6 +24,9 @@ import (
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
+const newClientKeyAdvice = "If you have none, create one with 'twothirds key --out client.pem'. " +
+	"Every operator who sets client_keys must add its public key there, and reload the replica with SIGHUP."
+
 const memberHelp = `List or change the members of a running cluster.
 
 A change has three stages:
@@ -90,7 +93,7 @@ func (o *memberOptions) prepare(ctx context.Context, cluster *setup.Cluster) (*c
 		return nil, cli.Usage(err)
 	}
 	if id, member := cluster.Find(key.Public()); member {
-		return nil, cli.Usage(fmt.Errorf("--client-key %s belongs to replica %d; pass a client's key", o.clientKey, id))
+		return nil, cli.Usage(fmt.Errorf("--client-key %s belongs to replica %d; pass a client's key. %s", o.clientKey, id, newClientKeyAdvice))
 	}
 	if o.via != "" {
 		via, err := setup.MemberAddress(o.via)
@@ -150,7 +153,7 @@ func (a *admin) refresh(ctx context.Context) error {
 		fmt.Fprintf(&text, "\n  replica %d: %s", r.ID, linkState(&r))
 		switch {
 		case errors.Is(r.Wrong, transport.ReasonNotAdmitted):
-			advice = "Pass a key that the replicas list in client_keys with --client-key."
+			advice = "Pass a key that the replicas list in client_keys with --client-key. " + newClientKeyAdvice
 		case errors.Is(r.Wrong, client.ErrOtherGenesis):
 			advice = "Pass the cluster's genesis.toml with --genesis."
 		case r.Connected:

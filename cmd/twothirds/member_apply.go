@@ -129,7 +129,7 @@ func (a *admin) checkSteps(p *setup.Plan, done int, file string) error {
 	}
 	for i := done; i < len(p.Steps); i++ {
 		if s := p.Steps[i]; s.Missing() > 0 {
-			return fmt.Errorf("too few signatures for step %d: %s; run 'twothirds member sign %s --key KEY'", i+1, s.Signers(), a.planArgs(file))
+			return fmt.Errorf("too few signatures for step %d: %s; run 'twothirds member sign %s --key VOTER_KEY_FILE'", i+1, s.Signers(), a.planArgs(file))
 		}
 	}
 	return nil

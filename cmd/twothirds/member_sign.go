@@ -104,7 +104,7 @@ func (o *memberOptions) signPlan(cmd *cobra.Command, cluster *setup.Cluster, p *
 		return err
 	}
 	describePlan(w, cluster, p)
-	next := "twothirds member sign " + o.planArgs(file) + " --key KEY"
+	next := "twothirds member sign " + o.planArgs(file) + " --key VOTER_KEY_FILE"
 	if !slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Missing() > 0 }) {
 		next = o.applyLine(file)
 	}

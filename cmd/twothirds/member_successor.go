@@ -156,6 +156,10 @@ const successorStart = `
 1. Start the replica with its usual command, and add --bootstrap for this first start only. It waits for the plan.
 `
 
+const successorService = `   For a service, run this instead. It also waits for the plan, so go on meanwhile. Start the service as soon as it returns:
+     twothirds log init %s
+`
+
 const successorSteps = `2. Pass %s from voter to voter, until it has enough signatures. They should confirm the new key with you.
    Each runs this beside its genesis.toml, with its replica's key file, or with --signer in place of --key:
      twothirds member sign %s --key key.pem
@@ -175,7 +179,7 @@ func (a *admin) adviseSuccessor(d *successor.Directory, f *successorFlags, p *se
 	if d.Settings.Key == "" {
 		fmt.Fprintln(a.out, "   Its signer must use the new key.")
 	} else {
-		fmt.Fprintf(a.out, "   For a service, instead start it when this has returned: twothirds log init %s\n", remedy.Quote(f.config))
+		fmt.Fprintf(a.out, successorService, remedy.Quote(f.config))
 	}
 	if p == nil {
 		fmt.Fprintln(a.out, "2. A plan has added this key already. Its holder continues it with 'twothirds member apply'.")

@@ -41,7 +41,7 @@ func TestStatusOfProcesses(t *testing.T) {
 	require.NoError(t, p.cluster.ready(t.Context()))
 	awaitStatus(t, cli.ExitFailed, "", "--client-key", "unknown")
 	awaitStatus(t, 0, key, "primary", "The cluster is healthy. It survives 1 more failure")
-	says(t, cli.ExitUsage, "status --client-key replica0/key.pem", "belongs to replica 0")
+	says(t, cli.ExitUsage, "status --client-key replica0/key.pem", "belongs to replica 0", "twothirds key --out")
 	says(t, cli.ExitUsage, "status --genesis missing.toml", "missing.toml")
 
 	require.NoError(t, p.running["replica3"].Signal(syscall.SIGSTOP))
