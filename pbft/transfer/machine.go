@@ -57,6 +57,7 @@ type Machine struct {
 	nextQuestions clock.Instant // see askPeersToConfirm
 	problems      problems
 	skipping      condition // see limitSkipping
+	abandoned     uint32    // see limitRequests
 }
 
 // peer holds what is known of a member, and the timers of the messages to it.
@@ -268,6 +269,7 @@ func (m *Machine) Output(now clock.Instant) Output {
 		m.onCertified()
 	}
 	m.limitSkipping(now, &out)
+	m.limitRequests(now)
 	m.request(now, &out)
 	m.askPeersToConfirm(now, &out)
 	m.noteProblems(now)

@@ -99,7 +99,7 @@ func (m *Machine) needsSnapshot() (needs, mayWait bool) {
 	if k.lost || m.stranded() {
 		return true, !k.lost && k.continued() > 0
 	}
-	if m.needsOldRules() {
+	if m.needsOldRules() && m.keeper.version > m.abandoned {
 		return true, false
 	}
 	return k.overlong(), true
@@ -122,7 +122,7 @@ func (m *Machine) onRequest(p *peer, seq message.Seq, now clock.Instant) {
 
 // onCertified notes that a snapshot of this replica was certified.
 func (m *Machine) onCertified() {
-	m.repair = repair{}
+	m.repair, m.abandoned = repair{}, 0
 	for i := range m.peers {
 		m.peers[i].request.count = 0
 	}

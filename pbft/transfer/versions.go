@@ -33,6 +33,16 @@ func (m *Machine) needsOldRules() bool {
 	return m.cfg.Versioned && m.keeper.version > 0 && !m.hasSnapshotFrom(m.keeper.version)
 }
 
+// limitRequests does without a snapshot of the current version once the request with the longest delay has failed too. The others
+// may make no snapshots, or different ones, and each request adds filler blocks to logs that then cannot be compacted.
+func (m *Machine) limitRequests(now clock.Instant) {
+	r := &m.repair
+	failed := r.seq+2*m.cfg.Interval <= m.keeper.stable && !now.Before(r.next)
+	if failed && r.tries >= backoffMax && !m.Unrebuildable() {
+		m.abandoned = m.keeper.version
+	}
+}
+
 // Unrebuildable reports whether the log and the certified snapshots lead to the executed state only through versions that the
 // program does not support.
 func (m *Machine) Unrebuildable() bool {

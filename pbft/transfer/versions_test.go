@@ -111,3 +111,21 @@ func TestLoneSnapshotDoesNotReplaceBlock1(t *testing.T) {
 	c.settle(2 * second)
 	require.False(t, empty.IgnoresBlocks(c.list[2].id))
 }
+
+// If the others make no snapshots, none is ever certified, and filler blocks would fill their disks (spec C5).
+func TestRequestsForAVersionEnd(t *testing.T) {
+	c := newVersionedCrew(t, func(*transfer.Config) {})
+	block := message.Seq(0)
+	for version := range uint32(2) {
+		requests := 0
+		for range 20 {
+			c.now = c.now.Add(3600 * second)
+			before := block
+			block = c.begin(version+1, block, 0)
+			if block > before {
+				requests++
+			}
+		}
+		require.Equal(t, 7, requests)
+	}
+}
