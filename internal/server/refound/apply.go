@@ -22,11 +22,11 @@ import (
 // subdirectory of its own, which is named after the new cluster.
 //
 // The genesis is replaced first. That records the nonce for the next run, and keeps the replica from starting with a part
-// of its old files. The new log gets its owner last, and only that lets the replica start again. Whatever the log's and the
-// state's directories hold until then has no vote of the new cluster, so each run simply sets it aside.
+// of its old files. The new log gets its owner last. Whatever the log's and the state's directories hold until then has no
+// vote of the new cluster, so each run simply sets it aside. The replica starts only once doneFile records that log.
 
 const (
-	asidePrefix = "before-"
+	asidePrefix = setup.BeforeRestore
 	lockName    = "LOCK"
 )
 
@@ -39,13 +39,13 @@ func asidePath(file string, cluster message.Digest) string {
 
 // doneFile returns the file which shows that the replica has had a log of a cluster, even after that log is lost.
 func (d *Directory) doneFile(cluster message.Digest) string {
-	return d.nodeFile + ".restored-" + cluster.Hex()[:16]
+	return setup.FinishedRestore(d.nodeFile, cluster)
 }
 
 func (p *plan) apply() error {
 	steps := []func() error{p.writeGenesis, p.writeEpochs}
 	if !p.prepared {
-		steps = append(steps, p.writeSettings, p.moveLog, p.moveState, p.install, p.format)
+		steps = append(steps, p.markBegun, p.writeSettings, p.moveLog, p.moveState, p.install, p.format)
 	}
 	for _, step := range append(steps, p.markDone) {
 		if err := p.change(step); err != nil {
@@ -189,9 +189,19 @@ func (p *plan) format() error {
 	return errors.Join(pbft.Format(log, p.Genesis, p.Self), log.Close())
 }
 
-func (p *plan) markDone() error {
+func (p *plan) markBegun() error {
 	const text = "Keep this file. It stops 'twothirds backup refound' from erasing this replica's votes in cluster %s.\n"
-	return durable.Replace(p.doneFile(p.Cluster), fmt.Appendf(nil, text, p.Cluster.Hex()), 0o644)
+	return durable.Replace(setup.UnfinishedRestore(p.nodeFile, p.Cluster), fmt.Appendf(nil, text, p.Cluster.Hex()), 0o644)
+}
+
+func (p *plan) markDone() error {
+	if err := p.markBegun(); err != nil { // this run may have found the log prepared
+		return err
+	}
+	if err := os.Rename(setup.UnfinishedRestore(p.nodeFile, p.Cluster), p.doneFile(p.Cluster)); err != nil {
+		return err
+	}
+	return durable.Sync(filepath.Dir(p.nodeFile))
 }
 
 // freePath appends a number to a path if it is taken.

@@ -208,10 +208,16 @@ func (p *plan) checkVotes() error {
 		return fmt.Errorf("this replica may have voted in the restored cluster %s. If it has its log, just start it. "+
 			"If the log is lost, see 'twothirds member successor --help'. %s", p.Cluster.Hex(), startOver)
 	}
-	if current := idOf(&p.current); current != p.backup.Cluster && p.mayHaveVoted(current) && !p.StartOver {
-		return fmt.Errorf("this replica has run in cluster %s, which was restored after this backup. %s", current.Hex(), startOver)
-	}
 	owner, _ := logstore.UsedBy(slotsOf(p.logDir))
+	others := []message.Digest{idOf(&p.current), owner}
+	if origin := p.current.Origin; origin != nil && others[0] != p.backup.Cluster {
+		others = append(others, origin.Cluster) // the current cluster has its state, even if it has not run itself
+	}
+	for _, other := range others {
+		if !other.IsZero() && other != p.backup.Cluster && p.mayHaveVoted(other) && !p.StartOver {
+			return fmt.Errorf("this replica has run in cluster %s, and this backup is of another one. %s", other.Hex(), startOver)
+		}
+	}
 	p.prepared = owner == p.Cluster
 	return nil
 }

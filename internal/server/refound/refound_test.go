@@ -22,6 +22,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup/backuptest"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
@@ -251,4 +252,49 @@ func TestOutdatedSettingsBecomeComments(t *testing.T) {
 	got := backuptest.Must(setup.ReadNode(h.path("node.toml"))).Settings
 	require.Equal(t, setup.NodeFile{Genesis: got.Genesis, Log: got.Log, Self: 3, PublicKey: crypto.FormatPublic(successor.Key), MaxClients: 7}, got)
 	require.Contains(t, fmt.Sprint(r.Warnings), "block 7 was decided")
+}
+
+// A replica that could start before its log is recorded could vote, lose that log, and get a second one.
+func TestNoStartBeforeTheLogIsRecorded(t *testing.T) {
+	h, killed := lostHome(t, "self = 0"), errors.New("killed")
+	h.change = func(step func() error) error {
+		if log, err := wal.NewReader(h.path("log"), wal.Options{}); err == nil {
+			if owner, _ := logstore.UsedBy(log.State); !owner.IsZero() {
+				return killed
+			}
+		}
+		return step()
+	}
+	_, err := h.try(changed, refound.Options{})
+	require.ErrorIs(t, err, killed)
+
+	_, err = setup.ReadNode(h.path("node.toml"))
+	require.ErrorContains(t, err, "interrupted")
+
+	h.change = nil
+	h.restores(changed, refound.Options{})
+}
+
+// The genesis file need not name the cluster in which the replica has run, because an operator may have put an old one back.
+func TestUsedLogOfAnotherClusterNeedsConsent(t *testing.T) {
+	h, other := lostHome(t, "self = 0"), backuptest.New(4, 1)
+	vote := backuptest.Persist(core.Record{Kind: core.RecordState, State: &core.HardState{View: 1}})
+	require.NoError(t, other.WriteLog(nil, h.path("log"), other.Owner(0, false), vote))
+
+	h.refuses(changed, refound.Options{}, "--start-over")
+	h.restores(changed, refound.Options{StartOver: true})
+}
+
+// During a second restore, a backup from before the first one would give up all that was executed between them.
+func TestBackupFromBeforeTheLastRestoreNeedsConsent(t *testing.T) {
+	h := lostHome(t, "self = 0")
+	first := h.restores(changed, refound.Options{})
+	text := h.files()["genesis.toml"]
+	h.write("genesis.toml", strings.ReplaceAll(text, changed.Cluster.Hex(), first.Cluster.Hex()))
+	second := backuptest.Must(setup.ReadCluster(h.path("genesis.toml"))).Epochs.Cluster()
+	h.write("before-"+second.Hex()[:16]+"/genesis.toml", text)
+	require.NoError(t, os.RemoveAll(h.path("log"))) // the second restore has set it aside
+
+	h.refuses(changed, refound.Options{}, "--start-over")
+	h.restores(changed, refound.Options{StartOver: true})
 }

@@ -182,6 +182,9 @@ func ReadNode(path string) (*Node, error) {
 	if isFile(UnfinishedSuccessor(path)) {
 		return nil, &configfile.Error{File: path, What: "the preparation of a successor was interrupted, and has lost nothing; repeat " + n.successorCommand()}
 	}
+	if n.restoreInterrupted() {
+		return nil, &configfile.Error{File: path, What: "'twothirds backup refound' was interrupted, and has lost nothing; repeat that command"}
+	}
 	n.learnFromDisk()
 	n.reminded = n.Epochs.Epoch()
 	n.gate.avoid = n.Settings.Avoid

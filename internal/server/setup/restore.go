@@ -227,3 +227,29 @@ func (r *Restore) addOrigin(path string, o *message.Origin, added map[string]any
 	}
 	return nil
 }
+
+// BeforeRestore begins the name of a directory with an old cluster's files, which may exist nowhere else.
+const BeforeRestore = "before-"
+
+// FinishedRestore returns the path of a file which shows that the replica of a node.toml has had a log of a restored cluster.
+func FinishedRestore(nodeFile string, cluster message.Digest) string {
+	return nodeFile + ".restored-" + cluster.Hex()[:16]
+}
+
+// UnfinishedRestore returns the path that the file of FinishedRestore has while that log is being created.
+func UnfinishedRestore(nodeFile string, cluster message.Digest) string {
+	return FinishedRestore(nodeFile, cluster) + ".unfinished"
+}
+
+// restoreInterrupted reports whether the replica would begin to vote with a log that no file records (spec R4).
+func (n *Node) restoreInterrupted() bool {
+	if !isFile(UnfinishedRestore(n.File, n.Epochs.Cluster())) {
+		return false
+	}
+	log, err := wal.NewReader(string(n.Settings.Log), wal.Options{SkipDamaged: true})
+	if err != nil {
+		return true
+	}
+	owner, used := logstore.UsedBy(log.State) // release 0.7 starts regardless, and the command cannot be repeated then
+	return !used || owner != n.Epochs.Cluster()
+}

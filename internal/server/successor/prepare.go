@@ -135,7 +135,7 @@ func (d *Directory) setAside(dir string) error {
 	for _, e := range entries {
 		name := e.Name()
 		aside := strings.HasPrefix(name, asidePrefix) && !strings.HasSuffix(name, unfinishedSuffix)
-		if aside || name == lockName || name == "lost+found" {
+		if aside || strings.HasPrefix(name, setup.BeforeRestore) || name == lockName || name == "lost+found" {
 			continue
 		}
 		if err := durable.MkdirAll(d.asideIn(dir), 0o700); err != nil {

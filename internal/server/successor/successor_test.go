@@ -162,3 +162,17 @@ func TestKeyOfTheOperatorIsKept(t *testing.T) {
 		requireSuccessor(t, d)
 	}
 }
+
+// The operator is told to delete what is set aside, but the files from before a restore may exist nowhere else.
+func TestFilesFromBeforeARestoreStay(t *testing.T) {
+	enter(t, true)
+	require.NoError(t, os.Mkdir("log/before-01", 0o700))
+	require.NoError(t, os.Mkdir("log.app/before-01", 0o700))
+
+	d, _, err := run(t, Options{}, 0)
+
+	require.NoError(t, err)
+	requireSuccessor(t, d)
+	require.DirExists(t, "log/before-01")
+	require.DirExists(t, "log.app/before-01")
+}
