@@ -2,6 +2,7 @@ package reset_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -43,8 +44,8 @@ func (m *member) takeDatabase(dir string) {
 	require.NoError(m.t, os.CopyFS(m.path("log.app"), os.DirFS(dir)))
 }
 
-// restored returns the only member of a cluster that is founded on a backup of a stopped member.
-func (m *member) restored() *member {
+// restored returns a cluster that is founded on a backup of a stopped member, at the same addresses.
+func (m *member) restored(interval uint64) (c cluster) {
 	t, n := m.t, m.node()
 	var file bytes.Buffer
 	_, err := offline.Save(t.Context(), &file, offline.Config{
@@ -54,12 +55,13 @@ func (m *member) restored() *member {
 	open := func(string) io.Reader { return bytes.NewReader(file.Bytes()) }
 	founding, err := backup.Found(open(""), n.Epochs.Cluster())
 	require.NoError(t, err)
-	net := setup.Testnet{
-		Dir: filepath.Join(t.TempDir(), "restored"), Listen: []configfile.Address{"127.0.0.1:1"}, Interval: 128,
-		Restore: &setup.Restore{Founding: founding, Open: open},
+	net := setup.Testnet{Dir: filepath.Join(t.TempDir(), "restored"), Interval: interval, Restore: &setup.Restore{Founding: founding, Open: open}}
+	for i, old := range n.Genesis.Members {
+		net.Listen = append(net.Listen, configfile.Address(n.AddressOf(old.Key)))
+		c = append(c, &member{t: t, dir: filepath.Join(net.Dir, fmt.Sprint("replica", i))})
 	}
 	require.NoError(t, net.Write())
-	return &member{t: t, dir: filepath.Join(net.Dir, "replica0")}
+	return c
 }
 
 func TestWholeLogsCountOnlyWithTheFirstRules(t *testing.T) {
@@ -122,7 +124,7 @@ func TestBackupIsNoCopyOfALaterState(t *testing.T) {
 	longtest.Slow(t)
 	old := newCluster(t, false)
 	last := old.advance(4)
-	m := old[3].restored()
+	m := old[3].restored(128)[0]
 	m.takeDatabase(old[3].path("log.app"))
 
 	m.oldest, m.newest = 1, 1
@@ -134,6 +136,27 @@ func TestBackupIsNoCopyOfALaterState(t *testing.T) {
 	old.advance(last + 8)
 	m.takeDatabase(old[3].path("log.app"))
 	m.requireRefusal(otherBlock, "--keep-snapshots")
+}
+
+func TestStartPassesOverABackupOfADroppedVersion(t *testing.T) {
+	longtest.Slow(t)
+	old := newCluster(t, false)
+	old.advance(4)
+	c := old[3].restored(4)
+	for _, m := range c {
+		m.newest = 1
+	}
+	m := c[3]
+	c.start()
+	m.writeUntil(func() bool { return m.replica.Load().Status().Versions.Played == 1 })
+	begun := m.replica.Load().Status().Executed
+	m.writeUntil(func() bool { return m.replica.Load().Status().Executed > begun+16 })
+	m.stop()
+
+	m.oldest = 1
+	m.reset(0, "--force")
+
+	c.requireVote()
 }
 
 func TestProgramThatOpensOnlyInAReplicaIsReset(t *testing.T) {

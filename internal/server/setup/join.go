@@ -93,7 +93,7 @@ func (n *Node) join(cfg *pbft.Config, c *Cluster) error {
 		return fmt.Errorf("%w in %s", storage.ErrNotExist, n.Settings.Log)
 	}
 	key, log := n.Public, cmp.Or(cfg.Logger, slog.Default())
-	log.Info("waiting until this key is a member; add it with 'twothirds member add' or 'twothirds member replace'",
+	log.Info("waiting until this key is a member; that needs 'twothirds member apply', with a plan from member add, replace or successor",
 		"key", crypto.FormatPublic(key), "join", n.Settings.Join)
 	return c.Fetch(cmp.Or(cfg.Context, context.Background()), Fetch{
 		Key: n.signer, Via: string(n.Settings.Join), Members: true, Log: log,

@@ -274,6 +274,7 @@ func (s *startup) tidy() error {
 // snapshots returns what the snapshot service begins with.
 func (s *startup) snapshots() statesync.Start {
 	start := statesync.Start{Executed: s.Point().Seq, Version: s.Table().Version(), Stable: s.res.State.Low.Seq, Durable: s.App.IsDurable()}
+	start.Inherited = s.plan.Source == recovery.Inherit
 	start.Sessions, start.Founders = s.Sessions, s.Members
 	for _, snapshot := range s.plan.Keep {
 		// The replica never vouches for a provisional snapshot, because later blocks may have overwritten its errors.

@@ -83,6 +83,10 @@ func (s *startup) inherit() error {
 		}
 		return errReplan
 	}
+	if s.outgrew(&old) {
+		s.disk.Backup = 0
+		return errReplan
+	}
 	if old.Genesis.InitialData != g.InitialData {
 		return fmt.Errorf("%w: the genesis has other initial data than the backup on which the cluster was founded; copy it from the old genesis", life.ErrConfig)
 	}
@@ -111,6 +115,16 @@ func (s *startup) inherit() error {
 		s.Log.Info("the backup has been executed", "root", s.plan.Base, "state", state)
 	}
 	return err
+}
+
+// outgrew reports whether the replica downloads a snapshot, because the cluster has moved on and the backup begins in a version
+// that the program has dropped (spec C7). The summary does not show the version of a backup that begins with another.
+func (s *startup) outgrew(old *backup.Summary) bool {
+	version := uint32(0)
+	if old.Snapshot != nil {
+		version = old.Snapshot.Version
+	}
+	return !old.Inherited && version < s.disk.App.Oldest && s.disk.Stable > s.disk.Backup
 }
 
 // progressEvery is the time between two log lines about a long step.

@@ -47,6 +47,9 @@ type Start struct {
 	Stable   message.Seq
 	Durable  bool // the application keeps its own state
 
+	// Inherited says that this program has executed the backup on which the cluster was founded.
+	Inherited bool
+
 	// These decode the session table of a download.
 	Sessions session.Config
 	Founders *message.Members
@@ -65,9 +68,10 @@ type Service struct {
 	wake        chan struct{} // has an element if there may be something to do
 	ran         <-chan struct{}
 
-	sessions session.Config
-	founders *message.Members
-	verified <-chan struct{} // closed when the last test of a download has ended; nil before the first
+	sessions  session.Config
+	founders  *message.Members
+	inherited bool            // see Start
+	verified  <-chan struct{} // closed when the last test of a download has ended; nil before the first
 
 	scrubbed <-chan struct{}
 	damaged  chan struct{}  // has an element if a snapshot or blocks were found lost
@@ -110,6 +114,7 @@ func New(files *Files, store *logstore.Store, cfg transfer.Config, start Start) 
 		Life: files.Life, members: cfg.Members, files: files, store: store, logOffset: marks[len(marks)-1].Bytes - store.Written(),
 		wake: make(chan struct{}, 1), damaged: make(chan struct{}, 1), parts: make(map[message.ReplicaID][]*message.State),
 		machine: transfer.NewMachine(cfg, start.Kept, marks, store.First()), sessions: start.Sessions, founders: start.Founders,
+		inherited: start.Inherited,
 	}
 	if !start.Durable {
 		e.resumeAfter.Store(math.MaxUint64) // otherwise 0, until its first session table is durable

@@ -40,7 +40,8 @@ func (e *Service) Status() Status {
 
 // shortage describes a lasting lack of snapshots, or returns "". e.mu is held.
 func (e *Service) shortage() string {
-	if e.machine.Unrebuildable() {
+	backupSuffices := e.inherited && e.store.First() <= e.store.Root().Seq+1
+	if e.machine.Unrebuildable() && !backupSuffices {
 		return "this replica's disk could not rebuild its state, because that needs versions that the program no longer supports; " +
 			"keep the previous release until a snapshot is certified, which needs a quorum, and keep or SnapshotEvery (see docs/recovery.md)"
 	}
