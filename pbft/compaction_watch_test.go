@@ -11,7 +11,7 @@ import (
 
 func TestSlowCompactionIsNotBlocked(t *testing.T) {
 	var w compactionWatch
-	minute := func(n time.Duration) clock.Instant { return clock.At(1).Add(n * time.Minute) }
+	minute := func(n int) clock.Instant { return clock.At(1).Add(time.Duration(n) * time.Minute) }
 
 	require.False(t, w.blocked(minute(0), true, 1, 0))
 	require.False(t, w.blocked(minute(3), true, 9, 1<<30), "the log was compacted a little")

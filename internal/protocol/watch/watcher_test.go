@@ -334,5 +334,5 @@ func TestBatchFitsIntoOneMessage(t *testing.T) {
 	r.answer(full, 0, 1)
 
 	require.Equal(t, Confirmed, x.Outcome)
-	require.Equal(t, 2, len(x.Events))
+	require.Len(t, x.Events, 2)
 }

@@ -33,15 +33,16 @@ func (d *Directory) Prepare(join string) error {
 		return nil
 	}
 	log := string(d.Settings.Log)
-	for _, path := range []string{d.options.AppDir + ".lock", filepath.Join(log, lockName)} {
-		lock, err := wal.OS.Lock(path)
-		if errors.Is(err, storage.ErrLocked) {
-			return errRunning
-		}
-		if err == nil { // a directory may be lost, or the parent of a mount point read-only
-			defer lock.Close()
-		}
+	unlockState, err := lock(d.options.AppDir + ".lock")
+	if err != nil {
+		return err
 	}
+	defer unlockState()
+	unlockLog, err := lock(filepath.Join(log, lockName))
+	if err != nil {
+		return err
+	}
+	defer unlockLog()
 	before, err := os.ReadFile(d.file)
 	if err != nil {
 		return err
@@ -66,6 +67,19 @@ func (d *Directory) Prepare(join string) error {
 		}
 	}
 	return durable.Sync(filepath.Dir(d.file))
+}
+
+// lock fails only if a replica holds the lock, because a directory may be lost, or the parent of a mount point read-only.
+func lock(path string) (unlock func(), _ error) {
+	held, err := wal.OS.Lock(path)
+	if errors.Is(err, storage.ErrLocked) {
+		return nil, errRunning
+	}
+	return func() {
+		if err == nil {
+			_ = held.Close() // nothing was written to it
+		}
+	}, nil
 }
 
 func (d *Directory) saveKey() error {
