@@ -91,6 +91,7 @@ var kinds = []kind{
 	{name: "burst", do: burst, needs: hasBursts},
 	{name: "lose-replies", do: loseReplies, needs: hasBursts},
 	{name: "deliver-replies", do: deliverReplies, needs: hasBursts},
+	{name: "interrupt-scan", do: interruptScan},
 	{name: "compact", do: compact, needs: hasBursts},
 	{name: "enable-budget", do: each(enableBudget), needs: hasBursts},
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -76,8 +77,36 @@ func (c *config) edition() int {
 // upgradeAndCrash waits only briefly, because an idle cluster would begin the version and end its scan before the crash.
 func upgradeAndCrash(all, victims []int, writes int) []action {
 	return []action{
-		{Do: "upgrade", On: all}, {Do: "wait", Ms: 500}, {Do: "load", N: 1}, {Do: "restart", On: all},
+		{Do: "upgrade", On: all}, {Do: "wait", Ms: 500}, {Do: "interrupt-scan", On: victims[:1]},
 		{Do: "power-failure", On: victims, N: writes}, {Do: "load", N: 6},
+	}
+}
+
+// interruptScan begins a version that is due. In its first block, some replicas lose their power, and the others restart. Any later
+// would be too late, because the first filler block for the version's snapshot ends the scan (spec C5).
+func interruptScan(c *cluster, a action) bool {
+	for _, n := range c.nodes {
+		n.pausesInScan.Store(true)
+	}
+	c.work(opPlain, 1)
+	c.await(scanPause, func() bool { return c.count((*node).scanning) > 0 })
+	for _, n := range c.nodes {
+		n.pausesInScan.Store(false)
+	}
+	powerFailure(c, a)
+	for _, n := range c.nodes {
+		n.stop()
+	}
+	c.tend()
+	return true
+}
+
+const scanPause = 200 * time.Millisecond
+
+// pauseInScan gives interruptScan time to act.
+func (s *store) pauseInScan() {
+	if p := s.model.process; p != nil && s.scanning.Load() && p.node.pausesInScan.Load() {
+		sleep(scanPause)
 	}
 }
 
@@ -217,7 +246,7 @@ func TestEditionThroughTheLifeOfACluster(t *testing.T) {
 		Seed: 1, Replicas: 4, Interval: 2, Keep: 1 << 10, Segment: 4 << 10, Padding: 1000, App: appStore,
 		Level: message.NewestLevel(), Edition: inUpgrade, Envelopes: true,
 	}, slices.Concat([]action{load}, upgradeAndCrash(everyone, everyone, 10), []action{
-		{Do: "settle"}, {Do: "stop", On: []int{3}}, {Do: "compact"}, {Do: "settle"}, load,
+		{Do: "settle"}, {Do: "stop", On: []int{3}}, load, {Do: "compact"}, {Do: "settle"}, load,
 	})}
 
 	r := run(t, s)

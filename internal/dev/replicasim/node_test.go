@@ -43,6 +43,8 @@ type node struct {
 	aborts   atomic.Bool  // its application fails in the next block
 	slowness atomic.Int64 // the delay of COMMITs to it, and the time that its Execute takes
 
+	pausesInScan atomic.Bool // see interruptScan
+
 	jam       atomic.Pointer[jam] // the newest one
 	linkDelay time.Duration       // see lateLinks
 

@@ -180,7 +180,7 @@ func (s *totals) check(t *testing.T) {
 	t.Helper()
 	all := slices.Clone(milestones)
 	for _, k := range kinds {
-		if k.needs != nil && k.needs(&config{Goal: "any"}) && !*goalsFlag || k.name == "check-pieces" {
+		if k.needs != nil && k.needs(&config{Goal: "any"}) && !*goalsFlag || k.name == "check-pieces" || k.name == "interrupt-scan" && !*stateFlag {
 			continue
 		}
 		if k.needs != nil && k.needs(&config{Bursts: true}) {

@@ -204,6 +204,7 @@ func (s *store) Execute(b *pbft.Block) [][]byte {
 	results := s.Store.Execute(b)
 	s.noteHolds()
 	s.noteScan()
+	defer s.pauseInScan()
 	for i, want := range s.model.applyAll(b) {
 		if want == nil {
 			s.checkSkipped(b, i, results[i])
