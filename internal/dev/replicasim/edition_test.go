@@ -229,7 +229,7 @@ func TestDeadlinesOutlastPanicsScansAndCrashes(t *testing.T) {
 	s := schedule{config{
 		Seed: 1, Replicas: 4, Interval: 2, Keep: 1 << 10, Segment: 4 << 10, App: appStore,
 		Level: message.NewestLevel(), Edition: fromStart, Edition2: true, Holds: true,
-	}, slices.Concat([]action{load, {Do: "wait", Ms: 70_000}, {Do: "discard-database", On: []int{1}}}, upgradeAndCrash(everyone, everyone, 10))}
+	}, slices.Concat([]action{load, {Do: "wait", Ms: 70_000}, {Do: "check-status"}, {Do: "discard-database", On: []int{1}}}, upgradeAndCrash(everyone, everyone, 10))}
 
 	r := run(t, s)
 

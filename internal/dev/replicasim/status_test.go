@@ -105,7 +105,8 @@ func (c *cluster) problemsOf(p *process) (kinds []string, degraded bool) {
 	caused := map[string]bool{"snapshots": c.config.Lossy || len(c.config.Wrong) > 0, "migration": c.config.App == appStore, "override": p.node.alone}
 	for _, problem := range p.replica.Status().Problems {
 		kinds = append(kinds, problem.Kind)
-		degraded = degraded || caused[problem.Kind]
+		planted := problem.Kind == "panic" && !isUnplannedPanic(problem)
+		degraded = degraded || caused[problem.Kind] || planted
 	}
 	return kinds, degraded
 }
