@@ -42,6 +42,10 @@ help:
 
 ### To try it
 
+.PHONY: new
+new: ## start a service of your own in DIR=PATH, as a copy of examples/tally; FROM=auction copies the auction, and needs npm
+	@go run ./internal/dev/newservice -from "$${FROM:-tally}" -- "$$DIR"
+
 .PHONY: auction
 auction: ## run examples/auction with its web page, four replicas and two gateways, until Ctrl-C; needs npm
 	npm --prefix verifier ci --prefer-offline --ignore-scripts --no-audit --no-fund

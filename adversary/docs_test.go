@@ -67,7 +67,7 @@ func TestDocumentedCodeIsTested(t *testing.T) {
 	oneLine := func(s string) string { return strings.Join(strings.Fields(s), " ") }
 	tests := oneLine(concatenate(t, "check_test.go", "docs_test.go", "../examples/bank/bank_test.go",
 		"../examples/truetime/truetime_test.go", "../internal/dev/heavytests/check_test.go", "../state/statetest/example_test.go",
-		"../examples/auction/auction_test.go"))
+		"../examples/auction/auction_test.go", "../examples/auction/version_test.go"))
 	for _, block := range documented(t, "go") {
 		require.Contains(t, tests, oneLine(block))
 	}

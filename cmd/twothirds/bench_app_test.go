@@ -52,7 +52,7 @@ func TestBenchApp(t *testing.T) {
 
 func TestBenchSignedUsers(t *testing.T) {
 	longtest.Only(t)
-	auction, err := filepath.Abs("../../examples/auction")
+	auction, err := filepath.Abs("../../examples/released/auction")
 	require.NoError(t, err)
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{

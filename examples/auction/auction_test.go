@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/statetest"
 	"github.com/twothirds-bft/twothirds/state/table"
@@ -22,7 +21,7 @@ func TestAuctionLastsAnHour(t *testing.T) {
 	s.Advance(time.Hour - time.Second)
 	_, err = s.ApplySigned("bob", []byte(`{"lot": 1, "amount": 30}`))
 	require.NoError(t, err)
-	require.Empty(t, s.Events())
+	require.Equal(t, []string{"lot 1 is open", "lot 1 has risen to 30"}, s.Events())
 	s.Advance(time.Second)
 
 	require.Equal(t, []string{"lot 1 has closed at 30"}, s.Events())
@@ -41,41 +40,18 @@ func TestOfferIsDatedAfterAnIdleHour(t *testing.T) {
 	})
 }
 
-func TestReserveBeginsInVersion2(t *testing.T) {
+func TestBidMustExceedTheReserve(t *testing.T) {
 	s := statetest.Open(t, rules, "auction.example.com")
-	for version, want := range []error{nil, nil, errLow} {
-		if version > 0 {
-			s.NextVersion()
-		}
-		id, err := s.ApplySigned("alice", fmt.Appendf(nil, `{"title": "vase %d", "reserve": 50}`, version))
-		require.NoError(t, err)
+	_, err := s.ApplySigned("alice", []byte(`{"title": "vase", "reserve": 50}`))
+	require.NoError(t, err)
 
-		_, err = s.ApplySigned("bob", fmt.Appendf(nil, `{"lot": %s, "amount": 30}`, id))
+	_, err = s.ApplySigned("bob", []byte(`{"lot": 1, "amount": 50}`))
 
-		require.Equal(t, want, err)
-	}
-}
-
-func TestAnnouncementsBeginInVersion2(t *testing.T) {
-	s := statetest.Open(t, rules, "auction.example.com")
-	for version := range 3 {
-		if version > 0 {
-			s.NextVersion()
-		}
-		id, err := s.ApplySigned("alice", fmt.Appendf(nil, `{"title": "vase %d"}`, version))
-		require.NoError(t, err)
-		_, err = s.ApplySigned("bob", fmt.Appendf(nil, `{"lot": %s, "amount": 30}`, id))
-		require.NoError(t, err)
-		s.Advance(time.Minute)
-	}
-
-	require.Equal(t, []string{"lot 3 is open", "lot 3 has risen to 30"}, s.Events())
+	require.Equal(t, errLow, err)
 }
 
 func TestOwnLotsNeedASignature(t *testing.T) {
 	s := statetest.Open(t, rules, "auction.example.com")
-	s.NextVersion()
-	s.NextVersion()
 
 	_, err := s.Query([]byte(`{"mine": true}`))
 
@@ -120,7 +96,7 @@ func TestDeadlineThatIsSetAside(t *testing.T) {
 const lateAmount = 1_000_003 // only late bids have it
 
 func workload(d *statetest.Draw, v *state.View) []byte {
-	c := command{Title: fmt.Sprint("title ", d.Int(200))}
+	c := command{Title: fmt.Sprint("title ", d.Int(200)), Reserve: uint64(d.Int(5))}
 	if l, ok := statetest.Choose(d, openTitles.All(v)); ok && d.Int(4) > 0 {
 		c = command{Lot: l.ID, Amount: l.Price + uint64(d.Int(20))}
 		if end, _ := v.Deadline(fmt.Sprint("close ", l.ID)); !end.IsZero() && d.Now().After(end) {
@@ -158,19 +134,9 @@ func invariant(v *state.View) error {
 var test = statetest.Test{Workload: workload, Queries: queries, Invariant: invariant, InitialData: "auction.example.com", LateOperations: true}
 
 func TestRules(t *testing.T) {
-	longtest.Slow(t)
 	statetest.Check(t, rules, test)
 }
 
 func TestCluster(t *testing.T) {
-	longtest.Slow(t)
 	statetest.CheckCluster(t, rules, test)
-}
-
-// A real project keeps a copy of the released code. Here, both releases share their functions.
-func TestUpgrade(t *testing.T) {
-	longtest.Slow(t)
-	released, test := rules, test
-	released.NewestVersion, test.Runs = 1, 4
-	statetest.Upgrade(t, released, rules, test)
 }

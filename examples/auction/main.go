@@ -1,5 +1,5 @@
 // Command auction runs one replica of a service in which users offer lots and bid for them for an hour. It shows signed
-// users, tables, deadlines and later versions. docs/application.md explains it.
+// users, tables, deadlines and events. docs/application.md explains it.
 package main
 
 import (
@@ -12,16 +12,13 @@ import (
 
 var rules = state.Config{
 	Apply: apply, Query: query, Expire: expire, Migrate: migrate,
-	Indexes: []state.Index{byLeader, byOpened}, NewestVersion: 3,
 	AdmitWatcher: func(*state.View, message.PublicKey) error { return nil }, // the events are public
 }
 
 func migrate(tx *state.Tx) error {
 	tx.AdoptEdition(2)
-	if tx.Version() == 0 {
-		tx.RequireSignatures(strings.TrimSpace(string(tx.InitialData()))) // names the deployment
-		tx.RequireFreshNow()
-	}
+	tx.RequireSignatures(strings.TrimSpace(string(tx.InitialData()))) // names the deployment
+	tx.RequireFreshNow()
 	return nil
 }
 

@@ -23,7 +23,7 @@ const (
 // command offers a lot if it has a title, and is a bid otherwise.
 type command struct {
 	Title   string `json:"title,omitempty"`
-	Reserve uint64 `json:"reserve,omitempty" since:"2"` // bids must exceed it
+	Reserve uint64 `json:"reserve,omitempty"` // bids must exceed it
 	Lot     uint64 `json:"lot,omitempty"`
 	Amount  uint64 `json:"amount,omitempty"`
 }
@@ -78,10 +78,8 @@ func settle(tx *state.Tx, key bidKey) error {
 		return bids.Put(tx, b)
 	}
 	b.Status, l.Price, l.Leader = "accepted", b.Amount, b.Bidder
+	l.Raises++
 	announce(tx, "lot %d has risen to %d", l.ID, l.Price)
-	if tx.Version() >= 1 {
-		l.Raises++
-	}
 	if err := bids.Put(tx, b); err != nil {
 		return err
 	}
@@ -99,8 +97,13 @@ func expire(tx *state.Tx, name string) error {
 		return settle(tx, key)
 	}
 	l, _ := lots.Get(tx, key.Lot)
+	return closeLot(tx, l)
+}
+
+func closeLot(tx *state.Tx, l lot) error {
+	tx.CancelDeadline(fmt.Sprint("close ", l.ID)) // in case it has not expired yet
 	l.Closed = true
-	tx.Emit(fmt.Appendf(nil, "lot %d has closed at %d", l.ID, l.Price))
+	announce(tx, "lot %d has closed at %d", l.ID, l.Price)
 	return lots.Put(tx, l)
 }
 
@@ -117,11 +120,9 @@ func isHeldUp(tx *state.Tx, id uint64) bool {
 	return false
 }
 
-// announce emits an event from version 2 on. The web page reads the state again after each one.
+// announce emits an event. The web page reads the state again after each one.
 func announce(tx *state.Tx, format string, args ...any) {
-	if tx.Version() >= 2 {
-		tx.Emit(fmt.Appendf(nil, format, args...))
-	}
+	tx.Emit(fmt.Appendf(nil, format, args...))
 }
 
 // question asks for the open lots, the bids for a lot, the lots in which a user leads, or those opened in a period.
@@ -130,10 +131,10 @@ type question struct {
 
 	Lot    uint64    `json:"lot,omitempty"`
 	Leader string    `json:"leader,omitempty"`
-	From   time.Time `json:"from,omitzero" since:"2"`
-	To     time.Time `json:"to,omitzero" since:"2"`
-	Mine   bool      `json:"mine,omitempty" since:"2"`   // the lots in which the query's signer leads
-	Events bool      `json:"events,omitempty" since:"2"` // the number of the last event
+	From   time.Time `json:"from,omitzero"`
+	To     time.Time `json:"to,omitzero"`
+	Mine   bool      `json:"mine,omitempty"`   // the lots in which the query's signer leads
+	Events bool      `json:"events,omitempty"` // the number of the last event
 }
 
 func query(v *state.View, q pbft.Query) ([]byte, error) {

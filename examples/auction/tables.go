@@ -14,8 +14,8 @@ type lot struct {
 	Closed  bool      `json:"closed"`
 	Price   uint64    `json:"price"`
 	Leader  string    `json:"leader"`
-	Raises  int       `json:"raises,omitzero"`  // from version 1
-	Reserve uint64    `json:"reserve,omitzero"` // from version 2
+	Raises  int       `json:"raises"`
+	Reserve uint64    `json:"reserve"`
 }
 
 type bid struct {
@@ -33,12 +33,9 @@ type bidKey struct {
 var (
 	lots       = table.New("lots", func(l lot) uint64 { return l.ID })
 	openTitles = table.NewUnique(lots, "title", func(l lot) string { return l.Title }).Where(isOpen)
+	byLeader   = table.NewIndex(lots, "leader", func(l lot) string { return l.Leader })
+	byOpened   = table.NewIndex(lots, "opened", func(l lot) time.Time { return l.Opened })
 	bids       = table.New("bids", func(b bid) bidKey { return b.Key })
 )
 
 func isOpen(l lot) bool { return !l.Closed }
-
-var (
-	byLeader = table.NewIndex(lots, "leader", func(l lot) string { return l.Leader }).Since(1)
-	byOpened = table.NewIndex(lots, "opened", func(l lot) time.Time { return l.Opened }).Since(2)
-)

@@ -1,4 +1,4 @@
-// Command tally runs one replica that counts how often each name was submitted. It is the README's program.
+// Command tally runs one replica that counts how often each name was submitted.
 package main
 
 import (
@@ -20,6 +20,11 @@ func apply(tx *state.Tx, op pbft.Op) ([]byte, error) { // an error would discard
 
 func query(v *state.View, q pbft.Query) ([]byte, error) { return v.Get(string(q.Data)), nil }
 
-var rules = state.Config{Apply: apply, Query: query}
+func migrate(tx *state.Tx) error { // runs before the first operation
+	tx.AdoptEdition(2) // the newest behaviour of package state
+	return nil
+}
+
+var rules = state.Config{Apply: apply, Query: query, Migrate: migrate}
 
 func main() { twothirds.Main(state.Opener(rules)) }

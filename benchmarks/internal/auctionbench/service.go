@@ -51,9 +51,6 @@ func (s *service) start(ctx context.Context) error {
 	if err := s.startGateway(ctx); err != nil {
 		return err
 	}
-	if err := s.cluster.AwaitNewestVersion(ctx, s.client); err != nil {
-		return err
-	}
 	bidders, err := workload.NewUsers(deployment, users)
 	if err != nil {
 		return err

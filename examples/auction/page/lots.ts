@@ -67,7 +67,7 @@ export class Lots {
 
     const input = find<HTMLInputElement>("input", row);
     input.ariaLabel = `Your bid for ${lot.title}`;
-    input.placeholder = `over ${lot.price || lot.reserve || 0}`;
+    input.placeholder = `over ${lot.price || lot.reserve}`;
     find("form", row).hidden = lot.closed;
     onSubmit(find("form", row), () => {
       const amount = input.valueAsNumber;

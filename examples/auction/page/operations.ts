@@ -50,27 +50,6 @@ export class Operations {
     this.changed();
   }
 
-  /** Resolves the envelopes that the page of release 0.7 has left in localStorage. A new page does not need this. */
-  resolveOlder(deployment: string): void {
-    const prefix = `${deployment} ${this.client.user} `;
-    for (const [key, text] of Object.entries<string>(localStorage)) {
-      if (key.startsWith(prefix)) void this.#resolveOlder(key, key.slice(prefix.length), text);
-    }
-  }
-
-  async #resolveOlder(key: string, id: string, text: string): Promise<void> {
-    try {
-      const { label, envelope } = JSON.parse(text);
-      const note = `${id} ${label}`;
-      this.showWaiting(note);
-      const outcome = await this.client.resolve(envelope, { note });
-      if (outcome.status === "unknown" && outcome.resolvable) return;
-    } catch {
-      showStatus(rowOf(`${id} An earlier offer or bid`), "unknown", "Its record is damaged. It may have taken effect.");
-    }
-    localStorage.removeItem(key);
-  }
-
   /** Reads the settlements of the bids that were pending. */
   async refresh(): Promise<void> {
     for (const [row, { lot, number }] of this.#unsettled) {

@@ -23,7 +23,6 @@ async function main(): Promise<void> {
   const refresh = coalesce(() => Promise.all([lots.refresh(), operations.refresh()]));
   const operations: Operations = new Operations(client, refresh);
   const lots: Lots = new Lots(client, operations, refresh);
-  operations.resolveOlder(deployment);
   onSubmit(find("#offer"), () => {
     const title = find<HTMLInputElement>("#title").value;
     const reserve = find<HTMLInputElement>("#reserve").valueAsNumber;

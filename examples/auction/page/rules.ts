@@ -11,7 +11,7 @@ export interface Lot {
   closed: boolean;
   price: Amount;
   leader: string;
-  reserve?: Amount;
+  reserve: Amount;
 }
 
 export interface Bid {

@@ -1,10 +1,13 @@
-// Command add counts one visit, and prints the number of visits.
+// Command add counts a name, by default "visits", and prints its count.
 package main
 
 import (
+	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"log"
+	"os"
 	"time"
 
 	"github.com/twothirds-bft/twothirds"
@@ -13,16 +16,28 @@ import (
 )
 
 func main() {
-	c, err := twothirds.Dial("net/genesis.toml", client.Config{})
+	genesis := flag.String("genesis", defaultGenesis(), "`file` that lists the cluster's members")
+	flag.Parse()
+	name := cmp.Or(flag.Arg(0), "visits")
+
+	c, err := twothirds.Dial(*genesis, client.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	count, err := result.Decode(c.Do(ctx, []byte("visits"))) // c.Read would call query
+	count, err := result.Decode(c.Do(ctx, []byte(name))) // c.Read would call query
 	if err != nil {
 		log.Fatal(err)
 	}
 	fmt.Printf("%s\n", count)
+}
+
+// defaultGenesis prefers the cluster of `twothirds testnet --out net` to the replica of --dev.
+func defaultGenesis() string {
+	if _, err := os.Stat("net/genesis.toml"); err == nil {
+		return "net/genesis.toml"
+	}
+	return "twothirds-dev/genesis.toml"
 }

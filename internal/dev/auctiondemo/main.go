@@ -17,16 +17,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/twothirds-bft/twothirds"
-	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/internal/base/loopback"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 )
 
 const (
-	replicas     = 4
-	gateways     = 2
-	rulesVersion = 3 // the newest
+	replicas = 4
+	gateways = 2
 )
 
 func main() {
@@ -66,9 +63,6 @@ func run(ctx context.Context, page string) (err error) {
 			return err
 		}
 	}
-	if err := d.awaitRules(ctx); err != nil {
-		return fmt.Errorf("wait for version %d of the rules: %w", rulesVersion, err)
-	}
 	return d.serve(ctx, page)
 }
 
@@ -77,25 +71,6 @@ type demo struct {
 	deployment string
 	cluster    *harness.Cluster
 	gateways   []*harness.Process
-}
-
-// awaitRules submits unsigned operations, which the rules refuse. An idle cluster would take seconds for each version.
-func (d *demo) awaitRules(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
-	c, err := twothirds.Dial(d.cluster.Genesis(), client.Config{})
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	for {
-		if _, err := c.Do(ctx, []byte("{}")); err != nil {
-			return err
-		}
-		if status, err := d.cluster.Status(ctx, 0); err == nil && status.Version >= rulesVersion {
-			return nil
-		}
-	}
 }
 
 // serve starts the gateways, and serves the page until ctx ends. The page has its own server, so that it can be

@@ -194,7 +194,6 @@ func TestAuctionPage(t *testing.T) {
 	bob.sees(".settlement", bidAccepted)
 	d.requireBids(t, 3, 1)
 	bob.keepsNoEnvelope()
-	bob.resolvesOlderEnvelopes()
 
 	// The same query gives each user their own lots.
 	alice.click("#mine")
@@ -232,25 +231,8 @@ func (b bidder) await(body string) string {
 func (b bidder) keepsNoEnvelope() {
 	const count = `
 		const database = await result(indexedDB.open("twothirds-pending"));
-		return String(localStorage.length + await result(database.transaction("envelopes").objectStore("envelopes").count()));`
+		return String(await result(database.transaction("envelopes").objectStore("envelopes").count()));`
 	require.Eventually(b.t, func() bool { return b.await(count) == "0" }, time.Minute, 50*time.Millisecond)
-}
-
-// The page of release 0.7 has left an envelope and a damaged entry in localStorage.
-func (b bidder) resolvesOlderEnvelopes() {
-	url := b.await(loadKey + `
-		const hex = (bytes) => Array.from(new Uint8Array(bytes), (b) => b.toString(16).padStart(2, "0")).join("");
-		const { deployment } = await (await fetch("settings.json")).json();
-		const owner = deployment + " " + hex(await crypto.subtle.exportKey("raw", pair.publicKey));
-		const message = "twothirds-user-1 " + owner + " " + Date.now() + '000 {"title":"Harp"}';
-		const signature = await crypto.subtle.sign("Ed25519", pair.privateKey, new TextEncoder().encode(message));
-		localStorage[owner + " 1"] = JSON.stringify({ label: "Offer of Harp", envelope: message + " " + hex(signature) });
-		localStorage[owner + " 2"] = "{";
-		return location.href;`)
-	b.run(b.t, chromedp.Navigate(url))
-	b.sees(".succeeded h3", "Offer of Harp")
-	b.sees(".unknown h3", "An earlier offer or bid")
-	b.keepsNoEnvelope()
 }
 
 const loadKey = `

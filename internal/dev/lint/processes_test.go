@@ -18,6 +18,7 @@ var starters = map[string]string{
 	"adversary/internal/child":                   "a simulation in a second process",
 	"internal/bug/search":                        "simulations with seeded bugs",
 	"examples/lockservice/story.go":              "clients of the lock service",
+	"examples/auction/dev":                       "users copy it, so it cannot import the harness",
 	"signer_test.go":                             "a signer",
 	"transport/tcp/kernel_linux_test.go":         "a bare endpoint",
 	"cmd/twothirds/crowd_test.go":                "clients",

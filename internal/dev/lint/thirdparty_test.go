@@ -27,7 +27,7 @@ var thirdParties = map[string]struct{ users, tests []string }{
 	"github.com/klauspost/reedsolomon":         {users: []string{"internal/protocol/dispersal"}},
 	"github.com/oasisprotocol/curve25519-voi":  {users: []string{"crypto"}, tests: []string{"internal/base/signing"}},
 	"github.com/petermattis/goid":              {users: []string{"pbft/internal/goroutine"}},
-	"github.com/prometheus/client_golang":      {users: []string{"metrics", "httpgateway", "state", "internal/server/setup"}, tests: []string{"examples/guides"}},
+	"github.com/prometheus/client_golang":      {users: []string{"metrics", "httpgateway", "state", "internal/server/setup"}, tests: []string{"internal/dev/guides"}},
 	"github.com/prometheus/client_model":       {users: []string{"state/statetest", "internal/server/setup"}},
 	"github.com/santhosh-tekuri/jsonschema/v6": {tests: []string{"httpgateway"}},
 	"github.com/spf13/cobra":                   {users: []string{"cmd", "state", "internal/server/cli", "internal/server/history", "internal/lab/inject"}},

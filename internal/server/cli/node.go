@@ -113,6 +113,9 @@ func (p *Program) node(cmd *cobra.Command, o *nodeFlags) (err error) {
 	if err != nil {
 		return Usage(err)
 	}
+	if err := RefuseReleasedData(string(n.Settings.Log)); err != nil {
+		return NotStarted(err, false)
+	}
 	if o.initialData != "" && o.initialData != n.Genesis.InitialData {
 		return Usage(fmt.Errorf("the cluster in %s was founded with other initial data; delete that directory to start over, or omit --initial-data", o.dev))
 	}
@@ -153,6 +156,9 @@ func (p *Program) run(cmd *cobra.Command, n *setup.Node, o *nodeFlags) error {
 		running = false
 		cfg, err := app.reopen(ended())
 		if err != nil {
+			return cfg, err
+		}
+		if err := markExampleLog(string(n.Settings.Log)); err != nil {
 			return cfg, err
 		}
 		cfg.Context, cfg.Bootstrap, cfg.Learn, cfg.Logger = ctx, o.bootstrap, o.learn, cmp.Or(cfg.Logger, log)

@@ -23,11 +23,11 @@ var gitCommands = regexp.MustCompile("```sh\ngit config --global [^`]*```")
 // The test saves each file of the tutorial, runs each command and compares each output.
 func TestTutorial(t *testing.T) {
 	longtest.Only(t)
-	clone, err := filepath.Abs("../..")
+	clone, err := filepath.Abs("../../..")
 	require.NoError(t, err)
 
-	page := read(t, "../../docs/tutorial.md")
-	page = gitCommands.ReplaceAllString(page, "") // examples/tally runs them with a configuration of its own
+	page := read(t, "../../../docs/tutorial.md")
+	page = gitCommands.ReplaceAllString(page, "") // internal/dev/newservice runs them with a configuration of its own
 	require.NotContains(t, page, "--global")
 	page = savedFile.ReplaceAllString(page, "```sh\nmkdir -p $$(dirname $1)\ncat >$1 <<'EOF'\n${2}EOF\n```")
 	require.NotContains(t, page, "```go", "each Go block must follow the name of its file")

@@ -14,14 +14,14 @@ import (
 
 // sources lists, for each page, the tested files from which its Go code is taken.
 var sources = map[string][]string{
-	"docs/application.md":       {"examples/tally/*.go", "examples/tally/add/main.go", "examples/auction/*.go", "examples/guides/*.go"},
-	"docs/own-storage.md":       {"examples/notes/*.go", "examples/seats/seats.go", "examples/guides/application_test.go", "examples/guides/time_test.go"},
-	"docs/client.md":            {"examples/guides/client_test.go"},
+	"docs/application.md":       {"examples/tally/*.go", "examples/tally/add/main.go", "examples/auction/*.go", "internal/dev/guides/*.go"},
+	"docs/own-storage.md":       {"examples/notes/*.go", "examples/seats/seats.go", "internal/dev/guides/application_test.go", "internal/dev/guides/time_test.go"},
+	"docs/client.md":            {"internal/dev/guides/client_test.go"},
 	"docs/certified-results.md": {"examples/counter/receipt/main.go", "examples/counter/check/main.go"},
 	"docs/users.md":             {"examples/auction/rules.go"},
-	"docs/events.md":            {"examples/guides/events_test.go"},
+	"docs/events.md":            {"internal/dev/guides/events_test.go"},
 	"docs/time.md":              {"state/late_test.go"},
-	"docs/fencing.md":           {"examples/guides/fencing_test.go", "fence/example_test.go"},
+	"docs/fencing.md":           {"internal/dev/guides/fencing_test.go", "fence/example_test.go"},
 }
 
 var (
@@ -45,14 +45,14 @@ func TestPagesShowTestedCode(t *testing.T) {
 	for page, patterns := range sources {
 		var tested string
 		for _, pattern := range patterns {
-			files, err := filepath.Glob("../../" + pattern)
+			files, err := filepath.Glob("../../../" + pattern)
 			require.NoError(t, err)
 			require.NotEmpty(t, files, pattern)
 			for _, file := range files {
 				tested += normalize(read(t, file))
 			}
 		}
-		blocks := goBlock.FindAllStringSubmatch(read(t, "../../"+page), -1)
+		blocks := goBlock.FindAllStringSubmatch(read(t, "../../../"+page), -1)
 		require.NotEmpty(t, blocks, page)
 		for _, block := range blocks {
 			for excerpt := range strings.SplitSeq(block[1], "\n\n") {

@@ -6,8 +6,7 @@ import (
 	"github.com/twothirds-bft/twothirds/state"
 )
 
-// Versions 0 to 2 of the auction were released with older editions, and their blocks must keep their results. If you copy
-// the auction to begin a new service, delete this file.
+// Versions 0 to 2 of the auction were released with older editions, and their blocks must keep their results.
 func init() { rules.Migrate, rules.Expire = migrateDeployed, expireDeployed }
 
 func migrateDeployed(tx *state.Tx) error {

@@ -1,0 +1,44 @@
+package main
+
+import (
+	"time"
+
+	"github.com/twothirds-bft/twothirds/state/table"
+)
+
+type lot struct {
+	ID      uint64    `json:"id"`
+	Title   string    `json:"title"`
+	Seller  string    `json:"seller"`
+	Opened  time.Time `json:"opened"`
+	Closed  bool      `json:"closed"`
+	Price   uint64    `json:"price"`
+	Leader  string    `json:"leader"`
+	Raises  int       `json:"raises,omitzero"`  // from version 1
+	Reserve uint64    `json:"reserve,omitzero"` // from version 2
+}
+
+type bid struct {
+	Key    bidKey `json:"key"`
+	Bidder string `json:"bidder"`
+	Amount uint64 `json:"amount"`
+	Status string `json:"status"` // pending, accepted or refused
+}
+
+type bidKey struct {
+	Lot    uint64 `json:"lot"`
+	Number uint64 `json:"number"`
+}
+
+var (
+	lots       = table.New("lots", func(l lot) uint64 { return l.ID })
+	openTitles = table.NewUnique(lots, "title", func(l lot) string { return l.Title }).Where(isOpen)
+	bids       = table.New("bids", func(b bid) bidKey { return b.Key })
+)
+
+func isOpen(l lot) bool { return !l.Closed }
+
+var (
+	byLeader = table.NewIndex(lots, "leader", func(l lot) string { return l.Leader }).Since(1)
+	byOpened = table.NewIndex(lots, "opened", func(l lot) time.Time { return l.Opened }).Since(2)
+)

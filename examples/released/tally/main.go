@@ -1,0 +1,26 @@
+// Command tally is the README's program of releases 0.4 to 0.7, and opens their data. It has edition 0, in which one
+// panic stops the cluster. For a new service, begin with examples/tally.
+package main
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/state"
+)
+
+func apply(tx *state.Tx, op pbft.Op) ([]byte, error) { // an error would discard the writes
+	name := string(op.Data)
+	n, _ := strconv.ParseUint(string(tx.Get(name)), 10, 64) // 0 for a new name
+	count := fmt.Append(nil, n+1)
+	tx.Set(name, count)
+	return count, nil
+}
+
+func query(v *state.View, q pbft.Query) ([]byte, error) { return v.Get(string(q.Data)), nil }
+
+var rules = state.Config{Apply: apply, Query: query}
+
+func main() { twothirds.Main(state.Opener(rules)) }
