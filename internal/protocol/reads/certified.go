@@ -10,12 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 )
 
-// This file has certified reads (spec Q7). They take the same rounds as other reads, but an answer counts only with its member's
-// signature, and the signatures of the accepted answer are its proof.
-//
-// If the data changes with every block, the members must answer from the same one. Every second round is therefore ordered: the
-// client does not send the READ, but orders it as a query. Each replica answers it after that block, with the usual ANSWERS. The
-// block holds the challenges, so it is newer than the call, and a replica keeps nothing for such a read.
+// This file has certified reads (spec Q7), which the package comment explains.
 
 // Certification is the part of a Read that asks for a proof. The driver sets the first two fields.
 type Certification struct {

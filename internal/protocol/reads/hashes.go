@@ -8,12 +8,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// This file has a long answer cross the network once (spec Q6). One member sends its body, and the others its hash. The
-// client hashes every long body itself and counts only hashes, so safety does not depend on who sends what.
-//
-// The client keeps the members in a ranking. The first one sends the bodies. While answers are long, a first round goes only to as
-// many as form a quorum, which spares the others the computation. The spares are asked once the first ones are late or differ. A
-// member moves to the end of the ranking if a spare had to take its place. A silent member takes nobody's place, so it stays there.
+// This file chooses who sends a long answer, who sends its hash, and who is a spare (spec Q6). The package comment explains
+// the ranking. A silent member takes nobody's place in it, and so stays at its end.
 
 const (
 	// shortBytes is the length up to which an encoded answer is always sent whole. Clients and replicas must agree on it.

@@ -17,7 +17,8 @@
 //
 //	own work > max(50 ms, 2 * mean of the others)
 //
-// In that mean, a source with less than 50 ms counts only in proportion to its work.
+// In that mean, each source is weighted by its work, up to 50 ms. Nearly idle keys therefore do not lower the mean, and two
+// greedy keys do not hide each other.
 //
 // The factor of two keeps sources with similar loads from ever being held. Among n busy sources, a greedy one therefore gets
 // 2/(n+1) of the executor.
@@ -31,6 +32,22 @@
 //
 // A higher value replaces the limit at once, and a lower one gradually, if the target was missed. The caller's target has to
 // include the delays that a shorter queue would not save, such as the agreement on a block.
+//
+// # The primary's pool (pbft/core/shares.go)
+//
+// Every replica keeps accounts by client, from the times that package pbft/internal/apply measures. The primary also keeps
+// them by source (T10), so that the keys which a member invents share one account. It charges both an estimate from the
+// proposal until the execution. A Pass is a block, and its target is
+//
+//	target = floor/16 + time of agreement + 16 * fixed cost
+//
+// The floor is the shortest timeout. The fixed cost is a low estimate of a block's time outside Block.Each and queries. Two
+// cases get a longer target, because short blocks would cost a busy gateway much of its rate:
+//
+//   - If one source has about three quarters of all work, the time of agreement counts as 1.5 times its recent peak.
+//   - If the sources other than the heaviest have had less than about 50 ms in all, floor/2 replaces floor/16.
+//
+// The ABCI adapter uses fixed shares instead, which pbft/core/shares_fixed.go explains.
 //
 // # Invariants
 //
