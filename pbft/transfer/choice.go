@@ -9,13 +9,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// A faulty member can have any number of certificates, so a Fetcher chooses among sources and not among snapshots. The
-// sources take turns to name the snapshot, and each is charged the time that its turns have taken (spec C7).
-//
-// The restart that installs a snapshot erases those charges. A faulty source must therefore not get a replica to install
-// one useless snapshot after another, and two rules prevent that without any memory. A snapshot that the cluster has
-// left behind comes last (see obsolete). And a replica that has just installed one hears a quorum before it follows a
-// single source again (see awaitsOffers).
+// This file chooses the snapshot to download, by giving the sources turns (spec C7). The package comment explains why.
 
 const (
 	// patienceMin is how long a turn lasts without progress, unless its source has been charged more than that.

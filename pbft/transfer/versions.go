@@ -7,17 +7,11 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// A replica that resumes from its database never executes old blocks. So nobody notices if a release changes or drops the rules of
-// an ended version, until a repair or a new member begins at block 1. Two rules make those independent of the old rules:
-//
-//   - A replica requests a snapshot until it has a certified one of its current version (spec C5).
-//   - A replica without a state downloads a snapshot although its peers have block 1 (spec C7). Its driver withholds their
-//     BLOCKS from the core meanwhile, to which that looks like compacted logs.
-//
-// A faulty member must not keep such a replica waiting for a snapshot. If the program supports version 0, the replica therefore
-// turns to block 1 permanently as soon as it is not downloading one that a correct member offers, after some time to begin.
+// This file makes repairs independent of the rules of ended application versions (spec C5, C7). The package comment
+// explains how.
 
-// waitForDownload is that time, from the first offer. It lets further links come up.
+// waitForDownload is how long after the first offer a replica without a state may turn to block 1. It lets further links
+// come up.
 const waitForDownload = 5 * clock.Second
 
 // SetVersion records the application's version in the executed state. It comes before Executed for the same block.

@@ -27,9 +27,8 @@ const (
 	attestCut = 250 * clock.Millisecond
 )
 
-// attester signs the answers to certified reads (spec Q7). A key in memory signs at once, so that the time counts towards the
-// client's share of reads. An external signer must not delay blocks, and has a throttled goroutine. There the clients take turns
-// signature by signature (spec D4).
+// attester signs the answers to certified reads (spec Q7). It queues them for an external signer, as the package comment
+// explains (spec D4).
 type attester struct {
 	*life.Life
 

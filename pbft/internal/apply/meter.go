@@ -11,8 +11,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
-// meter divides the time of a block among its requests, which gives the core its prices (spec T12). The application's
-// work is timed while it is known for which request that is done. The rest is divided by operations.
+// meter divides the time of a block among its requests, which gives the core its prices (spec T12). The package comment has
+// the formula.
 type meter struct {
 	clock    clock.Clock
 	price    func(*message.Request) time.Duration // Config.Price
