@@ -1,8 +1,3 @@
-// Package index finds transactions by their events and hashes, with a database on disk.
-//
-// The index is derived from the journal, and execution never waits for it. It covers spans of consecutive heights
-// (gaps.go), and refuses a search that is not within one span. An answer is therefore complete, and equal on all
-// replicas that give one. Its directory is inside the journal's, so whoever removes the journal removes it too.
 package index
 
 import (

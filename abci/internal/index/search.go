@@ -15,15 +15,7 @@ import (
 	"github.com/cometbft/cometbft/libs/pubsub/query/syntax"
 )
 
-// The index has no statistics that tell which part of a query is the narrowest, so a search lets several scans race.
-// They take turns in such a way that all have spent about the same:
-//
-//   - Each term has a scan of its entries. The events that all finished ones have found are the candidates.
-//   - One more scan tests the whole query on stored results. It reads those of the selected heights until there are
-//     candidates, and from then on only theirs.
-//
-// The answer is complete when the scan of results has finished, or when all others have. So a wide term costs no more
-// than the narrowest term and its candidates, or than the heights.
+// This file evaluates a search with scans that race. The package comment explains why.
 
 // The unit of cost is one short entry.
 const (
