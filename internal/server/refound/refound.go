@@ -1,9 +1,3 @@
-// Package refound turns one organization's directory into a replica of a cluster that is founded on a backup (spec K5).
-// It implements the command backup refound.
-//
-// The new cluster's id depends only on the backup, the nonce and the edits of members, so every organization computes
-// the same one (genesis.go). What a directory knows beyond the backup can only make it refuse or warn (past.go). Nothing
-// is changed before all checks have passed, and an interrupted run is continued by the next one (apply.go).
 package refound
 
 import (

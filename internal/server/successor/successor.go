@@ -1,8 +1,3 @@
-// Package successor turns the directory of a member that has lost its votes into that of a new member.
-//
-// It deletes nothing. Before it moves a file, it records its decisions beside node.toml, and no replica starts while that
-// record is unfinished. Every later step can be repeated, so a second run completes an interrupted one. The finished record
-// stays, so that another run does not replace the successor (ADR 131).
 package successor
 
 import (
