@@ -8,6 +8,16 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
+// This file answers a query with a proof, for callers that do not trust the gateway (spec Q7).
+//
+// A plain answer is only the gateway's word. Comparing several gateways would multiply the reads, and would fail while the
+// data changes. So the caller draws a random challenge, which the gateway passes to the replicas with the query. A quorum
+// signs the answer together with both, and nobody can have collected those signatures before the caller drew the challenge.
+//
+// The response to such a query has only the proof, so a caller cannot use an unverified copy of the answer by mistake. The
+// application's refusal is proved like any answer. A faulty gateway can therefore withhold or delay an answer, but can
+// neither forge one nor replay an earlier one to a caller that verifies it.
+
 // provingClient adds the certified reads of all topics to a client.
 type provingClient struct{ *client.Client }
 

@@ -11,11 +11,24 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
+// This file streams events with proofs (spec W9).
+//
+// Proving events as queries are proved would cost a quorum's signatures for each reader, because each has its own challenge.
+// But an event never changes within a recovery generation, so its proof need not be recent. A weak quorum signs a range of
+// events without a challenge, and streams share that proof (ranges.go).
+//
+// Ranges alone would let a gateway choose where a stream begins, or claim that events have expired. Those are claims about
+// the present. A stream therefore begins with a proof of the position, which has the generation and the numbers of the
+// retained events, and which a quorum signs with the reader's challenge. These invariants hold:
+//
+//   - The stream moves its cursor only by the proofs that it has sent, exactly as the reader does.
+//   - Each range after the first begins where the previous one has ended.
+//   - The stream skips only events that a position has proved to be removed, and only if the reader accepts a gap.
+
 // gapAttemptsMax bounds the attempts to prove events before they expire. After that the stream ends with a problem.
 const gapAttemptsMax = 16
 
-// provedStream sends a proof of the events' position, and then proofs of consecutive ranges (spec W9). The reader believes
-// nothing else, so the stream derives its cursor from the same proofs, in the same way.
+// provedStream sends a proof of the events' position, and then proofs of consecutive ranges.
 type provedStream struct {
 	*stream
 	question readproof.Question // of the positions

@@ -10,8 +10,9 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Streams at the same cursor share the proof of their next range. The first one asks the replicas, and the others wait for it
-// or find the proof in a cache.
+// If each stream had its own ranges proved, the replicas' signatures would grow with the number of readers. So streams at the
+// same cursor share the proof of their next range. The first one asks the replicas, and the others wait for it or find the
+// proof in a cache.
 //
 // No caller can delay the others in that way. A stream offers its range only after the scheduler has started it. From then until
 // the outcome, it neither writes to its reader nor stops if that disconnects. It keeps its place among the streams meanwhile, so

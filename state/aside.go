@@ -11,9 +11,16 @@ import (
 	"github.com/twothirds-bft/twothirds/state/result"
 )
 
-// A deadline that is set aside leaves the queue, but keeps its time and its serial number. When a version begins or an
-// index becomes ready, all such deadlines return to their old places. There may be any number of them, so that takes
-// several blocks, in which no deadline runs. Hence rules can rely on this:
+// This file keeps the deadlines whose calls the store has ended (spec X23; expire.go says when).
+//
+// The simple ways to handle such a deadline all fail. Dropping it may lose a payment. Leaving it at the head of the queue lets
+// one user stop all deadlines. Repeating it after a pause would usually fail again, because the rules are deterministic, and
+// the cluster would never be idle.
+//
+// So the deadline is set aside: it leaves the queue, but keeps its time and its serial number. All such deadlines return to
+// their old places when something has changed that may let them succeed. That is when a migration succeeds, an index becomes
+// ready, or the rules call Tx.RetrySetAside. There may be any number of them, so their return can take several blocks, in
+// which no deadline runs. Hence rules can rely on these invariants:
 //
 //   - Deadlines that were set aside run again in their original order, before any later one that has not run yet.
 //   - While Config.Expire runs, each deadline that is set aside was due before the running one.

@@ -14,6 +14,16 @@ import (
 	"github.com/twothirds-bft/twothirds/state/signed"
 )
 
+// This file submits an envelope until its outcome is known, and withdraws it on request.
+//
+// Merely ceasing to send an envelope would not withdraw it. It has no expiry, and anybody who has seen it can submit it later.
+// But the state executes at most one envelope for each nonce (spec X20). So the client signs the payload signed.Withdrawal
+// with the same nonce, and submits that instead. If the withdrawal finds the nonce taken, the client repeats the original
+// envelope, which then only reports its outcome.
+//
+// Hence a call returns ErrWithdrawn only after the cluster has answered the withdrawal. Until the cluster has answered one of
+// the two envelopes, the outcome is unknown.
+
 // The pause between two submissions of an envelope doubles within these bounds.
 const (
 	pauseMin = 10 * time.Millisecond

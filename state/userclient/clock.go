@@ -12,9 +12,23 @@ import (
 	"github.com/twothirds-bft/twothirds/state/signed"
 )
 
-// This file keeps a wrong clock from locking a user out. A clock that was ahead has left nonces which make all new ones too
-// old, and a clock that is behind signs queries that have expired. So the client asks the store for the key's highest nonce and
-// for the agreed time, and uses each as a lower bound. Older replicas answer neither, and the clock alone decides then.
+// This file keeps a wrong clock from locking a user out (spec X20).
+//
+// The simple way takes nonces and expiry times from the local clock alone, but nobody maintains the clock of a user's device.
+// If it was once ahead, it has left high nonces in the state, and all new ones are too old. If it is behind, it signs queries
+// that have already expired. So the client asks the store for the key's highest nonce and for the agreed time, and uses each
+// answer as a lower bound:
+//
+//	nonce  = max(highest known nonce + 1, local clock in microseconds), with a random offset (see window.offset)
+//	expiry = max(local clock, last known agreed time) + 5 minutes
+//
+// It asks for the nonce before its first operation, and again after ErrTooOld or ErrTaken. It asks for the time only when a
+// query has expired. These invariants hold:
+//
+//   - The nonces that one Client chooses increase, whatever its clock does.
+//   - An operation waits at most a second for the answer. Without one, as with older replicas, the clock alone decides.
+//   - The client keeps the agreed time itself, and not its distance from the local clock. Such a distance would make queries
+//     valid for too long once the clock is corrected.
 
 const (
 	queryLifetime = 5 * time.Minute
@@ -23,7 +37,9 @@ const (
 	askTimeout    = 10 * time.Second
 )
 
-// ask returns the store's answer to one of its own queries, or 0. A number that leaves no room above it is of no use.
+// ask sends a query of package storequery, and returns the number in the answer. It returns 0, which raises no lower bound,
+// if the read fails or the answer is malformed. It also does so for a number above math.MaxInt64, because the callers add to
+// the number or convert it to an int64, which could overflow.
 func (c *Client) ask(ctx context.Context, query string) uint64 {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -71,9 +87,9 @@ func (c *Client) doubtHighestNonce() {
 	c.nonceAsked = nil
 }
 
-// Query signs a query, so that View.User tells the application who asks. It expires after five minutes of the agreed
-// time. If the local clock is too far behind for that, Query asks for the agreed time and signs again. The answer and the
-// errors are those of client.Client.Read, which also asks anonymous queries.
+// Query signs a query, so that View.User tells the application who asks. It expires when the agreed time is five minutes past
+// the local time of the call. If the local clock is so far behind that it has expired, Query asks for the agreed time and
+// signs again. The answer and the errors are those of client.Client.Read, which also asks anonymous queries.
 func (c *Client) Query(ctx context.Context, payload []byte) ([]byte, error) {
 	signedAt := max(c.window.now().Unix(), c.agreedTime.Load())
 	answer, err := c.queryAt(ctx, signedAt, payload)

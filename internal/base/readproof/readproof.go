@@ -1,5 +1,13 @@
 // Package readproof has the encoding of a certified read's proof (docs/proofs.md; spec Q7, W9). Package client makes such
 // proofs, and package cert verifies them.
+//
+// Signatures of an answer alone would prove little. A gateway could present them for another query, or long after the state
+// has changed. Each member therefore signs the answer together with the query, the caller's random challenge, the client's
+// key, the topic, the epoch and the cluster ([Proof.Signed]). A verifier may know only the genesis, so the proof also has the
+// certificates that lead to that epoch's members.
+//
+// This package checks only the form of a proof. One that [Parse] accepts may still be forged, outdated or about another
+// query. Its [Header] differs from those of the proofs of results, so neither kind can be taken for the other.
 package readproof
 
 import (

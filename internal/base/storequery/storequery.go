@@ -1,8 +1,12 @@
 // Package storequery has the two unsigned queries that package state answers itself, so that a user's client does not depend
 // on its own clock (spec X20).
 //
-// They begin like signed queries, so no application of edition 1 or later can have given them a meaning, and release 0.7
-// refuses them. An application of edition 0 does see them. An answer therefore repeats its query, and a client ignores any other.
+// A signed query would not work, because it expires by the very clock that is in doubt. But an unsigned query could already
+// have a meaning in some application. These two therefore begin like signed queries, which the store intercepts from edition 1
+// on. Release 0.7 refuses them.
+//
+// An application of edition 0 does see them, and may answer anything. A valid answer therefore repeats its query, and a client
+// ignores any other.
 package storequery
 
 import (
