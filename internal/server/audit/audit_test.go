@@ -55,6 +55,25 @@ func TestVerifyIntactLog(t *testing.T) {
 	require.Contains(t, a.Plan, "executes blocks 1 to 11")
 }
 
+// An audit cannot see whether a durable application still has its state.
+func TestPlanAlsoDescribesAStartWithoutTheState(t *testing.T) {
+	snapshot := recovery.Snapshot{Seq: 4, Confirmed: true}
+	for want, disk := range map[string]recovery.Disk{
+		"a start begins with the empty state and executes blocks 1 to 11.":      {},
+		"a start restores the snapshot of block 4 and executes blocks 5 to 11.": {Snapshots: []recovery.Snapshot{snapshot}},
+		"a start begins with the empty state. It must then download a snapshot": {Gaps: []recovery.Range{{First: 1, Last: 6}}},
+	} {
+		disk.Stable, disk.Decided, disk.Interval = 8, 11, 4
+		disk.App = recovery.App{Restores: true, Applied: 8, Tables: []message.Seq{8}}
+		s := startup{disk: disk, plan: recovery.Decide(disk), gaps: disk.Gaps}
+
+		plan := s.describe(true)
+
+		require.Contains(t, plan, "A start resumes")
+		require.Contains(t, plan, "Without that state, as after a reset, "+want)
+	}
+}
+
 // Read finds a damaged record. Verify also finds the gap that it leaves, and plans to refetch the block (spec R7).
 func TestDamagedBlock(t *testing.T) {
 	dir := copySample(t)

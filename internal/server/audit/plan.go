@@ -13,7 +13,8 @@ import (
 type startup struct {
 	disk    recovery.Disk
 	plan    recovery.StartPlan
-	durable bool // the log shows that the application keeps its own state
+	durable bool             // the log shows that the application keeps its own state
+	gaps    []recovery.Range // unlike disk.Gaps, this always includes the compacted blocks
 }
 
 // planStart computes the recovery plan with the function that the replica uses. The application cannot be asked, so it
@@ -23,6 +24,7 @@ func (a *Auditor) planStart(snapshots []recovery.Snapshot) *startup {
 		Stable: max(a.Stable, a.Root), Decided: max(a.chain.top.Seq, a.Root), Gaps: a.chain.gaps(a.Contiguous), Snapshots: snapshots,
 		App: recovery.App{Restores: true}, Again: a.again(), LoggedAgain: a.loggedAgain, Accept: a.log.Accept,
 	}}
+	s.gaps = a.chain.gaps(a.Root + 1)
 	d := &s.disk
 	if a.log.Genesis != nil {
 		d.Interval = a.log.Genesis.Interval
@@ -34,7 +36,7 @@ func (a *Auditor) planStart(snapshots []recovery.Snapshot) *startup {
 	// A replica looks at the blocks below the compaction point only if it has a reason to read the whole chain.
 	s.plan = recovery.Decide(*d)
 	if len(a.skipped) > 0 || a.First > max(a.Contiguous, 1) || s.plan.Refusal != 0 || s.plan.Missing != (recovery.Range{}) {
-		d.Gaps = a.chain.gaps(a.Root + 1)
+		d.Gaps = s.gaps
 		s.plan = recovery.Decide(*d)
 	}
 	return s
@@ -133,13 +135,38 @@ func (s *startup) refusal() string {
 
 // describe returns the plan in sentences, each on its own line. votes is false for a learner.
 func (s *startup) describe(votes bool) string {
+	lines := s.steps(votes)
+	lines[0] = "A start " + lines[0]
+	if len(s.plan.Remove) > 0 {
+		lines = append(lines, "It removes "+snapshotList(s.plan.Remove)+".")
+	}
+	lines = append(lines, s.assumptions()...)
+	if s.disk.App.Applied > 0 {
+		lines = append(lines, "Without that state, as after a reset, a start "+s.describeRebuild(votes))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// describeRebuild says what a start does if a durable application has no state. The log does not show whether it has.
+func (s *startup) describeRebuild(votes bool) string {
+	empty := startup{disk: s.disk}
+	empty.disk.App, empty.disk.Gaps = recovery.App{Restores: true}, s.gaps
+	empty.plan = recovery.Decide(empty.disk)
+	if empty.plan.Refusal != 0 {
+		return "is refused: " + empty.refusal() + "."
+	}
+	return strings.Join(empty.steps(votes), " ")
+}
+
+// steps says in sentences how a start reaches the last decided block. The first sentence lacks its subject.
+func (s *startup) steps(votes bool) []string {
 	p, end := &s.plan, s.disk.Decided
 	var gap recovery.Range
 	if i := slices.IndexFunc(s.disk.Gaps, func(g recovery.Range) bool { return g.Last > p.Base }); i >= 0 {
 		gap = s.disk.Gaps[i]
 		end = gap.First - 1
 	}
-	text := "A start " + map[recovery.Source]string{
+	text := map[recovery.Source]string{
 		recovery.Genesis: "begins with the empty state",
 		recovery.Restore: fmt.Sprintf("restores the snapshot of block %d", p.Base),
 		recovery.Inherit: fmt.Sprintf("executes the backup on which the cluster was founded, which leads to block %d,", p.Base),
@@ -156,10 +183,7 @@ func (s *startup) describe(votes bool) string {
 				"docs/recovery.md says what that loses.", seq, s.disk.Again+1))
 		}
 	}
-	if len(p.Remove) > 0 {
-		lines = append(lines, "It removes "+snapshotList(p.Remove)+".")
-	}
-	return strings.Join(append(lines, s.assumptions()...), "\n")
+	return lines
 }
 
 // fetchSentence says how the replica gets past the first gap above block base.

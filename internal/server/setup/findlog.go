@@ -30,7 +30,7 @@ type FoundLog struct {
 
 // lostLogAdvice follows every error about a log that was not found.
 const lostLogAdvice = "\nIf the log is lost, " + ReplaceAdvice + ". Until then it can serve as a learner, which never votes: " +
-	"start it once with 'twothirds node --learn' (Config.Learn in a program)."
+	"start it once with --learn (or Config.Learn)."
 
 // FindLog locates a log without opening it for writing. path is a node.toml, a log directory, or a directory that
 // contains one of the two.
