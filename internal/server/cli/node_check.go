@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
@@ -24,6 +25,9 @@ func (p *Program) check(w io.Writer, n *setup.Node, o *nodeFlags) error {
 	}
 	if err := checkReserved(&cfg); err != nil {
 		return NotStarted(err, false)
+	}
+	if _, onState := setup.StoreOf(cfg.Application); onState && obstructed(o.appDir) { // other applications may need no directory
+		return NotStarted(fmt.Errorf("the application's state cannot be in %s, because a file is in the way; pass a directory as --app-dir", o.appDir), false)
 	}
 	cfg.Bootstrap, cfg.Learn = o.bootstrap, o.learn
 	settings, err := n.Check(cfg)
@@ -52,6 +56,12 @@ func (p *Program) check(w io.Writer, n *setup.Node, o *nodeFlags) error {
 		omitted = append(omitted, "self")
 	}
 	return PrintSettings(w, n.File, setup.Settings(settings.NodeFile, omitted...), n.GenesisFile)
+}
+
+// obstructed reports whether dir, or one of its parents, exists and is not a directory.
+func obstructed(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && !info.IsDir() || errors.Is(err, syscall.ENOTDIR)
 }
 
 // openTrial opens the application in a temporary directory, or says why it cannot. It does not open one that cannot be

@@ -162,11 +162,17 @@ func (r *replica) report(w io.Writer, m move) {
 	if len(others) > 0 {
 		fmt.Fprintf(w, "These files in %s do not belong to package state, and remain: %s\n", r.AppDir, strings.Join(others, ", "))
 	}
-	fmt.Fprintln(w, "The log, which holds the replica's votes, is unchanged. Start the replica, which needs space for a new state.")
+	done := "/readyz passes"
+	if _, err := wal.NewReader(r.logDir, wal.Options{}); errors.Is(err, storage.ErrNotExist) {
+		done = "the replica has caught up" // a learner is never ready
+		fmt.Fprintf(w, "There is no log in %s. If it is lost, %s. Until then, start it once with --learn.\n", r.logDir, setup.ReplaceAdvice)
+	} else {
+		fmt.Fprintln(w, "The log, which holds the replica's votes, is unchanged. Start the replica, which needs space for a new state.")
+	}
 	if r.Force {
 		fmt.Fprintln(w, "Keep what was set aside, because it may have operations that exist nowhere else.")
 	} else {
-		fmt.Fprintln(w, "Once /readyz passes, you can delete what was set aside.")
+		fmt.Fprintf(w, "Once %s, you can delete what was set aside.\n", done)
 	}
 }
 

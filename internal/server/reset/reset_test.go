@@ -195,6 +195,33 @@ func TestOldLogIsRefusedAndLostLogIsNot(t *testing.T) {
 	c.passCheckpoints()
 }
 
+// Such a replica does not start without further steps.
+func TestReportSaysThatTheLogIsLost(t *testing.T) {
+	m := newCluster(t, false)[0]
+	m.start()
+	m.stop()
+	require.NoError(t, os.RemoveAll(m.path("log")))
+
+	report := m.reset(0, "--force")
+
+	require.Contains(t, report, "--learn")
+	require.NotContains(t, report, "is unchanged")
+}
+
+func TestCheckRefusesAFileAsTheDirectory(t *testing.T) {
+	m := newCluster(t, false)[0]
+	for dir, want := range map[string]int{"key.pem": cli.ExitFailed, "key.pem/state": cli.ExitFailed, "new/state": 0, ".": 0} {
+		m.flags = []string{"--app-dir", m.path(dir)}
+
+		status, output := m.run(t.Context(), append(m.flags, "--config", m.path("node.toml"), "--check")...)
+		m.start()
+
+		require.Equal(t, want, status, output)
+		require.Equal(t, want != 0, m.hasEnded(), "a start with %s", dir)
+		m.stop()
+	}
+}
+
 // One replica's log says nothing about the state of another, which may be the last copy of another cluster.
 func TestDatabaseBesideAnotherLogIsRefused(t *testing.T) {
 	c := newCluster(t, false)
