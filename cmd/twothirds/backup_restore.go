@@ -248,7 +248,8 @@ func (f *restoreFlags) report(w io.Writer, g *message.Genesis, checksum message.
 		fmt.Fprintf(w, "Copy the new genesis.toml to the other hosts, and run this command there with --join.\n"+
 			"Create the log, and then start the replica:\n  twothirds log init %s\n", f.node)
 	default:
-		fmt.Fprintf(w, "Start each of the %d replicas:\n  twothirds node --config %s\n", f.net.replicas, filepath.Join(f.net.out, "replica0", "node.toml"))
+		fmt.Fprintf(w, "Start each of the %d replicas with the old cluster's program, which for the key-value store is 'twothirds node':\n"+
+			"  myapp --config %s\n", f.net.replicas, filepath.Join(f.net.out, "replica0", "node.toml"))
 	}
 	fmt.Fprintln(w, "Give the new genesis.toml to all clients and fencing guards; see docs/backup.md.")
 }

@@ -192,6 +192,13 @@ func TestRestoreForSeparateHosts(t *testing.T) {
 	}
 }
 
+// The key-value store would execute another application's operations without complaint, and get another state.
+func TestRestoreNamesTheOldClustersProgram(t *testing.T) {
+	emptyBackup(t)
+
+	says(t, 0, "backup restore net.backup --genesis net/genesis.toml --out next", "myapp --config next/replica0/node.toml")
+}
+
 // A restore that ends while it writes leaves no cluster and no origin behind, and can be repeated.
 func TestInterruptedRestore(t *testing.T) {
 	emptyBackup(t)
