@@ -26,8 +26,9 @@ func (c *counter) Execute(b *pbft.Block) (results [][]byte) {
 
 func (c *counter) Digest() pbft.Digest { return sha256.Sum256(fmt.Append(nil, c.sum)) }
 
-// This example starts one replica of a counter and a client. The other three replicas are already running.
-func Example() {
+// This example starts one replica of a counter that has its own storage, and a client. The other three replicas are already
+// running.
+func ExampleStart() {
 	replica, err := twothirds.Start("net/replica0/node.toml", pbft.Config{Application: &counter{}})
 	if err != nil {
 		log.Fatal(err)

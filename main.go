@@ -11,7 +11,11 @@ import (
 )
 
 // Main is the whole main function of a replica. It parses the command line, runs the replica until SIGINT or SIGTERM,
-// and exits the process.
+// and exits the process. With the rules of a state.Config, as in the package's overview, it is
+//
+//	func main() { twothirds.Main(state.Opener(rules)) }
+//
+// An application with its own storage opens that itself:
 //
 //	func main() {
 //		twothirds.Main(func(dir string) (pbft.Config, error) {

@@ -2,8 +2,25 @@
 // the replicas may crash, stall or be Byzantine, and the others still agree on every operation.
 //
 // You provide the rules of a state machine, whose operations all replicas execute in the same order. Package state
-// stores its data. To use other storage, implement [pbft.Application]. This module is not on a public module proxy;
-// docs/tutorial.md shows how to add it and its command to your module. Then
+// stores its data. To use other storage, implement [pbft.Application]. This is a whole replica that counts names:
+//
+//	func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {
+//		name := string(op.Data)
+//		n, _ := strconv.ParseUint(string(tx.Get(name)), 10, 64)
+//		count := fmt.Append(nil, n+1)
+//		tx.Set(name, count)
+//		return count, nil
+//	}
+//
+//	func migrate(tx *state.Tx) error {
+//		tx.AdoptEdition(2)
+//		return nil
+//	}
+//
+//	func main() { twothirds.Main(state.Opener(state.Config{Apply: apply, Migrate: migrate})) }
+//
+// This module is not on a public module proxy. In a clone, `make new DIR=../myapp` creates a module with such a program,
+// and docs/tutorial.md shows how to add the library and its command to an existing one. Then
 //
 //	go tool twothirds testnet --out net
 //
@@ -14,31 +31,33 @@
 //
 // # Packages for applications
 //
-// Most applications import only the first seven of these packages. The public packages that are not listed here are
+// Most applications import only the first nine of these packages. The public packages that are not listed here are
 // parts of the engine, tools for tests and benchmarks, and examples.
 //
-//	twothirds        start a replica or a client from configuration files
-//	state            an ordered key-value state on disk, with transactions and events
-//	state/table      typed records in that state, with indexes and pages
-//	state/signed     operations that end users have signed
-//	state/result     decode the results of such an application in its clients
-//	state/statetest  test the rules of such an application in memory
-//	pbft             the Application interface, and a running replica
-//	client           submit operations, and read without ordering
-//	pbft/message     the genesis, members and requests, as pbft and client use them
-//	admin            health checks and status, in an HTTP server of your own
-//	httpgateway      operations, queries and events over HTTP, for programs in any language
-//	adversary        test an application in simulated clusters with Byzantine faults
-//	metrics          export the metrics of replicas and clients to Prometheus
-//	cert             prove a result to a third party, and verify such a proof
-//	fence            protect a resource with fencing tokens
-//	agreed           a time that all replicas agree on
-//	clock            monotonic time, and wall clocks for package agreed
-//	crypto           keys and signatures
-//	transport        the interface of links, and the type of a peer's key
-//	transport/tcp    links over TLS, for a program that calls pbft.Start or client.New
-//	storage          the interface of the log, and its errors
-//	storage/wal      a log on disk, for a program that calls pbft.Start
+//	twothirds         start a replica or a client from configuration files
+//	state             an ordered key-value state on disk, with transactions and events
+//	state/table       typed records in that state, with indexes and pages
+//	state/signed      operations that end users have signed
+//	state/result      decode the results of such an application in its clients
+//	state/page        the cursors and pages of tables, for such clients
+//	state/userclient  sign, submit and resolve operations for an end user
+//	state/statetest   test the rules of such an application in memory
+//	pbft              the Application interface, and a running replica
+//	client            submit operations, and read without ordering
+//	pbft/message      the genesis, members and requests, as pbft and client use them
+//	admin             health checks and status, in an HTTP server of your own
+//	httpgateway       operations, queries and events over HTTP, for programs in any language
+//	adversary         test an application in simulated clusters with Byzantine faults
+//	metrics           export the metrics of replicas and clients to Prometheus
+//	cert              prove a result to a third party, and verify such a proof
+//	fence             protect a resource with fencing tokens
+//	agreed            a time that all replicas agree on
+//	clock             monotonic time, and wall clocks for package agreed
+//	crypto            keys and signatures
+//	transport         the interface of links, and the type of a peer's key
+//	transport/tcp     links over TLS, for a program that calls pbft.Start or client.New
+//	storage           the interface of the log, and its errors
+//	storage/wal       a log on disk, for a program that calls pbft.Start
 package twothirds
 
 import (

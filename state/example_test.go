@@ -14,15 +14,21 @@ import (
 // An operation books all of its seats or none. A replica would run these rules with
 // twothirds.Main(state.Opener(rules)). This example executes a block itself, as a unit test can.
 func Example() {
-	rules := state.Config{Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
-		for seat := range strings.SplitSeq(string(op.Data), ",") {
-			if tx.Get(seat) != nil {
-				return nil, fmt.Errorf("seat %s is taken", seat)
+	rules := state.Config{
+		Migrate: func(tx *state.Tx) error {
+			tx.AdoptEdition(2)
+			return nil
+		},
+		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+			for seat := range strings.SplitSeq(string(op.Data), ",") {
+				if tx.Get(seat) != nil {
+					return nil, fmt.Errorf("seat %s is taken", seat)
+				}
+				tx.Set(seat, op.Client[:])
 			}
-			tx.Set(seat, op.Client[:])
-		}
-		return fmt.Append(nil, "booking ", tx.Emit(op.Data)), nil
-	}}
+			return fmt.Append(nil, "booking ", tx.Emit(op.Data)), nil
+		},
+	}
 
 	dir, err := os.MkdirTemp("", "seats")
 	if err != nil {

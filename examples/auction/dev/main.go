@@ -3,13 +3,11 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"io/fs"
 	"log"
 	"net"
@@ -17,7 +15,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"syscall"
 )
 
@@ -52,26 +49,16 @@ func run(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	output, err := replica.StdoutPipe()
-	if err != nil {
-		return err
-	}
 	if err := replica.Start(); err != nil {
 		return err
 	}
 	stopped := make(chan error, 1)
-	ready := make(chan struct{})
 	go func() {
-		relay(output, ready)
 		stopped <- replica.Wait()
 		stop()
 	}()
 
-	select {
-	case <-ready:
-		err = serve(ctx, listener)
-	case <-ctx.Done():
-	}
+	err = serve(ctx, listener)
 	stop()
 	if failure := <-stopped; failure != nil && !errors.Is(failure, context.Canceled) {
 		return fmt.Errorf("the replica has stopped: %w", failure)
@@ -86,7 +73,7 @@ func replicaCommand(ctx context.Context, scratch string) (*exec.Cmd, error) {
 		return nil, fmt.Errorf("%sbuild the service: %w", out, err)
 	}
 	cmd := exec.CommandContext(ctx, program, "--dev="+dataDir)
-	cmd.Stderr = os.Stderr
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.Cancel = func() error {
 		if cmd.Process.Signal(syscall.SIGTERM) != nil { // Windows has no such signal
 			return cmd.Process.Kill()
@@ -101,17 +88,4 @@ func replicaCommand(ctx context.Context, scratch string) (*exec.Cmd, error) {
 	initial := filepath.Join(scratch, "initial.txt")
 	cmd.Args = append(cmd.Args, "--initial-data", initial)
 	return cmd, os.WriteFile(initial, []byte("dev-"+rand.Text()), 0o600)
-}
-
-// relay prints the replica's output, and closes ready after the last line of the help that --dev prints when it runs.
-func relay(output io.Reader, ready chan<- struct{}) {
-	lines := bufio.NewScanner(output)
-	for lines.Scan() {
-		fmt.Println(lines.Text())
-		if strings.Contains(lines.Text(), "Start over:") {
-			close(ready)
-			break
-		}
-	}
-	_, _ = io.Copy(os.Stdout, output)
 }

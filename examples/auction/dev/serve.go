@@ -27,11 +27,14 @@ type settings struct {
 // serve runs the gateway and the page until ctx ends. In production the page needs a server of its own, because a
 // gateway that supplies the page can deceive its users.
 func serve(ctx context.Context, listener net.Listener) error {
-	genesisFile := filepath.Join(dataDir, "genesis.toml")
-	if err := writeSettings(genesisFile); err != nil {
+	node, err := awaitReplica(ctx)
+	if err != nil {
 		return err
 	}
-	c, err := twothirds.Dial(genesisFile, client.Config{})
+	if err := writeSettings(node); err != nil {
+		return err
+	}
+	c, err := twothirds.Dial(node.GenesisFile, client.Config{})
 	if err != nil {
 		return err
 	}
@@ -42,7 +45,7 @@ func serve(ctx context.Context, listener net.Listener) error {
 	}
 	defer gateway.Close()
 
-	server := &http.Server{Handler: uncached(gateway), ReadHeaderTimeout: 10 * time.Second}
+	server := &http.Server{Handler: gateway, ReadHeaderTimeout: 10 * time.Second}
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	fmt.Printf("\nOpen http://%s in a browser. Ctrl-C stops everything and keeps the data.\n\n", listener.Addr())
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
@@ -51,12 +54,28 @@ func serve(ctx context.Context, listener net.Listener) error {
 	return nil
 }
 
-func writeSettings(genesisFile string) error {
-	genesis, err := os.ReadFile(genesisFile)
-	if err != nil {
-		return err
+// awaitReplica returns the replica's configuration, once that replica has created its files and listens.
+func awaitReplica(ctx context.Context) (*twothirds.Node, error) {
+	for {
+		node, err := twothirds.ReadNode(filepath.Join(dataDir, "replica0", "node.toml"))
+		if err == nil && listens(node.Admin) {
+			return node, nil
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
-	node, err := twothirds.ReadNode(filepath.Join(dataDir, "replica0", "node.toml"))
+}
+
+func listens(address string) bool {
+	conn, err := net.DialTimeout("tcp", address, time.Second)
+	return err == nil && conn.Close() == nil
+}
+
+func writeSettings(node *twothirds.Node) error {
+	genesis, err := os.ReadFile(node.GenesisFile)
 	if err != nil {
 		return err
 	}
@@ -65,12 +84,4 @@ func writeSettings(genesisFile string) error {
 		return err
 	}
 	return os.WriteFile(filepath.Join("page", "settings.json"), text, 0o644)
-}
-
-// uncached makes a reload show the page that was built last.
-func uncached(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Cache-Control", "no-cache")
-		next.ServeHTTP(w, r)
-	})
 }

@@ -3,7 +3,9 @@
 /** The client decodes an integer above 2^53 - 1 as a bigint, and any user can bid that much. */
 type Amount = number | bigint;
 
-export type Command = { title: string; reserve: number } | { lot: number; amount: number };
+export type Command =
+  | { title: string; reserve: number } // an offer
+  | { lot: number; amount: number }; // a bid
 
 export interface Lot {
   id: number;
