@@ -25,15 +25,19 @@ var load = []*Attack{
 	},
 	{
 		ID: "A46", Name: "censorship of a client",
-		About: "The primary orders everything except the requests of one client. That client waits until the term ends " +
-			"(spec T8). If the primary does not hand over, it loses its view, however many blocks are decided " +
-			"between the suspicions of two replicas.",
+		About: "The primary orders everything except the requests of one client. That client waits until the backups " +
+			"depose the primary for neglect (spec T11), or at most until the term ends (spec T8). The primary loses its " +
+			"view however many blocks are decided between the suspicions of two replicas. If nothing is decided, the " +
+			"progress timer ends the view sooner (spec T1), even if only one backup has the request (spec T9).",
 		Falls:  "terms and suspicions that any decision resets",
 		Source: "Aardvark; Prime", Oracles: []string{"I13", "I16"},
 		Worlds: []World{
 			{File: "a46-censor", Want: Want{Views: 1, Fair: 0.25, Share: 0.5, Latency: 1600 * clock.Millisecond}},
 			{File: "a46-under-load", Want: Want{Views: 1}},
 			{File: "a46-slow-suspicions", Seeds: 1, Want: Want{Views: 1}}, {File: "a46-namesake", Want: Want{Views: 1}},
+			// T11 ends the views above even if T1 or T9 is broken. It cannot end the following ones.
+			{File: "a46-after-deposition", Want: Want{Views: 2, Latency: 400 * clock.Millisecond}},
+			{File: "a46-lone-witness", Want: Want{Views: 1, Latency: 500 * clock.Millisecond}},
 		},
 		Weak: []string{"M26", "M27", "M79", "M105", "M591"},
 	},
@@ -64,6 +68,7 @@ var load = []*Attack{
 			{File: "a48-long", Seeds: 1, Want: Want{Burned: none, Latency: 250 * clock.Millisecond}},
 			{File: "a48-overdue", Want: Want{Burned: none, Latency: 250 * clock.Millisecond}},
 			{File: "a48-full-table", Seeds: 4, Want: Want{Burned: none}}, {File: "a48-rationed", Seeds: 1, Want: Want{Burned: none}},
+			{File: "a48-forwarded-operations", Seeds: 1, Want: prompt},
 		},
 		Weak: []string{"M175", "M200", "M201", "M202", "M203", "M204", "M206", "M210", "M211"},
 	},
