@@ -13,17 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/examples/kv"
-	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // The commands of docs/forks.md convict the colluders, and restore the chosen branch without their keys (spec E2).
 func TestForksGuide(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs many processes, which other tests cover under the race detector")
-	}
-	longtest.Slow(t)
+	guideTest(t)
 	var owner string
-	followGuide(t, "forks.md", func(ctx context.Context, dir, _ string) {
+	followGuide(t, guides(t, "forks.md"), func(ctx context.Context, dir, _ string) {
 		c, _ := dialWithNewKey(t, filepath.Join(dir, "forked", "restored"))
 		op, err := kv.Append(nil, kv.Get, []byte("owner"))
 		require.NoError(t, err)
@@ -40,10 +36,7 @@ func TestForksGuide(t *testing.T) {
 
 // Colluders that forget a decision in the next view are convicted too, and the offline commands see the fork (spec V4, K2).
 func TestForkByAmnesia(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs many processes, which other tests cover under the race detector")
-	}
-	longtest.Slow(t)
+	guideTest(t)
 	t.Chdir(t.TempDir())
 	exe, err := os.Executable()
 	require.NoError(t, err)

@@ -70,12 +70,13 @@ func TestUnitKeepsTheCacheFromFragmenting(t *testing.T) {
 type stage struct {
 	t        *testing.T
 	dir, exe string
+	app      string // the program of the image or the unit: myapp, or exe for the key-value store
 	hosts    []string
 	port     int // replica i has port+i and the admin port port+4+i; the gateway has port+8
 	confined bool
 }
 
-// newStage writes a testnet for four hosts to the subdirectory net.
+// newStage writes a testnet for four hosts to the subdirectory net. Their replicas run myapp.
 func newStage(t *testing.T, hostFormat string) *stage {
 	s := &stage{t: t, dir: t.TempDir()}
 	for i := range 4 {
@@ -88,9 +89,10 @@ func newStage(t *testing.T, hostFormat string) *stage {
 	require.NoError(t, err)
 	s.exe, err = os.Executable()
 	require.NoError(t, err)
-	if os.Getuid() == 0 && os.Link(s.exe, s.dir+"/twothirds") == nil {
+	s.app = serviceDir(t) + "/bin/myapp"
+	if os.Getuid() == 0 && os.Link(s.exe, s.dir+"/twothirds") == nil && os.Link(s.app, s.dir+"/myapp") == nil {
 		require.NoError(t, os.Chmod(filepath.Dir(s.dir), 0o755))
-		s.exe, s.confined = s.dir+"/twothirds", true
+		s.exe, s.app, s.confined = s.dir+"/twothirds", s.dir+"/myapp", true
 		s.confined = s.command(0, "version").Run() == nil // that user may not exist here, or not reach the directory
 	}
 	t.Log("processes run as the container's user:", s.confined)
@@ -142,7 +144,12 @@ func (s *stage) emptyVolume(i int, path string) {
 func (s *stage) command(i int, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 3*time.Minute)
 	s.t.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, s.exe, strings.Fields(s.localize(i, strings.Join(args, " ")))...)
+	args = strings.Fields(s.localize(i, strings.Join(args, " ")))
+	cmd := exec.CommandContext(ctx, s.exe, args...)
+	if len(args) > 0 && (args[0] == "node" || args[0] == "log") {
+		cmd = exec.CommandContext(ctx, s.app, args...)
+		cmd.Env = append(os.Environ(), "TMPDIR="+os.DevNull) // the image has no temporary directory
+	}
 	cmd.Dir, cmd.SysProcAttr = s.dir, &syscall.SysProcAttr{}
 	if s.confined {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: containerUser, Gid: containerUser}
@@ -296,6 +303,20 @@ func TestPodsRunACluster(t *testing.T) {
 
 func TestComposeServicesRunACluster(t *testing.T) {
 	deploymentTest(t)
+	s := newStage(t, "replica%d")
+	s.runCompose(s.hosts...)
+}
+
+func TestComposeServicesRunTheKeyValueStore(t *testing.T) {
+	deploymentTest(t)
+	s := newStage(t, "replica%d")
+	s.app = s.exe
+	s.runCompose(append(s.hosts, "gateway")...)
+}
+
+// runCompose starts some services of compose.yaml, and writes to their cluster.
+func (s *stage) runCompose(services ...string) {
+	t := s.t
 	type mounted struct{ Source, Target string }
 	var file struct {
 		Services map[string]struct {
@@ -305,14 +326,13 @@ func TestComposeServicesRunACluster(t *testing.T) {
 		Configs, Secrets map[string]struct{ File string }
 	}
 	require.NoError(t, yaml.Unmarshal([]byte(textOf(t, deployDir+"compose/compose.yaml")), &file))
-	s := newStage(t, "replica%d")
 	source := func(name string) string {
 		if strings.HasPrefix(name, "net/") {
 			return textOf(t, s.dir+"/"+name)
 		}
 		return textOf(t, deployDir+"compose/"+name)
 	}
-	for i, name := range append(s.hosts, "gateway") {
+	for i, name := range services {
 		service := file.Services[name]
 		for _, c := range service.Configs {
 			s.mount(i, c.Target, source(file.Configs[c.Source].File), 0o644)
@@ -333,10 +353,21 @@ func TestComposeServicesRunACluster(t *testing.T) {
 	s.write()
 }
 
-// The unit starts a directory from testnet --hosts, and does not restart a replica that has lost its log.
 func TestUnitRunsACluster(t *testing.T) {
 	deploymentTest(t)
-	unit := textOf(t, deployDir+"systemd/twothirds.service")
+	newStage(t, "host%d").runUnit(serviceDir(t) + "/myapp/deploy/myapp.service")
+}
+
+func TestUnitRunsTheKeyValueStore(t *testing.T) {
+	deploymentTest(t)
+	s := newStage(t, "host%d")
+	s.app = s.exe
+	s.runUnit(deployDir + "systemd/twothirds.service")
+}
+
+// runUnit checks that a unit starts a directory from testnet --hosts, and does not restart a replica that has lost its log.
+func (s *stage) runUnit(file string) {
+	t, unit := s.t, textOf(s.t, file)
 	setting := func(name string) []string {
 		m := regexp.MustCompile(`(?m)^` + name + `=(.*)$`).FindStringSubmatch(unit)
 		require.NotNil(t, m, name)
@@ -346,7 +377,7 @@ func TestUnitRunsACluster(t *testing.T) {
 	require.Contains(t, setting("SystemCallFilter"), "adjtimex")
 	require.Subset(t, setting("RestartPreventExitStatus"), []string{fmt.Sprint(cli.ExitFailed), fmt.Sprint(cli.ExitUsage)})
 	require.NotContains(t, setting("RestartPreventExitStatus"), fmt.Sprint(cli.ExitTransient))
-	s, args, state := newStage(t, "host%d"), setting("ExecStart")[1:], "/var/lib/"+setting("StateDirectory")[0]
+	args, state := setting("ExecStart")[1:], "/var/lib/"+setting("StateDirectory")[0]
 	s.confined = false
 	var last *staged
 	for i := range 4 {

@@ -23,13 +23,17 @@ import (
 // process.
 const asProgram = "TWOTHIRDS_TEST_PROGRAM"
 
+// sharedDir holds what several tests use, or is "". TestMain removes it.
+var sharedDir string
+
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
 		main()
 		return
 	}
 	_ = os.Setenv(asProgram, "1") // for the processes that tests start
-	os.Exit(m.Run())
+	m.Run()
+	_ = os.RemoveAll(sharedDir)
 }
 
 // program runs the program and returns its output and exit code.

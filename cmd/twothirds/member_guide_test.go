@@ -14,21 +14,17 @@ import (
 
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
-	"github.com/twothirds-bft/twothirds/examples/kv"
-	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 // The commands of docs/members.md replace every founder. A client that runs throughout sees no error and loses no
 // write, and the original genesis file suffices to verify a result of the last members (spec G11, G13).
 func TestMembersGuide(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs many processes, which other tests cover under the race detector")
-	}
-	longtest.Slow(t)
+	guideTest(t)
+	var n counter
 	var c *client.Client
 	var founders *cert.Members
-	finish, written, verified := make(chan struct{}), make(chan int, 1), false
-	followGuide(t, "members.md", func(ctx context.Context, dir, commands string) {
+	finish, written, verified := make(chan struct{}), make(chan error, 1), false
+	followGuide(t, guides(t, "members.md"), func(ctx context.Context, dir, commands string) {
 		if c == nil {
 			text, err := os.ReadFile(filepath.Join(dir, "net", "genesis.toml"))
 			require.NoError(t, err)
@@ -37,24 +33,19 @@ func TestMembersGuide(t *testing.T) {
 			founders, err = cert.ReadMembers(filepath.Join(own, "genesis.toml"))
 			require.NoError(t, err)
 			c, _ = dialWithNewKey(t, own)
-			require.NoError(t, increment(ctx, c))
-			go func() { written <- incrementUntil(ctx, c, finish) }()
+			require.NoError(t, n.add(ctx, c))
+			go func() { written <- n.addUntil(ctx, c, finish) }()
 		}
 		if !strings.Contains(commands, "--via") {
 			return
 		}
 		close(finish)
-		n := <-written
-		require.Positive(t, n, "an operation failed")
-		op, err := kv.Append(nil, kv.Incr, []byte("n"))
-		require.NoError(t, err)
-		proof, err := c.DoCertified(ctx, op)
+		require.NoError(t, <-written)
+		proof, err := c.DoCertified(ctx, []byte("visits"))
 		require.NoError(t, err)
 		checked, err := cert.Verify(founders, proof.Bytes())
 		require.NoError(t, err)
-		results, err := kv.ParseResults(checked.Result())
-		require.NoError(t, err)
-		require.Equal(t, int64(n+2), results[0].Int)
+		require.NoError(t, n.expect(checked.Result(), nil))
 		for _, m := range c.Members().List() {
 			require.GreaterOrEqual(t, int(m.ID), 4)
 		}
@@ -63,20 +54,22 @@ func TestMembersGuide(t *testing.T) {
 		_, err = cert.Verify(informed, proof.Bytes())
 		require.NoError(t, err)
 		fresh, _ := dialWithNewKey(t, filepath.Join(dir, "net", "elsewhere"))
-		require.NoError(t, increment(ctx, fresh))
+		require.NoError(t, n.add(ctx, fresh))
 		verified = true
 	})
 	require.True(t, verified)
 }
 
-// incrementUntil writes until finish is closed. It returns the number of writes, or -1 if one fails.
-func incrementUntil(ctx context.Context, c *client.Client, finish <-chan struct{}) int {
-	for n := 1; increment(ctx, c) == nil; n++ {
+// addUntil writes until finish is closed or a write fails.
+func (n *counter) addUntil(ctx context.Context, c *client.Client, finish <-chan struct{}) error {
+	for {
+		if err := n.add(ctx, c); err != nil {
+			return err
+		}
 		select {
 		case <-finish:
-			return n
+			return nil
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
-	return -1
 }
