@@ -42,9 +42,15 @@ help:
 
 ### To try it
 
+# The arguments reach the command through the environment, so that neither make nor the shell interprets them.
+unexport DIR FROM
 .PHONY: new
+new: DIR =
+new: FROM = tally
+new: export SERVICE_DIR = $(value DIR)
+new: export SERVICE_FROM = $(value FROM)
 new: ## start a service of your own in DIR=PATH, as a copy of examples/tally; FROM=auction copies the auction, and needs npm
-	@go run ./internal/dev/newservice -from "$${FROM:-tally}" -- "$$DIR"
+	@go run ./internal/dev/newservice -from "$$SERVICE_FROM" -- "$$SERVICE_DIR"
 
 .PHONY: auction
 auction: ## run examples/auction with its web page, four replicas and two gateways, until Ctrl-C; needs npm

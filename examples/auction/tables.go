@@ -6,6 +6,9 @@ import (
 	"github.com/twothirds-bft/twothirds/state/table"
 )
 
+// The stored bytes of a record are part of the rules. Once a service has data, give each new field the option omitzero, and
+// set it only in a new version.
+
 type lot struct {
 	ID      uint64    `json:"id"`
 	Title   string    `json:"title"`

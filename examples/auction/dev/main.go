@@ -34,7 +34,7 @@ func main() {
 func run(ctx context.Context, address string) error {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
-		return fmt.Errorf("%w; choose another port, as in 'npm start -- -listen 127.0.0.1:8081'", err)
+		return fmt.Errorf("%w; stop this service if it runs already, or else choose a port, as in 'npm start -- -listen 127.0.0.1:8081'", err)
 	}
 	defer listener.Close()
 	scratch, err := os.MkdirTemp("", "twothirds-dev-")
@@ -68,6 +68,7 @@ func run(ctx context.Context, address string) error {
 
 // replicaCommand builds the service in scratch, and returns the command that runs it until ctx ends.
 func replicaCommand(ctx context.Context, scratch string) (*exec.Cmd, error) {
+	fmt.Println("Building the service.")
 	program := filepath.Join(scratch, "replica.exe") // Windows needs the extension
 	if out, err := exec.CommandContext(ctx, "go", "build", "-o", program, ".").CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("%sbuild the service: %w", out, err)

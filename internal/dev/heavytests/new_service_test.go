@@ -83,7 +83,7 @@ func TestNewServiceWithAPage(t *testing.T) {
 	interrupt()
 
 	addOperation(t, dir)
-	execute(t, dir, "go", "test")
+	execute(t, dir, "sh", "-ec", `test -z "$(gofmt -l *.go)"; go test`)
 	interrupt = npmStart(t, dir, address)
 	defer interrupt()
 	awaitVersion(t, dir, 1)

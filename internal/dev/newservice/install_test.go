@@ -32,7 +32,7 @@ func shell(t *testing.T, dir, script string) string {
 
 // makeNew runs `make new` for a directory myapp, and returns that directory.
 func makeNew(t *testing.T, arguments string) string {
-	dir := filepath.Join(t.TempDir(), "my services", "myapp")
+	dir := filepath.Join(t.TempDir(), "my $ervices", "myapp")
 	t.Setenv("GOWORK", "off")
 	t.Setenv("SERVICE", dir)
 	shell(t, root, `make new DIR="$SERVICE" `+arguments)

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"log"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
@@ -44,6 +45,9 @@ func (s *service) create(ctx context.Context) (err error) {
 		return fmt.Errorf("%w; name a new directory", err)
 	case len(entries) > 0:
 		return fmt.Errorf("%s is not empty; name a new directory", s.dir)
+	}
+	if _, err := exec.LookPath("npm"); err != nil && s.example.hasPage {
+		return fmt.Errorf("the page of the %s needs Node.js and npm; install them", s.from)
 	}
 	if err := os.MkdirAll(s.dir, 0o755); err != nil {
 		return err

@@ -50,9 +50,9 @@ type service struct {
 
 var (
 	validName = regexp.MustCompile(`^[A-Za-z0-9]+([._-][A-Za-z0-9]+)*$`)
-	// The go command would name the program after the directory of a major version, or could not write it beside a
-	// directory of its name.
-	reservedName = regexp.MustCompile(`^(v[0-9]+|add|deploy|dev|page|vendor)$`)
+	// The go command would take such a name for a major version, or the program would collide with the command for operators
+	// or with a file of the service.
+	reservedName = regexp.MustCompile(`^(v[0-9]+|twothirds|add|deploy|dev|net|node_modules|page|vendor|.*\.(go|json|md|mod|sum))$`)
 )
 
 func newService(clone, from, dir string) (*service, error) {
@@ -73,7 +73,7 @@ func newService(clone, from, dir string) (*service, error) {
 	case !validName.MatchString(name):
 		return nil, fmt.Errorf("the directory's name %q would also be the program's; use ASCII letters and digits, joined by '-', '_' or '.'", name)
 	case reservedName.MatchString(name):
-		return nil, fmt.Errorf("the go command could not build a program named %q there; choose another name for the directory", name)
+		return nil, fmt.Errorf("the program cannot have the name %q, which is in use; choose another name for the directory", name)
 	}
 	return &service{clone: clone, from: from, example: example, dir: dir, name: name}, nil
 }

@@ -43,6 +43,7 @@ func TestBadArgumentsAreExplained(t *testing.T) {
 		{"tally", "my app", "use ASCII letters"},
 		{"tally", "a\nExecStart=b", "use ASCII letters"},
 		{"tally", "-app", "use ASCII letters"},
+		{"tally", "twothirds", "choose another name"},
 		{"tally", "add", "choose another name"},
 		{"tally", "myapp/v2", "choose another name"},
 	} {

@@ -18,8 +18,8 @@ import (
 // The check is here because users copy the examples, and a copy has no such past (ADR 132).
 //
 // The state cannot show who has written it: opening it changes its files, and after a crash or a reset it may be empty
-// while the log has blocks. So these examples leave a mark beside a log before they add its first block, and refuse a log
-// that has blocks and no mark.
+// while the log has blocks. So these examples leave a mark in the directory of a log that has no block yet, and refuse a
+// log that has blocks and no mark.
 
 const examplesPath = "github.com/twothirds-bft/twothirds/examples/"
 
@@ -32,7 +32,7 @@ var rewrittenExample = func() string {
 	return path.Base(info.Path)
 }
 
-func exampleMark(logDir string) string { return filepath.Clean(logDir) + ".edition2" }
+func exampleMark(logDir string) string { return filepath.Join(logDir, "example-in-edition-2") }
 
 // RefuseReleasedData returns an error if this program is an example whose predecessor has written the log. It changes
 // no file.
@@ -48,8 +48,7 @@ func RefuseReleasedData(logDir string) error {
 		return err
 	}
 	return fmt.Errorf("the log %s belongs to the %s of release 0.7 or earlier, which has other rules; nothing has been changed; "+
-		"run 'go run ./examples/released/%[2]s' with the same arguments (if this program wrote the log, restore its file %s)",
-		logDir, name, exampleMark(logDir))
+		"run 'go run ./examples/released/%[2]s' with the same arguments", logDir, name)
 }
 
 // hasEntries reports whether a log exists and holds anything but its slots.
@@ -69,12 +68,16 @@ func hasEntries(logDir string) (bool, error) {
 	return false, nil
 }
 
-// markExampleLog leaves the mark that RefuseReleasedData looks for.
+// markExampleLog leaves the mark that RefuseReleasedData looks for, if there is a log. Call it before a start, and again
+// afterwards, in case the start has created the log.
 func markExampleLog(logDir string) error {
 	if rewrittenExample() == "" {
 		return nil
 	}
 	if _, err := os.Stat(exampleMark(logDir)); err == nil {
+		return nil
+	}
+	if _, err := wal.NewReader(logDir, wal.Options{}); errors.Is(err, storage.ErrNotExist) {
 		return nil
 	}
 	return durable.Create(exampleMark(logDir), nil, 0o600)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -17,6 +18,8 @@ func TestRewrittenExampleRefusesALogWithBlocksAndNoMark(t *testing.T) {
 	t.Cleanup(func() { rewrittenExample = ordinary })
 	rewrittenExample = func() string { return "tally" }
 	require.NoError(t, RefuseReleasedData(dir), "there is no log yet")
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	require.NoError(t, markExampleLog(dir)) // this must not cover a log that appears later
 	log, err := wal.Create(dir, wal.Options{})
 	require.NoError(t, err)
 	defer log.Close()
@@ -37,6 +40,9 @@ func TestRewrittenExampleRefusesALogWithBlocksAndNoMark(t *testing.T) {
 
 func TestOtherProgramsLeaveNoMark(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
+	log, err := wal.Create(dir, wal.Options{})
+	require.NoError(t, err)
+	defer log.Close()
 
 	require.NoError(t, markExampleLog(dir))
 

@@ -174,6 +174,9 @@ func (p *Program) run(cmd *cobra.Command, n *setup.Node, o *nodeFlags) error {
 	}
 	err := n.Run(ctx, configure, func(r *pbft.Replica) {
 		running, ended = true, r.Close
+		if err := markExampleLog(string(n.Settings.Log)); err != nil {
+			log.Warn("the next start will take this log for that of an older release", "err", err)
+		}
 		if o.dev != "" {
 			fmt.Fprintf(cmd.OutOrStdout(), developmentHelp, n.GenesisFile, n.Settings.Admin, o.dev)
 		}
