@@ -237,6 +237,10 @@ soak: ## for each release: an hour of load and restarts on real replicas, whose 
 large-state: ## for package state: more state than memory; needs root and 30 GB; ARGS="-state 800 -memory 384"
 	MALLOC_ARENA_MAX=1 go test ./internal/dev/largestate -run Life -v -count 1 -timeout 0 -state 800 -rounds 3 -scatter $(ARGS)
 
+.PHONY: large-voter
+large-voter: ## for package state: the costs of one voter with 1 GiB of small entries; needs root; ARGS="-state 10240" needs 80 GB
+	MALLOC_ARENA_MAX=1 go test ./internal/dev/largestate -run OneVoter -v -count 1 -timeout 0 -state 1024 -entry 256 -memory 3072 -scatter $(ARGS)
+
 .PHONY: abci-crash
 abci-crash: KILLS = 50
 abci-crash: ## for the ABCI adapter: CometBFT's applications and tools, with KILLS (50) kills under load

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -26,13 +27,14 @@ import (
 )
 
 var (
-	stateMiB  = flag.Int64("state", 0, "size of the state in MiB; 0 skips the test")
-	memoryMiB = flag.Int64("memory", 384, "memory of each process in MiB")
-	rounds    = flag.Int("rounds", 4, "how often the whole state is overwritten")
-	scatter   = flag.Bool("scatter", false, "write the keys in random order, which is much more work for Pebble")
+	stateMiB   = flag.Int64("state", 0, "size of the state in MiB; 0 skips the test")
+	memoryMiB  = flag.Int64("memory", 384, "memory of each process in MiB")
+	rounds     = flag.Int("rounds", 4, "how often the whole state is overwritten")
+	scatter    = flag.Bool("scatter", false, "write the keys in random order, which is much more work for Pebble")
+	entryBytes = flag.Int("entry", operationBytes, "size of a key and its value, which must divide 16 KiB")
 )
 
-const keyBytes, entryBytes, writers = 16, 16 << 10, 32
+const keyBytes, operationBytes, writers = 16, 16 << 10, 32
 
 // TestMain also makes the test binary a replica.
 func TestMain(m *testing.M) {
@@ -41,8 +43,14 @@ func TestMain(m *testing.M) {
 	}
 	rules := state.Config{
 		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
-			tx.Set(string(op.Data[:keyBytes]), op.Data[keyBytes:])
+			for entry := range slices.Chunk(op.Data, *entryBytes) {
+				tx.Set(string(entry[:keyBytes]), entry[keyBytes:])
+			}
 			return nil, nil
+		},
+		Migrate: func(tx *state.Tx) error {
+			tx.AdoptEdition(2)
+			return nil
 		},
 		Query: func(v *state.View, q pbft.Query) ([]byte, error) { return v.Get(string(q.Data)), nil },
 	}
@@ -54,19 +62,25 @@ func TestMain(m *testing.M) {
 	})
 }
 
-func entries() int { return int(*stateMiB << 20 / entryBytes) }
+// operations returns how many operations write the whole state.
+func operations() int { return int(*stateMiB << 20 / operationBytes) }
 
-// entry returns a key and its random value in a round.
-func entry(i, round int) []byte {
-	random := func(b []byte, stream int) {
-		_, _ = rand.NewChaCha8([32]byte(fmt.Appendf(nil, "%16d%16d", i, stream))).Read(b)
+// operation returns some keys, each followed by its random value in a round.
+func operation(i, round int) []byte {
+	random := func(stream int) *rand.ChaCha8 {
+		return rand.NewChaCha8([32]byte(fmt.Appendf(nil, "%16d%16d", i, stream)))
 	}
-	b := make([]byte, entryBytes)
-	copy(b, fmt.Sprintf("%16d", i))
-	if *scatter {
-		random(b[:keyBytes], -1)
+	keys, values := random(-1), random(round)
+	b := make([]byte, operationBytes)
+	number := i * (operationBytes / *entryBytes)
+	for entry := range slices.Chunk(b, *entryBytes) {
+		copy(entry, fmt.Sprintf("%16d", number))
+		if *scatter {
+			_, _ = keys.Read(entry[:keyBytes])
+		}
+		_, _ = values.Read(entry[keyBytes:])
+		number++
 	}
-	random(b[keyBytes:], round)
 	return b
 }
 
@@ -81,13 +95,13 @@ func TestLife(t *testing.T) {
 	key, err := setup.NewKey(dir)
 	require.NoError(t, err)
 
-	c := open(m, 1)
+	c := open(m, 4, 1)
 	for id := range 5 {
 		run(t, "sed", "-i", fmt.Sprintf("1i backup_keys = [%q]", crypto.FormatPublic(key.Public())), c.file(id, "node.toml"))
 	}
 	c.start(0, 1, 2, 3)
 	for round := range 1 + *rounds {
-		m.step(fmt.Sprint("write, round ", round), func() { c.write(round) })
+		m.step(fmt.Sprint("write, round ", round), func() { c.write(round, 0, operations()) })
 	}
 	want := c.settle(0, 1, 2, 3)
 	require.Greater(t, want.Room.First, uint64(1), "the log was not compacted")
@@ -107,7 +121,7 @@ func TestLife(t *testing.T) {
 	require.NoError(t, c.Close(false))
 	m.step("backup verify", func() { tool("backup", "verify", backup, "--genesis", genesis) })
 
-	c = open(m, 0)
+	c = open(m, 4, 0)
 	m.step("backup restore", func() {
 		for id := range 4 {
 			require.NoError(t, os.RemoveAll(c.file(id, "log")))
@@ -120,8 +134,8 @@ func TestLife(t *testing.T) {
 	m.step("first start", func() { require.Equal(t, want.State, c.start(0, 1, 2, 3).State) })
 	reader := c.dial()
 	defer reader.Close()
-	for i := 0; i < entries(); i += 100 { // the digest covers the others
-		e := entry(i, *rounds)
+	for i := 0; i < operations(); i += 100 { // the digest covers the others
+		e := operation(i, *rounds)[:*entryBytes]
 		value, err := reader.Read(c.ctx, e[:keyBytes])
 		require.NoError(t, err)
 		require.Equal(t, e[keyBytes:], value)
@@ -142,7 +156,8 @@ type cluster struct {
 	fail context.CancelCauseFunc
 }
 
-func open(m *meter, spares int) *cluster {
+func open(m *meter, replicas, spares int) *cluster {
+	require.True(m.t, *entryBytes > keyBytes && operationBytes%*entryBytes == 0, "-entry must exceed 16 and divide 16384")
 	self, err := os.Executable()
 	require.NoError(m.t, err)
 	ctx, stop := signal.NotifyContext(m.t.Context(), os.Interrupt)
@@ -152,8 +167,8 @@ func open(m *meter, spares int) *cluster {
 	c := &cluster{t: m.t}
 	c.ctx, c.fail = context.WithCancelCause(ctx)
 	c.Cluster, err = harness.Open(ctx, harness.Config{
-		Place: harness.Place{Dir: m.data}, Replicas: 4, Spares: spares,
-		Program: "sh", Args: m.confined("{id}", self, "node", "--config", "{config}"),
+		Place: harness.Place{Dir: m.data}, Replicas: replicas, Spares: spares,
+		Program: "sh", Args: m.confined("{id}", self, "node", "--config", "{config}", fmt.Sprint("--entry=", *entryBytes)),
 		Testnet: func(n *setup.Testnet) { n.Keep = *stateMiB << 20 },
 		Exited:  func(id int, why error) { c.fail(fmt.Errorf("replica %d: %w", id, why)) },
 	})
@@ -185,8 +200,10 @@ func (c *cluster) dial() *client.Client {
 	return cl
 }
 
-// write sets all entries as fast as the cluster can, and reports the longest time between two acknowledgements.
-func (c *cluster) write(round int) {
+// write submits a range of a round's operations as fast as the cluster can. It reports their rate, and the longest time
+// between two acknowledgements.
+func (c *cluster) write(round, from, to int) {
+	began := time.Now()
 	cl := c.dial()
 	defer cl.Close()
 	var (
@@ -197,8 +214,8 @@ func (c *cluster) write(round int) {
 	)
 	for first := range writers {
 		wg.Go(func() {
-			for i := first; i < entries() && c.ctx.Err() == nil; i += writers {
-				if _, err := result.Decode(cl.Do(c.ctx, entry(i, round))); err != nil {
+			for i := from + first; i < to && c.ctx.Err() == nil; i += writers {
+				if _, err := result.Decode(cl.Do(c.ctx, operation(i, round))); err != nil {
 					c.fail(err)
 				}
 				mu.Lock()
@@ -209,5 +226,6 @@ func (c *cluster) write(round int) {
 	}
 	wg.Wait()
 	require.NoError(c.t, context.Cause(c.ctx))
-	c.t.Logf("writes paused for at most %v", pause.Round(time.Millisecond))
+	entries := (to - from) * (operationBytes / *entryBytes)
+	c.t.Logf("%.0f entries/s, and writes paused for at most %v", float64(entries)/time.Since(began).Seconds(), pause.Round(time.Millisecond))
 }

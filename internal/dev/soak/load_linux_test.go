@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/state/statetest"
 	"github.com/twothirds-bft/twothirds/state/userclient"
@@ -61,7 +62,8 @@ func (u *user) run(ctx context.Context, genesis string, until time.Time) error {
 	return nil
 }
 
-// visit connects a client with a new key. It repeats the last envelope, submits some operations, and reads the last account back.
+// visit connects a client with a new key. It repeats the last envelope, submits some operations, and reads the last account
+// back with a signed query and with a certified read.
 func (u *user) visit(ctx context.Context, genesis string) error {
 	c, err := dial(genesis)
 	if err != nil {
@@ -77,7 +79,10 @@ func (u *user) visit(ctx context.Context, genesis string) error {
 			return err
 		}
 	}
-	return u.check(ctx, signing, u.acknowledged-1)
+	if err := u.check(ctx, signing, u.acknowledged-1); err != nil {
+		return err
+	}
+	return u.checkProof(ctx, c, genesis, u.acknowledged-1)
 }
 
 // repeat submits the last envelope again, as after a lost reply. It must get the first result, and have no effect.
@@ -117,6 +122,30 @@ func (u *user) update(ctx context.Context, c *userclient.Client) error {
 
 func (u *user) check(ctx context.Context, c *userclient.Client, i int) error {
 	count, err := c.Query(ctx, []byte(u.account(i)))
+	if err != nil {
+		return err
+	}
+	return u.compare(i, count)
+}
+
+// checkProof takes an account's count only from the proof of a certified read.
+func (u *user) checkProof(ctx context.Context, c *client.Client, genesis string, i int) error {
+	members, err := cert.ReadMembers(genesis)
+	if err != nil {
+		return err
+	}
+	var challenge [32]byte
+	_, _ = u.random.Read(challenge[:])
+	query := []byte(u.account(i))
+	_, proof, err := c.ReadCertified(ctx, query, challenge)
+	if err != nil {
+		return err
+	}
+	answer, err := cert.VerifyAnswer(members, proof, challenge, query)
+	if err != nil {
+		return err
+	}
+	count, err := answer.Data()
 	if err != nil {
 		return err
 	}
