@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/base/watchsource"
 	"github.com/twothirds-bft/twothirds/internal/protocol/watch"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -111,7 +112,7 @@ func (c *Client) fetch(ctx context.Context, x *watch.Fetch) (watch.Result, error
 		return watch.Result{}, err
 	}
 	done := make(chan struct{})
-	x.Tag = done
+	x.Tag, x.Source = done, watchsource.Of(ctx)
 	c.reading.watcher.Submit(x, c.clock.Now())
 	c.mu.Unlock()
 	c.kick()

@@ -89,7 +89,7 @@ func (c *counts) add(to *map[string]uint64, name string) {
 
 func (g *Gateway) stats() metrics.HTTPGatewayStats {
 	s := metrics.HTTPGatewayStats{
-		Connections: int(g.counts.connections.Load()), Calls: int(g.counts.calls.Load()), Streams: len(g.streams),
+		Connections: int(g.counts.connections.Load()), Calls: int(g.counts.calls.Load()), Streams: len(g.streams.taken),
 		Held: g.scheduler.holds.Load(),
 	}
 	if g.keys != nil {

@@ -1,6 +1,7 @@
 package httpgateway
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -14,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/base/readproof"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
 )
 
@@ -58,6 +61,32 @@ func TestCallerDisconnects(t *testing.T) {
 		require.Contains(t, repeat.Unproven, client.ErrUnanswered.Error(), "the first call has run to its end")
 		require.EqualValues(t, 1, r.submitted.Load())
 	})
+}
+
+// untilDecided is a cluster whose reads wait as a slow operation does.
+type untilDecided struct{ *fake }
+
+func (c untilDecided) Read(ctx context.Context, _ []byte) ([]byte, error) { return c.Resolve(ctx, nil) }
+
+func (c untilDecided) prove(ctx context.Context, _ readproof.Question, _ message.Seq) (*readproof.Proof, error) {
+	_, err := c.Resolve(ctx, nil)
+	return nil, cmp.Or(err, client.ErrUnanswered)
+}
+
+func TestQueryKeepsItsPlaceAfterADisconnection(t *testing.T) {
+	for _, route := range []string{queries, queries + "?challenge=" + strings.Repeat("ab", 32)} {
+		simulate(t, Config{}, func(t *testing.T, r *rig) {
+			r.g.cluster = untilDecided{r.fake}
+
+			r.send(route, "a").Close()
+			time.Sleep(time.Second)
+
+			require.Equal(t, 1, r.g.stats().Calls)
+			close(r.decided)
+			synctest.Wait()
+			require.Zero(t, r.g.stats().Calls)
+		})
+	}
 }
 
 func TestOutcomeAfterTheTimeout(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/base/watchsource"
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 )
 
@@ -69,12 +70,10 @@ func (s *stream) run(ctx context.Context) *problem {
 		return s.overShare("streams")
 	}
 	defer s.g.streamShares.release(s.caller, 1)
-	select {
-	case s.g.streams <- struct{}{}:
-		defer func() { <-s.g.streams }()
-	default:
-		return busy.with("%d streams are open; try again later", cap(s.g.streams))
+	if !s.g.streams.take(ctx, s) {
+		return busy.with("%d streams are open; try again later", cap(s.g.streams.taken))
 	}
+	defer s.g.streams.release(s)
 	s.release()
 	if s.wantsProofs() {
 		return s.runProved(ctx)
@@ -114,7 +113,7 @@ func (s *stream) beat(ctx context.Context) (stop func()) {
 }
 
 func (s *stream) watch(ctx context.Context, after client.Cursor) iter.Seq2[[]client.Event, error] {
-	return s.g.cluster.WatchWithin(ctx, after, max(s.g.cfg.Timeout, heartbeat))
+	return s.g.cluster.WatchWithin(watchsource.With(ctx, s.source), after, max(s.g.cfg.Timeout, heartbeat))
 }
 
 // requested returns where the reader wants to begin. An EventSource keeps its first URL, so the header wins over the

@@ -111,17 +111,17 @@ func TestHTTP2SharesAConnection(t *testing.T) {
 		require.Equal(t, long, conforming(t, operations, send(operations, strings.NewReader(long))).Text)
 		synctest.Wait()
 		require.Equal(t, 1, r.g.stats().Connections)
-		require.Len(t, r.g.streams, 20)
+		require.Len(t, r.g.streams.taken, 20)
 		require.Zero(t, r.g.waiting.used)
 
 		// A reader that stops loses only its own stream.
 		r.events <- long
 		time.Sleep(patience + time.Second)
-		require.Len(t, r.g.streams, 19)
+		require.Len(t, r.g.streams.taken, 19)
 
 		unfinished, _ := io.Pipe()
 		require.Equal(t, tooSlow.Type, conforming(t, operations, send(operations, unfinished)).Type)
-		require.Len(t, r.g.streams, 19)
+		require.Len(t, r.g.streams.taken, 19)
 	})
 }
 
@@ -253,7 +253,7 @@ func TestHTTP2UploadsDoNotShareAWindow(t *testing.T) {
 func TestHTTP2StreamsLeaveRoomForCalls(t *testing.T) {
 	simulateTLS(t, Config{}, func(t *testing.T, r *rig) {
 		send := r.multiplex()
-		for range cap(r.g.streams) {
+		for range cap(r.g.streams.taken) {
 			follow(t, send(events, nil))
 		}
 		require.Equal(t, "a", conforming(t, queries, send(queries, strings.NewReader("a"))).Text)

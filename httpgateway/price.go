@@ -43,7 +43,7 @@ func (s *scheduler) price(now clock.Instant, c *call) share.Work {
 	if c.kind.isQuery() {
 		price = max(price, s.timePrice(now, c))
 	}
-	if !c.answered { // the replicas work even if the caller hangs up
+	if !c.answered { // the replicas work even if the call times out
 		price = max(price, c.pass.Work)
 	}
 	return price

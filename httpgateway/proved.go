@@ -61,7 +61,9 @@ func (x *exchange) prove(ctx context.Context, sizes *forecast, q readproof.Quest
 		return nil, p
 	}
 	defer x.g.leave(admitted)
-	proof, err := x.g.cluster.prove(ctx, q, 0)
+	detached, stop := detach(ctx)
+	defer stop()
+	proof, err := x.g.cluster.prove(detached, q, 0)
 	if err != nil {
 		admitted.call.noteOutcome(0, err)
 		return nil, explain(err)

@@ -182,7 +182,7 @@ func startExactly(t *testing.T, cluster message.Digest, cfg Config, secure *tls.
 			require.Empty(t, g.keys.reserved)
 		}
 		require.Zero(t, g.counts.calls.Load())
-		require.Empty(t, g.streams)
+		require.Empty(t, g.streams.taken)
 		require.Empty(t, g.scheduler.sources)
 		require.Zero(t, g.scheduler.calls)
 		require.Empty(t, g.callShares.byCaller)

@@ -32,7 +32,8 @@ const (
 // while all three of these conditions are true:
 //
 //   - It has recently caused more than twice as much work as the others on average.
-//   - The others have at least crowdCalls in flight. So a proxy is not held for the sake of a health check.
+//   - The others have at least crowdCalls in flight, or the started calls would fill all places twice. So a proxy is not
+//     held for the sake of a health check, and yet a few callers never queue behind a flood, or are evicted by it.
 //   - Nothing is spare: all places are taken, or the others' calls exceed their target latency (latency.go).
 //
 // Accounts fade, so a held source still gets twice the others' mean. Any other call starts at once, on its own goroutine,
@@ -51,6 +52,7 @@ type scheduler struct {
 	latencies        latencies
 
 	calls, queries int // started and not ended; calls include queries
+	places         int // of the gateway
 	freePlaces     int // negative while started calls wait for places
 }
 
@@ -119,7 +121,9 @@ func (s *scheduler) age() clock.Instant {
 
 // crowdsOut reports whether a source is over its share, and the others could use what it takes.
 func (s *scheduler) crowdsOut(src *source) bool {
-	return s.work.Over(src.id) && s.flightTime.Sum()-s.flightTime.Of(src.id) >= crowdTime
+	crowded := s.flightTime.Sum()-s.flightTime.Of(src.id) >= crowdTime
+	flooded := s.freePlaces <= -s.places
+	return s.work.Over(src.id) && (crowded || flooded)
 }
 
 func (s *scheduler) spare(now clock.Instant) bool { return s.freePlaces > 0 && s.gate.Spare(now) }

@@ -136,6 +136,18 @@ func TestGreedySourceLeavesTheOthersTheirRate(t *testing.T) {
 	}
 }
 
+func TestFewCallersDoNotQueueBehindAFlood(t *testing.T) {
+	withTraffic(t, Config{CallsMax: 16}, 50*time.Millisecond, func(t *testing.T, w *traffic) {
+		others := w.add(4, 1, "queries", "0s")
+		calm := rateAfter(time.Second, others)
+
+		heavy := w.add(1, 600, "queries", "page")
+
+		require.Greater(t, rateAfter(4*time.Second, others), calm/4)
+		require.Greater(t, rateAfter(0, heavy), 250, "it gets the other places")
+	})
+}
+
 func TestCostlyQueriesCountForMore(t *testing.T) {
 	for _, query := range []string{"page", "5ms"} {
 		t.Run(query, func(t *testing.T) {
@@ -164,6 +176,7 @@ func TestNoCallIsHeldWithoutAGreedySource(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTraffic(t, Config{}, 5*time.Millisecond, func(t *testing.T, w *traffic) {
+				w.g.results.bytes, w.g.answers.bytes = 0, 0 // a new gateway expects long results, with which 600 calls are a flood
 				load(w)
 				time.Sleep(4 * time.Second)
 
@@ -171,6 +184,19 @@ func TestNoCallIsHeldWithoutAGreedySource(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Holding a flood leaves no place unused.
+func TestFloodingProxyKeepsItsRateBesideAHealthCheck(t *testing.T) {
+	withTraffic(t, Config{}, 5*time.Millisecond, func(t *testing.T, w *traffic) {
+		proxy := w.add(1, 600, "queries", "page")
+		alone := rateAfter(time.Second, proxy)
+
+		w.add(1, 1, "queries", "0s")
+
+		require.Greater(t, rateAfter(time.Second, proxy), alone*97/100)
+		require.Positive(t, w.g.stats().Held)
+	})
 }
 
 func TestHeavySourceGetsTheSpareCapacity(t *testing.T) {

@@ -97,6 +97,25 @@ func (w *Watcher) requeue(x *Fetch) {
 	w.fetches = append(w.fetches, x)
 }
 
+// requeueSource sends all fetches of a source to the end of the line, once one of them has had its turn. Each turn takes a
+// round trip, so a source with many old cursors would otherwise delay every new event by as many round trips.
+func (w *Watcher) requeueSource(source any) {
+	w.moveToEnd(func(x *Fetch) bool { return x.Source == source })
+}
+
+// moveToEnd keeps the order among the fetches that it moves, and among the others.
+func (w *Watcher) moveToEnd(moves func(*Fetch) bool) {
+	var moved []*Fetch
+	w.fetches = slices.DeleteFunc(w.fetches, func(x *Fetch) bool {
+		if !moves(x) {
+			return false
+		}
+		moved = append(moved, x)
+		return true
+	})
+	w.fetches = append(w.fetches, moved...)
+}
+
 // passTurn sends the current group to the end of the line when its time is up. It does not restart the ticks, so the
 // turns grow until they cover a round trip.
 func (w *Watcher) passTurn(now clock.Instant) {

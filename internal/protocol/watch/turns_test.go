@@ -52,3 +52,29 @@ func TestInventedGenerationsShareOneTurn(t *testing.T) {
 	r.sleep(r.cfg.Timeout)
 	require.Equal(t, "a", letters(x))
 }
+
+// A source with many old cursors delays the fetch of another by one turn (spec W5).
+func TestSourcesTakeTurns(t *testing.T) {
+	r := newRig(t)
+	var old []*Fetch
+	for i := range uint64(50) {
+		old = append(old, r.submit(Fetch{After: 500 - 10*i, Source: "greedy"}))
+	}
+	next := events("a")
+	next.Last = 1000
+	r.answer(next, 0, 1) // the watcher learns which events exist
+	live := r.submit(Fetch{After: 999, Source: "modest"})
+
+	roundTrips := 0
+	for ; live.Outcome == Open; roundTrips++ {
+		r.answer(next, 0, 1)
+	}
+
+	require.LessOrEqual(t, roundTrips, 2)
+	for range old {
+		r.answer(next, 0, 1)
+	}
+	for _, x := range old {
+		require.Equal(t, "a", letters(x))
+	}
+}

@@ -30,6 +30,7 @@ type Fetch struct {
 	Again   uint64      // that generation
 	Survey  bool        // ask only which events exist
 	AtLeast message.Seq // refusals, and the answers to a survey, count only from states that include this block
+	Source  any         // on whose behalf it waits; comparable. Sources take turns, however many fetches each has.
 	Tag     any         // for use by the driver
 
 	Check    bool           // a survey may end without a range, once f+1 members can continue from After
@@ -252,6 +253,7 @@ func (w *Watcher) settle(now clock.Instant) bool {
 		return false
 	}
 	generation := w.wanted(w.current)
+	w.requeueSource(w.current.Source)
 	if result.Outcome == Expired && w.current.OrOldest {
 		w.skip(w.current, result.Removed)
 		return true
