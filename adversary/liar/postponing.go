@@ -13,6 +13,7 @@ var Postponing = []Behaviour{
 	{"false-postponed", "tells clients that executed operations were postponed, and that postponed ones were executed; breaks clients that believe one replica", "spec X15", newFalsePostponed},
 	{"spend-budget", "as primary, begins each block with copies of the clients' operations under invented keys; breaks budgets that the first operations can use up", "spec X14", newSpendBudget},
 	{"false-behind", "always claims that its execution is behind; breaks primaries that wait for one backup", "spec B5", newFalseBehind},
+	{"fill-window", "as primary, proposes blocks of many operations faster than they are executed; breaks backups that accept any backlog", "spec B5", newFillWindow},
 }
 
 // newFalsePostponed answers requests before the others do, and replaces its core's replies.
@@ -42,6 +43,28 @@ func newFalseBehind(e *Env) Sender {
 		claim.Behind = true
 		e.Send(to, &claim)
 	})
+}
+
+// A term of newFillWindow begins with bulkBlocks blocks of up to bulkBundles bundles each.
+const (
+	bulkBlocks  = 32
+	bulkBundles = 16
+)
+
+// newFillWindow ignores the backlog of the executors. It also orders the clients' requests, which wait behind its own.
+func newFillWindow(e *Env) Sender {
+	return newStaller(e, omitNothing, func(*Env) tactics { return tactics{pause: clock.Millisecond, bulk: true} })
+}
+
+// bulk returns full bundles of empty operations. They have no session, so they reach no application, but a backup
+// cannot know that before it executes them.
+func (s *staller) bulk() []message.Request {
+	limits := s.Door.Limits()
+	count := min(message.BundleMax, (limits.OpBytes-message.BundleSize(nil))/4)
+	r := s.uselessRequests(1)[0]
+	r.Type, r.Op = message.RequestBundle, message.AppendBundle(nil, make([][]byte, count))
+	r = s.signedRequest(r)
+	return slices.Repeat([]message.Request{r}, min(bulkBundles, limits.PayloadBytes/(4*r.Size())))
 }
 
 // spenders is the number of invented clients. One would leave half of the budget to the others.

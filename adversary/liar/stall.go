@@ -62,6 +62,7 @@ type tactics struct {
 	feign    bool           // its statuses claim that it has no stable checkpoint, so that its window seems full
 	overdue  bool           // it orders whatever is reported as overdue, and otherwise only the oldest of the backlog
 	spend    bool           // invented clients use up the budget of each block
+	bulk     bool           // its first blocks have thousands of operations
 }
 
 func drawTactics(e *Env) tactics {
@@ -274,6 +275,9 @@ func (s *staller) propose() {
 	p := message.Payload{Requests: slices.Repeat([]message.Request{t.opening}, t.copies)}
 	if t.spend {
 		p.Requests = s.spendings()
+	}
+	if t.bulk && len(t.blocks) < bulkBlocks {
+		p.Requests = s.bulk()
 	}
 	for size := 0; len(t.queue) > 0 && size < s.Door.Limits().PayloadBytes/2; t.queue = t.queue[1:] {
 		p.Requests, size = append(p.Requests, t.queue[0]), size+t.queue[0].Size()

@@ -53,3 +53,29 @@ func TestOverdueFloodBuildsNoBacklog(t *testing.T) {
 	require.Zero(t, r.Views)
 	require.LessOrEqual(t, backlog, backlogMost)
 }
+
+// fillWindow has a primary propose 32 blocks of 4,096 operations at once. It also returns the largest number of blocks
+// that a backup has accepted and not executed.
+func fillWindow() (r *sim.Result, backlog int) {
+	sc := sim.Scenario{
+		Levels: budgetLevel, Interval: 64, Window: 32, ExecMax: 60 * clock.Millisecond, Load: clock.Second, Limit: 4 * clock.Second,
+		Byzantine: []sim.Liar{{Replica: 0, Behaviour: "fill-window"}},
+	}
+	r = sim.Play(sc, sim.WithObserver(func(w *sim.World, _ int) {
+		s := w.Status(1)
+		if s.Tip.Seq <= 32 {
+			backlog = max(backlog, int(s.Tip.Seq)-int(s.Applied))
+		}
+	}))
+	return r, backlog
+}
+
+// bulkBlocksMost of those blocks exceed the backups' limit in the simulator.
+const bulkBlocksMost = 4
+
+// A faulty primary cannot have more operations decided than the backups' limit allows (spec B5).
+func TestFaultyPrimaryBuildsNoBacklog(t *testing.T) {
+	r, backlog := fillWindow()
+	require.Nil(t, r.Failure)
+	require.LessOrEqual(t, backlog, bulkBlocksMost)
+}

@@ -22,4 +22,8 @@ func TestSeededBacklogs(t *testing.T) {
 	t.Cleanup(func() { bug.Set() })
 	bug.Set("M587")
 	require.True(t, claimedLagMatters(t))
+
+	bug.Set("M629")
+	_, backlog := fillWindow()
+	require.Greater(t, backlog, bulkBlocksMost)
 }

@@ -470,4 +470,5 @@ var all = []Bug{
 	{ID: "M626", Class: Medium, Layer: Exec, Rule: "W9", What: "a replica signs its events as those of any generation"},
 	{ID: "M627", Class: Directed, Layer: Waste, Rule: "D6", What: "the answer to a pull is charged as waste"},
 	{ID: "M628", Class: Directed, Layer: Waste, Rule: "D6", What: "a member has no credit for the useless messages that correct ones send"},
+	{ID: "M629", Class: Directed, Layer: Core, Rule: "B5", What: "a backup accepts blocks behind any backlog"},
 }

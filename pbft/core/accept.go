@@ -88,7 +88,7 @@ func (c *Core) signedTo() message.Seq {
 
 // acceptMore moves the tip over every block that may be accepted (spec N1). Such a block belongs to this view, lies in
 // the window, is covered by the primary's signature and has a valid body. It extends the tip or, if the tip is decided,
-// the last decided block.
+// the last decided block. It may have to wait for the executor (spec B5).
 func (c *Core) acceptMore() {
 	if !c.mayAccept() {
 		return
@@ -108,7 +108,7 @@ func (c *Core) acceptMore() {
 		if n == nil || n.payload == nil || n.header.View != c.view || !c.branchesFit(int(n.header.PayloadSize)) {
 			return
 		}
-		if c.premature(n) {
+		if c.premature(n) || c.backlogFull(s) {
 			return
 		}
 		c.accept(n)

@@ -75,6 +75,19 @@ func TestBacklogFollowsExecution(t *testing.T) {
 	}
 }
 
+// Cheap operations do not raise the limit beyond what the backups accept, because the next ones may be expensive (spec B5).
+func TestBacklogHasAMaximum(t *testing.T) {
+	f := newFlooded(t, message.RequestBundle)
+	for range 3 {
+		f.order()
+		f.execute(msec)
+	}
+	most := flow.BacklogMax(f.timing.flightTime())
+	backlog := f.order()
+	require.GreaterOrEqual(t, backlog, most)
+	require.Less(t, backlog-f.ownBlock(f.top).work, most)
+}
+
 // Overdue requests pass a full backlog, but a member cannot make it grow with them (spec B5).
 func TestOverdueRequestsAddLittleBacklog(t *testing.T) {
 	f := newFlooded(t, message.RequestBundle)

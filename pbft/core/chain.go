@@ -38,6 +38,7 @@ func (c *Core) cover(n *node) {
 func (c *Core) setPayload(n *node, p *message.Payload) {
 	if n.payload == nil && p != nil {
 		n.payload = p
+		n.work = totalWork(p.Requests)
 		c.addBytes(n, memsize.Payload(p))
 	}
 }

@@ -35,6 +35,7 @@ var unnamed = map[string]string{
 	"node.parent":    "named by the chain digest",
 	"node.link":      "named by the chain digest",
 	"node.header":    "named by the chain digest",
+	"node.work":      "follows from the payload",
 	"pool.groups":    "follows from the clients",
 	"pool.sources":   "follows from the clients",
 	"pool.learned":   "saves looking again",

@@ -82,6 +82,9 @@ func (c *Core) restoreBlocks(blocks []RestoredBlock) {
 			point:  message.Point{Seq: b.Block.Header.Seq, Chain: b.Parent.Extend(link)},
 			parent: b.Parent, link: link, header: b.Block.Header, payload: b.Block.Payload, logged: true, covered: true, votedIn: b.Block.Header.View,
 		}
+		if n.payload != nil {
+			n.work = totalWork(n.payload.Requests)
+		}
 		if n.point.Seq > c.low.Seq && n.point.Seq <= c.low.Seq+2*c.cfg.Interval {
 			c.nodes[n.point.Chain] = n
 		}

@@ -42,7 +42,21 @@ const (
 	// overdueBlocks decided blocks must wait for the executor before an overdue request does. Backups then have as much
 	// to execute before they judge the primary, and a faulty member cannot build a backlog from overdue requests.
 	overdueBlocks = 8
+
+	// backlogPerMilli sets the largest backlog, in operations for each millisecond of the flight time. It follows no
+	// measurement of execution, because a faulty primary could raise that with cheap operations.
+	backlogPerMilli = 128
 )
+
+// BacklogMax returns the number of unexecuted operations at which every replica waits, however fast it has executed others.
+func BacklogMax(flightTime clock.Duration) int {
+	return backlogPerMilli * int(flightTime/clock.Millisecond)
+}
+
+// BacklogFull reports whether so many unexecuted blocks and operations leave no room for another block.
+func BacklogFull(blocks, operations, limit int) bool {
+	return blocks >= backlogBlocks && operations >= limit
+}
 
 // blockOperations returns the number of operations at which the next block is full, not counting overdue requests. It
 // returns 0 if the primary must wait for execution.
@@ -54,10 +68,10 @@ func (t *Turn) blockOperations() int {
 	if len(b.blocks) == 0 && t.backlogLapsed(t.Now, t.FlightTime) {
 		b.limit = backlogCold
 	}
-	full := len(b.blocks) >= backlogBlocks && b.operations >= b.limit
+	limit := min(b.limit, BacklogMax(t.FlightTime))
 	switch {
-	case !full && !t.BackupsBehind:
-		return max(b.limit/backlogBlocks, message.BundleMax)
+	case !BacklogFull(len(b.blocks), b.operations, limit) && !t.BackupsBehind:
+		return max(limit/backlogBlocks, message.BundleMax)
 	case t.Overdue && t.Decided < t.Applied+overdueBlocks:
 		return message.BundleMax
 	}
