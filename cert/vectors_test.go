@@ -28,7 +28,7 @@ import (
 )
 
 var (
-	rewrite   = flag.Bool("rewrite", false, "write the vectors in testdata")
+	rewrite   = flag.Bool("rewrite", false, "add new vectors to testdata")
 	mutations = flag.Int("mutations", 500, "how many mutated proofs TestJavaScript compares")
 )
 
@@ -178,13 +178,27 @@ func checkVectors(t *testing.T, all *vectors, documented map[string]string, file
 	}
 	require.Equal(t, documented, tested)
 
-	if *rewrite && !t.Failed() {
-		require.NoError(t, os.WriteFile(file, all.encode(t), 0o644))
-	}
 	stored, err := os.ReadFile(file)
 	require.NoError(t, err)
-	if !bytes.Equal(stored, all.encode(t)) {
-		t.Errorf("%s differs; if you have only added cases, run this test with -rewrite", file)
+	checkFrozen(t, all, stored)
+	switch {
+	case t.Failed(), bytes.Equal(stored, all.encode(t)):
+	case *rewrite:
+		require.NoError(t, os.WriteFile(file, all.encode(t), 0o644))
+	default:
+		t.Errorf("%s lacks new cases; run this test with -rewrite", file)
+	}
+}
+
+// checkFrozen requires that each stored case remains as it is. Users keep proofs, and run verifiers of older releases.
+func checkFrozen(t *testing.T, all *vectors, stored []byte) {
+	var frozen vectors
+	require.NoError(t, json.Unmarshal(stored, &frozen))
+	current := slices.Concat(all.Clusters, all.Proofs)
+	for _, old := range slices.Concat(frozen.Clusters, frozen.Proofs) {
+		if !slices.ContainsFunc(current, func(v vector) bool { return maps.Equal(v, old) }) {
+			t.Errorf("the case %q has changed or is gone; that needs a new version of the format", old["name"])
+		}
 	}
 }
 

@@ -98,7 +98,7 @@ func TestFormatOfEdition1Records(t *testing.T) {
 	readAs[[2]int8](s, "a shorter array", "\x81\x01")
 	readAs[selfEncoded](s, "a type with UnmarshalCBOR", "\x01")
 
-	s.check("records.txt")
+	s.check("edition1/records.txt")
 }
 
 type tenant struct {
@@ -168,7 +168,7 @@ func TestFormatOfEdition1Indexes(t *testing.T) {
 	s.do("read the range from b to d", list)
 	s.do("a bound of another type", func(tx *state.Tx) (any, error) { return byMail.Page(tx, table.Cursor{}, table.Range{To: 1}) })
 
-	s.check("indexes.txt")
+	s.check("edition1/indexes.txt")
 }
 
 // An index that is not listed goes on with deadlines, and its scan begins again in edition 1.
@@ -191,7 +191,7 @@ func TestFormatOfEdition1UnlistedIndex(t *testing.T) {
 	s.do("the build begins again", build)
 	s.do("a write takes the key of a record that the scan has not reached", tenants.put(5, "@d"))
 
-	s.check("unlisted.txt")
+	s.check("edition1/unlisted.txt")
 }
 
 // Each case runs a scan to its end, and counts the records that each block has read. A record counts with its key, its value

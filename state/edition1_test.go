@@ -46,7 +46,7 @@ func TestFormatOfEdition1Adoption(t *testing.T) {
 	s.version++
 	s.block("a migration back to edition 0 fails")
 
-	s.check("adoption.txt")
+	s.check("edition1/adoption.txt")
 }
 
 // newSignedTranscript has rules that adopt edition 1 in version 1. A payload is the result that it wants, or else panics.
@@ -97,7 +97,7 @@ func TestFormatOfEdition1Users(t *testing.T) {
 	s.ask("malformed", []byte("twothirds-query-10"))
 	s.ask("anonymous", []byte("twothirds-query-2"))
 
-	s.check("users.txt")
+	s.check("edition1/users.txt")
 }
 
 // TestFormatOfWindows has the bytes of a chunk. This test pins when chunks are split and dropped.
@@ -123,5 +123,5 @@ func TestFormatOfEdition1Window(t *testing.T) {
 	s.block("the even nonces from 500 to 510", everyOther(500, 510)...)
 	s.block("nonce 512 drops the oldest chunk", everyOther(512, 512)...)
 
-	s.check("window.txt")
+	s.check("edition1/window.txt")
 }

@@ -32,8 +32,8 @@ func (h *hall) readsOf(f func(*state.Tx)) (read [2]int64) {
 	return read
 }
 
-// These counts decide outcomes (spec X22).
-func TestWhatCountsAsARead(t *testing.T) {
+// These counts decide outcomes (spec X22), and edition 2 is frozen. Never update them.
+func TestFormatOfEdition2Reads(t *testing.T) {
 	h := newHall(t, 2, 3, true)
 	require.Zero(t, h.readsOf(func(tx *state.Tx) {
 		tx.Set("key", []byte("value"))

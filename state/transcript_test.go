@@ -23,6 +23,7 @@ import (
 //
 //	result   the result of an operation, and what the block's budget has charged for its writes and for that result
 //	counted  what each migration, operation and deadline has written, as WritesMax counts
+//	read     the entries and bytes that each has read, from edition 2 on
 //	set      an entry that has changed, with the key that docs/format.md gives it
 //	deleted  an entry that is gone
 //	digest   the digest of the state, which also covers the entries that are abbreviated
@@ -53,7 +54,7 @@ func newTranscript(t *testing.T, rules state.Config) *transcript {
 
 // check compares the transcript with its file. Nothing can rewrite that file, because the edition is frozen.
 func (s *transcript) check(name string) {
-	want, err := os.ReadFile(filepath.Join("testdata", "edition1", name))
+	want, err := os.ReadFile(filepath.Join("testdata", name))
 	require.NoError(s.t, err)
 	require.Equal(s.t, string(want), s.text.String(), "this change would split a mixed cluster, so it needs a new edition")
 }
@@ -79,8 +80,13 @@ func (s *transcript) block(title string, ops ...[]byte) {
 		charges[position].result += result
 		return written, result
 	})
-	var results, counted []string
-	s.probe.OnCharge(func(c storeprobe.Charge) { counted = append(counted, fmt.Sprint(c.Written)) })
+	var results, counted, read []string
+	hasRead := false
+	s.probe.OnCharge(func(c storeprobe.Charge) {
+		counted = append(counted, fmt.Sprint(c.Written))
+		read = append(read, fmt.Sprintf("%d/%d", c.ReadEntries, c.ReadBytes))
+		hasRead = hasRead || c.ReadEntries > 0
+	})
 
 	for i, r := range s.store.Execute(b) {
 		results = append(results, fmt.Sprintf("result  %s, charged %d+%d", quoteBytes(string(r)), charges[i].written, charges[i].result))
@@ -91,13 +97,16 @@ func (s *transcript) block(title string, ops ...[]byte) {
 	if counted != nil {
 		s.print("counted " + strings.Join(firstAndLast(counted), " "))
 	}
+	if hasRead {
+		s.print("read    " + strings.Join(firstAndLast(read), " "))
+	}
 	s.print(firstAndLast(s.changes())...)
 	digest := s.store.Digest()
 	s.print(fmt.Sprintf("digest  %x", digest[:]))
 }
 
 func (s *transcript) ask(title string, query []byte) {
-	answer, err := s.store.Query(pbft.Query{Data: query})
+	answer, err := s.store.Query(pbft.Query{Client: memberKey(0), Data: query})
 	fmt.Fprintf(&s.text, "query: %s\n", title)
 	if err != nil {
 		s.print("error   " + err.Error())
