@@ -86,6 +86,7 @@ func (f *fleet) overtaken(load func()) (most int) {
 		ended.Store(true)
 	}()
 	for !ended.Load() {
+		<-time.After(20 * time.Millisecond) // virtual; without a pause, this client would be a load of its own
 		count := next()
 		most = max(most, count-last)
 		last = count
