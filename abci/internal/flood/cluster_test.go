@@ -2,8 +2,8 @@ package flood
 
 import (
 	"context"
-	"crypto/rand"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -26,20 +26,23 @@ import (
 	network "github.com/twothirds-bft/twothirds/transport/memory"
 )
 
+const validators = 4
+
 // The roles that the attacker can have. The primary's term outlasts a run.
 const primary, backup = 0, 3
 
 type validator struct {
+	id       message.ReplicaID
 	key      *crypto.PrivateKey
 	node     *node.Node
 	replica  *pbft.Replica
-	endpoint *network.Endpoint
+	endpoint transport.Endpoint
 	receive  transport.Handler
 }
 
 type cluster struct {
 	genesis  message.Genesis
-	network  *network.Network
+	all      []*validator
 	correct  []*validator
 	attacker *validator
 
@@ -77,36 +80,57 @@ func (u unlimited) Execute(b *pbft.Block) [][]byte {
 	return u.Machine.Execute(b)
 }
 
-// start returns a cluster that has made its first height.
-func start(tb testing.TB, attacker, opBytes int) *cluster {
-	c := &cluster{ctx: tb.Context(), network: network.NewNetwork()}
+// newCluster returns validators that do not run yet. Their keys are the same in every process.
+func newCluster(tb testing.TB, attacker, opBytes int) *cluster {
+	c := &cluster{ctx: tb.Context()}
 	c.genesis = message.Genesis{Name: "flood", Interval: 128, OpBytes: opBytes, Level: message.NewestLevel()}
-	var all []*validator
-	for i := range 4 {
-		key, err := crypto.Generate(rand.Reader)
+	for i := range validators {
+		key, err := crypto.Generate(rand.NewChaCha8([32]byte{byte(i)}))
 		require.NoError(tb, err)
-		all = append(all, &validator{key: key})
-		c.genesis.Members = append(c.genesis.Members, message.Member{ID: message.ReplicaID(i), Key: key.Public(), Power: 1})
-	}
-	c.attacker = all[attacker]
-	for i, v := range all {
-		c.serve(tb, message.ReplicaID(i), v)
-		if v != c.attacker {
+		v := &validator{id: message.ReplicaID(i), key: key}
+		c.all = append(c.all, v)
+		c.genesis.Members = append(c.genesis.Members, message.Member{ID: v.id, Key: key.Public(), Power: 1})
+		if i != attacker {
 			c.correct = append(c.correct, v)
 		}
 	}
+	c.attacker = c.all[attacker]
+	return c
+}
+
+// start returns a cluster in this process that has made its first height.
+func start(tb testing.TB, attacker, opBytes int) *cluster {
+	c := newCluster(tb, attacker, opBytes)
+	links := network.NewNetwork()
+	peers := c.peers(make([]string, validators))
+	for _, v := range c.all {
+		c.serve(tb, v, func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
+			return links.Join(v.key.Public(), transport.Config{Members: peers, Handler: h, OnUp: up})
+		})
+	}
 	tb.Cleanup(c.workers.Wait)
-	for _, v := range all {
-		require.Eventually(tb, func() bool { return v.node.Status().Height > 0 && c.session.Load() != nil }, time.Minute, 10*time.Millisecond)
+	for _, v := range c.all {
+		c.awaitHeight(tb, v)
 	}
 	return c
 }
 
-func (c *cluster) serve(tb testing.TB, id message.ReplicaID, v *validator) {
-	log, peers := slog.New(slog.DiscardHandler), map[transport.Peer]string{}
-	for _, m := range c.genesis.Members {
-		peers[m.Key] = ""
+func (c *cluster) peers(addresses []string) map[transport.Peer]string {
+	peers := map[transport.Peer]string{}
+	for i, m := range c.genesis.Members {
+		peers[m.Key] = addresses[i]
 	}
+	return peers
+}
+
+// awaitHeight waits for a validator's first height. The attacker also waits until it knows its session.
+func (c *cluster) awaitHeight(tb testing.TB, v *validator) {
+	ready := func() bool { return v.node.Status().Height > 0 && (v != c.attacker || c.session.Load() != nil) }
+	require.Eventually(tb, ready, time.Minute, 10*time.Millisecond)
+}
+
+func (c *cluster) serve(tb testing.TB, v *validator, connect func(transport.Handler, func(transport.Peer)) (transport.Endpoint, error)) {
+	log := slog.New(slog.DiscardHandler)
 	genesis, err := chain.NewGenesis(testnet.Genesis(c.genesis))
 	require.NoError(tb, err)
 	genesis, err = genesis.WithTurns()
@@ -117,9 +141,9 @@ func (c *cluster) serve(tb testing.TB, id message.ReplicaID, v *validator) {
 	})
 	require.NoError(tb, err)
 	cfg, err := v.node.Configure(pbft.Config{
-		Genesis: c.genesis, Self: id, Key: v.key, Log: memory.New(), Bootstrap: true, Program: "flood", Logger: log,
+		Genesis: c.genesis, Self: v.id, Key: v.key, Log: memory.New(), Bootstrap: true, Program: "flood", Logger: log,
 		Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
-			e, err := c.network.Join(v.key.Public(), transport.Config{Members: peers, Handler: h, OnUp: up})
+			e, err := connect(h, up)
 			v.endpoint, v.receive = e, h
 			return e, err
 		},

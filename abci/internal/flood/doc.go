@@ -3,6 +3,6 @@
 //
 //	go test -C abci ./internal/flood -run '^$' -bench Floods -benchtime 1x
 //
-// The validators run kvstore in one process, on the memory transport and memory logs. They share the processors with
-// the attacker, so its own work counts as damage.
+// The validators run kvstore with memory logs. In the benchmark, each is a process with a quota of its own, so the
+// attacker's work takes no processor time from the others. That needs Linux and permission to create a control group.
 package flood

@@ -2,15 +2,12 @@ package flood
 
 import (
 	"fmt"
-	"slices"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/abci/internal/turns"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -81,67 +78,6 @@ func forging(c *cluster) {
 		time.Sleep(time.Millisecond)
 		return nil
 	})
-}
-
-// BenchmarkFloods keeps 1,023 transactions of 250 bytes in flight, first without a flood and then with it.
-func BenchmarkFloods(b *testing.B) {
-	reports := slices.Repeat([][]byte{turns.Report{Clock: 1}.Encode()}, message.BundleMax)
-	bundle := message.Request{Type: message.RequestBundle, Op: message.AppendBundle(nil, reports)}
-	for _, row := range []struct {
-		name     string
-		attacker int
-		flood    func(*cluster)
-	}{
-		{"none", backup, func(*cluster) {}},
-		{"backup/small-1000", backup, submitting(1000, 2)},
-		{"backup/small-36", backup, submitting(36, 2)}, // just within the limit, so that it never stalls
-		{"backup/large-36", backup, submitting(36, 250_000)},
-		{"backup/pushing-small", backup, pushing(small, (*cluster).broadcast)},
-		{"backup/pushing-bundles", backup, pushing(bundle, (*cluster).broadcast)},
-		{"backup/only-signing", backup, pushing(bundle, func(*cluster, []byte) {})}, // what the attacker's own work takes
-		{"backup/forging", backup, forging},
-		{"primary/small-1000", primary, submitting(1000, 2)},
-		{"primary/pushing-bundles", primary, pushing(bundle, (*cluster).inject)},
-	} {
-		b.Run(row.name, func(b *testing.B) {
-			c := start(b, row.attacker, 255<<10)
-			executed := c.load()
-			calm, _ := c.rates(executed)
-			row.flood(c)
-			flooded, junk := c.rates(executed)
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(calm, "calm-tx/s")
-			b.ReportMetric(100*flooded/calm, "%-left")
-			b.ReportMetric(float64(c.correct[0].replica.Status().Stats.Held), "held")
-			b.ReportMetric(junk, "attacker-ops/s")
-			b.ReportMetric(float64(c.correct[0].replica.Status().View), "view-changes")
-		})
-	}
-}
-
-// load sends transactions to the correct validators, and counts those that are executed.
-func (c *cluster) load() *atomic.Int64 {
-	var sent, executed atomic.Int64
-	for _, v := range c.correct {
-		c.repeat(341, func() error {
-			n := sent.Add(1)
-			err := v.execute(c.ctx, fmt.Appendf(nil, "%04d=%0245d", n%1000, n))
-			if err == nil {
-				executed.Add(1)
-			}
-			return err
-		})
-	}
-	return &executed
-}
-
-// rates returns the transactions and the attacker's operations that are executed in a second, after a warm-up.
-func (c *cluster) rates(executed *atomic.Int64) (txs, junk float64) {
-	time.Sleep(time.Second)
-	began, txsBefore, junkBefore := time.Now(), executed.Load(), c.ordered.Load()
-	time.Sleep(3 * time.Second)
-	seconds := time.Since(began).Seconds()
-	return float64(executed.Load()-txsBefore) / seconds, float64(c.ordered.Load()-junkBefore) / seconds
 }
 
 func TestPrimaryAdmitsFewRequestsOfABackup(t *testing.T) {
