@@ -120,7 +120,7 @@ func TestCommandsWarnOfEdition0(t *testing.T) {
 }
 
 func TestAdversaryWarnsOfEdition0(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	if os.Getenv("TWOTHIRDS_INNER") != "" {
 		adversary.Check(t, adversary.ForDir(migrations{nil}.rules().Open), adversary.Worlds(1))
 		return

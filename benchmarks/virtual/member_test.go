@@ -140,7 +140,7 @@ func TestParametersChangeWhatIsSent(t *testing.T) {
 
 // The search finds a harmful member by itself, and Run repeats the figures that it reports.
 func TestSearchFindsARepeatableMember(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	cfg, load := oneRound(2*time.Second, "")
 	s, err := newSearch(t.Context(), cfg, load)
 	require.NoError(t, err)

@@ -71,7 +71,7 @@ func testConfig(t *testing.T, v string) Config {
 }
 
 func TestCorrectApplicationPasses(t *testing.T) {
-	longtest.Slow(t)
+	longtest.Only(t)
 	cfg := testConfig(t, "correct")
 	cfg.Script = &Script{Replicas: 4, Round: Round{
 		{Kind: Break, Victims: []int{3}},
