@@ -278,6 +278,11 @@ bench-auction: FOR = 40s
 bench-auction: ## for package state and the gateway: measure examples/auction with loads of length FOR (40s); ARGS="-loads go" has one
 	go run ./benchmarks/internal/auctionbench -for $(FOR) $(ARGS)
 
+.PHONY: bench-floods
+bench-floods: FOR = 30s
+bench-floods: ## measure what one party's flood of length FOR (30s) costs the auction's callers; needs root; ARGS="-floods bait" has one
+	go run ./benchmarks/internal/auctionbench -floods all -for $(FOR) -quota 0.25 -keep 1GiB $(ARGS)
+
 .PHONY: budgets
 budgets: ## after an optimization: lower the budgets of benchmarks/budget to the current costs
 	go test ./benchmarks/budget -run Budget -rewrite

@@ -1,5 +1,5 @@
-// Command auctionbench measures examples/auction on four replica processes and an HTTP gateway. `make bench-auction` runs
-// it, and docs/benchmarking.md describes the method.
+// Command auctionbench measures examples/auction on four replica processes and an HTTP gateway. `make bench-auction` and
+// `make bench-floods` run it, and docs/benchmarking.md describes the method.
 package main
 
 import (
@@ -25,24 +25,35 @@ import (
 const module = "github.com/twothirds-bft/twothirds"
 
 type options struct {
-	loads         string
+	loads, floods string
 	length, pause time.Duration
-	pauses        int
+	pauses, calls int
+	quota         float64
 	keep          configfile.Size
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.loads, "loads", allLoads, "the loads to measure, each on a new cluster")
-	flag.DurationVar(&o.length, "for", 40*time.Second, "length of each load of bids")
+	flag.DurationVar(&o.length, "for", 40*time.Second, "length of each load of bids, or of each flood")
 	flag.DurationVar(&o.pause, "pause", 10*time.Second, "idle time before a lone bid")
 	flag.IntVar(&o.pauses, "pauses", 5, "number of those pauses")
 	flag.TextVar(&o.keep, "keep", configfile.Size(2<<20), "`size` of log that compaction retains; a small one brings the first snapshots forward")
+	flag.StringVar(&o.floods, "floods", "", "measure these floods instead of loads, each on a new cluster: all, or some of "+allFloods)
+	flag.IntVar(&o.calls, "calls", 8, "calls that each correct party keeps in flight beside a flood")
+	flag.Float64Var(&o.quota, "quota", 0, "`cores` for each replica, the gateway and the attacker; needs Linux and the right to create control groups")
+	attack := flag.String("attack", "", "internal: be the attacker of this `flood`; the arguments are the genesis and the gateway's URL")
 	flag.Parse()
 	log.SetFlags(0)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	if err := run(ctx, o, os.Stdout); err != nil {
+	var err error
+	if *attack != "" {
+		err = runAttacker(ctx, floods[*attack], flag.Arg(0), flag.Arg(1), os.Stdin, os.Stdout)
+	} else {
+		err = run(ctx, o, os.Stdout)
+	}
+	if err != nil {
 		log.Fatal(err)
 	}
 }
@@ -53,10 +64,25 @@ func (o options) validate() error {
 			return fmt.Errorf("unknown load %q; want some of %s", name, allLoads)
 		}
 	}
-	if o.length <= 0 || o.pause <= 0 || o.pauses <= 0 {
-		return errors.New("-for, -pause and -pauses must be positive")
+	for _, name := range o.floodNames() {
+		if floods[name].send == nil {
+			return fmt.Errorf("unknown flood %q; want all, or some of %s", name, allFloods)
+		}
+	}
+	if o.length <= 0 || o.pause <= 0 || o.pauses <= 0 || o.calls <= 0 || o.quota < 0 {
+		return errors.New("-for, -pause, -pauses and -calls must be positive, and -quota must not be negative")
 	}
 	return nil
+}
+
+func (o options) floodNames() []string {
+	switch o.floods {
+	case "":
+		return nil
+	case "all":
+		return strings.Split(allFloods, ",")
+	}
+	return strings.Split(o.floods, ",")
 }
 
 func run(ctx context.Context, o options, out io.Writer) error {
@@ -68,15 +94,30 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		return err
 	}
 	defer os.RemoveAll(programs)
-	build := exec.CommandContext(ctx, "go", "build", "-o", programs, module+"/cmd/twothirds", module+"/examples/auction")
+	build := exec.CommandContext(ctx, "go", "build", "-o", programs, module+"/cmd/twothirds", module+"/examples/auction",
+		module+"/benchmarks/internal/auctionbench")
 	if _, err := harness.Execute(build); err != nil {
 		return err
+	}
+	if o.floods != "" {
+		return runFloods(ctx, o, programs, out)
 	}
 	printHeading(out, o, benchmarks.ThisMachine())
 	for name := range strings.SplitSeq(o.loads, ",") {
 		s := &service{options: o, programs: programs, out: out}
 		if err := s.run(ctx, loads[name]); err != nil {
 			return fmt.Errorf("load %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+func runFloods(ctx context.Context, o options, programs string, out io.Writer) error {
+	printFloodHeading(out, o, benchmarks.ThisMachine())
+	for _, name := range o.floodNames() {
+		s := &service{options: o, programs: programs, out: out}
+		if err := s.run(ctx, func(ctx context.Context, s *service) error { return s.measureFlood(ctx, name) }); err != nil {
+			return fmt.Errorf("flood %s: %w", name, err)
 		}
 	}
 	return nil

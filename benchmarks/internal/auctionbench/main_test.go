@@ -30,7 +30,7 @@ func TestRows(t *testing.T) {
 func TestAllLoads(t *testing.T) {
 	longtest.Only(t)
 	var out strings.Builder
-	o := options{loads: allLoads, length: 200 * time.Millisecond, pause: time.Millisecond, pauses: 1, keep: 2 << 20}
+	o := options{loads: allLoads, length: 200 * time.Millisecond, pause: time.Millisecond, pauses: 1, calls: 1, keep: 2 << 20}
 
 	require.NoError(t, run(t.Context(), o, &out))
 

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"net"
 	"net/http"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
@@ -31,7 +33,7 @@ func (s *service) bidFromGo(ctx context.Context, bid []byte) error {
 func (s *service) bidOverHTTP(proof bool) route {
 	path := fmt.Sprint("/v1/operations?proof=", proof)
 	return func(ctx context.Context, bid []byte) error {
-		body, err := s.call(ctx, http.MethodPost, path, bid)
+		body, err := s.web.call(ctx, http.MethodPost, path, bid)
 		if err != nil {
 			return err
 		}
@@ -61,7 +63,7 @@ func (s *service) count(encoded []byte, err error) error {
 
 // readPage does not decode the page, which would take processor time from the servers.
 func (s *service) readPage(ctx context.Context, query []byte) error {
-	body, err := s.call(ctx, http.MethodPost, "/v1/queries", query)
+	body, err := s.web.call(ctx, http.MethodPost, "/v1/queries", query)
 	if err != nil {
 		return err
 	}
@@ -71,13 +73,26 @@ func (s *service) readPage(ctx context.Context, query []byte) error {
 	return nil
 }
 
+// web calls the gateway from one address.
+type web struct {
+	*http.Transport
+
+	url string
+}
+
+// newWeb returns a caller at 127.0.0.host. Hosts other than 1 need Linux.
+func newWeb(url string, host byte) web {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}
+	return web{Transport: &http.Transport{DialContext: dialer.DialContext, MaxIdleConnsPerHost: math.MaxInt}, url: url}
+}
+
 // call returns the body of the gateway's response. A status other than 200 is an error.
-func (s *service) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, method, s.url+path, bytes.NewReader(body))
+func (w web) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, method, w.url+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	response, err := s.web.RoundTrip(request)
+	response, err := w.RoundTrip(request)
 	if err != nil {
 		return nil, err
 	}

@@ -37,8 +37,7 @@ type service struct {
 	cluster *harness.Cluster
 	client  *client.Client
 	gateway *harness.Process
-	url     string
-	web     *http.Transport
+	web     web
 
 	nextBid         workload.Lines
 	placed, refused atomic.Uint64 // bids
@@ -62,7 +61,7 @@ func (s *service) start(ctx context.Context) error {
 
 func (s *service) startReplicas(ctx context.Context) (err error) {
 	s.cluster, err = harness.Open(ctx, harness.Config{
-		Program: filepath.Join(s.programs, "auction"), Replicas: len(replicas), InitialData: deployment,
+		Program: filepath.Join(s.programs, "auction"), Replicas: len(replicas), InitialData: deployment, Quota: s.quota,
 		Testnet: func(t *setup.Testnet) { t.Keep = int64(s.keep) },
 		Exited:  func(id int, why error) { s.abort(fmt.Errorf("replica %d stopped: %w", id, why)) },
 	})
@@ -99,17 +98,18 @@ func (s *service) startGateway(ctx context.Context) error {
 	}
 	ports.Close()
 	address := ports[0].Addr().String()
-	s.url, s.web = "http://"+address, &http.Transport{MaxIdleConnsPerHost: users + readers}
+	s.web = newWeb("http://"+address, ownHost)
 	cmd := exec.Command(program, "http-gateway", "--genesis", s.cluster.Genesis(), "--key", name+".pem", "--listen", address)
 	s.gateway, err = harness.StartProcess(cmd, harness.ProcessOptions{
 		Output: name + ".out",
+		Quota:  s.quota,
 		Exited: func(why error) { s.abort(fmt.Errorf("the gateway stopped: %w", why)) },
 	})
 	if err != nil {
 		return err
 	}
 	return wait.Until(ctx, func(ctx context.Context) error {
-		_, err := s.call(ctx, http.MethodGet, "/readyz", nil)
+		_, err := s.web.call(ctx, http.MethodGet, "/readyz", nil)
 		return err
 	})
 }

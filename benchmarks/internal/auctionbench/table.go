@@ -40,6 +40,30 @@ func printRows(w io.Writer, streams []stream, results []*benchmarks.Result, used
 	}
 }
 
+const floodFormat = "%-14s %12v %13s %10s %13s %11v\n"
+
+func printFloodHeading(w io.Writer, o options, machine benchmarks.Machine) {
+	keep, _ := o.keep.MarshalText()
+	quota := "No process has a quota, so the attacker also takes processor time from the servers."
+	if o.quota > 0 {
+		quota = fmt.Sprintf("Each replica, the gateway and the attacker have %v cores.", o.quota)
+	}
+	fmt.Fprintf(w, "examples/auction: %d replicas with keep = %s, %d correct parties with %d calls in flight each, floods of %v\n",
+		len(replicas), keep, parties, o.calls, o.length)
+	fmt.Fprintf(w, "%s\n%s\n\n", machine, quota)
+	fmt.Fprintf(w, floodFormat, "flood", "calm calls/s", "longest wait", "remains", "longest wait", "attacker/s")
+}
+
+func printFlood(w io.Writer, o options, name string, h harm) {
+	calm := float64(h.calm.answered) / o.calmLength().Seconds()
+	flooded := float64(h.flooded.answered) / o.length.Seconds()
+	remains := "-"
+	if calm > 0 {
+		remains = fmt.Sprintf("%.1f %%", 100*flooded/calm)
+	}
+	fmt.Fprintf(w, floodFormat, name, int(calm), seconds(h.calm.longest), remains, seconds(h.flooded.longest), int(float64(h.attacker)/o.length.Seconds()))
+}
+
 func printLoneBids(w io.Writer, pause time.Duration, paused, unpaused []time.Duration) {
 	ratio := median(paused).Seconds() / median(unpaused).Seconds()
 	fmt.Fprintf(w, "\na lone bid without a pause: %s\n", spread(unpaused))
@@ -55,6 +79,8 @@ func median(times []time.Duration) time.Duration {
 }
 
 func millis(d time.Duration) string { return fmt.Sprintf("%.1f ms", d.Seconds()*1e3) }
+
+func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
 
 func perCall(cpu time.Duration, calls uint64) string {
 	return fmt.Sprintf("%.0f µs", cpu.Seconds()*1e6/float64(calls))
