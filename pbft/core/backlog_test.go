@@ -88,6 +88,16 @@ func TestBacklogHasAMaximum(t *testing.T) {
 	require.Less(t, backlog-f.ownBlock(f.top).work, most)
 }
 
+// Few but long operations fill a backup's backlog too (spec B5).
+func TestBytesCountTowardsTheBacklogOfABackup(t *testing.T) {
+	c := rated(t, 4, 0)
+	long := []message.Request{{Session: message.SessionID{Seq: 1}, Number: 1, Op: make([]byte, 1000*bytesPerOperation)}}
+	for !c.backlogFull(c.top+1) && c.top < 100 {
+		c.appendBlock(long)
+	}
+	require.EqualValues(t, flow.BacklogMax(c.timing.flightTime())/1000, c.top)
+}
+
 // Overdue requests pass a full backlog, but a member cannot make it grow with them (spec B5).
 func TestOverdueRequestsAddLittleBacklog(t *testing.T) {
 	f := newFlooded(t, message.RequestBundle)
