@@ -21,6 +21,8 @@ const (
 	streamMedia = "text/event-stream"
 	// heartbeat is the interval of the comments that keep proxies from closing an idle stream.
 	heartbeat = 15 * time.Second
+	// eventOverhead is about what a stream adds to each event.
+	eventOverhead = 128
 )
 
 // streamParams are the parameters of a stream. All but the first two are added by libraries that replace EventSource.
@@ -31,6 +33,8 @@ type stream struct {
 	*exchange
 	end context.CancelFunc
 	mu  sync.Mutex // held during a write
+
+	turns turns // shared by the streams of its source
 }
 
 func (x *exchange) events() *problem {
@@ -163,6 +167,11 @@ func (s *stream) start(ctx context.Context) (after client.Cursor, _ *problem) {
 }
 
 func (s *stream) deliver(batch []client.Event) {
+	bytes := 0
+	for _, e := range batch {
+		bytes += eventOverhead + len(e.Data)
+	}
+	defer s.turns.take(bytes)()
 	s.send(func() {
 		for _, e := range batch {
 			fmt.Fprintf(s.w, "id: %s\ndata: ", e.Cursor)

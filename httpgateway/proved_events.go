@@ -190,6 +190,7 @@ func (s *provedStream) sendRange(r *provedRange) {
 }
 
 func (s *provedStream) sendProof(fields string, proof []byte) {
+	defer s.turns.take(len(proof))()
 	s.send(func() {
 		fmt.Fprint(s.w, fields, "data: ")
 		onlyProof(proof).encode(s.w)

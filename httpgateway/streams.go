@@ -52,9 +52,17 @@ func (p *streamPlaces) enter(s *stream) (placed, replaces bool) {
 		replaces = p.endOneAbove(len(p.bySource[s.source]) + 1)
 	}
 	if placed || replaces {
+		s.turns = p.turnsOf(s.source)
 		p.bySource[s.source] = append(p.bySource[s.source], s)
 	}
 	return placed, replaces
+}
+
+func (p *streamPlaces) turnsOf(source sourceID) turns {
+	if others := p.bySource[source]; len(others) > 0 {
+		return others[0].turns
+	}
+	return newTurns()
 }
 
 // endOneAbove ends the oldest stream of the source that has most, if that has more than so many.

@@ -1,6 +1,7 @@
 package httpgateway
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,4 +42,39 @@ func TestReplacementKeepsTheLimitOfStreams(t *testing.T) {
 		time.Sleep(patience)
 		follow(t, r.send(events, "", modest).header()).begins(cursor(0))
 	})
+}
+
+// A stream that is blocked in a long write delays only the long writes of its own source, and only for its turn.
+func TestLongWritesOfASourceTakeTurns(t *testing.T) {
+	long := strings.Repeat("x", shortWrite)
+	for name, c := range map[string]struct {
+		ofGreedy bool
+		event    string
+		wait     time.Duration
+	}{
+		"the same source": {true, long, turnMax},
+		"a short write":   {true, "x", 0},
+		"another source":  {false, long, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, named(Config{}), func(t *testing.T, r *rig) {
+				for range cap(newTurns()) {
+					follow(t, r.send(events, "", greedy).header()).begins(cursor(0))
+					r.events <- long
+					synctest.Wait()
+				}
+				source := modest
+				if c.ofGreedy {
+					source = greedy
+				}
+				reader := follow(t, r.send(events, "", source).header()).begins(cursor(0))
+				began := time.Now()
+
+				r.events <- c.event
+				require.True(t, reader.lines.Scan())
+
+				require.Equal(t, c.wait, time.Since(began))
+			})
+		})
+	}
 }
