@@ -46,8 +46,8 @@ func (w watched) TwothirdsClientRequests() int {
 }
 
 func (w watched) TwothirdsPrice() func(*message.Request) time.Duration {
-	if w.p.id < w.p.c.unlimited {
-		return nil
+	if w.p.id < w.p.c.unlimited { // nil would select measured shares, which can hold a flood too (spec T12)
+		return func(*message.Request) time.Duration { return 0 }
 	}
 	return w.Machine.TwothirdsPrice()
 }
