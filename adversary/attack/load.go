@@ -114,7 +114,7 @@ var load = []*Attack{
 		Source: "Douceur: The Sybil Attack, IPTPS 2002", Oracles: []string{"I12", "I13"},
 		Worlds: []World{
 			{File: "a80-new-keys", Seeds: 1, Want: Want{Burned: none, Checks: 2.5}},
-			{File: "a80-forwarded", Seeds: 1, Want: Want{Burned: none, Checks: 2.5, Share: 0.7}},
+			{File: "a80-forwarded", Seeds: 1, Want: Want{Burned: none, Checks: 2.5, Share: 0.75}},
 			{File: "a80-overdue", Seeds: 1, Want: Want{Burned: none, Latency: clock.Second}},
 		},
 		Weak: []string{"M207"},

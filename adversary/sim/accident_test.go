@@ -96,7 +96,7 @@ func TestSlowApplicationsDeposeNobody(t *testing.T) {
 				if s.Decided.Seq >= s.Stable.Seq+2*interval || s.Decided.Seq >= s.Applied+backlog {
 					full[i] = w.Now()
 				}
-				stands := suspected[i] // a decision does not end a suspicion of neglect (spec T11)
+				stands := suspected[i] && w.MayNeglect(i) // a decision does not end a suspicion of neglect (spec T11)
 				suspected[i] = s.Suspected
 				if s.Stats.Suspects == suspects[i] {
 					return

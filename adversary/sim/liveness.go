@@ -11,7 +11,7 @@ import (
 // liveness checks that the cluster recovers promptly (I13).
 //
 // The time limit of a run must allow for all of its work under its worst faults, so a stall of a hundred timeouts fits
-// into it. Two tighter bounds therefore apply whenever the links work and a quorum of correct voters runs:
+// into it. Two tighter bounds therefore apply whenever the links work:
 //
 //   - A quorum of correct voters that are up to date decides another block within a few timeouts, plus a few for
 //     each member that cannot lead (checkDecides).
@@ -101,14 +101,19 @@ func (w *World) checkLiveness() {
 	} else {
 		w.checkDecides(passed)
 	}
-	if impaired || !w.quorumRuns() {
+	if impaired {
 		clear(l.lags)
 		return
 	}
 	for _, h := range w.hosts {
-		if h.running() {
-			l.lags[h.at].check(h, passed)
+		if !h.running() {
+			continue
 		}
+		if h.core.Newcomer() && !w.quorumRuns() { // it takes no part until a quorum has answered (spec R6)
+			l.lags[h.at] = lag{}
+			continue
+		}
+		l.lags[h.at].check(h, passed)
 	}
 }
 

@@ -10,7 +10,11 @@ import "slices"
 var groupChances = []struct {
 	group   string
 	percent uint64
-}{{"clients", 25}, {"links", 32}, {"processes", 50}, {"disks", 20}, {"clocks", 25}, {"states", 22}, {"pools", 8}}
+}{{"clients", 25}, {"links", 40}, {"processes", 50}, {"disks", 20}, {"clocks", 25}, {"states", 22}, {"pools", 8}}
+
+// lagPercent is the part of the group "links" that goes to the kind "lag", which has faults of links too. The share of
+// runs with a healthy network is then about the same whether or not a search may draw that kind.
+const lagPercent = 8
 
 // goalPercent is the percentage of runs that have a goal.
 const goalPercent = 10
@@ -65,6 +69,9 @@ func drawSwarm(src Source, o *Options) swarm {
 
 	disabled := map[string]bool{}
 	for i, x := range groupChances {
+		if x.group == "links" && !s.barred["lag"] {
+			x.percent -= lagPercent
+		}
 		disabled[x.group] = !chance(split(src, 1, uint64(i)), x.group, x.percent)
 	}
 	if (s.goal != nil || !disabled["states"]) && chance(split(src, 3), "undisturbed", 60) {
