@@ -147,7 +147,8 @@ func TestFailingScratchShowsInStatus(t *testing.T) {
 		require.Contains(t, room.Unrestorable, "Config.Scratch: "+errNoScratchDir.Error())
 
 		works.Store(true)
-		c.ended(0, 1)
+		c.blocks(0, 200)
+		c.rest()
 		room = c.reps[0].Status().Room
 		require.Greater(t, room.First, message.Seq(1))
 		require.Empty(t, room.Unrestorable)
