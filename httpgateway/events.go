@@ -96,7 +96,7 @@ func (s *stream) run(ctx context.Context) *problem {
 		case err != nil:
 			s.report(explain(err))
 		default:
-			s.deliver(batch)
+			s.deliver(ctx, batch)
 		}
 	}
 	return nil
@@ -166,13 +166,12 @@ func (s *stream) start(ctx context.Context) (after client.Cursor, _ *problem) {
 	return after, nil
 }
 
-func (s *stream) deliver(batch []client.Event) {
+func (s *stream) deliver(ctx context.Context, batch []client.Event) {
 	bytes := 0
 	for _, e := range batch {
 		bytes += eventOverhead + len(e.Data)
 	}
-	defer s.turns.take(bytes)()
-	s.send(func() {
+	s.sendInTurn(ctx, bytes, func() {
 		for _, e := range batch {
 			fmt.Fprintf(s.w, "id: %s\ndata: ", e.Cursor)
 			response{Data: e.Data}.encode(s.w)

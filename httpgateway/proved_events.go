@@ -72,7 +72,7 @@ func (s *provedStream) parseStart(ctx context.Context) *problem {
 
 // follow sends proofs, and returns the problem that ends the stream.
 func (s *provedStream) follow(ctx context.Context, position *readproof.Proof) *problem {
-	if p := s.sendPosition(position); p != nil {
+	if p := s.sendPosition(ctx, position); p != nil {
 		return p
 	}
 	if s.at.OrOldest {
@@ -85,13 +85,13 @@ func (s *provedStream) follow(ctx context.Context, position *readproof.Proof) *p
 		if err != nil {
 			return explain(err)
 		}
-		s.sendRange(r)
+		s.sendRange(ctx, r)
 	}
 }
 
 // sendPosition sends a position, and moves the cursor as the reader will.
-func (s *provedStream) sendPosition(proof *readproof.Proof) *problem {
-	s.sendProof("event: position\n", proof.Encode())
+func (s *provedStream) sendPosition(ctx context.Context, proof *readproof.Proof) *problem {
+	s.sendProof(ctx, "event: position\n", proof.Encode())
 	code, data := proof.Outcome()
 	position, ok := reads.ParsePosition(data)
 	switch {
@@ -150,7 +150,7 @@ func (s *provedStream) crossGap(ctx context.Context) *problem {
 			kept = nil
 		}
 		if s.accepts(kept) {
-			s.sendRange(kept)
+			s.sendRange(ctx, kept)
 			return nil
 		}
 	}
@@ -165,7 +165,7 @@ func (s *provedStream) renewPosition(ctx context.Context) *problem {
 	if p != nil {
 		return p
 	}
-	return s.sendPosition(position)
+	return s.sendPosition(ctx, position)
 }
 
 // nextRange waits for the events after a cursor, and proves some of them. Each range needs a watch of its own, because a
@@ -184,14 +184,13 @@ func (s *provedStream) nextRange(ctx context.Context, after client.Cursor) (*pro
 	return s.shareRange(ctx, want)
 }
 
-func (s *provedStream) sendRange(r *provedRange) {
+func (s *provedStream) sendRange(ctx context.Context, r *provedRange) {
 	s.at.Event, s.at.OrOldest = r.Last, false
-	s.sendProof(fmt.Sprintf("event: events\nid: %s\n", s.at), r.proof)
+	s.sendProof(ctx, fmt.Sprintf("event: events\nid: %s\n", s.at), r.proof)
 }
 
-func (s *provedStream) sendProof(fields string, proof []byte) {
-	defer s.turns.take(len(proof))()
-	s.send(func() {
+func (s *provedStream) sendProof(ctx context.Context, fields string, proof []byte) {
+	s.sendInTurn(ctx, len(proof), func() {
 		fmt.Fprint(s.w, fields, "data: ")
 		onlyProof(proof).encode(s.w)
 		fmt.Fprint(s.w, "\n")

@@ -186,6 +186,20 @@ func TestNoCallIsHeldWithoutAGreedySource(t *testing.T) {
 	}
 }
 
+// A new gateway takes a busy proxy for a flood only until the results prove to be short.
+func TestNewGatewayHoldsAProxyOnlyBriefly(t *testing.T) {
+	withTraffic(t, Config{}, 5*time.Millisecond, func(t *testing.T, w *traffic) {
+		w.add(1, 600, "operations", "1ms")
+		w.add(1, 4, "operations", "1ms")
+		time.Sleep(time.Second)
+		held := w.g.stats().Held
+
+		time.Sleep(2 * time.Second)
+
+		require.Equal(t, held, w.g.stats().Held)
+	})
+}
+
 // Holding a flood leaves no place unused.
 func TestFloodingProxyKeepsItsRateBesideAHealthCheck(t *testing.T) {
 	withTraffic(t, Config{}, 5*time.Millisecond, func(t *testing.T, w *traffic) {

@@ -1,6 +1,7 @@
 package httpgateway
 
 import (
+	"context"
 	"runtime"
 	"sync"
 	"time"
@@ -13,7 +14,7 @@ import (
 const (
 	shortWrite = 4 << 10 // bytes that need no turn, so that new events do not wait
 
-	// turnMax ends a turn whose write is still blocked, so that a slow reader does not hold up the other users of its proxy.
+	// turnMax ends a turn whose write is still blocked, so a slow reader delays the other users of its proxy only that long.
 	turnMax = 50 * time.Millisecond
 )
 
@@ -22,16 +23,29 @@ type turns chan struct{}
 
 func newTurns() turns { return make(turns, max(runtime.GOMAXPROCS(0)/2, 1)) }
 
-// take waits until so many bytes may be written, and returns the function that ends the turn.
-func (t turns) take(bytes int) (end func()) {
+// take waits until so many bytes may be written, and returns the function that ends the turn. It stops waiting if ctx ends.
+func (t turns) take(ctx context.Context, bytes int) (end func()) {
 	if bytes <= shortWrite {
 		return func() {}
 	}
-	t <- struct{}{}
+	select {
+	case t <- struct{}{}:
+	case <-ctx.Done():
+		return func() {}
+	}
 	release := sync.OnceFunc(func() { <-t })
 	limit := time.AfterFunc(turnMax, release)
 	return func() {
 		limit.Stop()
 		release()
+	}
+}
+
+// sendInTurn is send for about so many bytes of events. A stream that has ended sends none, so its reader sees no gap.
+func (s *stream) sendInTurn(ctx context.Context, bytes int, write func()) {
+	end := s.turns.take(ctx, bytes)
+	defer end()
+	if ctx.Err() == nil {
+		s.send(write)
 	}
 }
