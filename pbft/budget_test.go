@@ -254,6 +254,26 @@ func TestBudgetNeedsItsLevel(t *testing.T) {
 	}
 }
 
+// Each times a bundle as one request. A module that works on a copy of the block does not end that timing (spec T12).
+func TestEachTimesWholeRequests(t *testing.T) {
+	var numbers []uint64
+	batch := bundleOf(message.BudgetLevel)
+	batch.Requests[0].Number = 7
+	batch.OnRequest = func(_ *message.PublicKey, number uint64) { numbers = append(numbers, number) }
+	app := func(b *pbft.Block) [][]byte {
+		return b.Each(func(op pbft.Op, _ *pbft.Budget) []byte {
+			part := *b
+			part.Ops = []pbft.Op{op}
+			part.Each(func(pbft.Op, *pbft.Budget) []byte { return nil })
+			return nil
+		})
+	}
+
+	exec.Bind(executeFunc(app)).Execute(batch)
+
+	require.Equal(t, []uint64{7, 0}, numbers)
+}
+
 // A faulty primary can order a block without operations.
 func TestEachOfAnEmptyBlock(t *testing.T) {
 	require.Empty(t, exec.Bind(chargeAll(nil)).Execute(exec.Batch{Level: message.BudgetLevel}))

@@ -285,6 +285,7 @@ func TestOnlyOpeningsLimitForwardedOpenings(t *testing.T) {
 		c.admit(opening(client), via, false, false)
 	}
 	require.Equal(t, 2*forwardedOpenings, c.Pooled())
+	require.True(t, c.withinLimits(operationOf(3, 1, 0), via), "the openings keep out no operation")
 
 	c.pool.remove(keyOf(opening(0)))
 	c.admit(opening(1), forwardedBy(2), false, false)

@@ -83,6 +83,16 @@ func returnWithoutBlocks(t *testing.T, n, last string) *script {
 	return s
 }
 
+// Spec T1: if no voter is mute, a new view would not help, so the view waits for a needed backup that catches up.
+func TestViewWaitsForANeededLatecomer(t *testing.T) {
+	s := returnWithoutBlocks(t, "4", "3")
+
+	s.play(t, "crash 0")
+	s.play(t, "submit 1,2 c", "run in=3s")
+
+	s.play(t, "expect 1,2 target=1! decided=2!")
+}
+
 // Spec T1, R2: a member that catches up does not delay the view change that restores a mute voter, even if that voter
 // was the last primary.
 func TestNoWaitForALatecomerBesideAMuteVoter(t *testing.T) {

@@ -77,6 +77,7 @@ func newFakeStore() *fakeStore {
 }
 
 func (s *fakeStore) Application() any                                 { return s }
+func (s *fakeStore) Inherit(extension.Store)                          {}
 func (s *fakeStore) CanDefer() bool                                   { return !s.inMemory }
 func (s *fakeStore) Admission() func(message.PublicKey, []byte) error { return s.admit }
 
@@ -101,6 +102,19 @@ func TestFollowingTheSameStoreAllocatesNothing(t *testing.T) {
 	app := resolved(struct{ *fakeStore }{newFakeStore()})
 
 	require.Zero(t, testing.AllocsPerRun(10, func() { app.FollowStore() }))
+}
+
+// An application that replaces its store during a block hides neither the old nor the new one.
+func TestBothStoresOfAReplacementAreReached(t *testing.T) {
+	old, next := newFakeStore(), newFakeStore()
+	embedder := &struct{ *fakeStore }{old}
+	app := resolved(embedder)
+
+	embedder.fakeStore = next
+
+	require.True(t, app.Reaches(old))
+	require.True(t, app.Reaches(next))
+	require.False(t, app.Reaches(newFakeStore()))
 }
 
 // A type that embeds the store adds its AdmitClient to that of the rules, and does not replace it.

@@ -127,3 +127,17 @@ func TestEventsAreCertified(t *testing.T) {
 		require.EqualValues(t, message.AnswerFailed, answer[0], name)
 	}
 }
+
+// The answer does not say why the events are unreadable, so the driver must get the cause in order to log it.
+func TestGuardGetsTheErrorOfUnreadableEvents(t *testing.T) {
+	var cause error
+	x := exec.New(exec.Config{
+		App:         exec.App{Events: journal{rangeErr: errBroken}},
+		GuardEvents: func(call func() error) { cause = call() },
+	})
+	m := &message.Read{Topic: message.TopicPosition, Queries: [][]byte{nil}, Challenges: make([][32]byte, 1)}
+
+	x.AnswerRead(alice, m, func() bool { return true })
+
+	require.ErrorIs(t, cause, errBroken)
+}

@@ -109,3 +109,44 @@ func TestRefusedStartReachesNoBlock(t *testing.T) {
 
 	require.Zero(t, d.Reachable())
 }
+
+// Spec C6, R7: a new generation refuses an application's state, unless a failed Restore may have left it.
+func TestNewGenerationRepeatsAFailedRestore(t *testing.T) {
+	for name, c := range map[string]struct {
+		applied, backup message.Seq
+		condition       recovery.Condition
+		want            recovery.Refusal
+	}{
+		"at the snapshot":                     {applied: 4},
+		"at a snapshot that does not restore": {applied: 4, condition: recovery.Unfaithful, want: recovery.Unrestorable},
+		"at another block":                    {applied: 3, want: recovery.Outdated},
+		"at the backup":                       {applied: 2, backup: 2, want: recovery.Outdated},
+	} {
+		d := recovery.Disk{
+			Interval: 4, Stable: 4, Decided: 4, Gaps: []recovery.Range{{First: 1, Last: 4}}, Backup: c.backup, Again: 1,
+			Snapshots: []recovery.Snapshot{{Seq: 4, Certified: true, Condition: c.condition}},
+			App:       recovery.App{Restores: true, Applied: c.applied},
+		}
+
+		require.Equal(t, c.want, recovery.Decide(d).Refusal, name)
+	}
+}
+
+// Spec R7: a program that has dropped version 0 needs a snapshot of a later version, even if its log is complete.
+func TestStartWithoutTheFirstVersion(t *testing.T) {
+	for name, c := range map[string]struct {
+		stable    message.Seq
+		snapshots []recovery.Snapshot
+		missing   recovery.Range
+		reachable message.Seq
+	}{
+		"no checkpoint":       {},
+		"a dropped version":   {stable: 4, snapshots: []recovery.Snapshot{{Seq: 4}}, missing: recovery.Range{First: 1, Last: 4}},
+		"a supported version": {stable: 4, snapshots: []recovery.Snapshot{{Seq: 4, Version: 1}}, reachable: 5},
+	} {
+		d := recovery.Disk{Interval: 4, Stable: c.stable, Decided: 5, Snapshots: c.snapshots, App: recovery.App{Restores: true, Oldest: 1}}
+
+		require.Equal(t, c.missing, recovery.Decide(d).Missing, name)
+		require.Equal(t, c.reachable, d.Reachable(), name)
+	}
+}
