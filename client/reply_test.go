@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
@@ -130,4 +131,42 @@ func FuzzEvents(f *testing.F) {
 		require.Equal(t, len(x.Events) > 0, c.watchError(&x.Result) == nil)
 		require.True(t, x.Outcome != watch.Expired || x.Removed > after)
 	})
+}
+
+type clockFunc func() clock.Instant
+
+func (f clockFunc) Now() clock.Instant { return f() }
+
+// A faulty member can guess the ID of the next READ. Its answer is not verified before that READ is sent, so it must not count
+// if the READ is sent while the answer is handled (spec Q7).
+func TestEarlyAnswerDoesNotEscapeVerification(t *testing.T) {
+	c, member := unconnected(t)
+	c.closed = true // it has no links to send on
+	r, now := c.reading.reader, c.clock.Now()
+	r.Submit(new(reads.Read), now)
+	next := r.Output(now).Send[0].Read.ID + 1
+	x := &reads.Read{Certification: new(reads.Certification), Tag: &readGroup{open: 1, done: make(chan struct{})}}
+	r.Submit(x, now)
+	c.clock = clockFunc(func() clock.Instant { // onAnswers reads the clock between verifying and counting
+		r.Output(now)
+		return now
+	})
+
+	c.onAnswers(member.Key, &message.Answers{ID: next, List: [][]byte{{0}}, Sigs: make([][message.SignatureSize]byte, 1)})
+
+	require.Equal(t, reads.Open, x.Outcome())
+}
+
+// An unsigned answer for which no read waits still shows that its member accepts ordered queries (spec Q3).
+func TestLateAnswerDescribesItsMember(t *testing.T) {
+	c, member := unconnected(t)
+	r := c.reading.reader
+	x := &reads.Read{Tag: &readGroup{open: 1, done: make(chan struct{})}}
+
+	c.onAnswers(member.Key, &message.Answers{Ordered: true})
+	r.Submit(x, c.clock.Now())
+	timeout := r.Output(c.clock.Now()).Next
+	r.Output(timeout)
+
+	require.Equal(t, reads.Order, x.Outcome())
 }

@@ -107,18 +107,61 @@ func TestOneFaultyMemberFailsNoOrderedRead(t *testing.T) {
 	require.Equal(t, []string{ErrForgotten.Error()}, outcomesOf(x))
 }
 
+// An empty answer to a query contradicts no other, unlike the empty result of an operation (spec Q4).
 func TestUnansweredQueryIsNoWrongReply(t *testing.T) {
-	for _, separately := range []bool{false, true} {
-		b, _ := opened(t, config(1, 1, 1, 1))
-		b.queriesDiffer = separately
-		x := b.submitAs(true).call
-		b.turn()
+	for _, tc := range []struct {
+		query           bool
+		first, accepted string
+		disagreed       int
+	}{
+		{true, "", "right", 0},
+		{true, "right", "", 0},
+		{true, "wrong", "right", 1},
+		{false, "", "right", 1},
+	} {
+		for _, separately := range []bool{false, true} {
+			b, _ := opened(t, config(1, 1, 1, 1))
+			b.cfg.Bundle = message.BundleMax
+			x := b.submitAs(tc.query).call
+			b.submitAs(tc.query)
+			b.turn()
+			if separately {
+				b.countSeparately(x, b.now)
+			}
 
-		for member, answer := range []string{"", "right", "right"} {
-			b.answer(member, part(x, 0, answer))
+			for member, answer := range []string{tc.first, tc.accepted, tc.accepted} {
+				b.answer(member, part(x, 0, "same", answer))
+			}
+
+			require.Equal(t, []string{"same", tc.accepted}, outcomesOf(x))
+			require.EqualValues(t, tc.disagreed, b.reports[0].Disagreed, "%+v, separately: %v", tc, separately)
 		}
-
-		require.Equal(t, []string{"right"}, outcomesOf(x))
-		require.Zero(t, b.reports[0].Disagreed)
 	}
+}
+
+// Three different answers show that correct members disagree, even if the fourth member gives none (spec Q3).
+func TestUnansweredQueryHidesNoDisagreement(t *testing.T) {
+	b, _ := opened(t, config(1, 1, 1, 1))
+	b.queriesDiffer = true
+	x := b.submitAs(true).call
+	b.turn()
+
+	for member, answer := range []string{"", "a", "b", "c"} {
+		b.answer(member, part(x, 0, answer))
+	}
+
+	require.Equal(t, []string{"differ 4"}, outcomesOf(x))
+}
+
+// Replicas recognize an ordered READ only if it is the only query of its request (spec Q7).
+func TestOrderedReadTravelsAlone(t *testing.T) {
+	b, _ := opened(t, config(1, 1, 1, 1))
+	b.cfg.Bundle = message.BundleMax
+	alone := &Op{Data: []byte("read"), Query: true, Alone: true}
+
+	b.submitAs(true)
+	require.NoError(t, b.Submit(alone))
+	b.submitAs(true)
+
+	require.Len(t, alone.call.ops, 1)
 }

@@ -54,3 +54,10 @@ func TestGenerationOf(t *testing.T) {
 	require.True(t, stated)
 	require.Equal(t, want, got)
 }
+
+// A client without time gets not even its first ordered query answered, because it could send many requests (spec Q4).
+func TestOrderedQueriesNeedTime(t *testing.T) {
+	result := EvaluateOrdered(make([][]byte, 2), Unsupported, func() bool { return false })
+
+	require.Equal(t, message.AppendParts(nil, make([][]byte, 2)), result)
+}

@@ -130,3 +130,17 @@ func TestRangeIsRefusedOnlyByAQuorum(t *testing.T) {
 		require.EqualValues(t, want, x.Answer()[0])
 	}
 }
+
+// A certified READ takes as many queries as fit into a request together with their challenges (spec Q7).
+func TestCertifiedReadsAreSplitBySize(t *testing.T) {
+	const queryBytes = 100
+	f := newFixture(t, 1, 1, 1, 1)
+	for range 10 {
+		f.submit(Read{Query: make([]byte, queryBytes), Certification: new(Certification)})
+	}
+
+	m := f.next()
+
+	require.LessOrEqual(t, len(ordered(m)), f.cfg.QueryBytes)
+	require.Len(t, m.Queries, (f.cfg.QueryBytes-orderedOverhead)/(4+queryBytes+challengeBytes))
+}

@@ -182,3 +182,58 @@ func TestSparesRestUnderLoad(t *testing.T) {
 	l.faults[l.ranking[0]] = func(*message.Read, []byte) []byte { return nil }
 	require.Equal(t, []clock.Duration{3 * hop}, l.read(t, 10))
 }
+
+// If nobody responds, the spares do not delay the ordering of a read by another timeout (spec Q3, Q6).
+func TestStalledReadWaitsForNoSpares(t *testing.T) {
+	l := newLibrary(t, 4, 25_000)
+	l.read(t, 3)
+	x := l.submit(Read{})
+
+	l.Output(l.now)
+	l.Output(l.now.Add(timeout))
+
+	require.Equal(t, Order, x.Outcome())
+}
+
+// A round that fails costs the sender its place only if it alone was asked for a body that is still missing (spec Q6).
+func TestSenderIsDemotedOnlyForAMissingBody(t *testing.T) {
+	body := Encode(make([]byte, shortBytes), nil)
+	hash := Abridge(body)
+	for name, tc := range map[string]struct {
+		sender []byte
+		rounds int
+		want   []int
+	}{
+		"late body":                 {body, 1, []int{0, 1, 2, 3}},
+		"no body":                   {hash, 1, []int{1, 2, 3, 0}},
+		"all were asked for bodies": {hash, 2, []int{1, 2, 3, 0}},
+	} {
+		f := newFixture(t, 1, 1, 1, 1)
+		f.submit(Read{})
+		f.submit(Read{}) // its answers differ, so that each round fails
+		m := f.next()
+
+		for range tc.rounds {
+			for member, answer := range slices.Backward([][]byte{tc.sender, hash, hash, hash}) {
+				f.Hear(member, &message.Answers{ID: m.ID, List: [][]byte{answer, Encode([]byte{byte(member)}, nil)}}, f.now)
+			}
+			m = f.next()
+		}
+
+		require.Equal(t, tc.want, f.ranking, name)
+	}
+}
+
+// After one long answer, each new link is asked whether it supports hashes, even if short answers have followed (spec Q6).
+func TestLongAnswerIsRemembered(t *testing.T) {
+	l := newLibrary(t, 4, shortBytes)
+	l.read(t, 1)
+	l.page = Encode(nil, nil)
+	l.read(t, 1)
+
+	l.LinkUp(0)
+
+	sent := l.Output(l.now).Send
+	require.Len(t, sent, 1)
+	require.True(t, sent[0].Read.Hashes)
+}

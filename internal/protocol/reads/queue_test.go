@@ -158,3 +158,14 @@ func TestWaitingReadsStayCounted(t *testing.T) {
 
 	require.Len(t, q.waiting, clientReadsMax)
 }
+
+// The question whether a replica understands hashes gets its response at once, and takes no turn (spec Q6).
+func TestQuestionAboutHashesIsNotQueued(t *testing.T) {
+	var q Queue
+	q.SetPoint(Point{})
+
+	require.False(t, q.Add(key(0), &message.Read{ID: 1, Hashes: true}))
+	require.True(t, q.Add(key(0), &message.Read{ID: 2, Hashes: true, Queries: [][]byte{nil}}))
+
+	require.Equal(t, []uint64{2}, drain(&q))
+}

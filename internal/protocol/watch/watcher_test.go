@@ -336,3 +336,15 @@ func TestBatchFitsIntoOneMessage(t *testing.T) {
 	require.Equal(t, Confirmed, x.Outcome)
 	require.Len(t, x.Events, 2)
 }
+
+// The limit of a batch never holds back its first event, even if that fills a whole message.
+func TestBatchHasAtLeastOneEvent(t *testing.T) {
+	r := newRig(t)
+	var longest message.Event
+	longest.Data = make([]byte, message.EventsMax-longest.Size())
+	x := r.submit(Fetch{})
+
+	r.answer(message.Events{Last: 1, List: []message.Event{longest}}, 0, 1)
+
+	require.Len(t, x.Events, 1)
+}

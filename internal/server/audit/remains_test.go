@@ -28,3 +28,12 @@ func TestShortcutIsAboveSuspicion(t *testing.T) {
 		require.Equal(t, name == "sound", seq > 0, name)
 	}
 }
+
+// Only a fix of the application makes an unconfirmed snapshot suspect (spec C6).
+func TestShortcutNeedsNoConfirmationBeforeAFix(t *testing.T) {
+	disk := &recovery.Disk{Snapshots: []recovery.Snapshot{{Seq: 8, Version: 1, Certified: true}}}
+
+	seq := shortcut(disk, []*message.SnapshotCert{{Seq: 8}})
+
+	require.EqualValues(t, 8, seq)
+}

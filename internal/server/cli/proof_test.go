@@ -20,6 +20,7 @@ func TestResponseMustStateTheProvenResult(t *testing.T) {
 		proof: "",
 		proof + `, "text": "paid", "base64": "cGFpZA=="`: "",
 		proof + `, "proof_error": "late"`:                "",
+		proof + `, "detail": "late"`:                     "",
 		proof + `, "text": "void"`:                       "states another",
 		proof + `, "base64": "dm9pZA=="`:                 "states another",
 		proof + `, "text": "void", "Text": "paid"`:       "more than once",

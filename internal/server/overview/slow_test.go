@@ -113,3 +113,20 @@ func TestSlowPrimaryCannotClaimThatItDoesNotLead(t *testing.T) {
 	require.Len(t, got.Notes, 2)
 	require.Contains(t, got.Notes[1], "can say so and still lead")
 }
+
+// A slow member with more power than f can never be on the list, so it takes no other member's place there (spec V10).
+func TestAdviceIgnoresAMemberThatCannotBeAvoided(t *testing.T) {
+	cluster := newCluster(t, 4)
+	cluster.Genesis.Members[0].Power = 2
+	var err error
+	cluster.Epochs, err = cluster.Genesis.Epochs(crypto.Ed25519{}, nil)
+	require.NoError(t, err)
+	both := blaming(0, 1500, 80)
+	both.Waits.Slow = append(both.Waits.Slow, message.SlowPrimary{Replica: 1, WaitMillis: 900})
+	o := &Observation{Connected: true, Health: &both}
+
+	got := Judge(cluster, map[transport.Peer]*Observation{key(2): o, key(3): o})
+
+	require.Len(t, got.Slow, 2)
+	require.Contains(t, got.Slow[1].Advice, "add 1 to the list")
+}
