@@ -186,6 +186,63 @@ func TestRulesGiveUpADeadline(t *testing.T) {
 	}
 }
 
+func TestErrSetAsideIsOrdinaryBeforeEdition2(t *testing.T) {
+	h := newHall(t, 1, 0, false)
+	wrapped := fmt.Errorf("later: %w", state.ErrSetAside)
+	h.onExpire = func(*state.Tx, string) error { return wrapped }
+	var reported error
+	store, _ := extension.As[extension.Store](h.Store)
+	store.OnFailure(func(_, _ string, err error) { reported = err })
+
+	h.set("hard")
+
+	require.ErrorIs(t, reported, wrapped)
+}
+
+func TestLimitUsesUpADeadlineBeforeEdition2(t *testing.T) {
+	h := newHall(t, 1, 0, false)
+	h.onExpire = func(tx *state.Tx, _ string) error {
+		tx.Set(strings.Repeat("k", state.KeyMax+1), nil)
+		return nil
+	}
+
+	h.set("hard")
+
+	require.Equal(t, []string{"hard"}, h.ran())
+	require.Empty(t, h.aside())
+}
+
+func TestAsideProblemNamesThreeDeadlines(t *testing.T) {
+	h := newHall(t, 2, 0, false)
+	store, _ := extension.As[extension.Store](h.Store)
+	h.onExpire = func(*state.Tx, string) error { return state.ErrSetAside }
+
+	h.set("hard 1", "hard 2", "hard 3", "hard 4")
+
+	require.Contains(t, store.AsideProblem(), "(4 in all)")
+	require.Equal(t, 3, strings.Count(store.AsideProblem(), "hard"))
+}
+
+// The limit on nested loops decides results, so this must not change within edition 2 (spec X21).
+func TestEmptySetAsideIsNoNestedLoop(t *testing.T) {
+	h := newHall(t, 2, 0, false)
+	h.must(func(tx *state.Tx) { tx.Set("key", []byte{1}) })
+	var nest func(tx *state.Tx, depth int)
+	nest = func(tx *state.Tx, depth int) {
+		if depth == 0 {
+			require.Empty(t, maps.Collect(tx.SetAside("")))
+			return
+		}
+		for range tx.Prefix("key") {
+			nest(tx, depth-1)
+		}
+	}
+
+	err := h.do(func(tx *state.Tx) { nest(tx, 1000) })
+
+	require.NoError(t, err)
+}
+
 func TestDeadlineThatIsSetAsideCanBeCancelledOrSetAnew(t *testing.T) {
 	longest := "hard" + strings.Repeat("!", state.KeyMax-4)
 	h := newHall(t, 2, 0, true)

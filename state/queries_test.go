@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/base/storequery"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/signed"
@@ -41,6 +42,7 @@ func TestSignedQueries(t *testing.T) {
 
 	s.Execute(s.block())
 	require.Equal(t, " asks "+string(query), s.ask(query), "edition 0")
+	require.Equal(t, " asks "+storequery.Time, s.ask([]byte(storequery.Time)), "edition 0")
 
 	s.version = 1
 	s.Execute(s.block())

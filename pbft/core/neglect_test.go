@@ -116,3 +116,16 @@ func TestTimedRequestIsReportedBehindAnOlderOne(t *testing.T) {
 	require.Contains(t, s.hosts[1].sentKind(message.KindRequests), message.Message(
 		&message.Requests{List: []message.Request{s.names.request(s.world, "x")}, Overdue: true}))
 }
+
+// A SUSPECT counts for only one timeout, so the first backup must repeat its own until a second one joins it (spec V1).
+func TestSuspicionLastsAsLongAsTheNeglect(t *testing.T) {
+	s := deafPrimary(t)
+	s.play(t, "submit 1 x")
+	s.play(t, "load 0 every=250ms in=2s")
+	s.play(t, "expect all view=0!")
+
+	s.play(t, "submit 2 y")
+	s.play(t, "load 0 every=250ms in=2s")
+
+	s.play(t, "expect all view=1!")
+}

@@ -26,6 +26,7 @@ func TestSlowAnswersDelayPulls(t *testing.T) {
 	require.Equal(t, usual+c.timing.timeout()/2, c.pullInterval(0), "no answers arrive any more")
 	c.noteArrival(&message.Blocks{Blocks: []message.BlockData{{Raw: make([]byte, rateBlock)}}})
 	require.Equal(t, usual+600*msec, c.pullInterval(0))
+	require.Equal(t, usual+c.timing.timeout()/2, c.pullInterval(1), "the view may depend on the next block")
 
 	c.now = c.now.Add(pullSampleLifetime + 1)
 	c.updateGrace()
@@ -150,6 +151,9 @@ func TestAnswerIsComingOnlyForTheBlocksThatWerePulled(t *testing.T) {
 
 	require.True(t, c.answerIsComing(0, pulled))
 	require.False(t, c.answerIsComing(0, message.Point{Seq: 128}))
+
+	c.peers[0].status.Stable = 0
+	require.False(t, c.answerIsComing(0, pulled), "the peer does not answer from its log")
 }
 
 // Spec N9: on a narrow link, a pull is not repeated while its answer may be queued behind others.
@@ -167,4 +171,26 @@ func TestQueuedAnswerIsNotPulledAgain(t *testing.T) {
 
 	c.now = c.now.Add(c.timing.timeout())
 	require.False(t, c.answerIsComing(0, pulled))
+}
+
+// Spec N9: a member that has timed out ends its backoff only by answering the open pull.
+func TestWhichAnswersEndTheBackoff(t *testing.T) {
+	for name, tc := range map[string]struct {
+		open bool
+		from message.Seq
+		ends bool
+	}{
+		"the pulled blocks": {true, 0, true},
+		"other blocks":      {true, 1, false},
+		"no pull is open":   {false, 0, false},
+	} {
+		c := rated(t, 4, 3)
+		c.prefetch.notePull(1, 8, message.Point{Seq: 16}, c.now, clock.Second)
+		c.now = c.now.Add(2 * clock.Second)
+		c.pulls.byPeer[1] = openPull{open: tc.open, first: c.now, sent: c.now}
+
+		c.onBlocks(1, committedRange(tc.from, tc.from+1))
+
+		require.Equal(t, tc.ends, countOpen(c.prefetch.pullsTo(1)) == 0, name)
+	}
 }

@@ -170,6 +170,18 @@ func TestBlocksUpToLowAreNotRestored(t *testing.T) {
 	require.Equal(t, 1, c.BlocksKnown())
 }
 
+// New accepts a block of which its caller has restored only the header.
+func TestBlockWithoutPayloadIsRestored(t *testing.T) {
+	r := newLone(t, 4, 3)
+	body := r.block(0, r.root(), "a").body
+	blocks := []core.RestoredBlock{{Parent: body.Parent, Block: message.Block{Header: body.Header}}}
+
+	c, err := core.New(r.w.cfg, core.Restored{Now: r.now, Blocks: blocks})
+
+	require.NoError(t, err)
+	require.Equal(t, 1, c.BlocksKnown())
+}
+
 // Spec R2: a replica does not start from a log whose CC does not extend its stable checkpoint.
 func TestCommitCertOffTheStableChainIsRefused(t *testing.T) {
 	r := newLone(t, 4, 3)

@@ -188,6 +188,40 @@ func TestBoundsOfARead(t *testing.T) {
 	}
 }
 
+// A certified READ has a challenge for each query, and is stale exactly if it asks for events. Any other READ has neither
+// challenges nor a topic (spec Q6, Q7, W9).
+func TestFormsOfARead(t *testing.T) {
+	w := newFixture(t, 1, 1, 1, 1)
+	for name, row := range map[string]struct {
+		read                Read
+		queries, challenges int
+		want                error
+	}{
+		"a plain query":           {Read{}, 1, 0, nil},
+		"a probe for hashes":      {Read{Hashes: true}, 0, 0, nil},
+		"a probe with a topic":    {Read{Hashes: true, Topic: TopicPosition}, 0, 0, ErrForm},
+		"the most challenges":     {Read{}, ChallengesMax, ChallengesMax, nil},
+		"one challenge too many":  {Read{}, ChallengesMax + 1, ChallengesMax + 1, ErrForm},
+		"a missing challenge":     {Read{}, 2, 1, ErrForm},
+		"a missing query":         {Read{}, 1, 2, ErrForm},
+		"a stale query":           {Read{Stale: true}, 1, 1, ErrForm},
+		"the position":            {Read{Topic: TopicPosition}, 1, 1, nil},
+		"an uncertified position": {Read{Topic: TopicPosition}, 1, 0, ErrForm},
+		"stale events":            {Read{Topic: TopicEvents, Stale: true}, 1, 1, nil},
+		"fresh events":            {Read{Topic: TopicEvents}, 1, 1, ErrForm},
+		"an unknown topic":        {Read{Topic: TopicEvents + 1}, 1, 1, ErrForm},
+	} {
+		m := &row.read
+		m.Queries = make([][]byte, row.queries)
+		m.Challenges = make([][32]byte, row.challenges)
+
+		_, err := w.validator.VerifyClient(PublicKey{1}, m)
+
+		require.ErrorIs(t, err, row.want, name)
+		require.Equal(t, row.want == nil && row.challenges > 0, m.Certified(), name)
+	}
+}
+
 // A BODY whose payload is not the one in its header is refused. It is no evidence against the primary, because anybody
 // can make one (spec N1, E1).
 func TestBodyWithAnotherPayload(t *testing.T) {

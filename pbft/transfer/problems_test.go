@@ -86,7 +86,7 @@ func TestShortageOfALaggingReplica(t *testing.T) {
 	j.wait(29 * second)
 	require.Empty(t, j.Shortage(j.now))
 	j.wait(second)
-	require.Contains(t, j.Shortage(j.now), "cannot catch up")
+	require.Contains(t, j.Shortage(j.now), "cannot catch up, because its peers have compacted their logs")
 
 	j.Executed(transfer.Mark{Seq: interval})
 	require.Empty(t, j.Shortage(j.now))

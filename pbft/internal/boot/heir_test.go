@@ -10,6 +10,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -164,4 +165,26 @@ func TestMetasOfARestoreAreBounded(t *testing.T) {
 	}
 
 	require.ErrorIs(t, h.limitMetas(), errInjected)
+}
+
+// A replica has lost its database, and its program has dropped the backup's version. Once the cluster has moved on, it
+// starts without a state, in order to download one (spec C7).
+func TestOutgrownBackupIsNotExecuted(t *testing.T) {
+	r := newRestored(t)
+	app := r.emptyDurable()
+	_, err := r.start(t, app, app.execute)
+	require.NoError(t, err)
+	r.site.versions = func() (uint32, uint32) { return 1, 1 }
+	r.site.peersHaveVersions = true
+	app = r.emptyDurable()
+	_, err = r.start(t, app, app.execute)
+	require.ErrorContains(t, err, "version 0")
+	stable := &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: 12}, Votes: votes(12)}
+	_, err = r.store.Write([]core.Output{{Persist: []core.Record{{Kind: core.RecordStable, Message: stable}}}}, nil, true)
+	require.NoError(t, err)
+
+	_, err = r.start(t, app, app.execute)
+
+	require.NoError(t, err)
+	require.Empty(t, app.state())
 }

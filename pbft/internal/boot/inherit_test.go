@@ -165,7 +165,7 @@ func (r *restored) startOnce(t *testing.T, app interface{ Digest() message.Diges
 			Cluster: history.Cluster(), Members: history.Members(), Key: r.key, Interval: 4, Sessions: limits,
 		},
 		Store: r.store, Files: files, Again: r.again, Starting: r.site.ctx,
-	}), Options{Genesis: &r.genesis})
+	}), Options{Genesis: &r.genesis, PeersHaveVersions: r.site.peersHaveVersions})
 }
 
 func (r *restored) startTape(t *testing.T, app *parttest.Tape) (*Result, error) {

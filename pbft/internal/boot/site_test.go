@@ -46,6 +46,8 @@ type site struct {
 	warnings    strings.Builder         // of the last start
 	level       slog.Level              // the lowest that warnings takes
 	last        uint64                  // the log says that its entries end here, unless it is 0
+
+	peersHaveVersions bool // Options.PeersHaveVersions of a restored cluster
 }
 
 // letters returns the state after a block.

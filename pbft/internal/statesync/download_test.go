@@ -63,6 +63,18 @@ func TestWhichDownloadsAreRefused(t *testing.T) {
 	}
 }
 
+// A download that a quorum has offered is stored without a test (spec C7).
+func TestDownloadFromAQuorumIsNotTested(t *testing.T) {
+	r, s := newReplica(t, 0, failingWith(io.ErrNoProgress)), newSample(t, 8, "state")
+	r.offer(s)
+	r.machine.Linked(3)
+	r.OnMessage(3, &message.Holds{First: 9, Snapshots: []message.SnapshotCert{s.Cert}})
+
+	err := r.runFor(10 * time.Second)
+
+	require.ErrorIs(t, err, life.ErrStateFetched)
+}
+
 // The operator learns the root of a snapshot that no checkpoint certificate confirms (spec C7).
 func TestUnconfirmedSnapshotIsNotDownloaded(t *testing.T) {
 	r, s := newReplica(t, 0, restoring), newSample(t, 8, "state")
