@@ -110,7 +110,7 @@ func (m *Machine) scarce() bool {
 // "" if there is none.
 func (m *Machine) Shortage(now clock.Instant) string {
 	switch {
-	case m.problems.unserved.lasted(shortageAfter, now) && m.fetcher.skipsHistory:
+	case m.problems.unserved.lasted(shortageAfter, now) && m.fetcher.skipsHistory && m.cfg.Oldest > 0:
 		return "this replica cannot catch up, because its program does not support version 0, and its peers offer no snapshot of a supported version"
 	case m.problems.unserved.lasted(shortageAfter, now):
 		return "this replica cannot catch up, because its peers have compacted their logs and offer no snapshot that it can use"

@@ -129,3 +129,31 @@ func TestRequestsForAVersionEnd(t *testing.T) {
 		require.Equal(t, 7, requests)
 	}
 }
+
+// The operator is sent to the program's versions only if those keep the replica from block 1.
+func TestShortageNamesItsCause(t *testing.T) {
+	for name, test := range map[string]struct {
+		oldest   uint32
+		hasState bool
+		want     string
+	}{
+		"version 0 is dropped":    {oldest: 1, want: "does not support version 0"},
+		"version 0 is supported":  {want: "have compacted their logs"},
+		"the replica has a state": {oldest: 1, hasState: true, want: "have compacted their logs"},
+	} {
+		c := newVersionedCrew(t, func(cfg *transfer.Config) { cfg.Oldest = test.oldest })
+		lagging := c.list[3]
+		if test.hasState {
+			c.execute(interval, 3)
+		}
+		for _, h := range c.list[:3] {
+			lagging.Linked(h.id)
+			lagging.Take(h.id, &message.Holds{First: 8 * interval}, c.now)
+		}
+		require.Empty(t, lagging.Shortage(c.now), name)
+
+		c.settle(60 * second)
+
+		require.Contains(t, lagging.Shortage(c.now), test.want, name)
+	}
+}
