@@ -147,6 +147,7 @@ var tests = map[string]string{
 	"M588": "TestOverdueRequestsAddLittleBacklog",
 	"M617": "TestCongestionDelaysNoLaterPull",
 	"M618": "TestNoWaitForALatecomerBesideAMuteVoter",
+	"M629": "TestBackupKeepsItsBacklogUntilItIsExecuted",
 }
 
 // TestSeededBugs runs each trace with the seeded bugs that its header names, and requires the violation that the header
