@@ -88,3 +88,22 @@ func TestLossesDoNotMultiplyTheTimeout(t *testing.T) {
 
 	require.LessOrEqual(t, w.window.latency, 3*clock.Second)
 }
+
+// An idle client repeats its opening first. That is short and is not ordered, so it says nothing about the wait of the
+// request behind it (spec X2).
+func TestRepeatedOpeningKeepsTheLatestLatency(t *testing.T) {
+	const overloaded = 5 * clock.Second
+	for size, want := range map[int]clock.Duration{long: overloaded, 1: allowance} {
+		w := newOneThread(t)
+		w.window.latency = overloaded
+		w.wait(sessionIdle)
+
+		require.NoError(t, w.Submit(&Op{Data: make([]byte, size)}))
+		w.turn()
+		require.True(t, w.opener.resuming())
+		w.answer("")
+		w.turn()
+
+		require.Equal(t, want, w.window.latency, "%d bytes", size)
+	}
+}
