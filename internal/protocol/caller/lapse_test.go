@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 const (
@@ -89,21 +90,41 @@ func TestLossesDoNotMultiplyTheTimeout(t *testing.T) {
 	require.LessOrEqual(t, w.window.latency, 3*clock.Second)
 }
 
-// An idle client repeats its opening first. That is short and is not ordered, so it says nothing about the wait of the
-// request behind it (spec X2).
-func TestRepeatedOpeningKeepsTheLatestLatency(t *testing.T) {
+// An idle client repeats its opening first. If the session still exists, that opening is not ordered, and says nothing about
+// the wait of the request behind it (spec X2).
+func TestLatestLatencyAfterARepeatedOpening(t *testing.T) {
 	const overloaded = 5 * clock.Second
-	for size, want := range map[int]clock.Duration{long: overloaded, 1: allowance} {
+	for name, test := range map[string]struct {
+		size    int
+		session message.Seq
+		want    clock.Duration
+	}{
+		"a long request":     {long, 1, overloaded},
+		"a short request":    {1, 1, allowance},
+		"an evicted session": {long, 2, ms},
+	} {
 		w := newOneThread(t)
 		w.window.latency = overloaded
 		w.wait(sessionIdle)
 
-		require.NoError(t, w.Submit(&Op{Data: make([]byte, size)}))
-		w.turn()
-		require.True(t, w.opener.resuming())
-		w.answer("")
+		require.NoError(t, w.Submit(&Op{Data: make([]byte, test.size)}))
+		w.wait(ms)
+		w.answerIn(test.session, "")
 		w.turn()
 
-		require.Equal(t, want, w.window.latency, "%d bytes", size)
+		require.Equal(t, test.want, w.window.latency, name)
 	}
+}
+
+// Answers that give no sample, such as rejections, do not keep the latency of an outage alive (spec X2).
+func TestLatestLatencyLapsesWithoutSamples(t *testing.T) {
+	w := newOneThread(t)
+	w.window.latency = longOutage
+	w.wait(2 * longOutage)
+	w.unanswered = w.now
+
+	require.NoError(t, w.Submit(&Op{}))
+	w.turn()
+
+	require.Equal(t, allowance, w.window.latency)
 }

@@ -15,6 +15,7 @@ type window struct {
 	queueing  clock.Duration // the allowed time
 	base      clock.Duration // the latency without this client's own queue; 0 before the first answer
 	latency   clock.Duration // of the latest answer
+	measured  clock.Instant  // when that answer came
 	former    clock.Duration // the latency when the primary last changed
 	stale     uint64         // calls up to this launch have waited for a view change
 	staleTo   clock.Instant  // when that wait ended
@@ -71,7 +72,7 @@ func (w *window) noteLatency(x *Call, now clock.Instant) {
 	if w.excess(w.latency) > 0 && w.excess(now.Sub(x.lastSent)) == 0 {
 		latency = min(latency, w.latency)
 	}
-	w.latency = latency
+	w.latency, w.measured = latency, now
 }
 
 // growth returns the largest factor by which one answer raises the window. Soon after a late answer, it doubles in the
@@ -89,9 +90,9 @@ func (w *window) memory(bytes int) clock.Duration {
 	return w.latency + windowLifetime + 2*slowTransfer(bytes)
 }
 
-// resume forgets the latest latency before a request of some size, if the client has been idle for long enough.
-func (w *window) resume(idle clock.Duration, bytes int) {
-	if idle > w.memory(bytes) {
+// resume forgets the latest latency before a request of some size, if it is old enough.
+func (w *window) resume(bytes int, now clock.Instant) {
+	if now.Sub(w.measured) > w.memory(bytes) {
 		w.latency = min(w.latency, w.queueing)
 	}
 }
