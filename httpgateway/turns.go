@@ -41,7 +41,8 @@ func (t turns) take(ctx context.Context, bytes int) (end func()) {
 	}
 }
 
-// sendInTurn is send for about so many bytes of events. A stream that has ended sends none, so its reader sees no gap.
+// sendInTurn is send for about so many bytes of events. Once ctx has ended, it skips this write and all later ones, so the
+// reader can resume from its last id.
 func (s *stream) sendInTurn(ctx context.Context, bytes int, write func()) {
 	end := s.turns.take(ctx, bytes)
 	defer end()
