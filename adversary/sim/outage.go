@@ -35,7 +35,17 @@ func (s Scenario) recovery() clock.Duration {
 		return 0
 	}
 	gone := clock.Duration(len(s.Gone()))
-	return gone*s.onSlowestClock(s.Cap) + s.lateCrashes() + s.grace() + s.decisionsTime() + gone*s.retries()*caller.RetryMin*5/4
+	return gone*s.onSlowestClock(s.Cap) + s.lateCrashes() + s.grace() + s.decisionsTime() + gone*s.clientTimeouts()
+}
+
+// clientTimeouts returns how long clients wait for one unavailable replica. A long request may be in the queue of a
+// narrow link, so its client gives a silent primary the longest timeout (spec X2).
+func (s *Scenario) clientTimeouts() clock.Duration {
+	sum := s.retries() * caller.RetryMin
+	if s.OpSize > 0 && !s.Wide {
+		sum += retryMax - caller.RetryMin
+	}
+	return sum * 5 / 4 // with jitter
 }
 
 // lateCrashes returns the total delay caused by crashes that may occur after the outage, because an event triggers them
