@@ -96,7 +96,9 @@ test("new operations wait for all saved envelopes, even after an outage, and get
     held.pop()?.succeed();
   }
   await next;
-  assert.ok(nonces[0] && nonces[0] >= future + 40n);
+  const lanes = 250n;
+  assert.equal(nonces.length, 1);
+  assert.ok(nonces[0] && nonces[0] >= future + 40n && nonces[0] < future + 40n + lanes);
 });
 
 for (const origin of ["new", "saved"]) {
