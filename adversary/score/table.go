@@ -32,9 +32,8 @@ var Goals = []Goal{
 }
 
 // shortGoals are the goals for the budget of 'make score-full'. They lie a little below what that search finds, so that
-// it fails when the search gets worse. Class E has none, because a short search must find all easy bugs too.
+// it fails when the search gets worse. The other classes have none, because a short search meets their full goals.
 var shortGoals = []Goal{
-	{bug.Medium, 90, Budget{CPU: 30 * time.Second}},
 	{bug.Directed, 70, Budget{CPU: 30 * time.Second}},
 }
 

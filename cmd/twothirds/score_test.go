@@ -67,7 +67,7 @@ func TestScoreIsJudgedByTheTimeSearched(t *testing.T) {
 	require.NoError(t, verdict(bug.Directed, 70, short))
 	require.ErrorContains(t, verdict(bug.Directed, 69, short), "70 % in 30s")
 	require.ErrorContains(t, verdict(bug.Directed, 79, long), "80 % in 10m")
-	require.NoError(t, verdict(bug.Medium, 90, short))
-	require.ErrorContains(t, verdict(bug.Medium, 90, long), "95 % in 2000 runs")
+	require.NoError(t, verdict(bug.Medium, 95, short))
+	require.ErrorContains(t, verdict(bug.Medium, 90, short), "95 % in 2000 runs")
 	require.ErrorContains(t, verdict(bug.Easy, 90, short), "100 %")
 }
