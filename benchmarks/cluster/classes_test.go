@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
@@ -11,6 +12,19 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks/virtual"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
+
+// untilDeposed ends a primary's fault only after the others have replaced it. Timeouts follow the latency, so on a busy
+// host they outlast any short fault.
+type untilDeposed struct {
+	*cluster.Cluster
+
+	t *testing.T
+}
+
+func (c untilDeposed) Heal(i int) error {
+	assert.Eventually(c.t, func() bool { return c.Primary() != i }, 20*time.Second, 10*time.Millisecond)
+	return c.Cluster.Heal(i)
+}
 
 // A partitioned primary has the same outcome in simulated, single-process and multi-process runs. It is replaced, every
 // operation is executed once, and the replicas converge.
@@ -34,7 +48,8 @@ func TestOneVerdict(t *testing.T) {
 	for _, class := range []string{"B", "A"} {
 		t.Run(class, func(t *testing.T) {
 			t.Parallel()
-			r, err := benchmarks.Run(t.Context(), start(t, cluster.Config{Class: class}), load)
+			c := untilDeposed{start(t, cluster.Config{Class: class}), t}
+			r, err := benchmarks.Run(t.Context(), c, load)
 			verdict(t, class, r, err)
 		})
 	}
