@@ -116,6 +116,42 @@ func TestLatestLatencyAfterARepeatedOpening(t *testing.T) {
 	}
 }
 
+// A repeated opening that is slow has waited for a link, which the request behind it must cross too (spec X2).
+func TestSlowRepeatedOpeningRaisesTheLatency(t *testing.T) {
+	const slow = 3 * clock.Second
+	w := newOneThread(t)
+	w.wait(sessionIdle)
+
+	require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
+	w.wait(slow)
+	w.answer("")
+
+	require.Equal(t, slow, w.window.latency)
+}
+
+// A primary that answers just before each timeout looks like a link that a growing crowd shares. Only the size of the
+// request bounds the wait, unless RetryMax is set (spec X2).
+func TestGradualDelayIsBounded(t *testing.T) {
+	const size = 60 << 10
+	for retryMax, bound := range map[clock.Duration]clock.Duration{0: slowTransfer(size + requestHead), RetryMax: RetryMax} {
+		w := newOneThread(t, func(c *Config) { c.RetryMax, c.OpBytesMax = retryMax, 2*size })
+		var longest clock.Duration
+		for range 20 {
+			op := &Op{Data: make([]byte, size)}
+			require.NoError(t, w.Submit(op))
+			w.turn()
+			delay := op.Call().due.Sub(w.now) - ms
+			w.wait(delay)
+			require.False(t, op.Call().broadcast)
+			w.answer("done")
+			longest = max(longest, delay)
+		}
+
+		t.Logf("with RetryMax = %v, the longest wait is %v", retryMax, longest)
+		require.LessOrEqual(t, longest, bound)
+	}
+}
+
 // Answers that give no sample, such as rejections, do not keep the latency of an outage alive (spec X2).
 func TestLatestLatencyLapsesWithoutSamples(t *testing.T) {
 	w := newOneThread(t)
