@@ -35,6 +35,8 @@ var errRepeated = errors.New("the nonce of this envelope is used or too old, and
 // Decode returns the value or the Error in a result. It passes err on, so that it can wrap a call:
 //
 //	value, err := result.Decode(c.Do(ctx, op))
+//
+// The answer to a query is not a result, and needs no decoding.
 func Decode(result []byte, err error) ([]byte, error) {
 	switch {
 	case err != nil:

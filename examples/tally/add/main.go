@@ -27,7 +27,7 @@ func main() {
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	count, err := result.Decode(c.Do(ctx, []byte(name))) // c.Read would call query
+	count, err := result.Decode(c.Do(ctx, []byte(name))) // c.Read would call query, and needs no Decode
 	if err != nil {
 		log.Fatal(err)
 	}
