@@ -107,18 +107,19 @@ func (c *virtualCluster) start(ids ...int) {
 			Genesis: c.genesis, Self: message.ReplicaID(i), Key: h.key, Log: lastingLog{h.log}, Bootstrap: first && !lost, Learn: lost, Program: "virtual",
 			Application: h.store, Wall: h, Term: c.term, KeepBytes: c.keep, Logger: slog.New(cmp.Or(c.logs, slog.DiscardHandler)),
 			Connect: func(handler transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
-				return c.net.Join(h.key.Public(), transport.Config{Members: c.peers, Handler: c.delayed(handler), OnUp: up})
+				return c.net.Join(h.key.Public(), c.delayed(transport.Config{Members: c.peers, Handler: handler, OnUp: up}))
 			},
 		})
 		require.NoError(c.t, err)
 	}
 }
 
-// delayed returns a handler that passes frames to h in order, after the cluster's delay.
-func (c *virtualCluster) delayed(h transport.Handler) transport.Handler {
+// delayed has frames and new links reported after the cluster's delay. They share a queue, because a transport must not
+// call OnUp concurrently with the Handler.
+func (c *virtualCluster) delayed(cfg transport.Config) transport.Config {
 	delay := c.delay
 	if delay == 0 {
-		return h
+		return cfg
 	}
 	ended := c.t.Context().Done()
 	queue := make(chan func(), 1<<12)
@@ -132,16 +133,20 @@ func (c *virtualCluster) delayed(h transport.Handler) transport.Handler {
 			}
 		}
 	}()
-	return func(from transport.Peer, frame []byte) {
+	later := func(deliver func()) {
 		arrived := time.After(delay)
 		queue <- func() {
 			select {
 			case <-arrived:
-				h(from, frame)
+				deliver()
 			case <-ended:
 			}
 		}
 	}
+	handler, up := cfg.Handler, cfg.OnUp
+	cfg.Handler = func(from transport.Peer, frame []byte) { later(func() { handler(from, frame) }) }
+	cfg.OnUp = func(peer transport.Peer) { later(func() { up(peer) }) }
+	return cfg
 }
 
 func (c *virtualCluster) stop(ids ...int) {
