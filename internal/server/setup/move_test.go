@@ -36,8 +36,8 @@ func TestMovedWhileDown(t *testing.T) {
 		require.NoError(t, err)
 		return n
 	}
-	start := func(i int) {
-		r, err := read(i).Start(pbft.Config{Application: says("ok"), Logger: slog.New(slog.DiscardHandler)}, setup.Fields)
+	start := func(n *setup.Node) {
+		r, err := n.Start(pbft.Config{Application: says("ok"), Logger: slog.New(slog.DiscardHandler)}, setup.Fields)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, r.Close()) })
 	}
@@ -45,10 +45,11 @@ func TestMovedWhileDown(t *testing.T) {
 	require.NoError(t, err)
 	ports.Close()
 	moved, address := read(3), ports[0].Addr().String()
+	unaware := read(3) // before the others save the move in the epochs.toml that all share
 	change := &message.Change{From: moved.Epochs.Members().Digest(), To: moved.Epochs.Members().List()}
 	change.To[3].Address = address
 	for i := range 3 {
-		start(i)
+		start(read(i))
 		require.NoError(t, change.Sign(moved.Epochs.Cluster(), message.ReplicaID(i), read(i).Key))
 	}
 	key, err := setup.NewKey(filepath.Join(dir, "client"))
@@ -64,8 +65,8 @@ func TestMovedWhileDown(t *testing.T) {
 	setup.FetchAddress(moved, ctx)
 	require.Equal(t, address, moved.Address())
 
-	require.NotEqual(t, address, read(3).Address())
-	start(3)
+	require.NotEqual(t, address, unaware.Address())
+	start(unaware)
 	require.NoError(t, admin.Close()) // a key has only one link to each replica
 	require.NoError(t, read(3).Fetch(ctx, setup.Fetch{Key: key, Via: address}))
 }
