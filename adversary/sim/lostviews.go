@@ -15,8 +15,9 @@ import (
 // That number is bounded in each epoch. Let B be the time that a view change and a transfer take. A correct primary
 // keeps its view once timeouts are at least 2B, and 2B is below the cap (spec M3, Lemma 11). One view change may
 // already be in progress. After the first f, each view that is lost to a short timeout doubles the timeout (T3), up to
-// the cap. A view whose primary some replica lists does not count (V10). If the primary or the quorum lacks a
-// snapshot, no timeout can save a view. The bound is then on the time that the snapshot takes (see lag).
+// the cap. A view whose primary some replica lists does not count (V10), and neither does one of a stuck epoch (G9). Nor
+// does the view of a primary that needs a snapshot while a Byzantine source can delay that for its whole turn (C7).
+// Those waits have a bound of their own (see lag).
 //
 // A calm run has no faults, and so little load that the oldest request is decided within the minimum timeout. In a calm
 // run no correct primary may lose its view.
@@ -115,7 +116,7 @@ func (o *oracle) onViewLeft(h *host, old, w message.View) {
 	if l.allowed < 0 || e.fullTerms[old] || world.elapsed() < l.countFrom || h.lost || primary.faulty || primary.lost || e.lostViews[old] {
 		return
 	}
-	if world.sc.lists(primary.id) || l.allowed > 0 && (primary.needsSnapshot() || world.quorumAwaitsSnapshot()) {
+	if world.sc.lists(primary.id) || l.allowed > 0 && len(world.sc.Byzantine) > 0 && primary.needsSnapshot() {
 		return
 	}
 	for _, x := range world.hosts {
@@ -123,10 +124,21 @@ func (o *oracle) onViewLeft(h *host, old, w message.View) {
 			return
 		}
 	}
+	if world.stuck(e) {
+		return
+	}
 	e.lostViews[old] = true
 	if len(e.lostViews) > l.allowed {
 		world.fail("I13", fmt.Sprintf("replica %d leaves view %d for view %d, so correct primaries have lost %d views on a healthy network", h.at, old, w, len(e.lostViews)))
 	}
+}
+
+// stuck reports whether an epoch lacks a quorum of correct voters, because some need a snapshot to reach its root. They
+// may have to wait for a trial, and no primary can decide a block meanwhile (spec G9).
+func (w *World) stuck(e *epochModel) bool {
+	correct := e.powerIf(func(r int) bool { return w.hosts[r].available() })
+	waiting := e.powerIf(func(r int) bool { return w.hosts[r].app.seq < e.root.Seq && w.hosts[r].needsSnapshot() })
+	return waiting > 0 && correct-waiting < e.quorum()
 }
 
 // endedTerm reports whether the replica has just left a view at the end of its term. checkLeave verifies that reason.

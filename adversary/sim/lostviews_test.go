@@ -37,26 +37,43 @@ func TestLossesAreCounted(t *testing.T) {
 	require.Equal(t, "I13", w.failure.Oracle)
 }
 
-// A replica that needs a snapshot explains the loss of its own view, and of the others only if the quorum needs it.
-func TestViewsThatWaitForASnapshot(t *testing.T) {
+// Only a Byzantine source excuses a primary that waits for a snapshot (spec C7).
+func TestLatecomerLosesItsViews(t *testing.T) {
 	w := still()
 	w.sc.Keep = 1
 	w.now = w.now.Add(w.sc.Heal + settleTime)
-	for _, r := range []int{0, 1, 3} {
-		w.hosts[r].app.seq = 8
-	}
+	w.hosts[0].app.seq = 8
 	w.hosts[0].states.holds.First = 2
 	lost := w.oracle.epochs[0].lostViews
 
-	w.oracle.onViewLeft(w.hosts[1], 0, 1)
-	require.Empty(t, lost, "the quorum needs replica 2")
+	w.oracle.onViewLeft(w.hosts[1], 2, 3)
+	require.Empty(t, lost)
+
+	w.sc.Byzantine = nil
+	w.oracle.onViewLeft(w.hosts[1], 2, 3)
+	require.Len(t, lost, 1)
+}
+
+// An epoch is stuck only while it needs a voter that cannot reach its root without a snapshot (spec G9).
+func TestStuckEpoch(t *testing.T) {
+	w := still()
+	w.sc.Keep = 1
+	e := w.oracle.epochs[0]
+	e.root.Seq = 8
+	for _, r := range []int{0, 1, 3} {
+		w.hosts[r].app.seq = 8
+	}
+	require.False(t, w.stuck(e), "replica 2 can pull the blocks")
+
+	w.hosts[0].states.holds.First = 2
+	require.True(t, w.stuck(e))
 
 	w.hosts[3].faulty = false
-	w.oracle.onViewLeft(w.hosts[1], 2, 3)
-	require.Empty(t, lost, "replica 2 leads")
+	require.False(t, w.stuck(e), "the others are a quorum")
 
-	w.oracle.onViewLeft(w.hosts[1], 0, 1)
-	require.Len(t, lost, 1)
+	w.hosts[3].faulty = true
+	e.root.Seq = 0
+	require.False(t, w.stuck(e), "replica 2 has reached the root")
 }
 
 // Lightly loaded runs without faults lose no view.
