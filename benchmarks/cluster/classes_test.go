@@ -13,8 +13,8 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
-// untilDeposed ends a primary's fault only after the others have replaced it. Timeouts follow the latency, so on a busy
-// host they outlast any short fault.
+// untilDeposed ends a primary's fault only after the others have replaced it. On a busy host, a fault can begin so
+// late that its planned end comes before any timeout.
 type untilDeposed struct {
 	*cluster.Cluster
 
