@@ -118,15 +118,29 @@ func TestLatestLatencyAfterARepeatedOpening(t *testing.T) {
 
 // A repeated opening that is slow has waited for a link, which the request behind it must cross too (spec X2).
 func TestSlowRepeatedOpeningRaisesTheLatency(t *testing.T) {
-	const slow = 3 * clock.Second
-	w := newOneThread(t)
-	w.wait(sessionIdle)
+	const slow = 15 * clock.Second
+	longer := window{latency: 20 * clock.Second}
+	for name, test := range map[string]struct{ latency, idle clock.Duration }{
+		"a short latency":                    {ms, sessionIdle},
+		"a latency above the allowance":      {allowance + ms, sessionIdle},
+		"a longer one that lapses meanwhile": {longer.latency, longer.memory(long) - slow/2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newOneThread(t)
+			w.window.latency = test.latency
+			w.wait(test.idle)
 
-	require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
-	w.wait(slow)
-	w.answer("")
+			require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
+			sent := w.now
+			w.wait(slow)
+			w.now = w.opener.call.due // The answer follows a repetition by chance.
+			w.turn()
+			w.answer("")
+			w.turn()
 
-	require.Equal(t, slow, w.window.latency)
+			require.Equal(t, w.now.Sub(sent), w.window.latency)
+		})
+	}
 }
 
 // A primary that answers just before each timeout looks like a link that a growing crowd shares. Only the size of the
