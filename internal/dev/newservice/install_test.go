@@ -143,9 +143,15 @@ func TestInstallFromGit(t *testing.T) {
 	t.Setenv("GOFLAGS", env[2]+" -modcacherw")
 	t.Setenv("GOMODCACHE", filepath.Join(scratch, "modules"))
 
-	shell(t, dir, strings.ReplaceAll(codeBlock(t, "docs/tutorial.md", "sh", "insteadOf"), "https://git.example.com/twothirds.git", `"file://$REPO"`))
+	fromURL := strings.ReplaceAll(codeBlock(t, "docs/tutorial.md", "sh", "insteadOf"), "https://git.example.com/twothirds.git", `"file://$REPO"`)
+	shell(t, dir, fromURL)
 	require.Regexp(t, `^v0\.0\.0-\d{14}-`, shell(t, dir, "go list -m -f '{{.Version}}' github.com/twothirds-bft/twothirds"))
 	shell(t, dir, "go list -deps . ./add tool") // every import resolves; TestNewServiceRuns compiles them
+
+	// A service from make new has used the clone, and must no longer do so.
+	shell(t, dir, `go mod edit -replace github.com/twothirds-bft/twothirds="$ROOT"`)
+	shell(t, dir, strings.ReplaceAll(fromURL, "go mod init tickets\n", ""))
+	require.Contains(t, shell(t, dir, "go list -m -f '{{.Dir}}' github.com/twothirds-bft/twothirds"), scratch)
 
 	const pebbleSource = `github.com/cockroachdb/pebble\S* [^/ ]+ h1:`
 	require.Regexp(t, pebbleSource, shell(t, dir, "cat go.sum"))
