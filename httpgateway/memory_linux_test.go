@@ -60,6 +60,8 @@ func TestPeakMemory(t *testing.T) {
 }
 
 // fillLimits adds one kind of caller after another until all limits are reached at once, and then keeps up the load.
+// Each caller hangs up after attemptTime, so the limits are never reached on a host that is too busy to connect all
+// callers in that time.
 func (p *process) fillLimits() {
 	// JSON takes six bytes for each of these, so the sockets' buffers cannot absorb a response.
 	long := strings.Repeat("\x00", 63<<10)
