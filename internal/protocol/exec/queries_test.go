@@ -51,3 +51,21 @@ func TestWhichOrderedReadsAreServed(t *testing.T) {
 		require.Len(t, r.replies, c.want, name)
 	}
 }
+
+// Ordered queries hold up the next block, so those of a client that has no time left get empty answers (spec Q4).
+func TestOrderedQueriesGetOnlyTheirClientsTime(t *testing.T) {
+	r := opened(t, func(cfg *exec.Config) {
+		cfg.App.OrderQueries = true
+		cfg.TimeQueries = func(_ int, client message.PublicKey, evaluate func(more func() bool)) {
+			evaluate(func() bool { return client != alice })
+		}
+	})
+	r.app.state = []byte("a")
+
+	r.execute(query(alice, 1), query(bob, 1))
+
+	answer := message.AppendAnswer(nil, message.AnswerOK, []byte("a"))
+	require.Len(t, r.replies, 2)
+	require.Equal(t, message.AppendParts(nil, [][]byte{nil}), r.replies[0].Result)
+	require.Equal(t, message.AppendParts(nil, [][]byte{answer}), r.replies[1].Result)
+}
