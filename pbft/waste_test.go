@@ -17,7 +17,7 @@ import (
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
-// wasteFrames is the length of a flood. Each frame has 256 signatures.
+// wasteFrames is the length of a flood that nothing pauses. Each frame has 256 signatures.
 const wasteFrames = 130
 
 // waster floods replica 1 of a cluster in which clients sign, as member 3 or as a client.
@@ -27,7 +27,8 @@ type waster struct {
 	build  func([]message.Request) message.Message
 }
 
-// flood returns how many of its frames the replica has verified within a second.
+// flood returns how many of its frames the replica has verified within a second. It sends a frame only after the previous
+// one is verified. With a backlog, the count would depend on how far the scheduler lets the reader run ahead of the loop.
 func (w waster) flood(t *testing.T, c *cluster) int {
 	c.genesis.Unsigned, c.genesis.Level = false, message.NewestLevel()
 	for i := range 3 {
@@ -46,16 +47,28 @@ func (w waster) flood(t *testing.T, c *cluster) int {
 	time.Sleep(2 * time.Second)
 
 	before := c.reps[1].Status().Checked
-	for i := range uint64(wasteFrames) {
-		r := message.Request{Client: w.key.Public(), Session: message.SessionID{Seq: 1, Pos: 99}, Number: i + 1, Op: []byte("waste")}
-		require.NoError(t, w.door.SignRequest(w.key, &r))
-		data, err := wire.Append(nil, w.build(slices.Repeat([]message.Request{r}, 256)))
-		require.NoError(t, err)
-		link.Send(c.keys[1].Public(), transport.Frame{Class: transport.Bulk, Data: data})
+	verified := func() int {
+		synctest.Wait()
+		return int(c.reps[1].Status().Checked-before) / 256
+	}
+	sent := 0
+	for range wasteFrames {
+		if verified() == sent {
+			sent++
+			link.Send(c.keys[1].Public(), w.frame(t, uint64(sent)))
+		}
 		time.Sleep(time.Second / wasteFrames)
 	}
-	synctest.Wait()
-	return int(c.reps[1].Status().Checked-before) / 256
+	return verified()
+}
+
+// frame returns the copies of the request with that number.
+func (w waster) frame(t *testing.T, number uint64) transport.Frame {
+	r := message.Request{Client: w.key.Public(), Session: message.SessionID{Seq: 1, Pos: 99}, Number: number, Op: []byte("waste")}
+	require.NoError(t, w.door.SignRequest(w.key, &r))
+	data, err := wire.Append(nil, w.build(slices.Repeat([]message.Request{r}, 256)))
+	require.NoError(t, err)
+	return transport.Frame{Class: transport.Bulk, Data: data}
 }
 
 func asRequests(list []message.Request) message.Message { return &message.Requests{List: list} }
@@ -80,13 +93,13 @@ func TestWastePausesItsLink(t *testing.T) {
 	}{
 		"member forges":          {waster{member: true, build: withForgery}, 24},
 		"member sends bodies":    {waster{member: true, build: asBody}, 24},
-		"member without session": {waster{member: true, build: asRequests}, 88},
-		"client forges":          {waster{build: withForgery}, 24},
+		"member without session": {waster{member: true, build: asRequests}, 87},
+		"client forges":          {waster{build: withForgery}, 23},
 		"client without session": {waster{build: asRequests}, 24},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
-				require.InDelta(t, test.verified, test.flood(t, c), 3)
+				require.InDelta(t, test.verified, test.flood(t, c), 1) // the reader may take one frame before the loop charges the last
 
 				c.submit(1, "after")
 				m := measure.OfReplica(c.reps[1])

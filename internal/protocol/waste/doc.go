@@ -42,6 +42,9 @@
 // Credit does not pay for what no correct member sends. That is a frame whose signatures were verified and that was then
 // refused, an invalid body, or a body of another member's view.
 //
+// Only the protocol loop learns whether valid requests are admitted. Until it has charged for them, their reader goes on
+// with the next frames. Those are charged too, so the pause begins later and lasts longer.
+//
 // # Free frames of members (members.go, ledger.go)
 //
 // A member pays for every frame except these, which are useful, or which this replica cannot judge:
