@@ -9,14 +9,14 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// bulkBlock returns a block whose 32,768 operations alone exceed the largest backlog.
+// bulkBlock returns a block of 31,744 operations and 636 KiB. Only their sum exceeds the largest backlog of 32,000.
 func (r *lone) bulkBlock(parent block) block {
 	bundle := r.script.operation("a", message.SessionID{Seq: 1}, 1)
 	bundle.Type = message.RequestBundle
-	bundle.Op = message.AppendBundle(nil, make([][]byte, message.BundleMax))
+	bundle.Op = message.AppendBundle(nil, slices.Repeat([][]byte{make([]byte, 16)}, message.BundleMax))
 	require.NoError(r.t, r.w.door.SignRequest(r.w.names.signers[bundle.Client], &bundle))
 	body := r.block(0, parent, "bulk").body
-	requests := slices.Repeat([]message.Request{bundle}, 128)
+	requests := slices.Repeat([]message.Request{bundle}, 124)
 	body.Raw = message.AppendBatch(nil, requests)
 	body.Header.SetPayload(body.Raw)
 	r.w.names.learn(parent.Chain, &body.Header, requests)
