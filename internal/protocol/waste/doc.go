@@ -43,7 +43,7 @@
 // refused, an invalid body, or a body of another member's view.
 //
 // Only the protocol loop learns whether valid requests are admitted. Until it has charged for them, their reader goes on
-// with the next frames. Those are charged too, so the pause begins later and lasts longer.
+// with the next frames. Those are charged too, so the pause begins later and lasts longer, up to its limit of ten seconds.
 //
 // # Free frames of members (members.go, ledger.go)
 //
