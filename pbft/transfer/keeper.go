@@ -53,12 +53,13 @@ type Own struct {
 type localSnapshot struct {
 	Own
 
-	length   uint64             // of the log when it was begun; an estimate if an earlier process made it
-	complete bool               // written and read back
-	extra    bool               // made outside the schedule: on request, or for a restart (spec C8)
-	foreign  bool               // it may have been downloaded, and this replica's state need not descend from it (spec G9)
-	signed   bool               // this replica's vote of the current epoch was passed to the caller, or none is due
-	votes    []message.Snapshot // the first vote of each member in the current epoch
+	length    uint64             // of the log when it was begun; an estimate if an earlier process made it
+	complete  bool               // written and read back
+	extra     bool               // made outside the schedule: on request, or for a restart (spec C8)
+	requested bool               // scheduled, and also asked for (spec C8)
+	foreign   bool               // it may have been downloaded, and this replica's state need not descend from it (spec G9)
+	signed    bool               // this replica's vote of the current epoch was passed to the caller, or none is due
+	votes     []message.Snapshot // the first vote of each member in the current epoch
 }
 
 // Keeper schedules snapshots, and decides which of them and how much of the log are retained (spec C3, C5). It counts
@@ -246,7 +247,7 @@ func (k *Keeper) Failed(seq message.Seq) {
 
 // removeObsolete removes snapshots. It keeps the newest two certified ones, since others may be fetching the older one.
 // Above them it keeps the newest scheduled one, the newest scheduled one up to the stable checkpoint, with which a
-// restart can begin, the newest extra one, and one that is being written.
+// restart can begin, the newest one that is extra or requested, and one that is being written.
 func (k *Keeper) removeObsolete() {
 	certified, complete, begins, extra := 0, 0, false, false
 	for i := len(k.list) - 1; i >= 0; i-- {
@@ -258,9 +259,10 @@ func (k *Keeper) removeObsolete() {
 		case s.complete && s.extra:
 			keep, extra = certified == 0 && !extra, true
 		case s.complete:
-			keep = certified == 0 && (complete == 0 || !begins && s.Seq <= k.stable)
+			keep = certified == 0 && (complete == 0 || !begins && s.Seq <= k.stable || !extra && s.requested)
 			complete++
 			begins = begins || s.Seq <= k.stable
+			extra = extra || s.requested
 		}
 		if !keep {
 			k.list = slices.Delete(k.list, i, i+1)

@@ -200,7 +200,11 @@ func (m *Machine) Executed(at Mark) (begin bool) {
 	}
 	m.fetcher.Executed()
 	m.problems.unserved = condition{} // some member has the blocks
-	return m.makes() && m.keeper.Checkpoint(at) || m.requested(at.Seq) && m.keeper.begin(at.Seq, true)
+	if m.makes() && m.keeper.Checkpoint(at) {
+		m.keeper.newest().requested = m.requested(at.Seq)
+		return true
+	}
+	return m.requested(at.Seq) && m.keeper.begin(at.Seq, true)
 }
 
 // makes reports whether this replica is configured to make snapshots.

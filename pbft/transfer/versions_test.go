@@ -56,6 +56,49 @@ func TestEachVersionGetsASnapshot(t *testing.T) {
 	}
 }
 
+// newEagerCrew returns four linked replicas that keep their whole logs, and schedule a snapshot at every checkpoint.
+func newEagerCrew(t *testing.T) *crew {
+	c := newCrew(t, 4, 0)
+	for _, h := range c.list {
+		keeper := transfer.KeeperConfig{Members: c.members, Self: h.id, Interval: interval, Every: 1, Least: 1}
+		h.Machine = transfer.NewMachine(transfer.Config{KeeperConfig: keeper, Newest: 1, Versioned: true}, nil, nil, 0)
+		h.Stable(0)
+	}
+	c.link(0, 1, 2, 3)
+	return c
+}
+
+// A requested snapshot waits for its votes, even if the schedule has chosen it and the next two as well (spec C5).
+func TestScheduleDoesNotDisplaceARequestedSnapshot(t *testing.T) {
+	c := newEagerCrew(t)
+
+	c.begin(1, 0, 0, 1, 2, 3)
+	c.settle(60 * second)
+
+	for _, h := range c.list {
+		require.Equal(t, map[message.Seq]bool{interval: true}, h.stored)
+		require.Zero(t, h.Output(c.now).Fill)
+	}
+}
+
+// A member that asks for one scheduled snapshot after another holds only the last of them on the disk (spec C5).
+func TestRequestsKeepOneScheduledSnapshot(t *testing.T) {
+	c := newEagerCrew(t)
+	victim, faulty := c.list[0], c.list[3]
+	faulty.SetVersion(1)
+	request := faulty.Output(c.now).Send[0].Msg.(*message.FetchState)
+
+	for seq := message.Seq(interval); seq <= 8*interval; seq += interval {
+		c.now = c.now.Add(1000 * second) // longer than each gap between honoured requests
+		victim.Take(faulty.id, &message.FetchState{Seq: seq, Root: request.Root}, c.now)
+		c.execute(seq, 0)
+	}
+	c.execute(9*interval, 0)
+	c.execute(10*interval, 0)
+
+	require.Equal(t, map[message.Seq]bool{8 * interval: true, 10 * interval: true}, victim.here)
+}
+
 // A replica without a state prefers a snapshot, but waits for none that only a faulty member may have (spec C7).
 func TestSnapshotInPlaceOfBlock1(t *testing.T) {
 	for name, test := range map[string]struct {
