@@ -200,11 +200,17 @@ func (m *Machine) Executed(at Mark) (begin bool) {
 	}
 	m.fetcher.Executed()
 	m.problems.unserved = condition{} // some member has the blocks
-	if m.makes() && m.keeper.Checkpoint(at) {
+	if m.schedules(at.Seq) && m.keeper.Checkpoint(at) {
 		m.keeper.newest().requested = m.requested(at.Seq)
 		return true
 	}
 	return m.requested(at.Seq) && m.keeper.begin(at.Seq, true)
+}
+
+// schedules reports whether the schedule applies at a checkpoint. Without compaction it does not adapt to slow writes, so it
+// waits for this replica's own request, which a snapshot that is still being written would make it miss (spec C8).
+func (m *Machine) schedules(seq message.Seq) bool {
+	return m.cfg.KeepBytes > 0 || m.cfg.Every > 0 && m.repair.seq <= seq
 }
 
 // makes reports whether this replica is configured to make snapshots.

@@ -81,6 +81,21 @@ func TestScheduleDoesNotDisplaceARequestedSnapshot(t *testing.T) {
 	}
 }
 
+// A replica that is still writing a scheduled snapshot would miss the one that it has asked for (spec C8).
+func TestScheduleWaitsForOwnRequest(t *testing.T) {
+	c := newEagerCrew(t)
+	h := c.list[0]
+	block := c.begin(1, 0, 0) // the others execute nothing, so this request gets no votes
+	c.settle(11 * second)
+	requested := h.Output(c.now).Fill - 2*interval
+	require.Greater(t, requested, block+interval)
+
+	for seq := block + interval; seq <= requested; seq += interval {
+		begins := h.Executed(transfer.Mark{Seq: seq, Bytes: uint64(seq) << 16})
+		require.Equal(t, seq == requested, begins, "block %d", seq)
+	}
+}
+
 // A member that asks for one scheduled snapshot after another holds only the last of them on the disk (spec C5).
 func TestRequestsKeepOneScheduledSnapshot(t *testing.T) {
 	c := newEagerCrew(t)
