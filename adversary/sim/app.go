@@ -158,6 +158,9 @@ func (a intercepted) Execute(b *pbft.Block) [][]byte {
 			x.lastOps = append(x.lastOps, op.Op)
 		}
 	}
+	if x.host.core != nil && len(x.lastOps) > 0 { // the replica has started, and not all operations were postponed
+		x.host.flipDueBit(b.Seq, true)
+	}
 	return x.withMistake(x.withFlip(results))
 }
 

@@ -132,8 +132,8 @@ func (o *oracle) givesEvents(s message.Seq, generation uint64, topic message.Top
 		return bytes.Equal(answer, reads.Encode(have.Encode(), nil))
 	}
 	refused := answer[0] == byte(message.AnswerFailed)
-	r, _ := reads.ParseRange(query)
-	if r.Generation != generation || r.After < have.Removed || r.Last > last {
+	r, ok := reads.ParseRange(query) // a repeated READ has an empty query for each read that has ended
+	if !ok || r.Generation != generation || r.After < have.Removed || r.Last > last {
 		return refused
 	}
 	var list []message.Event

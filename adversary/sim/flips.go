@@ -7,7 +7,6 @@ import (
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // Flip is a bit flip in the memory of an application. Every block that the replica executes from time At on has a wrong
@@ -20,23 +19,17 @@ type Flip struct {
 	Result  bool           `toml:"result,omitempty,omitzero"` // only the results of the next block with operations are wrong, and the state stays right (spec C9)
 }
 
-// flipDueBit injects a Flip that is due before a block is executed.
-func (h *host) flipDueBit(b *core.Decided) {
+// flipDueBit injects a Flip of a block's results, or one of the state, if that is due.
+func (h *host) flipDueBit(seq message.Seq, result bool) {
 	for i, f := range h.flips {
-		if h.w.elapsed() >= f.At && (!f.Result || h.executesOperation(b)) {
+		if h.w.elapsed() >= f.At && f.Result == result {
 			h.flips = append(h.flips[:i:i], h.flips[i+1:]...)
 			h.diverged = true
-			h.app.wrongFrom, h.app.wrongOnce = b.Point.Seq, f.Result
+			h.app.wrongFrom, h.app.wrongOnce = seq, f.Result
 			h.reportFault(stateDiffers)
 			return
 		}
 	}
-}
-
-// executesOperation reports whether the first request of a block is a new operation.
-func (h *host) executesOperation(b *core.Decided) bool {
-	list := b.Block.Payload.Requests
-	return len(list) > 0 && h.app.Table().Judge(&list[0]).Verdict == session.Execute
 }
 
 // stateDigest returns the application's digest after the last block, corrupted if a bit has flipped.

@@ -14,13 +14,20 @@ import (
 func (h *host) injectStateFaults() {
 	s, t := &h.states, h.w.elapsed()
 	if h.disk.takeDue(NoStates, t) {
-		s.stateFiles, s.lostFiles = stateFiles{}, true
-		h.reportFault(string(NoStates))
+		s.stateFiles = stateFiles{}
+		h.onStateLost(NoStates)
 	}
 	if list := s.certified(); len(list) > 1 && h.disk.takeDue(BadState, t) {
-		list[len(list)-1].damaged, s.lostFiles = true, true
-		h.reportFault(string(BadState))
+		list[len(list)-1].damaged = true
+		h.onStateLost(BadState)
 	}
+}
+
+// onStateLost notes a loss at startup. It may have destroyed a download, so the time for one begins again (I13).
+func (h *host) onStateLost(fault DiskFault) {
+	h.states.lostFiles = true
+	h.w.liveness.lags[h.at].downloading = 0
+	h.reportFault(string(fault))
 }
 
 // scrub injects the snapshot losses that a running replica discovers.
