@@ -251,7 +251,9 @@ func (c *simClient) onReply(from message.ReplicaID, view message.View, r *messag
 	}
 	c.reply = r
 	c.noteReply(from, r)
-	c.onView(c.index(from), view)
+	if r.Replica == from { // otherwise the client discards the whole frame
+		c.onView(c.index(from), view)
+	}
 	c.caller.Hear(c.index(from), &message.Replies{View: view, List: []message.Reply{*r}}, c.w.now)
 	c.recordOutcomes()
 	c.reply = nil
