@@ -47,19 +47,27 @@ type lagStamp struct {
 // replica may count half a timeout twice: once for an earlier block, and once for that one.
 type certainLag struct {
 	total    clock.Duration
+	counted  clock.Instant // total includes the time until then
 	awaited  message.Seq
 	since    clock.Instant
 	timeouts [2]clock.Duration // the longest while it awaited the previous block, and this one
 	longest  clock.Duration    // of all timeouts during which it has lagged
 }
 
-// count adds the part of the time between two turns that is certainly lag.
-func (l *certainLag) count(from, to clock.Instant) {
+// count adds the part of the time since its last call that is certainly lag.
+func (l *certainLag) count(now clock.Instant) {
 	timeout := max(l.timeouts[0], l.timeouts[1])
-	if late := min(to.Sub(from), to.Sub(l.since)-timeout); late > 0 {
+	if late := min(now.Sub(l.counted), now.Sub(l.since)-timeout); late > 0 && !l.since.IsZero() {
 		l.total += late
 		l.longest = max(l.longest, timeout)
 	}
+	l.counted = now
+}
+
+// stamp marks the beginning of a wait. The lag that ends in this turn, such as a pause, is no part of that wait.
+func (l *certainLag) stamp(now clock.Instant) lagStamp {
+	l.count(now)
+	return lagStamp{now, l.total}
 }
 
 func (l *certainLag) note(now clock.Instant, finished, decided message.Seq, timeout clock.Duration) {
@@ -79,7 +87,7 @@ func (x *received) noteTimed(h *host, m *message.Requests, direct bool) {
 	for i := range m.List {
 		k := keyOf(&m.List[i])
 		if _, known := n.timed[k]; !known && (direct || !h.w.isClient(k.client)) {
-			n.timed[k] = lagStamp{h.now(), n.lag.total}
+			n.timed[k] = n.lag.stamp(h.now())
 		}
 	}
 }
@@ -115,9 +123,7 @@ func (x *received) checkNeglect(o *oracle, h *host) string {
 	if n.counts {
 		n.waited += min(now.Sub(n.turnAt), x.term.floor/2)
 	}
-	if !n.turnAt.IsZero() {
-		n.lag.count(n.turnAt, now)
-	}
+	n.lag.count(now)
 	finished := min(h.reported(), x.epoch.high(x.state.Low.Seq, o.w.sc.Interval)-1)
 	n.lag.note(now, finished, max(s.Decided.Seq, x.weakDecidedNow(h)), timeout)
 	n.longest = max(n.longest, min(s.Waited, now.Sub(n.entered.at)))
@@ -154,7 +160,7 @@ func (x *received) enterNeglect(h *host, view message.Rank) {
 	}
 	n.abstains = sameEpoch && n.led
 	n.led = x.epoch.primary(view.View) == h.id
-	n.view, n.entered = view, lagStamp{h.now(), n.lag.total}
+	n.view, n.entered = view, n.lag.stamp(h.now())
 	n.longest, n.waited, n.counts, n.oldestFrom = 0, 0, false, h.now()
 }
 
