@@ -1,4 +1,4 @@
-// Package version says which release of twothirds a program was built from.
+// Package version says which releases of twothirds and of Go a program was built with.
 //
 // A release build sets the version and the commit with the linker:
 //

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/internal/version"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
@@ -25,6 +26,9 @@ func Advise(err error, r Replica) error {
 	}
 	if s.Dir != "" {
 		r.Dir, r.Durable = s.Dir, true
+	}
+	if s.Kind == Rewritten || errors.As(err, new(*core.DivergedError)) || errors.As(err, new(*core.NondeterministicError)) {
+		err = fmt.Errorf("%w. This program was built with %s", err, version.Go()) // another compiler can give other results
 	}
 	if r.HidesStore && !r.Durable && slices.Contains([]Kind{diverged, allDiverged, Rewritten, Unconfirmed}, s.Kind) {
 		err = fmt.Errorf("%w. The application hides its *state.Store, so a restart may have executed blocks twice on that database "+

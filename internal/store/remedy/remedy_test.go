@@ -11,6 +11,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/internal/version"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
@@ -52,6 +53,19 @@ func TestAdvise(t *testing.T) {
 		require.ErrorIs(t, err, c.err)
 		require.ErrorContains(t, err, c.want)
 	}
+}
+
+func TestDivergenceNamesTheReleaseOfGo(t *testing.T) {
+	for _, err := range []error{
+		new(core.DivergedError),
+		new(core.NondeterministicError),
+		Mark(new(core.DivergedError), Symptom{Kind: Unconfirmed}),
+		Mark(new(core.NondeterministicError), Symptom{Kind: OtherSnapshots}),
+		Mark(errors.New("another result"), Symptom{Kind: Rewritten}),
+	} {
+		require.ErrorContains(t, Advise(err, onMain), "built with "+version.Go())
+	}
+	require.NotContains(t, Advise(exec.ErrAhead, onMain).Error(), "built with")
 }
 
 func TestOtherErrorsAreUnchanged(t *testing.T) {

@@ -1,0 +1,48 @@
+package version
+
+import (
+	goversion "go/version"
+	"runtime"
+	"strings"
+)
+
+// experimentsMark precedes the settings of GOEXPERIMENT in the name of a release of Go.
+const experimentsMark = "-X:"
+
+// Go returns the release of Go that has built this program as one word, such as "go1.26.8". The settings of GOEXPERIMENT
+// follow if they are not the default, as in "go1.27.3-X:nojsonv2".
+func Go() string { return oneWord(runtime.Version()) }
+
+// oneWord removes the date or the vendor's name that some toolchains put between their release and the experiments.
+func oneWord(release string) string {
+	release, experiments, ok := strings.Cut(release, "X:")
+	name, _, _ := strings.Cut(strings.TrimSuffix(release, "-"), " ")
+	if !ok {
+		return name
+	}
+	return name + experimentsMark + experiments
+}
+
+// SameGo reports whether two results of Go have the same major release, such as 1.26, and the same experiments. Patch
+// releases do not count, because members install those for security at different times.
+func SameGo(a, b string) bool {
+	_, experimentsOfA, _ := strings.Cut(a, experimentsMark)
+	_, experimentsOfB, _ := strings.Cut(b, experimentsMark)
+	return goversion.Lang(a) == goversion.Lang(b) && experimentsOfA == experimentsOfB
+}
+
+// JoinGo returns a text of at most limit bytes that has the version of twothirds, and the release of Go as its last word.
+// A replica reports both in one field, because older clients cannot decode an answer that has another.
+func JoinGo(program, release string, limit int) string {
+	last := " " + release[:min(len(release), limit/2)]
+	return program[:min(len(program), limit-len(last))] + last
+}
+
+// SplitGo reverses JoinGo. The release is empty if the text names none, like that of release 0.8 of twothirds or older.
+func SplitGo(text string) (program, release string) {
+	i := strings.LastIndexByte(text, ' ')
+	if i < 0 || !goversion.IsValid(text[i+1:]) {
+		return text, ""
+	}
+	return text[:i], text[i+1:]
+}
