@@ -22,7 +22,9 @@ import "github.com/twothirds-bft/twothirds/state/internal/decode"
 // the field, and their texts never change, so rules may return them. Your own UnmarshalJSON method receives null, and
 // no names that differ only in case. It must refuse unknown names itself, and Decode replaces the text of its error.
 //
-// In edition 0, Decode has the results and errors of json.Unmarshal.
+// In edition 0, Decode has the results and errors of Go 1.26's json.Unmarshal, also in a program that a later compiler has
+// built. docs/editions.md lists three exceptions, and explains the build tag twothirds_stdjson, which selects the
+// compiler's json.Unmarshal instead.
 //
 // Decode panics, whatever the data, if a since tag is malformed, or is inside a type that has an UnmarshalJSON or
 // UnmarshalText method. In edition 0, it also panics if a later field takes the exact name of a present one, or is

@@ -37,7 +37,7 @@ var thirdParties = map[string]struct{ users, tests []string }{
 	"go.etcd.io/bbolt":                         {users: []string{"httpgateway"}},
 	"go.yaml.in/yaml/v3":                       {tests: []string{"cmd"}},
 	"golang.org/x/sys":                         {users: []string{"clock", "storage", "transport", "internal/server/interrupt", "internal/lab/harness"}},
-	"golang.org/x/text":                        {users: []string{"internal/lab/workload", "internal/server/history"}},
+	"golang.org/x/text":                        {users: []string{"internal/lab/workload", "internal/server/history", "state/internal/decode"}},
 	"gonum.org/v1/plot":                        {users: []string{"benchmarks/report"}},
 	"google.golang.org/protobuf":               {users: []string{"internal/server/setup"}},
 	"lukechampine.com/blake3":                  {users: []string{"internal/base/longhash", "internal/store/statedb", "adversary"}},

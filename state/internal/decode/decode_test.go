@@ -139,24 +139,42 @@ func TestTagsThatCannotBeHonoured(t *testing.T) {
 }
 
 func BenchmarkDecode(b *testing.B) {
-	type command struct {
+	type bid struct {
 		Title  string `json:"title"`
 		Lot    uint64 `json:"lot"`
 		Amount uint64 `json:"amount"`
 		Limit  uint64 `json:"limit" since:"2"`
 	}
-	data := []byte(`{"lot":7,"amount":1000}`)
-	run := func(name string, decode func([]byte, any, uint32) error) {
-		b.Run(name, func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
-				if err := decode(data, new(command), 1); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
+	type invoice struct {
+		Customer string
+		Due      time.Time
+		Taxes    map[string]int64
+		Lines    []struct {
+			Text            string
+			Quantity, Cents int64
+		}
 	}
-	run("Unmarshal", func(data []byte, into any, _ uint32) error { return json.Unmarshal(data, into) })
-	run("Lenient", Lenient)
-	run("Strict", Strict)
+	const line = `{"Text":"A crate of \"Golden\" apples","Quantity":12,"Cents":1850}`
+	b.Run("bid", benchmarkDecode[bid](`{"lot":7,"amount":1000}`))
+	b.Run("invoice", benchmarkDecode[invoice](`{"Customer":"Orchard & Sons","Due":"2030-01-02T03:04:05Z",`+
+		`"Taxes":{"state":7,"city":2},"Lines":[`+strings.Repeat(line+",", 4)+line+`]}`))
+}
+
+func benchmarkDecode[T any](text string) func(*testing.B) {
+	data := []byte(text)
+	return func(b *testing.B) {
+		run := func(name string, decode func([]byte, any, uint32) error) {
+			b.Run(name, func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					if err := decode(data, new(T), 1); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+		run("Unmarshal", func(data []byte, into any, _ uint32) error { return json.Unmarshal(data, into) })
+		run("Lenient", Lenient)
+		run("Strict", Strict)
+	}
 }

@@ -27,10 +27,10 @@ func (f field) rank() int {
 	return 2*len(f.index) + 1
 }
 
-// fieldsOf returns the fields that encoding/json would find if t lacked those of later versions, in the order of their
-// declaration. Of several fields with one name, the least nested wins, and then a tagged one. A tie removes the name.
-func fieldsOf(t reflect.Type, version uint32, validName *regexp.Regexp) (fields []field) {
-	all := candidates(t, version, validName)
+// fieldsOf returns the fields that Go 1.26's encoding/json would find if t lacked those of later versions, in the order of
+// their declaration. Of several fields with one name, the least nested wins, and then a tagged one. A tie removes the name.
+func fieldsOf(t reflect.Type, version uint32, names naming) (fields []field) {
+	all := candidates(t, version, names)
 	for i, f := range all {
 		rival := func(other field) bool { return other.name == f.name && other.rank() <= f.rank() }
 		if !slices.ContainsFunc(all[:i], rival) && !slices.ContainsFunc(all[i+1:], rival) {
@@ -43,7 +43,7 @@ func fieldsOf(t reflect.Type, version uint32, validName *regexp.Regexp) (fields 
 
 // candidates lists the fields of t and its embedded structs, breadth first. As in encoding/json, a struct that is
 // embedded repeatedly contributes its own fields each time, but its embedded structs only once.
-func candidates(t reflect.Type, version uint32, validName *regexp.Regexp) (all []field) {
+func candidates(t reflect.Type, version uint32, names naming) (all []field) {
 	type embedding struct {
 		typ   reflect.Type
 		index []int
@@ -57,7 +57,7 @@ func candidates(t reflect.Type, version uint32, validName *regexp.Regexp) (all [
 			if since(member) > version || member.Tag.Get("json") == "-" || !member.IsExported() && !embedded {
 				continue
 			}
-			f := newField(member, parent.index, validName)
+			f := newField(member, parent.index, names)
 			if f.tagged || !embedded {
 				all = append(all, f)
 			} else if !expanded[parent.typ] {
@@ -69,16 +69,34 @@ func candidates(t reflect.Type, version uint32, validName *regexp.Regexp) (all [
 	return all
 }
 
-// strictName matches the names that Strict accepts in a tag. It takes all characters beyond ASCII for letters, because each
-// release of Unicode adds some.
-var strictName = regexp.MustCompile(`^[[:^ascii:][:alnum:] !#-&(-/:-@\[\]^_{-~]+$`)
+// A naming decides which names a json tag can give to a field.
+type naming int
 
-// lenientName matches the names that encoding/json accepts in a tag.
-var lenientName = regexp.MustCompile(`^[\pL\p{Nd} !#-&(-/:-@\[\]^_{-~]+$`)
+const (
+	// lenientName accepts the letters and digits of Unicode 15, and most of the punctuation of ASCII.
+	lenientName naming = iota
+	// strictName takes all characters beyond ASCII for letters, because each release of Unicode adds some.
+	strictName
+)
 
-func newField(member reflect.StructField, parent []int, validName *regexp.Regexp) field {
+var (
+	lenientPattern = regexp.MustCompile(`^[\pL\p{Nd} !#-&(-/:-@\[\]^_{-~]+$`)
+	strictPattern  = regexp.MustCompile(`^[[:^ascii:][:alnum:] !#-&(-/:-@\[\]^_{-~]+$`)
+)
+
+func (n naming) accepts(name string) bool {
+	if n == strictName {
+		return strictPattern.MatchString(name)
+	}
+	return lenientPattern.MatchString(name) && (stdJSON || !strings.ContainsFunc(name, isUnassigned))
+}
+
+func newField(member reflect.StructField, parent []int, names naming) field {
 	options := strings.Split(member.Tag.Get("json"), ",")
-	name := validName.FindString(options[0])
+	name := options[0]
+	if !names.accepts(name) {
+		name = ""
+	}
 	kind := pointee(member.Type).Kind()
 	scalar := kind <= reflect.Float64 || kind == reflect.String
 	return field{

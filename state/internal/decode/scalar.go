@@ -89,7 +89,7 @@ func wantSigned(bits int) *fault {
 	return refuse(fmt.Sprintf(wantInteger, -most-1, most))
 }
 
-func isNumber(token []byte) bool { return token[0] == '-' || '0' <= token[0] && token[0] <= '9' }
+func isNumber(token []byte) bool { return token[0] == '-' || isDigit(token[0]) }
 
 // setNumber sets a float or a json.Number.
 func setNumber(v reflect.Value, token []byte) *fault {

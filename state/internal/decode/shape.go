@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 	"reflect"
-	"regexp"
 	"slices"
 	"sync"
 )
@@ -24,10 +23,10 @@ type shape struct {
 
 // A plan has the shapes that are reachable from one type in one version. It is immutable once built.
 type plan struct {
-	root      *shape
-	shapes    map[reflect.Type]*shape
-	version   uint32
-	validName *regexp.Regexp
+	root    *shape
+	shapes  map[reflect.Type]*shape
+	version uint32
+	names   naming
 
 	hasLater     bool   // some field begins in a later version
 	hasInterface bool   // so a value may reach further types
@@ -35,20 +34,20 @@ type plan struct {
 }
 
 type planKey struct {
-	typ       reflect.Type
-	version   uint32
-	validName *regexp.Regexp
+	typ     reflect.Type
+	version uint32
+	names   naming
 }
 
 // plans is bounded by the program's types and versions.
 var plans sync.Map
 
-func planOf(t reflect.Type, version uint32, validName *regexp.Regexp) *plan {
-	key := planKey{t, version, validName}
+func planOf(t reflect.Type, version uint32, names naming) *plan {
+	key := planKey{t, version, names}
 	if cached, ok := plans.Load(key); ok {
 		return cached.(*plan)
 	}
-	p := &plan{shapes: make(map[reflect.Type]*shape), version: version, validName: validName}
+	p := &plan{shapes: make(map[reflect.Type]*shape), version: version, names: names}
 	p.hasLater = newestTag(t, nil, make(map[[2]reflect.Type]bool)) > version
 	p.root = p.shapeOf(t)
 	plans.Store(key, p)
@@ -79,8 +78,8 @@ func (p *plan) shapeOf(t reflect.Type) *shape {
 }
 
 func (p *plan) addFields(s *shape) {
-	s.fields = fieldsOf(s.typ, p.version, p.validName)
-	s.declared = fieldsOf(s.typ, math.MaxUint32, p.validName)
+	s.fields = fieldsOf(s.typ, p.version, p.names)
+	s.declared = fieldsOf(s.typ, math.MaxUint32, p.names)
 	for i, f := range s.fields {
 		s.fields[i].shape = p.shapeOf(s.typ.FieldByIndex(f.index).Type)
 		if !slices.ContainsFunc(s.declared, f.is) {

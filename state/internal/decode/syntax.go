@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"strconv"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -80,8 +81,8 @@ func cutEscape(data []byte) (code rune, rest []byte) {
 	return rune(n), data[6:]
 }
 
-// A cursor steps through data that json.Valid has accepted. It therefore checks nothing, and treats commas and colons
-// as white space.
+// A cursor steps through data that is known to be JSON. It therefore checks nothing, and treats commas and colons as
+// white space.
 type cursor struct {
 	data []byte
 	at   int
@@ -145,10 +146,38 @@ func (c *cursor) skip() {
 
 // unquote returns the contents of a valid string token, which may share its memory.
 func unquote(token []byte) []byte {
-	if bytes.IndexByte(token, '\\') < 0 {
-		return token[1 : len(token)-1]
+	rest := token[1 : len(token)-1]
+	i := bytes.IndexByte(rest, '\\')
+	if i < 0 {
+		return rest
 	}
-	var text string
-	_ = json.Unmarshal(token, &text) // It cannot fail on a valid string.
-	return []byte(text)
+	text := make([]byte, 0, len(rest))
+	for ; i >= 0; i = bytes.IndexByte(rest, '\\') {
+		text = append(text, rest[:i]...)
+		var r rune
+		r, rest = cutCharacter(rest[i:])
+		text = utf8.AppendRune(text, r)
+	}
+	return append(text, rest...)
+}
+
+// cutCharacter removes the escaped character with which data begins. An unpaired surrogate becomes U+FFFD.
+func cutCharacter(data []byte) (r rune, rest []byte) {
+	if i := strings.IndexByte("bfnrt", data[1]); i >= 0 {
+		return rune("\b\f\n\r\t"[i]), data[2:]
+	}
+	if data[1] != 'u' {
+		return rune(data[1]), data[2:]
+	}
+	first, rest := cutEscape(data)
+	if !utf16.IsSurrogate(first) {
+		return first, rest
+	}
+	if bytes.HasPrefix(rest, []byte(`\u`)) {
+		second, afterPair := cutEscape(rest)
+		if r := utf16.DecodeRune(first, second); r != utf8.RuneError {
+			return r, afterPair
+		}
+	}
+	return utf8.RuneError, rest
 }

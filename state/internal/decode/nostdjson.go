@@ -1,0 +1,6 @@
+//go:build !twothirds_stdjson
+
+package decode
+
+// stdJSON is explained in stdjson.go.
+const stdJSON = false
