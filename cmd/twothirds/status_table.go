@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"text/tabwriter"
@@ -13,15 +14,15 @@ func statusTable(view *overview.Overview) string {
 	var text strings.Builder
 	var remarks []string
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "ID\tADDRESS\tROLE\tPOWER\tSTATE\tVIEW\tEXECUTED\tLEVEL\tAPP\tPROGRAM")
+	fmt.Fprintln(table, "ID\tADDRESS\tROLE\tPOWER\tSTATE\tVIEW\tEXECUTED\tLEVEL\tAPP\tPROGRAM\tGO")
 	for _, m := range view.Members {
-		role, report := m.Role, "-\t-\t-\t-\t-"
+		role, report := m.Role, "-\t-\t-\t-\t-\t-"
 		if view.Primary != nil && *view.Primary == m.Replica && role == "voter" {
 			role = "primary"
 		}
 		if r := m.Report; r != nil {
-			report = fmt.Sprintf("%d\t%d\t%s\t%s\t%s", r.View, r.Executed,
-				activeOf(r.Level, r.LevelSupported), activeOf(r.Application, r.ApplicationSupported), shortProgram(r.Program))
+			report = fmt.Sprintf("%d\t%d\t%s\t%s\t%s\t%.40s", r.View, r.Executed,
+				activeOf(r.Level, r.LevelSupported), activeOf(r.Application, r.ApplicationSupported), shortProgram(r.Program), cmp.Or(r.Go, "-"))
 		}
 		fmt.Fprintf(table, "%d\t%s\t%s\t%d\t%s\t%s\n", m.Replica, m.Address, role, m.Power, m.State, report)
 		if m.Reason != "" {

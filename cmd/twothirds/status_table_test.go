@@ -32,7 +32,7 @@ func TestStatusTable(t *testing.T) {
 		var err error
 		cluster.Epochs, err = cluster.Genesis.Epochs(crypto.Ed25519{}, nil)
 		require.NoError(t, err)
-		healthy := message.Health{View: 1, Target: 1, Decided: 900, Executed: 900, Program: "v1.2.0 0123abc", LevelSupported: 1}
+		healthy := message.Health{View: 1, Target: 1, Decided: 900, Executed: 900, Program: "v1.2.0 0123abc go1.26.8", LevelSupported: 1}
 		d.ScanArgs(t, "margin", &healthy.Margin)
 		seen := map[transport.Peer]*overview.Observation{}
 		for i, line := range lines {

@@ -15,6 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/overview"
+	"github.com/twothirds-bft/twothirds/internal/version"
 )
 
 // awaitStatus runs status until it has an exit code and prints all texts. On a busy machine, that may take some tries.
@@ -49,6 +50,7 @@ func TestStatusOfProcesses(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(awaitStatus(t, exitDegraded, key+" --json --timeout 1s", "may be paused")), &view))
 	require.EqualValues(t, "unreachable", view.Members[3].State)
 	require.Zero(t, view.Margin)
+	require.Equal(t, version.Go(), view.Members[0].Report.Go)
 
 	p.start("watch", "status --watch --interval 100ms --timeout 1s "+key)
 	p.await("watch", "degraded")

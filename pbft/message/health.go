@@ -33,7 +33,7 @@ type Health struct {
 
 	Downloaded, DownloadSize uint64 // bytes of the snapshot that it downloads, or 0
 
-	Program                           string // the release of this module; any bytes
+	Program                           string // the release of this module, then a space and that of Go, which releases up to 0.8 omit; any bytes
 	Level, LevelSupported             uint32 // the active feature level, and the highest that it supports
 	Application, ApplicationSupported uint32 // likewise for the application's version
 

@@ -215,7 +215,7 @@ func TestDemo(t *testing.T) {
 }
 
 func TestVersion(t *testing.T) {
-	assert.Regexp(t, `^twothirds-abci \S.*, protocol \d+, ABCI 2\.`, succeed(t, "version"))
+	assert.Regexp(t, `^twothirds-abci \S.*, protocol \d+, ABCI 2\.\S+, go1\.`, succeed(t, "version"))
 }
 
 func TestUnusablePathsAreRefused(t *testing.T) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"runtime"
 
 	"github.com/cometbft/cometbft/version"
 	"github.com/spf13/cobra"
@@ -16,7 +17,7 @@ func versionCommand() *cobra.Command {
 		Short: "Print the version",
 		Args:  cobra.NoArgs,
 		Run: func(cmd *cobra.Command, _ []string) {
-			fmt.Fprintf(cmd.OutOrStdout(), "twothirds-abci %s, protocol %d, ABCI %s\n", cli.Version(), message.Version, version.ABCIVersion)
+			fmt.Fprintf(cmd.OutOrStdout(), "twothirds-abci %s, protocol %d, ABCI %s, %s\n", cli.Version(), message.Version, version.ABCIVersion, runtime.Version())
 		},
 	}
 }

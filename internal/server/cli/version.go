@@ -20,7 +20,7 @@ func VersionCommand() *cobra.Command {
 		Short: "Print the version",
 		Args:  cobra.NoArgs,
 		Run: func(cmd *cobra.Command, _ []string) {
-			fmt.Fprintf(cmd.OutOrStdout(), "twothirds %v, protocol %d\n", Version(), message.Version)
+			fmt.Fprintf(cmd.OutOrStdout(), "twothirds %v, protocol %d, %s\n", Version(), message.Version, version.Go())
 		},
 	}
 }

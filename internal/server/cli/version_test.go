@@ -21,7 +21,7 @@ func TestVersionOfProgramAndLibrary(t *testing.T) {
 		status := Run(t.Context(), root, DoubleDashes(root, []string{c.arg}))
 
 		require.Zero(t, status)
-		require.Regexp(t, `^twothirds .+, protocol \d+\napp `+c.want+`\n$`, out.String())
+		require.Regexp(t, `^twothirds .+, protocol \d+, go1\.\S+\napp `+c.want+`\n$`, out.String())
 	}
 }
 

@@ -52,6 +52,7 @@ func Judge(cluster *setup.Cluster, seen map[transport.Peer]*Observation) *Overvi
 	j.noteMute()
 	j.findSlow()
 	j.findAvoided()
+	j.noteCompilers()
 	j.Notes = append(j.Notes, cluster.OverrideNotes()...)
 	return j.Overview
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/founding"
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
+	"github.com/twothirds-bft/twothirds/internal/version"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -35,9 +36,10 @@ func describe(m message.Member, address string, o *Observation) Member {
 	if h.Learner {
 		out.Role = "learner"
 	}
+	program, goRelease := version.SplitGo(printable(h.Program))
 	out.Report = &Report{
 		Epoch: h.Epoch, View: h.View, Decided: h.Decided, Executed: h.Executed, Margin: h.Margin, Condition: core.Condition(h.Condition).String(),
-		Problems: namesOf(h), Program: printable(h.Program), Level: h.Level, LevelSupported: h.LevelSupported,
+		Problems: namesOf(h), Program: program, Go: goRelease, Level: h.Level, LevelSupported: h.LevelSupported,
 		Application: h.Application, ApplicationSupported: h.ApplicationSupported, Mute: h.Mute, Again: o.Again,
 	}
 	return out

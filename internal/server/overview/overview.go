@@ -93,6 +93,7 @@ type Report struct {
 	Problems             []string      `json:"problems,omitempty"` // the kinds
 	Again                uint64        `json:"again,omitempty"`    // the recovery generation
 	Program              string        `json:"program"`
+	Go                   string        `json:"go,omitempty"` // the release of Go; releases up to 0.8 report none
 	Level                uint32        `json:"level"`
 	LevelSupported       uint32        `json:"level_supported"`
 	Application          uint32        `json:"application"`

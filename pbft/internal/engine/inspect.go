@@ -20,12 +20,13 @@ func (e *Engine) answerHealth(client transport.Peer, q *message.FetchHealth) {
 
 // ownHealth returns what the loop has published last. Its age exposes a loop that is stuck.
 func (e *Engine) ownHealth(q *message.FetchHealth) *message.Health {
-	s, x, program := e.Status(), e.Exec.Status(), version.Get().String()
+	s, x := e.Status(), e.Exec.Status()
+	program := version.JoinGo(version.Get().String(), version.Go(), message.HealthProgramMax)
 	h := &message.Health{
 		Nonce: q.Nonce, Epoch: s.Core.Epoch, View: s.Core.View, Target: s.Core.Target, Decided: s.Core.Decided.Seq, Executed: x.Executed,
 		Margin: s.Core.Margin, Condition: uint8(s.Core.Condition), Learner: e.Core.Learner, Newcomer: s.newcomer,
 		AgeMillis: millis(e.Delays().Loop), BusyMillis: millis(x.Busy),
-		Program: program[:min(len(program), message.HealthProgramMax)], Level: s.Level.Current, LevelSupported: s.Level.Supported,
+		Program: program, Level: s.Level.Current, LevelSupported: s.Level.Supported,
 		Application: x.Versions.Played, ApplicationSupported: x.Versions.Offered,
 	}
 	if d := e.Snapshots.Status().Download; d != nil {
