@@ -18,6 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/signing"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
@@ -70,8 +71,17 @@ func TestForgedSignatureOfAnAnswer(t *testing.T) {
 // A caller of a gateway could otherwise have answers sent under the ID of another caller's read (spec Q7).
 func TestReservedQuery(t *testing.T) {
 	withOracles(t, nil, func(t *testing.T, f *fleet) {
-		_, err := f.admin.Read(within(t, time.Minute), []byte("twothirds\x01\x4e"))
+		const prefix = "twothirds\x01\x4e"
+		read := &message.Read{Queries: [][]byte{nil}, Challenges: make([][32]byte, 1)}
+		whole, err := wire.Append([]byte(prefix), read)
+		require.NoError(t, err)
+
+		_, err = f.admin.Read(within(t, time.Minute), whole)
 		require.ErrorIs(t, err, client.ErrQuery)
+		require.ErrorContains(t, err, "reserved")
+
+		_, err = f.admin.Read(within(t, time.Minute), []byte(prefix+"ame"))
+		require.NoError(t, err)
 	})
 }
 

@@ -102,6 +102,24 @@ func TestOnlyCertifiedReadsAreOrdered(t *testing.T) {
 	}
 }
 
+// A client refuses what a replica could take for a READ, and no other query (spec Q7).
+func TestOnlyWholeCertifiedReadsAreReserved(t *testing.T) {
+	one, challenge := [][]byte{nil}, make([][32]byte, 1)
+	whole := ordered(&message.Read{Queries: one, Challenges: challenge})
+	require.True(t, Reserved(whole))
+
+	for end := range whole {
+		require.False(t, Reserved(whole[:end]), "the first %d bytes", end)
+	}
+	for name, query := range map[string][]byte{
+		"a name":    []byte(orderedPrefix + "ame"),
+		"no prefix": whole[len(orderedPrefix):],
+		"plain":     ordered(&message.Read{Queries: one}),
+	} {
+		require.False(t, Reserved(query), name)
+	}
+}
+
 // A client whose plain queries have used up the round still gets one certified answer in it, but no more (spec Q4, Q7).
 func TestOneCertifiedReadIsFavored(t *testing.T) {
 	var turns Turns
