@@ -40,12 +40,12 @@ func (e *RefusalError) Error() string {
 // is refused. The returned Answer does not refer to the caller's bytes. An error wraps ErrMalformed, ErrCluster, ErrEpoch,
 // ErrForged, ErrTooFew or ErrMismatch, and says nothing about the query. Answer.Data reports the application's refusal.
 func VerifyAnswer(m *Members, proof []byte, challenge [32]byte, query []byte) (*Answer, error) {
-	if challenge == [32]byte{} {
-		return nil, fmt.Errorf("%w: a challenge of zeros matches old proofs; draw a random one for each read", ErrMismatch)
-	}
 	p, err := verifyRead(m, bytes.Clone(proof), message.TopicQuery)
 	if err != nil {
 		return nil, err
+	}
+	if challenge == [32]byte{} {
+		return nil, fmt.Errorf("%w: a challenge of zeros matches old proofs; draw a random one for each read", ErrMismatch)
 	}
 	if p.Challenge != challenge {
 		return nil, fmt.Errorf("%w: it has another challenge, so its answer may be stale", ErrMismatch)

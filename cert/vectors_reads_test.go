@@ -90,6 +90,8 @@ func expectTopic(topic message.Topic) func(*readDraft) {
 
 func otherChallenge(d *readDraft) { d.expect = func(q *readproof.Question) { q.Challenge[31] ^= 1 } }
 
+func zeroChallenge(d *readDraft) { d.Challenge = [32]byte{} }
+
 var readCases = []readCase{
 	{valid, "an answer", 0, 0, func(*readDraft) {}},
 	{valid, "an answer in epoch 1", 0, 1, func(*readDraft) {}},
@@ -111,6 +113,7 @@ var readCases = []readCase{
 	{valid, "no events", 1, 0, func(d *readDraft) { d.answer = []byte{2} }},
 	{valid, "a range", 2, 0, func(*readDraft) {}},
 	{valid, "a range with power 2 of 6", 2, 2, func(*readDraft) {}},
+	{valid, "a challenge with one bit", 0, 0, func(d *readDraft) { d.Challenge = [32]byte{31: 1} }},
 	{valid, "a range with a challenge", 2, 0, func(d *readDraft) { d.Challenge[0] = 1 }},
 	{valid, "an empty event with the largest numbers", 2, 0, func(d *readDraft) {
 		d.Query, d.answer = numbers(math.MaxUint64, math.MaxUint64-1, math.MaxUint64), answered(event(1<<62-1, ""))
@@ -175,8 +178,11 @@ var readCases = []readCase{
 	{"signature", "a quorum and an observer", 0, 1, func(d *readDraft) { d.signers = ids{0, 1, 3, 4} }},
 	{"signature", "a quorum and a stranger", 0, 0, func(d *readDraft) { d.signers = ids{0, 1, 2, 9} }},
 	{"signature", "S above L", 0, 0, func(d *readDraft) { d.signLast = signUnreduced }},
+	{"signature", "a challenge that was changed to zeros", 0, 0, func(d *readDraft) { d.forge = func() { zeroChallenge(d) } }},
 	{"challenge", "a replayed answer", 0, 0, otherChallenge},
 	{"challenge", "a replayed position", 1, 0, otherChallenge},
+	{"challenge", "an answer for a challenge of zeros", 0, 0, zeroChallenge},
+	{"challenge", "a position for a challenge of zeros", 1, 0, zeroChallenge},
 	{"query", "the answer to another query", 0, 0, func(d *readDraft) { d.expect = func(q *readproof.Question) { q.Query = shorten(q.Query) } }},
 	{"query", "an empty query is expected", 0, 0, func(d *readDraft) { d.expect = func(q *readproof.Question) { q.Query = nil } }},
 	{"query", "a position with a query", 1, 0, func(d *readDraft) {
@@ -236,7 +242,7 @@ func positionVerdict(m *cert.Members, proof []byte, q readproof.Question) (vecto
 	if err != nil {
 		return nil, err
 	}
-	if p.Challenge != q.Challenge || len(p.Query) > 0 {
+	if p.Challenge != q.Challenge || q.Challenge == [32]byte{} || len(p.Query) > 0 {
 		return nil, cert.ErrMismatch
 	}
 	code, data := p.Outcome()

@@ -14,7 +14,10 @@ import { check } from "./rules.js";
 export interface Question {
   /** A string stands for its bytes in UTF-8. */
   readonly query: Uint8Array | string;
-  /** The 32 random bytes that were drawn for this read. With a challenge that was known earlier, the answer may be stale. */
+  /**
+   * The 32 random bytes that were drawn for this read. With a challenge that was known earlier, the answer may be stale.
+   * A challenge of zeros is refused.
+   */
   readonly challenge: Uint8Array;
 }
 
@@ -83,7 +86,8 @@ export function verifyRead(cluster: Cluster, proof: Uint8Array | string, subject
   check(members.haveSigned(message, p.votes), "signature");
 
   if (subject.topic !== "range") {
-    check(equalBytes(p.challenge, subject.challenge), "challenge");
+    const drawn = subject.challenge.some((byte) => byte !== 0); // an array that was never filled matches old proofs
+    check(drawn && equalBytes(p.challenge, subject.challenge), "challenge");
     check(equalBytes(p.query, subject.query), "query");
   }
   return { query: p.query, answer, chain };

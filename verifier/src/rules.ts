@@ -31,7 +31,7 @@ const rules = {
   "answer-form": ["malformed", "the proof's answer has no known code"],
   topic: ["mismatch", "the proof is about another kind of read"],
   "history-epoch": ["epoch", "the proof's epoch has ended; retired keys may have signed it"],
-  challenge: ["mismatch", "the proof has another challenge, so it may be stale"],
+  challenge: ["mismatch", "the proof has another challenge, or one of zeros, so it may be stale"],
   query: ["mismatch", "the proof is about another query"],
   "position-form": ["malformed", "the proof's answer is not a position of events"],
   "range-form": ["malformed", "the proof's query is not a range of events"],
