@@ -236,6 +236,27 @@ func TestUserClientWithdraws(t *testing.T) {
 	})
 }
 
+// The rules take any payload for a vote. Their value is too long for a repeat to get it.
+func TestUserClientReportsAnExecutedWithdrawal(t *testing.T) {
+	voting := echoing
+	voting.Apply = func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+		tx.Emit(op.Data)
+		return make([]byte, signed.RememberedBytes+1), nil
+	}
+	inVirtualCluster(t, voting, func(c *virtualCluster) {
+		c.start(allFour...)
+		unsent := envelope(t, "alice", "echo", 1, "bob")
+
+		_, first := c.newUser().Withdraw(c.t.Context(), unsent)
+		_, afterRestart := c.newUser().Withdraw(c.t.Context(), unsent)
+
+		require.ErrorIs(c.t, first, userclient.ErrWithdrawalExecuted)
+		require.ErrorIs(c.t, first, userclient.ErrWithdrawn)
+		require.Equal(c.t, first, afterRestart)
+		c.requireEffects(1)
+	})
+}
+
 func TestUserClientOutlastsAClockThatWasAhead(t *testing.T) {
 	inVirtualCluster(t, echoing, func(c *virtualCluster) {
 		c.start(allFour...)

@@ -136,6 +136,9 @@ func (c *Client) Resolve(ctx context.Context, envelope []byte) ([]byte, error) {
 // the operation's own value or refusal. A copy that is already in flight can still come first, even after an outage,
 // because client.Client retransmits each request that it has begun to send.
 //
+// If the application has accepted the withdrawal instead of refusing it, the error is [ErrWithdrawalExecuted], which also
+// matches ErrWithdrawn. Only Withdraw tells that. After another Client's withdrawal, Resolve returns [ErrTaken].
+//
 // If the outcome is unknown, keep the envelope and call Withdraw again, also after a restart, when Resolve would execute it.
 func (c *Client) Withdraw(ctx context.Context, envelope []byte) ([]byte, error) {
 	nonce, err := c.nonceOf(envelope)
@@ -154,6 +157,14 @@ func (c *Client) Withdraw(ctx context.Context, envelope []byte) ([]byte, error) 
 	if !found {
 		go c.runInherited(x)
 	}
+	value, err := c.await(ctx, x)
+	if !found || !errors.Is(err, ErrTaken) {
+		return value, err
+	}
+	// That call may have sent only the envelope, and so cannot tell whether an earlier withdrawal has taken the nonce.
+	x = c.window.inherit(envelope)
+	x.withdraw(withdrawal)
+	go c.runInherited(x)
 	return c.await(ctx, x)
 }
 

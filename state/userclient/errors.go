@@ -16,6 +16,10 @@ var (
 	// signed.RememberedBytes.
 	ErrValueLost = errors.New("userclient: the operation has succeeded, but its value is no longer available")
 
+	// ErrWithdrawalExecuted wraps [ErrWithdrawn]. The operation is never executed, but the application has accepted the
+	// payload signed.Withdrawal as an operation of this user. Read the state to learn what that has done.
+	ErrWithdrawalExecuted = fmt.Errorf("%w, but the application has executed the withdrawal as an operation", ErrWithdrawn)
+
 	// ErrTooOld means that the cluster no longer remembers the nonce. The operation may have been executed, but will not
 	// be from now on. It comes in an *UnknownOutcomeError.
 	ErrTooOld = errors.New("the cluster no longer remembers its nonce; read the state to learn whether it was executed")

@@ -120,11 +120,23 @@ func (w *window) findOrInherit(envelope []byte, nonce uint64) (x *call, found bo
 			return known, true
 		}
 	}
-	x = newCall()
+	w.highest = max(w.highest, nonce)
+	return w.addInherited(envelope), false
+}
+
+// inherit returns a further call for an envelope that findOrInherit has found.
+func (w *window) inherit(envelope []byte) *call {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.addInherited(envelope)
+}
+
+// addInherited requires w.mu.
+func (w *window) addInherited(envelope []byte) *call {
+	x := newCall()
 	x.envelope, x.repeated = slices.Clone(envelope), true
 	w.inherited = append(w.inherited, x)
-	w.highest = max(w.highest, nonce)
-	return x, false
+	return x
 }
 
 // abandon keeps a call for findOrInherit.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/state/result"
 	"github.com/twothirds-bft/twothirds/state/signed"
 )
 
@@ -42,6 +43,50 @@ func TestWithdrawalWinsWhateverTheRulesSay(t *testing.T) {
 		_, err := user.Withdraw(t.Context(), envelope)
 
 		require.ErrorIs(t, err, ErrWithdrawn, reply)
+	}
+}
+
+func TestExecutedWithdrawalIsReported(t *testing.T) {
+	for reply, want := range map[string]error{
+		"+counted":             ErrWithdrawalExecuted,
+		"=succeeded 7 counted": ErrWithdrawalExecuted,
+		"=succeeded 7":         ErrWithdrawalExecuted,
+		"-malformed":           ErrWithdrawn,
+		"=refused 7 malformed": ErrWithdrawn,
+		"=refused 7":           ErrWithdrawn,
+	} {
+		user := newClient(t, func(signed.Envelope) (string, error) { return reply, nil })
+		envelope, _ := signed.Sign(user.key, "shop", 1, nil)
+
+		value, err := user.Withdraw(t.Context(), envelope)
+
+		require.Equal(t, want, err, reply)
+		require.Nil(t, value, "the value is not that of the operation")
+		refusal, _ := errors.AsType[result.Error](err)
+		require.Equal(t, ErrWithdrawn, refusal)
+	}
+}
+
+// Another process has withdrawn the envelope, which this one goes on submitting after its caller has left.
+func TestWithdrawLooksBehindTaken(t *testing.T) {
+	for _, wait := range []time.Duration{0, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			user := newClient(t, func(e signed.Envelope) (string, error) {
+				time.Sleep(time.Minute)
+				if string(e.Payload) == signed.Withdrawal {
+					return "=succeeded 7 counted", nil
+				}
+				return "=taken", nil
+			})
+			_, err := user.Do(within(t, time.Second), []byte("pay"))
+			unknown, ok := errors.AsType[*UnknownOutcomeError](err)
+			require.True(t, ok)
+			time.Sleep(wait)
+
+			_, err = user.Withdraw(t.Context(), unknown.Envelope)
+
+			require.Equal(t, ErrWithdrawalExecuted, err)
+		})
 	}
 }
 

@@ -86,6 +86,7 @@ export class Outbox {
     const nonce = nonceOf(this.signer, this.deployment, envelope);
     const entry = this.#track(envelope);
     entry.original.abort();
+    this.#window.forgetTaken(envelope);
     // The delivery may have to wait for its turn, and a restart meanwhile must not send the original.
     const marked = this.#write(entry).catch(warn);
     const outcome = await this.#await(entry, nonce, signal);
@@ -177,7 +178,11 @@ export class Outbox {
     const { signal } = entry.original;
     try {
       await this.#write(entry);
-      return await this.send(entry.envelope, signal);
+      const outcome = await this.send(entry.envelope, signal);
+      if (!isTaken(outcome)) return outcome;
+      // Another tab may have withdrawn the envelope meanwhile. Only a repeat of that withdrawal tells what it has done.
+      await this.#write(entry);
+      if (!signal.aborted) return outcome;
     } catch (error) {
       await this.#prepareDrop(entry, error);
       if (!signal.aborted) throw error;
@@ -210,7 +215,10 @@ export class Outbox {
     if (outcome.status === "refused" && outcome.reason.startsWith("signed: ") && !remembered.has(outcome)) {
       throw new GatewayError(`the withdrawal may not have used the nonce: ${outcome.reason}`, "rejected", true);
     }
-    return { status: "refused", reason: "the operation was withdrawn", withdrawn: true, envelope };
+    const withdrawn = { status: "refused", reason: "the operation was withdrawn", withdrawn: true, envelope } as const;
+    if (outcome.status === "refused") return withdrawn;
+    const reason = `${withdrawn.reason}, but the application has executed the withdrawal as an operation`;
+    return { ...withdrawn, reason, withdrawalExecuted: true };
   }
 
   /** The wait is bounded, because onOutcome may itself wait for an operation that this envelope's slot holds up. */

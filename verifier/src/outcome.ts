@@ -17,6 +17,8 @@ export type Outcome = (
       readonly reason: string;
       /** It is true if a withdrawal has used the nonce, so that the operation is never executed. */
       readonly withdrawn?: boolean;
+      /** It is true if the application has also accepted that withdrawal as an operation. Query what that has done. */
+      readonly withdrawalExecuted?: boolean;
     }
   | {
       readonly status: "unknown";

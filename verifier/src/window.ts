@@ -12,7 +12,7 @@ import { equalBytes } from "@noble/curves/utils.js";
 import type { Bytes } from "./bytes.js";
 import type { Nonces } from "./clock.js";
 import { GatewayError } from "./http.js";
-import { isFinal, NotSentError, type Outcome, unresolved } from "./outcome.js";
+import { isFinal, isTaken, NotSentError, type Outcome, unresolved } from "./outcome.js";
 import { idOf } from "./pending.js";
 import { describe, until } from "./wait.js";
 
@@ -94,6 +94,11 @@ export class NonceWindow {
     this.#restoring.set(id, restored);
     const outcome = restored.then((admitted) => this.#await(admitted, envelope, signal));
     return until(outcome, signal).catch((error) => unresolved(envelope, error));
+  }
+
+  /** Has the next resolve ask again if the nonce was found taken, because a withdrawal may be what has taken it. */
+  forgetTaken(envelope: Bytes): void {
+    this.#late = this.#late.filter((late) => !(isTaken(late) && equalBytes(late.envelope, envelope)));
   }
 
   /** A saved envelope may have been sent, so it gets a slot even if its caller leaves or no gateway works. */

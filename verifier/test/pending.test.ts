@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { type ClientOptions, keySigner, type Outcome, type PendingOperation } from "../src/index.js";
-import { connect, problem, repeat } from "./mock.js";
-import { Simulation, signer } from "./simulation.js";
+import { connect, payloadOf, problem, repeat } from "./mock.js";
+import { type Reply, Simulation, signer } from "./simulation.js";
 
 const down = () => problem(503, "unavailable");
 
@@ -66,6 +66,71 @@ test("a withdrawal says which of the two has won, also without a store", async (
   const won = await sim.run(client.withdraw(envelope));
   assert.ok(won.status === "refused" && won.withdrawn);
   assert.deepEqual(sim.sent, ["twothirds-withdrawal"]);
+});
+
+const isExecuted = (outcome: Outcome) =>
+  outcome.status === "refused" && outcome.withdrawn === true && outcome.withdrawalExecuted === true;
+
+/** Answers as a cluster does after its rules have executed a withdrawal. */
+const afterWithdrawal = (body: string) =>
+  repeat(body, payloadOf(body) === "twothirds-withdrawal" ? "succeeded 1 counted" : "taken");
+
+test("a withdrawal says whether the rules have executed it", async (t) => {
+  const sim = new Simulation(t);
+  const replies: [boolean, (body: string) => Reply][] = [
+    [true, () => ({ text: "+counted" })],
+    [true, (body) => repeat(body, "succeeded 1 counted")],
+    [true, (body) => repeat(body, "succeeded 1")],
+    [false, () => ({ text: "-malformed" })],
+    [false, (body) => repeat(body, "refused 1")],
+  ];
+  for (const [executed, reply] of replies) {
+    const { client } = start();
+    const { envelope } = await during(sim, down, () => client.submit("pay"));
+
+    const outcome = await during(sim, reply, () => client.withdraw(envelope));
+    assert.ok(outcome.status === "refused" && outcome.withdrawn);
+    assert.equal(isExecuted(outcome), executed, outcome.reason);
+  }
+});
+
+test("a restart reports an executed withdrawal whose reply was lost", async (t) => {
+  const sim = new Simulation(t);
+  const { client, store } = start();
+  const { envelope } = await during(sim, down, () => client.submit("pay"));
+  await during(sim, down, () => client.withdraw(envelope));
+
+  const seen: Outcome[] = [];
+  const pending = { store, onOutcome: (outcome: Outcome) => seen.push(outcome) };
+  await during(sim, afterWithdrawal, async () => start(store, { pending }));
+  assert.deepEqual(seen.map(isExecuted), [true]);
+});
+
+test("a tab reports a withdrawal that another has made while the envelope was in flight", async (t) => {
+  const sim = new Simulation(t);
+  const { client, store } = start();
+  const { envelope } = await during(sim, down, () => client.submit("pay"));
+  const markWithdrawn = (body: string) => {
+    for (const [key, value] of store) store.set(key, JSON.stringify({ ...JSON.parse(value), withdrawn: true }));
+    return afterWithdrawal(body);
+  };
+
+  const outcome = await during(sim, markWithdrawn, () => client.resolve(envelope));
+  assert.ok(isExecuted(outcome));
+});
+
+test("only a withdrawal asks what has taken a nonce", async (t) => {
+  const sim = new Simulation(t);
+  const { client } = start();
+  const { envelope } = await during(sim, down, () => client.submit("pay"));
+  sim.gateway = afterWithdrawal;
+
+  const taken = await sim.run(client.resolve(envelope));
+  assert.ok(taken.status === "refused" && !taken.withdrawn);
+  assert.deepEqual(sim.sent, ["pay"]);
+
+  const outcome = await sim.run(client.withdraw(envelope));
+  assert.ok(isExecuted(outcome));
 });
 
 test("an envelope stays resolvable while the store cannot record that it is dropped", async (t) => {
