@@ -35,8 +35,8 @@ const (
 // because those that have overtaken a delayed one count against it even after they have finished.
 const Window = 64
 
-// Withdrawal is the payload with which a client uses up the nonce of an envelope that it withdraws. Config.Apply should
-// refuse it, as it does any malformed operation, and Config.AdmitClient must let it pass.
+// Withdrawal is the payload with which a client uses up the nonce of an envelope that it withdraws. Config.Apply must
+// refuse it and keep no write, which statetest.Check verifies. Config.AdmitClient must let it pass.
 const Withdrawal = "twothirds-withdrawal"
 
 const (

@@ -58,6 +58,9 @@ type Test struct {
 // time. After the runs, each JSON field of the workload is left out, and gets every JSON type and some extreme values, in
 // each version. From edition 1 on, envelopes are also postponed, and a replay must be told its first outcome.
 //
+// If the rules call Tx.RequireSignatures, Apply must refuse the payload signed.Withdrawal and keep no write. Check fails if
+// the newest version does otherwise, and logs a note for an older one.
+//
 // Check calls AdmitClient, AdmitWatcher, Expect and Metrics too, but ignores what they return. A panic in Expect is a
 // warning, and any other fails the test.
 //
@@ -152,7 +155,7 @@ func (c *checker) run(t testing.TB) {
 	if f := c.searchFields(tester); f != nil {
 		t.Fatalf("%s\n\n%s", f.What, f.Text)
 	}
-	if report := cmp.Or(c.checkHooks(), c.checkGrowth(), c.checkScans(), c.checkRemembered()); report != "" {
+	if report := cmp.Or(c.checkHooks(), c.checkGrowth(), c.checkScans(), c.checkRemembered(), c.checkWithdrawals()); report != "" {
 		t.Fatal(report)
 	}
 	t.Log(c.summary(work))
@@ -173,6 +176,7 @@ func (c *checker) prepare() {
 	c.collection = newCollection()
 	c.scans = make(map[string]*scan)
 	c.replayRefusals = make(map[string]bool)
+	c.withdrawals = make(map[uint32]*withdrawals)
 	c.traceless = make(map[string]bool)
 }
 

@@ -19,7 +19,10 @@ const hookLine = `.*panic +\S*hooks_test.go:\d+`
 
 // counter returns rules of edition 2 that count their operations.
 func counter() state.Config {
-	return state.Config{Migrate: editions(2), Apply: func(tx *state.Tx, _ pbft.Op) ([]byte, error) {
+	return state.Config{Migrate: editions(2), Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+		if string(op.Data) == envelopes.Withdrawal {
+			return nil, errors.New("withdrawn")
+		}
 		add(tx, "count", 1)
 		return nil, nil
 	}}

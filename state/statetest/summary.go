@@ -24,6 +24,7 @@ type tally struct {
 	replayRefusals map[string]bool // the shapes of the results of replays
 	calls          map[string]int  // by function
 	migrations     map[uint32]*migration
+	withdrawals    map[uint32]*withdrawals
 	traceless      map[string]bool // the refusals that change nothing, and whether they follow the signature check
 	gaps           []string
 	probes         int
@@ -65,6 +66,7 @@ func (c *checker) countCalls() {
 	}
 	c.noteWarnings(c.counted.main)
 	c.callHooks(c.counted.sent)
+	c.tryWithdrawals(c.counted)
 	log := c.counted.main.log[1:]
 	for i, call := range log {
 		c.countCall(call)
@@ -137,7 +139,7 @@ func (c *checker) warnings() (lines string) {
 			"but reads of the index can fail meanwhile, and in edition 2 that sets a deadline aside, " +
 			"so an operation must be able to correct records without it\n"
 	}
-	return lines
+	return lines + c.olderWithdrawals()
 }
 
 // summary says what a test that has passed has done, and what not.
