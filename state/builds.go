@@ -141,28 +141,17 @@ func listIgnored(index access.Index) string {
 		"call tx.AdoptEdition(%d) in a version that has not begun (docs/editions.md)", index.Name(), newestEdition)
 }
 
-// uniqueScans returns the names of the unique indexes whose scans are running, whether or not they are listed.
-func (v *View) uniqueScans() (names []string) {
-	for _, index := range v.store.indexes.known {
-		if index.Unique() && index.Scanning(v) {
-			names = append(names, index.Name())
-		}
-	}
-	return names
-}
-
 // warnOfUniqueScans notes the scans that the migration of a trial has begun, if deadlines could be lost during them. That is
 // no error, because the deadlines may leave the table alone, or take care.
-func (x *execution) warnOfUniqueScans(before []string) {
+func (x *execution) warnOfUniqueScans(begun []*knownIndex) {
 	if x.edition() != 1 || x.store.cfg.Expire == nil {
 		return
 	}
-	all := &x.store.indexes
-	for _, name := range x.uniqueScans() {
-		if !slices.Contains(before, name) {
-			all.warnings = append(all.warnings, fmt.Sprintf("version %d builds the unique index %s in edition 1, which drops a deadline "+
+	for _, index := range begun {
+		if index.Unique() {
+			x.store.indexes.warn("version %d builds the unique index %s in edition 1, which drops a deadline "+
 				"that puts a new key during the scan, and in which one duplicate blocks all reads of the index; adopt edition %d in that "+
-				"version, or let Expire set its deadline again unless the index is Ready (docs/indexes.md)", x.Version(), name, newestEdition))
+				"version, or let Expire set its deadline again unless the index is Ready (docs/indexes.md)", x.Version(), index.Name(), newestEdition)
 		}
 	}
 }

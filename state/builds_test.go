@@ -3,6 +3,7 @@ package state_test
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,6 +52,36 @@ func (c *virtualCluster) problemOf(id int, kind string) string {
 		}
 	}
 	return ""
+}
+
+// labelling is seating with an index that is not unique, and in which the last seat has a key that is too long.
+func labelling(newest uint32) state.Config {
+	seats := table.New("seats", func(n int) int { return n })
+	label := func(n int) string { return strings.Repeat("x", n/100*state.KeyMax) }
+	rules := seating(newest)
+	rules.Indexes = []state.Index{table.NewIndex(seats, "label", label).Since(1)}
+	rules.Query = nil
+	return rules
+}
+
+func TestFirstUpgradedReplicaNamesAKeyThatIsTooLong(t *testing.T) {
+	longtest.Slow(t)
+	inVirtualCluster(t, labelling(0), func(c *virtualCluster) {
+		c.start(allFour...)
+		_, err := c.client.Do(c.t.Context(), []byte("1"))
+		require.NoError(c.t, err)
+		synctest.Wait()
+
+		c.rules = labelling(1)
+		c.stop(0)
+		c.start(0)
+		require.Regexp(c.t, `seats.label will fail in version 1.*seats\(100\) has a key that is too long`, c.problemOf(0, "index"))
+		require.Empty(c.t, c.problemOf(0, "migration"))
+
+		_, err = c.client.Do(c.t.Context(), []byte("100"))
+		require.NoError(c.t, err)
+		require.Empty(c.t, c.problemOf(0, "index"))
+	})
 }
 
 func TestIdleClusterBuildsAnIndexWithoutClocks(t *testing.T) {

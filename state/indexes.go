@@ -29,6 +29,8 @@ type knownIndex struct {
 
 	skipped  uint64
 	examples string
+
+	survey *survey // nil before the first one
 }
 
 func newIndexes(list []Index) (indexes, error) {
@@ -67,6 +69,10 @@ func (all *indexes) notice(index access.Index) {
 	}
 }
 
+func (all *indexes) warn(format string, args ...any) {
+	all.warnings = append(all.warnings, fmt.Sprintf(format, args...))
+}
+
 // TrialOutdated implements extension.Store.
 func (s extended) TrialOutdated() bool {
 	s.mu.Lock()
@@ -96,7 +102,7 @@ func (k *knownIndex) problem(v *View) string {
 	case status.AwaitsBuild && v.store.indexes.find(k.Name()) != nil && v.Version() == v.store.cfg.NewestVersion:
 		return listIgnored(k) // in an older version, the list may be meant for a coming edition
 	case status.Skipped == 0:
-		return ""
+		return k.foreseenProblem(v)
 	case status.Skipped != k.skipped: // after the scan, records only leave the set
 		k.skipped, k.examples = status.Skipped, strings.Join(k.Examples(v), ", ")
 	}

@@ -77,6 +77,12 @@ func (x *index[R]) promote(tx *state.Tx, entry string) bool {
 
 const examplesMax = 3
 
+// The reasons for which a record is unfit.
+const (
+	mismatchesType = "does not match its Go type"
+	lacksKey       = "has a key that is too long or causes a panic"
+)
+
 // Examples implements access.Index.
 func (x *index[R]) Examples(view any) (examples []string) {
 	v := view.(Reader)
@@ -94,9 +100,9 @@ func (x *index[R]) whySkipped(v Reader, key, primary string) string {
 	mismatch := x.parse(v, v.Get(x.table.at(primary)), &r)
 	switch {
 	case mismatch != nil:
-		return "does not match its Go type"
+		return mismatchesType
 	case strings.HasPrefix(key, x.skippedPrefix(unfit)):
-		return "has a key that is too long or causes a panic"
+		return lacksKey
 	}
 	return "has the key of " + x.recordName(ownerOf(v, x.tryEntry(primary, &r)))
 }

@@ -23,6 +23,24 @@ type Index interface {
 	Status(view any) IndexStatus
 	// Examples describes a few skipped records in printable ASCII.
 	Examples(view any) []string
+	// Survey looks for unfit records in a bounded part of the table, and writes nothing.
+	Survey(view any) Survey
+	// Recheck reports whether a record is still unfit, and brings r up to date.
+	Recheck(view any, r *Unfit) bool
+}
+
+// Survey is what Index.Survey has found.
+type Survey struct {
+	Unfit []Unfit
+	Read  int  // records
+	Whole bool // it has reached the end of the table
+}
+
+// Unfit is a record that a scan would skip even if it were the only one.
+type Unfit struct {
+	Primary  string
+	Checksum uint32 // of the stored value
+	Text     string // as in Index.Examples
 }
 
 // IndexStatus says why an index does not become ready by itself.
