@@ -33,7 +33,7 @@ func TestFormatOfEdition0DrawnInputs(t *testing.T) {
 		fmt.Fprintln(digest, outcomes)
 	}
 
-	want := longtest.Pick("6d2e0cc32e8fc6a1", "50c08f43e40e07f5")
+	want := longtest.Pick("387cf922a797bdff", "22b1b4e0c4e3c7f9")
 	require.Equal(t, want, fmt.Sprintf("%.8x", digest.Sum(nil)), "to find the input, compare the outcomes of two compilers")
 }
 
@@ -123,7 +123,7 @@ type renamedText struct{ text string }
 
 func (e *renamedText) Error() string { return e.text }
 
-type retypedText struct{ msg, neighbour uint64 }
+type retypedText struct{ msg, _ uint64 }
 
 func (e *retypedText) Error() string { return strconv.FormatUint(e.msg, 10) }
 

@@ -39,6 +39,7 @@ type specimen struct {
 	When    time.Time
 	Grade   grade
 	Grades  []*grade
+	Ranks   [3]grade
 	Tally   tally
 	Any     any
 	Held    any
@@ -110,6 +111,8 @@ func (t *tally) UnmarshalJSON(data []byte) error {
 
 func newSpecimen() *specimen {
 	s := &specimen{Held: new(*Exported), Any: new(Exported), Items: []Exported{{1, 2}, {3, 4}}[:1]}
+	s.Ranks = [3]grade{"a", "b", "c"}
+	s.Grades = make([]*grade, 3)
 	s.Itself = &s.Itself
 	return s
 }
