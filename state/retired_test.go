@@ -13,7 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/state"
 )
 
-// This file tests repairs under a release that has changed or dropped the rules of an ended version (spec C5, C7).
+// This file tests repairs under a release that has dropped the rules of an ended version (spec C5, C7).
 
 // founded returns rules with two versions, of which the first stores a text that every operation and query returns.
 func founded(text string, oldest uint32) state.Config {
@@ -65,22 +65,15 @@ func TestDiskThatCannotRebuildIsAProblem(t *testing.T) {
 
 func TestEmptyReplicaDownloadsInPlaceOfBlock1(t *testing.T) {
 	longtest.Slow(t)
-	for name, test := range map[string]struct {
-		rules  state.Config
-		hasLog bool
-	}{
-		"changed rules":             {founded("changed", 0), false},
-		"dropped rules":             {founded("", 1), false},
-		"dropped rules and its log": {founded("", 1), true},
-	} {
+	for name, hasLog := range map[string]bool{"without a log": false, "with its log": true} {
 		t.Run(name, func(t *testing.T) {
 			inYoungCluster(t, func(c *virtualCluster) {
-				c.rules = test.rules
+				c.rules = founded("", 1)
 				c.start(0, 1, 2)
 				time.Sleep(10 * time.Second)
 				h := &c.hosts[3]
 				h.dir = c.t.TempDir()
-				if !test.hasLog {
+				if !hasLog {
 					h.log = nil
 				}
 

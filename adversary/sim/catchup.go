@@ -177,7 +177,7 @@ func (h *host) needsSnapshot() bool {
 	if h.w.sc.Keep == 0 || !h.running() {
 		return false
 	}
-	if h.app.seq == 0 && h.app.Program().Newest > 0 && h.states.fetching != nil {
+	if h.app.seq == 0 && h.app.Program().Oldest > 0 {
 		return true
 	}
 	next := h.core.Marks().Low + 1

@@ -46,19 +46,15 @@
 //
 // A young cluster has no snapshot, so the simple way to repair a replica, or to add one, is to replay the log from block 1.
 // That executes the rules of versions that have ended. A replica that resumes from its database never executes them, so
-// nobody notices if a release changes or drops them, until the repair fails. Two rules make repairs independent of old rules:
+// nobody notices if a release drops them, until the repair fails. Two rules let a release drop old rules:
 //
 //   - A replica requests a snapshot (C8) until it has a certified one of its current version. The others may make no
 //     snapshots, and each request adds filler blocks, so it gives up after seven requests. It tries again after its next
 //     start, version or certificate. It never gives up while its disk could not rebuild its state.
-//   - A replica without a state downloads a snapshot although its peers have block 1. While f+1 members offer snapshots, it
-//     ignores all offers of blocks, and its driver withholds all BLOCKS from the core. Before that, the driver withholds the
-//     BLOCKS of the members that offer a snapshot. To the core, that looks like compacted logs.
+//   - A replica without a state downloads a snapshot if its program lacks version 0, even if a lost database has left block 1 in
+//     its own log. It ignores all offers of blocks, and its driver withholds all BLOCKS from the core. To the core, that looks
+//     like compacted logs.
 //
-// These invariants hold:
-//
-//   - If the program supports version 0, a faulty member cannot keep the replica waiting with an offer that it never serves.
-//     From five seconds after the first offer, the replica turns to block 1 permanently as soon as it is not downloading a
-//     snapshot that f+1 members offer.
-//   - A program without version 0 never turns to block 1, even if a lost database has left that block in its own log.
+// A replica whose program can execute block 1 takes no such shortcut. After a fix, each replica begins again at the oldest state
+// that it has (C6). One that had begun with a snapshot would keep the effects of the bug, which the others would undo.
 package transfer

@@ -22,6 +22,7 @@ type crew struct {
 	list    []*hand
 	idle    bool // blocks are filler, so the log hardly grows
 	log     uint64
+	version uint32 // of all snapshots
 }
 
 type hand struct {
@@ -36,8 +37,8 @@ type hand struct {
 }
 
 // manifestAt returns a manifest of two chunks, which is the same for all replicas.
-func manifestAt(seq message.Seq) *snapshot.Manifest {
-	m := &snapshot.Manifest{Point: message.Point{Seq: seq}, Size: 2 * snapshot.ChunkBytes}
+func (c *crew) manifestAt(seq message.Seq) *snapshot.Manifest {
+	m := &snapshot.Manifest{Point: message.Point{Seq: seq}, Version: c.version, Size: 2 * snapshot.ChunkBytes}
 	_, digests := contents()
 	m.Chunks = digests[:2]
 	return m
@@ -73,7 +74,7 @@ func (c *crew) execute(seq message.Seq, list ...int) {
 		h := c.list[i]
 		if h.Executed(transfer.Mark{Seq: seq, Bytes: c.log}) {
 			h.here[seq] = true
-			h.Written(seq, manifestAt(seq).Root(), 2*snapshot.ChunkBytes)
+			h.Written(seq, c.manifestAt(seq).Root(), 2*snapshot.ChunkBytes)
 		}
 		h.Stable(seq)
 	}
@@ -127,7 +128,7 @@ func (c *crew) turn(h *hand) (busy bool) {
 		m := &message.State{Seq: a.Seq, Root: a.Root, Part: a.Part}
 		data, _ := contents()
 		if h.here[a.Seq] && a.Part == 0 {
-			m.Data = manifestAt(a.Seq).Append(nil)
+			m.Data = c.manifestAt(a.Seq).Append(nil)
 		} else if h.here[a.Seq] {
 			m.Data = data[a.Part-1]
 		}
@@ -165,7 +166,7 @@ func TestMachinesCertifyCompactAndTransfer(t *testing.T) {
 	got := c.list[3].received
 	require.NotNil(t, got)
 	require.True(t, c.list[0].here[got.Cert.Seq])
-	require.Equal(t, manifestAt(got.Cert.Seq).Root(), got.Cert.Root)
+	require.Equal(t, c.manifestAt(got.Cert.Seq).Root(), got.Cert.Root)
 	require.LessOrEqual(t, c.list[3].sent[message.KindFetchState], 2*3)
 	for d := range c.list[3].chunks {
 		data, _ := contents()

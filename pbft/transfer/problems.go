@@ -91,7 +91,7 @@ func (f *Fetcher) exhausted(s *source, now clock.Instant) bool {
 // unserved reports whether f+1 members have compacted a block that this replica needs or it cannot execute block 1, and nobody
 // offers a snapshot that it can download.
 func (f *Fetcher) unserved(now clock.Instant) bool {
-	if !f.prefersSnapshot() && !f.weak(func(s *source) bool { return s.holds != nil && s.holds.First > f.next }) {
+	if !f.skipsHistory && !f.weak(func(s *source) bool { return s.holds != nil && s.holds.First > f.next }) {
 		return false
 	}
 	_, offer := f.best(now)
@@ -110,7 +110,7 @@ func (m *Machine) scarce() bool {
 // "" if there is none.
 func (m *Machine) Shortage(now clock.Instant) string {
 	switch {
-	case m.problems.unserved.lasted(shortageAfter, now) && m.fetcher.skipsHistory && m.cfg.Oldest > 0:
+	case m.problems.unserved.lasted(shortageAfter, now) && m.fetcher.skipsHistory:
 		return "this replica cannot catch up, because its program does not support version 0, and its peers offer no snapshot of a supported version"
 	case m.problems.unserved.lasted(shortageAfter, now):
 		return "this replica cannot catch up, because its peers have compacted their logs and offer no snapshot that it can use"

@@ -99,7 +99,7 @@ func TestLongLogsShrinkInAnIdleCluster(t *testing.T) {
 	for i, h := range c.list {
 		seq := message.Seq(50+i) * interval
 		cfg := transfer.KeeperConfig{Members: c.members, Self: h.id, Interval: interval, KeepBytes: unit, Least: unit}
-		h.Machine = transfer.NewMachine(transfer.Config{KeeperConfig: cfg}, []transfer.Own{{Seq: seq, Root: manifestAt(seq).Root()}}, c.marks, 1)
+		h.Machine = transfer.NewMachine(transfer.Config{KeeperConfig: cfg}, []transfer.Own{{Seq: seq, Root: new(crew).manifestAt(seq).Root()}}, c.marks, 1)
 		h.Stable(c.tip())
 	}
 	c.link(0, 1, 2, 3)

@@ -114,23 +114,21 @@ func TestRequestsKeepOneScheduledSnapshot(t *testing.T) {
 	require.Equal(t, map[message.Seq]bool{8 * interval: true, 10 * interval: true}, victim.here)
 }
 
-// A replica without a state prefers a snapshot, but waits for none that only a faulty member may have (spec C7).
+// A replica without a state skips the history only if its program cannot execute it (spec C7).
 func TestSnapshotInPlaceOfBlock1(t *testing.T) {
 	for name, test := range map[string]struct {
-		offers, serves     int // how many peers do
-		keep               uint64
-		oldest             uint32
-		downloads, ignores bool
+		offers, serves int // how many peers do
+		oldest         uint32
+		downloads      bool
 	}{
-		"all offer it":              {offers: 3, serves: 3, keep: 1, downloads: true, ignores: true},
-		"one of two withholds it":   {offers: 2, serves: 1, keep: 1, downloads: true, ignores: true},
-		"one offers and withholds":  {offers: 1, keep: 1},
-		"nobody offers one":         {keep: 1},
-		"it keeps its whole log":    {offers: 3, serves: 3},
-		"it cannot execute block 1": {oldest: 1, ignores: true},
+		"it can execute block 1":      {offers: 3, serves: 3},
+		"it cannot":                   {offers: 3, serves: 3, oldest: 1, downloads: true},
+		"one of two withholds it":     {offers: 2, serves: 1, oldest: 1, downloads: true},
+		"it cannot, and has no offer": {oldest: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newVersionedCrew(t, func(cfg *transfer.Config) { cfg.KeepBytes, cfg.Oldest = test.keep, test.oldest })
+			c := newVersionedCrew(t, func(cfg *transfer.Config) { cfg.Oldest = test.oldest })
+			c.version = 1
 			c.link(0, 1, 2)
 			stable := c.begin(1, 0, 0, 1, 2)
 			empty := c.list[3]
@@ -144,30 +142,30 @@ func TestSnapshotInPlaceOfBlock1(t *testing.T) {
 			}
 			require.Equal(t, test.oldest > 0, empty.IgnoresBlocks(c.list[2].id), "before any HOLDS")
 
-			c.settle(31 * second)
+			c.settle(35 * second)
 
 			require.Equal(t, test.downloads, empty.received != nil)
-			require.Equal(t, test.ignores, empty.IgnoresBlocks(c.list[0].id))
-			require.Equal(t, test.oldest > 0, empty.Shortage(c.now) != "")
+			require.Equal(t, test.oldest > 0, empty.IgnoresBlocks(c.list[0].id))
+			require.Equal(t, test.oldest > 0 && !test.downloads, empty.Shortage(c.now) != "")
 		})
 	}
 }
 
-// Two offers are a weak quorum, but the replica waits for no snapshot that only one of them has (spec C7).
-func TestLoneSnapshotDoesNotReplaceBlock1(t *testing.T) {
+// One link may be up long before the others. Its snapshot does not replace a history that no member is known to lack (spec C7).
+func TestLoneSourceOfHistoryAndSnapshot(t *testing.T) {
 	c := newVersionedCrew(t, func(*transfer.Config) {})
-	empty := c.list[3]
-	for i, h := range c.list[:2] {
-		seq := message.Seq(i+1) * interval
-		empty.Linked(h.id)
-		empty.Take(h.id, &message.Holds{First: 1, Snapshots: []message.SnapshotCert{{Seq: seq, Root: rootOf(seq)}}}, c.now)
-		require.True(t, empty.IgnoresBlocks(h.id))
-	}
+	c.link(0, 1, 2)
+	stable := c.begin(1, 0, 0, 1, 2)
+	empty, source := c.list[3], c.list[0]
+	c.link(0, 3)
+	empty.Take(source.id, &message.Status{Stable: stable}, c.now)
 
-	c.settle(4 * second)
-	require.True(t, empty.IgnoresBlocks(c.list[2].id))
-	c.settle(2 * second)
-	require.False(t, empty.IgnoresBlocks(c.list[2].id))
+	c.settle(60 * second)
+	require.Nil(t, empty.received)
+
+	source.Cut(interval + 1)
+	c.settle(3 * second)
+	require.NotNil(t, empty.received)
 }
 
 // If the others make no snapshots, none is ever certified, and filler blocks would fill their disks (spec C5).
