@@ -30,7 +30,7 @@ func Advise(err error, r Replica) error {
 	if s.Kind == Rewritten || errors.As(err, new(*core.DivergedError)) || errors.As(err, new(*core.NondeterministicError)) {
 		err = fmt.Errorf("%w. This program was built with %s", err, version.Go()) // another compiler can give other results
 	}
-	if r.HidesStore && !r.Durable && slices.Contains([]Kind{diverged, allDiverged, Rewritten, Unconfirmed}, s.Kind) {
+	if r.HidesStore && !r.Durable && slices.Contains([]Kind{diverged, allDiverged, Rewritten, Unconfirmed, OldSnapshot}, s.Kind) {
 		err = fmt.Errorf("%w. The application hides its *state.Store, so a restart may have executed blocks twice on that database "+
 			"(docs/own-storage.md#embed-the-store)", err)
 		r.Durable = true
@@ -90,9 +90,15 @@ func choose(s Symptom, r Replica) (step, section string) {
 	case allDiverged:
 		return fmt.Sprintf("Keep all data, fix the application, and restart all members with again = %d (the recovery generation)", s.Again),
 			"docs/recovery.md#fix-a-wrong-application"
+	case OldSnapshot:
+		return fmt.Sprintf("Do other replicas have their logs from block 1? If so, %s. If not, %s, so that it downloads their state. "+
+				"Avoid accept_snapshot, which keeps the bug's effects up to its block", r.restart(unchecked), r.restart(snapshotsAtFault)),
+			"docs/recovery.md#replicas-cannot-follow-a-fix"
 	case OtherSnapshots:
-		return fmt.Sprintf("Do the other replicas name other blocks? If so, copy the files of the highest snapshot to all, and set accept_snapshot to its block. "+
-			"If not, fix the application. Then restart all members with again = %d", s.Again), "docs/recovery.md#replicas-cannot-follow-a-fix"
+		return fmt.Sprintf("Do other replicas have their logs from block 1? If so, %s. If not, do their errors name other blocks? "+
+				"Then copy the files of the highest snapshot to all, and set accept_snapshot to its block, which keeps the bug's effects up to that block. "+
+				"Otherwise fix the application. In each case, all members need again = %d before they start", r.restart(unchecked), s.Again),
+			"docs/recovery.md#replicas-cannot-follow-a-fix"
 	case Rewritten:
 		return fmt.Sprintf("Which result is right? If the old one, go back to the earlier program and settings. "+
 			"If the new one, and the other replicas are running, set accept_results = %d on this replica. Then %s. "+

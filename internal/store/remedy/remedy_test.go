@@ -23,8 +23,20 @@ func TestNoRemedyLosesData(t *testing.T) {
 		for _, r := range []Replica{{}, {Durable: true}, onMain} {
 			step, _ := choose(Symptom{Kind: kind}, r)
 
-			require.NotRegexp(t, "(?i)delete|discard|--force", step)
+			require.NotRegexp(t, "(?i)delete|discard", step)
+			if kind != OldSnapshot && kind != OtherSnapshots {
+				require.NotContains(t, step, "--force")
+			}
 		}
+	}
+}
+
+// Only the history can undo the effects of a bug, so it comes first, and the reset is forced only if another replica has it (spec C6).
+func TestHistoryComesBeforeAnAcceptedSnapshot(t *testing.T) {
+	for _, kind := range []Kind{OldSnapshot, OtherSnapshots} {
+		step, _ := choose(Symptom{Kind: kind}, onMain)
+
+		require.Regexp(t, "logs from block 1\\? If so, run `myapp state reset /r/node.toml --force`.*accept_snapshot.*keeps the bug's effects", step)
 	}
 }
 

@@ -43,11 +43,12 @@ const (
 	database         scope = iota // the storage of a durable application
 	everything                    // also that application's snapshots, which may have its wrong state
 	snapshotsAtFault              // also the snapshots of any other application
+	unchecked                     // the same, although the peers that have the history may be down and so cannot be asked
 )
 
 // restart returns the clause that tells an operator to start the replica without its present state.
 func (r Replica) restart(s scope) string {
-	if !r.Durable && s != snapshotsAtFault {
+	if !r.Durable && s < snapshotsAtFault {
 		return "start the replica"
 	}
 	if r.Program != nil && r.Dir != "" {
@@ -76,8 +77,11 @@ func (p *Program) reset(dir string, s scope) string {
 	if ShellPath(dir) != ShellPath(p.DefaultDir) {
 		command += " --app-dir " + ShellPath(dir)
 	}
-	if s == database {
+	switch s {
+	case database:
 		command += " --keep-snapshots"
+	case unchecked:
+		command += " --force"
 	}
 	return command
 }

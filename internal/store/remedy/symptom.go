@@ -16,6 +16,7 @@ const (
 	Unrestorable                   // the snapshot of block Seq is needed and does not restore
 	NotAccepted                    // the snapshot of block Seq, which the operator has chosen, is missing
 	Unconfirmed                    // the replica has diverged after starting from an unconfirmed snapshot
+	OldSnapshot                    // the replica has diverged after beginning a generation from a snapshot of an earlier one
 	OtherSnapshots                 // all replicas have diverged, perhaps because they began a generation from different snapshots
 	OtherBackup                    // the backup does not lead to the digests that it certifies
 	BrokenContract                 // the application has panicked, or has otherwise not kept the contract of a method

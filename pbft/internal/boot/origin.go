@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 
+	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/internal/statesync"
@@ -25,6 +27,22 @@ type Origin struct {
 	compared   message.Seq      // the replica has no state to compare with a checkpoint below this block
 	confirmed  atomic.Uint64    // the first checkpoint of the current generation that has become stable from there on, or 0
 	later      atomic.Uint64    // the highest generation above again in which a quorum has signed a checkpoint, or 0
+}
+
+// noteOutdatedSource notes if an earlier process has begun this generation from a snapshot of the previous one, and no quorum has
+// confirmed the result. An operator whose supervisor repeats each start would otherwise see the remedy only in the first error.
+func (s *startup) noteOutdatedSource() {
+	current := func(f recovery.Snapshot) bool { return f.Again >= s.Again }
+	confirms := func(f recovery.Snapshot) bool { return current(f) && f.Certified }
+	if stable := s.disk.log.Stable; stable != nil && stable.Again() >= s.Again || slices.ContainsFunc(s.disk.Snapshots, confirms) {
+		return
+	}
+	then := s.disk.Disk
+	then.App.Applied = 0
+	then.Snapshots = slices.DeleteFunc(slices.Clone(then.Snapshots), current)
+	if p := recovery.Decide(then); p.Source == recovery.Restore {
+		s.origin.snapshot, s.origin.outdated = p.Base, true
+	}
 }
 
 // OnStable takes each new stable checkpoint. Only one goroutine at a time may call it.
@@ -73,6 +91,8 @@ func (o *Origin) Explain(err error) error {
 		switch missedFix := d.Stable.Again() > d.Own.Again(); {
 		case o.snapshot > 0 && missedFix:
 			return fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot)
+		case o.outdated:
+			return o.blameSnapshot(fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot), remedy.Symptom{Kind: remedy.OldSnapshot})
 		case o.snapshot > 0:
 			return remedy.Mark(fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot), remedy.Symptom{Kind: remedy.Unconfirmed})
 		case o.resumed > 0 && o.replica.Dir == "" && !missedFix: // package state writes atomically
@@ -81,10 +101,15 @@ func (o *Origin) Explain(err error) error {
 		}
 	}
 	if e, ok := errors.AsType[*core.NondeterministicError](err); ok && o.outdated {
-		err = fmt.Errorf("%w; this replica began from the snapshot of block %d, which the earlier application made", err, o.snapshot)
-		return remedy.Mark(err, remedy.Symptom{Kind: remedy.OtherSnapshots, Again: e.Again})
+		return o.blameSnapshot(err, remedy.Symptom{Kind: remedy.OtherSnapshots, Again: e.Again})
 	}
 	return err
+}
+
+// blameSnapshot says that the replica has begun its recovery generation from a snapshot that may have the effects of the bug.
+func (o *Origin) blameSnapshot(err error, s remedy.Symptom) error {
+	err = fmt.Errorf("%w; this replica began from the snapshot of block %d, which the earlier application made", err, o.snapshot)
+	return remedy.Mark(err, s)
 }
 
 // Advice says what to do if the members have signed different states and none has a quorum.
@@ -92,6 +117,6 @@ func (o *Origin) Advice() string {
 	if !o.outdated {
 		return "compare state at /status of all replicas, and start those that are down"
 	}
-	return fmt.Sprintf("this replica began from the snapshot of block %d, which the earlier application made. If the replicas began from different snapshots, "+
-		"copy the files of the highest one to every replica, set accept_snapshot (Config.AcceptSnapshot) to its block, and increase again", o.snapshot)
+	err := o.blameSnapshot(errors.New("the states differ"), remedy.Symptom{Kind: remedy.OtherSnapshots, Again: o.again + 1})
+	return o.Advise(err).Error()
 }

@@ -2,6 +2,7 @@ package boot
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -124,6 +125,29 @@ func TestWhichResumedStatesAreUnconfirmed(t *testing.T) {
 		err := d.startsAt(6, d.durable(6)).Origin.Explain(&core.DivergedError{Seq: 8})
 
 		require.Equal(t, c.blamed, errors.Is(err, ErrUnconfirmedSnapshot), "%+v", c)
+	}
+}
+
+// A supervisor may have repeated the start, so a resumed state also names the snapshot from which its generation has begun (spec C6).
+func TestResumedStateNamesItsOutdatedSnapshot(t *testing.T) {
+	for _, first := range []message.Seq{1, 5} {
+		d := newSite(t)
+		d.blocks(first, 10)
+		d.stable(4, 8)
+		d.certified(4, recovery.NotTried)
+		d.table(8)
+		d.decided(10)
+		d.again = 1
+		require.NoError(t, d.Store.SetProgram("", 1))
+		d.snapshot(8, recovery.NotTried) // the first process of the generation has made it
+		origin := d.startsAt(10, d.durable(10)).Origin
+
+		for _, err := range []error{&core.DivergedError{Seq: 12}, &core.NondeterministicError{Seq: 12, Again: 2}} {
+			text := origin.Advise(origin.Explain(err)).Error()
+
+			require.Equal(t, first > 1, strings.Contains(text, "began from the snapshot of block 4"), text)
+			require.Equal(t, first > 1, strings.Contains(text, "logs from block 1?"), text)
+		}
 	}
 }
 
