@@ -27,6 +27,22 @@ func (c *Core) ReadPoint() ReadPoint {
 	}
 }
 
+// ReachedEpoch returns the newest epoch that the executed state is known to have reached. The driver must sign no answer and no
+// RESULT for a later one (spec G16).
+//
+// Only a stable checkpoint shows that. Retired keys can forge the blocks of their own epoch, so neither the number of the last
+// block nor the members in the session table do.
+func (c *Core) ReachedEpoch() message.Epoch {
+	switch stable := c.checkpoints.stable; {
+	case stable == nil:
+		return 0
+	case stable.Point() == c.cfg.Root:
+		return c.epoch
+	default:
+		return stable.Epoch
+	}
+}
+
 // signedEnd reports whether this replica may have signed the checkpoint that ends the epoch. If it has not executed
 // that far again since a restart, the log still has the CHECKPOINT (spec Q2).
 func (c *Core) signedEnd() bool {

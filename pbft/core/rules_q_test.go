@@ -69,6 +69,20 @@ func TestOnlyVotersAnswerReads(t *testing.T) {
 	require.True(t, s.readPoint(3).Abstains, "a learner")
 }
 
+// A replica that has switched reaches the new epoch only with the checkpoint that has ended the old one (spec G16).
+func TestEpochIsReachedWithItsRoot(t *testing.T) {
+	s := changing(t, 0, "busy 3", "change 0 2,1,1,1", "run in=2s", "expect 3 epoch=1! executed=0!")
+	require.EqualValues(t, 1, s.hosts[0].core.ReachedEpoch())
+	require.EqualValues(t, 0, s.hosts[3].core.ReachedEpoch())
+
+	s.play(t, "busy 3", "run in=2s epoch=1", "expect 3 executed=8!")
+	require.EqualValues(t, 1, s.hosts[3].core.ReachedEpoch())
+
+	s.order(0, 5)
+	s.play(t, "crash 3", "restart 3", "expect 3 stable=12!")
+	require.EqualValues(t, 1, s.hosts[3].core.ReachedEpoch())
+}
+
 // The next epoch may decide blocks as soon as this replica's last CHECKPOINT is out. It abstains from then on, also
 // while it executes its log again after a restart (spec Q2).
 func TestEndOfEpochEndsReads(t *testing.T) {

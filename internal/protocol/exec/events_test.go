@@ -128,6 +128,21 @@ func TestEventsAreCertified(t *testing.T) {
 	}
 }
 
+// A replica abstains from a certified read of an epoch that its state has not reached, whatever the topic (spec G16).
+func TestNoSignatureForALaterEpoch(t *testing.T) {
+	x := exec.New(exec.Config{App: exec.App{Events: journal{}}, Reached: func(e message.Epoch) bool { return e <= 1 }})
+	for _, topic := range []message.Topic{message.TopicQuery, message.TopicPosition, message.TopicEvents} {
+		for epoch, signatures := range []int{1, 1, 0} {
+			m := &message.Read{Epoch: message.Epoch(epoch), Topic: topic, Queries: [][]byte{nil}, Challenges: make([][32]byte, 1)}
+
+			answers, toSign := x.AnswerRead(alice, m, func() bool { return true })
+
+			require.Len(t, toSign, signatures)
+			require.Len(t, answers.List, signatures)
+		}
+	}
+}
+
 // The answer does not say why the events are unreadable, so the driver must get the cause in order to log it.
 func TestGuardGetsTheErrorOfUnreadableEvents(t *testing.T) {
 	var cause error

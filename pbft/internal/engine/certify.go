@@ -57,7 +57,11 @@ func (e *Engine) nextClaims() []apply.Claim {
 	}
 }
 
-var errQueued = errors.New("the question waits for the signer")
+// After these errors the client gets no answer now. It asks again.
+var (
+	errQueued    = errors.New("the question waits for the signer")
+	errUnreached = errors.New("the state has not reached the block's epoch, so retired keys may have forged that block (spec G16)")
+)
 
 // certify answers claims. Unless maySign is set, it leaves those that need a new signature to the certifier.
 func (e *Engine) certify(claims []apply.Claim, maySign bool) {
@@ -69,6 +73,9 @@ func (e *Engine) certify(claims []apply.Claim, maySign bool) {
 				e.Peers.Tell(c.Client, news) // it asks the wrong members, so it may have missed a change
 			}
 			return apply.ErrNoVoter
+		}
+		if !e.Exec.HasReached(m.Epoch) {
+			return errUnreached
 		}
 		if !maySign {
 			e.certifier.put(c.Client, &c.Certify)

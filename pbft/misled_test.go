@@ -1,0 +1,68 @@
+package pbft_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/wire"
+	"github.com/twothirds-bft/twothirds/storage/memory"
+	"github.com/twothirds-bft/twothirds/transport"
+)
+
+// A voter has missed the end of epoch 0, and the retired keys have gone on with it beyond that end. It then learns the true history,
+// by which its last blocks belong to epoch 2. One faulty member could complete its signature to a proof (spec G16).
+func TestMisledVoterSignsNoResultForALaterEpoch(t *testing.T) {
+	shortEpochs(t, func(t *testing.T, c *cluster) {
+		certs := c.retireThreeFounders()
+		root := certs[len(certs)-1].Stable.Seq
+		c.startAll()
+		client := newRemote(t, c)
+		session := client.open(0)
+		for c.reps[3].Status().Stable.Seq <= root {
+			c.submit(0, "forged")
+		}
+		q := message.Request{Session: session, Number: 1, Op: []byte("invented")}
+		client.ask(0, q)
+		reply := client.ask(3, q)
+		signatures := func(m message.Message) (count int) {
+			frame, err := wire.Append(nil, m)
+			require.NoError(t, err)
+			client.net.Send(c.keys[3].Public(), transport.Frame{Data: frame})
+			c.rest()
+			for len(client.signed) > 0 {
+				if _, signed := (<-client.signed).(*message.Result); signed {
+					count++
+				}
+			}
+			return count
+		}
+
+		for i := range certs {
+			signatures(&message.EpochStatus{Epoch: 2, Cert: &certs[i]})
+		}
+
+		require.EqualValues(t, 2, c.reps[3].Members().Epoch())
+		require.NoError(t, c.reps[3].Err())
+		require.Zero(t, signatures(&message.Certify{Session: q.Session, Number: q.Number, Request: reply.Request}))
+	})
+}
+
+// retireThreeFounders has replicas 0 to 2 give their votes to new members, while replica 3 is down. It returns the certificates, and
+// leaves the cluster as it was before, with empty logs.
+func (c *cluster) retireThreeFounders() []message.EpochCert {
+	for i := range 3 {
+		c.start(i, true)
+	}
+	c.change(0, "1111000")
+	c.change(0, "0001111")
+	certs := slices.Clone(c.reps[0].Epochs())
+	for i := range 3 {
+		require.NoError(c.t, c.reps[i].Close())
+		c.logs[i] = memory.New()
+	}
+	c.keys, c.logs, c.apps, c.reps = c.keys[:4], c.logs[:4], c.apps[:4], c.reps[:4]
+	return certs
+}
