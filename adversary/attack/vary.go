@@ -65,7 +65,7 @@ func rotate(sc sim.Scenario, k int) sim.Scenario {
 		}
 		return list
 	}
-	sc.Twins, sc.Lost = all(sc.Twins), all(sc.Lost)
+	sc.Twins, sc.Lost, sc.Misled = all(sc.Twins), all(sc.Lost), all(sc.Misled)
 	sc.Byzantine = edited(sc.Byzantine, func(l *sim.Liar) { l.Replica = turn(l.Replica) })
 	sc.Pipes = edited(sc.Pipes, func(p *sim.Pipe) { p.From, p.To = all(p.From), all(p.To) })
 	sc.Rules = edited(sc.Rules, func(r *sim.Rule) { r.From, r.To = all(r.From), all(r.To) })

@@ -51,7 +51,7 @@ func Strategies() []Strategy {
 		with("plans", "leak-plan"),
 		with("dispersal", "dispersal", "liar"),
 		with("budgets", "budget"),
-		with("goals", "keep-seat", "censor-one", "hold-level", "lock-out", "starve-latecomer", "forge-past", "overstay", "stretch-term", "cut-terms"),
+		with("goals", "keep-seat", "censor-one", "hold-level", "lock-out", "starve-latecomer", "forge-past", "mislead-voter", "overstay", "stretch-term", "cut-terms"),
 		with("sweep", "effect", "power"),
 		generated("novelty", "the same as swarm", sim.Options{}),
 		{Name: "twins", About: "a sample of the partitions of four replicas and one twin over 8 phases (Bano et al., OPODIS 2021)", Start: twinned(twins.Shape{})},

@@ -72,16 +72,24 @@ func (c *simClient) cheat(x *read) {
 	}
 	ask := func() {
 		for _, h := range w.hosts {
-			if h.core != nil && !h.faulty && !h.engine.older && !h.hasOlderReads() {
-				h.whenRunning(func() {
-					h.reads.Add(cheaterKey, m)
-					h.serveReads()
-				})
+			if !h.faulty {
+				h.takeFromCheater(m)
 			}
 		}
 	}
 	w.after(0, ask)
 	w.after(clock.Duration(src.Draw("again", uint64(10*w.sc.Links.DelayMax))), ask)
+}
+
+// takeFromCheater gives a replica a READ of the faulty client.
+func (h *host) takeFromCheater(m *message.Read) {
+	if h.core == nil || h.engine.older || h.hasOlderReads() {
+		return
+	}
+	h.whenRunning(func() {
+		h.reads.Add(cheaterKey, m)
+		h.serveReads()
+	})
 }
 
 func (x *read) topic() message.Topic {

@@ -35,3 +35,31 @@ func TestAttacksOnAnswers(t *testing.T) {
 		}
 	}
 }
+
+// misledVoter returns a scenario in which three founders give up their votes, while the fourth hears only the thief of their keys.
+func misledVoter() sim.Scenario {
+	return sim.Scenario{
+		Replicas: 7, Joiners: 3, Interval: 2, Decisions: 10, Levels: sim.Levels{Period: clock.Second, First: 1},
+		Changes: []sim.Change{{Voters: []int{0, 1, 2, 3}, Observers: []int{4, 5, 6}}, {Voters: []int{3, 4, 5, 6}, Observers: []int{0, 1, 2}}},
+		Misled:  []int{3}, Reads: true, CertifiedReads: true,
+	}
+}
+
+// Each tactic of the thief misleads the voter, and none gets its signature for a later epoch (spec G16).
+func TestMisledVoterProvesNothing(t *testing.T) {
+	longtest.Slow(t)
+	sc := misledVoter()
+	beyond := 0
+	const runs = 9
+	for seed := range uint64(runs) {
+		sc.Seed = seed
+
+		r := sim.Play(sc)
+
+		require.Nil(t, r.Failure, "seed %d", seed)
+		require.Positive(t, r.Marks["voter misled by retired keys"], "seed %d", seed)
+		beyond += min(int(r.Marks["voter misled beyond the end of its epoch"]), 1)
+	}
+	require.Positive(t, beyond)
+	require.Less(t, beyond, runs)
+}

@@ -63,6 +63,7 @@ func (o *oracle) newChallenge() (value [32]byte) {
 // onAttested records a signature, whether or not it reaches a client. It has the claim checked as soon as the faulty
 // replicas could complete its proof.
 func (o *oracle) onAttested(h *host, text []byte, c *claim) {
+	o.checkSignedEpoch(h, c.epoch)
 	if h.faulty || o.w.sc.Beyond {
 		return
 	}

@@ -58,6 +58,9 @@ func (s *Scenario) deadline() clock.Duration {
 	if s.Reads { // each open read may be ordered alone after a retry, and clients may have to take turns with a session
 		end += clock.Duration(s.Clients*readsMost) * retryMax
 	}
+	if len(s.Misled) > 0 {
+		end += thiefSteps * thiefPause
+	}
 	if s.Watch > 0 { // a waiting WATCH that is lost, or replaced by an earlier one, is repeated only then (spec W5)
 		end += clock.Duration(2*s.Replicas) * clock.Second
 	}

@@ -85,6 +85,7 @@ func present(sc *sim.Scenario) (out []string) {
 	has("small-pool", sc.Pool > 0)
 	has("proofs", sc.Proofs)
 	has("members", len(sc.Changes) > 0)
+	has("misled", len(sc.Misled) > 0)
 	has("twin", len(sc.Twins) > 0)
 	has("lost", len(sc.Lost) > 0)
 	has("loss", sc.Links.LossPercent > 0)
@@ -147,7 +148,7 @@ func TestOnlyAndWithout(t *testing.T) {
 		"keep-seat": {"liar", "members"}, "censor-one": {"liar"}, "hold-level": {"liar"}, "lock-out": {"liar", "evict"},
 		"starve-latecomer": {"liar", "keep", "members", "crash"}, "forge-past": {"liar", "keep", "members"},
 		"waste-work": {"liar"}, "pause-others": {"liar", "request-flood"},
-		"leak-plan": {"liar", "members"}, "spend-budget": {"liar", "budget"}, "lost-replies": {"drop"},
+		"mislead-voter": {"misled", "members", "reads"}, "leak-plan": {"liar", "members"}, "spend-budget": {"liar", "budget"}, "lost-replies": {"drop"},
 		"swap": {"crash", "effect", "power", "step", "stop"}, "mend": {"mistake", "crash", "effect", "power", "step", "stop"},
 	}
 	for _, cut := range []string{"partition", "one-way", "bridge", "star", "flap", "clog", "swizzle", "leader"} {

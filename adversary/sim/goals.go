@@ -16,6 +16,7 @@ var goals = []goal{
 	{Fault{"lock-out", "goals", "a Byzantine replica tries to keep clients from getting sessions"}, (*gen).planSmallTable, pursue("lock-out")},
 	{Fault{"starve-latecomer", "goals", "a Byzantine replica tries to keep a new or returning replica from catching up"}, (*gen).planLatecomer, pursue("starve-latecomer")},
 	{Fault{"forge-past", "goals", "a Byzantine replica tries to pass off a false state with retired keys"}, (*gen).planRetirement, pursue("forge-past")},
+	{Fault{"mislead-voter", "goals", "the thief of retired keys tries to have a voter certify events of forged blocks"}, (*gen).planMisledVoter, (*gen).misleadVoter},
 	{Fault{"leak-plan", "goals", "a Byzantine member has every signed plan, and submits its steps early, late or after it was cancelled"}, (*gen).planLeak, (*gen).corrupt},
 	{Fault{"overstay", "goals", "a Byzantine primary tries to lead beyond its term"}, (*gen).planTerms, pursue("overstay")},
 	{Fault{"stretch-term", "goals", "a Byzantine primary tries to make its term run slowly"}, (*gen).planTerms, pursue("stretch-term")},

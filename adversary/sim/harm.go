@@ -34,9 +34,9 @@ var harms = map[DiskFault]harm{
 	OldImage:    mayEquivocate,
 }
 
-// Faulty returns the sorted list of faulty replicas: those that are Byzantine, run as twins, or lose synced data.
+// Faulty returns the sorted list of faulty replicas: those that are Byzantine, run as twins, are misled, or lose synced data.
 func (s *Scenario) Faulty() []int {
-	out := slices.Clone(s.Twins)
+	out := slices.Concat(s.Twins, s.Misled)
 	for _, l := range s.Byzantine {
 		out = append(out, l.Replica)
 	}

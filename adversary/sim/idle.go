@@ -30,7 +30,7 @@ func (s Scenario) Idle() []Idle {
 
 // faults returns the number of faults in a scenario.
 func (s *Scenario) faults() int {
-	n := len(s.Byzantine) + len(s.Twins) + len(s.Lost) + len(s.Pipes) + len(s.Rules) + len(s.Cuts) + len(s.Crashes) +
+	n := len(s.Byzantine) + len(s.Twins) + len(s.Misled) + len(s.Lost) + len(s.Pipes) + len(s.Rules) + len(s.Cuts) + len(s.Crashes) +
 		len(s.Pauses) + len(s.Disks) + len(s.Clocks) + len(s.Flips) + len(s.Mistakes) + len(s.Changes)
 	for _, p := range [...]uint64{s.Links.LossPercent, s.Links.SlowPercent, s.Links.DuplicatePercent} {
 		if p > 0 {

@@ -139,7 +139,7 @@ func Expected() []string {
 		stateCertified, logCut, stateInstalled, startedAbove, snapshotReplaced, fillerExecuted, requestPostponed, bundleDivided, resultProven,
 		epochBegun, stepApplied, changeIgnored, memberRemoved, removedStays, switchedBehind, switchedInViewChange,
 		readAnswered, readOrdered, readStale, readFrom, readWaited, readAbstained, readSwitched, watchParked, watchExpired, watchSurveyed,
-		readHashed, readSpared, readDropped, answerProven, positionProven, rangeProven, certifiedOrdered, cheaterProven,
+		readHashed, readSpared, readDropped, answerProven, positionProven, rangeProven, certifiedOrdered, cheaterProven, voterMisled,
 		dispersalAsked, bodyDecoded, decodedInLaterView, decodedInLaterEpoch, decodedAfterRestart, decodedByObserver, replyLeftOut, linkPaused,
 	}
 }

@@ -30,17 +30,27 @@ func (g *gen) planRetirement() {
 	s := &g.s
 	s.Heal = clock.Duration(4+g.upTo("heal", 2, 7)) * clock.Second
 	g.compactLogs()
-	if founders := s.epochs()[0].Voters; len(s.Changes) == 0 && len(founders) >= 4 && s.Replicas < replicasMost/2 {
-		stay := len(founders) - (len(founders)-1)/3
-		var added []int
-		for range founders[stay:] {
-			added = append(added, s.Replicas)
-			s.Replicas, s.Joiners = s.Replicas+1, s.Joiners+1
-		}
-		after := slices.Concat(founders[:stay], added)
-		s.Changes = []Change{{Voters: founders, Observers: added}, {Voters: after, Observers: slices.Clone(founders[stay:])}, {Voters: slices.Clone(after)}}
+	if founders := s.epochs()[0].Voters; g.retire((len(founders) - 1) / 3) {
+		s.Changes = append(s.Changes, Change{Voters: slices.Clone(s.Changes[1].Voters)})
 	}
 	g.addObserver(s.Heal / 4)
+}
+
+// retire plans to move the votes of the last founders to new members, and reports whether it has. It leaves other plans as they are.
+func (g *gen) retire(count int) bool {
+	s := &g.s
+	founders := s.epochs()[0].Voters
+	if len(s.Changes) > 0 || len(founders) < 4 || s.Replicas >= replicasMost/2 {
+		return false
+	}
+	stay := len(founders) - count
+	var added []int
+	for range count {
+		added = append(added, s.Replicas)
+		s.Replicas, s.Joiners = s.Replicas+1, s.Joiners+1
+	}
+	s.Changes = []Change{{Voters: founders, Observers: added}, {Voters: slices.Concat(founders[:stay], added), Observers: slices.Clone(founders[stay:])}}
+	return true
 }
 
 // addObserver adds a last change in which a new replica joins, and reports whether there is room for one.

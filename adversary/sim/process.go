@@ -30,6 +30,7 @@ func (h *host) boot(first bool) {
 	fresh := first || h.disk.fresh()
 	r.Now, r.Bootstrap, r.Newcomer = h.now(), fresh, fresh
 	h.disk.epochs = nil
+	h.dropVersion0()
 	if !h.loadEpochs(&r) || !h.restoreExecutor(&r) {
 		return
 	}

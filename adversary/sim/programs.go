@@ -30,9 +30,10 @@ func WithPrograms(begin ...func(replica int) pbft.Application) Option {
 
 // programs records which program, that is, which release of the application, each replica runs.
 type programs struct {
-	begin []func(replica int) pbft.Application
-	at    map[message.ReplicaID]int // index in begin
-	alone bool                      // a quorum may move to a new version without waiting for all members
+	begin   []func(replica int) pbft.Application
+	at      map[message.ReplicaID]int // index in begin
+	builtIn bool                      // they are chainPrograms
+	alone   bool                      // a quorum may move to a new version without waiting for all members
 }
 
 // offerState is what a replica remembers for version negotiation (spec X8).
@@ -40,6 +41,9 @@ type offerState struct {
 	highest uint64      // see exec.Executor.Offered
 	early   bool        // it has made an offer before it was a member, and makes no other
 	until   message.Seq // the replica makes no new offer up to this block, because its last one may still be executed
+
+	oldest        uint32 // see dropVersion0
+	triedDropping bool
 }
 
 // versions returns the versions that the application supports. A simulated cluster begins at version 0, and without
@@ -48,6 +52,9 @@ func (x *executor) versions() (oldest, newest uint32) {
 	p := session.ProgramOf(x.app)
 	if x.host.w.programs == nil && p.Oldest <= p.Newest {
 		p.Oldest = 0
+	}
+	if v := x.host.versions.oldest; v <= p.Newest {
+		p.Oldest = max(p.Oldest, v)
 	}
 	return p.Oldest, p.Newest
 }
@@ -64,6 +71,28 @@ func (p *programs) swap(id message.ReplicaID) {
 		p.at[id] = (p.at[id] + 1) % len(p.begin)
 	}
 }
+
+// dropVersion0 gives a starting replica the newest release without version 0, if the manual allows that by now (spec C5). Each replica
+// tries that once, and takes version 0 back if its disk needs it.
+func (h *host) dropVersion0() {
+	w, v := h.w, &h.versions
+	if !w.sc.DropVersions || w.programs == nil || !w.programs.builtIn || v.triedDropping {
+		return
+	}
+	if !slices.ContainsFunc(w.hosts, (*host).hasLaterSnapshot) || slices.ContainsFunc(w.hosts, (*host).needsVersion0) {
+		return
+	}
+	w.programs.at[h.id] = len(chainPrograms) - 1
+	v.triedDropping, v.oldest = true, 1
+}
+
+// hasLaterSnapshot reports whether a correct member has a certified snapshot of a version above 0.
+func (h *host) hasLaterSnapshot() bool {
+	return h.available() && slices.ContainsFunc(h.states.files, func(k *stateFile) bool { return k.cert != nil && k.Version > 0 && !k.aside })
+}
+
+// needsVersion0 reports whether a correct member has a state, which it could not rebuild without version 0.
+func (h *host) needsVersion0() bool { return h.available() && h.app.seq > 0 && !h.hasLaterSnapshot() }
 
 // wrongProgram reports that a program does not support the version of a block or snapshot. It is raised as a panic,
 // which makes the replica restart with another program.
@@ -94,6 +123,7 @@ func (h *host) restoreExecutor(r *core.Restored) bool {
 // reading it.
 func (h *host) startProgramFor(e wrongProgram) {
 	p := cmp.Or(h.w.programs, new(programs))
+	h.versions.oldest = 0
 	for i, begin := range p.begin {
 		app := begin(int(h.id))
 		r := session.ProgramOf(app)
@@ -235,6 +265,7 @@ func (g *gen) swaps() {
 	if g.s.Sessions > 0 {
 		g.s.Sessions += g.s.Replicas // members have sessions, too
 	}
+	g.s.DropVersions = g.has["keep"] && chance(g.src, "drop-versions", 70)
 	g.startAgain(Crash{Swap: true})
 }
 

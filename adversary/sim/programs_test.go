@@ -45,3 +45,22 @@ func (a *unrestorable) Restore(io.Reader) error {
 	}
 	return nil
 }
+
+// A member that joins after version 0 was dropped begins with a snapshot, and one that can execute block 1 ignores no block (spec C7).
+func TestJoinerAfterADroppedVersion(t *testing.T) {
+	longtest.Slow(t)
+	for _, drop := range []bool{false, true} {
+		sc := sim.Scenario{
+			Replicas: 5, Joiners: 1, Interval: 2, Keep: 1000, DropVersions: drop, Levels: sim.Levels{Period: clock.Second, First: 1},
+			Heal: 2 * clock.Second, Trickle: 2 * clock.Second,
+			Crashes: []sim.Crash{{All: true, Swap: true, At: 100 * ms, Down: ms}},
+			Changes: []sim.Change{{Voters: []int{0, 1, 2, 3}, Observers: []int{4}, At: 2 * clock.Second}},
+		}
+
+		r := sim.Play(sc)
+
+		require.Nil(t, r.Failure)
+		require.Equal(t, drop, r.Marks["block 1 ignored for a snapshot"] > 0)
+		require.Equal(t, drop, r.Marks["state of others installed"] > 0)
+	}
+}

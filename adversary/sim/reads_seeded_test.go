@@ -19,6 +19,9 @@ func TestSeededAnswers(t *testing.T) {
 	requireFound(t, confirmed("signed-lies"), "M624", "W9")
 	requireFound(t, confirmed("signed-lies"), "M626", "W9")
 
+	requireFound(t, misledVoter(), "M631", "G16")
+	requireFound(t, misledVoter(), "M632", "G16")
+
 	older := confirmed("no-answers")
 	older.OlderReads, older.Byzantine[0].Replica = true, 2
 	requireFound(t, older, "M622", "I13")

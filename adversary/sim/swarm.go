@@ -23,7 +23,7 @@ const goalPercent = 10
 var needs = map[string][]string{
 	"states": {"keep"}, "source": {"liar"}, "slow-primary": {"liar"}, "programs": {"crash"}, "upgrade": {"crash"}, "session-flood": {"evict"},
 	"goals": {"liar"}, "keep-seat": {"members"}, "leak-plan": {"members"}, "forge-past": {"members", "keep"},
-	"starve-latecomer": {"members", "keep"}, "lock-out": {"evict"}, "spend-budget": {"budget"},
+	"starve-latecomer": {"members", "keep"}, "lock-out": {"evict"}, "spend-budget": {"budget"}, "mislead-voter": {"members", "reads"},
 }
 
 // conflicts lists the pairs of kinds that Scenario.Validate refuses. Neither is drawn for a run that has the other.

@@ -109,6 +109,9 @@ func (h *host) passToTransfer(v message.Verified, now clock.Instant) (withheld b
 	s.machine.Take(v.From(), v.Message(), now)
 	withheld = v.Message().Kind() == message.KindBlocks && s.machine.IgnoresBlocks(v.From())
 	h.w.Sometimes(historySkipped, withheld)
+	if withheld && h.app.Program().Oldest == 0 {
+		h.w.fail("C7", fmt.Sprintf("replica %d ignores blocks for a snapshot, although its program can execute the whole history", h.at))
+	}
 	return withheld
 }
 

@@ -24,6 +24,8 @@ func (s *Story) role(i int) string {
 		return fmt.Sprintf("Byzantine, %s%s", e.liar, about)
 	case slices.Contains(s.Scenario.Twins, s.identity(i)):
 		return "faulty: twins, two processes with the same key"
+	case slices.Contains(s.Scenario.Misled, i):
+		return "faulty: it runs correct code, but gets blocks that retired keys have forged"
 	case e.faulty:
 		return "faulty: its disk loses synced data"
 	case slices.Contains(s.Scenario.Lost, i):

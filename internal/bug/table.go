@@ -471,4 +471,7 @@ var all = []Bug{
 	{ID: "M627", Class: Directed, Layer: Waste, Rule: "D6", What: "the answer to a pull is charged as waste"},
 	{ID: "M628", Class: Directed, Layer: Waste, Rule: "D6", What: "a member has no credit for the useless messages that correct ones send"},
 	{ID: "M629", Class: Directed, Layer: Core, Rule: "B5", What: "a backup accepts blocks behind any backlog"},
+	{ID: "M630", Class: Medium, Layer: Transfer, Rule: "C7 C6", What: "a new member prefers a snapshot to a history that it could execute"},
+	{ID: "M631", Class: Medium, Layer: Exec, Rule: "G16", What: "a replica signs an answer for whichever epoch the READ names"},
+	{ID: "M632", Class: Medium, Layer: Core, Rule: "G16", What: "a state counts as one of the newest epoch once its block lies above the root"},
 }

@@ -175,7 +175,7 @@ func TestSeededBugs(t *testing.T) {
 		}
 	}
 	t.Run("early change replays", testEarlyChangeReplays)
-	simulated := []string{"M587"} // adversary/sim finds it
+	simulated := []string{"M587", "M632"} // adversary/sim finds them
 	bugtest.Find(t, bug.Core, tests, append(traced, simulated...)...)
 }
 

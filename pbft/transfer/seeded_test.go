@@ -42,5 +42,6 @@ func TestSeededBugs(t *testing.T) {
 		"M612": "TestRequestsThatWereLostAreRepeated",
 		"M613": "TestCertificateLeavesOutOtherRoots",
 		"M616": "TestObsoleteSnapshotEndsItsTurn",
+		"M630": "TestSnapshotInPlaceOfBlock1",
 	})
 }

@@ -95,6 +95,9 @@ var kinds = []kind{
 	{name: "compact", do: compact, needs: hasBursts},
 	{name: "enable-budget", do: each(enableBudget), needs: hasBursts},
 
+	{name: "await-version", do: awaitVersion, needs: keepsHistory},
+	{name: "drop-version-0", do: each(dropVersion0), needs: keepsHistory},
+
 	{name: "get-sessions", do: getSessions, needs: pursuesGoal},
 	{name: "unseat", do: unseat, needs: pursuesGoal},
 	{name: "catch-up", do: catchUp, needs: pursuesGoal},

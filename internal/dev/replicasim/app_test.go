@@ -126,6 +126,7 @@ func readState(r io.Reader) (state, error) {
 type program struct {
 	wrong   bool   // like a setting, it is no part of pbft.Config.Program
 	version uint32 // the newest that it supports
+	oldest  uint32
 }
 
 // database is the storage of a durable application. A flush is atomic and survives power failures.
@@ -182,7 +183,7 @@ func (a *app) state() state {
 	return a.live.state
 }
 
-func (a *app) Versions() (oldest, newest uint32) { return 0, a.program.version }
+func (a *app) Versions() (oldest, newest uint32) { return a.program.oldest, a.program.version }
 
 func (a *app) Digest() pbft.Digest {
 	s := a.state()
@@ -208,7 +209,7 @@ func (a *app) begin(b *pbft.Block) {
 	if b.Seq != s.seq+1 {
 		a.cluster.fail("execution order", "the application got block %d after block %d", b.Seq, s.seq)
 	}
-	if b.Version > a.program.version {
+	if b.Version < a.program.oldest || b.Version > a.program.version {
 		a.cluster.fail("execution order", "the application got block %d of the unsupported version %d", b.Seq, b.Version)
 	}
 	s.seq = b.Seq

@@ -240,7 +240,8 @@ func (c *cluster) noteHealthy(n *node) {
 	n.stops = 0
 	for what, reached := range map[string]bool{
 		reachCompaction: status.Room.First > 1 && c.config.Keep > 0, reachViewChange: status.View > 0, reachNewVersion: status.Versions.Played > 0,
-		reachNewLevel: status.Level.Current > c.config.Level, reachHandover: status.Stats.Handovers > 0,
+		reachFixedJoiner: keepsHistory(&c.config) && n.joiner() && n.again > 0 && c.miscomputed.Load(),
+		reachNewLevel:    status.Level.Current > c.config.Level, reachHandover: status.Stats.Handovers > 0,
 	} {
 		if reached {
 			c.reach(what)

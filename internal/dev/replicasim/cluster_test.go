@@ -53,6 +53,8 @@ type cluster struct {
 
 	again       uint64      // the highest pbft.Config.Again that was deployed
 	version     uint32      // the highest version that was deployed
+	oldest      uint32      // the oldest version that new members support
+	dropped     bool        // a program without version 0 was deployed
 	heldSince   sync.Map    // the name of each hold, and the time at which a replica first executed it
 	miscomputed atomic.Bool // a wrong program has executed opTricky
 	unfixable   message.Seq // a fix cannot undo wrong results up to this block (spec C6)

@@ -9,6 +9,7 @@
 //	go test ./internal/dev/replicasim -run Seeds -disperse -seeds 500 -v      # primaries send their blocks in pieces
 //	go test ./internal/dev/replicasim -run Seeds -state -seeds 500 -v         # every application is on package state
 //	go test ./internal/dev/replicasim -run Seeds -watch -seeds 500 -v         # clients always watch events
+//	go test ./internal/dev/replicasim -run Seeds -history -seeds 500 -v       # new members, dropped versions and a fix
 //	go test ./internal/dev/replicasim -run Restores -seeds 500 -v             # schedules that restore backups
 //	go test ./internal/dev/replicasim -run Bursts -seeds 500 -v               # the budgets of blocks postpone operations
 //	go test ./internal/dev/replicasim -run Seeds -first 77 -seeds 1 -logs -v  # one seed, with the logs of the replicas
@@ -23,6 +24,8 @@
 //   - An acknowledged operation is lost, is executed twice, or ends up with another result. The only exceptions are the
 //     documented ones: a fix cannot undo what lies below the oldest snapshot, and AcceptSnapshot loses what the snapshot
 //     does not restore.
+//   - While no log is compacted, a replica that can execute the history downloads a snapshot, or a fix leaves an effect of the
+//     bug on any member. Every thirteenth seed draws such a schedule, with new members and often with a dropped version.
 //   - A replica starts with other results than it had at a graceful stop, and neither a certificate nor the operator
 //     has allowed that.
 //   - An operation is executed although its error rules that out, a proof does not verify, or the HTTP gateway gives

@@ -330,7 +330,7 @@ func (c *cluster) enterEpoch() {
 		n := c.machines[m.ID]
 		c.nodes = append(c.nodes, n)
 		if !slices.Contains(old, n) {
-			n.program = program{wrong: len(c.config.Wrong) == c.config.Replicas && c.again == 0, version: c.version}
+			n.program = program{wrong: len(c.config.Wrong) == c.config.Replicas && c.again == 0, version: c.version, oldest: c.oldest}
 			n.again = c.again
 		}
 		if n.byzantine && n.joiner() && m.Power > 0 {

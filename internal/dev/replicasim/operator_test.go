@@ -115,6 +115,7 @@ func (n *node) adviseOnDisk(p *process, err error) bool {
 	switch {
 	case errors.Is(err, pbft.ErrStateFetched):
 		n.cluster.reach(reachStateTransfer)
+		n.cluster.checkSkipping(p)
 		n.cluster.installs++
 		cert := n.newestCertificate()
 		endedSince := func(e message.EpochCert) bool { return cert.Seq <= e.Stable.Seq && e.Stable.Epoch < cert.Epoch }
@@ -170,6 +171,8 @@ func (n *node) adviseOnApplication(p *process, err error) bool {
 	switch {
 	case errors.Is(err, errDatabase):
 		return p.app.aborted.Load() && errors.Is(err, pbft.ErrApplication)
+	case errors.As(err, &version) && version.Version < p.app.program.oldest:
+		return c.restoreVersion0()
 	case errors.As(err, &version):
 		n.program.version = max(n.program.version, version.Version)
 		return version.Version > p.app.program.version && version.Version <= c.version
@@ -230,7 +233,7 @@ func (n *node) deployFix() {
 	n.stop()
 	if raised {
 		c.reach(reachAgain)
-		if !n.byzantine {
+		if !n.byzantine && !keepsHistory(&c.config) {
 			c.unfixable = max(c.unfixable, n.oldestState())
 		}
 	} else if wasWrong {
@@ -271,6 +274,10 @@ func (n *node) resolveDisagreement(p *process, err error) bool {
 		n.deployFix()
 	case c.count((*node).needsFix) > 0:
 		c.deployAgain(1)
+	case n.lacksHistory():
+		n.recoverHistory(alone)
+	case keepsHistory(&c.config): // the operator reads the errors of the others first
+		return !alone && c.highestBase > 0
 	case isUnconfirmedSnapshot(err):
 		n.loseSnapshots()
 		n.removeSnapshots()

@@ -14,5 +14,6 @@ func TestSeededBugs(t *testing.T) {
 		"M616": "TestSchedules/stall-old-snapshots.jsonl",
 		"M617": "TestSchedules/stall-loss-after-congestion.jsonl",
 		"M618": "TestSchedules/stall-crash-during-a-download.jsonl",
+		"M630": "TestSchedules/fix-after-two-replacements.jsonl",
 	})
 }

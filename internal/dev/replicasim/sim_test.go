@@ -81,8 +81,10 @@ func runSeeds(t *testing.T, count uint64, totals *totals) {
 				s = generateBursts(seed)
 			} else if *goalsFlag {
 				s = generateGoal(seed, *goalFlag)
-			} else if seed%stallEvery == 0 && !totals.changes && !*stateFlag {
+			} else if seed%stallEvery == 0 && !totals.changes && !*stateFlag && !*historyFlag {
 				s = generateGoal(seed, goalStall)
+			} else if *historyFlag || seed%historyEvery == 0 && !totals.changes && !*stateFlag {
+				s = generateHistory(seed)
 			}
 			r := run(t, s)
 			failures := totals.add(r)
@@ -183,7 +185,7 @@ func (s *totals) check(t *testing.T) {
 		if k.needs != nil && k.needs(&config{Goal: "any"}) && !*goalsFlag || k.name == "check-pieces" || k.name == "interrupt-scan" && !*stateFlag {
 			continue
 		}
-		if k.needs != nil && k.needs(&config{Bursts: true}) {
+		if k.needs != nil && k.needs(&config{Bursts: true, Keep: keepAll}) {
 			continue
 		}
 		if s.changes || k.needs == nil || !k.needs(&config{Changes: true, Listed: true}) {
@@ -194,6 +196,7 @@ func (s *totals) check(t *testing.T) {
 		all = append(all, changeMilestones...)
 	} else {
 		all = append(all, reachNeededInstall, reachDecideInDownload)
+		all = append(all, historyMilestones...)
 	}
 	if *stateFlag {
 		all = append(all, reachCrashInScan, reachLoadedScan, reachOldRepeat, reachPostponedRepeat)
@@ -207,7 +210,7 @@ func (s *totals) check(t *testing.T) {
 	table := fmt.Sprintf("%d schedules, of which %d failed, reached:", s.runs, s.failures)
 	for _, what := range all {
 		table += fmt.Sprintf("\n%6d %s", s.reached[what], what)
-		if s.runs >= defaultSeeds && !*goalsFlag && !*stateFlag && (!s.disperse || slices.Contains(pieceMilestones, what)) {
+		if s.runs >= defaultSeeds && !*goalsFlag && !*stateFlag && !*historyFlag && (!s.disperse || slices.Contains(pieceMilestones, what)) {
 			assert.Positive(t, s.reached[what], "no schedule has reached %s", what)
 		}
 	}

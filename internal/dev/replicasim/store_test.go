@@ -88,7 +88,7 @@ func openStore(model *app) (*store, error) {
 	statedb.Mounts.Store(dir, files)
 	defer statedb.Mounts.Delete(dir)
 	rules := kv.Config{Apply: s.apply, Expect: s.expect, Query: dump, Expire: s.expire, Migrate: s.migrate, NewestVersion: model.program.version, CacheBytes: 1 << 20}
-	rules.Indexes = s.indexes()
+	rules.OldestVersion, rules.Indexes = model.program.oldest, s.indexes()
 	if s.Store, err = rules.Open(dir); err != nil {
 		return nil, err
 	}
