@@ -90,15 +90,8 @@ func choose(s Symptom, r Replica) (step, section string) {
 	case allDiverged:
 		return fmt.Sprintf("Keep all data, fix the application, and restart all members with again = %d (the recovery generation)", s.Again),
 			"docs/recovery.md#fix-a-wrong-application"
-	case OldSnapshot:
-		return fmt.Sprintf("Do other replicas have their logs from block 1? If so, %s. If not, %s, so that it downloads their state. "+
-				"Avoid accept_snapshot, which keeps the bug's effects up to its block", r.restart(unchecked), r.restart(snapshotsAtFault)),
-			"docs/recovery.md#replicas-cannot-follow-a-fix"
-	case OtherSnapshots:
-		return fmt.Sprintf("Do other replicas have their logs from block 1? If so, %s. If not, do their errors name other blocks? "+
-				"Then copy the files of the highest snapshot to all, and set accept_snapshot to its block, which keeps the bug's effects up to that block. "+
-				"Otherwise fix the application. In each case, all members need again = %d before they start", r.restart(unchecked), s.Again),
-			"docs/recovery.md#replicas-cannot-follow-a-fix"
+	case OldSnapshot, OtherSnapshots:
+		return followFix(s, r), "docs/recovery.md#replicas-cannot-follow-a-fix"
 	case Rewritten:
 		return fmt.Sprintf("Which result is right? If the old one, go back to the earlier program and settings. "+
 			"If the new one, and the other replicas are running, set accept_results = %d on this replica. Then %s. "+
@@ -144,4 +137,17 @@ func choose(s Symptom, r Replica) (step, section string) {
 	default: // logContradicts
 		return "Keep all data, and run `twothirds log verify` on the log", "docs/recovery.md#check-a-replicas-directory"
 	}
+}
+
+// followFix returns the remedy for a replica that has begun a generation from a snapshot of the previous one. Only the history can
+// undo the bug's effects in that snapshot, so it comes first (spec C6).
+func followFix(s Symptom, r Replica) string {
+	history := "Do other replicas have their logs from block 1? If so, " + r.restart(unchecked) + ". "
+	if s.Kind == OldSnapshot {
+		return history + "If not, " + r.restart(snapshotsAtFault) + ", so that it downloads their state. " +
+			"Avoid accept_snapshot, which keeps the bug's effects up to its block"
+	}
+	return history + fmt.Sprintf("If not, do their errors name other blocks? Then copy the files of the highest snapshot to all, and set accept_snapshot "+
+		"to its block, which keeps the bug's effects up to that block. Otherwise fix the application. "+
+		"In each case, all members need again = %d before they start", s.Again)
 }
