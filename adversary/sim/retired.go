@@ -155,7 +155,7 @@ func (t *thief) hear(to *host, m message.Message) {
 // forgeBlocks returns the answer to a pull of the blocks after a point.
 func (t *thief) forgeBlocks(from message.Point) *message.Blocks {
 	answer := &message.Blocks{From: from}
-	if t.tactic != forgeAfterHistory {
+	if t.tactic == forgeBeforeHistory || t.tactic == forgeChange {
 		block, at := t.forgeBlock(from)
 		answer.Blocks, answer.Commit = []message.BlockData{block}, t.certifyCommit(at)
 		return answer

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/transfer"
 )
@@ -151,21 +152,25 @@ func TestSnapshotInPlaceOfBlock1(t *testing.T) {
 	}
 }
 
-// One link may be up long before the others. Its snapshot does not replace a history that no member is known to lack (spec C7).
+// One link may be up long before the others. Its snapshot replaces a history that no member is known to lack only after a minute
+// without progress (spec C7).
 func TestLoneSourceOfHistoryAndSnapshot(t *testing.T) {
-	c := newVersionedCrew(t, func(*transfer.Config) {})
-	c.link(0, 1, 2)
-	stable := c.begin(1, 0, 0, 1, 2)
-	empty, source := c.list[3], c.list[0]
-	c.link(0, 3)
-	empty.Take(source.id, &message.Status{Stable: stable}, c.now)
+	for compacted, wait := range map[bool]clock.Duration{false: 60 * second, true: 0} {
+		c := newVersionedCrew(t, func(*transfer.Config) {})
+		c.link(0, 1, 2)
+		stable := c.begin(1, 0, 0, 1, 2)
+		empty, source := c.list[3], c.list[0]
+		if compacted {
+			source.Cut(interval + 1)
+		}
+		c.link(0, 3)
+		empty.Take(source.id, &message.Status{Stable: stable}, c.now)
 
-	c.settle(60 * second)
-	require.Nil(t, empty.received)
-
-	source.Cut(interval + 1)
-	c.settle(3 * second)
-	require.NotNil(t, empty.received)
+		c.settle(wait + second)
+		require.Nil(t, empty.received)
+		c.settle(2 * second)
+		require.NotNil(t, empty.received)
+	}
 }
 
 // If the others make no snapshots, none is ever certified, and filler blocks would fill their disks (spec C5).
