@@ -107,7 +107,7 @@ func (c *cluster) checkSkipping(p *process) {
 
 // lacksHistory reports whether a replica has begun the current generation from a snapshot, and its error says what to do about that.
 func (n *node) lacksHistory() bool {
-	return keepsHistory(&n.cluster.config) && n.lastError != nil && strings.Contains(n.lastError.Error(), "logs from block 1?")
+	return keepsHistory(&n.cluster.config) && n.lastError != nil && strings.Contains(n.lastError.Error(), "Does another replica have all blocks")
 }
 
 // recoverHistory follows the advice of a replica that lacks the history. Unless the others have gone on without it, all members

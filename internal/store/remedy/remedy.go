@@ -142,12 +142,12 @@ func choose(s Symptom, r Replica) (step, section string) {
 // followFix returns the remedy for a replica that has begun a generation from a snapshot of the previous one. Only the history can
 // undo the bug's effects in that snapshot, so it comes first (spec C6).
 func followFix(s Symptom, r Replica) string {
-	history := "Do other replicas have their logs from block 1? If so, " + r.restart(unchecked) + ". "
+	question := "Does another replica have all blocks, from block 1 to the cluster's last one, and does the program support version 0? "
 	if s.Kind == OldSnapshot {
-		return history + "If not, " + r.restart(snapshotsAtFault) + ", so that it downloads their state. " +
-			"Avoid accept_snapshot, which keeps the bug's effects up to its block"
+		return question + "If so, " + r.restart(unchecked) + ". If not, " + r.restart(snapshotsAtFault) + ", so that it downloads the others' state. " +
+			"That state keeps the bug's effects, and so does accept_snapshot"
 	}
-	return history + fmt.Sprintf("If not, do their errors name other blocks? Then copy the files of the highest snapshot to all, and set accept_snapshot "+
-		"to its block, which keeps the bug's effects up to that block. Otherwise fix the application. "+
-		"In each case, all members need again = %d before they start", s.Again)
+	return question + fmt.Sprintf("If so, set again = %[1]d on all members, then %[2]s. If not, do the others' errors name other snapshots? "+
+		"Then copy the files of the highest one to all, and set accept_snapshot to its block, which keeps the bug's effects up to that block. "+
+		"If they name the same, fix the application. Both need again = %[1]d too", s.Again, r.restart(unchecked))
 }

@@ -36,7 +36,8 @@ func TestHistoryComesBeforeAnAcceptedSnapshot(t *testing.T) {
 	for _, kind := range []Kind{OldSnapshot, OtherSnapshots} {
 		step, _ := choose(Symptom{Kind: kind}, onMain)
 
-		require.Regexp(t, "logs from block 1\\? If so, run `myapp state reset /r/node.toml --force`.*accept_snapshot.*keeps the bug's effects", step)
+		require.Regexp(t, "^Does another replica have all blocks[^.]*If so, [^.]*`myapp state reset /r/node.toml --force`.*accept_snapshot", step)
+		require.Contains(t, step, "keeps the bug's effects")
 	}
 }
 

@@ -23,15 +23,19 @@ type Origin struct {
 	replica    remedy.Replica   // where the application keeps its state
 	hidesStore func() bool      // see apply.Executor.HidesStore
 	outdated   bool             // that snapshot is of an earlier recovery generation
+	replayed   bool             // it has begun that generation from the cluster's first block instead
 	resumed    message.Seq      // the block after which a durable application resumed from its own storage, else 0
 	compared   message.Seq      // the replica has no state to compare with a checkpoint below this block
 	confirmed  atomic.Uint64    // the first checkpoint of the current generation that has become stable from there on, or 0
 	later      atomic.Uint64    // the highest generation above again in which a quorum has signed a checkpoint, or 0
 }
 
-// noteOutdatedSource notes if an earlier process has begun this generation from a snapshot of the previous one, and no quorum has
-// confirmed the result. An operator whose supervisor repeats each start would otherwise see the remedy only in the first error.
-func (s *startup) noteOutdatedSource() {
+// noteBeginning notes where this replica has begun the current generation, unless a quorum has confirmed the result. That may have been
+// in an earlier process, because an operator whose supervisor repeats each start sees only the last error.
+func (s *startup) noteBeginning() {
+	if s.Again == 0 {
+		return
+	}
 	current := func(f recovery.Snapshot) bool { return f.Again >= s.Again }
 	confirms := func(f recovery.Snapshot) bool { return current(f) && f.Certified }
 	if stable := s.disk.log.Stable; stable != nil && stable.Again() >= s.Again || slices.ContainsFunc(s.disk.Snapshots, confirms) {
@@ -42,6 +46,8 @@ func (s *startup) noteOutdatedSource() {
 	then.Snapshots = slices.DeleteFunc(slices.Clone(then.Snapshots), current)
 	if p := recovery.Decide(then); p.Source == recovery.Restore {
 		s.origin.snapshot, s.origin.outdated = p.Base, true
+	} else {
+		s.origin.replayed = p.Refusal == 0 && p.Missing == recovery.Range{}
 	}
 }
 
@@ -88,7 +94,11 @@ func (o *Origin) Explain(err error) error {
 	// A checkpoint can become stable before this replica has compared its state, so only an earlier one confirms it.
 	first := message.Seq(o.confirmed.Load())
 	if d, ok := errors.AsType[*core.DivergedError](err); ok && (first == 0 || first >= d.Seq) {
-		switch missedFix := d.Stable.Again() > d.Own.Again(); {
+		missedFix := d.Stable.Again() > d.Own.Again()
+		if !missedFix {
+			err = o.mentionHistory(err)
+		}
+		switch {
 		case o.snapshot > 0 && missedFix:
 			return fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot)
 		case o.outdated:
@@ -100,10 +110,22 @@ func (o *Origin) Explain(err error) error {
 				"adversary.ForDir tests whether it stores each block in one atomic write", err, o.resumed)
 		}
 	}
-	if e, ok := errors.AsType[*core.NondeterministicError](err); ok && o.outdated {
+	switch e, ok := errors.AsType[*core.NondeterministicError](err); {
+	case ok && o.outdated:
 		return o.blameSnapshot(err, remedy.Symptom{Kind: remedy.OtherSnapshots, Again: e.Again})
+	case ok && first == 0:
+		return o.mentionHistory(err)
 	}
 	return err
+}
+
+// mentionHistory says if this replica may be the correct one after a fix. Each operator sees only the errors of their own replica.
+func (o *Origin) mentionHistory(err error) error {
+	if !o.replayed {
+		return err
+	}
+	return fmt.Errorf("%w. This replica has executed the whole history for the fix. If other members have begun from a snapshot, "+
+		"keep this state and follow docs/recovery.md#replicas-cannot-follow-a-fix instead of the next steps", err)
 }
 
 // blameSnapshot says that the replica has begun its recovery generation from a snapshot that may have the effects of the bug.

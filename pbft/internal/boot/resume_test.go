@@ -146,7 +146,8 @@ func TestResumedStateNamesItsOutdatedSnapshot(t *testing.T) {
 			text := origin.Advise(origin.Explain(err)).Error()
 
 			require.Equal(t, first > 1, strings.Contains(text, "began from the snapshot of block 4"), text)
-			require.Equal(t, first > 1, strings.Contains(text, "logs from block 1?"), text)
+			require.Equal(t, first > 1, strings.Contains(text, "Does another replica have all blocks"), text)
+			require.Equal(t, first == 1, strings.Contains(text, "has executed the whole history"), text)
 		}
 	}
 }
