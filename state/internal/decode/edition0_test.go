@@ -137,3 +137,96 @@ func TestTextOfAChangedSyntaxError(t *testing.T) {
 		assert.True(t, reflect.ValueOf(changed).Elem().IsZero(), "%T was written to", changed)
 	}
 }
+
+// padded appends to its argument, as a method does that accepts base64 without padding.
+type padded string
+
+func (p *padded) UnmarshalText(text []byte) error {
+	for len(text)%4 != 0 {
+		text = append(text, '=')
+	}
+	*p = padded(text)
+	return nil
+}
+
+type terminated string
+
+func (l *terminated) UnmarshalJSON(data []byte) error {
+	*l = terminated(append(data, ';'))
+	return nil
+}
+
+func TestMethodMayAppendToItsArgument(t *testing.T) {
+	type payment struct {
+		Key    padded
+		Line   terminated
+		Inner  *payment
+		Amount int
+	}
+	for data, want := range map[string]payment{
+		`{"Key":"QQ","Amount":5}`:           {Key: "QQ==", Amount: 5},
+		`{"Amount":5,"Key":"QQ"}`:           {Key: "QQ==", Amount: 5},
+		`{"Inner":{"Key":"QQ"},"Amount":5}`: {Inner: &payment{Key: "QQ=="}, Amount: 5},
+		`{"Line":1}`:                        {Line: "1;"},
+		`{"Line":[1]}`:                      {Line: "[1];"},
+	} {
+		var got payment
+
+		assert.NotPanics(t, func() { assert.NoError(t, lenient([]byte(data), &got), data) }, data)
+
+		assert.Equal(t, want, got, data)
+	}
+}
+
+// These types keep their argument, and then overwrite it.
+type (
+	wipedText string
+	wipedJSON string
+)
+
+func (w *wipedText) UnmarshalText(text []byte) error { return (*wipedJSON)(w).UnmarshalJSON(text) }
+
+func (w *wipedJSON) UnmarshalJSON(data []byte) error {
+	*w = wipedJSON(data)
+	copy(data, strings.Repeat("#", len(data)))
+	return nil
+}
+
+// Rules may use the input again, so it also matters which of its bytes a method reaches.
+func TestMethodMayOverwriteItsArgument(t *testing.T) {
+	type target struct {
+		Text   wipedText
+		JSON   wipedJSON
+		QText  wipedText `json:",string"`
+		QJSON  wipedJSON `json:",string"`
+		ByText map[wipedText]wipedJSON
+		Amount int
+	}
+	for _, c := range []struct {
+		member, after string
+		want          target
+	}{
+		{`"Text":"ab"`, `"Text":"##"`, target{Text: "ab"}},
+		{`"Text":"a\n"`, `"Text":"a\n"`, target{Text: "a\n"}},
+		{`"JSON":"ab"`, `"JSON":####`, target{JSON: `"ab"`}},
+		{`"JSON":[{}]`, `"JSON":####`, target{JSON: `[{}]`}},
+		{`"QText":"\"ab\""`, `"QText":"\"ab\""`, target{QText: "ab"}},
+		{`"QJSON":"12"`, `"QJSON":"12"`, target{QJSON: "12"}},
+		{`"ByText":{"a":1,"b":2}`, `"ByText":{"#":#,"#":#}`, target{ByText: map[wipedText]wipedJSON{"a": "1", "b": "2"}}},
+	} {
+		c.want.Amount = 5
+		check := func(decode func([]byte, any) error) {
+			data := []byte(`{` + c.member + `,"Amount":5}`)
+			var got target
+
+			require.NoError(t, decode(data, &got))
+
+			assert.Equal(t, c.want, got)
+			assert.Equal(t, `{`+c.after+`,"Amount":5}`, string(data))
+		}
+		check(lenient)
+		if hasGo126JSON {
+			check(json.Unmarshal)
+		}
+	}
+}

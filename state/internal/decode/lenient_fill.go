@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math"
 	"reflect"
+	"slices"
 	"sync"
 )
 
@@ -60,6 +61,9 @@ func (f *filler) mismatch(found string, t reflect.Type, offset int) {
 func (f *filler) goesOn() bool { return !f.stopped && f.more() }
 
 // A destination receives one value. At most one of its methods is set.
+//
+// A method gets a part of the input, which the filler does not read again. So it may overwrite that part, as in Go 1.26. It
+// gets no spare capacity, because an append would then overwrite what the filler has yet to read.
 type destination struct {
 	plain    reflect.Value // is invalid if there is a method
 	typ      reflect.Type  // for errors
@@ -122,7 +126,7 @@ func (f *filler) value(v reflect.Value) {
 	switch kind := d.plain.Kind(); {
 	case d.fromJSON != nil:
 		f.skip()
-		f.stopAt(d.fromJSON.UnmarshalJSON(f.data[start:f.at]))
+		f.stopAt(d.fromJSON.UnmarshalJSON(slices.Clip(f.data[start:f.at])))
 	case isAny(d.plain):
 		d.plain.Set(reflect.ValueOf(f.untyped()))
 	case kind == reflect.Slice && f.enter('['):

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 )
@@ -49,7 +50,7 @@ func (f *filler) store(d destination, token []byte) {
 	v, kind := d.plain, d.plain.Kind()
 	switch first := token[0]; {
 	case d.fromJSON != nil:
-		f.stopAt(d.fromJSON.UnmarshalJSON(token))
+		f.stopAt(d.fromJSON.UnmarshalJSON(slices.Clip(token)))
 	case first == 'n':
 		if kind == reflect.Pointer || kind == reflect.Interface || kind == reflect.Map || kind == reflect.Slice {
 			v.SetZero()
@@ -107,7 +108,7 @@ func (f *filler) text(d destination, token []byte) {
 	text := contents(token)
 	switch kind := d.plain.Kind(); {
 	case d.fromText != nil:
-		f.stopAt(d.fromText.UnmarshalText(text))
+		f.stopAt(d.fromText.UnmarshalText(slices.Clip(text)))
 	case d.typ == numberType && !isJSONNumber(text):
 		f.stopAt(invalidNumber(token))
 	case kind == reflect.String:
@@ -177,6 +178,9 @@ func (f *filler) inner(v reflect.Value, text []byte) {
 		return
 	}
 	d := destinationOf(v, text[0] == 'n')
+	if d.fromJSON != nil {
+		text = slices.Clone(text) // Here Go 1.26 passes a copy, so the method cannot change the input.
+	}
 	if d.fromJSON != nil || fitsInside(d, text) {
 		f.store(d, text)
 		return
