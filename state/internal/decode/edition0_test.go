@@ -99,6 +99,8 @@ func TestFormatOfEdition0Targets(t *testing.T) {
 	assert.EqualError(t, lenient([]byte("1"), nil), "json: Unmarshal(nil)")
 	assert.EqualError(t, lenient([]byte("1"), 0), "json: Unmarshal(non-pointer int)")
 	assert.EqualError(t, lenient([]byte("1"), (*int)(nil)), "json: Unmarshal(nil *int)")
+	assert.EqualError(t, lenient([]byte("1"), json.RawMessage{}), "json: Unmarshal(non-pointer json.RawMessage)")
+	assert.EqualError(t, lenient([]byte("1"), (*json.RawMessage)(nil)), "json: Unmarshal(nil *json.RawMessage)")
 	assert.EqualError(t, lenient(nil, nil), "unexpected end of JSON input")
 }
 
@@ -229,4 +231,27 @@ func TestMethodMayOverwriteItsArgument(t *testing.T) {
 			check(json.Unmarshal)
 		}
 	}
+}
+
+func TestInterfaceWithANamedPointerToItself(t *testing.T) {
+	type pointer *any
+	var x any
+	x = pointer(&x)
+
+	require.NoError(t, lenient([]byte("1"), &x))
+
+	require.Equal(t, any(1.0), x)
+}
+
+// A struct has the address of its first field, but is another destination.
+func TestInterfaceWithAPointerToItsStruct(t *testing.T) {
+	var s struct {
+		First  any
+		Amount int
+	}
+	s.First = &s
+
+	require.NoError(t, lenient([]byte(`{"First":{"Amount":5}}`), &s))
+
+	require.Equal(t, 5, s.Amount)
 }

@@ -18,7 +18,7 @@ func fill(data []byte, into any) error {
 	}
 	v := reflect.ValueOf(into)
 	if v.Kind() != reflect.Pointer || v.IsNil() {
-		return &json.InvalidUnmarshalError{Type: reflect.TypeOf(into)}
+		return &json.InvalidUnmarshalError{Type: typeInGo126(reflect.TypeOf(into))}
 	}
 	f := filler{cursor: cursor{data: data}}
 	f.value(v)
@@ -95,10 +95,15 @@ func pointerToFollow(v reflect.Value, null bool) (pointer reflect.Value, ok bool
 		return v, v.Kind() == reflect.Pointer && !(null && v.CanSet())
 	}
 	held := v.Elem()
-	if held.Kind() != reflect.Pointer || held.IsNil() || held.Equal(v.Addr()) {
+	if held.Kind() != reflect.Pointer || held.IsNil() || pointsTo(held, v) {
 		return held, false
 	}
 	return held, !null || held.Elem().Kind() == reflect.Pointer
+}
+
+// pointsTo reports whether a pointer of any type leads to the interface v. A struct or an array can have the same address.
+func pointsTo(pointer, v reflect.Value) bool {
+	return pointer.Elem().Kind() == reflect.Interface && pointer.UnsafePointer() == v.Addr().UnsafePointer()
 }
 
 func (d *destination) findMethod(pointer reflect.Value, null bool) (found bool) {

@@ -75,6 +75,14 @@ func asInGo126(text string) string {
 	return rawMessages.Replace(text)
 }
 
+// typeInGo126 returns a type that prints as t does in Go 1.26. t may be nil.
+func typeInGo126(t reflect.Type) reflect.Type {
+	if t == nil || asInGo126(t.String()) == t.String() {
+		return t
+	}
+	return respelled{t, asInGo126(t.String())}
+}
+
 // respellRawMessages corrects an error about a type. A method may have returned an error that it shares, so this writes only
 // what changes.
 func respellRawMessages(err error) {
