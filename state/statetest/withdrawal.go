@@ -14,10 +14,14 @@ import (
 
 // A client withdraws an envelope by signing signed.Withdrawal in its place, and Apply gets that payload like any other.
 // Whether the rules accept it may depend on the user and on the state. So after each run, the test withdraws the run's
-// operations, each on a copy of the state that it has met.
+// operations, each on a copy of the state that it has met. It does that as the operation's user and as a new one, because the
+// rules may refuse the workload's users for another reason, such as a vote that they have cast in an earlier version.
 
-// withdrawalsMax bounds those experiments in each version. The later operations are not withdrawn.
-const withdrawalsMax = 200
+// withdrawalsMax bounds those experiments in each version, which are two for each operation. The later ones are not withdrawn.
+const withdrawalsMax = 2 * 200
+
+// newUser is the name of a user who signs nothing but withdrawals.
+const newUser = "a new user"
 
 // withdrawals is what the experiments have shown of one version.
 type withdrawals struct {
@@ -38,8 +42,10 @@ func (c *checker) tryWithdrawals(m *machine) {
 		if c.withdrawals[version] == nil {
 			c.withdrawals[version] = new(withdrawals)
 		}
-		if w := c.withdrawals[version]; w.fault == "" && w.tried < withdrawalsMax {
-			w.try(c.readers[0].rewound(s.call), s.input, nameOf(e.User))
+		for _, user := range []string{nameOf(e.User), newUser} {
+			if w := c.withdrawals[version]; w.fault == "" && w.tried < withdrawalsMax {
+				w.try(c.readers[0].rewound(s.call), s.input, user)
+			}
 		}
 	}
 }
@@ -86,10 +92,14 @@ func (c *checker) checkWithdrawals() (report string) {
 
 // olderWithdrawals returns a line for each older version that has a fault. Those may be deployed, and then must not change.
 func (c *checker) olderWithdrawals() (lines string) {
+	safe := "a version has begun that this test has shown to refuse them"
+	if w := c.withdrawals[c.rules.NewestVersion]; w != nil && w.tried > 0 && w.fault == "" {
+		safe = fmt.Sprintf("version %d has begun", c.rules.NewestVersion)
+	}
 	for _, version := range slices.Sorted(maps.Keys(c.withdrawals)) {
 		if fault := c.withdrawals[version].fault; fault != "" {
 			lines += fmt.Sprintf("note: in version %d, Apply %s; if that version is deployed, leave it so, "+
-				"and let clients withdraw only once version %d has begun\n", version, fault, c.rules.NewestVersion)
+				"and let clients withdraw only once %s\n", version, fault, safe)
 		}
 	}
 	return lines

@@ -73,6 +73,7 @@ func TestWithdrawalInAnOlderVersionIsOnlyNoted(t *testing.T) {
 
 	for _, logged := range []string{checked, upgraded} {
 		require.Contains(t, logged, "note: in version 0, Apply accepts a withdrawal")
+		require.Contains(t, logged, "once version 1 has begun")
 		require.NotContains(t, logged, "note: in version 1")
 	}
 }
@@ -84,4 +85,38 @@ func TestOnlySignedUsersWithdraw(t *testing.T) {
 	logged := passing(t, func(t testing.TB) { statetest.Check(t, rules, among("yes")) })
 
 	require.NotContains(t, logged, "withdrawal")
+}
+
+// ballot returns rules that take any payload for a vote, and give each user one.
+func ballot(newest uint32) state.Config {
+	rules := poll(newest, nil)
+	rules.Apply = func(tx *state.Tx, _ pbft.Op) ([]byte, error) {
+		if tx.Get("vote of "+tx.User()) != nil {
+			return nil, errors.New("you have voted")
+		}
+		add(tx, "vote of "+tx.User(), 1)
+		return nil, nil
+	}
+	return rules
+}
+
+func TestWithdrawalIsFoundAfterAllUsersHaveVoted(t *testing.T) {
+	report := failure(t, func(t testing.TB) { statetest.Check(t, ballot(1), votes) })
+
+	require.Regexp(t, `(?s)^in version 1, Apply accepts a withdrawal.*"twothirds-withdrawal" by a new user +-> ok`, report)
+}
+
+func TestVersionWithoutAWithdrawalIsNotRecommended(t *testing.T) {
+	test := votes
+	test.Workload = func(d *statetest.Draw, v *state.View) []byte {
+		if v.Version() == 1 {
+			return []byte("unsigned")
+		}
+		return votes.Workload(d, v)
+	}
+
+	logged := passing(t, func(t testing.TB) { statetest.Check(t, ballot(1), test) })
+
+	require.Contains(t, logged, "note: in version 0, Apply accepts a withdrawal")
+	require.NotContains(t, logged, "once version 1 has begun")
 }
