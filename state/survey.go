@@ -20,8 +20,9 @@ import (
 
 // survey is what the trial of a version has learned about the table of a new index.
 type survey struct {
-	version uint32
-	unfit   []access.Unfit // without the corrected ones at its beginning
+	version  uint32
+	unfit    []access.Unfit // without the corrected ones at its beginning
+	anchored bool           // see anchorSurveys
 }
 
 // runningScans returns the indexes whose scans are running, whether or not they are listed.
@@ -58,6 +59,21 @@ func (x *execution) surveyTables(begun []*knownIndex) error {
 		x.warnOfSurvey(index, found)
 	}
 	return nil
+}
+
+// anchorSurveys ties new findings to the stored records, once the trial is undone. A survey sees a record after the migration,
+// which may be what makes it unfit. So a finding lasts at least as long as the stored record is unchanged.
+func (v *View) anchorSurveys() {
+	for _, index := range v.store.indexes.known {
+		s := index.survey
+		if s == nil || s.anchored {
+			continue
+		}
+		for i := range s.unfit {
+			index.Anchor(v, &s.unfit[i])
+		}
+		s.anchored = true
+	}
 }
 
 func (x *execution) warnOfSurvey(index *knownIndex, found access.Survey) {

@@ -31,6 +31,12 @@ func (x *index[R]) Survey(view any) (found access.Survey) {
 	return found
 }
 
+// Anchor implements access.Index.
+func (x *index[R]) Anchor(view any, r *access.Unfit) {
+	value := view.(Reader).Get(x.table.at(r.Primary))
+	r.Checksum, r.Absent = crc32.ChecksumIEEE(value), value == nil
+}
+
 // Recheck implements access.Index. It is called after each block, and any user may have stored the record. So it decodes
 // only a value that has changed.
 func (x *index[R]) Recheck(view any, r *access.Unfit) (isUnfit bool) {
@@ -38,8 +44,8 @@ func (x *index[R]) Recheck(view any, r *access.Unfit) (isUnfit bool) {
 	value := v.Get(x.table.at(r.Primary))
 	switch {
 	case value == nil:
-		return false
-	case crc32.ChecksumIEEE(value) == r.Checksum:
+		return r.Absent
+	case !r.Absent && crc32.ChecksumIEEE(value) == r.Checksum:
 		return true
 	}
 	*r, isUnfit = x.inspect(v, r.Primary, value)

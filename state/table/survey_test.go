@@ -104,6 +104,30 @@ func TestRecordThatTheMigrationCorrectsIsNoRisk(t *testing.T) {
 	require.Empty(t, h.inner().IndexProblem())
 }
 
+func TestRecordThatTheMigrationMakesUnfitIsAProblem(t *testing.T) {
+	for name, stored := range map[string][]string{"changed": {"a", "b", "c", "d"}, "created": {"a", "b", "c"}} {
+		h := newInn(t, mailOf)
+		h.rules.Migrate = func(tx *state.Tx) error {
+			tx.AdoptEdition(2)
+			if tx.Version() == 0 {
+				return nil
+			}
+			if g, _ := h.guests.Get(tx, 3); g.Mail == "corrected" {
+				return nil
+			}
+			return h.guests.Put(tx, guest{ID: 3, Mail: longMail})
+		}
+		h.start(stored...)
+
+		require.NoError(t, h.trial())
+		require.NoError(t, h.put(0, "another"))
+		require.Contains(t, h.inner().IndexProblem(), "guests(3)", name)
+
+		require.NoError(t, h.put(3, "corrected"))
+		require.Empty(t, h.inner().IndexProblem(), name)
+	}
+}
+
 func TestUnfitRecordCostsOneSurvey(t *testing.T) {
 	calls := 0
 	h := newInn(t, func(g guest) string {

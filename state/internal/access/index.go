@@ -25,7 +25,9 @@ type Index interface {
 	Examples(view any) []string
 	// Survey looks for unfit records in a bounded part of the table, and writes nothing.
 	Survey(view any) Survey
-	// Recheck reports whether a record is still unfit, and brings r up to date.
+	// Anchor notes in r how its record is stored, which may differ from what a survey has seen after a migration.
+	Anchor(view any, r *Unfit)
+	// Recheck reports whether a record is unchanged or still unfit, and brings r up to date.
 	Recheck(view any, r *Unfit) bool
 }
 
@@ -40,6 +42,7 @@ type Survey struct {
 type Unfit struct {
 	Primary  string
 	Checksum uint32 // of the stored value
+	Absent   bool   // no value is stored, because the migration creates the record
 	Text     string // as in Index.Examples
 }
 
