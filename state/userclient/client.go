@@ -162,7 +162,7 @@ func (c *Client) Withdraw(ctx context.Context, envelope []byte) ([]byte, error) 
 		return value, err
 	}
 	// That call may have sent only the envelope, and so cannot tell whether an earlier withdrawal has taken the nonce.
-	x = c.window.inherit(envelope)
+	x = c.window.inheritTaken(envelope)
 	x.withdraw(withdrawal)
 	go c.runInherited(x)
 	return c.await(ctx, x)
@@ -184,7 +184,8 @@ func (c *Client) runInherited(x *call) {
 }
 
 func (c *Client) run(x *call) {
-	x.value, x.err = x.settle(c.cluster)
+	value, err := x.settle(c.cluster)
+	x.value, x.err = value, x.orTaken(err)
 	if errors.Is(x.err, ErrTooOld) || errors.Is(x.err, ErrTaken) {
 		c.doubtHighestNonce()
 	}
@@ -198,7 +199,7 @@ func (c *Client) await(ctx context.Context, x *call) ([]byte, error) {
 	}
 	if !x.ended() {
 		c.window.abandon(x)
-		return nil, x.interrupted(ctx.Err())
+		return nil, x.orTaken(x.interrupted(ctx.Err()))
 	}
 	return bytes.Clone(x.value), x.err
 }

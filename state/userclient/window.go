@@ -124,11 +124,13 @@ func (w *window) findOrInherit(envelope []byte, nonce uint64) (x *call, found bo
 	return w.addInherited(envelope), false
 }
 
-// inherit returns a further call for an envelope that findOrInherit has found.
-func (w *window) inherit(envelope []byte) *call {
+// inheritTaken returns a further call for an envelope whose call has ended with ErrTaken.
+func (w *window) inheritTaken(envelope []byte) *call {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.addInherited(envelope)
+	x := w.addInherited(envelope)
+	x.taken = true
+	return x
 }
 
 // addInherited requires w.mu.

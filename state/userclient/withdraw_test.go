@@ -90,6 +90,30 @@ func TestWithdrawLooksBehindTaken(t *testing.T) {
 	}
 }
 
+func TestWithdrawKeepsTakenIfItLearnsNothing(t *testing.T) {
+	for name, patience := range map[string]time.Duration{"the nonce is forgotten": time.Hour, "no answer comes in time": time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			user := newClient(t, func(e signed.Envelope) (string, error) {
+				time.Sleep(time.Minute)
+				if string(e.Payload) == signed.Withdrawal {
+					return "=too-old", nil
+				}
+				return "=taken", nil
+			})
+			_, err := user.Do(within(t, time.Second), []byte("pay"))
+			unknown, ok := errors.AsType[*UnknownOutcomeError](err)
+			require.True(t, ok)
+			time.Sleep(time.Hour)
+
+			_, withdrawn := user.Withdraw(within(t, patience), unknown.Envelope)
+			_, resolved := user.Resolve(t.Context(), unknown.Envelope)
+
+			require.Equal(t, ErrTaken, withdrawn, name)
+			require.Equal(t, ErrTaken, resolved, name)
+		})
+	}
+}
+
 type faultySigner struct{ crypto.Signer }
 
 func (s faultySigner) Sign([]byte) ([]byte, error) { return s.Signer.Sign([]byte("another message")) }

@@ -34,6 +34,8 @@ interface Entry {
   saved: boolean;
   /** The latest write to the store, for which the next one waits. */
   written: Promise<unknown>;
+  /** The outcome, once the nonce was found taken. A withdrawal can only add what has taken it. */
+  taken?: Outcome | undefined;
 }
 
 const withdrawalPayload = "twothirds-withdrawal";
@@ -86,12 +88,12 @@ export class Outbox {
     const nonce = nonceOf(this.signer, this.deployment, envelope);
     const entry = this.#track(envelope);
     entry.original.abort();
-    this.#window.forgetTaken(envelope);
+    entry.taken = this.#window.forgetTaken(envelope) ?? entry.taken;
     // The delivery may have to wait for its turn, and a restart meanwhile must not send the original.
     const marked = this.#write(entry).catch(warn);
     const outcome = await this.#await(entry, nonce, signal);
     await marked;
-    return outcome;
+    return orTaken(entry, outcome);
   }
 
   #track(envelope: Bytes, note = ""): Entry {
@@ -179,7 +181,8 @@ export class Outbox {
     try {
       await this.#write(entry);
       const outcome = await this.send(entry.envelope, signal);
-      if (!isTaken(outcome)) return outcome;
+      if (!isTaken(outcome)) return orTaken(entry, outcome);
+      entry.taken = outcome;
       // Another tab may have withdrawn the envelope meanwhile. Only a repeat of that withdrawal tells what it has done.
       await this.#write(entry);
       if (!signal.aborted) return outcome;
@@ -188,8 +191,9 @@ export class Outbox {
       if (!signal.aborted) throw error;
     }
     try {
-      return await this.#deliverWithdrawal(entry.envelope);
+      return orTaken(entry, await this.#deliverWithdrawal(entry.envelope));
     } catch (error) {
+      if (entry.taken) return entry.taken;
       await this.#prepareDrop(entry, error);
       throw error;
     }
@@ -235,6 +239,11 @@ export class Outbox {
     const resumed = this.#entries.has(operation.id);
     if (isFinal(outcome) && !resumed) await this.journal?.delete(operation.id);
   }
+}
+
+/** Replaces an unknown outcome with what an earlier question has told. */
+function orTaken(entry: Entry, outcome: Outcome): Outcome {
+  return outcome.status === "unknown" ? (entry.taken ?? outcome) : outcome;
 }
 
 function operationOf({ id, envelope, note }: Entry): PendingOperation {

@@ -47,7 +47,7 @@ export class NonceWindow {
   readonly #slots = new Set<Slot>();
   /** Restored envelopes in the order of their nonces, and then new operations in the order of their calls. */
   readonly #queue: Waiter[] = [];
-  /** The newest outcomes that were owed, because the cluster may forget them before the caller asks. */
+  /** The newest outcomes that were owed or taken, because the cluster may forget them before the caller asks. */
   #late: Outcome[] = [];
   /** The restored envelopes in the queue by their ids, so that none gets two slots. */
   readonly #restoring = new Map<string, Promise<Slot>>();
@@ -96,9 +96,15 @@ export class NonceWindow {
     return until(outcome, signal).catch((error) => unresolved(envelope, error));
   }
 
-  /** Has the next resolve ask again if the nonce was found taken, because a withdrawal may be what has taken it. */
-  forgetTaken(envelope: Bytes): void {
-    this.#late = this.#late.filter((late) => !(isTaken(late) && equalBytes(late.envelope, envelope)));
+  /**
+   * Has the next resolve ask again if the nonce was found taken, because a withdrawal may be what has taken it. Returns
+   * the forgotten outcome.
+   */
+  forgetTaken(envelope: Bytes): Outcome | undefined {
+    const matches = (late: Outcome) => isTaken(late) && equalBytes(late.envelope, envelope);
+    const taken = this.#late.find(matches);
+    this.#late = this.#late.filter((late) => !matches(late));
+    return taken;
   }
 
   /** A saved envelope may have been sent, so it gets a slot even if its caller leaves or no gateway works. */
@@ -184,7 +190,7 @@ export class NonceWindow {
     let outcome: Outcome;
     try {
       outcome = await this.send(envelope);
-      if (slot.owed) this.#late = [outcome, ...this.#late].slice(0, windowSize);
+      if (slot.owed || isTaken(outcome)) this.#late = [outcome, ...this.#late].slice(0, windowSize);
     } catch (error) {
       if (error instanceof GatewayError && error.permanent) this.#reject(slot);
       else this.#failWaiters(error);

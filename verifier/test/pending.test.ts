@@ -133,6 +133,20 @@ test("only a withdrawal asks what has taken a nonce", async (t) => {
   assert.ok(isExecuted(outcome));
 });
 
+test("a nonce stays taken if a withdrawal learns nothing", async (t) => {
+  const sim = new Simulation(t);
+  const forgotten = (body: string) => repeat(body, "too-old");
+  for (const gateway of [forgotten, down]) {
+    const { client, store } = start();
+    const { envelope } = await during(sim, down, () => client.submit("pay"));
+    const taken = await during(sim, afterWithdrawal, () => client.resolve(envelope));
+
+    assert.deepEqual(await during(sim, gateway, () => client.withdraw(envelope)), taken);
+    assert.deepEqual(await during(sim, gateway, () => client.resolve(envelope)), taken);
+    assert.equal(store.size, 0);
+  }
+});
+
 test("an envelope stays resolvable while the store cannot record that it is dropped", async (t) => {
   const sim = new Simulation(t);
   const { client, store } = start();
