@@ -1,6 +1,7 @@
 package version
 
 import (
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -18,6 +19,22 @@ func TestGoIsOneWord(t *testing.T) {
 	} {
 		assert.Equal(t, want, oneWord(release))
 	}
+}
+
+func TestStdJSONCountsAsAnExperiment(t *testing.T) {
+	tagged := func(tags string) *debug.BuildInfo {
+		return &debug.BuildInfo{Settings: []debug.BuildSetting{{Key: "-tags", Value: tags}}}
+	}
+	release := withTag("go1.27.3", tagged("netgo,twothirds_stdjson"))
+
+	assert.Equal(t, "go1.27.3-X:twothirds_stdjson", release)
+	assert.False(t, SameGo(release, "go1.27.3"))
+	assert.Equal(t, "go1.27.3", withTag("go1.27.3", tagged("netgo,no_twothirds_stdjson")))
+	assert.Equal(t, "go1.27.3", withTag("go1.27.3", nil))
+
+	long := strings.Repeat("x", 200)
+	_, reported := SplitGo(JoinGo(long, withTag("go1.27.3-X:"+long, tagged("twothirds_stdjson")), 128))
+	assert.Contains(t, reported, "go1.27.3-X:twothirds_stdjson,xxx")
 }
 
 func TestSameGo(t *testing.T) {
