@@ -265,8 +265,8 @@ func (g *gen) swaps() {
 	if g.s.Sessions > 0 {
 		g.s.Sessions += g.s.Replicas // members have sessions, too
 	}
-	g.s.DropVersions = g.has["keep"] && chance(g.src, "drop-versions", 70)
 	g.startAgain(Crash{Swap: true})
+	g.s.DropVersions = g.has["keep"] && chance(g.src, "drop-versions", 70)
 }
 
 // startAgain restarts all replicas as c specifies, either one by one or all at once, and adds some more restarts at
