@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/server/aside"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/refound"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
@@ -78,7 +79,7 @@ func backupRefoundCommand() *cobra.Command {
 	flags.StringArrayVar(&f.replace, "replace", nil, "give a member another key or address, as `ID=KEY[@ADDRESS]`; KEY is a public key or its file; repeatable")
 	flags.StringSliceVar(&f.remove, "remove", nil, "leave out the member with this `ID`; repeatable")
 	flags.StringSliceVar(&f.readmit, "readmit", nil, readmitUsage)
-	flags.BoolVar(&f.options.StartOver, "start-over", false, "give up a cluster that was restored after this backup, and has run")
+	flags.BoolVar(&f.options.StartOver, "start-over", false, "give up a cluster that was restored after this backup, with every operation that it has executed")
 	f.known.declare(cmd)
 	return cmd
 }
@@ -214,10 +215,18 @@ func reportRefounding(w io.Writer, r *refound.Result, checksum message.Digest) {
 	for _, m := range g.Members {
 		fmt.Fprintf(w, "  %d  %s  power %d  %s\n", m.ID, crypto.FormatPublic(m.Key), m.Power, m.Address)
 	}
-	fmt.Fprintf(w, "Keep these old files and any earlier before-ID directories, which may have operations that exist nowhere else:\n  %s\n\n", strings.Join(r.Aside, "\n  "))
+	fmt.Fprint(w, "Keep these old files and any earlier before-ID directories, which may have operations that exist nowhere else:\n")
+	for _, dir := range r.Aside {
+		fmt.Fprintf(w, "  %s\n", aside.Describe(dir))
+	}
+	fmt.Fprintln(w)
 }
 
 func (f *refoundFlags) advise(w io.Writer, settings *setup.NodeFile, others string) {
+	if f.options.StartOver {
+		fmt.Fprint(w, "With --start-over, a replica leaves the restored cluster in which it has run. If all leave it, every operation that\n"+
+			"it has executed is lost, even if it was acknowledged.\n\n")
+	}
 	if f.nonce == "" {
 		fmt.Fprintf(w, "Send the backup to every other organization. Each stops its replica, and runs this in its own directory,\n"+
 			"with --app-dir if its replica has that flag:\n  %s\n\n", others)

@@ -26,7 +26,8 @@ func TestRefoundPrintsTheOthersCommand(t *testing.T) {
 
 	require.Zero(t, code, errs)
 	others := strings.ReplaceAll(regexp.MustCompile(`backup refound .*`).FindString(out), "'", "")
-	says(t, 0, others+" --config net/replica4/node.toml", "Prepared replica 3", clusterOf(t, "net").Hex())
+	says(t, 0, others+" --config net/replica4/node.toml", "Prepared replica 3", clusterOf(t, "net").Hex(), ".wal")
+	says(t, 0, first+" --start-over", "even if it was acknowledged")
 }
 
 func TestRestoreRefusesARetiredKey(t *testing.T) {

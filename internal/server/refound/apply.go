@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/internal/server/aside"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -25,10 +25,7 @@ import (
 // of its old files. The new log gets its owner last. Whatever the log's and the state's directories hold until then has no
 // vote of the new cluster, so each run simply sets it aside. The replica starts only once doneFile records that log.
 
-const (
-	asidePrefix = setup.BeforeRestore
-	lockName    = "LOCK"
-)
+const asidePrefix = setup.BeforeRestore
 
 func asideName(cluster message.Digest) string { return asidePrefix + cluster.Hex()[:16] }
 
@@ -48,13 +45,13 @@ func (p *plan) apply() error {
 		steps = append(steps, p.markBegun, p.writeSettings, p.moveLog, p.moveState, p.install, p.format)
 	}
 	for _, step := range append(steps, p.markDone) {
-		if err := p.change(step); err != nil {
+		if err := p.files.Change(step); err != nil {
 			return err
 		}
 	}
 	for _, dir := range []string{filepath.Dir(p.genesisFile), filepath.Dir(p.nodeFile), p.logDir, p.appDir} {
-		if aside := filepath.Join(dir, asideName(p.Cluster)); exists(aside) && !slices.Contains(p.Aside, aside) {
-			p.Aside = append(p.Aside, aside)
+		if old := filepath.Join(dir, asideName(p.Cluster)); aside.Exists(old) && !slices.Contains(p.Aside, old) {
+			p.Aside = append(p.Aside, old)
 		}
 	}
 	return nil
@@ -104,7 +101,7 @@ func (p *plan) replace(path, text string) error {
 	if err != nil {
 		return err
 	}
-	return p.change(func() error { return durable.Replace(target, []byte(text), info.Mode().Perm()) })
+	return p.files.Change(func() error { return durable.Replace(target, []byte(text), info.Mode().Perm()) })
 }
 
 // keep copies a file aside, unless it is missing or has been copied.
@@ -123,61 +120,42 @@ func (p *plan) keep(path string) error {
 	if err := durable.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return err
 	}
-	return p.change(func() error { return durable.Create(freePath(to), content, 0o644) })
+	return p.files.Change(func() error { return durable.Create(aside.FreePath(to), content, 0o644) })
 }
 
-func (p *plan) moveLog() error {
-	return p.setAside(p.logDir, func(name string) bool { return name == "files" || filepath.Ext(name) == ".wal" })
-}
+func (p *plan) moveLog() error { return p.setAside(p.logDir, p.files.OfLog) }
 
 func (p *plan) moveState() error {
-	if !exists(p.appDir) {
+	if !aside.Exists(p.appDir) {
 		p.warn("%s does not exist; if the application has its old state elsewhere, move that away before the start", p.appDir)
 		return nil
 	}
-	needed := []string{p.nodeFile, p.genesisFile, p.logDir, string(p.Settings.Key)}
-	if slices.ContainsFunc(needed, func(path string) bool { return path != "" && contains(p.appDir, path) }) {
+	if p.files.ConfigIn(p.appDir) != "" || aside.Contains(p.appDir, p.logDir) {
 		p.warn("%s also has the replica's own files, so the old state stays there; before the start, move it away or run 'state reset --force'", p.appDir)
 		return nil
 	}
-	return p.setAside(p.appDir, func(name string) bool {
-		return name != lockName && name != "lost+found" && !strings.HasPrefix(name, asidePrefix)
-	})
+	return p.setAside(p.appDir, p.files.OfApp)
 }
 
 // setAside moves the matching files of a directory into a subdirectory. That gets its name when it has all of them, so
 // the remains of an interrupted installation never mix with the old log.
 func (p *plan) setAside(dir string, matches func(name string) bool) error {
-	names, err := wal.OS.List(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := aside.List(dir, matches)
+	if err != nil {
 		return err
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return !matches(name) })
 	unfinished := filepath.Join(dir, asidePrefix+"unfinished")
-	if len(names) == 0 && !exists(unfinished) {
+	if len(names) == 0 && !aside.Exists(unfinished) {
 		return nil
 	}
-	if err := durable.MkdirAll(unfinished, 0o700); err != nil {
+	if err := p.files.SetAside(dir, names, unfinished); err != nil {
 		return err
 	}
-	for _, name := range names {
-		if err := p.rename(filepath.Join(dir, name), filepath.Join(unfinished, name)); err != nil {
-			return err
-		}
-	}
-	return p.rename(unfinished, filepath.Join(dir, asideName(p.Cluster)))
-}
-
-// rename is durable, and never replaces a file.
-func (p *plan) rename(from, to string) error {
-	if err := p.change(func() error { return os.Rename(from, freePath(to)) }); err != nil {
-		return err
-	}
-	return errors.Join(durable.Sync(filepath.Dir(to)), durable.Sync(filepath.Dir(from)))
+	return p.files.Rename(unfinished, aside.FreePath(filepath.Join(dir, asideName(p.Cluster))))
 }
 
 func (p *plan) install() error {
-	p.unlock(filepath.Join(p.logDir, lockName)) // the log takes it itself
+	p.files.UnlockLog()
 	return p.backup.InstallIn(p.logDir, p.Cluster)
 }
 
@@ -202,30 +180,4 @@ func (p *plan) markDone() error {
 		return err
 	}
 	return durable.Sync(filepath.Dir(p.nodeFile))
-}
-
-// freePath appends a number to a path if it is taken.
-func freePath(path string) string {
-	free := path
-	for n := 2; exists(free); n++ {
-		free = fmt.Sprint(path, ".", n)
-	}
-	return free
-}
-
-// contains reports whether a path is a directory or lies below it.
-func contains(dir, path string) bool {
-	path, _ = filepath.Abs(path)
-	for !setup.SameFile(dir, path) {
-		if path == filepath.Dir(path) {
-			return false
-		}
-		path = filepath.Dir(path)
-	}
-	return true
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
 }

@@ -1,4 +1,4 @@
 package refound
 
 // Intercept has each change to the disk made by a function.
-func (d *Directory) Intercept(change func(step func() error) error) { d.change = change }
+func (d *Directory) Intercept(change func(step func() error) error) { d.files.Change = change }

@@ -298,3 +298,29 @@ func TestBackupFromBeforeTheLastRestoreNeedsConsent(t *testing.T) {
 	h.refuses(changed, refound.Options{}, "--start-over")
 	h.restores(changed, refound.Options{StartOver: true})
 }
+
+// Two organizations may both run the first command. The one that nobody has followed must not make the others start over.
+func TestGivingUpAClusterNamesTheLoss(t *testing.T) {
+	h, stray := lostHome(t, "self = 0"), *founders
+	stray.Cluster = h.restores(changed, refound.Options{}).Cluster
+	require.NoError(t, os.RemoveAll(h.path("log")))
+	vote := backuptest.Persist(core.Record{Kind: core.RecordState, State: &core.HardState{View: 1}})
+	require.NoError(t, stray.WriteLog(nil, h.path("log"), stray.Owner(0, false), vote, backuptest.Cert(stray.Commit(7))))
+	others := refound.Options{Nonce: message.Digest{1}}
+
+	h.refuses(changed, refound.Options{}, "block 7 was decided")
+	h.refuses(changed, others, "block 7 was decided")
+	h.refuses(changed, others, "add --start-over to this same command")
+	others.StartOver = true
+	r := h.restores(changed, others)
+
+	require.Equal(t, others.Nonce, r.Genesis.Origin.Nonce)
+	require.Equal(t, 1, strings.Count(fmt.Sprint(r.Warnings), "block 7 was decided"))
+}
+
+func TestAnotherLogInTheStateDirectoryIsRefused(t *testing.T) {
+	h := usedHome(t, "self = 0")
+	require.NoError(t, changed.WriteLog(nil, h.path("log.app/other"), changed.Owner(1, false)))
+
+	h.refuses(changed, refound.Options{}, "another replica's log")
+}

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
@@ -31,9 +29,6 @@ type survey struct {
 
 // survey reads the disk, and changes nothing. It warns on w if the program's versions are unknown.
 func (r *replica) survey(ctx context.Context, w io.Writer) (s survey, err error) {
-	if err := r.checkOwner(); err != nil {
-		return s, err
-	}
 	if r.OldestVersion != nil {
 		s.oldest, err = r.OldestVersion(r.node.Cluster)
 	}
@@ -119,20 +114,6 @@ func (r *replica) findCopy(ctx context.Context, s *survey) (string, error) {
 	}
 	return "", fmt.Errorf("%w. What would remain does not lead to block %d, and %w. %s. "+
 		"If all replicas have stopped, or before you add --force, see docs/recovery.md#a-reset-is-refused", errLastCopy, needed, err, step)
-}
-
-// checkOwner refuses the default directory of another log, about whose state this log and these peers say nothing. A
-// database does not record its owner, so its place is the only sign.
-func (r *replica) checkOwner() error {
-	other := strings.TrimSuffix(r.AppDir, filepath.Ext(r.AppDir))
-	if cli.AppDir(other) != r.AppDir || setup.SameFile(other, r.logDir) {
-		return nil
-	}
-	if _, err := wal.NewReader(other, wal.Options{}); err == nil {
-		return fmt.Errorf("by its name, %s belongs to the log %s, but this replica's log is %s. "+
-			"Correct --app-dir, or add --force if that other log is no longer in use", r.AppDir, other, r.logDir)
-	}
-	return nil
 }
 
 // logSummary describes the log and its snapshots.

@@ -1,7 +1,6 @@
 package reset
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
+	"github.com/twothirds-bft/twothirds/internal/server/aside"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
@@ -53,32 +53,32 @@ func (r *replica) snapshotsAside(name string) string {
 }
 
 func (r *replica) planMove() (m move, err error) {
-	for n := 1; m.name == "" || exists(filepath.Join(r.AppDir, m.name)) || exists(r.snapshotsAside(m.name)); n++ {
+	for n := 1; m.name == "" || aside.Exists(filepath.Join(r.AppDir, m.name)) || aside.Exists(r.snapshotsAside(m.name)); n++ {
 		m.name = fmt.Sprint(statedb.ResetPrefix, n)
 	}
-	m.databases, err = list(r.AppDir, statedb.IsData)
+	m.databases, err = aside.List(r.AppDir, statedb.IsData)
 	if err == nil && !r.KeepSnapshots {
-		m.snapshots, err = list(r.filesDir(), func(name string) bool { return name != recovery.OriginFile })
+		m.snapshots, err = aside.List(r.filesDir(), func(name string) bool { return name != recovery.OriginFile })
 	}
 	return m, err
 }
 
 func (r *replica) setAside(m move) error {
 	unfinished := filepath.Join(r.AppDir, m.name+statedb.UnfinishedSuffix)
-	if err := r.moveInto(unfinished, r.AppDir, m.databases); err != nil {
+	if err := r.files.SetAside(r.AppDir, m.databases, unfinished); err != nil {
 		return err
 	}
 	if len(m.snapshots) > 0 {
-		if err := r.moveInto(r.snapshotsAside(m.name), r.filesDir(), m.snapshots); err != nil {
+		if err := r.files.SetAside(r.filesDir(), m.snapshots, r.snapshotsAside(m.name)); err != nil {
 			return err
 		}
 	}
-	return r.rename(unfinished, filepath.Join(r.AppDir, m.name))
+	return r.files.Rename(unfinished, filepath.Join(r.AppDir, m.name))
 }
 
 // undo puts back the files of an unfinished reset, if there is one. It can itself be interrupted and repeated.
 func (r *replica) undo() error {
-	names, err := list(r.AppDir, statedb.IsUnfinishedReset)
+	names, err := aside.List(r.AppDir, statedb.IsUnfinishedReset)
 	for _, name := range names {
 		snapshots := r.snapshotsAside(strings.TrimSuffix(name, statedb.UnfinishedSuffix))
 		if err := r.moveBack(snapshots, r.filesDir()); err != nil {
@@ -91,45 +91,19 @@ func (r *replica) undo() error {
 	return err
 }
 
-// moveInto creates the directory aside, and moves files of home there.
-func (r *replica) moveInto(aside, home string, names []string) error {
-	if err := r.change(func() error { return durable.Mkdir(aside, 0o700) }); err != nil {
+// moveBack returns the files in dir to their home, and removes dir if it exists.
+func (r *replica) moveBack(dir, home string) error {
+	names, err := aside.List(dir, func(string) bool { return true })
+	if err != nil || !aside.Exists(dir) {
 		return err
 	}
-	return r.moveAll(home, aside, names)
-}
-
-// moveBack reverses moveInto, however far that has come.
-func (r *replica) moveBack(aside, home string) error {
-	names, err := list(aside, func(string) bool { return true })
-	if err != nil || !exists(aside) {
-		return err
-	}
-	if err := r.moveAll(aside, home, names); err != nil {
-		return err
-	}
-	if err := r.change(func() error { return os.Remove(aside) }); err != nil {
-		return err
-	}
-	return durable.Sync(filepath.Dir(aside))
-}
-
-func (r *replica) moveAll(from, to string, names []string) error {
 	for _, name := range names {
-		if err := r.rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
+		if err := r.files.Rename(filepath.Join(dir, name), filepath.Join(home, name)); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// rename is durable, and never replaces a file.
-func (r *replica) rename(from, to string) error {
-	if exists(to) {
-		return fmt.Errorf("both %s and %s exist; move one of them elsewhere", from, to)
-	}
-	if err := r.change(func() error { return os.Rename(from, to) }); err != nil {
+	if err := r.change(func() error { return os.Remove(dir) }); err != nil {
 		return err
 	}
-	return errors.Join(durable.Sync(filepath.Dir(to)), durable.Sync(filepath.Dir(from)))
+	return durable.Sync(filepath.Dir(dir))
 }

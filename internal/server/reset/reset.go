@@ -12,22 +12,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/server/aside"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/storage"
 	"github.com/twothirds-bft/twothirds/storage/wal"
 )
-
-// lockName is the lock in the directories of the log and of the state.
-const lockName = "LOCK"
 
 // Options are the flags of the subcommand, and its program.
 type Options struct {
@@ -46,7 +41,8 @@ type replica struct {
 
 	node   *setup.Node
 	logDir string
-	locks  []io.Closer
+	files  *aside.Files
+	dbLock io.Closer
 	change func(step func() error) error // makes each change to the disk, so that tests can interrupt it
 }
 
@@ -62,12 +58,13 @@ func newReplica(n *setup.Node, o Options) *replica {
 }
 
 func (r *replica) reset(ctx context.Context, w io.Writer) error {
-	defer r.unlock()
 	if err := r.lock(); errors.Is(err, storage.ErrLocked) {
 		return fmt.Errorf("%w. Nothing was changed. Stop the replica's process, and repeat the command", err)
 	} else if err != nil {
-		return err
+		return fmt.Errorf("nothing was set aside: %w", err)
 	}
+	defer r.files.Close()
+	defer r.dbLock.Close()
 	if err := r.undo(); err != nil {
 		return fmt.Errorf("undo the interrupted reset: %w", err)
 	}
@@ -101,30 +98,21 @@ func (r *replica) reset(ctx context.Context, w io.Writer) error {
 
 // lock takes the locks that a replica holds. It creates none in a directory that was named by mistake.
 func (r *replica) lock() error {
-	own, err := list(r.AppDir, r.showsState)
+	own, err := aside.List(r.AppDir, r.showsState)
 	if err != nil {
 		return err
 	}
 	if len(own) == 0 {
 		return fmt.Errorf("%s has no database of package state; check that its disk is mounted, and pass --app-dir if the replica runs with it", r.AppDir)
 	}
-	paths := []string{filepath.Join(r.logDir, lockName)}
-	if exists(r.AppDir + ".lock") { // a process holds this one even between two starts
-		paths = append(paths, r.AppDir+".lock")
+	r.files, err = aside.Open(aside.Replica{NodeFile: r.node.File, Settings: &r.node.Settings, AppDir: r.AppDir, AnyName: r.Force})
+	if err != nil {
+		return err
 	}
-	for _, path := range paths {
-		lock, err := wal.OS.Lock(path)
-		if errors.Is(err, fs.ErrNotExist) { // the log is lost
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		r.locks = append(r.locks, lock)
-	}
-	lock, err := statedb.Lock(r.AppDir)
-	if err == nil {
-		r.locks = append(r.locks, lock)
+	r.files.Change = r.change
+	r.dbLock, err = statedb.Lock(r.AppDir)
+	if err != nil {
+		r.files.Close()
 	}
 	return err
 }
@@ -138,27 +126,21 @@ func (r *replica) showsState(name string) bool {
 	if !statedb.IsOwn(name) {
 		return false
 	}
-	databases, _ := list(filepath.Join(r.AppDir, name), statedb.IsData)
+	databases, _ := aside.List(filepath.Join(r.AppDir, name), statedb.IsData)
 	return len(databases) > 0
-}
-
-func (r *replica) unlock() {
-	for _, lock := range r.locks {
-		_ = lock.Close() // nothing was written to it
-	}
 }
 
 func (r *replica) report(w io.Writer, m move) {
 	if len(m.databases) > 0 {
-		fmt.Fprintln(w, "The database is now in", filepath.Join(r.AppDir, m.name))
+		fmt.Fprintln(w, "The database is now in", aside.Describe(filepath.Join(r.AppDir, m.name)))
 	}
 	if len(m.snapshots) > 0 {
-		fmt.Fprintln(w, "The snapshot files are now in", r.snapshotsAside(m.name))
+		fmt.Fprintln(w, "The snapshot files are now in", aside.Describe(r.snapshotsAside(m.name)))
 	}
 	if m.spared > 0 {
 		fmt.Fprintf(w, "The certified snapshot of block %d stays, so that the start needs no earlier rules. Only --force sets it aside.\n", m.spared)
 	}
-	others, _ := list(r.AppDir, func(name string) bool { return !statedb.IsOwn(name) && name != lockName && name != "lost+found" })
+	others, _ := aside.List(r.AppDir, func(name string) bool { return !statedb.IsOwn(name) && r.files.OfApp(name) })
 	if len(others) > 0 {
 		fmt.Fprintf(w, "These files in %s do not belong to package state, and remain: %s\n", r.AppDir, strings.Join(others, ", "))
 	}
@@ -174,19 +156,4 @@ func (r *replica) report(w io.Writer, m move) {
 	} else {
 		fmt.Fprintf(w, "Once %s, you can delete what was set aside.\n", done)
 	}
-}
-
-// list returns the matching names in a directory, which need not exist.
-func list(dir string, matches func(name string) bool) ([]string, error) {
-	names, err := wal.OS.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	slices.Sort(names)
-	return slices.DeleteFunc(names, func(name string) bool { return !matches(name) }), err
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
 }

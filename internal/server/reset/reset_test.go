@@ -231,4 +231,5 @@ func TestDatabaseBesideAnotherLogIsRefused(t *testing.T) {
 	c[0].requireRefusal("belongs to the log "+c[1].path("log"), "--app-dir", c[1].path("log.app"))
 
 	require.DirExists(t, c[1].path("log.app/db"))
+	require.Contains(t, c[0].reset(0, "--force", "--app-dir", c[1].path("log.app")), "reset-1 (db)")
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/server/aside"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -85,16 +86,16 @@ func (d *Directory) drawKey() (err error) {
 }
 
 // swapKey sets the old key file aside, and gives the new one its name.
-func (d *Directory) swapKey() error {
+func (d *Directory) swapKey(files *aside.Files) error {
 	path := string(d.Settings.Key)
 	current, err := d.currentKey()
 	if path == "" || current == d.Key || err != nil {
 		return err
 	}
-	if exists(path) {
-		if err := d.rename(path, d.retired(path)); err != nil {
+	if aside.Exists(path) {
+		if err := files.Rename(path, d.retired(path)); err != nil {
 			return err
 		}
 	}
-	return d.rename(d.nextKeyFile(), path)
+	return files.Rename(d.nextKeyFile(), path)
 }

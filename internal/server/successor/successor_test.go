@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/server/aside"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/server/setup/setuptest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -33,12 +34,13 @@ func enter(t *testing.T, learner bool) {
 func run(t *testing.T, o Options, n int) (d *Directory, killed bool, err error) {
 	d, err = Read("node.toml", o)
 	require.NoError(t, err)
-	d.step = func() {
+	d.change = func(step func() error) error {
 		n--
 		if n == 0 {
 			killed = true
 			panic("killed")
 		}
+		return step()
 	}
 	defer func() {
 		if killed {
@@ -54,7 +56,7 @@ func run(t *testing.T, o Options, n int) (d *Directory, killed bool, err error) 
 // contents returns the data of all files but node.toml and the locks.
 func contents(t *testing.T) (all []string) {
 	require.NoError(t, filepath.WalkDir(".", func(path string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() || path == "node.toml" || strings.HasSuffix(strings.ToUpper(path), lockName) {
+		if err != nil || e.IsDir() || path == "node.toml" || strings.HasSuffix(strings.ToUpper(path), "LOCK") {
 			return err
 		}
 		data, err := os.ReadFile(path)
@@ -117,6 +119,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	refused(Options{}, "has its votes")
 	refused(Options{Force: true, ID: new(message.ReplicaID(2))}, "belongs to replica 3")
 	refused(Options{Force: true, AppDir: ".."}, "cannot be set aside")
+	refused(Options{Force: true, AppDir: "../replica2"}, "another replica's key")
 	lock, err := wal.OS.Lock("log.app.lock")
 	require.NoError(t, err)
 	refused(Options{Force: true}, "is running")
@@ -175,4 +178,26 @@ func TestFilesFromBeforeARestoreStay(t *testing.T) {
 	requireSuccessor(t, d)
 	require.DirExists(t, "log/before-01")
 	require.DirExists(t, "log.app/before-01")
+}
+
+func TestOnlyTheLogLeavesItsDirectory(t *testing.T) {
+	for _, appDir := range []string{"log.app", "disk"} { // the second also contains the log
+		enter(t, true)
+		require.NoError(t, os.Mkdir("disk", 0o700))
+		require.NoError(t, os.Rename("log", "disk/log"))
+		edit(t, "node.toml", `"log"`, `"disk/log"`)
+		others := []string{"disk/log/monday.backup", "disk/log/notes.wal"}
+		for _, path := range append(others, appDir+"/own.sqlite") {
+			require.NoError(t, os.WriteFile(path, nil, 0o600))
+		}
+
+		d, _, err := run(t, Options{AppDir: appDir}, 0)
+
+		require.NoError(t, err)
+		for _, path := range others {
+			require.FileExists(t, path)
+		}
+		require.Contains(t, aside.Describe(d.asideIn("disk/log")), "1.wal")
+		require.FileExists(t, d.asideIn(appDir)+"/own.sqlite")
+	}
 }
