@@ -30,7 +30,13 @@ func TestReadEpochsVerifiesTheHistory(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, c.Epochs.Members().Digest(), history.Members().Digest())
 
+	history, err = read("certificates = []\n")
+	require.NoError(t, err)
+	require.Zero(t, history.Epoch())
+
 	for name, text := range map[string]string{
+		"empty":          "",
+		"only a comment": "# The members have not changed.\n",
 		"foreign first":  file(foreign[0], own[1]),
 		"foreign second": file(own[0], foreign[1]),
 		"swapped":        file(own[1], own[0]),
