@@ -60,6 +60,11 @@ func TestDeploymentsLimitTheMemory(t *testing.T) {
 	}
 }
 
+// A replica shares handshakes and connections among source addresses (spec D1, D2).
+func TestLoadBalancerKeepsSourceAddresses(t *testing.T) {
+	require.Contains(t, textOf(t, deployDir+"kubernetes/member/replica.yaml"), "\n  externalTrafficPolicy: Local\n")
+}
+
 // Only the unit can run a program that uses glibc, because the image is built without cgo.
 func TestUnitKeepsTheCacheFromFragmenting(t *testing.T) {
 	require.Contains(t, textOf(t, deployDir+"systemd/twothirds.service"), "\nEnvironment=MALLOC_ARENA_MAX=1\n")
