@@ -32,32 +32,38 @@ function nextLane(): number {
   return lastLane;
 }
 
-/** In a browser, a Web Lock reserves the lane among all tabs until this one closes. */
-async function claimLane(user: string): Promise<number> {
-  const first = nextLane();
-  if (!globalThis.isSecureContext || !globalThis.navigator?.locks) return first;
-  for (let i = 0; i < lanes; i++) {
-    const lane = (first + i) % lanes;
-    const locked = await tryLock(`twothirds lane ${lane} of ${user}`);
-    if (locked) return lane;
-  }
-  return first;
+/** In a browser, a Web Lock reserves the lane among all tabs until unlock is called. */
+interface Lane {
+  readonly index: number;
+  readonly unlock?: () => void;
 }
 
-function tryLock(name: string): Promise<boolean> {
+/** For how many milliseconds an idle client keeps its lock. By then the clock has passed the nonces that came from it. */
+const linger = 5000;
+
+async function claimLane(user: string): Promise<Lane> {
+  const first = nextLane();
+  if (!globalThis.isSecureContext || !globalThis.navigator?.locks) return { index: first };
+  for (let i = 0; i < lanes; i++) {
+    const index = (first + i) % lanes;
+    const unlock = await tryLock(`twothirds lane ${index} of ${user}`);
+    if (unlock) return { index, unlock };
+  }
+  return { index: first };
+}
+
+function tryLock(name: string): Promise<(() => void) | undefined> {
   return new Promise((resolve) => {
-    const hold = (lock: Lock | null) => {
-      resolve(lock !== null);
-      return lock && new Promise(() => {});
-    };
-    navigator.locks.request(name, { ifAvailable: true }, hold).catch(() => resolve(false));
+    const hold = (lock: Lock | null) => (lock ? new Promise<void>((unlock) => resolve(unlock)) : resolve(undefined));
+    navigator.locks.request(name, { ifAvailable: true }, hold).catch(() => resolve(undefined));
   });
 }
 
 /** Chooses a user's nonces: the time in microseconds, unless a nonce that high is known. */
 export class Nonces {
   #highest = 0n;
-  #lane: number | undefined;
+  #lane: Lane | undefined;
+  #idleTimer: ReturnType<typeof setTimeout> | undefined;
   #stale = true;
   #asking = false;
 
@@ -68,14 +74,29 @@ export class Nonces {
 
   /** Reports whether next may be called now. If not, the first such call's wake is called within a bounded time. */
   ready(wake: () => void): boolean {
-    if (this.#stale && !this.#asking) void this.#refresh().then(wake);
+    clearTimeout(this.#idleTimer);
+    // Another client may have used a new lane before, so each claim asks for the highest nonce.
+    if ((this.#stale || !this.#lane) && !this.#asking) void this.#refresh().then(wake);
     return !this.#asking;
   }
+
+  /** Reports that no envelope is unresolved. The lane is released, unless ready is called soon. */
+  idle(): void {
+    clearTimeout(this.#idleTimer);
+    if (this.#lane?.unlock) this.#idleTimer = setTimeout(this.#release, linger);
+  }
+
+  /** It also runs at pagehide. Chromium keeps no page with a lock for the back button, and WebKit takes the lock away. */
+  readonly #release = (): void => {
+    globalThis.removeEventListener?.("pagehide", this.#release);
+    this.#lane?.unlock?.();
+    this.#lane = undefined;
+  };
 
   next(): bigint {
     this.exceed(BigInt(Date.now()) * 1000n);
     const step = BigInt(lanes);
-    const nonce = this.#highest - (this.#highest % step) + BigInt(this.#lane ?? 0);
+    const nonce = this.#highest - (this.#highest % step) + BigInt(this.#lane?.index ?? 0);
     this.#highest = nonce > this.#highest ? nonce : nonce + step;
     return this.#highest;
   }
@@ -92,6 +113,7 @@ export class Nonces {
   async #refresh(): Promise<void> {
     this.#asking = true;
     this.#lane ??= await claimLane(this.user);
+    if (this.#lane.unlock) globalThis.addEventListener?.("pagehide", this.#release);
     await within(this.questions.patience, this.#ask()).catch(() => {});
     this.#stale = false;
     this.#asking = false;

@@ -148,6 +148,7 @@ export class NonceWindow {
       }
       this.#queue.shift();
     }
+    if (this.#slots.size === 0) this.nonces.idle();
   }
 
   /** Delivers idle envelopes again, and reports whether the waiter can be admitted now. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { Nonces } from "../src/clock.js";
 import { coded, genesis, prove } from "./forge.js";
 import { connect, problem } from "./mock.js";
@@ -108,3 +108,62 @@ for (const { name, skew, reply, signed } of faults) {
     assert.equal(sign.mock.callCount(), signed);
   });
 }
+
+/** Provides a browser's Web Locks and page events. */
+function browse(t: TestContext): { held: Set<string>; page: EventTarget } {
+  const held = new Set<string>();
+  const request = async (name: string, _: unknown, hold: (lock: object | null) => unknown) => {
+    if (held.has(name)) return hold(null);
+    held.add(name);
+    await hold({});
+    return held.delete(name);
+  };
+  const page = new EventTarget();
+  const globals = {
+    isSecureContext: true,
+    navigator: { locks: { request } },
+    addEventListener: page.addEventListener.bind(page),
+    removeEventListener: page.removeEventListener.bind(page),
+  };
+  for (const [name, value] of Object.entries(globals)) {
+    const original = Object.getOwnPropertyDescriptor(globalThis, name);
+    Object.defineProperty(globalThis, name, { value, configurable: true });
+    t.after(() => Object.defineProperty(globalThis, name, original ?? { value: undefined }));
+  }
+  return { held, page };
+}
+
+test("an idle client releases its lane, and asks for the highest nonce with the next one", async (t) => {
+  const sim = new Simulation(t);
+  const { held } = browse(t);
+  const client = start();
+  const locks: number[] = [];
+  sim.gateway = async (body) => {
+    await sim.sleep(1000);
+    locks.push(held.size);
+    return sim.serve(body);
+  };
+  const payOften = async () => {
+    for (let i = 0; i < 8; i++) await client.submit("pay");
+  };
+
+  await sim.run(payOften());
+  assert.equal(held.size, 0);
+  await sim.run(client.submit("pay"));
+
+  assert.deepEqual(new Set(locks), new Set([1]));
+  assert.equal(sim.requests.filter((body) => !isOperation(body)).length, 2);
+});
+
+test("an unresolved envelope keeps the lane until the page is hidden", async (t) => {
+  const sim = new Simulation(t);
+  const { held, page } = browse(t);
+  sim.gateway = (body) => (isOperation(body) ? problem(503, "unavailable") : sim.serve(body));
+
+  await sim.run(start().submit("pay"));
+  assert.equal(held.size, 1);
+
+  page.dispatchEvent(new Event("pagehide"));
+  await sim.run();
+  assert.equal(held.size, 0);
+});
