@@ -15,6 +15,9 @@ import (
 func (e *Engine) Health() health.Report {
 	r := e.health.Check(e.Clock.Now())
 	r.Reachable = e.Peers.Reachable()
+	if fault := e.ownFault(); fault != "" && r.Quorum != nil {
+		r.Quorum = fmt.Errorf("%s; %w", fault, r.Quorum)
+	}
 	if e.Validator().Members().Votes(e.Core.Self) {
 		r.Voting = cmp.Or(e.Origin.CheckGeneration(), r.Voting)
 	}
@@ -43,10 +46,14 @@ func (e *Engine) Delays() measure.Delays {
 	return measure.Delays{Loop: max(now.Sub(turned), 0), Write: e.health.WriteAge(now)}
 }
 
-// stuck says that the replica waits for its loop, or returns "" if the loop runs.
+// stuck says that the replica waits for its loop, or for the disk that holds it up. It returns "" if the loop runs.
 func (e *Engine) stuck() string {
-	if age := e.Delays().Loop; age >= measure.LoopStuck {
-		return fmt.Sprintf("its protocol loop, which has not run for %v", age.Round(clock.Second))
+	d := e.Delays()
+	switch {
+	case d.Loop < measure.LoopStuck:
+		return ""
+	case d.Write >= hungAfter: // the loop waits once too many records are not synced
+		return fmt.Sprintf("its disk: a write to this replica's log has not returned for %v, and its protocol loop does not run", d.Write.Round(clock.Second))
 	}
-	return ""
+	return fmt.Sprintf("its protocol loop, which has not run for %v", d.Loop.Round(clock.Second))
 }

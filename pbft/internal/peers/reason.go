@@ -26,6 +26,11 @@ func (s *Set) reason(x *transport.Link) error {
 	return &linkError{text: s.explain(x.LastErr), cause: x.LastErr}
 }
 
+// dropReason describes a link that is up, but keeps dropping.
+func (s *Set) dropReason(x *transport.Link) error {
+	return fmt.Errorf("the connection keeps dropping: %w", s.reason(x))
+}
+
 // explanations are texts for operators, for those reasons of the transport that need one.
 var explanations = []struct {
 	reason transport.Reason
