@@ -1,5 +1,7 @@
 package measure
 
+import "context"
+
 // ProblemKind is a lasting condition of a replica that needs its operator (spec S6). The numbers are part of the wire
 // format, and the names are released.
 type ProblemKind uint8
@@ -21,6 +23,7 @@ const (
 	ProblemLongCall
 	ProblemOverride
 	ProblemCompaction
+	ProblemLogging
 	ProblemKinds
 )
 
@@ -40,6 +43,7 @@ var problemKinds = [ProblemKinds]struct{ name, summary string }{
 	ProblemLongCall:    {"long_call", "a call of its application runs for so long that it executes nothing else"},
 	ProblemOverride:    {"override", "it has upgrade_without_others set although no upgrade waits, so remove that setting and restart it"},
 	ProblemCompaction:  {"compaction", "its log has outgrown keep and cannot be compacted, so its disk will fill up"},
+	ProblemLogging:     {"logging", "its standard error is not read in time, so log lines are delayed or dropped"},
 }
 
 // String returns the name of the kind.
@@ -62,6 +66,21 @@ func (p Problems) Bits() (bits uint32) {
 		}
 	}
 	return bits
+}
+
+type loggingKey struct{}
+
+// WithLogging returns a context for pbft.Config with which the replica asks describe for its ProblemLogging.
+func WithLogging(ctx context.Context, describe func() string) context.Context {
+	return context.WithValue(ctx, loggingKey{}, describe)
+}
+
+// LoggingProblem calls the function that WithLogging has put into a context. Without one it returns "".
+func LoggingProblem(ctx context.Context) string {
+	if describe, ok := ctx.Value(loggingKey{}).(func() string); ok {
+		return describe()
+	}
+	return ""
 }
 
 // CurrentProblems returns the problems that the replica has found last.

@@ -65,6 +65,7 @@ func (f *NodeFile) Logging() Logging { return Logging{f.LogFormat, f.LogLevel} }
 // logger returns the logger that the program has chosen, or else the one that node.toml describes. It returns nil if
 // neither has a preference.
 func (n *Node) logger(chosen *slog.Logger) *slog.Logger {
+	chosen = cmp.Or(chosen, n.Logger)
 	if chosen != nil || n.Settings.Logging() == (Logging{}) {
 		return chosen
 	}

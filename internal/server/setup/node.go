@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"time"
 
 	"github.com/twothirds-bft/twothirds/crypto"
@@ -130,8 +131,9 @@ type Node struct {
 	Key      *crypto.PrivateKey // nil if the file names no key file
 	Public   crypto.PublicKey
 
-	Instruments Instruments // may be set before the first start
-	AppDir      string      // the value of --app-dir, for the commands that errors name
+	Instruments Instruments  // may be set before the first start
+	AppDir      string       // the value of --app-dir, for the commands that errors name
+	Logger      *slog.Logger // if set before the first start, it replaces the logger that Settings describe
 
 	signer       crypto.Signer // Key, or the signer of the current start
 	explicitSelf bool          // the file sets self
