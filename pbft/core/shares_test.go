@@ -217,3 +217,29 @@ func TestForwardedClientIsChargedBeforeTheExecution(t *testing.T) {
 
 	require.Equal(t, "g", taken(c))
 }
+
+// A bundle may take far longer to execute than the queue that light callers should meet. The primary must still propose the
+// next one before that execution ends, or the executor would be idle during each agreement.
+func TestLongBundlesKeepTheExecutorBusy(t *testing.T) {
+	const agreement, execution = 100 * clock.Millisecond, 400 * clock.Millisecond
+	c := priced(t, 0)
+	s := &c.pool.shares
+	propose := func(number int) *node {
+		block := blockOf(operationOf(greedyClient, number, 0))
+		s.next = share.Pass{Work: execution.Microseconds()}
+		s.charges = make([]charge, 1)
+		s.onProposed(c.now, block.point)
+		return block
+	}
+	for number := range 5 {
+		block := propose(number)
+		block.dispatched = c.now.Add(agreement)
+		c.now = block.dispatched.Add(execution)
+		s.sources.Add(sourceOf(ownLink, message.PublicKey{modestClient}), 100_000)
+		c.chargeTimes(block, Times{Requests: []clock.Duration{execution}})
+	}
+
+	propose(5)
+
+	require.True(t, c.hasSpareCapacity())
+}

@@ -31,7 +31,7 @@
 //	limit = queue when it entered * min(target / its time, 4)
 //
 // A higher value replaces the limit at once, and a lower one gradually, if the target was missed. The caller's target has to
-// include the delays that a shorter queue would not save, such as the agreement on a block.
+// include the delays that a shorter queue would not save, such as the agreement on a block and its own execution.
 //
 // # The primary's pool (pbft/core/shares.go)
 //
@@ -39,7 +39,7 @@
 // them by source (T10), so that the keys which a member invents share one account. It charges both an estimate from the
 // proposal until the execution. A Pass is a block, and its target is
 //
-//	target = floor/16 + time of agreement + 16 * fixed cost
+//	target = floor/16 + time of agreement + min(work of the block, 16 * time of agreement) + 16 * fixed cost
 //
 // The floor is the shortest timeout. The fixed cost is a low estimate of a block's time outside Block.Each and queries. Two
 // cases get a longer target, because short blocks would cost a busy gateway much of its rate:
