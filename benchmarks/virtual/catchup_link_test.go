@@ -40,7 +40,7 @@ func (a absence) miss(t *testing.T, seed uint64) (w *world, missedBytes int) {
 	}
 	require.NoError(t, w.drive(t.Context()))
 	w.rest(time.Second)
-	return w, int(w.delivered) * requestBytes
+	return w, w.delivered * requestBytes
 }
 
 // cost returns the time of catching up as a multiple of the time that the link needs for each block once. It gives up at limit.
