@@ -57,6 +57,19 @@ func TestSilentPrimaryOfAnEnteredViewTimesOut(t *testing.T) {
 	require.Equal(t, []core.Cause{core.CauseSilent}, r.causes())
 }
 
+// A SUSPECT counts for its receivers after the sender's reason has passed. The sender still names that reason.
+func TestPassedSuspicionRemainsTheCause(t *testing.T) {
+	r := newLone(t, 4, 3)
+	r.submit("a")
+	r.letPass(clock.Second)
+	r.receivePongs(1, 2)
+	r.decideBlocks(r.block(0, r.root(), "a"))
+
+	r.receive(1, r.leaveWith(1, 3))
+
+	require.Equal(t, []core.Cause{core.CauseSilent}, r.causes())
+}
+
 // A primary is blamed for a missing NEW-VIEW only after this replica's timer has fired. Left describes only the last
 // view change, even if this replica did not take part in it.
 func TestCausesOfSuccessiveViews(t *testing.T) {
