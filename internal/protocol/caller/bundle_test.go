@@ -92,6 +92,7 @@ func TestPartsAreCountedOneByOne(t *testing.T) {
 // All members are asked for the missing results once one part has arrived, and not before (spec X2).
 func TestMissingResultsAreAskedFor(t *testing.T) {
 	b, x := bundled(t, "a", "b", "c")
+	b.answered(b.inFlight.front) // so that no other call times out
 	asked := func() bool {
 		_, again := b.turn()
 		return len(again) == 1 && again[0] == x && x.addressee() == Everyone

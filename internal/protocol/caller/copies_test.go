@@ -227,7 +227,7 @@ func TestFalseResultsCauseNoCopies(t *testing.T) {
 // An outage looks like a crowd, but delays the search for a silent primary only for a bounded time.
 func TestOutageIsForgotten(t *testing.T) {
 	const outage = 60 * clock.Second
-	for idle, most := range map[clock.Duration]clock.Duration{0: crowdMargin * outage, 2*outage + 2*slowTransfer(long): 2 * RetryMax} {
+	for idle, most := range map[clock.Duration]clock.Duration{0: stretchedMax + RetryMax, 2*outage + 2*slowTransfer(long): 2 * RetryMax} {
 		w := loaded(t, 1)
 		w.silence(outage)
 		w.answer("done")

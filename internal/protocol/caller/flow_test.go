@@ -2,6 +2,7 @@ package caller
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -47,51 +48,32 @@ func (b *bench) answered(x *Call) {
 	}
 }
 
-// While the target gets calls answered in order, none times out, even if each takes longer than the timeout. That is
-// bounded, because the target may be slow on purpose.
-func TestTargetAtWork(t *testing.T) {
-	b, calls := working(t, 60)
-	b.cfg.stretches = false
-	for i, x := range calls {
-		b.pass(150 * clock.Millisecond)
-		b.answered(x)
-		if _, again := b.turn(); len(again) > 0 {
-			waited := clock.Duration(i+1) * 150 * clock.Millisecond
-			require.GreaterOrEqual(t, waited, progressFactor*RetryMin)
-			require.LessOrEqual(t, waited, RetryMax+150*clock.Millisecond)
-			return
-		}
-	}
-	require.Fail(t, "no call was ever late")
-}
-
-// A call times out if later calls to the same target have been answered.
-func TestOvertaken(t *testing.T) {
-	b, calls := working(t, 5)
+// Answers to other calls, whether earlier or later ones, do not put off the timeout of a call.
+func TestAnswersExtendNoTimeout(t *testing.T) {
+	b, calls := working(t, 4)
 	b.pass(150 * clock.Millisecond)
 	b.answered(calls[0])
 	b.answered(calls[2])
+
 	b.pass(110 * clock.Millisecond)
-	_, again := b.turn()
-	require.Equal(t, calls[1:2], again)
+	b.turn()
+
 	require.True(t, calls[1].broadcast)
+	require.True(t, calls[3].broadcast)
 }
 
-// When many calls time out, a few are broadcast and the oldest is withheld. The target stays if it answers the withheld
-// call, and is replaced if it does not.
-func TestCanary(t *testing.T) {
-	for _, slow := range []bool{true, false} {
-		b, calls := working(t, 40)
-		b.pass(300 * clock.Millisecond)
-		_, again := b.turn()
-		require.Equal(t, calls[1:1+broadcastMax], again)
-		require.Zero(t, b.route.best)
-		if slow {
-			b.answered(calls[0])
-		}
-		b.answered(calls[1])
-		require.Equal(t, slow, b.route.best == 0)
+// When many calls time out, only the oldest few are broadcast. The target stays, because it may merely be slow.
+func TestOldestCallsAreBroadcast(t *testing.T) {
+	b, calls := working(t, 40)
+	b.pass(300 * clock.Millisecond)
+
+	_, again := b.turn()
+	require.True(t, slices.Equal(calls[:broadcastMax], again))
+
+	for _, x := range again {
+		b.answered(x)
 	}
+	require.Zero(t, b.route.best)
 }
 
 // After a busy reply a request waits until another is answered, and is then sent before new ones.
@@ -140,25 +122,36 @@ func TestBusyRepliesCountPerTarget(t *testing.T) {
 	require.False(t, calls[0].broadcast)
 }
 
-// A silent target is replaced equally soon whether its calls time out one by one or together.
+// A silent target is replaced in the second round of timeouts, whether its calls time out one by one or together.
 func TestSilentTargetIsLeft(t *testing.T) {
-	b, calls := working(t, 1)
-	b.pass(50 * clock.Millisecond)
-	calls = append(calls, b.submitted("op"))
-	b.turn()
-	for _, want := range [][]*Call{nil, calls[1:]} {
-		b.pass(b.next().Sub(b.now))
-		_, again := b.turn()
-		require.Equal(t, want, again)
+	for _, apart := range []clock.Duration{0, 50 * clock.Millisecond} {
+		b, calls := working(t, 1)
+		round := func() {
+			b.turn()
+			b.pass(apart)
+			calls = append(calls, b.submitted("second"))
+			b.turn()
+			for !calls[1].broadcast {
+				b.now = b.next()
+				b.turn()
+			}
+			b.answered(calls[0])
+			b.answered(calls[1])
+		}
+
+		round()
+		require.Zero(t, b.route.best)
+
+		calls = []*Call{b.submitted("first")}
+		round()
+		require.NotZero(t, b.route.best)
 	}
-	b.answered(calls[1])
-	require.NotZero(t, b.route.best)
 }
 
 // If the last call in flight ends while another is deferred, the driver must still be woken.
 func TestDeferredCallKeepsTheTimer(t *testing.T) {
 	b, calls := working(t, 2)
-	b.pass(300 * clock.Millisecond)
+	b.answer(0, coded(calls[0], message.ReplyBusy))
 	b.turn()
 	b.answered(calls[1])
 	require.Equal(t, 1, b.deferred.len)

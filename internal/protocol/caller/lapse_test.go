@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 const (
@@ -73,8 +72,8 @@ func TestTimeoutWithinTheAllowanceStays(t *testing.T) {
 	require.Equal(t, 900*ms, w.Timeout(1))
 }
 
-// The timeout follows the latest latency, so that must not grow by the wait for a lost request (spec X2).
-func TestLossesDoNotMultiplyTheTimeout(t *testing.T) {
+// The pause between copies follows the latest latency, so that must not grow by the wait for a lost request (spec X2).
+func TestLossesDoNotRaiseTheLatency(t *testing.T) {
 	w := newOneThread(t)
 	w.window.latency = 3 * clock.Second
 
@@ -90,64 +89,54 @@ func TestLossesDoNotMultiplyTheTimeout(t *testing.T) {
 	require.LessOrEqual(t, w.window.latency, 3*clock.Second)
 }
 
-// An idle client repeats its opening first. If the session still exists, that opening is not ordered, and says nothing about
-// the wait of the request behind it (spec X2).
-func TestLatestLatencyAfterARepeatedOpening(t *testing.T) {
-	const overloaded = 5 * clock.Second
-	for name, test := range map[string]struct {
-		size    int
-		session message.Seq
-		want    clock.Duration
-	}{
-		"a long request":     {long, 1, overloaded},
-		"a short request":    {1, 1, allowance},
-		"an evicted session": {long, 2, ms},
-	} {
-		w := newOneThread(t)
-		w.window.latency = overloaded
-		w.wait(sessionIdle)
-
-		require.NoError(t, w.Submit(&Op{Data: make([]byte, test.size)}))
-		w.wait(ms)
-		w.answerIn(test.session, "")
-		w.turn()
-
-		require.Equal(t, test.want, w.window.latency, name)
-	}
-}
-
-// A repeated opening that is slow has waited for a link, which the request behind it must cross too (spec X2).
-func TestSlowRepeatedOpeningRaisesTheLatency(t *testing.T) {
-	const slow = 15 * clock.Second
-	longer := window{latency: 20 * clock.Second}
-	for name, test := range map[string]struct{ latency, idle clock.Duration }{
-		"a short latency":                    {ms, sessionIdle},
-		"a latency above the allowance":      {allowance + ms, sessionIdle},
-		"a longer one that lapses meanwhile": {longer.latency, longer.memory(long) - slow/2},
-	} {
-		t.Run(name, func(t *testing.T) {
+// The answer to a repeated opening replaces the latest latency. A slow one has waited for a link, which the request behind
+// it must cross too. A prompt one shows that an outage is over (spec X2).
+func TestRepeatedOpeningSetsTheLatency(t *testing.T) {
+	for _, former := range []clock.Duration{ms, allowance + ms, longOutage} {
+		for _, slow := range []bool{false, true} {
 			w := newOneThread(t)
-			w.window.latency = test.latency
-			w.wait(test.idle)
+			w.window.latency = former
+			w.wait(sessionIdle)
 
 			require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
 			sent := w.now
-			w.wait(slow)
-			w.now = w.opener.call.due // The answer follows a repetition by chance.
-			w.turn()
+			w.wait(ms)
+			if slow {
+				w.wait(15 * clock.Second)
+				w.now = w.opener.call.due // The answer follows a repetition by chance.
+				w.turn()
+			}
 			w.answer("")
 			w.turn()
 
-			require.Equal(t, w.now.Sub(sent), w.window.latency)
-		})
+			require.Equal(t, w.now.Sub(sent), w.window.latency, "after a latency of %v", former)
+		}
 	}
 }
 
-// A primary that answers just before each timeout looks like a link that a growing crowd shares. Only the size of the
-// request bounds the wait, unless RetryMax is set (spec X2).
+// A crowd would overload its links again if a prompt opening made each client broadcast its long request early (spec X2).
+func TestOpeningAfterALongLatencyKeepsALongTimeout(t *testing.T) {
+	timeout := func(latency clock.Duration) clock.Duration {
+		w := newOneThread(t)
+		w.usualBytes, w.window.latency = long, latency
+		w.wait(sessionIdle)
+
+		require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
+		w.wait(ms)
+		w.answer("")
+		w.turn()
+		return w.inFlight.front.due.Sub(w.now)
+	}
+
+	require.Less(t, timeout(ms), 2*RetryMin)
+	require.GreaterOrEqual(t, timeout(5*clock.Second), long/smallLoad*RetryMin)
+}
+
+// A primary that answers just before each timeout looks like a link that a growing crowd shares. It can raise the wait to a
+// minute, or to RetryMax if that is set (spec X2).
 func TestGradualDelayIsBounded(t *testing.T) {
 	const size = 60 << 10
-	for retryMax, bound := range map[clock.Duration]clock.Duration{0: slowTransfer(size + requestHead), RetryMax: RetryMax} {
+	for retryMax, bound := range map[clock.Duration]clock.Duration{0: stretchedMax, RetryMax: RetryMax} {
 		w := newOneThread(t, func(c *Config) { c.RetryMax, c.OpBytesMax = retryMax, 2*size })
 		var longest clock.Duration
 		for range 20 {
@@ -164,6 +153,32 @@ func TestGradualDelayIsBounded(t *testing.T) {
 		t.Logf("with RetryMax = %v, the longest wait is %v", retryMax, longest)
 		require.LessOrEqual(t, longest, bound)
 	}
+}
+
+// The latency of an outage lengthens no timeout of a later request (spec X2).
+func TestLongRequestAfterAnOutage(t *testing.T) {
+	untilBroadcast := func(outage, idle clock.Duration) clock.Duration {
+		w := newOneThread(t)
+		require.NoError(t, w.Submit(&Op{Data: make([]byte, long)}))
+		w.wait(outage)
+		w.answer("done")
+		w.wait(idle)
+
+		op := &Op{Data: make([]byte, long)}
+		require.NoError(t, w.Submit(op))
+		w.wait(ms)
+		if w.opener.call != nil {
+			w.answer("")
+		}
+		sent := w.now
+		for next := w.turn(); !op.Call().broadcast; next = w.turn() {
+			w.now = next
+		}
+		return w.now.Sub(sent)
+	}
+
+	require.LessOrEqual(t, untilBroadcast(45*clock.Second, 5*clock.Second), stretchedMax+RetryMax)
+	require.LessOrEqual(t, untilBroadcast(longOutage, longOutage), 20*clock.Second)
 }
 
 // Answers that give no sample, such as rejections, do not keep the latency of an outage alive (spec X2).

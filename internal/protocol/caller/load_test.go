@@ -62,6 +62,7 @@ func newModel(t *testing.T, clients, outstanding int, relays bool) *model {
 		l := &loader{bench: newBench(t, cfg), index: i, outstanding: outstanding, calls: map[*Call]int{}}
 		l.submitted("first")
 		l.turn()
+		l.window.answered(l.opener.call, l.now)
 		l.onOpening(l.opener.call, &message.Reply{Session: session1()}, l.now)
 		m.clients = append(m.clients, l)
 	}

@@ -141,6 +141,7 @@ func opened(t require.TestingT, cfg Config) (*bench, *Call) { return newBench(t,
 func (b *bench) opened() (*bench, *Call) {
 	x := b.submitted("op")
 	b.turn()
+	b.window.answered(b.opener.call, b.now)
 	b.onOpening(b.opener.call, &message.Reply{Session: session1()}, b.now)
 	for i := range b.route.members {
 		b.route.members[i].lastReply = b.now

@@ -166,29 +166,6 @@ func TestUnansweredOperationBlocksNothing(t *testing.T) {
 	require.Zero(t, b.flow.inFlight)
 }
 
-// The timeout covers a latency beyond the allowed time, as far as the size of the operations can explain it (spec X2).
-func TestTimeoutFollowsACrowd(t *testing.T) {
-	const s = clock.Second
-	for name, tc := range map[string]struct {
-		bytes                   int
-		latency, retryMax, want clock.Duration
-	}{
-		"within the allowed time": {long, s, 0, RetryMin},
-		"beyond it":               {long, 5 * s, 0, 12 * s},
-		"beyond stretchedMax":     {long, 31 * s, 0, 90 * s},
-		"a short operation":       {2 * slowRate, 31 * s, 0, 2 * s},
-		"an explicit RetryMax":    {long, 31 * s, 7 * s, 7 * s},
-	} {
-		w := newOneThread(t, func(cfg *Config) { cfg.RetryMax = tc.retryMax })
-		require.NoError(t, w.Submit(&Op{Data: make([]byte, tc.bytes)}))
-		w.turn()
-
-		w.window.latency = tc.latency
-
-		require.InEpsilon(t, tc.want, w.retryTimeout(1), 0.05, name)
-	}
-}
-
 // The size of the requests alone stretches a timeout only up to a bound.
 func TestStretchedTimeoutIsBounded(t *testing.T) {
 	require.Equal(t, stretchedMax, loaded(t, 4).retryTimeout(20))

@@ -57,13 +57,10 @@ func (w *oneThread) Send(member int, m *message.Requests) bool {
 }
 
 // answer makes f+1 members reply to the last request.
-func (w *oneThread) answer(result string) { w.answerIn(1, result) }
-
-// answerIn is answer for the session that some block has opened.
-func (w *oneThread) answerIn(session message.Seq, result string) {
+func (w *oneThread) answer(result string) {
 	for i := range 2 {
 		w.Hear(i, &message.Replies{List: []message.Reply{{
-			Replica: w.members.At(i).ID, Request: w.last.Digest(cluster), Seq: session, Session: message.SessionID{Seq: session},
+			Replica: w.members.At(i).ID, Request: w.last.Digest(cluster), Seq: 1, Session: message.SessionID{Seq: 1},
 			Number: w.last.Number, Result: []byte(result),
 		}}}, w.now)
 	}

@@ -66,8 +66,9 @@ func (w *window) answered(x *Call, now clock.Instant) {
 }
 
 // noteLatency records the latency of an answer. If a repetition is answered within the allowed time, the request was
-// probably lost. Its wait must not raise a latency from which that wait was computed, or each loss would triple it. An
-// opening is exempt, because it is repeated so often that a slow answer may follow a repetition by chance.
+// probably lost. Its wait must not raise a latency from which the pause between copies is computed, or each loss would
+// lengthen the next pause. An opening is exempt, because it is repeated so often that a slow answer may follow a
+// repetition by chance.
 func (w *window) noteLatency(x *Call, now clock.Instant) {
 	latency := max(now.Sub(x.firstSent), 1)
 	probablyLost := x.ops != nil && w.excess(now.Sub(x.lastSent)) == 0
