@@ -57,17 +57,28 @@ func TestSilentPrimaryOfAnEnteredViewTimesOut(t *testing.T) {
 	require.Equal(t, []core.Cause{core.CauseSilent}, r.causes())
 }
 
-// A SUSPECT counts for its receivers after the sender's reason has passed. The sender still names that reason.
+// A SUSPECT counts for its receivers after the sender's reason has passed. The sender names that reason if its SUSPECT ends the view.
 func TestPassedSuspicionRemainsTheCause(t *testing.T) {
+	for signer, want := range map[int]core.Cause{3: core.CauseSilent, 2: core.CauseOthers} {
+		r := newLone(t, 4, 3)
+		r.submit("a")
+		r.letPass(clock.Second)
+		r.receivePongs(1, 2)
+		r.decideBlocks(r.block(0, r.root(), "a"))
+
+		r.receive(1, r.leaveWith(1, signer))
+
+		require.Equal(t, []core.Cause{want}, r.causes())
+	}
+}
+
+// The reason for a SUSPECT is not stored, so a replica that has restarted does not know it.
+func TestSuspicionOfAnEarlierProcessIsNoCause(t *testing.T) {
 	r := newLone(t, 4, 3)
-	r.submit("a")
-	r.letPass(clock.Second)
-	r.receivePongs(1, 2)
-	r.decideBlocks(r.block(0, r.root(), "a"))
 
 	r.receive(1, r.leaveWith(1, 3))
 
-	require.Equal(t, []core.Cause{core.CauseSilent}, r.causes())
+	require.Equal(t, []core.Cause{core.CauseOthers}, r.causes())
 }
 
 // A primary is blamed for a missing NEW-VIEW only after this replica's timer has fired. Left describes only the last
