@@ -37,6 +37,12 @@ func move(t *testing.T, from, to string) {
 	require.NoError(t, os.Rename(from, to))
 }
 
+func link(t *testing.T, target, name string) {
+	if err := os.Symlink(target, name); err != nil {
+		t.Skip(err)
+	}
+}
+
 func TestDirectoryOfAnotherReplicaIsRefused(t *testing.T) {
 	enter(t)
 	move(t, "replica0/log", "logs/deep/log")
@@ -44,17 +50,46 @@ func TestDirectoryOfAnotherReplicaIsRefused(t *testing.T) {
 	_, err := setup.NewKey("stranger")
 	require.NoError(t, err)
 	move(t, "replica0/node.toml", "stranger/node.toml")
+	move(t, "replica2/key.pem", "secrets/second")
+	require.NoError(t, os.Mkdir("replica1/log.app", 0o700))
+	link(t, "replica1/log.app", "link")
 
 	for appDir, why := range map[string]string{
 		"logs":             "another replica's log",
 		"replica1/log":     "another replica's log",
 		"keys":             "another replica's key",
 		"stranger":         "another replica's key",
+		"secrets":          "another replica's key",
 		"replica1/log.app": "belongs to the log",
+		"link":             "belongs to the log",
 	} {
 		require.ErrorContains(t, open(t, appDir), why, appDir)
 		require.NoFileExists(t, appDir+".lock")
 	}
+}
+
+func TestStateOfARunningReplicaIsRefused(t *testing.T) {
+	enter(t)
+	require.NoError(t, os.MkdirAll("states/first", 0o700))
+	link(t, "states/first", "link")
+	lock, err := wal.OS.Lock("states/first.lock")
+	require.NoError(t, err)
+	defer lock.Close()
+
+	for _, appDir := range []string{"states", "link"} {
+		require.ErrorContains(t, open(t, appDir), "the state of a running replica", appDir)
+	}
+}
+
+func TestContainsFollowsLinks(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.MkdirAll("disk/deep/log", 0o700))
+	require.NoError(t, os.Mkdir("home", 0o700))
+	link(t, "../disk/deep/log", "home/log")
+
+	require.True(t, aside.Contains("disk", "home/log"))
+	require.True(t, aside.Contains("home", "home/log"))
+	require.False(t, aside.Contains("disk", "home"))
 }
 
 func TestOwnFilesAreAccepted(t *testing.T) {

@@ -1,6 +1,8 @@
 package aside
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -12,6 +14,8 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/storage"
 	"github.com/twothirds-bft/twothirds/storage/wal"
 )
 
@@ -46,52 +50,79 @@ func (r Replica) homes() []string {
 
 // checkName refuses the default AppDir of another log. A state does not record its owner, so its place is the only sign.
 func (r Replica) checkName() error {
-	other := strings.TrimSuffix(r.AppDir, filepath.Ext(r.AppDir))
-	if r.AnyName || cli.AppDir(other) != r.AppDir || setup.SameFile(other, r.logDir()) || !isReplicaLog(other) {
-		return nil
+	for _, dir := range []string{r.AppDir, resolve(r.AppDir)} {
+		other := strings.TrimSuffix(dir, filepath.Ext(dir))
+		if !r.AnyName && cli.AppDir(other) == dir && !setup.SameFile(other, r.logDir()) && ownerOf(other) != nil {
+			return fmt.Errorf("by its name, %s belongs to the log %s, but this replica's log is %s. "+
+				"Correct --app-dir, or rename that other log if it is no longer in use", dir, other, r.logDir())
+		}
 	}
-	return fmt.Errorf("by its name, %s belongs to the log %s, but this replica's log is %s. "+
-		"Correct --app-dir, or rename that other log if it is no longer in use", r.AppDir, other, r.logDir())
+	return nil
 }
 
-// checkContents refuses an AppDir with another replica's log or key at any depth. It does not search this replica's
+// checkContents refuses an AppDir with another replica's files at any depth. It does not search this replica's
 // homes, where an operator keeps retired keys and copies of logs, or what it cannot read, such as lost+found.
 func (r Replica) checkContents() error {
 	homes := r.homes()
 	return fs.WalkDir(os.DirFS(r.AppDir), ".", func(name string, e fs.DirEntry, _ error) error {
 		path := filepath.Join(r.AppDir, name)
 		isPath := func(dir string) bool { return setup.SameFile(dir, path) }
+		var found string
 		switch {
 		case e == nil: // AppDir is lost
+			return nil
 		case e.IsDir() && (isAside(name) || slices.ContainsFunc(homes, isPath)):
 			return fs.SkipDir
-		case e.IsDir() && isReplicaLog(path):
-			return fmt.Errorf("the state directory %s contains another replica's log, %s; correct --app-dir", r.AppDir, path)
-		case !e.IsDir() && r.isReplicaKey(path):
-			return fmt.Errorf("the state directory %s contains another replica's key, %s; correct --app-dir", r.AppDir, path)
+		case e.IsDir() && ownerOf(path) != nil:
+			found = "another replica's log"
+		case e.IsDir() && r.isInUse(path):
+			found = "the state of a running replica"
+		case e.Type().IsRegular() && (e.Name() == "node.toml" || r.isMemberKey(path)):
+			found = "another replica's key or node.toml"
+		default:
+			return nil
 		}
-		return nil
+		return fmt.Errorf("the state directory %s contains %s, %s; correct --app-dir", r.AppDir, found, path)
 	})
 }
 
-// isReplicaLog reports whether a directory has a log with an owner. An application may use package wal for its own storage.
-func isReplicaLog(dir string) bool {
-	log, err := wal.NewReader(dir, wal.Options{SkipDamaged: true})
-	if err != nil {
-		return false
+// CheckLog refuses the log of one member if the replica has the key of another. Open does not call it, because a
+// successor's key may be a member already, and the log is still its predecessor's.
+func (r Replica) CheckLog(key message.PublicKey, members []message.Member) error {
+	self := slices.IndexFunc(members, func(m message.Member) bool { return m.Key == key })
+	log := ownerOf(r.logDir())
+	ownsLog := func(m message.Member) bool { return m.ID == log.Replica && m.Key != key }
+	if self < 0 || log == nil || !slices.ContainsFunc(members, ownsLog) {
+		return nil
 	}
-	cluster, _ := logstore.UsedBy(log.State)
-	return !cluster.IsZero()
+	return fmt.Errorf("the log in %s belongs to replica %d, but this is replica %d; correct log in %s. "+
+		"If that log is only a copy, move it elsewhere", r.logDir(), log.Replica, members[self].ID, r.NodeFile)
 }
 
-// isReplicaKey reports whether a file has a member's key, or a key beside a node.toml. An application may have keys too.
-func (r Replica) isReplicaKey(path string) bool {
-	if ext := filepath.Ext(path); ext != ".pem" && ext != ".key" {
+// ownerOf returns nil unless a directory has a replica's log. An application may use package wal for its own storage.
+func ownerOf(dir string) *logstore.Owner {
+	log, err := wal.NewReader(dir, wal.Options{SkipDamaged: true})
+	if err != nil {
+		return nil
+	}
+	return logstore.OwnerOf(log.State)
+}
+
+// isInUse reports whether a replica runs with its state in a directory. Open tries the lock beside AppDir itself.
+func (r Replica) isInUse(dir string) bool {
+	path := resolve(dir) + ".lock"
+	if !Exists(path) || setup.SameFile(path, r.AppDir+".lock") {
 		return false
 	}
-	if Exists(filepath.Join(filepath.Dir(path), "node.toml")) {
-		return true
+	lock, err := wal.OS.Lock(path)
+	if err == nil {
+		release(&lock)
 	}
+	return errors.Is(err, storage.ErrLocked)
+}
+
+// isMemberKey reports whether a file has the key of a present or former member. An application may have other keys.
+func (r Replica) isMemberKey(path string) bool {
 	key, err := crypto.LoadKey(path)
 	if err != nil {
 		return false
@@ -114,14 +145,18 @@ func (r Replica) ConfigIn(dir string) string {
 	return ""
 }
 
-// Contains reports whether a path is a directory or lies below it.
+// Contains reports whether a path is a directory or lies below it, as it is written or after its links are followed.
 func Contains(dir, path string) bool {
 	path, _ = filepath.Abs(path)
-	for !setup.SameFile(dir, path) {
-		if path == filepath.Dir(path) {
-			return false
-		}
-		path = filepath.Dir(path)
-	}
-	return true
+	return isBelow(dir, path) || isBelow(dir, resolve(path))
+}
+
+func isBelow(dir, path string) bool {
+	return setup.SameFile(dir, path) || path != filepath.Dir(path) && isBelow(dir, filepath.Dir(path))
+}
+
+// resolve follows the links in a path, unless that is lost.
+func resolve(path string) string {
+	target, _ := filepath.EvalSymlinks(path)
+	return cmp.Or(target, path)
 }

@@ -60,7 +60,10 @@ func lostHome(t *testing.T, settings string) *home {
 
 func usedHome(t *testing.T, settings string, steps ...backuptest.Step) *home {
 	h := lostHome(t, settings)
-	require.NoError(t, changed.WriteLog(nil, h.path("log"), changed.Owner(0, false), changed.History(), backuptest.Steps(steps...)))
+	var self message.ReplicaID
+	_, err := fmt.Sscanf(settings, "self = %d", &self)
+	require.NoError(t, err)
+	require.NoError(t, changed.WriteLog(nil, h.path("log"), changed.Owner(self, false), changed.History(), backuptest.Steps(steps...)))
 	h.write("epochs.toml", fmt.Sprintf("certificates = %q", genesis.FormatHistory(changed.Epochs)))
 	h.write("log/files/snapshot", "snapshot")
 	h.write("log.app/db/table", "state")
@@ -323,4 +326,11 @@ func TestAnotherLogInTheStateDirectoryIsRefused(t *testing.T) {
 	require.NoError(t, changed.WriteLog(nil, h.path("log.app/other"), changed.Owner(1, false)))
 
 	h.refuses(changed, refound.Options{}, "another replica's log")
+}
+
+func TestAnotherMembersLogIsRefused(t *testing.T) {
+	h := lostHome(t, "self = 1")
+	require.NoError(t, changed.WriteLog(nil, h.path("log"), changed.Owner(0, false)))
+
+	h.refuses(changed, refound.Options{}, "belongs to replica 0")
 }

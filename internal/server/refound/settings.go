@@ -25,7 +25,7 @@ func (p *plan) findSelf() (err error) {
 			"--replace ID=%s@ADDRESS. Otherwise add it to the running new cluster with 'twothirds member add'", crypto.FormatPublic(p.key))
 	}
 	p.Self = p.Genesis.Members[i].ID
-	return nil
+	return p.files.CheckLog(p.key, p.Genesis.Members)
 }
 
 func (p *plan) publicKey() (message.PublicKey, error) {

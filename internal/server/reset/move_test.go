@@ -20,7 +20,9 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/reset"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/internal/store/backup/backuptest"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 var (
@@ -48,7 +50,8 @@ func writeFiles(t *testing.T, dir string) *setup.Node {
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		require.NoError(t, os.WriteFile(path, []byte(name), 0o600))
 	}
-	return &setup.Node{Settings: setup.NodeFile{Log: configfile.Path(filepath.Join(dir, "log"))}}
+	cluster := setup.Cluster{Epochs: backuptest.Begin(message.Genesis{}).Epochs}
+	return &setup.Node{Cluster: cluster, Settings: setup.NodeFile{Log: configfile.Path(filepath.Join(dir, "log"))}}
 }
 
 // contents returns the digest of each file in a tree, except for locks.

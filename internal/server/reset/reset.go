@@ -105,7 +105,11 @@ func (r *replica) lock() error {
 	if len(own) == 0 {
 		return fmt.Errorf("%s has no database of package state; check that its disk is mounted, and pass --app-dir if the replica runs with it", r.AppDir)
 	}
-	r.files, err = aside.Open(aside.Replica{NodeFile: r.node.File, Settings: &r.node.Settings, AppDir: r.AppDir, AnyName: r.Force})
+	named := aside.Replica{NodeFile: r.node.File, Settings: &r.node.Settings, AppDir: r.AppDir, AnyName: r.Force}
+	if err := named.CheckLog(r.node.Public, r.node.Epochs.Members().List()); err != nil {
+		return err
+	}
+	r.files, err = aside.Open(named)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package reset_test
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -232,4 +233,17 @@ func TestDatabaseBesideAnotherLogIsRefused(t *testing.T) {
 
 	require.DirExists(t, c[1].path("log.app/db"))
 	require.Contains(t, c[0].reset(0, "--force", "--app-dir", c[1].path("log.app")), "reset-1 (db)")
+}
+
+func TestAnotherMembersLogIsRefusedDespiteForce(t *testing.T) {
+	c := newCluster(t, false)
+	c[1].start()
+	c[1].stop()
+	n := c[0].node()
+	n.Settings.Log = c[1].node().Settings.Log
+
+	err := reset.Run(t.Context(), io.Discard, n, reset.Options{Force: true})
+
+	require.ErrorContains(t, err, "belongs to replica 1")
+	require.DirExists(t, c[1].path("log.app/db"))
 }

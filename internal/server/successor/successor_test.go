@@ -201,3 +201,14 @@ func TestOnlyTheLogLeavesItsDirectory(t *testing.T) {
 		require.FileExists(t, d.asideIn(appDir)+"/own.sqlite")
 	}
 }
+
+func TestOtherFilesStayIfTheLogsDirectoryIsNamedAsTheState(t *testing.T) {
+	enter(t, true)
+	require.NoError(t, os.WriteFile("log/monday.backup", nil, 0o600))
+
+	d, _, err := run(t, Options{AppDir: "log"}, 0)
+
+	require.NoError(t, err)
+	require.FileExists(t, "log/monday.backup")
+	require.Len(t, d.SetAside(), 2, "the key and the log")
+}

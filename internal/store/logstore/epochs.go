@@ -7,10 +7,16 @@ import (
 	"github.com/twothirds-bft/twothirds/storage"
 )
 
+// OwnerOf returns the owner of a log, or nil if it names none. state returns a slot.
+func OwnerOf(state func(slot uint8) []byte) *Owner {
+	owner, _ := readOwner(state(slotOwner))
+	return owner
+}
+
 // OfCluster reports whether a log belongs to a replica of a cluster.
 func OfCluster(log storage.Log, cluster message.Digest) bool {
-	owner, err := readOwner(log.State(slotOwner))
-	return err == nil && owner.Cluster == cluster
+	owner := OwnerOf(log.State)
+	return owner != nil && owner.Cluster == cluster
 }
 
 // UsedBy returns the cluster in which a log has taken part, or false if it has no hard state. state returns a slot.
