@@ -11,14 +11,16 @@ import (
 
 const (
 	queuedMax     = 1 << 20                // bytes of lines, beyond which the oldest are dropped until half as many are left
-	burstPatience = 250 * time.Millisecond // how long a full queue waits for its reader before that
+	linePatience  = 50 * time.Millisecond  // how long writers wait for their lines, from when the queue was last empty
+	burstPatience = 250 * time.Millisecond // how long a full queue waits for its reader before it drops lines
 	blockedAfter  = 3 * time.Second        // a write that takes this long is a problem
 	exitPatience  = 2 * time.Second        // how long the process waits for the remaining lines
 )
 
 // logQueue stands between a replica and its standard error, because the protocol loop logs and must not block.
 //
-// A goroutine writes the queued lines in order. A burst can fill the queue although the reader keeps up, so Write then
+// A goroutine writes the queued lines in order. Until the reader falls behind, Write waits for its line, because the
+// process may end next, as in log.Fatal. A burst can fill the queue although the reader keeps up, so Write then
 // waits briefly. If that does not help, it drops the oldest lines, because the newest say why a replica has stopped.
 // It does not wait again until the reader has taken a line. A line with the count marks each gap.
 type logQueue struct {
@@ -32,7 +34,7 @@ type logQueue struct {
 	dropped  int           // lines that were dropped since the queue was last empty
 	writing  time.Time     // when the current write began, or zero
 	emptied  chan struct{} // closed when all lines are written; nil if they are
-	deadline time.Time     // set by finish
+	deadline time.Time     // until when Write waits for its line
 }
 
 // Write queues one line. It never fails.
@@ -46,11 +48,10 @@ func (q *logQueue) Write(line []byte) (int, error) {
 	q.size += len(line)
 	if q.emptied == nil {
 		q.emptied = make(chan struct{})
+		q.deadline = time.Now().Add(max(linePatience, time.Until(q.deadline)))
 		go q.forward()
 	}
-	if !q.deadline.IsZero() {
-		q.wait(time.Until(q.deadline))
-	}
+	q.wait(time.Until(q.deadline))
 	return len(line), nil
 }
 
@@ -76,7 +77,7 @@ func (q *logQueue) pop() []byte {
 // wait releases mu until all lines are written, but at most for d.
 func (q *logQueue) wait(d time.Duration) {
 	emptied := q.emptied
-	if emptied == nil {
+	if emptied == nil || d <= 0 {
 		return
 	}
 	q.mu.Unlock()
@@ -105,8 +106,7 @@ func (q *logQueue) forward() {
 	q.emptied, q.writing, q.dropped = nil, time.Time{}, 0
 }
 
-// finish waits for the queued lines. Later writes, such as the command's error, wait for their line too. All of those
-// waits together take at most exitPatience.
+// finish waits for the queued lines. Later writes, such as the command's error, share the same exitPatience.
 func (q *logQueue) finish() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

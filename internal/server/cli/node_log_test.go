@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"log"
 	"log/slog"
 	"os"
 	"regexp"
@@ -14,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
@@ -74,6 +76,19 @@ func TestReaderThatKeepsUpLosesNoLine(t *testing.T) {
 		require.Len(t, c.read(), len(written))
 		require.Equal(t, written, c.read())
 		require.Empty(t, q.problem())
+	})
+}
+
+// log.Fatal and a panic end the process without a call of finish.
+func TestLineIsWrittenBeforeWriteReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCollector()
+		time.AfterFunc(time.Millisecond, func() { close(c.turns) })
+
+		written := burst(c.queue(), 2)
+
+		assert.Equal(t, written, c.read())
+		time.Sleep(time.Millisecond)
 	})
 }
 
@@ -146,12 +161,15 @@ func TestReplicaOutlastsItsUnreadLog(t *testing.T) {
 	started := make(chan *pbft.Replica, 1)
 	program := Program{
 		Open: func(string) (pbft.Config, error) {
+			slog.Info("the application logs too")
 			return pbft.Config{Application: &closer{err: errors.New("cannot close")}}, nil
 		},
 		Started: []func(*pbft.Replica, pbft.Application){func(r *pbft.Replica, _ pbft.Application) { started <- r }},
 	}
 	stderr := newCollector()
 	defer close(stderr.turns)
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(stderr)
 	root := program.Command("app", new(flag.FlagSet))
 	root.SetOut(new(strings.Builder))
 	root.SetErr(stderr)
