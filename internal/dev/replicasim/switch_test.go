@@ -81,7 +81,8 @@ func TestDirectedChanges(t *testing.T) {
 			[]string{reachOldSnapshot},
 		},
 		"all voters are replaced while only the old ones have the blocks": { // spec G2
-			directed(compacting, load, load, action{Do: "replace-all", N: 1, Ms: 5000}, done, load),
+			// New members download a snapshot only if the logs are compacted, which two loads do not always achieve (spec C3, C5).
+			directed(compacting, load, load, load, load, load, action{Do: "replace-all", N: 1, Ms: 5000}, done, load),
 			[]string{reachStateTransfer, reachNoFounder},
 		},
 		"a learner is replaced, and the cluster survives another wiped disk": { // spec R4, G2
