@@ -28,6 +28,7 @@ type links struct {
 type link struct {
 	src    Source
 	last   clock.Instant // arrival time of the newest message, if messages stay in order
+	piped  clock.Instant // arrival time of the last answer to a pull that passes a pipe
 	broken int           // number of times that the connection broke, losing the messages in flight
 }
 
@@ -37,6 +38,7 @@ type delivery struct {
 	lost                     string
 	delay, duplicate, replay clock.Duration
 	flippedBit               uint64
+	piped                    bool
 }
 
 func newLinks(w *World, src Source) links {
@@ -88,6 +90,9 @@ func (l *links) send(from, to int, m message.Message, arrive action) {
 	}
 	if l.canBreak {
 		arrive = l.unlessBroken(from, to, id, m, arrive)
+	}
+	if f.piped && m.Kind() == message.KindBlocks {
+		l.at(from, to).piped = w.now.Add(f.delay)
 	}
 	w.later(f.delay, arrive)
 	if f.duplicate > 0 {

@@ -15,6 +15,7 @@ func (h *host) nodeConfig() node.Config {
 		Core: h.config(), Statements: h.statements(), Known: h.w.isClient, Observer: observer{h}, SignRequest: h.signOwn,
 		Sign:      func(m message.Signed) (message.Verified, error) { return h.w.validator.Sign(h.signer, h.id, m) },
 		Validator: func() *message.Door { return h.validator },
+		Arriving:  h.arriving,
 		Advance: func(cert *message.EpochCert) error {
 			if _, err := h.advance(&message.EpochStatus{Cert: cert}); err != nil && !h.faulty {
 				h.w.fail("G6", fmt.Sprintf("replica %d ends its epoch with an invalid certificate: %v", h.at, err))

@@ -39,7 +39,16 @@ func (l *links) throughPipes(f *delivery, from, to int, m message.Message) {
 		}
 		w.Sometimes(messageQueued, wait > 0)
 		f.delay += wait + p.transmitTime(size)
+		f.piped = true
 	}
+}
+
+// arriving is what the replica's transport tells its core (spec N9). A faulty member always seems to be sending, because
+// it can trickle bytes at no cost. With an odd seed, the transport cannot tell.
+func (h *host) arriving(from message.ReplicaID) bool {
+	w := h.w
+	sender := w.hosts[from]
+	return w.sc.Seed%2 == 0 && (sender.faulty || !w.healed() && w.now.Before(w.links.at(sender.at, h.at).piped))
 }
 
 // take queues a message and returns how long it waits, or false if the queue is full.

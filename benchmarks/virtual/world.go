@@ -119,6 +119,7 @@ func (w *world) startReplicas() error {
 		for _, to := range w.replicas {
 			r.connections = append(r.connections, newConnection(r, to))
 		}
+		r.arriving = func(from message.ReplicaID) bool { return w.replicas[from].connections[r.at].arriving() }
 		if err := r.boot(true); err != nil {
 			return err
 		}

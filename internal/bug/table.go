@@ -474,4 +474,5 @@ var all = []Bug{
 	{ID: "M630", Class: Medium, Layer: Transfer, Rule: "C7 C6", What: "a new member prefers a snapshot to a history that it could execute"},
 	{ID: "M631", Class: Medium, Layer: Exec, Rule: "G16", What: "a replica signs an answer for whichever epoch the READ names"},
 	{ID: "M632", Class: Medium, Layer: Core, Rule: "G16", What: "a state counts as one of the newest epoch once its block lies above the root"},
+	{ID: "M633", Class: Medium, Layer: Core, Rule: "N9", What: "one member that trickles its answer keeps all pulls from timing out"},
 }

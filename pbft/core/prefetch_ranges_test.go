@@ -313,21 +313,6 @@ func TestGraceDoesNotFeedItself(t *testing.T) {
 	require.Zero(t, c.peers[1].pulled)
 }
 
-// Spec N9: on a full link all ranges may be repeated, and the grace must still follow their queue.
-func TestQueuedRangeIsASample(t *testing.T) {
-	c := rated(t, 4, 3)
-	c.prefetch.grace = 3 * clock.Second
-	c.prefetch.notePull(1, 0, message.Point{Seq: 1}, second(1), clock.Second)
-	c.prefetch.notePull(1, 0, message.Point{Seq: 1}, second(5), clock.Second)
-	large := &message.Blocks{Blocks: []message.BlockData{{Raw: make([]byte, largeBytes)}}}
-
-	c.now = second(6)
-	c.noteArrival(large)
-	c.noteRangeAnswer(1, large)
-
-	require.Equal(t, 5*clock.Second-rateTrip, c.peers[1].pulled.took)
-}
-
 // Spec N9: prompt answers end the grace of a past congestion, even if they are small.
 func TestPromptRangeEndsTheGrace(t *testing.T) {
 	c := rated(t, 4, 3)
@@ -340,4 +325,32 @@ func TestPromptRangeEndsTheGrace(t *testing.T) {
 	c.noteRangeAnswer(1, &message.Blocks{})
 
 	require.Zero(t, c.prefetch.grace)
+}
+
+// Spec N9: a range that has timed out is repeated after the others, unless those would take too much memory.
+func TestWhenALateRangeIsRepeated(t *testing.T) {
+	for name, tc := range map[string]struct {
+		stored int
+		order  []message.Seq
+	}{
+		"little is stored": {detourBytes / 2, []message.Seq{2, 0}},
+		"much is stored":   {detourBytes, []message.Seq{0, 2}},
+	} {
+		c := rated(t, 4, 3)
+		c.sendRangePull(1, &message.Fetch{Want: message.Point{Seq: 1}})
+		stored := committedRange(1, 2)
+		stored.Blocks[0].Payload.Raw = make([]byte, tc.stored)
+		c.prefetch.segments = []segment{{stored, 2}}
+		c.now = c.now.Add(c.timing.cap)
+		othersDecided(c, 3)
+		c.out.Send = nil
+
+		c.fillPullWindow()
+
+		var order []message.Seq
+		for _, o := range c.out.Send {
+			order = append(order, o.Msg.(*message.Fetch).From.Seq)
+		}
+		require.Equal(t, tc.order, order, name)
+	}
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,11 +23,6 @@ func TestSlowAnswersDelayPulls(t *testing.T) {
 
 	answer(4)
 	require.Equal(t, usual+c.timing.timeout()/2, c.pullInterval(0), "the view may depend on this pull")
-	c.decided.Seq = 1
-	require.Equal(t, usual+c.timing.timeout()/2, c.pullInterval(0), "no answers arrive any more")
-	c.noteArrival(&message.Blocks{Blocks: []message.BlockData{{Raw: make([]byte, rateBlock)}}})
-	require.Equal(t, usual+600*msec, c.pullInterval(0))
-	require.Equal(t, usual+c.timing.timeout()/2, c.pullInterval(1), "the view may depend on the next block")
 
 	c.now = c.now.Add(pullSampleLifetime + 1)
 	c.updateGrace()
@@ -156,23 +152,6 @@ func TestAnswerIsComingOnlyForTheBlocksThatWerePulled(t *testing.T) {
 	require.False(t, c.answerIsComing(0, pulled), "the peer does not answer from its log")
 }
 
-// Spec N9: on a narrow link, a pull is not repeated while its answer may be queued behind others.
-func TestQueuedAnswerIsNotPulledAgain(t *testing.T) {
-	c := rated(t, 4, 3)
-	pulled := message.Point{Seq: 1}
-	c.peers[0].status.Stable = 256
-	c.peers[0].answerTime = pullSample{10 * clock.Second, c.now}
-	c.pulls.byPeer[0] = openPull{open: true, want: message.Fetch{From: pulled}, first: c.now, sent: c.now}
-	c.onBlocks(1, &message.Blocks{Blocks: []message.BlockData{{Raw: make([]byte, 4*slowestRate)}}})
-
-	c.now = c.now.Add(4 * clock.Second)
-	othersDecided(c, 256)
-	require.True(t, c.answerIsComing(0, pulled))
-
-	c.now = c.now.Add(c.timing.timeout())
-	require.False(t, c.answerIsComing(0, pulled))
-}
-
 // Spec N9: a member that has timed out ends its backoff only by answering the open pull.
 func TestWhichAnswersEndTheBackoff(t *testing.T) {
 	for name, tc := range map[string]struct {
@@ -192,5 +171,55 @@ func TestWhichAnswersEndTheBackoff(t *testing.T) {
 		c.onBlocks(1, committedRange(tc.from, tc.from+1))
 
 		require.Equal(t, tc.ends, countOpen(c.prefetch.pullsTo(1)) == 0, name)
+	}
+}
+
+// Spec N9: pulls wait for a weak quorum of backups that are sending what they were asked for. Member 0 is the primary.
+func TestWhoseAnswersSuspendTimeouts(t *testing.T) {
+	for name, tc := range map[string]struct {
+		ranges, ordinary, sending []int
+		waits                     bool
+	}{
+		"two ranges":                  {ranges: []int{1, 2}, sending: []int{1, 2}, waits: true},
+		"a range and another answer":  {ranges: []int{1}, ordinary: []int{2}, sending: []int{1, 2}, waits: true},
+		"one member, who may trickle": {ranges: []int{1, 2}, sending: []int{1}},
+		"a member that was not asked": {ranges: []int{1}, sending: []int{1, 2}},
+		"the primary":                 {ranges: []int{0, 1}, sending: []int{0, 1}},
+	} {
+		c := rated(t, 4, 3)
+		for _, i := range tc.ranges {
+			c.sendRangePull(i, &message.Fetch{Want: message.Point{Seq: 1}})
+		}
+		for _, i := range tc.ordinary {
+			c.sendPull(i, needPeerDecided, message.Fetch{})
+		}
+		c.now = c.now.Add(c.timing.cap)
+
+		c.Arriving(func(id message.ReplicaID) bool { return slices.Contains(tc.sending, int(id)) })
+
+		require.Equal(t, tc.waits, c.prefetch.awaitsAnswer(c.now), name)
+		require.Equal(t, tc.waits, c.prefetching(), name)
+	}
+}
+
+// Spec N9: other pulls wait for the grace only as long as a block can be in transit.
+func TestHowLongRangesDeferOtherPulls(t *testing.T) {
+	for name, tc := range map[string]struct {
+		grace, extra clock.Duration
+		block        int
+	}{
+		"no grace":     {block: 2 * slowestRate},
+		"small blocks": {grace: 5 * clock.Second, block: slowestRate, extra: clock.Second},
+		"large blocks": {grace: 5 * clock.Second, block: 8 * slowestRate, extra: 5 * clock.Second},
+	} {
+		c := rated(t, 4, 3)
+		c.pullRanges()
+		c.prefetch.grace, c.prefetch.block = tc.grace, tc.block
+
+		c.now = c.now.Add(4*c.timing.timeout() + tc.extra - 1)
+		require.True(t, c.prefetching(), name)
+
+		c.now = c.now.Add(1)
+		require.False(t, c.prefetching(), name)
 	}
 }

@@ -147,6 +147,7 @@ var tests = map[string]string{
 	"M588": "TestOverdueRequestsAddLittleBacklog",
 	"M617": "TestCongestionDelaysNoLaterPull",
 	"M618": "TestNoWaitForALatecomerBesideAMuteVoter",
+	"M633": "TestWhoseAnswersSuspendTimeouts",
 	"M629": "TestBackupKeepsItsBacklogUntilItIsExecuted",
 }
 

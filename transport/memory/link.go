@@ -129,5 +129,7 @@ func (x *linkEnd) deliver(s links.Slice) {
 	}
 	other.peer.Meter.FramesOut.Add(1)
 	p.Meter.FramesIn.Add(1)
+	p.Meter.Arriving.Store(s.Class == transport.Bulk)
 	e.cfg.Handler(p.Key, bytes.Clone(s.Frame))
+	p.Meter.Arriving.Store(false)
 }

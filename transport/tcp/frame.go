@@ -76,6 +76,7 @@ type frameReader struct {
 	max      int // size of the largest frame accepted
 	allocMax int // allocated when a frame is announced, unless recent ones of its class were larger
 	intake   links.Intake
+	meter    *links.Meter
 	partial  [3]partial
 	consumed uint64
 	header   [headerBytes]byte
@@ -95,7 +96,7 @@ type partial struct {
 func (f *frameReader) atRelaxedPing() bool { return binary.BigEndian.Uint32(f.header[:]) == bulkBit }
 
 // next reads one slice or ping. It returns the frame that the slice completes, in newly allocated memory, or nil.
-// After a frame, the caller must call intake.Handled.
+// After a frame, the caller must call handled.
 func (f *frameReader) next() ([]byte, error) {
 	if _, err := io.ReadFull(f.r, f.header[:]); err != nil {
 		return nil, err
@@ -117,6 +118,7 @@ func (f *frameReader) next() ([]byte, error) {
 		return nil, transport.ReasonOversize
 	case p.left == 0:
 		p.left, p.counted = left, f.intake.Counts(left)
+		f.reportArriving()
 	case p.left != left:
 		return nil, transport.ReasonMalformed
 	}
@@ -131,6 +133,14 @@ func (f *frameReader) next() ([]byte, error) {
 	f.intake.Complete(class)
 	return data, nil
 }
+
+// handled records that the Handler has returned.
+func (f *frameReader) handled() {
+	f.intake.Handled()
+	f.reportArriving()
+}
+
+func (f *frameReader) reportArriving() { f.meter.Arriving.Store(f.partial[transport.Bulk].left > 0) }
 
 // fill reads n more bytes of a frame.
 func (f *frameReader) fill(class transport.Class, n int) error {

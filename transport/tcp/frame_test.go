@@ -25,7 +25,7 @@ func header(bulk bool, left int) []byte {
 }
 
 func readerOf(chunks ...[]byte) *frameReader {
-	return &frameReader{r: bytes.NewReader(bytes.Join(chunks, nil)), max: 1 << 20, allocMax: 1 << 10}
+	return &frameReader{r: bytes.NewReader(bytes.Join(chunks, nil)), meter: new(links.Meter), max: 1 << 20, allocMax: 1 << 10}
 }
 
 // Frames survive queue, framing and reader unchanged, in order within each class.

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"io"
 	"math/big"
 	"net"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/transport"
+	"github.com/twothirds-bft/twothirds/transport/internal/links"
 	"github.com/twothirds-bft/twothirds/transport/transporttest"
 )
 
@@ -361,6 +363,33 @@ func TestMalformedFrame(t *testing.T) {
 	require.NoError(t, err)
 	s.requireClosed(conn)
 	s.requireRefused(transport.ReasonMalformed, 1)
+}
+
+// Spec N9: a bulk frame is arriving from its first header until it has been handled. Other frames change nothing.
+func TestPartialFrameIsArriving(t *testing.T) {
+	s := newFixture(t, nil)
+	conn := s.connectClient()
+	write := func(header []byte, bytes int) {
+		_, err := conn.Write(append(header, make([]byte, bytes)...))
+		require.NoError(t, err)
+	}
+	await := func(frames uint64, arriving bool) {
+		s.eventually(func() bool {
+			l, _ := s.victim.Link(transport.Peer(attacker.Public().(ed25519.PublicKey)))
+			return l.FramesIn == frames && l.Arriving == arriving
+		}, fmt.Sprint("arriving is ", arriving, " after frame ", frames))
+	}
+
+	write(header(true, links.SliceBytes+1), 1)
+	await(0, true)
+
+	write(nil, links.SliceBytes-1)
+	write(header(false, 1), 1)
+	await(1, true)
+
+	write(header(true, 1), 1)
+	write(header(false, 2), 1)
+	await(2, false)
 }
 
 // A link ends after IdleTimeout, whether the peer sent nothing or part of a frame. A stopped process is silent like

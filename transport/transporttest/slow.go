@@ -120,3 +120,24 @@ func testControlGoesFirst(t *testing.T, f Fabric) {
 	before := slices.Index(b.awaitFrames(a.key, accepted+1), "vote")
 	require.LessOrEqual(t, before, accepted-l.QueuedFrames+1)
 }
+
+// An endpoint need not report Link.Arriving. If it does, the report ends with the frame or with its link, because a
+// replica waits for it.
+func testArrivingEnds(t *testing.T, f Fabric) {
+	nodes := cluster(t, f, 2, slowLimits)
+	a, b := nodes[0], nodes[1]
+	idle := func() bool {
+		l, _ := b.link(a.key)
+		return !l.Arriving
+	}
+
+	a.send(b, bulk(make([]byte, queueBytes)))
+	b.awaitFrames(a.key, 1)
+	b.eventually(idle, "nothing arrives after the last frame")
+
+	release := b.blockHandler(a.key)
+	a.fillQueues(b)
+	f.Cut(a.key, b.key)
+	release()
+	b.eventually(idle, "nothing arrives over a link that is down")
+}

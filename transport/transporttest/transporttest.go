@@ -65,6 +65,7 @@ func Cases() []Case {
 		{"Ownership", testOwnership},
 		{"FrameSizes", testFrameSizes},
 		{"SlowPeerIsBounded", testSlowPeerIsBounded},
+		{"ArrivingEnds", testArrivingEnds},
 		{"LostWithLink", testLostWithLink},
 		{"Supersede", testSupersede},
 		{"ControlGoesFirst", testControlGoesFirst},

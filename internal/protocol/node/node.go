@@ -43,6 +43,8 @@ type Config struct {
 
 	// Known reports whether this member reserves a session for a client if the table is full (spec X13). It may be nil.
 	Known func(client message.PublicKey) bool
+	// Arriving is the argument of core.Core.Arriving. It may be nil.
+	Arriving func(from message.ReplicaID) bool
 
 	Statements Statements
 	Observer   Observer      // may be nil

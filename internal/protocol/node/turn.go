@@ -20,6 +20,9 @@ func HandoverLimit(timeout clock.Duration) clock.Duration { return min(2*timeout
 
 // Begin does what is due at the time of a turn, after its messages and executed blocks.
 func (n *Node) Begin(now clock.Instant, in Input) error {
+	if n.cfg.Arriving != nil {
+		n.core.Arriving(n.cfg.Arriving)
+	}
 	if !n.deadline.IsZero() && !now.Before(n.deadline) {
 		n.cfg.Observer.Ticking(now)
 		n.core.Tick(now)

@@ -11,6 +11,7 @@ type Meter struct {
 	Ups, Dropped, Superseded atomic.Uint64
 	FramesIn, FramesOut      atomic.Uint64
 	BytesIn, BytesOut        atomic.Uint64
+	Arriving                 atomic.Bool // only the goroutine that may call the Handler sets it
 	lastErr                  atomic.Pointer[error]
 }
 
@@ -22,6 +23,7 @@ func (m *Meter) Report(l *transport.Link) {
 	l.Ups, l.Dropped, l.Superseded = m.Ups.Load(), m.Dropped.Load(), m.Superseded.Load()
 	l.FramesIn, l.FramesOut = m.FramesIn.Load(), m.FramesOut.Load()
 	l.BytesIn, l.BytesOut = m.BytesIn.Load(), m.BytesOut.Load()
+	l.Arriving = m.Arriving.Load()
 	if err := m.lastErr.Load(); err != nil && l.LastErr == nil {
 		l.LastErr = *err
 	}

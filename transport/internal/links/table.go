@@ -37,8 +37,11 @@ func (p *Peer) AcquireHandler(done <-chan struct{}) bool {
 	}
 }
 
-// ReleaseHandler undoes a successful AcquireHandler.
-func (p *Peer) ReleaseHandler() { <-p.handler }
+// ReleaseHandler undoes a successful AcquireHandler. A frame that has not arrived by then is lost.
+func (p *Peer) ReleaseHandler() {
+	p.Meter.Arriving.Store(false)
+	<-p.handler
+}
 
 // Entry is a pointer to a transport's own peer type, which embeds Peer. The table calls Queue and Link with the lock
 // held.
