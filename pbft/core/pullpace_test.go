@@ -199,6 +199,7 @@ func TestWhoseAnswersSuspendTimeouts(t *testing.T) {
 
 		require.Equal(t, tc.waits, c.prefetch.awaitsAnswer(c.now), name)
 		require.Equal(t, tc.waits, c.prefetching(), name)
+		require.True(t, c.rangeFits(), "%s: a third range may be pulled", name)
 	}
 }
 
