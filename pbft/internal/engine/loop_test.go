@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -266,4 +267,51 @@ func TestFailedTrialIsNoReasonToKill(t *testing.T) {
 		require.NoError(t, q.Health().Running)
 		require.ErrorIs(t, q.Health().CaughtUp, life.ErrStartAgain)
 	})
+}
+
+// arrivals is an endpoint on which frames are arriving from some peers.
+type arrivals struct {
+	post
+	from []transport.Peer
+}
+
+func (a *arrivals) Link(p transport.Peer) (transport.Link, bool) {
+	return transport.Link{Peer: p, Connected: true, Arriving: slices.Contains(a.from, p)}, true
+}
+
+// The core learns from the transport whose answers are arriving, and waits for a weak quorum of them (spec N9).
+func TestArrivingAnswersAreNotPulledAgain(t *testing.T) {
+	for _, sending := range [][]int{{1, 2}, {1}, nil} {
+		synctest.Test(t, func(t *testing.T) {
+			net := new(arrivals)
+			q := newQuartet(t, func(cfg *Config) {
+				cfg.Peers = peers.New(cfg.Peers.Life, peers.Config{}, cfg.Door.Members())
+				cfg.Peers.Connect(net)
+			})
+			for _, i := range sending {
+				net.from = append(net.from, q.key(i))
+			}
+			first := q.lagFor(t, time.Second)
+			require.NotZero(t, first)
+
+			later := q.lagFor(t, 10*time.Second)
+
+			require.Equal(t, len(sending) < 2, later > first, "members %v are sending", sending)
+		})
+	}
+}
+
+// lagFor takes turns while the other members report that they are far ahead, and returns the number of all pulls so far.
+func (q *quartet) lagFor(t *testing.T, length time.Duration) uint64 {
+	const step = 100 * time.Millisecond
+	for range length / step {
+		for i := range message.ReplicaID(3) {
+			v, err := q.Door.Verify(i+1, &message.Status{Tip: 100, Decided: 100})
+			require.NoError(t, err)
+			q.step(v)
+		}
+		require.NoError(t, q.turn(q.Clock.Now()))
+		time.Sleep(step)
+	}
+	return q.node.Core().Status().Stats.Fetches
 }
