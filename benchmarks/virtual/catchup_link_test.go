@@ -2,6 +2,7 @@ package virtual
 
 import (
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -26,25 +27,39 @@ func (a absence) String() string {
 	return fmt.Sprintf("%d members, %d blocks of %d KB, %d kbit/s", a.members, a.blocks, a.blockBytes/1000, a.kilobits)
 }
 
-// miss returns a cluster whose last member has missed the blocks. Blocks are small until the primary has
-// warmed up, so the absence begins after that. The primary takes each round of requests at once, so that they fill one block.
-func (a absence) miss(t *testing.T) (w *world, missedBytes int) {
-	const requestBytes, round, warm = 62_500, 250 * time.Millisecond, 4 * time.Second
-	load := &benchmarks.Load{Clients: a.blockBytes / requestBytes, Outstanding: 1, Payload: requestBytes, For: warm + time.Duration(a.blocks)*round}
+// The load before and during an absence. Blocks are small until the primary has warmed up, so the absence begins after that.
+const (
+	absenceRequest = 62_500 // bytes
+	absenceRound   = 250 * time.Millisecond
+	absenceBegins  = 4 * time.Second
+)
+
+func (a absence) ends() time.Duration { return absenceBegins + time.Duration(a.blocks)*absenceRound }
+
+// world returns a cluster whose last member will be cut off, with a load of the given length. The primary takes each round of
+// requests at once, so that they fill one block.
+func (a absence) world(t *testing.T, length time.Duration) (w *world, late *replica) {
+	load := &benchmarks.Load{Clients: a.blockBytes / absenceRequest, Outstanding: 1, Payload: absenceRequest, For: length}
 	w, err := newWorld(Config{Replicas: a.members, Signed: true, Seed: 1, Delay: 20 * time.Millisecond, Term: time.Hour}, load)
 	require.NoError(t, err)
 	require.NoError(t, w.connect(t.Context()))
-	late := w.replicas[a.members-1]
-	w.after(warm, func() { late.failing = benchmarks.Isolation })
+	late = w.replicas[a.members-1]
+	w.after(absenceBegins, func() { late.failing = benchmarks.Isolation })
 	w.replicas[0].dawdle = func(v message.Verified) time.Duration {
 		if v.Message().Kind() != message.KindRequests {
 			return 0
 		}
-		return round - w.since(w.now)%round
+		return absenceRound - w.since(w.now)%absenceRound
 	}
+	return w, late
+}
+
+// miss returns an idle cluster whose last member has missed the blocks.
+func (a absence) miss(t *testing.T) (w *world, missedBytes int) {
+	w, late := a.world(t, a.ends())
 	require.NoError(t, w.drive(t.Context()))
 	w.rest(time.Second)
-	return w, int(w.replicas[0].app.ops-late.app.ops) * requestBytes
+	return w, int(w.replicas[0].app.ops-late.app.ops) * absenceRequest
 }
 
 // impair installs the blind transport and the tricklers.
@@ -103,6 +118,32 @@ func TestTricklersDoNotStallCatchingUp(t *testing.T) {
 	longtest.Slow(t)
 	absence{members: 4, blocks: 48, blockBytes: 250_000, kilobits: 2000, tricklers: 1}.requireAtMost(t, 1.5)
 	absence{members: 7, blocks: 48, blockBytes: 250_000, kilobits: 2000, tricklers: 2}.requireAtMost(t, 1.5)
+}
+
+// Spec N9: the range of a member that never answers does not wait until the others have nothing more to send. Under load,
+// they always have. The link has a third to spare, so it needs twice the time of the absence.
+func TestTricklersDoNotStallCatchingUpUnderLoad(t *testing.T) {
+	longtest.Slow(t)
+	const needed = 20 * time.Second
+	for _, a := range []absence{
+		{members: 4, tricklers: 1},
+		{members: 4, tricklers: 1, blind: true},
+		{members: 7, tricklers: 2},
+	} {
+		a.blocks, a.blockBytes, a.kilobits = 40, 250_000, 12_000
+		end := a.ends() + needed*3/2
+		w, late := a.world(t, end)
+		w.after(a.ends(), func() {
+			late.failing, late.in.perSecond = "", a.kilobits*1000/8
+			a.impair(w, late)
+		})
+		behind := math.MaxInt
+		w.after(end, func() { behind = int(w.replicas[0].app.ops-late.app.ops) * absenceRequest })
+
+		require.NoError(t, w.drive(t.Context()))
+
+		require.LessOrEqual(t, behind, 3*a.blockBytes, "%v", a)
+	}
 }
 
 // Spec N9: with the grace alone, a replica catches up no slower than in release 0.8, which has these figures.

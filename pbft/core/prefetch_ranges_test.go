@@ -327,22 +327,27 @@ func TestPromptRangeEndsTheGrace(t *testing.T) {
 	require.Zero(t, c.prefetch.grace)
 }
 
-// Spec N9: a range that has timed out is repeated after the others, unless those would take too much memory.
+// Spec N9: a late range is repeated after the others, and not at all while answers are arriving, unless it is lost.
 func TestWhenALateRangeIsRepeated(t *testing.T) {
 	for name, tc := range map[string]struct {
-		stored int
-		order  []message.Seq
+		passed   int
+		arriving bool
+		order    []message.Seq
 	}{
-		"little is stored": {detourBytes / 2, []message.Seq{2, 0}},
-		"much is stored":   {detourBytes, []message.Seq{0, 2}},
+		"late":                      {passed: passedMax - 1, order: []message.Seq{1, 0}},
+		"late while answers arrive": {passed: passedMax - 1, arriving: true, order: []message.Seq{1}},
+		"lost":                      {passed: passedMax, order: []message.Seq{0, 1}},
+		"lost while answers arrive": {passed: passedMax, arriving: true, order: []message.Seq{0, 1}},
 	} {
 		c := rated(t, 4, 3)
 		c.sendRangePull(1, &message.Fetch{Want: message.Point{Seq: 1}})
-		stored := committedRange(1, 2)
-		stored.Blocks[0].Payload.Raw = make([]byte, tc.stored)
-		c.prefetch.segments = []segment{{stored, 2}}
 		c.now = c.now.Add(c.timing.cap)
-		othersDecided(c, 3)
+		for range tc.passed {
+			c.sendRangePull(2, &message.Fetch{From: message.Point{Seq: 2}, Want: message.Point{Seq: 3}})
+			c.noteRangeAnswer(2, committedRange(2, 3))
+		}
+		othersDecided(c, 2)
+		c.prefetch.queued = tc.arriving
 		c.out.Send = nil
 
 		c.fillPullWindow()
@@ -353,4 +358,21 @@ func TestWhenALateRangeIsRepeated(t *testing.T) {
 		}
 		require.Equal(t, tc.order, order, name)
 	}
+}
+
+// Spec N9: only an answer to a later pull passes a pull, and only once that pull is late.
+func TestWhichAnswersPassAPull(t *testing.T) {
+	var a prefetch
+	a.pulls = make([]rangePull, PullsMost)
+	a.grace = clock.Second
+	q := a.notePull(0, 0, message.Point{Seq: 1}, second(1), clock.Second)
+
+	a.notePassed(second(2), second(3).Add(-1))
+	require.Zero(t, q.passed, "the pull is not late yet")
+
+	a.notePassed(second(1), second(3))
+	require.Zero(t, q.passed, "both were sent together")
+
+	a.notePassed(second(2), second(3))
+	require.Equal(t, 1, q.passed)
 }
