@@ -220,8 +220,8 @@ mutate: ## for a check against a faulty party: remove it, and check that a test 
 
 .PHONY: loads
 loads: SEEDS = 1..200
-loads: ## for timers or flow control: simulate random loads for SEEDS (1..200); ARGS=-whole ends no run early
-	GOGC=400 go test ./benchmarks/virtual -run RandomLoads -v -count 1 -timeout 0 -loads $(SEEDS) $(ARGS) | grep -v '^=== '
+loads: ## for timers or flow control: compare random loads for SEEDS (1..200) with the last release; ARGS=-whole ends no run early
+	.ci/loads $(SEEDS) $(ARGS)
 
 ### After a change of storage or recovery
 

@@ -5,8 +5,10 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +25,8 @@ import (
 var (
 	loadSeeds  = flag.String("loads", longtest.Pick("1", "1..8,3195"), "seeds of TestRandomLoads, such as 7 or 1..20,35")
 	wholeLoads = flag.Bool("whole", false, "end no run of TestRandomLoads early")
+	network    = flag.Uint64("network", 0, "run the loads of TestRandomLoads with another seed for the network, such as 1 or 2")
+	scoreFile  = flag.String("scores", "", "write the score of each load to this file, and let loads miss their targets")
 )
 
 const (
@@ -37,16 +41,17 @@ const (
 type trial struct {
 	shape
 
-	seed uint64
+	seed uint64 // of the network's delays and the times of the operations
 	load benchmarks.Load
 }
 
-// drawTrial returns the trial of a seed. Quantities that span orders of magnitude are drawn uniformly in the logarithm.
-func drawTrial(seed uint64) *trial {
+// drawTrial returns the trial of a seed. Another network has the same cluster, load and disturbance, but other timing.
+// Quantities that span orders of magnitude are drawn uniformly in the logarithm.
+func drawTrial(seed, network uint64) *trial {
 	rng := rand.New(rand.NewPCG(seed, 3))
 	between := func(low, high float64) float64 { return low * math.Pow(high/low, rng.Float64()) }
 	integer := func(low, high float64) int { return int(math.Round(between(low, high))) }
-	x := &trial{seed: seed}
+	x := &trial{seed: seed + network*1_000_000}
 	for x.replicas == 0 || x.slowdown(x.load.Rate) > slowdownMax {
 		x.shape = shape{
 			replicas: 4 + rng.IntN(13),
@@ -55,7 +60,7 @@ func drawTrial(seed uint64) *trial {
 			clients:  integer(1, 1000),
 			payload:  integer(64, 64<<10),
 		}
-		x.load = benchmarks.Load{Clients: x.clients, Payload: x.payload, Seed: seed}
+		x.load = benchmarks.Load{Clients: x.clients, Payload: x.payload, Seed: x.seed}
 		x.load.Rate = math.Round(10*between(0.3, 10)*x.capacity()) / 10
 	}
 	// The applications hand their clients between 3 s and a minute of work, as far as memory allows.
@@ -124,6 +129,9 @@ type verdict struct {
 
 // margin is below 1 if the trial has failed.
 func (v *verdict) margin() float64 { return min(v.before.share, v.after.share, 3/v.after.wait) }
+
+// score is at most 1, so that in a sum, a load that exceeds its targets cannot hide the collapse of another.
+func (v *verdict) score() float64 { return min(v.margin(), 1) }
 
 // watch measures the window that begins at some time after the start of the load.
 func (x *trial) watch(w *world, from time.Duration, done func(service)) {
@@ -228,17 +236,23 @@ func TestRandomLoads(t *testing.T) {
 	seeds := parseSeeds(t, *loadSeeds)
 	var mu sync.Mutex
 	verdicts := make(map[uint64]*verdict)
-	t.Cleanup(func() { summarize(t, verdicts) })
+	t.Cleanup(func() {
+		summarize(t, verdicts)
+		writeScores(t, verdicts)
+	})
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			x := drawTrial(seed)
+			x := drawTrial(seed, *network)
 
 			v := x.run(t)
 
 			report, word := t.Logf, "passed"
 			if v.margin() < 1 {
 				report, word = t.Errorf, "FAILED"
+				if *scoreFile != "" {
+					report, word = t.Logf, "missed"
+				}
 			}
 			report("%s: %.1f times the capacity; %.0f%% of the required throughput before and %.0f%% after, a wait of %.1f rounds, view %d\n%s",
 				word, x.load.Rate/x.capacity(), 100*v.before.share, 100*v.after.share, v.after.wait, v.views, x.command(v.end))
@@ -265,6 +279,20 @@ func summarize(t *testing.T, verdicts map[uint64]*verdict) {
 	slices.SortFunc(seeds, func(a, b uint64) int {
 		return cmp.Or(cmp.Compare(verdicts[a].margin(), verdicts[b].margin()), cmp.Compare(a, b))
 	})
-	t.Logf("%d of %d loads failed, and the worst were %v. %d runs ended early, so a later relapse was not looked for.",
+	t.Logf("%d of %d loads missed their targets, and the worst were %v. %d runs ended early, so a later relapse was not looked for.",
 		failed, len(seeds), seeds[:min(len(seeds), 5)], early)
+}
+
+// writeScores writes a line with the seed and the score of each load, for .ci/loads. That script also runs this file
+// in the last release, so the file must compile there.
+func writeScores(t *testing.T, verdicts map[uint64]*verdict) {
+	t.Helper()
+	if *scoreFile == "" {
+		return
+	}
+	var text []byte
+	for _, seed := range slices.Sorted(maps.Keys(verdicts)) {
+		text = fmt.Appendf(text, "%d %.3f\n", seed, verdicts[seed].score())
+	}
+	require.NoError(t, os.WriteFile(*scoreFile, text, 0o600))
 }
