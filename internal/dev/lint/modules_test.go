@@ -40,6 +40,15 @@ func TestModules(t *testing.T) {
 	}
 }
 
+// A program inherits the requirements of the root module, even if it links none of their packages. Those of CometBFT
+// would raise its version of gRPC, and break "go mod tidy" beside the Cosmos SDK.
+func TestRootModuleDoesNotRequireCometBFT(t *testing.T) {
+	gomod, err := os.ReadFile(filepath.Join(root, "go.mod"))
+	require.NoError(t, err)
+	_, required := version(string(gomod), "github.com/cometbft/cometbft")
+	require.False(t, required, "go.mod requires CometBFT; move the code that imports it to the module abci")
+}
+
 func TestModulesNotice(t *testing.T) {
 	const gomod = "module x\n\nrequire (\n\tgithub.com/cometbft/cometbft v1.0.1\n\tgithub.com/cometbft/cometbft-db v0.1.0\n)\n"
 	v, required := version(gomod, "github.com/cometbft/cometbft")

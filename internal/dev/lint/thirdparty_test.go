@@ -20,7 +20,6 @@ var thirdParties = map[string]struct{ users, tests []string }{
 	"github.com/HdrHistogram/hdrhistogram-go":  {users: []string{"benchmarks"}},
 	"github.com/anishathalye/porcupine":        {users: []string{"adversary"}},
 	"github.com/cockroachdb/pebble/v2":         {users: []string{"internal/store/statedb"}, tests: []string{"state", "internal/dev/replicasim"}},
-	"github.com/cometbft/cometbft/crypto":      {users: []string{"crypto"}},
 	"github.com/cosmos/gogoproto":              {users: []string{"pbft/wire"}},
 	"github.com/fxamacker/cbor/v2":             {users: []string{"state/table"}},
 	"github.com/google/orderedcode":            {users: []string{"state/table"}},
@@ -99,8 +98,8 @@ func TestThirdPartiesNotice(t *testing.T) {
 		{"storage/wal/a.go", "golang.org/x/system", false},
 		{"pbft/a.go", "github.com/stretchr/testify/require", false},
 		{"storage/storagetest/a.go", "github.com/stretchr/testify/require", true},
-		{"crypto/a.go", "github.com/cometbft/cometbft/crypto/ed25519", true},
-		{"crypto/a.go", "github.com/cometbft/cometbft/p2p/conn", false},
+		{"crypto/a.go", "github.com/oasisprotocol/curve25519-voi/curve", true},
+		{"crypto/a.go", "github.com/cometbft/cometbft/crypto/ed25519", false},
 	} {
 		found := checkThirdParties(importing(t, c.file, c.imports))
 		assert.Equal(t, c.allowed, len(found) == 0, "%s imports %s", c.file, c.imports)
