@@ -1,5 +1,6 @@
 // Package tcp implements transport endpoints over TCP with TLS 1.3. Package twothirds sets it up from the configuration
-// files. A program that calls pbft.Start or client.New itself passes them the result of [Connect].
+// files. A program that calls pbft.Start or client.New itself passes them the result of [Connect]. To run links over
+// a shared port, a proxy or a stream, give [New] a Config with your own Listener and Dial.
 //
 // # Authentication
 //
@@ -66,12 +67,12 @@
 // endpoint's writers. Buffers are borrowed for one read or write. A link with a client at either end uses TLS records
 // of 3 KiB, because crypto/tls never shrinks its own buffer. A client that sends larger records, as releases 0.1 and
 // 0.2 do, can make that buffer take up to 30 KB more. Frames belong to the Handler, and
-// are allocated one by one. On Windows, and if a Listener wraps its connections, a link also keeps a read buffer: 64
-// KiB between members, and 2 KiB otherwise.
+// are allocated one by one. On Windows, and over a connection that is not a *net.TCPConn, a link also keeps a read
+// buffer: 64 KiB between members, and 2 KiB otherwise.
 //
 // A write takes up to 64 KiB of each class from the queues. On Unix, Send itself writes a short frame to or from a
-// client, without waiting, unless the frame is part of a burst.
+// client, without waiting, unless the frame is part of a burst or the connection is not a *net.TCPConn.
 //
 // On Linux the kernel takes no more data while 16 KiB are unsent, so that the order of the queues is the order on the
-// wire.
+// wire. That needs a connection that is a *net.TCPConn or reveals one (see Config.Dial).
 package tcp

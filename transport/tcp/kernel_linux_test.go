@@ -30,10 +30,22 @@ func TestSocketOptions(t *testing.T) {
 	require.Equal(t, unsentBytesMax, s.sockopt(s.victim, s.friend.self, unix.TCP_NOTSENT_LOWAT))
 }
 
+func TestSocketOptionsThroughWrappers(t *testing.T) {
+	s, _ := newAdaptedFixture(t, nil, func(conn net.Conn) net.Conn {
+		inner := &revealing{conn, conn}
+		return &revealing{inner, inner}
+	})
+	for e, peer := range map[*Endpoint]transport.Peer{s.victim: s.friend.self, s.friend: s.victim.self} {
+		require.EqualValues(t, testConfig().WriteTimeout.Milliseconds(), s.sockopt(e, peer, unix.TCP_USER_TIMEOUT))
+		require.Equal(t, unsentBytesMax, s.sockopt(e, peer, unix.TCP_NOTSENT_LOWAT))
+		require.Equal(t, keepAlive.Count, s.sockopt(e, peer, unix.TCP_KEEPCNT))
+	}
+}
+
 func (s *fixture) sockopt(e *Endpoint, peer transport.Peer, opt int) (value int) {
 	e.table.RLock()
 	defer e.table.RUnlock()
-	raw, err := e.table.Peers[peer].link.Load().socket.Conn.(*net.TCPConn).SyscallConn()
+	raw, err := tcpConnOf(e.table.Peers[peer].link.Load().socket.Conn).SyscallConn()
 	require.NoError(s.t, err)
 	require.NoError(s.t, raw.Control(func(fd uintptr) {
 		value, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, opt)

@@ -122,5 +122,5 @@ func (q *stage) timeUntilEvictable(minAge time.Duration) time.Duration {
 	return minAge - time.Since(q.conns[q.victim()].since)
 }
 
-// sourceOf returns the network of a connection's other end.
-func sourceOf(conn net.Conn) netip.Prefix { return limits.Network(conn.RemoteAddr().String()) }
+// sourceOf returns the network of a connection's other end, which is zero unless its address is IP:PORT.
+func sourceOf(conn net.Conn) netip.Prefix { return limits.Network(remoteAddress(conn)) }
