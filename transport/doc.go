@@ -22,6 +22,10 @@
 //
 // The sender is authenticated. The other end of the connection has proved that it holds the key that is passed to
 // [Handler] and OnUp. The engine relies on this for messages that are valid only on their signer's own link (spec N8).
+// A dialler accepts only the key of the member that it has dialled, whoever answers at that address.
+//
+// A receiver enforces its own [Limits] on the size of frames, because a faulty sender ignores them. No larger frame
+// reaches the Handler.
 //
 // Frames arrive whole and unaltered or not at all, and within a class in the order of sending, except as [Frame.Yields]
 // and [Frame.Urgent] allow. A frame accepted by Send is lost only if its link goes down, it becomes obsolete, or a

@@ -94,6 +94,14 @@ func (f *fabric) Heal(a, b transport.Peer) {
 	f.relay(b, a).cut(false)
 }
 
+var _ transporttest.Redirector = (*fabric)(nil)
+
+func (f *fabric) Redirect(member, impostor transport.Peer) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.backends[member] = f.backends[impostor]
+}
+
 func (f *fabric) addresses(self transport.Peer, members []transport.Peer) map[transport.Peer]string {
 	m := make(map[transport.Peer]string)
 	for _, p := range members {

@@ -43,13 +43,13 @@ func testClient(t *testing.T, f Fabric) {
 			server.send(c, control("reply"))
 			require.Equal(t, []string{"reply"}, c.awaitFrames(server.key, 1))
 			l, _ := server.link(c.key)
-			require.Equal(t, transport.Client, l.Role)
+			require.Equal(t, transport.Client, l.Role, "a key that is no member has the role Client")
 			l, _ = c.link(server.key)
-			require.Equal(t, transport.Member, l.Role)
+			require.Equal(t, transport.Member, l.Role, "a client's servers have the role Member")
 		}
 		require.NoError(t, c.Close())
 		a.eventually(func() bool { return a.clients()+b.clients() == 0 }, "a client that left is forgotten")
-		require.False(t, a.Send(c.key, control("reply")))
+		require.False(t, a.Send(c.key, control("reply")), "Send refuses a frame to a client that has left")
 	}
 }
 
@@ -60,12 +60,12 @@ func testClientFrameSizes(t *testing.T, f Fabric) {
 	c := joinClient(t, f, keys[1], a)
 	c.awaitLink(a)
 	limits := transport.Limits{}.WithDefaults()
-	require.False(t, c.Send(a.key, bulk(make([]byte, limits.ClientFrameBytesMax+1))))
+	require.False(t, c.Send(a.key, bulk(make([]byte, limits.ClientFrameBytesMax+1))), "a client's Send refuses a frame above ClientFrameBytesMax")
 	c.send(a, bulk(make([]byte, limits.ClientFrameBytesMax)))
-	require.Len(t, a.awaitFrames(c.key, 1)[0], limits.ClientFrameBytesMax)
-	require.False(t, a.Send(c.key, bulk(make([]byte, limits.ClientQueueBytesMax+1))))
+	require.Len(t, a.awaitFrames(c.key, 1)[0], limits.ClientFrameBytesMax, "a request of ClientFrameBytesMax arrives whole")
+	require.False(t, a.Send(c.key, bulk(make([]byte, limits.ClientQueueBytesMax+1))), "Send refuses a reply above ClientQueueBytesMax")
 	a.send(c, bulk(make([]byte, limits.ClientQueueBytesMax)))
-	require.Len(t, c.awaitFrames(a.key, 1)[0], limits.ClientQueueBytesMax)
+	require.Len(t, c.awaitFrames(a.key, 1)[0], limits.ClientQueueBytesMax, "a reply of ClientQueueBytesMax arrives whole")
 }
 
 // A client above ClientsMax is refused and affects no other; it is admitted once another leaves.
@@ -79,11 +79,11 @@ func testClientsMax(t *testing.T, f Fabric) {
 		l, _ := third.link(a.key)
 		return errors.Is(l.LastErr, transport.ReasonRefused)
 	}, "the third learns that it is refused")
-	require.Zero(t, third.upCount(a.key))
+	require.Zero(t, third.upCount(a.key), "OnUp is not called at a refused client")
 	b := join(t, f, Spec{Key: keys[1], Members: PeersOf(keys[:2])})
 	b.awaitLink(a) // ClientsMax does not bound members
-	require.Equal(t, 2, a.clients())
-	require.Equal(t, 1, a.upCount(first.key)+a.upCount(second.key)-1)
+	require.Equal(t, 2, a.clients(), "Links lists ClientsMax clients")
+	require.Equal(t, 1, a.upCount(first.key)+a.upCount(second.key)-1, "the admitted clients keep their links")
 	require.NoError(t, first.Close())
 	third.awaitLink(a)
 }
@@ -98,7 +98,7 @@ func testAdmit(t *testing.T, f Fabric) {
 		l, _ := stranger.link(a.key)
 		return errors.Is(l.LastErr, transport.ReasonRefused)
 	}, "the stranger is refused")
-	require.Zero(t, a.upCount(stranger.key))
+	require.Zero(t, a.upCount(stranger.key), "OnUp is not called for a key that Admit refuses")
 }
 
 // The newest connection of a key replaces the older one.
@@ -109,7 +109,7 @@ func testReplacedClient(t *testing.T, f Fabric) {
 	older.awaitLink(a)
 	newer := joinClient(t, f, keys[1], a)
 	a.eventually(func() bool { return a.upCount(newer.key) >= 2 && newer.upCount(a.key) >= 1 }, "the newer one gets in")
-	require.LessOrEqual(t, a.clients(), 1)
+	require.LessOrEqual(t, a.clients(), 1, "a key has one link")
 	require.NoError(t, older.Close())
 	a.eventually(func() bool {
 		a.Send(newer.key, control("reply"))

@@ -16,9 +16,9 @@ func testClose(t *testing.T, f Fabric) {
 	b.awaitFrames(a.key, 1)
 	require.NoError(t, a.Close())
 	require.NoError(t, a.Close())
-	require.False(t, a.Send(b.key, control("too late")))
+	require.False(t, a.Send(b.key, control("too late")), "Send refuses frames after Close")
 	for _, l := range a.Links() {
-		require.False(t, l.Connected)
+		require.False(t, l.Connected, "no link is up after Close")
 	}
 	b.eventually(func() bool { l, _ := b.link(a.key); return !l.Connected }, "the other end notices")
 	b.send(c, control("the rest goes on"))

@@ -31,11 +31,11 @@ func testDelivery(t *testing.T, f Fabric) {
 	for _, n := range nodes {
 		require.Len(t, n.Links(), 3, "the own key is no link")
 		for i, l := range n.Links() {
-			require.Equal(t, transport.Member, l.Role)
-			require.True(t, l.Connected)
-			require.EqualValues(t, 1, l.Ups)
-			require.EqualValues(t, 1, l.FramesIn)
-			require.True(t, i == 0 || bytes.Compare(n.Links()[i-1].Peer[:], l.Peer[:]) < 0, "sorted")
+			require.Equal(t, transport.Member, l.Role, "a configured peer has the role Member")
+			require.True(t, l.Connected, "a link stays up")
+			require.EqualValues(t, 1, l.Ups, "Link.Ups counts the one link")
+			require.EqualValues(t, 1, l.FramesIn, "Link.FramesIn counts the one frame")
+			require.True(t, i == 0 || bytes.Compare(n.Links()[i-1].Peer[:], l.Peer[:]) < 0, "Links is sorted by key")
 		}
 	}
 }
@@ -100,16 +100,16 @@ func testFrameSizes(t *testing.T, f Fabric) {
 		got = append(got, len(s))
 	}
 	require.ElementsMatch(t, want, got)
-	require.False(t, a.Send(b.key, control("")), "empty")
-	require.False(t, a.Send(b.key, bulk(make([]byte, largest+1))), "too large")
-	require.False(t, a.Send(b.key, transport.Frame{Class: transport.Bulk + 1, Data: []byte("x")}), "no such class")
+	require.False(t, a.Send(b.key, control("")), "Send refuses an empty frame")
+	require.False(t, a.Send(b.key, bulk(make([]byte, largest+1))), "Send refuses a frame above FrameBytesMax")
+	require.False(t, a.Send(b.key, transport.Frame{Class: transport.Bulk + 1, Data: []byte("x")}), "Send refuses an unknown class")
 	l, _ := a.link(b.key)
-	require.EqualValues(t, 3, l.Dropped)
+	require.EqualValues(t, 3, l.Dropped, "Link.Dropped counts the refused frames")
 	require.True(t, l.Connected, "a refused frame costs no link")
 }
 
 func testUnknownPeer(t *testing.T, f Fabric) {
 	nodes := cluster(t, f, 2, transport.Limits{})
-	require.False(t, nodes[0].Send(PeerOf(Keys(3)[2]), control("who?")))
-	require.False(t, nodes[0].Send(nodes[0].key, control("to myself")))
+	require.False(t, nodes[0].Send(PeerOf(Keys(3)[2]), control("who?")), "Send refuses a frame to an unknown key")
+	require.False(t, nodes[0].Send(nodes[0].key, control("to myself")), "Send refuses a frame to the endpoint's own key")
 }

@@ -149,9 +149,12 @@ func (n *node) connected(p transport.Peer) bool {
 	return l.Connected && n.upCount(p) > 0
 }
 
+// pollInterval is the pause between two checks of a condition.
+const pollInterval = 2 * time.Millisecond
+
 func (n *node) eventually(cond func() bool, what string) {
 	n.t.Helper()
-	require.Eventually(n.t, cond, Patience, 2*time.Millisecond, what)
+	require.Eventually(n.t, cond, Patience, pollInterval, what)
 }
 
 func (n *node) awaitLink(peers ...*node) {
@@ -169,7 +172,7 @@ func (n *node) awaitFrames(from transport.Peer, count int) []string {
 
 func (n *node) send(to *node, f transport.Frame) {
 	n.t.Helper()
-	require.True(n.t, n.Send(to.key, f))
+	require.True(n.t, n.Send(to.key, f), "Send accepts a valid frame while the link is up and its queue has room")
 }
 
 // cluster joins count members that know each other and waits for their links.

@@ -19,11 +19,11 @@ func testReconnect(t *testing.T, f Fabric) {
 		for _, end := range [][2]*node{{a, b}, {b, a}} {
 			from, to := end[0], end[1]
 			from.eventually(func() bool { l, ok := from.link(to.key); return ok && !l.Connected }, "link falls")
-			require.False(t, from.Send(to.key, control("lost")))
+			require.False(t, from.Send(to.key, control("lost")), "Send refuses frames while the link is down")
 			l, _ := from.link(to.key)
-			require.Error(t, l.LastErr)
-			require.EqualValues(t, round, l.Ups)
-			require.Positive(t, l.Dropped)
+			require.Error(t, l.LastErr, "Link.LastErr says why the link went down")
+			require.EqualValues(t, round, l.Ups, "Link.Ups counts each link once")
+			require.Positive(t, l.Dropped, "Link.Dropped counts the refused frames")
 		}
 		a.send(other, control("elsewhere all is well"))
 
@@ -35,8 +35,8 @@ func testReconnect(t *testing.T, f Fabric) {
 		a.awaitFrames(b.key, round)
 	}
 	other.awaitFrames(a.key, 3)
-	require.Equal(t, 1, a.upCount(other.key))
-	require.NotContains(t, a.received(b.key), "lost")
+	require.Equal(t, 1, a.upCount(other.key), "other links stay up")
+	require.NotContains(t, a.received(b.key), "lost", "a refused frame is never sent")
 }
 
 // A process that restarts with the same key gets its link back.
@@ -114,7 +114,7 @@ func testSetMembers(t *testing.T, f Fabric) {
 		if joiner == 0 {
 			a.awaitLink(j)
 			l, _ := a.link(j.key)
-			require.Equal(t, transport.Client, l.Role)
+			require.Equal(t, transport.Client, l.Role, "a key has the role Client until it is made a member")
 		}
 		f.SetMembers(t, a.Endpoint, a.key, all)
 		a.eventually(func() bool {

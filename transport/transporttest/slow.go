@@ -47,9 +47,9 @@ func testSlowPeerIsBounded(t *testing.T, f Fabric) {
 		require.LessOrEqual(t, i, slowLimits.QueueFramesMax, "frames are bounded, however small")
 	}
 	l, _ := a.link(stuck.key)
-	require.LessOrEqual(t, l.QueuedBytes, 2*queueBytes)
-	require.Greater(t, l.QueuedBytes, queueBytes/2)
-	require.Positive(t, l.Dropped)
+	require.LessOrEqual(t, l.QueuedBytes, 2*queueBytes, "QueueBytesMax bounds the queue of each class")
+	require.Greater(t, l.QueuedBytes, queueBytes/2, "Link.QueuedBytes counts a full queue")
+	require.Positive(t, l.Dropped, "Link.Dropped counts the refused frames")
 
 	for i := range 100 {
 		a.send(live, control(fmt.Sprint(i)))
@@ -61,7 +61,7 @@ func testSlowPeerIsBounded(t *testing.T, f Fabric) {
 	release()
 	require.Len(t, stuck.awaitFrames(a.key, accepted), accepted)
 	a.eventually(func() bool { l, _ = a.link(stuck.key); return l.QueuedBytes == 0 }, "queue drains")
-	require.Zero(t, l.QueuedFrames)
+	require.Zero(t, l.QueuedFrames, "Link.QueuedFrames is zero once the queue has drained")
 }
 
 // Frames queued when a link goes down are lost and counted; the new link begins with an empty queue (spec S2).
@@ -71,7 +71,7 @@ func testLostWithLink(t *testing.T, f Fabric) {
 	release := b.blockHandler(a.key)
 	a.fillQueues(b)
 	before, _ := a.link(b.key)
-	require.Positive(t, before.QueuedFrames)
+	require.Positive(t, before.QueuedFrames, "Link.QueuedFrames counts a full queue")
 	f.Cut(a.key, b.key)
 	a.eventually(func() bool {
 		l, _ := a.link(b.key)
@@ -101,7 +101,7 @@ func testSupersede(t *testing.T, f Fabric) {
 	require.False(t, a.Send(b.key, transport.Frame{Class: transport.Bulk, Slot: 1, Data: make([]byte, fillerBytes)}),
 		"slots of one class say nothing about the other's")
 	l, _ := a.link(b.key)
-	require.EqualValues(t, 999, l.Superseded)
+	require.EqualValues(t, 999, l.Superseded, "Link.Superseded counts the replaced frames")
 
 	release()
 	got := slices.DeleteFunc(b.awaitFrames(a.key, accepted+3), func(s string) bool { return len(s) == fillerBytes })
