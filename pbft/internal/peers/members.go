@@ -15,6 +15,8 @@ type changeable interface {
 	SetMembers(map[transport.Peer]string) error
 }
 
+const hintSetMembers = "give the endpoint, and each wrapper of it, the method SetMembers(map[transport.Peer]string) error"
+
 // farewell is how long the link to a removed member stays, so that it gets the certificate which tells it so. It may
 // not be admitted as a client afterwards (spec G11).
 const farewell = 2 * time.Second
