@@ -165,11 +165,7 @@ func (r *Result) faultText(w io.Writer) {
 		fmt.Fprintf(w, ", %.0f/s (%s) for the rest of the run", f.After, percent(f.KeptSince()))
 	}
 	fmt.Fprintf(w, "; %v of service lost\n", short(f.Lost))
-	fmt.Fprintf(w, "    p99        %v before; %s the start of the fault", short(f.P99Before), recovered(f.Recovery))
-	if f.End > f.Begin {
-		fmt.Fprintf(w, ", %s its end", recovered(f.RecoveryAfterEnd))
-	}
-	fmt.Fprintln(w)
+	fmt.Fprintf(w, "    p99        %s\n", describeRecovery(f))
 	if f.End > f.Begin && f.Gap >= f.End-f.Begin && f.Name != outage {
 		fmt.Fprintln(w, "    service stalled for the whole fault; increase --for or --fault-for to measure a failover")
 	}
@@ -208,6 +204,17 @@ func short(d time.Duration) time.Duration {
 }
 
 // recovered describes a recovery time, which is negative if there was no recovery.
+func describeRecovery(f *FaultFigures) string {
+	if f.P99Before == 0 {
+		return "unknown, because no operation completed before the fault"
+	}
+	text := fmt.Sprintf("%v before; %s the start of the fault", short(f.P99Before), recovered(f.Recovery))
+	if f.End > f.Begin {
+		text += fmt.Sprintf(", %s its end", recovered(f.RecoveryAfterEnd))
+	}
+	return text
+}
+
 func recovered(d time.Duration) string {
 	if d < 0 {
 		return "not recovered since"
