@@ -59,10 +59,11 @@ func (d *difference) wordingOf(cause Cause) (w Wording, adapted bool) {
 		if w := a.Wording(cause); w.Summary != "" {
 			return w, true
 		}
-		if cause == second || cause == zone || cause == environment { // adapters do not know these causes
+		ofClock := cause == second || cause == era || cause == today
+		if ofClock || cause == zone || cause == environment { // adapters do not know these causes
 			w = wordings[cause]
 			w.Methods = a.Wording(Chance).Methods
-			if cause == second {
+			if ofClock {
 				w.Advice = a.Wording(Time).Advice
 			}
 			return w, true

@@ -59,6 +59,7 @@ func (x *Tester) Find(blocks [][]Op, limit time.Duration) *Fault {
 		s.t = t
 		s.onSimulatedClock(func(bubble *testing.T) { s.alone = bubble != nil && runsAlone(bubble) })
 	}
+	x.realTime = time.Now().Round(0) // a simulated clock cannot be compared with a monotonic reading
 	if scripted {
 		return s.screen(blocks)
 	}

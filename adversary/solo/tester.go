@@ -30,9 +30,10 @@ type Tester struct {
 	// InitialData is passed to the application as pbft.Block.InitialData.
 	InitialData string
 
-	dirs     []string // that have not been removed yet
-	overdue  int      // consecutive blocks that have waited for the writer of a snapshot
-	searches int      // calls of Find, each of which takes another zone
+	dirs     []string  // that have not been removed yet
+	overdue  int       // consecutive blocks that have waited for the writer of a snapshot
+	searches int       // calls of Find, each of which takes another zone
+	realTime time.Time // read once in each call of Find, so that its replays see the same time
 	tally    tally
 }
 

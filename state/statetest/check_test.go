@@ -81,6 +81,7 @@ func TestMistakesAreFound(t *testing.T) {
 		{"endless", 2, `^deadlines do not end`},
 		{"future", 1, `^Apply depends on the host's clock: the key "late"`},
 		{"past", 1, `^Apply depends on the host's clock: the key "early"`},
+		{"certificate", 1, `(?s)^Apply depends on the host's clock: the key "valid".*in the year 2000: .*today: .*CurrentTime`},
 		{"zone", 1, `^Apply depends on the host's time zone.*1969-12-31`},
 		{"environment", 1, `^Apply depends on an environment variable: the key "fee"`},
 		{"processors", 1, `^Apply depends on the scheduling`},

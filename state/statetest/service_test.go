@@ -100,6 +100,8 @@ func (s *service) deposit(tx *state.Tx, user string, amount uint64) error {
 		tx.Set("late", fmt.Append(nil, time.Now().Year() > 2100))
 	case "past":
 		tx.Set("early", fmt.Append(nil, time.Now().Year() < 2010))
+	case "certificate":
+		tx.Set("valid", fmt.Append(nil, time.Now().Year() > 2020 && time.Now().Year() < 2100))
 	case "zone":
 		tx.Emit([]byte(time.Unix(0, 0).Format(time.DateOnly)))
 	case "environment":

@@ -1,0 +1,77 @@
+package solo_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/adversary/solo"
+	"github.com/twothirds-bft/twothirds/pbft"
+)
+
+// validity is the period of a certificate, which x509.Certificate.Verify compares with the host's clock by default.
+type validity struct{ from, until time.Time }
+
+func (v validity) verify() []byte {
+	now := time.Now()
+	return fmt.Append(nil, !now.Before(v.from) && now.Before(v.until))
+}
+
+func (validity) Digest() pbft.Digest { return pbft.Digest{} }
+
+type verifiesOps struct{ validity }
+
+func (v verifiesOps) Execute(b *pbft.Block) [][]byte {
+	return each(b, func([]byte) string { return string(v.verify()) })
+}
+
+type verifiesQueries struct{ validity }
+
+func (verifiesQueries) Execute(b *pbft.Block) [][]byte { return make([][]byte, len(b.Ops)) }
+
+func (v verifiesQueries) Query(pbft.Query) ([]byte, error) { return v.verify(), nil }
+
+// verifiesForAdapter has the wordings of an adapter, which knows only the exported causes.
+type verifiesForAdapter struct{ verifiesOps }
+
+func (v verifiesForAdapter) Adapted() (program any, contract string) {
+	return v.verifiesOps, "its manual"
+}
+
+func (verifiesForAdapter) Wording(cause solo.Cause) solo.Wording {
+	if cause != solo.Chance && cause != solo.Time {
+		return solo.Wording{}
+	}
+	return solo.Wording{Methods: []string{"Finalize"}, Summary: "$ is wrong", Advice: "Use the time of the request."}
+}
+
+func TestValidityByTheHostsClockIsFound(t *testing.T) {
+	now := time.Now()
+	certificate := validity{from: now, until: now.Add(time.Hour)}
+	token := validity{until: now.Add(time.Hour)}
+	blocks := [][]solo.Op{{{Data: []byte("pay")}}, {{Data: []byte("balance"), Query: true}}}
+	for _, c := range []struct {
+		name, method, text string
+		app                pbft.Application
+	}{
+		{"certificate", "Execute", `in the year 2000: "false" today: "true" .*twothirds/agreed.*CurrentTime`, verifiesOps{certificate}},
+		{"token", "Execute", `in the year 2000: "true" in the year 2201: "false" .*twothirds/agreed`, verifiesOps{token}},
+		{"query", "Query", `in the year 2000: "false" today: "true" .*answer a query.*CurrentTime`, verifiesQueries{certificate}},
+		{"adapter", "Finalize", `today: "true" .*Use the time of the request`, verifiesForAdapter{verifiesOps{certificate}}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			begin := func() pbft.Application { return c.app }
+
+			f := solo.Find(t, begin, blocks, time.Minute)
+
+			require.NotNil(t, f)
+			require.Contains(t, f.What, c.method+" depends on the host's clock")
+			require.Contains(t, f.Text, "confirmed by a replay")
+			require.Regexp(t, c.text, strings.Join(strings.Fields(f.Text), " "))
+			require.Equal(t, f, solo.Find(t, begin, blocks, time.Minute), "the report is reproducible")
+		})
+	}
+}
