@@ -3,6 +3,7 @@ package statetest
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"slices"
@@ -208,13 +209,16 @@ func describeResult(encoded []byte) string {
 
 // contrastResults describes two results that differ, so that the difference shows even if they are long.
 func contrastResults(a, b []byte) [2]string {
-	const context = 32
-	if describeResult(a) != describeResult(b) {
-		return [2]string{describeResult(a), describeResult(b)}
-	}
+	const (
+		context     = 32
+		surelyShown = 100 // bytes of any value, by pbft.DescribeOp
+	)
 	equal := 0
 	for equal < min(len(a), len(b)) && a[equal] == b[equal] {
 		equal++
+	}
+	if equal <= surelyShown && describeResult(a) != describeResult(b) {
+		return [2]string{describeResult(a), describeResult(b)}
 	}
 	from := max(equal-context, 0)
 	return [2]string{"..." + pbft.DescribeOp(nil, a[from:]), "..." + pbft.DescribeOp(nil, b[from:])}
@@ -262,7 +266,7 @@ func quote(data []byte) string {
 	text := string(data)
 	switch {
 	case len(text) > most:
-		return fmt.Sprintf("%q... (%d bytes)", text[:most], len(text))
+		return fmt.Sprintf("%q... (%d bytes, SHA-256 %.4x)", text[:most], len(text), sha256.Sum256(data))
 	case strings.Contains(text, `"`) && strconv.CanBackquote(text):
 		return "`" + text + "`"
 	}

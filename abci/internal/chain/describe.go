@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strings"
 	"time"
@@ -20,6 +21,7 @@ var _ interface {
 const (
 	txsShown   = 3
 	bytesShown = 40 // of a transaction
+	startShown = 29 // of a longer one, which leaves room for its hash
 	hashShown  = 8
 )
 
@@ -59,10 +61,11 @@ func DescribeTxs(txs [][]byte) string {
 	return strings.Join(list, ", ")
 }
 
-// DescribeBytes shows the first bytes of a transaction or of a result's data, as text or in hex.
+// DescribeBytes shows the first bytes of a transaction or of a result's data, as text or in hex. If there are more, it
+// adds the start of the SHA-256, by which CometBFT identifies a transaction.
 func DescribeBytes(b []byte) string {
 	if len(b) > bytesShown {
-		return pbft.DescribeOp(nil, b[:bytesShown]) + "..."
+		return fmt.Sprintf("%s... (%.4x)", pbft.DescribeOp(nil, b[:startShown]), sha256.Sum256(b))
 	}
 	return pbft.DescribeOp(nil, b)
 }
