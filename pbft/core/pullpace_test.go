@@ -224,3 +224,15 @@ func TestHowLongRangesDeferOtherPulls(t *testing.T) {
 		require.False(t, c.prefetching(), name)
 	}
 }
+
+// Spec N9: a full window may lack a proof, which no range brings. Stored ranges must not defer its pull.
+func TestFullWindowDefersNoPull(t *testing.T) {
+	c := rated(t, 4, 3)
+	c.pullRanges()
+	c.held, c.decided.Seq = c.high()-1, c.high()
+	require.True(t, c.prefetching())
+
+	c.held = c.high()
+
+	require.False(t, c.prefetching())
+}
