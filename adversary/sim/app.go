@@ -109,7 +109,7 @@ func (x *executor) execute(d *core.Decided, clients exec.Clients) core.Executed 
 	x.seq = e.Seq
 	if !x.AtCheckpoint() {
 		e.State = x.stateDigest() // the invariants compare every state
-	} else if x.bound.IsDurable() {
+	} else if x.bound.IsDurable() && x.TableDue() {
 		x.host.saveTable()
 	}
 	return e

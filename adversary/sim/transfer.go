@@ -122,9 +122,13 @@ func (h *host) afterExecution(p message.Point, s *snapshot) {
 		return
 	}
 	m.SetVersion(h.app.Table().Version())
-	if m.Executed(h.w.logMark(p.Seq)) {
-		h.writeState(s)
+	if !m.Executed(h.w.logMark(p.Seq)) {
+		return
 	}
+	if h.app.bound.IsDurable() && h.app.AtCheckpoint() && !h.app.TableDue() {
+		h.saveTable()
+	}
+	h.writeState(s)
 }
 
 // writeState begins to write a snapshot of the state after the last block. s is nil if the application does not support

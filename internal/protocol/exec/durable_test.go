@@ -150,3 +150,20 @@ func TestResumedBlocksAreRecorded(t *testing.T) {
 	require.Len(t, recorded, 6)
 	require.Equal(t, recorded[:3], recorded[3:])
 }
+
+// If each block is a checkpoint, only every 128th gets a session table, whose size clients decide (spec X7).
+func TestTablesAreSpacedAtIntervalOne(t *testing.T) {
+	for interval, want := range map[message.Seq]int{1: 2, 2: 150} {
+		r := start(t, func(cfg *exec.Config) { cfg.Interval = interval })
+		due := 0
+
+		for range 300 {
+			r.execute()
+			if r.TableDue() {
+				due++
+			}
+		}
+
+		require.Equal(t, want, due, "interval %d", interval)
+	}
+}
