@@ -6,7 +6,8 @@
 // and package state provides an Application for which you write only the rules. [Replica.Submit] orders an operation
 // from within the process. Package client does so from another process, and believes a result only if f+1 replicas
 // agree on it. [Replica.Status] says what the replica waits for, [Replica.Results] follows executed operations,
-// [Replica.Blocks] yields decided blocks with proofs, and [Replica.Evidence] returns proofs that members are faulty.
+// [Replica.Blocks] yields decided blocks with proofs, [Replica.Heads] yields certificates of the application's digest, and
+// [Replica.Evidence] returns proofs that members are faulty.
 //
 // A replica is fail-stop. It stops if its disk fails, if its application panics or diverges, or if it finds more than f
 // faults elsewhere, and [Replica.Err] then says why. Its log and its key belong together: a replica that has lost its

@@ -31,8 +31,10 @@ func (p *Proven) Point() message.Point {
 // the block above after. An application that calls Blocks gets the blocks that are available and then ErrReentrant
 // instead of waiting. The caller owns what is yielded, but successive blocks may share links and a certificate.
 //
-// A block has requests as they were ordered, including duplicates and operations that a Budget has postponed, which come
-// again under another number. To learn what was executed, use Results or the application's events.
+// A block proves what was ordered, and not what was executed. Any client can put an operation into a block that is never
+// executed, for example under a session that it has replaced. Blocks also have duplicates, fillers, and operations that a Budget
+// has postponed. So do not compute a state from their operations. To learn what was executed, use Results or the application's
+// events, and to prove it to others, use Heads.
 func (r *Replica) Blocks(ctx context.Context, after message.Seq) iter.Seq2[*Proven, error] {
 	return func(yield func(*Proven, error) bool) {
 		at := message.Point{Seq: after}

@@ -16,6 +16,7 @@ import (
 
 // Milestones that the default range of seeds must reach, in addition to every action.
 const (
+	reachHeads         = "(heads of each block)"
 	reachCompaction    = "(compaction)"
 	reachStateTransfer = "(state transfer)"
 	reachFallback      = "(fallback from the newest snapshot)"
@@ -55,7 +56,7 @@ var changeMilestones = []string{
 }
 
 var milestones = []string{
-	reachCompaction, reachStateTransfer, reachFallback, reachCrashInStart, reachFullDisk, reachByzantine, reachLearner,
+	reachHeads, reachCompaction, reachStateTransfer, reachFallback, reachCrashInStart, reachFullDisk, reachByzantine, reachLearner,
 	reachViewChange, reachNewVersion, reachNewLevel, reachAgain, reachDiscard, reachAccept, reachOrderedQuery,
 	reachLoggedQuery, reachAuditedQuery, reachLocalWrite, reachAllRenumbered, reachHome, reachExpired, reachHandover,
 	reachDeadline, reachIndex, reachRepeat, reachLongAnswer, reachProvenAnswer, reachProvenByDevices, reachProvenEvents,
@@ -130,6 +131,8 @@ func settle(c *cluster, _ action) bool {
 		c.fail("snapshot repair", "a replica with a compacted log has no whole snapshot:\n%s", c.describe())
 	} else if !c.await(settleTime, func() bool { return c.converged() && c.strays() == 0 }) {
 		c.fail("removal", "a removed replica does not stop:\n%s", c.describe())
+	} else if !c.awaitHeads() {
+		c.fail("head", "a replica has no head for its last block:\n%s", c.describe())
 	}
 	if c.failed() {
 		return true

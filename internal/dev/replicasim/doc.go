@@ -33,6 +33,7 @@
 //   - A read fails, a linearizable read is not linearizable, or a stale or local read lacks what its caller has written
 //     or seen. An ordered query reaches Execute, or a log with one does not verify.
 //   - A certified read of an answer or of events does not end, is outdated or false, or has an invalid proof.
+//   - At interval 1, a correct replica has no head for its last block, or a false one.
 //   - A watch gets a false event, skips a retained one, does not catch up, or is misled about what a restore has kept.
 //   - An application on package state, whose Pebble files crash with the log, loses a block that it has reported as
 //     durable, or differs from a model in memory.

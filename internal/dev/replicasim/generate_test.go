@@ -139,6 +139,9 @@ func (g *generator) drawCluster(seed uint64) {
 		Seed: seed, Replicas: 4, Interval: pick(g, 2, 2, 3, 4, 4, 8),
 		Segment: pick[int64](g, 4<<10, 4<<10, 8<<10, 16<<10), Padding: pick(g, 0, 300, 1000),
 	}
+	if seed%9 == 4 {
+		g.config.Interval = 1
+	}
 	g.config.Devices = seed%10 == 3 // few, because they verify their own signatures too
 	g.config.Homes = seed%5 == 2
 	g.drawTerm()
