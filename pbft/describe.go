@@ -27,7 +27,7 @@ type StateDescriber interface {
 }
 
 // DescribeOp returns the application's description of an operation, or else the operation as text or in hex. It is cut
-// to about 200 bytes.
+// to about 200 bytes, and then ends with the length of op and the first four bytes of its SHA-256.
 func DescribeOp(a Application, op []byte) string { return describe.Op(a, op) }
 
 // DescribeResult is like DescribeOp, for the result of an operation.

@@ -28,9 +28,9 @@ func TestDescribePlainly(t *testing.T) {
 		{`{"kind":"hold"}`, "`{\"kind\":\"hold\"}`"},
 		{"\x00\x03\x02\x1e", "0x0003021e"},
 		{"\x04seat\x0312A", `"\x04seat\x0312A"`},
-		{strings.Repeat("a", 300), `"` + strings.Repeat("a", 200) + `"... (300 bytes)`},
-		{strings.Repeat("a", 199) + strings.Repeat("ü", 9), `"` + strings.Repeat("a", 199) + `"... (217 bytes)`},
-		{strings.Repeat("\xff", 101), "0x" + strings.Repeat("ff", 100) + "... (101 bytes)"},
+		{strings.Repeat("a", 300), `"` + strings.Repeat("a", 200) + `"... (300 bytes, SHA-256 9835fa6b)`},
+		{strings.Repeat("a", 199) + strings.Repeat("ü", 9), `"` + strings.Repeat("a", 199) + `"... (217 bytes, SHA-256 6c663fcc)`},
+		{strings.Repeat("\xff", 101), "0x" + strings.Repeat("ff", 100) + "... (101 bytes, SHA-256 bbaca37d)"},
 	} {
 		if got := pbft.DescribeOp(nil, []byte(x.op)); got != x.want {
 			t.Errorf("%q is shown as %s, want %s", x.op, got, x.want)
@@ -51,7 +51,7 @@ func TestDescribeInWords(t *testing.T) {
 		t.Error(got)
 	}
 	app.op = say(strings.Repeat("a", 201))
-	if got := pbft.DescribeOp(app, []byte("x")); got != strings.Repeat("a", 200)+"..." {
+	if got := pbft.DescribeOp(app, []byte("x")); got != strings.Repeat("a", 200)+"... (1 bytes, SHA-256 2d711642)" {
 		t.Error(got)
 	}
 }

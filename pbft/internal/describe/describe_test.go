@@ -31,3 +31,16 @@ func TestLongOperationIsCut(t *testing.T) {
 	}
 	require.Equal(t, strings.Repeat("€", valueMax/3)+"...", cut(strings.Repeat("€", valueMax), valueMax))
 }
+
+// Transactions that begin with their sender's certificate differ only after the place where they are cut.
+func TestCutValuesLookDifferent(t *testing.T) {
+	for _, app := range []any{nil, trusting{}} {
+		for _, unit := range []string{"a", "\x30\x82\x01"} {
+			prefix := strings.Repeat(unit, 2*valueMax)
+
+			one, other := Op(app, []byte(prefix+"pay 1")), Op(app, []byte(prefix+"pay 2"))
+
+			require.NotEqual(t, one, other)
+		}
+	}
+}
