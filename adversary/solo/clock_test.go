@@ -3,6 +3,7 @@ package solo_test
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -74,4 +75,42 @@ func TestValidityByTheHostsClockIsFound(t *testing.T) {
 			require.Equal(t, f, solo.Find(t, begin, blocks, time.Minute), "the report is reproducible")
 		})
 	}
+}
+
+// sweeper renews a timer every minute until it is closed, as a cache may do to drop old entries.
+type sweeper struct {
+	timer  *time.Timer
+	sweeps *atomic.Int64
+}
+
+func (s *sweeper) sweep() {
+	if s.sweeps.Add(1) < 10*sweepsMost { // the test must end even if it fails
+		s.timer.Reset(time.Minute)
+	}
+}
+
+const sweepsMost = 200_000
+
+func (*sweeper) Digest() pbft.Digest            { return pbft.Digest{} }
+func (*sweeper) Execute(b *pbft.Block) [][]byte { return make([][]byte, len(b.Ops)) }
+
+func (s *sweeper) Close() error {
+	s.timer.Stop()
+	return nil
+}
+
+// Such a timer would fire a hundred million times on the way to the year 2201.
+func TestPeriodicTimerDoesNotHoldUpTheSearch(t *testing.T) {
+	var sweeps atomic.Int64
+	begin := func() pbft.Application {
+		s := &sweeper{sweeps: &sweeps}
+		s.timer = time.AfterFunc(time.Hour, s.sweep)
+		s.timer.Reset(time.Minute)
+		return s
+	}
+
+	f := solo.Find(t, begin, [][]solo.Op{{{Data: []byte("pay")}}}, time.Minute)
+
+	require.Nil(t, f)
+	require.Less(t, sweeps.Load(), int64(sweepsMost))
 }
