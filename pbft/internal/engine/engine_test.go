@@ -41,7 +41,7 @@ func newRigOf(t *testing.T, tune func(*exec.App)) (*rig, core.Restored) {
 	x := apply.New(r.Life, apply.Config{Config: cfg, Store: r.Store, Starting: t.Context()})
 	from, err := boot.Run(x, boot.Options{})
 	require.NoError(t, err)
-	own := local.New(r.Life, 64, func(ctx context.Context, q message.Request) error { return r.engine.Submit(ctx, q) })
+	own := local.New(r.Life, local.Config{Window: 64, Send: func(ctx context.Context, q message.Request) error { return r.engine.Submit(ctx, q) }})
 	set := peers.New(r.Life, peers.Config{Cluster: r.Door.Cluster(), Key: r.Key.Public(), Local: own.OnReply}, members)
 	set.Connect(&r.out)
 	x.Start(set.NewReplies(), own, nil)

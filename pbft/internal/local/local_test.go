@@ -22,9 +22,17 @@ type bench struct {
 }
 
 func run(t *testing.T, window int, test func(t *testing.T, b bench)) {
+	runWith(t, Config{Window: window}, test)
+}
+
+func runWith(t *testing.T, cfg Config, test func(t *testing.T, b bench)) {
 	synctest.Test(t, func(t *testing.T) {
-		b := bench{sent: make(chan message.Request, 16)}
-		b.Client = New(life.New(clock.System(), slog.Default()), window, func(_ context.Context, q message.Request) error { b.sent <- q; return nil })
+		b := bench{sent: make(chan message.Request, 2*inFlightMax)}
+		cfg.Send = func(_ context.Context, q message.Request) error {
+			b.sent <- q
+			return nil
+		}
+		b.Client = New(life.New(clock.System(), slog.Default()), cfg)
 		defer b.Stop(nil)
 		test(t, b)
 	})

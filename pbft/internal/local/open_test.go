@@ -44,7 +44,7 @@ func TestChangedOfferIsSentAgain(t *testing.T) {
 // An opening that has got its outcome keeps it, even if sending it is reported to have failed afterwards.
 func TestOpeningEndsOnce(t *testing.T) {
 	run(t, 8, func(t *testing.T, b bench) {
-		b.send = func(_ context.Context, q message.Request) error {
+		b.cfg.Send = func(_ context.Context, q message.Request) error {
 			b.OnReply(&q, &message.Reply{Code: message.ReplyBusy})
 			return errors.New("late")
 		}

@@ -48,7 +48,7 @@ func TestPostponedOperationsGoFirst(t *testing.T) {
 			require.Equal(t, op, string(q.Op))
 			reply(q, message.ReplyOK)
 		}
-		require.Empty(t, b.line.places)
+		require.Empty(t, b.queue.ops)
 	})
 }
 
@@ -59,7 +59,7 @@ func TestResentOperationCountsOnce(t *testing.T) {
 		b.accept(1)
 		first := <-b.sent
 		slow := make(chan message.Request)
-		b.send = func(_ context.Context, q message.Request) error {
+		b.cfg.Send = func(_ context.Context, q message.Request) error {
 			slow <- q
 			return nil
 		}
@@ -78,12 +78,12 @@ func TestResentOperationCountsOnce(t *testing.T) {
 
 // A clock reading gets a number however many operations are in flight, and takes the place of none (spec X16).
 func TestReadingIsNotCrowdedOut(t *testing.T) {
-	for _, window := range []int{4, 2 * outstandingMax} {
+	for _, window := range []int{4, 2 * inFlightMax} {
 		run(t, window, func(t *testing.T, b bench) {
 			b.submit()
 			b.accept(3)
 			sent := []message.Request{<-b.sent}
-			for len(sent) < min(window, outstandingMax) {
+			for len(sent) < min(window, inFlightMax) {
 				go b.Submit(t.Context(), nil) //nolint:errcheck // it only takes a place
 				sent = append(sent, <-b.sent)
 			}
