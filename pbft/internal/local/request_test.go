@@ -84,7 +84,9 @@ func parts(results ...string) []byte {
 func postponement(executed uint8) []byte { return message.Postponement{Executed: executed}.Append(nil) }
 
 // firstRequest is the id of an operation in the first request of a session that block 1 has opened.
-func firstRequest(index int) ID { return ID{Session: message.SessionID{Seq: 1}, Number: 1, Index: index} }
+func firstRequest(index int) ID {
+	return ID{Session: message.SessionID{Seq: 1}, Number: 1, Index: index}
+}
 
 // Each caller gets its own copy of its result, even if the results come in several parts.
 func TestResultsOfABundle(t *testing.T) {
