@@ -88,7 +88,7 @@ func firstRequest(index int) ID {
 	return ID{Session: message.SessionID{Seq: 1}, Number: 1, Index: index}
 }
 
-// Each caller gets its own copy of its result, even if the results come in several parts.
+// Each caller gets its own result, even if the results come in several parts.
 func TestResultsOfABundle(t *testing.T) {
 	bundling(t, 8, func(t *testing.T, b bench) {
 		first, second := b.call(t.Context(), "a"), b.call(t.Context(), "b")
@@ -101,6 +101,23 @@ func TestResultsOfABundle(t *testing.T) {
 		require.Equal(t, outcome{result: "B"}, <-second)
 		require.Empty(t, b.waiting)
 		require.Zero(t, b.pendingBytes)
+	})
+}
+
+// A result belongs to its caller, although the session table keeps the reply.
+func TestResultIsACopy(t *testing.T) {
+	bundling(t, 8, func(t *testing.T, b bench) {
+		cached := []byte("result")
+		go func() {
+			b.accept(1)
+			b.OnReply(new(<-b.sent), &message.Reply{Result: cached})
+		}()
+
+		result, _, err := b.Submit(t.Context(), nil)
+		require.NoError(t, err)
+		clear(result)
+
+		require.Equal(t, "result", string(cached))
 	})
 }
 
