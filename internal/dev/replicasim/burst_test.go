@@ -21,6 +21,8 @@ const (
 	spenderCount = 2
 	// spenderDelay is the time that a frame takes to a spender, so that deadlines and faults strike within a burst.
 	spenderDelay = 500 * time.Microsecond
+	// bundlingCallers are the further calls of Submit in a burst if that bundles, because its first requests go alone.
+	bundlingCallers = 6
 )
 
 // errUnexecuted marks an error which promises that its operation is never executed.
@@ -99,6 +101,11 @@ func burst(c *cluster, a action) bool {
 		}
 		launch(c.key(firstSpenderKey).Public(), 1, c.spenders.gateway.do)
 		if p := member.running(); p != nil && !member.byzantine {
+			launch(member.key.Public(), 1, p.submit)
+		}
+	}
+	if p := member.running(); c.config.Bundle && p != nil && !member.byzantine {
+		for range bundlingCallers {
 			launch(member.key.Public(), 1, p.submit)
 		}
 	}
