@@ -9,15 +9,22 @@ import (
 
 var errNoConnection = errors.New("tcp: Config.Dial returned no connection, and no error")
 
-// connect makes an outgoing connection within DialTimeout.
+// connect makes an outgoing connection within DialTimeout, and configures it for a handshake.
 func (e *Endpoint) connect(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.DialTimeout)
 	defer cancel()
 	conn, err := e.cfg.Dial(ctx, "tcp", address)
-	if conn == nil && err == nil {
+	if err != nil {
+		return nil, err
+	}
+	if conn == nil {
 		return nil, errNoConnection
 	}
-	return conn, err
+	if err := e.configure(conn); err != nil {
+		_ = conn.Close()
+		return nil, fmt.Errorf("set a deadline: %w", err)
+	}
+	return conn, nil
 }
 
 // wrappersMax ends the search of tcpConnOf if a wrapper returns itself.

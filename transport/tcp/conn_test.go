@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -157,6 +158,23 @@ func firstError(t *testing.T, cfg Config) error {
 func TestDialReturnsNothing(t *testing.T) {
 	cfg := dialling(friend, func(context.Context, string, string) (net.Conn, error) { return nil, nil })
 	require.ErrorIs(t, firstError(t, cfg), errNoConnection)
+}
+
+// timeless is a connection without deadlines, such as a channel of SSH.
+type timeless struct{ net.Conn }
+
+func (timeless) SetDeadline(time.Time) error { return errors.ErrUnsupported }
+
+// ReasonHandshake would make a replica tell its operator that the other end is not a replica.
+func TestConnectionWithoutDeadlines(t *testing.T) {
+	near, far := net.Pipe()
+	cfg := dialling(friend, func(context.Context, string, string) (net.Conn, error) { return timeless{near}, nil })
+
+	err := firstError(t, cfg)
+
+	require.ErrorIs(t, err, errors.ErrUnsupported)
+	require.Equal(t, transport.ReasonDial, reasonOf(err))
+	require.ErrorIs(t, far.SetDeadline(time.Time{}), io.ErrClosedPipe, "the connection is closed")
 }
 
 func TestDialTimeoutEndsDial(t *testing.T) {
