@@ -203,7 +203,7 @@ func short(d time.Duration) time.Duration {
 	}
 }
 
-// recovered describes a recovery time, which is negative if there was no recovery.
+// describeRecovery describes the p99 latency before a fault, and when it recovered.
 func describeRecovery(f *FaultFigures) string {
 	if f.P99Before == 0 {
 		return "unknown, because no operation completed before the fault"
@@ -215,6 +215,7 @@ func describeRecovery(f *FaultFigures) string {
 	return text
 }
 
+// recovered describes a recovery time, which is negative if there was no recovery.
 func recovered(d time.Duration) string {
 	if d < 0 {
 		return "not recovered since"
