@@ -59,7 +59,7 @@ func (d *difference) wordingOf(cause Cause) (w Wording, adapted bool) {
 		if w := a.Wording(cause); w.Summary != "" {
 			return w, true
 		}
-		ofClock := cause == second || cause == era || cause == today
+		ofClock := cause == second || cause.skipsYears()
 		if ofClock || cause == zone || cause == environment { // adapters do not know these causes
 			w = wordings[cause]
 			w.Methods = a.Wording(Chance).Methods

@@ -2,6 +2,9 @@ package solo_test
 
 import (
 	"fmt"
+	"io"
+	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -99,18 +102,118 @@ func (s *sweeper) Close() error {
 	return nil
 }
 
+func newSweeper(sweeps *atomic.Int64) *sweeper {
+	s := &sweeper{sweeps: sweeps}
+	s.timer = time.AfterFunc(time.Hour, s.sweep)
+	s.timer.Reset(time.Minute)
+	return s
+}
+
+var onePayment = [][]solo.Op{{{Data: []byte("pay")}}}
+
+// requireYearsUntested searches an application that is correct, but whose clock cannot advance by years.
+func requireYearsUntested(t *testing.T, begin func() pbft.Application, blocks [][]solo.Op) {
+	x := solo.Tester{Test: t, Open: func(string) (pbft.Application, error) { return begin(), nil }}
+	require.Nil(t, x.Find(blocks, time.Minute))
+	_, untested := x.Summary()
+	require.Contains(t, strings.Join(untested, "\n"), "a jump of the clock by years")
+}
+
 // Such a timer would fire a hundred million times on the way to the year 2201.
 func TestPeriodicTimerDoesNotHoldUpTheSearch(t *testing.T) {
 	var sweeps atomic.Int64
-	begin := func() pbft.Application {
-		s := &sweeper{sweeps: &sweeps}
-		s.timer = time.AfterFunc(time.Hour, s.sweep)
-		s.timer.Reset(time.Minute)
-		return s
-	}
 
-	f := solo.Find(t, begin, [][]solo.Op{{{Data: []byte("pay")}}}, time.Minute)
+	requireYearsUntested(t, func() pbft.Application { return newSweeper(&sweeps) }, onePayment)
 
-	require.Nil(t, f)
 	require.Less(t, sweeps.Load(), int64(sweepsMost))
+}
+
+// janitor starts a goroutine with a ticker at the first operation or query that needs its cache.
+type janitor struct {
+	stop   chan struct{}
+	sweeps *atomic.Int64
+}
+
+func (j *janitor) handle(data []byte) string {
+	if string(data) == "cache" && j.stop == nil {
+		j.stop = make(chan struct{})
+		go j.sweep()
+	}
+	return ""
+}
+
+func (j *janitor) sweep() {
+	ticks := time.Tick(time.Hour)
+	for j.sweeps.Add(1) <= sweepsMost { // the test must end even if it fails
+		select {
+		case <-ticks:
+		case <-j.stop:
+			return
+		}
+	}
+}
+
+func (*janitor) Digest() pbft.Digest                  { return pbft.Digest{} }
+func (j *janitor) Execute(b *pbft.Block) [][]byte     { return each(b, j.handle) }
+func (j *janitor) Query(q pbft.Query) ([]byte, error) { return []byte(j.handle(q.Data)), nil }
+
+func (j *janitor) Close() error {
+	if j.stop != nil {
+		close(j.stop)
+	}
+	return nil
+}
+
+// The probe for background goroutines executes only the first blocks, and a ticker starts no goroutine when it fires.
+func TestLateTickerDoesNotHoldUpTheSearch(t *testing.T) {
+	for _, query := range []bool{false, true} {
+		var sweeps atomic.Int64
+		blocks := append(slices.Repeat(onePayment, 10), []solo.Op{{Data: []byte("cache"), Query: query}})
+
+		requireYearsUntested(t, func() pbft.Application { return &janitor{sweeps: &sweeps} }, blocks)
+
+		require.Less(t, sweeps.Load(), int64(sweepsMost))
+	}
+}
+
+type verifiesWithTimer struct {
+	verifiesOps
+	io.Closer
+}
+
+func TestReportNamesNoYearThatWasNotReached(t *testing.T) {
+	token := validity{until: time.Date(2000, time.January, 4, 0, 0, 0, 0, time.UTC)}
+	begin := func() pbft.Application { return verifiesWithTimer{verifiesOps{token}, newSweeper(new(atomic.Int64))} }
+
+	f := solo.Find(t, begin, onePayment, time.Minute)
+
+	require.NotNil(t, f)
+	require.Contains(t, strings.Join(strings.Fields(f.Text), " "), `in the year 2000: "true" later: "false"`)
+}
+
+// burst stands in for a parallel test, which starts many goroutines while the clock advances.
+type burst struct{ *time.Timer }
+
+func newBurst() burst {
+	return burst{time.AfterFunc(100*time.Hour, func() {
+		for range 20_000 {
+			go func() {}()
+			runtime.Gosched()
+		}
+	})}
+}
+
+func (b burst) Close() error {
+	b.Stop()
+	return nil
+}
+
+func TestOtherGoroutinesDoNotStopTheClock(t *testing.T) {
+	token := validity{until: time.Date(2100, time.January, 1, 0, 0, 0, 0, time.UTC)}
+	begin := func() pbft.Application { return verifiesWithTimer{verifiesOps{token}, newBurst()} }
+
+	f := solo.Find(t, begin, onePayment, 0)
+
+	require.NotNil(t, f)
+	require.Contains(t, f.Text, "in the year 2201")
 }

@@ -69,6 +69,7 @@ func newFault(d *difference) *Fault {
 		f.What = strings.Replace(r.Summary, "$", strings.Join(r.Methods, " or "), 1) + ": " + d.symptom()
 	}
 	r.adapt(f)
+	r.Sides = d.labels(r.Sides)
 	r.nameRules(f)
 	r.writeLocations()
 	r.writeSteps()

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"runtime/pprof"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,7 +55,7 @@ func (x *Tester) Find(blocks [][]Op, limit time.Duration) *Fault {
 	s := x.newSearch(limit)
 	x.searches++
 	scripted := has[storeprobe.Scripted](s) // a probe would hide what its first run leaves in package variables
-	s.background = !scripted && x.lasting(blocks)
+	s.background = !scripted && x.lasting(blocks[:min(len(blocks), 4)])
 	if t, ok := x.Test.(*testing.T); ok && !s.background && (scripted || !x.waits(blocks)) {
 		s.t = t
 		s.onSimulatedClock(func(bubble *testing.T) { s.alone = bubble != nil && runsAlone(bubble) })
@@ -72,9 +73,15 @@ func (x *Tester) Find(blocks [][]Op, limit time.Duration) *Fault {
 
 // find returns the first fault that one of the trials reveals, or nil.
 func (s *search) find(trials []trial, blocks [][]Op) *Fault {
+	// A goroutine that only a later step starts may have a ticker, which would fire for hours on the way to another era.
+	lingers := sync.OnceValue(func() bool { return s.lasting(blocks) })
 	for i := range trials {
 		x := &trials[i]
 		if x.needs != nil && !x.needs(s) {
+			continue
+		}
+		if x.cause.skipsYears() && lingers() {
+			s.tally.add(shortClock)
 			continue
 		}
 		list := blocks
@@ -251,7 +258,7 @@ func (s *search) play(x *trial, script []step) *difference {
 		p.broke(misuse{what: p.at.doing + " never returns", rule: "It waits for something that no goroutine will do."})
 	}
 	if d := p.found; d != nil {
-		d.trial, d.script = x, p.executed(script)
+		d.trial, d.script, d.stoppedShort = x, p.executed(script), p.stoppedShort
 		if d.method != "Restore" {
 			d.restored = p.restored
 		}
@@ -423,7 +430,7 @@ func (x *Tester) lasting(blocks [][]Op) (lasts bool) {
 		return x.open(dir)
 	}
 	answered := x.probeWith(labelled, func(a *actor) {
-		a.performAll(newScript(blocks[:min(len(blocks), 4)], 0))
+		a.performAll(newScript(blocks, 0))
 		pprof.SetGoroutineLabels(ctx)
 		for range 20 { // some goroutines take a moment to end
 			var b bytes.Buffer

@@ -48,6 +48,7 @@ const (
 	postponements = "postponements"
 	storeBudgets  = "store budgets" // blocks whose budget package state has spent
 	lowerLevel    = "lower level"   // effects of the operations that package state has postponed
+	shortClock    = "short clock"   // runs in which the clock could not advance by years
 	reopenings    = "reopenings"
 	replacements  = "replacements" // calls of Restore that have replaced a state
 	refusals      = "refusals"     // calls of Restore that have returned ErrDiscardState
