@@ -99,3 +99,45 @@ func TestReadingIsNotCrowdedOut(t *testing.T) {
 		})
 	}
 }
+
+// Without bundles, the operations that wait for the oldest have a limit of their own, beside those in flight.
+func TestQueuedOperationsHaveTheirOwnLimit(t *testing.T) {
+	const window = 4
+	run(t, window, func(t *testing.T, b bench) {
+		b.Reopen(true)
+		b.accept(1)
+		var sent []message.Request
+		for range window {
+			b.submit()
+			sent = append(sent, <-b.sent)
+		}
+		b.OnReply(&sent[window-1], new(message.Reply))
+
+		for range window {
+			require.Empty(t, b.submit(), "it was refused")
+		}
+		require.ErrorIs(t, <-b.submit(), ErrOverloaded)
+
+		for i := window - 2; i >= 0; i-- {
+			b.OnReply(&sent[i], new(message.Reply))
+		}
+		synctest.Wait()
+		require.Len(t, b.sent, window)
+	})
+}
+
+// Operations in flight take no room in the window of the next session.
+func TestEachSessionHasItsOwnWindow(t *testing.T) {
+	run(t, 1, func(t *testing.T, b bench) {
+		b.submit()
+		b.accept(1)
+		<-b.sent
+		b.Reopen(true)
+
+		require.Empty(t, b.submit(), "it was refused")
+		b.accept(2)
+
+		require.EqualValues(t, 2, (<-b.sent).Session.Seq)
+		require.ErrorIs(t, <-b.submit(), ErrOverloaded)
+	})
+}
