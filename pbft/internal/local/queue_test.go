@@ -141,3 +141,26 @@ func TestEachSessionHasItsOwnWindow(t *testing.T) {
 		require.ErrorIs(t, <-b.submit(), ErrOverloaded)
 	})
 }
+
+// A block may postpone nearly all that it has. If every operation were sent again for each block, the cluster would order
+// the square of their number (spec X15).
+func TestPostponedOperationsInFlightAreLimited(t *testing.T) {
+	bundling(t, 64, func(t *testing.T, b bench) {
+		const perBundle = 100
+		b.SetBundleBytes(lengthBytes + perBundle*lengthBytes)
+		for range 3 * inFlightMax {
+			go b.Submit(t.Context(), nil) //nolint:errcheck // it only takes a place
+		}
+		synctest.Wait()
+		b.accept(1)
+		require.Len(t, b.sent, 3*inFlightMax/perBundle, "new operations go at once")
+
+		for range len(b.sent) {
+			b.reply(<-b.sent, message.ReplyPostponed, postponement(0))
+		}
+		require.Len(t, b.sent, inFlightMax/perBundle)
+
+		b.reply(<-b.sent, message.ReplyOK, parts(make([]string, perBundle)...))
+		require.Len(t, b.sent, inFlightMax/perBundle, "another bundle takes its place")
+	})
+}
