@@ -12,24 +12,60 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// stallAfterStarving has the primary send a distant member nothing for ten seconds, and then stop. It returns how long the
-// cluster, which now needs that member, decides nothing.
-func stallAfterStarving(t *testing.T, interval int, distance time.Duration) time.Duration {
+// attackLength is how long a faulty member keeps a distant one behind, before it stops.
+const attackLength = 10 * time.Second
+
+// withDistantMember returns a cluster under load, of which three members are in one room and the last is at a distance.
+func withDistantMember(t *testing.T, interval int, distance time.Duration) *world {
 	t.Helper()
-	const length = 10 * time.Second
-	load := &benchmarks.Load{Clients: 8, Outstanding: 1000, Payload: 8, Rate: 1000, For: length + time.Minute}
+	load := &benchmarks.Load{Clients: 8, Outstanding: 1000, Payload: 8, Rate: 1000, For: attackLength + time.Minute}
 	w, err := newWorld(Config{Signed: true, Interval: interval, Delay: 250 * time.Microsecond, Term: time.Hour}, load)
 	require.NoError(t, err)
-	primary, witness, distant := w.replicas[0], w.replicas[1], w.replicas[3]
-	distant.away = distance
+	w.replicas[3].away = distance
 	require.NoError(t, w.connect(t.Context()))
+	return w
+}
+
+// stallAfterStarving has the primary send a distant member nothing, and then stop.
+func stallAfterStarving(t *testing.T, interval int, distance time.Duration) time.Duration {
+	t.Helper()
+	w := withDistantMember(t, interval, distance)
+	primary, distant := w.replicas[0], w.replicas[3]
 	primary.tamper = func(to *replica, p *packet) *packet {
 		if to == distant {
 			return nil
 		}
 		return p
 	}
-	w.after(length, primary.die)
+	stall := stallWithout(t, w, primary)
+	t.Logf("interval %d, distance %v: a stall of %v after %d blocks", interval, distance, stall, w.replicas[1].app.Point().Seq)
+	return stall
+}
+
+// stallAfterLateAnswers has a backup delay its answers to a member that is 25 ms away and was offline briefly, and then stop.
+func stallAfterLateAnswers(t *testing.T, interval int, delay time.Duration) time.Duration {
+	t.Helper()
+	w := withDistantMember(t, interval, 25*time.Millisecond)
+	backup, distant := w.replicas[2], w.replicas[3]
+	backup.dawdle = func(v message.Verified) time.Duration {
+		if v.Message().Kind() == message.KindFetch {
+			return delay
+		}
+		return 0
+	}
+	w.after(time.Second, func() { distant.failing = benchmarks.Isolation })
+	w.after(1500*time.Millisecond, func() { distant.failing = "" })
+	stall := stallWithout(t, w, backup)
+	t.Logf("interval %d, answers %v late: a stall of %v", interval, delay, stall)
+	return stall
+}
+
+// stallWithout stops the faulty member at the end of its attack. It returns how long the cluster, which now needs the distant
+// member, decides nothing.
+func stallWithout(t *testing.T, w *world, faulty *replica) time.Duration {
+	t.Helper()
+	witness := w.replicas[1]
+	w.after(attackLength, faulty.die)
 
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -37,17 +73,18 @@ func stallAfterStarving(t *testing.T, interval int, distance time.Duration) time
 	var watch func(view message.View, last message.Seq)
 	watch = func(view message.View, last message.Seq) {
 		const step = 10 * time.Millisecond
-		if witness.filter.View > view && witness.app.Point().Seq > last+2 { // two blocks may have been in flight
+		const inFlight = 2 // blocks that may have been undecided
+		hasPrimary := witness.filter.View > view || faulty != w.replicas[0]
+		if hasPrimary && witness.app.Point().Seq > last+inFlight {
 			stop()
 			return
 		}
 		stall += step
 		w.after(step, func() { watch(view, last) })
 	}
-	w.after(length, func() { watch(witness.filter.View, witness.app.Point().Seq) })
+	w.after(attackLength, func() { watch(witness.filter.View, witness.app.Point().Seq) })
 	require.ErrorIs(t, w.drive(ctx), context.Canceled, "the cluster does not recover")
 	require.NoError(t, w.wrong)
-	t.Logf("interval %d, distance %v: a stall of %v after %d blocks", interval, distance, stall, witness.app.Point().Seq)
 	return stall
 }
 
@@ -62,4 +99,13 @@ func TestVeryDistantMemberNeedsALongerInterval(t *testing.T) {
 	longtest.Only(t)
 	stallAfterStarving(t, 1, 100*time.Millisecond)
 	require.LessOrEqual(t, stallAfterStarving(t, 128, 100*time.Millisecond), 2*time.Second)
+}
+
+// The threat model has these figures. A faulty backup's late answers hold up fewer blocks at the default interval.
+func TestLateAnswersNeedALongerInterval(t *testing.T) {
+	longtest.Only(t)
+	for _, delay := range []time.Duration{100 * time.Millisecond, 500 * time.Millisecond} {
+		stallAfterLateAnswers(t, 1, delay)
+		require.LessOrEqual(t, stallAfterLateAnswers(t, 128, delay), 2*time.Second)
+	}
 }
