@@ -27,7 +27,8 @@
 // creates a node.toml, a key and a log for each of four replicas, and a genesis.toml with the settings that all of them
 // share. [Main] is the whole main function of a replica, [Run] runs one within a larger program, [ReadNode] reads its
 // configuration, and [Dial] creates a client. Call pbft.Start and client.New instead if your program has its own
-// configuration, keys, logs or links. The guides docs/application.md and docs/client.md explain the next steps.
+// configuration, keys, logs or links. The guides docs/application.md and docs/client.md explain the next steps, and
+// docs/embedding.md shows a replica inside a server of your own.
 //
 // # Packages for applications
 //

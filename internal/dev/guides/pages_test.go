@@ -19,6 +19,7 @@ var sources = map[string][]string{
 	"docs/own-storage.md":       {"examples/notes/*.go", "examples/seats/seats.go", "internal/dev/guides/application_test.go", "internal/dev/guides/time_test.go"},
 	"docs/client.md":            {"internal/dev/guides/client_test.go"},
 	"docs/certified-results.md": {"examples/counter/receipt/main.go", "examples/counter/check/main.go"},
+	"docs/embedding.md":         {"examples/orderer/*.go"},
 	"docs/users.md":             {"examples/auction/rules.go"},
 	"docs/events.md":            {"internal/dev/guides/events_test.go"},
 	"docs/time.md":              {"state/late_test.go"},
