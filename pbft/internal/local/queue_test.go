@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -162,5 +163,61 @@ func TestPostponedOperationsInFlightAreLimited(t *testing.T) {
 
 		b.reply(<-b.sent, message.ReplyOK, parts(make([]string, perBundle)...))
 		require.Len(t, b.sent, inFlightMax/perBundle, "another bundle takes its place")
+	})
+}
+
+// A postponed clock reading waits for no operation, and never counts as one (spec X16).
+func TestPostponedReadingIsSentAtOnce(t *testing.T) {
+	bundling(t, 64, func(t *testing.T, b bench) {
+		for range 2 * inFlightMax {
+			go b.Submit(t.Context(), nil) //nolint:errcheck // it only takes a place
+		}
+		synctest.Wait()
+		b.accept(1)
+		time.Sleep(gatherTime)
+		synctest.Wait()
+		bundles := len(b.sent)
+		for range bundles {
+			<-b.sent
+		}
+		go b.SubmitReading(t.Context(), []byte("reading")) //nolint:errcheck // it is never answered
+
+		b.reply(<-b.sent, message.ReplyPostponed, postponement(0))
+
+		require.Len(t, b.sent, 1)
+		require.Equal(t, bundles, b.inFlight)
+	})
+}
+
+// A period of gathering begins with the request that makes promptMax, and delays nothing while fewer are in flight.
+func TestPeriodsOfGathering(t *testing.T) {
+	bundling(t, 64, func(t *testing.T, b bench) {
+		pass := func(quarters time.Duration) {
+			time.Sleep(quarters * gatherTime / 4)
+			synctest.Wait()
+		}
+		b.submit()
+		b.accept(1)
+		first := <-b.sent
+		pass(1)
+		for range promptMax - 1 {
+			b.submit()
+			<-b.sent
+		}
+
+		pass(1)
+		b.reply(first, message.ReplyOK, nil)
+		b.submit()
+		require.Len(t, b.sent, 1, "there was room in flight")
+
+		b.submit()
+		pass(2)
+		require.Len(t, b.sent, 1, "the first request began no period")
+		pass(1)
+		require.Len(t, b.sent, 2)
+
+		b.submit()
+		pass(3)
+		require.Len(t, b.sent, 2, "a request within a period begins no other")
 	})
 }

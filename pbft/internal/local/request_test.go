@@ -359,3 +359,19 @@ func TestPendingOperationsAreLimited(t *testing.T) {
 		})
 	}
 }
+
+// A request is released once, even if it gets a reply and then Send fails.
+func TestReplyBeforeSendFails(t *testing.T) {
+	bundling(t, 8, func(t *testing.T, b bench) {
+		signed := b.stall()
+		end := b.call(t.Context(), "a")
+		b.accept(1)
+		b.reply(<-b.sent, message.ReplyBusy, nil)
+
+		signed <- errors.New("not sent")
+		synctest.Wait()
+
+		require.Equal(t, outcome{err: ErrOverloaded}, <-end)
+		require.Zero(t, b.inFlight)
+	})
+}
