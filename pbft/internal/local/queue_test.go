@@ -192,8 +192,8 @@ func TestPostponedReadingIsSentAtOnce(t *testing.T) {
 // A period of gathering begins with the request that makes promptMax, and delays nothing while fewer are in flight.
 func TestPeriodsOfGathering(t *testing.T) {
 	bundling(t, 64, func(t *testing.T, b bench) {
-		pass := func(quarters time.Duration) {
-			time.Sleep(quarters * gatherTime / 4)
+		pass := func(quarters int) {
+			time.Sleep(time.Duration(quarters) * gatherTime / 4)
 			synctest.Wait()
 		}
 		b.submit()
