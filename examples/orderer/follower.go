@@ -70,11 +70,7 @@ func (f *follower) advance(receive func() (delivery, error)) error {
 	if err != nil {
 		return err
 	}
-	head, epochs, err := decodeHead(d)
-	if err != nil {
-		return fmt.Errorf("%w: %w", errUnproved, err)
-	}
-	members, err := f.members.VerifyHead(head, epochs)
+	head, members, err := verifyHead(f.members, d)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnproved, err)
 	}
@@ -100,15 +96,14 @@ func (f *follower) advance(receive func() (delivery, error)) error {
 	return nil
 }
 
-func decodeHead(d delivery) (*message.CheckpointCert, []message.EpochCert, error) {
-	m, err := wire.Decode(d.Head)
-	if err != nil {
+// verifyHead returns the head of a delivery, and the members with which to verify the next one.
+func verifyHead(members *cert.Members, d delivery) (*message.CheckpointCert, *cert.Members, error) {
+	m, errHead := wire.Decode(d.Head)
+	epochs, errEpochs := message.ParseEpochCerts(d.Epochs)
+	if err := errors.Join(errHead, errEpochs); err != nil {
 		return nil, nil, err
 	}
 	head, _ := m.(*message.CheckpointCert) // VerifyHead refuses nil
-	if d.Epochs == nil {
-		return head, nil, nil
-	}
-	epochs, err := message.ParseEpochCerts(d.Epochs)
-	return head, epochs, err
+	next, err := members.VerifyHead(head, epochs)
+	return head, next, err
 }

@@ -124,7 +124,7 @@ func requireRefusals(t *testing.T, f follower, genuine []delivery) {
 		}
 	}
 
-	head, _, err := decodeHead(genuine[0])
+	head, _, err := verifyHead(f.members, genuine[0])
 	require.NoError(t, err)
 	forged := slices.Clone(genuine)
 	forged[1] = forge(genuine[1])
