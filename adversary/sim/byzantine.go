@@ -15,6 +15,8 @@ type liarCore struct {
 	name string
 	env  *liar.Env
 	lie  liar.Sender
+
+	forgeries
 }
 
 // brain coordinates all Byzantine replicas of a run, which collude within the limits of the fault model.
@@ -95,6 +97,9 @@ func (w *World) assignBehaviours(src Source, ring *cryptotest.Ring) {
 			},
 		}}
 		h.liar.lie = w.brain.Corrupt(h.liar.env, b)
+		if w.watched() {
+			h.liar.lie = h.liar.noting(h.liar.lie)
+		}
 	}
 }
 
@@ -102,6 +107,9 @@ func (w *World) assignBehaviours(src Source, ring *cryptotest.Ring) {
 func (h *host) forge(to message.ReplicaID, m message.Message) {
 	w := h.w
 	w.oracle.recordSent(m)
+	if w.watched() {
+		defer h.liar.judge(m)()
+	}
 	if r, ok := m.(*message.Requests); ok && int(to) < w.sc.Replicas && h.own(r) && h.src.Draw("direct", 2) == 1 {
 		x := w.hosts[to] // it treats the requests as a client's and replies on the client link
 		w.links.send(h.at, x.at, r, action{run: func() {

@@ -45,7 +45,7 @@ func (h *host) askOperator() bool {
 	h.w.Sometimes(snapshotTrusted, true)
 	h.states.trusted = c.Root
 	h.stopOrderly()
-	h.restart(0, false)
+	h.restart(0, false, "stops gracefully, and gets its operator's consent to a snapshot")
 	return true
 }
 

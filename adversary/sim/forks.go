@@ -67,7 +67,7 @@ func (h *host) haltedAsForked(o *core.Output) bool {
 		h.write(r)
 	}
 	h.disk.sync(h)
-	h.restart(clock.Second, false)
+	h.restart(clock.Second, false, "halts, because it has noticed a fork")
 	return true
 }
 

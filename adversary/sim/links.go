@@ -64,10 +64,13 @@ func (l *links) at(from, to int) *link { return &l.list[from*l.ends+to] }
 // send sends one message. arrive runs for each copy that arrives.
 func (l *links) send(from, to int, m message.Message, arrive action) {
 	w := l.w
+	if l.holds(from, to, m, arrive) {
+		return
+	}
 	l.next++
 	id := l.next
 	if w.watched() {
-		w.emit(Event{Kind: EventSend, Replica: from, Peer: to, ID: id, Msg: m})
+		w.emit(Event{Kind: EventSend, Replica: from, Peer: to, ID: id, Msg: m, Note: w.forgery(from)})
 		told := arrive
 		arrive = action{run: func() {
 			w.emit(Event{Kind: EventDeliver, Replica: to, Peer: from, ID: id, Msg: m})
@@ -98,6 +101,20 @@ func (l *links) send(from, to int, m message.Message, arrive action) {
 	if f.duplicate > 0 {
 		w.later(f.duplicate, arrive)
 	}
+}
+
+// holds reports whether the sender is paused, and then sends the message when the pause ends. A process answers some
+// messages of clients outside its event loop. A Byzantine behaviour is the adversary's, and no pause stops it.
+func (l *links) holds(from, to int, m message.Message, arrive action) bool {
+	if from >= len(l.w.hosts) {
+		return false
+	}
+	h := l.w.hosts[from]
+	if h.liar != nil || !l.w.now.Before(h.pausedTo) {
+		return false
+	}
+	h.whenRunning(func() { l.send(from, to, m, arrive) })
+	return true
 }
 
 func (l *links) lose(from, to int, id uint64, m message.Message, why string) {

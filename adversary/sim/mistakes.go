@@ -124,7 +124,7 @@ func (h *host) stoppedByMistake(why error) bool {
 	h.startAgain(Crash{
 		Mend: h.w.healed() || h.src.Draw("mend", 4) > 0, // without the fix it reaches the same state and halts again (spec C2)
 		Down: clock.Duration(1+h.src.Draw("mend", 1000)) * clock.Millisecond,
-	})
+	}, "its state differs from that of other replicas")
 	return true
 }
 
@@ -132,6 +132,7 @@ func (h *host) stoppedByMistake(why error) bool {
 func (h *host) makeMistake(s message.Seq) {
 	if i := h.w.sc.mistakeOf(h.id); i > 0 && h.fix.due && s == message.Seq(h.w.sc.Mistakes[i-1].Block) {
 		h.app.mistake = i
+		h.w.emit(Event{Kind: EventFault, Replica: h.at, Note: "application bug"})
 		h.w.mistakeShows()
 	}
 }

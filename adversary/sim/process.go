@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/lab/events"
@@ -48,6 +49,7 @@ func (h *host) boot(first bool) {
 	}
 	h.node, h.core = n, n.Core()
 	h.view = h.w.oracle.epochs[h.epoch()].restored(&r).State.View
+	h.w.emit(Event{Kind: EventBoot, Replica: h.at, View: h.view, Point: r.State.Low})
 	h.w.oracle.onBoot(h, &r)
 	h.states.lostFiles = false
 	h.w.oracle.onRecovered(h, &r)
@@ -63,7 +65,6 @@ func (h *host) boot(first bool) {
 	h.w.Sometimes(restarted, !first)
 	h.w.Sometimes(missedWindow, missed > 2*h.w.sc.Interval)
 	h.w.hashEvent(1, uint64(h.at), uint64(h.life))
-	h.w.emit(Event{Kind: EventBoot, Replica: h.at, View: h.view, Point: r.State.Low})
 	h.w.relinkClients(h)
 	h.versions.highest = max(h.versions.highest, h.app.Offer().Awaited())
 	h.app.Offered(h.versions.highest)
@@ -102,6 +103,15 @@ func (h *host) injectCrash(c Crash) {
 
 // crash stops the process and restarts it after c.Down. A random prefix of the unsynced records survives.
 func (h *host) crash(c Crash) {
+	how := "crashes"
+	if c.Orderly {
+		how = "stops gracefully"
+	}
+	h.end(c, how)
+}
+
+// end is crash with the words that the trace uses for it.
+func (h *host) end(c Crash, how string) {
 	if c.Mend {
 		h.fixApp()
 	}
@@ -131,7 +141,31 @@ func (h *host) crash(c Crash) {
 		h.w.programs.swap(h.id)
 	}
 	h.engine.older = h.engine.older != c.Upgrade
-	h.restart(c.Down, c.Amnesia)
+	h.restart(c.Down, c.Amnesia, how+h.nextStart(c))
+}
+
+// nextStart says what has changed when a process starts again after c.
+func (h *host) nextStart(c Crash) string {
+	var with []string
+	if c.Amnesia {
+		with = append(with, "an empty disk")
+	}
+	if c.Swap {
+		with = append(with, "the next release of its application")
+	}
+	if c.Mend && h.w.mistaken {
+		with = append(with, "the fixed application")
+	}
+	if c.Upgrade && h.engine.older {
+		with = append(with, "a downgrade of the library, if its log allows that")
+	}
+	if c.Upgrade && !h.engine.older {
+		with = append(with, "an upgrade of the library")
+	}
+	if len(with) == 0 {
+		return ""
+	}
+	return ", and gets " + strings.Join(with, " and ")
 }
 
 // handoverPoll is how often a process that hands over checks whether it may stop.
@@ -160,19 +194,20 @@ func (h *host) handOver(c Crash) {
 }
 
 // startAgain restarts a process that has halted or failed to start, after c.Down.
-func (h *host) startAgain(c Crash) {
+func (h *host) startAgain(c Crash, why string) {
 	runs := h.core != nil
-	h.crash(c)
+	h.end(c, "halts, because "+why)
 	if !runs {
 		h.w.after(c.Down, func() { h.boot(false) })
 	}
 }
 
-// restart ends the process and starts it again after the duration down. fresh is true if it gets a new disk.
-func (h *host) restart(down clock.Duration, fresh bool) {
+// restart ends the process and starts it again after the duration down. fresh is true if it gets a new disk. how
+// is the Note of the EventCrash.
+func (h *host) restart(down clock.Duration, fresh bool, how string) {
 	h.endProcess()
 	h.w.hashEvent(2, uint64(h.at))
-	h.w.emit(Event{Kind: EventCrash, Replica: h.at})
+	h.w.emit(Event{Kind: EventCrash, Replica: h.at, Note: how})
 	h.w.after(down, func() { h.boot(fresh) })
 }
 

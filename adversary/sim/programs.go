@@ -131,7 +131,7 @@ func (h *host) startProgramFor(e wrongProgram) {
 		if r.Oldest <= e.Version && e.Version <= r.Newest {
 			h.w.Sometimes(programReplaced, true)
 			p.at[h.id] = i
-			h.startAgain(Crash{Down: clock.Duration(1+h.src.Draw("replace", 100)) * clock.Millisecond})
+			h.startAgain(Crash{Down: clock.Duration(1+h.src.Draw("replace", 100)) * clock.Millisecond}, "its application lacks the version that it needs")
 			return
 		}
 	}

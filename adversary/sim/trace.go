@@ -12,11 +12,11 @@ type EventKind uint8
 
 // The kinds of events.
 const (
-	EventSend      EventKind = iota + 1 // Replica sends Msg to Peer; ID identifies the copy
+	EventSend      EventKind = iota + 1 // Replica sends Msg to Peer; ID identifies the copy; Note says what a Byzantine behaviour has done to it
 	EventDeliver                        // the copy ID of Msg from Peer arrives at Replica
 	EventLost                           // the copy ID of Msg from Replica to Peer never arrives; Note says why
 	EventBoot                           // Replica starts
-	EventCrash                          // Replica's process dies
+	EventCrash                          // Replica's process ends, to start again; Note says how, and begins with "crashes", "stops" or "halts"
 	EventPause                          // Replica is paused until At + Until
 	EventEnter                          // Replica enters View of Epoch, with base Point
 	EventLeave                          // Replica starts a view change to View
@@ -59,6 +59,16 @@ type Event struct {
 	View    message.View
 	Until   clock.Duration
 	Note    string
+
+	processes int // the clients are numbered from here on as endpoints of links; 0 if unknown
+}
+
+// end names an endpoint of a link. A client has the same name as in reports of violations.
+func (e *Event) end(i int) string {
+	if e.processes > 0 && i >= e.processes {
+		return fmt.Sprint("client ", i-e.processes)
+	}
+	return fmt.Sprint(i)
 }
 
 // String formats the event on one line.
@@ -66,13 +76,19 @@ func (e Event) String() string {
 	at := fmt.Sprintf("%12v ", e.At)
 	switch e.Kind {
 	case EventSend:
-		return at + fmt.Sprintf("%d -> %d %v", e.Replica, e.Peer, Describe(e.Msg))
+		text := at + fmt.Sprintf("%s -> %s %v", e.end(e.Replica), e.end(e.Peer), Describe(e.Msg))
+		if e.Note != "" {
+			text += " (Byzantine: " + e.Note + ")"
+		}
+		return text
 	case EventDeliver:
-		return at + fmt.Sprintf("%d <- %d %v", e.Replica, e.Peer, e.Msg.Kind())
+		return at + fmt.Sprintf("%s <- %s %v", e.end(e.Replica), e.end(e.Peer), e.Msg.Kind())
 	case EventLost:
-		return at + fmt.Sprintf("%d -x %d %v: %s", e.Replica, e.Peer, e.Msg.Kind(), e.Note)
-	case EventBoot, EventCrash:
-		return at + fmt.Sprintf("%d %vs", e.Replica, e.Kind)
+		return at + fmt.Sprintf("%s -x %s %v: %s", e.end(e.Replica), e.end(e.Peer), e.Msg.Kind(), e.Note)
+	case EventBoot:
+		return at + fmt.Sprintf("%d boots", e.Replica)
+	case EventCrash:
+		return at + fmt.Sprintf("%d %s", e.Replica, e.Note)
 	case EventPause:
 		return at + fmt.Sprintf("%d pauses for %v", e.Replica, e.Until)
 	case EventEnter:
@@ -112,7 +128,7 @@ func (w *World) emit(e Event) {
 	if !w.watched() {
 		return
 	}
-	e.At = w.elapsed()
+	e.At, e.processes = w.elapsed(), len(w.hosts)
 	if w.trace != nil {
 		w.trace(e)
 	}

@@ -317,7 +317,7 @@ func (h *host) install(s *transfer.State) {
 	h.w.oracle.references[h.at].again = k.Again
 	h.states.installing = true
 	h.stopOrderly()
-	h.restart(clock.Duration(1+h.src.Draw("again", 20))*clock.Millisecond, false)
+	h.restart(clock.Duration(1+h.src.Draw("again", 20))*clock.Millisecond, false, "stops gracefully, to install the snapshot that it has downloaded")
 }
 
 // sendAll sends the messages of the machine.
