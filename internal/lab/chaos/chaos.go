@@ -50,16 +50,18 @@ type Result struct {
 
 	Seed    uint64
 	Faults  []Kind
-	LeftOut []string
-	Rounds  int // that were begun
+	Missed  []Kind   // has an entry for each fault that did not have its full effect
+	LeftOut []string // each is a name, a colon and the reason
+	Rounds  int      // that were begun
 	Began   time.Time
 	Took    time.Duration
 
 	verdict.Summary
-	Failed      int // operations that were not acknowledged
-	Comparisons int // times that all members had the same state
-	Verified    int // directories that `log verify` accepted
-	Transfers   int // state transfers that a Break forced
+	Failed      int  // operations that were not acknowledged
+	Comparisons int  // times that all members had the same state
+	Verified    int  // directories that `log verify` accepted
+	Transfers   int  // state transfers that a Break forced
+	Unchanged   bool // all digests that the replicas have shown were equal
 
 	Seconds []Second
 	Events  []Event
@@ -168,7 +170,7 @@ func (r *runner) choose() (err error) {
 	out.Faults, out.LeftOut = nil, slices.Clone(r.cfg.Script.LeftOut)
 	for _, f := range r.cfg.Script.Round {
 		if _, _, err := choose([]Kind{f.Kind}, r.obstacle); err != nil {
-			out.LeftOut = append(out.LeftOut, err.Error())
+			out.LeftOut = append(out.LeftOut, fmt.Sprintf("%s: %v", f.Kind, err))
 			continue
 		}
 		round = append(round, f)

@@ -183,3 +183,27 @@ func TestReportIsBoundedText(t *testing.T) {
 	require.NotRegexp(t, "<script|NaN|Inf", page.String())
 	require.Less(t, page.Len(), 2*logMax)
 }
+
+func TestVerdictNamesMissingFaults(t *testing.T) {
+	r := Result{Faults: []Kind{Crash, Break}, Events: []Event{{Kind: Crash}}}
+	require.Equal(t, "Passed in part: no violation was found. Faults not reached: break", r.Verdict())
+
+	r.Events = append(r.Events, Event{Kind: Break})
+	require.Equal(t, "Passed: no violation was found", r.Verdict())
+
+	r.LeftOut = []string{"power: needs root", "loss: needs --namespaces"}
+	require.Equal(t, "Passed: no violation was found. Left out: power, loss", r.Verdict())
+}
+
+// The load is too light for the logs to be compacted, and the application refuses all of it.
+func TestIdleRunDoesNotPass(t *testing.T) {
+	longtest.Only(t)
+	cfg := testConfig(t, "correct")
+	cfg.Load = Operations(func(context.Context) ([]byte, error) { return []byte("garbage"), nil }, nil)
+	cfg.Faults, cfg.Rate, cfg.Patience = []Kind{Break}, 10, time.Minute
+
+	r, err := Run(t.Context(), cfg)
+
+	require.NoError(t, err)
+	require.Regexp(t, `^NO WORK WAS DONE: the digest .* Faults not reached: break$`, r.Verdict())
+}

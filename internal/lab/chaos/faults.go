@@ -123,7 +123,7 @@ func (r *runner) awaitTransfer(id int) error {
 		return err
 	}
 	if !compacted {
-		r.missed("a crash during a state transfer, because the logs were not compacted in time; raise --rate")
+		r.missed(Break, "a crash during a state transfer, because the logs were not compacted in time; raise --rate")
 		return nil
 	}
 	r.result.Transfers++
@@ -131,8 +131,9 @@ func (r *runner) awaitTransfer(id int) error {
 }
 
 // missed reports a fault that did not have its full effect.
-func (r *runner) missed(what string) {
+func (r *runner) missed(k Kind, what string) {
 	if r.ctx.Err() == nil {
+		r.result.Missed = append(r.result.Missed, k)
 		r.say("  missed " + what)
 		r.skipped("in some rounds, " + what)
 	}
@@ -155,7 +156,7 @@ func (r *runner) fill(id int) error {
 		}
 		// A database such as Pebble does not fail to open, but waits for space.
 		if !r.within(answerMax, stopped) && r.status(id) != nil && !r.within(r.provokeMax(), stopped) {
-			r.missed("a stop for lack of space, because the replica kept running on its full disk")
+			r.missed(Full, "a stop for lack of space, because the replica kept running on its full disk")
 		}
 	}
 	if err := r.cluster.Kill(id); err != nil {
@@ -202,7 +203,7 @@ func (a *action) lie(id int) error {
 // endLie reports whether a Byzantine member has had an effect, and restarts or replaces it.
 func (a *action) endLie(id int) error {
 	if effects, err := a.remote.Effects(a.ctx, id); err != nil || effects == 0 {
-		a.missed(fmt.Sprintf("the behaviour %s, because it was not seen to change a message", a.Behaviour))
+		a.missed(Liar, fmt.Sprintf("the behaviour %s, because it was not seen to change a message", a.Behaviour))
 	} else {
 		a.say(fmt.Sprintf("  replica %d has withheld, delayed or falsified %d messages", id, effects))
 	}

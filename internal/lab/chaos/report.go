@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/lab/refusals"
 )
 
 // logMax is how many bytes of each replica's output a report has.
@@ -36,26 +38,66 @@ func (r *Result) Verdict() string {
 		return fmt.Sprintf("FAILED in round %d", r.Rounds)
 	case r.Interrupted:
 		return "Interrupted before the final checks"
-	case r.Work.Warning() != "":
-		return r.Work.Warning() + " No violation was found"
+	case r.Warning() != "":
+		return r.Warning() + " No violation was found" + r.missingFaults()
 	case r.Incomplete:
-		return "Passed in part: the digests agree, but the acknowledged operations were not checked"
+		return "Passed in part: the digests agree, but the acknowledged operations were not checked" + r.missingFaults()
+	case len(r.unreached()) > 0:
+		return "Passed in part: no violation was found" + r.missingFaults()
 	}
-	return "Passed: no violation was found"
+	return "Passed: no violation was found" + r.missingFaults()
 }
 
-// Facts returns what was done and checked, as labels and values.
-func (r *Result) Facts() [][2]string {
+// Warning returns the sentences that replace "Passed" if the load has done no work, and otherwise "".
+func (r *Result) Warning() string {
+	if r.Work == nil && r.Unchanged {
+		return refusals.UnchangedWarning
+	}
+	return r.Work.Warning()
+}
+
+// missingFaults returns the sentences with which a verdict names the faults that the run did not have.
+func (r *Result) missingFaults() (text string) {
+	if kinds := r.unreached(); len(kinds) > 0 {
+		text += ". Faults not reached: " + Join(kinds)
+	}
+	var names []string
+	for _, line := range r.LeftOut {
+		name, _, _ := strings.Cut(line, ":")
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	if len(names) > 0 {
+		text += ". Left out: " + strings.Join(names, ", ")
+	}
+	return text
+}
+
+// unreached returns the kinds of faults that were never drawn, or that never had their full effect.
+func (r *Result) unreached() []Kind {
+	effective := r.counts()
+	for _, k := range r.Missed {
+		effective[k]--
+	}
+	return slices.DeleteFunc(slices.Clone(r.Faults), func(k Kind) bool { return effective[k] > 0 })
+}
+
+// counts returns the number of events of each kind.
+func (r *Result) counts() map[Kind]int {
 	counts := make(map[Kind]int)
 	for _, e := range r.Events {
 		counts[e.Kind]++
 	}
+	return counts
+}
+
+// Facts returns what was done and checked, as labels and values.
+func (r *Result) Facts() [][2]string {
+	counts := r.counts()
 	var faults []string
-	var unused []Kind
 	for _, k := range r.Faults {
-		if counts[k] == 0 {
-			unused = append(unused, k)
-		} else {
+		if counts[k] > 0 {
 			faults = append(faults, fmt.Sprintf("%d %s", counts[k], k))
 		}
 	}
@@ -72,8 +114,8 @@ func (r *Result) Facts() [][2]string {
 	if r.Work != nil {
 		facts = append(facts, [2]string{"refusals", r.Work.String()})
 	}
-	if len(unused) > 0 {
-		facts = append(facts, [2]string{"not reached", Join(unused)})
+	if kinds := r.unreached(); len(kinds) > 0 {
+		facts = append(facts, [2]string{"not reached", Join(kinds)})
 	}
 	for _, line := range r.LeftOut {
 		facts = append(facts, [2]string{"left out", line})

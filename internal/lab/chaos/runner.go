@@ -46,8 +46,9 @@ type runner struct {
 	active      []*action
 	unchecked   []string
 
-	mu     sync.Mutex // guards newest and result.Events
+	mu     sync.Mutex // guards newest, digest, result.Events and result.Unchanged
 	newest statuspage.Report
+	digest string // the first that a replica has shown
 	result Result
 }
 

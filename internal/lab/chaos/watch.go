@@ -72,8 +72,8 @@ func (r *runner) correct(id uint32) bool {
 	return id >= uint32(len(r.replicas)) || !r.replicas[id].faulty.Load()
 }
 
-// inspect notes a new view. It fails the run if a correct replica has given up its vote, has survived a panic or is
-// accused.
+// inspect notes a new view or digest. It fails the run if a correct replica has given up its vote, has survived a panic
+// or is accused.
 func (r *runner) inspect(s *statuspage.Report) {
 	if !r.correct(s.Replica) {
 		return
@@ -96,6 +96,12 @@ func (r *runner) inspect(s *statuspage.Report) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.digest == "" {
+		r.digest = s.State
+		r.result.Unchanged = s.State != ""
+	} else if s.State != "" && s.State != r.digest {
+		r.result.Unchanged = false
+	}
 	if old := &r.newest; s.Epoch > old.Epoch || s.Epoch == old.Epoch && s.View > old.View {
 		now, text := r.meter.now(), fmt.Sprintf("epoch %d, view %d, primary %d. %s", s.Epoch, s.View, s.Primary, s.ViewWhy)
 		r.newest, r.result.Events = *s, append(r.result.Events, Event{Kind: viewChange, From: now, To: now, Text: text})

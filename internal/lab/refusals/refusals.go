@@ -151,6 +151,9 @@ func (s *Summary) String() string {
 	return fmt.Sprintf("The application refused %d of %d operations (%.1f%%), most often with %s.", s.Refused, all, percent, strings.Join(list, ", "))
 }
 
+// UnchangedWarning is the warning about a load under which the application's digest never changed.
+const UnchangedWarning = "NO WORK WAS DONE: the digest of the state never changed, so this run says little about the application. Send operations that write."
+
 // Warning returns the line that belongs in a verdict if the load has done no work, and otherwise "".
 func (s *Summary) Warning() string {
 	switch {
@@ -159,7 +162,7 @@ func (s *Summary) Warning() string {
 	case s.Succeeded == 0:
 		return "NO WORK WAS DONE: no operation succeeded, so this run says little about the application. Send operations that it accepts."
 	case s.Unchanged:
-		return "NO WORK WAS DONE: the digest of the state never changed, so this run says little about the application. Send operations that write."
+		return UnchangedWarning
 	}
 	return ""
 }
