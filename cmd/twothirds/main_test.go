@@ -308,6 +308,10 @@ func TestVersion(t *testing.T) {
 	out, _, code := program(t, "version")
 	require.Zero(t, code)
 	require.Contains(t, out, "protocol 1")
+
+	flag, errs, code := program(t, "--version")
+	require.Zero(t, code, errs)
+	require.Equal(t, out, flag)
 }
 
 func TestHelpGroupsTheCommands(t *testing.T) {

@@ -50,6 +50,8 @@ Use the command twothirds for status, members, logs and backups.`,
 		SilenceErrors:     true,
 		PersistentPreRunE: cli.CheckPaths("config", "dev", "dir", "genesis", "out", "validator-key"),
 	}
-	root.AddCommand(demoCommand(), testnetCommand(), nodeCommand(), gatewayCommand(), keyCommand(), versionCommand())
+	version := versionCommand()
+	cli.VersionFlag(root, version)
+	root.AddCommand(demoCommand(), testnetCommand(), nodeCommand(), gatewayCommand(), keyCommand(), version)
 	return root
 }

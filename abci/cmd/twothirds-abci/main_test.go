@@ -216,6 +216,7 @@ func TestDemo(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	assert.Regexp(t, `^twothirds-abci \S.*, protocol \d+, ABCI 2\.\S+, go1\.`, succeed(t, "version"))
+	assert.Equal(t, succeed(t, "version"), succeed(t, "--version"))
 }
 
 func TestUnusablePathsAreRefused(t *testing.T) {

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -23,6 +24,18 @@ func VersionCommand() *cobra.Command {
 			fmt.Fprintf(cmd.OutOrStdout(), "twothirds %v, protocol %d, %s\n", Version(), message.Version, version.Go())
 		},
 	}
+}
+
+// VersionFlag adds the flag --version to a root command that has only subcommands. It prints what the subcommand version
+// prints.
+func VersionFlag(root, version *cobra.Command) {
+	var text strings.Builder
+	version.SetOut(&text)
+	version.Run(version, nil)
+	version.SetOut(nil)
+	root.Version = text.String()
+	root.SetVersionTemplate("{{.Version}}")
+	root.Flags().Bool("version", false, "print the version and exit") // cobra's own flag would also take -v
 }
 
 // addVersion adds the subcommand version, which prints the program's version below the library's. It also adds the flag
