@@ -47,6 +47,9 @@ type Tally struct {
 	Replacement float64 `json:"longest_replacement_timeouts,omitempty"`
 	// Marks counts, for each rare state, the runs that reached it.
 	Marks map[string]uint64 `json:"marks"`
+	// Excluded names the kinds of faults that the Options kept out of every run. It also has "other behaviours" and
+	// "other cluster sizes" if the Options chose those.
+	Excluded []string `json:"excluded,omitempty"`
 }
 
 // SeedFailure is a run that violated an invariant.
@@ -70,6 +73,7 @@ const failuresMax = 5
 // Run runs the campaign. If it gets through all its seeds, the tally does not depend on the number of workers.
 func (c Campaign) Run() Tally {
 	r := running{Campaign: c, start: time.Now(), stride: max(c.Shards, 1)}
+	r.t.Excluded = c.Options.excluded()
 	r.first = c.From + c.Shard%r.stride
 	if r.first > c.To {
 		return r.t
@@ -176,6 +180,11 @@ func (t *Tally) add(seed uint64, r *Result) {
 
 // Merge adds the tally of another campaign.
 func (t *Tally) Merge(o *Tally) {
+	if t.Worlds == 0 {
+		t.Excluded = o.Excluded
+	} else if o.Worlds > 0 {
+		t.Excluded = slices.DeleteFunc(slices.Clone(t.Excluded), func(name string) bool { return !slices.Contains(o.Excluded, name) })
+	}
 	t.Worlds += o.Worlds
 	t.Lying += o.Lying
 	t.Decisions += o.Decisions

@@ -20,6 +20,9 @@ type Options struct {
 	Only, Without []string
 	// With lists kinds of faults that every run has in addition to those drawn at random. If it names kinds that make a
 	// replica faulty, each replica that may fail gets one of them. Naming only their group leaves them to chance.
+	//
+	// With and Only also accept behaviours, in the syntax of liar.Parse. Each is added to Behaviours, and stands for the
+	// kind "liar" and for the feature that it attacks. A name that a fault or a group has too selects that fault or group.
 	With []string
 	// Sometimes lists kinds of faults that are added to With in one run of eight.
 	Sometimes []string
@@ -28,17 +31,13 @@ type Options struct {
 	Durable bool
 }
 
-// Validate returns an error if Replicas or Decisions is out of range, or if a list of faults contains an unknown name.
+// Validate returns an error if Replicas or Decisions is out of range, if a list of faults contains an unknown name, or
+// if the other names keep a behaviour in Only or With from acting.
 func (o *Options) Validate() error {
 	if err := bounds.Check(Scenario{Replicas: o.Replicas, Decisions: o.Decisions}); err != nil {
 		return wrong("", "%w", err)
 	}
-	for _, name := range slices.Concat(o.Only, o.Without, o.With, o.Sometimes) {
-		if !slices.ContainsFunc(Faults(), func(f Fault) bool { return name == f.Name || name == f.Group }) {
-			return wrong("", "unknown kind of fault %q; 'twothirds list faults' prints the names", name)
-		}
-	}
-	return nil
+	return o.validateNames()
 }
 
 // Generate draws a scenario that stays within the fault model: at most f replicas are faulty or permanently
@@ -51,6 +50,7 @@ func (o *Options) Validate() error {
 func Generate(src Source, o Options) Scenario { return generate(src, o).s }
 
 func generate(src Source, o Options) *gen {
+	o = o.resolved()
 	if len(o.Sometimes) > 0 && split(src, 18).Draw("sometimes", 8) == 7 {
 		o.With = slices.Concat(o.With, o.Sometimes)
 	}

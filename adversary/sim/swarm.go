@@ -54,9 +54,8 @@ type swarm struct {
 	goal   *goal           // may be nil
 }
 
-// drawSwarm takes the kinds that the options request, and then draws those that go with them. The kinds that make a
-// replica faulty are drawn later, by makeFaulty.
-func drawSwarm(src Source, o *Options) swarm {
+// requested returns the kinds that the options give to every run, and those that they bar.
+func (o *Options) requested() swarm {
 	s := swarm{has: map[string]bool{}, barred: map[string]bool{}}
 	for _, f := range Faults() {
 		if o.requests(&f) {
@@ -65,6 +64,13 @@ func drawSwarm(src Source, o *Options) swarm {
 			s.barred[f.Name] = true
 		}
 	}
+	return s
+}
+
+// drawSwarm takes the kinds that the options request, and then draws those that go with them. The kinds that make a
+// replica faulty are drawn later, by makeFaulty.
+func drawSwarm(src Source, o *Options) swarm {
+	s := o.requested()
 	s.drawGoal(split(src, 0), o)
 
 	disabled := map[string]bool{}

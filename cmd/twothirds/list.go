@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -29,8 +30,8 @@ var lists = []struct {
 	name, about string
 	items       func() []item
 }{
-	{"behaviours", "Byzantine behaviours, for scenario files and 'node --liar'", listBehaviours},
-	{"faults", "faults that simulation runs inject, for 'simulate --only' and '--without'", listFaults},
+	{"behaviours", "Byzantine behaviours, for 'simulate --with', scenario files and 'node --liar'", listBehaviours},
+	{"faults", "faults that simulation runs inject, for 'simulate --with', '--only' and '--without'", listFaults},
 	{"invariants", "invariants that every simulation run checks", listInvariants},
 	{"attacks", "known attacks and their scenarios, for 'replay' and 'explain'", listAttacks},
 	{"bugs", "seeded bugs and their classes, for 'score'", listBugs},
@@ -85,7 +86,12 @@ func printItems(w io.Writer, items []item, asJSON bool) error {
 
 func listBehaviours() (out []item) {
 	for _, b := range liar.All() {
-		out = append(out, item{Name: b.Name, About: b.About, Source: b.Source})
+		i := item{Name: b.Name, About: b.About, Source: b.Source}
+		// A goal gives a replica the behaviour of its name, but other faults do not.
+		if slices.ContainsFunc(sim.Faults(), func(f sim.Fault) bool { return f.Group != "goals" && (f.Name == b.Name || f.Group == b.Name) }) {
+			i.About += fmt.Sprintf(" (also the name of a fault, so simulate needs --with 'compose(%s)')", b.Name)
+		}
+		out = append(out, i)
 	}
 	return out
 }

@@ -26,23 +26,23 @@ import (
 func worldFlags(cmd *cobra.Command, o *sim.Options) {
 	cli.Number(cmd, &o.Replicas, "replicas", 0, 0, 100, "number of replicas in each run; 0 chooses 4 for most runs and 5 to 7 for the rest")
 	cli.Number(cmd, &o.Decisions, "decisions", 20, 0, 900, "minimum number of blocks that each run must decide")
-	cli.List(cmd, &o.Only, "only", nil, "inject only these faults, given by name or group (see 'twothirds list faults')")
+	cli.List(cmd, &o.Only, "only", nil, "inject only these faults, groups of faults or Byzantine behaviours (see 'twothirds list faults' and 'list behaviours')")
 	cli.List(cmd, &o.Without, "without", nil, "never inject these faults")
-	cli.List(cmd, &o.With, "with", nil, "inject these faults in every run, in addition to the random ones; of those that count against f, each faulty replica gets one")
+	cli.List(cmd, &o.With, "with", nil, "inject these faults or Byzantine behaviours in every run, in addition to the random ones; of those that count against f, each faulty replica gets one")
 }
 
 func replayLine(seed uint64, o sim.Options) string {
-	line := fmt.Sprintf("twothirds replay %d --replicas %d --decisions %d", seed, o.Replicas, o.Decisions)
+	words := strings.Fields(fmt.Sprintf("twothirds replay %d --replicas %d --decisions %d", seed, o.Replicas, o.Decisions))
 	if len(o.Only) > 0 {
-		line += " --only " + strings.Join(o.Only, ",")
+		words = append(words, "--only", strings.Join(o.Only, ","))
 	}
 	if len(o.Without) > 0 {
-		line += " --without " + strings.Join(o.Without, ",")
+		words = append(words, "--without", strings.Join(o.Without, ","))
 	}
 	if len(o.With) > 0 {
-		line += " --with " + strings.Join(o.With, ",")
+		words = append(words, "--with", strings.Join(o.With, ","))
 	}
-	return line
+	return commandWith(words, nil)
 }
 
 // simulation is a campaign of simulation runs, with its output options.
@@ -66,7 +66,12 @@ Each seed determines one simulation run. A run executes the real consensus code 
 injects faults: up to f Byzantine replicas, crashes with torn disk writes, message loss, partitions
 and pauses. Each run also draws its own features, such as state transfer and changes of members.
 Safety invariants are checked after every event, and liveness whenever the links work. The summary
-says how many runs reached a view change, a state transfer and so on.
+says how many runs reached a view change, a state transfer and so on. If no run fails, the verdict
+says what was not checked: what is never simulated, what the flags excluded, and which rare states
+no run reached.
+
+To test one Byzantine behaviour, pass a name from 'twothirds list behaviours' to --with or --only.
+The runs then also have the feature that it attacks, such as state transfer for bad-chunks.
 
 For each failure, the command prints a 'twothirds replay' command that reproduces it. It stops early
 after five failures. If you interrupt it, it prints the results so far.
@@ -82,7 +87,7 @@ Exit status:
   2    invalid usage
   3    the simulation is not deterministic: one seed produced two different traces
   130  interrupted before any run failed`,
-		Example: "  twothirds simulate --seeds 1..10000\n  twothirds simulate --for 60s --replicas 7\n  twothirds simulate merge results/*.json",
+		Example: "  twothirds simulate --seeds 1..10000\n  twothirds simulate --for 60s --replicas 7\n  twothirds simulate --with equivocate\n  twothirds simulate merge results/*.json",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return s.run(cmd.Context(), cmd.OutOrStdout()) },
 	}
@@ -126,8 +131,9 @@ func (s *simulation) run(ctx context.Context, w io.Writer) error {
 			return err
 		}
 	}
+	s.report.interrupted = ctx.Err() != nil
 	err = s.report.finish(w, &t, func(f *sim.SeedFailure) string { return replayLine(f.Seed, s.c.Options) })
-	if err == nil && ctx.Err() != nil {
+	if err == nil && s.report.interrupted {
 		return &cli.ExitError{Code: cli.ExitInterrupted, Text: "interrupted"}
 	}
 	return err
@@ -228,6 +234,8 @@ func parseShard(s string) (i, n uint64, err error) {
 type verdicts struct {
 	asJSON bool
 	junit  string
+
+	interrupted bool // the campaign was stopped before its end
 }
 
 func (r *verdicts) flags(cmd *cobra.Command) {
@@ -269,10 +277,10 @@ func (r *verdicts) finish(w io.Writer, t *sim.Tally, replay func(*sim.SeedFailur
 	}
 	fmt.Fprintln(w, summary(t))
 	fmt.Fprintln(w, t.Reached())
-	if rare := t.Unreached(); len(rare) > 0 && t.Worlds >= 1000 {
-		fmt.Fprintln(w, "never reached:", strings.Join(rare, ", "))
-	}
 	fmt.Fprintf(w, "trace hash %016x\n", t.Hash)
+	if len(t.Failures) == 0 {
+		r.printVerdict(w, t)
+	}
 	return status(t)
 }
 
