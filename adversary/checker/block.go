@@ -91,7 +91,7 @@ func (c *Checker) validPayload(h *header, raw []byte) bool {
 		switch {
 		case r[0] == 3:
 			level = max(level, r[60])
-		case r[0] == 6:
+		case r[0] == 6 || r[0] == 7:
 			level = max(level, 2)
 		case r[0] > 3 || signsDigest(r):
 			level = max(level, 1)
@@ -113,6 +113,15 @@ func (c *Checker) validConfirmations(b []byte, level, until uint64) bool {
 		rest, count, alone = rest[i+1:], count+1, alone+uint64(r[65]>>7)*rest[i].Power
 		return true
 	}) && (count == len(c.genesis.Members) || c.genesis.quorum(alone))
+}
+
+// Batch checks the payload of a block: the form and the signatures of its requests, including those within a change of
+// members or of the feature level (spec N1).
+func (c *Checker) Batch(payload []byte) error {
+	if !c.validBatch(payload, func([]byte) bool { return true }) {
+		return refuse("a request is malformed, or lacks a valid signature")
+	}
+	return nil
 }
 
 // validBatch reports whether b is a non-empty batch of valid requests, each of which also accepts. Requests must be
@@ -192,6 +201,10 @@ func (c *Checker) validRequest(b []byte) bool {
 		}
 	case 6: // changes the members by a step of a plan
 		if sessionSeq != 0 || sessionPos != 0 || awaited != c.epoch+1 || !c.validStep(b[65:65+opSize], number) {
+			return false
+		}
+	case 7: // reserves a session for the client whose key is the operation
+		if sessionSeq != 0 || sessionPos != 0 || opSize != 32 {
 			return false
 		}
 	default:

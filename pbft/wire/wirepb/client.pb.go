@@ -27,7 +27,7 @@ const _ = proto.GoGoProtoPackageIsVersion3 // please upgrade the proto package
 // being encoded again. All integers are big endian, and sizes are in bytes.
 //
 //	batch   = count (4), then count times: length of request (4), request
-//	request = type (1: 0 operation, 1 opening of a session, 2 bundle, 3 level request, 4 change, 5 queries, 6 step),
+//	request = type (1: 0 operation, 1 opening of a session, 2 bundle, 3 level request, 4 change, 5 queries, 6 step, 7 reservation),
 //	          client key (32), session seq (8), session position (4), number (8), lowest awaited number (8),
 //	          length of operation (4), operation, length of signature (1), signature (64, or none)
 //	          In place of the length, 192 says that the 64 bytes sign the digest of the request (X12).
