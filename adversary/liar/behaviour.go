@@ -26,7 +26,7 @@ type Behaviour struct {
 
 // All returns all built-in behaviours.
 func All() []Behaviour {
-	return slices.Concat(Behaviours, Sources, Changing, Repliers, Reading, Confirming, Watching, Levels, Stalling, Misleading, Dispersing, Postponing, omitting, wasting, Directed)
+	return slices.Concat(Behaviours, Sources, Changing, Repliers, Reading, Confirming, Watching, Levels, Stalling, Misleading, Dispersing, Postponing, omitting, wasting, forgers, Directed)
 }
 
 // Find returns the behaviour with this name, or nil.
@@ -156,7 +156,7 @@ var colluding = []Behaviour{
 	Coordinated("starve", "cut off one replica and take its place in quorums; breaks replicas that cannot catch up", "A74", planStarve),
 	Coordinated("late-half", "delay all messages to one half for as long as possible; breaks protocols that draw conclusions from silence", "A19, Momose 2019", planLateHalf),
 	Coordinated("late-new-view", "delay NEW-VIEWs to one replica until others have moved on; breaks replicas that mistake a superseded view for a fork", "spec V4", planLateNewView),
-	Coordinated("false-state", "sign the same false state; breaks replicas that trust a state without a quorum of signatures", "A03", planFalseState),
+	{"false-state", "sign the same false state; breaks replicas that trust a state without a quorum of signatures", "A03", newFalseState},
 	Coordinated("second", "support every suspicion of a correct replica; breaks replicas that leave at f, or because of an expired suspicion", "A49", planSecond),
 }
 

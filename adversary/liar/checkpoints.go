@@ -2,32 +2,6 @@ package liar
 
 import "github.com/twothirds-bft/twothirds/pbft/message"
 
-// newFalseCheckpoint signs states that it does not have. It breaks replicas that treat f+1 signatures as a quorum
-// (A03).
-func newFalseCheckpoint(e *Env) Sender {
-	return insteadOf(e, func(to message.ReplicaID, cp *message.Checkpoint) {
-		c := *cp
-		c.State = e.randomDigest()
-		if e.Draw("far", 3) == 0 {
-			c.Seq = message.Seq(e.anyNumber(uint64(cp.Seq)))
-		}
-		e.Send(to, e.signed(&c))
-	})
-}
-
-// newTwoCheckpoints signs different states for the two halves of the replicas. It breaks replicas that count
-// CHECKPOINTs without comparing their content: they would hold certificates of different states (A03).
-func newTwoCheckpoints(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		if cp, ok := m.(*message.Checkpoint); ok && e.upper(to) {
-			c := *cp
-			c.State, c.Clients = c.State.Extend(c.State), c.Clients.Extend(c.Clients)
-			m = e.signed(&c)
-		}
-		e.Send(to, m)
-	}
-}
-
 // newThinStable sends a checkpoint certificate as soon as it has two signatures, and then the same certificate with its
 // own signature repeated up to a quorum. It breaks replicas that accept f+1 signatures or count a signer twice, and
 // then compact log entries that others still need (A09).

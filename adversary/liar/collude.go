@@ -194,21 +194,6 @@ func planLateNewView(first *Env) func(*Env) Sender {
 	}
 }
 
-// planFalseState has all Byzantine replicas sign the same false state at each checkpoint. It breaks replicas that trust
-// a state with f+1 signatures or fewer (A03).
-func planFalseState(*Env) func(*Env) Sender {
-	return func(e *Env) Sender {
-		return func(to message.ReplicaID, m message.Message) {
-			if cp, ok := m.(*message.Checkpoint); ok {
-				c := *cp
-				c.State = c.State.Extend(c.State)
-				m = e.signed(&c)
-			}
-			e.Send(to, m)
-		}
-	}
-}
-
 // planSecond has all Byzantine replicas support each suspicion of a correct replica, which is then enough to end a
 // view, although f replicas alone are not. It breaks replicas that leave a view at f suspicions, or because of an
 // expired one (A49).

@@ -95,23 +95,6 @@ func newOddHeader(e *Env) Sender {
 	return q.sender(e)
 }
 
-// newFakeBody sends bodies that do not match their headers. It breaks replicas that do not check bodies, or that ban
-// the replica that forwarded one (A39).
-func newFakeBody(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		if b, ok := m.(*message.Body); ok && len(b.Raw) > 0 {
-			c := *b
-			c.Raw = append([]byte(nil), b.Raw...)
-			c.Raw[e.Draw("byte", uint64(len(c.Raw)))] ^= 1 << e.Draw("bit", 8)
-			if e.upper(to) {
-				c.Raw = c.Raw[:e.Draw("cut", uint64(len(c.Raw)))]
-			}
-			m = &c
-		}
-		e.Send(to, m)
-	}
-}
-
 func (q *equivocator) sender(e *Env) Sender {
 	q.twins = make(map[message.Digest]twin)
 	return func(to message.ReplicaID, m message.Message) { q.send(e, to, m) }

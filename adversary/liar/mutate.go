@@ -21,13 +21,12 @@ func mutate(e *Env, m message.Message, times uint64) message.Message {
 	seen.learn(root)
 	c := clone(root)
 	for ; times > 0; times-- {
-		list := mutable(c.Elem(), nil)
+		list := appendFields(nil, field{value: c.Elem()})
 		if len(list) == 0 {
 			break
 		}
-		v := list[e.Draw("spot", uint64(len(list)))]
-		ops := operators[v.Kind()]
-		ops[e.Draw("operator", uint64(len(ops)))](e, seen, v)
+		v := oneOf(e, "spot", list).value
+		oneOf(e, "operator", operators[v.Kind()])(e, seen, v)
 	}
 	e.Brain.signAgain(c)
 	return c.Interface().(message.Message)
@@ -62,64 +61,6 @@ func roundTrip(m message.Message) message.Message {
 	return m
 }
 
-var payloadType = reflect.TypeFor[*message.Payload]()
-
-// clone returns a deep copy of v. It leaves out parsed payloads and unexported fields, which the validator sets.
-func clone(v reflect.Value) reflect.Value {
-	switch {
-	case v.Type() == payloadType:
-		return reflect.Zero(payloadType)
-	case v.Kind() == reflect.Pointer && !v.IsNil():
-		p := reflect.New(v.Type().Elem())
-		p.Elem().Set(clone(v.Elem()))
-		return p
-	case v.Kind() == reflect.Interface && !v.IsNil():
-		return clone(v.Elem()).Convert(v.Type())
-	case v.Kind() == reflect.Slice && !v.IsNil():
-		s := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
-		for i := range v.Len() {
-			s.Index(i).Set(clone(v.Index(i)))
-		}
-		return s
-	case v.Kind() == reflect.Struct:
-		s := reflect.New(v.Type()).Elem()
-		for i := range v.NumField() {
-			if s.Field(i).CanSet() {
-				s.Field(i).Set(clone(v.Field(i)))
-			}
-		}
-		return s
-	}
-	return v
-}
-
-// mutable lists all values within v that can be changed.
-func mutable(v reflect.Value, list []reflect.Value) []reflect.Value {
-	if v.Type() == payloadType {
-		return list
-	}
-	if operators[v.Kind()] != nil && v.CanSet() {
-		list = append(list, v)
-	}
-	switch v.Kind() {
-	case reflect.Pointer, reflect.Interface:
-		if !v.IsNil() {
-			return mutable(v.Elem(), list)
-		}
-	case reflect.Slice:
-		if v.Type().Elem().Kind() != reflect.Uint8 {
-			for i := range v.Len() {
-				list = mutable(v.Index(i), list)
-			}
-		}
-	case reflect.Struct:
-		for i := range v.NumField() {
-			list = mutable(v.Field(i), list)
-		}
-	}
-	return list
-}
-
 // signAgain renews the signatures of corrupted replicas within v, innermost first.
 func (b *Brain) signAgain(v reflect.Value) {
 	switch v.Kind() {
@@ -128,7 +69,7 @@ func (b *Brain) signAgain(v reflect.Value) {
 			b.signAgain(v.Elem())
 		}
 	case reflect.Slice:
-		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8; i++ {
+		for i := 0; i < v.Len() && !isBytes(v); i++ {
 			b.signAgain(v.Index(i))
 		}
 	case reflect.Struct:
@@ -154,6 +95,10 @@ func (b *Brain) signAgain(v reflect.Value) {
 		case *message.CheckpointCert:
 			b.signVotesAgain(m.Votes, m.Seq, m.Chain, nil, func(message.Seq, message.Digest) message.Signed {
 				return &message.Checkpoint{CheckpointBody: m.CheckpointBody}
+			})
+		case *message.SnapshotCert:
+			b.signVotesAgain(m.Votes, m.Seq, m.Root, nil, func(message.Seq, message.Digest) message.Signed {
+				return &message.Snapshot{Epoch: m.Epoch, Seq: m.Seq, Root: m.Root}
 			})
 		}
 	}
@@ -184,7 +129,8 @@ func (d *dictionary) learn(v reflect.Value) {
 	if *d == nil {
 		*d = make(dictionary)
 	}
-	for _, s := range mutable(v, nil) {
+	for _, x := range appendFields(nil, field{value: v}) {
+		s := x.value
 		list := append((*d)[s.Type()], s)
 		if len(list) > 2*dictionaryMax {
 			list = slices.Clone(list[len(list)-dictionaryMax:])
@@ -220,11 +166,13 @@ var operators = map[reflect.Kind][]operator{
 
 var numbers = []operator{
 	zero, other, other,
-	func(_ *Env, _ *dictionary, v reflect.Value) { v.SetUint(masked(v, v.Uint()+1)) },
+	plusOne,
 	func(_ *Env, _ *dictionary, v reflect.Value) { v.SetUint(masked(v, v.Uint()-1)) },
 	func(_ *Env, _ *dictionary, v reflect.Value) { v.SetUint(masked(v, ^uint64(0))) },
 	func(e *Env, _ *dictionary, v reflect.Value) { v.SetUint(masked(v, v.Uint()^1<<e.Draw("bit", 64))) },
 }
+
+func plusOne(_ *Env, _ *dictionary, v reflect.Value) { v.SetUint(masked(v, v.Uint()+1)) }
 
 // masked truncates n to the size of v.
 func masked(v reflect.Value, n uint64) uint64 { return n & (^uint64(0) >> (64 - v.Type().Bits())) }

@@ -37,14 +37,6 @@ func newFalsePostponed(e *Env) Sender {
 	})
 }
 
-func newFalseBehind(e *Env) Sender {
-	return insteadOf(e, func(to message.ReplicaID, s *message.Status) {
-		claim := *s
-		claim.Behind = true
-		e.Send(to, &claim)
-	})
-}
-
 // A term of newFillWindow begins with bulkBlocks blocks of up to bulkBundles bundles each.
 const (
 	bulkBlocks  = 32

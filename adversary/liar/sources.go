@@ -48,28 +48,6 @@ func newHoard(e *Env) Sender {
 	}
 }
 
-// newBadChunks changes a bit or the length of some chunks. It breaks replicas that verify a snapshot only when they
-// have all of it (A39).
-func newBadChunks(e *Env) Sender {
-	return insteadOf(e, func(to message.ReplicaID, s *message.State) {
-		if s.Part == 0 || len(s.Data) == 0 {
-			e.Send(to, s)
-			return
-		}
-		c := *s
-		c.Data = append([]byte(nil), s.Data...)
-		switch e.Draw("change", 4) {
-		case 0:
-			c.Data = c.Data[:e.Draw("length", uint64(len(c.Data)))]
-		case 1:
-			c.Data = append(c.Data, 0)
-		case 2:
-			c.Data[e.Draw("byte", uint64(len(c.Data)))] ^= 1 << e.Draw("bit", 8)
-		}
-		e.Send(to, &c)
-	})
-}
-
 // newMadeUpState serves the manifest and the chunk of a fabricated snapshot. It breaks replicas that check chunks
 // against the manifest but not the manifest against the certificate (A39).
 func newMadeUpState(e *Env) Sender {
@@ -95,16 +73,6 @@ func madeUpManifest(b, data []byte) []byte {
 	}
 	m.Size, m.Chunks = uint64(len(data)), []message.Digest{sha256.Sum256(data)}
 	return m.Append(nil)
-}
-
-// newVanish claims not to have the parts that it is asked for. It breaks replicas that stay with one source (A39).
-func newVanish(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		if s, ok := m.(*message.State); ok && e.Draw("gone", 4) > 0 {
-			m = &message.State{Seq: s.Seq, Root: s.Root, Part: s.Part}
-		}
-		e.Send(to, m)
-	}
 }
 
 // newOneARound claims to have all blocks, and answers each pull late and with one block. It breaks replicas that avoid
@@ -166,17 +134,4 @@ func newFetchAll(e *Env) Sender {
 		return false
 	})
 	return e.Send
-}
-
-// newFalseRoots vouches for a snapshot that nobody has, to all replicas or to half of them, sometimes before others
-// vouch. It breaks replicas that certify a snapshot with one vote (A03).
-func newFalseRoots(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		if v, ok := m.(*message.Snapshot); ok && (e.upper(to) || e.Draw("all", 2) == 0) {
-			c := *v
-			c.Root = c.Root.Extend(c.Root)
-			m = e.signed(&c)
-		}
-		e.Send(to, m)
-	}
 }

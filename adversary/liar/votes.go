@@ -178,29 +178,6 @@ func newYesMan(e *Env) Sender {
 	return e.Send
 }
 
-// newOtherEpoch signs its core's votes for the next epoch. It breaks replicas that count votes without comparing
-// epochs, and then hold invalid certificates (A22).
-func newOtherEpoch(e *Env) Sender {
-	return func(to message.ReplicaID, m message.Message) {
-		switch m := m.(type) {
-		case *message.Prepare:
-			c := *m
-			c.Epoch++
-			e.Send(to, e.signed(&c))
-		case *message.Commit:
-			c := *m
-			c.Epoch++
-			e.Send(to, e.signed(&c))
-		case *message.Checkpoint:
-			c := *m
-			c.Epoch++
-			e.Send(to, e.signed(&c))
-		default:
-			e.Send(to, m)
-		}
-	}
-}
-
 // newOtherCluster signs as a member of another cluster with the same keys. It breaks signatures that do not cover the
 // cluster: votes of a test system would count in production (A22).
 func newOtherCluster(e *Env) Sender {

@@ -96,7 +96,7 @@ func (g *gen) sourceBehaviour() string {
 func (g *gen) nameIn(list []liar.Behaviour) string { return oneOf(g.src, "behaviour", list...).Name }
 
 // corrupt makes a replica Byzantine.
-func (g *gen) corrupt(r int) { pursue(g.withBadChunks(g.behaviour()))(g, r) }
+func (g *gen) corrupt(r int) { pursue(g.withForger(g.withBadChunks(g.behaviour())))(g, r) }
 
 // withBadChunks has most behaviours also corrupt chunks if snapshots have several, because each source is then asked
 // for some.
@@ -105,4 +105,15 @@ func (g *gen) withBadChunks(behaviour string) string {
 		return behaviour
 	}
 	return "compose(" + behaviour + ",bad-chunks)"
+}
+
+// forgerPercent is the share of Byzantine replicas without a goal that also forge messages of every kind.
+const forgerPercent = 20
+
+// withForger adds the general forger to some behaviours. It comes last, so that it also forges what the others have made.
+func (g *gen) withForger(behaviour string) string {
+	if len(g.o.Behaviours) > 0 || !chance(g.src, "forger", forgerPercent) {
+		return behaviour
+	}
+	return "compose(" + behaviour + ",forge)"
 }

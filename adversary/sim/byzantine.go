@@ -17,6 +17,7 @@ type liarCore struct {
 	lie  liar.Sender
 
 	forgeries
+	genuine message.Message // the last message of its core to a replica
 }
 
 // brain coordinates all Byzantine replicas of a run, which collude within the limits of the fault model.
@@ -118,7 +119,7 @@ func (h *host) forge(to message.ReplicaID, m message.Message) {
 			}
 		}})
 	} else if int(to) < w.sc.Replicas {
-		h.putOnLinks(to, &packet{from: h.id, msg: m})
+		h.putOnLinks(to, &packet{from: h.id, msg: m, forged: m != h.liar.genuine})
 	} else if i := int(to) - w.sc.Replicas; i < len(w.clients) {
 		switch m := m.(type) {
 		case *message.Reply:

@@ -29,7 +29,10 @@ func (w *World) recheck(m message.Message) error {
 		return err
 	}
 	w.scratch = b
-	_, err = w.oracle.epochs[epochOf(m)].checker.Check(b)
+	c, err := w.oracle.checkerOf(epochOf(m))
+	if err == nil {
+		_, err = c.Check(b)
+	}
 	return err
 }
 
@@ -39,6 +42,9 @@ func (w *World) recheckEvidence(e *message.Evidence) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.oracle.epochs[e.Epoch()].checker.Evidence(b)
+	c, err := w.oracle.checkerOf(e.Epoch())
+	if err == nil {
+		_, err = c.Evidence(b)
+	}
 	return err
 }

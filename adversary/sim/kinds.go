@@ -203,7 +203,7 @@ var replicaFaults = []replicaFault{
 	{Fault{string(Full), "disks", "a disk is full"}, 2, diskFault(Full)},
 	{Fault{"source", "states", "a Byzantine replica sabotages state transfer"}, 160, func(g *gen, r int) {
 		g.cutLogs()
-		g.s.Byzantine = append(g.s.Byzantine, Liar{Replica: r, Behaviour: g.withBadChunks(g.sourceBehaviour())})
+		g.s.Byzantine = append(g.s.Byzantine, Liar{Replica: r, Behaviour: g.withForger(g.withBadChunks(g.sourceBehaviour()))})
 	}},
 	{Fault{string(NoStates), "states", "all snapshots of a replica are missing at startup"}, 8, func(g *gen, r int) { g.loseStates(r, NoStates) }},
 	{Fault{string(GoneStates), "states", "all snapshots of a running replica are deleted"}, 8, func(g *gen, r int) {
