@@ -210,6 +210,11 @@ func (c *Checker) validRequest(b []byte) bool {
 	default:
 		return false
 	}
+	return c.validRequestSignature(client, unsigned, sig, byDigest)
+}
+
+// validRequestSignature reports whether a request has its client's signature, or none if the genesis says so.
+func (c *Checker) validRequestSignature(client, unsigned, sig []byte, byDigest bool) bool {
 	if !c.genesis.Signed {
 		return len(sig) == 0
 	}

@@ -104,7 +104,8 @@ func (e *Env) renew(m message.Message, changed ...field) {
 // renewHolder lets a header name a changed payload. It signs a changed operation with the corrupted key, because any
 // client may submit a change of members, whose own signatures are within the operation.
 func (e *Env) renewHolder(x field) {
-	switch value := x.value.Addr().Interface(); holder := x.holder.Addr().Interface().(type) {
+	value := x.value.Addr().Interface()
+	switch holder := x.holder.Addr().Interface().(type) {
 	case *message.Body:
 		if value == &holder.Raw {
 			holder.Header.SetPayload(holder.Raw)
