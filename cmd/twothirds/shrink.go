@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,14 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
+
+// foundBy returns the command that repeats the run which shrink was given. A seed needs its flags for that.
+func foundBy(arg string, o sim.Options) string {
+	if seed, err := strconv.ParseUint(arg, 10, 63); err == nil {
+		return replayLine(seed, o)
+	}
+	return "twothirds replay " + arg
+}
 
 func shrinkCommand() *cobra.Command {
 	var (
@@ -34,7 +43,7 @@ scenario found so far. Use 'twothirds explain' to print the timeline of the resu
 			if err != nil {
 				return err
 			}
-			s.Found = "twothirds replay " + args[0]
+			s.Found = foundBy(args[0], o)
 			line := cli.NewProgress()
 			s.Progress = func(phase string, r *shrink.Report) {
 				line.Show("%s: %d events left after %d runs", phase, r.Events, r.Plays)

@@ -93,6 +93,13 @@ func TestReplayLineRepeatsANamedBehaviour(t *testing.T) {
 	require.Equal(t, string(want.TOML()), out)
 }
 
+func TestShrinkRecordsTheSelection(t *testing.T) {
+	o := sim.Options{Decisions: 20, With: []string{"silent"}}
+
+	require.Equal(t, "twothirds replay 7 --replicas 0 --decisions 20 --with silent", foundBy("7", o))
+	require.Equal(t, "twothirds replay run.toml", foundBy("run.toml", o))
+}
+
 func TestCommandsTakeABehaviour(t *testing.T) {
 	longtest.Slow(t)
 	for _, command := range []string{"simulate --seeds=7", "replay 7 --quiet", "explain 7"} {
