@@ -207,7 +207,7 @@ func (h *host) startAgain(c Crash, why string) {
 func (h *host) restart(down clock.Duration, fresh bool, how string) {
 	h.endProcess()
 	h.w.hashEvent(2, uint64(h.at))
-	h.w.emit(Event{Kind: EventCrash, Replica: h.at, Note: how})
+	h.w.emit(Event{Kind: EventCrash, Replica: h.at, Until: down, Note: how})
 	h.w.after(down, func() { h.boot(fresh) })
 }
 

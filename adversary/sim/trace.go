@@ -16,7 +16,7 @@ const (
 	EventDeliver                        // the copy ID of Msg from Peer arrives at Replica
 	EventLost                           // the copy ID of Msg from Replica to Peer never arrives; Note says why
 	EventBoot                           // Replica starts
-	EventCrash                          // Replica's process ends, to start again; Note says how, and begins with "crashes", "stops" or "halts"
+	EventCrash                          // Replica's process ends, to start again at At + Until; Note says how, and begins with "crashes", "stops" or "halts"
 	EventPause                          // Replica is paused until At + Until
 	EventEnter                          // Replica enters View of Epoch, with base Point
 	EventLeave                          // Replica starts a view change to View

@@ -1,7 +1,9 @@
 package story
 
 import (
+	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -26,34 +28,55 @@ type voteKey struct {
 	seq  message.Seq // 0 for votes, because they are cumulative
 }
 
-// markLies marks messages that contradict earlier ones of their sender, or are obviously false.
+// markLies marks the messages that contradict earlier ones of their sender, are obviously false, or that the simulator
+// reports as the work of a Byzantine behaviour.
 func (s *Story) markLies() {
-	said := make(map[int]*sentHistory)
+	type speaker struct {
+		replica int
+		epoch   message.Epoch // views begin anew in each
+	}
+	said := make(map[speaker]*sentHistory)
 	for i := range s.Events {
 		e := &s.Events[i]
-		if e.Kind != sim.EventSend || e.Replica >= s.processes() || !s.participants[e.Replica].faulty {
+		if e.Kind != sim.EventSend || !s.participants[e.Replica].untrusted {
 			continue
 		}
-		id := s.identity(e.Replica)
-		w := said[id]
+		who := speaker{s.identity(e.Replica), epochOf(e.Msg)}
+		w := said[who]
 		if w == nil {
 			w = &sentHistory{
 				s: s, votes: make(map[voteKey][]message.Point), bases: make(map[message.View]message.Seq),
 				blocks: make(map[voteKey][]message.Point), changes: make(map[message.View]message.ViewChange),
 				views: make(map[message.View]message.Digest), states: make(map[message.Seq]message.Digest),
 			}
-			said[id] = w
+			said[who] = w
 		}
-		s.copies[e.ID].lie = w.check(e.Msg)
+		c := s.copies[e.ID]
+		lie := cmp.Or(w.check(e.Msg), e.Note)
+		c.lie = strings.Join(applying([]phrase{
+			{lie != "", lie},
+			{c.sender != "", "sent by its behaviour while the process is " + c.sender},
+		}), "; ")
 	}
 }
 
-// identity returns the replica whose key a process has.
-func (s *Story) identity(process int) int {
-	if process >= s.Scenario.Replicas {
-		return s.Scenario.Twins[process-s.Scenario.Replicas]
+// epochOf returns the epoch of a message that check compares with others of its view, and otherwise 0.
+func epochOf(m message.Message) message.Epoch {
+	switch m := m.(type) {
+	case *message.PrePrepare:
+		return m.Header.Epoch
+	case *message.Body:
+		return m.Header.Epoch
+	case *message.Prepare:
+		return m.Epoch
+	case *message.Commit:
+		return m.Epoch
+	case *message.ViewChange:
+		return m.Epoch
+	case *message.NewView:
+		return m.Epoch
 	}
-	return process
+	return 0
 }
 
 // check records a message and returns what is false about it, or "".
@@ -136,7 +159,7 @@ func (w *sentHistory) block(parent message.Digest, h *message.Header) string {
 func (w *sentHistory) vote(k message.Kind, v message.View, p message.Point) string {
 	n := &w.s.names
 	at := voteKey{kind: k, view: v}
-	if !n.known(p) {
+	if !n.known(p) && w.s.Missing == 0 {
 		return "votes for a block that was never proposed"
 	}
 	for _, old := range w.votes[at] {

@@ -9,6 +9,11 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
+// messageText describes the kind and the content of a message.
+func (s *Story) messageText(m message.Message) string {
+	return strings.TrimSpace(m.Kind().String() + " " + s.describeMessage(m))
+}
+
 // describeMessage describes the content of a message, without its kind.
 func (s *Story) describeMessage(m message.Message) string {
 	n := &s.names

@@ -99,21 +99,13 @@ type plotter struct {
 	lane   int   // width of a lane
 	y      []int // by event: its y coordinate, if it is drawn
 	shown  []bool
-	steps  map[uint64]int
 	forked bool
 }
 
 // draw computes the layout of the diagram.
 func (s *Story) draw() *drawing {
-	p := &plotter{s: s, d: &drawing{}, steps: make(map[uint64]int), forked: len(s.forked()) > 0}
+	p := &plotter{s: s, d: &drawing{}, forked: len(s.forked()) > 0}
 	p.lane = min(max(lanesWidth/max(len(s.participants), 1), laneMin), laneMax)
-	for i := range s.steps {
-		for j := range s.steps[i].actions {
-			for _, id := range s.steps[i].actions[j].ids {
-				p.steps[id] = s.steps[i].number
-			}
-		}
-	}
 	p.choose()
 	p.lanes()
 	p.rows()
@@ -166,7 +158,7 @@ func (p *plotter) show(i int) {
 		}
 	case sim.EventDeliver, sim.EventLost, sim.EventExecute:
 	default:
-		p.shown[i] = !s.first[i]
+		p.shown[i] = !s.initial(e)
 	}
 }
 
@@ -189,7 +181,7 @@ func (p *plotter) lanes() {
 		class := "correct"
 		if e.client {
 			class = "client"
-		} else if e.faulty {
+		} else if e.faulty() {
 			class = "liar"
 		}
 		p.d.Lanes = append(p.d.Lanes, lane{X: p.x(i), Label: e.label, Short: e.short, Class: class, Title: s.role(i)})

@@ -98,5 +98,5 @@ func TestOnlyFaultyClocksAreListed(t *testing.T) {
 	require.NotContains(t, text, "clock of replica 0")
 	require.Contains(t, text, "the clock of replica 1 runs 500 ppm slow\n")
 	require.Contains(t, text, "the clock of replica 2 has a resolution of 1 ms, fires timers up to 2 ms late\n")
-	require.Contains(t, text, "the clock of replica 3 moves its wall time back by 1 s at 1 ms\n")
+	require.Contains(t, text, "the clock of replica 3 moves its wall time back by 1 s at 1 ms (step ")
 }

@@ -24,24 +24,26 @@ var page = template.Must(template.New("page").Funcs(template.FuncMap{
 
 // content is the data for the page's template.
 type content struct {
-	CSS       template.CSS
-	JS        template.JS
-	Title     string
-	About     string
-	Headline  string
-	Short     string
-	Must      string
-	Broken    bool
-	Roles     []roleOf
-	Setting   []string
-	Verdict   []string
-	Notes     []string
-	Drawing   *drawing
-	Steps     []htmlStep
-	States    []stateRow
-	Processes int
-	Scenario  string
-	Hash      string
+	CSS         template.CSS
+	JS          template.JS
+	Title       string
+	About       string
+	Headline    string
+	Short       string
+	Must        string
+	Broken      bool
+	Roles       []roleOf
+	Setting     []string
+	Faults      []fault
+	Verdict     []string
+	Notes       []string
+	Drawing     *drawing
+	Steps       []htmlStep
+	States      []stateRow
+	StatesTitle string
+	Processes   int
+	Scenario    string
+	Hash        string
 }
 
 // HTML writes the timeline as a self-contained page with a message diagram, the steps, the final states and a summary.
@@ -51,7 +53,7 @@ func (s *Story) HTML(w io.Writer) error {
 	c := content{
 		CSS: pageCSS, JS: pageJS, Title: s.title(), About: s.Scenario.About, Headline: s.headline(),
 		Roles: s.roles(), Setting: s.setting(), Verdict: s.summary(), Drawing: s.draw(), Steps: s.htmlSteps(),
-		States: s.states(), Processes: len(s.finalStates),
+		Faults: s.faults, States: s.states(), StatesTitle: s.statesTitle(), Processes: len(s.finalStates),
 		Scenario: string(s.Result.Scenario.TOML()), Hash: fmt.Sprintf("%016x", s.Result.Hash),
 	}
 	if f := s.Result.Failure; f != nil {
@@ -141,7 +143,7 @@ func (s *Story) htmlStep(x *step) htmlStep {
 	h := htmlStep{Number: x.number, At: formatDuration(x.at), After: x.after}
 	if x.who >= 0 {
 		h.Who = s.participants[x.who].label
-		if s.participants[x.who].faulty {
+		if s.participants[x.who].faulty() {
 			h.Class = "liar"
 		}
 	}

@@ -64,5 +64,13 @@
   zoomTo(fit);
 
   var jump = document.getElementById("jump");
-  if (jump) { jump.addEventListener("click", function () { center(document.getElementById("violation")); }); }
+  function toViolation() {
+    center(document.getElementById("violation"));
+    var list = document.querySelector(".steps ol");
+    list.scrollTop = list.scrollHeight; // the violation is the last step
+  }
+  if (jump) {
+    jump.addEventListener("click", toViolation);
+    toViolation();
+  }
 })();

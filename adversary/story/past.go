@@ -12,8 +12,11 @@ import (
 // named matches a replica in the text of a violation.
 var named = regexp.MustCompile(`\breplicas? (\d+)`)
 
-// findInvolved determines the replicas involved in the violation: those that its message names and those that decided
-// conflicting blocks. If there are none, all correct replicas count as involved.
+// namedClient matches a client there.
+var namedClient = regexp.MustCompile(`\bclient (\d+)`)
+
+// findInvolved determines the participants involved in the violation: those that its message names and those that
+// decided conflicting blocks. If there are none, all correct replicas count as involved.
 func (s *Story) findInvolved() {
 	if s.Result.Failure == nil || s.violation == len(s.Events) {
 		return
@@ -24,11 +27,16 @@ func (s *Story) findInvolved() {
 			in[i] = true
 		}
 	}
+	if m := namedClient.FindStringSubmatch(firstLine(s.Result.Failure.What)); m != nil && s.Result.Failure.Oracle != liveness {
+		if i, err := strconv.Atoi(m[1]); err == nil && i < s.Scenario.Clients {
+			in[s.processes()+i] = true
+		}
+	}
 	for _, i := range s.forked() {
 		in[i] = true
 	}
-	for i := range s.processes() {
-		if in[i] || len(in) == 0 && !s.participants[i].faulty {
+	for i := range s.participants {
+		if in[i] || len(in) == 0 && i < s.processes() && !s.participants[i].untrusted {
 			s.involved = append(s.involved, i)
 		}
 	}
@@ -43,7 +51,7 @@ func (s *Story) forked() []int {
 	at := make(map[message.Seq]first)
 	for i := range s.Events {
 		e := &s.Events[i]
-		if e.Kind != sim.EventDecide || s.participants[e.Replica].faulty {
+		if e.Kind != sim.EventDecide || s.participants[e.Replica].untrusted {
 			continue
 		}
 		old, ok := at[e.Point.Seq]
@@ -61,6 +69,7 @@ func (s *Story) forked() []int {
 // them, earlier events of the senders, and so on. Without a violation it marks all events.
 func (s *Story) markPast() {
 	s.relevant, s.needed = make([]bool, len(s.Events)), make(map[uint64]bool)
+	s.lostInPast = make(map[uint64]bool)
 	alive := make([]bool, len(s.participants))
 	for i := range alive {
 		alive[i] = s.Result.Failure == nil || slices.Contains(s.involved, i)
@@ -74,6 +83,9 @@ func (s *Story) markPast() {
 		case sim.EventSend, sim.EventLost:
 			if e.Kind == sim.EventSend && s.needed[e.ID] {
 				alive[who] = true
+			}
+			if e.Kind == sim.EventSend && alive[who] && s.copies[e.ID].deliver < 0 && s.copies[e.ID].lost != "" {
+				s.lostInPast[e.ID] = true
 			}
 			s.relevant[i] = s.needed[e.ID] && e.Kind == sim.EventSend || s.timers[i] && alive[who]
 		case sim.EventDeliver:

@@ -15,68 +15,82 @@ func (p *plotter) bands() {
 		p.process(who)
 	}
 	for i := range s.Events {
-		if e := &s.Events[i]; e.Kind == sim.EventPause {
-			y, end := p.during(e.At, e.At+e.Until)
-			p.d.Bands = append(p.d.Bands, band{
-				X: p.x(e.Replica) - bandWidth/2 - 4, Y: y, W: bandWidth + 8, H: end - y,
-				Class: "paused", Title: fmt.Sprintf("%s is paused from %s for %s", s.participants[e.Replica].label, formatDuration(e.At), formatDuration(e.Until)),
-			})
+		e := &s.Events[i]
+		if e.Kind != sim.EventPause {
+			continue
 		}
+		x := s.pauses[e]
+		y, end := p.during(x.from, x.to)
+		if end == 0 {
+			continue // no events in this period
+		}
+		y = max(y, p.y[i]) // other events of that instant may precede the pause
+		p.d.Bands = append(p.d.Bands, band{
+			X: p.x(e.Replica) - bandWidth/2 - 4, Y: y, W: bandWidth + 8, H: end - y,
+			Class: "paused", Title: s.participants[e.Replica].label + " is paused " + period(x.from, x.to),
+		})
 	}
 }
 
-// process draws the bands of one process.
+// process draws the bands of one process, from its first start on.
 func (p *plotter) process(who int) {
 	s := p.s
-	from, class, label, title := marginTop, "v0", "view 0", s.participants[who].label+" in view 0"
+	var b band
 	flush := func(to int) {
-		if to > from {
-			p.d.Bands = append(p.d.Bands, band{
-				X: p.x(who) - bandWidth/2, Y: from, W: bandWidth, H: to - from, Class: class, Label: label, Title: title,
-			})
+		if b.Class != "" && to > b.Y {
+			b.X, b.W, b.H = p.x(who)-bandWidth/2, bandWidth, to-b.Y
+			p.d.Bands = append(p.d.Bands, b)
 		}
-		from = to
 	}
-	view := message.View(0)
+	y, view := marginTop, message.View(0)
 	for i := range s.Events {
 		e := &s.Events[i]
-		if e.Kind == sim.EventViolation || s.participantOf(e) != who {
+		y = max(y, p.y[i])
+		if s.participantOf(e) != who {
 			continue
 		}
-		y := marginTop
-		if p.y[i] > 0 {
-			y = p.y[i]
-		}
-		switch e.Kind {
-		case sim.EventEnter, sim.EventBoot:
-			flush(y)
+		if e.Kind == sim.EventEnter || e.Kind == sim.EventBoot || e.Kind == sim.EventEpoch {
 			view = e.View
-			class, label = fmt.Sprintf("v%d", view%8), fmt.Sprintf("view %d", view)
-			title = fmt.Sprintf("%s in view %d from %s", s.participants[who].label, view, formatDuration(e.At))
-		case sim.EventLeave:
+		}
+		if next := s.bandAfter(e, view); next.Class != "" {
 			flush(y)
-			class, label = fmt.Sprintf("v%d left", view%8), fmt.Sprintf("to %d", e.View)
-			title = fmt.Sprintf("%s has left view %d for view %d", s.participants[who].label, view, e.View)
-		case sim.EventCrash:
-			flush(y)
-			class, label, title = "down", "down", s.participants[who].label+" is down"
+			b = next
+			b.Y = y
 		}
 	}
 	flush(p.d.Height - 20)
+}
+
+// bandAfter returns the band that begins with an event of a process in a view. It has no class if the last one goes on.
+func (s *Story) bandAfter(e *sim.Event, view message.View) band {
+	who := &s.participants[s.participantOf(e)]
+	begins := e.Kind == sim.EventEnter || e.Kind == sim.EventBoot || e.Kind == sim.EventEpoch
+	switch {
+	case ends(e):
+		return band{Class: "down", Label: "down", Title: who.label + " is down"}
+	case begins && who.untrusted:
+		return band{Class: "untracked", Title: who.label + " runs; the simulator does not report its views"}
+	case begins:
+		title := fmt.Sprintf("%s in view %d from %s", who.label, view, formatDuration(e.At))
+		return band{Class: fmt.Sprintf("v%d", view%8), Label: fmt.Sprintf("view %d", view), Title: title}
+	case e.Kind == sim.EventLeave:
+		title := fmt.Sprintf("%s has left view %d for view %d", who.label, view, e.View)
+		return band{Class: fmt.Sprintf("v%d left", view%8), Label: fmt.Sprintf("to %d", e.View), Title: title}
+	}
+	return band{}
 }
 
 // cuts draws the period of each network partition across all lanes.
 func (p *plotter) cuts() {
 	s := p.s
 	for _, c := range s.Scenario.Cuts {
-		y, end := p.during(c.From, c.To)
+		f := s.cut(c)
+		y, end := p.during(f.from, f.to)
 		if end == 0 {
 			continue // no events in this period
 		}
 		p.d.Cuts = append(p.d.Cuts, band{
-			X: marginLeft, Y: y, W: p.d.Width - marginLeft - marginRight, H: end - y, Class: "cut",
-			Label: "partition: " + s.side(&c) + " | " + s.others(c.Others),
-			Title: s.partition(&c),
+			X: marginLeft, Y: y, W: p.d.Width - marginLeft - marginRight, H: end - y, Class: "cut", Label: s.partition(&c), Title: f.Text,
 		})
 	}
 }
@@ -100,11 +114,11 @@ func (p *plotter) arrow(i int, e *sim.Event) arrow {
 	s := p.s
 	c := s.copies[e.ID]
 	a := arrow{
-		X1: p.x(e.Replica), Y1: p.y[i], X2: p.x(e.Peer), Y2: p.y[i], Step: p.steps[e.ID],
+		X1: p.x(e.Replica), Y1: p.y[i], X2: p.x(e.Peer), Y2: p.y[i], Step: c.step,
 		Label: strings.TrimSpace(e.Msg.Kind().String() + " " + s.brief(e.Msg)), Title: p.about(e, c),
 	}
 	class := []string{"k-" + kindClass(e.Msg.Kind()), "m-" + e.Msg.Kind().String()}
-	if s.participants[e.Replica].faulty {
+	if s.participants[e.Replica].untrusted {
 		class = append(class, "byliar")
 	}
 	if c.lie != "" {
@@ -208,6 +222,13 @@ func (p *plotter) marks() {
 func (p *plotter) marked(e *sim.Event) (label, class string) {
 	s := p.s
 	class = e.Kind.String()
+	if ends(e) {
+		label, graceful := endMark(e)
+		if graceful {
+			return label, "stop"
+		}
+		return label, sim.EventCrash.String()
+	}
 	switch e.Kind {
 	case sim.EventDecide:
 		if p.forked && len(s.names.chains[e.Point.Seq]) > 1 {
@@ -222,10 +243,11 @@ func (p *plotter) marked(e *sim.Event) (label, class string) {
 		return "read", sim.EventAck.String()
 	case sim.EventAck:
 		return "ok", class
-	case sim.EventCrash:
-		return "crash", class
 	case sim.EventFault:
-		return "fault", class
+		if e.Note == bitFlipped {
+			return "bit flip", class
+		}
+		return e.Note, class
 	}
 	return "", ""
 }

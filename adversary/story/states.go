@@ -2,6 +2,7 @@ package story
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -10,7 +11,7 @@ import (
 type stateRow struct {
 	Name   string
 	Values []string
-	Differ bool // correct replicas have different values
+	Differ bool // correct members that are running have different values
 }
 
 // properties lists the rows in order.
@@ -36,12 +37,7 @@ var properties = []struct {
 	{"executed", func(_ *names, x *processState) string { return seqName(x.Applied) }},
 	{"stable", func(n *names, x *processState) string { return n.of(x.Stable) }},
 	{"pending", func(_ *names, x *processState) string { return fmt.Sprint(x.Pending) }},
-	{"suspects", func(_ *names, x *processState) string {
-		if x.Suspected {
-			return "yes"
-		}
-		return "no"
-	}},
+	{"suspects", func(_ *names, x *processState) string { return yesOrNo(x.Suspected) }},
 	{"timeout", func(_ *names, x *processState) string { return formatDuration(x.Timeout) }},
 	{waitsFor, func(_ *names, x *processState) string { return x.Waiting }},
 }
@@ -51,24 +47,43 @@ const waitsFor = "waits for" // this row has long values, so only the page shows
 // states compares the processes at the violation, or at the end.
 func (s *Story) states() []stateRow {
 	var out []stateRow
-	for _, p := range properties {
-		row := stateRow{Name: p.name}
-		first := ""
+	if len(s.Scenario.Changes) > 0 && len(s.finalStates) > 0 {
+		row := stateRow{Name: "member"}
 		for i := range s.finalStates {
-			v := "down"
-			if x := &s.finalStates[i]; x.up {
-				v = p.of(&s.names, x)
-			}
-			row.Values = append(row.Values, v)
-			if s.participants[i].faulty {
-				continue
-			}
-			if first == "" {
-				first = v
-			}
-			row.Differ = row.Differ || v != first
+			row.Values = append(row.Values, yesOrNo(s.finalStates[i].member))
 		}
 		out = append(out, row)
 	}
+	for _, p := range properties {
+		row := stateRow{Name: p.name}
+		var compared []string
+		for i := range s.finalStates {
+			x, v := &s.finalStates[i], "down"
+			if x.up {
+				v = p.of(&s.names, x)
+			}
+			row.Values = append(row.Values, v)
+			if x.up && x.member && !s.participants[i].faulty() {
+				compared = append(compared, v)
+			}
+		}
+		row.Differ = len(slices.Compact(compared)) > 1
+		out = append(out, row)
+	}
 	return out
+}
+
+func yesOrNo(yes bool) string {
+	if yes {
+		return "yes"
+	}
+	return "no"
+}
+
+// statesTitle says when the states were recorded.
+func (s *Story) statesTitle() string {
+	if s.Result.Failure != nil || s.Result.Broken != nil {
+		return "State at the violation"
+	}
+	return "State at the end"
 }

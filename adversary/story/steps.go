@@ -1,6 +1,7 @@
 package story
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,9 +41,11 @@ func (s *Story) minor(e *sim.Event) bool {
 	return c.lie == "" && (c.repeat || e.Msg.Kind() == message.KindStatus)
 }
 
-// buildSteps turns the relevant events into steps.
+// buildSteps turns the relevant events into steps. It adds all faults, because one that keeps a message from being sent
+// is not in the causal past of its consequences.
 func (s *Story) buildSteps() {
-	w := stepBuilder{s: s, arrived: make([][]int, len(s.participants)), sender: make(map[uint64]int)}
+	w := stepBuilder{s: s, arrived: make([][]int, len(s.participants))}
+	w.notices, w.shown = s.notices(), make([][]int, len(s.faults))
 	deliveries := 0
 	for i := range s.Events {
 		if s.relevant[i] && s.Events[i].Kind == sim.EventDeliver {
@@ -51,14 +54,94 @@ func (s *Story) buildSteps() {
 	}
 	w.brief = deliveries > briefAbove
 	for i := range s.Events {
-		if e := &s.Events[i]; (e.Kind == sim.EventEpoch || e.Kind == sim.EventEnter) && e.Epoch > w.epoch && !s.participants[e.Replica].faulty {
+		e := &s.Events[i]
+		w.announce(e.At)
+		if (e.Kind == sim.EventEpoch || e.Kind == sim.EventEnter) && e.Epoch > w.epoch && !s.participants[e.Replica].untrusted {
 			w.epoch, w.view = e.Epoch, 0
 		}
-		if s.relevant[i] {
+		if s.relevant[i] || injected(e.Kind) || e.Kind == sim.EventSend && s.lostInPast[e.ID] {
 			w.event(i)
 		}
 	}
+	if s.Result.Failure == nil {
+		w.announce(s.Result.Elapsed)
+	}
 	s.steps = w.steps
+	for i := range s.faults {
+		s.faults[i].conclude(w.shown[i])
+	}
+}
+
+// injected reports whether events of a kind are faults, or their consequences for a process.
+func injected(k sim.EventKind) bool {
+	return k == sim.EventBoot || k == sim.EventCrash || k == sim.EventPause || k == sim.EventFault
+}
+
+// notice is a step for something that causes no event.
+type notice struct {
+	at    clock.Duration
+	text  string
+	fault int // index of the fault that begins, or -1
+}
+
+// notices returns when the timed faults begin and end, and when the network heals, in that order at one instant.
+func (s *Story) notices() (list []notice) {
+	for i := range s.faults {
+		f := &s.faults[i]
+		if f.timed {
+			list = append(list, notice{f.from, fmt.Sprintf("fault %d begins: %s", i+1, f.Text), i})
+		}
+		if f.timed && f.to > 0 {
+			list = append(list, notice{f.to, fmt.Sprintf("fault %d ends", i+1), -1})
+		}
+	}
+	if s.Scenario.Heal > 0 {
+		list = append(list, notice{s.Scenario.Heal, "the network heals", -1})
+	}
+	slices.SortStableFunc(list, func(a, b notice) int { return cmp.Compare(a.at, b.at) })
+	return list
+}
+
+// announce adds the notices that are due.
+func (w *stepBuilder) announce(now clock.Duration) {
+	for len(w.notices) > 0 && w.notices[0].at <= now {
+		n := w.notices[0]
+		w.notices = w.notices[1:]
+		x := w.step(n.at, -1)
+		x.actions, x.key = append(x.actions, action{text: n.text}), true
+		if n.fault >= 0 {
+			w.shown[n.fault] = append(w.shown[n.fault], x.number)
+		}
+	}
+}
+
+// noEffect is the outcome of a fault that the run has not reached.
+const noEffect = "did not take effect"
+
+// conclude sets the outcome of a fault, given the steps that show it.
+func (f *fault) conclude(steps []int) {
+	switch {
+	case len(steps) > 0:
+		f.Outcome = stepList(slices.Compact(steps))
+	case f.timed || f.shows != nil:
+		f.Outcome = noEffect
+	}
+}
+
+// stepList names the first few of some steps.
+func stepList(steps []int) string {
+	const most = 8
+	var list []string
+	for _, n := range steps[:min(len(steps), most)] {
+		list = append(list, fmt.Sprint(n))
+	}
+	switch {
+	case len(steps) == 1:
+		return "step " + list[0]
+	case len(steps) > most:
+		return fmt.Sprintf("steps %s and %d more", strings.Join(list, ", "), len(steps)-most)
+	}
+	return "steps " + strings.Join(list, ", ")
 }
 
 // stepBuilder groups events into steps.
@@ -68,8 +151,9 @@ type stepBuilder struct {
 	epoch   message.Epoch
 	view    message.View
 	steps   []step
-	arrived [][]int        // by participant: steps whose messages have arrived since its last step
-	sender  map[uint64]int // by copy of a message: the step that sent it
+	arrived [][]int  // by participant: steps whose messages have arrived since its last step
+	notices []notice // those that are not due yet
+	shown   [][]int  // by fault: the steps that show it
 }
 
 func (w *stepBuilder) event(i int) {
@@ -78,7 +162,7 @@ func (w *stepBuilder) event(i int) {
 	who := s.participantOf(e)
 	switch e.Kind {
 	case sim.EventDeliver:
-		if n, ok := w.sender[e.ID]; ok && !slices.Contains(w.arrived[who], n) {
+		if n := s.copies[e.ID].step; n > 0 && !slices.Contains(w.arrived[who], n) {
 			w.arrived[who] = append(w.arrived[who], n)
 		}
 		return
@@ -89,25 +173,28 @@ func (w *stepBuilder) event(i int) {
 			x.actions = slices.Insert(x.actions, 0, fires)
 			x.key = true
 		}
-		if s.needed[e.ID] && (!w.brief || !s.minor(e)) {
+		if (s.needed[e.ID] || s.lostInPast[e.ID]) && (!w.brief || !s.minor(e)) {
 			x := w.send(e, who)
 			x.key = x.key || s.key[i]
 		}
 		return
 	case sim.EventViolation:
-		if i == s.violation {
-			w.violation(e)
-		}
+		w.violation(e)
 		return
 	case sim.EventEnter:
-		if !s.participants[who].faulty && e.Epoch == w.epoch {
+		if !s.participants[who].untrusted && e.Epoch == w.epoch {
 			w.view = max(w.view, e.View)
 		}
 	}
-	if text := s.describeEvent(e); text != "" && !s.first[i] {
+	if text := s.describeEvent(e); text != "" && !s.initial(e) {
 		x := w.step(e.At, who)
 		x.actions = append(x.actions, action{text: text})
 		x.epoch, x.view, x.key = w.epoch, w.view, x.key || s.key[i]
+		for k := range s.faults {
+			if shows := s.faults[k].shows; shows != nil && shows(e) {
+				w.shown[k] = append(w.shown[k], x.number)
+			}
+		}
 	}
 }
 
@@ -129,8 +216,8 @@ func (w *stepBuilder) step(at clock.Duration, who int) *step {
 func (w *stepBuilder) send(e *sim.Event, who int) *step {
 	s := w.s
 	x := w.step(e.At, who)
-	w.sender[e.ID] = x.number
-	text := fmt.Sprintf("%v %s", e.Msg.Kind(), s.describeMessage(e.Msg))
+	s.copies[e.ID].step = x.number
+	text := s.messageText(e.Msg)
 	c := s.copies[e.ID]
 	for i := range x.actions {
 		if a := &x.actions[i]; a.text == text && a.lie == c.lie && len(a.ids) > 0 {
@@ -158,11 +245,14 @@ func (s *Story) describeEvent(e *sim.Event) string {
 	n := &s.names
 	switch e.Kind {
 	case sim.EventBoot:
+		if s.first[e] {
+			return "starts"
+		}
 		return "restarts"
 	case sim.EventCrash:
-		return "crashes"
+		return e.Note
 	case sim.EventPause:
-		return "is paused for " + formatDuration(e.Until)
+		return s.describePause(e)
 	case sim.EventEnter:
 		return fmt.Sprintf("enters view %d with base %s", e.View, n.of(e.Point))
 	case sim.EventEpoch:
@@ -184,7 +274,7 @@ func (s *Story) describeEvent(e *sim.Event) string {
 	case sim.EventAck:
 		return fmt.Sprintf("receives its result from block %d", e.Point.Seq)
 	case sim.EventFault:
-		return "suffers a fault: " + e.Note
+		return describeFault(e.Note)
 	}
 	return ""
 }

@@ -27,9 +27,12 @@ type Story struct {
 	involved     []int                   // sorted processes that the violation concerns
 	relevant     []bool                  // by event: whether it is in the causal past of the violation
 	needed       map[uint64]bool         // by Event.ID: whether the message is in that past
-	first        map[int]bool            // events of a process's first start
-	timers       map[int]bool            // first SUSPECT of a replica in a view, which shows that its progress timer expired
-	key          []bool                  // by event: whether it is never folded
+	lostInPast   map[uint64]bool         // by Event.ID: whether the message was lost, and a step in that past has sent it
+	first        map[*sim.Event]bool     // events of a process's first start
+	pauses       map[*sim.Event]*span    // by sim.EventPause
+	faults       []fault
+	timers       map[int]bool // first SUSPECT of a replica in a view, which shows that its progress timer expired
+	key          []bool       // by event: whether it is never folded
 	steps        []step
 	finalStates  []processState
 }
@@ -37,14 +40,17 @@ type Story struct {
 // messageCopy is one copy of a message, sent to one recipient.
 type messageCopy struct {
 	send, deliver int // indices in Events, or -1 if unknown or not delivered
+	step          int // number of the step that sends it, or 0 if the timeline omits it
 	lost          string
 	lie           string // why the message is Byzantine, or ""
+	sender        string // "down" or "paused" if its sender was, which does not stop a Byzantine behaviour
 	repeat        bool   // the same message was sent to the same recipient before
 }
 
 // processState is the state of a process at the violation or at the end.
 type processState struct {
-	up bool
+	up     bool
+	member bool // of the newest epoch
 	core.Status
 }
 
@@ -68,7 +74,8 @@ func Of(play func(...sim.Option) *sim.Result) *Story {
 	if s.Result.Failure != nil && r.world != nil {
 		s.moveViolationLast(r.broken)
 	}
-	s.listParticipants(r.world)
+	s.listParticipants()
+	s.faults = s.listFaults()
 	s.names = newNames(s.Events)
 	s.matchCopies()
 	s.markLies()
@@ -140,40 +147,53 @@ func (r *recorder) AtEnd(w *sim.World) error {
 
 func (r *recorder) recordStates(w *sim.World) {
 	r.finalStates = nil
+	sc := w.Scenario()
 	for i := range w.Processes() {
-		r.finalStates = append(r.finalStates, processState{w.Up(i), w.Status(i)})
+		member := w.Members().Index(message.ReplicaID(replicaOf(&sc, i))) >= 0
+		r.finalStates = append(r.finalStates, processState{w.Up(i), member, w.Status(i)})
 	}
 }
 
 // participant is a replica process or a client.
 type participant struct {
-	label  string // such as "replica 3"
-	short  string // such as "3"
-	liar   string // its Byzantine behaviour, or ""
-	faulty bool
-	client bool
+	label     string // such as "replica 3"
+	short     string // such as "3"; a client keeps its label
+	client    bool
+	flaws     []string // why it is not correct
+	byzantine bool     // it has a Byzantine behaviour
+
+	// untrusted means that it may contradict itself. The simulator neither checks nor reports its views and decisions.
+	untrusted bool
 }
 
-func (s *Story) listParticipants(w *sim.World) {
+func (p *participant) faulty() bool { return len(p.flaws) > 0 }
+
+func (s *Story) listParticipants() {
 	sc := &s.Scenario
-	n := sc.Replicas + len(sc.Twins)
-	for i := range n {
-		e := participant{label: fmt.Sprint("replica ", i), short: fmt.Sprint(i)}
+	untrusted := sc.Faulty()
+	for i := range s.processes() {
+		e := participant{short: fmt.Sprint(s.identity(i)), flaws: s.flaws(i), untrusted: slices.Contains(untrusted, s.identity(i))}
 		if i >= sc.Replicas {
-			e.short = fmt.Sprintf("%d'", sc.Twins[i-sc.Replicas])
-			e.label = "replica " + e.short
+			e.short += "'"
 		}
-		for _, l := range sc.Byzantine {
-			if l.Replica == i {
-				e.liar = l.Behaviour
-			}
-		}
-		e.faulty = w == nil || !w.Correct(i)
+		e.label = "replica " + e.short
+		e.byzantine = slices.ContainsFunc(sc.Byzantine, func(l sim.Liar) bool { return l.Replica == i })
 		s.participants = append(s.participants, e)
 	}
 	for i := range sc.Clients {
-		s.participants = append(s.participants, participant{label: fmt.Sprint("client ", i), short: fmt.Sprint("c", i), client: true})
+		label := fmt.Sprint("client ", i)
+		s.participants = append(s.participants, participant{label: label, short: label, client: true})
 	}
+}
+
+// identity returns the replica whose key a process has.
+func (s *Story) identity(process int) int { return replicaOf(&s.Scenario, process) }
+
+func replicaOf(sc *sim.Scenario, process int) int {
+	if process >= sc.Replicas {
+		return sc.Twins[process-sc.Replicas]
+	}
+	return process
 }
 
 // processes returns the number of replica processes.
@@ -193,36 +213,36 @@ func (s *Story) participantOf(e *sim.Event) int {
 // matchCopies pairs the send event of each message copy with its delivery.
 func (s *Story) matchCopies() {
 	s.copies = make(map[uint64]*messageCopy)
-	s.timers, s.first = make(map[int]bool), make(map[int]bool)
+	s.timers, s.first, s.pauses = make(map[int]bool), make(map[*sim.Event]bool), make(map[*sim.Event]*span)
 	said := make(map[string]bool)
-	up, started := make(map[int]bool), make(map[int]bool)
+	processes := make([]process, s.processes())
 	for i := range s.Events {
 		e := &s.Events[i]
+		state := ""
+		if who := s.participantOf(e); who >= 0 && who < len(processes) {
+			s.follow(&processes[who], e)
+			state = processes[who].state(e.At)
+		}
 		switch e.Kind {
 		case sim.EventSend:
-			if m, ok := e.Msg.(*message.Suspect); ok && !s.participants[e.Replica].faulty {
-				key := fmt.Sprint(e.Replica, " suspects ", m.View)
+			if m, ok := e.Msg.(*message.Suspect); ok && !s.participants[e.Replica].untrusted {
+				key := fmt.Sprint(e.Replica, " suspects ", m.Epoch, m.View)
 				s.timers[i] = !said[key]
 				said[key] = true
 			}
 			key := fmt.Sprint(e.Replica, " ", e.Peer, " ", messageKey(e.Msg))
-			s.copies[e.ID] = &messageCopy{send: i, deliver: -1, repeat: said[key]}
+			s.copies[e.ID] = &messageCopy{send: i, deliver: -1, repeat: said[key], sender: state}
 			said[key] = true
 		case sim.EventDeliver:
 			c := s.copyOf(e.ID)
 			switch {
-			case !up[e.Replica] && !s.participants[e.Replica].client:
+			case state == "down":
 				c.lost = "the recipient is down"
 			case c.deliver < 0:
 				c.deliver = i
 			}
 		case sim.EventLost:
 			s.copyOf(e.ID).lost = e.Note
-		case sim.EventBoot:
-			s.first[i] = !started[e.Replica]
-			up[e.Replica], started[e.Replica] = true, true
-		case sim.EventCrash:
-			up[e.Replica] = false
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/story"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // never is an invariant that breaks at the first event of a kind at a replica, so that there are violations without a
@@ -67,12 +68,13 @@ func TestText(t *testing.T) {
 	words := strings.Join(strings.Fields(text), " ")
 	for _, want := range []string{
 		"two chains a primary with", `Invariant "never" violated at `, "went too far, evidence 1 (two PREPAREs of one view on two chains)",
-		"replica 0 Byzantine, equivocate: " + equivocate.About, "replicas 1, 2, 3 correct",
-		"4 replicas, of which 1 may be faulty; a quorum is 3", "15 ms to 19 ms: partition between 3 and the others",
+		"replica 0 faulty: it is Byzantine", "- equivocate: " + strings.Split(equivocate.About, ";")[0], "replicas 1, 2, 3 correct",
+		"4 replicas, of which 1 may be faulty; a quorum is 3", "partition between replica 3 and all others, from 15 ms to 19 ms",
 		"View 0, primary replica 0", "sends REQUESTS to open a session -> ", "1b", "(Byzantine: already proposed 1a for this view and sequence number)",
 		"(Byzantine: already voted for 1a in this view)", "has evidence against replica 0: two PREPAREs of one view on two chains",
 		"VIOLATION of never", "AT THE VIOLATION", "replica 0 !", "The violation occurred at replica 2 (correct).",
-		"Replica 0 is Byzantine (equivocate). It sent Byzantine messages in step", "Replicas with evidence against it: ",
+		"Replica 0 is faulty: it is Byzantine. It sent Byzantine messages in step", "Replicas with evidence against it: ",
+		"is the first that violates an invariant. The last message before it: replica 2 receives NEW-VIEW",
 	} {
 		require.Contains(t, words, want)
 	}
@@ -105,7 +107,7 @@ func TestTextLeavesOut(t *testing.T) {
 
 func TestTwinsAndLiveness(t *testing.T) {
 	_, text := told(t, sim.Scenario{Twins: []int{0}, Decisions: 3, Burst: true})
-	require.Regexp(t, `replica 0' +faulty: twins, two processes with the same key`, text)
+	require.Regexp(t, `replica 0' +faulty: it runs as twins`, text)
 
 	sc := sim.Scenario{Decisions: 2, Limit: clock.Second, Rules: []sim.Rule{{Do: sim.Drop, Kinds: []string{"COMMIT", "BLOCKS"}, Always: true}}}
 	s, text := told(t, sc)
@@ -215,4 +217,52 @@ func TestWatchesAreDescribed(t *testing.T) {
 	for _, want := range []string{"after event 0, waiting", "0000000000000001 of block", "has emitted 1 and removed 0", ": refuses"} {
 		require.Contains(t, text, want)
 	}
+}
+
+// A forgery that contradicts no other message is marked too, with the fields that differ.
+func TestForgeriesAreMarked(t *testing.T) {
+	badSignature := liar.Behaviour{Name: "bad-signature", New: func(e *liar.Env) liar.Sender {
+		return func(to message.ReplicaID, m message.Message) {
+			if c, ok := m.(*message.Commit); ok {
+				forged := *c
+				forged.Sig = make([]byte, len(c.Sig))
+				m = &forged
+			}
+			e.Send(to, m)
+		}
+	}}
+
+	_, text := told(t, sim.Scenario{Decisions: 2, Byzantine: []sim.Liar{{Replica: 3, Behaviour: "bad-signature"}}}, sim.WithBehaviours(badSignature))
+
+	words := strings.Join(strings.Fields(text), " ")
+	require.Contains(t, words, "bad-signature: a behaviour that is not built in")
+	require.Regexp(t, `COMMIT \d \(view 0\) -> [0-2, ]+ \(Byzantine: differs from the correct message in Sig\)`, words)
+	require.NotRegexp(t, `base 0\) -> [0-2, ]+ \(Byzantine`, words)
+}
+
+// A violation that more than f faulty replicas have caused is no failure, but the timeline does not deny it.
+func TestViolationBeyondF(t *testing.T) {
+	sc := sim.Scenario{Beyond: true, Limit: clock.Second, Byzantine: []sim.Liar{{Replica: 0, Behaviour: "silent"}, {Replica: 1, Behaviour: "silent"}}}
+
+	s, text := told(t, sc)
+
+	require.Nil(t, s.Broken())
+	require.NotContains(t, text, "No invariant was violated")
+	require.Contains(t, text, "as more than f faulty replicas may cause")
+	require.Contains(t, text, "VIOLATION of beyond f: I13")
+}
+
+// Text from a scenario file stays text wherever the page describes a fault.
+func TestFaultsAreEscaped(t *testing.T) {
+	const tag = "<script>alert(1)</script>"
+	s := story.New(sim.Scenario{
+		Name: tag, Byzantine: []sim.Liar{{Behaviour: tag}}, Disks: []sim.Disk{{Fault: tag}}, Links: sim.Links{Spread: tag},
+		Rules: []sim.Rule{{Do: tag, Kinds: []string{tag}}},
+	})
+	var b bytes.Buffer
+
+	require.NoError(t, s.HTML(&b))
+
+	require.NotContains(t, b.String(), "<script>alert")
+	require.Contains(t, b.String(), "<li>&lt;script&gt;alert(1)&lt;/script&gt;: a behaviour")
 }

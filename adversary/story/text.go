@@ -10,8 +10,8 @@ import (
 
 const textWidth = 100 // columns
 
-// Text writes the timeline for a terminal: the participants, the setup, the steps, the final states and a summary. If
-// there are more than 200 steps, each stretch of routine steps is replaced by one line. Faults, crashes, view changes,
+// Text writes the timeline for a terminal: the participants, the setup, the faults, the steps, the final states and a
+// summary. If there are more than 200 steps, each stretch of routine steps is replaced by one line. Faults, crashes, view changes,
 // evidence and the steps just before the violation are always printed.
 func (s *Story) Text(w io.Writer) error { return s.text(w, s.fold()) }
 
@@ -49,6 +49,19 @@ func (s *Story) textHead(b *bufio.Writer) {
 	fmt.Fprintln(b, "\nSETUP")
 	for _, line := range s.setting() {
 		wrap(b, "  ", "    ", line)
+	}
+	fmt.Fprintln(b, "\nINJECTED FAULTS")
+	if len(s.faults) == 0 {
+		fmt.Fprintln(b, "  none")
+	}
+	for i := range s.faults {
+		f := &s.faults[i]
+		number := fmt.Sprintf("  fault %d: ", i+1)
+		indent := strings.Repeat(" ", len(number))
+		wrap(b, number, indent, joined(f.Text, []phrase{{f.Outcome != "", " (" + f.Outcome + ")"}}))
+		for _, part := range f.Parts {
+			wrap(b, indent+"- ", indent+"  ", part)
+		}
 	}
 }
 
@@ -160,15 +173,11 @@ func (s *Story) textStates(b *bufio.Writer) {
 	if len(s.finalStates) == 0 {
 		return
 	}
-	title := "STATE AT THE END"
-	if s.Result.Failure != nil {
-		title = "STATE AT THE VIOLATION"
-	}
-	fmt.Fprintf(b, "\n%s (* = correct replicas differ, ! = faulty replica)\n", title)
+	fmt.Fprintf(b, "\n%s (* = running correct members differ, ! = faulty replica)\n", strings.ToUpper(s.statesTitle()))
 	head := stateRow{}
 	for i := range s.finalStates {
 		label := s.participants[i].label
-		if s.participants[i].faulty {
+		if s.participants[i].faulty() {
 			label += " !"
 		}
 		head.Values = append(head.Values, label)

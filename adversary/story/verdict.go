@@ -1,6 +1,7 @@
 package story
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -10,9 +11,15 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 )
 
+// liveness is the ID of the invariant that a stall violates.
+const liveness = "I13"
+
 // headline returns the violation in one line.
 func (s *Story) headline() string {
 	f := s.Result.Failure
+	if b := s.Result.Broken; f == nil && b != nil {
+		return fmt.Sprintf("%s violated at %s, as more than f faulty replicas may cause: %s", b.Oracle, formatDuration(b.At), s.readable(b.What))
+	}
 	if f == nil {
 		return fmt.Sprintf("No invariant was violated: %d blocks were decided in %s, and the highest view was %d",
 			s.Result.Decisions, formatDuration(s.Result.Elapsed), s.Result.Views)
@@ -60,13 +67,14 @@ func (s *Story) summary() []string {
 	if between := s.between(); between != "" {
 		out = append(out, between)
 	}
+	out = append(out, s.wrongStep()...)
 	if f.Oracle == "I2" || f.Oracle == "I9" || f.Oracle == "app" {
 		return append(out, "A Byzantine replica cannot cause this, because correct replicas execute the same blocks. The bug is in the application or in the engine.")
 	}
 	out = append(out, s.culprits()...)
-	if f.Oracle == "I13" {
+	if f.Oracle == liveness {
 		for i, x := range s.finalStates {
-			if x.up && !s.participants[i].faulty && x.Waiting != "" {
+			if x.up && !s.participants[i].untrusted && x.Waiting != "" {
 				out = append(out, fmt.Sprintf("%s waits for %s.", capital(s.participants[i].label), x.Waiting))
 			}
 		}
@@ -85,9 +93,11 @@ func (s *Story) between() string {
 		at, one, two := s.fork(fork)
 		return fmt.Sprintf("The conflict is between %s, which decided %s, and %s, which decided %s at the same sequence number %d.",
 			s.participants[fork[0]].label, one, s.participants[fork[1]].label, two, at)
+	case len(who) == 1 && s.participants[s.involved[0]].client:
+		return fmt.Sprintf("The violation occurred at %s.", who[0])
 	case len(who) == 1:
 		return fmt.Sprintf("The violation occurred at %s (%s).", who[0], s.role(s.involved[0]))
-	case len(who) > 1 && s.Result.Failure.Oracle != "I13":
+	case len(who) > 1 && s.Result.Failure.Oracle != liveness:
 		return "The violation involves " + strings.Join(who, " and ") + "."
 	}
 	return ""
@@ -114,45 +124,95 @@ func (s *Story) fork(who []int) (seq uint64, one, two string) {
 	return 0, "", ""
 }
 
-// culprits describes what each faulty replica did, and who holds evidence against it.
-func (s *Story) culprits() []string {
-	var out []string
-	for i := range s.Scenario.Replicas { // twins are reported with their replica
-		e := &s.participants[i]
-		if !e.faulty {
-			continue
-		}
-		what := fmt.Sprintf("%s is faulty", capital(e.label))
-		if e.liar != "" {
-			what = fmt.Sprintf("%s is Byzantine (%s)", capital(e.label), e.liar)
-		}
-		out = append(out, what+s.liesOf(i)+s.proofOf(i))
+// wrongStep names the step in which the violation occurs, and quotes the steps that lead to it most directly.
+func (s *Story) wrongStep() []string {
+	if s.violation == len(s.Events) {
+		return nil
 	}
-	if len(out) == 0 {
-		out = append(out, "No replica is Byzantine in this run.")
+	last := &s.steps[len(s.steps)-1]
+	if s.Result.Failure.Oracle == liveness {
+		return []string{fmt.Sprintf("No single step is wrong: the wait becomes too long in step %d. %s", last.number, s.lastDecision())}
+	}
+	out := []string{fmt.Sprintf("Step %d is the first that violates an invariant.", last.number)}
+	latest := s.lastReceived(func(*messageCopy) bool { return true })
+	if latest != nil {
+		out[0] += " The last message before it: " + s.receipt(latest)
+	}
+	if forged := s.lastReceived(func(c *messageCopy) bool { return c.lie != "" }); forged != nil && forged != latest {
+		out = append(out, "The last Byzantine message before it: "+s.receipt(forged))
 	}
 	return out
 }
 
-// liesOf lists the steps in which a replica sent Byzantine messages.
-func (s *Story) liesOf(who int) string {
-	var where []string
-	for i := range s.steps {
-		x := &s.steps[i]
-		if x.who >= 0 && x.who < s.processes() && s.identity(x.who) == who && slices.ContainsFunc(x.actions, func(a action) bool { return a.lie != "" }) {
-			where = append(where, fmt.Sprint(x.number))
+// lastDecision says when the highest block was first decided.
+func (s *Story) lastDecision() string {
+	var top *sim.Event
+	for i := range s.Events {
+		if e := &s.Events[i]; e.Kind == sim.EventDecide && (top == nil || e.Point.Seq > top.Point.Seq) {
+			top = e
 		}
 	}
-	switch len(where) {
-	case 0:
-		return ". The messages shown here do not contradict each other, but it may have withheld or delayed others."
-	case 1:
-		return ". It sent Byzantine messages in step " + where[0] + "."
+	if top == nil {
+		return "No block was decided."
 	}
-	if len(where) > 8 {
-		where = append(where[:8], fmt.Sprintf("and %d more", len(where)-8))
+	return fmt.Sprintf("The last block, %s, was first decided at %s.", s.names.of(top.Point), formatDuration(top.At))
+}
+
+// lastReceived returns the last delivery to an involved participant of a copy that matches, or nil. Messages that the
+// timeline omits do not count.
+func (s *Story) lastReceived(matches func(*messageCopy) bool) *sim.Event {
+	for i := len(s.Events) - 1; i >= 0; i-- {
+		e := &s.Events[i]
+		if e.Kind != sim.EventDeliver || !slices.Contains(s.involved, e.Replica) || s.participants[e.Replica].untrusted {
+			continue
+		}
+		if c := s.copies[e.ID]; c.deliver == i && c.step > 0 && matches(c) {
+			return e
+		}
 	}
-	return ". It sent Byzantine messages in steps " + strings.Join(where, ", ") + "."
+	return nil
+}
+
+// receipt describes a delivery.
+func (s *Story) receipt(e *sim.Event) string {
+	c := s.copies[e.ID]
+	what := action{text: s.messageText(e.Msg), lie: c.lie}
+	return fmt.Sprintf("%s receives %s, which %s has sent in step %d.", s.label(e.Replica), s.sentence(&what), s.label(e.Peer), c.step)
+}
+
+// culprits describes what each faulty replica did, and who holds evidence against it.
+func (s *Story) culprits() []string {
+	var out []string
+	if len(s.Scenario.Byzantine)+len(s.Scenario.Twins) == 0 {
+		out = append(out, "No replica is Byzantine in this run.")
+	}
+	for i := range s.Scenario.Replicas { // twins are reported with their replica
+		if e := &s.participants[i]; e.faulty() {
+			out = append(out, fmt.Sprintf("%s is %s.%s%s", capital(e.label), s.role(i), s.liesOf(i), s.proofOf(i)))
+		}
+	}
+	return out
+}
+
+// liesOf lists the steps in which a replica sent Byzantine messages, and quotes the first such message.
+func (s *Story) liesOf(who int) string {
+	var where []int
+	first := ""
+	for i := range s.steps {
+		x := &s.steps[i]
+		k := slices.IndexFunc(x.actions, func(a action) bool { return a.lie != "" })
+		if k >= 0 && s.identity(x.who) == who {
+			where = append(where, x.number)
+			first = cmp.Or(first, s.sentence(&x.actions[k]))
+		}
+	}
+	switch {
+	case len(where) > 0:
+		return fmt.Sprintf(" It sent Byzantine messages in %s, beginning with %s.", stepList(where), first)
+	case s.participants[who].byzantine:
+		return " None of its messages in the timeline is forged, but it may have withheld or delayed others."
+	}
+	return ""
 }
 
 // proofOf lists the correct replicas that hold evidence against a replica.

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"io"
 	"strconv"
 
@@ -18,41 +20,27 @@ func explainCommand() *cobra.Command {
 		files = map[string]*string{}
 	)
 	cmd := &cobra.Command{
-		Use:   "explain SEED|FILE",
+		Use:   "explain SEED|FILE|NAME",
 		Short: "Print the timeline of a simulation run",
-		Long: `Run one simulation and print its timeline: which replicas are faulty, what each replica did, and
-the final state of each. The argument is a seed, a scenario file, or a name from 'list attacks'.
-If an invariant is violated, the timeline shows the events that led to it and the exit status is 1.
+		Long: `Run one simulation and print its timeline: which faults are injected, which replicas are faulty, what
+each replica did, and the final state of each. If an invariant is violated, the timeline shows the
+faults and the events that led to it, and the exit status is 1.
+
+The argument is a seed, a scenario file, or a name that 'twothirds list' prints:
+
+  an attack's scenario     runs that scenario
+  an attack, such as A13   runs its first scenario
+  a fault or behaviour     runs seed 1 with only that one, as --only does
+  an invariant or a bug    has no run, so the command prints its definition
 
 --html also writes a self-contained page with a message diagram. In a long run, the page shows
 faults, view changes and Byzantine messages, and folds the routine steps between them.`,
-		Example:     "  twothirds explain 42 --html run.html\n  twothirds explain scenario.toml",
+		Example:     "  twothirds explain 42 --html run.html\n  twothirds explain scenario.toml\n  twothirds explain equivocate",
 		Args:        cobra.ExactArgs(1),
 		Annotations: map[string]string{},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			interrupt.Immediately()
-			sc, err := scenario(args[0], o)
-			if err != nil {
-				return err
-			}
-			if _, err := strconv.ParseUint(args[0], 10, 63); err == nil {
-				sc.Name = "Seed " + args[0] // sc.Seed is a different number, derived from this one
-			}
-			s := story.New(sc)
-			for name, write := range map[string]func(io.Writer) error{"html": s.HTML, "jsonl": s.JSONLines, "shiviz": s.ShiViz} {
-				if file := *files[name]; file != "" {
-					if err := writeTo(file, write); err != nil {
-						return err
-					}
-				}
-			}
-			if err := s.FullText(cmd.OutOrStdout()); err != nil {
-				return err
-			}
-			if s.Broken() != nil {
-				return &cli.ExitError{Code: cli.ExitFailed, Text: ""}
-			}
-			return nil
+			return explain(cmd.OutOrStdout(), args[0], o, files)
 		},
 	}
 	worldFlags(cmd, &o)
@@ -65,4 +53,34 @@ faults, view changes and Byzantine messages, and folds the routine steps between
 		cmd.Annotations[x[0]] = cli.StandardOutput
 	}
 	return cmd
+}
+
+// explain prints the timeline of the run that arg names. files has the file for each other format, or "".
+func explain(w io.Writer, arg string, o sim.Options, files map[string]*string) error {
+	sc, err := scenario(arg, o)
+	if errors.As(err, new(*runlessError)) && *files["html"]+*files["jsonl"]+*files["shiviz"] == "" {
+		fmt.Fprintln(w, err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := strconv.ParseUint(arg, 10, 63); err == nil {
+		sc.Name = "Seed " + arg // sc.Seed is a different number, derived from this one
+	}
+	s := story.New(sc)
+	for name, write := range map[string]func(io.Writer) error{"html": s.HTML, "jsonl": s.JSONLines, "shiviz": s.ShiViz} {
+		if file := *files[name]; file != "" {
+			if err := writeTo(file, write); err != nil {
+				return err
+			}
+		}
+	}
+	if err := s.FullText(w); err != nil {
+		return err
+	}
+	if s.Broken() != nil {
+		return &cli.ExitError{Code: cli.ExitFailed, Text: ""}
+	}
+	return nil
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 )
 
-// scenario returns the scenario that arg names: a seed, a scenario file or a known attack.
+// scenario returns the scenario that arg names: a seed, a scenario file or a name from 'twothirds list'.
 func scenario(arg string, o sim.Options) (sim.Scenario, error) {
 	if err := o.Validate(); err != nil {
 		return sim.Scenario{}, &cli.ExitError{Code: cli.ExitUsage, Text: err.Error()}
@@ -31,12 +31,18 @@ func scenario(arg string, o sim.Options) (sim.Scenario, error) {
 	}
 	b, err := configfile.Open(arg)
 	if errors.Is(err, fs.ErrNotExist) {
-		if known, e := fs.ReadFile(attack.Files(), arg+".toml"); e == nil { // a name from 'list attacks'
+		if selectsRun(arg) {
+			o.Only = append(slices.Clip(o.Only), arg)
+			return namedRun(arg, o)
+		}
+		if known, e := fs.ReadFile(attack.Files(), catalogueFile(arg)); e == nil {
 			b, err = known, nil
+		} else if about := definition(arg); about != "" {
+			return sim.Scenario{}, &runlessError{about}
 		}
 	}
 	if err != nil {
-		return sim.Scenario{}, &cli.ExitError{Code: cli.ExitUsage, Text: fmt.Sprintf("%q is not a seed, a readable scenario file or a name from 'twothirds list attacks': %v", arg, err)}
+		return sim.Scenario{}, &cli.ExitError{Code: cli.ExitUsage, Text: fmt.Sprintf("%q is not a seed, a readable scenario file or a name from 'twothirds list': %v", arg, err)}
 	}
 	sc, warnings, err := sim.ReadScenario(arg, b)
 	for _, w := range warnings {
@@ -47,6 +53,48 @@ func scenario(arg string, o sim.Options) (sim.Scenario, error) {
 	}
 	return sc, cli.Usage(err)
 }
+
+// selectsRun reports whether name is that of a fault, a group of faults or a Byzantine behaviour.
+func selectsRun(name string) bool {
+	o := sim.Options{Only: []string{name}}
+	return o.Validate() == nil
+}
+
+// namedRun returns the scenario of seed 1, for options that have a fault or behaviour added by name.
+func namedRun(name string, o sim.Options) (sim.Scenario, error) {
+	if err := o.Validate(); err != nil {
+		return sim.Scenario{}, cli.Usage(err)
+	}
+	sc := sim.Generate(sim.Seed(1), o)
+	sc.Name = "Seed 1 with " + name
+	return sc, nil
+}
+
+// catalogueFile returns the file for the name of an attack's scenario. The ID of an attack stands for its first one.
+func catalogueFile(name string) string {
+	if a := attack.Find(name); a != nil && len(a.Worlds) > 0 {
+		name = a.Worlds[0].File
+	}
+	return name + ".toml"
+}
+
+// definition returns what 'twothirds list' says about a name, or "".
+func definition(name string) string {
+	for _, l := range lists {
+		for _, i := range l.items() {
+			if strings.EqualFold(i.Name, name) {
+				return fmt.Sprintf("%s is one of the %s, and has no run of its own: %s", i.Name, l.name, i.About)
+			}
+		}
+	}
+	return ""
+}
+
+// runlessError is the usage error for a name without a scenario, such as that of an invariant.
+type runlessError struct{ definition string }
+
+func (e *runlessError) Error() string { return e.definition }
+func (e *runlessError) Unwrap() error { return &cli.ExitError{Code: cli.ExitUsage, Text: e.definition} }
 
 // testOf returns the go test command that replays a saved failure, if the failure depends on the test's own
 // application, clients or invariants. Otherwise it returns "". Files from release 0.1 do not record the command. For
@@ -73,10 +121,11 @@ func replayCommand() *cobra.Command {
 		dump  bool
 	)
 	cmd := &cobra.Command{
-		Use:   "replay SEED|FILE",
+		Use:   "replay SEED|FILE|NAME",
 		Short: "Execute one simulation run and print its events",
-		Long: `Execute one simulation run and print its events. The argument is a seed, a scenario file or a name
-from 'twothirds list attacks'. The flags that choose replicas, decisions and faults apply only to a seed.
+		Long: `Execute one simulation run and print its events. The argument is a seed, a scenario file or the name
+of an attack, a fault or a behaviour, as for 'twothirds explain'. The flags that choose replicas, decisions and
+faults do not apply to a file or an attack.
 
 With --scenario, the command prints the run's scenario as TOML instead. You can edit that file and replay it.`,
 		Example: "  twothirds replay 42 --replicas 7\n  twothirds replay 42 --scenario > scenario.toml\n  twothirds replay scenario.toml\n  twothirds replay a04-thin",
