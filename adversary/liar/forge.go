@@ -41,8 +41,28 @@ func newGeneralForger(e *Env) Sender {
 	}
 }
 
-// forge sends forgeries of m. They come in random order, because a replica may consider only the first answer to a pull.
+// forge sends forgeries of m, and of what its requests carry.
 func (f *generalForger) forge(to message.ReplicaID, m message.Message) {
+	send := func(forged message.Message) {
+		if forged = roundTrip(forged); forged != nil {
+			f.e.Send(to, forged)
+		}
+	}
+	for _, p := range f.due(m) {
+		send(f.e.forgery(m, p))
+	}
+	for _, r := range carriers(m) {
+		if c := contentOf(&r); c != nil {
+			for _, p := range f.due(c) {
+				send(f.e.carrying(r, f.e.forgery(c, p).(*carried)))
+			}
+		}
+	}
+}
+
+// due draws the places at which m is forged. They are in random order, because a replica may consider only the first answer
+// to a pull.
+func (f *generalForger) due(m message.Message) []place {
 	var due []place
 	f.list = fieldsOf(m, f.list[:0])
 	for i, x := range f.list {
@@ -57,11 +77,7 @@ func (f *generalForger) forge(to message.ReplicaID, m message.Message) {
 	if len(due) > 0 {
 		f.e.Brain.seen.learn(reflect.ValueOf(m))
 	}
-	for _, p := range due {
-		if forged := roundTrip(f.e.forgery(m, p)); forged != nil {
-			f.e.Send(to, forged)
-		}
-	}
+	return due
 }
 
 // forgery returns a copy of m in which a field at the given place is changed, and sometimes a second one. Most copies are
@@ -91,7 +107,7 @@ func (e *Env) renew(m message.Message, changed ...field) {
 	forged := make([]reflect.Value, len(changed))
 	for i, x := range changed {
 		forged[i] = reflect.ValueOf(x.value.Interface())
-		e.renewHolder(x)
+		renewHeader(x)
 	}
 	e.Brain.signAgain(reflect.ValueOf(m))
 	for i, x := range changed {
@@ -101,9 +117,8 @@ func (e *Env) renew(m message.Message, changed ...field) {
 	}
 }
 
-// renewHolder lets a header name a changed payload. It signs a changed operation with the corrupted key, because any
-// client may submit a change of members, whose own signatures are within the operation.
-func (e *Env) renewHolder(x field) {
+// renewHeader lets a header name a changed payload.
+func renewHeader(x field) {
 	value := x.value.Addr().Interface()
 	switch holder := x.holder.Addr().Interface().(type) {
 	case *message.Body:
@@ -113,11 +128,6 @@ func (e *Env) renewHolder(x field) {
 	case *message.BlockData:
 		if value == &holder.Raw {
 			holder.Header.SetPayload(holder.Raw)
-		}
-	case *message.Request:
-		if value == &holder.Op {
-			holder.Client = e.Key.Public()
-			_ = e.Door.SignRequest(e.Key, holder) // if the key fails, the signature is one more forgery
 		}
 	}
 }

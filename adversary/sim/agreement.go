@@ -49,7 +49,9 @@ func (o *oracle) recheckParts(m message.Message, epoch message.Epoch) error {
 	case *message.Blocks:
 		return o.recheckBlocks(m)
 	case *message.Body:
-		return o.recheckBlock(&message.BlockData{Header: m.Header, Raw: m.Raw, Payload: m.Payload})
+		if m.Payload != nil { // otherwise the replica keeps it as evidence
+			return o.recheckBlock(&message.BlockData{Header: m.Header, Raw: m.Raw})
+		}
 	case *message.Requests:
 		return o.epochs[epoch].checker.Batch(message.AppendBatch(nil, m.List))
 	case *message.EpochStatus:
@@ -95,9 +97,9 @@ func (o *oracle) recheckBlocks(m *message.Blocks) error {
 	return err
 }
 
-// recheckBlock verifies a block if the validator has accepted its payload.
+// recheckBlock verifies a block unless it is only a header.
 func (o *oracle) recheckBlock(b *message.BlockData) error {
-	if b.Payload == nil {
+	if b.Raw == nil {
 		return nil
 	}
 	if !b.Header.Names(b.Raw) {
