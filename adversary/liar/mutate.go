@@ -151,7 +151,9 @@ type operator func(e *Env, d *dictionary, v reflect.Value)
 // operators are the possible changes for each kind of value.
 var operators = map[reflect.Kind][]operator{
 	reflect.Uint64: numbers, reflect.Uint32: numbers, reflect.Uint8: numbers,
-	reflect.Bool: {func(_ *Env, _ *dictionary, v reflect.Value) { v.SetBool(!v.Bool()) }},
+	reflect.Bool:   {func(_ *Env, _ *dictionary, v reflect.Value) { v.SetBool(!v.Bool()) }},
+	reflect.Int64:  {zero, other, func(_ *Env, _ *dictionary, v reflect.Value) { v.SetInt(^v.Int()) }},
+	reflect.String: {zero, other, func(_ *Env, _ *dictionary, v reflect.Value) { v.SetString(v.String() + "0") }},
 	reflect.Array: {
 		zero, other, other,
 		func(e *Env, _ *dictionary, v reflect.Value) {

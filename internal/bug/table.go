@@ -475,4 +475,6 @@ var all = []Bug{
 	{ID: "M631", Class: Medium, Layer: Exec, Rule: "G16", What: "a replica signs an answer for whichever epoch the READ names"},
 	{ID: "M632", Class: Medium, Layer: Core, Rule: "G16", What: "a state counts as one of the newest epoch once its block lies above the root"},
 	{ID: "M633", Class: Medium, Layer: Core, Rule: "N9", What: "one member that trickles its answer keeps all pulls from timing out"},
+	{ID: "M640", Class: Medium, Layer: Message, Rule: "V4", What: "the signatures of the reports in a NEW-VIEW are not verified"},
+	{ID: "M641", Class: Medium, Layer: Message, Rule: "F3", What: "a request for a feature level needs no more than one confirmation"},
 }
