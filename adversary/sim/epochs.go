@@ -72,6 +72,8 @@ func (h *host) advance(m *message.EpochStatus) (*message.FetchEpoch, error) {
 		h.w.Sometimes(removedStays, true)
 		return nil, nil
 	}
+	h.w.Sometimes(epochDuringDownload, h.downloads())
+	h.states.download.onEpoch(h.validator.Members(), next.Members())
 	h.setValidator(next)
 	h.armCrashes(h.epoch())
 	if !h.faulty {

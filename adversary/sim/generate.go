@@ -228,6 +228,7 @@ type gen struct {
 
 	latecomer int            // a correct replica that must catch up
 	returns   clock.Duration // when it can begin to; 0 if there is none
+	catchUp   clock.Duration // when the faults of its catch-up begin; 0 while those of the whole run are drawn
 }
 
 // makeFaulty draws a fault for one of the f replicas that may fail, or none. A fault that Without forbids counts as
@@ -256,20 +257,38 @@ func (g *gen) makeFaulty(r int) {
 
 func (g *gen) draw(label string, n uint64) uint64 { return g.src.Draw(label, n) }
 
-// replica draws one replica.
-func (g *gen) replica() int { return int(g.draw("who", uint64(g.s.Replicas))) }
+// replica draws one replica. Half of the faults of a catch-up hit the latecomer.
+func (g *gen) replica() int {
+	if g.catchUp > 0 && chance(g.src, "latecomer", 50) {
+		return g.latecomer
+	}
+	return int(g.draw("who", uint64(g.s.Replicas)))
+}
 
-// time draws the start time of a fault. It is any time before Heal, but often an early one, because many runs are
-// short.
+// period returns the start and the length of the period for which faults are drawn.
+func (g *gen) period() (from, length clock.Duration) {
+	if g.catchUp > 0 {
+		return g.catchUp, catchUpTime
+	}
+	return 0, g.s.Heal
+}
+
+// time draws the start time of a fault. It is any time of the period. Most faults of the whole run come early, because
+// many runs are short.
 func (g *gen) time() clock.Duration {
 	g.timed = true
-	return clock.Duration(g.draw("at", uint64(g.s.Heal))) >> g.draw("early", 5)
+	from, length := g.period()
+	if from > 0 {
+		return from + clock.Duration(g.draw("at", uint64(length)))
+	}
+	return clock.Duration(g.draw("at", uint64(length))) >> g.draw("early", 5)
 }
 
 // duration draws how long a fault lasts.
 func (g *gen) duration() clock.Duration {
 	g.timed = true
-	return clock.Duration(1+g.draw("for", 1<<10)) * g.s.Heal / (2 << 10)
+	_, length := g.period()
+	return clock.Duration(1+g.draw("for", 1<<10)) * length / (2 << 10)
 }
 
 // replicas draws a set of replicas.

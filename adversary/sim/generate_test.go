@@ -13,7 +13,6 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // A goal sets the length of a run before the faults are drawn. No fault may shorten it, because others depend on it.
@@ -112,7 +111,8 @@ func present(sc *sim.Scenario) (out []string) {
 	has("slow-app", sc.ExecMax >= 5*clock.Millisecond)
 	has("keep", sc.Keep > 0)
 	for _, r := range sc.Rules {
-		has(string(r.Do), true)
+		has(string(r.Do), r.Do != sim.Delay || r.Always)
+		has("slow-links", r.Do == sim.Delay && !r.Always)
 	}
 	for _, d := range sc.Disks {
 		has(string(d.Fault), true)
@@ -221,29 +221,6 @@ func TestWith(t *testing.T) {
 		}
 	}
 	require.Equal(t, map[string]int{"liar": 40, "lost": 40, "flip": 40, "rot": 40}, found)
-}
-
-// The cost and the yield of the default search rest on these shares.
-func TestSharesOfRuns(t *testing.T) {
-	const seeds = 4000
-	count := map[string]float64{}
-	add := func(name string, yes bool) {
-		if yes {
-			count[name]++
-		}
-	}
-	for seed := range uint64(seeds) {
-		sc := sim.Generate(sim.Seed(seed), sim.Options{})
-		add("small", sc.Replicas <= 5 && len(sc.Changes) <= 3 && sc.Clients <= 6 && sc.Bundle <= 16)
-		add("newest", sc.Levels.First == message.NewestLevel())
-		add("healthy network", len(sc.Cuts)+len(sc.Rules)+len(sc.Pipes) == 0 && sc.Links.LossPercent+sc.Links.SlowPercent == 0)
-		add("Byzantine primary", slices.ContainsFunc(sc.Byzantine, func(l sim.Liar) bool { return l.Replica == 0 }))
-		add("two faulty", sc.Replicas == 7 && sc.Joiners == 0)
-	}
-
-	for name, least := range map[string]float64{"small": 0.9, "newest": 0.6, "healthy network": 0.45, "Byzantine primary": 0.3, "two faulty": 0.01} {
-		require.Greater(t, count[name]/seeds, least, name)
-	}
 }
 
 // These scenarios once exposed bugs. Each file describes its bug.

@@ -47,12 +47,16 @@ var toleratedFaults = []struct {
 	{Fault{"spread", "delays", "message delays are exponential or heavy-tailed"}, 30, func(g *gen) {
 		g.s.Links.Spread = []Spread{Exponential, HeavyTail}[g.draw("spread", 2)]
 	}},
-	{Fault{"loss", "links", "messages are lost"}, 50, func(g *gen) { g.s.Links.LossPercent, g.timed = 1+g.draw("loss", 20), true }},
-	{Fault{"duplicate", "links", "messages are delivered twice"}, 50, func(g *gen) { g.s.Links.DuplicatePercent, g.timed = 1+g.draw("duplicate", 20), true }},
-	{Fault{"slow-links", "links", "some messages are delayed much longer than others"}, 50, func(g *gen) { g.s.Links.SlowPercent, g.timed = 1+g.draw("slow", 15), true }},
+	{Fault{"loss", "links", "messages are lost"}, 50, func(g *gen) { g.someMessages(&g.s.Links.LossPercent, Drop, 1+g.draw("loss", 20)) }},
+	{Fault{"duplicate", "links", "messages are delivered twice"}, 50, func(g *gen) {
+		g.someMessages(&g.s.Links.DuplicatePercent, Duplicate, 1+g.draw("duplicate", 20))
+	}},
+	{Fault{"slow-links", "links", "some messages are delayed much longer than others"}, 50, func(g *gen) {
+		g.someMessages(&g.s.Links.SlowPercent, Delay, 1+g.draw("slow", 15))
+	}},
 	{Fault{"replay", "links", "old messages are replayed"}, 50, (*gen).replays},
 	{Fault{"corrupt", "links", "bits flip in transit, which breaks connections"}, 25, func(g *gen) {
-		g.s.Rules = append(g.s.Rules, Rule{Do: Corrupt, Percent: 1 + g.draw("corrupt", 4), End: g.time()})
+		g.s.Rules = append(g.s.Rules, Rule{Do: Corrupt, Percent: 1 + g.draw("corrupt", 4), Begin: g.catchUp, End: g.time()})
 	}},
 	{Fault{"mute", "links", "messages of one type are dropped: from one replica, to one replica, among all but one, or among all"}, 40, (*gen).mute},
 	{Fault{"faint", "links", "half of all PREPAREs or COMMITs are dropped, even after the network heals"}, 12, func(g *gen) {
@@ -261,7 +265,7 @@ func (g *gen) compactLogs() {
 		s.SyncMax /= 8 // it also determines how long a snapshot takes
 		s.Links.DelayMax = min(s.Links.DelayMax, 5*clock.Millisecond)
 	}
-	if chance(g.src, "padding", 50) && !g.barred["lag"] {
+	if chance(g.src, "padding", 75) && !g.barred["lag"] {
 		s.Padding = 2 + g.upTo("chunks", 4, 24)
 	}
 	s.Limit = max(s.Limit, 2*60*clock.Second) // a peer that serves a snapshot may be silent for a long time
@@ -334,95 +338,6 @@ func (g *gen) loseBlocks(r int) {
 	g.crash(Crash{Replica: r, At: at, Orderly: g.draw("orderly", 4) == 0})
 	if g.draw("another", 2) == 1 {
 		g.crash(Crash{Replica: g.replica(), At: at + g.duration()/4})
-	}
-}
-
-func (g *gen) replays() {
-	g.timed = true
-	by := g.s.Heal * clock.Duration(1+g.draw("replay-by", 4)) / 2
-	g.s.Rules = append(g.s.Rules, Rule{Do: Replay, Percent: 1 + g.draw("replay", 8), By: by})
-}
-
-// mutedKinds are the kinds of messages that mute draws from.
-var mutedKinds = []message.Kind{
-	message.KindCheckpoint, message.KindPrepare, message.KindCommit, message.KindCheckpoint, message.KindViewChange, message.KindNewView,
-	message.KindPrepareCert, message.KindBody, message.KindPrePrepare, message.KindLeave, message.KindRequests,
-}
-
-// mute drops all messages of one type: from one replica, to one replica, among all except the first that may fail, or
-// among all. Recovery then depends on retransmission (spec S3) and on the rules for fetching missing data.
-func (g *gen) mute() {
-	r := Rule{Do: Drop, Kinds: []string{mutedKinds[g.draw("kind", uint64(len(mutedKinds)))].String()}, Begin: g.time()}
-	switch g.draw("whose", 5) {
-	case 0:
-		r.From = []int{g.replica()}
-	case 1:
-		r.To = []int{g.replica()}
-	case 2:
-		r.From = set(slices.Clone(g.mayFail[min(1, len(g.mayFail)-1):]))
-		r.To = r.From
-	}
-	if g.draw("until-heal", 2) == 1 {
-		r.End = r.Begin + 2*g.duration()
-	}
-	g.s.Rules = append(g.s.Rules, r)
-}
-
-// bottleneck limits the bandwidth of what one replica sends or receives, or of one link.
-func (g *gen) bottleneck() {
-	p := Pipe{Rate: 1 << (12 + g.draw("rate", 8)), Queue: 1 << (9 + g.draw("queue", 6)), Begin: g.time()}
-	p.End = p.Begin + g.duration()
-	at := g.replica()
-	switch g.draw("direction", 3) {
-	case 0:
-		p.From = []int{at}
-	case 1:
-		p.To = []int{at}
-	default:
-		p.From, p.To = []int{at}, []int{g.replica()}
-	}
-	g.s.Pipes = append(g.s.Pipes, p)
-}
-
-// cut adds a partition with a random start and duration.
-func (g *gen) cut(c Cut) {
-	c.From = g.time()
-	c.To = c.From + g.duration()
-	g.s.Cuts = append(g.s.Cuts, c)
-}
-
-// bridge partitions two sides, except for one replica that can reach both.
-func (g *gen) bridge() {
-	p := permutation(g.src, g.s.Replicas)
-	if len(p) < 3 {
-		return
-	}
-	k := 1 + int(g.draw("bridge", uint64(len(p)-2)))
-	g.cut(Cut{Side: set(p[1 : 1+k : 1+k]), Others: set(p[1+k:])})
-}
-
-// star cuts all links except those of one replica.
-func (g *gen) star() {
-	p := permutation(g.src, g.s.Replicas)
-	if len(p) < 3 {
-		return
-	}
-	around := set(p[1:])
-	g.cut(Cut{Side: around, Others: around})
-}
-
-// swizzle disconnects replicas one by one and reconnects them in a different order. FoundationDB found more bugs this
-// way than with any other partition (Wilson, Testing distributed systems with deterministic simulation, 2014).
-func (g *gen) swizzle() {
-	from, step := g.time(), 1+g.duration()/clock.Duration(2*g.s.Replicas)
-	down := permutation(g.src, g.s.Replicas)
-	up := permutation(g.src, g.s.Replicas)
-	clog := chance(g.src, "clog", 50)
-	for i, r := range down[:1+g.draw("swizzle", uint64(len(down)))] {
-		g.s.Cuts = append(g.s.Cuts, Cut{
-			Side: []int{r}, Clog: clog,
-			From: from + clock.Duration(i)*step, To: from + clock.Duration(len(down)+up[i])*step,
-		})
 	}
 }
 

@@ -1,12 +1,17 @@
 package sim
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// This file draws what happens while a replica catches up. If all faults and the load ended with its return, no run
-// would show what a second fault does to that replica, or what that replica does to the others.
+// This file draws what happens while a replica catches up.
+//
+// The faults of a run fall before Heal, and mostly early. But a replica needs a snapshot only after a long absence from a
+// working cluster, and begins its download seconds after its return. So the generator moves Heal beyond that download, and
+// draws the ordinary faults a second time for that period.
 
 // fallBehind has a correct replica miss some blocks, unless log compaction has taken one offline already.
 func (g *gen) fallBehind() {
@@ -14,62 +19,61 @@ func (g *gen) fallBehind() {
 		return
 	}
 	from := g.s.Heal - g.time()
-	g.latecomer, g.returns = g.mayFail[len(g.mayFail)-1], from+g.absence()
+	g.latecomer, g.returns = g.mayFail[len(g.mayFail)-1], from+clock.Duration(400+g.draw("absence", 1600))*clock.Millisecond
 	g.s.Heal = max(g.s.Heal, g.returns)
 	g.s.Until = max(g.s.Until, g.s.Decisions) // the full load for all that time would take long to simulate
 	g.offline(g.latecomer, from, g.returns)
 }
 
-func (g *gen) absence() clock.Duration {
-	return clock.Duration(400+g.draw("absence", 1600)) * clock.Millisecond
-}
+const (
+	// downloadWait is the typical time from a replica's return to its download. It waits up to a second for offers, and
+	// then two seconds for blocks (spec C7).
+	downloadWait = 2300 * clock.Millisecond
+	// catchUpTime is the period in which the faults of a catch-up begin.
+	catchUpTime = 2 * clock.Second
+)
 
-// disturbCatchUp keeps a light load going after a replica's return. The replica's links may fail again, and then any
-// replica may crash.
+// catchUpGroups are the groups of faults that are drawn again for a catch-up, except for the kinds in wholeRun.
+var (
+	catchUpGroups = []string{"links", "processes", "disks"}
+	wholeRun      = []string{"faint", "lost-replies", "effect", "avoid", "defer-writes"}
+)
+
+// catchUpChances lists the percentage of catch-ups that have a kind of fault. The other kinds have a quarter of their usual
+// chance. Most catch-ups have a narrow link, because a download is otherwise too short to meet another fault.
+var catchUpChances = map[string]uint64{"bandwidth": 80, "crash": 50, "loss": 35, "duplicate": 35, "slow-links": 35}
+
+// disturbCatchUp keeps faults and a light load going after a replica's return.
 func (g *gen) disturbCatchUp() {
-	s := &g.s
+	s, src := &g.s, g.src
 	if g.returns == 0 || !g.timed || g.barred["lag"] {
 		return
 	}
-	at := g.returns
-	if s.Keep == 0 || chance(g.src, "congestion", 20) {
-		at = g.congest(at)
-		s.Heal = max(s.Heal, at)
-	}
-	if !g.barred["crash"] && chance(g.src, "crash", 40) {
-		s.Crashes = append(s.Crashes, Crash{Replica: g.replica(), At: at + g.absence()/4, Down: g.absence() / 8})
-	}
-	s.Trickle = at + clock.Second
+	g.catchUp = g.returns
 	if s.Keep > 0 {
-		s.Trickle += 2 * clock.Second // the download begins only then (spec C7)
+		g.catchUp += downloadWait
+		s.Decisions = s.Until // clients spread these over the time until Heal, and logs must be compacted early
 	}
-	if len(s.Byzantine) == 0 && s.Load == 0 && chance(g.src, "long-term", 70) {
+	s.Trickle = g.catchUp + catchUpTime
+	s.Heal = max(s.Heal, s.Trickle)
+	if len(s.Changes) > 0 && chance(src, "change", 60) {
+		s.Changes[g.draw("change", uint64(len(s.Changes)))].At = g.time()
+	}
+	if len(s.Byzantine) == 0 && s.Load == 0 && chance(src, "long-term", 70) {
 		g.lengthenTerm()
 	}
-}
 
-// congest delays the blocks and snapshots for the latecomer, cuts it off again, and then drops them. It may omit each
-// of these steps, and returns when the last one ends.
-func (g *gen) congest(at clock.Duration) clock.Duration {
-	delay := clock.Duration(500+g.draw("delay", 1500)) * clock.Millisecond
-	add := func(r Rule, lasts clock.Duration) {
-		r.To, r.Kinds = []int{g.latecomer}, []string{message.KindBlocks.String(), message.KindState.String()}
-		r.Begin, r.End = at, at+lasts
-		g.s.Rules = append(g.s.Rules, r)
-		at = r.End
+	for i := range toleratedFaults {
+		k := &toleratedFaults[i]
+		if !slices.Contains(catchUpGroups, k.Group) || slices.Contains(wholeRun, k.Name) || !g.allows(&k.Fault) {
+			continue
+		}
+		g.src = split(src, uint64(i))
+		if chance(g.src, k.Name, cmp.Or(catchUpChances[k.Name], k.percent/4)) {
+			k.add(g)
+		}
 	}
-	if !g.barred["slow-links"] && !g.barred["delay"] && chance(g.src, "delayed", 85) {
-		add(Rule{Do: Delay, By: delay}, delay*clock.Duration(1+g.draw("rounds", 4)))
-	}
-	if !g.barred["partition"] && chance(g.src, "relapse", 75) {
-		from := at
-		at += g.absence()
-		g.s.Cuts = append(g.s.Cuts, Cut{Side: []int{g.latecomer}, From: from, To: at})
-	}
-	if !g.barred["loss"] && chance(g.src, "dropped", 85) {
-		add(Rule{Do: Drop}, g.absence())
-	}
-	return at
+	g.catchUp = 0
 }
 
 // lengthenTerm gives the run the default term, so that a wait for its end stands out from a wait for a timeout. The

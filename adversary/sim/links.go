@@ -119,6 +119,7 @@ func (l *links) holds(from, to int, m message.Message, arrive action) bool {
 
 func (l *links) lose(from, to int, id uint64, m message.Message, why string) {
 	l.w.Sometimes(why, true)
+	l.w.markPart(partLost, to, m)
 	l.w.disturbLink(from, to, 0)
 	if l.w.watched() {
 		l.w.emit(Event{Kind: EventLost, Replica: from, Peer: to, ID: id, Msg: m, Note: why})

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/clock"
@@ -137,6 +138,7 @@ func Expected() []string {
 		string(LostBlocks), changeWithheld, stateResumed, frozenWrittenLater, requestRejected,
 		newestLevelFirst, levelRisen, tableFull, idleEvicted, versionRisen, programReplaced, mistakeStopped, applicationMended,
 		stateCertified, logCut, stateInstalled, startedAbove, snapshotReplaced, fillerExecuted, requestPostponed, bundleDivided, resultProven,
+		partLost, partRepeated, partOnNarrowLink, viewDuringDownload, epochDuringDownload, downloaderRestarted, sourceRestarted, sourceCompacted,
 		epochBegun, stepApplied, changeIgnored, memberRemoved, removedStays, switchedBehind, switchedInViewChange,
 		readAnswered, readOrdered, readStale, readFrom, readWaited, readAbstained, readSwitched, watchParked, watchExpired, watchSurveyed,
 		readHashed, readSpared, readDropped, answerProven, positionProven, rangeProven, certifiedOrdered, cheaterProven, voterMisled,
@@ -158,6 +160,7 @@ func (w *World) Sometimes(mark string, cond bool) {
 func (h *host) markViewEntry(s *core.HardState) {
 	w := h.w
 	w.Sometimes(viewEntered, true)
+	w.Sometimes(viewDuringDownload, slices.ContainsFunc(w.hosts, (*host).downloads))
 	decided := message.Seq(0)
 	if h.core != nil {
 		decided = h.core.Status().Decided.Seq

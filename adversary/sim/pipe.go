@@ -38,6 +38,7 @@ func (l *links) throughPipes(f *delivery, from, to int, m message.Message) {
 			return
 		}
 		w.Sometimes(messageQueued, wait > 0)
+		w.markPart(partOnNarrowLink, to, m)
 		f.delay += wait + p.transmitTime(size)
 		f.piped = true
 	}

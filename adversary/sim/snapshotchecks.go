@@ -27,12 +27,17 @@ func (o *oracle) onInstalled(h *host, s *snapshot) {
 }
 
 // onVouched checks a vote for a snapshot. A correct replica must have that snapshot, and a stable checkpoint at least
-// two intervals above it (C3).
+// two intervals above it (C3). It votes for a downloaded snapshot only if its own state descends from it (G9).
 func (o *oracle) onVouched(h *host, v *message.Snapshot) {
 	o.vouched[v.Root] = true
 	k, low := h.states.find(v.Seq), h.core.Marks().Low
 	if k == nil || k.Root() != v.Root || v.Seq+2*message.Seq(o.w.sc.Interval) > low {
 		o.w.fail("C3", fmt.Sprintf("replica %d votes for a snapshot of block %d that it does not have or that is too close to its stable checkpoint %d", h.at, v.Seq, low))
+		return
+	}
+	signedBefore := k.cert != nil && slices.ContainsFunc(k.cert.Votes, func(x message.CertVote) bool { return x.Signer == h.id })
+	if k.downloaded && !k.restored && !signedBefore {
+		o.w.fail("G9", fmt.Sprintf("replica %d votes for the snapshot of block %d, which it has neither built nor started from", h.at, v.Seq))
 	}
 }
 

@@ -20,6 +20,7 @@ type states struct {
 	stateFiles // what survives a crash
 	exchanged
 
+	download    download
 	machine     *transfer.Machine // nil while the process is down, and in runs without log compaction
 	alarm       events.Alarm      // for the machine's next turn
 	fill        message.Seq       // the block up to which the machine wants filler blocks
@@ -67,6 +68,7 @@ type stateFile struct {
 	life       int                     // the incarnation that has written it
 	damaged    bool                    // it cannot be read
 	aside      bool                    // the recovery plan has set it aside until a newer one is certified
+	downloaded bool                    // the replica has not built it
 	restored   bool                    // the running process has started from it
 }
 

@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary/liar"
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // neverDrawn has the reason for everything that the default generator leaves out.
@@ -22,7 +25,6 @@ var neverDrawn = map[string]string{
 	"field Scenario.Test":   "it only describes a scenario",
 	"field Scenario.Beyond": "generated scenarios stay within the fault model, so that every violation is a bug",
 	"field Rule.Nth":        "it pins one message in a written scenario, and Rule.Percent can hit the same one",
-	"Deed duplicate":        "Links.DuplicatePercent and the action replay send the same copies",
 }
 
 // A new behaviour, kind of fault, field of a scenario or value of such a field must join the default search.
@@ -142,4 +144,39 @@ func TestWithoutRemovesWhatNeedsAFeature(t *testing.T) {
 		require.False(t, sc.Costly, "seed %d", seed)
 		require.Zero(t, sc.Sessions, "seed %d", seed)
 	}
+}
+
+// The cost and the yield of the default search rest on these shares.
+func TestSharesOfRuns(t *testing.T) {
+	const seeds = 4000
+	count := map[string]float64{}
+	add := func(name string, yes bool) {
+		if yes {
+			count[name]++
+		}
+	}
+	for seed := range uint64(seeds) {
+		g := generate(Seed(seed), Options{})
+		sc := &g.s
+		add("small", sc.Replicas <= 5 && len(sc.Changes) <= 3 && sc.Clients <= 6 && sc.Bundle <= 16)
+		add("newest", sc.Levels.First == message.NewestLevel())
+		add("healthy network", g.healthyUntilCatchUp())
+		add("Byzantine primary", slices.ContainsFunc(sc.Byzantine, func(l Liar) bool { return l.Replica == 0 }))
+		add("two faulty", sc.Replicas == 7 && sc.Joiners == 0)
+	}
+
+	for name, least := range map[string]float64{"small": 0.9, "newest": 0.6, "healthy network": 0.45, "Byzantine primary": 0.3, "two faulty": 0.01} {
+		require.Greater(t, count[name]/seeds, least, name)
+	}
+}
+
+// healthyUntilCatchUp reports whether the network has no faults, except those that begin after a replica's return. Most
+// blocks are decided by then.
+func (g *gen) healthyUntilCatchUp() bool {
+	s := &g.s
+	early := func(begin clock.Duration) bool { return g.returns == 0 || begin < g.returns }
+	return s.Links.LossPercent+s.Links.SlowPercent == 0 &&
+		!slices.ContainsFunc(s.Cuts, func(c Cut) bool { return early(c.From) }) &&
+		!slices.ContainsFunc(s.Rules, func(r Rule) bool { return early(r.Begin) }) &&
+		!slices.ContainsFunc(s.Pipes, func(p Pipe) bool { return early(p.Begin) })
 }

@@ -45,6 +45,7 @@ func (h *host) startTransfer(low message.Point) {
 	s.machine.Stable(low.Seq)
 	s.machine.SetVersion(h.app.Table().Version())
 	s.exchanged = exchanged{holds: message.Holds{First: first}, heard: make([][]message.SnapshotCert, w.sc.Replicas)}
+	s.download = h.newDownload()
 	s.reached = make([]message.Epoch, w.sc.Replicas)
 	if s.replacing {
 		s.machine.Lost(0) // the recovery plan has removed it already
@@ -64,6 +65,7 @@ func (h *host) connect(o *host) {
 		from.greet(to)
 		if from.states.machine != nil && from.knows(to) {
 			from.states.machine.Linked(to)
+			from.states.download.onLinked(to)
 			from.states.reached[to] = 0
 		}
 	}
@@ -87,6 +89,7 @@ func (w *World) reconnect() {
 // stopTransfer forgets the machine of a process that has died. Like a real replica's, its peers' machines are not told:
 // they learn of it from a timeout or from the next link.
 func (h *host) stopTransfer() {
+	h.markSource(sourceRestarted)
 	s := &h.states
 	s.machine, s.alarm, s.fill, s.writing, s.replacing = nil, events.Alarm{}, 0, nil, false
 }
@@ -100,12 +103,15 @@ func (h *host) passToTransfer(v message.Verified, now clock.Instant) (withheld b
 	switch m := v.Message().(type) {
 	case *message.Holds:
 		s.heard[v.From()] = m.Snapshots
+	case *message.State:
+		h.w.Sometimes(partRepeated, h.hasChunk(m))
 	case *message.Status:
 		if m.Nonce != 0 && m.Epoch == h.epoch() && m.Epoch != s.reached[v.From()] {
 			s.reached[v.From()] = m.Epoch
 			s.machine.Reached(v.From())
 		}
 	}
+	s.download.onReceived(v.From(), v.Message())
 	s.machine.Take(v.From(), v.Message(), now)
 	withheld = v.Message().Kind() == message.KindBlocks && s.machine.IgnoresBlocks(v.From())
 	h.w.Sometimes(historySkipped, withheld)
@@ -170,6 +176,7 @@ func (h *host) runTransfer() {
 		h.states.machine.Stable(h.core.Marks().Low)
 		h.scrub()
 		h.saveLocal()
+		h.noteTrusted()
 		out := h.states.machine.Output(h.now())
 		h.wantFiller(out.Fill)
 		if !h.carryOutKeeper(&out.KeeperOutput) || !h.cutLog() || !h.sendAll(out.Send) || !h.carryOutFetcher(&out.FetcherOutput) || !h.sendPart(out.Answer) {
@@ -245,6 +252,7 @@ func (h *host) cutLog() bool {
 	h.disk.removeBelow(from)
 	h.states.machine.Cut(from)
 	h.w.Sometimes(logCut, true)
+	h.markSource(sourceCompacted)
 	if !h.faulty {
 		h.w.oracle.onCut(h)
 	}
@@ -301,7 +309,10 @@ func (h *host) carryOutFetcher(o *transfer.FetcherOutput) bool {
 func (h *host) install(s *transfer.State) {
 	h.w.oracle.checkDownloaded(h, &s.Cert)
 	h.checkConfirmed(s)
-	k := &stateFile{Manifest: s.Manifest, cert: &s.Cert, checkpoint: s.Checkpoint, padding: h.w.sc.paddingAt(s.Cert.Seq)}
+	if !h.faulty {
+		h.w.oracle.checkTrusted(h, s.Cert.Seq, s.Cert.Root)
+	}
+	k := &stateFile{Manifest: s.Manifest, cert: &s.Cert, checkpoint: s.Checkpoint, padding: h.w.sc.paddingAt(s.Cert.Seq), downloaded: true}
 	for _, d := range s.Manifest.Chunks[min(len(k.padding), len(k.Chunks)):] {
 		k.stream = append(k.stream, h.states.chunks[d]...)
 	}
@@ -329,6 +340,9 @@ func (h *host) sendAll(list []transfer.Outgoing) bool {
 		}
 		if q, ok := m.Msg.(*message.FetchState); ok && !h.w.oracle.vouched[q.Root] {
 			h.states.requested = true
+		}
+		if !h.faulty {
+			h.w.oracle.onRequested(h, m.To, m.Msg)
 		}
 		h.node.Waste().OnSent(m.To, m.Msg)
 		h.send([]core.Outgoing{{To: m.To, Msg: m.Msg}})
