@@ -112,7 +112,10 @@ const forgerPercent = 20
 
 // withForger adds the general forger to some behaviours. It comes last, so that it also forges what the others have made.
 func (g *gen) withForger(behaviour string) string {
-	if len(g.o.Behaviours) > 0 || !chance(g.src, "forger", forgerPercent) {
+	if len(g.o.Behaviours) > 0 || g.barred["forger"] {
+		return behaviour
+	}
+	if !g.has["forger"] && !chance(g.src, "forger", forgerPercent) {
 		return behaviour
 	}
 	return "compose(" + behaviour + ",forge)"

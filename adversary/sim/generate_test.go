@@ -142,7 +142,7 @@ func present(sc *sim.Scenario) (out []string) {
 // unchanged.
 func TestOnlyAndWithout(t *testing.T) {
 	shows := map[string][]string{
-		"slow-disk": {"slow"}, "mute": {"drop"}, "faint": {"drop"}, "slow-primary": {"liar", "crowd", "wide"}, "outage": {"drop", "lost"},
+		"slow-disk": {"slow"}, "mute": {"drop"}, "forger": {"liar"}, "faint": {"drop"}, "slow-primary": {"liar", "crowd", "wide"}, "outage": {"drop", "lost"},
 		"upgrade": {"upgrade", "crash", "effect", "power", "step", "stop"}, "session-flood": {"session-flood", "evict"},
 		"overstay": {"liar"}, "stretch-term": {"liar"}, "cut-terms": {"liar"}, "regain-turn": {"liar"},
 		"keep-seat": {"liar", "members"}, "censor-one": {"liar"}, "hold-level": {"liar"}, "lock-out": {"liar", "evict"},

@@ -186,7 +186,8 @@ type replicaFault struct {
 
 var replicaFaults = []replicaFault{
 	{Fault{string(LostBlocks), "disks", "blocks are missing from a log whose hard state is intact"}, 4, (*gen).loseBlocks},
-	{Fault{"liar", "liars", "a replica is Byzantine"}, 90, (*gen).corrupt},
+	{Fault{"liar", "liars", "a replica is Byzantine"}, 89, (*gen).corrupt},
+	{Fault{"forger", "liars", "a Byzantine replica also forges every field of every message"}, 1, (*gen).corrupt}, // see withForger
 	{Fault{"slow-primary", "liars", "a Byzantine primary censors requests or proposes slowly under load"}, 2, (*gen).underLoad},
 	{Fault{"outage", "outages", "votes are dropped for a long time, and then a replica is permanently disconnected"}, 2, (*gen).outage},
 	{Fault{"twin", "twins", "two processes run with the same replica key"}, 4, (*gen).twin},
