@@ -44,7 +44,7 @@ func (s *Story) describeMessage(m message.Message) string {
 	case *message.Checkpoint:
 		return fmt.Sprintf("at %s, state %.4s", n.of(m.Point()), m.State)
 	case *message.PrepareCert:
-		return fmt.Sprintf("of %s (view %d, base %d), votes %s", n.of(m.Point()), m.View, m.Base, votes(m.Votes))
+		return fmt.Sprintf("(prepare certificate) of %s (view %d, base %d), votes %s", n.of(m.Point()), m.View, m.Base, votes(m.Votes))
 	case *message.CommitCert:
 		return fmt.Sprintf("of %s (view %d), votes %s", n.of(m.Point()), m.View, votes(m.Votes))
 	case *message.CheckpointCert:

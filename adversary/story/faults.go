@@ -24,6 +24,9 @@ type fault struct {
 	from, to clock.Duration        // to is 0 if no step marks the end
 }
 
+// Unreached reports whether the fault did not take effect.
+func (f fault) Unreached() bool { return f.Outcome == noEffect }
+
 // lasting returns a fault that holds for the whole run.
 func lasting(format string, args ...any) fault { return fault{Text: fmt.Sprintf(format, args...)} }
 
@@ -156,7 +159,7 @@ func (s *Story) crash(c sim.Crash) fault {
 		{c.All, "; a power failure crashes all others at that instant"},
 		{true, "; the restart follows " + formatDuration(c.Down) + " later"},
 		{c.Swap, ", with the next release of the application"},
-		{c.Upgrade, ", with the other release of the library (an upgrade or a downgrade)"},
+		{c.Upgrade, ", with an upgrade or downgrade of the library"},
 		{c.Mend, ", with the fixed application"},
 	})
 	return fault{Text: text, shows: func(e *sim.Event) bool {
@@ -184,8 +187,10 @@ func crashTime(c *sim.Crash) (when string, exact bool) {
 
 func (s *Story) pause(p sim.Pause) fault {
 	return fault{
-		Text:  fmt.Sprintf("%s is paused from %s to %s", s.label(p.Replica), formatDuration(p.From), formatDuration(p.To)),
-		shows: func(e *sim.Event) bool { return e.Kind == sim.EventPause && e.Replica == p.Replica && e.At == p.From },
+		Text: fmt.Sprintf("%s is paused from %s to %s", s.label(p.Replica), formatDuration(p.From), formatDuration(p.To)),
+		shows: func(e *sim.Event) bool {
+			return e.Kind == sim.EventPause && e.Replica == p.Replica && e.At == p.From && s.pauses[e].from < s.pauses[e].to
+		},
 	}
 }
 

@@ -68,6 +68,9 @@ func members(sc *sim.Scenario) []string {
 	if len(sc.Heavy) > 0 {
 		out[0] = fmt.Sprintf("%d replicas; quorums count the votes of %v twice", n, sc.Heavy)
 	}
+	if len(sc.Changes) > 0 {
+		out[0] = "epoch 0 has " + out[0]
+	}
 	for i, c := range sc.Changes {
 		line := fmt.Sprintf("epoch %d has the voters %v", i+1, c.Voters)
 		if len(c.Observers) > 0 {

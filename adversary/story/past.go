@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -40,6 +41,28 @@ func (s *Story) findInvolved() {
 			s.involved = append(s.involved, i)
 		}
 	}
+}
+
+// offender returns the participant at which the violation occurs: the only one involved, or the one with which its
+// message begins. It returns -1 if there is none, as in a fork, of which either side may be the wrong one.
+func (s *Story) offender() int {
+	if len(s.involved) > 1 && s.Result.Failure.Oracle == "I1" {
+		return -1
+	}
+	for _, i := range s.involved {
+		if len(s.involved) == 1 || strings.HasPrefix(s.Result.Failure.What, s.label(i)+" ") {
+			return i
+		}
+	}
+	return -1
+}
+
+// suspects returns the offender, or all involved participants if there is none.
+func (s *Story) suspects() []int {
+	if i := s.offender(); i >= 0 {
+		return []int{i}
+	}
+	return s.involved
 }
 
 // forked returns two correct replicas that decided different blocks at one seq, or nil.

@@ -211,7 +211,7 @@ func (p *plotter) marks() {
 		beside[at] += m.W + 3
 		p.d.Marks = append(p.d.Marks, m)
 	}
-	for _, i := range s.involved {
+	for _, i := range s.suspects() {
 		if p.d.BrokenY > 0 {
 			p.d.Marks = append(p.d.Marks, mark{X: p.x(i), Y: p.d.BrokenY, Class: "broken", Title: s.headline()})
 		}

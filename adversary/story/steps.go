@@ -188,7 +188,11 @@ func (w *stepBuilder) event(i int) {
 	}
 	if text := s.describeEvent(e); text != "" && !s.initial(e) {
 		x := w.step(e.At, who)
-		x.actions = append(x.actions, action{text: text})
+		at := len(x.actions)
+		for e.Kind == sim.EventBoot && at > 0 && strings.HasPrefix(x.actions[at-1].text, "decides ") {
+			at-- // the simulator reports a start after the replay of the log, which is part of it
+		}
+		x.actions = slices.Insert(x.actions, at, action{text: text})
 		x.epoch, x.view, x.key = w.epoch, w.view, x.key || s.key[i]
 		for k := range s.faults {
 			if shows := s.faults[k].shows; shows != nil && shows(e) {
@@ -231,11 +235,7 @@ func (w *stepBuilder) send(e *sim.Event, who int) *step {
 
 // violation adds a step for the violation.
 func (w *stepBuilder) violation(e *sim.Event) {
-	who := -1
-	if len(w.s.involved) == 1 {
-		who = w.s.involved[0]
-	}
-	x := w.step(e.At, who)
+	x := w.step(e.At, w.s.offender())
 	x.broken, x.key = true, true
 	x.actions = append(x.actions, action{text: "VIOLATION of " + w.s.readable(e.Note)})
 }

@@ -74,7 +74,7 @@ func TestText(t *testing.T) {
 		"(Byzantine: already voted for 1a in this view)", "has evidence against replica 0: two PREPAREs of one view on two chains",
 		"VIOLATION of never", "AT THE VIOLATION", "replica 0 !", "The violation occurred at replica 2 (correct).",
 		"Replica 0 is faulty: it is Byzantine. It sent Byzantine messages in step", "Replicas with evidence against it: ",
-		"is the first that violates an invariant. The last message before it: replica 2 receives NEW-VIEW",
+		"is the first that violates an invariant. In it, replica 2 enters view 1", ", replica 2 receives NEW-VIEW",
 	} {
 		require.Contains(t, words, want)
 	}
@@ -265,4 +265,23 @@ func TestFaultsAreEscaped(t *testing.T) {
 
 	require.NotContains(t, b.String(), "<script>alert")
 	require.Contains(t, b.String(), "<li>&lt;script&gt;alert(1)&lt;/script&gt;: a behaviour")
+}
+
+// After a restart, the summary leads back to the crash, and not to a message that the previous process received.
+func TestViolationAtARestart(t *testing.T) {
+	sc := sim.Scenario{Heal: clock.Second, Crashes: []sim.Crash{{Replica: 2, At: 10 * clock.Millisecond, Down: clock.Millisecond}}}
+
+	_, text := told(t, sc, sim.WithInvariant(restarting{never{sim.EventBoot, 2}}))
+
+	require.Contains(t, strings.Join(strings.Fields(text), " "), "In it, replica 2 restarts; decides 1. Before it, at 10 ms, replica 2 crashes.")
+}
+
+// restarting is like never, but ignores the beginning of the run.
+type restarting struct{ never }
+
+func (r restarting) OnEvent(w *sim.World, e sim.Event) error {
+	if e.At == 0 {
+		return nil
+	}
+	return r.never.OnEvent(w, e)
 }

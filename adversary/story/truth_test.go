@@ -129,8 +129,9 @@ func audited(t *testing.T, sc sim.Scenario, with ...sim.Option) *audit {
 // says requires that both the text and the page contain some words.
 func (a *audit) says(words string) {
 	a.t.Helper()
-	require.True(a.t, strings.Contains(a.text, words), "the text lacks %q", words)
-	require.True(a.t, strings.Contains(a.page, words), "the page lacks %q", words)
+	inText, onPage := strings.Contains(a.text, words), strings.Contains(a.page, words) // too long to print
+	require.True(a.t, inText, "the text lacks %q", words)
+	require.True(a.t, onPage, "the page lacks %q", words)
 }
 
 // checkFaults checks that each entry of each list of faults is described, as it would be if it were the only one.

@@ -84,21 +84,17 @@ func (s *Story) summary() []string {
 
 // between names the replicas that the violation concerns.
 func (s *Story) between() string {
-	var who []string
-	for _, i := range s.involved {
-		who = append(who, s.participants[i].label)
-	}
 	switch fork := s.forked(); {
 	case len(fork) == 2:
 		at, one, two := s.fork(fork)
 		return fmt.Sprintf("The conflict is between %s, which decided %s, and %s, which decided %s at the same sequence number %d.",
 			s.participants[fork[0]].label, one, s.participants[fork[1]].label, two, at)
-	case len(who) == 1 && s.participants[s.involved[0]].client:
-		return fmt.Sprintf("The violation occurred at %s.", who[0])
-	case len(who) == 1:
-		return fmt.Sprintf("The violation occurred at %s (%s).", who[0], s.role(s.involved[0]))
-	case len(who) > 1 && s.Result.Failure.Oracle != liveness:
-		return "The violation involves " + strings.Join(who, " and ") + "."
+	case s.offender() >= s.processes():
+		return fmt.Sprintf("The violation occurred at %s.", s.label(s.offender()))
+	case s.offender() >= 0:
+		return fmt.Sprintf("The violation occurred at %s (%s).", s.label(s.offender()), s.role(s.offender()))
+	case len(s.involved) > 1 && s.Result.Failure.Oracle != liveness:
+		return "The violation involves " + s.list(s.involved) + "."
 	}
 	return ""
 }
@@ -133,15 +129,19 @@ func (s *Story) wrongStep() []string {
 	if s.Result.Failure.Oracle == liveness {
 		return []string{fmt.Sprintf("No single step is wrong: the wait becomes too long in step %d. %s", last.number, s.lastDecision())}
 	}
-	out := []string{fmt.Sprintf("Step %d is the first that violates an invariant.", last.number)}
-	latest := s.lastReceived(func(*messageCopy) bool { return true })
+	text := fmt.Sprintf("Step %d is the first that violates an invariant.", last.number)
+	if done := s.sentences(last); len(done) > 1 && last.who >= 0 {
+		text += fmt.Sprintf(" In it, %s %s.", s.label(last.who), strings.Join(done[:len(done)-1], "; "))
+	}
+	latest := s.lastInput(func(*messageCopy) bool { return true })
 	if latest != nil {
-		out[0] += " The last message before it: " + s.receipt(latest)
+		text += " Before it, " + s.input(latest)
 	}
-	if forged := s.lastReceived(func(c *messageCopy) bool { return c.lie != "" }); forged != nil && forged != latest {
-		out = append(out, "The last Byzantine message before it: "+s.receipt(forged))
+	forged := s.lastInput(func(c *messageCopy) bool { return c.lie != "" })
+	if forged != nil && forged != latest && !ends(forged) {
+		text += " Earlier, " + s.input(forged)
 	}
-	return out
+	return []string{text}
 }
 
 // lastDecision says when the highest block was first decided.
@@ -158,26 +158,33 @@ func (s *Story) lastDecision() string {
 	return fmt.Sprintf("The last block, %s, was first decided at %s.", s.names.of(top.Point), formatDuration(top.At))
 }
 
-// lastReceived returns the last delivery to an involved participant of a copy that matches, or nil. Messages that the
-// timeline omits do not count.
-func (s *Story) lastReceived(matches func(*messageCopy) bool) *sim.Event {
+// lastInput returns the last delivery to a suspect of a copy that matches, or the end of its previous process if that is
+// later, or nil. Messages that the timeline omits do not count.
+func (s *Story) lastInput(matches func(*messageCopy) bool) *sim.Event {
+	who := s.suspects()
 	for i := len(s.Events) - 1; i >= 0; i-- {
 		e := &s.Events[i]
-		if e.Kind != sim.EventDeliver || !slices.Contains(s.involved, e.Replica) || s.participants[e.Replica].untrusted {
+		if !slices.Contains(who, s.participantOf(e)) {
 			continue
 		}
-		if c := s.copies[e.ID]; c.deliver == i && c.step > 0 && matches(c) {
+		c := s.copies[e.ID]
+		ended := ends(e) && e.At < s.Result.Failure.At // and not in the step of the violation
+		if ended || e.Kind == sim.EventDeliver && c.deliver == i && c.step > 0 && matches(c) {
 			return e
 		}
 	}
 	return nil
 }
 
-// receipt describes a delivery.
-func (s *Story) receipt(e *sim.Event) string {
+// input describes a result of lastInput.
+func (s *Story) input(e *sim.Event) string {
+	who := fmt.Sprintf("at %s, %s", formatDuration(e.At), s.label(e.Replica))
+	if ends(e) {
+		return fmt.Sprintf("%s %s.", who, s.describeEvent(e))
+	}
 	c := s.copies[e.ID]
 	what := action{text: s.messageText(e.Msg), lie: c.lie}
-	return fmt.Sprintf("%s receives %s, which %s has sent in step %d.", s.label(e.Replica), s.sentence(&what), s.label(e.Peer), c.step)
+	return fmt.Sprintf("%s receives %s, which %s has sent in step %d.", who, s.sentence(&what), s.label(e.Peer), c.step)
 }
 
 // culprits describes what each faulty replica did, and who holds evidence against it.
