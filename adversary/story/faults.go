@@ -156,7 +156,7 @@ func (s *Story) crash(c sim.Crash) fault {
 	text := joined(fmt.Sprintf("%s %s %s", s.label(c.Replica), verb, when), []phrase{
 		{handsOver, ", after handing over if it is the primary"},
 		{c.Amnesia, ", and loses its disk"},
-		{c.All, "; a power failure crashes all others at that instant"},
+		{c.All, ", if it is running; a power failure crashes all others at that instant"},
 		{true, "; the restart follows " + formatDuration(c.Down) + " later"},
 		{c.Swap, ", with the next release of the application"},
 		{c.Upgrade, ", with an upgrade or downgrade of the library"},
@@ -277,9 +277,14 @@ func (s *Story) changes() (out []fault) {
 			{c.Leaked, "is leaked to the adversary, which submits it at will, and also steps of cancelled plans"},
 			{c.Late > 0, "has its new replicas start " + formatDuration(c.Late) + " late"},
 		})
-		if len(ways) > 0 {
-			out = append(out, lasting("the change to epoch %d %s", i+1, strings.Join(ways, ", and ")))
+		if len(ways) == 0 {
+			continue
 		}
+		f := lasting("the change to epoch %d %s", i+1, strings.Join(ways, ", and "))
+		if i > s.lastEpoch { // a change is submitted only once the previous one has taken effect
+			f.Outcome = noEffect
+		}
+		out = append(out, f)
 	}
 	return out
 }

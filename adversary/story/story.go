@@ -21,6 +21,7 @@ type Story struct {
 	Missing  int         // number of older events that were dropped
 
 	participants []participant
+	lastEpoch    int // the newest epoch that has begun
 	names        names
 	copies       map[uint64]*messageCopy // by Event.ID
 	violation    int                     // index in Events, or len(Events) if there is none
@@ -67,7 +68,7 @@ func Of(play func(...sim.Option) *sim.Result) *Story {
 	if r.world == nil { // no event occurred, because the scenario is invalid
 		s.Scenario = s.Result.Scenario
 	} else {
-		s.Scenario = r.world.Scenario()
+		s.Scenario, s.lastEpoch = r.world.Scenario(), int(r.world.Members().Epoch())
 	}
 	s.Events, s.Missing, s.finalStates = r.events, r.missing, r.finalStates
 	s.violation = len(s.Events)

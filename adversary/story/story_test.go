@@ -285,3 +285,18 @@ func (r restarting) OnEvent(w *sim.World, e sim.Event) error {
 	}
 	return r.never.OnEvent(w, e)
 }
+
+// The faults that a run ends too early for are listed as such.
+func TestUnreachedFaults(t *testing.T) {
+	voters := []int{0, 1, 2, 3}
+	sc := sim.Scenario{
+		Heal: clock.Second, Levels: sim.Levels{First: 1, Period: clock.Second}, Crashes: []sim.Crash{{Replica: 1, At: clock.Second}},
+		Changes: []sim.Change{{Voters: voters, Rival: true}, {Voters: voters, Rival: true}},
+	}
+
+	_, text := told(t, sc, sim.WithInvariant(never{sim.EventDecide, 2}))
+
+	require.Contains(t, text, "crashes at 1 s; the restart follows 0 later (did not take effect)\n")
+	require.Contains(t, text, "epoch 1 competes with that of a second operator\n")
+	require.Contains(t, text, "epoch 2 competes with that of a second operator (did not take effect)\n")
+}
