@@ -77,7 +77,7 @@ var oracles = []Oracle{
 	{"X11", "from feature level 1 on, recently used sessions and members' sessions are never evicted, a new session is refused only if none can be evicted, and no replica ends a period early", "when a session is opened and at each tick"},
 	{"X12", "the signature cache accepts no request that verification would refuse", "when a faulty replica's request arrives, in runs with feature levels"},
 	{"X14", "a block's charges stay within its budget, a postponed operation has no effect, and one within its allowance waits only for its own client", "after each execution, in runs with costly operations"},
-	{"D1", "the independent checker accepts each forged message that a replica's validator accepts", "when a message arrives that a Byzantine replica has made or changed"},
+	{"D1", "no replica's validator accepts a forged message that the independent checker refuses", "when a message arrives that a Byzantine replica has made or changed"},
 	{"D6", "no correct replica pauses the link of a correct member or client", "when a message arrives"},
 	{"app", "the application restores the state that it saved, returns one result per operation, and does not modify results afterwards", "at each start and after each execution"},
 	{"halt", "no correct replica halts permanently", "always"},
