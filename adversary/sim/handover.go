@@ -150,6 +150,6 @@ func (o *oracle) onRetired(h *host) {
 	following := x.otherVoters(h, func(i int) bool { return x.statuses[i].Entered >= view && x.statuses[i].Decided >= base })
 	if decided := h.core.Marks().Decided; h.leads(view) || decided < base || following < x.epoch.quorum() {
 		o.w.fail("I20", fmt.Sprintf("replica %d (incarnation %d) ends its handover too early: it has decided block %d, view %d begins at block %d, and %d other members have got that far (V8)",
-			h.at, h.life, decided, view, base, following))
+			h.at, h.starts, decided, view, base, following))
 	}
 }

@@ -309,16 +309,16 @@ func (o *oracle) onSent(h *host, out *core.Outgoing) {
 				x.onSent(h, m)
 			}
 			if oracle, what := e.checkEpoch(h, m); what != "" {
-				o.w.fail(oracle, fmt.Sprintf("replica %d (incarnation %d) %s: %v", h.at, h.life, what, Describe(m)))
+				o.w.fail(oracle, fmt.Sprintf("replica %d (incarnation %d) %s: %v", h.at, h.starts, what, Describe(m)))
 			}
 			if what := o.references[h.at].checkSend(o, m); what != "" {
-				o.w.fail("I20", fmt.Sprintf("replica %d (incarnation %d) %s: %v", h.at, h.life, what, Describe(m)))
+				o.w.fail("I20", fmt.Sprintf("replica %d (incarnation %d) %s: %v", h.at, h.starts, what, Describe(m)))
 			}
 			if what := o.checkHeld(h, m); what != "" {
-				o.w.fail("R2", fmt.Sprintf("replica %d (incarnation %d) %s: %v", h.at, h.life, what, Describe(m)))
+				o.w.fail("R2", fmt.Sprintf("replica %d (incarnation %d) %s: %v", h.at, h.starts, what, Describe(m)))
 			}
 			if what := e.ledgers[h.at].add(o, m); what != "" {
-				o.w.fail("I5", fmt.Sprintf("replica %d (incarnation %d) %s: %v", h.at, h.life, what, Describe(m)))
+				o.w.fail("I5", fmt.Sprintf("replica %d (incarnation %d) %s: %v", h.at, h.starts, what, Describe(m)))
 			}
 		}
 	}

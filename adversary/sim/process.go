@@ -18,6 +18,7 @@ func (h *host) boot(first bool) {
 		return
 	}
 	h.life++
+	h.starts++
 	h.noteStartOrStop()
 	h.states.installing = false
 	h.roundTrips = roundTrips{peers: make([]peerTrips, h.w.sc.Replicas)}

@@ -117,7 +117,7 @@ func (o *oracle) checkMayAnswer(h *host, epoch message.Epoch) {
 	e := o.epochs[epoch]
 	for again := range o.w.fixedAgain + 1 {
 		if _, ended := e.ledgers[h.at].checkpoints[[2]uint64{uint64(e.end), again}]; ended || !e.votes(h.id) {
-			o.w.fail("Q2", fmt.Sprintf("replica %d (incarnation %d) takes reads of epoch %d, but has signed its end or has no vote in it", h.at, h.life, epoch))
+			o.w.fail("Q2", fmt.Sprintf("replica %d (incarnation %d) takes reads of epoch %d, but has signed its end or has no vote in it", h.at, h.starts, epoch))
 		}
 	}
 }

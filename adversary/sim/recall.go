@@ -17,7 +17,7 @@ func (h *host) recall(m message.Message) {
 	case h.faulty:
 		h.w.Sometimes(lossNoticed, true)
 	default:
-		h.w.fail("R6", fmt.Sprintf("replica %d (incarnation %d) would halt: %v", h.at, h.life, forgotten))
+		h.w.fail("R6", fmt.Sprintf("replica %d (incarnation %d) would halt: %v", h.at, h.starts, forgotten))
 	}
 }
 

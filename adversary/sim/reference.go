@@ -198,7 +198,7 @@ func (o *oracle) onDurable(h *host, r *core.Record) {
 		return
 	}
 	if what := o.references[h.at].checkWrite(o, r); what != "" {
-		o.w.fail("I20", fmt.Sprintf("replica %d (incarnation %d) %s", h.at, h.life, what))
+		o.w.fail("I20", fmt.Sprintf("replica %d (incarnation %d) %s", h.at, h.starts, what))
 	}
 	e := o.epochs[epochOf(r.Message)]
 	switch m := r.Message.(type) {

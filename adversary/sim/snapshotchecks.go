@@ -131,7 +131,7 @@ func (o *oracle) onStarted(h *host, s *core.HardState) {
 		what = fmt.Sprintf("starts with tip %v instead of %v, and keeps voting for proposals", s.Tip, old.Tip)
 	}
 	if what != "" {
-		o.w.fail("R7", fmt.Sprintf("replica %d (incarnation %d) %s", h.at, h.life, what))
+		o.w.fail("R7", fmt.Sprintf("replica %d (incarnation %d) %s", h.at, h.starts, what))
 	}
 	b.state = *s
 	b.state.Stopped = old.Stopped

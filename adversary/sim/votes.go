@@ -97,7 +97,7 @@ func (o *oracle) checkDurable(h *host, p message.Point) {
 			return
 		}
 	}
-	o.w.fail("N6", fmt.Sprintf("replica %d (incarnation %d) executes %v without a durable certificate or a durable COMMIT of its own", h.at, h.life, p))
+	o.w.fail("N6", fmt.Sprintf("replica %d (incarnation %d) executes %v without a durable certificate or a durable COMMIT of its own", h.at, h.starts, p))
 }
 
 // checkCommitQuorum checks the highest new decision. It is skipped with more than f faulty replicas, because a
