@@ -30,7 +30,8 @@ The argument is a seed, a scenario file, or a name that 'twothirds list' prints:
 
   an attack's scenario     runs that scenario
   an attack, such as A13   runs its first scenario
-  a fault or behaviour     runs seed 1 with only that one, as --only does
+  a fault or behaviour     runs seed 1 with only that one, as --only does; a behaviour of a
+                           primary gets the first seed in which replica 0 has it
   an invariant or a bug    has no run, so the command prints its definition
 
 --html also writes a self-contained page with a message diagram. In a long run, the page shows

@@ -77,3 +77,11 @@ func TestClientsHaveOneName(t *testing.T) {
 		require.NotRegexp(t, `-> (4|c0)\b`, out)
 	}
 }
+
+// A behaviour of a primary has no effect on a backup, so its run makes the first primary Byzantine.
+func TestNamedBehaviourOfAPrimaryActs(t *testing.T) {
+	sc, err := scenario("equivocate", sim.Options{})
+	require.NoError(t, err)
+
+	require.Positive(t, sim.Play(sc).Evidence)
+}

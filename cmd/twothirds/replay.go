@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/adversary/attack"
+	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
@@ -60,14 +61,25 @@ func selectsRun(name string) bool {
 	return o.Validate() == nil
 }
 
-// namedRun returns the scenario of seed 1, for options that have a fault or behaviour added by name.
+// seedsTried limits the search of namedRun.
+const seedsTried = 100
+
+// namedRun returns the scenario of seed 1, for options that have a fault or behaviour added by name. A behaviour of a
+// primary would do nothing on a backup, so it gets the first seed in which replica 0, the first primary, has it.
 func namedRun(name string, o sim.Options) (sim.Scenario, error) {
 	if err := o.Validate(); err != nil {
 		return sim.Scenario{}, cli.Usage(err)
 	}
-	sc := sim.Generate(sim.Seed(1), o)
-	sc.Name = "Seed 1 with " + name
-	return sc, nil
+	b := liar.Find(name)
+	mustLead := b != nil && strings.HasPrefix(b.About, "as primary")
+	for seed := uint64(1); ; seed++ {
+		sc := sim.Generate(sim.Seed(seed), o)
+		leads := slices.ContainsFunc(sc.Byzantine, func(l sim.Liar) bool { return l.Replica == 0 })
+		if !mustLead || leads || seed == seedsTried {
+			sc.Name = fmt.Sprintf("Seed %d with %s", seed, name)
+			return sc, nil
+		}
+	}
 }
 
 // catalogueFile returns the file for the name of an attack's scenario. The ID of an attack stands for its first one.
