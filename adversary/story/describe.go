@@ -44,11 +44,11 @@ func (s *Story) describeMessage(m message.Message) string {
 	case *message.Checkpoint:
 		return fmt.Sprintf("at %s, state %.4s", n.of(m.Point()), m.State)
 	case *message.PrepareCert:
-		return fmt.Sprintf("(prepare certificate) of %s (view %d, base %d), votes %s", n.of(m.Point()), m.View, m.Base, votes(m.Votes))
+		return fmt.Sprintf("(prepare certificate) of %s (view %d, base %d), %s", n.of(m.Point()), m.View, m.Base, votes(m.Votes, m.Seq))
 	case *message.CommitCert:
-		return fmt.Sprintf("of %s (view %d), votes %s", n.of(m.Point()), m.View, votes(m.Votes))
+		return fmt.Sprintf("of %s (view %d), %s", n.of(m.Point()), m.View, votes(m.Votes, m.Seq))
 	case *message.CheckpointCert:
-		return fmt.Sprintf("checkpoint at %s, votes %s", n.of(m.Point()), votes(m.Votes))
+		return fmt.Sprintf("checkpoint at %s, %s", n.of(m.Point()), votes(m.Votes, m.Seq))
 	}
 	return s.describeUnsigned(m)
 }
@@ -156,12 +156,13 @@ func changers(list []message.ViewChange) string {
 	return strings.Join(who, ", ")
 }
 
-func votes(list []message.CertVote) string {
+// votes names the signers of a certificate for block seq. Votes are cumulative, so one may be for a later block.
+func votes(list []message.CertVote, seq message.Seq) string {
 	var who []string
 	for _, v := range list {
-		who = append(who, fmt.Sprintf("%d at %d", v.Signer, v.Seq))
+		who = append(who, joined(fmt.Sprint(v.Signer), []phrase{{v.Seq != seq, " (for block " + seqName(v.Seq) + ")"}}))
 	}
-	return strings.Join(who, ", ")
+	return "with votes of replicas " + strings.Join(who, ", ")
 }
 
 func requests(m *message.Requests) string {

@@ -153,10 +153,15 @@ func (s *Story) crash(c sim.Crash) fault {
 	}
 	when, exact := crashTime(&c)
 	handsOver := c.Orderly && c.Handover
-	text := joined(fmt.Sprintf("%s %s %s", s.label(c.Replica), verb, when), []phrase{
+	text := fmt.Sprintf("%s %s %s", s.label(c.Replica), verb, when)
+	allAlike := c.All && exact && !c.Orderly && !c.Amnesia
+	if allAlike {
+		text = "a power failure crashes all running replicas " + when
+	}
+	text = joined(text, []phrase{
 		{handsOver, ", after handing over if it is the primary"},
 		{c.Amnesia, ", and loses its disk"},
-		{c.All, ", if it is running; a power failure crashes all others at that instant"},
+		{c.All && !allAlike, ", if it is running; a power failure crashes all others at that instant"},
 		{true, "; the restart follows " + formatDuration(c.Down) + " later"},
 		{c.Swap, ", with the next release of the application"},
 		{c.Upgrade, ", with an upgrade or downgrade of the library"},
@@ -257,7 +262,7 @@ func (s *Story) features() []fault {
 		{len(sc.Levels.Older) > 0, "an older release of the library, without feature levels, runs at first on " + s.list(sc.Levels.Older)},
 		{sc.OlderReads, "every third process drops reads that ask for hashes or proofs, as an older release does"},
 		{sc.DropVersions, "once all replicas have a snapshot of a later version of the application, they restart without version 0"},
-		{sc.CertifiedReads, "a faulty client tries to get false proofs of reads"},
+		{sc.CertifiedReads, "an additional client, which the timeline does not show, is faulty and tries to get false proofs of reads"},
 		{sc.Proofs, "clients also try to get false proofs of results"},
 		{sc.Reopen > 0, fmt.Sprintf("clients open a new session after %d requests, and send old requests again", sc.Reopen)},
 		{sc.Costly, "clients and members submit operations that use up the budgets of blocks"},
@@ -281,7 +286,8 @@ func (s *Story) changes() (out []fault) {
 			continue
 		}
 		f := lasting("the change to epoch %d %s", i+1, strings.Join(ways, ", and "))
-		if i > s.lastEpoch { // a change is submitted only once the previous one has taken effect
+		early := i == s.lastEpoch && !c.Leaked && s.elapsed < c.At
+		if i > s.lastEpoch || early { // a change is submitted only once the previous one has taken effect
 			f.Outcome = noEffect
 		}
 		out = append(out, f)

@@ -38,6 +38,7 @@ type content struct {
 	Verdict     []string
 	Notes       []string
 	Drawing     *drawing
+	Notation    string
 	Steps       []htmlStep
 	States      []stateRow
 	StatesTitle string
@@ -51,7 +52,7 @@ type content struct {
 // filters and zoom.
 func (s *Story) HTML(w io.Writer) error {
 	c := content{
-		CSS: pageCSS, JS: pageJS, Title: s.title(), About: s.Scenario.About, Headline: s.headline(),
+		CSS: pageCSS, JS: pageJS, Title: s.title(), About: s.Scenario.About, Headline: s.headline(), Notation: notation,
 		Roles: s.roles(), Setting: s.setting(), Verdict: s.summary(), Drawing: s.draw(), Steps: s.htmlSteps(),
 		Faults: s.faults, States: s.states(), StatesTitle: s.statesTitle(), Processes: len(s.finalStates),
 		Scenario: string(s.Result.Scenario.TOML()), Hash: fmt.Sprintf("%016x", s.Result.Hash),

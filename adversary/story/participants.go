@@ -77,7 +77,7 @@ func members(sc *sim.Scenario) []string {
 			line += fmt.Sprintf(" and the observers %v", c.Observers)
 		}
 		if c.At > 0 {
-			line += ", not before " + formatDuration(c.At)
+			line += "; the operator submits this change at " + formatDuration(c.At) + " or later"
 		}
 		out = append(out, line)
 	}
@@ -95,6 +95,7 @@ func (s *Story) setting() []string {
 	})
 	keys := settings(&s.Result.Scenario)
 	return append(members(sc), applying([]phrase{
+		{len(sc.Changes) > 0, "each epoch has its own limit on faulty replicas, which counts only its voters"},
 		{true, links},
 		{sc.Heal > 0, "the network heals at " + formatDuration(sc.Heal)},
 		{sc.Levels.Period > 0, fmt.Sprintf("the genesis has feature level %d", sc.Levels.First)},

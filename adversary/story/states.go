@@ -19,6 +19,7 @@ var properties = []struct {
 	name string
 	of   func(n *names, x *processState) string
 }{
+	{"epoch", func(_ *names, x *processState) string { return fmt.Sprint(x.Epoch) }},
 	{"view", func(_ *names, x *processState) string {
 		if x.Target > x.View {
 			return fmt.Sprintf("%d, changing to %d", x.View, x.Target)
@@ -46,6 +47,12 @@ const waitsFor = "waits for" // this row has long values, so only the page shows
 
 // states compares the processes at the violation, or at the end.
 func (s *Story) states() []stateRow {
+	stopped := make(map[int]bool)
+	for i := range s.Events {
+		if e := &s.Events[i]; ends(e) {
+			stopped[e.Replica] = true
+		}
+	}
 	var out []stateRow
 	if len(s.Scenario.Changes) > 0 && len(s.finalStates) > 0 {
 		row := stateRow{Name: "member"}
@@ -55,12 +62,18 @@ func (s *Story) states() []stateRow {
 		out = append(out, row)
 	}
 	for _, p := range properties {
+		if p.name == "epoch" && len(s.Scenario.Changes) == 0 {
+			continue
+		}
 		row := stateRow{Name: p.name}
 		var compared []string
 		for i := range s.finalStates {
-			x, v := &s.finalStates[i], "down"
-			if x.up {
+			x, v := &s.finalStates[i], "not started"
+			switch {
+			case x.up:
 				v = p.of(&s.names, x)
+			case stopped[i]:
+				v = "down"
 			}
 			row.Values = append(row.Values, v)
 			if x.up && x.member && !s.participants[i].faulty() {

@@ -3,8 +3,10 @@ package story
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -21,7 +23,8 @@ type Story struct {
 	Missing  int         // number of older events that were dropped
 
 	participants []participant
-	lastEpoch    int // the newest epoch that has begun
+	lastEpoch    int            // the newest epoch that has begun
+	elapsed      clock.Duration // the length of the run
 	names        names
 	copies       map[uint64]*messageCopy // by Event.ID
 	violation    int                     // index in Events, or len(Events) if there is none
@@ -70,6 +73,7 @@ func Of(play func(...sim.Option) *sim.Result) *Story {
 	} else {
 		s.Scenario, s.lastEpoch = r.world.Scenario(), int(r.world.Members().Epoch())
 	}
+	s.elapsed = s.Result.Elapsed
 	s.Events, s.Missing, s.finalStates = r.events, r.missing, r.finalStates
 	s.violation = len(s.Events)
 	if s.Result.Failure != nil && r.world != nil {
@@ -105,20 +109,29 @@ type recorder struct {
 	missing     int
 	broken      int
 	finalStates []processState
+	failed      bool // a violation ends the run with this turn
+	over        bool // a process has stopped since that violation
 }
 
 // Name implements sim.Invariant.
 func (*recorder) Name() string { return "story" }
 
-// OnEvent implements sim.Invariant.
+// OnEvent implements sim.Invariant. The simulator finishes the turn of a violation, but the final states must agree with
+// the events. A later stop therefore ends the recording. A later start counts, because the violation was a part of it.
 func (r *recorder) OnEvent(w *sim.World, e sim.Event) error {
 	r.world = w
+	r.over = r.over || r.failed && ends(&e) && r.finalStates[e.Replica].up
+	if r.over {
+		return nil
+	}
 	if len(r.events) == EventsMax {
 		r.dropOldest()
 	}
 	r.events = append(r.events, e)
 	if e.Kind == sim.EventViolation {
-		r.broken = len(r.events) - 1
+		r.broken, r.failed = len(r.events)-1, !strings.HasPrefix(e.Note, "beyond f: ")
+	}
+	if e.Kind == sim.EventViolation || e.Kind == sim.EventBoot && r.failed {
 		r.recordStates(w)
 	}
 	return nil

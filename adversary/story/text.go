@@ -10,6 +10,10 @@ import (
 
 const textWidth = 100 // columns
 
+// notation explains the headings and the names of blocks in the steps.
+const notation = "A heading names the newest view that a correct replica has entered. Other replicas may be behind. " +
+	"A block is named by its sequence number, with a letter if there are several, as in 5a and 5b."
+
 // Text writes the timeline for a terminal: the participants, the setup, the faults, the steps, the final states and a
 // summary. If there are more than 200 steps, each stretch of routine steps is replaced by one line. Faults, crashes, view changes,
 // evidence and the steps just before the violation are always printed.
@@ -72,6 +76,7 @@ func (s *Story) dropped() string {
 
 func (s *Story) textSteps(b *bufio.Writer, all []segment) {
 	fmt.Fprintln(b, "\nTIMELINE (numbers in brackets are the steps whose messages have arrived)")
+	wrap(b, "  ", "  ", notation)
 	if s.Missing > 0 {
 		wrap(b, "  ", "  ", s.dropped())
 	}

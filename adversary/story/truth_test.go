@@ -77,12 +77,14 @@ type audit struct {
 	text, page string // their words, without markup and without the scenario file
 	world      *sim.World
 	up         []bool // by process, at the violation or at the end
+	violated   bool
 }
 
 func (*audit) Name() string { return "audit" }
 
 func (a *audit) OnEvent(w *sim.World, e sim.Event) error {
-	if e.Kind == sim.EventViolation {
+	a.violated = a.violated || e.Kind == sim.EventViolation
+	if e.Kind == sim.EventViolation || e.Kind == sim.EventBoot && a.violated { // the violation is a part of that start
 		return a.AtEnd(w)
 	}
 	return nil
@@ -232,7 +234,7 @@ func (a *audit) checkSenders() {
 		}
 	}
 	for i := range a.processes() {
-		require.Equal(a.t, a.world.Up(i), up[i], "whether process %d runs at the end", i)
+		require.Equal(a.t, a.up[i], up[i], "whether process %d runs at the violation or at the end", i)
 	}
 }
 
@@ -252,8 +254,13 @@ func (a *audit) checkBands() {
 	}
 }
 
-// checkStates checks that a row is marked exactly if correct members that run have different values in it.
+// checkStates checks that the table and the diagram agree on which processes run, and that a row is marked exactly if
+// correct members that run have different values in it.
 func (a *audit) checkStates() {
+	for i, drawn := range lastBands(a.Story) {
+		listed := row(a.Story, "view")[i]
+		require.True(a.t, drawn == listed || drawn == "running" && a.up[i], "process %d is drawn as %s, and listed as %s", i, drawn, listed)
+	}
 	for _, row := range a.states() {
 		values := map[string]bool{}
 		for i, v := range row.Values {

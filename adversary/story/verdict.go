@@ -37,12 +37,16 @@ func oracleName(id string) string {
 
 // readable returns the first line of a violation message, with digests replaced by the timeline's block names.
 func (s *Story) readable(what string) string {
+	what = printedRank.ReplaceAllString(what, "rank (epoch $1, view $2, block $3)")
 	return evidence.ReplaceAllStringFunc(firstLine(s.names.replaceIn(what)), func(m string) string {
 		return m + " (" + proofs[m] + ")"
 	})
 }
 
-var evidence = regexp.MustCompile(`\bevidence [1-7]\b`)
+var (
+	evidence    = regexp.MustCompile(`\bevidence [1-7]\b`)
+	printedRank = regexp.MustCompile(`\brank (\d+)/(\d+)/(\d+)`)
+)
 
 // mustHold returns the property that a built-in invariant requires, or "" for a user-defined invariant.
 func mustHold(oracle string) string {
@@ -58,7 +62,7 @@ func mustHold(oracle string) string {
 func (s *Story) summary() []string {
 	f := s.Result.Failure
 	if f == nil {
-		return []string{s.headline() + "."}
+		return append([]string{s.headline() + "."}, s.culprits()...)
 	}
 	out := []string{s.headline() + "."}
 	if what := mustHold(f.Oracle); what != "" {
