@@ -151,3 +151,14 @@ func TestIdleByzantineReplica(t *testing.T) {
 
 	require.Contains(t, strings.Join(s.summary(), " "), "None of its messages in the timeline is forged")
 }
+
+// A crash that the run never reaches does not claim the step of another one with the same downtime.
+func TestCrashesWithEqualDowntimes(t *testing.T) {
+	ms := clock.Millisecond
+	sc := sim.Scenario{Heal: clock.Second, Crashes: []sim.Crash{{Replica: 2, At: 10 * ms, Down: ms}, {Replica: 2, Effect: 1_000_000, Down: ms}}}
+
+	s := New(sc)
+
+	require.False(t, s.faults[0].Unreached())
+	require.True(t, s.faults[1].Unreached())
+}

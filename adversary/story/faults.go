@@ -168,11 +168,22 @@ func (s *Story) crash(c sim.Crash) fault {
 		{c.Mend, ", with the fixed application"},
 	})
 	return fault{Text: text, shows: func(e *sim.Event) bool {
-		if e.Kind != sim.EventCrash || e.Until != c.Down || e.Replica != c.Replica && !c.All {
+		switch {
+		case !mayCause(&c, e):
 			return false
+		case exact:
+			return e.At == c.At || handsOver && e.At > c.At
 		}
-		return !exact || e.At == c.At || handsOver && e.At > c.At
+		return !slices.ContainsFunc(s.Scenario.Crashes, func(other sim.Crash) bool {
+			_, timed := crashTime(&other)
+			return timed && other.At == e.At && mayCause(&other, e)
+		})
 	}}
+}
+
+// mayCause reports whether an event fits a crash, apart from its time. An event does not say which crash has caused it.
+func mayCause(c *sim.Crash, e *sim.Event) bool {
+	return e.Kind == sim.EventCrash && e.Until == c.Down && (e.Replica == c.Replica || c.All)
 }
 
 // crashTime says when a crash is due, and reports whether that is at c.At.
