@@ -133,7 +133,7 @@ func TestNotationIsExplained(t *testing.T) {
 
 	a.says("as in 5a and 5b")
 	a.says("Other replicas may be behind")
-	require.Equal(t, "PC rank (epoch 1, view 2, block 3)", a.readable("PC rank 1/2/3"))
+	require.Equal(t, "PC rank (epoch 1, view 2, seq 3)", a.readable("PC rank 1/2/3"))
 	require.Contains(t, a.describeMessage(cert), "with votes of replicas 0, 1 (for block 91)")
 }
 

@@ -37,7 +37,7 @@ func oracleName(id string) string {
 
 // readable returns the first line of a violation message, with digests replaced by the timeline's block names.
 func (s *Story) readable(what string) string {
-	what = printedRank.ReplaceAllString(what, "rank (epoch $1, view $2, block $3)")
+	what = printedRank.ReplaceAllString(what, "rank (epoch $1, view $2, seq $3)")
 	return evidence.ReplaceAllStringFunc(firstLine(s.names.replaceIn(what)), func(m string) string {
 		return m + " (" + proofs[m] + ")"
 	})
