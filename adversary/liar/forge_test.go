@@ -109,3 +109,33 @@ func TestFrequentMessagesAreRarelyForged(t *testing.T) {
 
 	require.InDelta(t, 70, len(b.sent)-votes, 30)
 }
+
+// changeMembers gives the bench a validator for n members, as a host does when the members change.
+func (b *bench) changeMembers(t *testing.T, n int) {
+	t.Helper()
+	b.env.Door = newBench(t, n, 0, "forge", sim.Seed(1)).door
+}
+
+// The generator always composes the forger with another behaviour.
+func TestComposedForgerSendsToNewMembers(t *testing.T) {
+	b := newBench(t, 4, 3, "compose(false-behind,forge)", sim.Seed(1))
+	b.changeMembers(t, 7)
+
+	for _, k := range wiretest.Kinds() {
+		b.env.Brain.Receive(3, 0, wiretest.Sample(k))
+	}
+
+	require.Contains(t, b.to, message.ReplicaID(6))
+}
+
+func TestFakeBodyCutsForTheUpperHalfOfTheCurrentMembers(t *testing.T) {
+	b := newBench(t, 4, 0, "fake-body", sim.Seed(1))
+	b.changeMembers(t, 7)
+	m := &message.Body{Raw: make([]byte, 100)}
+
+	b.lie(2, m)
+	b.lie(6, m)
+
+	require.Len(t, b.sent[0].(*message.Body).Raw, len(m.Raw))
+	require.Less(t, len(b.sent[1].(*message.Body).Raw), len(m.Raw))
+}
