@@ -38,6 +38,7 @@ func (d *disk) write(r core.Record) {
 // removeBelow removes the blocks below a seq.
 func (d *disk) removeBelow(first message.Seq) {
 	d.indexed().RemoveBelow(first)
+	d.index.first = 0
 	d.first, d.before = first, len(d.records)
 }
 
@@ -74,6 +75,10 @@ type index struct {
 	logstore.Memory
 
 	done int // number of records indexed
+
+	// firstBlock keeps its last result until the blocks change, because a run that waits for a log to shrink asks after each event.
+	last  message.Point
+	first message.Seq // 0 if there is no such result
 }
 
 func (d *disk) indexed() *logstore.Memory {
@@ -81,6 +86,7 @@ func (d *disk) indexed() *logstore.Memory {
 	for ; x.done < len(d.records); x.done++ {
 		if r := &d.records[x.done]; r.Kind != core.RecordBlock || !d.damaged[x.done] && !d.isCut(x.done) {
 			x.Add(r)
+			x.first = 0
 		}
 	}
 	return &x.Memory
@@ -98,5 +104,9 @@ func proven(r *core.Restored) message.Seq {
 
 // firstBlock returns the first block of the contiguous range that ends at p.
 func (d *disk) firstBlock(p message.Point) message.Seq {
-	return d.indexed().Blocks.Descend(p, 0).Seq + 1
+	log, x := d.indexed(), &d.index
+	if x.first == 0 || x.last != p {
+		x.last, x.first = p, log.Blocks.Descend(p, 0).Seq+1
+	}
+	return x.first
 }

@@ -35,7 +35,8 @@ type download struct {
 	chosen  bool                    // it has requested a part, or has resumed a download
 	trusted map[message.Digest]bool // the roots that its epoch has certified or vouched for
 
-	asked     map[message.Seq]bool // the checkpoints whose certificates it has requested or received
+	asked     map[message.Seq]bool // the checkpoints whose certificates it has requested
+	received  map[message.Seq]bool // and those whose certificates have come
 	confirmed map[message.Seq]bool // of offered snapshots: false while it waits for the certificate, and then true
 }
 
@@ -51,10 +52,11 @@ type peerSource struct {
 func (h *host) newDownload() download {
 	d := download{
 		started: h.now(), sources: make([]peerSource, h.w.sc.Replicas),
-		trusted: map[message.Digest]bool{}, asked: map[message.Seq]bool{}, confirmed: map[message.Seq]bool{},
+		trusted: map[message.Digest]bool{}, asked: map[message.Seq]bool{}, received: map[message.Seq]bool{}, confirmed: map[message.Seq]bool{},
 	}
 	if s := h.states.fetching; s != nil {
 		d.chosen = true
+		d.onCheckpoint(s.Checkpoint)
 		d.trusted[s.Cert.Root] = s.Cert.Epoch == h.epoch()
 		h.w.Sometimes(downloaderRestarted, !h.faulty)
 	}
@@ -101,7 +103,7 @@ func (d *download) onCheckpoint(c *message.CheckpointCert) {
 	if c == nil {
 		return
 	}
-	d.asked[c.Seq] = true
+	d.received[c.Seq] = true
 	if _, awaited := d.confirmed[c.Seq]; awaited {
 		d.confirmed[c.Seq] = true
 	}
@@ -123,18 +125,17 @@ func (s *peerSource) offers(root message.Digest) bool {
 	return slices.ContainsFunc(s.holds.Snapshots, func(c message.SnapshotCert) bool { return c.Root == root })
 }
 
-// neededOffers returns the offered snapshots that lie above the replica's stable checkpoint.
-func (h *host) neededOffers() (list []*message.SnapshotCert) {
+// neededOffers yields the offered snapshots that lie above the replica's stable checkpoint.
+func (h *host) neededOffers(yield func(*message.SnapshotCert) bool) {
 	low := h.core.Marks().Low
 	for i := range h.states.download.sources {
 		offers := h.states.download.sources[i].holds.Snapshots
 		for j := range offers {
-			if offers[j].Seq > low {
-				list = append(list, &offers[j])
+			if offers[j].Seq > low && !yield(&offers[j]) {
+				return
 			}
 		}
 	}
-	return list
 }
 
 // weakQuorumOfSources reports whether a condition holds for f+1 voters of the replica's epoch.
@@ -145,9 +146,8 @@ func (h *host) weakQuorumOfSources(holds func(*peerSource) bool) bool {
 
 // noteTrusted records the snapshots that the replica may begin to download now. They stay trusted until its epoch ends.
 func (h *host) noteTrusted() {
-	root := h.validator.Epochs().Root().Seq
-	for _, c := range h.neededOffers() {
-		vouches := func(s *peerSource) bool { return s.offers(c.Root) && s.stable >= root }
+	for c := range h.neededOffers {
+		vouches := func(s *peerSource) bool { return s.offers(c.Root) && s.stable >= h.validator.Epochs().Root().Seq }
 		if c.Epoch == h.epoch() || h.weakQuorumOfSources(vouches) {
 			h.states.download.trusted[c.Root] = true
 		}
@@ -166,6 +166,9 @@ func (o *oracle) onRequested(h *host, to message.ReplicaID, m message.Message) {
 	case *message.FetchState:
 		if !d.sources[to].offers(m.Root) {
 			return // it asks for a new snapshot (spec C8)
+		}
+		if !d.received[m.Seq] && m.Root != h.states.trusted {
+			o.w.fail("C7", fmt.Sprintf("replica %d requests the snapshot of block %d before it has a certificate of that checkpoint", h.at, m.Seq))
 		}
 		o.checkTrusted(h, m.Seq, m.Root)
 		if !d.chosen {
@@ -192,11 +195,11 @@ func (o *oracle) checkFirstChoice(h *host, q *message.FetchState) {
 	common := func(root message.Digest) bool {
 		return h.weakQuorumOfSources(func(s *peerSource) bool { return s.offers(root) })
 	}
-	for _, c := range h.neededOffers() {
+	for c := range h.neededOffers {
 		compacted := h.weakQuorumOfSources(func(s *peerSource) bool { return s.holds.First > c.Seq+1 })
 		switch {
 		case c.Epoch != h.epoch() || c.Root == h.states.trusted:
-		case !d.asked[c.Seq]:
+		case !d.asked[c.Seq] && !d.received[c.Seq]:
 			o.w.fail("C7", fmt.Sprintf("replica %d chooses the snapshot of block %d before it has asked for the checkpoint of that of block %d, which is offered too", h.at, q.Seq, c.Seq))
 		case d.confirmed[c.Seq] && !compacted && common(c.Root) && !common(q.Root):
 			o.w.fail("C7", fmt.Sprintf("replica %d prefers the snapshot of block %d, which only faulty members may have, to that of block %d, which f+1 offer", h.at, q.Seq, c.Seq))

@@ -267,7 +267,7 @@ func (g *gen) compactLogs() {
 		s.Links.DelayMax = min(s.Links.DelayMax, 5*clock.Millisecond)
 	}
 	if chance(g.src, "padding", 75) && !g.barred["lag"] {
-		s.Padding = 2 + g.upTo("chunks", 4, 24)
+		s.Padding = 2 + g.upTo("chunks", 3, 24)
 	}
 	s.Limit = max(s.Limit, 2*60*clock.Second) // a peer that serves a snapshot may be silent for a long time
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"slices"
 	"sync"
@@ -34,6 +35,12 @@ func (s *Scenario) paddingAt(seq message.Seq) []transfer.Chunk {
 		return nil
 	}
 	return paddingChunks()[seq%paddingMost:][:s.Padding]
+}
+
+// isPadding reports whether a chunk and its digest are from the set, which is much faster than to hash it.
+func (s *Scenario) isPadding(c transfer.Chunk) bool {
+	same := func(p transfer.Chunk) bool { return p.Digest == c.Digest && bytes.Equal(p.Data, c.Data) }
+	return s.Padding > 0 && slices.ContainsFunc(paddingChunks(), same)
 }
 
 // outrunsDownload reports whether the run has had its load, and a replica downloads a padded snapshot. Each block

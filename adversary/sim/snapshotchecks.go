@@ -55,7 +55,7 @@ func (o *oracle) checkParts(h *host, out *transfer.FetcherOutput) {
 		o.w.fail("C7", fmt.Sprintf("replica %d stores a manifest that does not match the certificate of block %d", h.at, s.Cert.Seq))
 	}
 	for _, c := range out.Write {
-		if sha256.Sum256(c.Data) != c.Digest {
+		if !o.w.sc.isPadding(c) && sha256.Sum256(c.Data) != c.Digest {
 			o.w.fail("C7", fmt.Sprintf("replica %d stores a chunk that does not match its manifest", h.at))
 		}
 	}
