@@ -45,13 +45,22 @@ func (h *host) startTransfer(low message.Point) {
 	s.machine.Stable(low.Seq)
 	s.machine.SetVersion(h.app.Table().Version())
 	s.exchanged = exchanged{holds: message.Holds{First: first}, heard: make([][]message.SnapshotCert, w.sc.Replicas)}
-	s.download = h.newDownload()
 	s.reached = make([]message.Epoch, w.sc.Replicas)
 	if s.replacing {
 		s.machine.Lost(0) // the recovery plan has removed it already
 	}
 	if s.fetching != nil {
-		s.machine.Begin(s.fetching, s.has, h.now())
+		h.resumeDownload()
+	}
+	s.download = h.newDownload()
+}
+
+// resumeDownload continues the download of an earlier process. Like a real replica, it removes one that is no longer needed.
+func (h *host) resumeDownload() {
+	s := &h.states
+	s.machine.Begin(s.fetching, s.has, h.now())
+	if resumed, _ := s.machine.Progress(); resumed == nil {
+		s.setFetching(nil)
 	}
 }
 
