@@ -34,7 +34,7 @@ const (
 
 const (
 	thiefPause = 20 * clock.Millisecond // between two steps
-	thiefSteps = 150                    // after which the voter hears the true members again
+	thiefSteps = 150                    // after which the voter hears the true members again, unless one relies on epoch 0
 )
 
 // thief is the attack on one voter.
@@ -81,7 +81,9 @@ func (t *thief) step() {
 	if t.history == nil {
 		t.prepare()
 	}
-	t.steps++
+	if t.steps < thiefSteps-1 || !w.reliesOnFirstEpoch() {
+		t.steps++
+	}
 	if h.core == nil || len(t.signers) == 0 {
 		return
 	}
@@ -91,6 +93,15 @@ func (t *thief) step() {
 		t.tell(t.signers[0], &message.EpochStatus{Epoch: t.history.Epoch(), Cert: cert})
 	}
 	t.askForSignatures()
+}
+
+// reliesOnFirstEpoch reports whether a correct replica may still pull blocks of epoch 0. The victim must not meet such a
+// replica, because it would pass the forged blocks on. That is a second victim, which the scenario has not counted against
+// f: M2 must hold for an epoch as long as anybody relies on it.
+func (w *World) reliesOnFirstEpoch() bool {
+	return slices.ContainsFunc(w.hosts, func(h *host) bool {
+		return h.available() && (h.core == nil || h.core.Marks().Low < w.oracle.epochs[0].end)
+	})
 }
 
 // prepare collects the keys, and decides how many blocks to forge.
