@@ -35,7 +35,7 @@ func aim(is condition, change operator, names ...string) func(*Env) Sender {
 	return func(e *Env) Sender {
 		return func(to message.ReplicaID, m message.Message) {
 			list := fields[reflect.TypeOf(m).Elem().Name()]
-			if list == nil || !is(e.original(), to, m) {
+			if list == nil || !is(e, to, m) {
 				e.Send(to, m)
 				return
 			}

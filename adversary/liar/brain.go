@@ -38,7 +38,7 @@ func (b *Brain) Corrupt(e *Env, with *Behaviour) Sender {
 	if len(b.envs) == 0 {
 		b.start = e.Now()
 	}
-	e.Brain, e.core = b, new(coreState)
+	e.Brain, e.core, e.original = b, new(coreState), e
 	e.onReceive = func(f func(from message.ReplicaID, m message.Message) bool) {
 		b.receivers[e.Self] = append(b.receivers[e.Self], f)
 	}

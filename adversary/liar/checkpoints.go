@@ -68,7 +68,7 @@ func newBorrowedCheckpoint(e *Env) Sender {
 			votes := append(heard[m.CheckpointBody], message.CertVote{Signer: m.Signer, Seq: m.Seq, Sig: m.Sig})
 			putBounded(heard, m.CheckpointBody, votes)
 			cert := &message.CheckpointCert{CheckpointBody: m.CheckpointBody, Votes: sorted(votes)}
-			if e.Door.CheckpointCert(cert) == nil {
+			if e.door().CheckpointCert(cert) == nil {
 				stable = cert
 			}
 		case *message.Fetch:

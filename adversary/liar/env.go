@@ -1,6 +1,8 @@
 package liar
 
 import (
+	"cmp"
+
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -33,6 +35,7 @@ type Env struct {
 	onReceive func(f func(from message.ReplicaID, m message.Message) bool)
 	onTraffic func(f func(from, to message.ReplicaID, m message.Message) Verdict)
 	core      *coreState
+	original  *Env // the one that the host has filled in; combinators pass on copies
 }
 
 // coreState is the last known state of the honest core.
@@ -65,11 +68,14 @@ func alongWith[M message.Message](e *Env, f func(to message.ReplicaID, m M)) Sen
 	})
 }
 
-// Members returns the cluster's members.
-func (e *Env) Members() *message.Members { return e.Door.Members() }
+// door returns the current validator. The Door of a copy stays that of the first epoch.
+func (e *Env) door() *message.Door { return cmp.Or(e.original, e).Door }
+
+// Members returns the cluster's current members.
+func (e *Env) Members() *message.Members { return e.door().Members() }
 
 // Root returns the point at which the epoch begins.
-func (e *Env) Root() message.Point { return e.Door.Epochs().Root() }
+func (e *Env) Root() message.Point { return e.door().Epochs().Root() }
 
 // Sign signs m in place with the corrupted key.
 func (e *Env) Sign(m message.Signed) {

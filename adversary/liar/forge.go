@@ -23,16 +23,15 @@ var forgers = []Behaviour{
 // generalForger is the state of the behaviour "forge".
 type generalForger struct {
 	e    *Env
-	send Sender
 	seen map[place]uint64 // how many messages have had each field
 	list []field          // a buffer
 }
 
 func newGeneralForger(e *Env) Sender {
-	f := &generalForger{e: e.original(), send: e.Send, seen: map[place]uint64{}}
+	f := &generalForger{e: e, seen: map[place]uint64{}}
 	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
 		if e.Brain.As(from) == nil { // otherwise forgers would forge each other's forgeries
-			f.forge(f.e.victim(), m)
+			f.forge(e.victim(), m)
 		}
 		return false
 	})
@@ -42,15 +41,11 @@ func newGeneralForger(e *Env) Sender {
 	}
 }
 
-// original returns the Env that the host has filled in. Combinators pass on copies, whose Door stays that of the first
-// epoch. The Send of the original bypasses the combinators.
-func (e *Env) original() *Env { return e.Brain.As(e.Self) }
-
 // forge sends forgeries of m, and of what its requests carry.
 func (f *generalForger) forge(to message.ReplicaID, m message.Message) {
 	send := func(forged message.Message) {
 		if forged = roundTrip(forged); forged != nil {
-			f.send(to, forged)
+			f.e.Send(to, forged)
 		}
 	}
 	for _, p := range f.due(m) {

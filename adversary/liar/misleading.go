@@ -178,7 +178,7 @@ func (s *starver) shares(id message.ReplicaID) bool {
 // complete adds the votes of some keys to a certificate, as far as they count in its epoch. It reports whether the
 // certificate is valid then.
 func (e *Env) complete(c *message.SnapshotCert, keys map[message.ReplicaID]message.Signer) bool {
-	history := e.Door.Epochs().Through(c.Epoch)
+	history := e.door().Epochs().Through(c.Epoch)
 	if history == nil {
 		return false
 	}
@@ -192,7 +192,7 @@ func (e *Env) complete(c *message.SnapshotCert, keys map[message.ReplicaID]messa
 		}
 	}
 	slices.SortFunc(c.Votes, func(a, b message.CertVote) int { return cmp.Compare(a.Signer, b.Signer) })
-	return e.Door.SnapshotCert(c) == nil
+	return e.door().SnapshotCert(c) == nil
 }
 
 // offer offers a lagging member the two newest private certificates.
@@ -249,7 +249,7 @@ func newForgePast(e *Env) Sender {
 			f.heard[from] = true
 			f.target(from, s)
 		}
-		if history := e.Door.Epochs(); !f.heard[to] && e.member(to) && history.Epoch() > 0 && history.Through(history.Epoch()-1).Members().Index(to) < 0 {
+		if history := e.door().Epochs(); !f.heard[to] && e.member(to) && history.Epoch() > 0 && history.Through(history.Epoch()-1).Members().Index(to) < 0 {
 			f.heard[to] = true
 			f.target(to, &message.Status{Epoch: history.Epoch()}) // a new member starts with the epoch that adds it
 		}

@@ -165,7 +165,9 @@ func (o *oracle) onMessage(h *host, from message.ReplicaID, msg message.Message)
 			x.pulledPrepare = vote{q.View, q.Base, q.Point()}
 		}
 	case *message.Body:
-		x.onBody(o, h, m)
+		if from == x.epoch.primary(m.Header.View) { // a replica drops the headers of others (N1)
+			x.onBody(o, h, m)
+		}
 	case *message.FetchView:
 		if m.Epoch == x.epoch.number {
 			x.newViews.onFetchView(o, int(from), m)
