@@ -51,7 +51,7 @@ var seededScenarios = []struct {
 	{"members-1", "G5", []string{"M230"}},
 	{"members-1", "I20", []string{"M235", "M236"}},
 	{"members-1", "G9", []string{"M243"}},
-	{"members-2", "G6", []string{"M233"}},
+	{"members-2", "D1", []string{"M233"}},
 	{"members-3", "I17", []string{"M238"}},
 	{"members-3", "I20", []string{"M239"}},
 	{"old-snapshots", "I13", []string{"M616"}},
