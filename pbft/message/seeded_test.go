@@ -49,5 +49,7 @@ func TestSeededBugs(t *testing.T) {
 		"M464": "TestStepNeedsConfirmations",
 		"M320": "TestOrigin",
 		"M606": "TestForgedRequestAtEachPosition",
+		"M640": "TestCorruptNewView",
+		"M641": "TestLevelRequestNeedsConfirmations",
 	}, "M625") // adversary/sim finds it
 }
