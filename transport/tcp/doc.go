@@ -73,6 +73,9 @@
 // A write takes up to 64 KiB of each class from the queues. On Unix, Send itself writes a short frame to or from a
 // client, without waiting, unless the frame is part of a burst or the connection is not a *net.TCPConn.
 //
+// On Linux, reads and writes of a *net.TCPConn bypass Go's scheduler, which would otherwise wake a thread for each. They
+// never block. While links are in use, a timer fires every 5 ms, so that long computations are still preempted.
+//
 // On Linux the kernel takes no more data while 16 KiB are unsent, so that the order of the queues is the order on the
 // wire. That needs a connection that is a *net.TCPConn or reveals one (see Config.Dial).
 package tcp
