@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -44,11 +43,6 @@ An operation that a user has signed may be repeated at any gateway. Any other ne
 that, and the same gateway, which stores those keys in its own directory (--dir). The guide is docs/http.md.`
 
 const tokenLengthMin = 16
-
-// ballastBytes is allocated and never used, so that Go lets that much more garbage accumulate. A gateway keeps only a few
-// megabytes, and would otherwise collect after every dozen long answers. A higher GOGC would also multiply its memory
-// in a flood.
-const ballastBytes = 16 << 20
 
 type httpGatewayFlags struct {
 	cfg                             httpgateway.Config
@@ -137,8 +131,6 @@ func (f *httpGatewayFlags) run(ctx context.Context) error {
 	watching.Go(func() { logLinks(ctx, c.Status, log) })
 	watching.Go(func() { saveEpochs(ctx, c, cluster.Cluster, log) })
 	watching.Go(func() { secure.Watch(ctx, log) })
-	ballast := make([]byte, ballastBytes)
-	defer runtime.KeepAlive(ballast)
 	return g.Serve(ctx, l, secure.Config())
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/httpgateway"
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
 	"github.com/twothirds-bft/twothirds/internal/server/tlsfiles"
 )
@@ -53,6 +54,7 @@ func serveGateway(ctx context.Context, args []string) error {
 	if len(args) != 3 {
 		return errors.New("the gateway needs a genesis.toml, its address and an address for profiles")
 	}
+	limits.GatherGarbage() // as the command does
 	genesis, address, adminAddress := args[0], args[1], args[2]
 	secure, err := tlsfiles.Load(certFile, keyFile)
 	if err != nil {

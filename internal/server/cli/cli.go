@@ -51,6 +51,7 @@ func ShowHelp(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 // Main runs a command until it ends or is interrupted, and exits with its status.
 func Main(root *cobra.Command, args []string) {
 	limits.LimitHeap()
+	limits.GatherGarbage()
 	root.SetArgs(args)
 	var cmd *cobra.Command
 	stoppedBy, err := interrupt.Run(context.Background(), func(ctx context.Context) (err error) {

@@ -1,0 +1,57 @@
+package limits
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+)
+
+// Go collects once the garbage equals the live heap. The caches of package state lie outside the heap, so a replica or a
+// gateway has only a few live megabytes, and would collect after every dozen long answers. This file therefore chooses the
+// percentage of GOGC anew after each collection. A fixed higher one would also multiply the memory in a flood.
+
+const (
+	// garbageBytes is how much garbage may gather in a process without a small limit on memory.
+	garbageBytes = 48 << 20
+	// defaultPercent is Go's default for GOGC, and heapBytesMin the heap that it allows in any case.
+	defaultPercent = 100
+	heapBytesMin   = 4 << 20
+)
+
+// GatherGarbage lets garbage gather to a floor between collections, for the rest of the process. It does nothing if GOGC is
+// set, and stops if the program calls debug.SetGCPercent.
+func GatherGarbage() {
+	if os.Getenv("GOGC") == "" {
+		followHeap(defaultPercent)
+	}
+}
+
+// followHeap chooses the percentage, unless it is no longer the one chosen last. It does so again after the next collection.
+func followHeap(chosen int64) {
+	samples := []metrics.Sample{
+		{Name: "/gc/gogc:percent"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"},
+	}
+	metrics.Read(samples)
+	value := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
+	if value(0) != chosen {
+		return
+	}
+	next := nextPercent(chosen, value(1)+value(2)+value(3), garbageFloor(min(enforcedLimit(), advisoryLimit())))
+	if next != chosen { // each call stops the world
+		debug.SetGCPercent(int(next))
+	}
+	runtime.AddCleanup(new(*byte), followHeap, next) // an object with a pointer shares its memory with no other
+}
+
+func garbageFloor(limit int64) int64 { return min(garbageBytes, limit/16) }
+
+// nextPercent returns a percentage that allows between three quarters of the floor and all of it, or else the default.
+// It prefers the current one.
+func nextPercent(current, live, floor int64) int64 {
+	most := 100 * floor / max(live, heapBytesMin)
+	if current <= most && current >= most*3/4 {
+		return current
+	}
+	return max(most*7/8, defaultPercent)
+}
