@@ -59,11 +59,23 @@ func init() {
 
 // running keeps the timer going for another idlePeriods, and reports whether it was running already.
 func (w *watchdog) running() bool {
-	if w.left.Load() == idlePeriods || w.left.Swap(idlePeriods) > 0 {
+	if w.left.Load() == idlePeriods {
+		return true
+	}
+	if inBubble() { // Reset would add the period to the bubble's clock, which is decades ahead of the timer's
+		return false
+	}
+	if w.left.Swap(idlePeriods) > 0 {
 		return true
 	}
 	w.timer.Reset(period)
 	return false
+}
+
+// inBubble reports whether the caller runs under testing/synctest, where the time has no monotonic reading.
+func inBubble() bool {
+	now := time.Now()
+	return now == now.Round(0) //nolint:staticcheck // unlike Equal, == notices that Round has removed the reading
 }
 
 func (w *watchdog) tick() {

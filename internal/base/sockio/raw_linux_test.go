@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -65,6 +66,16 @@ func TestWatchdogStopsWhenIdle(t *testing.T) {
 
 	require.False(t, w.timer.Stop(), "an idle process has no timer")
 	require.False(t, w.running())
+}
+
+func TestBubbleDoesNotStallTheWatchdog(t *testing.T) {
+	w := &watchdog{}
+	w.timer = time.AfterFunc(time.Hour, w.tick)
+	defer w.timer.Stop()
+
+	synctest.Test(t, func(*testing.T) { w.running() })
+
+	require.Eventually(t, func() bool { return w.left.Load() == 0 }, 10*time.Second, period)
 }
 
 // await reads a byte as package tcp does.
