@@ -20,28 +20,30 @@ const (
 )
 
 // GatherGarbage lets garbage gather to a floor between collections, for the rest of the process. It does nothing if GOGC is
-// set, and stops if the program calls debug.SetGCPercent.
+// set, or while the program has its own percentage from debug.SetGCPercent.
 func GatherGarbage() {
 	if os.Getenv("GOGC") == "" {
 		followHeap(defaultPercent)
 	}
 }
 
-// followHeap chooses the percentage, unless it is no longer the one chosen last. It does so again after the next collection.
+// followHeap chooses the percentage, unless it is no longer the one chosen last. In either case it runs again after the next
+// collection, because a program may restore the high percentage that it has found.
 func followHeap(chosen int64) {
 	samples := []metrics.Sample{
 		{Name: "/gc/gogc:percent"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"},
 	}
 	metrics.Read(samples)
 	value := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
-	if value(0) != chosen {
-		return
-	}
 	next := nextPercent(chosen, value(1)+value(2)+value(3), garbageFloor(min(enforcedLimit(), advisoryLimit())))
-	if next != chosen { // each call stops the world
-		debug.SetGCPercent(int(next))
+	if value(0) == chosen && next != chosen { // each call stops the world
+		if found := debug.SetGCPercent(int(next)); int64(found) == chosen {
+			chosen = next
+		} else { // the program has chosen just now
+			debug.SetGCPercent(found)
+		}
 	}
-	runtime.AddCleanup(new(*byte), followHeap, next) // an object with a pointer shares its memory with no other
+	runtime.AddCleanup(new(*byte), followHeap, chosen) // an object with a pointer shares its memory with no other
 }
 
 func garbageFloor(limit int64) int64 { return min(garbageBytes, limit/16) }

@@ -1,6 +1,8 @@
 package limits
 
 import (
+	"os"
+	"os/exec"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -42,14 +44,28 @@ func awaitPercent(t *testing.T, is func(percent int) bool) {
 	require.Eventually(t, func() bool {
 		runtime.GC()
 		return is(gcPercent())
-	}, time.Minute, time.Millisecond)
+	}, 20*time.Second, time.Millisecond)
+}
+
+// inOwnProcess reports whether the test has a process of its own, and otherwise runs it in one. GatherGarbage cannot be undone.
+func inOwnProcess(t *testing.T) bool {
+	t.Helper()
+	if garbageFloor(min(enforcedLimit(), reclaimLimit())) < garbageBytes {
+		t.Skip("this process has too small a limit on memory")
+	}
+	if os.Getenv("LIMITS_TEST") == t.Name() {
+		return true
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd.Env = append(os.Environ(), "LIMITS_TEST="+t.Name(), "GOGC=", "GOMEMLIMIT=")
+	output, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	return false
 }
 
 func TestGatherGarbage(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(defaultPercent))
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(unlimited))
-	if garbageFloor(min(enforcedLimit(), advisoryLimit())) < garbageBytes {
-		t.Skip("this process has too small a limit on memory")
+	if !inOwnProcess(t) {
+		return
 	}
 	t.Setenv("GOGC", "100")
 	GatherGarbage()
@@ -64,7 +80,14 @@ func TestGatherGarbage(t *testing.T) {
 	runtime.KeepAlive(live)
 	awaitPercent(t, func(percent int) bool { return percent > 400 })
 
-	debug.SetGCPercent(77)
-	followHeap(defaultPercent)
-	require.Equal(t, 77, gcPercent(), "the program's own choice stays")
+	before := debug.SetGCPercent(77)
+	require.Never(t, func() bool {
+		runtime.GC()
+		return gcPercent() != 77
+	}, 50*time.Millisecond, time.Millisecond, "the program's own choice stays")
+
+	debug.SetGCPercent(before)
+	live = make([]byte, 2*garbageBytes)
+	awaitPercent(t, func(percent int) bool { return percent == defaultPercent })
+	runtime.KeepAlive(live)
 }
