@@ -43,7 +43,9 @@ func followHeap(chosen int64) {
 			debug.SetGCPercent(found)
 		}
 	}
-	runtime.AddCleanup(new(*byte), followHeap, chosen) // an object with a pointer shares its memory with no other
+	// A cleanup would wait for the end of the sweep, which a busy process reaches only just before its next collection. Until
+	// then, a heap that has grown would have the percentage of a small one. An object with a pointer shares its memory with no other.
+	runtime.SetFinalizer(new(*byte), func(**byte) { followHeap(chosen) })
 }
 
 func garbageFloor(limit int64) int64 { return min(garbageBytes, limit/16) }

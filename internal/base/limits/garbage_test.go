@@ -6,10 +6,15 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
 func TestNextPercent(t *testing.T) {
@@ -90,4 +95,48 @@ func TestGatherGarbage(t *testing.T) {
 	live = make([]byte, 2*garbageBytes)
 	awaitPercent(t, func(percent int) bool { return percent == defaultPercent })
 	runtime.KeepAlive(live)
+}
+
+// garbageInFlood makes the live heap exceed the floor while all processors are busy. It returns how many bytes are allocated
+// between the collection that sees this and the return to the default percentage.
+func garbageInFlood() int64 {
+	const pieceBytes = 4 << 10
+	live := make([]atomic.Pointer[[pieceBytes]byte], garbageBytes*5/4/pieceBytes)
+	var pieces, late atomic.Int64
+	var flood sync.WaitGroup
+	for range 64 {
+		flood.Go(func() {
+			samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gogc:percent"}}
+			for i := pieces.Add(1); i < 1<<30/pieceBytes; i = pieces.Add(1) {
+				live[i%int64(len(live))].Store(new([pieceBytes]byte))
+				if i%256 != 0 {
+					continue
+				}
+				metrics.Read(samples)
+				if samples[0].Value.Uint64() > garbageBytes/2 && samples[1].Value.Uint64() > 400 {
+					late.Add(256 * pieceBytes)
+				}
+			}
+		})
+	}
+	flood.Wait()
+	return late.Load()
+}
+
+func TestFloodLowersThePercentageSoon(t *testing.T) {
+	longtest.Slow(t)
+	if !inOwnProcess(t) {
+		return
+	}
+	runtime.GOMAXPROCS(2)
+	GatherGarbage()
+	var late []int64
+	for range 7 {
+		awaitPercent(t, func(percent int) bool { return percent > 700 })
+		late = append(late, garbageInFlood()>>20)
+	}
+
+	slices.Sort(late)
+	t.Log("MiB:", late)
+	require.Less(t, late[len(late)/2]<<20, int64(3*garbageBytes))
 }
