@@ -19,6 +19,7 @@ var starters = map[string]string{
 	"internal/bug/search":                        "simulations with seeded bugs",
 	"examples/lockservice/story.go":              "clients of the lock service",
 	"examples/auction/dev":                       "users copy it, so it cannot import the harness",
+	"internal/base/sockio/raw_linux_test.go":     "a shell that writes three bytes and ends",
 	"signer_test.go":                             "a signer",
 	"transport/tcp/kernel_linux_test.go":         "a bare endpoint",
 	"cmd/twothirds/crowd_test.go":                "clients",

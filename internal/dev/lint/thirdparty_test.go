@@ -35,6 +35,7 @@ var thirdParties = map[string]struct{ users, tests []string }{
 	"github.com/zeebo/blake3":                  {tests: []string{"state", "internal/base/longhash", "internal/store/statedb"}},
 	"go.etcd.io/bbolt":                         {users: []string{"httpgateway"}},
 	"go.yaml.in/yaml/v3":                       {tests: []string{"cmd"}},
+	"golang.org/x/exp/trace":                   {tests: []string{"internal/dev/syscalls"}},
 	"golang.org/x/sys":                         {users: []string{"clock", "storage", "transport", "internal/server/interrupt", "internal/lab/harness"}},
 	"golang.org/x/text":                        {users: []string{"internal/lab/workload", "internal/server/history", "state/internal/decode"}},
 	"gonum.org/v1/plot":                        {users: []string{"benchmarks/report"}},

@@ -1,6 +1,6 @@
 //go:build !race && !386 && !s390x
 
-package budget
+package syscalls
 
 import (
 	"bytes"
