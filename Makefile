@@ -218,6 +218,11 @@ exhaust: ## for a rule of safety: explore every execution of a small cluster
 mutate: ## for a check against a faulty party: remove it, and check that a test notices; ARGS="-match Core.adopt: -v"
 	go run ./internal/bug/mutate $(ARGS)
 
+.PHONY: same
+same: SEEDS = 1..1000
+same: ## for a refactoring of the core: compare all its outputs with those of the commit BASE, for SEEDS (1..1000) and four loads
+	go run ./internal/dev/same -base "$(BASE)" -seeds $(SEEDS)
+
 .PHONY: loads
 loads: SEEDS = 1..200
 loads: ## for timers or flow control: compare random loads for SEEDS (1..200) with the last release; ARGS=-whole ends no run early
