@@ -5,7 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
+	"github.com/twothirds-bft/twothirds/pbft/core/internal/pool"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -14,36 +16,29 @@ import (
 func TestBlockSpaceIsSharedOnNarrowLinks(t *testing.T) {
 	for name, overdue := range map[string]bool{"overdue": true, "ordinary": false} {
 		t.Run(name, func(t *testing.T) {
-			c := rated(t, 4, 0)
-			measuredAt(c, flow.Whole, 6*msec)
-			client, member := message.PublicKey{1}, c.members.At(3).Key
-			number := uint64(0)
-			add := func(key message.PublicKey, size int) {
-				number++
-				r := message.Request{Client: key, Session: message.SessionID{Seq: 1}, Number: number, Op: make([]byte, size)}
-				if overdue && key == member {
-					c.noteOverdue(3, &r)
-				}
-				c.pool.add(&r, ownLink, false, c.now)
-			}
+			c := newProposer(t, 4, 0)
+			c.measuredAt(flow.Whole, 6*clock.Millisecond)
+			client, member := c.clients[0], c.clients[memberSession]
 			for range 1000 {
-				add(client, 256)
+				c.submit(c.operation(0, 256))
 			}
+
 			ordered := map[message.PublicKey]int{}
+			sent := 0 // bytes of the member
 			for range 10 {
-				for c.pool.usageOf(c.pool.clients[member], ownLink).count < overdueMax {
-					add(member, rateBlock)
+				for ; sent-ordered[member] < pool.OverdueMax*largeOperation; sent += largeOperation {
+					list := []message.Request{c.operation(memberSession, largeOperation)}
+					c.pool.Admit(3, &message.Requests{List: list, Overdue: overdue})
 				}
 				c.propose()
-				for s := c.decided.Seq + 1; s <= c.top; s++ {
-					n := c.nodes[c.own[s]]
-					for _, r := range n.payload.Requests {
+				for s := c.env.Decided().Seq + 1; s <= c.env.Top(); s++ {
+					for _, r := range c.env.Block(s).Requests() {
 						ordered[r.Client] += len(r.Op)
 					}
-					c.markDecided(n)
-					c.decided, c.held = n.point, s
 				}
+				c.decideProposed()
 			}
+
 			require.Positive(t, ordered[member])
 			require.Greater(t, ordered[client], ordered[member]/8)
 		})

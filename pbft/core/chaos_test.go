@@ -54,7 +54,7 @@ func newChaos(draw func(n uint64) uint64) *chaos {
 func (c *chaos) step() error {
 	h := c.h
 	c.log.Reset()
-	sends, records, _ := h.core.Pending()
+	sends, records := h.core.Pending()
 	switch c.draw(20) {
 	case 16, 17, 18:
 		c.support()
@@ -197,7 +197,7 @@ func (c *chaos) enter() {
 func (c *chaos) bounded(sendsBefore, recordsBefore int) error {
 	const k = chaosInterval
 	held, loose, looseBytes := c.h.core.Footing()
-	sends, records, _ := c.h.core.Pending()
+	sends, records := c.h.core.Pending()
 	switch {
 	case held.Loose != loose || held.LooseBytes != looseBytes:
 		return fmt.Errorf("%d blocks of %d bytes are loose, the core counts %d of %d", held.Loose, held.LooseBytes, loose, looseBytes)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,22 +42,37 @@ func TestCloneIsDeep(t *testing.T) {
 			}
 			full := c.h.core.Clone()
 			require.Equal(t, c.h.core.Fingerprint(), full.Fingerprint())
-			lengthen(reflect.ValueOf(full).Elem().FieldByName("out"))
-			record := reach(reflect.ValueOf(full).Elem().FieldByName("out").FieldByName("Persist"))
+			lengthen(field(full, "kernel", "out"))
+			record := field(full, "kernel", "out", "Persist")
 			record.Index(record.Len() - 1).FieldByName("Forgotten").Set(reflect.ValueOf(&core.ForgottenError{}))
 			record.Index(record.Len() - 1).FieldByName("Forked").Set(reflect.ValueOf(&core.ForkedError{}))
-			lengthen(reflect.ValueOf(full).Elem().FieldByName("pool"))
+			lengthen(field(full, "pool"))
 			for _, name := range []string{"checkpoints", "computed"} {
-				extend(reflect.ValueOf(full).Elem().FieldByName("outbox").FieldByName(name))
+				extend(field(full, "kernel", "outbox", name))
 			}
 			hold(full)
 			d := full.Clone()
-			w.compare("Core", reflect.ValueOf(full).Elem(), reflect.ValueOf(d).Elem())
+			w.copies = map[uintptr]uintptr{}
+			w.compare("Core", reflect.ValueOf(full), reflect.ValueOf(d))
 		})
 	}
 	for f := range w.fields {
 		require.True(t, w.filled[f], "%s was nil or empty all the time: nothing is proved of it", f)
 	}
+}
+
+// field returns a field of a core or of its parts, for changing it.
+func field(c *core.Core, path ...string) reflect.Value {
+	v := reflect.ValueOf(c).Elem()
+	for _, name := range path {
+		v = reflect.Indirect(reach(v.FieldByName(name)))
+	}
+	return v
+}
+
+// ours reports whether a type belongs to package core or to one of its parts.
+func ours(t reflect.Type) bool {
+	return strings.HasPrefix(t.PkgPath(), reflect.TypeFor[core.Core]().PkgPath())
 }
 
 // lengthen appends an element to every slice of a struct, because random runs rarely fill some of them.
@@ -75,7 +91,7 @@ func extend(v reflect.Value) {
 
 // hold gives a core a prefetched segment, which random runs never produce.
 func hold(c *core.Core) {
-	held := reach(reflect.ValueOf(c).Elem().FieldByName("prefetch").FieldByName("segments"))
+	held := field(c, "pulls", "prefetch", "segments")
 	x := reflect.New(held.Type().Elem()).Elem()
 	reach(x.FieldByName("blocks")).Set(reflect.ValueOf(&message.Blocks{}))
 	held.Set(reflect.Append(held, x))
@@ -117,8 +133,9 @@ func TestCloneStays(t *testing.T) {
 // walker compares two values field by field.
 type walker struct {
 	t      *testing.T
-	fields map[string]bool // fields that refer to mutable memory
-	filled map[string]bool // those of them that were seen non-empty
+	fields map[string]bool     // fields that refer to mutable memory
+	filled map[string]bool     // those of them that were seen non-empty
+	copies map[uintptr]uintptr // the parts that have been compared, which point to each other
 }
 
 func (w *walker) require(ok bool, path, what string) {
@@ -137,7 +154,7 @@ func (w *walker) note(path string, filled bool) {
 func frozen(t reflect.Type) bool {
 	return t.PkgPath() == reflect.TypeFor[message.Prepare]().PkgPath() || t == reflect.TypeFor[quorum.System]() || t == reflect.TypeFor[core.HardState]() ||
 		t == reflect.TypeFor[core.ForgottenError]() || t == reflect.TypeFor[core.ForkedError]() ||
-		t.String() == "session.cluster" || t.String() == "core.census"
+		t.String() == "session.cluster" || t.String() == "pool.census"
 }
 
 // compare requires a and b to be equal and, frozen things apart, not to share memory.
@@ -149,6 +166,12 @@ func (w *walker) compare(path string, a, b reflect.Value) {
 			return
 		}
 		w.pointer(path, a, b)
+	case reflect.Interface:
+		if path == "Kernel.policy" {
+			w.pointer(path, a.Elem(), b.Elem())
+			return
+		}
+		w.require(a.Equal(b), path, "differs")
 	case reflect.Struct:
 		for i := range a.NumField() {
 			w.compare(a.Type().Name()+"."+a.Type().Field(i).Name, a.Field(i), b.Field(i))
@@ -188,14 +211,17 @@ func (w *walker) pointer(path string, a, b reflect.Value) {
 		w.require(a.Pointer() == b.Pointer(), path, "differs")
 		return
 	}
-	w.note(path, !a.IsNil())
+	w.note(path, !a.IsNil() || path == "Core.previous") // that is set only within Next
 	if a.IsNil() || b.IsNil() {
 		w.require(a.IsNil() && b.IsNil(), path, "is nil in one")
 		return
 	}
 	w.require(a.Pointer() != b.Pointer(), path, "is shared")
-	switch {
-	case a.Type().Elem().PkgPath() == reflect.TypeFor[core.Core]().PkgPath():
+	switch copied, seen := w.copies[a.Pointer()]; {
+	case seen:
+		w.require(copied == b.Pointer(), path, "points to another copy")
+	case ours(a.Type().Elem()):
+		w.copies[a.Pointer()] = b.Pointer()
 		w.compare(a.Type().Elem().Name(), a.Elem(), b.Elem())
 	case a.Type() == reflect.TypeFor[*session.Table]():
 		x, y := reach(a).Interface().(*session.Table), reach(b).Interface().(*session.Table)

@@ -3,6 +3,9 @@
 // pbft. The rules that the core follows are numbered in spec.md, timers.md and policy.md under docs/protocol, and the
 // code cites them as in (spec N3). Package internal/protocol/flow decides when a primary proposes, and how much.
 //
+// The rules on which safety depends are in package [kernel], whose comment leads an auditor through them. This package
+// connects the kernel with the policy: the packages peers, pulls, pool and pacemaker beside it.
+//
 // # Starting a core
 //
 // A first start and a restart are the same, except that the log is empty the first time:
@@ -99,7 +102,7 @@
 // it includes a correct replica. PC and CC stand for prepare certificate and commit certificate. The local chain is the
 // chain of blocks that this replica follows, and the window is the range of two checkpoint intervals above low, its
 // stable checkpoint. A pull is a FETCH message that asks a peer for missing data. An obligation is a request or block
-// for which a replica expects another decision. The file mode.go lists the roles and phases of a replica.
+// for which a replica expects another decision.
 //
 // # Limits
 //

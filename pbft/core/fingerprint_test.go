@@ -22,38 +22,52 @@ import (
 
 // unnamed lists the fields that the fingerprint does not cover, and why.
 var unnamed = map[string]string{
-	"Core.cfg": "configuration", "Core.members": "configuration", "Core.sys": "configuration", "Core.n": "configuration",
-	"Core.epoch": "configuration", "Core.self": "configuration", "pool.cfg": "configuration", "timing.floor": "configuration", "timing.cap": "configuration",
-	"timing.backoffMax": "configuration", "checkpoints.members": "configuration",
-	"tally.needed": "configuration", "avoidance.listed": "configuration",
+	"Core.cfg": "configuration", "Kernel.cfg": "configuration", "Pool.cfg": "configuration", "Puller.cfg": "configuration",
+	"Kernel.members": "configuration", "Kernel.sys": "configuration", "Kernel.n": "configuration", "Kernel.epoch": "configuration",
+	"Kernel.self": "configuration", "Env.Members": "configuration", "Env.Quorums": "configuration", "Env.N": "configuration",
+	"Env.Self": "configuration", "Env.ID": "configuration", "Env.Epoch": "configuration", "Env.Root": "configuration",
+	"Env.Interval": "configuration", "Env.Floor": "configuration", "Env.Cap": "configuration", "Table.backoffMax": "configuration",
+	"Pacemaker.termConfigured": "configuration", "checkpoints.members": "configuration", "tally.needed": "configuration",
+	"avoidance.listed": "configuration",
 
-	"timing.quorumRTT": "follows from the estimates of peers",
+	"Table.quorumRTT": "follows from the estimates of peers",
 
-	"Core.out":       "drained by the last Output",
-	"Core.withheld":  "follows from a log that is new",
-	"Core.stats":     "counters, which nothing reads",
-	"node.parent":    "named by the chain digest",
-	"node.link":      "named by the chain digest",
-	"node.header":    "named by the chain digest",
-	"node.work":      "follows from the payload",
-	"pool.groups":    "follows from the clients",
-	"pool.sources":   "follows from the clients",
-	"pool.learned":   "saves looking again",
-	"node.pooled":    "saves looking again",
-	"Request.digest": "saves hashing again",
-	"vote.sig":       "follows from what is signed and by whom",
+	"Kernel.out":       "drained by the last Output",
+	"Kernel.withheld":  "follows from a log that is new",
+	"Kernel.busy":      "false between calls",
+	"Env.Stats":        "counters, which no rule reads",
+	"Pacemaker.causes": "explanations, which no rule reads",
+	"Block.parent":     "named by the chain digest",
+	"Block.link":       "named by the chain digest",
+	"Block.header":     "named by the chain digest",
+	"Notes.Work":       "follows from the payload",
+	"Pool.groups":      "follows from the clients",
+	"Pool.sources":     "follows from the clients",
+	"Pool.learned":     "saves looking again",
+	"Notes.Pooled":     "saves looking again",
+	"Request.digest":   "saves hashing again",
+	"segment.verified": "the same answer as segment.blocks",
+	"vote.sig":         "follows from what is signed and by whom",
 
 	"Judge.system":    "configuration",
 	"pending.earlier": "follows from the links in the other direction",
 	"arrivals.last":   "follows from the links in the other direction",
 
-	"pool.earlyCensus":    "saves counting again",
-	"pool.deferredCensus": "saves counting again",
+	"Pool.earlyCensus":    "saves counting again",
+	"Pool.deferredCensus": "saves counting again",
 }
 
 // isLink reports whether a field belongs to pool.fromClients. No walk follows those, because they form cycles.
 func isLink(path string) bool {
 	return slices.Contains([]string{"pending.earlier", "pending.later", "arrivals.first", "arrivals.last"}, path)
+}
+
+// isWiring reports whether a field points to another part, which a walk reaches from the Core. TestCloneIsDeep checks those.
+func isWiring(path string) bool {
+	return slices.Contains([]string{
+		"Core.previous", "Kernel.policy", "Env.Handles", "Table.Env", "Puller.Env", "Puller.peers", "Pool.Env", "Pool.peers",
+		"Pacemaker.Env", "Pacemaker.peers", "Pacemaker.pool",
+	}, path)
 }
 
 // Two cores that differ in any one field have different fingerprints. The test alters each field in turn by reflection,
@@ -76,8 +90,8 @@ func TestFingerprintCoversEveryField(t *testing.T) {
 			}
 			for k := 0; ; {
 				d := c.h.core.Clone()
-				lengthen(reflect.ValueOf(d).Elem().FieldByName("pool"))
-				extend(reflect.ValueOf(d).Elem().FieldByName("outbox").FieldByName("computed"))
+				lengthen(field(d, "pool"))
+				extend(field(d, "kernel", "outbox", "computed"))
 				hold(d)
 				was := d.Fingerprint()
 				a := alterer{left: k, skip: settled}
@@ -106,10 +120,12 @@ func TestFingerprintCoversEveryField(t *testing.T) {
 
 // leaves returns the paths of all leaf fields of a type.
 func leaves(path string, t reflect.Type) []string {
+	if isWiring(path) {
+		return nil
+	}
 	if _, listed := unnamed[path]; listed || isLink(path) {
 		return []string{path}
 	}
-	own := reflect.TypeFor[core.Core]().PkgPath()
 	switch t.Kind() {
 	case reflect.Struct:
 		if t == reflect.TypeFor[clock.Instant]() {
@@ -121,7 +137,7 @@ func leaves(path string, t reflect.Type) []string {
 		}
 		return out
 	case reflect.Pointer:
-		if e := t.Elem(); e.PkgPath() == own && !frozen(e) {
+		if e := t.Elem(); ours(e) && !frozen(e) {
 			return leaves(e.Name(), e)
 		}
 	case reflect.Slice, reflect.Array, reflect.Map:
@@ -148,7 +164,7 @@ func later(v reflect.Value) {
 		v.Set(reflect.ValueOf(v.Interface().(clock.Instant).Add(3600 * clock.Second)))
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			if !isLink(v.Type().Name() + "." + v.Type().Field(i).Name) {
+			if path := v.Type().Name() + "." + v.Type().Field(i).Name; !isLink(path) && !isWiring(path) {
 				later(v.Field(i))
 			}
 		}
@@ -160,7 +176,7 @@ func later(v reflect.Value) {
 		for _, k := range v.MapKeys() {
 			later(v.MapIndex(k))
 		}
-	case v.Kind() == reflect.Pointer && v.Type().Elem().PkgPath() == reflect.TypeFor[core.Core]().PkgPath() && !v.IsNil() && !frozen(v.Type().Elem()):
+	case v.Kind() == reflect.Pointer && ours(v.Type().Elem()) && !v.IsNil() && !frozen(v.Type().Elem()):
 		later(v.Elem())
 	}
 }
@@ -190,6 +206,9 @@ func (a *alterer) place(path string, change func()) {
 }
 
 func (a *alterer) walk(path string, v reflect.Value) {
+	if isWiring(path) {
+		return
+	}
 	if isLink(path) {
 		if !v.IsNil() {
 			a.place(path, reach(v).SetZero)
@@ -231,7 +250,7 @@ func (a *alterer) kind(path string, v reflect.Value) {
 			a.walk(v.Type().Name()+"."+v.Type().Field(i).Name, v.Field(i))
 		}
 	case reflect.Pointer:
-		if e := v.Type().Elem(); e.PkgPath() == reflect.TypeFor[core.Core]().PkgPath() && !frozen(e) {
+		if e := v.Type().Elem(); ours(e) && !frozen(e) {
 			a.walk(e.Name(), v.Elem())
 			return
 		}
@@ -316,6 +335,8 @@ func scribble(v reflect.Value) {
 	case reflect.Struct, reflect.Array:
 		if v.Type() == reflect.TypeFor[clock.Instant]() {
 			v.Set(reflect.ValueOf(clock.At(12345)))
+		} else if v.Type() == reflect.TypeFor[message.Verified]() {
+			scribble(v.FieldByName("from"))
 		} else if v.Kind() == reflect.Struct {
 			scribble(v.Field(0))
 		} else {

@@ -1,57 +1,45 @@
 package core
 
 import (
-	"math"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/core/internal/parttest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// takeRecipients empties the output, and returns the members that were sent a message of a kind.
-func takeRecipients(c *Core, k message.Kind) (list []int) {
-	for _, o := range c.out.Send {
-		if o.Msg.Kind() == k {
-			list = append(list, int(o.To))
-		}
-	}
-	c.out = Output{}
-	return list
-}
-
 // Spec S1, S3: a replica pulls only a NEW-VIEW that it may still enter, and asks a peer once in an interval.
 func TestNewViewIsPulledSparingly(t *testing.T) {
-	c := rated(t, 4, 3)
-	c.leave(2, nil)
+	c := newSignedBackup(t)
+	c.env.Actions.Leave(2, nil)
 	pulls := func(entered message.View) int {
 		c.onStatus(1, &message.Status{Entered: entered, Target: entered})
-		return len(takeRecipients(c, message.KindFetchView))
+		return len(c.takeRecipients(message.KindFetchView))
 	}
 	require.Zero(t, pulls(1))
 	require.Equal(t, 1, pulls(2))
 	require.Zero(t, pulls(2))
 
-	c.now = c.now.Add(c.timing.repeatInterval())
+	c.env.Now = c.env.Now.Add(c.peers.RepeatInterval())
 	require.Equal(t, 1, pulls(2))
 }
 
 // Spec S3: a VIEW-CHANGE is not repeated to a peer that has entered its view.
 func TestViewChangeIsRepeatedOnlyToThoseWhoWait(t *testing.T) {
-	c := rated(t, 4, 3)
-	c.leave(1, nil)
+	c := newSignedBackup(t)
+	c.env.Actions.Leave(1, nil)
 	c.onStatus(1, &message.Status{Entered: 1, Target: 1})
-	c.out = Output{}
+	c.kernel.Drain()
 
 	c.repeat()
 
-	require.Equal(t, []int{0, 2}, takeRecipients(c, message.KindViewChange))
+	require.Equal(t, []int{0, 2}, c.takeRecipients(message.KindViewChange))
 }
 
 // The margin counts the members that have recently answered a ping.
 func TestMarginFollowsPongs(t *testing.T) {
-	c := rated(t, 4, 3)
+	c := newSignedBackup(t)
 	c.ping()
 	require.EqualValues(t, -2, c.Status().Margin)
 
@@ -60,36 +48,17 @@ func TestMarginFollowsPongs(t *testing.T) {
 	}
 	require.EqualValues(t, 1, c.Status().Margin)
 
-	c.now = c.now.Add(3 * c.timing.floor)
+	c.env.Now = c.env.Now.Add(3 * c.env.Floor)
 	require.EqualValues(t, -2, c.Status().Margin)
-}
-
-// Spec T2: only the first pong for a recent ping is a sample of the round trip.
-func TestWhichPongsAreSamples(t *testing.T) {
-	for echo, want := range map[uint64]clock.Duration{20: msec, 19: 0, 18: 0, 21: 0} {
-		x, p := timing{nonce: 20}, peer{echo: 19}
-		x.pinged[20%pingsKept] = second(1)
-
-		x.onPong(second(1).Add(msec), &p, echo)
-
-		require.Equal(t, want, p.trip, "echo %d", echo)
-	}
 }
 
 // A status under this replica's own key comes from another process, and is no report of a peer (spec S1).
 func TestOwnStatusIsIgnored(t *testing.T) {
-	c := rated(t, 4, 3)
+	c := newSignedBackup(t)
 
 	c.onStatus(3, &message.Status{Decided: 9})
 
-	require.Zero(t, c.peers[3].status)
-}
-
-// A replica does not count its own power among that of its peers.
-func TestPeerPowerExcludesTheReplica(t *testing.T) {
-	c := rated(t, 4, 3)
-
-	require.EqualValues(t, 3, c.peerPower(func(*peer) bool { return true }))
+	require.Zero(t, c.peers.Of(3).Status)
 }
 
 // Spec G14: a replica has caught up once it has executed the blocks before its epoch, and all but a window of those
@@ -103,7 +72,7 @@ func TestWhenAReplicaHasCaughtUp(t *testing.T) {
 		"one block further": {decided: 257},
 		"below its root":    {root: 128},
 	} {
-		c := rated(t, 4, 3)
+		c := newSignedBackup(t)
 		c.cfg.Root.Seq = tc.root
 
 		c.onStatus(0, &message.Status{Decided: 1000})
@@ -113,70 +82,26 @@ func TestWhenAReplicaHasCaughtUp(t *testing.T) {
 	}
 }
 
-// Spec V3: a primary that has lost the PC of its own report does not begin the view from the lower reports of others.
-func TestNewViewIncludesThePrimarysReport(t *testing.T) {
-	for reported, begins := range map[message.Seq]bool{0: true, 1: false} {
-		c := rated(t, 4, 1)
-		c.target = 1
-		for i := range c.n {
-			c.changes.newest[i] = &message.ViewChange{View: 1, Chain: c.cfg.Root.Chain, Signer: message.ReplicaID(i)}
-		}
-		own := c.changes.newest[c.self]
-		own.Rank.Seq = reported
-
-		list, _ := c.chooseNewView(own)
-
-		require.Equal(t, begins, list != nil)
-	}
-}
-
-// Spec R2, T2: a pong counts only if it answers one of the recent pings. A newcomer takes part after such pongs.
-func TestPongNeedsARecentPing(t *testing.T) {
-	for name, tc := range map[string]struct {
-		nonce, echo, counted uint64
-	}{
-		"the newest ping":           {nonce: 20, echo: 20, counted: 20},
-		"a forgotten ping":          {nonce: 20, echo: 20 - pingsKept},
-		"a number that wraps round": {nonce: 1, echo: math.MaxUint64},
-	} {
-		x, p := timing{nonce: tc.nonce}, peer{}
-
-		x.onPong(second(1), &p, tc.echo)
-
-		require.Equal(t, tc.counted, p.echo, name)
-	}
-}
-
-// Spec T2: of the round trips that end between two pings, the shortest counts.
-func TestShortestPongIsTheSample(t *testing.T) {
-	for earlier, want := range map[clock.Duration]clock.Duration{msec: msec, 3 * msec: 2 * msec} {
-		x, p := timing{nonce: 1}, peer{trip: earlier}
-		x.pinged[1] = second(1)
-
-		x.onPong(second(1).Add(2*msec), &p, 1)
-
-		require.Equal(t, want, p.trip)
-	}
-}
-
 // Spec S3: a replica that has no NEW-VIEW of its view, as a learner may, repeats none to a peer in an earlier view.
 func TestMissingNewViewIsNotRepeated(t *testing.T) {
-	c := rated(t, 4, 3)
-	c.view, c.target = 1, 1
+	c := newSignedCore(t, parttest.Options{N: 4, Self: 3}, func(r *Restored) { r.State.View = 1 })
 
 	c.repeat()
 
-	require.Empty(t, c.out.Send)
+	require.Empty(t, c.kernel.Drain().Send)
 }
 
-// Spec R2: a backup that has claimed to be mute may withdraw the claim just before the view ends for it.
-func TestCauseWithoutTheMuteBackup(t *testing.T) {
-	c := rated(t, 4, 3)
-	c.term.overstayed = true
-
-	c.leave(1, &message.Leave{View: 1})
-
-	require.Equal(t, CauseSlow, c.Left()[0].Cause)
+// newVotedBackup returns a backup that has sent a PREPARE, a COMMIT and a CHECKPOINT for block 1 in view 1.
+func newVotedBackup(t *testing.T) *signedCore {
+	c := newSignedCore(t, parttest.Options{N: 4, Self: 3, Interval: 1}, nil)
+	c.host.Enter(1)
+	p := c.host.Follow(1)
+	c.host.PrepareBy(p, 0, 2)
+	c.host.Receive(0, c.host.Cert(p))
+	c.Output()
+	c.Executed(c.env.Now, Executed{Seq: 1})
+	c.Output()
+	return c
 }
 
 // Spec S3: a peer gets a vote again only while its status shows that it can use the vote.
@@ -196,35 +121,31 @@ func TestWhichVotesAreRepeated(t *testing.T) {
 		"a CHECKPOINT that is not stable": {message.Status{}, message.KindCheckpoint, 1},
 		"a stable CHECKPOINT":             {message.Status{Stable: 1}, message.KindCheckpoint, 0},
 	} {
-		c := rated(t, 4, 3)
-		c.view, c.target = 1, 1
-		c.outbox.prepare = &message.Prepare{Seq: 1}
-		c.outbox.commit = &message.Commit{Seq: 1}
-		c.outbox.checkpoints = []*message.Checkpoint{{CheckpointBody: message.CheckpointBody{Seq: 1}}}
+		c := newVotedBackup(t)
 
-		c.repeatTo(0, &tc.status)
+		c.repeatTo(0, tc.status)
 
-		require.Len(t, takeRecipients(c, tc.kind), tc.copies, name)
+		require.Len(t, c.takeRecipients(tc.kind), tc.copies, name)
 	}
 }
 
 // Spec S3, V2: the PC of a VIEW-CHANGE is repeated only to the next primary.
 func TestReportedCertIsRepeatedOnlyToThePrimary(t *testing.T) {
-	c := rated(t, 4, 3)
-	c.pc = &message.PrepareCert{Seq: 1}
-	c.leave(1, nil)
-	c.out = Output{}
+	c := newSignedBackup(t)
+	c.host.PrepareBy(c.host.Follow(1), 1, 2)
+	c.env.Actions.Leave(1, nil)
+	c.kernel.Drain()
 
 	c.repeat()
 
-	require.Equal(t, []int{1}, takeRecipients(c, message.KindPrepareCert))
+	require.Equal(t, []int{1}, c.takeRecipients(message.KindPrepareCert))
 }
 
 // Spec B5: a replica that has no block waiting for its executor answers a ping, and is not behind.
 func TestIdleReplicaIsNotBehind(t *testing.T) {
-	c := startedAtLevel(t, 4, 3, message.BudgetLevel)
+	c := newSignedCore(t, parttest.Options{N: 4, Self: 3, Level: message.BudgetLevel}, nil)
 
 	c.onStatus(0, &message.Status{Nonce: 1})
 
-	require.False(t, c.out.Send[0].Msg.(*message.Status).Behind)
+	require.False(t, c.kernel.Drain().Send[0].Msg.(*message.Status).Behind)
 }

@@ -1,12 +1,10 @@
 package core_test
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -60,63 +58,4 @@ func TestAnswersWithoutProofDoNotCount(t *testing.T) {
 	s.play(t, "run in=3s who=3 executed=80")
 	n := s.pulled(3)
 	require.Less(t, 3*len(n[1]), len(n[0])+len(n[2]))
-}
-
-// Spec N9: however many members are silent, their unanswered pulls do not reduce what is asked of the others.
-func TestSilenceTakesNoRoom(t *testing.T) {
-	require.Equal(t, slices.Repeat([]int{9}, 20), core.AskedInVain(25, 20))
-}
-
-// Spec N9: an answer holds only a few large blocks. The following pulls ask for adjacent ranges of that size, and not
-// for the starts of later intervals.
-func TestLongBlocksAhead(t *testing.T) {
-	answer := func(from message.Seq, bytes int) *message.Blocks { // an answer holds at most 1000 bytes
-		m := &message.Blocks{From: message.Point{Seq: from}, Links: make([]message.Digest, core.HeldInterval-4-from)}
-		at := m.From
-		for i := range message.Seq(4) {
-			h := message.Header{Seq: from + i + 1}
-			m.Blocks = append(m.Blocks, message.BlockData{Header: h, Raw: make([]byte, bytes/4), Payload: &message.Payload{}})
-			at = message.Point{Seq: h.Seq, Chain: at.Chain.Extend(h.Digest())}
-		}
-		m.Stable = &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: core.HeldInterval, Chain: message.Fold(at.Chain, m.Links)}}
-		return m
-	}
-	require.Equal(t, [][2]message.Seq{{4, 9}, {9, 14}, {14, 19}}, core.AskedAhead(answer(0, 800))[:3])
-	require.Equal(t, [][2]message.Seq{{4, 14}, {14, 24}, {24, 34}}, core.AskedAhead(answer(0, 400))[:3], "more would have fitted into this one")
-	require.Equal(t, [][2]message.Seq{{0, 5}, {5, 6}, {10, 15}}, core.AskedAhead(answer(6, 800))[:3], "nothing twice")
-	require.Equal(t, [][2]message.Seq{{0, 1}, {1, 2}, {2, 3}}, core.AskedAhead()[:3], "the size of blocks is unknown")
-}
-
-// Spec N9: a replica stores only prefetched blocks that a certificate proves, and at most 64 MiB of them.
-func TestBlocksAheadAreProved(t *testing.T) {
-	answer := func(from message.Seq, bytes int) *message.Blocks {
-		m := &message.Blocks{From: message.Point{Seq: from}}
-		b := message.BlockData{Header: message.Header{Seq: from + 1}, Raw: make([]byte, bytes)}
-		b.Payload = &message.Payload{Raw: b.Raw}
-		m.Blocks = append(m.Blocks, b)
-		m.Stable = &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: from + 1, Chain: m.From.Chain.Extend(b.Header.Digest())}}
-		return m
-	}
-	require.Equal(t, 5, core.HeldAhead(answer(3, 5)))
-	require.Equal(t, 5, core.HeldAhead(answer(3, 5), answer(3, 5)), "twice the same")
-	for what, spoil := range map[string]func(m *message.Blocks){
-		"no certificate":      func(m *message.Blocks) { m.Stable = nil },
-		"one of other blocks": func(m *message.Blocks) { m.Stable.Chain[0]++ },
-		"a body is missing":   func(m *message.Blocks) { m.Blocks[0].Payload = nil },
-		"no blocks":           func(m *message.Blocks) { m.Blocks = nil },
-		"out of reach":        func(m *message.Blocks) { *m = *answer(9*core.HeldInterval, 5) },
-	} {
-		m := answer(3, 5)
-		spoil(m)
-		require.Zero(t, core.HeldAhead(m), what)
-	}
-	var flood []*message.Blocks
-	for i := range message.Seq(40) {
-		flood = append(flood, answer(i, 4<<20))
-	}
-	require.Equal(t, 64<<20, core.HeldAhead(flood...))
-
-	parsed := answer(3, 5)
-	parsed.Blocks[0].Payload.Requests = make([]message.Request, 1)
-	require.Greater(t, core.HeldAhead(parsed), 100, "parsed requests count too")
 }

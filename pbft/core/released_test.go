@@ -1,7 +1,10 @@
 package core_test
 
 import (
+	"os"
 	"reflect"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,7 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
-// apidiff does not follow an alias to another package, so .ci/released.api makes it ignore the types that belong to the
+// apidiff does not follow an alias to another package, so .ci/released ignores its reports about the types that belong to the
 // kernel. This file takes its place. It has what release 0.8 exports of those types, and may only grow.
 
 // keepsFields requires that Now has each field of Released with the same type, and is still comparable if Released is.
@@ -177,17 +180,35 @@ var (
 	_ = []error{(*core.ForkedError)(nil), (*core.DivergedError)(nil), (*core.NondeterministicError)(nil), (*core.ForgottenError)(nil)}
 )
 
-// The released functions and methods whose signatures name such a type.
-var (
-	_ func(core.Config, core.Restored) (*core.Core, error)                                 = core.New
-	_ func([]core.Record, message.Point) core.Restored                                     = core.Assemble
-	_ func(message.ReplicaID, bool, *core.Restored) core.Release                           = core.NewRelease
-	_ func(core.Serve, []core.RestoredBlock, *message.CheckpointCert, int) *message.Blocks = core.Answer
-	_ func([]core.Result) string                                                           = core.ShowResults
-	_ func(*core.Core, clock.Instant, core.Executed)                                       = (*core.Core).Executed
-	_ func(*core.Core, clock.Instant, core.Executed, core.Times)                           = (*core.Core).ExecutedIn
-	_ func(*core.Core) core.Output                                                         = (*core.Core).Output
-	_ func(*core.Core) core.ReadPoint                                                      = (*core.Core).ReadPoint
-	_ func(*core.Core, message.Message) (int, *core.ForgottenError)                        = (*core.Core).Recall
-	_ func(*core.Core) core.Record                                                         = (*core.Core).Stop
-)
+// go doc shows only the comment of an alias, so that must name what the type holds.
+func TestAliasesAreDocumented(t *testing.T) {
+	var source []byte
+	for _, name := range []string{"output.go", "restore.go", "errors.go"} {
+		text, err := os.ReadFile(name)
+		require.NoError(t, err)
+		source = append(source, text...)
+	}
+	types := map[string]reflect.Type{}
+	for _, v := range []any{
+		core.Output{}, core.Outgoing{}, core.Decided{}, core.Serve{}, core.Record{}, core.Executed{}, core.Release{}, core.ReadPoint{}, core.Restored{},
+		core.RestoredBlock{}, core.HardState{}, core.ForkedError{}, core.ForgottenError{}, core.DivergedError{}, core.NondeterministicError{}, core.Result{},
+	} {
+		types[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)
+	}
+
+	for _, m := range regexp.MustCompile(`((?://.*\n)+)type (\w+) = `).FindAllStringSubmatch(string(source), -1) {
+		comment, name := m[1], m[2]
+		if name == "RecordKind" {
+			continue
+		}
+		require.Contains(t, types, name)
+		for f := range types[name].Fields() {
+			require.True(t, !f.IsExported() || strings.Contains(comment, f.Name), "the comment of %s omits %s", name, f.Name)
+		}
+		for f := range reflect.PointerTo(types[name]).Methods() {
+			require.True(t, f.Name == "Error" || strings.Contains(comment, f.Name), "the comment of %s omits %s", name, f.Name)
+		}
+		delete(types, name)
+	}
+	require.Empty(t, types)
+}

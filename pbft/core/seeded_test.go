@@ -5,6 +5,7 @@ package core_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -79,15 +80,9 @@ var tests = map[string]string{
 	"M121": "TestMendersInAnyOrder",
 
 	"M194": "TestBytesInFlightFollowTheRate",
-	"M195": "TestForwardingGetsAShare",
-	"M554": "TestForwardingGetsAShare",
-	"M555": "TestBroadcastsArePaced",
-	"M557": "TestSlowAnswersDelayPulls",
-	"M558": "TestLaggingPeerGetsNoPieces",
 	"M563": "TestInvalidPiecesEndWithTheirView",
 	"M200": "TestInventedKeysHaveOneShare",
 	"M201": "TestTurnsOverSources",
-	"M500": "TestSmallSharesKeepNoOperationOut",
 	"M202": "TestFullPoolMakesRoom",
 	"M203": "TestForwardedFirstIsNotStuck",
 	"M204": "TestEarlyListIsShared",
@@ -142,12 +137,10 @@ var tests = map[string]string{
 	"M602": "TestSomebodyLeadsIfAllAreAvoided",
 	"M603": "TestAvoidingWaitsForAQuorum",
 	"M605": "TestCertificateDecidesOnlyTheBlocksThatLeadToIt",
-	"M608": "TestRestOfAnInheritedRange",
 	"M609": "TestLoggedBlockAboveTheWindowIsNotAccepted",
 	"M588": "TestOverdueRequestsAddLittleBacklog",
 	"M617": "TestCongestionDelaysNoLaterPull",
 	"M618": "TestNoWaitForALatecomerBesideAMuteVoter",
-	"M633": "TestWhoseAnswersSuspendTimeouts",
 	"M629": "TestBackupKeepsItsBacklogUntilItIsExecuted",
 }
 
@@ -176,8 +169,9 @@ func TestSeededBugs(t *testing.T) {
 		}
 	}
 	t.Run("early change replays", testEarlyChangeReplays)
-	simulated := []string{"M587", "M632"} // adversary/sim finds them
-	bugtest.Find(t, bug.Core, tests, append(traced, simulated...)...)
+	simulated := []string{"M587", "M632"}                                               // adversary/sim finds them
+	inParts := []string{"M195", "M500", "M554", "M555", "M557", "M558", "M608", "M633"} // the packages in internal find them
+	bugtest.Find(t, bug.Core, tests, slices.Concat(traced, simulated, inParts)...)
 }
 
 // kinds returns the first words of violations.

@@ -10,11 +10,11 @@ import (
 
 // Spec D5: one member's status makes a replica expect no bodies, and a weak quorum's only those in its window.
 func TestSupplyBelievesOnlyAWeakQuorum(t *testing.T) {
-	c := rated(t, 4, 3)
+	c := newSignedBackup(t)
 
 	c.onStatus(1, &message.Status{Decided: 10_000})
 	require.Equal(t, c.Supply().Received, c.Supply().Expected) //nolint:testifylint // Expected is the field under test
 
 	c.onStatus(2, &message.Status{Decided: 10_000})
-	require.Equal(t, c.high(), c.Supply().Expected) //nolint:testifylint // Expected is the field under test
+	require.Equal(t, c.env.High(), c.Supply().Expected) //nolint:testifylint // Expected is the field under test
 }

@@ -17,13 +17,18 @@ import (
 // test for each bug, except for the bugs in others, which are covered elsewhere. Call it from a file with the build tag
 // twothirds_bug.
 func Find(t *testing.T, layer bug.Layer, tests map[string]string, others ...string) {
-	program, err := os.Executable()
-	require.NoError(t, err)
 	for _, b := range bug.All() {
 		if b.Layer == layer && b.Waits == "" && tests[b.ID] == "" {
 			require.Contains(t, others, b.ID, "no test is listed for seeded bug %s", b.ID)
 		}
 	}
+	Fail(t, tests)
+}
+
+// Fail is like Find for some bugs of a layer, whose tests are in another package than the rest.
+func Fail(t *testing.T, tests map[string]string) {
+	program, err := os.Executable()
+	require.NoError(t, err)
 	names := make([]string, 0, len(tests))
 	for id := range tests {
 		names = append(names, id)

@@ -19,7 +19,7 @@ const except = "except "
 var safetyRule = regexp.MustCompile(`^([NVR]\d+|C1|G[5-9])$`)
 
 // A set says which functions protect against faulty parties. Its entries name packages, such as "pbft/message", files,
-// such as "pbft/core/votes.go", and functions, such as "pbft/core Core.applyProof".
+// such as "pbft/core/core.go", and functions, such as "pbft/core Core.onStatus".
 type set remarks
 
 // packages returns the directories of the packages that the entries concern, in order.

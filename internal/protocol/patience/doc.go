@@ -13,7 +13,7 @@
 // that send more than that to the backups alone could depose it. And in an overloaded cluster, requests are old under
 // every primary.
 //
-// # The timed request (pbft/core/neglect.go)
+// # The timed request (pbft/core/internal/pool/neglect.go)
 //
 // A backup times one request: its oldest obligation that came from its client, or that is a backup's own and overdue. Other
 // forwarded requests do not count, because a faulty member could put any number of them ahead. After half a timeout, the

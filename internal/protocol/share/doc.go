@@ -33,7 +33,7 @@
 // A higher value replaces the limit at once, and a lower one gradually, if the target was missed. The caller's target has to
 // include the delays that a shorter queue would not save, such as the agreement on a block and its own execution.
 //
-// # The primary's pool (pbft/core/shares.go)
+// # The primary's pool (pbft/core/internal/pool/shares.go)
 //
 // Every replica keeps accounts by client, from the times that package pbft/internal/apply measures. The primary also keeps
 // them by source (T10), so that the keys which a member invents share one account. It charges both an estimate from the
@@ -47,7 +47,7 @@
 //   - If one source has about three quarters of all work, the time of agreement counts as 1.5 times its recent peak.
 //   - If the sources other than the heaviest have had less than about 50 ms in all, floor/2 replaces floor/16.
 //
-// The ABCI adapter uses fixed shares instead, which pbft/core/shares_fixed.go explains.
+// The ABCI adapter uses fixed shares instead, which pbft/core/internal/pool/shares_fixed.go explains.
 //
 // # Invariants
 //

@@ -1,0 +1,54 @@
+// Package kernel has every rule on which the safety of a replica depends: what it accepts, signs, logs, decides and executes.
+// It reads no clock. Timers, pools and pulls are policy, and live in the packages beside this one. The policy reads a [State],
+// sends unsigned messages through a [Post], asks for [Actions], and learns what happens through [Policy]. No answer and no
+// sequence of actions can make a replica contradict itself, or decide a block without a certificate.
+//
+// # Audit
+//
+// Begin with docs/protocol/spec.md, whose rules the code cites as in (spec N3), and with the fields of [Kernel]. Then read the
+// functions below, each beside its lemma in docs/protocol/proof.md. A star marks a function that signs a message, or that writes
+// the views, the base, the tip, the last votes, the highest certificates, the decided point, the stable checkpoint or the
+// role. A test fails if any other function does. The functions without a star are their guards.
+//
+// Only a voter signs, and its phase says what. Read this file first:
+//
+//	mode.go        phase mayVote mayPrepare mayPropose mayAccept closePrepares* reopenPrepares* becomeNewcomer* Join*
+//
+// In one view, all PREPAREs of a replica have one base and lie on one chain (Lemma 2):
+//
+//	accept.go      acceptMore accept* vote votePrepare*
+//	actions.go     Propose
+//
+// A COMMIT has a durable PC, and is signed before its view is left. A VIEW-CHANGE reports at least that PC (Lemma 4):
+//
+//	decide.go      certifiedHeld sealPrepareCert* voteCommit* sendCommit*
+//	actions.go     Suspect* Leave
+//	leave.go       leaveFor leave* signChange*
+//
+// A view is entered once, at the highest PC that a quorum reports, so decisions survive (Lemma 5):
+//
+//	viewchange.go  tryNewView* onNewView checkBase enter*
+//
+// Only a quorum's COMMITs or CHECKPOINTs decide, and only decided blocks are executed (Theorems 1 and 2):
+//
+//	decide.go      decideMore decide* adopt* dispatch
+//	pulled.go      applyProof
+//	checkpoint.go  signCheckpoint* onStable* liftToLow*
+//
+// All of this survives a crash and a change of members. A PREPARE leaves before the log is synced, so a replica that has crashed
+// sends none in its last view (Lemmas 2 and 4, Theorem 4):
+//
+//	release.go     Take takeExecutable Write Written
+//	kernel.go      New*
+//	restore.go     restore* restoreDecided* restoreView* resume
+//	epoch.go       inherit*
+//
+// These functions rely on chain.go to track the local chain, on votes.go to count the votes on it (Lemma 3), and on package message
+// to have verified each signature and certificate.
+//
+// # What the compiler does not guarantee
+//
+// Messages, payloads and certificates are shared with the policy, and are immutable only by convention. Package core holds the
+// Kernel itself. It could alter an Output, report a false digest to Executed, claim to Join that a quorum has answered, or call
+// Stop and continue. Propose trusts the pool that a block is valid. A mistake there convicts a correct primary, but forks nothing.
+package kernel

@@ -1,0 +1,15 @@
+//go:build twothirds_bug
+
+package peers
+
+import (
+	"testing"
+
+	"github.com/twothirds-bft/twothirds/internal/bug/bugtest"
+)
+
+func TestSeededBugs(t *testing.T) {
+	bugtest.Fail(t, map[string]string{
+		"M558": "TestLaggingPeerGetsNoPieces",
+	})
+}
