@@ -17,6 +17,9 @@
 //	release := core.NewRelease(cfg.Self, false, &r)
 //	c, err := core.New(cfg, r)
 //
+// Config.Members and Config.Root come from [message.Genesis.Cluster] and [message.Root]. A [message.Door] verifies the messages
+// for Step, and its method Sign signs those of this replica.
+//
 // # The driver's duties
 //
 // The code that owns a [Core] is called its driver. It must do the following:

@@ -48,7 +48,12 @@
 //
 // # What the compiler does not guarantee
 //
-// Messages, payloads and certificates are shared with the policy, and are immutable only by convention. Package core holds the
-// Kernel itself. It could alter an Output, report a false digest to Executed, claim to Join that a quorum has answered, or call
-// Stop and continue. Propose trusts the pool that a block is valid. A mistake there convicts a correct primary, but forks nothing.
+// Messages, payloads, certificates, the slices in [Sent] and each [Block] apart from its Notes are shared with the policy, and are
+// immutable only by convention. Post does not inspect a message. The policy must take each STATUS from [State.Status], because
+// the peers rely on it (spec N6, R6). It must not make up a COMMIT either, because [Release] would count that as a durable
+// vote. Leave logs and sends its reason without checking it.
+//
+// Package core holds the Kernel itself. It could alter an Output, report a false digest to Executed, claim to Join that a quorum
+// has answered, or call Stop and continue. Propose trusts the pool that a block is valid. A mistake there convicts a correct
+// primary, but forks nothing. Propose panics if the requests do not form a batch, or if the only member of a cluster disperses.
 package kernel

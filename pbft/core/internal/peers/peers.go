@@ -6,8 +6,9 @@
 // answers. A STATUS is not signed, and a faulty member can report anything in it.
 //
 // These invariants make the results trustworthy:
-//   - A claim counts only if a weak quorum makes it, as in [Table.WeakDecided]. A single member's claim affects only how that
-//     member is treated, except for the bounded rest of [Table.VoterNeedsRest].
+//   - A claim counts only if a weak quorum makes it, as in [Table.WeakDecided]. A single member's claim affects how that
+//     member is treated, and otherwise only the timing. It can cause the bounded rest of [Table.VoterNeedsRest], let the term of an
+//     idle primary run (spec R2), or make the timers wait within the term while it pulls inherited blocks (spec T8).
 //   - The timeout lies between the floor and the cap, whatever was measured.
 //   - A round trip during which this process was paused is no sample.
 package peers
