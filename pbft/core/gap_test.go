@@ -3,12 +3,14 @@ package core_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // Spec V4: replica 3 has the body of its view's base, but not the block below, where a later view decides another block.
 // It logs the base before it notices the conflict and drops the base from its local chain. All members are correct, so
-// the replica must keep running.
+// the replica must keep running, and must no longer claim to hold a block 2.
 func TestALoggedBaseAboveAGapIsAbandoned(t *testing.T) {
 	s := play(t, "new n=4 window=2")
 	missed := func(_, to int, m message.Message) bool {
@@ -42,6 +44,7 @@ func TestALoggedBaseAboveAGapIsAbandoned(t *testing.T) {
 	s.mute = append(s.mute[:0], missed)
 	s.play(t, "mute *->2 REQUESTS", "run in=2s who=3 decided=1")
 	s.play(t, "expect 3 view=1! decided=1!")
+	require.EqualValues(t, 1, s.hosts[3].core.Marks().Held, "the next block 2 would count as logged")
 
 	s.play(t, "unmute", "submit 2 d", "run in=10s who=0,1,2,3 executed=2 view=2")
 }
