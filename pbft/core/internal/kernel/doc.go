@@ -5,12 +5,16 @@
 //
 // # Audit
 //
-// Begin with docs/protocol/spec.md, whose rules the code cites as in (spec N3), and with the fields of [Kernel]. Then read the
-// functions below, each beside its lemma in docs/protocol/proof.md. A star marks a function that signs a message, or that writes
-// the views, the base, the tip, the last votes, the highest certificates, the decided point, the stable checkpoint or the
-// role. A test fails if any other function does. The functions without a star are their guards.
+// Begin with the terms, the messages and the rules N, V and R in docs/protocol/spec.md, which the code cites as in (spec N3).
+// Then read the fields of [Kernel], and the functions below, each beside its lemma in docs/protocol/proof.md. A star marks a
+// function that signs a message, or that writes the views, the base, the tip, the last votes, the highest certificates, the decided
+// point, the stable checkpoint, the role or the phase. A test fails if any other function does. The others are their guards.
 //
-// Only a voter signs, and its phase says what. Read this file first:
+// Each input is followed by Advance, and a turn ends with EndTurn and Drain:
+//
+//	kernel.go      Step advance EndTurn Drain
+//
+// Only a voter's votes leave the replica, and its phase says which. Read all of this file:
 //
 //	mode.go        phase mayVote mayPrepare mayPropose mayAccept closePrepares* reopenPrepares* becomeNewcomer* Join*
 //
@@ -21,6 +25,7 @@
 //
 // A COMMIT has a durable PC, and is signed before its view is left. A VIEW-CHANGE reports at least that PC (Lemma 4):
 //
+//	accept.go      vote
 //	decide.go      certifiedHeld sealPrepareCert* voteCommit* sendCommit*
 //	actions.go     Suspect* Leave
 //	leave.go       leaveFor leave* signChange*
@@ -35,16 +40,18 @@
 //	pulled.go      applyProof
 //	checkpoint.go  signCheckpoint* onStable* liftToLow*
 //
-// All of this survives a crash and a change of members. A PREPARE leaves before the log is synced, so a replica that has crashed
-// sends none in its last view (Lemmas 2 and 4, Theorem 4):
+// All of this survives a crash and a change of members. [Output] says what waits for the log. A PREPARE does not, so restoreView
+// lets a replica that has crashed send none in its last view (Lemmas 2 and 4, Theorem 4):
 //
+//	output.go      Rests
 //	release.go     Take takeExecutable Write Written
 //	kernel.go      New*
-//	restore.go     restore* restoreDecided* restoreView* resume
+//	restore.go     restore* restoreDecided* restoreView* resume hardState
 //	epoch.go       inherit*
 //
-// These functions rely on chain.go to track the local chain, on votes.go to count the votes on it (Lemma 3), and on package message
-// to have verified each signature and certificate.
+// These functions rely on chain.go to track the local chain, and on extendTo, countOff and fillGap to close the PREPAREs when
+// that chain leaves the tip. They also rely on votes.go to count the votes on it (Lemma 3), and on package message to have
+// verified each signature and certificate.
 //
 // # What the compiler does not guarantee
 //
