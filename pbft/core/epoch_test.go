@@ -23,6 +23,18 @@ func TestHaltedReplicaStaysInItsEpoch(t *testing.T) {
 	require.ErrorAs(t, next.Output().Fault, new(*core.ForgottenError))
 }
 
+// Spec G7: a halted replica ignores a later history like any other input, so its clock does not move.
+func TestHaltedReplicaIgnoresTheTimeOfASwitch(t *testing.T) {
+	s := changing(t, 0, "stay 3", "mute *->3 EPOCH", "change 0 2,2,2,2", "run")
+	r := &lone{s.hosts[3], t, s}
+	r.receive(1, r.newView(1, nil, 1, 2, 3)) // it has a VIEW-CHANGE of replica 3 that is not in its log
+	haltedAt := r.core.Now()
+
+	next := r.core.Next(haltedAt.Add(clock.Second), s.hosts[0].epochs)
+
+	require.Equal(t, haltedAt, next.Now())
+}
+
 // Spec G7: a switch logs the history once.
 func TestHistoryIsLoggedOnce(t *testing.T) {
 	s := changing(t, 0, "change 0 2,2,2,2", "run")

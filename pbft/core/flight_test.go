@@ -7,6 +7,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/protocol/flow"
+	"github.com/twothirds-bft/twothirds/pbft/core/internal/parttest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -93,4 +94,17 @@ func TestSamplesOutlastATerm(t *testing.T) {
 		require.Equal(t, planned, plan.Bytes > flow.ColdBytes)
 		require.False(t, c.flow.Undelivered(c.env.Top()))
 	}
+}
+
+// During a gap, blocks whose headers are unknown do not count as undecided (spec B4, V4).
+func TestUnknownBlocksAreNotInFlight(t *testing.T) {
+	c := newSignedCore(t, parttest.Options{N: 4, Self: 3}, nil)
+	_, base := c.host.Chain(c.env.Root, 2, 0)
+	c.host.EnterAt(1, c.host.FirstViewCert(base))
+	require.True(t, c.env.Gap())
+
+	requests, bytes := c.undecided()
+
+	require.Zero(t, requests)
+	require.Zero(t, bytes)
 }

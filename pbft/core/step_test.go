@@ -67,6 +67,23 @@ func TestHaltedReplicaStopsPrefetching(t *testing.T) {
 	require.Equal(t, pulls, r.progress().Stats.Fetches)
 }
 
+// Spec T9, V4: a replica that halts does not forward the requests that arrived earlier in the same turn.
+func TestHaltedReplicaForwardsNothing(t *testing.T) {
+	r := newLone(t, 4, 3)
+	a := r.block(0, r.root(), "a")
+	b := r.block(0, r.root(), "b")
+	r.receiveBodies(a, b)
+	r.receive(0, r.commitCert(0, a, 0, 1, 2))
+	r.finishTurn()
+	r.submit("c")
+
+	r.receive(0, r.commitCert(0, b, 0, 1, 2))
+	out := r.core.Output()
+
+	require.ErrorAs(t, out.Fault, new(*core.ForkedError))
+	require.Empty(t, out.Send)
+}
+
 // Spec T9: the primary of the target view forwards none of its waiting requests to itself.
 func TestNextPrimaryForwardsNothingToItself(t *testing.T) {
 	r := newLone(t, 4, 1)

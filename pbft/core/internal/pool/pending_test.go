@@ -281,3 +281,44 @@ func TestMemberIsASourceOfItsOwn(t *testing.T) {
 
 	require.Equal(t, 2, p.sources)
 }
+
+// decideHeader has the kernel decide one more block without its body, and returns the answer that has the body.
+func decideHeader(p *fixture, r *message.Request) *message.Blocks {
+	from := p.Decided()
+	b, end := p.replica.Body(from, *r)
+	p.replica.Learn(&message.Blocks{From: from, Blocks: []message.BlockData{{Header: b.Header}}, Commit: p.replica.Cert(end)})
+	require.Equal(p.replica.T, end, p.Decided())
+	return &message.Blocks{From: from, Blocks: []message.BlockData{{Header: b.Header, Raw: b.Raw}}}
+}
+
+// Spec T1: a decided request is not admitted again, although the pool saw its block before the body arrived.
+func TestRequestOfALateBodyIsNotAdmittedAgain(t *testing.T) {
+	for name, seeBlock := range map[string]func(*fixture){
+		"at the decision":    func(p *fixture) { p.OnDecided(p.Block(1)) },
+		"at another request": func(p *fixture) { addOpening(p, 2, true) },
+	} {
+		p := newPool(t, 4, 1)
+		body := decideHeader(p, openingOf(1, 1))
+		seeBlock(p)
+		p.replica.Learn(body)
+
+		admitted := addOpening(p, 1, true)
+
+		require.Nil(t, admitted, name)
+	}
+}
+
+// Spec X1: the pool searches all its requests for expired ones only at checkpoints.
+func TestRequestsExpireAtCheckpoints(t *testing.T) {
+	for executed, live := range map[message.Seq]int{127: 1, 128: 0} {
+		p := newPool(t, 4, 1)
+		p.replica.RunTo(executed - 1)
+		addObligations(p, 2, 1, 0) // its session does not exist
+		n := decideRequests(p, operationOf(1, 1, 0))
+		p.replica.ExecuteDecided()
+
+		p.OnExecuted(n, Times{})
+
+		require.Equal(t, live, p.live, "block %d", executed)
+	}
+}

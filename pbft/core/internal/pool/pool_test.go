@@ -32,3 +32,17 @@ func TestPortionsFitIntoFrames(t *testing.T) {
 	require.Equal(t, 17, count(repeat(large, 1024)))
 	require.Equal(t, 1, count(repeat(huge, 3)))
 }
+
+// Spec T11: a primary's record is forgotten when its turn begins, and not again when its view is entered.
+func TestRecordIsForgottenOncePerTurn(t *testing.T) {
+	for _, newTurn := range []bool{true, false} {
+		p := newPool(t, 4, 1)
+		term := 100 * p.Floor
+		p.Depose(term) // which gives the primary the worst record
+
+		p.Restart(newTurn)
+
+		backlog := p.Depose(term)
+		require.Equal(t, !newTurn, backlog)
+	}
+}

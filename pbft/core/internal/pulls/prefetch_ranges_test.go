@@ -362,3 +362,27 @@ func TestWhichAnswersPassAPull(t *testing.T) {
 	a.notePassed(second(2), second(3))
 	require.Equal(t, 1, q.passed)
 }
+
+// Spec N9: an answer passes only open pulls, so a free slot stays zero.
+func TestAnswersPassNoFreeSlot(t *testing.T) {
+	a := prefetch{pulls: make([]rangePull, 1)}
+
+	a.notePassed(second(2), second(3))
+
+	require.Zero(t, a.pulls[0])
+}
+
+// Spec N9, V4: a halted replica applies no stored segment, because its kernel must not be advanced any more.
+func TestCatchUpAppliesNothingAfterAHalt(t *testing.T) {
+	c := newBackup(t)
+	c.host.Learn(c.provenBlockAbove(0, 0))
+	next := c.provenBlockAbove(1, 0)
+	c.prefetch.active = true
+	require.True(t, c.prefetch.store(next, c.host.Verified(1, next), 1, c.Interval))
+	c.host.Receive(0, c.host.Cert(message.Point{Seq: 1, Chain: message.Digest{0xff}}))
+	require.True(t, c.Halted())
+
+	c.CatchUp(func() { t.Error("the halted kernel is advanced") })
+
+	require.Len(t, c.prefetch.segments, 1)
+}
