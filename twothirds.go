@@ -32,23 +32,23 @@
 //
 // # Packages for applications
 //
-// Most applications import only the first nine of these packages. The public packages that are not listed here are
-// parts of the engine, tools for tests and benchmarks, and examples.
+// The smallest service, with its client and its test, imports the first six of these packages. The public packages that
+// are not listed here are parts of the engine, tools for tests and benchmarks, and examples.
 //
 //	twothirds         start a replica or a client from configuration files
 //	state             an ordered key-value state on disk, with transactions and events
-//	state/table       typed records in that state, with indexes and pages
-//	state/signed      operations that end users have signed
-//	state/result      decode the results of such an application in its clients
-//	state/page        the cursors and pages of tables, for such clients
-//	state/userclient  sign, submit and resolve operations for an end user
-//	state/statetest   test the rules of such an application in memory
 //	pbft              the Application interface, and a running replica
 //	client            submit operations, and read without ordering
+//	state/result      decode the results of an application on package state in its clients
+//	adversary         test an application in simulated clusters with Byzantine faults
+//	state/table       typed records in package state, with indexes and pages
+//	state/signed      operations that end users have signed
+//	state/page        the cursors and pages of tables, for clients
+//	state/userclient  sign, submit and resolve operations for an end user
+//	state/statetest   test the rules of an application on package state in memory
 //	pbft/message      the genesis, members and requests, as pbft and client use them
 //	admin             health checks and status, in an HTTP server of your own
 //	httpgateway       operations, queries and events over HTTP, for programs in any language
-//	adversary         test an application in simulated clusters with Byzantine faults
 //	metrics           export the metrics of replicas and clients to Prometheus
 //	cert              prove a result to a third party, and verify such a proof
 //	fence             protect a resource with fencing tokens

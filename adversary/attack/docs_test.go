@@ -21,7 +21,7 @@ const (
 This catalogue adapts published attacks on BFT protocols, and bugs from their implementations, to this protocol. The
 tests run the attacks as simulated scenarios against the real protocol core. They check that every invariant
 holds, that the attack actually took place, and that its cost in views and throughput is bounded in those scenarios.
-These bounds are not the worst case, which the [threat model](../threat-model.md#known-limits) describes.
+These bounds are not the worst case, which the [threat model](../threat-model.md) describes.
 
 To show that the scenarios can do harm, ` + "`make seeded`" + ` also runs many attacks against an engine with a
 [seeded bug](score.md), where they must succeed. ` + "`make known`" + ` runs all scenarios in the [simulator](simulator.md)

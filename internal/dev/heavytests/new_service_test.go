@@ -49,9 +49,9 @@ func npmStart(t *testing.T, dir, address string) (interrupt func()) {
 	}
 }
 
-// addOperation applies the README's diff. Each part has a file's name, a context, and the lines that go below it.
+// addOperation applies the diff in the auction's README. Each part has a file's name, a context, and the lines that go below it.
 func addOperation(t *testing.T, dir string) {
-	readme := readText(t, "../../../README.md")
+	readme := readText(t, "../../../examples/auction/README.md")
 	parts := regexp.MustCompile(`(?m)^# (\S+)\n((?: .*\n)+)((?:\+.*\n)+)`).FindAllStringSubmatch(readme, -1)
 	require.NotEmpty(t, parts)
 	marks := regexp.MustCompile(`(?m)^.`)
@@ -63,7 +63,7 @@ func addOperation(t *testing.T, dir string) {
 	}
 }
 
-// The README leads from a clone to a page, and then to a second version on the same data.
+// The auction's README leads from a clone to a page, and then to a second version on the same data.
 func TestNewServiceWithAPage(t *testing.T) {
 	longtest.Only(t)
 	dir := filepath.Join(t.TempDir(), "myshop")

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The rule: the commands of the README and the tutorial can be pasted into zsh with its default options, as on macOS.
-// Their tests use other shells, and a script in zsh would not show what an interactive one does.
+// The rule: the commands of the README, the tutorial and the auction's README can be pasted into zsh with its default
+// options, as on macOS. Their tests use other shells, and a script in zsh would not show what an interactive one does.
 
 // zshFaults has what zsh treats otherwise than Bash. The patterns see a line without its single-quoted text, and unless
 // inQuotes is set, also without its double-quoted text.
@@ -54,7 +54,7 @@ func checkZsh(name, page string) (found []finding) {
 }
 
 func TestZsh(t *testing.T) {
-	for _, name := range []string{"README.md", "docs/tutorial.md"} {
+	for _, name := range []string{"README.md", "docs/tutorial.md", "examples/auction/README.md"} {
 		report(t, checkZsh(name, pageText(t, name)))
 	}
 }

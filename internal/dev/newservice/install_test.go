@@ -119,6 +119,16 @@ func TestReadmeHasTheRealReport(t *testing.T) {
 	require.Contains(t, report, codeBlock(t, "README.md", "text", "where to look"))
 }
 
+// The README's benchmark runs in a new service, and injects its fault.
+func TestReadmeBenchmarkRuns(t *testing.T) {
+	longtest.Only(t)
+
+	report := shell(t, makeNew(t, ""), codeBlock(t, "README.md", "sh", "twothirds bench"))
+
+	require.Contains(t, report, "equivocating-primary hit replicas [0]")
+	require.Contains(t, report, "  safe: ")
+}
+
 // The tutorial's commands fetch the library from a git URL. A local repository with the working tree stands for that URL.
 func TestInstallFromGit(t *testing.T) {
 	longtest.Only(t)
