@@ -38,6 +38,9 @@ var errSilent = errors.New("agreed: this member submits no clock readings becaus
 // Start makes r submit readings of its clock whenever the application waits for a deadline that has passed. It returns
 // at once, and the work continues until r stops. r must run the application that t belongs to. An observer submits
 // nothing until it becomes a voter.
+//
+// Do not start the Time of an instance that only tests snapshots. Adding a Time to a deployed application needs a new
+// version.
 func (t *Time) Start(r *pbft.Replica, cfg Config) {
 	id := r.Status().Replica
 	teller := &readings.Teller{

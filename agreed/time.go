@@ -126,6 +126,10 @@ func (t *Time) advance() {
 // Reached reports whether the agreed time is at or after at. If it is not, the members submit readings once at has
 // passed, so that Execute is called again (spec T7). Execute must then call Reached again for its next deadline. Times
 // after the year 2261 are never reached.
+//
+// Store times in UTC, or replicas in different time zones diverge. To limit a lease, grant it only once its end less the
+// limit is reached, as the example does. Clients should then retry, and ask for a few seconds less than the limit. A
+// holder can be paused past the end, so protect the resource with package fence.
 func (t *Time) Reached(at time.Time) bool {
 	ns := readings.Nanos(at)
 	t.lock()

@@ -64,6 +64,9 @@ type ClientAdmitter interface {
 
 // Versioned may be implemented by an Application whose rules change from one release to the next: what operations do
 // and return, or what the state consists of. An application that does not implement it supports only version 0.
+//
+// While the state has version 0, its digests and snapshots must match those of the old release. Later snapshots must
+// record the version.
 type Versioned interface {
 	// Versions returns the oldest and the newest version of the rules by which this program can execute blocks. They
 	// must not change while the program runs.

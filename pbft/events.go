@@ -10,6 +10,8 @@ import "github.com/twothirds-bft/twothirds/pbft/message"
 //
 // The methods are never called concurrently with Execute, and must not change the state. If one panics, or if reading
 // fails, the replica logs that, and clients get the events from the other replicas.
+//
+// A Durable application stores the events and their range in the block's atomic write.
 type EventSource interface {
 	// AdmitWatcher returns nil if a client may see all events. It is called before each batch, so a permission can be
 	// revoked. The client gets the first 200 bytes of an error's text.

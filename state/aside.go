@@ -34,6 +34,8 @@ const ErrSetAside result.Error = "state: the rules have set the deadline aside"
 //
 // Such a deadline is still set, so the rules can cancel it, or set it anew behind all that are due. Otherwise it runs again
 // when a version begins, an index becomes ready, or the rules call [Tx.RetrySetAside].
+//
+// During Expire, every deadline that SetAside yields was due earlier.
 func (v *View) SetAside(prefix string) iter.Seq2[string, string] {
 	return func(yield func(name, reason string) bool) {
 		if v.asideSummary().count == 0 { // the usual case needs no iterator

@@ -34,6 +34,12 @@ func parseDeadline(key string, value []byte) deadline {
 // A time before [View.Now] counts as Now. So the zero Time means "after all that are due already", with which a long
 // job continues in steps, one in each block. For a duration, use [Tx.SetDeadlineAfter]. The agreed time ends on
 // 11 April 2262, and a later deadline gets that date.
+//
+// Operations run between the steps of a job, so they must accept records in both forms. A trial covers only the first
+// step, and an error ends the job, so skip or mark bad records.
+//
+// For a daily job, let Migrate call SetDeadlineAfter("begin", 0), because Now is not fresh there. Expire then sets each
+// next deadline to tx.Now().Truncate(24*time.Hour).Add(24*time.Hour).
 func (tx *Tx) SetDeadline(name string, at time.Time) {
 	tx.setDeadline(deadline{name: name, queue: scheduledPrefix, awaits: max(readings.Nanos(at), tx.marks().Now)})
 }

@@ -23,12 +23,18 @@ import "github.com/twothirds-bft/twothirds/state/internal/decode"
 // no names that differ only in case. It must refuse unknown names itself, and Decode replaces the text of its error.
 //
 // In edition 0, Decode has the results and errors of Go 1.26's json.Unmarshal, also in a program that a later compiler has
-// built. docs/editions.md lists three exceptions, and explains the build tag twothirds_stdjson, which selects the
-// compiler's json.Unmarshal instead.
+// built. docs/editions.md explains the build tag twothirds_stdjson, which selects the compiler's json.Unmarshal instead.
+// In three cases the outcome still depends on the compiler, so treat a new compiler as a change of the rules:
+//
+//   - An UnmarshalJSON method calls json.Unmarshal. Later editions fix only the text of its error.
+//   - A JSON name has only digits, or ends in a dot and digits. Go 1.27 words a *json.UnmarshalTypeError differently.
+//   - A method quotes the input in its error, as that of big.Int does, and the input is newer than Unicode 15.
 //
 // Decode panics, whatever the data, if a since tag is malformed, or is inside a type that has an UnmarshalJSON or
 // UnmarshalText method. In edition 0, it also panics if a later field takes the exact name of a present one, or is
 // behind a pointer in an interface value.
+//
+// A missing field stays zero, so use a pointer for an optional value. A time has the form 2030-01-31T12:00:00Z.
 func (v *View) Decode(data []byte, into any) error {
 	if v.edition() == 0 {
 		return decode.Lenient(data, into, v.Version())

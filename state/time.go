@@ -15,6 +15,8 @@ import (
 // but use [Tx.SetDeadlineAfter].
 //
 // The first such transaction adds the time to the state, and so a deployed application needs a new version for it.
+//
+// It can be old in Migrate and Query even after RequireFreshNow. In Expire, it is at least the time of the deadline.
 func (v *View) Now() time.Time {
 	v.usedTime, v.readNow = true, true
 	if v.now != nil {
@@ -38,6 +40,10 @@ func (tx *Tx) RequireFreshNow() {
 // ResetTime sets the agreed time back to what the members' newest readings show. It repairs a time that more than f wrong
 // clocks have moved into the future, once they are right again. Existing deadlines keep their times; see
 // [View.Deadlines] and [View.SetAside]. Only Config.Migrate may call this method.
+//
+// When you set the deadlines again (docs/time.md), skip those with fixed times, and restart the recurring ones. Those that
+// were set aside run in the order in which you set them. One migration can set about 20,000 deadlines with names of 70
+// bytes, so do more in steps.
 func (tx *Tx) ResetTime() {
 	tx.requireMigration("ResetTime")
 	tx.usedTime = true

@@ -72,6 +72,8 @@ func (v *View) Get(key string) []byte {
 
 // Range yields the entries with from <= key < to, in order. An empty to means no upper bound. The loop's body may
 // write, and each step goes to the next key that exists at that time.
+//
+// Until a restart, the store remembers about 25,000 ranges of deleted keys, so a queue finds its first key cheaply.
 func (v *View) Range(from, to string) iter.Seq2[string, []byte] {
 	end := userPrefix + to
 	if to == "" {

@@ -19,6 +19,8 @@ type Signature struct {
 
 // Verify reports whether signature is key's signature of message, exactly as crypto.Ed25519 does. It is much faster if
 // Config.Expect has predicted its arguments. Anyone can sign under a key that crypto.ValidatePublic refuses.
+//
+// The message must cover the deployment and a nonce.
 func (tx *Tx) Verify(key crypto.PublicKey, message, signature []byte) bool {
 	if len(signature) != crypto.SignatureSize {
 		return false

@@ -109,6 +109,8 @@ func (x *Index[K, R]) Get(v Reader, key K) (r R, ok bool) {
 }
 
 // All is like [Table.All] in the order of the index. A record that the loop's body moves ahead is yielded again.
+//
+// To avoid that, loop over slices.Collect of the sequence.
 func (x *Index[K, R]) All(v Reader, prefix ...any) iter.Seq[R] {
 	return x.index.space.all(v, prefix, x.index.beginRead(v))
 }

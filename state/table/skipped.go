@@ -19,6 +19,8 @@ const unfit = "?"
 // Skipped returns a page of the records that keep a new index from being ready, in no useful order. Such a record repeats
 // another's key in a unique index, has a key that is too long, or makes a function of the index panic. It may also fail to
 // match its Go type, and then has only the fields that do match. [Table.Put] or [Table.Delete] corrects it.
+//
+// Of two duplicates, you may correct either. A Put that keeps the record's key succeeds, and the record stays skipped.
 func (x *Index[K, R]) Skipped(v Reader, c Cursor) (Page[R], error) {
 	return x.index.skipped.page(v, c, nil, nil)
 }

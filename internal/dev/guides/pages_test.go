@@ -17,13 +17,11 @@ var sources = map[string][]string{
 	"docs/application.md":       {"examples/tally/*.go", "examples/tally/add/main.go", "examples/auction/*.go", "internal/dev/guides/*.go"},
 	"docs/editions.md":          {"examples/released/auction/older.go"},
 	"docs/own-storage.md":       {"examples/notes/*.go", "examples/seats/seats.go", "internal/dev/guides/application_test.go", "internal/dev/guides/time_test.go"},
-	"docs/client.md":            {"internal/dev/guides/client_test.go"},
-	"docs/certified-results.md": {"examples/counter/receipt/main.go", "examples/counter/check/main.go"},
+	"docs/client.md":            {"internal/dev/guides/client_test.go", "internal/dev/guides/events_test.go"},
+	"docs/certified-results.md": {"examples/counter/receipt/main.go", "examples/counter/check/main.go", "internal/dev/guides/fencing_test.go", "fence/example_test.go"},
 	"docs/embedding.md":         {"examples/orderer/*.go"},
-	"docs/users.md":             {"examples/auction/rules.go"},
-	"docs/events.md":            {"internal/dev/guides/events_test.go"},
+	"docs/users.md":             {"examples/auction/rules.go", "internal/dev/guides/state_test.go"},
 	"docs/time.md":              {"state/late_test.go"},
-	"docs/fencing.md":           {"internal/dev/guides/fencing_test.go", "fence/example_test.go"},
 }
 
 var (
