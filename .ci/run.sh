@@ -130,7 +130,7 @@ report() {
     fi
     cat "$results/$step.verdict" 2>/dev/null || printf '%-6s %-16s not run\n' - "$step"
   done
-  [ "$kind" = full ] || echo 'The gate omits the checks of the full run. CONTRIBUTING.md says which of them a change needs.'
+  [ "$kind" = full ] || echo 'The gate omits the checks of the full run. ".ci/run --help" says which of them a change needs.'
   echo "$passed passed, ${#failed[@]} failed"
   [ "${#failed[@]}" -gt 0 ] || return 0
   printf '\nThese commands repeat the failures:\n'
@@ -156,6 +156,7 @@ copy_tree() {
 usage() {
   printf '%s\nusage: .ci/run [STEP...]        with the steps %s\n' "$1" "${gate[*]}"
   printf '       .ci/run full [STEP...]   with the steps %s\n' "${full[*]}"
+  printf '       .ci/run --help           describes the steps\n'
   exit 2
 } >&2
 
@@ -190,6 +191,7 @@ set_environment() {
 
 # main starts .ci/run again under the lock, and then once more in the copy.
 main() {
+  case "$*" in -h | --help | 'full -h' | 'full --help') exec cat .ci/run.txt ;; esac
   parse "$@"
   unset GIT_DIR GIT_INDEX_FILE GIT_WORK_TREE # In a git hook, these would redirect the commands in the copy.
   [ -n "${TWOTHIRDS_OWNER_ci:-}" ] || exec .ci/exclusive ci .ci/run "$@"

@@ -38,7 +38,7 @@ type Config struct {
 	EmptyInterval time.Duration
 	// MinInterval is the least time from one height to the next proposal, like CometBFT's timeout_commit. Give all
 	// validators the same value. It applies once they take turns, and a faulty one can skip it in its own turns
-	// (docs/abci-turns.md). By default, heights follow each other as fast as transactions arrive.
+	// (docs/protocol/abci-turns.md). By default, heights follow each other as fast as transactions arrive.
 	MinInterval time.Duration
 
 	// MempoolTxs and MempoolBytes bound the mempool. The defaults are 5000 transactions and 64 MiB.

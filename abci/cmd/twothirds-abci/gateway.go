@@ -22,6 +22,7 @@ const gatewayHelp = `Serve CometBFT's JSON-RPC routes, and accept an answer only
 A client that asks a single replica has to trust it. The gateway sends a transaction to all validators, and confirms
 results and queries with several replicas. Clients trust the gateway, and the gateway trusts that each address leads
 to its replica. So run it beside the client, and reach the replicas over a private network or through https:// URLs.
+On Linux, SSL_CERT_FILE names a private certificate authority.
 
 The gateway follows changes of members, and --replicas may name future ones. If the replicas restrict their clients,
 put an allowed key into gateway.pem beside genesis.toml.`

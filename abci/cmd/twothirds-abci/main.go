@@ -44,7 +44,7 @@ func rootCommand() *cobra.Command {
 		Short: "Run a CometBFT application on a twothirds cluster",
 		Long: `Run an application that was written for CometBFT (ABCI 2.0) on a twothirds cluster.
 
-Vote extensions, IBC, light clients and slashing cannot work. docs/abci.md lists all differences.
+Vote extensions, IBC, light clients and slashing cannot work. docs/abci.md has the differences.
 Use the command twothirds for status, members, logs and backups.`,
 		SilenceUsage:      true,
 		SilenceErrors:     true,

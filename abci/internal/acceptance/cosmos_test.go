@@ -20,7 +20,12 @@ import (
 )
 
 // TestCosmosGuide follows docs/cosmos.md with the program that WASMD names. Before and after the guide's upgrade, CosmJS
-// pays from the account of the guide's user.
+// pays from the account of the guide's user. The test checks the recipient's balance, that a search by events finds each
+// payment once, and that the load does not raise the inflation. Its wasmd-v2 has an upgrade handler that changes nothing.
+//
+// Three more things have worked once, but no test repeats them: a fifth validator that joins, a new member that restores
+// the SDK's snapshot, and a genesis that was exported from a chain on CometBFT. systemd has run only the units' rules for
+// restarts, with stand-ins for both programs.
 func TestCosmosGuide(t *testing.T) {
 	wasmd := os.Getenv("WASMD")
 	if wasmd == "" {

@@ -5,6 +5,19 @@
 // The voting powers are those of the engine's members, which the gateway follows from genesis.toml through verified
 // certificates. The answers are not signed, so the gateway trusts that each URL leads to its member: it trusts the
 // network path unless the URL is https. Clients trust the gateway.
+//
+// # Differences from a replica
+//
+//   - After a start or an outage, calls wait until a quorum has told the height. If only f+1 replicas answer within five
+//     seconds, a Byzantine one among them can make an old height seem current.
+//   - Answers omit the logs, and a single transaction's events, that f+1 do not confirm. Other answers with events then
+//     fail. The routes that list the mempool need f+1 equal mempools, so they may time out.
+//   - A successful broadcast omits the response of CheckTx.
+//   - A transaction may have about 2.2 MB, and the result of a query or a transaction 4 MiB. The queue holds 4,096
+//     transactions or 64 MiB, and remembers at least 10,000 failures.
+//   - A transaction that some validators refuse may be overtaken after eight seconds. One that PrepareProposal rewrites is
+//     executed once only if all validators put the same bytes in its place and add nothing else.
+//   - If the same bytes were executed by another route within the last second, the gateway may report that execution.
 package gateway
 
 import (

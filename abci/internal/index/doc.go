@@ -1,9 +1,10 @@
 // Package index finds transactions by their events and hashes, with a database on disk. docs/abci-rpc.md describes the
-// searches and their limits for users.
+// searches for users.
 //
 // The index is derived from the journal, and execution never waits for it (follow.go). Its directory is inside the journal's,
 // so whoever removes the journal removes it too. Each indexed attribute of an event has an entry (events.go), and each
-// transaction has a stored result.
+// transaction has a stored result. Compaction of the journal waits for the index. Heights that were compacted while the index
+// was off are a gap, and so is a height whose results the journal lacks.
 //
 // # Why the simple search fails
 //

@@ -47,7 +47,9 @@ func (c *cluster) shares(loaded int, d time.Duration) (counts []int, sum int) {
 	return counts, sum
 }
 
-// In a long run, the interval exceeds the timeout of a turn, and -v prints the figures of docs/abci-turns.md.
+// In a long run, the interval exceeds the timeout of a turn, and -v prints the heights of four equal validators:
+//
+//	TWOTHIRDS_LONG=1 go test -C abci ./internal/simulation -run Pace -v
 func TestPace(t *testing.T) {
 	interval := longtest.Pick(time.Second, 5*time.Second)
 	intervals := longtest.Pick(10, 36)

@@ -1,5 +1,5 @@
 // Package turns is the ABCI adapter's proposer schedule, which decides which voter may propose the next height. Its
-// rules are those of docs/abci-turns.md.
+// rules are those of docs/protocol/abci-turns.md.
 //
 // The schedule is a function of the log alone, and never of the application. A corrected application that executes the
 // log again therefore gets the same proposals.
