@@ -18,8 +18,10 @@ const pathHelp = `
 
 A state is named by one of these paths, and is only read:
   - a stopped replica's node.toml, or the directory with that file, unless the replica runs with --app-dir;
-  - a stopped replica's state directory, such as log.app, or a copy of it;
-  - a snapshot file from log/files, under its original name. Its replica may be running.`
+  - a stopped replica's state directory, such as log.app, a copy of it, or a directory such as log.app/reset-1;
+  - a snapshot file from log/files, under its original name. Its replica may be running.
+
+The command locks a directory, so run it as the replica's user. Its memory does not grow with the state.`
 
 // The exit statuses of diff(1).
 const exitDifferent, exitTrouble = 1, 2
@@ -32,6 +34,7 @@ func command(program *cli.Program, own *flag.FlagSet) *cobra.Command {
 	root.AddCommand(&cobra.Command{
 		Use: "verify DIR|FILE", Short: "Check a state against its digest", Args: cobra.ExactArgs(1),
 		Long: "Hash all keys and events of a state, and compare the result with its stored digest.\n" +
+			"That finds damage but not divergence, because a wrongly computed state matches its own digest.\n" +
 			"The exit status is 1 if the state is damaged or cannot be read." + pathHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return exit(cmd, cli.ExitFailed, verify(cmd.Context(), cmd.OutOrStdout(), args[0]))

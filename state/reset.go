@@ -20,6 +20,13 @@ The command refuses to set the last copy of the state aside. If what remains can
 peers must each have a certified snapshot or all blocks. Only what this program's versions of the rules can execute
 counts, so use the program that will run the replica. If the command is interrupted, repeat it.
 
+The database's last block must also be the cluster's block of that number. If neither the log nor the peers still have
+that block, the command refuses only in a restored cluster. The snapshot that stays must be intact, of the current
+recovery generation, and must not have failed to restore.
+
+Even --force refuses a running replica, and a directory with another replica's log, key or node.toml. A state does not
+record its owner, so check --app-dir, and read the list of moved files before you delete them.
+
 See docs/recovery.md#reset-a-replicas-state.`
 
 func resetCommand(program *cli.Program, own *flag.FlagSet) *cobra.Command {

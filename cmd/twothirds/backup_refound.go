@@ -30,6 +30,7 @@ backup's last voters and the old limits. Operations after the backup are lost.
 Run it as the replica's user. It writes the new genesis and log, and turns outdated settings in node.toml into
 comments. The old genesis, epochs, log and state go into subdirectories named before-ID, and nothing is deleted.
 If the command is interrupted, run it again. Never run it for a key that has voted in the restored cluster.
+The backup must be smaller than 128 GiB, and each replica needs disk space for a copy.
 
 If you have no backup, or the remaining logs are newer, make one after step 1. Each organization that still has
 its log directory sends a copy to one of them. A log has the cluster's data, but no private key. That organization

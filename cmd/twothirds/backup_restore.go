@@ -42,13 +42,24 @@ To restore the members' existing directories, use 'twothirds backup refound', wh
 The backup must agree with the epochs.toml beside OLD, as for 'backup verify'. FILE cannot be - or a pipe,
 because it is read more than once.
 
-With --out, the command writes a whole cluster with new keys, as 'twothirds testnet' does.
+With --out, the command writes a whole cluster with new keys, as 'twothirds testnet' does. It keeps the old
+limits, initial data and setting unsigned.
 
 With --config, it prepares one replica of a cluster whose files you have written. It stores the backup in the
 log directory, and adds the backup's digest and a random nonce to the new genesis. If that file omits
 the level, a limit or the initial data, it gets the value of the old genesis. Copy the new genesis to the
 other hosts, and run the command there with --join and the same backup. It needs no private key, never
-overwrites a log, and can be repeated if it was interrupted.`,
+overwrites a log, and can be repeated if it was interrupted, with --join if the genesis has its [origin] already.
+A killed command may leave a directory that ends in .tmp, which you can delete.
+
+  1. Write the new genesis.toml with a new name, and each node.toml and key. Leave no old log, state or epochs.toml.
+     If the old genesis omits sessions, session_window or reply_bytes, keep the values that the old replicas had.
+  2. Run the command with --config on one host, and then with --join on the others.
+  3. Run 'twothirds log init node.toml' on each host, start the replicas, and give the new genesis to all clients.
+
+To start over after replicas have run, move their logs away, delete the origin's tables from the genesis, and go on
+with step 2. Never keep the origin with --join, because the replicas could contradict their votes. A comment in
+[origin] records the backup's checksum. The key backup there is another digest of the same file.`,
 		Example: "  twothirds backup restore monday.backup --genesis net/genesis.toml --out restored\n" +
 			"  twothirds backup restore monday.backup --genesis old-genesis.toml --config node.toml",
 		Args: cobra.ExactArgs(1),

@@ -40,18 +40,27 @@ const saveHelp = `Write a backup from a running cluster or from replicas' direct
 
 Without DIR, the command downloads from the running cluster. It needs --key, whose public key must be in
 backup_keys in the replicas' node.toml. The backup has every operation that was acknowledged before it began.
+If the replicas compact their logs meanwhile, the download begins again. If that keeps happening, increase keep.
+Use the key in one process at a time. The command's memory does not grow with the backup.
 
 Each DIR is a replica's directory, its node.toml or its log directory. The command only reads them. They may be
 damaged or copied at different moments: the backup has the newest state that they prove together. With the
 directories of a quorum, it has every operation that was acknowledged before the first of them was copied.
 Directories that have decided different blocks are refused; see docs/forks.md.
 
+If no directory has a block that was decided, the command fails. Former voters have the blocks before a change of
+members. It only warns if no directory is damaged, and the missing blocks are the last ones, follow the last change
+of members, and span at most one checkpoint interval. Blocks that it lists as prepared may have been acknowledged,
+but a cluster that kept running may have ordered their operations differently.
+
 Keep the epochs.toml beside the genesis current, because it says whose keys are trusted.
 
-FILE appears only when it is complete, verified and synced. Only its owner may read it.
+FILE appears only when it is complete, verified and synced. Only its owner may read it. A killed command may leave a
+file that ends in .tmp, which you can delete.
 
 If FILE is -, the backup goes to standard output and the report to standard error. The command collects and
-verifies the whole backup in --temp-dir before it writes the first byte.`
+verifies the whole backup, unencrypted, in --temp-dir before it writes the first byte. The container image needs
+that flag.`
 
 func backupSaveCommand() *cobra.Command {
 	var f saveFlags

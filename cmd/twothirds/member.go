@@ -35,6 +35,10 @@ A change has three stages:
      one after another or each on a copy.
   3. apply submits the steps of the plan, each as soon as the members are ready for it.
 
+A plan has up to three steps, because members enter and leave as observers, which have power 0. The f in a plan is
+the voting power that may be faulty. No id or key is ever used again. A new replica needs a genesis.toml with
+addresses at which it reaches the founders. A removed replica exits with status 1.
+
 After the loss of a disk, its owner begins with successor, which prepares the new replica and writes the plan.
 If all keys are on this machine, pass --key and --apply in the first stage to do all three.
 See docs/members.md.`

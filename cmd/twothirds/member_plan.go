@@ -146,6 +146,10 @@ func (o *memberOptions) editCommand(e memberEdit) *cobra.Command {
 	if strings.Contains(e.args, "KEY") {
 		cmd.Long += "\nKEY is the new replica's public key, or a file with its public or private key. The replica gets an unused id."
 	}
+	if e.args == "" {
+		cmd.Long += "\nAnyone can still submit a plan's next step until the cancellation takes effect. If apply then reports\n" +
+			"'another change', look at 'member list' and cancel again. Earlier steps stay, so remove any needless observer."
+	}
 	if e.name == "add" {
 		cli.Number(cmd, &power, "power", 1, 0, quorum.PowerMax, "voting power of each new member; 0 adds observers")
 	}
