@@ -264,7 +264,7 @@ func (p *Proof) Block() message.Seq { return p.block }
 func (p *Proof) Epoch() message.Epoch { return p.epoch }
 
 // Power returns the voting power of the signers, and that of all voters in the proof's epoch. The proof is true while
-// at most f members are faulty. docs/certified-results.md says when more signers withstand more.
+// at most f members are faulty. Members.RequireQuorum says when more signers withstand more.
 func (p *Proof) Power() (signed, total uint64) { return p.power, p.history.Members().Quorums().Total() }
 
 // HasQuorum reports whether a quorum has signed the proof.

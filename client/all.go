@@ -20,6 +20,8 @@ import (
 // share one request if they fit into Config.OpBytesMax with 4 extra bytes each. DoAll blocks other calls and replies
 // while it queues its operations, which takes microseconds for hundreds of them. Split millions of operations over
 // several calls.
+//
+// Later operations wait for any that a block's budget postpones, so give bulk loads of long values their own client.
 func (c *Client) DoAll(ctx context.Context, ops [][]byte) (results [][]byte, errs []error) {
 	list := make([]caller.Op, len(ops))
 	for i, data := range ops {

@@ -89,7 +89,8 @@ type Config struct {
 	// QueryOperation, unless it is nil, returns an operation that changes nothing and whose result is the answer to a
 	// query. Read uses it while the replicas cannot answer or order queries: during a rolling upgrade from a release
 	// without reads, before feature level 1, or if their application has no Query method yet (spec Q3). It is called
-	// concurrently.
+	// concurrently. Read also uses it if an answer is too long, but ReadStale never does. A store of package state
+	// always has a Query method, so without state.Config.Query its reads fail with ErrQuery.
 	QueryOperation func(query []byte) (op []byte)
 
 	// FrameBytesMax limits the size of the frames that the client sends. It must not exceed the ClientFrameBytesMax of
@@ -104,6 +105,9 @@ type Config struct {
 	// If RetryMax is zero, timeouts can reach a minute where the size of the requests calls for it, so that
 	// copies cannot fill the replicas' links. Any other value does not stretch, which gives up that protection. If
 	// several requests are unanswered, their copies are paced, so some wait longer than RetryMax.
+	//
+	// With a RetryMax of zero, the bound is 5 s, or 4 s for each outstanding KiB if that is more. An outage counts as latency,
+	// so a long request soon afterwards can wait for the whole minute. Prompt answers or 20 idle seconds end that.
 	//
 	// Four times RetryMin is also how long the client lets its requests queue in the cluster (spec X2).
 	RetryMin, RetryMax clock.Duration

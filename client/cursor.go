@@ -96,6 +96,10 @@ func (e *ExpiredError) Error() string {
 
 // RestoredError means that a cursor belongs to the cluster from whose backup this one was restored. The events after
 // the backup are lost, and their numbers are used again.
+//
+// A watch gets ErrOtherCluster instead if the last common event has expired, and ErrWithdrawn if the restored cluster's
+// recovery generation is above 0. With the old genesis, it fails with ErrOtherGenesis, or keeps waiting if the replicas
+// have new keys.
 type RestoredError struct {
 	// Common is the last event, up to the given cursor, that both clusters have. Undo the later ones, and watch from
 	// Common.

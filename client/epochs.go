@@ -54,6 +54,9 @@ func (c *Client) Members() *message.Members { return c.history.Load().Members() 
 // of the newest epoch has nothing newer. The result then has every change that a quorum had completed before the call.
 // If fewer answer, it returns what it has after about four times Config.RetryMin. If none does, it waits until ctx ends
 // or the replicas refuse the client, and returns the certificates that it knows together with the error.
+//
+// A program without a current epochs.toml can poll Members, and store this result whenever the epoch changes (see
+// message.AppendEpochCerts). Store it under the cluster id, because it is invalid for a restored cluster.
 func (c *Client) Epochs(ctx context.Context) ([]message.EpochCert, error) {
 	for {
 		s, err := c.survey(ctx, (*survey).confirmed)

@@ -114,6 +114,10 @@ func (e *ResultsDifferError) Unwrap() error { return ErrForgotten }
 // ErrClosed (spec X5).
 //
 // Once the outcome is known, it stays in memory for as long as the error does.
+//
+// If Resolve cannot learn the outcome, read the application's state before you retry. To keep the operation from being
+// executed after that read, first wait for the client's earlier operations, with Resolve for any that have timed out or
+// been canceled. Then complete another operation. After ErrClosed, use a new client with the same key for that.
 type UnknownOutcomeError struct {
 	Session message.SessionID
 	Number  uint64         // of the operation in its session; it gets another if it is postponed (pbft.Budget)
@@ -137,6 +141,9 @@ func (e *UnknownOutcomeError) Unwrap() error { return e.Err }
 // UnprovenError reports that an operation was executed once, with this result, but that too few replicas signed the
 // result to form a proof. It cannot be signed later. To get a proof, submit a new operation, such as one that reads
 // what the first one wrote. It wraps ErrForgotten.
+//
+// A replica cannot sign if it has restarted from a snapshot or been removed, if it lagged by a checkpoint interval when it
+// executed the operation, or if the result has left its reply cache.
 type UnprovenError struct {
 	Result []byte
 	Err    error // the context's error, ErrClosed, ErrUnanswered, or an error that says that too few replicas can still sign

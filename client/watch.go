@@ -48,6 +48,9 @@ type Event struct {
 // The sequence ends after one error: an *ExpiredError, a *RestoredError, ErrWithdrawn, ErrOtherCluster, ErrWatchDenied,
 // ErrNoEvents, ErrClosed or the error of ctx. It also fails as Do does if the replicas refuse this client's
 // connections, and if their application cannot read an event or is not deterministic.
+//
+// A batch may end between two events of one operation. The client downloads each event from every voter, and never asks
+// observers. All its watches together advance by at most 128 KiB per round trip.
 func (c *Client) Watch(ctx context.Context, after Cursor) iter.Seq2[[]Event, error] {
 	return c.WatchWithin(ctx, after, 0)
 }
@@ -57,6 +60,9 @@ func (c *Client) Watch(ctx context.Context, after Cursor) iter.Seq2[[]Event, err
 // most half of that time late. The client asks every voter four times per limit, so choose one of many round trips. A
 // limit of 0 or less is none. It begins anew whenever another watch of this client, for which this one waits, is
 // served.
+//
+// Faulty replicas cannot cause the error while f+1 correct voters answer in time and retain the events. They can hide an
+// outage only together with a correct voter that lags.
 func (c *Client) WatchWithin(ctx context.Context, after Cursor, limit time.Duration) iter.Seq2[[]Event, error] {
 	return func(yield func([]Event, error) bool) {
 		if err := c.checkClusterWithin(ctx, after, limit); err != nil {

@@ -54,6 +54,11 @@ const slot = 1
 //
 // If members know changes, as they do from an epochs.toml, the Guard accepts no token of an earlier epoch except the
 // stored one (spec G13). Open the Guard again after each change.
+//
+// The stored token also fails with ErrNoGrant if it is for another lock, with cert.ErrEpoch if it contradicts epochs.toml,
+// and with cert.ErrTooFew if it lacks a required quorum. If a forged token was stored, stop the holders, remove dir, and
+// open it with a current epochs.toml. If you restore the same backup twice, remove each dir that was opened with the first
+// restored cluster's genesis.
 func Open(dir string, members *cert.Members, grant Grant) (*Guard, error) {
 	opts := wal.Options{SegmentBytes: 1 << 20}
 	log, err := wal.Open(dir, opts)

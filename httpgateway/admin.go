@@ -25,8 +25,12 @@ func (g *Gateway) adminRoutes() http.Handler {
 	return admin.New(admin.Config{
 		Metrics: metrics.Handler(collectors...),
 		Ready: []admin.Check{
+			// The gateway has begun to stop.
 			{Name: "shutdown", Run: adminserver.Running(g.running)},
+			// The replicas refuse the gateway as a client. A full session table does not count.
 			{Name: "accepted", Run: func(context.Context) error { return checkAccepted(c) }},
+			// No replica responds within 2 s, or the connected members, including learners, have less power than a quorum.
+			// Replicas with another genesis do not count.
 			{Name: "quorum", Run: adminserver.Shared(func(ctx context.Context) error { return checkQuorum(ctx, c) })},
 		},
 	})

@@ -105,13 +105,11 @@ func TestProblemsAreListed(t *testing.T) {
 	for _, name := range described("components", "schemas", "Problem", "properties", "type", "enum").([]any) {
 		want = append(want, path.Base(name.(string)))
 	}
-	for file, pattern := range map[string]string{"problem.go": `kind\("(.+?)"`, "../docs/http.md": "`(.+)` \\| \\d{3} \\|"} {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		var got []string
-		for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(text, -1) {
-			got = append(got, string(m[1]))
-		}
-		require.Equal(t, want, got, file)
+	text, err := os.ReadFile("problem.go")
+	require.NoError(t, err)
+	var got []string
+	for _, m := range regexp.MustCompile(`kind\("(.+?)"`).FindAllSubmatch(text, -1) {
+		got = append(got, string(m[1]))
 	}
+	require.Equal(t, want, got)
 }

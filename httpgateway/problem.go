@@ -28,30 +28,51 @@ const (
 	problemMedia  = "application/problem+json"
 )
 
-// The types of problems. openapi.json and docs/http.md list them too.
+// The types of problems, which openapi.json lists too. The table in docs/http.md is generated from their titles and the
+// comments, which continue the titles.
 var (
-	badRequest     = kind("bad-request", http.StatusBadRequest, "The request is malformed", "")
-	unauthorized   = kind("unauthorized", http.StatusUnauthorized, "The credentials are missing or wrong", "")
-	forbidden      = kind("forbidden", http.StatusForbidden, "The request is not allowed", "")
-	rejected       = kind("rejected", http.StatusForbidden, "The application has rejected the operation", "unknown")
-	notFound       = kind("not-found", http.StatusNotFound, "There is nothing at this path", "")
-	wrongMethod    = kind("wrong-method", http.StatusMethodNotAllowed, "The path does not support this method", "")
-	tooSlow        = kind("too-slow", http.StatusRequestTimeout, "The request has arrived too slowly", "")
-	cursorExpired  = kind("cursor-expired", http.StatusGone, "The cursor is older than the retention", "")
+	// A parameter is unknown or repeated, or a value, a cursor, a challenge or an idempotency key is invalid.
+	badRequest   = kind("bad-request", http.StatusBadRequest, "The request is malformed", "")
+	unauthorized = kind("unauthorized", http.StatusUnauthorized, "The credentials are missing or wrong", "")
+	// The origin or the host is foreign, or the application does not let the gateway watch.
+	forbidden = kind("forbidden", http.StatusForbidden, "The request is not allowed", "")
+	// A faulty replica can bypass the admission hook, and still order the operation.
+	rejected = kind("rejected", http.StatusForbidden, "The application has rejected the operation", "unknown")
+	notFound = kind("not-found", http.StatusNotFound, "There is nothing at this path", "")
+	// The header `Allow` has the right method.
+	wrongMethod = kind("wrong-method", http.StatusMethodNotAllowed, "The path does not support this method", "")
+	// The header and the body may take 10 s each.
+	tooSlow = kind("too-slow", http.StatusRequestTimeout, "The request has arrived too slowly", "")
+	// `cursor` resumes at the oldest retained event.
+	cursorExpired = kind("cursor-expired", http.StatusGone, "The cursor is older than the retention", "")
+	// Undo the events after `cursor`, and resume there.
 	cursorRestored = kind("cluster-restored", http.StatusGone, "The cluster was restored from a backup", "")
-	withdrawn      = kind("events-withdrawn", http.StatusGone, "A fix of the application has withdrawn the events", "")
-	cursorForeign  = kind("other-cluster", http.StatusGone, "The cursor belongs to another cluster", "")
-	tooLarge       = kind("too-large", http.StatusRequestEntityTooLarge, "The body is too large", "")
-	encoded        = kind("encoded-body", http.StatusUnsupportedMediaType, "The body has a content encoding", "")
-	keyReused      = kind("key-reused", http.StatusUnprocessableEntity, "The idempotency key belongs to another request", "")
-	queryFailed    = kind("query-failed", http.StatusUnprocessableEntity, "The query has failed", "")
-	overShare      = kind("over-share", http.StatusTooManyRequests, "The caller has used its share", "")
+	// Discard your copy of the events, and begin again with `after=0`.
+	withdrawn     = kind("events-withdrawn", http.StatusGone, "A fix of the application has withdrawn the events", "")
+	cursorForeign = kind("other-cluster", http.StatusGone, "The cursor belongs to another cluster", "")
+	// The limit is the genesis's `op_bytes` (64 KiB by default), and at most 255 KiB. For a query it is 8 bytes lower, and
+	// another 144 with a challenge.
+	tooLarge = kind("too-large", http.StatusRequestEntityTooLarge, "The body is too large", "")
+	// Send it without a `Content-Encoding`.
+	encoded = kind("encoded-body", http.StatusUnsupportedMediaType, "The body has a content encoding", "")
+	// That request had another body or another `proof` parameter.
+	keyReused = kind("key-reused", http.StatusUnprocessableEntity, "The idempotency key belongs to another request", "")
+	// The application has returned an error or panicked, its answer is too long, or the replicas' answers differ.
+	queryFailed = kind("query-failed", http.StatusUnprocessableEntity, "The query has failed", "")
+	// Try again.
+	overShare = kind("over-share", http.StatusTooManyRequests, "The caller has used its share", "")
+	// Keep it within 16 KiB and 100 lines.
 	headerTooLarge = kind("header-too-large", http.StatusRequestHeaderFieldsTooLarge, "The header is too large", "")
-	unsupported    = kind("unsupported", http.StatusNotImplemented, "The application or the gateway does not support this", "")
-	resultLost     = kind("result-lost", http.StatusBadGateway, "The operation was executed, but its result is not available", "executed")
-	busy           = kind("busy", http.StatusServiceUnavailable, "The gateway is at a limit", "")
-	storeFailed    = kind("key-store", http.StatusServiceUnavailable, "The store of idempotency keys is full or has failed", "")
-	unavailable    = kind("unavailable", http.StatusServiceUnavailable, "The cluster is unavailable", "")
+	// There are no queries or no events, or a gateway without `--dir` got an idempotency key.
+	unsupported = kind("unsupported", http.StatusNotImplemented, "The application or the gateway does not support this", "")
+	// For example, a repeat finds no result if the result and its proof exceeded 256 KiB.
+	resultLost = kind("result-lost", http.StatusBadGateway, "The operation was executed, but its result is not available", "executed")
+	// Too many calls or streams are open, or the call was held for a fair share. Try again.
+	busy        = kind("busy", http.StatusServiceUnavailable, "The gateway is at a limit", "")
+	storeFailed = kind("key-store", http.StatusServiceUnavailable, "The store of idempotency keys is full or has failed", "")
+	// It does not answer or refuses the gateway, or the gateway is shutting down. Try again.
+	unavailable = kind("unavailable", http.StatusServiceUnavailable, "The cluster is unavailable", "")
+	// Repeat an idempotency key while `resolvable` is true. A signed envelope may always be repeated.
 	unknownOutcome = kind("unknown-outcome", http.StatusGatewayTimeout, "The operation may or may not be executed", "unknown")
 )
 

@@ -40,7 +40,12 @@ its own key. An address beyond loopback requires --tls-cert, --tls-key and --tok
 Web pages can use the gateway only if it serves them (--static) or lists their origin (--allow-origin).
 
 An operation that a user has signed may be repeated at any gateway. Any other needs an Idempotency-Key for
-that, and the same gateway, which stores those keys in its own directory (--dir). The guide is docs/http.md.`
+that, and the same gateway, which stores those keys in its own directory (--dir). The guide is docs/http.md.
+
+A token is a bearer token or the password of basic authentication. In the file of tokens, # begins a comment line.
+New tokens need a restart. The log names a token by the first 12 digits of: printf %s TOKEN | sha256sum
+
+The gateway follows changes of members, and saves them in the epochs.toml beside the genesis.`
 
 const tokenLengthMin = 16
 

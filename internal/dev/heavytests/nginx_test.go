@@ -83,10 +83,9 @@ func TestNginxAdmitsOnlyUsersWithALogin(t *testing.T) {
 	s.write("tokens", []byte(token))
 	s.register(1)
 	s.startGateway("--tokens", s.path("tokens"))
-	_, recipe, _ := strings.Cut(readText(t, "../../../docs/http.md"), "```nginx")
-	recipe, _, _ = strings.Cut(recipe, "```")
+	recipe := readText(t, "../../../deploy/nginx/login.inc")
 	recipe = strings.NewReplacer("GATEWAY_TOKEN", token, "http://127.0.0.1:4180", login.URL).Replace(recipe)
-	s.startProxy(nginx, "server {", "server {"+recipe)
+	s.startProxy(nginx, "server {", "server {\n"+recipe)
 
 	s.write("login.mjs", []byte(loginProgram))
 	err := s.start("node.out", "node", s.path("login.mjs"), "https://"+s.proxy).Wait()

@@ -36,10 +36,10 @@ window.crowd = async (body) => {
 };
 </script>`
 
-func TestGuideShowsTheTestedFollower(t *testing.T) {
-	_, code, _ := strings.Cut(readText(t, followScript), "*/\n")
-	require.NotEmpty(t, code)
-	require.Contains(t, readText(t, "../../../docs/http.md"), code)
+func TestGuideLinksToTheTestedFiles(t *testing.T) {
+	for _, file := range []string{followScript, "../../../deploy/nginx/twothirds.conf", "../../../deploy/nginx/login.inc"} {
+		require.Contains(t, readText(t, "../../../docs/http.md"), "]("+strings.TrimPrefix(file, "../../")+")")
+	}
 }
 
 // installFollowers returns a directory with the followers, whose types it has checked.

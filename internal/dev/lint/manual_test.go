@@ -134,15 +134,14 @@ func TestManualListsLevels(t *testing.T) {
 	require.Equal(t, levels, firstColumn(tableRows(t, "docs/upgrading.md", "Feature levels"), `(\d+)`))
 }
 
+// The guides leave the list of errors to go doc, so each exported error has a doc comment that begins with its name.
 func TestManualListsErrors(t *testing.T) {
-	for source, names := range map[string]string{"client/*": "docs/client.md docs/events.md", "cert/*": "docs/certified-results.md", "fence/*": "docs/fencing.md"} {
-		declared := captures(`(?m)^(?:var |\t)(Err\w+) += `, sourceOf(t, source))
+	for _, source := range []string{"client/*", "cert/*", "fence/*"} {
+		declared := regexp.MustCompile(`(?m)((?:^\t?//.*\n)*)^(?:var |\t)(Err\w+) += `).FindAllStringSubmatch(sourceOf(t, source), -1)
 		require.NotEmpty(t, declared, source)
-		var listed []string
-		for name := range strings.FieldsSeq(names) {
-			listed = append(listed, captures(`\b(Err\w+)`, pageText(t, name))...)
+		for _, m := range declared {
+			require.Regexp(t, `^\t?// `+m[2]+` \w`, m[1], "%s: %s needs a doc comment", source, m[2])
 		}
-		require.Subset(t, listed, declared, names)
 	}
 }
 
