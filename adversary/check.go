@@ -98,10 +98,18 @@ func (f *Finding) Shrink() *Finding {
 // on package state, Check also logs the share of refusals, and warns if nothing succeeds, the digest never changes, or
 // the rules adopt no edition. Package state/statetest tests such rules faster and more thoroughly.
 //
+// Step 1 moves one instance's clock from the year 2000 to the real time and to the year 2201, so use certificates that are
+// valid when the test runs. It notices a nondeterministic charge only if that changes which operations are postponed.
+//
+// Only step 1 calls Query and reads the events of a [pbft.EventSource]. Events must be equal in equal states, stay
+// unchanged and readable, and have the right Block and at most 64 KiB. Retain few events in the test, so that it covers
+// their removal. Check reads the newest 1,024, and notices that Digest omits them only if a block changes nothing else.
+//
 // If a call of the application or the workload does not return for 90 seconds, Check fails and shows its stack.
 //
 // With TWOTHIRDS_SEED=n in the environment, Check runs only the simulation of seed n. With TWOTHIRDS_STORY=1, the
-// report of an application's failure that needs a cluster also has the timeline.
+// report of an application's failure that needs a cluster also has the timeline, and go test -artifacts keeps it as
+// story.html.
 func Check(t *testing.T, opts ...Option) {
 	t.Helper()
 	newConfig(opts).check(t)
@@ -194,7 +202,7 @@ func (c *config) play(sc Scenario, more ...sim.Option) *Result {
 }
 
 // Run runs one scenario and fails the test if an invariant is violated. It logs the faults in the scenario that can
-// never occur.
+// never occur. It omits the first two steps of [Check], and saves no file.
 func Run(t testing.TB, sc Scenario, opts ...Option) *Result {
 	t.Helper()
 	for _, i := range sc.Idle() {
@@ -307,6 +315,9 @@ func (c *config) options(replicas int) sim.Options {
 // Fuzz runs simulations under Go's fuzzer. The fuzzer's bytes are the random choices of a run, so it mutates scenarios
 // and schedules, guided by coverage. Pass -fuzzminimizetime=1x to go test: the inputs are long, and the fuzzer would
 // otherwise spend all its time minimizing them.
+//
+// Fuzz omits the first two steps of [Check], so use both. Keep a failing input in testdata/fuzz, because the scenario in
+// the report does not determine the run. Fuzz on an idle machine: Go reports an input as hung after ten seconds.
 func Fuzz(f *testing.F, opts ...Option) {
 	c := newConfig(opts)
 	for seed := uint64(1); seed <= 4; seed++ {

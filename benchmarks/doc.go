@@ -27,4 +27,9 @@
 // turns results into an HTML page, and Ceiling gives a theoretical limit for their throughput.
 //
 // The package measures real time, so its tests assert counts and invariants, never times.
+//
+// These commands measure memory under overload, and a failover between regions:
+//
+//	twothirds bench --class A --signed --clients 64 --outstanding 64 --payload 60000 --for 15s
+//	twothirds bench --signed --namespaces --regions 50ms --congestion bbr --rate 2000 --clients 16 --outstanding 1000 --for 9s --fault killed-primary
 package benchmarks

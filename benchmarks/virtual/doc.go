@@ -15,4 +15,14 @@
 //
 // The figures therefore measure the protocol and the order of work, not the quality of the code. If a single-process
 // cluster is slower than the model's constants explain, the code is waiting or wasting time.
+//
+// # Useful measurements
+//
+// The first command measures a faulty primary, with PARAMETERS from internal/lab/faulty/known.go. More clients, larger
+// payloads and full links lengthen the waits. The second shows what a short term costs on full links, compared with
+// --term 1h. The third measures how a member catches up on a narrow link.
+//
+//	twothirds bench --class C --signed --regions 50ms --outstanding 1 --for 160s --faulty PARAMETERS
+//	twothirds bench --class C --signed --regions 50ms --bandwidth 20 --clients 32 --outstanding 32 --payload 4096 --for 62s --term 5s
+//	TWOTHIRDS_LONG=1 go test ./benchmarks/virtual -run CatchUpCosts -v
 package virtual

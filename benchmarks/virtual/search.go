@@ -39,6 +39,14 @@ const (
 // Search estimates candidates, and then simulates the worst as completely as its budget of real time allows. It exceeds
 // the budget only to try the first few candidates. cfg.Seed determines their sequence. progress may be nil, and is
 // called with the interim findings. If ctx ends, Search returns those. It returns an error if a run is unsafe.
+//
+// An estimate simulates 4 seconds of each term, partly in bursts of load, and extrapolates the rest. It can therefore
+// miss an attack that needs a long time under full load, underestimates ramp, and overestimates the wait under cover.
+// Floods carry at most 640 KiB/s to each member, or less than twice that with large, so they fill only narrow links.
+// The search tries neither convicted nor avoided.
+//
+// The bound on a wait is the sum of a term and four timeouts for each consecutive faulty primary, 5 seconds for the
+// client's retransmission, and the longest wait without a fault.
 func Search(ctx context.Context, cfg Config, load benchmarks.Load, budget time.Duration, progress func(*Findings)) (*Findings, error) {
 	start := time.Now()
 	s, err := newSearch(ctx, cfg, load)

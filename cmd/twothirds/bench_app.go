@@ -26,6 +26,10 @@ import (
 const benchAppHelp = placeHelp + `
 ` + workloadHelp + `
 ` + benchUsersHelp + `
+With --app, the costs include a record of executions for the verdict, but not the syncs of your database.
+Counts of bytes, signatures and syncs need the build tag twothirds_adversary. With --app, --namespaces or
+--hosts, all clients are in one region, and the run fails if a flood or a fault inside a replica had no effect.
+
 With --genesis, bench sends --ops to a cluster that is already running. It injects no fault and checks nothing.
 `
 

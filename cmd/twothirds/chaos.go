@@ -30,6 +30,24 @@ After a failure the command keeps the data, and prints a command that repeats th
 By default a run has every fault that the place, the program and the application allow:
 `
 
+const chaosRoundsHelp = `
+power and full need root on Linux, and do not model torn sectors. break needs snapshots, loss needs --namespaces,
+and liar needs the build tag twothirds_adversary. A round has one fault, or two that overlap. At most one member
+is wiped or Byzantine at a time. The replicas have a checkpoint interval of 8 blocks, 256 KiB of log and a
+minimum timeout of 200 ms, unless you pass --default-settings.
+
+For the verdict, each replica appends hashes to the file that TWOTHIRDS_RECORD names, so a wrapper script must
+pass that variable on. Do not set it in production, because the file is never truncated. 'log verify' and
+'state diff' run only if the replicas' arguments begin with node.
+
+SCENARIO is a scenario file of the simulator, whose faults replace the schedule. Its Byzantine replicas do not
+collude, its delays are constant, and its links lose packets instead of messages.
+
+`
+
+const chaosStatusHelp = `
+Exit status: 0 if the run passed, 1 if it failed, 2 if it could not be set up, 130 after Ctrl-C without a violation.`
+
 type chaosFlags struct {
 	cfg              chaos.Config
 	place            placeFlags
@@ -43,10 +61,9 @@ type chaosFlags struct {
 func chaosCommand() *cobra.Command {
 	var o chaosFlags
 	cmd := &cobra.Command{
-		Use:   "chaos [SCENARIO] [flags] [-- ARGS]",
-		Short: "Test real replicas of any application under a schedule of faults",
-		Long: chaosHelp + chaos.Help() + "\nSCENARIO is a scenario file of the simulator, whose faults replace the schedule.\n\n" +
-			placeHelp + "\n" + workloadHelp,
+		Use:     "chaos [SCENARIO] [flags] [-- ARGS]",
+		Short:   "Test real replicas of any application under a schedule of faults",
+		Long:    chaosHelp + chaos.Help() + chaosRoundsHelp + placeHelp + "\n" + workloadHelp + chaosStatusHelp,
 		Example: "  twothirds chaos --app ./myapp --ops ops.txt\n  twothirds chaos --faults crash,power --for 30m\n  twothirds chaos scenario.toml",
 		RunE:    o.run,
 	}

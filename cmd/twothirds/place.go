@@ -14,7 +14,14 @@ import (
 
 const placeHelp = `--app names a program that calls twothirds.Main, or the directory of its main package. Arguments after --
 replace its command line, 'node --config {config}'. In them, {config} is a replica's node.toml, {dir} its
-directory and {id} its id. The replicas run on loopback, in --namespaces, or on --hosts. See docs/hosts.md.
+directory, {id} its id and {out} a directory that disk faults do not touch. Keep all data in {dir}.
+The replicas use their clocks as if trust_clock were set. They run on loopback, in --namespaces, or on --hosts.
+See docs/hosts.md.
+
+With --hosts, your ssh configuration applies, except for its options for interactive logins and forwarding.
+Options that you pass with -o in --ssh take precedence. Login scripts must not read input or start another
+shell. Pass --temp-dir if the temporary directory is in memory or forbids executables. A host that loses its
+connection removes its processes and mounts within five minutes.
 `
 
 // placeFlags say which program the replicas run, and where.
@@ -82,7 +89,11 @@ func cleanCommand() *cobra.Command {
 		Use: "clean", Short: "Remove what killed runs of bench and chaos have left", Args: cobra.NoArgs,
 		Long: `Remove the processes, mounts, control groups and files that your killed runs of bench and chaos have left.
 Pass the same --hosts, --ssh, --agent and --temp-dir as to those runs, and the --dir of bench as --temp-dir.
-Live runs, and the data that a failed run has kept, stay.`,
+Live runs, and the data that a failed run has kept, stay, unless that run's host crashed or its agent was killed.
+
+Name all hosts the first time, because a later clean leaves the data on a host that you omitted. Delete that
+data yourself, and also the directory twothirds-bench-* of a killed bench of the built-in application on loopback.
+clean finds processes only on Linux, and nothing on Windows.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cfg, err := p.config(cmd, args)
 			if err != nil {

@@ -10,6 +10,7 @@ import (
 const workloadHelp = `--ops and --queries name a file with one operation or query per line. 'exec:COMMAND' reads the output of a
 shell command instead, which may be endless. After the last line, the input begins again. For binary data,
 encode each line and pass --encoding hex or base64. The input has no comments: only empty lines are skipped.
+It is UTF-8, or UTF-16 with a byte-order mark, and its lines end with LF or CRLF.
 `
 
 // workloadFlags say where the operations and queries of a user's application come from.

@@ -67,6 +67,28 @@ type Test struct {
 // Check also fails if no operation succeeds, or if none changes the state. It logs the share of refusals and what it
 // has not tested. It changes the zone and the environment of the whole process, and leaves that out in a parallel test.
 // The functions run in a bubble of testing/synctest, so they must not use goroutines that were started outside.
+//
+// The test also fails if:
+//
+//   - Migrate fails with an error other than state.ErrPastFailure, or writes an initial value again in every version;
+//   - Expire gives up a deadline with an error, or more than 500 deadlines run at one instant;
+//   - a deadline is computed from an old View.Now, or outlives its key (see Test.LazyDeadlines);
+//   - a call exceeds its limit on reads, or, on an enlarged state, Migrate exceeds a limit or a query reads 20,000 entries;
+//   - in the newest version, two tables share a name, a loop over an index meets a record twice, a prefix or bound has
+//     the wrong type, or an index is never completed.
+//
+// Deadlines may wait or be set aside as described for [Store]. Invariant and Transition are not called for those.
+//
+// Check has these limits:
+//
+//   - In the environment, it varies only the locale, HOME, HOSTNAME, LOGNAME, USER, and the names that your package
+//     passes to os.Getenv or os.LookupEnv as literals.
+//   - It notices a variable that Migrate sets only if that depends on the first 32 values of the initial data.
+//     adversary.ForDir finds the other variables, because it starts new processes.
+//   - Indexes are built within a few blocks, so a deadline that the new version adds overlaps a build only if it is due
+//     immediately.
+//   - It misses a migration that only reads too much, and one that resets a key which the workload never changes.
+//   - It finds JSON only at the first bracket of a payload, and changes one field at a time.
 func Check(t testing.TB, rules state.Config, test Test) {
 	t.Helper()
 	c := &checker{Test: test, rules: rules}

@@ -32,6 +32,9 @@ import (
 // Operations of several clients can overtake each other, so it ignores Draw.MustFail and Draw.Expect. It also ignores
 // Draw.From, and all fields of test except Workload, Invariant and InitialData.
 //
+// It does not vary the host, enlarge the state, call the hooks, or replay operations in a format of your own. By default
+// it makes 10 runs of at least 100 blocks.
+//
 // The functions of test are called concurrently. The options may be those of package adversary that size the
 // runs, such as Worlds and Replicas.
 func CheckCluster(t testing.TB, rules state.Config, test Test, options ...adversary.Option) {

@@ -2,7 +2,6 @@ package faulty
 
 import (
 	"math/rand/v2"
-	"os"
 	"testing"
 	"time"
 
@@ -48,11 +47,10 @@ func TestCandidatesSurviveTheirText(t *testing.T) {
 	}
 }
 
-func TestGuideNamesEveryParameter(t *testing.T) {
-	guide, err := os.ReadFile("../../../docs/benchmarking.md")
-	require.NoError(t, err)
+// The help of bench is the reference for the parameters.
+func TestHelpDescribesEveryParameter(t *testing.T) {
 	for _, p := range new(Member).parameters() {
-		require.Contains(t, string(guide), "`"+p.name+"`")
+		require.Regexp(t, `(?m)^  `+p.name+`(=\S+)? +\w`, Help())
 	}
 }
 
