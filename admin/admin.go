@@ -13,7 +13,9 @@
 // runs only one. docs/status.md describes the checks and the keys of the status.
 //
 // No route changes anything, and none authenticates its callers. Each route limits its rate by making requests wait, so
-// that a flood does not slow the replica.
+// that a flood does not slow the replica. A probe answers up to 500 requests a second, and any other route 50. A request
+// that has waited for 5 s gets status 429. The server at the admin address keeps at most 64 connections, or fewer under
+// a low limit on open files. A further connection closes the one that has been inactive for longest.
 package admin
 
 import (

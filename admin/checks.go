@@ -23,22 +23,44 @@ type Check struct {
 
 var checkName = regexp.MustCompile(`^[\w-]+$`)
 
-// checks returns the checks of /livez and of /readyz, which include the former.
+// checks returns the checks of /livez and of /readyz, which include the former. The comment of a check says when
+// it fails, and is its row in docs/status.md.
 func (cfg *Config) checks() (live, ready []Check) {
-	live = []Check{{"ping", func(context.Context) error { return nil }}}
+	live = []Check{
+		// Never.
+		{"ping", func(context.Context) error { return nil }},
+	}
 	if cfg.Replica != nil {
 		alive := func() error { return nil } // however long a start takes, a restart would only repeat it
-		live = append(live,
+		live = append(live, []Check{
+			// The replica has stopped, except for the restart after a state transfer.
 			cfg.check("running", alive, func(h pbft.Health) error { return h.Running }),
+			// The protocol loop has not run for a minute, unless it waits for an external signer.
 			cfg.check("loop", alive, func(h pbft.Health) error { return h.Loop }),
-			cfg.check("log", alive, func(h pbft.Health) error { return h.Log }))
+			// A write to the log has not returned for a minute.
+			cfg.check("log", alive, func(h pbft.Health) error { return h.Log }),
+		}...)
 		ready = []Check{
+			// The replica is creating its application, waiting to join, opening its log or replaying it.
 			cfg.check("started", cfg.starting, func(pbft.Health) error { return nil }),
+			// No quorum has answered a ping for 2.5 s. In the first 2.5 s after a start, all voters must answer. The limits of
+			// `quorum`, `caught_up` and `loop` rise to twice `timeout_min` if that is longer, because pings are then rarer.
 			cfg.check("quorum", cfg.starting, func(h pbft.Health) error { return h.Quorum }),
+			// The replica has not reached the block and the view of f+1 peers since it started or lost contact with a quorum, or
+			// has since fallen 5 s behind them.
 			cfg.check("caught_up", cfg.starting, func(h pbft.Health) error { return h.CaughtUp }),
+			// Work is pending, and no block was executed for 5 s or for four view timeouts without backoff, whichever is longer.
+			// Or the loop has not run for 3 s, or a vote waits for a failing signer.
 			cfg.check("progress", cfg.starting, func(h pbft.Health) error { return h.Progress }),
+			// The replica is a learner with voting power, which counts as a failed member.
 			cfg.check("non_learner", cfg.starting, func(h pbft.Health) error { return h.NonLearner }),
+			// The replica may have forgotten votes of the current view, after a crash, a state transfer or a late first start. The
+			// next view ends that within about a term, even in an idle cluster. Or a quorum has signed a checkpoint with a higher
+			// `again`.
 			cfg.check("voting", cfg.starting, func(h pbft.Health) error { return h.Voting }),
+			// The replica has not reached itself at its address as a member since it started or that address changed. The check
+			// cannot see other machines' firewalls or DNS caches. Behind a NAT, override the address in the replica's
+			// `addresses.toml`, or exclude the check.
 			cfg.check("own_address", cfg.starting, func(h pbft.Health) error { return h.Reachable }),
 		}
 	}

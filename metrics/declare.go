@@ -163,11 +163,40 @@ var (
 		measure.RejectedBusy: "busy", measure.RejectedByApplication: "application", measure.RejectedSessionExpired: "session_expired",
 		measure.RejectedSessionsFull: "sessions_full", measure.RejectedOutsideWindow: "outside_window",
 	}
+	// The comments of the reasons are rows in docs/monitoring.md.
 	viewChangeReasons = map[core.Cause]string{
-		core.CauseUnseen: "behind", core.CauseSilent: "timeout", core.CauseSlow: "slow_primary", core.CauseAbsent: "no_new_view",
-		core.CauseProven: "byzantine_primary", core.CauseRestart: "resigned", core.CauseMute: "backup_restarted", core.CauseOthers: "requested_by_others",
-		core.CauseHandover: "handover", core.CauseBehind: "declined", core.CauseDown: "primary_down", core.CausePieces: "invalid_pieces",
-		core.CauseTerm: "term_ended", core.CauseAvoided: "avoided", core.CauseNeglect: "neglect",
+		// The primary handed over at the end of its term. This is normal under load.
+		core.CauseTerm: "term_ended",
+		// Work was pending, and nothing was decided for a timeout.
+		core.CauseSilent: "timeout",
+		// The primary [exceeded its term](#a-primary-exceeds-its-term).
+		core.CauseSlow: "slow_primary",
+		// Requests waited much longer than under other primaries. The log names the member. A sudden overload can cause this
+		// too.
+		core.CauseNeglect: "neglect",
+		// The next primary did not begin its view.
+		core.CauseAbsent: "no_new_view",
+		// Evidence convicted the primary.
+		core.CauseProven: "byzantine_primary",
+		// The primary gave up its view, as when it shuts down, lags, has restarted or makes no progress. A replica that has
+		// not seen the whole term, or has a longer `term`, also counts a planned hand-over here.
+		core.CauseRestart: "resigned",
+		// This replica resigned because it was shutting down. Its peers count `resigned`.
+		core.CauseHandover: "handover",
+		// This replica declined its turn because it was far behind. Its peers count `resigned`.
+		core.CauseBehind: "declined",
+		// The next primary was skipped because it is down, unreachable or a learner.
+		core.CauseDown: "primary_down",
+		// The primary was skipped because this replica avoids it.
+		core.CauseAvoided: "avoided",
+		// The primary dispersed a block in invalid pieces, so it is faulty.
+		core.CausePieces: "invalid_pieces",
+		// The term ended, even without load, so that a backup that had crashed or started late could vote fully again.
+		core.CauseMute: "backup_restarted",
+		// Other replicas asked for the change.
+		core.CauseOthers: "requested_by_others",
+		// The other replicas were already in a later view.
+		core.CauseUnseen: "behind",
 	}
 )
 

@@ -1,8 +1,6 @@
 package metrics
 
 import (
-	"flag"
-	"fmt"
 	"math"
 	"os"
 	"regexp"
@@ -12,11 +10,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/doctable"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
-
-var rewrite = flag.Bool("rewrite", false, "rewrite the tables of metrics in docs/metrics.md")
 
 const (
 	guide     = "../docs/monitoring.md"
@@ -32,34 +29,17 @@ func read(t *testing.T, path string) string {
 	return string(b)
 }
 
-func table(g *group) string {
-	var b strings.Builder
-	b.WriteString("| Metric | Type | Meaning |\n|---|---|---|\n")
-	for _, m := range g.list {
-		name := m.name
-		if len(m.labels) > 0 {
-			name += "{" + strings.Join(m.labels, ",") + "}"
-		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", name, m.kind, m.help)
-	}
-	return b.String()
-}
-
-func TestTablesOfTheGuide(t *testing.T) {
-	text := read(t, reference)
-	want := text
+func TestTablesOfMetrics(t *testing.T) {
 	for name, g := range groups {
-		place := regexp.MustCompile(`(?s)<!-- ` + name + ` -->\n.*?<!-- end -->`)
-		require.Regexp(t, place, want)
-		want = place.ReplaceAllLiteralString(want, "<!-- "+name+" -->\n"+table(g)+"<!-- end -->")
-	}
-	if *rewrite {
-		require.NoError(t, os.WriteFile(reference, []byte(want), 0o644))
-		return
-	}
-	assert.Equal(t, want, text, "run go test ./metrics -run Tables -rewrite")
-	for _, reason := range viewChangeReasons {
-		assert.Contains(t, read(t, guide), "| `"+reason+"` |")
+		table := doctable.Table{{"Metric", "Type", "Meaning"}}
+		for _, m := range g.list {
+			labels := ""
+			if len(m.labels) > 0 {
+				labels = "{" + strings.Join(m.labels, ",") + "}"
+			}
+			table.Add("`"+m.name+labels+"`", string(m.kind), m.help)
+		}
+		doctable.Check(t, reference, name, table)
 	}
 }
 
@@ -89,15 +69,13 @@ func TestShippedFilesUseReplicaID(t *testing.T) {
 	}
 }
 
-// Each alert has a rule test, and a row in the guide with the same link. Package lint checks the guide's links.
-func TestAlertsAreDocumentedAndTested(t *testing.T) {
-	text, tests := read(t, guide), read(t, "../deploy/prometheus/alerts_test.yml")
-	alerts := regexp.MustCompile(`(?s)- alert: (\w+)\n.*?runbook_url: \S+/docs/(\S+)`).FindAllStringSubmatch(read(t, "../deploy/prometheus/alerts.yml"), -1)
-	require.Len(t, alerts, strings.Count(text, "| `Twothirds"))
+// Each alert has a rule test. Package doctable generates the guide's table of alerts, and package lint checks its links.
+func TestAlertsAreTested(t *testing.T) {
+	tests := read(t, "../deploy/prometheus/alerts_test.yml")
+	alerts := regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(read(t, "../deploy/prometheus/alerts.yml"), -1)
+	require.NotEmpty(t, alerts)
 	for _, a := range alerts {
-		name, link := a[1], strings.TrimPrefix(a[2], "monitoring.md")
-		assert.Regexp(t, "\\| `"+name+"` \\|.*\\("+regexp.QuoteMeta(link)+`\) \|`, text)
-		assert.Regexp(t, "alertname: "+name+`\n.*\n *exp_alerts:`, tests)
+		assert.Regexp(t, "alertname: "+a[1]+`\n.*\n *exp_alerts:`, tests)
 	}
 }
 

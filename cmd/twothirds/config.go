@@ -10,13 +10,21 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
-// gatewayFile is the content of a gateway.toml.
+// gatewayFile is the content of a gateway.toml. The comments of its fields, or else their comment tags, are rows in
+// docs/configuration.md.
 type gatewayFile struct {
-	Genesis configfile.Path    `toml:"genesis"`
-	Key     configfile.Path    `toml:"key"`
-	Listen  configfile.Address `toml:"listen" comment:"address that serves the Redis protocol; anyone who can connect can write"`
-	Timeout time.Duration      `toml:"timeout" comment:"time limit for a command; keep it below the timeout after which Redis clients resend"`
-	Home    string             `toml:"home,omitempty" comment:"public key of a replica whose results are accepted alone; if it is faulty, they may be false"`
+	// Path of `genesis.toml`. Required.
+	Genesis configfile.Path `toml:"genesis"`
+	// Path of the gateway's private key. Required.
+	Key configfile.Path `toml:"key"`
+	// Address that serves the Redis protocol. Anyone who can connect can write. An address without a host means loopback.
+	// Default: `"127.0.0.1:7379"`.
+	Listen configfile.Address `toml:"listen" comment:"address that serves the Redis protocol; anyone who can connect can write"`
+	// Time limit for a command. Keep it below the timeout after which your Redis clients resend a command. Default:
+	// `"3s"`.
+	Timeout time.Duration `toml:"timeout" comment:"time limit for a command; keep it below the timeout after which Redis clients resend"`
+	// Public key of a [home replica](client.md). **If that replica is faulty, the gateway may return false results.**
+	Home string `toml:"home,omitempty" comment:"public key of a replica whose results are accepted alone; if it is faulty, they may be false"`
 
 	Admin          configfile.Address `toml:"admin,omitempty" comment:"address that serves /livez, /readyz and /metrics"`
 	AdminCert      configfile.Path    `toml:"admin_tls_cert,omitempty" comment:"certificate with which the admin address serves HTTPS"`
@@ -24,8 +32,10 @@ type gatewayFile struct {
 	AdminClientCA  configfile.Path    `toml:"admin_client_ca,omitempty" comment:"authorities whose client certificates all routes but /livez and /readyz require"`
 	AdminProfiling bool               `toml:"admin_profiling,omitempty" comment:"serve /debug/pprof/ at the admin address"`
 
+	// As in `node.toml`. Default: `"text"`.
 	LogFormat string `toml:"log_format,omitempty" comment:"text or json"`
-	LogLevel  string `toml:"log_level,omitempty" comment:"debug, info, warn or error"`
+	// As in `node.toml`. Default: `"info"`.
+	LogLevel string `toml:"log_level,omitempty" comment:"debug, info, warn or error"`
 }
 
 var gatewayRules = configfile.Rules{

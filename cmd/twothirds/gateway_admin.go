@@ -22,7 +22,9 @@ func gatewayRoutes(running context.Context, c *client.Client, g *gateway.Gateway
 	stats := func() metrics.GatewayStats { return metrics.GatewayStats(g.Stats()) }
 	r.Collectors = append(r.Collectors, metrics.NewClientCollector(c), metrics.NewGatewayCollector(stats))
 	r.Ready = []routes.Check{
+		// The gateway has begun to stop.
 		{Name: "shutdown", Run: adminserver.Running(running)},
+		// No quorum answers a read within 2 s.
 		{Name: "linearizable_read", Run: adminserver.Shared(func(ctx context.Context) error { return checkRead(ctx, c) })},
 	}
 	return r

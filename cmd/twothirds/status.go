@@ -26,7 +26,29 @@ var verdictCodes = map[overview.Verdict]int{overview.Degraded: exitDegraded, ove
 const statusHelp = `Print the health of a cluster and of each member.
 
 The command asks the members at their addresses in genesis.toml, and follows changes of members. It orders nothing, and
-works without a quorum.
+works without a quorum. Unless the cluster is idle and healthy, it asks again after a second to tell lag from progress,
+and a third time if it meets a view change. --timeout applies to each round. For --client-key, use a key that no
+running client has, because two processes with one key disconnect each other.
+
+Columns:
+  LEVEL, APP  the feature level and the application's version; 2/3 means that 2 is active and 3 is supported
+  PROGRAM     the version of twothirds, or else its commit
+  GO          the release of Go, then -X: and any GOEXPERIMENT or the build tag twothirds_stdjson
+
+A note lists the members whose major releases of Go or experiments differ, because the same rules can then give different
+results. That note, and those about slow and avoided members, do not change the verdict.
+
+Keys of --json (* if present):
+  time, cluster, verdict, epoch, notes*
+  view, primary, executed  as f+1 members confirm them; view and primary are null otherwise
+  power, quorum            the total voting power, and that of a quorum
+  margin                   the working power beyond a quorum
+  survives                 how many more members may fail, whichever they are
+  avoided*                 a list of: replica, by, effective
+  slow*                    a list of: replica, by, wait_ms, usual_ms (the wait under other primaries), advice
+  members                  a list of: replica, address, power, role, state, reason*, report*
+  members.report           epoch, view, decided, executed, margin, condition, program, go*, level, level_supported,
+                           application, application_supported, problems*, again*, mute* (it does not vote fully yet)
 
 Exit status:
   0  healthy

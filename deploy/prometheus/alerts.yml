@@ -1,5 +1,6 @@
 # Alerts for twothirds clusters; see docs/monitoring.md. The replicas of one cluster must share a job label that no
 # other cluster has. The rules use replica_id, because Thanos is often set up to remove the label replica.
+# The table in docs/monitoring.md is generated from this file: go test ./internal/dev/doctable -rewrite
 groups:
   - name: twothirds
     rules:
@@ -12,6 +13,7 @@ groups:
           runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/members.md#find-a-faulty-member
 
       - alert: TwothirdsWrongReplies
+        # Only clients count wrong replies, so this rule needs the metrics of a gateway or a client.
         expr: sum by (job, peer) (increase(twothirds_client_peer_wrong_replies_total[10m])) > 10
         labels:
           severity: warning
@@ -20,7 +22,8 @@ groups:
           runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/operations.md#recover-a-diverged-replica
 
       - alert: TwothirdsNoQuorum
-        # Replicas that are down, starting, stuck or no longer discovered report no margin.
+        # Replicas that are down, starting, stuck or no longer discovered report no margin. The rule remembers a
+        # cluster for 24 hours after its last scrape.
         expr: group by (job) (last_over_time(twothirds_running[24h])) unless on (job) twothirds_fault_margin >= 0
         for: 1m
         labels:

@@ -6,23 +6,55 @@ import "context"
 // format, and the names are released.
 type ProblemKind uint8
 
-// The kinds of problems.
+// The kinds of problems. Their comments are rows in docs/status.md.
 const (
+	// The member's clock is not synchronized, or its readings are refused. Deadlines stop if too many members have this
+	// problem or are down. [Check the time service](time.md).
 	ProblemClock ProblemKind = iota
+	// The agreed time is ahead of the member's clock. If only this member says so, set its clock. Otherwise see
+	// [the consequences](time.md).
 	ProblemTimeAhead
+	// The application cannot migrate to its newest version, or its past migrations contradict its state.
+	// [Correct the migration or the state](application.md).
 	ProblemMigration
+	// Deadlines are set aside: [remove the cause](recovery.md#a-deadline-is-set-aside). Or `Expire` has given up a
+	// deadline by returning an error within the last hour: finish that deadline's work with an operation.
 	ProblemDeadline
+	// The replica holds evidence against a current member.
+	// [Check the evidence, and replace the member](members.md#find-a-faulty-member).
 	ProblemConvicted
+	// The disk of the log or of the application has less than 256 MiB left. [Free space](operations.md#size-the-disk).
 	ProblemDisk
+	// The replica's snapshot differs from those of f+1 members, or does not restore:
+	// [fix `Snapshot` or `Restore`](recovery.md#have-snapshots-tested). Or the logs are compacted, and a lagging replica
+	// finds no snapshot: [get a new snapshot](recovery.md).
 	ProblemSnapshots
+	// Another member has reported a time that is ahead of this member's clock. Check the time service here, and on the
+	// members that the text names.
 	ProblemPeerClock
+	// Members offer a snapshot that no quorum confirms, and the replica does not install it.
+	// [Find out whether they are faulty](recovery.md).
 	ProblemUntrusted
+	// The program hides its `*state.Store` from the replica, so deadlines may never expire.
+	// [Use or embed the store](own-storage.md#embed-the-store).
 	ProblemHiddenStore
+	// A function of the rules has panicked within the last hour. Only that call has failed. Fix
+	// [`Apply`](recovery.md#an-operation-panics), [`Expire`](recovery.md#a-deadline-is-set-aside) or
+	// [the hook](recovery.md#a-hook-panics).
 	ProblemPanic
+	// A new index has skipped records, such as duplicates, or nothing builds it, so reads of it fail. Or a coming index
+	// would skip records. [Correct the records or the program](indexes.md).
 	ProblemIndex
+	// A block or a query has been running for over 10 seconds. The text names the call.
+	// [Find out whether it ends](recovery.md#a-call-does-not-return).
 	ProblemLongCall
+	// `upgrade_without_others` is set, although no upgrade waits. Remove the setting, and restart the replica.
 	ProblemOverride
+	// The log has outgrown [`keep`](operations.md#size-the-disk), and compaction has been overdue for at least two
+	// minutes. Start members that are down, and look for warnings about snapshots.
 	ProblemCompaction
+	// A write to standard error has not returned for 3 s, or log lines were dropped.
+	// [Check the program that collects the log](monitoring.md#nobody-reads-the-log).
 	ProblemLogging
 	ProblemKinds
 )

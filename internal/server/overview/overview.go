@@ -13,30 +13,46 @@ const (
 	Unknown  Verdict = "unknown"   // too many members refuse this client or have another genesis
 )
 
-// State is the health of a member in one word.
+// State is the health of a member in one word. The comments of the constants are rows in docs/status.md.
 type State string
 
 // The states of members that count towards a quorum.
 const (
-	stateHealthy   State = "healthy"
-	stateDegraded  State = "degraded"
-	stateReachable State = "reachable" // it runs a release that does not answer
+	// The member answers, and no other state applies.
+	stateHealthy State = "healthy"
+	// The member makes no progress, is changing views, hears from fewer members than its peers do, or disagrees with them.
+	// Or its application is behind, or has been in one call for a second. Or it has a [problem](#problems) other than
+	// `peer_clock` and `convicted`, which blame another member.
+	stateDegraded State = "degraded"
+	// The member runs an old release that does not report its health.
+	stateReachable State = "reachable"
 )
 
 // The states of members that do not.
 const (
-	stateUnreachable  State = "unreachable"
-	stateRefused      State = "refused"
+	// There is no connection. A member whose signer fails accepts no connection.
+	stateUnreachable State = "unreachable"
+	// The member does not accept this client's key, is at its connection limit, or has another genesis.
+	stateRefused State = "refused"
+	// The member is connected, but does not answer.
 	stateUnresponsive State = "unresponsive"
-	stateStuck        State = "stuck"
-	stateStopped      State = "stopped"
-	stateDownloading  State = "downloading"
-	stateLagging      State = "lagging"
-	stateNotVoting    State = "not-voting"
-	stateIsolated     State = "isolated"
+	// Its protocol loop has not run for 3 s, or an application call has lasted 10 s.
+	stateStuck State = "stuck"
+	// The member has halted.
+	stateStopped State = "stopped"
+	// The member is downloading a snapshot.
+	stateDownloading State = "downloading"
+	// Its log is more than a second behind, or it is in an earlier epoch.
+	stateLagging State = "lagging"
+	// The member is a learner, its `again` differs from that of most working members, its signer fails, or its release is
+	// too old for the feature level.
+	stateNotVoting State = "not-voting"
+	// The member does not hear from a quorum. The cause may be
+	// [its own disk or links](monitoring.md#a-replica-is-unreachable).
+	stateIsolated State = "isolated"
 )
 
-// Overview describes a cluster. Its JSON keys are documented in docs/status.md. All texts are printable ASCII.
+// Overview describes a cluster. The help of "twothirds status" lists its JSON keys. All texts are printable ASCII.
 type Overview struct {
 	Cluster  string             `json:"cluster"` // the id of the local genesis, in hexadecimal
 	Verdict  Verdict            `json:"verdict"`

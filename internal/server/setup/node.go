@@ -15,14 +15,15 @@ import (
 
 // NodeFile is one replica's own configuration, node.toml. Paths are relative to the file.
 //
-// The comments of the fields are the rows of the table in docs/configuration.md, which TestTableOfKeys generates. A last
+// The comments of the fields are the rows of the table in docs/configuration.md, which package doctable generates. A last
 // sentence that begins with "Default:" or "Required" fills the last column. A comment tag is a hint in generated files.
 type NodeFile struct {
 	// Path of `genesis.toml`. Required.
 	Genesis configfile.Path `toml:"genesis"`
 	// The replica's member id. Default: The member with this key.
 	Self uint32 `toml:"self"`
-	// Path of the replica's private key. Required, unless a program passes a signer ([keys.md](keys.md)).
+	// Path of the replica's private key, which `twothirds key` generates. Only its owner may have access to the file.
+	// Commenting out a private key does not disable it. Required, unless a program passes a [signer](keys.md).
 	Key configfile.Path `toml:"key"`
 	// The replica's public key, in place of `key`. Default: The key of the member `self`.
 	PublicKey string `toml:"public_key,omitempty" comment:"in place of key, if a program passes a signer"`
@@ -39,9 +40,9 @@ type NodeFile struct {
 	// Amount of log that [compaction](operations.md#size-the-disk) retains, with a unit. `testnet` writes `"1GiB"`.
 	// Default: 0: never compact.
 	Keep configfile.Size `toml:"keep" comment:"amount of log that compaction retains; 0 = never compact"`
-	// The [budget for the caches](memory.md#the-budget-for-the-state) of package `state`, with a unit, and at least
+	// The [budget for the caches](memory-bound.md#the-budget-for-the-state) of package `state`, with a unit, and at least
 	// `"8MiB"`. It is ignored if the program sets `CacheBytes`. Default: A quarter of the lowest
-	// [limit on memory](memory.md#limit-the-memory), or else a tenth of the machine's memory.
+	// [limit on memory](memory-bound.md#limit-the-memory), or else a tenth of the machine's memory.
 	StateMemory configfile.Size `toml:"state_memory,omitzero"`
 	// Maximum number of undecided blocks that the primary has in flight, up to `interval`. Default: 64, or `interval` if
 	// less.
@@ -49,26 +50,26 @@ type NodeFile struct {
 	// Lower bound of the adaptive view timeout, up to `"30s"`. If it differs between members, also set `term`.
 	// Default: `"500ms"`.
 	TimeoutMin time.Duration `toml:"timeout_min" comment:"lower bound of the view timeout; 0s = default"`
-	// Time under load after which the primary [hands over](operations.md#rotate-the-primary), from four times
+	// Time under load after which the primary [hands over](operations.md), from four times
 	// `timeout_min` to `"8760h"`. Use the same value on all members. Default: 60 times `timeout_min`: `"30s"`.
 	Term time.Duration `toml:"term,omitzero"`
-	// List of the ids of members that [should not lead](operations.md#avoid-a-member), with a voting power of at most f.
+	// List of the ids of members that [should not lead](operations.md), with a voting power of at most f.
 	// Use the same list on all members. A reload applies a list that has changed, even if the program has set its own.
 	Avoid []message.ReplicaID `toml:"avoid,omitempty"`
 	// If a quorum sets this, the next feature level or [application version](application.md) activates without the members
 	// that do not support it.
 	Alone bool `toml:"upgrade_without_others,omitempty"`
 	// Prevents the next feature level, so that you can
-	// [go back to an older release](upgrading.md#go-back-to-an-older-release). A quorum that sets `upgrade_without_others`
+	// [go back to an older release](upgrading.md). A quorum that sets `upgrade_without_others`
 	// overrides it.
 	HoldLevel bool `toml:"hold_level,omitempty"`
 	// Agrees to [feature level 3](upgrading.md#feature-levels), which bounds the writes and results of each block. Upgrade
 	// all clients first. A cluster whose genesis has `level = 3`, as `testnet` writes it, does not need this key.
 	BlockBudget bool `toml:"block_budget,omitempty"`
-	// Uses the clock for [deadlines](time.md#configure-the-clock) even if the kernel does not report it as synchronized.
+	// Uses the clock for [deadlines](time.md) even if the kernel does not report it as synchronized.
 	// That is implied if all members have loopback addresses.
 	TrustClock bool `toml:"trust_clock,omitempty"`
-	// As the primary, sends every block whole instead of [in pieces](operations.md#dispersal-of-blocks). The primary
+	// As the primary, sends every block whole instead of [in pieces](protocol/policy.md). The primary
 	// rotates, so set it on all members or on none.
 	NoDispersal bool `toml:"no_dispersal,omitempty"`
 	// Accepts a genesis whose members tolerate no fault. `--dev` sets it.
@@ -105,14 +106,18 @@ type NodeFile struct {
 	// Serves `/debug/pprof/` at the `admin` address.
 	AdminProfiling bool `toml:"admin_profiling,omitempty"`
 
-	// List of the public keys that [may connect](#choose-who-may-connect) as clients. Default: Any key.
+	// List of the public keys that [may connect](#choose-who-may-connect) as clients. Members need not be listed, and a
+	// key that is commented out with `#` is not admitted. Default: Any key.
 	ClientKeys []string `toml:"client_keys,omitempty"`
-	// Directory with one file for each further key that may connect.
+	// Directory with one file for each further key that may connect. Subdirectories, names that begin with a dot and files
+	// with only comments are ignored.
 	ClientKeysDir configfile.Path `toml:"client_keys_dir,omitempty"`
-	// List of the public keys that may [download backups](backup.md#back-up-a-running-cluster).
+	// List of the public keys that may connect and [download backups](backup.md). This list alone does not restrict other
+	// clients.
 	BackupKeys []string `toml:"backup_keys,omitempty"`
-	// Maximum number of [client connections](#serve-many-clients). A low [limit on open files](memory.md#open-files)
-	// lowers it. Default: 256, or `sessions` if the genesis sets a larger value.
+	// Maximum number of client connections. At the limit, a new client evicts a connection that has not been served yet,
+	// or is refused. Lowering the limit disconnects nobody. A low limit on open files lowers it, with a warning. Default:
+	// 256, or `sessions` if the genesis sets a larger value.
 	MaxClients int `toml:"max_clients,omitzero"`
 }
 

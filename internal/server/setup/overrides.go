@@ -20,11 +20,21 @@ import (
 
 // overridesFile is the content of addresses.toml. It names members by key, which a program can use before it knows the
 // member's id, and which never matches a successor or a member of a restored cluster.
+//
+// Replicas, gateways, the commands and twothirds.Dial read the file. A program that creates its own endpoint sets
+// transport.Config.Override instead. Overrides need no quorum and are never recorded. A wrong one cannot lead to an
+// impostor, because keys authenticate the links.
 type overridesFile struct {
-	Members []struct {
-		Key     string             `toml:"key"`
-		Address configfile.Address `toml:"address"`
-	} `toml:"member"`
+	Members []overriddenMember `toml:"member"`
+}
+
+// overriddenMember is one table of addresses.toml. The comments of its fields are rows in docs/configuration.md.
+type overriddenMember struct {
+	// The member's whole public key, as `twothirds member list` prints it. Required.
+	Key string `toml:"key"`
+	// The address to dial. A change leaves established connections open. A replica without `listen` also listens on its
+	// own override, from its next start or `member move`. Required.
+	Address configfile.Address `toml:"address"`
 }
 
 // OverridesFile returns the path of the addresses.toml beside the genesis.
@@ -107,8 +117,8 @@ func (c *Cluster) ReloadOverrides() error {
 	return err
 }
 
-// Override returns a function for transport.Config.Override, which follows changes of addresses.toml and logs them. log
-// may be nil.
+// Override returns a function for transport.Config.Override, which follows changes of addresses.toml and logs them. While
+// the file is invalid, the previous overrides stay. log may be nil.
 func (c *Cluster) Override(log *slog.Logger) func(transport.Peer) string {
 	w := &overrideWatcher{path: c.OverridesFile(), log: cmp.Or(log, slog.Default()), overrides: c.Overrides, readAt: clock.System().Now()}
 	return w.lookup
