@@ -27,6 +27,18 @@ var _ Signer = (*ExternalSigner)(nil)
 // NewExternalSigner adapts a signer of the standard library's type. Its public key must be an ed25519.PublicKey, and it
 // must be safe for concurrent use. It is given whole messages and crypto.Hash(0), which selects pure Ed25519 (RFC
 // 8032). NewExternalSigner calls its method Public once, and signs nothing.
+//
+// The device must also meet these requirements:
+//   - Its key never changes. Vault's transit engine signs with the latest version unless each call passes key_version, and
+//     min_encryption_version must not rise above that version.
+//   - It accepts messages of 4,096 bytes, as AWS KMS does. Only a request with all members' signatures for a change of
+//     members or of the level can be longer, from about 20 members on.
+//   - Its calls return eventually. A call is abandoned after 5 seconds, and closing a replica waits that long. While 1,024
+//     calls for one purpose have not returned, signing for that purpose fails.
+//   - It signs conflicting votes, and discloses signatures to nobody else. After a crash, a replica may contradict a vote
+//     that it has signed but never sent.
+//
+// Signatures need not be deterministic. A replica starts while its device is down, unless it is still waiting to join.
 func NewExternalSigner(signer stdcrypto.Signer) (*ExternalSigner, error) {
 	if signer == nil {
 		return nil, errors.New("crypto: the signer is nil")

@@ -47,7 +47,7 @@ func textOf(t *testing.T, path string) string {
 	return string(b)
 }
 
-// docs/memory.md asks for 1 GiB, and for two copies of a state that is kept in memory.
+// docs/operations.md asks for 1 GiB, and for two copies of a state that is kept in memory.
 func TestDeploymentsLimitTheMemory(t *testing.T) {
 	const gib = 1 + 2*kv.DefaultBytesMax>>30
 	for file, format := range map[string]string{

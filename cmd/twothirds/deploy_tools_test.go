@@ -148,7 +148,7 @@ func TestKubernetesAcceptsTheManifests(t *testing.T) {
 
 	all := namespace{t, dir, "twothirds"}
 	all.accept(manifestsFile)
-	followKubernetesGuide(t, dir, "All replicas in one StatefulSet")
+	followKubernetesGuide(t, dir, deployDir+"kubernetes/README.md", "All replicas in one StatefulSet")
 	require.Contains(t, all.must("", "get secret twothirds-keys -o json"), `"twothirds-3"`)
 	set := readManifests(t, manifestsFile)["StatefulSet"]
 	require.Contains(t, textOf(t, dir+"/net/genesis.toml"), fmt.Sprintf("%s-3.%s.%s.svc:7600", set.Metadata.Name, set.Spec.ServiceName, set.Metadata.Namespace))
@@ -156,7 +156,7 @@ func TestKubernetesAcceptsTheManifests(t *testing.T) {
 	one := namespace{t, dir, "twothirds-member"}
 	one.accept(memberManifestsFile)
 	require.NoError(t, os.CopyFS(dir, os.DirFS(dir+"/net/replica0")))
-	followKubernetesGuide(t, dir, "Kubernetes")
+	followKubernetesGuide(t, dir, "../../docs/deployment.md", "Kubernetes")
 	one.must(textOf(t, maintenanceFile), strictApply)
 	secret := one.must("", "get statefulset twothirds -o jsonpath={..secretName}")
 	require.Regexp(t, `^{"key.pem":"[^"]+"}$`, one.must("", "get secret "+secret+" -o jsonpath={.data}"))
@@ -187,9 +187,9 @@ func (n namespace) accept(file string) {
 	}
 }
 
-// followKubernetesGuide runs the first commands of a section of the guide, which need no kubelet.
-func followKubernetesGuide(t *testing.T, dir, section string) {
-	block := regexp.MustCompile("(?s)\n## " + section + "\n.*?```bash\n(.*?)```").FindStringSubmatch(textOf(t, "../../docs/deployment.md"))
+// followKubernetesGuide runs the first commands of a section of a page, which need no kubelet.
+func followKubernetesGuide(t *testing.T, dir, page, section string) {
+	block := regexp.MustCompile("(?s)\n## " + section + "\n.*?```bash\n(.*?)```").FindStringSubmatch(textOf(t, page))
 	require.NotNil(t, block)
 	shell := isolated(t, dir, "bash", "-ec", block[1])
 	shell.Env = append(shell.Env, asProgram+"=1", "PATH="+dir+":"+os.Getenv("PATH"))

@@ -1,4 +1,4 @@
-# Four replicas and a Redis gateway on one machine, for trying things out. See docs/deployment.md.
+# Four replicas and a Redis gateway on one machine, for trying things out. See README.md.
 name: twothirds
 
 x-container: &container
@@ -15,7 +15,7 @@ x-genesis: &genesis {source: genesis, target: /etc/twothirds/genesis.toml}
 
 x-replica: &replica
   <<: *container
-  mem_limit: 3g # see docs/memory.md
+  mem_limit: 3g # see docs/operations.md
   # Never add --bootstrap: a replica that has lost its volume would vote again, and could contradict its earlier votes.
   command: [node, --config, /etc/twothirds/node.toml]
   configs: [*genesis, {source: node, target: /etc/twothirds/node.toml}]

@@ -1,4 +1,4 @@
-# Four replicas. They also need the ConfigMap twothirds-genesis and the Secret twothirds-keys: see docs/deployment.md.
+# Four replicas. They also need the ConfigMap twothirds-genesis and the Secret twothirds-keys: see README.md.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -109,7 +109,7 @@ spec:
             # The container sees only its own key. The node that runs it holds the whole Secret.
             - {name: keys, mountPath: /etc/twothirds-key/key.pem, subPathExpr: $(POD_NAME), readOnly: true}
           resources: &resources
-            # The replica sizes its caches by the limit. For your own application, see docs/memory.md.
+            # The replica sizes its caches by the limit. For your own application, see docs/operations.md.
             requests: {cpu: "1", memory: 3Gi}
             limits: {memory: 3Gi}
           securityContext: &confined

@@ -1,4 +1,4 @@
-# A shell with the files of the stopped replica, for a reset or a restore. Apply it only for that: see docs/deployment.md.
+# A shell with the files of the stopped replica, for a reset or a restore. Apply it only for that: see README.md.
 apiVersion: v1
 kind: Pod
 metadata:

@@ -31,7 +31,34 @@ begins and what it has not checked.
 
 The output is printed before the next checkpoint confirms it, so rely on it only if the exit status is 0. The status is 1
 if damage breaks the history, a checkpoint shows that this program has other rules, or a receipt does not match. Calls after
-the last checkpoint are marked as unconfirmed, whatever the status. docs/audit.md is the guide.`
+the last checkpoint are marked as unconfirmed, whatever the status. docs/audit.md is the guide.
+
+A checkpoint covers the state and the results of the last two intervals, so it misses a wrong write that was soon
+overwritten. The last blocks may be only prepared, so that their order is not final. A receipt confirms only its own result,
+and one from before a restore needs the original backup and genesis. Damage to a directory may cause only a warning.
+Postponed attempts, clock readings and requests about sessions and members are not printed.
+
+--key ignores quotes and Unicode normalization, and the case of hexadecimal digits but not of text:
+  accounts(Mül             each account that begins with these letters
+  bids(7)                  all bids whose first field is 7
+  files(AB01)              files(0xab01)
+  lots.closed(true)        entries of an index, such as lots.closed(1,7)
+  lots.opened(2030-01-02)  each time in that day in UTC; a minute or RFC 3339 works too
+
+With --json, each call has these keys, where they apply:
+  kind                 operation, deadline, migration or index
+  block, version       the block, and the version of the rules after the call
+  time                 the agreed time
+  client, user, nonce  strings
+  data                 the operation or its payload, the deadline's name, or the migration's version
+  result, refusal      what the call has returned, or the text of its error
+  repeat               the reply to a nonce that was used or too old; the operation was not executed
+  events               a list of number and data
+  writes               a list of name or key, old and new; null stands for an absent key
+  deadlines            the deadlines that the call has set or removed, as sentences
+  unconfirmed          true if no checkpoint follows
+With --entries, each line has name or key, and value. Bytes appear as {"text": ...} if they are UTF-8, and otherwise as
+{"base64": ...}. A table's value appears as {"record": ...}.`
 
 // options are the flags.
 type options struct {

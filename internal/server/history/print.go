@@ -72,7 +72,7 @@ func (k keyName) text() string {
 	return "key " + k.Key.String()
 }
 
-// line is a Call in the output. docs/audit.md describes its keys.
+// line is a Call in the output. The command's help describes its keys.
 type line struct {
 	Kind      Kind        `json:"kind"`
 	Block     message.Seq `json:"block"`

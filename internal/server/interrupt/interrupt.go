@@ -1,6 +1,3 @@
-// Package interrupt turns signals and closed outputs into the graceful shutdown of a command. Every ordinary way to end
-// a process cancels one context, and no signal that follows by accident cuts the cleanup short. docs/signals.md has the
-// rule. Signals belong to the whole process, so the settings of this package do too.
 package interrupt
 
 import (

@@ -22,6 +22,11 @@ const (
 // shares returns the division that the options ask for (ADR 104). Of a small budget, Pebble gets most, because large
 // memtables save more than cached values do. Of a large one, values get three quarters, because a lookup in Pebble is
 // slow even if its blocks are cached.
+//
+// Budgets of 32, 192, 512 and 2,048 MiB give values and their filter 10, 58, 288 and 1,536 MiB. Without cgo, Pebble's
+// memory is on the heap and counts twice, so 512 MiB give only 154. Memtables reach their full size at 320 MiB, or 640 MiB
+// without cgo. A cached entry takes about 30 bytes more than its key and value, and at most 512 KiB. Each MiB of this share
+// lets the filter serve about 16,000 keys. Delayed writes add up to 32 MiB to the budget, and a slow disk can add a third.
 func (o Options) shares() shares {
 	if o.CacheBytes != 0 {
 		return shares{values: o.CacheBytes / 2, pebble: o.CacheBytes, memTable: flushedMin}

@@ -175,7 +175,7 @@ func TestRecentKeysAreNotLookedUp(t *testing.T) {
 	require.Less(t, lookups()-before, int64(keys/10), "only Pebble's own statistics may read tables")
 }
 
-// The budget is allocated as the state grows (docs/memory.md), so a state that stays small needs a small cache.
+// The budget is allocated as the state grows, so a state that stays small needs a small cache.
 func TestCacheOfASmallStateStaysSmall(t *testing.T) {
 	longtest.Slow(t)
 	const keys, rounds, cacheMax = 200, 150, 16 << 20
