@@ -33,11 +33,13 @@
 // A caller has 10 s to read a response or a batch of events. At most 1,024 connections may wait without a call or a
 // stream, with 32 MiB for their bodies and responses above 4 KiB. Beyond that, the gateway refuses or closes held calls
 // first, and then the longest waiter. A low limit on open files lowers the limits on calls, streams and connections.
+// In a large flood, the gateway may close a TLS connection before it can send the problem details.
 //
 // HTTP/2 carries 384 requests on a connection, so that many streams block its calls. Each waiting request counts as a
 // connection. A body takes one round trip for every 64 KiB. The gateway closes a connection if a refused request cannot
 // end within 2 s, a header stays unfinished for 20 s, or a ping stays unanswered for 10 s. Header lines are not limited,
-// but each counts 32 more bytes.
+// but each counts 32 more bytes. An oversized header gets a plain status 431, or ends the connection. A caller must keep
+// reading every response, because an unread response can use up the caller's window for the whole connection.
 //
 // # Damage to the store of keys
 //

@@ -32,9 +32,11 @@ import (
 // makes the gateway refuse the caller as too slow.
 const attemptTime = patience * 4 / 5
 
-// TestPeakMemory fills the default limits of a gateway process, and logs its peak resident memory for
-// docs/performance.md. The soft limits are those that the command derives in a cgroup of the size that docs/http.md
-// advises. Setting them directly needs no privileges.
+// TestPeakMemory fills the default limits of a gateway process, and logs its peak resident memory. The soft limits are
+// those that the command derives in a cgroup of the size that docs/http.md advises. Setting them directly needs no
+// privileges.
+//
+//	TWOTHIRDS_LONG=1 go test ./httpgateway -run TestPeakMemory -v
 func TestPeakMemory(t *testing.T) {
 	longtest.Only(t)
 	program := filepath.Join(t.TempDir(), "twothirds")

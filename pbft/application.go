@@ -88,6 +88,7 @@ type Snapshotter interface {
 	// Restore replaces the state by one that Snapshot wrote. This instance has not executed anything then, but a
 	// Durable application may have a state from an earlier process. If it cannot replace that state, it leaves it
 	// unchanged and returns an error that matches ErrDiscardState. Durable has further rules.
+	// Restore has no time limit, and must validate its input, because retired keys can certify any bytes.
 	Restore(r io.Reader) error
 }
 

@@ -52,6 +52,7 @@ func (v *View) SetAside(prefix string) iter.Seq2[string, string] {
 
 // RetrySetAside lets all deadlines that are set aside run again, in their original order. Call it after you have corrected
 // the data on which one has failed. Other deadlines wait for them, so let only an administrator cause this call.
+// Ship such an operation before you need it, with a query that lists [View.SetAside].
 func (tx *Tx) RetrySetAside() {
 	tx.charge(0)
 	tx.recallAside()

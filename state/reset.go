@@ -18,7 +18,8 @@ Once the rules have had a new version, the newest certified snapshot stays too, 
 
 The command refuses to set the last copy of the state aside. If what remains cannot rebuild the state, f+1 running
 peers must each have a certified snapshot or all blocks. Only what this program's versions of the rules can execute
-counts, so use the program that will run the replica. If the command is interrupted, repeat it.
+counts, so use the program that will run the replica. To learn those versions, the command opens the application in a
+temporary directory, and warns if that fails. If the command is interrupted, repeat it.
 
 The database's last block must also be the cluster's block of that number. If neither the log nor the peers still have
 that block, the command refuses only in a restored cluster. The snapshot that stays must be intact, of the current

@@ -31,14 +31,16 @@ By default a run has every fault that the place, the program and the application
 `
 
 const chaosRoundsHelp = `
-power and full need root on Linux, and do not model torn sectors. break needs snapshots, loss needs --namespaces,
-and liar needs the build tag twothirds_adversary. A round has one fault, or two that overlap. At most one member
+power and full need root on Linux, give each replica a sparse disk of 4 GiB, and do not model torn sectors.
+break needs snapshots, loss needs --namespaces, and liar needs the build tag twothirds_adversary.
+A round has one fault, or two that overlap. At most one member
 is wiped or Byzantine at a time. The replicas have a checkpoint interval of 8 blocks, 256 KiB of log and a
 minimum timeout of 200 ms, unless you pass --default-settings.
 
 For the verdict, each replica appends hashes to the file that TWOTHIRDS_RECORD names, so a wrapper script must
 pass that variable on. Do not set it in production, because the file is never truncated. 'log verify' and
-'state diff' run only if the replicas' arguments begin with node.
+'state diff' run only if the replicas' arguments begin with node. On ssh hosts, 'state diff' also needs a
+database of at most 256 MiB.
 
 SCENARIO is a scenario file of the simulator, whose faults replace the schedule. Its Byzantine replicas do not
 collude, its delays are constant, and its links lose packets instead of messages.

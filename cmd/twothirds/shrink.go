@@ -66,6 +66,6 @@ scenario found so far. Use 'twothirds explain' to print the timeline of the resu
 	}
 	worldFlags(cmd, &o)
 	cli.Number(cmd, &s.Time, "for", 30*time.Second, 0, cli.Forever, "stop after this much real time")
-	cmd.Flags().StringVar(&file, "out", "", "write the scenario to this file instead of standard output")
+	cmd.Flags().StringVar(&file, "out", "", "write the scenario to this file; - means standard output, which is the default")
 	return cmd
 }

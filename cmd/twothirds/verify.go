@@ -44,6 +44,10 @@ With --challenge, --query, --query-file or --answer, the command accepts only th
 the application's refusal. Without them, it accepts only that of a result. An answer is current only if you have
 drawn its challenge yourself.
 
+A proved refusal is a valid proof. With --json, the status of a query is answered, refused, unsupported or
+too-long. Only the first comes with the key answer, and the others have a reason. The result in a gateway's JSON
+response must match its proof.
+
 Exit status: 0 if the proof is valid, 1 if it is invalid or about something else, 2 for a usage error.`,
 		Example:     `  twothirds verify receipt.proof --genesis net/genesis.toml --operation "add one"`,
 		Args:        cobra.ExactArgs(1),

@@ -18,6 +18,8 @@ import (
 
 // BenchmarkVoteBehindBulk sends votes behind endless bulk data, to a member that reads 1 MB/s. It reports the median delay
 // through a socket of its own, through the shared port, and through a port whose connections lack NetConn.
+//
+//	go test -C examples/orderer -run '^$' -bench Vote -benchtime 15x
 func BenchmarkVoteBehindBulk(b *testing.B) {
 	shared, hidden := share(newSocket(b)), share(newSocket(b))
 	names := []string{"plain", "shared", "hidden"}

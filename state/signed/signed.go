@@ -8,6 +8,12 @@
 //
 // From edition 1 of package state on, submitting an envelope again tells its outcome ([DecodeOutcome]), and users can
 // sign queries too ([SignQuery]).
+//
+// # Limits
+//
+// The state keeps up to 35 KB for a user, which 270 operations fill. One forgery in each batch of 64 envelopes nearly
+// doubles the cost of verifying all of them. A query expires by the agreed time, which queries do not advance, so call
+// Tx.RequireFreshNow. A lagging replica judges the expiry by its own state.
 package signed
 
 import (
@@ -37,6 +43,7 @@ const Window = 64
 
 // Withdrawal is the payload with which a client uses up the nonce of an envelope that it withdraws. Config.Apply must
 // refuse it and keep no write, which statetest.Check verifies. Config.AdmitClient must let it pass.
+// Clients report a withdrawal that the rules have accepted, but cannot see writes that the rules keep before refusing it.
 const Withdrawal = "twothirds-withdrawal"
 
 const (

@@ -89,6 +89,8 @@ type Test struct {
 //     immediately.
 //   - It misses a migration that only reads too much, and one that resets a key which the workload never changes.
 //   - It finds JSON only at the first bracket of a payload, and changes one field at a time.
+//   - It misses a deadline that acts despite a deleted key if Expire finds another key that was created together with
+//     the deadline or with the deletion.
 func Check(t testing.TB, rules state.Config, test Test) {
 	t.Helper()
 	c := &checker{Test: test, rules: rules}

@@ -130,7 +130,7 @@ func (l link) Read(ctx context.Context, query []byte) ([]byte, error) {
 	return storequery.Answer(query, slices.Max(l.nonces)), nil
 }
 
-// device is a caller who follows docs/client.md.
+// device is a caller who follows docs/users.md.
 type device struct {
 	*model
 

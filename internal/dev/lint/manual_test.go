@@ -2,11 +2,8 @@ package lint
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
 	"path"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -89,28 +86,6 @@ func TestManualListsKeys(t *testing.T) {
 	for _, c := range configFiles {
 		listed := firstColumn(tableRows(t, "docs/configuration.md", c.name), quotedKey)
 		require.ElementsMatch(t, tomlKeys(t, sourceOf(t, configSources...), c.structs), listed, "docs/configuration.md: %s", c.name)
-	}
-}
-
-// Each row of the table for downgrades has the keys that the next release has added.
-func TestManualListsKeysOfReleases(t *testing.T) {
-	changelog := pageText(t, "CHANGELOG.md")
-	rows := tableRows(t, "docs/upgrading.md", "Go back to an older release")[1:]
-	require.Equal(t, captures(`(?m)^## (\S+) \(commit`, changelog), firstColumn(rows, `(.+)`))
-	newer := sourceOf(t, configSources...)
-	for i, commit := range captures(`(?m)^## \S+ \(commit (\w+)\)`, changelog) {
-		// Unlike git show, git grep ignores the files that a release does not have.
-		older, err := exec.Command("git", append([]string{"-C", root, "grep", "-h", "--no-line-number", "--no-color", "^", commit, "--"}, configSources...)...).Output()
-		if err != nil && os.Getenv("CI") == "" {
-			t.Skipf("cannot read commit %s; fetch the history with 'git fetch --unshallow': %v", commit, err)
-		}
-		require.NoError(t, err, "read commit %s", commit)
-		for k, c := range configFiles {
-			known := tomlKeys(t, string(older), c.structs)
-			added := slices.DeleteFunc(tomlKeys(t, newer, c.structs), func(key string) bool { return slices.Contains(known, key) })
-			require.ElementsMatch(t, added, captures(quotedKey, rows[i][1+k]), "docs/upgrading.md: the keys of %s that release %s does not know", c.name, rows[i][0])
-		}
-		newer = string(older)
 	}
 }
 

@@ -55,4 +55,10 @@
 //   - A stage that has been empty for twice [Linger] has spare capacity, so the rule cannot stall anything.
 //   - An account that is not charged is within its share after six seconds.
 //   - The memory is bounded, however many keys there are. But each key has a share, so many keys defeat the rule.
+//
+// # Limits
+//
+// Clients that together take under a twentieth of the executor may wait about 0.4 s behind a heavy client. Unless
+// agreement is far quicker than a bundle's execution, they may wait for two bundles. A correct heavy client can lose a
+// tenth of the spare capacity. Without Block.Each, all operations of a block have the same price.
 package share

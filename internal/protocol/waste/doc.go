@@ -77,4 +77,10 @@
 //  2. The primary is never paused, and no member is while the replica suspects the primary or changes views.
 //  3. A link that sends nothing more is read again within ten seconds.
 //  4. Without waste, a frame allocates nothing here, and takes no lock that another link uses.
+//
+// # Limits
+//
+// With four members, the credit is about 3% of a processor, 2.5% for each decided MB/s, and two signatures for each
+// decided request. It assumes that all members have about the same timeout_min. An outage can pause a correct member
+// briefly. Requests that a client has withdrawn are charged to nobody.
 package waste
