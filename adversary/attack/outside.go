@@ -10,7 +10,7 @@ var outside = []*Attack{
 			"changed and signed again, and absent values replace zeros. A frame is valid only if its message " +
 			"encodes to the same bytes.",
 		Falls:  "non-canonical encodings, which give one message two digests",
-		Source: "transaction malleability; docs/adr/003", Oracles: []string{"I1", "I3"},
+		Source: "transaction malleability; docs/adr/agreement.md#003", Oracles: []string{"I1", "I3"},
 		Worlds: []World{{File: "a26-corrupt-frames"}, {File: "a26-mutated", Want: Want{Evidence: 1}}},
 		Tests:  []string{"pbft/wire.TestEveryByteCounts", "pbft/wire.TestAlteredFrame"},
 		Weak:   []string{"M55", "M56"},

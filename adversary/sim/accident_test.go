@@ -78,7 +78,7 @@ func silence(t *testing.T, kill clock.Duration, accident func(*sim.Scenario)) (l
 
 // Applications take up to half a second per block, which is longer than a timeout and varies between replicas. That
 // must not cause a view change, unless the primary holds the others up: they have executed everything, and its window
-// or its backlog is full because it has not (spec T1, B5, ADR 021).
+// or its backlog is full because it has not (spec T1, B5).
 func TestSlowApplicationsDeposeNobody(t *testing.T) {
 	longtest.Slow(t)
 	const interval = 8

@@ -83,7 +83,7 @@ func (s *Scenario) lastFault() clock.Duration {
 
 // calm reports whether a scenario has no faults and all outstanding requests are decided within the minimum timeout.
 // Executing a block must also take less than that, because backups that have executed everything suspect a primary that
-// keeps executing for a whole timeout (T1, ADR 021). Behaviours that only try to end views are no excuse for a
+// keeps executing for a whole timeout (T1). Behaviours that only try to end views are no excuse for a
 // lost one.
 func (s *Scenario) calm() bool {
 	if slices.ContainsFunc(s.Byzantine, func(l Liar) bool { return l.Behaviour != "cut-terms" && l.Behaviour != "regain-turn" }) {

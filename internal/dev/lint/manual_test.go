@@ -120,21 +120,21 @@ func TestManualListsErrors(t *testing.T) {
 	}
 }
 
-// The index lists every decision record exactly once, and if one supersedes another, each links to the other.
+// Each decision has one entry, the numbers have no gap, and the index says which file has each.
 func TestManualListsDecisions(t *testing.T) {
-	var index []string
+	var numbers, rows []string
 	for _, f := range tree(t) {
 		name := path.Base(f.path)
 		if f.dir() != "docs/adr" || name == "README.md" {
 			continue
 		}
 		title, text, _ := strings.Cut(strings.TrimPrefix(string(f.src), "# "), "\n")
-		index = append(index, fmt.Sprintf("[%s](%s)", title, name))
-		for _, sentence := range captures(`(?s)supersede(.*?)\.\s`, text) {
-			for _, other := range captures(`\]\((\d[\w-]+\.md)\)`, sentence) {
-				require.Contains(t, pageText(t, "docs/adr/"+other), "("+name+")", "%s must link back to %s", other, name)
-			}
-		}
+		entries := captures(`(?m)^## (.*)`, text)
+		numbers = append(numbers, entries...)
+		rows = append(rows, fmt.Sprintf("[%s](%s) | %s", title, name, strings.Join(entries, ", ")))
 	}
-	require.ElementsMatch(t, index, captures(`(?m)^- (\[\d.*)`, pageText(t, "docs/adr/README.md")))
+	require.ElementsMatch(t, rows, captures(`(?m)^\| (\[.*) \|$`, pageText(t, "docs/adr/README.md")))
+	for i := range numbers {
+		require.Contains(t, numbers, fmt.Sprintf("%03d", i+1))
+	}
 }
