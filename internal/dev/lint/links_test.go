@@ -2,6 +2,7 @@ package lint
 
 import (
 	"go/token"
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -11,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The rule: a link from one page to another leads somewhere, to the heading too; a page that code names is there, and
-// so is a directory or file that a page names.
+// The rule: a link from one page to another leads somewhere, to the heading too; a page or heading that code names is
+// there, and so is a directory or file that a page names.
 
 var (
 	fenced   = regexp.MustCompile("(?ms)^```.*?^```")
@@ -20,7 +21,7 @@ var (
 	heading  = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	unlinked = regexp.MustCompile(`[^\p{L}\p{N} _-]`) // what GitHub leaves out of an anchor
 	mention  = regexp.MustCompile("`((?:pbft|client|clock|transport|storage|adversary|benchmarks|internal|cmd|examples|proto|docs)/[a-z0-9_/-]+(?:\\.(?:go|md|json|toml|proto))?)(?:\\.Test\\w+)?`")
-	page     = regexp.MustCompile(`docs/[\w/.-]+\.(?:md|json)\b`)
+	page     = regexp.MustCompile(`(docs/[\w/.-]+\.(?:md|json))\b(?:#([\w-]+))?`)
 )
 
 // anchors returns those of a page's headings.
@@ -45,9 +46,12 @@ func checkLinks(f *file, all []*file) (found []finding) {
 		}
 		return all[i]
 	}
-	for _, name := range page.FindAllString(string(f.src), -1) {
-		if find(name) == nil {
-			at(name)
+	leads := func(to *file, anchor string) bool {
+		return to != nil && (anchor == "" || slices.Contains(anchors(string(to.src)), anchor))
+	}
+	for _, m := range page.FindAllStringSubmatch(string(f.src), -1) {
+		if !leads(find(m[1]), m[2]) {
+			at(m[0])
 		}
 	}
 	if path.Ext(f.path) != ".md" {
@@ -67,7 +71,7 @@ func checkLinks(f *file, all []*file) (found []finding) {
 		if name != "" {
 			to = find(path.Join(f.dir(), name))
 		}
-		if to == nil || anchor != "" && !slices.Contains(anchors(string(to.src)), anchor) {
+		if !leads(to, anchor) {
 			at(m[1])
 		}
 	}
@@ -81,6 +85,14 @@ func TestLinks(t *testing.T) {
 			report(t, checkLinks(f, all))
 		}
 	}
+}
+
+// Programs and alerts of earlier releases keep printing the names in released_links.txt.
+func TestReleasedLinks(t *testing.T) {
+	src, err := os.ReadFile("released_links.txt")
+	require.NoError(t, err)
+	require.NotEmpty(t, page.FindAll(src, -1))
+	report(t, checkLinks(&file{path: "internal/dev/lint/released_links.txt", src: src}, tree(t)))
 }
 
 func TestLinksNotice(t *testing.T) {
@@ -101,4 +113,5 @@ func TestLinksNotice(t *testing.T) {
 		require.Equal(t, bad, len(checkLinks(plant(t, "docs/b.md", text), all)) > 0, text)
 	}
 	require.Len(t, checkLinks(plant(t, "a.go", "package a // see docs/b.md\n"), all), 1)
+	require.Len(t, checkLinks(plant(t, "a.go", `package a; const s = "docs/a.md#gone, docs/a.md#a-page-one-two"`), all), 1)
 }
