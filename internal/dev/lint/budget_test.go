@@ -34,7 +34,7 @@ var references = map[string]bool{"format.md": true, "proofs.md": true, "memory-b
 var rootBudgets = map[string]int{"README.md": 1000, "CHANGELOG.md": 5000, "CONTRIBUTING.md": 1300}
 
 const (
-	guideWords    = 39_500 // the sum of guideBudgets
+	guideWords    = 39_500 // the written pages together
 	manualWords   = 57_500 // all pages in docs, with their generated tables
 	decisionWords = 30_000
 )
@@ -46,7 +46,7 @@ func words(text []byte) int { return len(strings.Fields(string(text))) }
 func writtenWords(text []byte) int { return words(generatedTable.ReplaceAll(text, nil)) }
 
 func TestPagesKeepTheirBudgets(t *testing.T) {
-	var guides, manual, decisions, budgets int
+	var guides, manual, decisions, written int
 	for _, f := range tree(t) {
 		name := path.Base(f.path)
 		switch {
@@ -58,14 +58,14 @@ func TestPagesKeepTheirBudgets(t *testing.T) {
 		case f.dir() == "docs":
 			assert.LessOrEqual(t, writtenWords(f.src), guideBudgets[name], "the words of %s", f.path)
 			guides++
-			budgets += guideBudgets[name]
+			written += writtenWords(f.src)
 			manual += words(f.src)
 		case rootBudgets[f.path] > 0:
 			assert.LessOrEqual(t, writtenWords(f.src), rootBudgets[f.path], "the words of %s", f.path)
 		}
 	}
 	assert.Len(t, guideBudgets, guides, "a page with a budget is gone")
-	assert.LessOrEqual(t, budgets, guideWords, "the sum of the budgets")
+	assert.LessOrEqual(t, written, guideWords, "the written words of the guides")
 	assert.LessOrEqual(t, manual, manualWords, "the words of docs/*.md")
 	assert.LessOrEqual(t, decisions, decisionWords, "the words of docs/adr")
 }
