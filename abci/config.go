@@ -25,7 +25,8 @@ type Config struct {
 
 	// RPC is the HOST:PORT at which the replica serves CometBFT's JSON-RPC routes. The default is not to serve them.
 	RPC string
-	// RPCConnections bounds the connections to RPC. The default is 900.
+	// RPCConnections bounds the connections to RPC. The default is 900. Each connection takes up to two file descriptors.
+	// A program that calls Run must lower max_clients to leave room for them.
 	RPCConnections int
 	// NoIndex turns off the index on disk with which RPC searches transactions by events, and finds old ones by hash.
 	NoIndex bool

@@ -32,7 +32,8 @@
 //
 // A caller has 10 s to read a response or a batch of events. At most 1,024 connections may wait without a call or a
 // stream, with 32 MiB for their bodies and responses above 4 KiB. Beyond that, the gateway refuses or closes held calls
-// first, and then the longest waiter. A low limit on open files lowers the limits on calls, streams and connections.
+// first, and then the longest waiter. If the limit on open files is low, the gateway first gives up the calls beyond 64
+// that it admits by default. It then lowers the limits on calls, streams and waiting connections in proportion.
 // In a large flood, the gateway may close a TLS connection before it can send the problem details.
 //
 // HTTP/2 carries 384 requests on a connection, so that many streams block its calls. Each waiting request counts as a

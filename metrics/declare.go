@@ -149,7 +149,7 @@ var (
 
 // Metrics of a TLS server's certificates.
 var (
-	certificateExpiry   = certificateMetrics.add(gauge, "expiry_timestamp_seconds", "When the certificate in use expires, by role: server or client_ca.", "role")
+	certificateExpiry   = certificateMetrics.add(gauge, "expiry_timestamp_seconds", "When the certificate in use expires, by role: server or client_ca. A chain expires with its first certificate to expire, and a file of authorities with its last.", "role")
 	certificateExpiring = certificateMetrics.add(gauge, "expiring", "1 if the certificate in use is about to expire, or is not valid.", "role")
 	certificateFailures = certificateMetrics.add(counter, "reload_failures_total", "Attempts to read the certificate's files that have failed. There is one attempt each second.", "role")
 )

@@ -54,6 +54,8 @@ A killed command may leave a directory that ends in .tmp, which you can delete.
 
   1. Write the new genesis.toml with a new name, and each node.toml and key. Leave no old log, state or epochs.toml.
      If the old genesis omits sessions, session_window or reply_bytes, keep the values that the old replicas had.
+     If node.toml sets again, another reply_bytes can change which old operations are postponed, and so lose or
+     repeat them.
   2. Run the command with --config on one host, and then with --join on the others.
   3. Run 'twothirds log init node.toml' on each host, start the replicas, and give the new genesis to all clients.
 

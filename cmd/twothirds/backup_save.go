@@ -46,6 +46,7 @@ Use the key in one process at a time. The command's memory does not grow with th
 Each DIR is a replica's directory, its node.toml or its log directory. The command only reads them. They may be
 damaged or copied at different moments: the backup has the newest state that they prove together. With the
 directories of a quorum, it has every operation that was acknowledged before the first of them was copied.
+Only intact directories of current voters count towards that quorum, and those of learners do not.
 Directories that have decided different blocks are refused; see docs/forks.md.
 
 If no directory has a block that was decided, the command fails. Former voters have the blocks before a change of

@@ -29,6 +29,7 @@ const benchAppHelp = placeHelp + `
 With --app, the costs include a record of executions for the verdict, but not the syncs of your database.
 Counts of bytes, signatures and syncs need the build tag twothirds_adversary. With --app, --namespaces or
 --hosts, all clients are in one region, and the run fails if a flood or a fault inside a replica had no effect.
+client-flood and member-flood send your application an operation that it does not know.
 
 With --genesis, bench sends --ops to a cluster that is already running. It injects no fault and checks nothing.
 `

@@ -45,6 +45,9 @@ database of at most 256 MiB.
 SCENARIO is a scenario file of the simulator, whose faults replace the schedule. Its Byzantine replicas do not
 collude, its delays are constant, and its links lose packets instead of messages.
 
+Without package state, only an unchanged digest reveals that no work was done. A digest that covers the block's
+number defeats that check.
+
 `
 
 const chaosStatusHelp = `

@@ -11,6 +11,7 @@ const workloadHelp = `--ops and --queries name a file with one operation or quer
 shell command instead, which may be endless. After the last line, the input begins again. For binary data,
 encode each line and pass --encoding hex or base64. The input has no comments: only empty lines are skipped.
 It is UTF-8, or UTF-16 with a byte-order mark, and its lines end with LF or CRLF.
+When the run stops, it kills the shell of 'exec:COMMAND'. The shell's children end when they write to the closed pipe.
 `
 
 // workloadFlags say where the operations and queries of a user's application come from.

@@ -30,6 +30,8 @@ import (
 //
 // From edition 2 on, a deadline may wait for a scan. It may also be set aside because records block an index, or because
 // Expire returns state.ErrSetAside or state.ErrPanic. Any other reason fails the test in the newest version.
+// Later deadlines overtake a deadline that is set aside. To test that, let Expire return state.ErrSetAside in one version,
+// run the later deadlines, call NextVersion, and check the state.
 //
 // A Store needs no closing, and is not safe for concurrent use.
 type Store struct {

@@ -21,6 +21,9 @@ const unfit = "?"
 // match its Go type, and then has only the fields that do match. [Table.Put] or [Table.Delete] corrects it.
 //
 // Of two duplicates, you may correct either. A Put that keeps the record's key succeeds, and the record stays skipped.
+//
+// If a record does not match its Go type, a write finds its entries in the other indexes from the fields that do match. If
+// one of those indexes has no such entry, the write fails, and you must restore the type.
 func (x *Index[K, R]) Skipped(v Reader, c Cursor) (Page[R], error) {
 	return x.index.skipped.page(v, c, nil, nil)
 }

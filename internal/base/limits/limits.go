@@ -16,6 +16,10 @@
 // state's tables, the admin port, the log and the links to members share that reserve, so a limit of 128 is too low for a
 // large cluster. Clients get the rest, and a server lowers its limits on connections to fit. An ABCI replica gives
 // JSON-RPC at most half of the rest, at two descriptors for each connection.
+//
+// Of the reserve, 32 descriptors are fixed. The admin port gets an eighth of the remainder, each of the three stages of a
+// handshake an eighth (at most 256), and the state's tables a quarter (at most 1,000). So limits of 1,024, 4,096 and
+// 65,536 leave 512, 2,048 and 61,440 descriptors for clients.
 package limits
 
 // reserve returns the part of a limit that load must not take. It is the usual need or a sixteenth of the limit,

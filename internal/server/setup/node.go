@@ -107,7 +107,8 @@ type NodeFile struct {
 	AdminProfiling bool `toml:"admin_profiling,omitempty"`
 
 	// List of the public keys that [may connect](#choose-who-may-connect) as clients. Members need not be listed, and a
-	// key that is commented out with `#` is not admitted. Default: Any key.
+	// key that is commented out with `#` is not admitted. Give all replicas the same list, because one replica can have a
+	// request ordered, but the client needs f+1 replicas for its result. Default: Any key.
 	ClientKeys []string `toml:"client_keys,omitempty"`
 	// Directory with one file for each further key that may connect. Subdirectories, names that begin with a dot and files
 	// with only comments are ignored.
