@@ -61,7 +61,7 @@ var (
 	queryFailed = kind("query-failed", http.StatusUnprocessableEntity, "The query has failed", "")
 	// Try again.
 	overShare = kind("over-share", http.StatusTooManyRequests, "The caller has used its share", "")
-	// Keep it within 16 KiB and 100 lines.
+	// Keep it within 16 KiB and 100 lines. A larger header may be refused.
 	headerTooLarge = kind("header-too-large", http.StatusRequestHeaderFieldsTooLarge, "The header is too large", "")
 	// There are no queries or no events, or a gateway without `--dir` got an idempotency key.
 	unsupported = kind("unsupported", http.StatusNotImplemented, "The application or the gateway does not support this", "")
