@@ -84,7 +84,7 @@ func TestBytesCountTowardsTheBacklogOfABackup(t *testing.T) {
 		c.host.ProposeWhole(long)
 	}
 
-	require.EqualValues(t, flow.BacklogMax(c.peers.FlightTime())/1000, c.proposedBlocks())
+	require.Equal(t, flow.BacklogMax(c.peers.FlightTime())/1000, c.proposedBlocks())
 }
 
 // Overdue requests pass a full backlog, but a member cannot make it grow with them (spec B5).
@@ -95,7 +95,7 @@ func TestOverdueRequestsAddLittleBacklog(t *testing.T) {
 		f.reportOverdue(3, f.bundle())
 		f.order()
 	}
-	require.EqualValues(t, 8, f.proposedBlocks())
+	require.Equal(t, 8, f.proposedBlocks())
 }
 
 // Only a weak quorum that answers pings can hold the primary back (spec B5).
