@@ -190,7 +190,8 @@ func (d *Driver) RequireNoEvidence() {
 func (d *Driver) RequireStopped(target any) {
 	d.t.Helper()
 	if d.fault == nil || !errors.As(d.fault, target) {
-		d.t.Fatalf("emu: want the replica stopped by %T\n%s", target, d.instead())
+		name := strings.Replace(fmt.Sprintf("%T", target), "*kernel.", "*core.", 1) // callers know only the alias
+		d.t.Fatalf("emu: want the replica stopped by %s\n%s", name, d.instead())
 	}
 }
 
