@@ -165,3 +165,23 @@ func TestOrderedReadTravelsAlone(t *testing.T) {
 
 	require.Len(t, alone.call.ops, 1)
 }
+
+// A correct member that is asked again has forgotten its answers. That contradicts no answer, whichever is accepted (spec Q3).
+func TestForgottenAnswersAreNoDisagreement(t *testing.T) {
+	for _, answerWins := range []bool{true, false} {
+		b, _ := opened(t, config(1, 1, 1, 1))
+		x := b.submitAs(true).call
+		b.turn()
+		lone, accepted := part(x, 0, "a"), coded(x, message.ReplyForgotten)
+		if answerWins {
+			lone, accepted = accepted, lone
+		}
+
+		b.answer(3, lone)
+		b.answer(0, accepted)
+		b.answer(1, accepted)
+
+		require.True(t, x.Ended())
+		require.Zero(t, b.reports[3].Disagreed)
+	}
+}
