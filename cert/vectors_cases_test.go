@@ -97,13 +97,26 @@ func clusterCases(id message.Digest) []clusterCase {
 	}
 }
 
-// Each case edits the valid draft of an epoch. Where possible, an invalid case breaks only one rule and is signed
-// correctly, so that a verifier without that rule accepts it.
-var proofCases = []struct {
+type proofCase struct {
 	rule, name string
 	epoch      int
 	edit       func(d *draft)
-}{
+}
+
+// firstCertificateCases returns one case for each rule about epoch certificates, which reads and heads have too.
+func firstCertificateCases() (list []proofCase) {
+	for _, c := range proofCases {
+		covered := slices.ContainsFunc(list, func(earlier proofCase) bool { return earlier.rule == c.rule })
+		if strings.HasPrefix(c.rule, "cert-") && c.epoch > 0 && !covered {
+			list = append(list, c)
+		}
+	}
+	return list
+}
+
+// Each case edits the valid draft of an epoch. Where possible, an invalid case breaks only one rule and is signed
+// correctly, so that a verifier without that rule accepts it.
+var proofCases = []proofCase{
 	{valid, "epoch 0", 0, func(*draft) {}},
 	{valid, "epoch 1", 1, func(*draft) {}},
 	{valid, "epoch 2, signed by one member with power 2 of 6", 2, func(*draft) {}},

@@ -142,14 +142,17 @@ func newDraft(epoch int) *draft {
 	return d
 }
 
+func (d *draft) certificates(cluster message.Digest) (b []byte) {
+	for _, i := range d.certs {
+		b = append(b, d.ends[i].encode(cluster, i)...)
+	}
+	return b
+}
+
 func (d *draft) encode(cluster message.Digest) []byte {
 	b := slices.Concat([]byte("twothirds"), []byte{d.version}, cluster[:], u64(uint64(d.epoch)), u64(uint64(d.block)))
 	if d.version > 1 {
-		var certs []byte
-		for _, i := range d.certs {
-			certs = append(certs, d.ends[i].encode(cluster, i)...)
-		}
-		b = append(b, sized(certs)...)
+		b = append(b, sized(d.certificates(cluster))...)
 	}
 	b = slices.Concat(b, sized(d.tamperRequest.apply(d.request.AppendFlat(nil))), sized(d.result))
 	signed := message.Result{Epoch: d.epoch, Seq: d.block, Request: d.request.Digest(cluster), Value: sha256.Sum256(d.result)}

@@ -64,10 +64,7 @@ func (d *readDraft) encode(members map[string]*cert.Members) []byte {
 	if d.forge != nil {
 		d.forge()
 	}
-	var certs []byte
-	for _, i := range d.certs {
-		certs = append(certs, d.ends[i].encode(members[d.cluster].Cluster(), i)...)
-	}
+	certs := d.certificates(members[d.cluster].Cluster())
 	b := slices.Concat([]byte("twothirds"), []byte{d.version}, d.head(members), sized(certs), sized(d.Query), sized(d.answer))
 	for _, v := range votes {
 		b = slices.Concat(b, u32(uint32(v.Signer)), v.Sig)
@@ -206,11 +203,8 @@ var readCases = []readCase{
 
 // certificateCases takes one case for each rule about certificates from those of results.
 func certificateCases() (list []readCase) {
-	for _, c := range proofCases {
-		covered := slices.ContainsFunc(list, func(r readCase) bool { return r.rule == c.rule })
-		if strings.HasPrefix(c.rule, "cert-") && c.epoch > 0 && !covered {
-			list = append(list, readCase{c.rule, c.name, 0, c.epoch, func(d *readDraft) { c.edit(d.draft) }})
-		}
+	for _, c := range firstCertificateCases() {
+		list = append(list, readCase{c.rule, c.name, 0, c.epoch, func(d *readDraft) { c.edit(d.draft) }})
 	}
 	return append(list,
 		readCase{"cert-count", "no certificate in epoch 1", 0, 1, func(d *readDraft) { d.certs = nil }},
@@ -301,13 +295,13 @@ func TestReadVectors(t *testing.T) {
 	for _, c := range slices.Concat(readCases, certificateCases()) {
 		all.addRead(t, c)
 	}
-	ofResults, ofReads := documentedRules(t)
-	for rule, name := range ofResults {
+	rules := documentedRules(t, "Proofs of reads")
+	for rule, name := range documentedRules(t, ofResults...) {
 		if strings.HasPrefix(rule, "cert-") {
-			ofReads[rule] = name
+			rules[rule] = name
 		}
 	}
-	checkVectors(t, all, ofReads, "testdata/reads.json")
+	checkVectors(t, all, rules, "testdata/reads.json")
 }
 
 func TestEncodeIsTheDocumentedFormat(t *testing.T) {

@@ -149,23 +149,27 @@ func generate(t *testing.T) *vectors {
 // Every rule of docs/proofs.md has a vector, for which package cert returns the error that the page gives (spec X3,
 // G13, D3).
 func TestVectors(t *testing.T) {
-	documented, _ := documentedRules(t)
-	checkVectors(t, generate(t), documented, "testdata/vectors.json")
+	checkVectors(t, generate(t), documentedRules(t, ofResults...), "testdata/vectors.json")
 }
 
-// documentedRules returns the error of each rule in the two parts of docs/proofs.md.
-func documentedRules(t *testing.T) (ofResults, ofReads map[string]string) {
+// ofResults lists the sections of docs/proofs.md that have rules for the proofs of results.
+var ofResults = []string{"Cluster id", "Verification"}
+
+// documentedRules returns the error of each rule in some sections of docs/proofs.md.
+func documentedRules(t *testing.T, titles ...string) map[string]string {
 	page, err := os.ReadFile("../docs/proofs.md")
 	require.NoError(t, err)
-	rulesIn := func(text string) map[string]string {
-		rules := map[string]string{valid: ""}
+	rules := map[string]string{valid: ""}
+	for section := range strings.SplitSeq(string(page), "\n## ") {
+		title, text, _ := strings.Cut(section, "\n")
+		if !slices.Contains(titles, title) {
+			continue
+		}
 		for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| `(\\w+)` \\|").FindAllStringSubmatch(text, -1) {
 			rules[row[1]] = row[2]
 		}
-		return rules
 	}
-	first, second, _ := strings.Cut(string(page), "\n## Proofs of reads\n")
-	return rulesIn(first), rulesIn(second)
+	return rules
 }
 
 // checkVectors compares the vectors with the documented rules, and with their file.
