@@ -48,6 +48,15 @@ func (d *headDraft) endEpoch() {
 	d.body.Members = listDigest(epoch+1, d.ends[epoch].next)
 }
 
+// forgedEnd returns the edit for a head that differs from the known end of its epoch.
+func forgedEnd(change func(*message.CheckpointBody)) func(*headDraft) {
+	return func(d *headDraft) {
+		d.cluster = "known history"
+		d.endEpoch()
+		change(&d.body)
+	}
+}
+
 func numberField(n byte, value uint64) []byte {
 	if value == 0 {
 		return nil
@@ -103,9 +112,12 @@ var headCases = []headCase{
 	{valid, "a snapshot of its block", 0, func(d *headDraft) { d.body.SnapshotSeq, d.body.SnapshotRoot = 128, digestOf("snapshot") }},
 	{valid, "after two fixes", 0, func(d *headDraft) { d.body.Reputation[31] = 2 }},
 	{valid, "a restored cluster", 0, func(d *headDraft) { d.cluster, d.body.Seq = "restored", 256 }},
+	{valid, "the root block of a restored cluster", 0, func(d *headDraft) { d.cluster = "restored" }},
 	{valid, "R of order 8", 0, func(d *headDraft) { d.signLast = signWithR(orderEight, publicKey(2)) }},
 	{valid, "certificates of later blocks", 1, func(d *headDraft) { d.certs = []int{0, 1, 2} }},
 	{valid, "a forged certificate of a later block", 1, func(d *headDraft) { d.certs, d.ends[1].signers = []int{0, 1}, nil }},
+	{valid, "a forged certificate after one of a later block", 0, func(d *headDraft) { d.certs, d.ends[1].Seq = []int{0, 1}, 128 }},
+	{valid, "a known certificate with another state", 2, func(d *headDraft) { d.cluster, d.ends[1].State = "known history", digestOf("fixed") }},
 	{valid, "a certificate twice", 2, func(d *headDraft) { d.certs = []int{0, 0, 1} }},
 	{valid, "the last head of an epoch", 0, func(d *headDraft) { d.endEpoch() }},
 	{valid, "the last head of an epoch, with its certificate", 0, func(d *headDraft) {
@@ -131,11 +143,15 @@ var headCases = []headCase{
 	{"head-form", "an unknown field", 0, func(d *headDraft) { d.tamperBody = func(b []byte) []byte { return append(b, 80, 1) } }},
 	{"head-form", "no snapshot digest", 0, func(d *headDraft) { d.tamperBody = func(b []byte) []byte { return b[:len(b)-34] } }},
 	{"head-form", "a digest of 31 bytes", 0, func(d *headDraft) { d.tamperBody = splice(4, 6, 31) }},
+	{"head-form", "a state digest of 31 bytes", 0, func(d *headDraft) { d.tamperBody = splice(38, 40, 31) }},
+	{"head-form", "an epoch of 2^64", 1, func(d *headDraft) { d.tamperBody = splice(1, 2, unhex("80808080808080808002")...) }},
+	{"head-form", "a byte after a signature", 0, func(d *headDraft) { d.tamperVote = lengthen }},
 	{"head-form", "a signature of 63 bytes", 0, func(d *headDraft) { d.tamperVote = splice(6, 8, 63) }},
 	{"head-form", "a signer above 2^32", 0, func(d *headDraft) { d.tamperVote = splice(0, 2, numberField(1, 1<<32+2)...) }},
 	{"head-form", "1,025 votes", 0, func(d *headDraft) { d.signers = make(ids, 1025) }},
 
 	{"head-history", "another end of a known epoch", 2, func(d *headDraft) { d.cluster, d.ends[1].Chain = "known history", digestOf("fork") }},
+	{"head-history", "another last block of a known epoch", 2, func(d *headDraft) { d.cluster, d.ends[1].Seq = "known history", 513 }},
 	{"head-history", "other members after a known epoch", 2, func(d *headDraft) { d.cluster, d.ends[1].next = "known history", listOf(2, 1, 1, 1, 1) }},
 	{"cert-epoch", "a gap between the certificates", 3, func(d *headDraft) { d.certs = []int{0, 2} }},
 	{"head-epoch", "no certificate in epoch 1", 1, func(d *headDraft) { d.certs = nil }},
@@ -143,9 +159,17 @@ var headCases = []headCase{
 	{"head-epoch", "a block before the certificate of its epoch", 1, func(d *headDraft) { d.body.Seq = 128 }},
 	{"head-ended", "an earlier head of a known epoch", 1, func(d *headDraft) { d.cluster = "known history" }},
 	{"head-ended", "retired keys sign a later block", 0, func(d *headDraft) { d.body.Seq, d.certs = 384, []int{0} }},
-	{"head-ended", "retired keys sign another state of the last block", 0, func(d *headDraft) {
+	{"head-ended", "retired keys sign another last block", 0, forgedEnd(func(c *message.CheckpointBody) { c.Seq++ })},
+	{"head-ended", "retired keys sign another chain", 0, forgedEnd(func(c *message.CheckpointBody) { c.Chain[0] ^= 1 })},
+	{"head-ended", "retired keys sign another state", 0, forgedEnd(func(c *message.CheckpointBody) { c.State[0] ^= 1 })},
+	{"head-ended", "retired keys sign other sessions", 0, forgedEnd(func(c *message.CheckpointBody) { c.Clients[0] ^= 1 })},
+	{"head-ended", "retired keys sign other members", 0, forgedEnd(func(c *message.CheckpointBody) { c.Members[0] ^= 1 })},
+	{"head-ended", "retired keys sign another generation", 0, forgedEnd(func(c *message.CheckpointBody) { c.Reputation[31] ^= 1 })},
+	{"head-ended", "retired keys sign another snapshot", 0, forgedEnd(func(c *message.CheckpointBody) { c.SnapshotRoot[0] ^= 1 })},
+	{"head-ended", "retired keys sign another snapshot block", 0, forgedEnd(func(c *message.CheckpointBody) { c.SnapshotSeq++ })},
+	{"head-ended", "retired keys send their own certificate too", 0, func(d *headDraft) {
+		d.cluster, d.certs, d.ends[0].State = "known history", []int{0}, digestOf("invented")
 		d.endEpoch()
-		d.cluster, d.body.State = "known history", digestOf("invented")
 	}},
 	{"head-block", "block 0", 0, func(d *headDraft) { d.body.Seq = 0 }},
 	{"head-block", "block 2^62", 0, func(d *headDraft) { d.body.Seq = 1 << 62 }},
