@@ -43,6 +43,21 @@ func TestWastefulPrimaryIsDeposedInSeconds(t *testing.T) {
 	}
 }
 
+// The requests of an open loop pile up while their client waits, so it must leave a deaf primary at its first timeout (spec X2).
+func TestOpenLoopLeavesADeafPrimaryAtOnce(t *testing.T) {
+	longtest.Slow(t)
+	cfg := Config{Signed: true, Term: 4 * time.Second, Faulty: "direct=omit", Regions: regions.Config{Map: "20ms"}}
+	w, err := newWorld(cfg, &benchmarks.Load{Clients: 4, Outstanding: 64, Payload: 256, Rate: 200, Seed: 1, Warm: time.Second, For: 7 * time.Second})
+	require.NoError(t, err)
+
+	r, err := w.run(t.Context())
+
+	require.NoError(t, err)
+	require.Zero(t, r.Views)
+	require.Greater(t, r.Faulty.Wait, timeoutFloor/2)
+	require.Less(t, r.Faulty.Wait, 2*timeoutFloor)
+}
+
 // The clients send the backups many small requests, and none to the primary. With a member that always
 // suspects, one impatient backup would end the view (spec T11).
 func TestFramingWithSmallRequestsDeposesNobody(t *testing.T) {

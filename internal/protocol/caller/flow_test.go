@@ -58,22 +58,26 @@ func TestAnswersExtendNoTimeout(t *testing.T) {
 	b.pass(110 * clock.Millisecond)
 	b.turn()
 
-	require.True(t, calls[1].broadcast)
+	require.True(t, calls[1].timedOut) // and is withheld
 	require.True(t, calls[3].broadcast)
 }
 
-// When many calls time out, only the oldest few are broadcast. The target stays, because it may merely be slow.
-func TestOldestCallsAreBroadcast(t *testing.T) {
-	b, calls := working(t, 40)
-	b.pass(300 * clock.Millisecond)
+// When many calls time out, a few are broadcast and the oldest is withheld. The target stays if it answers the withheld
+// call, and is replaced if it does not (spec X2).
+func TestWithheldCallTestsTheTarget(t *testing.T) {
+	for _, slow := range []bool{true, false} {
+		b, calls := working(t, 40)
+		b.pass(300 * clock.Millisecond)
 
-	_, again := b.turn()
-	require.True(t, slices.Equal(calls[:broadcastMax], again))
+		_, again := b.turn()
+		require.True(t, slices.Equal(calls[1:1+broadcastMax], again))
 
-	for _, x := range again {
-		b.answered(x)
+		if slow {
+			b.answered(calls[0])
+		}
+		b.answered(calls[1])
+		require.Equal(t, slow, b.route.best == 0)
 	}
-	require.Zero(t, b.route.best)
 }
 
 // After a busy reply a request waits until another is answered, and is then sent before new ones.
@@ -122,28 +126,20 @@ func TestBusyRepliesCountPerTarget(t *testing.T) {
 	require.False(t, calls[0].broadcast)
 }
 
-// A silent target is replaced in the second round of timeouts, whether its calls time out one by one or together.
+// A silent target is replaced in the first round of timeouts, whether its calls time out one by one or together.
 func TestSilentTargetIsLeft(t *testing.T) {
 	for _, apart := range []clock.Duration{0, 50 * clock.Millisecond} {
-		b, calls := working(t, 1)
-		round := func() {
+		b, _ := working(t, 1)
+		b.pass(apart)
+		second := b.submitted("second")
+		b.turn()
+
+		for !second.broadcast {
+			b.now = b.next()
 			b.turn()
-			b.pass(apart)
-			calls = append(calls, b.submitted("second"))
-			b.turn()
-			for !calls[1].broadcast {
-				b.now = b.next()
-				b.turn()
-			}
-			b.answered(calls[0])
-			b.answered(calls[1])
 		}
+		b.answered(second)
 
-		round()
-		require.Zero(t, b.route.best)
-
-		calls = []*Call{b.submitted("first")}
-		round()
 		require.NotZero(t, b.route.best)
 	}
 }

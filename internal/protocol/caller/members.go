@@ -23,7 +23,7 @@ func (c *Caller) SetMembers(members *message.Members, now clock.Instant) {
 	c.resetRepliers()
 	c.flow.renew(now)
 	c.window.restart(c.launches, now)
-	c.wrongGenesis = nil
+	c.withheld, c.wrongGenesis = nil, nil
 	c.session.recheck.disowned = make([]bool, members.Len())
 	for _, l := range []*list{&c.inFlight, &c.deferred} {
 		for x := l.front; x != nil; x = x.next {
