@@ -208,17 +208,18 @@ func (p *Pool) finishCharged(n *kernel.Block) []charge {
 }
 
 // target takes the time of a block's agreement, and returns how long the block may take until the end of its execution. That
-// covers the fixed cost of several blocks, or the executor would spend its time on those. It also covers the block's own work,
-// which no shorter queue can save. Otherwise every long bundle would miss its target, the gate would shrink below one bundle,
-// and the executor would wait for each agreement. If the agreement is under a sixteenth of that work, this wait costs little, and
-// light callers are spared a second bundle in the queue.
+// covers the fixed cost of several blocks, or the executor would spend its time on those.
+//
+// If agreement is slow, the target also covers the block's own work. Otherwise every long bundle would miss its target, the gate
+// would shrink below one bundle, and the executor would wait for each agreement. If agreement is quick, light callers return
+// soon enough to keep the executor busy, and a second bundle in the queue would only delay them.
 func (s *shares) target(floor, agreement clock.Duration, work share.Work) clock.Duration {
-	own := min(clock.Duration(work)*clock.Microsecond, 16*max(agreement, 0))
+	queue := floor / 16
+	own := min(clock.Duration(work)*clock.Microsecond, 16*max(agreement-queue, 0))
 	s.agreement = max(s.agreement*15/16, agreement)
 	if s.sources.Dominated() { // nobody else would keep the executor busy during the next slow agreement
 		agreement = 3 * s.agreement / 2
 	}
-	queue := floor / 16
 	if !s.sources.Contested() { // short blocks would cost a busy gateway more than the others take in all
 		queue = floor / 2
 	}

@@ -212,7 +212,17 @@ func TestForwardedClientIsChargedBeforeTheExecution(t *testing.T) {
 // A bundle may take far longer to execute than the queue that light callers should meet. The primary must still propose the
 // next one before that execution ends, or the executor would be idle during each agreement.
 func TestLongBundlesKeepTheExecutorBusy(t *testing.T) {
-	const agreement, execution = 100 * clock.Millisecond, 400 * clock.Millisecond
+	require.True(t, admitsSecondBundle(t, 100*clock.Millisecond))
+}
+
+// On short links, a second bundle in the queue gains nothing, and light callers would wait for both.
+func TestQuickAgreementQueuesOneBundle(t *testing.T) {
+	require.False(t, admitsSecondBundle(t, 25*clock.Millisecond))
+}
+
+// admitsSecondBundle reports whether a long bundle leaves spare capacity, after some have been executed beside a light caller.
+func admitsSecondBundle(t *testing.T, agreement clock.Duration) bool {
+	const execution = 400 * clock.Millisecond
 	p := priced(t, 0)
 	s := &p.shares
 	propose := func(number int) *kernel.Block {
@@ -231,6 +241,5 @@ func TestLongBundlesKeepTheExecutorBusy(t *testing.T) {
 	}
 
 	propose(5)
-
-	require.True(t, p.hasSpareCapacity())
+	return p.hasSpareCapacity()
 }
