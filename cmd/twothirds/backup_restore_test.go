@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -264,9 +263,9 @@ func TestRestoreFromCopiesOfDifferentMoments(t *testing.T) {
 			r, err := old.status(t.Context(), i)
 			return err == nil && r.Stable >= highest+16 // a status may lag behind the replies
 		}, time.Minute, 10*time.Millisecond)
-		require.NoError(t, old.procs[i].Signal(syscall.SIGSTOP))
+		require.NoError(t, old.procs[i].Pause())
 		require.NoError(t, os.CopyFS(fmt.Sprint("copy", i), os.DirFS(fmt.Sprintf("net/replica%d/log", i))))
-		require.NoError(t, old.procs[i].Signal(syscall.SIGCONT))
+		require.NoError(t, old.procs[i].Resume())
 	}
 	old.stop()
 	says(t, 0, "backup save copies.backup copy0 copy1 copy2 copy3 --genesis net/genesis.toml")

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -51,6 +50,30 @@ func program(t *testing.T, args ...string) (stdout, stderr string, code int) {
 		t.Fatal(err)
 	}
 	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
+}
+
+// says runs the program, and checks its exit code and parts of its output.
+func says(t *testing.T, code int, args string, want ...string) {
+	t.Helper()
+	out, errs, got := program(t, strings.Fields(args)...)
+	require.Equal(t, code, got, "%s\n%s%s", args, out, errs)
+	for _, w := range want {
+		require.Contains(t, out+errs, w, args)
+	}
+}
+
+// piped runs the program with an input, checks its exit code, and returns both outputs.
+func piped(t *testing.T, code int, input, args string) (stdout, stderr string) {
+	t.Helper()
+	exe, err := os.Executable()
+	require.NoError(t, err)
+	var out, errs strings.Builder
+	cmd := exec.CommandContext(t.Context(), exe, strings.Fields(args)...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &errs
+	err = cmd.Run()
+	require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s: %v\n%s", args, err, &errs)
+	require.NoFileExists(t, cli.Dash)
+	return out.String(), errs.String()
 }
 
 // The tests of the demo ask for the shortest run, because the demo must itself wait for what it is to show.
@@ -119,7 +142,7 @@ func TestRedisBenchmarkWhileAReplicaIsStopped(t *testing.T) {
 	_, port, _ := strings.Cut(c.redis, ":")
 	before, err := c.status(t.Context(), 3)
 	require.NoError(t, err)
-	require.NoError(t, c.procs[3].Signal(syscall.SIGSTOP))
+	require.NoError(t, c.procs[3].Pause())
 
 	const window = 2 * 16 // L = 2K (spec M5)
 	ahead := before
@@ -132,7 +155,7 @@ func TestRedisBenchmarkWhileAReplicaIsStopped(t *testing.T) {
 		ahead, err = c.status(t.Context(), 0)
 		require.NoError(t, err)
 	}
-	require.NoError(t, c.procs[3].Signal(syscall.SIGCONT))
+	require.NoError(t, c.procs[3].Resume())
 
 	counted, err := exec.CommandContext(t.Context(), cli, "-p", port, "incr", "after").CombinedOutput()
 	require.NoError(t, err)

@@ -21,16 +21,6 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
-// says runs the program, and checks its exit code and parts of its output.
-func says(t *testing.T, code int, args string, want ...string) {
-	t.Helper()
-	out, errs, got := program(t, strings.Fields(args)...)
-	require.Equal(t, code, got, "%s\n%s%s", args, out, errs)
-	for _, w := range want {
-		require.Contains(t, out+errs, w, args)
-	}
-}
-
 // runMember runs a subcommand of member in this process.
 func runMember(args string, more ...string) (string, error) {
 	var out strings.Builder

@@ -5,7 +5,6 @@ package main
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,20 +18,6 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/storage"
 )
-
-// piped runs the program with an input, checks its exit code, and returns both outputs.
-func piped(t *testing.T, code int, input, args string) (stdout, stderr string) {
-	t.Helper()
-	exe, err := os.Executable()
-	require.NoError(t, err)
-	var out, errs strings.Builder
-	cmd := exec.CommandContext(t.Context(), exe, strings.Fields(args)...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &errs
-	err = cmd.Run()
-	require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s: %v\n%s", args, err, &errs)
-	require.NoFileExists(t, cli.Dash)
-	return out.String(), errs.String()
-}
 
 // A new flag that takes text must be listed either in pathFlags or here.
 func TestPathFlagsAreComplete(t *testing.T) {
