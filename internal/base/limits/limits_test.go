@@ -76,9 +76,9 @@ func TestClientBytesFollowTheLimit(t *testing.T) {
 }
 
 func TestStateBytesFollowTheMemory(t *testing.T) {
-	require.EqualValues(t, 2<<30, stateBytes(unlimited, 20<<30))
-	require.EqualValues(t, 2<<30, stateBytes(64<<30, 20<<30))
-	require.EqualValues(t, 192<<20, stateBytes(768<<20, 20<<30))
+	require.Equal(t, int64(2<<30), stateBytes(unlimited, 20<<30))
+	require.Equal(t, int64(2<<30), stateBytes(64<<30, 20<<30))
+	require.Equal(t, int64(192<<20), stateBytes(768<<20, 20<<30))
 }
 
 // The heap, the state and the program's code fit into the limit together.
