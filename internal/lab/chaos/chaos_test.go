@@ -38,8 +38,13 @@ func TestMain(m *testing.M) {
 	}
 	twothirds.Main(func(string) (pbft.Config, error) {
 		store, err := kv.New(kv.Config{})
-		if os.Getenv(variant) == "pid" {
+		switch os.Getenv(variant) {
+		case "pid":
 			return pbft.Config{Application: pidApp{}}, nil
+		case "zero digest":
+			return pbft.Config{Application: &latchApp{}}, nil
+		case "slow digest":
+			return pbft.Config{Application: &latchApp{digest: pbft.Digest{2}, delay: 150 * time.Millisecond}}, nil
 		}
 		return pbft.Config{Application: store}, err
 	})
@@ -55,6 +60,24 @@ func (pidApp) Execute(b *pbft.Block) (results [][]byte) {
 		results = append(results, fmt.Append(nil, os.Getpid()))
 	}
 	return results
+}
+
+// latchApp reaches its final state with the first operation.
+type latchApp struct {
+	digest pbft.Digest
+	delay  time.Duration // of each call of Digest
+}
+
+func (a *latchApp) Digest() pbft.Digest {
+	time.Sleep(a.delay)
+	return a.digest
+}
+
+func (a *latchApp) Execute(b *pbft.Block) [][]byte {
+	if len(b.Ops) > 0 {
+		a.digest = pbft.Digest{1}
+	}
+	return make([][]byte, len(b.Ops))
 }
 
 func testConfig(t *testing.T, v string) Config {
@@ -206,4 +229,17 @@ func TestIdleRunDoesNotPass(t *testing.T) {
 
 	require.NoError(t, err)
 	require.Regexp(t, `^NO WORK WAS DONE: the digest .* Faults not reached: break$`, r.Verdict())
+}
+
+// At first, the status pages of these applications show no digest.
+func TestOneChangeOfTheDigestIsWork(t *testing.T) {
+	longtest.Only(t)
+	for _, v := range []string{"zero digest", "slow digest"} {
+		t.Run(v, func(t *testing.T) {
+			r, err := Run(t.Context(), testConfig(t, v))
+
+			require.NoError(t, err)
+			require.Equal(t, "Passed: no violation was found", r.Verdict())
+		})
+	}
 }

@@ -3,6 +3,7 @@ package chaos
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"iter"
@@ -15,6 +16,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/lab/inject"
 	"github.com/twothirds-bft/twothirds/internal/lab/verdict"
 	"github.com/twothirds-bft/twothirds/internal/server/statuspage"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // compareEvery is the number of rounds between two comparisons of the states. Other rounds do not wait for lagging
@@ -46,9 +48,9 @@ type runner struct {
 	active      []*action
 	unchecked   []string
 
-	mu     sync.Mutex // guards newest, digest, result.Events and result.Unchanged
+	mu     sync.Mutex // guards newest, result.Events and result.Unchanged
 	newest statuspage.Report
-	digest string // the first that a replica has shown
+	digest string // of the state before the load
 	result Result
 }
 
@@ -85,6 +87,21 @@ func (r *runner) boot() error {
 	})
 }
 
+// noteFirstDigest runs before the load, which may reach its final state before a watcher sees a digest. A status page
+// shows no digest while a slow application computes it, and never shows one of zeros before the first block.
+func (r *runner) noteFirstDigest() {
+	digest := hex.EncodeToString(make([]byte, len(message.Digest{})))
+	r.within(answerMax, func() bool {
+		s := r.status(r.seats[0])
+		if s == nil || s.State == "" {
+			return false
+		}
+		digest = s.State
+		return true
+	})
+	r.digest, r.result.Unchanged = digest, true
+}
+
 func (r *runner) run() error {
 	out := &r.result
 	fmt.Fprintf(r.cfg.Out, "%d replicas, faults %s\n", len(r.seats), Join(out.Faults))
@@ -94,6 +111,7 @@ func (r *runner) run() error {
 	for _, line := range out.LeftOut {
 		fmt.Fprintln(r.cfg.Out, "left out:", line)
 	}
+	r.noteFirstDigest()
 	if err := r.startLoad(); err != nil {
 		return err
 	}

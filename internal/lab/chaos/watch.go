@@ -96,10 +96,7 @@ func (r *runner) inspect(s *statuspage.Report) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.digest == "" {
-		r.digest = s.State
-		r.result.Unchanged = s.State != ""
-	} else if s.State != "" && s.State != r.digest {
+	if s.State != "" && s.State != r.digest {
 		r.result.Unchanged = false
 	}
 	if old := &r.newest; s.Epoch > old.Epoch || s.Epoch == old.Epoch && s.View > old.View {
