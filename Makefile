@@ -278,6 +278,10 @@ bench: ## before and after an optimization: run the Go benchmarks COUNT (6) time
 	go test -run '^$$' -bench . -benchmem -count $(COUNT) ./... | tee bench.txt
 	.ci/tool benchstat bench.txt
 
+.PHONY: performance
+performance: ## for each release: measure all figures of the manual, and rewrite its tables and pictures; see internal/dev/performance
+	go test ./internal/dev/performance -run TestMeasure -v -count 1 -timeout 0 -measure
+
 .PHONY: bench-auction
 bench-auction: FOR = 40s
 bench-auction: ## for package state and the gateway: measure examples/auction with loads of length FOR (40s); ARGS="-loads go" has one

@@ -19,38 +19,61 @@ import (
 // BenchmarkSubmit has callers submit operations of 256 bytes at a backup, each one after the other. Four replicas in
 // this process sign their requests, sync their logs, and have links in memory. The processor time is that of all four.
 func BenchmarkSubmit(b *testing.B) {
-	for _, x := range []struct {
-		name    string
-		callers int
-		bundle  bool
-	}{
-		{"lone/plain", 1, false},
-		{"lone/bundled", 1, true},
-		{"1000/plain", 1000, false},
-		{"1000/bundled", 1000, true},
+	for _, x := range []submitLoad{
+		{name: "lone/plain", callers: 1},
+		{name: "lone/plain/heads", callers: 1, heads: true},
+		{name: "lone/bundled", callers: 1, bundle: true},
+		{name: "lone/bundled/heads", callers: 1, bundle: true, heads: true},
+		{name: "1000/plain", callers: 1000},
+		{name: "1000/plain/heads", callers: 1000, heads: true},
+		{name: "1000/bundled", callers: 1000, bundle: true},
+		{name: "1000/bundled/heads", callers: 1000, bundle: true, heads: true},
 	} {
-		b.Run(x.name, func(b *testing.B) {
-			c := newCluster(b, 4, func(cfg *pbft.Config) {
-				cfg.Application = idle{}
-				cfg.Bundle = x.bundle
-			})
-			c.genesis.Interval, c.genesis.Level = 128, message.BudgetLevel
-			for i := range c.logs {
-				log, err := wal.Create(b.TempDir(), wal.Options{})
-				require.NoError(b, err)
-				c.logs[i] = log
-			}
-			c.startAll()
-			submitInTurns(b, c.reps[1], x.callers, 5*x.callers) // opens the session, and warms up
+		b.Run(x.name, x.measure)
+	}
+}
 
-			before := processorTime(b)
-			b.ResetTimer()
-			submitInTurns(b, c.reps[1], x.callers, b.N)
-			b.StopTimer()
+type submitLoad struct {
+	name    string
+	callers int
+	bundle  bool
+	heads   bool // each block gets a head, and the time includes that of the last block
+}
 
-			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "ops/s")
-			b.ReportMetric(float64(processorTime(b)-before)/float64(b.N), "cpu-ns/op")
-		})
+func (x submitLoad) measure(b *testing.B) {
+	c := newCluster(b, 4, func(cfg *pbft.Config) {
+		cfg.Application = idle{}
+		cfg.Bundle = x.bundle
+	})
+	c.genesis.Interval, c.genesis.Level = 128, message.BudgetLevel
+	if x.heads {
+		c.genesis.Interval = 1
+	}
+	for i := range c.logs {
+		log, err := wal.Create(b.TempDir(), wal.Options{})
+		require.NoError(b, err)
+		c.logs[i] = log
+	}
+	c.startAll()
+	backup := c.reps[1]
+	submitInTurns(b, backup, x.callers, 5*x.callers) // opens the session, and warms up
+
+	before := processorTime(b)
+	b.ResetTimer()
+	submitInTurns(b, backup, x.callers, b.N)
+	if x.heads {
+		awaitLastHead(b, backup)
+	}
+	b.StopTimer()
+
+	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "ops/s")
+	b.ReportMetric(float64(processorTime(b)-before)/float64(b.N), "cpu-ns/op")
+}
+
+func awaitLastHead(b *testing.B, r *pbft.Replica) {
+	for _, err := range r.Heads(b.Context(), r.Status().Executed-1) {
+		require.NoError(b, err)
+		break
 	}
 }
 

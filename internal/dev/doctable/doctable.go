@@ -38,27 +38,42 @@ func (t Table) String() string {
 // there instead, so only one package may check the tables of a page.
 func Check(t testing.TB, path, name string, table Table) {
 	t.Helper()
+	_, old, _ := split(t, path, name)
+	switch want := table.String(); {
+	case len(table) < 2:
+		t.Errorf("the table %s of %s has no rows", name, path)
+	case old == want:
+	case *rewrite:
+		Write(t, path, name, want)
+	default:
+		t.Errorf("the table %s of %s is stale; edit its source in the code, and run this test with -rewrite\nonly in the page:\n%sonly in the code:\n%s",
+			name, path, without(old, want), without(want, old))
+	}
+}
+
+// Write replaces the lines that the page at path has under the given name.
+func Write(t testing.TB, path, name, text string) {
+	t.Helper()
+	before, _, after := split(t, path, name)
+	if err := os.WriteFile(path, []byte(before+text+after), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// split returns the lines that a page has under a name, and the text around them.
+func split(t testing.TB, path, name string) (before, lines, after string) {
+	t.Helper()
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	begin, end := "<!-- "+name+" -->\n", "<!-- end -->"
 	before, rest, _ := strings.Cut(string(page), begin)
-	old, after, found := strings.Cut(rest, end)
-	switch want := table.String(); {
-	case !found:
-		t.Errorf("%s lacks the lines <!-- %s --> and %s", path, name, end)
-	case len(table) < 2:
-		t.Errorf("the table %s of %s has no rows", name, path)
-	case old == want:
-	case *rewrite:
-		if err := os.WriteFile(path, []byte(before+begin+want+end+after), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	default:
-		t.Errorf("the table %s of %s is stale; edit its source in the code, and run this test with -rewrite\nonly in the page:\n%sonly in the code:\n%s",
-			name, path, without(old, want), without(want, old))
+	lines, after, found := strings.Cut(rest, end)
+	if !found {
+		t.Fatalf("%s lacks the lines <!-- %s --> and %s", path, name, end)
 	}
+	return before + begin, lines, end + after
 }
 
 // without returns the lines of text that other lacks.

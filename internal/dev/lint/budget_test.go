@@ -15,10 +15,10 @@ import (
 
 // guideBudgets has the written pages in docs.
 var guideBudgets = map[string]int{
-	"README.md": 300, "concepts.md": 900, "tutorial.md": 1700, "comparison.md": 500, "performance.md": 1700, "threat-model.md": 1500,
+	"README.md": 300, "concepts.md": 900, "tutorial.md": 1700, "comparison.md": 500, "performance.md": 1000, "threat-model.md": 1500,
 
 	"application.md": 1850, "embedding.md": 1200, "users.md": 600, "indexes.md": 400, "client.md": 1400, "http.md": 1550,
-	"certified-results.md": 1100, "time.md": 500, "own-storage.md": 1750,
+	"certified-results.md": 1150, "time.md": 500, "own-storage.md": 1750,
 
 	"testing.md": 1800, "chaos.md": 700, "hosts.md": 300, "benchmarking.md": 1200,
 
@@ -34,7 +34,7 @@ var references = map[string]bool{"format.md": true, "proofs.md": true, "memory-b
 var rootBudgets = map[string]int{"README.md": 1000, "CHANGELOG.md": 5000, "CONTRIBUTING.md": 1300}
 
 const (
-	guideWords    = 39_500 // the written pages together
+	guideWords    = 39_500 // the sum of guideBudgets
 	manualWords   = 57_500 // all pages in docs, with their generated tables
 	decisionWords = 30_000
 )
@@ -46,7 +46,7 @@ func words(text []byte) int { return len(strings.Fields(string(text))) }
 func writtenWords(text []byte) int { return words(generatedTable.ReplaceAll(text, nil)) }
 
 func TestPagesKeepTheirBudgets(t *testing.T) {
-	var guides, manual, decisions, written int
+	var guides, manual, decisions, budgets int
 	for _, f := range tree(t) {
 		name := path.Base(f.path)
 		switch {
@@ -58,14 +58,14 @@ func TestPagesKeepTheirBudgets(t *testing.T) {
 		case f.dir() == "docs":
 			assert.LessOrEqual(t, writtenWords(f.src), guideBudgets[name], "the words of %s", f.path)
 			guides++
-			written += writtenWords(f.src)
+			budgets += guideBudgets[name]
 			manual += words(f.src)
 		case rootBudgets[f.path] > 0:
 			assert.LessOrEqual(t, writtenWords(f.src), rootBudgets[f.path], "the words of %s", f.path)
 		}
 	}
 	assert.Len(t, guideBudgets, guides, "a page with a budget is gone")
-	assert.LessOrEqual(t, written, guideWords, "the written words of the guides")
+	assert.LessOrEqual(t, budgets, guideWords, "the sum of the budgets")
 	assert.LessOrEqual(t, manual, manualWords, "the words of docs/*.md")
 	assert.LessOrEqual(t, decisions, decisionWords, "the words of docs/adr")
 }
