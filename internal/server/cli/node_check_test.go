@@ -53,7 +53,8 @@ func TestCheckRefusesWhatTheStartRefuses(t *testing.T) {
 		{file: "self = 0\nlog = 'log'", cfg: pbft.Config{Key: stranger}, says: crypto.FormatPublic(stranger.Public()), status: ExitFailed},
 		{file: ownFiles, cfg: pbft.Config{Key: stranger}, says: "names a key file too", status: ExitFailed},
 		{file: ownFiles, cfg: pbft.Config{Learn: true}, says: "leave them empty", status: ExitFailed},
-		{file: ownFiles, flags: "--learn", says: "has not lost its log", status: ExitFailed},
+		{file: ownFiles, flags: "--learn", says: "current log, start it without --learn", status: ExitFailed},
+		{file: ownFiles, flags: "--learn", says: "older copy, the replica must not vote with it", status: ExitFailed},
 		{file: "key = 'key.pem'\nlog = '../replica1/log'", says: "another cluster or replica", status: ExitFailed},
 	} {
 		configure(c.file)

@@ -257,6 +257,8 @@ const DamagedLog = "The damaged records may include the replica's votes, so it m
 
 // explain adds advice to the errors that an operator can fix.
 func (n *Node) explain(err error, bootstrap bool, names OptionNames) error {
+	learnElsewhere := "Until then it can serve as a learner, which never votes: " +
+		"point the log setting at an empty directory and start the replica once with " + names.Learn + "."
 	var hint string
 	switch {
 	case errors.Is(err, storage.ErrNotExist), errors.Is(err, pbft.ErrNotBootstrapped):
@@ -267,12 +269,12 @@ func (n *Node) explain(err error, bootstrap bool, names OptionNames) error {
 		hint = "The log directory and all files in it must belong to the user who runs the replica."
 	case errors.Is(err, storage.ErrCorrupt):
 		hint = DamagedLog + " 'twothirds log verify " + n.File + "' lists all the damage.\n" +
-			"If the log cannot be recovered, " + n.replaceAdvice() + ". Until then it can serve as a learner, which never votes: " +
-			"point the log setting at an empty directory and start the replica once with " + names.Learn + "."
+			"If the log cannot be recovered, " + n.replaceAdvice() + ". " + learnElsewhere
 	case errors.Is(err, pbft.ErrBootstrapped):
 		hint = "This replica has run before. Start it without " + names.First + "."
-	case errors.Is(err, pbft.ErrHasVotes):
-		hint = "This replica has not lost its log. Start it without " + names.Learn + "."
+	case errors.Is(err, pbft.ErrHasVotes): // an older copy of the log is intact too
+		hint = "If this is the replica's current log, start it without " + names.Learn + ".\n" +
+			"If it is an older copy, the replica must not vote with it. Put the current log back, or " + n.replaceAdvice() + ". " + learnElsewhere
 	case errors.Is(err, storage.ErrLocked):
 		hint = "Another process has the log open. Check whether this replica is already running."
 	case errors.Is(err, pbft.ErrWrongCluster):

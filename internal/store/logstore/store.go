@@ -25,7 +25,7 @@ var (
 	ErrNotBootstrapped = errors.New("pbft: the log is empty; set Bootstrap if this replica has never run, or Learn if it has lost its log, and then replace it (see docs/members.md)")
 	ErrBootstrapped    = errors.New("pbft: the log is already initialized; start the replica without Bootstrap")
 	ErrWrongCluster    = errors.New("pbft: the log belongs to another cluster or replica; check Genesis, Self and the log's directory")
-	ErrHasVotes        = errors.New("pbft: the log is intact, so the replica can keep voting; start it without Learn, which would give up its vote permanently")
+	ErrHasVotes        = errors.New("pbft: the log is intact; unless it is an older copy, start the replica without Learn, which would give up its vote permanently")
 	ErrDurability      = errors.New("pbft: cannot write or sync the log")
 	ErrTruncated       = errors.New("pbft: the log has been compacted")
 )
