@@ -212,3 +212,25 @@ func TestDisputeNeedsOneGeneration(t *testing.T) {
 		require.Equal(t, disputed, r.progress().Disputed)
 	}
 }
+
+// Spec N4, R2: a replica logs a checkpoint certificate ahead of execution, and only then sends its first COMMIT, for a block
+// below it. It restarts from that checkpoint, and continues to send COMMITs.
+func TestCommitBelowALoggedCheckpointIsLifted(t *testing.T) {
+	r := newLone(t, 4, 3)
+	r.busy = true
+	chain := r.blocksFromRoot("a", 9)
+	r.receiveBodies(chain[:8]...)
+	r.receive(0, r.stableAt(chain[7], 0))
+	r.finishTurn()
+	r.receiveFromEach(prepareFor(0, 0, chain[3]), 0, 1, 2)
+	r.finishTurn()
+	require.Equal(t, []message.Point{chain[3].Point}, r.votedFor(message.KindCommit))
+
+	r.crash(0)
+	r.startAgain()
+	r.receiveProposal(chain[8])
+	r.receiveFromEach(prepareFor(0, 0, chain[8]), 1, 2)
+	r.finishTurn()
+
+	require.Contains(t, r.votedFor(message.KindCommit), chain[8].Point)
+}

@@ -51,6 +51,9 @@ func (c *Kernel) voteCommit() {
 	c.commit = p
 	c.sendCommit()
 	c.policy.Voted(message.KindCommit)
+	if p.Seq < c.proofs.stable {
+		c.commit = c.ownPoint(c.proofs.stable) // a restart begins there; see liftToLow
+	}
 }
 
 // sendCommit signs and broadcasts the COMMIT for c.commit.
