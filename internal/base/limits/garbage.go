@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 )
 
 // Go collects once the garbage equals the live heap. The caches of package state lie outside the heap, so a replica or a
@@ -22,30 +23,52 @@ const (
 // GatherGarbage lets garbage gather to a floor between collections, for the rest of the process. It does nothing if GOGC is
 // set, or while the program has its own percentage from debug.SetGCPercent.
 func GatherGarbage() {
-	if os.Getenv("GOGC") == "" {
-		followHeap(defaultPercent)
+	if os.Getenv("GOGC") != "" {
+		return
 	}
+	p := &percentage{chosen: defaultPercent}
+	p.followByFinalizers()
+	p.followByCleanups()
 }
 
-// followHeap chooses the percentage, unless it is no longer the one chosen last. In either case it runs again after the next
-// collection, because a program may restore the high percentage that it has found.
-func followHeap(chosen int64) {
+// percentage is the setting of the collector.
+type percentage struct {
+	mu     sync.Mutex
+	chosen int64
+}
+
+// followByFinalizers chooses now, and early after each collection. An object with a pointer shares its memory with no other.
+func (p *percentage) followByFinalizers() {
+	p.choose()
+	runtime.SetFinalizer(new(*byte), func(**byte) { p.followByFinalizers() })
+}
+
+// followByCleanups goes on if a finalizer of the program blocks all others. It is not enough by itself, because a cleanup waits for
+// the end of the sweep, which a busy process reaches only just before its next collection.
+func (p *percentage) followByCleanups() {
+	p.choose()
+	runtime.AddCleanup(new(*byte), (*percentage).followByCleanups, p)
+}
+
+// choose sets the percentage, unless it is no longer the one chosen last. Later calls still matter then, because a program may
+// restore the high percentage that it has found.
+func (p *percentage) choose() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	samples := []metrics.Sample{
 		{Name: "/gc/gogc:percent"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"},
 	}
 	metrics.Read(samples)
 	value := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
-	next := nextPercent(chosen, value(1)+value(2)+value(3), garbageFloor(min(enforcedLimit(), advisoryLimit())))
-	if value(0) == chosen && next != chosen { // each call stops the world
-		if found := debug.SetGCPercent(int(next)); int64(found) == chosen {
-			chosen = next
-		} else { // the program has chosen just now
-			debug.SetGCPercent(found)
-		}
+	next := nextPercent(p.chosen, value(1)+value(2)+value(3), garbageFloor(min(enforcedLimit(), advisoryLimit())))
+	if value(0) != p.chosen || next == p.chosen {
+		return // each change stops the world
 	}
-	// A cleanup would wait for the end of the sweep, which a busy process reaches only just before its next collection. Until
-	// then, a heap that has grown would have the percentage of a small one. An object with a pointer shares its memory with no other.
-	runtime.SetFinalizer(new(*byte), func(**byte) { followHeap(chosen) })
+	if found := debug.SetGCPercent(int(next)); int64(found) != p.chosen {
+		debug.SetGCPercent(found) // the program has chosen just now
+		return
+	}
+	p.chosen = next
 }
 
 func garbageFloor(limit int64) int64 { return min(garbageBytes, limit/16) }

@@ -97,6 +97,26 @@ func TestGatherGarbage(t *testing.T) {
 	runtime.KeepAlive(live)
 }
 
+func TestBlockedFinalizerDoesNotFreezeThePercentage(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
+	GatherGarbage()
+	blocked := make(chan struct{})
+	runtime.SetFinalizer(new(*byte), func(**byte) {
+		close(blocked)
+		select {}
+	})
+	runtime.GC()
+	<-blocked
+	require.Greater(t, gcPercent(), 400)
+
+	live := make([]byte, 2*garbageBytes)
+
+	awaitPercent(t, func(percent int) bool { return percent == defaultPercent })
+	runtime.KeepAlive(live)
+}
+
 // garbageInFlood makes the live heap exceed the floor while all processors are busy. It returns how many bytes are allocated
 // between the collection that sees this and the return to the default percentage.
 func garbageInFlood() int64 {
