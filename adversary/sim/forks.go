@@ -21,7 +21,7 @@ const afterFork = 2 * clock.Second
 // invariants, such as those about what one correct replica signs, must hold with any number of faulty replicas.
 func expectedBeyondF(oracle string) bool {
 	switch oracle {
-	case "I1", "I2", "I6", "I8", "I9", "I10", "I13", "G6", "W2", "W3", "X3", "halt":
+	case "I1", "I2", "I6", "I8", "I9", "I10", "I13", "G6", "Q5", "W2", "W3", "X3", "halt":
 		return true
 	}
 	return false
