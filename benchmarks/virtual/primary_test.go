@@ -99,6 +99,21 @@ func TestOverloadKeepsTheView(t *testing.T) {
 	}
 }
 
+// The clients' first requests queue at the primary for longer than their timeouts. They keep those requests from the backups while
+// earlier ones are answered, or the backups would lose patience in about every fifth cluster of this kind (spec X2, T11).
+func TestOverloadOfAnySizeKeepsTheView(t *testing.T) {
+	longtest.Slow(t)
+	for clients := 46; clients <= 70; clients += 6 {
+		cfg := Config{Signed: true, Regions: regions.Config{Map: "25ms", Clients: "0"}, Bandwidth: 4 * megabit}
+		w := narrowUplinks(t, cfg, &benchmarks.Load{Clients: clients, Outstanding: 1000, Payload: 256, For: 6 * time.Second, Drain: time.Second})
+
+		r, err := w.run(t.Context())
+
+		require.NoError(t, err)
+		require.Zero(t, r.Views, "%d clients", clients)
+	}
+}
+
 // Clients that start together send 256 KB at once, which takes a slow disk 17 ms to write. The write overlaps with the
 // PREPAREs, so no operation waits for it (spec N7).
 func TestBurstIsSyncedWhileVotesTravel(t *testing.T) {

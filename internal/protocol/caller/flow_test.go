@@ -48,18 +48,39 @@ func (b *bench) answered(x *Call) {
 	}
 }
 
-// Answers to other calls, whether earlier or later ones, do not put off the timeout of a call.
-func TestAnswersExtendNoTimeout(t *testing.T) {
-	b, calls := working(t, 4)
+// While the target gets calls answered in order, none times out, even if each takes longer than the timeout. That is
+// bounded, because the target may be slow on purpose (spec X2).
+func TestAnswersExtendLaterTimeouts(t *testing.T) {
+	const pace = 150 * clock.Millisecond
+	b, calls := working(t, 60)
+	b.cfg.stretches = false
+
+	var waited clock.Duration
+	for _, x := range calls {
+		b.pass(pace)
+		waited += pace
+		b.answered(x)
+		if _, again := b.turn(); len(again) > 0 {
+			break
+		}
+	}
+
+	require.GreaterOrEqual(t, waited, progressFactor*RetryMin)
+	require.LessOrEqual(t, waited, RetryMax+pace)
+}
+
+// A call times out if later calls to the same target have been answered.
+func TestOvertakenCallTimesOut(t *testing.T) {
+	b, calls := working(t, 5)
 	b.pass(150 * clock.Millisecond)
 	b.answered(calls[0])
 	b.answered(calls[2])
 
 	b.pass(110 * clock.Millisecond)
-	b.turn()
+	_, again := b.turn()
 
-	require.True(t, calls[1].timedOut) // and is withheld
-	require.True(t, calls[3].broadcast)
+	require.True(t, slices.Equal(calls[1:2], again))
+	require.True(t, calls[1].broadcast)
 }
 
 // When many calls time out, a few are broadcast and the oldest is withheld. The target stays if it answers the withheld
