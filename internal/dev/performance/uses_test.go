@@ -3,7 +3,6 @@ package performance
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/stretchr/testify/require"
 
@@ -81,22 +80,23 @@ func (m *manual) largeStates() {
 			table[i] = append(table[i], cell)
 		}
 	}
-	m.put(performancePage, "large states", shell(strings.Join(commands, "\n")), table)
+	m.put(performancePage, "large states", shell(commands...), table)
 }
 
 // largeState returns one column of the table.
 func largeState(o output, mib float64) []string {
-	entries := mib * (1 << 20) / 256
-	var filling float64
-	for _, tenth := range o.numbers(`fill to \d+% (\d+) s`) {
-		filling += tenth
+	rates := o.numbers(`(\d+) entries/s`) // for each tenth of the inserts, and then for the overwrites
+	require.Len(o.t, rates, 11, o.dir)
+	var perInsert float64
+	for _, rate := range rates[:10] {
+		perInsert += 1 / rate / 10
 	}
 	snapshots := o.matches(`: 1 snapshots took ([\d.]+) s each.* has (\d+) MiB`)
 	newest := o.parse(snapshots[len(snapshots)-1])
 	return []string{
 		amount(mib) + " MiB",
-		amount(entries / filling),
-		amount(entries / 10 / o.number(`overwrite 10% (\d+) s`)),
+		amount(1 / perInsert),
+		amount(rates[10]),
 		seconds(newest[0] / newest[1] * 1024),
 		fmt.Sprint(o.number(`kill and restart (\d+) s`), " s"),
 		amount(slices.Max(o.numbers(`resident (\d+) MiB`))) + " MiB",
