@@ -39,7 +39,8 @@
 // them by source (T10), so that the keys which a member invents share one account. It charges both an estimate from the
 // proposal until the execution. A Pass is a block, and its target is
 //
-//	target = floor/16 + time of agreement + min(work of the block, 16 * time of agreement) + 16 * fixed cost
+//	own    = min(work of the block, 16 * max(time of agreement - floor/16, 0))
+//	target = floor/16 + time of agreement + own + 16 * fixed cost
 //
 // The floor is the shortest timeout. The fixed cost is a low estimate of a block's time outside Block.Each and queries. Two
 // cases get a longer target, because short blocks would cost a busy gateway much of its rate:
