@@ -143,6 +143,17 @@ func TestNoSignatureForALaterEpoch(t *testing.T) {
 	}
 }
 
+// An answer without a signature proves nothing to others, so the epoch of its read does not matter (spec G16).
+func TestPlainReadOfALaterEpochIsAnswered(t *testing.T) {
+	x := exec.New(exec.Config{App: exec.App{Events: journal{}}, Reached: func(message.Epoch) bool { return false }})
+	m := &message.Read{Epoch: 1, Topic: message.TopicPosition, Queries: [][]byte{nil}}
+
+	answers, toSign := x.AnswerRead(alice, m, func() bool { return true })
+
+	require.Len(t, answers.List, 1)
+	require.Empty(t, toSign)
+}
+
 // The answer does not say why the events are unreadable, so the driver must get the cause in order to log it.
 func TestGuardGetsTheErrorOfUnreadableEvents(t *testing.T) {
 	var cause error
