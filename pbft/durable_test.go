@@ -1,8 +1,10 @@
 package pbft_test
 
 import (
+	"fmt"
 	"maps"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -106,6 +108,25 @@ func TestApplicationAhead(t *testing.T) {
 	require.NoError(t, c.reps[3].Close())
 	err := c.refuses(3, func(cfg *pbft.Config) { cfg.Application = open(&image{seq: 1 << 40}, 1) })
 	require.ErrorIs(t, err, pbft.ErrApplicationAhead)
+}
+
+// If each block is a checkpoint, only every 128th gets a session table in the log. So does the block of a snapshot, or long
+// blocks would fill the log far beyond its limit (spec X7).
+func TestDurableLogIsCompactedBetweenTables(t *testing.T) {
+	inBubble(t, 4, func(cfg *pbft.Config) {
+		cfg.Application, cfg.KeepBytes = storing{open(&image{}, 1)}, 4<<10
+	}, func(t *testing.T, c *cluster) {
+		c.genesis.Interval = 1
+		c.startAll()
+
+		for n := range 100 {
+			c.submit(1, fmt.Sprintf("%1000d", n))
+			synctest.Wait()
+		}
+
+		require.Less(t, c.reps[0].Status().Executed, message.Seq(128))
+		require.Greater(t, int(c.logs[0].First()), 10)
+	})
 }
 
 // measured is a durable application that answers each operation with as many bytes as it has.
