@@ -199,15 +199,18 @@ func (c *campaign) profile(ctx context.Context, k *check) error {
 	return nil
 }
 
-// relevant returns the checks whose course a mutation can change: first the tests of its package, then the other tests,
-// then the simulator, and in each group the cheapest first.
+// relevant returns the checks whose course a mutation can change: first the tests of its package, then those of the
+// package whose internal part that is, then the other tests, and then the simulator. In each group, the cheapest comes first.
 func (c *campaign) relevant(m *mutation) (list []*check) {
 	for _, k := range c.checks {
 		if _, changed := slices.BinarySearch(k.Changed, m.number); changed {
 			list = append(list, k)
 		}
 	}
-	stage := func(k *check) string { return fmt.Sprint(k.suite.simulator, k.suite.pkg != m.pkg, k.suite.pkg) }
+	owner, _, _ := strings.Cut(m.pkg, "/internal/")
+	stage := func(k *check) string {
+		return fmt.Sprint(k.suite.simulator, k.suite.pkg != m.pkg, k.suite.pkg != owner, k.suite.pkg)
+	}
 	slices.SortStableFunc(list, func(a, b *check) int { return cmp.Or(cmp.Compare(stage(a), stage(b)), cmp.Compare(a.CPU, b.CPU)) })
 	return list
 }

@@ -253,6 +253,21 @@ func TestUse(t *testing.T) { if p.F(-1) != 0 { t.Fail() } }
 	require.FileExists(t, filepath.Join(root, ".mutate", "user.test"))
 }
 
+// Distant tests must not use up the budget before the tests of the package that owns the mutated part.
+func TestNearestTestsRunFirst(t *testing.T) {
+	var c campaign
+	for _, pkg := range []string{"client", "pbft", "pbft/core", "pbft/core/internal/kernel"} {
+		c.checks = append(c.checks, &check{suite: &suite{pkg: pkg}, profile: profile{Changed: []int{1}}})
+	}
+
+	var order []string
+	for _, k := range c.relevant(&mutation{pkg: "pbft/core/internal/kernel", number: 1}) {
+		order = append(order, k.suite.pkg)
+	}
+
+	require.Equal(t, []string{"pbft/core/internal/kernel", "pbft/core", "client", "pbft"}, order)
+}
+
 func TestBadOptions(t *testing.T) {
 	for want, o := range map[string]options{
 		`unexpected argument "adopt"; use -match`: {args: []string{"adopt"}, budget: time.Second},
