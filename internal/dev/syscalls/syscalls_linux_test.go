@@ -57,6 +57,20 @@ func TestOrdinarySystemCalls(t *testing.T) {
 	}
 }
 
+// If a new Go traced system calls differently, the test above could count none and pass.
+func TestWritesAreCounted(t *testing.T) {
+	f := logFile(t, t.TempDir())
+
+	calls := ordinaryCalls(t, func() {
+		for range 20 {
+			_, err := f.WriteString("line\n")
+			require.NoError(t, err)
+		}
+	})
+
+	require.GreaterOrEqual(t, calls["internal/dev/syscalls.TestWritesAreCounted.func1"], 20, "%v", calls)
+}
+
 // startServers starts four replicas on package state, with TCP and logs on disk, and returns a client.
 func startServers(t *testing.T) *client.Client {
 	dir := filepath.Join(t.TempDir(), "net")
