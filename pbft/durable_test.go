@@ -110,8 +110,8 @@ func TestApplicationAhead(t *testing.T) {
 	require.ErrorIs(t, err, pbft.ErrApplicationAhead)
 }
 
-// If each block is a checkpoint, only every 128th gets a session table in the log. So does the block of a snapshot, or long
-// blocks would fill the log far beyond its limit (spec X7).
+// If each block is a checkpoint, the log gets a session table every 128 blocks, and also with each snapshot. Without the
+// latter, long blocks would fill the log far beyond its limit (spec X7).
 func TestDurableLogIsCompactedBetweenTables(t *testing.T) {
 	inBubble(t, 4, func(cfg *pbft.Config) {
 		cfg.Application, cfg.KeepBytes = storing{open(&image{}, 1)}, 4<<10
