@@ -2,7 +2,6 @@ package solo_test
 
 import (
 	"fmt"
-	"io"
 	"runtime"
 	"slices"
 	"strings"
@@ -176,14 +175,42 @@ func TestLateTickerDoesNotHoldUpTheSearch(t *testing.T) {
 	}
 }
 
+// described counts the readings of its state.
+type described struct {
+	*sweeper
+
+	readings *int
+}
+
+func (d described) DescribeState() string {
+	*d.readings++
+	return ""
+}
+
+// The search cannot take an application's locks, so reading the fields would race with the timer.
+func TestStateIsNotReadWithoutAFault(t *testing.T) {
+	var readings int
+	begin := func() pbft.Application { return described{newSweeper(new(atomic.Int64)), &readings} }
+
+	require.Nil(t, solo.Find(t, begin, onePayment, time.Minute))
+
+	require.Zero(t, readings)
+}
+
+// verifiesWithTimer keeps its timer in a closure, whose variables a report does not read.
 type verifiesWithTimer struct {
 	verifiesOps
-	io.Closer
+
+	stop func() error
 }
+
+func (v verifiesWithTimer) Close() error { return v.stop() }
 
 func TestReportNamesNoYearThatWasNotReached(t *testing.T) {
 	token := validity{until: time.Date(2000, time.January, 4, 0, 0, 0, 0, time.UTC)}
-	begin := func() pbft.Application { return verifiesWithTimer{verifiesOps{token}, newSweeper(new(atomic.Int64))} }
+	begin := func() pbft.Application {
+		return verifiesWithTimer{verifiesOps{token}, newSweeper(new(atomic.Int64)).Close}
+	}
 
 	f := solo.Find(t, begin, onePayment, time.Minute)
 
@@ -210,7 +237,7 @@ func (b burst) Close() error {
 
 func TestOtherGoroutinesDoNotStopTheClock(t *testing.T) {
 	token := validity{until: time.Date(2100, time.January, 1, 0, 0, 0, 0, time.UTC)}
-	begin := func() pbft.Application { return verifiesWithTimer{verifiesOps{token}, newBurst()} }
+	begin := func() pbft.Application { return verifiesWithTimer{verifiesOps{token}, newBurst().Close} }
 
 	f := solo.Find(t, begin, onePayment, 0)
 
