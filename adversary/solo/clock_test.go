@@ -197,6 +197,36 @@ func TestStateIsNotReadWithoutAFault(t *testing.T) {
 	require.Zero(t, readings)
 }
 
+// shortCache has a harmless cache that expires. Its results depend on the year only while faults says so, and a replay
+// may therefore not show the fault.
+type shortCache struct {
+	executed time.Time
+	faults   func() bool
+}
+
+func (*shortCache) Digest() pbft.Digest { return pbft.Digest{} }
+
+func (c *shortCache) Execute(b *pbft.Block) [][]byte {
+	c.executed = time.Now()
+	return each(b, func([]byte) string { return fmt.Sprint(c.executed.Year() > 2100 && c.faults()) })
+}
+
+func (c *shortCache) DescribeState() string {
+	return fmt.Sprint("cached: ", time.Since(c.executed) < time.Minute)
+}
+
+func TestReportShowsNoStateFromAfterTheJump(t *testing.T) {
+	for _, faults := range []int{1, 2, 1000} {
+		left := faults
+		begin := func() pbft.Application { return &shortCache{faults: func() bool { left--; return left >= 0 }} }
+
+		f := solo.Find(t, begin, onePayment, time.Minute)
+
+		require.NotNil(t, f)
+		require.NotContains(t, f.Text, "cached: false", "with %d faulty runs", faults)
+	}
+}
+
 // verifiesWithTimer keeps its timer in a closure, whose variables a report does not read.
 type verifiesWithTimer struct {
 	verifiesOps

@@ -26,6 +26,7 @@ type search struct {
 	until      time.Time
 	background bool // the application has goroutines that outlive its calls
 	alone      bool // the application runs on a simulated clock, and no other test is running
+	diagnosing bool // a difference has been found
 }
 
 func (x *Tester) newSearch(limit time.Duration) *search {
@@ -94,8 +95,8 @@ func (s *search) find(trials []trial, blocks [][]Op) *Fault {
 		if first == nil && x.cause == Chance && !s.late() && s.started(script) > 0 {
 			first = s.try(x, script, 10*controls) // goroutines run in the same order most of the time
 		}
-		if first != nil && x.cause == postponed && s.tally.get(storeBudgets) > 0 {
-			s.tally.add(lowerLevel) // unlike code that charges by itself, a store's wrapper may be meant for a level without budgets
+		if first != nil && s.excuses(x.cause) {
+			s.tally.add(lowerLevel)
 			continue
 		}
 		if first != nil {
@@ -105,8 +106,13 @@ func (s *search) find(trials []trial, blocks [][]Op) *Fault {
 	return nil
 }
 
+// excuses reports whether a difference with this cause is no fault. Unlike code that charges by itself, a store's wrapper
+// may be meant for a level without budgets.
+func (x *Tester) excuses(c Cause) bool { return c == postponed && x.tally.get(storeBudgets) > 0 }
+
 // diagnose reduces a difference, replays the result, and determines the cause.
 func (s *search) diagnose(d *difference) *difference {
+	s.diagnosing = true
 	if s.failed() {
 		d.replay = notReplayed // the application makes assertions, and each replay would log them
 		return d
@@ -247,7 +253,7 @@ func (s *search) late() bool { return time.Now().After(s.until) }
 
 // play runs a script once.
 func (s *search) play(x *trial, script []step) *difference {
-	p, ended := &play{Tester: s.Tester, trial: x}, false
+	p, ended := &play{Tester: s.Tester, trial: x, failing: s.diagnosing || s.failed()}, false
 	run := func() { p.conduct(func() { p.run(script) }, len(script)); ended = true }
 	if x.cause == Frozen || x.cause == Abandoned { // these need a timer that fires while Execute waits for a lock
 		run()
@@ -284,7 +290,7 @@ func (p *play) conduct(run func(), steps int) {
 	if p.frozen != nil { // Close may wait for the writer
 		guard(p.frozen.run, func(any) {})
 	}
-	if p.found != nil {
+	if p.found != nil && !p.excuses(p.cause) {
 		guard(func() { p.explain(steps) }, func(any) {}) // a state that cannot be read is not shown
 	}
 	p.at = &actor{doing: "Close"}
@@ -343,11 +349,10 @@ func (p *play) explain(steps int) {
 		return
 	}
 	one := p.view
-	if one == nil {
+	if p.early == nil {
 		one = viewOf(p.one.app)
-	}
-	if p.early != nil && p.done < steps {
-		return // the first replica is ahead
+	} else if one == nil || p.done < steps {
+		return // time has passed for the first replica, or it is ahead
 	}
 	d.values, d.opaque = compareValues(one, viewOf(p.two.app)), one.parts.opaque
 	if d.what == state && (p.cause == Chance || p.cause == Time) {

@@ -53,13 +53,25 @@ func TestOwnChargesAroundAStoreAreChecked(t *testing.T) {
 	require.EqualValues(t, "postpone", fault.Cause)
 }
 
+// unread fails a test if its state is read, which would race with the timers of an application that passes.
+type unread struct {
+	oldWrapper
+
+	t *testing.T
+}
+
+func (u *unread) DescribeState() string {
+	u.t.Error("the state was read")
+	return ""
+}
+
 func TestWrapperForALowerLevelPassesWithANote(t *testing.T) {
 	rules := state.Config{Apply: func(*state.Tx, pbft.Op) ([]byte, error) { return nil, nil }}
 	store, err := rules.Open(t.TempDir())
 	require.NoError(t, err)
 	defer store.Close()
 	begin := storeprobe.InMemory(store)
-	x := solo.Tester{Open: func(string) (pbft.Application, error) { return &oldWrapper{store: begin()}, nil }}
+	x := solo.Tester{Open: func(string) (pbft.Application, error) { return &unread{oldWrapper{store: begin()}, t}, nil }}
 
 	fault := x.Find(twoOperations, 0)
 
