@@ -20,7 +20,7 @@ const (
 
 	// lineBytes is about the memory that a line of a header takes beyond its text.
 	lineBytes = 128
-	// headerLinesMax bounds the lines of a header, because net/http bounds only its bytes. A longer header gets status
+	// headerLinesMax bounds the lines of a header, because Go 1.26 bounds only its bytes. A longer header gets status
 	// 400. The limit leaves room for the 4 KiB of a body that net/http may read together with the header.
 	headerLinesMax = 8192
 	// requestBytesMax is the share of a request with a large header, until its size is known.

@@ -26,8 +26,8 @@ import (
 func TestUnfinishedRequestsAreBounded(t *testing.T) {
 	filler := strings.Repeat("x", 2*smallBytes)
 	for start, share := range map[string]int{
-		"X: " + filler:                                         requestBytesMax,
-		strings.Repeat("X:\r\n", 2000):                         requestBytesMax,
+		"X: " + filler: requestBytesMax,
+		strings.Repeat("X: a short header\r\n", manyLines):     requestBytesMax,
 		"Content-Length: 2000000\r\n\r\n" + filler:             2_000_000,
 		"Transfer-Encoding: chunked\r\n\r\nfffff\r\n" + filler: BodyBytesMax,
 	} {

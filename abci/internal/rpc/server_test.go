@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -277,12 +278,15 @@ func TestHeaderLimit(t *testing.T) {
 	})
 }
 
+// manyLines is a number of header lines that every release of net/http accepts. Go 1.27 refuses more than 500.
+const manyLines = 400
+
 // Short header lines take many times their size in memory. The limit is for each header, and not for bodies.
 func TestHeaderLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := http.Client{Transport: &http.Transport{DialContext: servePipes(t, 1).Dial}}
 		defer client.CloseIdleConnections()
-		for _, lines := range []int{4000, 4000, 4000, 10_000} {
+		for _, lines := range append(slices.Repeat([]int{manyLines}, 2*headerLinesMax/manyLines), 10_000) {
 			req, err := http.NewRequest(http.MethodPost, "http://pipe/", strings.NewReader(callOf("abci_query", strings.Repeat("\n", 20_000)+"{}")))
 			require.NoError(t, err)
 			req.Header["A"] = make([]string, lines)
