@@ -38,9 +38,10 @@
 //
 // HTTP/2 carries 384 requests on a connection, so that many streams block its calls. Each waiting request counts as a
 // connection. A body takes one round trip for every 64 KiB. The gateway closes a connection if a refused request cannot
-// end within 2 s, a header stays unfinished for 20 s, or a ping stays unanswered for 10 s. Header lines are not limited,
-// but each counts 32 more bytes. An oversized header gets a plain status 431, or ends the connection. A caller must keep
-// reading every response, because an unread response can use up the caller's window for the whole connection.
+// end within 2 s, a header stays unfinished for 20 s, or a ping stays unanswered for 10 s. Each header line counts 32
+// more bytes, and Go 1.27 allows at most 500 lines. An oversized header gets a plain status 431, or ends the connection.
+// A caller must keep reading every response, because an unread response can use up the caller's window for the whole
+// connection.
 //
 // # Damage to the store of keys
 //
