@@ -34,13 +34,8 @@ func (s *jsonStore) Execute(b *pbft.Block) [][]byte {
 	return make([][]byte, len(b.Ops))
 }
 
-func (s *jsonStore) Digest() pbft.Digest {
-	b, err := json.Marshal(s)
-	if err != nil {
-		panic(err)
-	}
-	return sha256.Sum256(b)
-}
+// Digest avoids JSON, which in Go 1.27 is the same for an invalid byte and for its replacement.
+func (s *jsonStore) Digest() pbft.Digest { return sha256.Sum256(fmt.Appendf(nil, "%q", s.Cells)) }
 
 func (s *jsonStore) Snapshot(w io.Writer) error { return json.NewEncoder(w).Encode(s) }
 func (s *jsonStore) Restore(r io.Reader) error  { return json.NewDecoder(r).Decode(s) }

@@ -139,7 +139,7 @@ func TestThousandSlowOrOversizedRequests(t *testing.T) {
 	simulate(t, Config{}, func(t *testing.T, r *rig) {
 		stream := follow(t, r.send(events, "").header()).begins(cursor(0))
 		inFlight := r.send(operations, "slow")
-		refusals := make([]chan string, 1099)
+		refusals := make([]chan string, 1199) // more than waitingMax, even if Go 1.27 closes those with Expect at once
 		for i := range refusals {
 			c := r.sendOn(r.dial(), kinds[i%len(kinds)].text)
 			refusals[i] = make(chan string, 1)
@@ -153,7 +153,7 @@ func TestThousandSlowOrOversizedRequests(t *testing.T) {
 		}
 		time.Sleep(grace)
 		require.Len(t, refusals[0], 1, "the oldest was evicted")
-		require.Empty(t, refusals[1098], "the newest still have time")
+		require.Empty(t, refusals[len(refusals)-1], "the newest still have time")
 		r.events <- "a"
 		stream.event("a")
 		close(r.decided)
@@ -169,7 +169,7 @@ func TestThousandSlowOrOversizedRequests(t *testing.T) {
 				conforming(t, operations, res)
 			}
 		}
-		require.EqualValues(t, 11, r.submitted.Load())
+		require.EqualValues(t, 12, r.submitted.Load())
 	})
 }
 
