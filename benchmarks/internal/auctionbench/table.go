@@ -36,7 +36,7 @@ func printRows(w io.Writer, streams []stream, results []*benchmarks.Result, used
 		}
 	}
 	if bids > 0 && used.snapshots < 1 {
-		fmt.Fprintln(w, "  This load was too short for each replica to take a snapshot; make it longer.")
+		fmt.Fprintln(w, "  warning: this load was too short for each replica to take a snapshot; make it longer.")
 	}
 }
 

@@ -16,7 +16,7 @@ func (m *manual) besideEtcd() doctable.Table {
 	deep := m.run("etcd-deep", `make compare-etcd ARGS="--for 75s --loads 64x128"`)
 	single := m.run("etcd-single", `make compare-etcd ARGS="--for 35s --keys 5000 --keep 1MiB --loads 1000x1,16x1,16x1/reads,1x1"`)
 	pages := m.run("etcd-pages", `make compare-etcd ARGS="--for 5s --loads 16x1/pages"`)
-	headline := doctable.Table{{fmt.Sprint("On ", m.here.Cores, " shared cores"), "twothirds", "The other system"}}
+	headline := doctable.Table{{fmt.Sprint("On ", m.here().Cores, " shared cores"), "twothirds", "The other system"}}
 	table := doctable.Table{{"Measurement", "twothirds", "etcd " + deep.matches(`etcd (\d+\.\d+\.\d+)`)[0][0]}}
 
 	for _, r := range []struct {
@@ -46,7 +46,7 @@ func (m *manual) besideEtcd() doctable.Table {
 	memory := func(server string) string {
 		return amount(slices.Max(deep.numbers(`[:,] `+server+`\d (\d+)`))) + " MiB"
 	}
-	table.Add("Highest resident memory of a server, 64 x 128", memory("replica"), memory("etcd"))
+	table.Add("Most resident memory of a server after a run, 64 x 128", memory("replica"), memory("etcd"))
 
 	m.put(performancePage, "etcd", shell(deep.command, single.command, pages.command), table)
 	return headline
@@ -54,8 +54,10 @@ func (m *manual) besideEtcd() doctable.Table {
 
 // besideCometBFT returns the last rows of the README's comparison.
 func (m *manual) besideCometBFT() (headline doctable.Table) {
-	plain := m.run("cometbft", "make compare ARGS=--kvstore")
 	indexed := m.run("cometbft-index", `make compare ARGS="--kvstore --index --loads 64x64 --for 15s"`)
+	plain := m.run("cometbft",
+		`make compare ARGS="--kvstore --systems twothirds-kvstore,cometbft-nogossip-kvstore --loads 64x16,64x64,64x256,64x512"`)
+	light := m.run("cometbft-light", `make compare ARGS="--kvstore --loads 4x16/rate=20"`)
 	best := func(o output, figure string) (ours, theirs spread) {
 		n := o.row(`^` + figure + ` ` + withRange + ` .*? ` + withRange)
 		return spread{n[0], n[1], n[2]}, spread{n[3], n[4], n[5]}
@@ -68,12 +70,12 @@ func (m *manual) besideCometBFT() (headline doctable.Table) {
 
 	ours, theirs = best(plain, "transactions/s")
 	table.Add("Transactions/s without it", ours.String(), theirs.String())
-	headline.Add("The same without that index", amount(ours.median), amount(theirs.median))
+	headline.Add("Transactions/s beside CometBFT, both without it", amount(ours.median), amount(theirs.median))
 
-	ours, theirs = best(plain, "p50 latency, ms")
+	ours, theirs = best(light, "p50 latency, ms")
 	table.Add("Median latency at 20 transactions/s, without the index", ours.millis(), theirs.millis())
 
-	m.put(performancePage, "cometbft", shell(plain.command, indexed.command), table)
+	m.put(performancePage, "cometbft", shell(indexed.command, plain.command, light.command), table)
 	return headline
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/internal/dev/doctable"
 )
 
@@ -56,8 +55,10 @@ func (m *manual) draw(picture, chart string, from ...output) {
 	for _, o := range from {
 		command += " ../" + filepath.Base(o.dir)
 	}
-	report := m.run("draw-"+chart, `cd "$OUT" && `+command)
-	m.pictures[picture] = filepath.Join(report.dir, "report", chart)
+	dir := filepath.Join(m.dir, "draw-"+chart)
+	textFile := filepath.Join(dir, "output.txt")
+	require.NoError(m.t, execute(`cd "$OUT" && `+command, dir, textFile), "see %s", textFile)
+	m.pictures[picture] = filepath.Join(dir, "report", chart)
 }
 
 func (m *manual) write() {
@@ -89,15 +90,17 @@ func TestMeasure(t *testing.T) {
 	_, err := exec.LookPath("etcd")
 	require.NoError(t, err, "%s says how to install etcd", comparePage)
 	buildCommand(t)
-	m := &manual{runner: newRunner(t, filepath.Join(root, "results/performance"), benchmarks.ThisMachine()), pictures: map[string]string{}}
+	m := &manual{runner: newRunner(t, filepath.Join(root, "results/performance"), thisMachine), pictures: map[string]string{}}
 
 	m.put(performancePage, "machine", "Every figure was measured at "+m.origin+".")
-	m.put(threatPage, "attacks", m.threats())
-	m.put(readmePage, "comparison", append(m.besideEtcd(), m.besideCometBFT()...))
 	m.auction()
+	m.put(readmePage, "comparison", append(m.besideEtcd(), m.besideCometBFT()...))
+	m.put(threatPage, "attacks", m.threats())
 	m.submit()
 	m.clusterSizes()
 	m.regions()
 	m.largeStates()
-	m.write()
+	if !t.Failed() {
+		m.write()
+	}
 }
