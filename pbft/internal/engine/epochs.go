@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 
@@ -142,19 +141,5 @@ func (e *Engine) greetAgain(from transport.Peer, v message.Verified) {
 	if last, _ := e.epochs.greeted.Swap(v.From(), m.Epoch); last != m.Epoch && e.Peers.AwaitConnect() {
 		e.Peers.Tell(from, e.pool.Hello(v.From()))
 		e.Snapshots.Update(func(x *transfer.Machine) { x.Reached(v.From()) })
-	}
-}
-
-// verifyOwn verifies requests of this replica. If it has been removed, it waits for the stop that follows.
-func (e *Engine) verifyOwn(ctx context.Context, m *message.Requests) (message.Verified, error) {
-	door := e.pool.Door()
-	if door.Members().Index(e.Core.Self) >= 0 {
-		return door.Verify(e.Core.Self, m)
-	}
-	select {
-	case <-ctx.Done():
-		return message.Verified{}, ctx.Err()
-	case <-e.Done():
-		return message.Verified{}, e.Err()
 	}
 }
