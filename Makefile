@@ -138,24 +138,12 @@ cosmos: ## after a change of the ABCI adapter: follow docs/cosmos.md with wasmd 
 	WASMD=$(or $(abspath $(WASMD)),$$(.ci/wasmd)) && export WASMD && \
 	go test -C abci ./internal/acceptance -v -count 1 -timeout 20m -run '^TestCosmosGuide$$' $(SOME_RAN)
 
-# When its time is up, the fuzzer of Go 1.26 sometimes fails without a failing input (go.dev/issue/75804). It prints the
-# same message if the time is up while it minimizes a real failure.
-FUZZ_TIME_IS_UP = awk ' \
-	/^fuzz: minimizing/ { other = 1 } \
-	/^--- FAIL/ { failed = 1; next } \
-	failed && /^    context deadline exceeded$$/ { late = 1; next } \
-	failed && !/^(FAIL|exit status 1$$)/ { other = 1 } \
-	END { exit other || !late }'
-
 .PHONY: fuzz
 fuzz: ## after a change of a parser: run each fuzz target for FUZZTIME (10s)
 	@git grep -oE '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' ':!tools' ':!benchmarks/compare' | \
 	while IFS=: read -r file target; do \
 		echo "--- $${target#func } in $$(dirname $$file)"; \
-		output=$$(go test -C $$(dirname $$file) -run '^$$' -fuzz "^$${target#func }$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x . 2>&1); \
-		status=$$?; \
-		printf '%s\n' "$$output"; \
-		[ $$status = 0 ] || printf '%s\n' "$$output" | $(FUZZ_TIME_IS_UP) || exit 1; \
+		go test -C $$(dirname $$file) -run '^$$' -fuzz "^$${target#func }$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x . </dev/null || exit 1; \
 	done
 
 .PHONY: vulncheck

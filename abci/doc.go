@@ -12,7 +12,7 @@
 // under the adversary.
 //
 // This package is in a module of its own, so that other programs do not inherit its dependencies. It selects CometBFT
-// v0.40.0, and cannot be built with v1. Your module needs two replacements:
+// v0.40.1, and cannot be built with v1. Your module needs two replacements:
 //
 //	go mod edit -require github.com/twothirds-bft/twothirds/abci@v0.0.0 \
 //		-replace github.com/twothirds-bft/twothirds=/path/to/clone \

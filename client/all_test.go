@@ -87,8 +87,7 @@ func TestDoAllCancelled(t *testing.T) {
 		kinds := ""
 		var unknown []*client.UnknownOutcomeError
 		for i := range ops {
-			var e *client.UnknownOutcomeError
-			if errors.As(errs[i], &e) {
+			if e, ok := errors.AsType[*client.UnknownOutcomeError](errs[i]); ok {
 				kinds += "u"
 				unknown = append(unknown, e)
 				continue

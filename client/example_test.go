@@ -59,8 +59,7 @@ func ExampleClient_Resolve() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	result, err := c.Do(ctx, []byte("pay 5"))
-	var unknown *client.UnknownOutcomeError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*client.UnknownOutcomeError](err); ok {
 		result, err = c.Resolve(context.Background(), unknown)
 	}
 	fmt.Printf("%q %v\n", result, err)

@@ -14,13 +14,16 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:
-      image: golang:1.26-bookworm # The full run installs Debian's packages.
+      image: golang:1.27-bookworm # The full run installs Debian's packages.
       options: --init --privileged --volume /dev:/dev # Tests of power failures mount loop devices.
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # The compatibility checks build the releases from the history.
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -40,7 +43,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true # govulncheck also reports the standard library.
           cache: false # A cache from here would take the key of the gate's.
       - run: make ${{ matrix.target }} FUZZTIME=60s

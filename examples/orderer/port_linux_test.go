@@ -49,12 +49,11 @@ func busyLink(b *testing.B, l net.Listener) func() time.Duration {
 	bulk, vote := transport.Frame{Class: transport.Bulk, Data: make([]byte, 256<<10)}, transport.Frame{Data: make([]byte, 256)}
 	bulkArrived, voteArrived := make(chan struct{}, 1), make(chan struct{}, 1)
 
-	sender := newEndpoint(b, tcp.Config{Key: keys[1], Listener: l, Config: transport.Config{
+	sender := newEndpoint(b, tcp.Config{Key: keys[1], Listener: l,
 		Members: map[transport.Peer]string{reader: ""},
 		Handler: func(transport.Peer, []byte) {},
-		Limits:  transport.Limits{QueueBytesMax: 16 << 20},
-	}})
-	newEndpoint(b, tcp.Config{Key: keys[0], Listener: newSocket(b), Dial: dialNarrow, Config: transport.Config{
+		Limits:  transport.Limits{QueueBytesMax: 16 << 20}})
+	newEndpoint(b, tcp.Config{Key: keys[0], Listener: newSocket(b), Dial: dialNarrow,
 		Members: map[transport.Peer]string{writer: l.Addr().String()},
 		Handler: func(_ transport.Peer, data []byte) {
 			if len(data) == len(vote.Data) {
@@ -66,8 +65,7 @@ func busyLink(b *testing.B, l net.Listener) func() time.Duration {
 			case bulkArrived <- struct{}{}:
 			default:
 			}
-		},
-	}})
+		}})
 	require.Eventually(b, func() bool { return sender.Send(reader, bulk) }, time.Minute, time.Millisecond)
 	for range 32 {
 		require.True(b, sender.Send(reader, bulk))

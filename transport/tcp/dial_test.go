@@ -107,8 +107,7 @@ func TestRefusedIsToldWhy(t *testing.T) {
 	for last := range uint32(256) {
 		require.NoError(t, parseClose(last), "a small frame")
 		require.NoError(t, parseClose(bulkBit|last), "a small frame")
-		var refused *transport.RefusedError
-		if errors.As(parseClose(closeBits|last), &refused) {
+		if refused, ok := errors.AsType[*transport.RefusedError](parseClose(closeBits | last)); ok {
 			require.Equal(t, header(true, int(closeBits&^bulkBit|last)), closeFrame(refused.Reason))
 			require.NotContains(t, refused.Error(), "unknown")
 		}

@@ -1,4 +1,4 @@
-// Go writes integers of 64 bits as JSON numbers, which JSON.parse rounds. Node.js 20 gives a reviver no access to the
+// Go writes integers of 64 bits as JSON numbers, which JSON.parse rounds. Older browsers give a reviver no access to the
 // digits, so such integers pass through the built-in functions as strings with a prefix that no input can guess.
 
 import { bytesToHex, isBytes, randomBytes, utf8ToBytes } from "@noble/hashes/utils.js";

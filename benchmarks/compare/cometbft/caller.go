@@ -102,8 +102,7 @@ func (c *caller) transaction(op []byte) types.Tx {
 func submit(ctx context.Context, pool mempool.Mempool, tx types.Tx) error {
 	for {
 		err := pool.CheckTx(tx, nil, mempool.TxInfo{})
-		var full mempool.ErrMempoolIsFull
-		if !errors.As(err, &full) {
+		if _, ok := errors.AsType[mempool.ErrMempoolIsFull](err); !ok {
 			return err
 		}
 		select {

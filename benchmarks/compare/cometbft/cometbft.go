@@ -207,7 +207,7 @@ func (s *System) About() []string {
 	c := s.settings.config("", 0, "", "")
 	m, k := c.Mempool, c.Consensus
 	about := []string{
-		"CometBFT v0.40.0, full nodes, in-process application and clients without RPC, each trusting its own node",
+		"CometBFT v0.40.1, full nodes, in-process application and clients without RPC, each trusting its own node",
 		"encrypts: SecretConnection (X25519, ChaCha20-Poly1305) between nodes",
 		"syncs: consensus log, block store and state (" + c.DBBackend + "), the last signature of each validator (a file per signature)",
 		"signs: proposal, prevote and precommit (Ed25519) of each block; requests are not signed",

@@ -45,14 +45,12 @@ func (s *System) Dial(ctx context.Context, i int) (benchmarks.Caller, error) {
 	var once sync.Once
 	c := &caller{system: s, waiting: make(map[uint64]chan struct{}), results: make(map[uint64][]byte)}
 	c.links, err = tcp.New(tcp.Config{
-		Config: transport.Config{
-			Members: members,
-			Handler: c.receive,
-			OnUp: func(p transport.Peer) {
-				if p == leader {
-					once.Do(func() { close(up) })
-				}
-			},
+		Members: members,
+		Handler: c.receive,
+		OnUp: func(p transport.Peer) {
+			if p == leader {
+				once.Do(func() { close(up) })
+			}
 		},
 		Key: key,
 	})

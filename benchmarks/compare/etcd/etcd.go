@@ -132,8 +132,8 @@ func (s *System) newNode(i int, key ed25519.PrivateKey, listener net.Listener, d
 		return nil, err
 	}
 	n.links, err = tcp.New(tcp.Config{
-		Config: transport.Config{Members: members, Handler: n.receive, Limits: transport.Limits{ClientsMax: clientsMax}},
-		Key:    key, Listener: listener,
+		Members: members, Handler: n.receive, Limits: transport.Limits{ClientsMax: clientsMax},
+		Key: key, Listener: listener,
 	})
 	if err != nil {
 		return nil, err

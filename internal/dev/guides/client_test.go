@@ -35,8 +35,7 @@ func doOnce(ctx context.Context, c *client.Client, op []byte) ([]byte, error) {
 	first, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	result, err := c.Do(first, op)
-	var unknown *client.UnknownOutcomeError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*client.UnknownOutcomeError](err); ok {
 		return c.Resolve(ctx, unknown) // never call Do again here
 	}
 	return result, err

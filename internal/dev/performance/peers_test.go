@@ -62,7 +62,7 @@ func (m *manual) besideCometBFT() (headline doctable.Table) {
 		n := o.row(`^` + figure + ` ` + withRange + ` .*? ` + withRange)
 		return spread{n[0], n[1], n[2]}, spread{n[3], n[4], n[5]}
 	}
-	table := doctable.Table{{"Measurement", "twothirds", "CometBFT"}}
+	table := doctable.Table{{"Measurement", "twothirds", plain.matches(`(CometBFT v[\d.]+),`)[0][0]}}
 
 	ours, theirs := best(indexed, "transactions/s")
 	table.Add("Transactions/s with the index", ours.String(), theirs.String())

@@ -95,8 +95,7 @@ func conclude(root, cmd *cobra.Command, err error) int {
 	if err == nil {
 		return 0
 	}
-	var e *ExitError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*ExitError](err); ok {
 		if e.Text != "" {
 			fmt.Fprintln(root.ErrOrStderr(), root.Name()+":", e.Text)
 		}

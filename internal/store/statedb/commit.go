@@ -68,7 +68,7 @@ func (d *DB) EndBlock(seq message.Seq, meta []byte, split bool) error {
 func (d *DB) reserve(metaBytes int) error {
 	const framing = 1 + 2*binary.MaxVarintLen32 // the kind of a record, and two lengths
 	size := metaBytes + len(spacer) + sumBytes + overhead*(3+metaBytes/pieceBytes)
-	for key, c := range d.pending.ordered.Scan {
+	for key, c := range d.pending.ordered.All() {
 		size += framing + len(key) + len(c.value)
 	}
 	return d.batch.SetRepr(slices.Grow(d.batch.Repr(), size))
@@ -116,7 +116,7 @@ func (d *DB) beginCommit() {
 	}
 	c := &commit{entries: make([]entry, 0, d.pending.ordered.Len()), batch: d.batch, head: d.head, done: make(chan struct{})}
 	c.awaitProof = d.awaitProof
-	for key, w := range d.pending.ordered.Scan {
+	for key, w := range d.pending.ordered.All() {
 		if (w.old == nil) != (w.value == nil) || !bytes.Equal(w.old, w.value) {
 			c.entries = append(c.entries, entry{key, *w})
 			d.cache.set(key, w.value)

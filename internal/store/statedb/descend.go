@@ -63,12 +63,9 @@ func (c *reverseCursor) last(from, to string) (key string, value []byte) {
 
 // lastWritten lends the last pending or committing write below a key. If there is none, the key is empty.
 func (c *reverseCursor) lastWritten(below string) (key string, value []byte) {
-	c.db.pending.ordered.Descend(below, func(written string, w *change) bool {
-		if written < below {
-			key, value = written, w.value
-		}
-		return written == below
-	})
+	if written, w, ok := c.db.pending.ordered.SeekPrev(below); ok {
+		key, value = written, w.value
+	}
 	if i, _ := search(c.committing, below); i > 0 && c.committing[i-1].key > key {
 		return c.committing[i-1].key, c.committing[i-1].value
 	}

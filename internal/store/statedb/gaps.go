@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"strings"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 )
 
 // gapBytesMax bounds the memory of the gaps. Beyond it, random ones are forgotten, and a range has to find them again.
@@ -26,37 +26,31 @@ type gaps struct {
 
 // next returns the gap that contains key, or else the first one after it.
 func (s *gaps) next(key string) (next gap, ok bool) {
-	s.byEnd.Ascend(key, func(_ string, g gap) bool {
-		next = g
-		ok = g.to > key
-		return !ok
-	})
+	_, next, ok = s.byEnd.SeekNext(key)
 	return next, ok
 }
 
 // previous returns the last gap that begins below key, or else the zero gap.
-func (s *gaps) previous(key string) (previous gap) {
+func (s *gaps) previous(key string) gap {
 	if g, ok := s.next(key); ok && g.from < key {
 		return g
 	}
-	s.byEnd.Descend(key, func(_ string, g gap) bool {
-		previous = g
-		return false
-	})
-	return previous
+	for _, g := range s.byEnd.Descend(key) {
+		return g
+	}
+	return gap{}
 }
 
 // add remembers a gap, and merges it with those that it overlaps or touches.
 func (s *gaps) add(g gap) {
 	g = gap{shorten(g.from), shorten(g.to)}
 	var merged []gap
-	s.byEnd.Ascend(g.from, func(_ string, old gap) bool {
+	for _, old := range s.byEnd.Ascend(g.from) {
 		if old.from > g.to {
-			return false
+			break
 		}
 		merged = append(merged, old)
-		return true
-	})
+	}
 	for _, old := range merged {
 		s.remove(old)
 		g = gap{min(g.from, old.from), max(g.to, old.to)}
@@ -88,10 +82,10 @@ func (s *gaps) insert(g gap) {
 		return
 	}
 	for s.bytes+g.bytes() > gapBytesMax {
-		_, victim, _ := s.byEnd.GetAt(rand.New(&s.random).IntN(s.byEnd.Len()))
+		_, victim := s.byEnd.GetAt(rand.New(&s.random).IntN(s.byEnd.Len()))
 		s.remove(victim)
 	}
-	s.byEnd.Set(g.to, g)
+	put(&s.byEnd, g.to, g)
 	s.bytes += g.bytes()
 }
 

@@ -5,7 +5,7 @@ import (
 	"io"
 	"iter"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -53,7 +53,7 @@ func (d *DB) Image() Image { return Image{d.pending.share()} }
 
 // Load replaces the entries of a database in memory in constant time, and sets its last block.
 func (d *DB) Load(from Image, seq message.Seq) {
-	d.pending = pending{ordered: *from.entries.Copy(), shared: true}
+	d.pending = pending{ordered: *from.entries.Clone(), shared: true}
 	d.gaps = gaps{}
 	d.seq, d.forgotten = seq, seq
 	clear(d.memory.metas)
@@ -61,33 +61,31 @@ func (d *DB) Load(from Image, seq message.Seq) {
 
 // Get returns the value of a key, or nil.
 func (m Image) Get(key string) []byte {
-	c, _ := m.entries.Get(key)
-	return c.current()
+	return m.entries.Get(key).current()
 }
 
 // With returns a copy in which a key has the value that it has in another image.
 func (m Image) With(key string, from Image) Image {
-	entries := m.entries.Copy()
-	entries.Set(key, &change{value: from.Get(key)})
+	entries := m.entries.Clone()
+	put(entries, key, &change{value: from.Get(key)})
 	return Image{entries}
 }
 
 // Changes yields the keys whose values differ in two images, in order, with both values. nil means absent.
 func (m Image) Changes(other Image) iter.Seq2[string, [2][]byte] {
 	return func(yield func(string, [2][]byte) bool) {
-		a, b := m.entries.Iter(), other.entries.Iter()
-		for moreA, moreB := a.First(), b.First(); moreA || moreB; {
-			inA := moreA && (!moreB || a.Key() <= b.Key())
-			inB := moreB && (!moreA || b.Key() <= a.Key())
+		for a, b := m.list(), other.list(); len(a) > 0 || len(b) > 0; {
+			inA := len(a) > 0 && (len(b) == 0 || a[0].key <= b[0].key)
+			inB := len(b) > 0 && (len(a) == 0 || b[0].key <= a[0].key)
 			var key string
 			var values [2][]byte
 			if inA {
-				key, values[0] = a.Key(), a.Value().value
-				moreA = a.Next()
+				key, values[0] = a[0].key, a[0].value
+				a = a[1:]
 			}
 			if inB {
-				key, values[1] = b.Key(), b.Value().value
-				moreB = b.Next()
+				key, values[1] = b[0].key, b[0].value
+				b = b[1:]
 			}
 			equal := (values[0] == nil) == (values[1] == nil) && bytes.Equal(values[0], values[1])
 			if !equal && !yield(key, values) {
@@ -97,8 +95,16 @@ func (m Image) Changes(other Image) iter.Seq2[string, [2][]byte] {
 	}
 }
 
+func (m Image) list() []entry {
+	list := make([]entry, 0, m.entries.Len())
+	for key, c := range m.entries.All() {
+		list = append(list, entry{key, *c})
+	}
+	return list
+}
+
 func (m Image) scan(visit func(key, value []byte) error) error {
-	for key, c := range m.entries.Scan {
+	for key, c := range m.entries.All() {
 		if c.value == nil {
 			continue
 		}
@@ -126,7 +132,7 @@ func (d *DB) freezeMemory(summary *Summary) func(io.Writer) error {
 func (d *DB) restoreMemory(r io.Reader) error {
 	read, hash := Image{new(btree.Map[string, *change])}, newLattice()
 	s, err := readSnapshot(r, hash, func(key, value []byte) error {
-		read.entries.Set(string(key), &change{value: Clone(value)})
+		put(read.entries, string(key), &change{value: Clone(value)})
 		return nil
 	})
 	if err != nil {

@@ -1,6 +1,19 @@
 package statedb
 
-import "github.com/tidwall/btree"
+import (
+	"strings"
+
+	"github.com/tidwall/btree/v2"
+)
+
+// put sets a key in a tree. It selects binary search for a new tree, because the default scans each node if the keys have a
+// common prefix, which takes four times as long for the longest keys.
+func put[V any](tree *btree.Map[string, V], key string, value V) {
+	if tree.Len() == 0 {
+		*tree = *btree.NewMapOptions(btree.MapOptions[string, V]{NoPrefix: true})
+	}
+	tree.Set(key, value)
+}
 
 // change is the effect of the writes of a key since the last commit. A nil value means that the key is absent.
 type change struct{ old, value []byte }
@@ -35,7 +48,7 @@ type pending struct {
 func (p *pending) get(key string) *change {
 	c := p.byKey[key]
 	if c == nil && p.shared {
-		c, _ = p.ordered.Get(key)
+		c = p.ordered.Get(strings.Clone(key)) // the tree would move the key of every caller to the heap
 	}
 	return c
 }
@@ -62,7 +75,7 @@ func (p *pending) set(key string, c change) {
 	}
 	own := new(c)
 	p.byKey[key] = own
-	p.ordered.Set(key, own)
+	put(&p.ordered, key, own)
 }
 
 func (p *pending) remove(key string) {
@@ -76,7 +89,7 @@ func (p *pending) remove(key string) {
 // share returns a copy of the tree in constant time.
 func (p *pending) share() *btree.Map[string, *change] {
 	p.byKey, p.shared = nil, true
-	return p.ordered.Copy()
+	return p.ordered.Clone()
 }
 
 // clear removes all changes. It sizes the new map like the old one, unless that was unusually large.

@@ -155,7 +155,7 @@ func TestGapsAreBounded(t *testing.T) {
 		s.add(gap{"a" + job(0, i) + long, "a" + job(0, i) + long + "x"})
 	}
 	held := 0
-	for _, g := range s.byEnd.Scan {
+	for _, g := range s.byEnd.All() {
 		held += g.bytes()
 	}
 	require.Equal(t, held, s.bytes)

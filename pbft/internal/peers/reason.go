@@ -52,8 +52,7 @@ func (s *Set) explain(err error) string {
 	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" && alert.Err.Error() == "tls: internal error" {
 		return "it cannot complete the handshake; its signer may be down"
 	}
-	var other *transport.IdentityError
-	if errors.As(err, &other) {
+	if other, ok := errors.AsType[*transport.IdentityError](err); ok {
 		id, member := s.Member(other.Peer)
 		switch {
 		case other.Peer == s.cfg.Key:
@@ -77,8 +76,7 @@ func (s *Set) explain(err error) string {
 		return "no answer"
 	}
 	err = innermost(err)
-	var reason transport.Reason
-	if errors.As(err, &reason) {
+	if reason, ok := errors.AsType[transport.Reason](err); ok {
 		return reason.String()
 	}
 	return err.Error()
