@@ -20,7 +20,7 @@ export function serve(app, port) {
     /** @type {Buffer} */
     let buffer = Buffer.alloc(0);
     socket.on("error", (err) => console.error(err.message));
-    socket.on("data", (chunk) => {
+    socket.on("data", (/** @type {Buffer} */ chunk) => {
       buffer = Buffer.concat([buffer, chunk]);
       socket.cork();
       for (let frame; (frame = cut(buffer)); buffer = frame.rest) {
