@@ -35,10 +35,10 @@ func (o *options) parseLoad(name string) (load, error) {
 	if parts == nil {
 		return load{}, errors.New("want CLIENTSxOUTSTANDING with an optional /reads, /pages, /pages/http, /inserts or /http and an optional /zipf, such as 16x1/reads")
 	}
-	l := load{name: name, inserts: parts[3] == "/inserts", zipf: parts[4] != "",
-		pages: strings.HasPrefix(parts[3], "/pages"),
-		http:  strings.HasSuffix(parts[3], "/http"),
-		Load:  benchmarks.Load{Payload: valueBytes, Warm: o.warm, For: o.length}}
+	l := load{name: name, inserts: parts[3] == "/inserts", zipf: parts[4] != ""}
+	l.pages = strings.HasPrefix(parts[3], "/pages")
+	l.http = strings.HasSuffix(parts[3], "/http")
+	l.Load = benchmarks.Load{Payload: valueBytes, Warm: o.warm, For: o.length}
 	l.Clients, _ = strconv.Atoi(parts[1])
 	l.Outstanding, _ = strconv.Atoi(parts[2])
 	if parts[3] == "/reads" || l.pages {
