@@ -49,6 +49,11 @@ var quiet = slog.New(slog.DiscardHandler)
 
 // startCluster runs four replicas. edit changes the text of their genesis.
 func startCluster(t *testing.T, edit func(string) string) (dir string, replicas [4]*pbft.Replica) {
+	return startClusterOf(t, func() pbft.Application { return new(echo) }, edit)
+}
+
+// startClusterOf is like startCluster for another application than echo.
+func startClusterOf(t *testing.T, newApp func() pbft.Application, edit func(string) string) (dir string, replicas [4]*pbft.Replica) {
 	ports, err := loopback.Listen(4)
 	require.NoError(t, err)
 	ports.Close()
@@ -62,7 +67,7 @@ func startCluster(t *testing.T, edit func(string) string) (dir string, replicas 
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "genesis.toml"), []byte(edit(string(genesis))), 0o600))
 	for i := range replicas {
-		cfg := pbft.Config{Application: new(echo), Logger: quiet, Bootstrap: true}
+		cfg := pbft.Config{Application: newApp(), Logger: quiet, Bootstrap: true}
 		replicas[i], err = twothirds.Start(filepath.Join(dir, fmt.Sprint("replica", i), "node.toml"), cfg)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = replicas[i].Close() })

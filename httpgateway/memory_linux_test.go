@@ -26,6 +26,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/loopback"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
+	"github.com/twothirds-bft/twothirds/pbft"
 )
 
 // attemptTime is how long a caller of a flood keeps a request open. It is less than patience, so only a full budget
@@ -74,26 +75,55 @@ func (p *process) fillLimits() {
 	p.await(map[string]int{`problems_total{type="too-slow"}`: 1})
 
 	p.flood(defaultStreamsMax+16, events, "", 0)
-	p.flood(waitingMax/2, queries, long[:smallBytes-1], 1)
-	p.flood(waitingMax/4, "GET /livez", "", 0) // these connections then stay idle
-	p.flood(2*defaultCallsMax, operations, long, 0)
-	p.flood(2*defaultCallsMax, queries, long, 0)
-	p.await(map[string]int{
-		"calls": defaultCallsMax, "streams": defaultStreamsMax, "connections": defaultCallsMax + defaultStreamsMax + waitingMax,
-	})
+	p.await(map[string]int{"streams": defaultStreamsMax})
+
+	p.fillCallsAndConnections(long)
+
 	// This is the length of the measurement. The callers repeat their requests meanwhile, so the peak includes their garbage.
 	time.Sleep(2 * attemptTime)
 }
 
+// fillCallsAndConnections pauses the application, so that the calls stay in flight while the other callers connect.
+// Otherwise the calls would end within a second, and all limits would be reached at once only by chance.
+func (p *process) fillCallsAndConnections(long string) {
+	p.pause.Lock()
+	defer p.pause.Unlock()
+
+	p.flood(2*defaultCallsMax, operations, long, 0)
+	p.flood(2*defaultCallsMax, queries, long, 0)
+	p.await(map[string]int{"calls": defaultCallsMax})
+
+	p.flood(waitingMax/2, queries, long[:smallBytes-1], 1)
+	p.flood(waitingMax/4, "GET /livez", "", 0) // these connections then stay idle
+	p.await(map[string]int{
+		"calls": defaultCallsMax, "streams": defaultStreamsMax, "connections": defaultCallsMax + defaultStreamsMax + waitingMax,
+	})
+}
+
+// pausableEcho executes nothing while pause is locked.
+type pausableEcho struct {
+	echo
+
+	pause *sync.RWMutex
+}
+
+func (a *pausableEcho) Execute(b *pbft.Block) [][]byte {
+	a.pause.RLock()
+	defer a.pause.RUnlock()
+	return a.echo.Execute(b)
+}
+
 // process is the command http-gateway, with a cluster of its own.
 type process struct {
-	t   *testing.T
-	pid int
-	url string
+	t     *testing.T
+	pid   int
+	url   string
+	pause *sync.RWMutex // of the replicas' applications
 }
 
 func startProcess(t *testing.T, program, scheme string) *process {
-	dir, _ := startCluster(t, strings.Clone)
+	pause := new(sync.RWMutex)
+	dir, _ := startClusterOf(t, func() pbft.Application { return &pausableEcho{pause: pause} }, strings.Clone)
 	key := filepath.Join(dir, "http.pem")
 	runCommand(t, program, "key", "--out", key)
 	ports, err := loopback.Listen(1)
@@ -110,7 +140,7 @@ func startProcess(t *testing.T, program, scheme string) *process {
 	child, err := harness.StartProcess(cmd, harness.ProcessOptions{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = child.Kill() })
-	p := &process{t: t, pid: child.Pid(), url: scheme + "://" + address}
+	p := &process{t: t, pid: child.Pid(), url: scheme + "://" + address, pause: pause}
 	p.await(map[string]int{"connections": 1})
 	return p
 }
