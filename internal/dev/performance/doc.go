@@ -1,7 +1,7 @@
 // Package performance measures the figures that the manual publishes, and writes them into its pages with their commands,
 // the commit and the machine. It has only tests; run it with make performance.
 //
-// That takes over two hours on a quiet machine. It needs Linux, root, 45 GB of disk, a working tree without changes,
+// That takes about two hours on a quiet machine. It needs Linux, root, 45 GB of disk, a working tree without changes,
 // and a current etcd in the PATH (see benchmarks/compare/README.md).
 //
 // The output of each command stays in results/performance, so an interrupted measurement goes on where it stopped. Remove that
