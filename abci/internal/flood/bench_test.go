@@ -61,7 +61,7 @@ func BenchmarkFloods(b *testing.B) {
 	}
 	for i, flood := range floods {
 		b.Run(flood.name, func(b *testing.B) {
-			children := startProcesses(b, i)
+			children := startVoters(b, i)
 
 			calm, _ := rates(b, children, false)
 			flooded, junk := rates(b, children, true)
@@ -80,12 +80,31 @@ type counts struct {
 	Transactions int64 // of the load that are executed
 	Junk         int64 // operations of the attacker
 	View         message.View
+	Mute         bool // a validator sends no PREPAREs in its view
 }
 
 // child is the process of a validator. It answers each line with its counts. The line says whether the flood is on.
 type child struct {
-	in  io.Writer
-	out *json.Decoder
+	process *harness.Process
+	in      io.Writer
+	out     *json.Decoder
+}
+
+// startVoters returns validators that all vote. One that joins after the others have decided a block is mute in view 0
+// (spec R6). The others would then need the attacker's votes, so a run would measure two faults instead of one.
+func startVoters(b *testing.B, flood int) []child {
+	const attempts = 30
+	for range attempts {
+		children := startProcesses(b, flood)
+		if !ask(b, children, false).Mute {
+			return children
+		}
+		for _, c := range children {
+			require.NoError(b, c.process.Kill())
+		}
+	}
+	b.Fatalf("a validator joined too late to vote in each of %d starts; use a quieter machine or a higher -quota", attempts)
+	return nil
 }
 
 func startProcesses(b *testing.B, flood int) (children []child) {
@@ -106,7 +125,7 @@ func startProcesses(b *testing.B, flood int) (children []child) {
 		p, err := harness.StartProcess(cmd, harness.ProcessOptions{Quota: *quota})
 		require.NoError(b, err)
 		b.Cleanup(func() { require.NoError(b, p.Kill()) })
-		children = append(children, child{in: in, out: json.NewDecoder(out)})
+		children = append(children, child{process: p, in: in, out: json.NewDecoder(out)})
 	}
 	return children
 }
@@ -122,6 +141,7 @@ func ask(b *testing.B, children []child, flooding bool) (sum counts) {
 		sum.Transactions += one.Transactions
 		sum.Junk += one.Junk
 		sum.View = max(sum.View, one.View)
+		sum.Mute = sum.Mute || one.Mute
 	}
 	return sum
 }
@@ -161,7 +181,8 @@ func runValidator(b *testing.B) {
 			flood.begin(c)
 		}
 		begun = flooding
-		now := counts{Transactions: executed.Load(), Junk: c.ordered.Load(), View: v.replica.Status().View}
+		status := v.replica.Status()
+		now := counts{Transactions: executed.Load(), Junk: c.ordered.Load(), View: status.View, Mute: status.Mute}
 		require.NoError(b, json.NewEncoder(os.Stderr).Encode(now))
 	}
 }
