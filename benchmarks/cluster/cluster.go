@@ -56,6 +56,8 @@ type slot struct {
 	past   benchmarks.Counters // totals of its earlier incarnations
 	held   benchmarks.Memory   // its latest known memory use
 	before member              // the previous incarnation, if its log is in memory
+
+	failures []benchmarks.Failure // injected and not healed, in their order
 }
 
 var (

@@ -73,7 +73,7 @@ func (c *Cluster) end(i int) error {
 	s := &c.slots[i]
 	err := s.member.Kill()
 	s.past, s.last = s.past.Plus(s.last.Counters), report{}
-	s.paused = false
+	s.paused, s.failures = false, nil
 	if l, ok := s.member.(local); ok && c.cfg.Log == "memory" {
 		s.before = l
 	}
@@ -157,7 +157,21 @@ func (c *Cluster) Fail(i int, how benchmarks.Failure) error {
 	if err := inject.Supports(how, c.cfg.Signed, c.cfg.Log == "wal"); err != nil {
 		return err
 	}
-	return c.tell(i, func(m member) error { return m.fail(how) })
+	return c.tell(i, func(s *slot) error { return s.fail(how) })
+}
+
+// fail injects a failure, and remembers it for a restart after a state transfer.
+func (s *slot) fail(how benchmarks.Failure) error {
+	if err := s.member.fail(how); err != nil {
+		return err
+	}
+	s.failures = append(s.failures, how)
+	return nil
+}
+
+func (s *slot) heal() error {
+	s.failures = nil
+	return s.member.heal()
 }
 
 // Heal implements benchmarks.Failing.
@@ -165,14 +179,14 @@ func (c *Cluster) Heal(i int) error {
 	c.mu.Lock()
 	err := c.endFlood()
 	c.mu.Unlock()
-	return errors.Join(err, c.tell(i, member.heal))
+	return errors.Join(err, c.tell(i, (*slot).heal))
 }
 
-func (c *Cluster) tell(i int, do func(member) error) error {
+func (c *Cluster) tell(i int, do func(*slot) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := &c.slots[i]; s.member != nil && !s.paused {
-		return do(s.member)
+		return do(s)
 	}
 	return errSilent
 }

@@ -61,12 +61,23 @@ func (c *Cluster) Forget(i int) error {
 	return c.begin(spec{Config: c.cfg, Self: i, Learn: true})
 }
 
-// renew restarts a replica after a state transfer. The caller holds c.mu.
+// renew restarts a replica after a state transfer, and injects its failures again. A faulty member that has fallen behind
+// would otherwise be correct for the rest of the run. The caller holds c.mu.
 func (c *Cluster) renew(i int) error {
+	s := &c.slots[i]
+	failures := s.failures
 	if err := c.end(i); err != nil && !errors.Is(err, pbft.ErrStateFetched) {
 		return err
 	}
-	return c.begin(spec{Config: c.cfg, Self: i, Again: true})
+	if err := c.begin(spec{Config: c.cfg, Self: i, Again: true}); err != nil {
+		return err
+	}
+	for _, how := range failures {
+		if err := s.fail(how); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // AtTip implements benchmarks.Forgetting.

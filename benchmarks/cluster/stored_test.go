@@ -2,39 +2,89 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/pbft"
 )
 
-// If the other replicas have compacted their logs, a replica that lost its disk catches up by state transfer.
-func TestForget(t *testing.T) {
+// firstBlock returns the lowest block in a replica's log.
+func firstBlock(c *Cluster, i int) uint64 {
+	return uint64(c.slots[i].member.(local).pbft.Status().Room.First)
+}
+
+// compactedWithoutReplica3 returns a cluster in which replica 3 is down, and the others have compacted their logs. The
+// context limits the test's waits.
+func compactedWithoutReplica3(t *testing.T) (context.Context, *Cluster) {
+	t.Helper()
 	longtest.Slow(t)
 	c, err := Start(t.Context(), Config{
 		Dir: t.TempDir(), Link: "memory", Interval: 8, Keep: 32 << 10, State: 3 * pageSize, segment: 16 << 10,
 	})
 	require.NoError(t, err)
-	defer func() { require.NoError(t, c.Close()) }()
+	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	k, err := c.Dial(t.Context(), 0)
 	require.NoError(t, err)
 	defer k.Close()
 	require.NoError(t, c.Kill(3))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	first := func(i int) uint64 { return uint64(c.slots[i].member.(local).pbft.Status().Room.First) }
+	t.Cleanup(cancel)
 	require.NoError(t, until(ctx, func() (bool, error) {
 		for range 20 {
 			if err := k.Do(ctx, make([]byte, 4096)); err != nil {
 				return false, err
 			}
 		}
-		return first(0) > 1 && first(1) > 1 && first(2) > 1, nil
+		return firstBlock(c, 0) > 1 && firstBlock(c, 1) > 1 && firstBlock(c, 2) > 1, nil
 	}))
+	return ctx, c
+}
+
+// If the other replicas have compacted their logs, a replica that lost its disk catches up by state transfer.
+func TestForget(t *testing.T) {
+	ctx, c := compactedWithoutReplica3(t)
+
 	require.NoError(t, c.Forget(3))
+
 	require.NoError(t, until(ctx, func() (bool, error) { return c.AtTip(3) }))
-	require.Greater(t, first(3), uint64(1))
+	require.Greater(t, firstBlock(c, 3), uint64(1))
 	require.Positive(t, c.Stored().Disk)
+}
+
+// isolateAfterDownload starts replica 3, and isolates it once it has stopped with a downloaded snapshot.
+func isolateAfterDownload(ctx context.Context, t *testing.T, c *Cluster) {
+	t.Helper()
+	require.NoError(t, c.Start(3))
+	downloading := c.slots[3].member.(local).pbft
+	require.NoError(t, until(ctx, func() (bool, error) { return errors.Is(downloading.Err(), pbft.ErrStateFetched), nil }))
+	require.NoError(t, c.Fail(3, benchmarks.Isolation))
+}
+
+func TestFailureOutlastsAStateTransfer(t *testing.T) {
+	ctx, c := compactedWithoutReplica3(t)
+	isolateAfterDownload(ctx, t, c)
+	before := c.slots[3].member.(local).replica
+
+	c.reports(ctx) // restarts the replica
+
+	after := c.slots[3].member.(local).replica
+	require.NotSame(t, before, after)
+	require.NoError(t, until(ctx, func() (bool, error) { return after.faults.Effects() > 0, nil }), "no frame was dropped")
+}
+
+func TestHealedFailureDoesNotReturnAfterAStateTransfer(t *testing.T) {
+	ctx, c := compactedWithoutReplica3(t)
+	isolateAfterDownload(ctx, t, c)
+	require.NoError(t, c.Heal(3))
+
+	c.reports(ctx) // restarts the replica
+
+	after := c.slots[3].member.(local).replica
+	require.NoError(t, until(ctx, func() (bool, error) { return after.pbft.Status().Frames.Verified > 10, nil }), "it hears nobody")
+	require.Zero(t, after.faults.Effects())
 }

@@ -111,6 +111,9 @@ func (r *Replica) Fail(how benchmarks.Failure) error {
 	return nil
 }
 
+// Effects returns the count that Remote.Effects describes.
+func (r *Replica) Effects() uint64 { return r.effects.Load() }
+
 // Heal ends all failures. A clock that has jumped stays ahead. A replica cannot close while its disk is stalled.
 func (r *Replica) Heal() {
 	r.mu.Lock()

@@ -71,6 +71,6 @@ func (s *server) do(c command) (r reply) {
 	default:
 		r.Counters = WithProcess(s.Counters())
 	}
-	r.Effects = s.effects.Load()
+	r.Effects = s.Effects()
 	return r
 }
