@@ -16,6 +16,7 @@ import (
 	"github.com/cometbft/cometbft/crypto/ed25519"
 	cmtjson "github.com/cometbft/cometbft/libs/json"
 	"github.com/cometbft/cometbft/types"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/abci"
@@ -31,6 +32,9 @@ const Name = "twothirds-kvstore"
 
 // opBytes is the largest operation that a genesis.toml can allow.
 const opBytes = 255 << 10
+
+// joinLimit is longer than a term.
+const joinLimit = 2 * time.Minute
 
 // System is a cluster. Its replicas are numbered from 0.
 type System struct {
@@ -54,7 +58,7 @@ type replica struct {
 	resumed atomic.Pointer[chan struct{}] // is closed at the end of the last pause; see indexLag
 }
 
-// Start runs n replicas, with their files below dir. It ignores a fault unless IsByzantine.
+// Start runs n replicas, with their files below dir, and returns once all of them vote. It ignores a fault unless IsByzantine.
 func Start(ctx context.Context, newApp kvstore.NewApp, n int, dir, fault string, index bool) (*System, error) {
 	dir = filepath.Join(dir, "cluster")
 	genesis := filepath.Join(dir, "genesis.json")
@@ -67,6 +71,7 @@ func Start(ctx context.Context, newApp kvstore.NewApp, n int, dir, fault string,
 	}
 	ports.Close()
 	s := &System{index: index}
+	var starting errgroup.Group
 	for i := range n {
 		r := &replica{ledger: ledger.New(), done: make(chan struct{})}
 		// The mempool has the same settings as CometBFT's.
@@ -80,15 +85,46 @@ func Start(ctx context.Context, newApp kvstore.NewApp, n int, dir, fault string,
 			s.byzantine = r
 			corrupt(&cfg, fault, s.replicas[0].ledger)
 		}
-		if err := r.start(ctx, filepath.Join(dir, fmt.Sprintf("replica%d", i), "node.toml"), cfg); err != nil {
-			return nil, errors.Join(fmt.Errorf("adapter: replica %d: %w", i, err), s.Close())
-		}
 		s.replicas = append(s.replicas, r)
+		starting.Go(func() error {
+			if err := r.start(ctx, filepath.Join(dir, fmt.Sprintf("replica%d", i), "node.toml"), cfg); err != nil {
+				r.killed.Store(true)
+				return fmt.Errorf("adapter: replica %d: %w", i, err)
+			}
+			return nil
+		})
+	}
+	if err := starting.Wait(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	if err := s.awaitVoters(ctx); err != nil {
+		return nil, errors.Join(err, s.Close())
 	}
 	if s.byzantine != nil && fault == Flooding {
 		s.byzantine.flood(ctx)
 	}
 	return s, nil
+}
+
+// awaitVoters waits until every replica has joined and votes. One that joins after the others have decided a block is mute
+// until the next view, which begins within a term (spec R6).
+func (s *System) awaitVoters(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, joinLimit)
+	defer cancel()
+	for i, r := range s.replicas {
+		for !r.votes() {
+			if ctx.Err() != nil {
+				return fmt.Errorf("adapter: wait until replica %d votes: %w", i, ctx.Err())
+			}
+			time.Sleep(poll)
+		}
+	}
+	return nil
+}
+
+func (r *replica) votes() bool {
+	status := r.node.Load().Replica().Status()
+	return status.Executed > 0 && !status.Mute
 }
 
 // write creates the files of a cluster, and a genesis.json whose validators are its members.
