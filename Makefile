@@ -267,7 +267,7 @@ bench: ## before and after an optimization: run the Go benchmarks COUNT (6) time
 	.ci/tool benchstat bench.txt
 
 .PHONY: performance
-performance: ## for each release: measure all figures of the manual, and rewrite its tables and pictures; see internal/dev/performance
+performance: ## for each release: measure the published figures, and rewrite their tables and pictures; see internal/dev/performance
 	go test ./internal/dev/performance -run TestMeasure -v -count 1 -timeout 0 -measure
 
 .PHONY: bench-auction

@@ -38,7 +38,7 @@ func (m *manual) faultyMembers() (threats doctable.Table) {
 		threats.Add(attacker, percent(100*r.PerSec/rate), seconds(r.Faulty.Wait.Seconds()), remedy)
 	}
 	addThreat("A replica that floods its peers for two minutes", flood, "[Replace the replica.](members.md)")
-	addThreat("A primary that slows down gradually for 20 s", slow, "[Stop it from leading.](operations.md#avoid-a-member)")
+	addThreat("A primary that slows down gradually, in its first 20 s", slow, "[Stop it from leading.](operations.md#avoid-a-member)")
 
 	drawn := []output{flood}
 	table := doctable.Table{{"One member", "Throughput", "Longest wait", "`FLAGS`"}}
