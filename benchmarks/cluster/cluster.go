@@ -58,6 +58,7 @@ type slot struct {
 	before member              // the previous incarnation, if its log is in memory
 
 	failures []benchmarks.Failure // injected and not healed, in their order
+	lost     error                // why the restart after a state transfer has failed
 }
 
 var (
@@ -198,20 +199,29 @@ func (c *Cluster) reports(ctx context.Context) map[int]report {
 
 var errSilent = errors.New("cluster: the replica is not running")
 
-// ask fetches a replica's report. The caller holds c.mu.
+// ask fetches a replica's report. That of a replica which has stopped by itself has only the reason. The caller holds c.mu.
 func (c *Cluster) ask(ctx context.Context, i int) (report, error) {
 	s := &c.slots[i]
 	if s.member == nil || s.paused {
-		return report{}, errSilent
+		return s.absent()
 	}
 	r, err := s.member.report(ctx)
 	if err == nil && r.Fetched {
-		return report{}, errors.Join(errSilent, c.renew(i))
+		s.lost = c.renew(i)
+		return s.absent()
 	}
-	if err == nil {
+	if err == nil && r.Err == "" {
 		s.last = r
 	}
 	return r, err
+}
+
+// absent answers for a replica that cannot be asked.
+func (s *slot) absent() (report, error) {
+	if s.lost != nil {
+		return report{Err: "it could not restart after a state transfer: " + s.lost.Error()}, nil
+	}
+	return report{}, errSilent
 }
 
 // Name implements benchmarks.System.

@@ -60,11 +60,10 @@ func (c *Cluster) Kill(i int) error {
 	defer cancel()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := &c.slots[i]
-	if s.member == nil {
+	_, _ = c.ask(ctx, i) // save its counters
+	if c.slots[i].member == nil {
 		return errSilent
 	}
-	_, _ = c.ask(ctx, i) // save its counters
 	return c.end(i)
 }
 
@@ -111,7 +110,7 @@ func (c *Cluster) begin(of spec) error {
 	if err != nil {
 		return errors.Join(err, m.Kill())
 	}
-	s.member, s.before = m, nil
+	s.member, s.before, s.lost = m, nil, nil
 	return nil
 }
 
@@ -137,11 +136,11 @@ func (c *Cluster) signal(i int, do func(member) error, paused bool) error {
 	defer cancel()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	_, _ = c.ask(ctx, i) // save its counters
 	s := &c.slots[i]
 	if s.member == nil {
 		return fmt.Errorf("%w: replica %d is not running", errors.ErrUnsupported, i)
 	}
-	_, _ = c.ask(ctx, i) // save its counters
 	if err := do(s.member); err != nil {
 		return err
 	}

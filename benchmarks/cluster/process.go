@@ -165,6 +165,9 @@ func (p *process) run(addrs []string) error {
 
 func (p *process) report(context.Context) (report, error) {
 	a, err := p.ask(question{})
+	if err != nil && a.Err == "" { // the pipes are closed
+		return report{Err: "its process has ended: " + err.Error()}, nil
+	}
 	return a.Report, err
 }
 

@@ -198,10 +198,12 @@ func (r *replica) report(ctx context.Context) (report, error) {
 		return report{}, errSilent
 	}
 	seq, digest, err := r.pbft.State(ctx)
-	if errors.Is(err, pbft.ErrStateFetched) {
+	switch stopped := r.pbft.Err(); {
+	case errors.Is(stopped, pbft.ErrStateFetched):
 		return report{Fetched: true}, nil
-	}
-	if err != nil {
+	case stopped != nil:
+		return report{Err: stopped.Error()}, nil
+	case err != nil:
 		return report{}, err
 	}
 	s := r.pbft.Status()
@@ -210,9 +212,6 @@ func (r *replica) report(ctx context.Context) (report, error) {
 		rep.View = s.Stats.Views
 	}
 	rep.Handovers = s.Stats.Handovers
-	if s.Err != nil {
-		rep.Err = s.Err.Error()
-	}
 	rep.Counters = r.faults.Counters()
 	rep.Counters.Blocks, rep.Counters.Executed = r.app.blocks.Load(), r.app.executed.Load()
 	for _, l := range s.Links {

@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"errors"
+	"math"
+	"os"
 	"testing"
 	"time"
 
@@ -56,18 +58,18 @@ func TestForget(t *testing.T) {
 	require.Positive(t, c.Stored().Disk)
 }
 
-// isolateAfterDownload starts replica 3, and isolates it once it has stopped with a downloaded snapshot.
-func isolateAfterDownload(ctx context.Context, t *testing.T, c *Cluster) {
+// download starts replica 3, and waits until it has stopped with a downloaded snapshot.
+func download(ctx context.Context, t *testing.T, c *Cluster) {
 	t.Helper()
 	require.NoError(t, c.Start(3))
 	downloading := c.slots[3].member.(local).pbft
 	require.NoError(t, until(ctx, func() (bool, error) { return errors.Is(downloading.Err(), pbft.ErrStateFetched), nil }))
-	require.NoError(t, c.Fail(3, benchmarks.Isolation))
 }
 
 func TestFailureOutlastsAStateTransfer(t *testing.T) {
 	ctx, c := compactedWithoutReplica3(t)
-	isolateAfterDownload(ctx, t, c)
+	download(ctx, t, c)
+	require.NoError(t, c.Fail(3, benchmarks.Isolation))
 	before := c.slots[3].member.(local).replica
 
 	c.reports(ctx) // restarts the replica
@@ -79,7 +81,8 @@ func TestFailureOutlastsAStateTransfer(t *testing.T) {
 
 func TestHealedFailureDoesNotReturnAfterAStateTransfer(t *testing.T) {
 	ctx, c := compactedWithoutReplica3(t)
-	isolateAfterDownload(ctx, t, c)
+	download(ctx, t, c)
+	require.NoError(t, c.Fail(3, benchmarks.Isolation))
 	require.NoError(t, c.Heal(3))
 
 	c.reports(ctx) // restarts the replica
@@ -87,4 +90,15 @@ func TestHealedFailureDoesNotReturnAfterAStateTransfer(t *testing.T) {
 	after := c.slots[3].member.(local).replica
 	require.NoError(t, until(ctx, func() (bool, error) { return after.pbft.Status().Frames.Verified > 10, nil }), "it hears nobody")
 	require.Zero(t, after.faults.Effects())
+}
+
+func TestFailedRestartAfterAStateTransferIsReported(t *testing.T) {
+	ctx, c := compactedWithoutReplica3(t)
+	download(ctx, t, c)
+	<-c.slots[3].member.(local).pbft.Done()
+	require.NoError(t, os.RemoveAll(c.cfg.folder(3)))
+
+	require.ErrorIs(t, c.Kill(3), errSilent) // it first tries the restart
+
+	require.ErrorContains(t, c.Check(ctx, 0, math.MaxUint64), "replica 3 stopped: it could not restart")
 }
