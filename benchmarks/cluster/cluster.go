@@ -219,7 +219,7 @@ func (c *Cluster) ask(ctx context.Context, i int) (report, error) {
 // absent answers for a replica that cannot be asked.
 func (s *slot) absent() (report, error) {
 	if s.lost != nil {
-		return report{Err: "it could not restart after a state transfer: " + s.lost.Error()}, nil
+		return report{Err: "it could not restart after a state transfer: " + s.lost.Error()}, nil //nolint:nilerr // the report has the error
 	}
 	return report{}, errSilent
 }

@@ -202,7 +202,7 @@ func (r *replica) report(ctx context.Context) (report, error) {
 	case errors.Is(stopped, pbft.ErrStateFetched):
 		return report{Fetched: true}, nil
 	case stopped != nil:
-		return report{Err: stopped.Error()}, nil
+		return report{Err: stopped.Error()}, nil //nolint:nilerr // the report has the error
 	case err != nil:
 		return report{}, err
 	}
