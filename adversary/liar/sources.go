@@ -114,10 +114,13 @@ func (e *Env) seesaw(to message.ReplicaID, s *message.Holds, times uint64) {
 	}
 }
 
-// newFetchAll repeatedly requests all parts of every certified snapshot from every replica. It breaks replicas that
-// retain whatever a peer may need, and replicas that answer without a limit (A69).
+// newFetchAll repeatedly requests all parts of every certified snapshot from every correct replica. It breaks
+// replicas that retain whatever a peer may need, and replicas that answer without a limit (A69).
 func newFetchAll(e *Env) Sender {
 	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
+		if e.Brain.As(from) != nil { // it may answer without a limit, so duplicated messages would multiply forever
+			return false
+		}
 		switch m := m.(type) {
 		case *message.Holds:
 			for i := range m.Snapshots {
