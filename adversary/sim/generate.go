@@ -111,6 +111,11 @@ func (g *gen) finish() {
 	if s.Load > 0 { // fast links would only fill that time with more blocks
 		s.Links.DelayMax = max(s.Links.DelayMax, 15*clock.Millisecond)
 	}
+	if s.Load > 0 && s.Sessions > 0 && s.hasLevels() {
+		// At level 1, whoever keeps using the sessions of a full table locks the other clients out (spec X11), so no limit on
+		// waits can hold. Level 2 reserves sessions for them (spec X13).
+		g.supportLevel(2)
+	}
 	if slices.ContainsFunc(s.Rules, losesVotes) {
 		// Each block may have to wait for a retransmitted vote, and each operation may get a block of its own.
 		s.Limit = cmp.Or(s.Limit, defaultLimit+clock.Duration(s.Clients*s.Ahead)*clock.Second)

@@ -223,6 +223,16 @@ func TestWith(t *testing.T) {
 	require.Equal(t, map[string]int{"liar": 40, "lost": 40, "flip": 40, "rot": 40}, found)
 }
 
+// The attacker's invented client keeps the only session in use. The other clients get one only from a reservation (spec X13).
+func TestLoadOnAFullSessionTable(t *testing.T) {
+	longtest.Slow(t)
+	sc := sim.Generate(sim.Seed(697392160), sim.Options{Decisions: 20})
+	require.Equal(t, []sim.Liar{{Replica: 0, Behaviour: "cut-terms"}}, sc.Byzantine)
+	require.Equal(t, 1, sc.Sessions)
+
+	require.Nil(t, sim.Play(sc).Failure)
+}
+
 // These scenarios once exposed bugs. Each file describes its bug.
 func TestReplays(t *testing.T) {
 	longtest.Only(t)
