@@ -18,7 +18,7 @@ var Sources = []Behaviour{
 	{"old-state", "keeps old snapshots, offers them one after another, and serves them slowly or wrongly; breaks replicas that install anything that is certified", "A42", newOldState},
 	{"one-a-round", "claims to have the whole log, and serves one block at a time; breaks replicas that avoid state transfer while any peer has blocks", "A44, CometBFT 5860", newOneARound},
 	{"seesaw", "alternately raises and lowers its claimed progress; breaks replicas that follow the highest claim", "A40, CVE-2025-24371", newSeesaw},
-	{"fetch-all", "endlessly requests every snapshot from every replica; breaks replicas that retain whatever a peer may need", "A69", newFetchAll},
+	{"fetch-all", "endlessly requests every snapshot from every correct replica; breaks replicas that retain whatever a peer may need", "A69", newFetchAll},
 	{"false-roots", "vouches for snapshots that nobody has; breaks replicas that certify a snapshot with one vote", "A03", newFalseRoots},
 }
 

@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -111,10 +112,8 @@ func (g *gen) finish() {
 	if s.Load > 0 { // fast links would only fill that time with more blocks
 		s.Links.DelayMax = max(s.Links.DelayMax, 15*clock.Millisecond)
 	}
-	if s.Load > 0 && s.Sessions > 0 && s.hasLevels() {
-		// At level 1, whoever keeps using the sessions of a full table locks the other clients out (spec X11), so no limit on
-		// waits can hold. Level 2 reserves sessions for them (spec X13).
-		g.supportLevel(2)
+	if s.Sessions > 0 && s.hasLevels() && slices.ContainsFunc(s.Byzantine, keepsASession) {
+		g.supportLevel(2) // which reserves sessions (spec X13); at level 1, a full table locks the other clients out (spec X11)
 	}
 	if slices.ContainsFunc(s.Rules, losesVotes) {
 		// Each block may have to wait for a retransmitted vote, and each operation may get a block of its own.
@@ -126,6 +125,9 @@ func (g *gen) finish() {
 	g.drawFormsOfChanges()
 	g.forwardFloods()
 }
+
+// keepsASession reports whether a Byzantine replica keeps opening the session of an invented client, which is then never idle.
+func keepsASession(l Liar) bool { return strings.Contains(l.Behaviour, "cut-terms") }
 
 // drawTerm gives most runs the shortest term, because few last for more than a few seconds. No run with a Byzantine
 // replica keeps the default, which would take long to simulate under a censoring primary.

@@ -39,8 +39,7 @@ type oracle struct {
 	versions       versionModel
 	snapshots      map[execution]*snapshot // first snapshot of each checkpoint
 	vouched        map[message.Digest]bool // roots of the snapshots that correct replicas have signed
-	snapshotVotes  map[snapshotVote]bool
-	grace          clock.Duration // see Scenario.grace
+	grace          clock.Duration          // see Scenario.grace
 	lostViews      lostViews
 	evidence       int
 	ackedTop       message.Seq
@@ -64,7 +63,6 @@ func newOracle(w *World) *oracle {
 		numberAt: map[requestKey]message.Seq{}, rejected: map[requestKey]bool{}, ownBusy: map[message.Digest]int{}, carried: map[message.Digest]carried{},
 		acked: map[message.Digest]message.Seq{}, orderedAt: map[requestKey]message.Seq{}, logged: map[requestKey]bool{},
 		releasedBlocks: map[message.Point]bool{},
-		snapshotVotes:  map[snapshotVote]bool{},
 		sessions:       newSessionModel(&w.sc), versions: versionModel{offers: map[message.SessionID]uint64{}}, epochs: newEpochModels(w), snapshots: map[execution]*snapshot{}, vouched: map[message.Digest]bool{}, grace: w.sc.grace(), lostViews: newLostViews(&w.sc),
 	}
 	for range w.sc.Replicas + len(w.sc.Twins) {

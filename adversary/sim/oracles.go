@@ -46,7 +46,7 @@ var oracles = []Oracle{
 	{"G5", "no block is voted for or decided outside its epoch", "at each PREPARE and decision"},
 	{"G6", "all correct replicas have the history of members that the executed changes determine, and only the last checkpoint of an epoch names the next members", "when a replica learns of an epoch or sends a CHECKPOINT"},
 	{"G7", "only a removed replica stops as removed", "when it stops"},
-	{"G9", "a replica signs no checkpoint of an earlier epoch, downloads only a snapshot that a correct replica has signed and its newest epoch vouches for, and votes for a downloaded one only if it has started from it", "when a message is sent, and after each download"},
+	{"G9", "a replica signs no checkpoint of an earlier epoch, downloads only a snapshot that a correct replica has signed and its newest epoch vouches for, and votes for a downloaded one only if it has started from it or voted for it before", "when a message is sent, and after each download"},
 	{"G11", "a client that passes to another epoch counts no earlier reply or view, and lets all members reply again", "at each such switch and at each result"},
 	{"G14", "a step that is not forced has valid confirmations, gives power only to replicas that have run with the epoch's state, and leaves a quorum of those", "when it is executed"},
 	{"G15", "no step of a cancelled plan takes effect, and no replica calls another step void", "after each block and at each answer"},

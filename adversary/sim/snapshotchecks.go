@@ -26,12 +26,6 @@ func (o *oracle) onInstalled(h *host, s *snapshot) {
 	}
 }
 
-// snapshotVote is a correct replica's vote for a snapshot, in any epoch.
-type snapshotVote struct {
-	signer message.ReplicaID
-	root   message.Digest
-}
-
 // onVouched checks a vote for a snapshot. A correct replica must have that snapshot, and a stable checkpoint at least
 // two intervals above it (C3). It votes for a downloaded snapshot only if its own state descends from it, or did
 // so at an earlier vote (G9).
@@ -42,11 +36,10 @@ func (o *oracle) onVouched(h *host, v *message.Snapshot) {
 		o.w.fail("C3", fmt.Sprintf("replica %d votes for a snapshot of block %d that it does not have or that is too close to its stable checkpoint %d", h.at, v.Seq, low))
 		return
 	}
-	vote := snapshotVote{h.id, v.Root}
-	if k.downloaded && !k.restored && !o.snapshotVotes[vote] {
+	if k.downloaded && !k.restored && !k.signed {
 		o.w.fail("G9", fmt.Sprintf("replica %d votes for the snapshot of block %d, which it has neither built nor started from", h.at, v.Seq))
 	}
-	o.snapshotVotes[vote] = true
+	k.signed = true
 }
 
 // checkGeneration checks that a correct replica does not offer or fetch a snapshot of an earlier recovery generation

@@ -70,6 +70,7 @@ type stateFile struct {
 	aside      bool                    // the recovery plan has set it aside until a newer one is certified
 	downloaded bool                    // the replica has not built it
 	restored   bool                    // the running process has started from it
+	signed     bool                    // the replica has voted for it, which a later epoch's certificate need not show
 }
 
 // writeFactors lists the factors by which writing a snapshot may take longer than a sync.

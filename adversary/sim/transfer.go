@@ -322,6 +322,7 @@ func (h *host) install(s *transfer.State) {
 		h.w.oracle.checkTrusted(h, s.Cert.Seq, s.Cert.Root)
 	}
 	k := &stateFile{Manifest: s.Manifest, cert: &s.Cert, checkpoint: s.Checkpoint, padding: h.w.sc.paddingAt(s.Cert.Seq), downloaded: true}
+	k.signed = slices.ContainsFunc(s.Cert.Votes, func(v message.CertVote) bool { return v.Signer == h.id })
 	for _, d := range s.Manifest.Chunks[min(len(k.padding), len(k.Chunks)):] {
 		k.stream = append(k.stream, h.states.chunks[d]...)
 	}
