@@ -118,7 +118,7 @@ func (e *Env) seesaw(to message.ReplicaID, s *message.Holds, times uint64) {
 // replicas that retain whatever a peer may need, and replicas that answer without a limit (A69).
 func newFetchAll(e *Env) Sender {
 	e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
-		if e.Brain.As(from) != nil { // it may answer without a limit, so duplicated messages would multiply forever
+		if e.Brain.As(from) != nil { // an accomplice may answer without a limit, so duplicates would multiply forever
 			return false
 		}
 		switch m := m.(type) {

@@ -199,7 +199,7 @@ func (c *Cluster) reports(ctx context.Context) map[int]report {
 
 var errSilent = errors.New("cluster: the replica is not running")
 
-// ask fetches a replica's report. That of a replica which has stopped by itself has only the reason. The caller holds c.mu.
+// ask fetches a replica's report. If the replica has stopped by itself, the report has only Err. The caller holds c.mu.
 func (c *Cluster) ask(ctx context.Context, i int) (report, error) {
 	s := &c.slots[i]
 	if s.member == nil || s.paused {
