@@ -33,8 +33,7 @@
 // Use this pattern for an operation that must happen exactly once:
 //
 //	result, err := c.Do(ctx, op)
-//	var unknown *client.UnknownOutcomeError
-//	if errors.As(err, &unknown) {
+//	if unknown, ok := errors.AsType[*client.UnknownOutcomeError](err); ok {
 //		result, err = c.Resolve(longerCtx, unknown)
 //	}
 //

@@ -25,8 +25,7 @@ func (f *fleet) restartIn(again uint64, records ...storage.Record) {
 		f.logs[i] = log
 		f.start(i)
 	}
-	time.Sleep(time.Minute)
-	synctest.Wait()
+	synctest.Sleep(time.Minute)
 }
 
 func (f *fleet) lastEvent() client.Cursor {

@@ -137,8 +137,7 @@ func TestHTTP2RequestsAreEvicted(t *testing.T) {
 			for range 15 {
 				r.sendFrames(frames.String())
 			}
-			time.Sleep(3 * grace)
-			synctest.Wait()
+			synctest.Sleep(3 * grace)
 			require.LessOrEqual(t, r.g.waiting.used, waitingMax, name)
 			require.Zero(t, r.g.displaced.used, name)
 			require.Equal(t, "a", conforming(t, queries, r.multiplex()(queries, strings.NewReader("a"))).Text)
@@ -181,8 +180,7 @@ func TestHTTP2ConnectionThatKeepsADisplacedRequestIsClosed(t *testing.T) {
 		stopReading()
 		r.displaceAll()
 		require.Equal(t, 1, r.g.stats().Connections)
-		time.Sleep(3 * grace)
-		synctest.Wait()
+		synctest.Sleep(3 * grace)
 		require.Zero(t, r.g.stats().Connections)
 	})
 }
@@ -193,8 +191,7 @@ func TestHTTP2NewcomerDisplacesOneCaller(t *testing.T) {
 		for range 6 {
 			r.sendFrames(frame(headersFrame, endHeaders, 1, postQuery))
 		}
-		time.Sleep(patience / 2)
-		synctest.Wait()
+		synctest.Sleep(patience / 2)
 		require.Equal(t, 5, r.g.stats().Connections)
 		require.EqualValues(t, 1, r.g.stats().Problems["too-slow"])
 	})

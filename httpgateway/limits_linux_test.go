@@ -3,7 +3,6 @@ package httpgateway
 import (
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,8 +17,7 @@ func TestConnectionsFitTheDescriptors(t *testing.T) {
 			c := r.dial()
 			t.Cleanup(func() { c.Close() })
 		}
-		time.Sleep(grace)
-		synctest.Wait()
+		synctest.Sleep(grace)
 
 		require.LessOrEqual(t, int(r.g.counts.connections.Load()), 64)
 		require.LessOrEqual(t, r.g.connsMax, 64)

@@ -41,8 +41,7 @@ func TestStandstillOfDisksLengthensNoTimeout(t *testing.T) {
 			end := time.Now().Add(standstill)
 			until.Store(&end)
 			c.submit(1, "meanwhile")
-			time.Sleep(15 * time.Second)
-			synctest.Wait() // all timers that are due now have fired
+			synctest.Sleep(15 * time.Second) // all timers that are due now have fired
 			primary := int(c.reps[0].Status().View % 4)
 			c.cut(primary)
 			start := time.Now()

@@ -56,8 +56,7 @@ func TestSlowAnswersGainNoTime(t *testing.T) {
 
 		later(term - 12*time.Second)
 		require.EqualValues(t, faulty, c.reps[0].Status().View, "the attack is noticed too early for this test")
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 
 		require.EqualValues(t, faulty+1, c.reps[0].Status().View)
 		for i := range served {

@@ -244,8 +244,7 @@ func (c *cluster) heal(i int) {
 // rest lets a second of virtual time pass.
 func (c *cluster) rest() {
 	require.True(c.t, c.virtual)
-	time.Sleep(time.Second)
-	synctest.Wait() // what replicas wrote before may be read
+	synctest.Sleep(time.Second) // what replicas wrote before may be read
 }
 
 // await waits for a condition.

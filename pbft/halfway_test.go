@@ -123,8 +123,7 @@ func (n *newcomer) others() {
 		if n.IntN(2) == 0 {
 			n.restart(n.IntN(3))
 		}
-		time.Sleep(time.Duration(n.IntN(500)) * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(time.Duration(n.IntN(500)) * time.Millisecond)
 	}
 }
 

@@ -50,8 +50,7 @@ func (l *lines) about(pattern string) []string {
 
 // later lets time pass in a bubble, and all that is due then be done.
 func later(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // logged has each replica of a cluster write to lines of its own.

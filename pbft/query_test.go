@@ -134,8 +134,7 @@ func TestQueryRequestsOfFaultyMember(t *testing.T) {
 			for _, key := range c.keys[1:3] {
 				require.True(t, peer.Send(key.Public(), transport.Frame{Data: frame}))
 			}
-			time.Sleep(5 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(5 * time.Second)
 			for _, r := range c.reps[:3] {
 				s := r.Status()
 				require.NoError(t, r.Err())

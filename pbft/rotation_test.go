@@ -37,8 +37,7 @@ func TestAvoidedMemberDoesNotLead(t *testing.T) {
 		defer c.keepBusy(3)()
 		under := measure.OfReplica(c.reps[3]).Under
 
-		time.Sleep(7 * shortTerm)
-		synctest.Wait()
+		synctest.Sleep(7 * shortTerm)
 		require.Equal(t, []message.ReplicaID{1}, c.reps[3].Status().Avoided)
 		require.Zero(t, under(1).Operations.Load())
 		require.InEpsilon(t, 10*2*shortTerm.Seconds(), under(2).Operations.Load(), 0.1, "ten operations a second in two terms")
@@ -48,8 +47,7 @@ func TestAvoidedMemberDoesNotLead(t *testing.T) {
 		for _, r := range c.reps {
 			require.NoError(t, r.SetAvoid())
 		}
-		time.Sleep(4 * shortTerm)
-		synctest.Wait()
+		synctest.Sleep(4 * shortTerm)
 		require.Positive(t, under(1).Operations.Load())
 	})
 }

@@ -123,11 +123,9 @@ func TestRateOfSignatures(t *testing.T) {
 				})
 				time.Sleep(7 * time.Millisecond)
 			}
-			time.Sleep(300 * time.Millisecond)
-			synctest.Wait()
+			synctest.Sleep(300 * time.Millisecond)
 			calls.Store(0)
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			return float64(calls.Load()) / 4
 		}
 		assert.Zero(t, perReplica(0, 0))

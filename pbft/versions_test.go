@@ -318,11 +318,9 @@ func TestUpgradeWithoutOthers(t *testing.T) {
 // requireIdleIn waits for some replicas to come to rest in a version, and returns their last block.
 func (u *upgrader) requireIdleIn(version uint32, replicas ...int) message.Seq {
 	u.t.Helper()
-	time.Sleep(time.Minute)
-	synctest.Wait()
+	synctest.Sleep(time.Minute)
 	last := u.reps[replicas[0]].Status().Executed
-	time.Sleep(time.Minute)
-	synctest.Wait()
+	synctest.Sleep(time.Minute)
 	for _, i := range replicas {
 		require.Equal(u.t, version, u.reps[i].Status().Versions.Played)
 		require.Equal(u.t, last, u.reps[i].Status().Executed)

@@ -86,8 +86,7 @@ func TestRollingAdoptionOfEdition2LosesNoDeadline(t *testing.T) {
 			c.rollOut(booking(first, 1, &waits))
 			load.Wait()
 			require.Equal(c.t, "+", c.do("odd"))
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 
 			require.Positive(c.t, waits.Load())
 			require.EqualValues(c.t, 200, accepted.Load())

@@ -44,8 +44,7 @@ func seating(newest uint32) state.Config {
 
 // problemOf waits, and returns a replica's problem of one kind, or "".
 func (c *virtualCluster) problemOf(id int, kind string) string {
-	time.Sleep(3 * time.Second)
-	synctest.Wait()
+	synctest.Sleep(3 * time.Second)
 	for _, p := range c.hosts[id].replica.Status().Problems {
 		if p.Kind == kind {
 			return p.Text

@@ -93,8 +93,7 @@ func TestHiddenStoreIsAProblem(t *testing.T) {
 			require.NoError(t, s.restart(rules, 0))
 
 			require.NoError(t, s.submit("first"))
-			time.Sleep(2 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(2 * time.Second)
 			result, err := s.replica.Submit(t.Context(), []byte("second"))
 
 			require.NoError(t, err, name)

@@ -57,8 +57,7 @@ func TestObserverHolds(t *testing.T) {
 		route.only.Store(new(c.hosts[3].key.Public()))
 
 		go func() { _, _ = other.Do(c.t.Context(), []byte("hold stamp 1h")) }()
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 		require.Empty(t, c.read("stamp"))
 
 		c.do("now")

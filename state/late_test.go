@@ -210,8 +210,7 @@ func TestFreshNow(t *testing.T) {
 
 		time.Sleep(10 * time.Second)
 		before := c.hosts[0].replica.Status().Executed
-		time.Sleep(2 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Minute)
 		require.Equal(t, before, c.hosts[0].replica.Status().Executed)
 
 		require.Less(t, c.age(), 5*time.Second)

@@ -157,8 +157,7 @@ func TestPanicsAreLoggedOnceAMinute(t *testing.T) {
 		for range 5 {
 			require.NoError(t, s.submit("x"))
 		}
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		require.NoError(t, s.submit("x"))
 
 		require.Equal(t, 2, m.logged("state/panic_test.go:"))
@@ -177,8 +176,7 @@ func TestReplicaThatPanicsAloneDiverges(t *testing.T) {
 		for range c.genesis.Interval {
 			c.do("even")
 		}
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 
 		alone := &c.hosts[3]
 		err := alone.replica.Err()

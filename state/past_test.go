@@ -150,14 +150,12 @@ func TestReplicaSaysWhichEditionItRuns(t *testing.T) {
 			c.stop(allFour...)
 			c.rules = release.rules()
 			c.start(allFour...)
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 			return c.hosts[0].replica.Status().Versions
 		}
 		c.start(allFour...)
 		c.do("")
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.Equal(t, pbft.Versions{Edition: 1}, c.hosts[0].replica.Status().Versions)
 
 		for _, late := range []migrations{{adopts(2)}, {adopts(2), adopts(2)}} {

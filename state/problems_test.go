@@ -135,8 +135,7 @@ func TestProblemsAreReported(t *testing.T) {
 				require.NoError(t, s.restart(fragile(0), 0))
 				then := func(do action) []pbft.Problem {
 					do(s, m)
-					time.Sleep(2 * time.Second)
-					synctest.Wait()
+					synctest.Sleep(2 * time.Second)
 					return s.replica.Status().Problems
 				}
 				require.Empty(t, then(submit("hold")))

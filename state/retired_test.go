@@ -90,8 +90,7 @@ func TestEmptyReplicaDownloadsInPlaceOfBlock1(t *testing.T) {
 }
 
 func (c *virtualCluster) requireFirstText(id int) {
-	time.Sleep(5 * time.Second)
-	synctest.Wait()
+	synctest.Sleep(5 * time.Second)
 	answer, err := c.hosts[id].replica.Query(c.t.Context(), nil)
 	require.NoError(c.t, err)
 	require.Equal(c.t, "first", string(answer))

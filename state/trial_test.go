@@ -40,8 +40,7 @@ func TestChangingOfferLeavesTheClusterIdle(t *testing.T) {
 		}
 
 		c.start(3)
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 
 		require.Positive(t, trials.Load())
 		require.Less(t, trials.Load(), int64(3))

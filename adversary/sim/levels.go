@@ -67,7 +67,7 @@ func (h *host) statements() node.Statements {
 	if !h.hasLevels() {
 		return node.Statements{Repeat: statementRepeat, Period: worldMost}
 	}
-	s := node.Statements{Newest: h.w.sc.newestLevel(), Alone: h.w.sc.Levels.Alone, Repeat: statementRepeat, Period: h.w.sc.Levels.Period}
+	s := node.Statements{Newest: h.w.sc.newestLevel(), Repeat: statementRepeat, Period: h.w.sc.Levels.Period}
 	if h.faulty {
 		s.Period = 0
 	}

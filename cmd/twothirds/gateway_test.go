@@ -48,8 +48,7 @@ func TestGatewayLogsConnections(t *testing.T) {
 			replicas[i].Connected, replicas[i].Wrong = connected, wrong
 		}
 		said := func() string {
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 			defer out.Reset()
 			return out.String()
 		}

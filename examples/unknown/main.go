@@ -164,11 +164,11 @@ func anew(ctx context.Context, who *client.Client) (int, error) {
 }
 
 // giveUp submits an operation with a short timeout and expects an unknown outcome.
-func giveUp(ctx context.Context, who *client.Client, op string) (unknown *client.UnknownOutcomeError, err error) {
+func giveUp(ctx context.Context, who *client.Client, op string) (*client.UnknownOutcomeError, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	result, err := who.Do(ctx, []byte(op))
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*client.UnknownOutcomeError](err); ok {
 		return unknown, nil
 	}
 	return nil, fmt.Errorf("operation %q: want an unknown outcome, got result %q and error %w", op, result, err)

@@ -90,8 +90,7 @@ func (l *Log) describeError(err error) error {
 	if errors.Is(err, storage.ErrCorrupt) {
 		return fmt.Errorf("%s: %w", l.dir, err)
 	}
-	var at *fs.PathError
-	if errors.As(err, &at) && filepath.Ext(at.Path) == suffixTemp {
+	if at, ok := errors.AsType[*fs.PathError](err); ok && filepath.Ext(at.Path) == suffixTemp {
 		err = &fs.PathError{Op: at.Op, Path: l.dir, Err: at.Err}
 	}
 	if !isFull(err) {

@@ -310,8 +310,7 @@ func TestWaitingFramesResumeInTurns(t *testing.T) {
 
 		b.unblock()
 		b.requireEnded(0)
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		b.requireEnded(0)
 		for i, p := range clients {
 			l, _ := b.Link(p.key)

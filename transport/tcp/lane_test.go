@@ -46,8 +46,7 @@ func TestExcessConnectionsAreShedBeforeHandshake(t *testing.T) {
 		}
 		require.EqualValues(t, 2, active.Load(), "the lane is full")
 		require.Equal(t, time.Second, l.active.timeUntilEvictable(time.Second))
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.EqualValues(t, 3, active.Load())
 		require.True(t, clients[0].raw.(*fakeConn).closed)
 	})

@@ -25,8 +25,7 @@ func TestOnlyIdleLinksArePinged(t *testing.T) {
 		go func() { _ = l.writeLoop() }()
 		go func() { _, _ = io.Copy(io.Discard, far) }()
 		written := func(within time.Duration) uint64 {
-			time.Sleep(within) // virtual time
-			synctest.Wait()
+			synctest.Sleep(within) // virtual time
 			return p.Meter.BytesOut.Swap(0)
 		}
 		for range 5 {

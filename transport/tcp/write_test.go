@@ -169,8 +169,7 @@ func TestBusyLinkIsRelaxed(t *testing.T) {
 		l.pings.relaxed.Store(true)
 		const frames = 10
 		for range frames {
-			time.Sleep(e.cfg.PingInterval*2/5 + time.Millisecond)
-			synctest.Wait()
+			synctest.Sleep(e.cfg.PingInterval*2/5 + time.Millisecond)
 			require.True(t, e.direct(l, 0, 1))
 		}
 		frame := append(header(false, 1), 0)

@@ -20,7 +20,7 @@ import (
 func (m *Machine) Execute(b *pbft.Block) [][]byte {
 	results, err := m.execute(b)
 	if err != nil {
-		if p := (*appconn.PanicError)(nil); errors.As(err, &p) {
+		if p, ok := errors.AsType[*appconn.PanicError](err); ok {
 			m.cfg.Logger.Error("the application panicked", "panic", p.Value, "stack", string(p.Stack))
 		}
 		b.Abort(err)

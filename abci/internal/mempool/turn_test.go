@@ -183,8 +183,7 @@ func TestUncheckedTransactionClaimsNoTurn(t *testing.T) {
 		r := newTurnRig(base)
 		r.add("slow")
 		require.False(t, r.x.Claims())
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.True(t, r.x.Claims())
 	})
 }

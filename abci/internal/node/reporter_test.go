@@ -58,8 +58,7 @@ func (r *reporterRig) change(f func(*turns.Schedule)) {
 
 // after returns the report that is in flight after a time, or nil.
 func (r *reporterRig) after(d time.Duration) *turns.Report {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	return r.flying.Load()
 }
 

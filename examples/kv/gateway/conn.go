@@ -192,7 +192,7 @@ func (c *conn) awaitOutcome(ctx context.Context) error {
 		return nil
 	}
 	_, err := c.gw.cfg.Doer.(Resolver).Resolve(ctx, c.unresolved)
-	if unknown := (*client.UnknownOutcomeError)(nil); errors.As(err, &unknown) && ctx.Err() != nil {
+	if _, unknown := errors.AsType[*client.UnknownOutcomeError](err); unknown && ctx.Err() != nil {
 		return errPending
 	}
 	c.unresolved = nil // any other error also means that the operation can no longer be executed
@@ -203,10 +203,10 @@ func (c *conn) awaitOutcome(ctx context.Context) error {
 // before this operation.
 func (c *conn) failed(err error) string {
 	c.gw.stats.failed.Add(1)
-	var ours *client.UnknownOutcomeError
-	var replicas *pbft.UnknownOutcomeError
+	ours, _ := errors.AsType[*client.UnknownOutcomeError](err)
+	replicas, _ := errors.AsType[*pbft.UnknownOutcomeError](err)
 	code, what := "ERR", "not executed"
-	if errors.As(err, &ours) || errors.As(err, &replicas) {
+	if ours != nil || replicas != nil {
 		what = "unknown outcome"
 		if _, ok := c.gw.cfg.Doer.(Resolver); ok && ours != nil {
 			c.unresolved = ours

@@ -42,12 +42,10 @@ func ReadJSON(b []byte, into any, keys ...string) error {
 
 // faulty adds the line number to a decoding error.
 func faulty(text string, err error) error {
-	var syntax *json.SyntaxError
-	var other *json.UnmarshalTypeError
-	switch {
-	case errors.As(err, &syntax):
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return &Error{Line: lineOf(text, syntax.Offset), What: err.Error()}
-	case errors.As(err, &other):
+	}
+	if other, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return &Error{Line: lineOf(text, other.Offset), What: fmt.Sprintf("%s cannot be a %s", other.Field, other.Value)}
 	}
 	return err

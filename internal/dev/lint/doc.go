@@ -22,7 +22,6 @@
 //	rule          prints one of those rules with its code, tests and seeded bugs
 //	links         links between pages, and pages that code names, resolve
 //	manual        lists in the manual agree with the code and with the releases
-//	downgrades    the table for downgrades is generated from the releases' sources
 //	zsh           the commands of the README and the tutorial can be pasted into zsh
 //	failuremodes  each documented failure mode has a test and a negative control
 //

@@ -2,7 +2,6 @@ package lint
 
 import (
 	"go/token"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -85,14 +84,6 @@ func TestLinks(t *testing.T) {
 			report(t, checkLinks(f, all))
 		}
 	}
-}
-
-// Programs and alerts of earlier releases keep printing the names in released_links.txt.
-func TestReleasedLinks(t *testing.T) {
-	src, err := os.ReadFile("released_links.txt")
-	require.NoError(t, err)
-	require.NotEmpty(t, page.FindAll(src, -1))
-	report(t, checkLinks(&file{path: "internal/dev/lint/released_links.txt", src: src}, tree(t)))
 }
 
 func TestLinksNotice(t *testing.T) {

@@ -18,20 +18,15 @@ import (
 // quotedKey matches a configuration key or a table's name on a page.
 const quotedKey = "`\\[*(\\w+)\\]*`"
 
-// configFiles has the struct that defines each file's keys, under every name that it has had in a release. The order is
-// that of the columns in the table for downgrades.
+// configFiles has the structs that define each file's keys.
 var configFiles = []struct{ name, structs string }{
-	{"node.toml", "NodeFile|nodeFile"},
+	{"node.toml", "NodeFile"},
 	{"gateway.toml", "gatewayFile"},
-	{"genesis.toml", "File|Member|genesisFile|memberFile"},
+	{"genesis.toml", "File|Member"},
 }
 
-// configSources lists the files that declare those structs, under every path that they have had in a release.
-var configSources = []string{
-	"cmd/twothirds/config.go",
-	"internal/server/setup/node.go", "internal/setup/node.go",
-	"internal/base/genesis/genesis.go", "internal/genesis/genesis.go",
-}
+// configSources lists the files that declare those structs.
+var configSources = []string{"cmd/twothirds/config.go", "internal/server/setup/node.go", "internal/base/genesis/genesis.go"}
 
 // captures returns the first group of each match.
 func captures(pattern, text string) (list []string) {

@@ -26,8 +26,7 @@ func (c *cluster) newRawClients(count int) (list []*rawClient) {
 	for range count {
 		list = append(list, c.newRawClient())
 	}
-	time.Sleep(11 * time.Second)
-	synctest.Wait()
+	synctest.Sleep(11 * time.Second)
 	return list
 }
 

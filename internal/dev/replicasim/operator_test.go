@@ -157,8 +157,8 @@ func (n *node) adviseOnLostVotes(err error) bool {
 }
 
 func is[E error](err error) bool {
-	var target E
-	return errors.As(err, &target)
+	_, ok := errors.AsType[E](err)
+	return ok
 }
 
 // adviseOnApplication deals with errors that concern the program or the application's state.

@@ -27,8 +27,7 @@ func TestFaultyMemberDelaysRequestsAndFloods(t *testing.T) {
 		g.hear(key(1).Public(), frame)
 		time.Sleep(1050 * time.Millisecond)
 		r.Heal()
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 
 		require.Equal(t, 1+5, g.heard, "the forwarded request and the fillers")
 		require.Equal(t, 10, g.out.count(key(2).Public()))

@@ -70,12 +70,10 @@ func disperse(t *testing.T, level uint32, tune func(*pbft.Config)) (replicas []*
 		defer cancel()
 		_, err := replicas[0].Submit(ctx, make([]byte, bytes))
 		require.NoError(t, err)
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 	}
-	submit(1)                    // opens the session
-	time.Sleep(15 * time.Second) // until the round trips have settled, it takes more than one block (spec P2)
-	synctest.Wait()
+	submit(1)                        // opens the session
+	synctest.Sleep(15 * time.Second) // until the round trips have settled, it takes more than one block (spec P2)
 	m := measure.OfReplica(replicas[2])
 	whole := m.BodiesWhole.Load()
 	submit(60 << 10)

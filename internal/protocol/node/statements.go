@@ -10,7 +10,6 @@ import (
 // zero value it stays at feature level 0.
 type Statements struct {
 	Newest         uint32
-	Alone          bool
 	Repeat, Period clock.Duration
 }
 
@@ -35,7 +34,7 @@ func (n *Node) resetStatements(now clock.Instant) {
 	s := &n.cfg.Statements
 	n.statements = statements.New(statements.Config{
 		Members: n.core.Members(), Self: n.cfg.Core.Self, Interval: n.cfg.Core.Interval, Sign: n.cfg.SignRequest,
-		Newest: s.Newest, Alone: s.Alone, Repeat: s.Repeat, Period: s.Period, Cap: n.cfg.Core.TimeoutCap,
+		Newest: s.Newest, Repeat: s.Repeat, Period: s.Period, Cap: n.cfg.Core.TimeoutCap,
 		Awaits: func(arrived clock.Instant) bool { return n.core.Awaits(arrived) },
 	}, now)
 	n.UpdateLevel(now)

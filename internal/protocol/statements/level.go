@@ -63,7 +63,7 @@ func (m *Member) advertise(now clock.Instant, level uint32, decided message.Seq,
 	if !said && !repeat {
 		return nil, nil
 	}
-	s := message.Statement{Kind: message.StatementSupports, Level: level, Alone: m.cfg.Alone, Number: uint64(level)}
+	s := message.Statement{Kind: message.StatementSupports, Level: level, Alone: true, Number: uint64(level)}
 	own.at = now
 	if !said {
 		if err := m.sign(&own.request, s); err != nil {

@@ -19,8 +19,7 @@ type Config struct {
 	Sign     func(*message.Request) error // signs with the member's key
 	Awaits   func(clock.Instant) bool     // whether a request that had arrived by then is still an obligation
 
-	Newest uint32 // the highest level that the member agrees to
-	Alone  bool   // a level may begin without the members that do not support it
+	Newest uint32 // the highest level that the member supports
 
 	Cap    clock.Duration // the longest timeout
 	Repeat clock.Duration // time between repetitions of a statement

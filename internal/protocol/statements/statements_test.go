@@ -19,8 +19,7 @@ type cluster struct {
 	now     clock.Instant
 	decided message.Seq
 	lag     [4]message.Seq // by how many blocks each member is behind decided
-	alone   bool
-	oldest  clock.Instant // when the members' oldest obligation arrived; zero if they have none
+	oldest  clock.Instant  // when the members' oldest obligation arrived; zero if they have none
 
 	running   [4]*statements.Member // nil for a release without levels
 	confirmed [4]bool               // it has sent a confirmation
@@ -43,7 +42,7 @@ func newCluster(t *testing.T, level uint32) *cluster {
 func (c *cluster) upgrade(members ...int) {
 	for _, i := range members {
 		c.running[i] = statements.New(statements.Config{
-			Members: c.members, Self: message.ReplicaID(i), Interval: 2, Newest: 1, Alone: c.alone, Repeat: clock.Second, Period: 30 * clock.Second,
+			Members: c.members, Self: message.ReplicaID(i), Interval: 2, Newest: 1, Repeat: clock.Second, Period: 30 * clock.Second,
 			Sign:   func(*message.Request) error { c.signed++; return nil },
 			Awaits: func(arrived clock.Instant) bool { return !c.oldest.IsZero() && !c.oldest.After(arrived) },
 		}, c.now)
@@ -134,7 +133,6 @@ func TestSupportIsNoConfirmation(t *testing.T) {
 func TestQuorumGoesOnAlone(t *testing.T) {
 	c := newCluster(t, 0)
 	c.upgrade(1)
-	c.alone = true
 	c.upgrade(2, 3)
 	c.pass(10 * clock.Second)
 	require.Empty(t, c.submitted, "only two want that")

@@ -63,8 +63,7 @@ func (w *watched) write(name, text string) {
 }
 
 func (w *watched) pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func (w *watched) logged(text string) int {

@@ -38,8 +38,7 @@ func finishScrub(t *testing.T, d *DB, during func()) (pauses int) {
 	for ; d.Scrubbing(); pauses++ {
 		require.Less(t, pauses, 100, "the scrub does not end")
 		during()
-		time.Sleep(scrubPause)
-		synctest.Wait()
+		synctest.Sleep(scrubPause)
 	}
 	return pauses
 }

@@ -81,8 +81,7 @@ func TestQueriesShareTheExecutor(t *testing.T) {
 			ask(x, "aaaa")
 		}
 		ask(x, "b")
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.Equal(t, ".aa.b.......aa.......aaaa", trace.String())
 	})
 }
@@ -98,8 +97,7 @@ func TestFloodOfWatches(t *testing.T) {
 		}
 		decide(x, 1)
 		ask(x, "a")
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		require.Equal(t, "w.wwwa", trace.String())
 	})
 }
@@ -117,8 +115,7 @@ func TestLongReadYields(t *testing.T) {
 			ask(x, "aaaaaa")
 			time.Sleep(slowCall * 3 / 2)
 			interrupt(x)
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			require.Equal(t, want, trace.String())
 		})
 	}
@@ -131,8 +128,7 @@ func TestReadsOfGoneClientsAreSkipped(t *testing.T) {
 		for _, letters := range []string{"a", "z", "z", "b"} {
 			ask(x, letters)
 		}
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.Equal(t, "ab", trace.String())
 	})
 }

@@ -67,17 +67,15 @@ func resultsIn(r *session.Reply) (list [][]byte) {
 
 // ShowResults adds the own results to an error about differing results.
 func (x *Executor) ShowResults(err error) {
-	var (
-		all  *core.NondeterministicError
-		mine *core.DivergedError
-	)
+	all, _ := errors.AsType[*core.NondeterministicError](err)
+	mine, _ := errors.AsType[*core.DivergedError](err)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, e := range x.recent {
 		switch {
-		case errors.As(err, &all) && all.Seq == e.seq:
+		case all != nil && all.Seq == e.seq:
 			all.Results = e.results
-		case errors.As(err, &mine) && mine.Seq == e.seq:
+		case mine != nil && mine.Seq == e.seq:
 			mine.Results = core.ShowResults(e.results)
 		}
 	}

@@ -174,8 +174,7 @@ func TestPostponedReadingIsSentAtOnce(t *testing.T) {
 		}
 		synctest.Wait()
 		b.accept(1)
-		time.Sleep(gatherTime)
-		synctest.Wait()
+		synctest.Sleep(gatherTime)
 		bundles := len(b.sent)
 		for range bundles {
 			<-b.sent
@@ -193,8 +192,7 @@ func TestPostponedReadingIsSentAtOnce(t *testing.T) {
 func TestPeriodsOfGathering(t *testing.T) {
 	bundling(t, 64, func(t *testing.T, b bench) {
 		pass := func(quarters int) {
-			time.Sleep(time.Duration(quarters) * gatherTime / 4)
-			synctest.Wait()
+			synctest.Sleep(time.Duration(quarters) * gatherTime / 4)
 		}
 		b.submit()
 		b.accept(1)

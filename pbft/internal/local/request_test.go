@@ -262,8 +262,7 @@ func TestOperationsGatherWhileRequestsAreInFlight(t *testing.T) {
 		}
 		require.Len(t, b.sent, promptMax)
 
-		time.Sleep(gatherTime)
-		synctest.Wait()
+		synctest.Sleep(gatherTime)
 		require.Len(t, b.sent, promptMax+1)
 
 		b.call(t.Context(), string(make([]byte, 500)))

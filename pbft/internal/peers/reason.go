@@ -62,8 +62,8 @@ func (s *Set) explain(err error) string {
 		}
 		return "the process at that address has a key that is not a member's"
 	}
-	var refused *transport.RefusedError
-	if errors.As(err, &refused) && (refused.Reason == transport.ReasonReplaced || refused.Reason == transport.ReasonDirection) {
+	refused, ok := errors.AsType[*transport.RefusedError](err)
+	if ok && (refused.Reason == transport.ReasonReplaced || refused.Reason == transport.ReasonDirection) {
 		return "it is connected to another process that uses this replica's key"
 	}
 	for _, e := range explanations {
