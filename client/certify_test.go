@@ -198,7 +198,7 @@ func TestProofOfReplicasThatAreBehind(t *testing.T) {
 
 		c.do(func() {
 			for _, n := range c.nodes {
-				n.signs = nil // like release 0.1, which does not know CERTIFY
+				n.signs = nil // it ignores CERTIFY
 			}
 		})
 		_, err = cl.DoCertified(within(t, time.Minute), []byte("op"))

@@ -150,7 +150,7 @@ func (n *node) handle(from transport.Peer, frame []byte) {
 		n.t.Errorf("node %d: %v", n.i, err)
 		return
 	}
-	if _, ok := m.(*message.FetchEpoch); ok { // ignored, as by releases 0.1 and 0.2
+	if _, ok := m.(*message.FetchEpoch); ok { // the members of this cluster never change
 		return
 	}
 	if h, ok := m.(*message.Hello); ok {
@@ -172,7 +172,7 @@ func (n *node) handle(from transport.Peer, frame []byte) {
 		return
 	}
 	if m.Kind() == message.KindPrefer {
-		return // like releases 0.1 and 0.2
+		return // every node replies, whatever the client prefers
 	}
 	list := m.(*message.Requests).List
 	n.frames = append(n.frames, len(list))

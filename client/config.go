@@ -87,10 +87,10 @@ type Config struct {
 	Unbundled bool
 
 	// QueryOperation, unless it is nil, returns an operation that changes nothing and whose result is the answer to a
-	// query. Read uses it while the replicas cannot answer or order queries: during a rolling upgrade from a release
-	// without reads, before feature level 1, or if their application has no Query method yet (spec Q3). It is called
-	// concurrently. Read also uses it if an answer is too long, but ReadStale never does. A store of package state
-	// always has a Query method, so without state.Config.Query its reads fail with ErrQuery.
+	// query. Read uses it while the replicas cannot answer or order queries: before feature level 1, or if
+	// their application has no Query method yet (spec Q3). It is called concurrently. Read also uses it if an answer is
+	// too long, but ReadStale never does. A store of package state always has a Query method, so without
+	// state.Config.Query its reads fail with ErrQuery.
 	QueryOperation func(query []byte) (op []byte)
 
 	// FrameBytesMax limits the size of the frames that the client sends. It must not exceed the ClientFrameBytesMax of

@@ -70,7 +70,7 @@ func (c *Client) Epochs(ctx context.Context) ([]message.EpochCert, error) {
 		case errors.Is(err, context.DeadlineExceeded) && len(s.answers) > 0:
 			err = nil
 		case errors.Is(err, context.DeadlineExceeded):
-			err = fmt.Errorf("client: no replica has answered (releases 0.1 and 0.2 never do): %w%s", err, c.connectivity().missing)
+			err = fmt.Errorf("client: no replica has answered: %w%s", err, c.connectivity().missing)
 		}
 		return s.history.Certs(), err
 	}

@@ -23,8 +23,7 @@ func init() {
 //
 // The application's refusal is proved too, so ErrQuery, ErrNoQuery and ErrAnswerTooLong come with a proof if they are the replicas'
 // answer. Config.QueryOperation and Config.Home have no effect. A quorum must sign the same answer, so the call lasts until ctx
-// ends if Query is not deterministic, or if too many replicas run release 0.7 or earlier. The longest query is 144 bytes shorter
-// than for Read.
+// ends if Query is not deterministic. The longest query is 144 bytes shorter than for Read.
 func (c *Client) ReadCertified(ctx context.Context, query []byte, challenge [32]byte) (answer, proof []byte, err error) {
 	p, err := c.readCertified(ctx, readproof.Question{Challenge: challenge, Query: query}, 0)
 	if err != nil {

@@ -112,9 +112,9 @@ func (c *Client) explainRead(err error, why reads.Obstacle, x *reads.Read) error
 	switch {
 	case stalled || why == reads.NoObstacle:
 	case why == reads.Silence && x.Certification != nil:
-		cause = "; too few replicas have signed an answer: they may wait for a view change or a signer, or run release 0.7 or earlier, which ignore certified reads" + cause
+		cause = "; too few replicas have signed an answer: they may wait for a view change or a signer" + cause
 	case why == reads.Silence:
-		cause = "; too few replicas have answered: they may wait for a view change, or run release 0.1 or 0.2, which ignore reads (see Config.QueryOperation)" + cause
+		cause = "; too few replicas have answered: they may wait for a view change" + cause
 	case x.Stale && x.AtLeast > c.Seen():
 		cause = fmt.Sprintf("; too few replicas have given the same answer at or above block %d, which Stale.AtLeast asks for%s", x.AtLeast, cause)
 	default:

@@ -213,11 +213,11 @@ func TestQueryOperation(t *testing.T) {
 		query string
 		want  string
 	}{
-		"release without reads": {func(cfg *pbft.Config) { onRead(cfg, func() bool { return false }) }, "", "too few replicas have answered"},
-		"no Query method":       {func(cfg *pbft.Config) { cfg.Application = new(counter) }, "", client.ErrNoQuery.Error()},
-		"level 0":               {func(cfg *pbft.Config) { cfg.Genesis.Level, cfg.HoldLevel = 0, true }, "who", "too few replicas have given the same answer"},
-		"UnorderedQuerier":      {func(cfg *pbft.Config) { cfg.Application = &unorderedOracle{oracle{id: cfg.Self}} }, "who", "too few replicas have given the same answer"},
-		"too long":              {func(*pbft.Config) {}, fmt.Sprint(reads.AnswerMax + 1), client.ErrAnswerTooLong.Error()},
+		"reads are ignored": {func(cfg *pbft.Config) { onRead(cfg, func() bool { return false }) }, "", "too few replicas have answered"},
+		"no Query method":   {func(cfg *pbft.Config) { cfg.Application = new(counter) }, "", client.ErrNoQuery.Error()},
+		"level 0":           {func(cfg *pbft.Config) { cfg.Genesis.Level, cfg.HoldLevel = 0, true }, "who", "too few replicas have given the same answer"},
+		"UnorderedQuerier":  {func(cfg *pbft.Config) { cfg.Application = &unorderedOracle{oracle{id: cfg.Self}} }, "who", "too few replicas have given the same answer"},
+		"too long":          {func(*pbft.Config) {}, fmt.Sprint(reads.AnswerMax + 1), client.ErrAnswerTooLong.Error()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withOracles(t, func(f *fleet, cfg *pbft.Config) { c.tune(cfg); f.genesis = cfg.Genesis }, func(t *testing.T, f *fleet) {

@@ -159,7 +159,7 @@ func (s *survey) readiness() (list []Readiness) {
 		case !answered && down != "":
 			r.Why = "is not connected: " + down
 		case !answered:
-			r.Why = "does not answer: it is down, or its release cannot change members"
+			r.Why = "does not answer: it may be down or overloaded"
 		case a.Epoch != s.history.Epoch():
 			r.Why = fmt.Sprintf("is in epoch %d, not %d", a.Epoch, s.history.Epoch())
 		case a.Learner:

@@ -161,7 +161,7 @@ func (a *admin) refresh(ctx context.Context) error {
 		case errors.Is(r.Wrong, client.ErrOtherGenesis):
 			advice = "Pass the cluster's genesis.toml with --genesis."
 		case r.Connected:
-			advice = "Upgrade the replicas: releases 0.1 and 0.2 cannot change their members, and do not answer this command."
+			advice = "A replica that is connected but does not answer may be starting or overloaded. Check its log, and try again."
 		}
 	}
 	return fmt.Errorf("no member of epoch %d answers:%s\n%s", a.client.Members().Epoch(), &text, advice)

@@ -217,7 +217,7 @@ func (c *Caller) Why(k *Certification) string {
 		case w.behind:
 			w.why = "not executed yet"
 		case w.why == "":
-			w.why = "no answer (release 0.1 does not sign results)"
+			w.why = "no answer"
 		}
 		id := fmt.Sprint(k.voters.At(i).ID)
 		if at := slices.Index(reasons, w.why); at >= 0 {
