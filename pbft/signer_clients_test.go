@@ -137,10 +137,11 @@ func TestRateOfSignatures(t *testing.T) {
 // While Submit is called faster than the signer works, signatures go to callers with enough time left (spec D4).
 func TestSubmitOverloadsSigner(t *testing.T) {
 	inBubble(t, 1, nil, func(t *testing.T, c *cluster) {
-		const op = "slow to sign"
+		op := bytes.Repeat([]byte("slow to sign"), 20)
+		c.genesis.OpBytes = len(op) // each operation needs its own signature
 		var signed, done atomic.Int32
 		c.startWithDevices(func(msg []byte) {
-			if bytes.Contains(msg, []byte(op)) {
+			if bytes.Contains(msg, op) {
 				signed.Add(1)
 				time.Sleep(400 * time.Millisecond)
 			}
@@ -151,7 +152,7 @@ func TestSubmitOverloadsSigner(t *testing.T) {
 			all.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 				defer cancel()
-				if _, err := c.reps[0].Submit(ctx, []byte(op)); err == nil {
+				if _, err := c.reps[0].Submit(ctx, op); err == nil {
 					done.Add(1)
 				}
 			})

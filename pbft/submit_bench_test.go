@@ -21,13 +21,9 @@ import (
 func BenchmarkSubmit(b *testing.B) {
 	for _, x := range []submitLoad{
 		{name: "lone/plain", callers: 1},
-		{name: "lone/plain/heads", callers: 1, heads: true},
-		{name: "lone/bundled", callers: 1, bundle: true},
-		{name: "lone/bundled/heads", callers: 1, bundle: true, heads: true},
+		{name: "lone/heads", callers: 1, heads: true},
 		{name: "1000/plain", callers: 1000},
-		{name: "1000/plain/heads", callers: 1000, heads: true},
-		{name: "1000/bundled", callers: 1000, bundle: true},
-		{name: "1000/bundled/heads", callers: 1000, bundle: true, heads: true},
+		{name: "1000/heads", callers: 1000, heads: true},
 	} {
 		b.Run(x.name, x.measure)
 	}
@@ -36,15 +32,11 @@ func BenchmarkSubmit(b *testing.B) {
 type submitLoad struct {
 	name    string
 	callers int
-	bundle  bool
 	heads   bool // each block gets a head, and the time includes that of the last block
 }
 
 func (x submitLoad) measure(b *testing.B) {
-	c := newCluster(b, 4, func(cfg *pbft.Config) {
-		cfg.Application = idle{}
-		cfg.Bundle = x.bundle
-	})
+	c := newCluster(b, 4, func(cfg *pbft.Config) { cfg.Application = idle{} })
 	c.genesis.Interval, c.genesis.Level = 128, message.BudgetLevel
 	if x.heads {
 		c.genesis.Interval = 1

@@ -147,24 +147,19 @@ func TestSubmitOverloaded(t *testing.T) {
 // No number is issued that lies a window above one still awaited: all would refuse it (spec X1).
 func TestSubmitWithinTheWindow(t *testing.T) {
 	inBubble(t, 4, func(cfg *pbft.Config) { cfg.Sessions.Window = 64 }, func(t *testing.T, c *cluster) {
+		c.genesis.OpBytes = 200 // each operation fills a request
 		c.startAll()
 		c.submit(3, "open")
 		c.cut(3)
+		before := c.reps[3].Status().Pending
 		var wg sync.WaitGroup
-		for range 64 {
-			wg.Go(func() {
-				_, err := c.reps[3].Submit(t.Context(), []byte("waits"))
-				if err != nil {
-					t.Error(err)
-				}
-			})
+		for range 65 {
+			wg.Go(func() { c.submit(3, string(make([]byte, 200))) })
 		}
-		synctest.Wait()
-		_, err := c.reps[3].Submit(t.Context(), []byte("65th"))
-		require.ErrorIs(t, err, pbft.ErrOverloaded)
+		c.rest()
+		require.Equal(t, before+64, c.reps[3].Status().Pending)
 		c.heal(3)
 		wg.Wait()
-		c.load(3, 60)
 	})
 }
 

@@ -53,7 +53,6 @@ func serve(ctx context.Context, file string, bootstrap bool, logger *slog.Logger
 			Application: s.ledger,
 			Connect:     tcp.Connect(node.Key.TLSKey(), node.Members, port.listen(port.consensus)),
 			Logger:      logger,
-			Bundle:      true,
 			Bootstrap:   bootstrap,
 		}, nil
 	}

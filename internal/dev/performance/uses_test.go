@@ -33,12 +33,10 @@ func (m *manual) submit() {
 	}
 	table := doctable.Table{{"Callers", "Operations/s", "With a head for each block"}}
 	for _, load := range []struct{ callers, name string }{
-		{"1", "lone/plain"},
-		{"1, with `Config.Bundle`", "lone/bundled"},
-		{"1,000", "1000/plain"},
-		{"1,000, with `Config.Bundle`", "1000/bundled"},
+		{"1", "lone"},
+		{"1,000", "1000"},
 	} {
-		table.Add(load.callers, rate(load.name), rate(load.name+"/heads"))
+		table.Add(load.callers, rate(load.name+"/plain"), rate(load.name+"/heads"))
 	}
 	m.put(performancePage, "submit", shell(o.command), table)
 }

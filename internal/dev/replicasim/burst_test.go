@@ -21,7 +21,7 @@ const (
 	spenderCount = 2
 	// spenderDelay is the time that a frame takes to a spender, so that deadlines and faults strike within a burst.
 	spenderDelay = 500 * time.Microsecond
-	// bundlingCallers are the further calls of Submit in a burst if that bundles, because its first requests go alone.
+	// bundlingCallers are the further calls of Submit in a burst. It needs them because its first requests go alone.
 	bundlingCallers = 6
 )
 
@@ -104,7 +104,7 @@ func burst(c *cluster, a action) bool {
 			launch(member.key.Public(), 1, p.submit)
 		}
 	}
-	if p := member.running(); c.config.Bundle && p != nil && !member.byzantine {
+	if p := member.running(); p != nil && !member.byzantine {
 		for range bundlingCallers {
 			launch(member.key.Public(), 1, p.submit)
 		}

@@ -113,7 +113,6 @@ func (n *node) start() (*process, error) {
 	}
 	cfg.Term = c.config.term()
 	cfg.Wall = n.wall()
-	cfg.Bundle = c.config.Bundle
 	cfg.KnownClient = func(key message.PublicKey) bool { return c.config.Listed && c.clientKeys[key] }
 	p.app, cfg.Application = newApp(c, prog, p, n.database)
 	if c.config.App == appStore {

@@ -125,7 +125,6 @@ func generateBursts(seed uint64) schedule {
 	s := generate(seed, seed%5 == 0)
 	c := &s.config
 	c.Bursts = true
-	c.Bundle = rand.New(rand.NewPCG(seed, 129)).IntN(2) == 0 // a stream of its own, so that no other draw depends on it
 	c.Level = pick[uint32](g, 0, message.BudgetLevel-1, message.BudgetLevel, message.BudgetLevel)
 	c.Replies = pick(g, 1, 4, 4, 16) * longBytes // the smallest cache keeps no long result
 	c.Hold, c.Sessions, c.Crowd = nil, 0, 0

@@ -31,7 +31,6 @@ type config struct {
 	Sessions int    `json:"sessions,omitempty"` // size of the session table
 	Replies  int    `json:"replies,omitempty"`  // bytes of the reply cache
 	Bursts   bool   `json:"bursts,omitempty"`   // the schedule may exceed the budgets of blocks
-	Bundle   bool   `json:"bundle,omitempty"`   // pbft.Config.Bundle
 	Hold     []int  `json:"hold,omitempty"`     // replicas that begin with pbft.Config.HoldLevel
 	Signed   bool   `json:"signed,omitempty"`   // clients sign, as they always do if a replica is Byzantine
 	Crowd    int    `json:"crowd,omitempty"`    // further clients, which submit operations whenever the others do

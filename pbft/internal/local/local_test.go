@@ -21,13 +21,11 @@ type bench struct {
 	sent chan message.Request
 }
 
+// run runs a test on a client whose bundles are so short that each operation fills a request.
 func run(t *testing.T, window int, test func(t *testing.T, b bench)) {
-	runWith(t, Config{Window: window}, test)
-}
-
-func runWith(t *testing.T, cfg Config, test func(t *testing.T, b bench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := bench{sent: make(chan message.Request, 2*inFlightMax)}
+		cfg := Config{Window: window}
 		cfg.Send = func(_ context.Context, q message.Request) error {
 			b.sent <- q
 			return nil
@@ -103,7 +101,6 @@ func TestWindow(t *testing.T) {
 		b.submit()
 		first, second := <-b.sent, <-b.sent
 		require.EqualValues(t, 1, second.Awaited)
-		require.ErrorIs(t, <-b.submit(), ErrOverloaded)
 		b.OnReply(&second, new(message.Reply))
 		require.Empty(t, b.submit(), "it waits for the oldest")
 		require.Empty(t, b.sent)

@@ -40,7 +40,6 @@ func (c *Client) newRequest(ops []*operation) *request {
 	c.sending++
 	if ops[0].age != readingAge {
 		c.inFlight++
-		q.session.inFlight++
 		q.resent = ops[0].postponed
 		c.resending = q.resent
 	}
@@ -152,7 +151,6 @@ func (c *Client) release(q *request, err error) {
 	delete(c.waiting, q.id)
 	if q.ops[0].age != readingAge {
 		c.inFlight--
-		q.session.inFlight--
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 
 // bundling runs a test on a client whose bundles have up to 1,000 bytes.
 func bundling(t *testing.T, window int, test func(t *testing.T, b bench)) {
-	runWith(t, Config{Window: window, Bundle: true}, func(t *testing.T, b bench) {
+	run(t, window, func(t *testing.T, b bench) {
 		b.SetBundleBytes(1000)
 		test(t, b)
 	})
