@@ -165,7 +165,7 @@ adversary: ## always: the next three targets
 
 .PHONY: seeds
 seeds: ## to find new failures: simulate SEEDS (1..10000), which must reach every rare state
-	go run ./cmd/twothirds hunt --seeds $(SEEDS) | awk '{ print } /^never reached/ { missed = 1 } END { exit missed }'
+	go run ./cmd/twothirds simulate --seeds $(SEEDS) | awk '{ print } /^never reached/ { missed = 1 } END { exit missed }'
 
 # The tests of known scenarios: each attack, each run that once failed, and a crash after each effect.
 KNOWN := TestHonestEngine|TestReplays|TestSweep
@@ -196,7 +196,7 @@ vet-seeded:
 
 .PHONY: sim
 sim: ## if you have time to spare: search for bugs by simulation for SIMTIME (60s)
-	go run ./cmd/twothirds hunt --for $(SIMTIME)
+	go run ./cmd/twothirds simulate --for $(SIMTIME)
 
 .PHONY: exhaust
 exhaust: ## for a rule of safety: explore every execution of a small cluster

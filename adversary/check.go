@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/adversary/explore"
 	"github.com/twothirds-bft/twothirds/adversary/internal/child"
 	"github.com/twothirds-bft/twothirds/adversary/shrink"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
@@ -332,18 +331,4 @@ func Fuzz(f *testing.F, opts ...Option) {
 		}
 		logUndecided(t, r)
 	})
-}
-
-// Exhaust explores every schedule of a small cluster. It fails the test if an invariant is violated or if the search
-// ends before it has visited all states. It checks only the protocol, without an application.
-func Exhaust(t testing.TB, w explore.World) explore.Report {
-	t.Helper()
-	r, err := explore.Run(w, explore.Options{})
-	switch {
-	case err != nil:
-		t.Fatal(err)
-	case r.Violation != nil || !r.Closed:
-		t.Fatal(r)
-	}
-	return r
 }

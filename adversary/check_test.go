@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary"
-	"github.com/twothirds-bft/twothirds/adversary/explore"
 	"github.com/twothirds-bft/twothirds/adversary/linear"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
@@ -120,11 +119,6 @@ func TestOwnBehaviour(t *testing.T) {
 	adversary.Check(t, adversary.Liars(gossip), adversary.Worlds(longtest.Pick(5, 40)))
 	r := adversary.Run(t, adversary.Scenario{Byzantine: []sim.Liar{{Replica: 1, Behaviour: "gossip"}}}, adversary.Liars(gossip))
 	require.GreaterOrEqual(t, r.Decisions, 20)
-}
-
-func TestExhaust(t *testing.T) {
-	r := adversary.Exhaust(t, explore.World{Slots: longtest.Pick([]int{1}, []int{1, 0})})
-	require.Positive(t, r.States)
 }
 
 func FuzzWorld(f *testing.F) {

@@ -125,7 +125,7 @@ var load = []*Attack{
 			"chosen. Meanwhile it orders openings of invented clients, at any pace. Nothing that it orders extends " +
 			"its term, so each task finishes within a term and a few timeouts (spec T8, F3, G5).",
 		Falls:  "excuses for the primary whose trigger costs it nothing",
-		Source: "a review of release 0.3", Oracles: []string{"I13"},
+		Source: "a review of this engine", Oracles: []string{"I13"},
 		Worlds: []World{
 			{File: "a81-keep-seat", Want: Want{Epochs: 3, Burned: 3}}, {File: "a81-censor-one", Seeds: 2},
 			{File: "a81-hold-level", Seeds: 2},
@@ -138,7 +138,7 @@ var load = []*Attack{
 			"about to lapse, and after the plan was cancelled. A step takes effect only once the members are ready, and " +
 			"only as part of its own plan (spec G14, G15).",
 		Falls:  "changes of members whose readiness only the submitter checks",
-		Source: "a review of release 0.3", Oracles: []string{"I2", "I13"},
+		Source: "a review of this engine", Oracles: []string{"I2", "I13"},
 		Worlds: []World{{File: "a92-leaked-plan", Want: Want{Epochs: 3}}},
 		Tests:  []string{"client.TestStepWaitsForTheNewMember", "client.TestAbandonedStepIsVoid"},
 		Weak:   []string{"M460", "M461"},

@@ -32,7 +32,7 @@ var order = []*Attack{
 			"displace the snapshots that correct members have in common, and offers the newest to a returning " +
 			"replica without serving it. Requested snapshots displace nothing, and sources take turns (spec C5, C7).",
 		Falls:  "counting failures against snapshots, which cost the attacker nothing",
-		Source: "a review of release 0.3", Oracles: []string{"I13"},
+		Source: "a review of this engine", Oracles: []string{"I13"},
 		Worlds: []World{{File: "a85-starve-latecomer", Seeds: 4, Want: Want{States: 1}}},
 		Tests:  []string{"pbft/transfer.TestOneSourceCannotHoldADownload"},
 		Weak:   []string{"M420"},
@@ -42,7 +42,7 @@ var order = []*Attack{
 		About: "A faulty founder and the stolen key of a replaced one certify a made-up snapshot. A new replica that " +
 			"knows the newest epoch hears only that founder at first, and does not download it (spec G9).",
 		Falls:  "trusting the weak quorum of every past epoch",
-		Source: "a review of release 0.3", Oracles: []string{"I9"},
+		Source: "a review of this engine", Oracles: []string{"I9"},
 		Worlds: []World{{File: "a86-forge-past", Seeds: 6, Want: Want{Epochs: 4, States: 1}}},
 		Tests:  []string{"pbft/transfer.TestDownloadNeedsTheNewestEpoch"},
 		Weak:   []string{"M422"},

@@ -15,16 +15,6 @@ var Changing = []Behaviour{
 	{"false-epoch", "announces epochs with forged certificates; breaks replicas and clients that do not verify them", "A63", newFalseEpoch},
 }
 
-// RandomChanging draws the text of a behaviour that attacks changes of members: one of Changing, combined with another
-// behaviour in half of the cases.
-func RandomChanging(draw func(label string, n uint64) uint64) string {
-	one := Changing[draw("changing", uint64(len(Changing)))].Name
-	if draw("beside", 2) == 1 {
-		return "compose(" + one + "," + Behaviours[draw("behaviour", uint64(len(Behaviours)))].Name + ")"
-	}
-	return one
-}
-
 // newMeddle acts like a voter while it has no power. It signs a copy of each vote that it receives, suspects the
 // primary, and claims to be mute (spec G2).
 func newMeddle(e *Env) Sender {

@@ -18,19 +18,6 @@ var Reading = []Behaviour{
 	Coordinated("laggard", "repeat the answers of lagging replicas, and delay all others; breaks read points that are too low", "spec Q1", planLaggard),
 }
 
-// RandomReading draws the text of a behaviour that attacks reads. It is one of Reading, alone or combined with the
-// behaviour other, or else it hides decisions from most replicas and repeats their answers.
-func RandomReading(draw func(label string, n uint64) uint64, other string) string {
-	one := Reading[draw("reading", uint64(len(Reading)))].Name
-	switch draw("beside", 4) {
-	case 0:
-		return one
-	case 1:
-		return "compose(bury,laggard)"
-	}
-	return "compose(" + other + "," + one + ")"
-}
-
 // answering returns a Sender that passes the core's answers to f, and sends all other messages unchanged.
 func answering(e *Env, f func(to message.ReplicaID, m message.Answers)) Sender {
 	return insteadOf(e, func(to message.ReplicaID, a *message.Answers) { f(to, *a) })

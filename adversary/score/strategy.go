@@ -44,7 +44,7 @@ func Strategies() []Strategy {
 		with("programs", "programs"),
 		with("reads", "reads"),
 		with("features", "members", "prefer"),
-		with("levels", "upgrade"),
+		with("levels", "rise"),
 		with("clients", "leader", "delay"),
 		with("homes", "home", "prefer"),
 		with("watches", "watch"),

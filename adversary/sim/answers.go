@@ -74,13 +74,13 @@ func (h *host) setReadPoint() {
 	h.reads.SetPoint(reads.Point(h.owed.point))
 }
 
-// servesReader reports whether the replica takes a READ or WATCH, which an older release ignores. It tells the client
+// servesReader reports whether the replica takes a READ or WATCH. It tells the client
 // of a later epoch.
 func (h *host) servesReader(c *simClient, m message.Message, epoch message.Epoch) bool {
 	if _, err := h.validator.VerifyClient(c.key, m); err != nil {
 		h.w.fail("wire", "a client sends an invalid "+m.Kind().String()+": "+err.Error())
 	}
-	if h.engine.older || !h.passesLiar(h.w.idOf(c.linkEnd), m) {
+	if !h.passesLiar(h.w.idOf(c.linkEnd), m) {
 		return false
 	}
 	if epoch < h.shown.Epoch() {
@@ -91,7 +91,7 @@ func (h *host) servesReader(c *simClient, m message.Message, epoch message.Epoch
 
 // onRead handles a client's READ.
 func (h *host) onRead(c *simClient, m *message.Read) {
-	if h.dropsRead(m) || !h.servesReader(c, m, m.Epoch) {
+	if !h.servesReader(c, m, m.Epoch) {
 		return
 	}
 	if !h.reads.Add(c.key, m) {

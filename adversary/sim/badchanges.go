@@ -27,7 +27,7 @@ func (w *World) submitInvalid(e *epochModel, valid, previous *message.Change) {
 		r := c.Request(key.Public(), e.number)
 		w.issue(key, &r)
 		for _, h := range w.hosts {
-			if h.core != nil && !h.engine.older && h.epoch() == e.number {
+			if h.core != nil && h.epoch() == e.number {
 				h.onClientRequests(r.Client, &message.Requests{List: []message.Request{r}})
 			}
 		}

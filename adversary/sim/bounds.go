@@ -75,4 +75,7 @@ var bounds = configfile.Rules{
 	"clocks.replica": configfile.Need, "clocks.skew": configfile.Bounds(-rateMost, rateMost), "clocks.drift": configfile.Bounds(0, rateMost),
 	"clocks.period": configfile.Bounds(0, time.Minute), "clocks.grain": tick, "clocks.late": tick,
 	"clocks.wall.at": instant, "clocks.wall.over": instant,
+
+	// Saved scenarios may have these keys, which made replicas run an older release.
+	"older_reads": configfile.Ignore, "crashes.upgrade": configfile.Ignore, "levels.older": configfile.Ignore,
 }

@@ -83,7 +83,7 @@ func (c *simClient) cheat(x *read) {
 
 // takeFromCheater gives a replica a READ of the faulty client.
 func (h *host) takeFromCheater(m *message.Read) {
-	if h.core == nil || h.engine.older || h.hasOlderReads() {
+	if h.core == nil {
 		return
 	}
 	h.whenRunning(func() {
@@ -97,15 +97,6 @@ func (x *read) topic() message.Topic {
 		return message.TopicQuery
 	}
 	return x.how.Certification.Topic
-}
-
-// lacksSigners reports whether a certified read depends on a replica of an older release.
-func (c *simClient) lacksSigners(x *read) bool {
-	if x.how.Certification == nil || !slices.ContainsFunc(c.w.hosts, (*host).hasOlderReads) {
-		return false
-	}
-	e := c.model()
-	return e.powerIf(func(r int) bool { return c.w.hosts[r].available() && !c.w.hosts[r].hasOlderReads() }) < e.quorum()
 }
 
 // orderRead orders a certified READ.

@@ -128,7 +128,7 @@ func (w *World) operate() {
 		return
 	}
 	w.after(floor/4, w.operate)
-	if c := &w.sc.Changes[e]; !w.operateByPlan(w.oracle.epochs[e], c) && w.elapsed() >= c.At && (len(w.sc.Levels.Older) == 0 || w.oracle.sessions.level >= message.ChangeLevel) {
+	if c := &w.sc.Changes[e]; !w.operateByPlan(w.oracle.epochs[e], c) && w.elapsed() >= c.At {
 		if op.pending == nil || op.pending[0].List[0].Number != uint64(e)+1 {
 			w.submitPending() // the previous change, which has become invalid
 			w.signChange(c)
@@ -143,7 +143,7 @@ func (w *World) submitPending() {
 	op := &w.operator
 	for _, h := range w.hosts {
 		for _, m := range op.pending {
-			if h.core != nil && !h.engine.older {
+			if h.core != nil {
 				h.schedule(w.now.Add(w.links.delay(op.src)), func() { h.onClientRequests(m.List[0].Client, m) })
 			}
 		}

@@ -17,7 +17,7 @@ var budgetLevel = sim.Levels{Period: clock.Second, First: message.BudgetLevel}
 func TestPostponements(t *testing.T) {
 	longtest.Slow(t)
 	search(t, including("budget"), "request postponed", "bundle executed in part")
-	search(t, including("budget", "upgrade"), "request postponed", "next feature level")
+	search(t, including("budget", "rise"), "request postponed", "next feature level")
 }
 
 // forgetful loses many replies, and its cache drops most of them before their clients ask again.

@@ -237,7 +237,7 @@ func (c *simClient) onEpoch(from *host, m *message.EpochStatus) {
 
 func (c *simClient) ask(h *host, m *message.FetchEpoch) {
 	c.w.links.send(c.linkEnd, h.at, m, action{run: func() {
-		if h.core != nil && !h.engine.older {
+		if h.core != nil {
 			h.tellClient(c, h.answerFetch(m))
 		}
 	}})

@@ -59,9 +59,6 @@ type Crash struct {
 	Epoch int `toml:"epoch,omitempty,omitzero"`
 	// Swap restarts the replica with the next release of its application. With All, it applies to all replicas.
 	Swap bool `toml:"swap,omitempty,omitzero"`
-	// Upgrade restarts the replica with the other release of this library. A release without feature levels is
-	// upgraded, and a release with them is downgraded if its log allows that. With All, it applies to all replicas.
-	Upgrade bool `toml:"upgrade,omitempty,omitzero"`
 	// Mend restarts the replica with a fixed application that no longer has its Mistake. With All, it applies to all
 	// replicas. At then counts from the time when the first Mistake takes effect.
 	Mend bool `toml:"mend,omitempty,omitzero"`

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -62,4 +63,21 @@ func TestReadScenarioWarns(t *testing.T) {
 		require.NoError(t, err, text)
 		require.Empty(t, warnings, text)
 	}
+}
+
+// A saved scenario loads although some of its keys have no effect any more, and it keeps its level.
+func TestScenarioWithIgnoredKeys(t *testing.T) {
+	text, err := os.ReadFile("testdata/saved-by-0.9.toml")
+	require.NoError(t, err)
+	for _, key := range []string{"older", "older_reads", "upgrade"} {
+		require.Contains(t, string(text), "\n"+key+" = ")
+	}
+
+	sc, err := sim.ParseScenario(text)
+	require.NoError(t, err)
+	r := sim.Play(sc)
+
+	require.Zero(t, sc.Genesis().Level)
+	require.Nil(t, r.Failure)
+	require.Positive(t, r.Marks["next feature level"])
 }

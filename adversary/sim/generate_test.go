@@ -13,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // A goal sets the length of a run before the faults are drawn. No fault may shorten it, because others depend on it.
@@ -74,7 +75,7 @@ func present(sc *sim.Scenario) (out []string) {
 		}
 	}
 	has("liar", len(sc.Byzantine) > 0)
-	has("upgrade", len(sc.Levels.Older) > 0)
+	has("rise", sc.Levels.First < message.NewestLevel())
 	for _, f := range sc.Floods {
 		has("session-flood", f.Kind == "")
 		greedy := f.Kind == sim.FloodBundles || f.Kind == sim.FloodQueries || f.Kind == sim.FloodReads
@@ -143,9 +144,9 @@ func present(sc *sim.Scenario) (out []string) {
 func TestOnlyAndWithout(t *testing.T) {
 	shows := map[string][]string{
 		"slow-disk": {"slow"}, "mute": {"drop"}, "forger": {"liar"}, "faint": {"drop"}, "slow-primary": {"liar", "crowd", "wide"}, "outage": {"drop", "lost"},
-		"upgrade": {"upgrade", "crash", "effect", "power", "step", "stop"}, "session-flood": {"session-flood", "evict"},
-		"overstay": {"liar"}, "stretch-term": {"liar"}, "cut-terms": {"liar"}, "regain-turn": {"liar"},
-		"keep-seat": {"liar", "members"}, "censor-one": {"liar"}, "hold-level": {"liar"}, "lock-out": {"liar", "evict"},
+		"session-flood": {"session-flood", "evict"},
+		"overstay":      {"liar"}, "stretch-term": {"liar"}, "cut-terms": {"liar"}, "regain-turn": {"liar"},
+		"keep-seat": {"liar", "members"}, "censor-one": {"liar"}, "hold-level": {"liar", "rise"}, "lock-out": {"liar", "evict"},
 		"starve-latecomer": {"liar", "keep", "members", "crash"}, "forge-past": {"liar", "keep", "members"},
 		"waste-work": {"liar"}, "pause-others": {"liar", "request-flood"},
 		"mislead-voter": {"misled", "members", "reads"}, "leak-plan": {"liar", "members"}, "spend-budget": {"liar", "budget"}, "lost-replies": {"drop"},

@@ -12,7 +12,7 @@ type goal struct {
 var goals = []goal{
 	{Fault{"keep-seat", "goals", "a Byzantine primary tries to prevent its replacement"}, (*gen).planReplacement, pursue("keep-seat")},
 	{Fault{"censor-one", "goals", "a Byzantine primary tries to censor one request"}, nil, pursue("censor-one")},
-	{Fault{"hold-level", "goals", "a Byzantine primary tries to hold back a feature level that a quorum has chosen"}, (*gen).planLevel, pursue("hold-level")},
+	{Fault{"hold-level", "goals", "a Byzantine primary tries to hold back a feature level that a quorum supports"}, (*gen).planLevel, pursue("hold-level")},
 	{Fault{"lock-out", "goals", "a Byzantine replica tries to keep clients from getting sessions"}, (*gen).planSmallTable, pursue("lock-out")},
 	{Fault{"starve-latecomer", "goals", "a Byzantine replica tries to keep a new or returning replica from catching up"}, (*gen).planLatecomer, pursue("starve-latecomer")},
 	{Fault{"forge-past", "goals", "a Byzantine replica tries to pass off a false state with retired keys"}, (*gen).planRetirement, pursue("forge-past")},

@@ -19,7 +19,7 @@ func (w *World) greedyList(item []byte) [][]byte {
 
 // onGreedyRead queues the READ of a flood, whose answer goes nowhere.
 func (h *host) onGreedyRead(key message.PublicKey, id uint64) {
-	if h.core == nil || h.engine.older || h.w.now.Before(h.pausedTo) {
+	if h.core == nil || h.w.now.Before(h.pausedTo) {
 		return
 	}
 	m := &message.Read{Cluster: h.validator.Cluster(), Epoch: h.epoch(), ID: id, Queries: h.w.greedyList(wideMask)}

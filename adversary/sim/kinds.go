@@ -144,7 +144,7 @@ var toleratedFaults = []struct {
 			g.loseStatesWhileRunning(g.replica(), RottenState)
 		}
 	}},
-	{Fault{"upgrade", "levels", "replicas are upgraded to a release with feature levels, and some are downgraded"}, 6, (*gen).upgrades},
+	{Fault{"rise", "levels", "the cluster begins at a lower feature level, and rises during the run"}, 25, func(*gen) {}}, // see drawLevels
 	{Fault{"session-flood", "levels", "an attacker fills the session table and replays members' requests"}, 8, (*gen).flood},
 	{Fault{"members", "members", "members are added, removed and replaced, with crashes around each switch"}, 20, (*gen).disturbChanges},
 	{Fault{"prefer", "repliers", "each client asks only f+1 replicas to reply, and Byzantine replicas fail it"}, 15, func(g *gen) {

@@ -38,7 +38,7 @@ func (w *World) abusePlans(e *epochModel) {
 	op := &w.operator
 	for _, s := range slices.Concat(op.plan.steps, op.plan.void) {
 		for _, h := range w.hosts {
-			if h.core == nil || h.engine.older {
+			if h.core == nil {
 				continue
 			}
 			if a := h.confirm(s); a != nil && a.Obstacle == 0 {
@@ -49,7 +49,7 @@ func (w *World) abusePlans(e *epochModel) {
 		m := w.signed(key, s.ConfirmedRequest(key.Public(), e.number, w.selectConfirmations(s)))
 		spared := op.src.Draw("spared", 2) * op.src.Draw("replicas", 1<<min(len(w.hosts), 62))
 		for i, h := range w.hosts {
-			if h.core != nil && !h.engine.older && spared>>i&1 == 0 {
+			if h.core != nil && spared>>i&1 == 0 {
 				h.schedule(w.now.Add(w.links.delay(op.src)), func() { h.onClientRequests(key.Public(), m) })
 			}
 		}

@@ -17,6 +17,12 @@ type support struct {
 	alone bool
 }
 
+// confirmation says that a member has confirmed a level.
+type confirmation struct {
+	member message.ReplicaID
+	level  uint32
+}
+
 // supportLasts is how long a statement counts (spec F2).
 const supportLasts = 3 * statementRepeat
 
@@ -27,11 +33,11 @@ func (h *host) noteSupport(v message.Verified) {
 	}
 	switch m := v.Message().(type) {
 	case *message.Hello:
-		delete(h.engine.heard, v.From())
+		delete(h.heard, v.From())
 	case *message.Requests:
 		for i := range m.List {
 			if s, ok := m.List[i].Statement(); ok && s.Kind != message.StatementTick && m.List[i].Client == h.w.hosts[v.From()].signer.Public() {
-				h.engine.heard[v.From()] = support{h.now(), s.Alone}
+				h.heard[v.From()] = support{h.now(), s.Alone}
 			}
 		}
 	}
@@ -41,13 +47,16 @@ func (h *host) noteSupport(v message.Verified) {
 // (F2), and end a period only after the period has lasted (X11).
 func (o *oracle) onStatement(h *host, r *message.Request) {
 	s, ok := r.Statement()
+	if ok && s.Kind == message.StatementConfirms {
+		o.confirmed[confirmation{h.id, s.Level}] = true
+	}
 	switch l, sc := &o.sessions, &o.w.sc; {
 	case !ok || h.diverged: // the model does not follow the execution of a diverged replica
 	case s.Kind == message.StatementConfirms:
 		e := o.epochs[h.core.Members().Epoch()]
-		h.engine.heard[h.id] = support{h.now(), s.Alone}
+		h.heard[h.id] = support{h.now(), s.Alone}
 		all, alone := 0, 0
-		for id, x := range h.engine.heard { // order: sums
+		for id, x := range h.heard { // order: sums
 			if h.now().Sub(x.at) > supportLasts {
 				continue
 			}
@@ -61,6 +70,18 @@ func (o *oracle) onStatement(h *host, r *message.Request) {
 		}
 	case s.Kind == message.StatementTick && s.Number == l.period && o.w.elapsed()-l.periodFrom < (sc.Levels.Period-h.grain())/2: // a clock may be fast
 		o.w.fail("X11", fmt.Sprintf("replica %d ends period %d after only %v", h.at, s.Number, o.w.elapsed()-l.periodFrom))
+	}
+}
+
+// onLevel checks that a quorum has confirmed a level that begins (F2). A faulty replica may have confirmed anything.
+func (o *oracle) onLevel(seq message.Seq, level uint32) {
+	o.w.Sometimes(levelRisen, true)
+	e := o.epochAt(seq)
+	power := e.powerIf(func(r int) bool {
+		return o.w.hosts[r].faulty || o.confirmed[confirmation{message.ReplicaID(r), level}]
+	})
+	if power < e.quorum() {
+		o.w.fail("F2", fmt.Sprintf("level %d begins in block %d, although the members that may have confirmed it have a power of only %d", level, seq, power))
 	}
 }
 

@@ -89,7 +89,7 @@ func (s *Scenario) calm() bool {
 	if slices.ContainsFunc(s.Byzantine, func(l Liar) bool { return l.Behaviour != "cut-terms" && l.Behaviour != "regain-turn" }) {
 		return false
 	}
-	faults := len(s.Twins) + len(s.Misled) + len(s.Lost) + len(s.Pipes) + len(s.Rules) + len(s.Cuts) + len(s.Crashes) + len(s.Pauses) + len(s.Disks) + len(s.Flips) + len(s.Mistakes) + len(s.Floods) + len(s.Levels.Older) + len(s.Changes)
+	faults := len(s.Twins) + len(s.Misled) + len(s.Lost) + len(s.Pipes) + len(s.Rules) + len(s.Cuts) + len(s.Crashes) + len(s.Pauses) + len(s.Disks) + len(s.Flips) + len(s.Mistakes) + len(s.Floods) + len(s.Changes)
 	return faults == 0 && s.Heal == 0 && len(s.Clocks) == 0 && s.backlogTime() <= floor && s.ExecMax < floor
 }
 

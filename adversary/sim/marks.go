@@ -70,7 +70,6 @@ const (
 	fillerExecuted      = "filler block executed"
 	newestLevelFirst    = "begun at the newest feature level"
 	levelRisen          = "next feature level"
-	levelRefused        = "feature level refused by an older release"
 	tableFull           = "opening refused by a full session table"
 	idleEvicted         = "idle session evicted"
 	changeWithheld      = "view left without the blocks of the own certificate"
@@ -141,7 +140,7 @@ func Expected() []string {
 		partLost, partRepeated, partOnNarrowLink, viewDuringDownload, epochDuringDownload, downloaderRestarted, sourceRestarted, sourceCompacted,
 		epochBegun, stepApplied, changeIgnored, memberRemoved, removedStays, switchedBehind, switchedInViewChange,
 		readAnswered, readOrdered, readStale, readFrom, readWaited, readAbstained, readSwitched, watchParked, watchExpired, watchSurveyed,
-		readHashed, readSpared, readDropped, answerProven, positionProven, rangeProven, certifiedOrdered, cheaterProven, voterMisled,
+		readHashed, readSpared, answerProven, positionProven, rangeProven, certifiedOrdered, cheaterProven, voterMisled,
 		dispersalAsked, bodyDecoded, decodedInLaterView, decodedInLaterEpoch, decodedAfterRestart, decodedByObserver, replyLeftOut, linkPaused,
 	}
 }

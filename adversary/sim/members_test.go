@@ -43,7 +43,7 @@ func (m memberSenders) OnEvent(w *sim.World, e sim.Event) error {
 func TestMemberWorkload(t *testing.T) {
 	longtest.Slow(t)
 	work := sim.WithMemberWorkload(func(_ sim.Source, member int) []byte { return []byte{'m', byte(member)} })
-	for _, with := range [][]string{nil, {"swap"}, {"upgrade"}} {
+	for _, with := range [][]string{nil, {"swap"}, {"rise"}} {
 		senders := memberSenders{t, map[byte]bool{}}
 		o := sim.Options{Replicas: 4, With: with, Without: []string{"members"}}
 		for seed := uint64(1); seed <= longtest.Pick[uint64](4, 100) || len(senders.seen) < 4; seed++ {

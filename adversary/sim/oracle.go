@@ -28,6 +28,7 @@ type oracle struct {
 	numberAt       map[requestKey]message.Seq     // block in which a request number was executed
 	rejected       map[requestKey]bool            // requests that their clients have given up after a rejection
 	ownBusy        map[message.Digest]int         // operations that their own replica has rejected, and its process
+	confirmed      map[confirmation]bool          // the levels that correct replicas have confirmed
 	levelLogged    bool                           // a correct replica has logged a block that begins a level
 	carried        map[message.Digest]carried     // by the requests of correct clients
 	operationsSeen message.Seq                    // last block whose operations were checked
@@ -62,8 +63,8 @@ func newOracle(w *World) *oracle {
 		parents: map[message.Digest]parent{}, issued: map[message.Digest]bool{}, executedAt: map[message.Digest]message.Seq{},
 		numberAt: map[requestKey]message.Seq{}, rejected: map[requestKey]bool{}, ownBusy: map[message.Digest]int{}, carried: map[message.Digest]carried{},
 		acked: map[message.Digest]message.Seq{}, orderedAt: map[requestKey]message.Seq{}, logged: map[requestKey]bool{},
-		releasedBlocks: map[message.Point]bool{},
-		sessions:       newSessionModel(&w.sc), versions: versionModel{offers: map[message.SessionID]uint64{}}, epochs: newEpochModels(w), snapshots: map[execution]*snapshot{}, vouched: map[message.Digest]bool{}, grace: w.sc.grace(), lostViews: newLostViews(&w.sc),
+		releasedBlocks: map[message.Point]bool{}, confirmed: map[confirmation]bool{},
+		sessions: newSessionModel(&w.sc), versions: versionModel{offers: map[message.SessionID]uint64{}}, epochs: newEpochModels(w), snapshots: map[execution]*snapshot{}, vouched: map[message.Digest]bool{}, grace: w.sc.grace(), lostViews: newLostViews(&w.sc),
 	}
 	for range w.sc.Replicas + len(w.sc.Twins) {
 		o.references, o.received = append(o.references, newReference(w.root)), append(o.received, newReceived(o.epochs[0], w.sc.Replicas))

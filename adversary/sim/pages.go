@@ -15,9 +15,8 @@ import (
 
 // Rare states of runs with Scenario.Pages.
 const (
-	readHashed  = "long answer confirmed by hash"
-	readSpared  = "read sent to only a quorum"
-	readDropped = "read dropped by an older release"
+	readHashed = "long answer confirmed by hash"
+	readSpared = "read sent to only a quorum"
 )
 
 // The query of a page is a mask of pageMaskBytes, and the length of its answer in two bytes.
@@ -29,7 +28,6 @@ func (g *gen) withReads() {
 	s.Reads, g.timed = true, true
 	s.Pages = chance(g.src, "pages", 35)
 	s.CertifiedReads = chance(g.src, "certified", 40)
-	s.OlderReads = (s.Pages || s.CertifiedReads) && chance(g.src, "older", 20)
 }
 
 // drawQuery draws a query of the application. The first client mostly reads pages that are long enough for spares. The
@@ -57,16 +55,6 @@ func (w *World) answerData(state message.Digest, query []byte) []byte {
 	page := make([]byte, max(binary.BigEndian.Uint16(query[pageMaskBytes:]), pageMaskBytes))
 	copy(page[len(page)-pageMaskBytes:], masked(state, query[:pageMaskBytes]))
 	return page
-}
-
-// hasOlderReads reports whether the process reads like release 0.7. A restart may be an upgrade or a downgrade.
-func (h *host) hasOlderReads() bool { return h.w.sc.OlderReads && (h.at+h.crashes)%3 == 1 }
-
-// dropsRead reports whether a READ has a field that the replica's release does not know.
-func (h *host) dropsRead(m *message.Read) bool {
-	drops := h.hasOlderReads() && (m.Hashes || len(m.Challenges) > 0)
-	h.w.Sometimes(readDropped, drops)
-	return drops
 }
 
 // markSpares notes whether the first transmission of a linearizable read leaves out a voter.

@@ -103,7 +103,7 @@ func (w *World) submitStep(e *epochModel, operator int, s *signedStep) {
 		}
 	}
 	for _, h := range w.hosts {
-		if h.core == nil || h.engine.older {
+		if h.core == nil {
 			continue
 		}
 		m := s.submitted

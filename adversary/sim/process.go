@@ -10,6 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/lab/events"
 	"github.com/twothirds-bft/twothirds/internal/protocol/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // boot starts the replica from its disk. first is true if the disk is new.
@@ -40,7 +41,7 @@ func (h *host) boot(first bool) {
 		panic(err)
 	}
 	h.release = core.NewRelease(h.id, h.needsCertificate(), &r)
-	h.startEngine()
+	h.heard = map[message.ReplicaID]support{}
 	n, err := node.New(h.nodeConfig(), r)
 	if h.refusesToStart(&r, err) {
 		return
@@ -97,7 +98,7 @@ func (h *host) injectCrash(c Crash) {
 	h.w.Sometimes(powerLost, true)
 	for _, o := range h.w.hosts {
 		if o != h {
-			o.crash(Crash{Down: c.Down, Swap: c.Swap, Upgrade: c.Upgrade, Mend: c.Mend})
+			o.crash(Crash{Down: c.Down, Swap: c.Swap, Mend: c.Mend})
 		}
 	}
 }
@@ -141,7 +142,6 @@ func (h *host) end(c Crash, how string) {
 	if c.Swap {
 		h.w.programs.swap(h.id)
 	}
-	h.engine.older = h.engine.older != c.Upgrade
 	h.restart(c.Down, c.Amnesia, how+h.nextStart(c))
 }
 
@@ -156,12 +156,6 @@ func (h *host) nextStart(c Crash) string {
 	}
 	if c.Mend && h.w.mistaken {
 		with = append(with, "the fixed application")
-	}
-	if c.Upgrade && h.engine.older {
-		with = append(with, "a downgrade of the library, if its log allows that")
-	}
-	if c.Upgrade && !h.engine.older {
-		with = append(with, "an upgrade of the library")
 	}
 	if len(with) == 0 {
 		return ""

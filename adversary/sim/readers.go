@@ -131,8 +131,8 @@ func (c *simClient) watch(x *read) {
 			return
 		}
 		c.watch(x)
-		if c.lacksSigners(x) || slices.ContainsFunc(c.w.hosts, func(h *host) bool {
-			return h.engine.older || !h.available() && slices.Contains(x.how.From, h.id)
+		if slices.ContainsFunc(c.w.hosts, func(h *host) bool {
+			return !h.available() && slices.Contains(x.how.From, h.id)
 		}) {
 			c.reading.reader.Cancel(x.attempt)
 			c.readTurn()

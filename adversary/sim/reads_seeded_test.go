@@ -22,10 +22,6 @@ func TestSeededAnswers(t *testing.T) {
 	requireFound(t, misledVoter(), "M631", "G16")
 	requireFound(t, misledVoter(), "M632", "G16")
 
-	older := confirmed("no-answers")
-	older.OlderReads, older.Byzantine[0].Replica = true, 2
-	requireFound(t, older, "M622", "I13")
-
 	// No correct client asks for this, so only the faulty one can find it.
 	lagging := buried(1)
 	lagging.CertifiedReads = true

@@ -31,7 +31,7 @@ func (c *simClient) Prefer(p caller.Preference) {
 		}
 		life, process := h.life, c.nonce
 		c.w.links.send(c.linkEnd, h.at, &p.Prefer, action{run: func() {
-			if h.life == life && c.nonce == process && !h.engine.older {
+			if h.life == life && c.nonce == process {
 				h.preferring.table.Prefer(c.key, &p.Prefer)
 			}
 		}})

@@ -120,6 +120,12 @@ func (s *source) schema(t reflect.Type, path string) map[string]any {
 		}
 		props[name] = p
 	}
+	for at, rule := range sim.Bounds {
+		name := at[strings.LastIndex(at, ".")+1:]
+		if rule.Ignored && at == strings.TrimPrefix(path+"."+name, ".") {
+			props[name] = map[string]any{"deprecated": true, "description": "has no effect; saved scenarios may have it"}
+		}
+	}
 	out := map[string]any{"type": "object", "properties": props, "additionalProperties": false}
 	if len(needed) > 0 {
 		out["required"] = needed

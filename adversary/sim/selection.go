@@ -18,7 +18,7 @@ var attackedFeatures = []struct {
 }{
 	{"keep", liar.Sources},
 	{"members", liar.Changing},
-	{"upgrade", liar.Levels},
+	{"rise", liar.Levels},
 	{"budget", liar.Postponing},
 	{"prefer", liar.Repliers},
 	{"reads", liar.Reading},

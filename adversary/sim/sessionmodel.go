@@ -66,7 +66,7 @@ func (o *oracle) onReplies(h *host, d *core.Decided, replies []message.Reply) {
 			o.onStep(l.seq, r)
 		case r.Type == message.RequestLevel && r.Awaited == uint64(l.level)+1:
 			l.level++
-			o.onLevel()
+			o.onLevel(l.seq, l.level)
 		case r.Type == message.RequestLevel || o.onTick(r):
 		case gone && k >= 0: // a duplicate request is answered at the end of its block, when its session may have been evicted
 			ending = append(ending, r.Session)

@@ -131,7 +131,7 @@ func (w *World) checkStalls() {
 		w.fail("T1", fmt.Sprintf("the change of members that ends epoch %d takes more than %.0f timeouts: %s", s.epoch, most, w.describeProgress()))
 	}
 	if most := w.sc.viewsBound(); s.level > most {
-		w.fail("F3", fmt.Sprintf("a feature level that a quorum has chosen does not begin within %.0f timeouts: %s", most, w.describeProgress()))
+		w.fail("F3", fmt.Sprintf("a feature level that a correct quorum supports does not begin within %.0f timeouts: %s", most, w.describeProgress()))
 	}
 	for _, h := range w.hosts {
 		if h.running() && !h.needsSnapshot() {

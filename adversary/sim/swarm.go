@@ -21,9 +21,9 @@ const goalPercent = 10
 
 // needs lists the kinds that a kind or group brings with it. It is not drawn if Options.Without names one of them.
 var needs = map[string][]string{
-	"states": {"keep"}, "source": {"liar"}, "forger": {"liar"}, "slow-primary": {"liar"}, "programs": {"crash"}, "upgrade": {"crash"}, "session-flood": {"evict"},
+	"states": {"keep"}, "source": {"liar"}, "forger": {"liar"}, "slow-primary": {"liar"}, "programs": {"crash"}, "session-flood": {"evict"},
 	"goals": {"liar"}, "keep-seat": {"members"}, "leak-plan": {"members"}, "forge-past": {"members", "keep"},
-	"starve-latecomer": {"members", "keep"}, "lock-out": {"evict"}, "spend-budget": {"budget"}, "mislead-voter": {"members", "reads"},
+	"starve-latecomer": {"members", "keep"}, "lock-out": {"evict"}, "hold-level": {"rise"}, "spend-budget": {"budget"}, "mislead-voter": {"members", "reads"},
 }
 
 // conflicts lists the pairs of kinds that Scenario.Validate refuses. Neither is drawn for a run that has the other.

@@ -183,10 +183,7 @@ func (c *checks) links() {
 func (c *checks) levels() {
 	l := &c.s.Levels
 	c.key = "levels"
-	c.replicas("older", l.Older)
-	c.must(c.s.hasLevels() || l.First == 0 && l.Newest == 0 && len(l.Older) == 0 && !l.Alone, "levels.period is not set, but the other keys of levels require it")
-	c.must(l.First == 0 || len(l.Older) == 0 && !slices.ContainsFunc(c.s.Crashes, func(x Crash) bool { return x.Upgrade }),
-		"an older release cannot read a genesis with a feature level; remove levels.first, or remove levels.older and the upgrades")
+	c.must(c.s.hasLevels() || l.First == 0 && l.Newest == 0 && !l.Alone, "levels.period is not set, but the other keys of levels require it")
 	for i := range c.s.Floods {
 		c.key = fmt.Sprintf("floods[%d]", i)
 		c.flood(&c.s.Floods[i])

@@ -180,11 +180,9 @@ func (c *simClient) checkGeneration(x *watch.Fetch) {
 	c.watching.pinned[x.Tag.(int)] = pinned
 }
 
-// awaitsWatchers reports whether a watch lacks events up to a block. It need not get them while a replica runs a
-// release without events.
+// awaitsWatchers reports whether a watch lacks events up to a block.
 func (w *World) awaitsWatchers(s message.Seq) bool {
-	return w.sc.Watch > 0 && !slices.ContainsFunc(w.hosts, func(h *host) bool { return h.engine.older }) &&
-		slices.ContainsFunc(w.clients, func(c *simClient) bool { return c.watchedTo() < emittedBy(s) })
+	return w.sc.Watch > 0 && slices.ContainsFunc(w.clients, func(c *simClient) bool { return c.watchedTo() < emittedBy(s) })
 }
 
 // watchedTo returns the event that all watches have passed. Late in a run, skipped events count too: under an attacker's

@@ -9,13 +9,7 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
-	"github.com/twothirds-bft/twothirds/pbft"
 )
-
-// Suspects returns "".
-//
-// Deprecated: Reports name source lines only on evidence, which a failure that does not recur cannot give.
-func Suspects(pbft.Application) string { return "" }
 
 // location is a line of the application's source. The zero value is an unknown line.
 type location struct {

@@ -164,7 +164,6 @@ func (s *Story) crash(c sim.Crash) fault {
 		{c.All && !allAlike, ", if it is running; a power failure crashes all others at that instant"},
 		{true, "; the restart follows " + formatDuration(c.Down) + " later"},
 		{c.Swap, ", with the next release of the application"},
-		{c.Upgrade, ", with an upgrade or downgrade of the library"},
 		{c.Mend, ", with the fixed application"},
 	})
 	return fault{Text: text, shows: func(e *sim.Event) bool {
@@ -270,8 +269,6 @@ func (s *Story) flood(f sim.Flood) fault {
 func (s *Story) features() []fault {
 	sc := &s.Scenario
 	texts := applying([]phrase{
-		{len(sc.Levels.Older) > 0, "an older release of the library, without feature levels, runs at first on " + s.list(sc.Levels.Older)},
-		{sc.OlderReads, "every third process drops reads that ask for hashes or proofs, as an older release does"},
 		{sc.DropVersions, "once all replicas have a snapshot of a later version of the application, they restart without version 0"},
 		{sc.CertifiedReads, "an additional client, which the timeline does not show, is faulty and tries to get false proofs of reads"},
 		{sc.Proofs, "clients also try to get false proofs of results"},

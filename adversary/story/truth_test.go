@@ -43,7 +43,7 @@ func TestSavedTimelines(t *testing.T) {
 			"faulty: a bit flips in its application", "floods replica 0 with requests that open sessions", "floods replica 1 with bundles",
 			"stops permanently, because it differs from a stable checkpoint",
 		}},
-		"graceful-upgrade": {has: []string{"stops gracefully, and gets an upgrade of the library"}, lacks: []string{"crashes"}},
+		"graceful-stop": {has: []string{"stops gracefully"}, lacks: []string{"crashes"}},
 		"pauses": {has: []string{
 			"is paused for 290 ms, but its process ends at 20 ms", "is down, and will be paused from its start at 45 ms to 60 ms",
 		}},
@@ -201,7 +201,6 @@ func (a *audit) checkSteps() {
 			if e.Kind == sim.EventCrash && c.Replica == e.Replica && c.At == e.At && c.Down == e.Until {
 				label, _ := endMark(e)
 				require.Equal(a.t, c.Orderly, label != "crash", "%+v is drawn as %s", c, label)
-				require.Equal(a.t, c.Upgrade, strings.Contains(a.describeEvent(e), "grade of the library"), "%+v", c)
 			}
 		}
 	}

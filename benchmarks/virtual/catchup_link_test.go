@@ -146,7 +146,7 @@ func TestTricklersDoNotStallCatchingUpUnderLoad(t *testing.T) {
 	}
 }
 
-// Spec N9: with the grace alone, a replica catches up no slower than in release 0.8, which has these figures.
+// Spec N9: with the grace alone, a replica catches up within these figures.
 func TestCatchUpWithABlindTransport(t *testing.T) {
 	longtest.Slow(t)
 	absence{members: 4, blocks: 25, blockBytes: 1_000_000, kilobits: 4000, blind: true}.requireAtMost(t, 3.24)

@@ -258,27 +258,6 @@ func TestErrorsOfAUsedReplica(t *testing.T) {
 	require.Contains(t, errs, "another cluster")
 }
 
-// Help lists simulate, and its alias hunt runs the same seeds and has the same subcommand.
-func TestHuntIsAnAliasOfSimulate(t *testing.T) {
-	longtest.Slow(t)
-	help, _, code := program(t, "--help")
-	require.Zero(t, code)
-	require.Regexp(t, `(?m)^  simulate `, help)
-	require.NotRegexp(t, `(?m)^  hunt `, help)
-
-	traceHash := func(args ...string) string {
-		out, errs, code := program(t, args...)
-		require.Zero(t, code, errs)
-		_, hash, found := strings.Cut(out, "\ntrace hash ")
-		require.True(t, found, out)
-		return hash
-	}
-	dir := t.TempDir()
-	want := traceHash("simulate", "--seeds", "1..3", "--out", dir)
-	require.Equal(t, want, traceHash("hunt", "--seeds", "1..3"))
-	require.Equal(t, want, traceHash("hunt", "merge", filepath.Join(dir, "hunt.json")))
-}
-
 func TestSimulate(t *testing.T) {
 	longtest.Slow(t)
 	out, errs, code := program(t, "simulate", "--seeds", "1..10", "--twice", "5")

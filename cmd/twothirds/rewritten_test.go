@@ -24,7 +24,7 @@ func TestGatewayWrittenAgain(t *testing.T) {
 
 func TestTallyWrittenAgain(t *testing.T) {
 	dir := t.TempDir()
-	_, errs, code := program(t, "hunt", "--seeds", "1..3", "--out", dir)
+	_, errs, code := program(t, "simulate", "--seeds", "1..3", "--out", dir)
 	require.Zero(t, code, errs)
 	text, err := configfile.Open(filepath.Join(dir, "hunt.json"))
 	require.NoError(t, err)

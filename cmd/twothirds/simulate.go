@@ -57,9 +57,8 @@ type simulation struct {
 func simulateCommand() *cobra.Command {
 	var s simulation
 	cmd := &cobra.Command{
-		Use:     "simulate",
-		Aliases: []string{"hunt"},
-		Short:   "Run randomized fault simulations and check the protocol's invariants",
+		Use:   "simulate",
+		Short: "Run randomized fault simulations and check the protocol's invariants",
 		Long: `Run randomized fault simulations and check the protocol's invariants.
 
 Each seed determines one simulation run. A run executes the real consensus code in virtual time and
@@ -299,7 +298,7 @@ func status(t *sim.Tally) error {
 }
 
 // junit formats a result as JUnit XML: one test case for each failing seed, and one for all other seeds. The suite and
-// its classes are named after the alias hunt, because CI systems track results by these names.
+// its classes keep the name hunt, because CI systems track results by these names.
 func junit(t *sim.Tally, replay func(*sim.SeedFailure) string) []byte {
 	type failure struct {
 		Type string `xml:"type,attr"`

@@ -47,6 +47,9 @@ func (d *decoder) table(into reflect.Value, content map[string]any, path, words 
 	taken := map[string]string{}
 	for _, key := range sortedKeys(content) {
 		i := slices.IndexFunc(fields, func(f field) bool { return strings.EqualFold(f.name, key) })
+		if d.rules.of(join(path, strings.ToLower(key))).Ignored {
+			continue
+		}
 		if i < 0 {
 			d.Wrong(join(path, key), "%sunknown key %s%s", words, printable(key), d.instead(fields, key, path))
 			continue

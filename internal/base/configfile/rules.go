@@ -16,6 +16,7 @@ type Rule struct {
 	Least, Most int64  // bounds of a number, or of a duration in nanoseconds; both 0 means unbounded
 	Needed      bool   // the key must be present and not empty
 	Unless      string // a key of the same table whose presence lifts Needed
+	Ignored     bool   // the key has no field, and is accepted because stored files have it
 }
 
 // Bounds returns the rule for a number or duration between least and most, inclusive.
@@ -25,6 +26,9 @@ func Bounds[T ~int | ~int64 | ~uint64](least, most T) Rule {
 
 // Need is the rule for a required key.
 var Need = Rule{Needed: true}
+
+// Ignore is the rule for a key that has no effect.
+var Ignore = Rule{Ignored: true}
 
 // And combines two rules. If both have bounds, those of o apply.
 func (r Rule) And(o Rule) Rule {
